@@ -217,7 +217,8 @@ def random_transaction(r):
     def line():
         while True:
             text = random_line(r)
-            if not text.startswith("KEYS"):  # see differences.txt
+            if not text.startswith("KEYS") and "IDX" not in text:
+                # see differences.txt
                 return text
 
     client, other = r.choice(["ab", "ba"])
