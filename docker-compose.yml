@@ -5,7 +5,7 @@
 #   docker-compose up -d
 #   docker-compose run --rm cli status
 #
-# Client ports are open to this machine only: there is no access control yet.
+# There is no password, so the client ports are open to this machine only.
 
 x-concordkv: &concordkv
   image: ${CONCORDKV_IMAGE:-concordkv:latest}
@@ -26,6 +26,7 @@ x-node: &node
 # Nodes know each other by name and resolve it again at each connection.
 x-environment: &environment
   CONCORDKV_INITIAL_CLUSTER: 1=node1:7379,2=node2:7379,3=node3:7379
+  CONCORDKV_PROTECTED_MODE: "no"
   CONCORDKV_ENDPOINTS: node1:6379,node2:6379,node3:6379
 
 services:

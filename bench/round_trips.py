@@ -70,7 +70,7 @@ def start(n, folder):
     command = (f'ip netns exec node{n} {BIN}/concordkv --id {n} '
                f'--data-dir {folder}/{n} --initial-cluster {members} '
                f'--listen-client 10.99.0.{n}:6379 '
-               f'--listen-peer 10.99.0.{n}:7379')
+               f'--listen-peer 10.99.0.{n}:7379 --protected-mode no')
     return subprocess.Popen(command.split(), stderr=subprocess.DEVNULL)
 
 

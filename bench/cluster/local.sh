@@ -22,7 +22,7 @@ start() {
     # shellcheck disable=SC2086 # words
     env $preload $enter "$BENCH_BIN/concordkv" --id "$1" \
         --data-dir "$dir/disk/data" --listen-client "$(client "$1")" \
-        --listen-peer "$(peer "$1")" \
+        --listen-peer "$(peer "$1")" --protected-mode no \
         --initial-cluster "1=$(peer 1),2=$(peer 2),3=$(peer 3)" \
         >>"$dir/log" 2>&1 &
     echo $! >"$dir/pid"

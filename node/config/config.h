@@ -31,6 +31,8 @@ struct config {
     char advertise_peer[ADDRESS_TEXT_MAX + 1];
     char log_level[8];
     uint64_t drain_timeout_ms;
+    /* Security. */
+    char protected_mode[4];
     /* Replication. */
     uint64_t election_timeout_ms;
     char sync[12];

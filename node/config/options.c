@@ -71,6 +71,11 @@ const struct config_option config_options[] = {
            "After SIGTERM, wait at most this long for the leadership transfer "
            "and for replies in progress.")},
 
+    {.section = "Security",
+     CHOICE(START, "protected-mode", protected_mode, "yes|no", "yes",
+            "Refuse other machines as clients without a password, and as peers "
+            "without authentication. Set no only on a private network.")},
+
     {.section = "Replication",
      COUNT(START, "election-timeout-ms", election_timeout_ms, "ms", "300", 50,
            60000,
