@@ -19,6 +19,8 @@ enum command_flags {
     COMMAND_WRITE = 2,    /* goes through the log */
     COMMAND_LOCAL = 4,    /* answered by the node that receives it */
     COMMAND_DENYOOM = 16, /* may add data: refused above --memory-max */
+    /* The previous release cannot apply an entry with this command. */
+    COMMAND_NEW = 32768,
     /* For COMMAND INFO only. */
     COMMAND_FAST = 8,
     COMMAND_DANGEROUS = 32,

@@ -22,14 +22,14 @@ COMMAND(24, APPEND, 3, COMMAND_WRITE | COMMAND_FAST | COMMAND_DENYOOM, ONE_KEY,
         none, append, "string", "2.0.0", "Append a value to a key")
 COMMAND(61, BITCOUNT, -2, COMMAND_READ, ONE_KEY, none, bitcount, "bitmap",
         "2.6.0", "Count set bits in a string")
-COMMAND(66, BITFIELD, -2, COMMAND_WRITE | COMMAND_DENYOOM, ONE_KEY, bitfield,
+COMMAND(66, BITFIELD, -2, COMMAND_NEW | COMMAND_WRITE | COMMAND_DENYOOM, ONE_KEY, bitfield,
         bitfield, "bitmap", "3.2.0",
         "Perform arbitrary bitfield integer operations on strings")
-COMMAND(67, BITFIELD_RO, -2, COMMAND_READ | COMMAND_FAST, ONE_KEY, bitfield,
+COMMAND(67, BITFIELD_RO, -2, COMMAND_NEW | COMMAND_READ | COMMAND_FAST, ONE_KEY, bitfield,
         bitfield, "bitmap", "6.0.0",
         "Perform arbitrary bitfield integer operations on strings. Read-only "
         "variant of BITFIELD")
-COMMAND(65, BITOP, -4, COMMAND_WRITE | COMMAND_DENYOOM, FROM_SECOND_KEY, bitop,
+COMMAND(65, BITOP, -4, COMMAND_NEW | COMMAND_WRITE | COMMAND_DENYOOM, FROM_SECOND_KEY, bitop,
         bitop, "bitmap", "2.6.0", "Perform bitwise operations between strings")
 COMMAND(62, BITPOS, -3, COMMAND_READ, ONE_KEY, bitpos, bitpos, "bitmap",
         "2.8.7", "Find first bit set or clear in a string")
@@ -123,7 +123,7 @@ COMMAND(201, LASTSAVE, 1, COMMAND_LOCAL | COMMAND_FAST | COMMAND_DANGEROUS,
         "Get the UNIX time stamp of the last successful save to disk")
 COMMAND(220, LATENCY, -2, COMMAND_LOCAL | COMMAND_DANGEROUS, NO_KEYS, latency,
         latency, "server", "2.8.13", "A container for latency diagnostics commands")
-COMMAND(68, LCS, -3, COMMAND_READ, TWO_KEYS, lcs, lcs, "string", "7.0.0",
+COMMAND(68, LCS, -3, COMMAND_NEW | COMMAND_READ, TWO_KEYS, lcs, lcs, "string", "7.0.0",
         "Find longest common substring")
 COMMAND(72, MEMORY, -3, COMMAND_READ, SECOND_KEY, memory, memory, "server",
         "4.0.0", "A container for memory diagnostics commands")

@@ -151,7 +151,7 @@ void proposal_clear(struct proposal *p)
     p->argc = 0;
 }
 
-bool proposal_adds_data(const void *payload, size_t size)
+bool proposal_has_flag(const void *payload, size_t size, unsigned flag)
 {
     struct proposal p;
     unsigned flags;
@@ -162,7 +162,7 @@ bool proposal_adds_data(const void *payload, size_t size)
     flags = p.kind == PROPOSAL_COMMAND ? command_by_code(p.code)->flags
                                        : p.transaction.flags;
     proposal_clear(&p);
-    return (flags & COMMAND_DENYOOM) != 0;
+    return (flags & flag) != 0;
 }
 
 bool proposal_start(const struct proposal *p, struct command_env *env,

@@ -57,9 +57,9 @@ void *proposal_encode_sweep(uint64_t clock_ms, uint64_t sweep_max,
  * ERR_NOMEM. */
 int proposal_decode(const void *data, size_t size, struct proposal *out);
 void proposal_clear(struct proposal *p);
-/* Whether an encoded proposal may add data: it has a command with
- * COMMAND_DENYOOM. */
-bool proposal_adds_data(const void *payload, size_t size);
+/* Whether an encoded proposal has a command with this flag, or cannot be
+ * decoded. */
+bool proposal_has_flag(const void *payload, size_t size, unsigned flag);
 /* Run a decoded command or transaction, as every node does when it applies the
  * entry. The reply is for the client. See env->error. */
 void proposal_run(const struct proposal *p, struct command_env *env,

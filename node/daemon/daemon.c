@@ -112,6 +112,7 @@ static void peer_changed(void *ctx, uint64_t id, bool connected)
 {
     struct daemon *d = ctx;
 
+    service_set_old_node(d->service, transport_old_peer(d->transport));
     replica_peer(d->replica, id, connected);
 }
 

@@ -97,6 +97,7 @@ void daemon_peers_sync(struct daemon *d)
             transport_remove_peer(d->transport, peer.id);
         }
     }
+    service_set_old_node(d->service, transport_old_peer(d->transport));
 }
 
 /* ---- saving the peer book ---- */

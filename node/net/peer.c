@@ -142,6 +142,7 @@ void peer_learn(struct peer *p, const struct handshake_node *node)
     struct transport *t = p->transport;
 
     p->configuration = node->configuration;
+    p->is_old = node->is_old;
     learn_address(p, node->peer_address);
 
     memcpy(p->client_address, node->client_address, sizeof p->client_address);

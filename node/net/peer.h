@@ -61,6 +61,7 @@ struct peer_out {
     unsigned backoff_ms;
     unsigned n_attempts;
     bool elsewhere; /* dial the address that the peer advertises */
+    bool is_old;    /* this attempt uses WIRE_VERSION_OLD */
     struct peer_log_limit failures;
     struct peer_frame *first, *last;
     uint64_t queued_bytes;
@@ -80,6 +81,7 @@ struct peer_in {
     size_t n_buffer;
     struct frame_reader reader;
     uint64_t since_ms; /* when it was accepted */
+    bool is_old;       /* the hello has WIRE_VERSION_OLD */
     bool refused;      /* close when the welcome is sent */
     bool closing;
     struct peer_in *next, **link; /* of transport->pending */
@@ -96,6 +98,7 @@ struct peer {
     struct peer_address address;          /* as configured */
     struct peer_address advertised;       /* by the peer, if that differs */
     uint64_t configuration;               /* as in its last handshake */
+    bool is_old;                          /* likewise */
     char refusal[HANDSHAKE_TEXT_MAX + 1]; /* see transport_refusal */
     char client_address[ADDRESS_TEXT_MAX + 1];
     bool has_instance;

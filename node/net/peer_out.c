@@ -161,6 +161,7 @@ static void lost(struct peer_out *o, bool longest_delay)
     }
     drop_queue(o);
     o->state = OUT_WAITING;
+    o->is_old = false; /* the peer may return upgraded */
     if (!was_up) {
         o->elsewhere = !o->elsewhere && p->advertised.text[0] != '\0';
     }
@@ -316,6 +317,18 @@ static void refused(struct peer_out *o, enum handshake_reason reason,
     lost(o, true);
 }
 
+/* The peer runs the previous release: connect again, to the same address. */
+static void dial_old(struct peer_out *o)
+{
+    bool elsewhere = o->elsewhere;
+
+    lost(o, false);
+    o->elsewhere = elsewhere;
+    o->n_attempts--;
+    o->is_old = true;
+    peer_out_dial(o);
+}
+
 /* The welcome is complete: both nodes must accept each other. */
 static void welcomed(struct peer_out *o, const struct welcome *w)
 {
@@ -324,6 +337,10 @@ static void welcomed(struct peer_out *o, const struct welcome *w)
     enum handshake_reason reason;
     char text[HANDSHAKE_TEXT_MAX + 1];
 
+    if (w->reason == HANDSHAKE_VERSION && w->from.is_old && !o->is_old) {
+        dial_old(o);
+        return;
+    }
     if (w->reason == HANDSHAKE_UNKNOWN || w->reason == HANDSHAKE_INSTANCE) {
         memcpy(p->refusal, w->text, sizeof p->refusal);
     }
@@ -422,6 +439,7 @@ static void connected(uv_connect_t *req, int status)
     listen_tune(&d->tcp, PEER_KEEPALIVE_S, o->peer->transport->silence_ms);
     memset(&hello, 0, sizeof hello);
     hello.from = o->peer->transport->self;
+    hello.from.is_old = o->is_old;
     hello.to = o->peer->id;
     hello.lane = o->lane;
     buf =

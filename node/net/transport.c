@@ -200,6 +200,16 @@ const char *transport_refusal(const struct transport *t)
     return "";
 }
 
+uint64_t transport_old_peer(const struct transport *t)
+{
+    for (unsigned i = 0; i < t->n_peers; i++) {
+        if (t->peers[i]->is_old) {
+            return t->peers[i]->id;
+        }
+    }
+    return 0;
+}
+
 /* ---- nodes that wait to be added ---- */
 
 enum { WAITING_MS = 3000 }; /* they connect again at least every 500 ms */

@@ -70,6 +70,8 @@ void transport_set_configuration(struct transport *t, uint64_t index);
 /* Why a member refuses this node as no member or without its data; "": none
  * does. Borrowed. */
 const char *transport_refusal(const struct transport *t);
+/* A peer that ran the previous release when it was last connected; 0: none. */
+uint64_t transport_old_peer(const struct transport *t);
 /* The i-th node without data that has tried to connect lately, borrowed; NULL:
  * there are no more. */
 enum { TRANSPORT_WAITING_MAX = 8 };

@@ -59,7 +59,8 @@ int replica_propose(struct replica *r, uint64_t term, void *payload,
     if (rv != 0) {
         return rv;
     }
-    if (replica_is_over_memory(r) && proposal_adds_data(payload, size)) {
+    if (replica_is_over_memory(r) &&
+        proposal_has_flag(payload, size, COMMAND_DENYOOM)) {
         return ERR_MEMORY;
     }
     if (array_reserve(&p->pending, &p->capacity, p->n_pending + 1,

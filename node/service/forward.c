@@ -233,6 +233,10 @@ static void refuse_finally(struct service *s, uint64_t id, int status)
         request_error(request, "%s" SERVICE_ERROR_MEMORY,
                       exec ? "EXECABORT Transaction discarded because of: "
                            : "");
+    } else if (status == ERR_VERSION ||
+               (status == ERR_INVALID && s->old_node != 0)) {
+        /* An old leader takes a new command for an invalid one. */
+        request_error(request, "ERR " SERVICE_OLD_NODE);
     } else {
         request_error(request, "ERR the write was refused: %s",
                       err_text(status));
@@ -246,6 +250,7 @@ bool forward_is_final(int status)
     case ERR_MEMORY:
     case ERR_TOOBIG:
     case ERR_INVALID:
+    case ERR_VERSION:
         return true;
     default:
         return false;
@@ -284,7 +289,7 @@ static bool propose_next(struct service *s)
         w->payload = copy;
     }
     proposal_set_clock(w->payload, w->size, replica_leader_clock(s->replica));
-    rv = replica_propose(s->replica, s->forward.sent_term, w->payload, w->size);
+    rv = forward_propose(s, s->forward.sent_term, w->payload, w->size);
     if (rv == 0) {
         mark_sent(s, w);
         return true;

@@ -58,6 +58,15 @@ static struct origin *origin_of(struct service *s, uint64_t node, uint64_t term,
     return o;
 }
 
+int forward_propose(struct service *s, uint64_t term, void *payload,
+                    uint32_t size)
+{
+    if (s->old_node != 0 && proposal_has_flag(payload, size, COMMAND_NEW)) {
+        return ERR_VERSION;
+    }
+    return replica_propose(s->replica, term, payload, size);
+}
+
 /* Validate a forwarded payload, and propose a copy with the clock of this
  * leader. */
 static int propose_forwarded(struct service *s, const struct wire_message *m)
@@ -88,8 +97,7 @@ static int propose_forwarded(struct service *s, const struct wire_message *m)
     memcpy(payload, body.data, body.size);
     proposal_set_clock(payload, (uint32_t)body.size,
                        replica_leader_clock(s->replica));
-    rv = replica_propose(s->replica, m->as.forward.term, payload,
-                         (uint32_t)body.size);
+    rv = forward_propose(s, m->as.forward.term, payload, (uint32_t)body.size);
     block_unref(payload);
     return rv == ERR_NOMEM ? ERR_BUSY : rv;
 }

@@ -20,6 +20,13 @@
 
 enum { ANSWER_MS = 500 }; /* ask again without an answer for this long */
 
+static int change_member(struct service *s, const struct member_change *change,
+                         struct err_info *info)
+{
+    return s->old_node != 0 ? err_set(info, ERR_VERSION, SERVICE_OLD_NODE)
+                            : replica_change_member(s->replica, change, info);
+}
+
 /* ---- the node that was asked by a client ---- */
 
 /* Take the leader's answer. The text of a refusal is kept for the time limit.
@@ -92,9 +99,10 @@ static void member_poll(struct operation *o)
         expire(o);
         return;
     }
-    if (leader == s->self_id) {
+    /* An old leader would not answer. */
+    if (leader == s->self_id || s->old_node != 0) {
         struct err_info info = {0, ""};
-        int rv = replica_change_member(s->replica, &m->change, &info);
+        int rv = change_member(s, &m->change, &info);
         struct bytes text = {(const uint8_t *)info.message,
                              strlen(info.message)};
         answered(o, rv, text);
@@ -187,10 +195,9 @@ static void receive_question(struct service *s, const struct wire_message *m)
     reply.type = WIRE_MEMBER_RESULT;
     reply.as.member.request_id = m->as.member.request_id;
     reply.as.member.term = m->as.member.term;
-    reply.as.member.status =
-        m->as.member.term == replica_term(s->replica)
-            ? replica_change_member(s->replica, &change, &info)
-            : ERR_NOTLEADER;
+    reply.as.member.status = m->as.member.term == replica_term(s->replica)
+                                 ? change_member(s, &change, &info)
+                                 : ERR_NOTLEADER;
     size = strlen(info.message);
     body = block_new(size + 1);
     if (body == NULL) {

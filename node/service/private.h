@@ -349,6 +349,7 @@ struct service {
     void *local_ctx;
     bool drained, stopping;
     char refusal[ERR_MESSAGE_MAX]; /* see service_refuse_clients */
+    uint64_t old_node;             /* see service_set_old_node */
     bool held;           /* between service_hold and service_release */
     uint64_t retry_ms;   /* UINT64_MAX: not armed */
     uint64_t steps_used; /* since service_timer; see SERVICE_STEP_BUDGET */
@@ -611,6 +612,12 @@ void forward_peer(struct service *s, uint64_t id);
 /* Whether a refusal is final: the same write would be refused again, but a
  * later one may be accepted. */
 bool forward_is_final(int status);
+/* As replica_propose. Errors: also ERR_VERSION, a node could not apply it. */
+int forward_propose(struct service *s, uint64_t term, void *payload,
+                    uint32_t size);
+#define SERVICE_OLD_NODE                                                       \
+    "a node runs an older version without this command; upgrade all nodes "    \
+    "first"
 /* Send a message about the write `id`. body is a borrowed block, or NULL. */
 bool forward_send(struct service *s, uint64_t to, enum wire_type type,
                   uint64_t id, uint64_t term, int status, void *body,

@@ -52,6 +52,11 @@ void service_configure(struct service *s, const struct service_options *o)
     request_limit_all(s);
 }
 
+void service_set_old_node(struct service *s, uint64_t id)
+{
+    s->old_node = id;
+}
+
 void service_refuse_clients(struct service *s, const char *reason)
 {
     if (strcmp(s->refusal, reason) != 0) {

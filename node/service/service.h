@@ -85,6 +85,10 @@ void service_configure(struct service *s, const struct service_options *o);
  * because the node does not belong to it. "": accept them. */
 void service_refuse_clients(struct service *s, const char *reason);
 
+/* Name a node that runs the previous release; 0: none does. While there is one,
+ * writes with COMMAND_NEW and changes of the members are refused. */
+void service_set_old_node(struct service *s, uint64_t id);
+
 /* Delay what requests and events make possible until service_release, so that
  * many of them cost little more than one. Calls do not nest. */
 void service_hold(struct service *s);

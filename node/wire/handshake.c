@@ -54,18 +54,20 @@ static void get_text(struct byte_reader *r, char *out, size_t size_max)
 }
 
 /* Complete a message whose body ends at w->at. */
-static size_t seal(uint8_t *out, const char *magic, struct byte_writer *w)
+static size_t seal(uint8_t *out, const char *magic, bool is_old,
+                   struct byte_writer *w)
 {
+    uint16_t version = is_old ? WIRE_VERSION_OLD : WIRE_VERSION;
     const uint8_t *body = out + HANDSHAKE_HEADER_SIZE;
     size_t size = (size_t)(w->at - body);
     struct byte_writer h =
         byte_writer(out + MAGIC_SIZE, HANDSHAKE_HEADER_SIZE - MAGIC_SIZE);
 
     memcpy(out, magic, MAGIC_SIZE);
-    byte_put_u16(&h, WIRE_VERSION);
+    byte_put_u16(&h, version);
     byte_put_u16(&h, (uint16_t)size);
     byte_put_u32(&h, 0);
-    byte_put_u64(&h, checksum(body, size, WIRE_VERSION));
+    byte_put_u64(&h, checksum(body, size, version));
     return HANDSHAKE_HEADER_SIZE + size;
 }
 
@@ -80,7 +82,9 @@ static void put_id(struct byte_writer *w, const struct handshake_node *node)
 static void put_addresses(struct byte_writer *w,
                           const struct handshake_node *node)
 {
-    byte_put_u64(w, node->configuration);
+    if (!node->is_old) {
+        byte_put_u64(w, node->configuration);
+    }
     put_text(w, node->client_address);
     put_text(w, node->peer_address);
 }
@@ -102,7 +106,7 @@ static void get_id(struct byte_reader *r, struct handshake_node *node)
 
 static void get_addresses(struct byte_reader *r, struct handshake_node *node)
 {
-    node->configuration = byte_get_u64(r);
+    node->configuration = node->is_old ? 1 : byte_get_u64(r);
     get_text(r, node->client_address, ADDRESS_TEXT_MAX);
     get_text(r, node->peer_address, ADDRESS_TEXT_MAX);
 }
@@ -117,7 +121,7 @@ size_t hello_encode(const struct hello *h, uint8_t out[HANDSHAKE_MAX])
     byte_put(&w, h->from.instance, sizeof h->from.instance);
     byte_put_u8(&w, (uint8_t)h->lane);
     put_addresses(&w, &h->from);
-    return seal(out, hello_magic, &w);
+    return seal(out, hello_magic, h->from.is_old, &w);
 }
 
 size_t welcome_encode(const struct welcome *m, uint8_t out[HANDSHAKE_MAX])
@@ -130,12 +134,12 @@ size_t welcome_encode(const struct welcome *m, uint8_t out[HANDSHAKE_MAX])
     byte_put_u16(&w, (uint16_t)m->reason);
     put_addresses(&w, &m->from);
     put_text(&w, m->text);
-    return seal(out, welcome_magic, &w);
+    return seal(out, welcome_magic, m->from.is_old, &w);
 }
 
 /* Check the header. Sets *body if the message is complete. */
 static int open_message(const uint8_t *data, size_t size, const char *magic,
-                        struct byte_reader *body, size_t *used,
+                        struct byte_reader *body, bool *is_old, size_t *used,
                         struct err_info *info)
 {
     struct byte_reader r = byte_reader(data, size);
@@ -156,7 +160,7 @@ static int open_message(const uint8_t *data, size_t size, const char *magic,
     if (r.failed) {
         return ERR_AGAIN;
     }
-    if (version != WIRE_VERSION) {
+    if (version != WIRE_VERSION && version != WIRE_VERSION_OLD) {
         return err_set(info, ERR_VERSION,
                        "peer protocol version %u, this node speaks %u", version,
                        (unsigned)WIRE_VERSION);
@@ -171,6 +175,7 @@ static int open_message(const uint8_t *data, size_t size, const char *magic,
         return err_set(info, ERR_PROTOCOL, "handshake checksum differs");
     }
     *body = byte_reader(r.at, body_size);
+    *is_old = version == WIRE_VERSION_OLD;
     *used = HANDSHAKE_HEADER_SIZE + body_size;
     return 0;
 }
@@ -179,14 +184,14 @@ int hello_decode(const uint8_t *data, size_t size, struct hello *out,
                  size_t *used, struct err_info *info)
 {
     struct byte_reader r;
-    struct hello h;
+    struct hello h = {0};
     unsigned lane;
-    int rc = open_message(data, size, hello_magic, &r, used, info);
+    int rc =
+        open_message(data, size, hello_magic, &r, &h.from.is_old, used, info);
 
     if (rc != 0) {
         return rc;
     }
-    memset(&h, 0, sizeof h);
     get_id(&r, &h.from);
     h.to = byte_get_u64(&r);
     get_array(&r, h.from.instance, sizeof h.from.instance);
@@ -205,13 +210,13 @@ int welcome_decode(const uint8_t *data, size_t size, struct welcome *out,
                    size_t *used, struct err_info *info)
 {
     struct byte_reader r;
-    struct welcome w;
-    int rc = open_message(data, size, welcome_magic, &r, used, info);
+    struct welcome w = {0};
+    int rc =
+        open_message(data, size, welcome_magic, &r, &w.from.is_old, used, info);
 
     if (rc != 0) {
         return rc;
     }
-    memset(&w, 0, sizeof w);
     get_id(&r, &w.from);
     get_array(&r, w.from.instance, sizeof w.from.instance);
     w.reason = byte_get_u16(&r);

@@ -17,6 +17,10 @@
  * The first 24 bytes are the same in all versions, so that nodes can report a
  * version that differs. Pure: no I/O.
  *
+ * For rolling upgrades, a hello of WIRE_VERSION_OLD is answered in that
+ * version, and a hello that is refused in it is repeated in it. It lacks the
+ * configuration, which is 1: that release cannot change the members.
+ *
  * The instance id is created with the data directory. A node that returns with
  * another one has lost its data, votes and acknowledged entries included, so it
  * is refused (docs/LIBRAFT.md, B16).
@@ -70,6 +74,7 @@ struct handshake_node {
     uint64_t configuration;
     char client_address[ADDRESS_TEXT_MAX + 1];
     char peer_address[ADDRESS_TEXT_MAX + 1];
+    bool is_old; /* its message has WIRE_VERSION_OLD */
 };
 
 struct hello {
@@ -79,7 +84,7 @@ struct hello {
 };
 
 struct welcome {
-    struct handshake_node from; /* zeros in a refusal */
+    struct handshake_node from; /* a refusal has only is_old */
     unsigned reason; /* enum handshake_reason; later versions may add some */
     char text[HANDSHAKE_TEXT_MAX + 1];
 };

@@ -20,7 +20,8 @@
 #include "snapshot/snapshot.h"
 
 enum {
-    WIRE_VERSION = 2, /* of this format; part of the handshake */
+    WIRE_VERSION = 2,     /* of this format; part of the handshake */
+    WIRE_VERSION_OLD = 1, /* of the previous release; still accepted */
     WIRE_HEAD_MAX = 128,
     WIRE_FRAME_MAX = 32 * 1024 * 1024, /* one message, in bytes */
     WIRE_ENTRIES_MAX = 65536,          /* entries of one AppendEntries */

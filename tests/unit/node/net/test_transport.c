@@ -253,6 +253,65 @@ static void test_transport_two_nodes_without_data_stay_apart(void **state)
     close_sides(&loop, &a, &b);
 }
 
+/* Accept a connection and answer its hello as node 2 of the previous release.
+ * Returns the socket. */
+static int answer_as_old(uv_loop_t *loop, int listener)
+{
+    struct welcome w = {.from = {.id = 2, .is_old = true}};
+    uint8_t data[HANDSHAKE_MAX];
+    struct hello h;
+    size_t size;
+    ssize_t n;
+    int fd;
+
+    while ((fd = accept(listener, NULL, NULL)) < 0) {
+        uv_run(loop, UV_RUN_NOWAIT);
+    }
+    while ((n = recv(fd, data, sizeof data, MSG_DONTWAIT)) < 0) {
+        uv_run(loop, UV_RUN_NOWAIT);
+    }
+    assert_int_equal(hello_decode(data, (size_t)n, &h, &size, NULL), 0);
+    w.reason = h.from.is_old ? HANDSHAKE_ACCEPTED : HANDSHAKE_VERSION;
+    size = welcome_encode(&w, data);
+    assert_int_equal(write(fd, data, size), size);
+    return fd;
+}
+
+static void test_transport_old_peer_is_reported_until_upgraded(void **state)
+{
+    int listener, fds[2 * WIRE_N_LANES];
+    struct side a, b;
+    uv_loop_t loop, later;
+
+    (void)state;
+    assert_int_equal(uv_loop_init(&loop), 0);
+    assert_int_equal(uv_loop_init(&later), 0);
+    open_side(&loop, &a, 1, 1);
+    open_side(&later, &b, 2, 1);
+    assert_int_equal(uv_fileno((uv_handle_t *)&b.t->listener, &listener), 0);
+    assert_int_equal(transport_set_peer(a.t, 2, b.address), 0);
+    b.t->self.instance[0] = 0;
+    for (int i = 0; i < 2 * WIRE_N_LANES; i++) {
+        fds[i] = answer_as_old(&loop, listener);
+    }
+    while (transport_old_peer(a.t) != 2) {
+        uv_run(&loop, UV_RUN_ONCE);
+    }
+    for (int i = 0; i < 2 * WIRE_N_LANES; i++) {
+        close(fds[i]);
+    }
+    assert_int_equal(transport_set_peer(b.t, 1, a.address), 0);
+    while (!a.connected || !b.connected) {
+        uv_run(&loop, UV_RUN_NOWAIT);
+        uv_run(&later, UV_RUN_NOWAIT);
+    }
+    assert_int_equal(transport_old_peer(a.t), 0);
+    assert_int_equal(transport_old_peer(b.t), 0);
+    close_sides(&loop, &a, &b);
+    uv_run(&later, UV_RUN_DEFAULT);
+    assert_int_equal(uv_loop_close(&later), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -261,6 +320,7 @@ int main(void)
         cmocka_unit_test(test_transport_node_with_newer_configuration_is_added),
         cmocka_unit_test(test_transport_node_without_data_waits),
         cmocka_unit_test(test_transport_two_nodes_without_data_stay_apart),
+        cmocka_unit_test(test_transport_old_peer_is_reported_until_upgraded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

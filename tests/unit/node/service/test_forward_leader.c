@@ -268,6 +268,26 @@ test_forward_leader_exec_above_the_memory_limit_is_aborted(void **state)
         "when used memory > 'maxmemory'.\r\n");
 }
 
+static void test_forward_new_command_with_an_old_node_is_rejected(void **state)
+{
+    static const char refused[] = "-ERR " SERVICE_OLD_NODE "\r\n";
+    struct node *l = open_leader(state), *f = open_follower(state);
+    service_set_old_node(l->service, 3);
+    submit(f->a, "BITOP NOT a b");
+    deliver(f, 0, l);
+    deliver(l, 0, f);
+    expect(f->a, refused);
+    run(l->a, "BITOP NOT a b", refused);
+    multi(l->a, "SET a 1");
+    say(l->a, "LCS a b", QUEUED);
+    run(l->a, "EXEC", refused);
+    assert_int_equal(l->replica.n_entries, 0);
+    run(l->a, "SET a 1", OK);
+    run(l->a, "LCS a a LEN", ":1\r\n");
+    service_set_old_node(l->service, 0);
+    run(l->a, "BITOP NOT b a", ":1\r\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -281,6 +301,7 @@ int main(void)
         TEST(test_forward_of_strange_proposals_is_refused),
         TEST(test_forward_many_origins_are_told_apart),
         TEST(test_forward_leader_writes_its_clock),
+        TEST(test_forward_new_command_with_an_old_node_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -226,6 +226,24 @@ static void test_handshake_check_names_the_command_for_a_new_node(void **state)
     judge(&other, 0, &lost, "'concordctl member replace 2'");
 }
 
+static void test_handshake_version_1_round_trips(void **state)
+{
+    uint8_t data[HANDSHAKE_MAX];
+    struct welcome w;
+    struct hello h;
+    size_t size, used;
+    const uint8_t *old = golden_read(__FILE__, "frame-v1-hello", &size);
+
+    (void)state;
+    assert_int_equal(hello_decode(old, size, &h, &used, NULL), 0);
+    assert_int_equal(h.from.configuration, 1);
+    assert_string_equal(h.from.peer_address, "host:2");
+    golden_check(__FILE__, "frame-v1-hello", data, hello_encode(&h, data));
+    old = golden_read(__FILE__, "frame-v1-welcome", &size);
+    assert_int_equal(welcome_decode(old, size, &w, &used, NULL), 0);
+    golden_check(__FILE__, "frame-v1-welcome", data, welcome_encode(&w, data));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -240,6 +258,7 @@ int main(void)
         cmocka_unit_test(test_handshake_refusal_reports_the_reason),
         cmocka_unit_test(test_handshake_check_newer_configuration_is_accepted),
         cmocka_unit_test(test_handshake_check_names_the_command_for_a_new_node),
+        cmocka_unit_test(test_handshake_version_1_round_trips),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
