@@ -65,6 +65,7 @@ set(fuzz_libs_wire node_wire)
 set(fuzz_libs_raftlog raftlog sim_disk)
 set(fuzz_libs_record cli_data)
 set(fuzz_libs_rdb cli_data)
+set(fuzz_libs_http node_net)
 set(fuzz_libs_log_walk cli_inspect)
 set(fuzz_libs_data_dir node_daemon)
 set(fuzz_libs_persist persist raftlog snapshot sim_disk)
@@ -146,6 +147,11 @@ add_test(NAME cluster/environment
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/cluster/environment.py
                  $<TARGET_FILE:concordkv>)
 set_tests_properties(cluster/environment PROPERTIES LABELS cluster TIMEOUT 300
+                     RESOURCE_LOCK cluster)
+add_test(NAME cluster/monitoring
+         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/cluster/monitoring.py
+                 $<TARGET_FILE:concordkv>)
+set_tests_properties(cluster/monitoring PROPERTIES LABELS cluster TIMEOUT 300
                      RESOURCE_LOCK cluster)
 add_test(NAME cluster/bench
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/cluster/bench.py

@@ -27,6 +27,7 @@ struct config {
     char initial_cluster[CONFIG_TEXT_MAX];
     char listen_client[ADDRESS_TEXT_MAX + 1];
     char listen_peer[ADDRESS_TEXT_MAX + 1];
+    char listen_http[ADDRESS_TEXT_MAX + 1];
     char advertise_client[ADDRESS_TEXT_MAX + 1];
     char advertise_peer[ADDRESS_TEXT_MAX + 1];
     char log_level[8];

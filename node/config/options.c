@@ -56,6 +56,9 @@ const struct config_option config_options[] = {
              "Accept clients (Redis protocol) on this address.")},
     {ADDRESS(START, "listen-peer", listen_peer, "127.0.0.1:7379",
              "Accept the other nodes on this address.")},
+    {ADDRESS(START, "listen-http", listen_http, "",
+             "Serve /metrics, /livez and /readyz on this address, without "
+             "authentication or TLS. Empty disables.")},
     {ADDRESS(START, "advertise-client", advertise_client, "",
              "Set the address at which clients reach this node. Empty takes "
              "listen-client; if that is 0.0.0.0 or [::], its port with the "

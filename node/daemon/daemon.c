@@ -129,6 +129,10 @@ static void close_handles(struct daemon *d)
     if (d->log_poll.data != NULL) {
         uv_close((uv_handle_t *)&d->log_poll, NULL);
     }
+    if (d->http != NULL) {
+        http_close(d->http);
+        d->http = NULL;
+    }
     if (d->server != NULL) {
         server_close(d->server);
         d->server = NULL;
@@ -313,6 +317,9 @@ static int open_all(struct daemon *d, struct config *config,
     }
     if (rc == 0) {
         rc = open_server(d, info);
+    }
+    if (rc == 0) {
+        rc = daemon_open_http(d, info);
     }
     if (rc == 0) {
         rc = data_dir_open(config, &d->self, &d->lock, info);

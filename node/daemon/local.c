@@ -82,8 +82,15 @@ static void fill_process(struct daemon *d, uint64_t leader,
 static void fill_membership(struct daemon *d, struct info_process *p)
 {
     struct replica_status status;
+    struct transport_peer peer;
 
     replica_status(d->replica, &status);
+    for (unsigned i = 0; transport_get_peer(d->transport, i, &peer); i++) {
+        for (unsigned k = 0; k < status.n_servers; k++) {
+            p->connected[k] |=
+                status.servers[k].id == peer.id && peer.connected;
+        }
+    }
     p->standing = daemon_standing(d, &status);
     p->refusal = p->standing != NULL ? transport_refusal(d->transport) : NULL;
     while (p->n_waiting < CLUSTER_MEMBERS_MAX &&
@@ -93,13 +100,19 @@ static void fill_membership(struct daemon *d, struct info_process *p)
     }
 }
 
+void daemon_describe(struct daemon *d, struct info_process *out)
+{
+    fill_process(d, replica_leader(d->replica), out);
+    fill_membership(d, out);
+    out->ready = daemon_unready(d) == NULL;
+}
+
 static void info_command(struct daemon *d, uint32_t argc,
                          const struct bytes *argv, struct buffer *reply)
 {
     struct info_process process;
 
-    fill_process(d, replica_leader(d->replica), &process);
-    fill_membership(d, &process);
+    daemon_describe(d, &process);
     service_info(d->service, &process, argc, argv, reply);
 }
 

@@ -7,6 +7,7 @@
 #include "node/daemon/daemon.h"
 #include "node/daemon/peer_book.h"
 #include "node/replica/replica.h"
+#include "node/net/http.h"
 #include "node/net/server.h"
 #include "node/service/service.h"
 #include "node/net/transport.h"
@@ -46,6 +47,7 @@ struct daemon {
     struct service *service;
     struct transport *transport;
     struct server *server;
+    struct http *http;   /* NULL: no --listen-http */
     uv_timer_t deadline; /* of replica and service */
     uint64_t deadline_ms;
     uv_timer_t tick;
@@ -80,6 +82,15 @@ void daemon_local(void *ctx, const struct command *command, bool resp3,
 
 /* The client address of a node, borrowed; "": unknown. ctx is the daemon. */
 const char *daemon_client_address(void *ctx, uint64_t id);
+
+/* Get the facts for INFO and metrics, valid in this loop callback. */
+void daemon_describe(struct daemon *d, struct info_process *out);
+
+/* pages.c */
+/* Serve --listen-http, if it is set. Errors: as http_open and http_listen. */
+int daemon_open_http(struct daemon *d, struct err_info *info);
+/* Why clients should use another node, as "token: text"; NULL: it is ready. */
+const char *daemon_unready(struct daemon *d);
 
 /* peers.c */
 void daemon_peers_load(struct daemon *d);

@@ -144,6 +144,7 @@ static void handle_entries(struct replica *r, const struct raft_event *event,
     }
     if (raft_state(&r->raft) == RAFT_LEADER) {
         r->driver.last_submitted = first + n - 1;
+        lag_appended(r, r->driver.last_submitted);
         if (r->driver.own_term_index == 0) {
             r->driver.own_term_index = first;
         }

@@ -141,6 +141,7 @@ static void receive_raft(struct replica *r, struct wire_message *m, void *block)
 
     raft->server_address = peer != NULL ? peer->address : "";
     outbound_set_request(r, raft);
+    lag_received(r, raft);
     if (filter_message(r, raft)) {
         if (raft->type == RAFT_INSTALL_SNAPSHOT) {
             receive_snapshot(r, m, block);
@@ -430,6 +431,8 @@ void replica_status(struct replica *r, struct replica_status *out)
     out->install_bytes_total = snapshot.install_bytes_total;
     out->snapshot_slice_us_max = snapshot.slice_us_max;
     out->accepts = replica_accepts(r);
+    out->lagging = lag_is_high(r);
+    out->lag_us = &r->lag.acknowledged_us;
     out->memory_max = r->options.memory_max;
     out->n_elections_started = r->driver.n_elections_started;
     out->n_elections_won = r->driver.n_elections_won;
@@ -510,6 +513,7 @@ void replica_reset_stats(struct replica *r)
     raftlog_reset_latency(r->log);
     snapshots_reset_stats(r->snapshots);
     driver_reset_stats(r);
+    lag_reset_stats(r);
     r->n_dropped_frames = 0;
 }
 

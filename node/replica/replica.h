@@ -203,7 +203,9 @@ struct replica_status {
     bool installing;
     uint64_t install_bytes_done, install_bytes_total;
     uint64_t snapshot_slice_us_max;
-    bool accepts; /* proposals */
+    bool accepts;                   /* proposals */
+    bool lagging;                   /* see lag.h */
+    const struct histogram *lag_us; /* of followers; owned by the replica */
     uint64_t memory_max;
     uint64_t n_elections_started, n_elections_won;
     /* Why this node last transferred leadership, or does now: none, request,

@@ -14,6 +14,7 @@
 #include "node/replica/expiry.h"
 #include "node/replica/inspect.h"
 #include "node/replica/install.h"
+#include "node/replica/lag.h"
 #include "node/replica/leader_loss.h"
 #include "node/replica/leader_transfer.h"
 #include "node/replica/membership.h"
@@ -40,6 +41,7 @@ struct replica_peer {
     struct outbound_queue outbound;
     struct leader_loss_report loss;
     struct voting_log_end log_end;
+    struct lag_sample lag_sample;
 };
 
 /* Entries first.. that raftlog_open has read, for RAFT_START. */
@@ -78,6 +80,7 @@ struct replica {
     struct leader_loss loss;
     struct voting voting;
     struct install install;
+    struct lag lag;
 };
 
 /* ---- replica.c ---- */

@@ -82,20 +82,27 @@ void buffer_append(struct buffer *b, const void *data, size_t size)
 void buffer_printf(struct buffer *b, const char *format, ...)
 {
     va_list args;
+
+    va_start(args, format);
+    buffer_vprintf(b, format, args);
+    va_end(args);
+}
+
+void buffer_vprintf(struct buffer *b, const char *format, va_list args)
+{
+    va_list copy;
     uint8_t *room;
     int n;
 
-    va_start(args, format);
-    n = vsnprintf(NULL, 0, format, args);
-    va_end(args);
+    va_copy(copy, args);
+    n = vsnprintf(NULL, 0, format, copy);
+    va_end(copy);
     room = n < 0 ? NULL : buffer_reserve(b, (size_t)n + 1);
     if (room == NULL) {
         b->failed = true;
         return;
     }
-    va_start(args, format);
     (void)vsnprintf((char *)room, (size_t)n + 1, format, args);
-    va_end(args);
     b->end += (size_t)n;
 }
 

@@ -5,6 +5,7 @@
 #ifndef NODE_RESP_BUFFER_H
 #define NODE_RESP_BUFFER_H
 
+#include <stdarg.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -35,6 +36,8 @@ void buffer_commit(struct buffer *b, size_t size);
 void buffer_append(struct buffer *b, const void *data, size_t size);
 void buffer_printf(struct buffer *b, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+void buffer_vprintf(struct buffer *b, const char *format, va_list args)
+    __attribute__((format(printf, 2, 0)));
 void buffer_consume(struct buffer *b, size_t size);
 /* Drop all but the first size bytes. */
 void buffer_truncate(struct buffer *b, size_t size);

@@ -1,4 +1,5 @@
-/* Writes the reply of INFO: "field:value" lines in sections, as in Redis.
+/* Writes the reply of INFO: "field:value" lines in sections, as in Redis. Also
+ * writes the metrics, which are mostly the same numbers.
  *
  * All input comes from struct info_facts. Field names are a public interface
  * that concordctl and the tests read: an existing field keeps its name and
@@ -47,6 +48,8 @@ struct info_process {
     const char *standing, *refusal;
     unsigned n_waiting; /* nodes that wait to be added */
     struct cluster_member waiting[CLUSTER_MEMBERS_MAX];
+    bool connected[CLUSTER_MEMBERS_MAX]; /* of replica_status.servers */
+    bool ready;                          /* see daemon_unready */
 };
 
 struct info_facts {
@@ -73,5 +76,7 @@ struct info_facts {
  * sections are ignored, as in Redis. */
 void info_reply(const struct info_facts *facts, uint32_t argc,
                 const struct bytes *argv, struct buffer *reply);
+/* Append the metrics in Prometheus' text format. */
+void info_metrics(const struct info_facts *facts, struct buffer *text);
 
 #endif

@@ -375,8 +375,10 @@ struct service_calls *service_calls(struct service *s,
     return &s->calls[command - command_table(&n)];
 }
 
-void service_info(struct service *s, const struct info_process *process,
-                  uint32_t argc, const struct bytes *argv, struct buffer *reply)
+/* Write INFO, or the metrics if argv is NULL. */
+static void describe(struct service *s, const struct info_process *process,
+                     uint32_t argc, const struct bytes *argv,
+                     struct buffer *reply)
 {
     struct service_stats stats;
     struct replica_status status;
@@ -408,5 +410,21 @@ void service_info(struct service *s, const struct info_process *process,
         facts.state_hash = store_hash(store);
         facts.store_bytes = store_memory(store);
     }
-    info_reply(&facts, argc, argv, reply);
+    if (argv != NULL) {
+        info_reply(&facts, argc, argv, reply);
+    } else {
+        info_metrics(&facts, reply);
+    }
+}
+
+void service_info(struct service *s, const struct info_process *process,
+                  uint32_t argc, const struct bytes *argv, struct buffer *reply)
+{
+    describe(s, process, argc, argv, reply);
+}
+
+void service_metrics(struct service *s, const struct info_process *process,
+                     struct buffer *text)
+{
+    describe(s, process, 0, NULL, text);
 }

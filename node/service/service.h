@@ -162,5 +162,8 @@ void service_reset_stats(struct service *s);
 void service_info(struct service *s, const struct info_process *process,
                   uint32_t argc, const struct bytes *argv,
                   struct buffer *reply);
+/* Append the metrics in Prometheus' text format. */
+void service_metrics(struct service *s, const struct info_process *process,
+                     struct buffer *text);
 
 #endif

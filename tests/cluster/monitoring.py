@@ -1,0 +1,164 @@
+#!/usr/bin/env python3
+"""--listen-http of a real cluster, for Prometheus, probes and hostile clients.
+Argument: concordkv."""
+import contextlib
+import http.client
+import os
+import random
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+
+PROGRAM = sys.argv.pop(1)
+WAIT_S = 30
+CONNECTIONS_MAX = 16
+# Its own address, so that no port is in use.
+HOST = f'127.{random.randrange(1, 255)}.{random.randrange(255)}.1'
+CLIENT, PEER, HTTP = 18100, 18110, 18120  # plus the id
+
+
+def wait_for(condition):
+    end = time.monotonic() + WAIT_S
+    while time.monotonic() < end:
+        with contextlib.suppress(ConnectionError):
+            if condition():
+                return
+        time.sleep(0.02)
+    raise TimeoutError
+
+
+def connect(port):
+    return socket.create_connection((HOST, port), WAIT_S)
+
+
+def exchange(port, request):
+    """Everything that is received until the node closes the connection."""
+    reply = b''
+    with connect(port) as s, contextlib.suppress(ConnectionError):
+        s.sendall(request)
+        while part := s.recv(65536):
+            reply += part
+    return reply
+
+
+def ask(node, line):
+    return exchange(CLIENT + node, f'{line}\r\nQUIT\r\n'.encode()).decode()
+
+
+def get(node, path, method='GET'):
+    with contextlib.closing(
+            http.client.HTTPConnection(HOST, HTTP + node, WAIT_S)) as c:
+        c.request(method, path)
+        reply = c.getresponse()
+        return reply.status, reply.read().decode()
+
+
+def metrics(node):
+    pairs = [line.removeprefix('concordkv_').split(' ') for line in
+             get(node, '/metrics')[1].splitlines() if line[0] != '#']
+    assert len(dict(pairs)) == len(pairs), 'a series is repeated'
+    return {name: float(value) for name, value in pairs}
+
+
+class Monitoring(unittest.TestCase):
+    @classmethod
+    def command(cls, node):
+        return [PROGRAM, '--id', str(node), '--data-dir', f'{cls.dir}/{node}',
+                '--initial-cluster', f'1={HOST}:{PEER + 1},2={HOST}:{PEER + 2}',
+                '--listen-client', f'{HOST}:{CLIENT + node}',
+                '--listen-peer', f'{HOST}:{PEER + node}',
+                '--listen-http', f'{HOST}:{HTTP + node}',
+                '--segment-bytes', '1m', '--log-level', 'error']
+
+    @classmethod
+    def start(cls, *nodes):
+        for node in nodes:
+            cls.nodes[node] = subprocess.Popen(cls.command(node))
+            cls.addClassCleanup(cls.nodes[node].kill)
+        wait_for(lambda: get(1, '/readyz') == get(2, '/readyz') == (200, 'ok\n'))
+
+    @classmethod
+    def stop(cls, node):
+        cls.nodes[node].terminate()
+        assert cls.nodes[node].wait(WAIT_S) == 0
+
+    @classmethod
+    def setUpClass(cls):
+        cls.dir = cls.enterClassContext(tempfile.TemporaryDirectory())
+        cls.nodes = {}
+        cls.start(1, 2)
+
+    @classmethod
+    def tearDownClass(cls):
+        with connect(HTTP + 1):  # does not delay the stop
+            cls.stop(1)
+        cls.stop(2)
+
+    def test_metrics_count_requests(self):
+        before = metrics(1)
+        ask(1, 'SET a 1\r\nSET b 2\r\nGET a')
+        after = metrics(1)
+        for name, n in {'requests_total{kind="write"}': 2, 'keys': 2,
+                        'request_duration_seconds_count{kind="write"}': 2,
+                        'request_duration_seconds_count{kind="read"}': 1,
+                        'commands_total{command="get"}': 1}.items():
+            self.assertEqual(after[name] - before.get(name, 0), n, name)
+        self.assertEqual(after['peer_connected{peer="2"}'], 1)
+        lag = 'replication_lag_seconds_count'
+        self.assertGreater(after[lag] + metrics(2)[lag], 0)
+
+    def test_metrics_pass_promtool(self):
+        for node in self.nodes:
+            subprocess.run(['promtool', 'check', 'metrics'], check=True,
+                           input=get(node, '/metrics')[1], text=True)
+
+    def test_pages_show_no_data(self):
+        ask(1, 'CLIENT SETNAME secret\r\nSET secret secret\r\nsecret')
+        for path in '/metrics', '/livez', '/readyz', '/secret':
+            page = get(1, path)[1]
+            for text in 'secret', self.dir, HOST:
+                self.assertNotIn(text, page)
+
+    def test_node_without_majority_is_live_and_not_ready(self):
+        self.stop(2)
+        wait_for(lambda: get(1, '/readyz')[1].startswith('no_leader: '))
+        self.assertEqual(get(1, '/readyz', 'HEAD'), (503, ''))
+        self.assertEqual(get(1, '/livez?verbose'), (200, 'ok\n'))
+        self.assertEqual(metrics(1)['ready'], 0)
+        self.assertEqual(metrics(1)['peer_connected{peer="2"}'], 0)
+        self.start(2)
+
+    def test_port_in_use_is_reported(self):
+        command = self.command(3)
+        command[command.index('--listen-http') + 1] = f'{HOST}:{HTTP + 1}'
+        result = subprocess.run(command, capture_output=True, timeout=WAIT_S)
+        self.assertIn(b'--listen-http: cannot listen', result.stderr)
+        self.assertFalse(os.path.exists(f'{self.dir}/3'))
+
+    def test_hostile_requests_are_rejected(self):
+        self.assertEqual(get(1, '/../identity')[0], 404)
+        self.assertEqual(get(1, '/metrics', 'POST')[0], 405)
+        head = b'GET /metrics HTTP/1.1\r\nHost: a\r\n'
+        for request in (b'GET /' + b'a' * 10**6, head + b'A: b\r\n' * 10**5,
+                        head + b'Cookie: ' + b'a=b;' * 3000 + b'\r\n\r\n',
+                        b'\r\n' * 10**5, random.Random(1).randbytes(10**5),
+                        b'*2\r\n$3\r\nGET\r\n$1\r\na\r\n',
+                        b'PUT / HTTP/1.0\r\nContent-Length: 9999999999\r\n\r\n'):
+            self.assertNotIn(b' 200 ', exchange(HTTP + 1, request)[:20])
+        pipeline = exchange(HTTP + 1, (head + b'\r\n') * 100)
+        self.assertEqual(pipeline.count(b'HTTP/1.1 200'), 1)
+
+    def test_idle_connections_are_limited_and_lock_nobody_out(self):
+        files = f'/proc/{self.nodes[1].pid}/fd'
+        before = len(os.listdir(files))
+        for _ in range(10 * CONNECTIONS_MAX):
+            self.enterContext(connect(HTTP + 1)).sendall(b'GET /met')
+        self.assertEqual(get(1, '/livez'), (200, 'ok\n'))
+        self.assertLess(len(os.listdir(files)), before + 2 * CONNECTIONS_MAX)
+        self.assertIn('+PONG', ask(1, 'PING'))
+
+
+unittest.main()
