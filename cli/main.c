@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "cli/cluster/credentials.h"
 #include "cli/local/local.h"
 #include "cli/output/clock.h"
 #include "cli/verb/command_line.h"
@@ -58,6 +59,10 @@ int main(int argc, char **argv)
         if (rc != EXIT_CODE_OK) {
             return rc;
         }
+    }
+    if ((command_line_options(in.verb) & OPTION_CREDENTIALS) != 0 &&
+        credentials_load(&in.options, &info) != 0) {
+        return verb_fail(EXIT_CODE_USAGE, "%s", info.message);
     }
     clock_catch_signals();
     return in.verb->run(&in);

@@ -153,6 +153,10 @@ add_test(NAME cluster/monitoring
                  $<TARGET_FILE:concordkv>)
 set_tests_properties(cluster/monitoring PROPERTIES LABELS cluster TIMEOUT 300
                      RESOURCE_LOCK cluster)
+add_test(NAME cluster/tls
+         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/cluster/tls.py
+                 $<TARGET_FILE:concordctl> $<TARGET_FILE:concordkv>)
+set_tests_properties(cluster/tls PROPERTIES LABELS cluster TIMEOUT 300)
 add_test(NAME cluster/bench
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/cluster/bench.py
                  $<TARGET_FILE:concordkv-bench>)

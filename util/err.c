@@ -57,10 +57,12 @@ int err_set(struct err_info *info, int code, const char *format, ...)
 
 void err_add(struct err_info *info, const char *text)
 {
-    size_t size = strlen(info->message);
+    if (info != NULL) {
+        size_t size = strlen(info->message);
 
-    (void)snprintf(info->message + size, sizeof info->message - size, "%s",
-                   text);
+        (void)snprintf(info->message + size, sizeof info->message - size, "%s",
+                       text);
+    }
 }
 
 int err_from_errno(int errno_value)

@@ -244,6 +244,9 @@ static int try_nodes(struct backup_run *b, struct err_info *info)
     static struct cluster_view view; /* large */
     int rv = err_set(info, ERR_IO, "no node is reachable");
     cluster_view_ask(&view, &b->in->endpoints, CLUSTER_NODE_MS);
+    if (cluster_view_refused(&view, info)) {
+        return ERR_ACCESS;
+    }
     for (int leader = 0; leader < 2; leader++) {
         for (size_t i = 0; i < view.n_nodes && may_retry(rv); i++) {
             const struct cluster_node *n = &view.nodes[i];

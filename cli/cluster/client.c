@@ -80,7 +80,10 @@ static int client_probe(struct conn *conn, const struct endpoint *peer,
     int rc = conn_open(conn, peer, limit, info);
     if (rc == 0) {
         rc = conn_ask_info(conn, limit, out, info);
-        if (rc != 0) {
+        if (conn->lacks_info) {
+            info_parse(out, "");
+            rc = 0;
+        } else if (rc != 0) {
             conn_close(conn);
         }
     }
@@ -104,7 +107,7 @@ static bool client_follow(struct client *c, const struct node_info *follower,
 {
     struct endpoint leader;
     struct node_info said;
-    struct conn conn = {NULL, {{0}, 0}};
+    struct conn conn = {0};
     const char *address = follower->leader_address;
     if (endpoint_parse(&leader, address, strlen(address), NULL) != 0) {
         return false;
@@ -121,23 +124,28 @@ static bool client_follow(struct client *c, const struct node_info *follower,
     return true;
 }
 
-/* Try all endpoints once. Returns whether one is connected. */
+/* Try all endpoints once. Returns whether one is connected. If not, the code of
+ * info is ERR_ACCESS if all that answered have refused access. */
 static bool client_try_all(struct client *c, int64_t deadline_ms,
                            bool take_follower, struct err_info *info)
 {
     bool asked_leader = false;
     bool found = false;
+    bool admitted = false;
+    struct err_info refusal = {0, ""};
     size_t n = c->endpoints.n_items;
     for (size_t i = 0; i < n && !found && !clock_interrupted(); i++) {
         size_t at = (c->first + i) % n;
-        struct conn conn = {NULL, {{0}, 0}};
+        struct conn conn = {0};
         struct node_info said;
         char peer[ENDPOINT_TEXT_MAX];
         bool elsewhere = false;
         if (client_probe(&conn, &c->endpoints.items[at], &said, deadline_ms,
                          info) != 0) {
+            refusal = info->code == ERR_ACCESS ? *info : refusal;
             continue;
         }
+        admitted = true;
         endpoint_format(peer, &c->endpoints.items[at]);
         found = c->direct || said.role == INFO_ROLE_NONE ||
                 said.role == INFO_ROLE_LEADER;
@@ -159,6 +167,11 @@ static bool client_try_all(struct client *c, int64_t deadline_ms,
             client_adopt(c, &conn, &said);
         }
         conn_close(&conn);
+    }
+    if (!admitted && refusal.code != 0) {
+        *info = refusal;
+    } else {
+        info->code = ERR_AGAIN;
     }
     return found;
 }
@@ -209,6 +222,10 @@ int client_connect(struct client *c, int64_t deadline_ms, struct err_info *info)
             }
             continue;
         }
+        if (why.code == ERR_ACCESS) {
+            *info = why;
+            return EXIT_CODE_REFUSED;
+        }
         /* A round that the deadline cut short reports no cause. */
         if (clock_now_ms() < deadline_ms || info->message[0] == '\0') {
             *info = why;
@@ -249,6 +266,9 @@ static int classify_reply(const redisReply *reply, enum client_kind kind,
     }
     err_escape(info->message, sizeof(info->message), reply->str, reply->len);
     info->code = ERR_INVALID;
+    if (conn_access_remedy(reply) != NULL) {
+        err_add(info, conn_access_remedy(reply));
+    }
     if (class == REPLY_NOT_NOW) {
         return -1;
     }

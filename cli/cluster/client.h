@@ -6,7 +6,8 @@
  * next. A follower itself is used only if its leader is unreachable from here
  * (an address inside a container network), or after CLIENT_GRACE_MS: a write
  * forwarded to a leader that has just died would end with an unknown outcome. A
- * plain Redis is used as it is.
+ * plain Redis is used as it is, and so is any node if the user may not call
+ * INFO.
  *
  * Retrying: a read always; a write only if it was certainly not executed (no
  * byte was sent, or the reply was -CLUSTERDOWN or alike). */
@@ -53,7 +54,8 @@ void client_init(struct client *c, const struct endpoint_list *endpoints,
 void client_close(struct client *c);
 
 /* Connect to a usable node, if not connected. Returns an exit code: OK,
- * UNREACHABLE, INTERRUPTED, or REFUSED if there is no such database. */
+ * UNREACHABLE, INTERRUPTED, or REFUSED if access is refused or there is no such
+ * database. */
 int client_connect(struct client *c, int64_t deadline_ms,
                    struct err_info *info);
 

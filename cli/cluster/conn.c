@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "cli/cluster/conn_tls.h"
 #include "cli/output/clock.h"
 
 int conn_fail(const struct conn *c, int code, const char *what, const char *why,
@@ -16,9 +17,47 @@ int conn_fail(const struct conn *c, int code, const char *what, const char *why,
                    endpoint_format(peer, &c->peer), why);
 }
 
+static bool is_error(const redisReply *reply, const char *prefix)
+{
+    return reply->type == REDIS_REPLY_ERROR &&
+           strncmp(reply->str, prefix, strlen(prefix)) == 0;
+}
+
+const char *conn_access_remedy(const redisReply *reply)
+{
+    static const char *const rows[][2] = {
+        {"NOAUTH ", " (set --password-file or CONCORDKV_PASSWORD)"},
+        {"WRONGPASS ", " (check --user and the password)"},
+        {"NOPERM ", " (use another --user, or allow it with ACL SETUSER)"},
+        {"DENIED ", ""}, /* the node names the remedy */
+    };
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        if (is_error(reply, rows[i][0])) {
+            return rows[i][1];
+        }
+    }
+    return NULL;
+}
+
+int conn_fail_reply(const struct conn *c, int code, const char *what,
+                    const redisReply *reply, struct err_info *info)
+{
+    const char *remedy = conn_access_remedy(reply);
+    char shown[200] = "unexpected reply";
+    if (reply->type == REDIS_REPLY_ERROR) {
+        err_escape(shown, sizeof(shown), reply->str, reply->len);
+    }
+    code = conn_fail(c, remedy != NULL ? ERR_ACCESS : code, what, shown, info);
+    if (remedy != NULL) {
+        err_add(info, remedy);
+    }
+    return code;
+}
+
 void conn_close(struct conn *c)
 {
     if (c->redis != NULL) {
+        conn_tls_close(c);
         redisFree(c->redis);
         c->redis = NULL;
     }
@@ -32,6 +71,9 @@ bool conn_is_open(const struct conn *c)
 int conn_write(struct conn *c, const struct iovec *parts, int n_parts,
                size_t *written, struct err_info *info)
 {
+    if (c->ssl != NULL) {
+        return conn_tls_write(c, parts, n_parts, written, info);
+    }
     struct msghdr message;
     memset(&message, 0, sizeof(message));
     message.msg_iov = (struct iovec *)parts;
@@ -52,6 +94,9 @@ int conn_write(struct conn *c, const struct iovec *parts, int n_parts,
 
 int conn_fill(struct conn *c, struct err_info *info)
 {
+    if (c->ssl != NULL) {
+        return conn_tls_fill(c, info);
+    }
     if (redisBufferRead(c->redis) != REDIS_OK) {
         return conn_fail(c, ERR_IO, "lost the connection to", c->redis->errstr,
                          info);
@@ -147,11 +192,8 @@ int conn_ask_info(struct conn *c, int64_t deadline_ms, struct node_info *out,
         return rc;
     }
     if (reply->type != REDIS_REPLY_STRING) {
-        char shown[120] = "unexpected reply";
-        if (reply->type == REDIS_REPLY_ERROR) {
-            err_escape(shown, sizeof(shown), reply->str, reply->len);
-        }
-        rc = conn_fail(c, ERR_PROTOCOL, "INFO rejected by", shown, info);
+        c->lacks_info = is_error(reply, "NOPERM ");
+        rc = conn_fail_reply(c, ERR_PROTOCOL, "rejected by", reply, info);
     } else {
         info_parse(out, reply->str);
     }

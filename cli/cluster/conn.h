@@ -12,6 +12,7 @@
 #include <sys/uio.h>
 
 #include <hiredis/hiredis.h>
+#include <openssl/types.h>
 
 #include "cli/verb/endpoint.h"
 #include "cli/cluster/info.h"
@@ -20,6 +21,9 @@
 struct conn {
     redisContext *redis; /* NULL: closed */
     struct endpoint peer;
+    SSL *ssl;         /* NULL: no TLS */
+    bool is_admitted; /* the node has sent data through TLS */
+    bool lacks_info;  /* the user may not call INFO */
 };
 
 /* A command with its arguments; borrowed. */
@@ -29,13 +33,20 @@ struct request {
     const size_t *sizes; /* NULL: the arguments are strings */
 };
 
-/* The socket becomes non-blocking. Errors: ERR_IO, ERR_AGAIN (deadline),
- * ERR_NOMEM. */
+/* Connect and log in (credentials.h). The socket becomes non-blocking.
+ * Errors: as conn_call; ERR_ACCESS a certificate or the login is rejected. */
 int conn_open(struct conn *c, const struct endpoint *peer, int64_t deadline_ms,
               struct err_info *info);
 /* Set info to "<what> <peer>: <why>". Returns code. */
 int conn_fail(const struct conn *c, int code, const char *what, const char *why,
               struct err_info *info);
+/* If the reply is an error that refuses access, the remedy to append to it;
+ * else NULL. */
+const char *conn_access_remedy(const redisReply *reply);
+/* Report an unwanted reply as conn_fail does. Returns ERR_ACCESS if it refuses
+ * access, else code. */
+int conn_fail_reply(const struct conn *c, int code, const char *what,
+                    const redisReply *reply, struct err_info *info);
 void conn_close(struct conn *c);
 bool conn_is_open(const struct conn *c);
 
@@ -61,7 +72,8 @@ int conn_call(struct conn *c, const struct request *command,
               int64_t deadline_ms, redisReply **reply, bool *sent,
               struct err_info *info);
 
-/* Call INFO. Errors: as conn_call; ERR_PROTOCOL if it is rejected. */
+/* Call INFO. Errors: as conn_call; ERR_ACCESS or ERR_PROTOCOL if it is
+ * rejected. */
 int conn_ask_info(struct conn *c, int64_t deadline_ms, struct node_info *out,
                   struct err_info *info);
 

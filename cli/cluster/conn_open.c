@@ -6,7 +6,46 @@
 #include <sys/time.h>
 
 #include "cli/output/clock.h"
-#include "cli/cluster/conn.h"
+#include "cli/cluster/conn_tls.h"
+#include "cli/cluster/credentials.h"
+
+/* Without a password, PING finds out whether the node accepts the client
+ * certificate: TLS 1.3 reports that only after the handshake. */
+static int log_in(struct conn *c, const struct credentials *own,
+                  int64_t deadline_ms, struct err_info *info)
+{
+    const char *args[] = {"AUTH", own->user, own->password};
+    struct request command = {3, args, NULL};
+    redisReply *reply;
+    bool sent;
+    if (own->password == NULL) {
+        args[0] = "PING";
+        command.n_args = 1;
+    }
+    int rc = conn_call(c, &command, deadline_ms, &reply, &sent, info);
+    if (rc == 0 && own->password != NULL && reply->type == REDIS_REPLY_ERROR) {
+        rc = conn_fail_reply(c, ERR_AGAIN, "cannot log in to", reply, info);
+    }
+    freeReplyObject(reply);
+    return rc;
+}
+
+static int authenticate(struct conn *c, int64_t deadline_ms,
+                        struct err_info *info)
+{
+    const struct credentials *own = credentials_get();
+    int rc = 0;
+    if (own->tls != NULL) {
+        rc = conn_tls_start(c, own->tls, deadline_ms, info);
+    }
+    if (rc == 0 && (own->tls != NULL || own->password != NULL)) {
+        rc = log_in(c, own, deadline_ms, info);
+    }
+    if (rc != 0) {
+        conn_close(c);
+    }
+    return rc;
+}
 
 int conn_open(struct conn *c, const struct endpoint *peer, int64_t deadline_ms,
               struct err_info *info)
@@ -18,7 +57,7 @@ int conn_open(struct conn *c, const struct endpoint *peer, int64_t deadline_ms,
     }
     limit.tv_sec = (time_t)(left / 1000);
     limit.tv_usec = (suseconds_t)(left % 1000 * 1000);
-    c->peer = *peer;
+    *c = (struct conn){.peer = *peer};
     c->redis = redisConnectWithTimeout(peer->host, peer->port, limit);
     if (c->redis == NULL) {
         return conn_fail(c, ERR_NOMEM, "cannot connect to", "out of memory",
@@ -40,5 +79,5 @@ int conn_open(struct conn *c, const struct endpoint *peer, int64_t deadline_ms,
         return rc;
     }
     c->redis->flags &= ~REDIS_BLOCK;
-    return 0;
+    return authenticate(c, deadline_ms, info);
 }

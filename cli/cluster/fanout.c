@@ -8,7 +8,7 @@
 static void call_one(struct answer *a, const struct request *command,
                      enum client_kind kind, int type, int64_t deadline_ms)
 {
-    struct conn conn = {NULL, {{0}, 0}};
+    struct conn conn = {0};
     bool sent = false;
     int rc = conn_open(&conn, &a->endpoint, deadline_ms, &a->error);
     if (rc == 0) {
@@ -16,16 +16,14 @@ static void call_one(struct answer *a, const struct request *command,
             conn_call(&conn, command, deadline_ms, &a->reply, &sent, &a->error);
     }
     a->at_us = clock_now_us();
-    if (rc != 0) {
+    if (rc == ERR_ACCESS) {
+        a->code = EXIT_CODE_REFUSED;
+    } else if (rc != 0) {
         a->code = kind == CLIENT_WRITE && sent ? EXIT_CODE_UNKNOWN
                                                : EXIT_CODE_UNREACHABLE;
     } else if (a->reply->type != type) {
-        char shown[200] = "unexpected reply";
-        if (a->reply->type == REDIS_REPLY_ERROR) {
-            err_escape(shown, sizeof(shown), a->reply->str, a->reply->len);
-        }
         a->code = EXIT_CODE_REFUSED;
-        conn_fail(&conn, ERR_INVALID, "rejected by", shown, &a->error);
+        conn_fail_reply(&conn, ERR_INVALID, "rejected by", a->reply, &a->error);
         freeReplyObject(a->reply);
         a->reply = NULL;
     }

@@ -27,6 +27,9 @@ int verb_status(const struct invocation *in)
         n_rounds++;
     } while (!agree && (n_rounds < 2 || clock_now_ms() < deadline) &&
              !clock_interrupted());
+    if (cluster_view_refused(&view, &why)) {
+        return verb_fail(EXIT_CODE_REFUSED, "%s", why.message);
+    }
     cluster_view_print(&view, &w, verb_wants_json(in), in->options.hash);
     for (size_t i = 0; i < view.n_nodes; i++) {
         if (!view.nodes[i].reachable) {

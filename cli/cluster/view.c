@@ -139,6 +139,23 @@ void cluster_view_ask(struct cluster_view *view,
     cluster_view_find_leader(view);
 }
 
+bool cluster_view_refused(const struct cluster_view *view, struct err_info *why)
+{
+    const struct err_info *refusal = NULL;
+    for (size_t i = 0; i < view->n_nodes; i++) {
+        if (view->nodes[i].reachable) {
+            return false;
+        }
+        if (refusal == NULL && view->nodes[i].error.code == ERR_ACCESS) {
+            refusal = &view->nodes[i].error;
+        }
+    }
+    if (refusal != NULL) {
+        *why = *refusal;
+    }
+    return refusal != NULL;
+}
+
 uint64_t cluster_view_commit(const struct cluster_view *view)
 {
     uint64_t commit = 0;

@@ -29,6 +29,11 @@ void cluster_view_ask(struct cluster_view *view,
                       const struct endpoint_list *endpoints,
                       int64_t node_timeout_ms);
 
+/* Whether all nodes that answered have refused access, so that waiting does not
+ * help. If so, why is set. */
+bool cluster_view_refused(const struct cluster_view *view,
+                          struct err_info *why);
+
 /* Set view->leader. */
 void cluster_view_find_leader(struct cluster_view *view);
 

@@ -27,6 +27,9 @@ int cluster_wait_leader(const struct endpoint_list *endpoints,
     int code = EXIT_CODE_OK;
     while (code == EXIT_CODE_OK) {
         cluster_view_ask(view, endpoints, CLUSTER_NODE_MS);
+        if (cluster_view_refused(view, info)) {
+            return EXIT_CODE_REFUSED;
+        }
         if (view->leader >= 0 &&
             view->nodes[view->leader].info.node_id != except_id) {
             return EXIT_CODE_OK;
@@ -53,6 +56,9 @@ int cluster_wait_healthy(const struct cluster_wait *wait,
     err_set(info, ERR_AGAIN, "no time for a second check");
     while (code == EXIT_CODE_OK) {
         cluster_view_ask(view, wait->endpoints, CLUSTER_NODE_MS);
+        if (cluster_view_refused(view, info)) {
+            return EXIT_CODE_REFUSED;
+        }
         bool healthy = cluster_view_healthy(
             view, wait->n_nodes, commit == UINT64_MAX ? 0 : commit, info);
         if (healthy && wait->same_hash) {

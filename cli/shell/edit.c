@@ -153,7 +153,8 @@ static void find_history(struct editor *e)
 static bool is_saved(const char *line)
 {
     return line[0] != ' ' && line[0] != '\n' &&
-           strncasecmp(line, "auth ", 5) != 0;
+           strcasestr(line, "auth ") == NULL &&
+           strcasestr(line, "setuser ") == NULL;
 }
 
 static void save_line(struct editor *e, const char *line)

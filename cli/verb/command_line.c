@@ -47,7 +47,9 @@ static const char *const synonyms[][2] = {
 
 uint64_t command_line_options(const struct verb *verb)
 {
+    uint64_t connects = OPTION_BIT(ENDPOINTS) | OPTION_BIT(DIR);
     return common_options | verb->options |
+           ((verb->options & connects) != 0 ? OPTION_CREDENTIALS : 0) |
            (verb->timeout_ms > 0 ? OPTION_BIT(TIMEOUT) : 0);
 }
 
@@ -288,6 +290,8 @@ static void print_verbs(FILE *out, const struct verb_table *table)
     fputs("\ncommon options:\n", out);
     option_print_help(out, common_options | OPTION_BIT(ENDPOINTS) |
                                OPTION_BIT(TIMEOUT) | OPTION_BIT(VERSION));
+    fputs("\nlogin and TLS:\n", out);
+    option_print_help(out, OPTION_CREDENTIALS);
     fputs("\nexit codes:\n", out);
 #define EXIT_CODE_LINE(name, number, text)                                     \
     fprintf(out, "  %-4d  %s\n", number, text);
@@ -315,7 +319,10 @@ void command_line_print_help(FILE *out, const struct invocation *in)
         fprintf(out, "\n%s\n", verb->details);
     }
     fprintf(out, "\nexample:\n  concordctl %s\n\noptions:\n", verb->example);
-    option_print_help(out, command_line_options(verb));
+    option_print_help(out, command_line_options(verb) & ~OPTION_CREDENTIALS);
+    if ((command_line_options(verb) & OPTION_CREDENTIALS) != 0) {
+        fputs("\nFor login and TLS, see 'concordctl --help'.\n", out);
+    }
     if (verb->timeout_ms > 0) {
         fprintf(out, "\nThe default of --timeout is %lld s.\n",
                 (long long)(verb->timeout_ms / 1000));

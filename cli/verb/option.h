@@ -81,7 +81,20 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
     X(INITIAL_CLUSTER, "initial-cluster", TEXT, initial_cluster,               \
       "ID=HOST:PORT", 0, 0, "id and peer address of the new node")             \
     X(AT, "at", COUNT, at, "INDEX", 1, UINT64_MAX,                             \
-      "the newest state at or before this log index")
+      "the newest state at or before this log index")                          \
+    X(USER, "user", TEXT, user, "NAME", 0, 0,                                  \
+      "log in as this user; default: CONCORDKV_USER")                          \
+    X(PASSWORD_FILE, "password-file", TEXT, password_file, "FILE", 0, 0,       \
+      "log in with the first line of this file; default: "                     \
+      "CONCORDKV_PASSWORD_FILE, else the text of CONCORDKV_PASSWORD")          \
+    X(TLS, "tls", FLAG, tls, NULL, 0, 0,                                       \
+      "use TLS; without --cacert, trust the CAs of this machine")              \
+    X(CACERT, "cacert", TEXT, cacert, "FILE", 0, 0,                            \
+      "use TLS and trust these CAs; default: CONCORDKV_CACERT")                \
+    X(CERT, "cert", TEXT, cert, "FILE", 0, 0,                                  \
+      "use TLS with this client certificate; default: CONCORDKV_CERT")         \
+    X(KEY, "key", TEXT, key, "FILE", 0, 0,                                     \
+      "key of --cert; default: CONCORDKV_KEY")
 
 enum option_id {
 #define OPTION_ENUM(id, name, type, field, value, min, max, help) OPTION_##id,
@@ -91,6 +104,10 @@ enum option_id {
 };
 
 #define OPTION_BIT(id) (UINT64_C(1) << OPTION_##id)
+/* The options of every verb that may connect to a node. */
+#define OPTION_CREDENTIALS                                                     \
+    (OPTION_BIT(USER) | OPTION_BIT(PASSWORD_FILE) | OPTION_BIT(TLS) |          \
+     OPTION_BIT(CACERT) | OPTION_BIT(CERT) | OPTION_BIT(KEY))
 
 #define OPTION_TYPE_FLAG bool
 #define OPTION_TYPE_TEXT const char *

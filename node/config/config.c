@@ -82,6 +82,19 @@ static bool is_of_kubernetes(const char *name)
     return false;
 }
 
+static bool is_of_concordctl(const char *name)
+{
+    static const char *const names[] = {
+        "endpoints", "binary", "user", "password", "cacert", "cert", "key"};
+
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        if (strcmp(name, names[i]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 int config_check_variable(const char *entry, struct err_info *info)
 {
     static const char prefix[] = "CONCORDKV_";
@@ -98,8 +111,8 @@ int config_check_variable(const char *entry, struct err_info *info)
     }
     name[n] = '\0';
     if (config_find(name, n, strncmp) != NULL || is_of_kubernetes(name) ||
-        strcmp(name, "endpoints") == 0 || strcmp(name, "binary") == 0) {
-        return 0; /* the last two are options of concordctl */
+        is_of_concordctl(name)) {
+        return 0;
     }
     err_escape(shown, sizeof shown, entry, size);
     meant = most_similar(name, n);
@@ -182,7 +195,7 @@ static int check_given(const struct config *c, struct err_info *info)
     return 0;
 }
 
-/* Parse the members, and require both addresses to listen on. */
+/* Parse the members, and check the options that depend on each other. */
 static int check_together(struct config *c, struct err_info *info)
 {
     struct err_info detail;
@@ -196,6 +209,11 @@ static int check_together(struct config *c, struct err_info *info)
     if (c->listen_client[0] == '\0' || c->listen_peer[0] == '\0') {
         return err_set(info, ERR_INVALID, "--listen-%s: must not be empty",
                        c->listen_client[0] == '\0' ? "client" : "peer");
+    }
+    if ((c->tls_cert_file[0] == '\0') != (c->tls_key_file[0] == '\0') ||
+        (c->tls_cert_file[0] == '\0' && c->tls_client_ca_file[0] != '\0')) {
+        return err_set(info, ERR_INVALID,
+                       "TLS needs both --tls-cert-file and --tls-key-file");
     }
     return 0;
 }

@@ -34,6 +34,10 @@ struct config {
     uint64_t drain_timeout_ms;
     /* Security. */
     char protected_mode[4];
+    char cluster_secret_file[CONFIG_PATH_MAX];
+    char tls_cert_file[CONFIG_PATH_MAX];
+    char tls_key_file[CONFIG_PATH_MAX];
+    char tls_client_ca_file[CONFIG_PATH_MAX];
     /* Replication. */
     uint64_t election_timeout_ms;
     char sync[12];

@@ -78,6 +78,19 @@ const struct config_option config_options[] = {
      CHOICE(START, "protected-mode", protected_mode, "yes|no", "yes",
             "Refuse other machines as clients without a password, and as peers "
             "without authentication. Set no only on a private network.")},
+    {TEXT(START, "cluster-secret-file", cluster_secret_file, "path", "", 0,
+          "Accept only peers with the secret in this file, and encrypt their "
+          "traffic. Create it with 'openssl rand -hex 32'. Empty disables.")},
+    {TEXT(START, "tls-cert-file", tls_cert_file, "path", "", 0,
+          "Require TLS from clients, with this certificate chain (PEM). The "
+          "secret and the TLS files are read again when they change. Empty "
+          "disables.")},
+    {TEXT(START, "tls-key-file", tls_key_file, "path", "", 0,
+          "Set the private key of that certificate (PEM, unencrypted).")},
+    {TEXT(
+        START, "tls-client-ca-file", tls_client_ca_file, "path", "", 0,
+        "Require a certificate of one of these CAs (PEM) from each client. If "
+        "its common name is a user, the client is logged in. Empty disables.")},
 
     {.section = "Replication",
      COUNT(START, "election-timeout-ms", election_timeout_ms, "ms", "300", 50,

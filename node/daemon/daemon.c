@@ -206,6 +206,8 @@ static void raise_file_limit(struct daemon *d)
     uint64_t own;
 
     d->clients_max = UINT64_MAX;
+    d->handshakes_max =
+        d->config->tls_cert_file[0] != '\0' ? ACCEPTOR_HANDSHAKES_MAX : 0;
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0) {
         return;
     }
@@ -215,13 +217,17 @@ static void raise_file_limit(struct daemon *d)
         return;
     }
     own = limit.rlim_max / 2 < OWN_FILES ? limit.rlim_max / 2 : OWN_FILES;
-    d->clients_max = limit.rlim_max - own;
+    if (d->handshakes_max > limit.rlim_max / 8) {
+        d->handshakes_max = (unsigned)limit.rlim_max / 8;
+    }
+    d->clients_max = limit.rlim_max - own - d->handshakes_max;
     if (d->clients_max < d->config->max_clients) {
-        server_log_event(EVENT_WARN,
-                         "file_limit_low limit=%llu needed=%llu clients=%llu",
-                         (unsigned long long)limit.rlim_max,
-                         (unsigned long long)d->config->max_clients + OWN_FILES,
-                         (unsigned long long)d->clients_max);
+        server_log_event(
+            EVENT_WARN, "file_limit_low limit=%llu needed=%llu clients=%llu",
+            (unsigned long long)limit.rlim_max,
+            (unsigned long long)d->config->max_clients + OWN_FILES +
+                (d->handshakes_max > 0 ? ACCEPTOR_HANDSHAKES_MAX : 0),
+            (unsigned long long)d->clients_max);
     }
 }
 
@@ -276,6 +282,24 @@ static int open_replica(struct daemon *d, struct err_info *info)
     return rc;
 }
 
+static int open_tls(struct daemon *d, struct err_info *info)
+{
+    const struct config *c = d->config;
+    struct tls_files peer = {.secret = c->cluster_secret_file};
+    struct tls_files client = {.cert = c->tls_cert_file,
+                               .key = c->tls_key_file,
+                               .client_ca = c->tls_client_ca_file};
+    int rc = 0;
+
+    if (peer.secret[0] != '\0') {
+        rc = tls_open(&peer, &d->peer_tls, info);
+    }
+    if (rc == 0 && client.cert[0] != '\0') {
+        rc = tls_open(&client, &d->client_tls, info);
+    }
+    return rc;
+}
+
 static int open_transport(struct daemon *d, struct err_info *info)
 {
     const struct config *c = d->config;
@@ -284,6 +308,8 @@ static int open_transport(struct daemon *d, struct err_info *info)
 
     memset(&to, 0, sizeof to);
     to.listen_address = c->listen_peer;
+    to.tls = d->peer_tls;
+    to.protected_mode = strcmp(c->protected_mode, "yes") == 0;
     /* A shorter limit would close connections of a slow network. */
     to.silence_ms = (unsigned)c->election_timeout_ms * 4;
     if (to.silence_ms < 2000) {
@@ -312,6 +338,9 @@ static int open_all(struct daemon *d, struct config *config,
 {
     int rc = open_service(d, info);
 
+    if (rc == 0) {
+        rc = open_tls(d, info);
+    }
     if (rc == 0) {
         rc = open_transport(d, info);
     }
@@ -446,6 +475,8 @@ int daemon_run(struct config *config, struct err_info *info)
     if (uv_loop_close(&d->loop) != 0) {
         assert(false); /* a handle is still open */
     }
+    tls_close(d->peer_tls);
+    tls_close(d->client_tls);
     file_close(d->lock);
     free(d);
     if (status == DAEMON_EXIT_OK) {

@@ -54,6 +54,8 @@ void daemon_server_options(const struct daemon *d, struct server_options *out)
 
     memset(out, 0, sizeof *out);
     out->listen_address = c->listen_client;
+    out->tls = d->client_tls;
+    out->handshakes_max = d->handshakes_max;
     out->max_clients =
         c->max_clients < d->clients_max ? c->max_clients : d->clients_max;
     out->idle_timeout_ms = c->client_idle_timeout_ms;

@@ -36,7 +36,8 @@ struct daemon {
     struct node_io io;
     uint64_t random;
     uint64_t start_ms;
-    uint64_t clients_max; /* that the limit of open files allows */
+    uint64_t clients_max;    /* that the limit of open files allows */
+    unsigned handshakes_max; /* of TLS clients, likewise */
     /* Busy time of loop iterations. */
     struct histogram iteration_us;
     uint64_t iteration_us_max;
@@ -47,8 +48,9 @@ struct daemon {
     struct service *service;
     struct transport *transport;
     struct server *server;
-    struct http *http;   /* NULL: no --listen-http */
-    uv_timer_t deadline; /* of replica and service */
+    struct http *http;                 /* NULL: no --listen-http */
+    struct tls *peer_tls, *client_tls; /* NULL: none */
+    uv_timer_t deadline;               /* of replica and service */
     uint64_t deadline_ms;
     uv_timer_t tick;
     uv_prepare_t prepare;

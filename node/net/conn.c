@@ -6,6 +6,8 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
+#include <openssl/ssl.h>
+
 #include "node/net/listen.h"
 #include "node/net/server_log.h"
 
@@ -17,6 +19,7 @@ static void closed(uv_handle_t *handle)
     free(c->chunk);
     resp_parser_close(&c->parser);
     buffer_close(&c->in);
+    stream_closed(&c->stream);
     free(c);
     server_handle_closed(s);
 }
@@ -46,7 +49,7 @@ void conn_close(struct conn *c)
         s->n_refused_here--;
     }
     s->stats.query_bytes -= c->in_counted;
-    uv_close((uv_handle_t *)&c->tcp, closed);
+    uv_close((uv_handle_t *)&c->stream.tcp, closed);
 }
 
 /* ---- writing ---- */
@@ -62,7 +65,8 @@ static void linger(struct conn *c)
     c->state = CONN_LINGER;
     c->progress_ms = uv_now(c->server->loop);
     buffer_clear(&c->in);
-    if (uv_fileno((const uv_handle_t *)&c->tcp, &fd) != 0 ||
+    stream_end(&c->stream);
+    if (uv_fileno((const uv_handle_t *)&c->stream.tcp, &fd) != 0 ||
         shutdown(fd, SHUT_WR) != 0) {
         conn_close(c);
         return;
@@ -119,7 +123,7 @@ static void write_later(struct conn *c, struct buffer *out)
     c->answered = true;
     buf = uv_buf_init((char *)c->chunk, (unsigned)size);
     c->write.data = c;
-    if (uv_write(&c->write, (uv_stream_t *)&c->tcp, &buf, 1, written) != 0) {
+    if (stream_write(&c->stream, &c->write, &buf, 1, written) != 0) {
         conn_close(c);
         return;
     }
@@ -138,13 +142,14 @@ static unsigned io_size(size_t size)
 static void end_if_idle(struct conn *c)
 {
     bool replies = buffer_size(session_output(c->session)) > 0 &&
-                   buffer_size(&c->in) == 0 && !c->answered;
+                   buffer_size(&c->in) == 0 && !c->answered &&
+                   !stream_has_partial_input(&c->stream);
     int unread = 0, on = 1;
     uv_os_fd_t fd;
 
     if (session_is_idle(c->session) &&
         (replies || uv_now(c->server->loop) - c->read_ms > CONN_REST_MS) &&
-        uv_fileno((const uv_handle_t *)&c->tcp, &fd) == 0 &&
+        uv_fileno((const uv_handle_t *)&c->stream.tcp, &fd) == 0 &&
         ioctl(fd, FIONREAD, &unread) == 0 && unread == 0) {
         setsockopt(fd, IPPROTO_TCP, TCP_CORK, &on, sizeof on);
         session_end(c->session);
@@ -181,9 +186,8 @@ void conn_flush(struct conn *c)
         buf.base = (char *)(uintptr_t)buffer_data(out);
         buf.len = buffer_size(out) < CONN_TURN_BYTES ? buffer_size(out)
                                                      : CONN_TURN_BYTES;
-        n = done < CONN_TURN_BYTES
-                ? uv_try_write((uv_stream_t *)&c->tcp, &buf, 1)
-                : UV_EAGAIN;
+        n = done < CONN_TURN_BYTES ? stream_try_write(&c->stream, &buf, 1)
+                                   : UV_EAGAIN;
         if (n == UV_EAGAIN) {
             write_later(c, out);
             return;
@@ -206,6 +210,7 @@ void conn_flush(struct conn *c)
         return;
     }
     if (c->eof) {
+        stream_end(&c->stream);
         conn_close(c); /* No unread input can cause a reset. */
     } else {
         linger(c);
@@ -461,9 +466,8 @@ static void update_reading(struct conn *c)
     }
     c->reading = reading;
     if (!reading) {
-        uv_read_stop((uv_stream_t *)&c->tcp);
-    } else if (uv_read_start((uv_stream_t *)&c->tcp, read_alloc, read_done) !=
-               0) {
+        uv_read_stop((uv_stream_t *)&c->stream.tcp);
+    } else if (stream_read_start(&c->stream, read_alloc, read_done) != 0) {
         conn_close(c);
     }
 }
@@ -495,7 +499,7 @@ static void refuse(struct conn *c)
 
     c->server->stats.n_refused++;
     /* A new socket has space for this message; otherwise it is lost. */
-    uv_try_write((uv_stream_t *)&c->tcp, &buf, 1);
+    stream_try_write(&c->stream, &buf, 1);
     if (c->server->n_refused_here >= CONN_REFUSED_MAX) {
         conn_close(c); /* The message may be lost. */
         return;
@@ -505,12 +509,13 @@ static void refuse(struct conn *c)
     linger(c);
 }
 
-void conn_accept(struct server *s)
+void conn_accept(struct server *s, SSL *ssl)
 {
     struct conn *c = calloc(1, sizeof *c);
     char name[LISTEN_NAME_MAX], own[LISTEN_NAME_MAX];
 
     if (c == NULL) {
+        SSL_free(ssl);
         return;
     }
     c->server = s;
@@ -518,15 +523,15 @@ void conn_accept(struct server *s)
     c->progress_ms = c->read_ms;
     resp_parser_init(&c->parser, &resp_client_limits);
     buffer_init(&c->in);
-    uv_tcp_init(s->loop, &c->tcp);
-    c->tcp.data = c;
+    uv_tcp_init(s->loop, &c->stream.tcp);
+    c->stream.tcp.data = c;
     s->n_handles++;
     LIST_INSERT_HEAD(&s->all, c, all);
-    if (uv_accept((uv_stream_t *)&s->listener, (uv_stream_t *)&c->tcp) != 0) {
+    if (stream_accept(&c->stream, &s->listener, ssl) != 0) {
         conn_close(c);
         return;
     }
-    listen_tune(&c->tcp, 60, 0);
+    listen_tune(&c->stream.tcp, 60, 0);
     if (s->stats.n_clients >= s->options.max_clients) {
         refuse(c);
         return;
@@ -537,8 +542,8 @@ void conn_accept(struct server *s)
         return;
     }
     s->stats.n_clients++;
-    listen_peer_name(&c->tcp, name);
-    listen_own_name(&c->tcp, own);
+    listen_peer_name(&c->stream.tcp, name);
+    listen_own_name(&c->stream.tcp, own);
     session_set_address(c->session, name, own);
     update_reading(c);
 }
@@ -547,7 +552,7 @@ void conn_evict(struct conn *c)
 {
     char name[LISTEN_NAME_MAX];
 
-    listen_peer_name(&c->tcp, name);
+    listen_peer_name(&c->stream.tcp, name);
     server_log_event(EVENT_WARN, "client_too_slow address=%s waiting_bytes=%zu",
                      name, conn_waiting_bytes(c));
     conn_close(c);

@@ -13,7 +13,9 @@
 #include <sys/queue.h>
 
 #include "node/resp/buffer.h"
+#include "node/net/acceptor.h"
 #include "node/net/server.h"
+#include "node/net/stream.h"
 
 enum {
     CONN_SCRATCH_BYTES = 128 * 1024,
@@ -34,7 +36,7 @@ struct conn {
     struct server *server;
     struct session *session; /* NULL: refused or closed */
     enum conn_state state;
-    uv_tcp_t tcp;
+    struct stream stream;
     uv_write_t write;
     uint8_t *chunk; /* being written by uv_write; NULL: none */
     size_t chunk_size;
@@ -59,6 +61,7 @@ struct server {
     struct server_options options;
     struct service *service;
     uv_tcp_t listener;
+    struct acceptor *acceptor; /* NULL: no TLS */
     uv_timer_t sweep;
     struct conn_list all, dirty, paused;
     struct server_stats stats;
@@ -69,7 +72,8 @@ struct server {
     uint8_t scratch[CONN_SCRATCH_BYTES];
 };
 
-void conn_accept(struct server *s);
+/* ssl: as for stream_accept. */
+void conn_accept(struct server *s, SSL *ssl);
 /* Write the output of the session. If that has ended, close the connection. */
 void conn_flush(struct conn *c);
 /* Resume a paused connection if the limits allow it. */

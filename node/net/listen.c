@@ -1,5 +1,6 @@
 #include "node/net/listen.h"
 
+#include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
@@ -36,6 +37,20 @@ static int refuse(struct err_info *info, const char *label, const char *address,
                    address, uv_strerror(uv_code), advice);
 }
 
+static int listen_unwatched(uv_tcp_t *tcp)
+{
+    struct sockaddr_storage name;
+    int size = sizeof name;
+    uv_os_fd_t fd;
+    /* libuv reports an address in use here, not in uv_tcp_bind. */
+    int rc = uv_tcp_getsockname(tcp, (struct sockaddr *)&name, &size);
+
+    if (rc == 0) {
+        rc = uv_fileno((uv_handle_t *)tcp, &fd);
+    }
+    return rc == 0 && listen(fd, LISTEN_BACKLOG) != 0 ? -errno : rc;
+}
+
 int listen_start(uv_tcp_t *tcp, const char *address, const char *label,
                  uv_connection_cb cb, struct err_info *info)
 {
@@ -62,7 +77,8 @@ int listen_start(uv_tcp_t *tcp, const char *address, const char *label,
     rc = uv_tcp_bind(tcp, request.addrinfo->ai_addr, 0);
     uv_freeaddrinfo(request.addrinfo);
     if (rc == 0) {
-        rc = uv_listen((uv_stream_t *)tcp, LISTEN_BACKLOG, cb);
+        rc = cb != NULL ? uv_listen((uv_stream_t *)tcp, LISTEN_BACKLOG, cb)
+                        : listen_unwatched(tcp);
     }
     return rc == 0 ? 0 : refuse(info, label, address, rc);
 }
@@ -84,7 +100,7 @@ void listen_tune(uv_tcp_t *tcp, unsigned idle_s, unsigned unacknowledged_ms)
     }
 }
 
-static void print_name(const struct sockaddr_storage *name,
+void listen_print_name(const struct sockaddr_storage *name,
                        char out[LISTEN_NAME_MAX])
 {
     char host[INET6_ADDRSTRLEN + 1];
@@ -114,7 +130,7 @@ void listen_peer_name(const uv_tcp_t *tcp, char out[LISTEN_NAME_MAX])
     snprintf(out, LISTEN_NAME_MAX, "?");
     memset(&name, 0, sizeof name);
     if (uv_tcp_getpeername(tcp, (struct sockaddr *)&name, &size) == 0) {
-        print_name(&name, out);
+        listen_print_name(&name, out);
     }
 }
 
@@ -126,6 +142,14 @@ void listen_own_name(const uv_tcp_t *tcp, char out[LISTEN_NAME_MAX])
     snprintf(out, LISTEN_NAME_MAX, "?");
     memset(&name, 0, sizeof name);
     if (uv_tcp_getsockname(tcp, (struct sockaddr *)&name, &size) == 0) {
-        print_name(&name, out);
+        listen_print_name(&name, out);
     }
+}
+
+bool listen_is_loopback(const uv_tcp_t *tcp)
+{
+    char name[LISTEN_NAME_MAX];
+
+    listen_own_name(tcp, name);
+    return strncmp(name, "127.", 4) == 0 || strncmp(name, "[::1]", 5) == 0;
 }

@@ -11,10 +11,14 @@
  * peer_in is a connection that was accepted: receive hello, send welcome,
  * receive frames. It belongs to no peer until its hello is accepted.
  *
+ * With a cluster secret, a TLS handshake precedes the hello.
+ *
  * Objects with libuv handles are freed in the close callback of the last. */
 #ifndef NODE_NET_PEER_H
 #define NODE_NET_PEER_H
 
+#include "node/net/acceptor.h"
+#include "node/net/stream.h"
 #include "node/net/transport.h"
 #include "node/wire/transport_frame.h"
 
@@ -75,7 +79,7 @@ struct peer_in {
     struct transport *transport;
     struct peer *peer; /* NULL until the hello is accepted */
     enum wire_lane lane;
-    uv_tcp_t tcp;
+    struct stream stream;
     uv_write_t welcome;
     uint8_t buffer[HANDSHAKE_MAX]; /* hello, then welcome */
     size_t n_buffer;
@@ -122,6 +126,9 @@ struct transport {
     unsigned silence_ms;
     uint64_t random;
     uv_tcp_t listener;
+    struct tls *tls;           /* NULL: no cluster secret */
+    struct acceptor *acceptor; /* likewise */
+    uint8_t plain_refusal[HANDSHAKE_MAX];
     uv_timer_t pending_check; /* closes connections without a hello */
     struct peer *peers[TRANSPORT_PEERS_MAX]; /* by id */
     unsigned n_peers;
@@ -170,7 +177,7 @@ bool peer_out_send(struct peer_out *o, const struct wire_frame *frame);
 void peer_out_flush(struct peer_out *o);
 
 /* peer_in.c */
-void peer_in_accept(struct transport *t);
+void peer_in_accept(struct transport *t, SSL *ssl); /* see stream_accept */
 void peer_in_close(struct peer_in *in);
 
 #endif

@@ -11,6 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <openssl/ssl.h>
+
 #include "node/net/listen.h"
 #include "node/net/server_log.h"
 #include "util/block.h"
@@ -21,6 +23,7 @@ static void closed(uv_handle_t *handle)
     struct transport *t = in->transport;
 
     frame_reader_close(&in->reader);
+    stream_closed(&in->stream);
     free(in);
     transport_handle_closed(t);
 }
@@ -47,7 +50,7 @@ void peer_in_close(struct peer_in *in)
     }
     in->closing = true;
     leave_pending(in);
-    uv_close((uv_handle_t *)&in->tcp, closed);
+    uv_close((uv_handle_t *)&in->stream.tcp, closed);
     if (p != NULL && p->in[in->lane] == in) {
         p->in[in->lane] = NULL;
         in->peer = NULL;
@@ -76,8 +79,8 @@ static void send_welcome(struct peer_in *in, struct welcome *w)
                       (unsigned)welcome_encode(w, in->buffer));
     in->refused = w->reason != HANDSHAKE_ACCEPTED;
     in->welcome.data = in;
-    if (uv_write(&in->welcome, (uv_stream_t *)&in->tcp, &buf, 1,
-                 welcome_written) != 0) {
+    if (stream_write(&in->stream, &in->welcome, &buf, 1, welcome_written) !=
+        0) {
         peer_in_close(in);
     }
 }
@@ -92,7 +95,7 @@ static void refuse(struct peer_in *in, struct peer *p, uint64_t from,
     char name[LISTEN_NAME_MAX];
 
     if (peer_may_log(limit, uv_now(t->loop), PEER_REFUSAL_LOG_MS, w->reason)) {
-        listen_peer_name(&in->tcp, name);
+        listen_peer_name(&in->stream.tcp, name);
         server_log_event(EVENT_WARN,
                          "peer_refused peer=%llu address=%s by=self reason=%s "
                          "error=%s",
@@ -100,7 +103,7 @@ static void refuse(struct peer_in *in, struct peer *p, uint64_t from,
                          handshake_reason_name(w->reason),
                          server_log_quote(quoted, sizeof quoted, w->text));
     }
-    uv_read_stop((uv_stream_t *)&in->tcp);
+    uv_read_stop((uv_stream_t *)&in->stream.tcp);
     send_welcome(in, w);
 }
 
@@ -124,7 +127,7 @@ static void take_place(struct peer_in *in, struct peer *p, enum wire_lane lane)
     in->peer = p;
     in->lane = lane;
     in->n_buffer = 0;
-    listen_tune(&in->tcp, PEER_KEEPALIVE_S, 0);
+    listen_tune(&in->stream.tcp, PEER_KEEPALIVE_S, 0);
     if (old != NULL) {
         peer_in_close(old);
     }
@@ -302,6 +305,11 @@ static void take_hello(struct peer_in *in, size_t n)
     if (rc == ERR_AGAIN) {
         err_set(&info, rc, "hello too long");
     }
+    if (rc != 0 && in->buffer[0] == SSL3_RT_HANDSHAKE) {
+        err_set(
+            &info, rc,
+            "the peer uses TLS, but this node has no --cluster-secret-file");
+    }
     if (rc != 0) {
         refuse_bytes(in, rc, &info);
         return;
@@ -334,7 +342,7 @@ static void read_done(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 {
     struct peer_in *in = stream->data;
 
-    if (n == 0 || in->closing) {
+    if (n == 0 || in->closing || in->refused) {
         return;
     }
     if (n < 0) {
@@ -362,18 +370,19 @@ static struct peer_in *oldest_pending(struct transport *t)
 
 /* If too many connections have sent no hello, close the oldest: a node sends it
  * at once. */
-void peer_in_accept(struct transport *t)
+void peer_in_accept(struct transport *t, SSL *ssl)
 {
     struct peer_in *in = calloc(1, sizeof *in);
 
     if (in == NULL) {
+        SSL_free(ssl);
         return; /* the peer tries again */
     }
     in->transport = t;
     in->since_ms = uv_now(t->loop);
     frame_reader_init(&in->reader);
-    uv_tcp_init(t->loop, &in->tcp);
-    in->tcp.data = in;
+    uv_tcp_init(t->loop, &in->stream.tcp);
+    in->stream.tcp.data = in;
     t->n_handles++;
     in->next = t->pending;
     in->link = &t->pending;
@@ -385,8 +394,8 @@ void peer_in_accept(struct transport *t)
     if (t->n_pending > PEER_PENDING_MAX) {
         peer_in_close(oldest_pending(t));
     }
-    if (uv_accept((uv_stream_t *)&t->listener, (uv_stream_t *)&in->tcp) != 0 ||
-        uv_read_start((uv_stream_t *)&in->tcp, read_alloc, read_done) != 0) {
+    if (stream_accept(&in->stream, &t->listener, ssl) != 0 ||
+        stream_read_start(&in->stream, read_alloc, read_done) != 0) {
         peer_in_close(in);
     }
 }

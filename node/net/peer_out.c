@@ -17,7 +17,7 @@ struct peer_dial {
     struct peer_out *out; /* NULL: closing, waits for its callbacks */
     uv_getaddrinfo_t resolve;
     bool resolving;
-    uv_tcp_t tcp;
+    struct stream stream;
     bool tcp_closed;
     uv_connect_t connect;
     uv_write_t write;
@@ -26,6 +26,12 @@ struct peer_dial {
     size_t n_welcome;
 };
 
+static struct peer_dial *dial_of(void *stream)
+{
+    return (struct peer_dial *)((char *)stream -
+                                offsetof(struct peer_dial, stream));
+}
+
 static void dial_release(struct peer_dial *d)
 {
     struct transport *t;
@@ -33,15 +39,15 @@ static void dial_release(struct peer_dial *d)
     if (d->resolving || !d->tcp_closed) {
         return;
     }
-    t = d->tcp.data;
+    t = d->stream.tcp.data;
+    stream_closed(&d->stream);
     free(d);
     transport_handle_closed(t);
 }
 
 static void dial_closed(uv_handle_t *handle)
 {
-    struct peer_dial *d =
-        (struct peer_dial *)((char *)handle - offsetof(struct peer_dial, tcp));
+    struct peer_dial *d = dial_of(handle);
 
     d->tcp_closed = true;
     dial_release(d);
@@ -157,7 +163,7 @@ static void lost(struct peer_out *o, bool longest_delay)
         if (d->resolving) {
             uv_cancel((uv_req_t *)&d->resolve);
         }
-        uv_close((uv_handle_t *)&d->tcp, dial_closed);
+        uv_close((uv_handle_t *)&d->stream.tcp, dial_closed);
     }
     drop_queue(o);
     o->state = OUT_WAITING;
@@ -261,18 +267,18 @@ void peer_out_flush(struct peer_out *o)
     uv_buf_t bufs[2 * PEER_WRITE_FRAMES];
     size_t done = 0;
     unsigned n_bufs;
-    uv_stream_t *stream;
+    struct stream *stream;
     size_t size;
     int n;
 
     if (o->state != OUT_UP) {
         return;
     }
-    stream = (uv_stream_t *)&o->dial->tcp;
+    stream = &o->dial->stream;
     while (o->first != NULL && o->n_writing == 0) {
         size = gather(o, bufs, &n_bufs);
         /* uv_write reports its end in the next iteration of the loop. */
-        n = done < PEER_WRITE_BYTES ? uv_try_write(stream, bufs, n_bufs)
+        n = done < PEER_WRITE_BYTES ? stream_try_write(stream, bufs, n_bufs)
                                     : UV_EAGAIN;
         if (n < 0 && n != UV_EAGAIN) {
             failed(o, "write", n);
@@ -287,7 +293,7 @@ void peer_out_flush(struct peer_out *o)
         }
         size = gather(o, bufs, &n_bufs);
         o->dial->write.data = o->dial;
-        n = uv_write(&o->dial->write, stream, bufs, n_bufs, written);
+        n = stream_write(stream, &o->dial->write, bufs, n_bufs, written);
         if (n != 0) {
             failed(o, "write", n);
             return;
@@ -367,8 +373,7 @@ static void welcomed(struct peer_out *o, const struct welcome *w)
 
 static void read_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 {
-    struct peer_dial *d =
-        (struct peer_dial *)((char *)handle - offsetof(struct peer_dial, tcp));
+    struct peer_dial *d = dial_of(handle);
 
     (void)suggested;
     *buf = uv_buf_init((char *)d->welcome + d->n_welcome,
@@ -378,8 +383,7 @@ static void read_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 /* The peer sends only the welcome; later reads detect the end. */
 static void read_done(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 {
-    struct peer_dial *d =
-        (struct peer_dial *)((char *)stream - offsetof(struct peer_dial, tcp));
+    struct peer_dial *d = dial_of(stream);
     struct peer_out *o = d->out;
     struct err_info info;
     struct welcome w;
@@ -388,6 +392,14 @@ static void read_done(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 
     (void)buf;
     if (o == NULL || n == 0) {
+        return;
+    }
+    if (n == UV_EPROTO && o->state != OUT_UP && d->stream.failure != NULL) {
+        err_set(&info, ERR_ACCESS,
+                "TLS handshake failed: %s; give all nodes the same "
+                "--cluster-secret-file",
+                d->stream.failure);
+        refused(o, HANDSHAKE_SECRET, "self", info.message);
         return;
     }
     if (n < 0) {
@@ -421,12 +433,38 @@ static void hello_written(uv_write_t *req, int status)
     }
 }
 
+static int send_hello(struct peer_dial *d)
+{
+    const struct peer_out *o = d->out;
+    struct hello hello;
+    uv_buf_t buf;
+
+    memset(&hello, 0, sizeof hello);
+    hello.from = o->peer->transport->self;
+    hello.from.is_old = o->is_old;
+    hello.to = o->peer->id;
+    hello.lane = o->lane;
+    buf =
+        uv_buf_init((char *)d->hello, (unsigned)hello_encode(&hello, d->hello));
+    d->write.data = d;
+    return stream_write(&d->stream, &d->write, &buf, 1, hello_written);
+}
+
+static void authenticated(struct stream *stream)
+{
+    struct peer_dial *d = dial_of(stream);
+    int rc = send_hello(d);
+
+    if (rc != 0) {
+        failed(d->out, "handshake", rc);
+    }
+}
+
 static void connected(uv_connect_t *req, int status)
 {
     struct peer_dial *d = req->data;
     struct peer_out *o = d->out;
-    struct hello hello;
-    uv_buf_t buf;
+    struct tls *tls;
     int rc;
 
     if (o == NULL) {
@@ -436,18 +474,13 @@ static void connected(uv_connect_t *req, int status)
         failed(o, "connect", status);
         return;
     }
-    listen_tune(&d->tcp, PEER_KEEPALIVE_S, o->peer->transport->silence_ms);
-    memset(&hello, 0, sizeof hello);
-    hello.from = o->peer->transport->self;
-    hello.from.is_old = o->is_old;
-    hello.to = o->peer->id;
-    hello.lane = o->lane;
-    buf =
-        uv_buf_init((char *)d->hello, (unsigned)hello_encode(&hello, d->hello));
-    d->write.data = d;
-    rc = uv_write(&d->write, (uv_stream_t *)&d->tcp, &buf, 1, hello_written);
+    listen_tune(&d->stream.tcp, PEER_KEEPALIVE_S,
+                o->peer->transport->silence_ms);
+    tls = o->peer->transport->tls;
+    rc = tls != NULL ? stream_handshake(&d->stream, tls, authenticated)
+                     : send_hello(d);
     if (rc == 0) {
-        rc = uv_read_start((uv_stream_t *)&d->tcp, read_alloc, read_done);
+        rc = stream_read_start(&d->stream, read_alloc, read_done);
     }
     if (rc != 0) {
         failed(o, "handshake", rc);
@@ -461,7 +494,7 @@ static void connect_to(struct peer_out *o, const struct sockaddr *address)
 
     o->state = OUT_GREETING;
     d->connect.data = d;
-    rc = uv_tcp_connect(&d->connect, &d->tcp, address, connected);
+    rc = uv_tcp_connect(&d->connect, &d->stream.tcp, address, connected);
     if (rc != 0) {
         failed(o, "connect", rc);
     }
@@ -534,8 +567,8 @@ void peer_out_dial(struct peer_out *o)
         lost(o, true);
         return;
     }
-    uv_tcp_init(t->loop, &d->tcp);
-    d->tcp.data = t;
+    uv_tcp_init(t->loop, &d->stream.tcp);
+    d->stream.tcp.data = t;
     t->n_handles++;
     d->out = o;
     o->dial = d;

@@ -28,8 +28,28 @@ static void incoming(uv_stream_t *listener, int status)
     struct server *s = listener->data;
 
     if (status == 0) {
-        conn_accept(s);
+        conn_accept(s, NULL);
     }
+}
+
+static void incoming_tls(void *ctx, SSL *ssl)
+{
+    conn_accept(ctx, ssl);
+}
+
+static int start_acceptor(struct server *s, struct err_info *info)
+{
+    static const char reply[] =
+        "-DENIED this port requires TLS; connect with --tls --cacert FILE\r\n";
+    struct acceptor_options o = {.tls = s->options.tls,
+                                 .port = "client",
+                                 .n_max = s->options.handshakes_max,
+                                 .plain_reply = reply,
+                                 .plain_reply_size = sizeof reply - 1,
+                                 .accepted = incoming_tls,
+                                 .ctx = s};
+
+    return acceptor_start(&s->listener, &o, &s->acceptor, info);
 }
 
 /* Close the client with the most pending replies until the total is within the
@@ -93,7 +113,10 @@ int server_open(uv_loop_t *loop, const struct server_options *options,
     s->sweep.data = s;
     s->n_handles = 2;
     rc = listen_start(&s->listener, options->listen_address, "listen-client",
-                      incoming, info);
+                      options->tls == NULL ? incoming : NULL, info);
+    if (rc == 0 && options->tls != NULL) {
+        rc = start_acceptor(s, info);
+    }
     s->options.listen_address = NULL;
     if (rc != 0) {
         server_close(s);
@@ -127,6 +150,7 @@ void server_stop_accepting(struct server *s)
 {
     if (!s->stopped_accepting) {
         s->stopped_accepting = true;
+        acceptor_stop(s->acceptor);
         uv_close((uv_handle_t *)&s->listener, own_handle_closed);
     }
 }

@@ -22,6 +22,7 @@
 #include <stdint.h>
 #include <uv.h>
 
+#include "node/net/acceptor.h"
 #include "node/resp/resp.h"
 #include "node/service/service.h"
 #include "util/err.h"
@@ -30,6 +31,8 @@ struct server;
 
 struct server_options {
     const char *listen_address; /* borrowed */
+    struct tls *tls;            /* retained; NULL: no TLS */
+    unsigned handshakes_max;    /* with TLS; see acceptor.h */
     uint64_t max_clients;
     uint64_t idle_timeout_ms; /* 0: never */
     uint64_t stall_timeout_ms;
@@ -37,7 +40,7 @@ struct server_options {
     uint64_t total_query_bytes; /* requests that are incomplete or read ahead */
 };
 
-/* Listen for clients. Errors: those of listen_start, ERR_NOMEM. */
+/* Listen for clients. Errors: those of listen_start and acceptor_start. */
 int server_open(uv_loop_t *loop, const struct server_options *options,
                 struct service *service, struct server **out,
                 struct err_info *info);
@@ -62,7 +65,7 @@ struct server_stats {
     uint64_t waiting_bytes; /* pending replies, at the last check */
     uint64_t input_bytes, output_bytes;
 };
-/* Set new limits; listen_address is ignored. */
+/* Set new limits; listen_address and those of TLS are ignored. */
 void server_configure(struct server *s, const struct server_options *options);
 /* Reset the counters, but not the current values. */
 void server_reset_stats(struct server *s);

@@ -48,8 +48,29 @@ static void own_handle_closed(uv_handle_t *handle)
 static void incoming(uv_stream_t *listener, int status)
 {
     if (status == 0) {
-        peer_in_accept(listener->data);
+        peer_in_accept(listener->data, NULL);
     }
+}
+
+static void incoming_tls(void *ctx, SSL *ssl)
+{
+    peer_in_accept(ctx, ssl);
+}
+
+static int start_acceptor(struct transport *t, struct err_info *info)
+{
+    static const struct welcome refusal = {
+        .reason = HANDSHAKE_SECRET,
+        .text = "the cluster requires its secret: set --cluster-secret-file"};
+    struct acceptor_options o = {.tls = t->tls,
+                                 .port = "peer",
+                                 .n_max = PEER_PENDING_MAX,
+                                 .plain_reply = t->plain_refusal,
+                                 .accepted = incoming_tls,
+                                 .ctx = t};
+
+    o.plain_reply_size = welcome_encode(&refusal, t->plain_refusal);
+    return acceptor_start(&t->listener, &o, &t->acceptor, info);
 }
 
 /* Close connections that have not sent their hello in time. */
@@ -77,6 +98,7 @@ int transport_open(uv_loop_t *loop, const struct transport_options *options,
         return err_set(info, ERR_NOMEM, "cannot start: out of memory");
     }
     t->loop = loop;
+    t->tls = options->tls;
     t->events = *events;
     t->silence_ms = options->silence_ms;
     t->random = options->random_seed;
@@ -86,7 +108,17 @@ int transport_open(uv_loop_t *loop, const struct transport_options *options,
     t->pending_check.data = t;
     t->n_handles = 2;
     rc = listen_start(&t->listener, options->listen_address, "listen-peer",
-                      incoming, info);
+                      t->tls == NULL ? incoming : NULL, info);
+    if (rc == 0 && t->tls != NULL) {
+        rc = start_acceptor(t, info);
+    } else if (rc == 0 && options->protected_mode &&
+               !listen_is_loopback(&t->listener)) {
+        rc = err_set(info, ERR_ACCESS,
+                     "--listen-peer %s lets any machine join: give all nodes "
+                     "one --cluster-secret-file (from 'openssl rand -hex 32'), "
+                     "or set --protected-mode no",
+                     options->listen_address);
+    }
     if (rc != 0) {
         transport_close(t);
         return rc;
@@ -105,6 +137,7 @@ void transport_set_self(struct transport *t, const struct handshake_node *self)
 void transport_close(struct transport *t)
 {
     t->closing = true;
+    acceptor_stop(t->acceptor);
     while (t->n_peers > 0) {
         peer_close(t->peers[--t->n_peers]);
     }

@@ -21,6 +21,7 @@
 #include <stdint.h>
 #include <uv.h>
 
+#include "node/net/tls.h"
 #include "node/wire/handshake.h"
 #include "node/wire/wire.h"
 #include "util/err.h"
@@ -31,6 +32,8 @@ struct transport_options {
     const char *listen_address; /* borrowed */
     unsigned silence_ms;        /* limit of sent, unacknowledged bytes */
     uint64_t random_seed;
+    struct tls *tls;     /* of the cluster secret, retained; NULL: none */
+    bool protected_mode; /* without tls, listen only on loopback */
 };
 
 struct transport_events {
@@ -46,8 +49,8 @@ struct transport_events {
     bool (*renumbered)(void *ctx, uint64_t id);
 };
 
-/* Listen, without connecting to any peer yet. Errors: those of listen_start;
- * ERR_NOMEM. */
+/* Listen, without connecting to any peer yet. Errors: those of listen_start and
+ * acceptor_start; ERR_ACCESS protected mode. */
 int transport_open(uv_loop_t *loop, const struct transport_options *options,
                    const struct transport_events *events,
                    struct transport **out, struct err_info *info);

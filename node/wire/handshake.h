@@ -56,7 +56,8 @@ enum {
     X(SELF, 4, "self")                                                         \
     X(TARGET, 5, "wrong_target")                                               \
     X(INSTANCE, 6, "instance_changed")                                         \
-    X(MALFORMED, 8, "malformed")
+    X(MALFORMED, 8, "malformed")                                               \
+    X(SECRET, 9, "wrong_secret")
 
 enum handshake_reason {
 #define HANDSHAKE_ENUM(name, number, text) HANDSHAKE_##name = (number),

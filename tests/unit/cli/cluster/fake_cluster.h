@@ -379,8 +379,7 @@ int conn_open(struct conn *c, const struct endpoint *peer, int64_t deadline_ms,
     int node = peer->port - FAKE_PORT;
     (void)deadline_ms;
     assert(node >= 0 && node < FAKE_NODES);
-    c->peer = *peer;
-    c->redis = NULL;
+    *c = (struct conn){.peer = *peer};
     pthread_mutex_lock(&fake.lock);
     if (fake.down[node]) {
         pthread_mutex_unlock(&fake.lock);

@@ -50,7 +50,7 @@ static void listen_somewhere(uv_loop_t *loop, uv_tcp_t *peer, char *address,
 static void accept_peer(uv_stream_t *listener, int status)
 {
     assert_int_equal(status, 0);
-    peer_in_accept(listener->data);
+    peer_in_accept(listener->data, NULL);
 }
 
 static void test_transport_attempt_after_slow_start_has_full_time(void **state)

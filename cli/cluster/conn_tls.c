@@ -1,0 +1,156 @@
+/* TLS of a connection; see conn_tls.h. */
+#include "cli/cluster/conn_tls.h"
+
+#include <poll.h>
+#include <signal.h>
+#include <string.h>
+
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+#include <openssl/x509v3.h>
+
+#include "cli/output/clock.h"
+
+enum { RECORD_BYTES = SSL3_RT_MAX_PLAIN_LENGTH, RECORD_WAIT_MS = 5000 };
+enum operation { HANDSHAKE, READ, WRITE };
+
+/* Returns the result of SSL_get_error. OpenSSL may write in any call, without
+ * MSG_NOSIGNAL. */
+static int call(struct conn *c, enum operation what, char *data, size_t *size)
+{
+    void (*before)(int) = signal(SIGPIPE, SIG_IGN);
+    ERR_clear_error();
+    int rc = what == READ    ? SSL_read_ex(c->ssl, data, *size, size)
+             : what == WRITE ? SSL_write_ex(c->ssl, data, *size, size)
+                             : SSL_connect(c->ssl);
+    signal(SIGPIPE, before);
+    return SSL_get_error(c->ssl, rc);
+}
+
+static bool must_wait(int status)
+{
+    return status == SSL_ERROR_WANT_READ || status == SSL_ERROR_WANT_WRITE;
+}
+
+/* Repeat a call until it ends, the deadline passes, or Ctrl-C. */
+static int complete(struct conn *c, enum operation what, char *data,
+                    size_t size, int64_t deadline_ms)
+{
+    for (;;) {
+        size_t n = size;
+        int status = call(c, what, data, &n);
+        struct pollfd ready = {
+            c->redis->fd, status == SSL_ERROR_WANT_READ ? POLLIN : POLLOUT, 0};
+        if (!must_wait(status) || clock_now_ms() >= deadline_ms ||
+            clock_interrupted()) {
+            return status;
+        }
+        (void)poll(&ready, 1, clock_left_ms(deadline_ms));
+    }
+}
+
+static int fail(struct conn *c, int status, struct err_info *info)
+{
+    long verified = SSL_get_verify_result(c->ssl);
+    unsigned long error = ERR_peek_error();
+    const char *why = ERR_reason_error_string(error);
+    if (verified != X509_V_OK) {
+        conn_fail(c, ERR_ACCESS, "cannot trust",
+                  X509_verify_cert_error_string(verified), info);
+        err_add(info, verified == X509_V_ERR_HOSTNAME_MISMATCH ||
+                              verified == X509_V_ERR_IP_ADDRESS_MISMATCH
+                          ? "; use a name of its certificate in --endpoints"
+                      : verified == X509_V_ERR_CERT_HAS_EXPIRED
+                          ? "; renew the --tls-cert-file of the node"
+                          : "; check --cacert");
+        return ERR_ACCESS;
+    }
+    if (status != SSL_ERROR_SSL || why == NULL || c->is_admitted) {
+        return conn_fail(c, ERR_IO, "lost the connection to",
+                         why != NULL         ? why
+                         : must_wait(status) ? "timed out"
+                                             : "closed by the node",
+                         info);
+    }
+    conn_fail(c, ERR_ACCESS, "TLS rejected by", why, info);
+    err_add(info, ERR_GET_REASON(error) >= SSL_AD_REASON_OFFSET
+                      ? "; check --cert and --key"
+                      : "; check that the node has --tls-cert-file");
+    return ERR_ACCESS;
+}
+
+static bool expect_host(SSL *ssl, char *host)
+{
+    return X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host) == 1 ||
+           (SSL_set1_host(ssl, host) == 1 &&
+            SSL_set_tlsext_host_name(ssl, host) == 1);
+}
+
+int conn_tls_start(struct conn *c, SSL_CTX *context, int64_t deadline_ms,
+                   struct err_info *info)
+{
+    c->ssl = SSL_new(context);
+    if (c->ssl == NULL || SSL_set_fd(c->ssl, c->redis->fd) != 1 ||
+        !expect_host(c->ssl, c->peer.host)) {
+        return conn_fail(c, ERR_NOMEM, "cannot connect to", "out of memory",
+                         info);
+    }
+    /* The common name of a client certificate is a user, not a host. */
+    SSL_set_hostflags(c->ssl, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
+    int status = complete(c, HANDSHAKE, NULL, 0, deadline_ms);
+    if (must_wait(status)) {
+        return conn_fail(c, ERR_AGAIN, "no TLS handshake from",
+                         "timed out; check that the node has --tls-cert-file",
+                         info);
+    }
+    return status == SSL_ERROR_NONE ? 0 : fail(c, status, info);
+}
+
+void conn_tls_close(struct conn *c)
+{
+    SSL_free(c->ssl);
+    c->ssl = NULL;
+}
+
+int conn_tls_write(struct conn *c, const struct iovec *parts, int n_parts,
+                   size_t *written, struct err_info *info)
+{
+    struct pollfd ready = {c->redis->fd, POLLOUT, 0};
+    char record[RECORD_BYTES];
+    size_t size = 0;
+    *written = 0;
+    for (int i = 0; i < n_parts && size < sizeof(record); i++) {
+        size_t n = sizeof(record) - size;
+        n = parts[i].iov_len < n ? parts[i].iov_len : n;
+        memcpy(record + size, parts[i].iov_base, n);
+        size += n;
+    }
+    if (size == 0 || poll(&ready, 1, 0) <= 0) {
+        return 0;
+    }
+    int status =
+        complete(c, WRITE, record, size, clock_now_ms() + RECORD_WAIT_MS);
+    if (status == SSL_ERROR_NONE) {
+        *written = size;
+        return 0;
+    }
+    if (!c->is_admitted) { /* the node may have sent its reason */
+        status = call(c, READ, record, &size);
+    }
+    return fail(c, status, info);
+}
+
+int conn_tls_fill(struct conn *c, struct err_info *info)
+{
+    char record[RECORD_BYTES];
+    size_t size = sizeof(record);
+    int status = call(c, READ, record, &size);
+    if (status != SSL_ERROR_NONE) {
+        return must_wait(status) ? 0 : fail(c, status, info);
+    }
+    c->is_admitted = true;
+    if (redisReaderFeed(c->redis->reader, record, size) != REDIS_OK) {
+        return conn_fail(c, ERR_IO, "cannot read from", "out of memory", info);
+    }
+    return 0;
+}

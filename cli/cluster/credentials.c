@@ -1,0 +1,109 @@
+/* Login and TLS settings; see credentials.h. */
+#include "cli/cluster/credentials.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+
+enum { PASSWORD_BYTES_MAX = 4096 };
+
+static struct credentials own;
+
+const struct credentials *credentials_get(void)
+{
+    return &own;
+}
+
+/* NULL if it is missing or empty. */
+static const char *setting(const char *option, const char *variable)
+{
+    const char *text = option != NULL ? option : getenv(variable);
+    return text != NULL && text[0] != '\0' ? text : NULL;
+}
+
+/* The file may be a pipe. */
+static int read_password(const char *path, struct err_info *info)
+{
+    static char line[PASSWORD_BYTES_MAX + 2];
+    FILE *file = fopen(path, "re");
+    if (file == NULL) {
+        return err_set(info, ERR_INVALID,
+                       "--password-file: cannot read %.300s: %s", path,
+                       strerror(errno));
+    }
+    size_t size =
+        fgets(line, sizeof(line), file) != NULL ? strcspn(line, "\r\n") : 0;
+    fclose(file);
+    if (size == 0 || size > PASSWORD_BYTES_MAX) {
+        return err_set(
+            info, ERR_INVALID,
+            "--password-file: the first line of %.300s must have 1 to %d bytes",
+            path, PASSWORD_BYTES_MAX);
+    }
+    line[size] = '\0';
+    own.password = line;
+    return 0;
+}
+
+static int unusable(const char *option, const char *path, struct err_info *info)
+{
+    unsigned long error = ERR_peek_error();
+    const char *why = ERR_SYSTEM_ERROR(error) ? strerror(ERR_GET_REASON(error))
+                                              : ERR_reason_error_string(error);
+    return err_set(info, ERR_INVALID, "--%s: cannot use %.300s: %s", option,
+                   path, why != NULL ? why : "not in PEM format");
+}
+
+static int load_tls(const struct options *o, struct err_info *info)
+{
+    const char *ca = setting(o->cacert, "CONCORDKV_CACERT");
+    const char *cert = setting(o->cert, "CONCORDKV_CERT");
+    const char *key = setting(o->key, "CONCORDKV_KEY");
+    if ((cert == NULL) != (key == NULL)) {
+        return err_set(info, ERR_INVALID,
+                       "a client certificate needs both --cert and --key");
+    }
+    if (!o->tls && ca == NULL && cert == NULL) {
+        return 0;
+    }
+    own.tls = SSL_CTX_new(TLS_client_method());
+    if (own.tls == NULL ||
+        !SSL_CTX_set_min_proto_version(own.tls, TLS1_2_VERSION) ||
+        (ca == NULL && !SSL_CTX_set_default_verify_paths(own.tls))) {
+        return unusable("tls", "OpenSSL", info);
+    }
+    SSL_CTX_set_verify(own.tls, SSL_VERIFY_PEER, NULL);
+    /* The protocol shows whether a reply is complete. */
+    SSL_CTX_set_options(own.tls,
+                        SSL_OP_IGNORE_UNEXPECTED_EOF | SSL_OP_NO_RENEGOTIATION);
+    if (ca != NULL && SSL_CTX_load_verify_file(own.tls, ca) != 1) {
+        return unusable("cacert", ca, info);
+    }
+    if (cert != NULL &&
+        SSL_CTX_use_certificate_chain_file(own.tls, cert) != 1) {
+        return unusable("cert", cert, info);
+    }
+    if (key != NULL &&
+        (SSL_CTX_use_PrivateKey_file(own.tls, key, SSL_FILETYPE_PEM) != 1 ||
+         SSL_CTX_check_private_key(own.tls) != 1)) {
+        return unusable("key", key, info);
+    }
+    return 0;
+}
+
+int credentials_load(const struct options *o, struct err_info *info)
+{
+    const char *path = setting(o->password_file, "CONCORDKV_PASSWORD_FILE");
+    const char *user = setting(o->user, "CONCORDKV_USER");
+    own.user = user != NULL ? user : "default";
+    own.password = setting(NULL, "CONCORDKV_PASSWORD");
+    int rc = path != NULL ? read_password(path, info) : 0;
+    if (rc == 0 && user != NULL && own.password == NULL) {
+        rc = err_set(info, ERR_INVALID,
+                     "--user needs --password-file or CONCORDKV_PASSWORD");
+    }
+    return rc == 0 ? load_tls(o, info) : rc;
+}

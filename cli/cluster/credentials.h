@@ -1,0 +1,21 @@
+/* The login and the TLS settings that all connections of this process use. */
+#ifndef CLI_CLUSTER_CREDENTIALS_H
+#define CLI_CLUSTER_CREDENTIALS_H
+
+#include <openssl/types.h>
+
+#include "cli/verb/option.h"
+
+struct credentials {
+    const char *user;
+    const char *password; /* NULL: no login */
+    SSL_CTX *tls;         /* NULL: no TLS */
+};
+
+/* Take them from the options (retained), else from the environment. Call it
+ * once. Errors: ERR_INVALID. */
+int credentials_load(const struct options *o, struct err_info *info);
+/* Borrowed; empty before credentials_load. */
+const struct credentials *credentials_get(void);
+
+#endif

@@ -1,0 +1,316 @@
+#!/usr/bin/env python3
+"""TLS on the client port, the secret on the peer port, and concordctl with both.
+Arguments: concordctl concordkv."""
+import contextlib
+import os
+import random
+import shutil
+import socket
+import ssl
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+from pathlib import Path
+
+CTL, PROGRAM = (os.path.abspath(sys.argv.pop(1)) for _ in range(2))
+CERTIFICATES = Path(__file__).resolve().parents[2] / 'scripts/certificates'
+WAIT_S = 30
+TLS = '--tls-cert-file good/node.crt --tls-key-file good/node.key'
+MUTUAL = TLS + ' --tls-client-ca-file good/ca.crt'
+SECRET = '--cluster-secret-file good/cluster-secret'
+PART_OF_HELLO = b'\x16\x03\x01\x02\x00\x01'
+
+
+def run(*words, **more):
+    return subprocess.run(words, capture_output=True, text=True,
+                          timeout=2 * WAIT_S, **more)
+
+
+def expire(name):
+    """Date a certificate of the good CA back."""
+    Path('index').write_text('')
+    Path('ca.conf').write_text('[c]\ndatabase=index\nserial=serial\npolicy=p\n'
+                               'copy_extensions=copy\n[p]\ncommonName=supplied')
+    run(*f'openssl req -new -key {name}.key -subj /CN=old -out old.csr '
+        '-addext subjectAltName=IP:127.0.0.1'.split(), check=True)
+    run(*'openssl ca -batch -config ca.conf -name c -md sha256 -rand_serial '
+        '-outdir . -cert good/ca.crt -keyfile good/ca.key -in old.csr '
+        '-startdate 200101000000Z -enddate 200102000000Z '
+        f'-out {name}.crt'.split(), check=True)
+
+
+def setUpModule():
+    folder = tempfile.TemporaryDirectory()
+    unittest.addModuleCleanup(folder.cleanup)
+    os.chdir(folder.name)
+    for words in ('good', 'good --client app', 'good --client old', 'other',
+                  'other --client app'):
+        run(CERTIFICATES, *words.split(), check=True)
+    expire('good/client-old')
+
+
+def until(condition):
+    end = time.monotonic() + WAIT_S
+    while not condition():
+        assert time.monotonic() < end, 'timed out'
+        time.sleep(0.01)
+
+
+def free_port(unused=iter(random.sample(range(20000, 32000), 1000))):
+    for port in unused:
+        with contextlib.suppress(OSError), socket.create_server(('', port)):
+            return port
+
+
+def tcp(port, first=b''):
+    s = socket.create_connection(('127.0.0.1', port), WAIT_S)
+    s.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    s.sendall(first)
+    return s
+
+
+def tls(port, ca='good', cert=None, version=None):
+    context = ssl.create_default_context(cafile=f'{ca}/ca.crt')
+    context.options &= ~ssl.OP_IGNORE_UNEXPECTED_EOF
+    if cert:
+        context.load_cert_chain(cert + '.crt', cert + '.key')
+    if version:
+        context.set_ciphers('ALL:@SECLEVEL=0')
+        context.minimum_version = context.maximum_version = version
+    return context.wrap_socket(tcp(port), server_hostname='127.0.0.1',
+                               suppress_ragged_eofs=False)
+
+
+def ask(s, line):
+    s.sendall(line.encode() + b'\r\n')
+    return s.recv(65536).decode().split('\r\n')[-2]
+
+
+def replace(path, *sources):
+    Path('new').write_text(''.join(Path(s).read_text() for s in sources))
+    os.replace('new', path)
+
+
+class Node:
+    def __init__(self, options, number, peers):
+        self.dir = Path(tempfile.mkdtemp(dir='.'))
+        self.port, self.peer = free_port(), peers[number - 1]
+        members = ','.join(f'{i + 1}=127.0.0.1:{p}' for i, p in enumerate(peers))
+        with open(self.dir / 'log', 'w') as log:
+            self.process = subprocess.Popen([PROGRAM, *(
+                f'--data-dir {self.dir}/data --id {number} --segment-bytes 1m '
+                f'--initial-cluster {members} --request-timeout-ms 30000 '
+                f'--listen-client 127.0.0.1:{self.port} '
+                f'--listen-peer 127.0.0.1:{self.peer} --drain-timeout-ms 0 '
+                + options).split()], stderr=log)
+        until(lambda: 'node_started' in self.log() or self.process.poll())
+
+    def log(self):
+        return (self.dir / 'log').read_text()
+
+    def wait(self, text, count=1):
+        try:
+            until(lambda: self.log().count(text) >= count)
+        except AssertionError:
+            raise AssertionError(f'no {text} in:\n{self.log()}') from None
+
+    def stop(self):
+        if self.process.returncode is None:
+            self.process.terminate()
+            assert self.process.wait(WAIT_S) == 0, self.log()
+
+    def n_files(self):
+        return len(os.listdir(f'/proc/{self.process.pid}/fd'))
+
+
+class Case(unittest.TestCase):
+    def node(self, options, number=1, peers=None):
+        node = Node(options, number, peers or [free_port()])
+        self.addCleanup(node.process.kill)
+        self.addCleanup(node.stop)
+        return node
+
+    def ctl(self, node, words, code=0, text='', **variables):
+        done = run(CTL, '-e', f'127.0.0.1:{node.port}', '--timeout', str(WAIT_S),
+                   *words.split(), env=dict(os.environ, **variables))
+        self.assertEqual(done.returncode, code, f'{words}: {done.stderr}')
+        self.assertIn(text, done.stdout + done.stderr)
+
+
+class Start(Case):
+    def test_unusable_options_are_reported(self):
+        Path('short').write_text('secret\n')
+        replace('three', *['good/cluster-secret'] * 3)
+        taken = socket.create_server(('127.0.0.1', 0))
+        for options, text in (
+                (f'--listen-peer 0.0.0.0:{free_port()}', '--protected-mode no'),
+                ('--cluster-secret-file none', 'cannot read none'),
+                ('--cluster-secret-file short', 'at least 32'),
+                ('--cluster-secret-file three', 'one or two'),
+                ('--cluster-secret-file /dev/null', 'one or two'),
+                ('--tls-cert-file good/node.crt', 'needs both'),
+                ('--tls-client-ca-file good/ca.crt', 'needs both'),
+                (TLS + ' --tls-key-file other/node.key', 'mismatch'),
+                (TLS + ' --tls-cert-file short', 'cannot use short'),
+                (TLS + ' --tls-client-ca-file short', 'cannot use short'),
+                (f'{TLS} {SECRET} --listen-client 127.0.0.1:'
+                 f'{taken.getsockname()[1]}', 'in use')):
+            node = self.node(options)
+            self.assertIn(text, node.log())
+            self.assertTrue(node.process.returncode)
+            self.assertFalse((node.dir / 'data').exists())
+
+    def test_open_peer_port_with_secret_succeeds(self):
+        node = self.node(f'{SECRET} --listen-peer 0.0.0.0:{free_port()}')
+        self.assertIn('node_started', node.log())
+
+
+class Clients(Case):
+    def test_client_without_current_tls_is_rejected(self):
+        node = self.node(TLS)
+        self.assertIn('-DENIED', ask(tcp(node.port), 'PING'))
+        self.ctl(node, 'get k', 3, 'requires TLS')
+        with self.assertRaisesRegex(ssl.SSLError, 'ALERT_PROTOCOL_VERSION'):
+            tls(node.port, version=ssl.TLSVersion.TLSv1_1)
+        for version in ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3:
+            self.assertEqual(ask(tls(node.port, version=version), 'PING'), '+PONG')
+        done = run(*f'redis-cli --tls --cacert good/ca.crt -p {node.port} '
+                   'set k v'.split())
+        self.assertEqual(done.stdout, 'OK\n')
+
+    def test_wrong_client_certificate_is_rejected(self):
+        node = self.node(MUTUAL)
+        self.ctl(node, '--cacert good/ca.crt get k', 3, 'certificate required')
+        for name, code, text in (('other/client-app', 3, 'unknown ca'),
+                                 ('good/client-old', 3, 'certificate expired'),
+                                 ('good/node', 3, 'unsupported certificate'),
+                                 ('good/client-app', 0, 'OK')):
+            self.ctl(node, f'--cacert good/ca.crt --cert {name}.crt '
+                     f'--key {name}.key put k v', code, text)
+        node.wait('tls_refused port=client', 4)
+        with self.assertRaises(OSError):
+            tls(node.port, version=ssl.TLSVersion.TLSv1_2)
+
+    def test_wrong_node_certificate_is_rejected(self):
+        node = self.node(TLS)
+        self.ctl(node, '--cacert other/ca.crt status', 3, 'check --cacert')
+        self.ctl(node, '--tls status', 3, 'check --cacert')
+        self.ctl(node, f'--cacert good/ca.crt -e localhost:{node.port} put k v')
+        address = f'127.0.0.2:{free_port()}'
+        node = self.node(f'{TLS} --listen-client {address}')
+        self.ctl(node, f'--cacert good/ca.crt -e {address} get k', 3, 'mismatch')
+        node = self.node(TLS.replace('node', 'client-old'))
+        self.ctl(node, '--cacert good/ca.crt get k', 3, 'renew')
+
+    def test_only_valid_certificate_is_reloaded(self):
+        nodes = {}
+        for name in 'other/node', 'good/client-old', 'broken':
+            file = f'both-{len(nodes)}'
+            replace(file, 'good/node.crt', 'good/node.key')
+            node = self.node(f'--tls-cert-file {file} --tls-key-file {file}')
+            nodes[name] = node, tls(node.port)
+            replace(file, *(('other/node.crt', 'good/node.key')
+                            if name == 'broken' else (name + '.crt', name + '.key')))
+        for name, (node, earlier) in nodes.items():
+            valid = name == 'other/node'
+            node.wait('tls_reloaded' if valid else 'tls_reload_failed')
+            for s in earlier, tls(node.port, 'other' if valid else 'good'):
+                self.assertEqual(ask(s, 'PING'), '+PONG')
+
+    def test_unfinished_handshakes_are_bounded(self):
+        node = self.node(TLS + ' --max-clients 1')
+        before = node.n_files()
+        flood = [tcp(node.port, PART_OF_HELLO) for _ in range(500)]
+        client = tls(node.port)
+        self.assertEqual(ask(client, 'SET k v'), '+OK')
+        self.assertLess(node.n_files(), before + 256 + 16)
+        self.assertEqual(flood[0].recv(1), b'')
+        self.assertLess(node.log().count('tls_refused'), 100)
+        self.assertIn(b'max number of clients', tls(node.port).recv(100))
+
+    def test_stop_answers_and_ends_tls(self):
+        node = self.node(TLS + ' --drain-timeout-ms 30000')
+        client = tls(node.port)
+        self.assertEqual(ask(client, 'SET n 0'), '+OK')
+        client.sendall(b'INCR n\r\n' * 1000)
+        node.stop()
+        self.assertTrue(client.makefile('rb').read().endswith(b':1000\r\n'))
+
+
+class Peers(Case):
+    def test_node_without_the_secret_is_rejected(self):
+        peers = [free_port() for _ in range(3)]
+        nodes = [self.node(options, i + 1, peers) for i, options in
+                 enumerate((SECRET, SECRET.replace('good', 'other'), ''))]
+        nodes[0].wait('psk identity not found')
+        nodes[1].wait('reason=wrong_secret')
+        nodes[2].wait('requires its secret')
+        nodes[2].wait('has no --cluster-secret-file')
+        for node in nodes:
+            self.assertNotIn('peer_connected', node.log())
+
+    def test_certificate_is_rejected_in_both_directions(self):
+        impostor = socket.create_server(('127.0.0.1', 0))
+        impostor.settimeout(WAIT_S)
+        node = self.node(f'{SECRET} {MUTUAL}', 1,
+                         [free_port(), impostor.getsockname()[1]])
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain('good/node.crt', 'good/node.key')
+        with self.assertRaises(OSError):
+            context.wrap_socket(impostor.accept()[0], server_side=True)
+        for cert in None, 'good/client-app', 'good/client-old', 'good/node':
+            for version in ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3:
+                with self.assertRaisesRegex(ssl.SSLError, 'ALERT'):
+                    tls(node.peer, cert=cert, version=version)
+
+    def test_handshake_of_peer_survives_flood(self):
+        """The test relays a handshake, and floods the port in its middle."""
+        node = self.node(SECRET)
+        relay = socket.create_server(('127.0.0.1', 0))
+        relay.settimeout(WAIT_S)
+        self.node(SECRET, 2, [relay.getsockname()[1], free_port()])
+        before = node.n_files()
+        peer = relay.accept()[0]
+        hello = peer.recv(65536)
+        forged = tcp(node.peer, hello[:-1] + bytes([hello[-1] ^ 1]))
+        self.assertEqual(forged.recv(1), b'\x15')  # an alert
+        onward = tcp(node.peer, hello)
+        peer.sendall(onward.recv(65536))
+        finished = peer.recv(65536)
+        flood = [tcp(node.peer, PART_OF_HELLO) for _ in range(300)]
+        self.assertEqual(flood[200].recv(1), b'')
+        self.assertLess(node.n_files(), before + 64 + 16)
+        with contextlib.suppress(BlockingIOError):
+            time.sleep(0.05)
+            finished += peer.recv(65536, socket.MSG_DONTWAIT)
+        onward.sendall(finished)
+        node.wait('reason=wrong_cluster')  # so it has passed TLS
+
+    def test_second_secret_is_accepted_after_reload(self):
+        old, new = 'good/cluster-secret', 'other/cluster-secret'
+        peers = [free_port(), free_port()]
+        shutil.copy(old, 'secret-1')
+        replace('secret-2', new, old)
+        nodes = [self.node(f'--cluster-secret-file secret-{n}', n, peers)
+                 for n in (1, 2)]
+        nodes[1].wait('reason=wrong_secret')
+        replace('secret-1', old, new)
+        nodes[0].wait('peer_connected')
+
+    def test_large_values_survive_loss_of_a_node(self):
+        peers = [free_port() for _ in range(3)]
+        nodes = [self.node(f'{SECRET} {TLS}', n, peers) for n in (1, 2, 3)]
+        lines = [f'k{i}\t{os.urandom(size).hex()}\n'
+                 for i, size in enumerate([3000000, 8192] + [50] * 2000)]
+        Path('in.tsv').write_text(''.join(lines))
+        self.ctl(nodes[0], '--cacert good/ca.crt import in.tsv')
+        nodes[0].process.kill()
+        nodes[0].process.wait()
+        self.ctl(nodes[1], '--cacert good/ca.crt export out.tsv')
+        self.assertTrue(sorted(open('out.tsv')) == sorted(lines))
+        self.ctl(nodes[1], '--cacert good/ca.crt backup archive')
+
+
+unittest.main(warnings='ignore')
