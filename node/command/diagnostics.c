@@ -1,4 +1,5 @@
-/* LATENCY and MEMORY, as far as tools use them. */
+/* LATENCY and MEMORY, as far as tools use them, and the arguments of SLOWLOG.
+ */
 #include "node/command/internal.h"
 #include "node/resp/number.h"
 #include "node/store/item.h"
@@ -87,4 +88,35 @@ void command_memory(struct command_env *env, uint32_t argc,
     } else {
         resp_integer(reply, (int64_t)store_item_bytes(item));
     }
+}
+
+/* ---- SLOWLOG ---- */
+
+bool command_check_slowlog(uint32_t argc, const struct bytes *argv,
+                           struct buffer *reply)
+{
+    static const struct command_subcommand list[] = {
+        {"GET", "slowlog|get", -2, NULL},
+        {"HELP", "slowlog|help", 2, NULL},
+        {"LEN", "slowlog|len", 2, NULL},
+        {"RESET", "slowlog|reset", 2, NULL},
+        {NULL, NULL, 0, NULL},
+    };
+    int64_t n;
+
+    if (command_subcommand_find(list, "SLOWLOG", argc, argv, reply) == NULL) {
+        return false;
+    }
+    if (argc > 3) {
+        resp_errorf(reply,
+                    "ERR unknown subcommand or wrong number of arguments for "
+                    "'%.3s'. Try SLOWLOG HELP.",
+                    (const char *)argv[1].data);
+        return false;
+    }
+    if (argc == 3 && (!number_parse(argv[2], &n) || n < -1)) {
+        resp_error(reply, "ERR count should be greater than or equal to -1");
+        return false;
+    }
+    return true;
 }

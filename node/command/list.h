@@ -6,7 +6,7 @@
  *
  * code    the command in log entries. Never change or reuse a code, even if its
  *         command is removed. Next: 69, then 73;
- *         222 for a command that is never logged.
+ *         225 for a command that is never logged.
  * arity   the number of arguments with the name; negative: the minimum
  * flags   enum command_flags
  * keys    which arguments are keys: NO_KEYS, ONE_KEY (the first argument),
@@ -213,6 +213,8 @@ COMMAND(26, SETNX, 3, COMMAND_WRITE | COMMAND_FAST | COMMAND_DENYOOM, ONE_KEY,
 COMMAND(30, SETRANGE, 4, COMMAND_WRITE | COMMAND_DENYOOM, ONE_KEY, setrange,
         setrange, "string", "2.2.0",
         "Overwrite part of a string at key starting at the specified offset")
+COMMAND(224, SLOWLOG, -2, COMMAND_LOCAL | COMMAND_DANGEROUS, NO_KEYS, slowlog,
+        none, "server", "2.2.12", "A container for slow log commands")
 COMMAND(23, STRLEN, 2, COMMAND_READ | COMMAND_FAST, ONE_KEY, none, strlen,
         "string", "2.2.0", "Get the length of the value stored in a key")
 COMMAND(216, SUBSCRIBE, -2, COMMAND_LOCAL, NO_KEYS, subscribe, none, "pubsub",

@@ -58,6 +58,8 @@ struct config {
     uint64_t client_stall_timeout_ms;
     uint64_t client_memory_bytes;
     uint64_t memory_max;
+    uint64_t slowlog_us;
+    uint64_t slowlog_max;
 
     /* From initial_cluster, or by config_complete. */
     struct cluster_member initial[CLUSTER_MEMBERS_MAX];

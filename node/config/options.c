@@ -151,6 +151,12 @@ const struct config_option config_options[] = {
            3600000,
            "Reply -CLUSTERDOWN or -UNKNOWN if a request has waited this long "
            "for a leader or a majority.")},
+    {COUNT(LIVE, "slowlog-log-slower-than", slowlog_us, "microseconds", "10000",
+           0, UINT64_C(3600000000),
+           "Record a request in SLOWLOG if its reply takes this long, "
+           "including the wait for a majority.")},
+    {COUNT(LIVE, "slowlog-max-len", slowlog_max, "entries", "128", 0, 1024,
+           "Limit the entries of SLOWLOG. 0 disables.")},
     {COUNT(LIVE, "max-clients", max_clients, "connections", "10000", 1, 1000000,
            "Limit the client connections; further ones get an error.")},
     {COUNT(LIVE, "client-idle-timeout-ms", client_idle_timeout_ms, "ms", "0", 0,

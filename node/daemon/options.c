@@ -25,6 +25,8 @@ void daemon_service_options(const struct config *c, struct service_options *out)
     out->stale_read_max_ms = c->stale_read_max_ms;
     out->client_address = daemon_client_address;
     out->cluster_name = c->cluster_name;
+    out->slowlog_us = c->slowlog_us;
+    out->slowlog_max = c->slowlog_max;
 }
 
 void daemon_replica_options(const struct config *c, struct replica_options *out)

@@ -127,7 +127,8 @@ static struct request *take(struct service *s, uint64_t id)
     if (id < s->forward.next_id) {
         s->forward.sent_bytes -= w->size;
     }
-    block_unref(w->payload);
+    request->payload = w->payload; /* has its arguments, for SLOWLOG */
+    request->payload_size = w->size;
     memset(w, 0, sizeof *w);
     while (s->forward.first_id != s->forward.end_id &&
            slot(s, s->forward.first_id)->request == NULL) {

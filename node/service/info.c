@@ -443,6 +443,8 @@ static void put_stats(struct report *r, const struct info_facts *f)
                   "request_errors_total{reason=\"clusterdown\"}", "");
     report_number(r, "refused_requests", s->n_refused,
                   "request_errors_total{reason=\"refused\"}", "");
+    report_number(r, "slow_requests", s->n_slow, "slow_requests_total",
+                  "Requests that reached --slowlog-log-slower-than.");
     report_number(r, "stale_reads", s->n_stale, "stale_reads_total",
                   "Reads answered without the leader.");
     report_number(r, "moved_replies", s->n_moved, "redirects_total",

@@ -112,6 +112,9 @@ struct request {
     uint64_t advance_until_ms; /* time limit once advance_clock is set */
     uint64_t asked_ms;         /* read: when the barrier was requested */
     uint64_t write_id;
+    /* Write: its block, from leaving the ring until request_end; or NULL. */
+    void *payload;
+    uint32_t payload_size;
     uint64_t bytes;              /* included in pending_bytes */
     uint64_t cost;               /* included in the session's replies_cost */
     bool changes_watches;        /* when it is answered */
@@ -340,6 +343,13 @@ struct sentinel_state {
     struct address address;
 };
 
+/* slowlog.c: the n entries before next_id, as SLOWLOG GET returns them */
+struct slowlog {
+    struct buffer entries[SERVICE_SLOWLOG_MAX];
+    uint64_t next_id, n;
+    uint64_t burst_ms, burst_us, n_burst; /* see exceeds_burst */
+};
+
 struct service {
     struct service_options options;
     struct node_io io;
@@ -364,6 +374,7 @@ struct service {
     struct member_requests members;
     struct wait_list waits;
     struct sentinel_state sentinel;
+    struct slowlog slowlog;
 
     /* Updated by all files. */
     struct service_stats stats;
@@ -573,6 +584,8 @@ void request_retry_all(struct service *s);
 /* Set r to REQUEST_DONE. It no longer counts as begun in its session, so that
  * requests of the other kind may begin. */
 void request_end(struct request *r);
+/* Count the duration of r for its command, and for SLOWLOG. */
+void request_took(const struct request *r, uint64_t us);
 /* As request_end, for a request that has its reply: record its latency. */
 void request_answered(struct request *r);
 /* Complete r, whose reply is in r->reply. Frees r if it has no session. */
@@ -665,6 +678,15 @@ void backup_read_begin(struct request *r, uint32_t argc,
 void wait_init(struct service *s);
 void wait_begin(struct request *r);
 void wait_message(struct service *s, const struct wire_message *m);
+
+/* ---- slowlog.c ---- */
+/* Record a request that took at least options.slowlog_us. */
+void slowlog_add(const struct request *r, uint64_t us);
+/* Keep only the newest n entries. */
+void slowlog_trim(struct service *s, uint64_t n);
+/* Execute SLOWLOG, already checked. */
+void slowlog_command(struct service *s, uint32_t argc, const struct bytes *argv,
+                     struct buffer *reply);
 
 /* ---- count.c ---- */
 /* Begin CLUSTER COUNTKEYSINSLOT. */

@@ -17,6 +17,7 @@
 #include <string.h>
 
 #include "node/resp/resp.h"
+#include "util/block.h"
 
 void request_close(struct service *s)
 {
@@ -221,6 +222,7 @@ void request_free(struct request *r)
     }
     s->stats.pending_bytes -= r->bytes;
     s->requests.n--;
+    assert(r->payload == NULL);
     command_queue_free(r->queue);
     buffer_close(&r->reply);
     request_recycle(r);
@@ -281,8 +283,20 @@ void request_end(struct request *r)
     if (session != NULL && r->arrived_ms != 0 && !r->expired) {
         session->progress_ms = service_now_ms(r->service);
     }
+    if (r->payload != NULL) {
+        block_unref(r->payload);
+        r->payload = NULL;
+    }
     r->state = REQUEST_DONE;
     request_untime(r);
+}
+
+void request_took(const struct request *r, uint64_t us)
+{
+    service_calls(r->service, r->command)->us += us;
+    if (us >= r->service->options.slowlog_us) {
+        slowlog_add(r, us);
+    }
 }
 
 static void count_time(const struct request *r)
@@ -292,7 +306,7 @@ static void count_time(const struct request *r)
         uint64_t us = s->io.now_us(s->io.ctx) - r->started_us;
         histogram_record(r->kind == REQUEST_WRITE ? &s->write_us : &s->read_us,
                          us);
-        service_calls(s, r->command)->us += us;
+        request_took(r, us);
     }
 }
 

@@ -50,6 +50,8 @@ void service_configure(struct service *s, const struct service_options *o)
     s->options = *o;
     set_defaults(&s->options);
     request_limit_all(s);
+    assert(o->slowlog_max <= SERVICE_SLOWLOG_MAX);
+    slowlog_trim(s, o->slowlog_max);
 }
 
 void service_set_old_node(struct service *s, uint64_t id)
@@ -101,6 +103,7 @@ void service_free(struct service *s)
     assert(s->sessions.first == NULL);
     forward_close(s);
     request_close(s);
+    slowlog_trim(s, 0);
     assert(s->requests.n == 0);
     buffer_close(&s->scratch);
     free(s->calls);

@@ -37,6 +37,7 @@ struct info_process; /* info.h */
 
 /* A session runs no further reads while its output has at least this size. */
 enum { SESSION_OUTPUT_BYTES = 1024 * 1024 };
+enum { SERVICE_SLOWLOG_MAX = 1024 }; /* entries of at most 8 KiB */
 
 struct service_options {
     unsigned request_timeout_ms;  /* to find a leader and commit; 0: 5000 */
@@ -61,6 +62,8 @@ struct service_options {
     uint64_t watched_max;     /* keys per session; 0: 1024 */
     /* Queued commands and watched keys of all sessions; 0: 256 MiB. */
     uint64_t total_transaction_bytes;
+    uint64_t slowlog_us;  /* a request that takes this long is slow */
+    uint64_t slowlog_max; /* entries; 0: none */
 };
 
 /* Executes the COMMAND_LOCAL commands that need the process, such as CONFIG and
@@ -150,6 +153,7 @@ struct service_stats {
     uint64_t commands_per_s;   /* over the last second or more */
     uint64_t n_operating;      /* clients that WAIT or the like */
     uint64_t n_stale;          /* reads answered without the leader */
+    uint64_t n_slow;           /* see slowlog_us */
     uint64_t n_moved;          /* answered -MOVED */
     uint64_t pending_bytes;
     uint64_t transaction_bytes;     /* queued commands and watched keys */

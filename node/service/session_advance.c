@@ -93,6 +93,8 @@ static void run_local(struct session *session, const struct request *r)
     uint64_t from_us = s->io.now_us != NULL ? s->io.now_us(s->io.ctx) : 0;
     if (r->command->code == COMMAND_CODE_CLIENT) {
         session_client(session, r->command, r->argc, r->argv, &session->output);
+    } else if (r->command->code == COMMAND_CODE_SLOWLOG) {
+        slowlog_command(s, r->argc, r->argv, &session->output);
     } else if (r->command->run != NULL) {
         (void)session_run_command(s, r->command, r->argc, r->argv, r->db, 0,
                                   r->resp3, &session->output);
@@ -101,7 +103,7 @@ static void run_local(struct session *session, const struct request *r)
                  &session->output);
     }
     if (s->io.now_us != NULL) {
-        service_calls(s, r->command)->us += s->io.now_us(s->io.ctx) - from_us;
+        request_took(r, s->io.now_us(s->io.ctx) - from_us);
     }
 }
 

@@ -122,6 +122,17 @@ class Monitoring(unittest.TestCase):
             for text in 'secret', self.dir, HOST:
                 self.assertNotIn(text, page)
 
+    def test_slowlog_has_no_passwords(self):
+        for line in ('CONFIG SET slowlog-log-slower-than 0 slowlog-max-len 1024',
+                     'AUTH hidden', 'HELLO 2 AUTH default hidden',
+                     'ACL SETUSER u >hidden', 'CONFIG SET requirepass hidden',
+                     'DEL shown'):
+            ask(1, line)
+        entries = ask(1, 'SLOWLOG GET -1')
+        self.assertIn('shown', entries)
+        self.assertNotIn('hidden', entries)
+        self.assertNotIn('SETUSER', entries)
+
     def test_node_without_majority_is_live_and_not_ready(self):
         self.stop(2)
         wait_for(lambda: get(1, '/readyz')[1].startswith('no_leader: '))

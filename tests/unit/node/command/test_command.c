@@ -306,8 +306,8 @@ static void test_command_codes_never_change(void **state)
         {"EXEC", 211},        {"DISCARD", 212},    {"WATCH", 213},
         {"ROLE", 214},        {"SENTINEL", 215},   {"SUBSCRIBE", 216},
         {"UNSUBSCRIBE", 217}, {"PSUBSCRIBE", 218}, {"PUNSUBSCRIBE", 219},
-        {"LATENCY", 220},     {"MEMORY", 72},      {"DUMP", 70},
-        {"RESTORE", 71},
+        {"LATENCY", 220},     {"SLOWLOG", 224},    {"MEMORY", 72},
+        {"DUMP", 70},         {"RESTORE", 71},
     };
     unsigned n;
 
