@@ -96,6 +96,7 @@ layer(node/snapshots node/store node/wire)
 layer(node/replica node/command node/snapshots)
 layer(node/config node/replica)
 layer(node/service node/replica)
+target_link_libraries(node_service PUBLIC PkgConfig::OPENSSL)
 layer(node/net node/service)
 target_link_libraries(node_net PUBLIC PkgConfig::UV PkgConfig::MHD
                       PkgConfig::OPENSSL)

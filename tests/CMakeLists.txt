@@ -57,6 +57,7 @@ foreach(source ${unit_sources})
 endforeach()
 
 # Fuzz targets (tests/fuzz/fuzz.h), here with some thousand mutations of the golden files.
+set(fuzz_libs_access service_fixture)
 set(fuzz_libs_snapshot snapshot)
 set(fuzz_libs_resp node_command)
 set(fuzz_libs_proposal node_command)
@@ -157,6 +158,10 @@ add_test(NAME cluster/tls
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/cluster/tls.py
                  $<TARGET_FILE:concordctl> $<TARGET_FILE:concordkv>)
 set_tests_properties(cluster/tls PROPERTIES LABELS cluster TIMEOUT 300)
+add_test(NAME cluster/access
+         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/cluster/access.py
+                 $<TARGET_FILE:concordctl> $<TARGET_FILE:concordkv>)
+set_tests_properties(cluster/access PROPERTIES LABELS cluster TIMEOUT 300)
 add_test(NAME cluster/bench
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/cluster/bench.py
                  $<TARGET_FILE:concordkv-bench>)

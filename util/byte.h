@@ -191,4 +191,27 @@ static inline int bytes_compare(struct bytes a, struct bytes b)
     return a.size < b.size ? -1 : a.size > b.size;
 }
 
+/* A text without its NUL, borrowed. */
+static inline struct bytes bytes_of(const char *text)
+{
+    struct bytes b = {(const uint8_t *)text, strlen(text)};
+    return b;
+}
+
+static inline bool bytes_is(struct bytes b, const char *text)
+{
+    return bytes_compare(b, bytes_of(text)) == 0;
+}
+
+/* What follows the first n bytes; empty if there are fewer. */
+static inline struct bytes bytes_after(struct bytes b, size_t n)
+{
+    struct bytes rest = {b.data, 0};
+    if (n < b.size) {
+        rest.data += n;
+        rest.size = b.size - n;
+    }
+    return rest;
+}
+
 #endif

@@ -38,7 +38,7 @@ static int write_base(const char *dir, const struct snapshot_meta *meta,
     if (rv != 0) {
         return rv;
     }
-    for (unsigned db = 0; db < STORE_DATABASES && b.status == 0; db++) {
+    for (unsigned db = 0; db < STORE_MAPS && b.status == 0; db++) {
         b.db = (uint8_t)db;
         store_visit(store, db, first, write_item, &b);
     }

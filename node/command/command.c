@@ -37,7 +37,7 @@ enum command_row {
 };
 
 /* 1 + the row of each code. */
-static const uint8_t rows_by_code[] = {
+static const uint8_t rows_by_code[COMMAND_CODES] = {
 #define COMMAND(code, name, ...) [code] = 1 + ROW_##name,
 #include "node/command/list.h"
 #undef COMMAND

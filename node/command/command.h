@@ -21,10 +21,12 @@ enum command_flags {
     COMMAND_DENYOOM = 16, /* may add data: refused above --memory-max */
     /* The previous release cannot apply an entry with this command. */
     COMMAND_NEW = 32768,
-    /* For COMMAND INFO only. */
+    /* Categories, see category.h. */
     COMMAND_FAST = 8,
     COMMAND_DANGEROUS = 32,
     COMMAND_KEYSPACE = 64,
+    COMMAND_ADMIN = 1024,
+    COMMAND_NO_AUTH = 2048, /* allowed to every client, also before a login */
     /* Transactions. */
     COMMAND_TRANSACTION = 128, /* MULTI, EXEC, DISCARD, WATCH, UNWATCH */
     COMMAND_NO_MULTI = 256,    /* a read that cannot be queued */
@@ -39,6 +41,7 @@ enum command_code {
 };
 
 enum {
+    COMMAND_CODES = 256, /* all codes are lower */
     COMMAND_ARGS_MAX = 1 << 20,
     /* Bounds the time for which a command holds the event loop. */
     COMMAND_KEYS_MAX = 1 << 14,
@@ -50,6 +53,7 @@ enum {
      * them for its table. Part of the replicated behavior. */
     COMMAND_PROCESSED_MAX = 64 * 1024 * 1024,
     COMMAND_NAME_MAX = 32,          /* with NUL */
+    COMMAND_FULL_NAME_MAX = 64,     /* "config|get", with NUL */
     COMMAND_CLIENT_NAME_MAX = 1024, /* bytes, also for the values of SETINFO */
     COMMAND_CHANNEL_MAX = 64,       /* bytes, also of a pattern */
     /* Costs, see n_steps */
@@ -112,6 +116,25 @@ const struct command *command_find(struct bytes name);
 const struct command *command_by_code(uint16_t code);
 /* All commands, in the order of their names. */
 const struct command *command_table(unsigned *n);
+
+struct command_subcommand {
+    const char *name; /* upper case */
+    int16_t arity;    /* with both names; negative: the minimum */
+    uint16_t flags;   /* in addition to those of the command */
+};
+/* At most 31, followed by one whose name is NULL. */
+const struct command_subcommand *command_subcommands(const struct command *c);
+/* By name in any case; NULL if unknown. */
+const struct command_subcommand *
+command_subcommand_find(const struct command *c, struct bytes name);
+/* Write "config|get", or "config" if sub is NULL. Returns out. */
+const char *command_full_name(const struct command *c,
+                              const struct command_subcommand *sub,
+                              char out[COMMAND_FULL_NAME_MAX]);
+/* The same for the subcommand in the arguments. */
+const char *command_called_name(const struct command *c, uint32_t argc,
+                                const struct bytes *argv,
+                                char out[COMMAND_FULL_NAME_MAX]);
 
 /* Find a command and validate everything that does not depend on the store:
  * name, arity, sizes and arguments. NULL after writing an error reply. */

@@ -124,7 +124,7 @@ void command_select(struct command_env *env, uint32_t argc,
     }
 }
 
-/* ---- HELLO and CLIENT ---- */
+/* ---- AUTH, HELLO and CLIENT ---- */
 
 /* Without spaces, control and non-ASCII bytes, as CLIENT LIST contains it. */
 static bool name_is_plain(struct bytes name)
@@ -152,6 +152,16 @@ static bool check_client_name(struct bytes name, struct buffer *reply)
     return true;
 }
 
+bool command_check_auth(uint32_t argc, const struct bytes *argv,
+                        struct buffer *reply)
+{
+    (void)argv;
+    if (argc > 3) {
+        resp_error(reply, command_error_syntax);
+    }
+    return argc <= 3;
+}
+
 bool command_check_hello(uint32_t argc, const struct bytes *argv,
                          struct buffer *reply)
 {
@@ -169,10 +179,8 @@ bool command_check_hello(uint32_t argc, const struct bytes *argv,
     for (uint32_t i = 2; i < argc; i++) {
         uint32_t n_more = argc - 1 - i;
         if (command_is(argv[i], "AUTH") && n_more >= 2) {
-            resp_error(reply, "ERR AUTH <password> called without any password "
-                              "configured for the default user. Are you sure "
-                              "your configuration is correct?");
-            return false;
+            i += 2;
+            continue;
         }
         if (!command_is(argv[i], "SETNAME") || n_more < 1) {
             struct resp_shown shown = resp_shown(argv[i]);
@@ -185,44 +193,6 @@ bool command_check_hello(uint32_t argc, const struct bytes *argv,
         }
     }
     return true;
-}
-
-bool command_check_cluster(uint32_t argc, const struct bytes *argv,
-                           struct buffer *reply)
-{
-    static const struct command_subcommand list[] = {
-        {"COUNTKEYSINSLOT", "cluster|countkeysinslot", 3, NULL},
-        {"HELP", "cluster|help", 2, NULL},
-        {"INFO", "cluster|info", 2, NULL},
-        {"KEYSLOT", "cluster|keyslot", 3, NULL},
-        {"MYID", "cluster|myid", 2, NULL},
-        {"NODES", "cluster|nodes", 2, NULL},
-        {"SHARDS", "cluster|shards", 2, NULL},
-        {"SLOTS", "cluster|slots", 2, NULL},
-        {NULL, NULL, 0, NULL},
-    };
-
-    return command_subcommand_find(list, "CLUSTER", argc, argv, reply) != NULL;
-}
-
-bool command_check_sentinel(uint32_t argc, const struct bytes *argv,
-                            struct buffer *reply)
-{
-    static const struct command_subcommand list[] = {
-        {"CKQUORUM", "sentinel|ckquorum", 3, NULL},
-        {"GET-MASTER-ADDR-BY-NAME", "sentinel|get-master-addr-by-name", 3,
-         NULL},
-        {"HELP", "sentinel|help", 2, NULL},
-        {"MASTER", "sentinel|master", 3, NULL},
-        {"MASTERS", "sentinel|masters", 2, NULL},
-        {"MYID", "sentinel|myid", 2, NULL},
-        {"REPLICAS", "sentinel|replicas", 3, NULL},
-        {"SENTINELS", "sentinel|sentinels", 3, NULL},
-        {"SLAVES", "sentinel|slaves", 3, NULL},
-        {NULL, NULL, 0, NULL},
-    };
-
-    return command_subcommand_find(list, "SENTINEL", argc, argv, reply) != NULL;
 }
 
 /* Only events of Sentinel are published. A subscription to anything else would
@@ -331,11 +301,6 @@ static bool check_client_list(uint32_t argc, const struct bytes *argv,
     return true;
 }
 
-static bool is_default_user(struct bytes name)
-{
-    return name.size == 7 && memcmp(name.data, "default", 7) == 0;
-}
-
 static bool check_kill_filter(struct bytes name, struct bytes value,
                               struct buffer *reply)
 {
@@ -350,11 +315,6 @@ static bool check_kill_filter(struct bytes name, struct bytes value,
     }
     if (command_is(name, "TYPE")) {
         return check_client_type(value, reply);
-    }
-    if (command_is(name, "USER") && !is_default_user(value)) {
-        struct resp_shown shown = resp_shown(value);
-        resp_errorf(reply, "ERR No such user '%.*s'", shown.size, shown.text);
-        return false;
     }
     if (command_is(name, "SKIPME")
             ? !command_is(value, "YES") && !command_is(value, "NO")
@@ -406,22 +366,7 @@ static bool check_client_switch(const struct bytes *argv, struct buffer *reply)
 bool command_check_client(uint32_t argc, const struct bytes *argv,
                           struct buffer *reply)
 {
-    static const struct command_subcommand list[] = {
-        {"GETNAME", "client|getname", 2, NULL},
-        {"HELP", "client|help", 2, NULL},
-        {"ID", "client|id", 2, NULL},
-        {"INFO", "client|info", 2, NULL},
-        {"KILL", "client|kill", -3, NULL},
-        {"LIST", "client|list", -2, NULL},
-        {"NO-EVICT", "client|no-evict", 3, NULL},
-        {"NO-TOUCH", "client|no-touch", 3, NULL},
-        {"SETINFO", "client|setinfo", 4, NULL},
-        {"SETNAME", "client|setname", 3, NULL},
-        {"TRACKING", "client|tracking", -3, NULL},
-        {NULL, NULL, 0, NULL},
-    };
-
-    if (command_subcommand_find(list, "CLIENT", argc, argv, reply) == NULL) {
+    if (!command_check_subcommand(argc, argv, reply)) {
         return false;
     }
     if (command_is(argv[1], "SETNAME")) {

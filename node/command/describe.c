@@ -1,33 +1,9 @@
-/* COMMAND: describes the commands. Also the check of subcommands. */
-#include <string.h>
-#include <strings.h>
-
+/* COMMAND: describes the commands. */
+#include "node/command/category.h"
 #include "node/command/glob.h"
 #include "node/command/internal.h"
 
 enum { NAMES_MAX = 1024 };
-
-const struct command_subcommand *
-command_subcommand_find(const struct command_subcommand *list, const char *name,
-                        uint32_t argc, const struct bytes *argv,
-                        struct buffer *reply)
-{
-    struct resp_shown shown = resp_shown(argv[1]);
-
-    while (list->name != NULL && !command_is(argv[1], list->name)) {
-        list++;
-    }
-    if (list->name == NULL) {
-        resp_errorf(reply, "ERR unknown subcommand '%.*s'. Try %s HELP.",
-                    shown.size, shown.text, name);
-        return NULL;
-    }
-    if (!command_arity_fits(list->arity, argc)) {
-        command_reply_arity(reply, list->full_name);
-        return NULL;
-    }
-    return list;
-}
 
 /* The start of a set of n elements, in RESP2 an array. */
 static void reply_set(const struct command_env *env, struct buffer *reply,
@@ -49,7 +25,7 @@ static void reply_name(struct buffer *reply, const struct command *c)
 
 /* ---- COMMAND INFO ---- */
 
-/* Flags and categories of a command. */
+/* A flag of a command. */
 struct word {
     bool applies;
     const char *text;
@@ -85,25 +61,17 @@ static void reply_flags(const struct command_env *env, struct buffer *reply,
     reply_words(env, reply, words, sizeof words / sizeof words[0]);
 }
 
-enum { N_CATEGORIES = 9 };
-
-static void get_categories(const struct command *c,
-                           struct word words[N_CATEGORIES])
+static void reply_categories(const struct command_env *env,
+                             struct buffer *reply, const struct command *c)
 {
-    const struct word categories[N_CATEGORIES] = {
-        {(c->flags & COMMAND_KEYSPACE) != 0, "@keyspace"},
-        {(c->flags & COMMAND_READ) != 0, "@read"},
-        {(c->flags & COMMAND_WRITE) != 0, "@write"},
-        {strcmp(c->group, "string") == 0, "@string"},
-        {(c->flags & COMMAND_FAST) != 0, "@fast"},
-        {(c->flags & COMMAND_FAST) == 0, "@slow"},
-        {(c->flags & COMMAND_DANGEROUS) != 0, "@dangerous"},
-        {strcmp(c->group, "connection") == 0 || c->code == COMMAND_CODE_COMMAND,
-         "@connection"},
-        {(c->flags & COMMAND_TRANSACTION) != 0, "@transaction"},
-    };
+    uint32_t bits = category_of(c, NULL);
 
-    memcpy(words, categories, sizeof categories);
+    reply_set(env, reply, (size_t)__builtin_popcount(bits));
+    for (unsigned i = 0; i < N_CATEGORIES; i++) {
+        if ((bits >> i & 1) != 0) {
+            buffer_printf(reply, "+@%s\r\n", category_names[i]);
+        }
+    }
 }
 
 /* The positions of the keys: one range that starts at a fixed position. */
@@ -148,13 +116,10 @@ static void reply_key_specs(const struct command_env *env, struct buffer *reply,
 static void describe_info_one(const struct command_env *env,
                               const struct command *c, struct buffer *reply)
 {
-    struct word categories[N_CATEGORIES];
-
     if (c == NULL) {
         resp_null(reply);
         return;
     }
-    get_categories(c, categories);
     resp_array(reply, 10);
     reply_name(reply, c);
     resp_integer(reply, c->arity);
@@ -162,7 +127,7 @@ static void describe_info_one(const struct command_env *env,
     resp_integer(reply, c->first_key);
     resp_integer(reply, c->last_key);
     resp_integer(reply, c->key_step);
-    reply_words(env, reply, categories, N_CATEGORIES);
+    reply_categories(env, reply, c);
     reply_set(env, reply, 0); /* tips */
     reply_key_specs(env, reply, c);
     reply_set(env, reply, 0); /* subcommands */
@@ -208,14 +173,10 @@ static void describe_info(struct command_env *env, uint32_t argc,
 
 /* ---- the other subcommands ---- */
 
-static void describe_count(struct command_env *env, uint32_t argc,
-                           const struct bytes *argv, struct buffer *reply)
+static void describe_count(struct buffer *reply)
 {
     unsigned n;
 
-    (void)env;
-    (void)argc;
-    (void)argv;
     (void)command_table(&n);
     resp_integer(reply, n);
 }
@@ -269,21 +230,6 @@ struct list_filter {
     struct bytes category; /* without the @, when data is not NULL */
 };
 
-static bool has_category(const struct command *c, struct bytes name)
-{
-    struct word words[N_CATEGORIES];
-
-    get_categories(c, words);
-    for (size_t i = 0; i < N_CATEGORIES; i++) {
-        const char *word = words[i].text + 1;
-        if (words[i].applies && name.size == strlen(word) &&
-            strncasecmp((const char *)name.data, word, name.size) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static bool list_shows(struct command_env *env, const struct list_filter *f,
                        const struct command *c)
 {
@@ -295,7 +241,7 @@ static bool list_shows(struct command_env *env, const struct list_filter *f,
         return glob_match(f->pattern, bytes, true, &env->n_steps);
     }
     if (f->category.data != NULL) {
-        return has_category(c, f->category);
+        return (category_of(c, NULL) & category_find(f->category)) != 0;
     }
     return f->all;
 }
@@ -333,10 +279,9 @@ static void describe_list(struct command_env *env, uint32_t argc,
     }
 }
 
-static void describe_getkeys(struct command_env *env, uint32_t argc,
-                             const struct bytes *argv, struct buffer *reply)
+static void describe_getkeys(uint32_t argc, const struct bytes *argv,
+                             struct buffer *reply)
 {
-    (void)env;
     const struct command *c = command_find(argv[2]);
     uint32_t n_args = argc - 2;
     uint32_t first;
@@ -365,10 +310,8 @@ static void describe_getkeys(struct command_env *env, uint32_t argc,
     }
 }
 
-static void describe_help(struct command_env *env, uint32_t argc,
-                          const struct bytes *argv, struct buffer *reply)
+static void describe_help(struct buffer *reply)
 {
-    (void)env;
     static const char *const lines[] = {
         "COMMAND <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
         "(no subcommand)",
@@ -385,55 +328,25 @@ static void describe_help(struct command_env *env, uint32_t argc,
         "    Return a list of command names.",
     };
 
-    (void)argc;
-    (void)argv;
     resp_lines(reply, lines, sizeof lines / sizeof *lines);
-}
-
-static const struct command_subcommand command_subcommands[] = {
-    {"COUNT", "command|count", 2, describe_count},
-    {"DOCS", "command|docs", -2, describe_docs},
-    {"GETKEYS", "command|getkeys", -4, describe_getkeys},
-    {"HELP", "command|help", 2, describe_help},
-    {"INFO", "command|info", -2, describe_info},
-    {"LIST", "command|list", -2, describe_list},
-    {NULL, NULL, 0, NULL},
-};
-
-bool command_check_command(uint32_t argc, const struct bytes *argv,
-                           struct buffer *reply)
-{
-    return argc == 1 || command_subcommand_find(command_subcommands, "COMMAND",
-                                                argc, argv, reply) != NULL;
 }
 
 void command_command(struct command_env *env, uint32_t argc,
                      const struct bytes *argv, struct buffer *reply)
 {
-    const struct command_subcommand *s;
-
     if (argc == 1) {
         describe_info_all(env, reply);
-        return;
+    } else if (command_is(argv[1], "COUNT")) {
+        describe_count(reply);
+    } else if (command_is(argv[1], "DOCS")) {
+        describe_docs(env, argc, argv, reply);
+    } else if (command_is(argv[1], "GETKEYS")) {
+        describe_getkeys(argc, argv, reply);
+    } else if (command_is(argv[1], "INFO")) {
+        describe_info(env, argc, argv, reply);
+    } else if (command_is(argv[1], "LIST")) {
+        describe_list(env, argc, argv, reply);
+    } else {
+        describe_help(reply);
     }
-    s = command_subcommand_find(command_subcommands, "COMMAND", argc, argv,
-                                reply);
-    if (s != NULL) {
-        s->run(env, argc, argv, reply);
-    }
-}
-
-bool command_check_config(uint32_t argc, const struct bytes *argv,
-                          struct buffer *reply)
-{
-    static const struct command_subcommand list[] = {
-        {"GET", "config|get", -3, NULL},
-        {"HELP", "config|help", 2, NULL},
-        {"RESETSTAT", "config|resetstat", 2, NULL},
-        {"REWRITE", "config|rewrite", 2, NULL},
-        {"SET", "config|set", -4, NULL},
-        {NULL, NULL, 0, NULL},
-    };
-
-    return command_subcommand_find(list, "CONFIG", argc, argv, reply) != NULL;
 }

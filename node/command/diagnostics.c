@@ -8,20 +8,6 @@
 
 /* As in a Redis whose latency monitor is off, its default: there are no events.
  * INFO latencystats has latencies. */
-bool command_check_latency(uint32_t argc, const struct bytes *argv,
-                           struct buffer *reply)
-{
-    static const struct command_subcommand list[] = {
-        {"HELP", "latency|help", 2, NULL},
-        {"HISTORY", "latency|history", 3, NULL},
-        {"LATEST", "latency|latest", 2, NULL},
-        {"RESET", "latency|reset", -2, NULL},
-        {NULL, NULL, 0, NULL},
-    };
-
-    return command_subcommand_find(list, "LATENCY", argc, argv, reply) != NULL;
-}
-
 void command_latency(struct command_env *env, uint32_t argc,
                      const struct bytes *argv, struct buffer *reply)
 {
@@ -53,13 +39,9 @@ void command_latency(struct command_env *env, uint32_t argc,
 bool command_check_memory(uint32_t argc, const struct bytes *argv,
                           struct buffer *reply)
 {
-    static const struct command_subcommand list[] = {
-        {"USAGE", "memory|usage", -3, NULL},
-        {NULL, NULL, 0, NULL},
-    };
     int64_t n;
 
-    if (command_subcommand_find(list, "MEMORY", argc, argv, reply) == NULL) {
+    if (!command_check_subcommand(argc, argv, reply)) {
         return false;
     }
     if (argc > 3 && (argc != 5 || !command_is(argv[3], "SAMPLES"))) {
@@ -95,16 +77,9 @@ void command_memory(struct command_env *env, uint32_t argc,
 bool command_check_slowlog(uint32_t argc, const struct bytes *argv,
                            struct buffer *reply)
 {
-    static const struct command_subcommand list[] = {
-        {"GET", "slowlog|get", -2, NULL},
-        {"HELP", "slowlog|help", 2, NULL},
-        {"LEN", "slowlog|len", 2, NULL},
-        {"RESET", "slowlog|reset", 2, NULL},
-        {NULL, NULL, 0, NULL},
-    };
     int64_t n;
 
-    if (command_subcommand_find(list, "SLOWLOG", argc, argv, reply) == NULL) {
+    if (!command_check_subcommand(argc, argv, reply)) {
         return false;
     }
     if (argc > 3) {

@@ -103,18 +103,4 @@ void command_reply_arity(struct buffer *reply, const char *name);
  * an error reply. */
 bool command_float_fits(struct buffer *reply);
 
-struct command_subcommand {
-    const char *name;
-    const char *full_name; /* for errors */
-    int arity;             /* with both names; negative: the minimum */
-    void (*run)(struct command_env *env, uint32_t argc,
-                const struct bytes *argv, struct buffer *reply);
-};
-/* The entry for argv[1] in a list that ends with a NULL name. NULL after
- * writing an error reply. */
-const struct command_subcommand *
-command_subcommand_find(const struct command_subcommand *list, const char *name,
-                        uint32_t argc, const struct bytes *argv,
-                        struct buffer *reply);
-
 #endif

@@ -5,7 +5,7 @@
  *   COMMAND(code, name, arity, flags, keys, check, run, group, since, summary)
  *
  * code    the command in log entries. Never change or reuse a code, even if its
- *         command is removed. Next: 69, then 73;
+ *         command is removed. Next: 73;
  *         225 for a command that is never logged.
  * arity   the number of arguments with the name; negative: the minimum
  * flags   enum command_flags
@@ -18,8 +18,12 @@
  *
  * There is no include guard: each file that includes this one defines COMMAND.
  */
+COMMAND(69, ACL, -2, COMMAND_NEW | COMMAND_LOCAL, NO_KEYS, acl, acl, "server",
+        "6.0.0", "A container for Access List Control commands")
 COMMAND(24, APPEND, 3, COMMAND_WRITE | COMMAND_FAST | COMMAND_DENYOOM, ONE_KEY,
         none, append, "string", "2.0.0", "Append a value to a key")
+COMMAND(223, AUTH, -2, COMMAND_LOCAL | COMMAND_FAST | COMMAND_NO_AUTH, NO_KEYS,
+        auth, none, "connection", "1.0.0", "Authenticate to the server")
 COMMAND(61, BITCOUNT, -2, COMMAND_READ, ONE_KEY, none, bitcount, "bitmap",
         "2.6.0", "Count set bits in a string")
 COMMAND(66, BITFIELD, -2, COMMAND_NEW | COMMAND_WRITE | COMMAND_DENYOOM, ONE_KEY, bitfield,
@@ -35,14 +39,14 @@ COMMAND(62, BITPOS, -3, COMMAND_READ, ONE_KEY, bitpos, bitpos, "bitmap",
         "2.8.7", "Find first bit set or clear in a string")
 COMMAND(43, CLIENT, -2, COMMAND_LOCAL, NO_KEYS, client, none, "connection",
         "2.4.0", "A container for client connection commands")
-COMMAND(202, CLUSTER, -2, COMMAND_LOCAL, NO_KEYS, cluster, none, "cluster",
+COMMAND(202, CLUSTER, -2, COMMAND_LOCAL, NO_KEYS, subcommand, none, "cluster",
         "3.0.0", "A container for cluster commands")
-COMMAND(4, COMMAND, -1, COMMAND_LOCAL, NO_KEYS, command, command, "server",
+COMMAND(4, COMMAND, -1, COMMAND_LOCAL, NO_KEYS, subcommand, command, "server",
         "2.8.13", "Get array of command details")
-COMMAND(200, CONCORDKV, -2, COMMAND_LOCAL | COMMAND_DANGEROUS, NO_KEYS, none,
+COMMAND(200, CONCORDKV, -2, COMMAND_LOCAL | COMMAND_ADMIN, NO_KEYS, none,
         none, "server", "1.0.0", "A container for commands to operators")
-COMMAND(5, CONFIG, -2, COMMAND_LOCAL, NO_KEYS, config, none, "server", "2.0.0",
-        "Get the values of configuration parameters")
+COMMAND(5, CONFIG, -2, COMMAND_LOCAL, NO_KEYS, subcommand, none, "server",
+        "2.0.0", "Get the values of configuration parameters")
 COMMAND(40, COPY, -3, COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_KEYSPACE,
         TWO_KEYS, copy, copy, "generic", "6.2.0", "Copy a key")
 COMMAND(8, DBSIZE, 1, COMMAND_READ | COMMAND_FAST | COMMAND_KEYSPACE, NO_KEYS,
@@ -101,8 +105,8 @@ COMMAND(29, GETRANGE, 4, COMMAND_READ, ONE_KEY, getrange, getrange, "string",
 COMMAND(25, GETSET, 3, COMMAND_WRITE | COMMAND_FAST | COMMAND_DENYOOM, ONE_KEY,
         none, getset, "string", "1.0.0",
         "Set the string value of a key and return its old value")
-COMMAND(41, HELLO, -1, COMMAND_LOCAL | COMMAND_FAST, NO_KEYS, hello, none,
-        "connection", "6.0.0", "Handshake with Redis")
+COMMAND(41, HELLO, -1, COMMAND_LOCAL | COMMAND_FAST | COMMAND_NO_AUTH, NO_KEYS,
+        hello, none, "connection", "6.0.0", "Handshake with Redis")
 COMMAND(14, INCR, 2, COMMAND_WRITE | COMMAND_FAST | COMMAND_DENYOOM, ONE_KEY,
         none, incr, "string", "1.0.0",
         "Increment the integer value of a key by one")
@@ -118,10 +122,10 @@ COMMAND(35, KEYS, 2,
         COMMAND_READ | COMMAND_KEYSPACE | COMMAND_DANGEROUS | COMMAND_NO_MULTI,
         NO_KEYS, keys, keys, "generic", "1.0.0",
         "Find all keys matching the given pattern")
-COMMAND(201, LASTSAVE, 1, COMMAND_LOCAL | COMMAND_FAST | COMMAND_DANGEROUS,
+COMMAND(201, LASTSAVE, 1, COMMAND_LOCAL | COMMAND_FAST | COMMAND_ADMIN,
         NO_KEYS, none, none, "server", "1.0.0",
         "Get the UNIX time stamp of the last successful save to disk")
-COMMAND(220, LATENCY, -2, COMMAND_LOCAL | COMMAND_DANGEROUS, NO_KEYS, latency,
+COMMAND(220, LATENCY, -2, COMMAND_LOCAL, NO_KEYS, subcommand,
         latency, "server", "2.8.13", "A container for latency diagnostics commands")
 COMMAND(68, LCS, -3, COMMAND_NEW | COMMAND_READ, TWO_KEYS, lcs, lcs, "string", "7.0.0",
         "Find longest common substring")
@@ -167,8 +171,8 @@ COMMAND(219, PUNSUBSCRIBE, -1, COMMAND_LOCAL, NO_KEYS, none, none, "pubsub",
         "2.0.0",
         "Stop listening for messages posted to channels matching the given "
         "patterns")
-COMMAND(3, QUIT, -1, COMMAND_LOCAL | COMMAND_FAST, NO_KEYS, none, none,
-        "connection", "1.0.0", "Close the connection")
+COMMAND(3, QUIT, -1, COMMAND_LOCAL | COMMAND_FAST | COMMAND_NO_AUTH, NO_KEYS,
+        none, none, "connection", "1.0.0", "Close the connection")
 COMMAND(36, RANDOMKEY, 1, COMMAND_READ | COMMAND_KEYSPACE, NO_KEYS, none,
         randomkey, "generic", "1.0.0", "Return a random key from the keyspace")
 COMMAND(203, READONLY, 1, COMMAND_LOCAL | COMMAND_FAST, NO_KEYS, none, none,
@@ -182,8 +186,8 @@ COMMAND(38, RENAME, 3, COMMAND_WRITE | COMMAND_KEYSPACE, TWO_KEYS, none, rename,
 COMMAND(39, RENAMENX, 3, COMMAND_WRITE | COMMAND_FAST | COMMAND_KEYSPACE,
         TWO_KEYS, none, renamenx, "generic", "1.0.0",
         "Rename a key, only if the new key does not exist")
-COMMAND(42, RESET, 1, COMMAND_LOCAL | COMMAND_FAST, NO_KEYS, none, none,
-        "connection", "6.2.0", "Reset the connection")
+COMMAND(42, RESET, 1, COMMAND_LOCAL | COMMAND_FAST | COMMAND_NO_AUTH, NO_KEYS,
+        none, none, "connection", "6.2.0", "Reset the connection")
 COMMAND(71, RESTORE, -4,
         COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_KEYSPACE | COMMAND_DANGEROUS,
         ONE_KEY, restore, restore, "generic", "2.6.0",
@@ -198,8 +202,8 @@ COMMAND(20, SCAN, -2, COMMAND_READ | COMMAND_KEYSPACE | COMMAND_NO_MULTI,
 COMMAND(9, SELECT, 2, COMMAND_LOCAL | COMMAND_FAST | COMMAND_MULTI, NO_KEYS,
         select, select, "connection", "1.0.0",
         "Change the selected database for the current connection")
-COMMAND(215, SENTINEL, -2, COMMAND_LOCAL | COMMAND_DANGEROUS, NO_KEYS, sentinel,
-        none, "sentinel", "2.8.4", "A container for Sentinel commands")
+COMMAND(215, SENTINEL, -2, COMMAND_LOCAL | COMMAND_DANGEROUS, NO_KEYS,
+        subcommand, none, "sentinel", "2.8.4", "A container for Sentinel commands")
 COMMAND(10, SET, -3, COMMAND_WRITE | COMMAND_DENYOOM, ONE_KEY, set, set,
         "string", "1.0.0", "Set the string value of a key")
 COMMAND(59, SETBIT, 4, COMMAND_WRITE | COMMAND_DENYOOM, ONE_KEY, setbit, setbit,
@@ -213,7 +217,7 @@ COMMAND(26, SETNX, 3, COMMAND_WRITE | COMMAND_FAST | COMMAND_DENYOOM, ONE_KEY,
 COMMAND(30, SETRANGE, 4, COMMAND_WRITE | COMMAND_DENYOOM, ONE_KEY, setrange,
         setrange, "string", "2.2.0",
         "Overwrite part of a string at key starting at the specified offset")
-COMMAND(224, SLOWLOG, -2, COMMAND_LOCAL | COMMAND_DANGEROUS, NO_KEYS, slowlog,
+COMMAND(224, SLOWLOG, -2, COMMAND_LOCAL, NO_KEYS, slowlog,
         none, "server", "2.2.12", "A container for slow log commands")
 COMMAND(23, STRLEN, 2, COMMAND_READ | COMMAND_FAST, ONE_KEY, none, strlen,
         "string", "2.2.0", "Get the length of the value stored in a key")

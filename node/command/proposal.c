@@ -84,7 +84,7 @@ static int proposal_decode_command(struct byte_reader *r, struct proposal *p)
     if (rc != 0) {
         return rc;
     }
-    if ((c->flags & COMMAND_WRITE) == 0) {
+    if ((c->flags & COMMAND_WRITE) == 0 && c->code != COMMAND_CODE_ACL) {
         return ERR_CORRUPT;
     }
     p->code = c->code;
@@ -163,6 +163,11 @@ bool proposal_has_flag(const void *payload, size_t size, unsigned flag)
                                        : p.transaction.flags;
     proposal_clear(&p);
     return (flags & flag) != 0;
+}
+
+bool proposal_changes_users(const struct proposal *p)
+{
+    return p->kind == PROPOSAL_COMMAND && p->code == COMMAND_CODE_ACL;
 }
 
 bool proposal_start(const struct proposal *p, struct command_env *env,

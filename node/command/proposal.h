@@ -60,6 +60,8 @@ void proposal_clear(struct proposal *p);
 /* Whether an encoded proposal has a command with this flag, or cannot be
  * decoded. */
 bool proposal_has_flag(const void *payload, size_t size, unsigned flag);
+/* Whether it is ACL SETUSER or DELUSER. */
+bool proposal_changes_users(const struct proposal *p);
 /* Run a decoded command or transaction, as every node does when it applies the
  * entry. The reply is for the client. See env->error. */
 void proposal_run(const struct proposal *p, struct command_env *env,

@@ -45,12 +45,6 @@ struct answer {
     size_t n;
 };
 
-static struct bytes bytes_of(const char *text)
-{
-    struct bytes b = {(const uint8_t *)text, strlen(text)};
-    return b;
-}
-
 static bool is_glob(struct bytes pattern)
 {
     return memchr(pattern.data, '*', pattern.size) != NULL ||

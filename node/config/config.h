@@ -33,6 +33,7 @@ struct config {
     char log_level[8];
     uint64_t drain_timeout_ms;
     /* Security. */
+    char password_file[CONFIG_PATH_MAX];
     char protected_mode[4];
     char cluster_secret_file[CONFIG_PATH_MAX];
     char tls_cert_file[CONFIG_PATH_MAX];

@@ -75,7 +75,11 @@ const struct config_option config_options[] = {
            "and for replies in progress.")},
 
     {.section = "Security",
-     CHOICE(START, "protected-mode", protected_mode, "yes|no", "yes",
+     TEXT(START, "password-file", password_file, "path", "", 0,
+          "Require a login, and read the password of the default user from "
+          "this file. Empty takes the password from CONCORDKV_PASSWORD, if "
+          "that is set.")},
+    {CHOICE(START, "protected-mode", protected_mode, "yes|no", "yes",
             "Refuse other machines as clients without a password, and as peers "
             "without authentication. Set no only on a private network.")},
     {TEXT(START, "cluster-secret-file", cluster_secret_file, "path", "", 0,

@@ -249,14 +249,20 @@ static void init_handles(struct daemon *d)
 static int open_service(struct daemon *d, struct err_info *info)
 {
     struct service_options so;
+    struct buffer password;
     int rc;
 
+    buffer_init(&password);
+    rc = daemon_read_password(d->config, &password, info);
     daemon_service_options(d->config, &so);
-    rc = service_new(&so, &d->io, daemon_local, d, &d->service);
-    if (rc != 0) {
-        return err_set(info, rc, "cannot start: %s", err_text(rc));
+    so.password =
+        (struct bytes){buffer_data(&password), buffer_size(&password)};
+    if (rc == 0 &&
+        service_new(&so, &d->io, daemon_local, d, &d->service) != 0) {
+        rc = err_set(info, ERR_NOMEM, "no memory for the service");
     }
-    return 0;
+    buffer_close(&password);
+    return rc;
 }
 
 static int open_replica(struct daemon *d, struct err_info *info)

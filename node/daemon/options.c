@@ -21,6 +21,7 @@ void daemon_service_options(const struct config *c, struct service_options *out)
     out->request_timeout_ms = (unsigned)c->request_timeout_ms;
     out->total_pending_bytes = c->client_memory_bytes / PENDING_SHARE;
     out->total_transaction_bytes = c->client_memory_bytes / TRANSACTION_SHARE;
+    out->protected_mode = strcmp(c->protected_mode, "yes") == 0;
     out->redirect = strcmp(c->redirect, "moved") == 0;
     out->stale_read_max_ms = c->stale_read_max_ms;
     out->client_address = daemon_client_address;

@@ -24,6 +24,22 @@ static void closed(uv_handle_t *handle)
     server_handle_closed(s);
 }
 
+/* Apply the limits before a login, or those after it. */
+static void set_anonymous(struct conn *c, bool anonymous)
+{
+    if (c->anonymous == anonymous) {
+        return;
+    }
+    c->anonymous = anonymous;
+    c->n_login_requests = 0;
+    c->parser.limits = anonymous ? resp_login_limits : resp_client_limits;
+    if (anonymous) {
+        TAILQ_INSERT_TAIL(&c->server->anonymous, c, anonymous_entry);
+    } else {
+        TAILQ_REMOVE(&c->server->anonymous, c, anonymous_entry);
+    }
+}
+
 void conn_close(struct conn *c)
 {
     struct server *s = c->server;
@@ -33,6 +49,7 @@ void conn_close(struct conn *c)
     }
     c->state = CONN_CLOSED;
     LIST_REMOVE(c, all);
+    set_anonymous(c, false);
     if (c->dirty) {
         LIST_REMOVE(c, dirty_entry);
     }
@@ -256,6 +273,7 @@ static size_t submit_requests(struct conn *c, const uint8_t *data, size_t size)
     size_t used;
 
     while (done < size && c->state == CONN_OPEN && !c->paused) {
+        set_anonymous(c, !session_is_authenticated(c->session));
         status = resp_parse(&c->parser, data + done, size - done, &used, &argc,
                             &argv);
         if (status == RESP_MORE) {
@@ -267,7 +285,13 @@ static size_t submit_requests(struct conn *c, const uint8_t *data, size_t size)
             session_fail(c->session, c->parser.error);
             return size;
         }
-        if (argc > 0 && !session_admit(c->session, used)) {
+        if (c->anonymous && ++c->n_login_requests > CONN_LOGIN_REQUESTS_MAX) {
+            c->state = CONN_FINISHING;
+            session_fail(c->session,
+                         "NOAUTH too many requests without a login");
+            return size;
+        }
+        if (argc > 0 && !session_admit(c->session, used, argc, argv)) {
             conn_pause(c); /* parsed again when the session is ready */
             return done;
         }
@@ -377,13 +401,13 @@ static void read_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
     struct conn *c = handle->data;
     struct server *s = c->server;
     size_t have = buffer_size(&c->in);
-    size_t room = CONN_SCRATCH_BYTES;
+    size_t room = c->anonymous ? CONN_LOGIN_READ_BYTES : CONN_SCRATCH_BYTES;
     size_t wanted;
     uint8_t *at;
 
     (void)suggested;
     if (have == 0 || c->state != CONN_OPEN) {
-        *buf = uv_buf_init((char *)s->scratch, sizeof s->scratch);
+        *buf = uv_buf_init((char *)s->scratch, (unsigned)room);
         return;
     }
     wanted = resp_wanted(&c->parser);
@@ -449,7 +473,7 @@ static bool may_read_ahead(const struct conn *c)
 {
     const struct server *s = c->server;
 
-    return c->chunk != NULL &&
+    return c->chunk != NULL && !c->anonymous &&
            s->stats.query_bytes < s->options.total_query_bytes / 2 &&
            (buffer_size(&c->in) < CONN_AHEAD_BYTES ||
             uv_now(s->loop) - c->progress_ms >= CONN_SWEEP_MS);
@@ -509,6 +533,22 @@ static void refuse(struct conn *c)
     linger(c);
 }
 
+/* At the limit of clients, close the oldest one that has not logged in, so that
+ * unknown clients cannot keep known ones out. */
+static void close_anonymous(struct server *s)
+{
+    struct conn *c;
+
+    while (s->stats.n_clients >= s->options.max_clients &&
+           (c = TAILQ_FIRST(&s->anonymous)) != NULL) {
+        set_anonymous(c, false);
+        if (!session_is_authenticated(c->session)) {
+            s->stats.n_refused++;
+            conn_close(c);
+        }
+    }
+}
+
 void conn_accept(struct server *s, SSL *ssl)
 {
     struct conn *c = calloc(1, sizeof *c);
@@ -532,6 +572,7 @@ void conn_accept(struct server *s, SSL *ssl)
         return;
     }
     listen_tune(&c->stream.tcp, 60, 0);
+    close_anonymous(s);
     if (s->stats.n_clients >= s->options.max_clients) {
         refuse(c);
         return;
@@ -545,6 +586,7 @@ void conn_accept(struct server *s, SSL *ssl)
     listen_peer_name(&c->stream.tcp, name);
     listen_own_name(&c->stream.tcp, own);
     session_set_address(c->session, name, own);
+    set_anonymous(c, !session_is_authenticated(c->session));
     update_reading(c);
 }
 

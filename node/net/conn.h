@@ -22,6 +22,9 @@ enum {
     CONN_CHUNK_BYTES = 256 * 1024,       /* limit for one uv_write */
     CONN_TURN_BYTES = 1024 * 1024,       /* written at once by conn_flush */
     CONN_AHEAD_BYTES = 32 * 1024 * 1024, /* read ahead without delay */
+    /* Before a login: bytes of one read, and requests in a row. */
+    CONN_LOGIN_READ_BYTES = 4096,
+    CONN_LOGIN_REQUESTS_MAX = 100,
     CONN_LINGER_MS = 1000,
     CONN_REST_MS = 100, /* at shutdown, for the next request or its rest */
     CONN_SWEEP_MS = 500,
@@ -52,6 +55,9 @@ struct conn {
     uint64_t read_ms;     /* last input from the client, or its end */
     uint64_t progress_ms; /* last time reply bytes were sent, or none pending */
     LIST_ENTRY(conn) all, dirty_entry, paused_entry;
+    bool anonymous; /* in server->anonymous */
+    unsigned n_login_requests;
+    TAILQ_ENTRY(conn) anonymous_entry;
 };
 
 LIST_HEAD(conn_list, conn);
@@ -64,6 +70,8 @@ struct server {
     struct acceptor *acceptor; /* NULL: no TLS */
     uv_timer_t sweep;
     struct conn_list all, dirty, paused;
+    /* Clients that may not have logged in, oldest first. */
+    TAILQ_HEAD(, conn) anonymous;
     struct server_stats stats;
     bool stopped_accepting, finishing, closing;
     bool resumed; /* a paused connection has submitted requests */

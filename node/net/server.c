@@ -107,6 +107,7 @@ int server_open(uv_loop_t *loop, const struct server_options *options,
     LIST_INIT(&s->all);
     LIST_INIT(&s->dirty);
     LIST_INIT(&s->paused);
+    TAILQ_INIT(&s->anonymous);
     uv_tcp_init(loop, &s->listener);
     s->listener.data = s;
     uv_timer_init(loop, &s->sweep);

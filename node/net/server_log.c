@@ -15,7 +15,8 @@ static int log_fd = STDERR_FILENO;
 static uint64_t n_dropped;  /* lines, since the start; atomic */
 static uint64_t n_reported; /* of them; atomic */
 
-static const char *const level_names[] = {"error", "warn", "info", "debug"};
+static const char *const level_names[] = {"audit", "error", "warn", "info",
+                                          "debug"};
 
 void server_log_open(void)
 {

@@ -30,6 +30,13 @@ enum {
     SPANS_KEPT = 1024           /* larger arrays are freed after the request */
 };
 
+const struct resp_limits resp_login_limits = {
+    .n_args_max = 64,
+    .inline_max = 16 * 1024,
+    .bulk_max = 16 * 1024,
+    .request_max = 16 * 1024,
+};
+
 const struct resp_limits resp_client_limits = {
     .n_args_max = 1024 * 1024,
     .inline_max = 64 * 1024,

@@ -21,8 +21,8 @@ struct resp_limits {
     uint64_t request_max; /* bytes of a whole request */
 };
 
-/* Of a client's connection. */
-extern const struct resp_limits resp_client_limits;
+/* Of a client's connection: before its login, and after it. */
+extern const struct resp_limits resp_login_limits, resp_client_limits;
 
 enum resp_status {
     RESP_MORE = 0,    /* incomplete: more bytes are needed */

@@ -8,14 +8,16 @@
 #include "util/block.h"
 
 /* Send the result to the origin, which can then answer before it applies the
- * entry. A lost result costs only this time. */
+ * entry. A lost result costs only this time. A change of users must be in
+ * effect on the origin when it answers. */
 void forward_send_result(struct service *s, uint64_t index, uint64_t term,
                          const struct proposal *p, const struct buffer *reply)
 {
     size_t size = buffer_size(reply);
     struct wire_message m = {.type = WIRE_FORWARD_RESULT, .from = s->self_id};
     void *body;
-    if (!replica_is_leader(s->replica) || size > FORWARD_REPLY_MAX) {
+    if (!replica_is_leader(s->replica) || size > FORWARD_REPLY_MAX ||
+        proposal_changes_users(p)) {
         return;
     }
     body = block_new(size);

@@ -449,6 +449,13 @@ static void put_stats(struct report *r, const struct info_facts *f)
                   "Reads answered without the leader.");
     report_number(r, "moved_replies", s->n_moved, "redirects_total",
                   "Replies -MOVED.");
+    report_number(r, "acl_access_denied_auth", s->n_denied_auth,
+                  "denied_requests_total{reason=\"login\"}",
+                  "Refused logins, and replies -NOPERM.");
+    report_number(r, "acl_access_denied_cmd", s->n_denied_command,
+                  "denied_requests_total{reason=\"command\"}", "");
+    report_number(r, "acl_access_denied_key", s->n_denied_key,
+                  "denied_requests_total{reason=\"key\"}", "");
     if (f->status != NULL) {
         report_number(r, "expired_keys", f->status->n_expired,
                       "expired_keys_total", "Keys deleted after their expiry.");

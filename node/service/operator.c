@@ -191,6 +191,10 @@ void operator_begin(struct request *r)
         request_error(r, "ERR wrong number of arguments; it is CONCORDKV %s",
                       c->syntax);
     } else {
+        if (c->run != help && c->run != log_list &&
+            c->run != backup_read_begin) {
+            access_audit(r->session, argc, argv);
+        }
         c->run(r, argc, argv);
     }
 }

@@ -10,6 +10,7 @@
 #ifndef NODE_SERVICE_PRIVATE_H
 #define NODE_SERVICE_PRIVATE_H
 
+#include "node/service/access.h"
 #include "node/service/service.h"
 
 /* As in Redis. */
@@ -211,6 +212,10 @@ struct session {
     /* Selected by an EXEC that is not answered yet, else db. As the EXEC may
      * have no effect, no requests are accepted until then. */
     uint8_t next_db;
+    /* A login or ACL that is not answered yet, or NULL. No requests are
+     * accepted until then, because their rights may depend on it. */
+    struct request *gate;
+    struct access_login login;
     /* Set by HELLO and CLIENT. Never part of a log entry. */
     uint64_t id; /* unique in this process */
     uint64_t opened_ms, used_ms;
@@ -364,6 +369,7 @@ struct service {
     uint64_t retry_ms;   /* UINT64_MAX: not armed */
     uint64_t steps_used; /* since service_timer; see SERVICE_STEP_BUDGET */
 
+    struct access access;
     struct session_list sessions;
     struct request_list requests;
     struct forward forward;
@@ -478,6 +484,18 @@ struct request *session_reply_scratch(struct session *session);
 /* Start the time limit of a new request, which begins in request order. */
 void session_begin_later(struct session *session, struct request *r,
                          enum request_kind kind);
+/* Queue a copy of a request as the gate of the session. */
+void session_submit_gate(struct session *session, const struct command *command,
+                         enum request_kind kind, uint32_t argc,
+                         const struct bytes *argv);
+
+/* ---- acl.c ---- */
+/* Handle ACL, already checked. Unless it writes, it is a REQUEST_LATER: call
+ * begin, and show when it is READY. */
+void acl_submit(struct session *session, uint32_t argc,
+                const struct bytes *argv);
+void acl_begin(struct request *r);
+void acl_show(struct request *r);
 
 /* ---- session_client.c ---- */
 /* Execute HELLO, RESET, SELECT, READONLY, READWRITE or CLIENT, already checked.
@@ -518,6 +536,8 @@ bool session_takes_for_queue(const struct session *session,
                              const struct command *command);
 void session_queue(struct session *session, const struct command *command,
                    uint32_t argc, const struct bytes *argv);
+/* Make the EXEC of an open MULTI fail, and free the queued commands. */
+void session_abort_queue(struct session *session);
 /* Deliver the error in scratch for a refused command; abort an open MULTI. */
 void session_refused(struct session *session, struct bytes name);
 /* Drop the queue of MULTI now, and the watches when the newest request, whose

@@ -85,6 +85,7 @@ int service_new(const struct service_options *options, const struct node_io *io,
     s->local = local;
     s->local_ctx = local_ctx;
     s->retry_ms = UINT64_MAX;
+    access_init(s);
     session_init(s);
     operation_init(s);
     transfer_init(s);
@@ -209,6 +210,9 @@ static void on_applied(void *ctx, uint64_t index, uint64_t term,
     struct service *s = ctx;
     if (s->replica != NULL && !s->stopping) {
         forward_applied(s, index, term, p, reply);
+        if (p != NULL && proposal_changes_users(p)) {
+            access_users_changed(s, false);
+        }
         service_run_ready(s);
     }
 }
@@ -221,6 +225,7 @@ static void on_snapshot_installed(void *ctx, uint64_t index, uint64_t term)
         return;
     }
     watch_snapshot_installed(s);
+    access_users_changed(s, true);
     forward_snapshot_installed(s, term);
     service_run_ready(s);
 }

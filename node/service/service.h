@@ -39,7 +39,12 @@ struct info_process; /* info.h */
 enum { SESSION_OUTPUT_BYTES = 1024 * 1024 };
 enum { SERVICE_SLOWLOG_MAX = 1024 }; /* entries of at most 8 KiB */
 
+enum { SESSION_PASSWORD_MAX = 4096 }; /* bytes */
+
 struct service_options {
+    /* Of the default user; empty: none. Only service_new reads it. */
+    struct bytes password;
+    bool protected_mode; /* without a password, accept only loopback clients */
     unsigned request_timeout_ms;  /* to find a leader and commit; 0: 5000 */
     uint64_t session_pending_max; /* requests per session; 0: 16384 */
     uint64_t session_bytes_max;   /* of requests and replies; 0: 96 MiB */
@@ -110,12 +115,19 @@ uint64_t service_pending(const struct service *s); /* waiting requests */
 typedef void (*session_output_cb)(void *ctx);
 int session_open(struct service *s, session_output_cb output, void *ctx,
                  struct session **out);
-/* Set the addresses of client and node, for CLIENT LIST and CLIENT KILL. */
+/* Set the addresses of client and node, before the first request. */
 void session_set_address(struct session *session, const char *address,
                          const char *local);
+/* Report the name in the client's verified certificate, before the first
+ * request. The session is logged in as the user of this name if there is one,
+ * unless it begins with another login. */
+void session_login_certificate(struct session *session, const char *name);
+/* Whether the client has logged in, or may be logged in by its certificate. */
+bool session_is_authenticated(const struct session *session);
 /* Whether to submit a request of this size now. If not, submit it when
  * session_ready. */
-bool session_admit(struct session *session, size_t size);
+bool session_admit(struct session *session, size_t size, uint32_t argc,
+                   const struct bytes *argv);
 /* Submit one request. argv is borrowed. Returns false if the session is over
  * its limits: stop reading until session_ready. */
 bool session_submit(struct session *session, uint32_t argc,
@@ -149,6 +161,7 @@ struct service_stats {
     uint64_t n_sessions, n_sessions_total;
     uint64_t n_commands, n_reads, n_writes, n_forwarded, n_retried;
     uint64_t n_unknown, n_clusterdown, n_refused;
+    uint64_t n_denied_auth, n_denied_command, n_denied_key;
     uint64_t n_hits, n_misses; /* keys that reads looked up */
     uint64_t commands_per_s;   /* over the last second or more */
     uint64_t n_operating;      /* clients that WAIT or the like */

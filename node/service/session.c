@@ -125,6 +125,7 @@ int session_open(struct service *s, session_output_cb output, void *ctx,
     s->stats.n_sessions_total++;
     session->id = ++s->sessions.last_id;
     session->opened_ms = session->used_ms = service_now_ms(s);
+    access_reset(session);
     *out = session;
     return 0;
 }
@@ -142,7 +143,7 @@ bool session_ready(const struct session *session)
     if (session->queue != NULL) {
         more += session->queue->counted; /* waits after EXEC */
     }
-    return !session->ending && !session->failed &&
+    return !session->ending && !session->failed && session->gate == NULL &&
            session->next_db == session->db &&
            session->n_requests < o->session_pending_max &&
            session->bytes + buffer_size(&session->output) <
@@ -151,9 +152,11 @@ bool session_ready(const struct session *session)
                             o->total_pending_bytes);
 }
 
-bool session_admit(struct session *session, size_t size)
+bool session_admit(struct session *session, size_t size, uint32_t argc,
+                   const struct bytes *argv)
 {
     bool ready;
+    access_use_certificate(session, argc, argv);
     session->next_bytes = size;
     ready = session_ready(session);
     if (ready) {
@@ -245,6 +248,7 @@ void session_close(struct session *session)
     }
     s->stats.n_sessions--;
     buffer_close(&session->output);
+    access_close(session);
     session_client_close(session);
     session_subscribe_close(session);
     session_transaction_close(session);

@@ -99,8 +99,15 @@ static void run_local(struct session *session, const struct request *r)
         (void)session_run_command(s, r->command, r->argc, r->argv, r->db, 0,
                                   r->resp3, &session->output);
     } else {
+        size_t from = buffer_size(&session->output);
         s->local(s->local_ctx, r->command, r->resp3, r->argc, r->argv,
                  &session->output);
+        /* Only +OK: a refused CONFIG SET requirepass has a password. */
+        if (r->command->code == COMMAND_CODE_CONFIG &&
+            buffer_size(&session->output) > from &&
+            buffer_data(&session->output)[from] == '+') {
+            access_audit(session, r->argc, r->argv);
+        }
     }
     if (s->io.now_us != NULL) {
         request_took(r, s->io.now_us(s->io.ctx) - from_us);
@@ -260,6 +267,13 @@ static void begin_later(struct session *session, struct request *r)
     case COMMAND_CODE_EXEC:
         session_exec_begin(session, r);
         break;
+    case COMMAND_CODE_AUTH:
+    case COMMAND_CODE_HELLO:
+        access_login_begin(r);
+        break;
+    case COMMAND_CODE_ACL:
+        acl_begin(r);
+        break;
     case COMMAND_CODE_WAIT:
         wait_begin(r);
         break;
@@ -273,6 +287,20 @@ static void begin_later(struct session *session, struct request *r)
         operator_begin(r);
         break;
     }
+}
+
+/* Continue it after the read barrier. Returns false if it must wait. */
+static bool continue_later(struct session *session, struct request *r)
+{
+    if (r->command->code == COMMAND_CODE_EXEC) {
+        return session_exec_confirmed(session, r);
+    }
+    if (r->command->code == COMMAND_CODE_ACL) {
+        acl_show(r);
+    } else {
+        access_login(r);
+    }
+    return true;
 }
 
 bool session_has_room(struct session *session)
@@ -343,15 +371,21 @@ bool session_emit_first(struct session *session)
         begin_later(session, r);
     }
     if (r->kind == REQUEST_LATER && r->state == REQUEST_READY &&
-        !session_exec_confirmed(session, r)) {
+        !continue_later(session, r)) {
         return false;
     }
     if (!put_reply(session, r)) {
         return false;
     }
+    if (session->gate == r) {
+        session->gate = NULL;
+        /* The error of a login by certificate answers the first request. */
+        session->ending |= session->login.certificate[0] != '\0';
+    } else {
+        session_transaction_emitted(session, r,
+                                    buffer_data(&session->output) + from);
+    }
     speak(r, &session->output, from);
-    session_transaction_emitted(
-        session, r, (const uint8_t *)buffer_data(&session->output) + from);
     if (session->unstarted == r) {
         session->unstarted = r->next;
     }
@@ -374,6 +408,9 @@ bool session_emit_first(struct session *session)
 void session_advance(struct session *session)
 {
     bool progress = true;
+    if (session->failed) {
+        return; /* its user may have lost the rights to its requests */
+    }
     if (session->n_writes == 0 && session->n_deferred > 0) {
         session_confirm_deferred(session);
     }

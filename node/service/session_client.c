@@ -24,6 +24,7 @@ void session_set_address(struct session *session, const char *address,
 {
     (void)snprintf(session->address, sizeof session->address, "%s", address);
     (void)snprintf(session->local, sizeof session->local, "%s", local);
+    access_reset(session);
 }
 
 void session_client_close(struct session *session)
@@ -66,8 +67,18 @@ static void hello(struct session *session, uint32_t argc,
                   const struct bytes *argv, struct buffer *reply)
 {
     int64_t version = session->resp3 ? 3 : 2;
+    if (!session_is_authenticated(session)) {
+        resp_error(reply,
+                   "NOAUTH HELLO must be called with the client already "
+                   "authenticated, otherwise the HELLO AUTH <user> <pass> "
+                   "option can be used to authenticate the client and select "
+                   "the RESP protocol version at the same time");
+        return;
+    }
     for (uint32_t i = 2; i + 1 < argc; i += 2) {
-        if (!set_text(&session->name, argv[i + 1])) {
+        if (command_is(argv[i], "AUTH")) {
+            i++; /* see access_login */
+        } else if (!set_text(&session->name, argv[i + 1])) {
             reply_set(reply, false);
             return;
         }
@@ -100,6 +111,7 @@ static void reset(struct session *session, struct buffer *reply)
     struct bytes none = {NULL, 0};
     session->resp3 = false;
     session->readonly = false;
+    access_reset(session);
     session_subscribe_close(session);
     session->db = session->next_db = 0;
     (void)set_text(&session->name, none);
@@ -168,7 +180,8 @@ static void put_client(struct buffer *b, const struct session *of)
         session_n_subscriptions(of, false), session_n_subscriptions(of, true),
         of->queue != NULL ? (int64_t)of->queue->n : -1, of->n_watches);
     put_memory(b, of);
-    buffer_printf(b, " cmd=%s user=default", command);
+    buffer_printf(b, " cmd=%s", command);
+    put_name(b, "user", access_user_name(of));
     put_name(b, "lib-name", of->lib_name);
     put_name(b, "lib-ver", of->lib_version);
     buffer_printf(b, " resp=%d\n", of->resp3 ? 3 : 2);
@@ -226,22 +239,18 @@ static void list(struct session *session, uint32_t argc,
 /* ---- CLIENT KILL ---- */
 
 struct kill_filter {
-    int64_t id;                        /* 0: any */
-    struct bytes address, local, type; /* data NULL: any */
+    int64_t id;                              /* 0: any */
+    struct bytes address, local, type, user; /* data NULL: any */
     bool skip_me;
 };
-
-static bool is_text_of(struct bytes given, const char *text)
-{
-    return given.size == strlen(text) &&
-           memcmp(given.data, text, given.size) == 0;
-}
 
 static bool is_meant(const struct session *at, const struct kill_filter *f)
 {
     return (f->id == 0 || (uint64_t)f->id == at->id) &&
-           (f->address.data == NULL || is_text_of(f->address, at->address)) &&
-           (f->local.data == NULL || is_text_of(f->local, at->local)) &&
+           (f->address.data == NULL || bytes_is(f->address, at->address)) &&
+           (f->local.data == NULL || bytes_is(f->local, at->local)) &&
+           (f->user.data == NULL ||
+            bytes_compare(f->user, access_user_name(at)) == 0) &&
            (f->type.data == NULL || command_is(f->type, "NORMAL"));
 }
 
@@ -265,6 +274,8 @@ static void read_filter(uint32_t argc, const struct bytes *argv,
             f->local = argv[i + 1];
         } else if (command_is(argv[i], "TYPE")) {
             f->type = argv[i + 1];
+        } else if (command_is(argv[i], "USER")) {
+            f->user = argv[i + 1];
         } else if (command_is(argv[i], "ID")) {
             (void)number_parse(argv[i + 1], &f->id);
         }
@@ -276,7 +287,14 @@ static void kill_clients(struct session *session, uint32_t argc,
 {
     struct kill_filter filter;
     int64_t n = 0;
+    struct bytes rules;
     read_filter(argc, argv, &filter);
+    if (filter.user.data != NULL &&
+        !access_find_rules(session->service, filter.user, &rules)) {
+        struct resp_shown shown = resp_shown(filter.user);
+        resp_errorf(reply, "ERR No such user '%.*s'", shown.size, shown.text);
+        return;
+    }
     session->service->steps_used +=
         SEARCH_STEPS * session->service->stats.n_sessions;
     for (struct session *at = session->service->sessions.first; at != NULL;

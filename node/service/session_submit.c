@@ -69,6 +69,17 @@ static void submit_in_line(struct session *session,
     }
 }
 
+void session_submit_gate(struct session *session, const struct command *command,
+                         enum request_kind kind, uint32_t argc,
+                         const struct bytes *argv)
+{
+    session->gate = request_new(session, command, true, argc, argv);
+    if (session->gate != NULL) {
+        request_time(session->gate);
+        line_up(session, session->gate, kind);
+    }
+}
+
 /* Whether a local command may take long, and so counts for the step budget. */
 static bool is_long(const struct command *command, const struct bytes *argv)
 {
@@ -81,6 +92,14 @@ static void submit_local(struct session *session, const struct command *command,
                          uint32_t argc, const struct bytes *argv)
 {
     struct service *s = session->service;
+    if (command->code == COMMAND_CODE_ACL) {
+        acl_submit(session, argc, argv);
+        return;
+    }
+    if (access_is_login(argc, argv)) {
+        session_submit_gate(session, command, REQUEST_LATER, argc, argv);
+        return;
+    }
     if (is_long(command, argv)) {
         submit_in_line(session, command, REQUEST_LOCAL, argc, argv);
         return;
@@ -221,6 +240,23 @@ static void measure_rate(struct service *s, uint64_t now_ms)
     }
 }
 
+/* Find and check a command. NULL after writing an error into scratch. */
+static const struct command *check(struct session *session, uint32_t argc,
+                                   const struct bytes *argv)
+{
+    struct buffer *reply = &session->service->scratch;
+    const struct command *c = command_check_form(argc, argv, reply);
+    if (c == NULL || !access_allows(session, c, argc, argv, reply)) {
+        return NULL;
+    }
+    /* In a transaction, invalid arguments are reported when the command runs.
+     */
+    return session->queue != NULL || c->check == NULL ||
+                   c->check(argc, argv, reply)
+               ? c
+               : NULL;
+}
+
 bool session_submit(struct session *session, uint32_t argc,
                     const struct bytes *argv)
 {
@@ -235,9 +271,7 @@ bool session_submit(struct session *session, uint32_t argc,
     }
     s->stats.n_commands++;
     buffer_clear(&s->scratch);
-    command = session->queue != NULL
-                  ? command_check_form(argc, argv, &s->scratch)
-                  : command_check(argc, argv, &s->scratch);
+    command = check(session, argc, argv);
     session->used_ms = service_now_ms(s);
     measure_rate(s, session->used_ms);
     if (command != NULL) {

@@ -61,8 +61,7 @@ static void queue_drop(struct session *session)
     session->queue = NULL;
 }
 
-/* Make EXEC fail, and free the queued commands. */
-static void queue_abort(struct session *session)
+void session_abort_queue(struct session *session)
 {
     struct command_queue *q = session->queue;
     if (q != NULL && !q->aborted) {
@@ -141,7 +140,7 @@ void session_queue(struct session *session, const struct command *command,
         error = "ERR Command not allowed inside a transaction";
     }
     if (error != NULL) {
-        queue_abort(session);
+        session_abort_queue(session);
         resp_error(&session->service->scratch, error);
     } else {
         resp_simple(&session->service->scratch, "QUEUED");
@@ -378,7 +377,7 @@ void session_refused(struct session *session, struct bytes name)
         session_discard_queue(session);
         return;
     }
-    queue_abort(session);
+    session_abort_queue(session);
     (void)session_reply_scratch(session);
 }
 

@@ -32,11 +32,6 @@ void slowlog_trim(struct service *s, uint64_t n)
     }
 }
 
-static void put_text(struct buffer *b, const char *text)
-{
-    resp_bulk(b, text, strlen(text));
-}
-
 static void put_arguments(struct buffer *b, uint32_t argc,
                           const struct bytes *argv)
 {
@@ -58,14 +53,14 @@ static void put_arguments(struct buffer *b, uint32_t argc,
     if (n < argc) {
         snprintf(text, sizeof text, "... (%" PRIu32 " more arguments)",
                  argc - n);
-        put_text(b, text);
+        resp_text(b, text);
     }
 }
 
 /* CONFIG: users of Redis try to set requirepass. */
 static bool may_have_password(const struct command *c)
 {
-    return strcmp(c->name, "ACL") == 0 || strcmp(c->name, "AUTH") == 0 ||
+    return c->code == COMMAND_CODE_ACL || c->code == COMMAND_CODE_AUTH ||
            c->code == COMMAND_CODE_HELLO || c->code == COMMAND_CODE_CONFIG;
 }
 
@@ -75,8 +70,8 @@ static void put_command(struct buffer *b, const struct request *r)
 
     if (may_have_password(r->command)) {
         resp_array(b, 2);
-        put_text(b, r->command->name);
-        put_text(b, "(redacted)");
+        resp_text(b, r->command->name);
+        resp_text(b, "(redacted)");
     } else if (r->argv != NULL) {
         put_arguments(b, r->argc, r->argv);
     } else if (r->payload != NULL && r->command->code != COMMAND_CODE_EXEC &&
@@ -85,7 +80,7 @@ static void put_command(struct buffer *b, const struct request *r)
         proposal_clear(&p);
     } else {
         resp_array(b, 1);
-        put_text(b, r->command->name);
+        resp_text(b, r->command->name);
     }
 }
 
@@ -118,11 +113,11 @@ void slowlog_add(const struct request *r, uint64_t us)
     resp_integer(&b, (int64_t)us);
     put_command(&b, r);
     if (r->session != NULL) {
-        put_text(&b, r->session->address);
+        resp_text(&b, r->session->address);
         resp_bulk(&b, r->session->name.data, r->session->name.size);
     } else {
-        put_text(&b, "");
-        put_text(&b, "");
+        resp_text(&b, "");
+        resp_text(&b, "");
     }
     if (b.failed) {
         buffer_close(&b);

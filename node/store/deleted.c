@@ -18,7 +18,7 @@ bool store_knows_changes(const struct store *s)
 
 static void deleted_discard(struct store *s)
 {
-    for (unsigned i = 0; i < STORE_DATABASES; i++) {
+    for (unsigned i = 0; i < STORE_MAPS; i++) {
         tree_discard(&s->dbs[i].deleted, &s->garbage);
         tree_discard(&s->dbs[i].unsaved, &s->garbage);
     }
@@ -68,7 +68,7 @@ void deleted_add(struct store *s, struct store_db *db,
 
 void deleted_begin(struct store *s, struct store_view *v)
 {
-    for (unsigned i = 0; i < STORE_DATABASES; i++) {
+    for (unsigned i = 0; i < STORE_MAPS; i++) {
         v->dbs[i].deleted = s->dbs[i].deleted;
         memset(&s->dbs[i].deleted, 0, sizeof s->dbs[i].deleted);
     }
@@ -79,7 +79,7 @@ void deleted_begin(struct store *s, struct store_view *v)
 void deleted_return(struct store *s, struct store_view *v)
 {
     s->deleted_bytes = 0;
-    for (unsigned i = 0; i < STORE_DATABASES && store_knows_changes(s); i++) {
+    for (unsigned i = 0; i < STORE_MAPS && store_knows_changes(s); i++) {
         struct store_db *db = &s->dbs[i];
         struct tree *keys = &v->dbs[i].deleted;
         assert(db->unsaved.root == NULL);
@@ -97,7 +97,7 @@ void deleted_return(struct store *s, struct store_view *v)
 
 bool deleted_reclaim(struct store *s, size_t n)
 {
-    for (unsigned i = 0; i < STORE_DATABASES; i++) {
+    for (unsigned i = 0; i < STORE_MAPS; i++) {
         struct store_db *db = &s->dbs[i];
         struct store_item *first;
         while ((first = tree_first(&db->unsaved)) != NULL) {

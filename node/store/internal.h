@@ -30,7 +30,7 @@ struct store_db {
 };
 
 struct store {
-    struct store_db dbs[STORE_DATABASES];
+    struct store_db dbs[STORE_MAPS];
     /* Grows when a view is opened, which shows the items of earlier epochs. */
     uint32_t epoch;
     struct store_view *view; /* NULL: none */
@@ -64,8 +64,8 @@ struct store_view {
     struct store *store;
     uint32_t since; /* shows only items of this epoch and later ones */
     /* By the number that a database had when the view was opened. */
-    struct view_db dbs[STORE_DATABASES];
-    unsigned db; /* being shown; STORE_DATABASES: at the end */
+    struct view_db dbs[STORE_MAPS];
+    unsigned db; /* being shown; STORE_MAPS: at the end */
     /* In this database: */
     struct store_item *last; /* the last one returned; NULL: none */
     /* The position of the search in the tree: no item before it is left to

@@ -33,7 +33,7 @@ void store_free(struct store *s)
         return;
     }
     assert(s->view == NULL);
-    for (unsigned i = 0; i < STORE_DATABASES; i++) {
+    for (unsigned i = 0; i < STORE_MAPS; i++) {
         tree_discard(&s->dbs[i].tree, &s->garbage);
         tree_discard(&s->dbs[i].marks, &s->garbage);
         expiry_index_clear(s, &s->dbs[i]);
@@ -51,7 +51,7 @@ struct checksum128 store_digest_hash(const struct store_digest *d)
 {
     struct checksum128 sum = d->dbs[0];
 
-    for (unsigned i = 1; i < STORE_DATABASES; i++) {
+    for (unsigned i = 1; i < STORE_MAPS; i++) {
         uint8_t encoded[16];
         struct byte_writer w = byte_writer(encoded, sizeof encoded);
         byte_put_u64(&w, d->dbs[i].low);
@@ -80,7 +80,7 @@ struct checksum128 store_hash(const struct store *s)
 {
     struct store_digest d;
 
-    for (unsigned i = 0; i < STORE_DATABASES; i++) {
+    for (unsigned i = 0; i < STORE_MAPS; i++) {
         d.dbs[i] = s->dbs[i].hash;
     }
     return store_digest_hash(&d);
@@ -433,7 +433,7 @@ uint64_t store_memory(const struct store *s)
 {
     uint64_t n = s->garbage.n_bytes;
 
-    for (unsigned i = 0; i < STORE_DATABASES; i++) {
+    for (unsigned i = 0; i < STORE_MAPS; i++) {
         const struct store_db *db = &s->dbs[i];
         n += db->tree.n_bytes + db->expiry.n_bytes + db->deleted.n_bytes +
              db->unsaved.n_bytes + db->marks.n_bytes;
@@ -487,7 +487,7 @@ static void check_db(const struct store_db *db)
 
 void store_check(const struct store *s)
 {
-    for (unsigned i = 0; i < STORE_DATABASES; i++) {
+    for (unsigned i = 0; i < STORE_MAPS; i++) {
         check_db(&s->dbs[i]);
         if (s->view != NULL) {
             tree_check(&s->view->dbs[i].base);

@@ -29,7 +29,11 @@
 enum {
     STORE_KEY_MAX = 64 * 1024,
     STORE_VALUE_MAX = 8 * 1024 * 1024,
-    STORE_DATABASES = 16 /* numbered from 0 */
+    STORE_DATABASES = 16, /* numbered from 0 */
+    /* One more database has the users. It is part of the hash and of views, but
+     * no client can select it, and it is not among "all databases". */
+    STORE_USERS = STORE_DATABASES,
+    STORE_MAPS
 };
 
 /* The type of a value: part of the state hash, the log and snapshots.
@@ -100,11 +104,11 @@ void store_get_keyspace(const struct store *s, unsigned db, uint64_t now_ms,
                         struct store_keyspace *out);
 /* The earliest expiry in any database; 0: none. */
 uint64_t store_next_expiry(const struct store *s);
-/* Of all databases; 0 if they are empty. */
+/* Of all databases and the users; 0 if they are empty. */
 struct checksum128 store_hash(const struct store *s);
 /* The same for items that are in no store: the sums of their hashes. */
 struct store_digest {
-    struct checksum128 dbs[STORE_DATABASES];
+    struct checksum128 dbs[STORE_MAPS];
 };
 /* Errors: ERR_NOMEM. */
 int store_digest_add(struct store_digest *d, unsigned db, struct bytes key,

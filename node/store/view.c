@@ -33,7 +33,7 @@ static void epoch_begin(struct store *s)
 
 static bool is_returning(const struct store *s)
 {
-    for (unsigned i = 0; i < STORE_DATABASES; i++) {
+    for (unsigned i = 0; i < STORE_MAPS; i++) {
         if (s->dbs[i].unsaved.root != NULL) {
             return true;
         }
@@ -54,7 +54,7 @@ int store_view_open(struct store *s, bool changes, struct store_view **out)
         return ERR_NOMEM;
     }
     epoch_begin(s);
-    for (unsigned i = 0; i < STORE_DATABASES; i++) {
+    for (unsigned i = 0; i < STORE_MAPS; i++) {
         s->dbs[i].viewed_as = i;
     }
     v->store = s;
@@ -239,7 +239,7 @@ bool store_view_next(struct store_view *v, unsigned *db,
     size_t steps = VIEW_STEPS_MAX;
 
     *n = 0;
-    while (*n == 0 && v->db < STORE_DATABASES && n_max > 0) {
+    while (*n == 0 && v->db < STORE_MAPS && n_max > 0) {
         *db = v->db;
         if (!view_slice(v, items, n_max, bytes_max, n, &steps)) {
             break;
@@ -250,14 +250,14 @@ bool store_view_next(struct store_view *v, unsigned *db,
         view_replace(&v->ahead, NULL);
         v->tree_done = false;
     }
-    return v->db < STORE_DATABASES;
+    return v->db < STORE_MAPS;
 }
 
 uint64_t store_view_memory(const struct store_view *v)
 {
     uint64_t n = 0;
 
-    for (unsigned i = 0; i < STORE_DATABASES; i++) {
+    for (unsigned i = 0; i < STORE_MAPS; i++) {
         n += v->dbs[i].aside.n_bytes + v->dbs[i].base.n_bytes;
     }
     return n;
@@ -272,14 +272,14 @@ void store_view_close(struct store_view *v, bool saved)
     }
     s = v->store;
     if (saved) {
-        assert(v->db == STORE_DATABASES);
+        assert(v->db == STORE_MAPS);
         s->saved_epoch = s->epoch;
     } else {
         deleted_return(s, v);
     }
     view_replace(&v->last, NULL);
     view_replace(&v->ahead, NULL);
-    for (unsigned i = 0; i < STORE_DATABASES; i++) {
+    for (unsigned i = 0; i < STORE_MAPS; i++) {
         tree_discard(&v->dbs[i].aside, &s->garbage);
         tree_discard(&v->dbs[i].base, &s->garbage);
         tree_discard(&v->dbs[i].deleted, &s->garbage);

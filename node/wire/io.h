@@ -14,7 +14,14 @@
 #include "node/wire/wire.h"
 #include "util/err.h"
 
-enum event_level { EVENT_ERROR, EVENT_WARN, EVENT_INFO, EVENT_DEBUG };
+/* Events of EVENT_AUDIT are written at every --log-level. */
+enum event_level {
+    EVENT_AUDIT,
+    EVENT_ERROR,
+    EVENT_WARN,
+    EVENT_INFO,
+    EVENT_DEBUG
+};
 
 struct node_io {
     void *ctx;

@@ -2,7 +2,8 @@
 # docs/COMMANDS.md is up to date with node/command/list.h, tests/conformance and
 # tests/clients/differences.txt.
 set -eu
-tests/clients/conformance.py list | diff docs/COMMANDS.md - ||
+page=$(tests/clients/conformance.py list)
+printf '%s\n' "$page" | diff docs/COMMANDS.md - ||
     {
         echo 'docs/COMMANDS.md is out of date: run' \
             'tests/clients/conformance.py list >docs/COMMANDS.md'

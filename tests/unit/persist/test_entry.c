@@ -9,12 +9,6 @@
 #include "persist/entry.h"
 #include "tests/lib/golden.h"
 
-static struct bytes bytes_of(const char *text)
-{
-    struct bytes b = {(const uint8_t *)text, strlen(text)};
-    return b;
-}
-
 static void check_layout(struct entry e, const char *layout, size_t size)
 {
     uint8_t out[300];

@@ -31,6 +31,14 @@ static uint64_t io_random(void *ctx)
     return v;
 }
 
+static void io_event(void *ctx, enum event_level level, const char *line)
+{
+    struct node *n = ctx;
+    (void)level;
+    (void)snprintf(n->audit, sizeof n->audit, "%s", line);
+    n->n_audit++;
+}
+
 /* INFO and CONFIG of the shell. */
 static void local(void *ctx, const struct command *command, bool resp3,
                   uint32_t argc, const struct bytes *argv, struct buffer *reply)
@@ -75,6 +83,8 @@ struct node *open_detached(void **state, uint64_t id, uint64_t random,
     io.now_us = io_now_us;
     io.clock_ms = io_clock_ms;
     io.random = io_random;
+    io.event = io_event;
+    io.event_level_max = EVENT_AUDIT;
     fake_open(&n->replica, id);
     n->replica.leader_clock_ms = CLOCK_MS;
     assert_int_equal(service_new(&options, &io, local, n, &n->service), 0);

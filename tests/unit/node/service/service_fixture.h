@@ -37,6 +37,8 @@ struct node {
     struct replica_events events;
     uint64_t now_ms, random;
     uint64_t leader_ms; /* the leader's clock, as confirmed reads are told */
+    char audit[1024];   /* the last audit line */
+    unsigned n_audit;
     struct client *a, *b, clients[2];
 };
 

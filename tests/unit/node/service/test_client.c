@@ -25,9 +25,8 @@ static void test_client_hello_refused_changes_nothing(void **state)
 {
     struct node *n = open_leader(state);
     say(n->a, "HELLO 4", "-NOPROTO unsupported protocol version\r\n");
-    say(n->a, "HELLO 3 AUTH default x",
-        "-ERR AUTH <password> called without any password configured for the "
-        "default user. Are you sure your configuration is correct?\r\n");
+    run(n->a, "HELLO 3 AUTH nobody x SETNAME ok",
+        "-WRONGPASS invalid username-password pair or user is disabled.\r\n");
     say(n->a, "HELLO 3 SETNAME ok FOO",
         "-ERR Syntax error in HELLO option 'FOO'\r\n");
     say(n->a, "CLIENT GETNAME", NONE);

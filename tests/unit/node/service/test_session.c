@@ -223,8 +223,8 @@ static void test_session_with_the_most_bytes_is_paused(void **state)
     while (submit(n->a, "INCR n")) {
     }
     assert_in_range(stats_of(n).pending_bytes, TOTAL / 2, TOTAL / 2 + 1024);
-    assert_true(session_admit(n->b->session, TOTAL));
-    assert_false(session_admit(n->a->session, 1));
+    assert_true(session_admit(n->b->session, TOTAL, 0, NULL));
+    assert_false(session_admit(n->a->session, 1, 0, NULL));
 }
 
 /* Without free bytes, large requests wait and small ones pass. */
@@ -233,12 +233,13 @@ static void test_session_large_request_waits_for_free_bytes(void **state)
     struct node *n =
         open_node(state, 1, (struct service_options){.total_pending_bytes = 1});
     submit(n->b, "INCR n");
-    assert_true(session_admit(n->a->session, SERVICE_SMALL_BYTES));
-    assert_false(session_admit(n->a->session, SERVICE_SMALL_BYTES + 1));
+    assert_true(session_admit(n->a->session, SERVICE_SMALL_BYTES, 0, NULL));
+    assert_false(
+        session_admit(n->a->session, SERVICE_SMALL_BYTES + 1, 0, NULL));
     assert_false(session_ready(n->a->session));
     apply(n, 1);
     assert_true(session_ready(n->a->session));
-    assert_true(session_admit(n->a->session, SERVICE_SMALL_BYTES + 1));
+    assert_true(session_admit(n->a->session, SERVICE_SMALL_BYTES + 1, 0, NULL));
 }
 
 /* ---- clients that go ---- */

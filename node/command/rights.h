@@ -1,0 +1,36 @@
+/* What the rules of a user (user.h) allow: commands, and reading and writing
+ * keys. As in Redis 7.0, later rules override earlier ones, and one pattern
+ * must allow all that a command does with a key. Pure. */
+#ifndef NODE_COMMAND_RIGHTS_H
+#define NODE_COMMAND_RIGHTS_H
+
+#include "node/command/command.h"
+
+struct rights {
+    /* By code. Bit 0: the command without a known subcommand; bit 1 + i: its
+     * subcommand i. */
+    uint32_t commands[COMMAND_CODES];
+    struct bytes keys; /* the rules with patterns */
+    bool all_keys;
+};
+
+enum rights_result {
+    RIGHTS_ALLOWED,
+    RIGHTS_NO_COMMAND,
+    RIGHTS_NO_KEY,
+    RIGHTS_TOO_SLOW /* matching the keys takes over GLOB_STEPS_MAX steps */
+};
+
+/* rules is retained. Rules about unknown commands have no effect. */
+void rights_init(struct rights *r, struct bytes rules);
+/* Whether "+name" is a valid rule. */
+bool rights_know(struct bytes name);
+/* Check a command that has passed command_check_form. *key: the key that is
+ * denied, borrowed. Adds its work to *n_steps. */
+enum rights_result rights_check(const struct rights *r, const struct command *c,
+                                uint32_t argc, const struct bytes *argv,
+                                struct bytes *key, uint64_t *n_steps);
+/* Whether r has each command and each pattern that `other` has. */
+bool rights_include(const struct rights *r, const struct rights *other);
+
+#endif

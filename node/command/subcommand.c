@@ -1,0 +1,118 @@
+/* The subcommands of all commands that have some. */
+#include "node/command/internal.h"
+
+#define ADMIN COMMAND_ADMIN
+
+/* clang-format off */
+static const struct command_subcommand acl[] = {
+    {"CAT", -2, 0}, {"DELUSER", -3, ADMIN}, {"DRYRUN", -4, ADMIN},
+    {"GETUSER", 3, ADMIN}, {"HELP", 2, 0}, {"LIST", 2, ADMIN},
+    {"SETUSER", -3, ADMIN}, {"USERS", 2, ADMIN}, {"WHOAMI", 2, 0}, {0}};
+static const struct command_subcommand client[] = {
+    {"GETNAME", 2, 0}, {"HELP", 2, 0}, {"ID", 2, 0}, {"INFO", 2, 0},
+    {"KILL", -3, ADMIN}, {"LIST", -2, ADMIN}, {"NO-EVICT", 3, ADMIN},
+    {"NO-TOUCH", 3, 0}, {"SETINFO", 4, 0}, {"SETNAME", 3, 0},
+    {"TRACKING", -3, 0}, {0}};
+static const struct command_subcommand cluster[] = {
+    {"COUNTKEYSINSLOT", 3, 0}, {"HELP", 2, 0}, {"INFO", 2, 0},
+    {"KEYSLOT", 3, 0}, {"MYID", 2, 0}, {"NODES", 2, 0}, {"SHARDS", 2, 0},
+    {"SLOTS", 2, 0}, {0}};
+static const struct command_subcommand command[] = {
+    {"COUNT", 2, 0}, {"DOCS", -2, 0}, {"GETKEYS", -4, 0}, {"HELP", 2, 0},
+    {"INFO", -2, 0}, {"LIST", -2, 0}, {0}};
+/* node/service/operator.c checks the arguments. */
+static const struct command_subcommand concordkv[] = {
+    {"BACKUP", -2, 0}, {"COMPACT", -2, 0}, {"HELP", -2, 0}, {"LEADER", -2, 0},
+    {"LOG", -2, 0}, {"MEMBER", -2, 0}, {0}};
+static const struct command_subcommand config[] = {
+    {"GET", -3, ADMIN}, {"HELP", 2, 0}, {"RESETSTAT", 2, ADMIN},
+    {"REWRITE", 2, ADMIN}, {"SET", -4, ADMIN}, {0}};
+static const struct command_subcommand latency[] = {
+    {"HELP", 2, 0}, {"HISTORY", 3, ADMIN}, {"LATEST", 2, ADMIN},
+    {"RESET", -2, ADMIN}, {0}};
+static const struct command_subcommand memory[] = {{"USAGE", -3, 0}, {0}};
+static const struct command_subcommand sentinel[] = {
+    {"CKQUORUM", 3, 0}, {"GET-MASTER-ADDR-BY-NAME", 3, 0}, {"HELP", 2, 0},
+    {"MASTER", 3, 0}, {"MASTERS", 2, 0}, {"MYID", 2, 0}, {"REPLICAS", 3, 0},
+    {"SENTINELS", 3, 0}, {"SLAVES", 3, 0}, {0}};
+static const struct command_subcommand slowlog[] = {
+    {"GET", -2, ADMIN}, {"HELP", 2, 0}, {"LEN", 2, ADMIN}, {"RESET", 2, ADMIN},
+    {0}};
+static const struct command_subcommand none[] = {{0}};
+
+static const struct command_subcommand *const by_code[COMMAND_CODES] = {
+    [COMMAND_CODE_ACL] = acl,
+    [COMMAND_CODE_CLIENT] = client,
+    [COMMAND_CODE_CLUSTER] = cluster,
+    [COMMAND_CODE_COMMAND] = command,
+    [COMMAND_CODE_CONCORDKV] = concordkv,
+    [COMMAND_CODE_CONFIG] = config,
+    [COMMAND_CODE_LATENCY] = latency,
+    [COMMAND_CODE_MEMORY] = memory,
+    [COMMAND_CODE_SENTINEL] = sentinel,
+    [COMMAND_CODE_SLOWLOG] = slowlog};
+/* clang-format on */
+
+const struct command_subcommand *command_subcommands(const struct command *c)
+{
+    return by_code[c->code] != NULL ? by_code[c->code] : none;
+}
+
+const struct command_subcommand *
+command_subcommand_find(const struct command *c, struct bytes name)
+{
+    const struct command_subcommand *sub = by_code[c->code];
+
+    for (; sub != NULL && sub->name != NULL; sub++) {
+        if (command_is(name, sub->name)) {
+            return sub;
+        }
+    }
+    return NULL;
+}
+
+const char *command_full_name(const struct command *c,
+                              const struct command_subcommand *sub,
+                              char out[COMMAND_FULL_NAME_MAX])
+{
+    size_t n = command_name_lower(c->name, out);
+
+    if (sub != NULL) {
+        out[n] = '|';
+        (void)command_name_lower(sub->name, out + n + 1);
+    }
+    return out;
+}
+
+const char *command_called_name(const struct command *c, uint32_t argc,
+                                const struct bytes *argv,
+                                char out[COMMAND_FULL_NAME_MAX])
+{
+    return command_full_name(
+        c, argc > 1 ? command_subcommand_find(c, argv[1]) : NULL, out);
+}
+
+bool command_check_subcommand(uint32_t argc, const struct bytes *argv,
+                              struct buffer *reply)
+{
+    const struct command *c = command_find(argv[0]);
+    const struct command_subcommand *sub;
+    char name[COMMAND_FULL_NAME_MAX];
+
+    if (argc == 1) {
+        return true; /* COMMAND */
+    }
+    sub = command_subcommand_find(c, argv[1]);
+    if (sub == NULL) {
+        struct resp_shown shown = resp_shown(argv[1]);
+        resp_errorf(reply, "ERR unknown subcommand '%.*s'. Try %s HELP.",
+                    shown.size, shown.text, c->name);
+        return false;
+    }
+    if (!command_arity_fits(sub->arity, argc)) {
+        resp_errorf(reply, "ERR wrong number of arguments for '%s' command",
+                    command_full_name(c, sub, name));
+        return false;
+    }
+    return true;
+}

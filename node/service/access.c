@@ -1,0 +1,427 @@
+#include "node/service/private.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <openssl/crypto.h>
+#include <openssl/sha.h>
+
+#include "node/resp/resp.h"
+
+/* ---- users ---- */
+
+void access_hash(struct bytes password, char out[ACCESS_HASH_SIZE + 1])
+{
+    uint8_t hash[SHA256_DIGEST_LENGTH];
+    if (SHA256(password.data, password.size, hash) == NULL) {
+        abort(); /* OpenSSL is unusable; any result could let a client in */
+    }
+    for (unsigned i = 0; i < sizeof hash; i++) {
+        (void)snprintf(out + 2 * i, 3, "%02x", hash[i]);
+    }
+}
+
+void access_init(struct service *s)
+{
+    char password[1 + ACCESS_HASH_SIZE + 1] = "nopass";
+    s->access.has_password = s->options.password.size > 0;
+    if (s->access.has_password) {
+        password[0] = '#';
+        access_hash(s->options.password, password + 1);
+    }
+    (void)snprintf(s->access.default_rules, sizeof s->access.default_rules,
+                   "on %s ~* +@all", password);
+}
+
+static struct store_item *find_item(struct service *s, struct bytes name)
+{
+    return s->replica != NULL
+               ? store_get(replica_store(s->replica), STORE_USERS, name)
+               : NULL;
+}
+
+bool access_find_rules(struct service *s, struct bytes name,
+                       struct bytes *rules)
+{
+    const struct store_item *item = find_item(s, name);
+    *rules = item != NULL ? store_item_value(item)
+                          : bytes_of(s->access.default_rules);
+    return item != NULL || bytes_is(name, ACCESS_DEFAULT_USER);
+}
+
+/* NULL: out of memory. */
+static struct access_user *user_ref(struct service *s, struct store_item *item)
+{
+    struct access_user *u = s->access.users;
+    while (u != NULL && u->item != item) {
+        u = u->next;
+    }
+    if (u == NULL) {
+        u = calloc(1, sizeof *u);
+        if (u == NULL) {
+            return NULL;
+        }
+        u->item = store_item_ref(item);
+        rights_init(&u->rights, store_item_value(item));
+        u->next = s->access.users;
+        s->access.users = u;
+    }
+    u->n_sessions++;
+    return u;
+}
+
+void access_close(struct session *session)
+{
+    struct access_user *u = session->login.user;
+    struct access_user **at = &session->service->access.users;
+    session->login.user = NULL;
+    if (u == NULL || --u->n_sessions > 0) {
+        return;
+    }
+    while (*at != u) {
+        at = &(*at)->next;
+    }
+    *at = u->next;
+    store_item_unref(u->item);
+    free(u);
+}
+
+/* Take the present rules of a user, and set u->change. */
+static void user_update(struct service *s, struct access_user *u, bool replaced)
+{
+    struct store_item *item = find_item(s, store_item_key(u->item));
+    struct rights rights;
+    u->change = ACCESS_KEPT;
+    if (item == NULL ||
+        (replaced && bytes_compare(store_item_value(item),
+                                   store_item_value(u->item)) != 0)) {
+        u->change = ACCESS_DELETED;
+    } else if (item != u->item) {
+        rights_init(&rights, store_item_value(item));
+        if (!rights_include(&rights, &u->rights)) {
+            u->change = ACCESS_NARROWED;
+        }
+        store_item_unref(u->item);
+        u->item = store_item_ref(item);
+        u->rights = rights;
+    }
+}
+
+static bool has_waiting_requests(const struct session *session)
+{
+    const struct request *r = session->first;
+    while (r != NULL && r->state == REQUEST_DONE) {
+        r = r->next;
+    }
+    return r != NULL;
+}
+
+/* The user of the session has lost rights, or was deleted. */
+static void revoke_session(struct session *session)
+{
+    session->failed |= has_waiting_requests(session);
+    session_mark_dirty(session);
+    if (session->login.as != ACCESS_USER) {
+        access_close(session);
+    } else if (session->login.user->change == ACCESS_NARROWED) {
+        session_abort_queue(session);
+    } else {
+        session->ending = true;
+        session->login.as = ACCESS_NOBODY;
+        access_close(session);
+    }
+}
+
+void access_users_changed(struct service *s, bool replaced)
+{
+    bool any = false;
+    for (struct access_user *u = s->access.users; u != NULL; u = u->next) {
+        user_update(s, u, replaced);
+        any |= u->change != ACCESS_KEPT;
+    }
+    for (struct session *at = s->sessions.first; any && at != NULL;
+         at = at->next) {
+        if (at->login.user != NULL && at->login.user->change != ACCESS_KEPT) {
+            revoke_session(at);
+        }
+    }
+}
+
+/* ---- audit lines ---- */
+
+/* Escape raw bytes as one word of a line, so that they cannot forge a field. */
+static char *as_word(char *out, size_t out_size, struct bytes raw)
+{
+    err_escape(out, out_size, raw.data, raw.size);
+    for (char *p = out; (p = strpbrk(p, " \"")) != NULL;) {
+        *p = '?';
+    }
+    return out;
+}
+
+/* A long command takes several lines, so that nothing can hide at its end. */
+void access_audit(const struct session *session, uint32_t argc,
+                  const struct bytes *argv)
+{
+    char name[USER_NAME_MAX + 8], word[sizeof name], text[sizeof word + 100];
+    const char *field = "command";
+    size_t size = 0;
+    as_word(name, sizeof name, access_user_name(session));
+    for (uint32_t i = 0; i < argc; i++) {
+        as_word(word, sizeof word, argv[i]);
+        if (i > 2 && (word[0] == '#' || word[0] == '!')) {
+            strcpy(word + 1, "..."); /* the hash of a password */
+        }
+        size += (size_t)snprintf(text + size, sizeof text - size, " %s", word);
+        if (i + 1 == argc || size + sizeof word >= sizeof text) {
+            node_io_event(&session->service->io, EVENT_AUDIT,
+                          "admin_command user=%s address=%s %s=\"%s\"", name,
+                          session->address, field, text + 1);
+            field = "continued";
+            size = 0;
+        }
+    }
+}
+
+static void audit_refusal(const struct session *session, struct bytes user,
+                          const char *reason)
+{
+    struct service *s = session->service;
+    struct access *a = &s->access;
+    uint64_t second = service_now_ms(s) / 1000;
+    char name[64];
+    s->stats.n_denied_auth++;
+    a->n_logged = second == a->second ? a->n_logged : 0;
+    a->second = second;
+    if (a->n_logged == ACCESS_REFUSALS_LOGGED_MAX) {
+        a->n_unlogged++;
+        return;
+    }
+    node_io_event(&s->io, EVENT_AUDIT,
+                  "login_refused user=%s address=%s reason=%s skipped=%" PRIu64,
+                  as_word(name, sizeof name, user), session->address, reason,
+                  a->n_unlogged);
+    a->n_logged++;
+    a->n_unlogged = 0;
+}
+
+/* ---- commands ---- */
+
+/* address: as printed by the owner of the session; "": it has no socket. */
+static bool is_loopback(const char *address)
+{
+    return address[0] == '\0' || strncmp(address, "127.", 4) == 0 ||
+           strncmp(address, "[::1]", 5) == 0 ||
+           strncmp(address, "[::ffff:127.", 12) == 0;
+}
+
+void access_reset(struct session *session)
+{
+    const struct service *s = session->service;
+    session->login.denied = s->options.protected_mode &&
+                            !s->access.has_password &&
+                            !is_loopback(session->address);
+    session->login.as = s->access.has_password || session->login.denied
+                            ? ACCESS_NOBODY
+                            : ACCESS_DEFAULT;
+}
+
+bool session_is_authenticated(const struct session *session)
+{
+    return session->login.as != ACCESS_NOBODY ||
+           session->login.certificate[0] != '\0';
+}
+
+struct bytes access_user_name(const struct session *session)
+{
+    return session->login.as == ACCESS_USER
+               ? store_item_key(session->login.user->item)
+               : bytes_of(ACCESS_DEFAULT_USER);
+}
+
+static bool allows_nobody(struct session *session,
+                          const struct command *command, struct buffer *reply)
+{
+    if (session->login.denied) {
+        audit_refusal(session, access_user_name(session), "protected_mode");
+        resp_error(reply, "DENIED this node has no password and accepts only "
+                          "local clients; start it with --password-file, or "
+                          "with --protected-mode no");
+        session->ending = true;
+        return false;
+    }
+    if ((command->flags & COMMAND_NO_AUTH) == 0) {
+        resp_error(reply, "NOAUTH Authentication required.");
+        return false;
+    }
+    return true;
+}
+
+bool access_allows(struct session *session, const struct command *command,
+                   uint32_t argc, const struct bytes *argv,
+                   struct buffer *reply)
+{
+    struct service *s = session->service;
+    char name[COMMAND_FULL_NAME_MAX];
+    struct bytes key;
+    if (session->login.as != ACCESS_USER) {
+        return session->login.as == ACCESS_DEFAULT ||
+               allows_nobody(session, command, reply);
+    }
+    switch (rights_check(&session->login.user->rights, command, argc, argv,
+                         &key, &s->steps_used)) {
+    case RIGHTS_ALLOWED:
+        return true;
+    case RIGHTS_NO_COMMAND:
+        s->stats.n_denied_command++;
+        resp_errorf(
+            reply,
+            "NOPERM this user has no permissions to run the '%s' command",
+            command_called_name(command, argc, argv, name));
+        break;
+    case RIGHTS_NO_KEY:
+        s->stats.n_denied_key++;
+        resp_error(reply, "NOPERM this user has no permissions to access one "
+                          "of the keys used as arguments");
+        break;
+    case RIGHTS_TOO_SLOW:
+        resp_error(reply, "ERR the keys take too long to match the patterns of "
+                          "this user; split the command");
+        break;
+    }
+    return false;
+}
+
+/* ---- logins ---- */
+
+/* The position of the password in a login, else 0. Unless it is 1, the name of
+ * the user is before it. */
+static uint32_t find_password(uint32_t argc, const struct bytes *argv)
+{
+    if (argc > 0 && command_is(argv[0], "AUTH")) {
+        return argc - 1;
+    }
+    for (uint32_t i = 2; i + 2 < argc && command_is(argv[0], "HELLO"); i += 2) {
+        if (command_is(argv[i], "AUTH")) {
+            return i + 2;
+        }
+    }
+    return 0;
+}
+
+bool access_is_login(uint32_t argc, const struct bytes *argv)
+{
+    return find_password(argc, argv) > 0;
+}
+
+void session_login_certificate(struct session *session, const char *name)
+{
+    if (strlen(name) <= USER_NAME_MAX && !session->login.denied &&
+        strcmp(name, ACCESS_DEFAULT_USER) != 0) {
+        strcpy(session->login.certificate, name);
+    }
+}
+
+/* The first request decides, so that AUTH as the default user needs no leader.
+ * The login is an AUTH without arguments and without a reply. */
+void access_use_certificate(struct session *session, uint32_t argc,
+                            const struct bytes *argv)
+{
+    if (session->login.certificate[0] == '\0' || session->gate != NULL) {
+        return;
+    }
+    if (access_is_login(argc, argv)) {
+        session->login.certificate[0] = '\0';
+    } else {
+        session_submit_gate(session, command_by_code(COMMAND_CODE_AUTH),
+                            REQUEST_LATER, 0, NULL);
+    }
+}
+
+static struct bytes name_in(const struct request *r)
+{
+    uint32_t at = find_password(r->argc, r->argv);
+    return at > 1 ? r->argv[at - 1]
+                  : bytes_of(at == 1 ? ACCESS_DEFAULT_USER
+                                     : r->session->login.certificate);
+}
+
+void access_login_begin(struct request *r)
+{
+    if (bytes_is(name_in(r), ACCESS_DEFAULT_USER)) {
+        r->state = REQUEST_READY;
+        request_untime(r);
+    } else {
+        request_ask(r);
+    }
+}
+
+static bool has_hash(struct bytes rules, const char *hash)
+{
+    struct bytes passwords = user_rules_of(rules, USER_PASSWORDS), rule;
+    bool found = bytes_is(passwords, "nopass");
+    while (user_next_rule(&passwords, &rule)) {
+        found |= rule.size == 1 + ACCESS_HASH_SIZE &&
+                 CRYPTO_memcmp(rule.data + 1, hash, ACCESS_HASH_SIZE) == 0;
+    }
+    return found;
+}
+
+/* Returns NULL, or the reason of the refusal. hash NULL: by a certificate. */
+static const char *log_in(struct session *session, struct bytes name,
+                          const char *hash)
+{
+    struct service *s = session->service;
+    struct access_user *user = NULL;
+    struct bytes rules;
+    if (!access_find_rules(s, name, &rules)) {
+        return "unknown_user";
+    }
+    if (!user_has_rule(rules, bytes_of("on"))) {
+        return "user_off";
+    }
+    if (hash != NULL && !has_hash(rules, hash)) {
+        return "wrong_password";
+    }
+    if (!bytes_is(name, ACCESS_DEFAULT_USER) &&
+        (user = user_ref(s, find_item(s, name))) == NULL) {
+        return "no_memory";
+    }
+    access_close(session);
+    session->login.user = user;
+    session->login.as = user != NULL ? ACCESS_USER : ACCESS_DEFAULT;
+    return NULL;
+}
+
+void access_login(struct request *r)
+{
+    struct session *session = r->session;
+    uint32_t at = find_password(r->argc, r->argv);
+    char hash[ACCESS_HASH_SIZE + 1];
+    const char *refusal;
+    if (at == 1 && !r->service->access.has_password) {
+        request_error(r, "ERR AUTH <password> called without any password "
+                         "configured for the default user. Are you sure your "
+                         "configuration is correct?");
+        return;
+    }
+    if (at > 0) {
+        access_hash(r->argv[at], hash);
+    }
+    refusal = log_in(session, name_in(r), at > 0 ? hash : NULL);
+    if (refusal != NULL) {
+        audit_refusal(session, name_in(r), refusal);
+    }
+    if (at == 0) {
+        session->login.certificate[0] = '\0';
+    } else if (refusal != NULL) {
+        resp_error(&r->reply, "WRONGPASS invalid username-password pair or "
+                              "user is disabled.");
+    } else if (r->command->code == COMMAND_CODE_HELLO) {
+        session_client(session, r->command, r->argc, r->argv, &r->reply);
+    } else {
+        resp_simple(&r->reply, "OK");
+    }
+    request_done(r);
+}

@@ -1,0 +1,90 @@
+/* Logins, and the check of each command; internal to node/service.
+ *
+ * The default user has all rights and the password of this node's options. It
+ * is not replicated, so a node without data or without a leader is neither open
+ * nor locked. All other users are in the store (node/command/user.h).
+ *
+ * A login as such a user passes the read barrier: it sees every acknowledged
+ * change. A command is checked when it arrives, on the node of its client, also
+ * if it is forwarded or queued by MULTI. When this node applies a change that
+ * takes rights away, no accepted command may run under the old ones: an open
+ * MULTI is aborted, and a session with waiting requests is closed. */
+#ifndef NODE_SERVICE_ACCESS_H
+#define NODE_SERVICE_ACCESS_H
+
+#include "node/command/rights.h"
+#include "node/command/user.h"
+#include "node/service/service.h"
+
+#define ACCESS_DEFAULT_USER "default"
+
+enum {
+    ACCESS_HASH_SIZE = 64, /* SHA-256 in hex */
+    /* Audit lines per second about refused logins. Further ones are counted. */
+    ACCESS_REFUSALS_LOGGED_MAX = 100
+};
+
+struct request;
+
+/* A user of the store that sessions are logged in as. */
+struct access_user {
+    struct access_user *next;
+    struct store_item *item; /* a reference: name and rules */
+    struct rights rights;
+    uint64_t n_sessions;
+    enum { ACCESS_KEPT, ACCESS_NARROWED, ACCESS_DELETED } change;
+};
+
+/* Of the service. */
+struct access {
+    char default_rules[ACCESS_HASH_SIZE + 16];
+    bool has_password;
+    struct access_user *users;
+    uint64_t second;     /* of the last refused login */
+    unsigned n_logged;   /* refused logins in it */
+    uint64_t n_unlogged; /* since the last line */
+};
+
+/* Of a session. */
+struct access_login {
+    enum { ACCESS_NOBODY, ACCESS_DEFAULT, ACCESS_USER } as;
+    /* Of ACCESS_USER. Kept after RESET, as earlier requests may wait. */
+    struct access_user *user;
+    bool denied;                         /* by the protected mode */
+    char certificate[USER_NAME_MAX + 1]; /* a login to try; "": none */
+};
+
+void access_init(struct service *s);
+void access_hash(struct bytes password, char out[ACCESS_HASH_SIZE + 1]);
+/* The rules of any user, borrowed until the store changes. False: unknown. */
+bool access_find_rules(struct service *s, struct bytes name,
+                       struct bytes *rules);
+/* Apply changes of the store's users to the sessions. replaced: by a snapshot,
+ * so a user may have been deleted and created again. */
+void access_users_changed(struct service *s, bool replaced);
+
+/* Set the login of a new connection, by the address of the session. */
+void access_reset(struct session *session);
+void access_close(struct session *session);
+/* Borrowed until the next event. As in Redis, "default" before a login. */
+struct bytes access_user_name(const struct session *session);
+/* Whether the session may send a command that has passed command_check_form.
+ * False after writing an error reply. */
+bool access_allows(struct session *session, const struct command *command,
+                   uint32_t argc, const struct bytes *argv,
+                   struct buffer *reply);
+
+/* Whether a request is AUTH, or HELLO with AUTH. */
+bool access_is_login(uint32_t argc, const struct bytes *argv);
+/* Before a request: queue the login by a certificate if it is due. */
+void access_use_certificate(struct session *session, uint32_t argc,
+                            const struct bytes *argv);
+/* A login is a REQUEST_LATER: begin it, then answer it when it is READY. */
+void access_login_begin(struct request *r);
+void access_login(struct request *r);
+
+/* Write the audit line of a command that changes users, members or options. */
+void access_audit(const struct session *session, uint32_t argc,
+                  const struct bytes *argv);
+
+#endif

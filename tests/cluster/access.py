@@ -1,0 +1,146 @@
+#!/usr/bin/python3
+"""Users in a real cluster, and what clients without a login can take from it.
+Arguments: concordctl concordkv."""
+import os
+import random
+import shutil
+import socket
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+import redis
+
+CTL, PROGRAM = (os.path.abspath(sys.argv.pop(1)) for _ in range(2))
+PASSWORD = os.environ['CONCORDKV_PASSWORD'] = 'password-of-operators'
+USER_PASSWORD = 'password-of-a-user'
+MAX_CLIENTS = 40
+WAIT_S = 30
+
+
+def run(program, line, **env):
+    return subprocess.run([program, *line.split()], capture_output=True, text=True,
+                          timeout=2 * WAIT_S, env={**os.environ, **env})
+
+
+def ctl(line, **env):
+    done = run(CTL, line, **env)
+    assert done.returncode == 0, done
+    return done.stdout
+
+
+def setUpModule():
+    global PORT
+    folder = tempfile.TemporaryDirectory()
+    unittest.addModuleCleanup(folder.cleanup)
+    unittest.addModuleCleanup(run, CTL, 'local down --dir c')
+    os.chdir(folder.name)
+    for PORT in random.sample(range(20000, 32000), 5):
+        if run(CTL, f'local up --dir c --binary {PROGRAM} --port {PORT} '
+               f'--peer-port {PORT + 3} -- --segment-bytes 1m --trailing-entries 1 '
+               f'--max-clients {MAX_CLIENTS} '
+               f'--request-timeout-ms {WAIT_S}000'
+               ).returncode == 0:
+            break
+        run(CTL, 'local down --dir c')  # a port is in use
+        shutil.rmtree('c')
+    os.environ['CONCORDKV_ENDPOINTS'] = ','.join(
+        f'127.0.0.1:{PORT + i}' for i in range(3))
+
+
+def client(node, user=None):
+    return redis.Redis('127.0.0.1', PORT + node - 1, socket_timeout=WAIT_S,
+                       username=user, password=USER_PASSWORD if user else PASSWORD)
+
+
+def add_user(name, rules):
+    ctl(f'exec -- ACL SETUSER {name} on >{USER_PASSWORD} {rules}')
+
+
+def log(node):
+    return Path(f'c/node-{node}/log').read_text()
+
+
+class Access(unittest.TestCase):
+    def send(self, data):
+        with socket.create_connection(('127.0.0.1', PORT), WAIT_S) as s:
+            s.sendall(data)
+            return self.enterContext(s.makefile('rb'))
+
+    def assert_users(self, node):
+        self.assertTrue(client(node, 'shop').set('shop:1', 'x' * 100000))
+        with self.assertRaises(redis.exceptions.NoPermissionError):
+            client(node, 'shop').set('other', 1)
+        with self.assertRaisesRegex(redis.RedisError, 'invalid username'):
+            client(node, 'former').ping()
+
+    def test_users_survive_snapshot_restart_and_restore(self):
+        add_user('former', '+@all')
+        ctl('local kill 3 --dir c')
+        client(1).execute_command('CONCORDKV COMPACT')
+        add_user('shop', '~shop:* +@all -@dangerous')
+        client(2).acl_deluser('former')
+        for _ in range(8):
+            client(1).set('filler', os.urandom(500000))
+        for node in 1, 2:
+            client(node).execute_command('CONCORDKV COMPACT')
+        ctl('local down --dir c')
+        ctl('local up --dir c')
+        for node in 1, 2, 3:
+            self.assert_users(node)
+        self.assertIn('snapshot_installed', log(3))
+
+        add_user('backup', '+@connection +info +cluster %R~* +concordkv|backup '
+                 '+concordkv|compact')
+        ctl('backup b --user backup', CONCORDKV_PASSWORD=USER_PASSWORD)
+        ctl('restore b --data-dir new --cluster-name new '
+            '--initial-cluster 1=127.0.0.1:1')
+        stored = subprocess.check_output(['lz4', '-dcm', *Path('new').rglob('*.lz4')])
+        self.assertIn(b' ~shop:* +@all -@dangerous', stored)
+        self.assertNotIn(b'password-of', stored)
+
+    def test_files_have_no_password_and_are_private(self):
+        add_user('any', '+ping')
+        run(CTL, 'exec CONFIG SET requirepass password-of-redis')
+        ctl('local down --dir c')
+        self.addCleanup(ctl, 'local up --dir c')
+        for path in Path('c').rglob('*'):
+            if path.is_file():
+                self.assertNotIn(b'password-of', path.read_bytes(), path)
+            if 'data' in path.parts:
+                self.assertEqual(path.stat().st_mode & 0o007, 0, path)
+
+    def test_audit_lines_ignore_the_log_level(self):
+        client(1).config_set('log-level', 'error')
+        self.assertRegex(self.send(b'AUTH wrong\r\n').readline(), b'^-WRONGPASS')
+        self.assertRegex(log(1), 'audit node=1 admin_command user=default '
+                         'address=127.0.0.1:.* command="CONFIG SET log-level error"')
+        self.assertIn('reason=wrong_password', log(1))
+
+    def test_requests_before_a_login_are_limited(self):
+        large = b'*2\r\n$4\r\nECHO\r\n$20000\r\n'
+        self.assertRegex(self.send(large).read(), b'^-ERR Protocol error')
+        self.assertEqual(len(self.send(b'AUTH x\r\n' * 500).readlines()), 101)
+        replies = self.send(f'AUTH {PASSWORD}\r\n'.encode() + large +
+                            b'x' * 20000 + b'\r\nQUIT\r\n')
+        self.assertRegex(replies.read(), b'^.OK\r\n.20000\r\nx+\r\n.OK')
+
+    def test_clients_without_a_login_keep_nobody_out(self):
+        known = client(1)
+        number = known.client_id()
+        silent = [self.send(b'') for _ in range(2 * MAX_CLIENTS)]
+        self.assertTrue(client(1).ping())
+        self.assertEqual(silent[0].read(), b'')
+        self.assertEqual(known.client_id(), number)
+
+    def test_invalid_password_file_is_rejected(self):
+        Path('empty').write_text('\n')
+        for name in 'empty', 'missing':
+            done = run(PROGRAM, f'--id 1 --data-dir x --password-file {name}')
+            self.assertEqual(done.returncode, 1)
+            self.assertIn(f'--password-file {name}', done.stderr)
+
+
+unittest.main()
