@@ -122,7 +122,7 @@ const struct config_option config_options[] = {
            1024 * GIB,
            "Take a snapshot of what has changed, and release the log before "
            "it, after this much log at the latest.")},
-    {COUNT(LIVE, "trailing-entries", trailing_entries, "entries", "16384", 0,
+    {COUNT(LIVE, "trailing-entries", trailing_entries, "entries", "16384", 1,
            UINT64_C(1) << 32,
            "Keep this many log entries before a snapshot, so that a follower "
            "that lags by less needs no snapshot.")},
