@@ -92,7 +92,7 @@ class Access(unittest.TestCase):
             self.assert_users(node)
         self.assertIn('snapshot_installed', log(3))
 
-        add_user('backup', '+@connection +info +cluster %R~* +concordkv|backup '
+        add_user('backup', '+@connection +info +cluster %R~* +exists +concordkv|backup '
                  '+concordkv|compact')
         ctl('backup b --user backup', CONCORDKV_PASSWORD=USER_PASSWORD)
         ctl('restore b --data-dir new --cluster-name new '
