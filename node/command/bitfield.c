@@ -200,7 +200,7 @@ static void set_field(struct window *w, const struct operation *op, int64_t n)
     b.low = (uint8_t)((b.low & ~(mask << (8 - shift))) | bits << (8 - shift));
     for (unsigned i = 0; i < 9 && at + i < w->to; i++) {
         w->data[at + i - w->from] =
-            i < 8 ? (uint8_t)(b.high >> (56 - 8 * i)) : b.low;
+            (uint8_t)(i < 8 ? b.high >> (56 - 8 * i) : b.low);
     }
 }
 

@@ -34,23 +34,27 @@ static int hold(void *parent)
     }
 }
 
-/* Valgrind ends a process that makes this call. */
-static bool has_valgrind(void)
+/* Valgrind ends a process that makes this call, and the thread sanitizer would
+ * share its state. */
+static bool may_clone(void)
 {
+#ifdef __SANITIZE_THREAD__
+    return false;
+#else
     const char *preloaded = getenv("LD_PRELOAD");
-    return preloaded != NULL && strstr(preloaded, "vgpreload") != NULL;
+    return preloaded == NULL || strstr(preloaded, "vgpreload") == NULL;
+#endif
 }
 
 void memory_holder_start(void)
 {
-#ifndef __SANITIZE_THREAD__ /* its state would be shared too */
     static char stack[STACK_BYTES] __attribute__((aligned(16)));
     static pid_t self; /* not 0: started */
     sigset_t all, before;
     int ends[2];
     char byte;
 
-    if (self != 0 || has_valgrind() || pipe(ends) != 0) {
+    if (self != 0 || !may_clone() || pipe(ends) != 0) {
         return;
     }
     self = getpid();
@@ -62,5 +66,4 @@ void memory_holder_start(void)
     while (read(ends[0], &byte, 1) > 0) { /* until the child has closed it */
     }
     close(ends[0]);
-#endif
 }
