@@ -51,10 +51,8 @@ static int call(struct backup_run *b, const struct request *request, int type,
     if (reply->type != type) {
         bool again = reply->type == REDIS_REPLY_ERROR &&
                      strncmp(reply->str, "NOTFOUND ", 9) == 0;
-        rv = conn_fail(
-            &b->conn, again ? ERR_NOTFOUND : ERR_PROTOCOL, "no snapshot from",
-            reply->type == REDIS_REPLY_ERROR ? reply->str : "unexpected reply",
-            info);
+        rv = conn_fail_reply(&b->conn, again ? ERR_NOTFOUND : ERR_PROTOCOL,
+                             "no snapshot from", reply, info);
         freeReplyObject(reply);
         return rv;
     }
