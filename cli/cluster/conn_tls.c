@@ -99,9 +99,9 @@ int conn_tls_start(struct conn *c, SSL_CTX *context, int64_t deadline_ms,
     SSL_set_hostflags(c->ssl, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
     int status = complete(c, HANDSHAKE, NULL, 0, deadline_ms);
     if (must_wait(status)) {
-        return conn_fail(c, ERR_AGAIN, "no TLS handshake from",
-                         "timed out; check that the node has --tls-cert-file",
-                         info);
+        return conn_fail(
+            c, ERR_AGAIN, "no TLS handshake from",
+            "timed out; the node is busy or has no --tls-cert-file", info);
     }
     return status == SSL_ERROR_NONE ? 0 : fail(c, status, info);
 }

@@ -70,6 +70,9 @@ static void fill_process(struct daemon *d, uint64_t leader,
     p->n_clients_slow = clients.n_slow + clients.n_evicted;
     p->n_clients_partial = clients.n_partial + clients.n_query_refused;
     p->n_protocol_errors = clients.n_protocol_errors;
+    p->n_tls_refused_clients = tls_get_stats(d->client_tls).n_refused;
+    p->n_tls_refused_peers = tls_get_stats(d->peer_tls).n_refused;
+    p->tls_expiry_s = tls_get_stats(d->client_tls).expiry_s;
     p->n_server_log_dropped = server_log_dropped();
     p->query_bytes = clients.query_bytes;
     p->waiting_bytes = clients.waiting_bytes;

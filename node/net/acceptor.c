@@ -46,7 +46,6 @@ struct acceptor {
     struct attempt attempts[ACCEPTOR_HANDSHAKES_MAX]; /* oldest first */
     unsigned n_attempts;
     unsigned n_logged;
-    uint64_t n_refused;
 };
 
 static uint64_t now_ms(void)
@@ -83,14 +82,13 @@ static void refuse(struct acceptor *a, struct attempt *h, const char *why)
 {
     char name[LISTEN_NAME_MAX] = "?";
 
-    a->n_refused++;
+    tls_count_refusal(a->options.tls);
     if (a->n_logged < LOG_BURST) {
         a->n_logged++;
         listen_print_name(&h->from, name);
-        server_log_event(
-            EVENT_WARN,
-            "tls_refused port=%s address=%s total=%llu error=\"%s\"",
-            a->options.port, name, (unsigned long long)a->n_refused, why);
+        server_log_event(EVENT_WARN,
+                         "tls_refused port=%s address=%s error=\"%s\"",
+                         a->options.port, name, why);
     }
     drop(a, h);
 }

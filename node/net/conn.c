@@ -552,7 +552,7 @@ static void close_anonymous(struct server *s)
 void conn_accept(struct server *s, SSL *ssl)
 {
     struct conn *c = calloc(1, sizeof *c);
-    char name[LISTEN_NAME_MAX], own[LISTEN_NAME_MAX];
+    char name[LISTEN_NAME_MAX], own[LISTEN_NAME_MAX], user[TLS_NAME_MAX];
 
     if (c == NULL) {
         SSL_free(ssl);
@@ -586,6 +586,9 @@ void conn_accept(struct server *s, SSL *ssl)
     listen_peer_name(&c->stream.tcp, name);
     listen_own_name(&c->stream.tcp, own);
     session_set_address(c->session, name, own);
+    if (ssl != NULL && tls_client_name(ssl, user)) {
+        session_login_certificate(c->session, user);
+    }
     set_anonymous(c, !session_is_authenticated(c->session));
     update_reading(c);
 }

@@ -45,6 +45,7 @@ struct tls {
     struct credentials current;
     uint64_t loaded, tried; /* checksums of the files */
     time_t warned;          /* of the expiry */
+    uint64_t n_refused;     /* atomic */
 };
 
 static bool is_set(const char *path)
@@ -391,17 +392,39 @@ static int replace(struct tls *t, struct err_info *info)
     return rc;
 }
 
+struct tls_stats tls_get_stats(struct tls *t)
+{
+    struct tls_stats stats = {0, 0};
+    const X509 *own;
+    struct tm end;
+
+    if (t == NULL) {
+        return stats;
+    }
+    pthread_mutex_lock(&t->lock);
+    own = SSL_CTX_get0_certificate(t->current.context);
+    if (own != NULL && ASN1_TIME_to_tm(X509_get0_notAfter(own), &end)) {
+        stats.expiry_s = (uint64_t)timegm(&end);
+    }
+    pthread_mutex_unlock(&t->lock);
+    stats.n_refused = __atomic_load_n(&t->n_refused, __ATOMIC_RELAXED);
+    return stats;
+}
+
+void tls_count_refusal(struct tls *t)
+{
+    __atomic_add_fetch(&t->n_refused, 1, __ATOMIC_RELAXED);
+}
+
 static void warn_of_expiry(struct tls *t)
 {
-    const X509 *own = SSL_CTX_get0_certificate(t->current.context);
-    int days, seconds;
+    time_t now = time(NULL), end = (time_t)tls_get_stats(t).expiry_s;
 
-    if (own != NULL && time(NULL) - t->warned >= DAY_S &&
-        ASN1_TIME_diff(&days, &seconds, NULL, X509_get0_notAfter(own)) &&
-        days < EXPIRY_WARNING_DAYS) {
-        t->warned = time(NULL);
+    if (end != 0 && end - now < EXPIRY_WARNING_DAYS * DAY_S &&
+        now - t->warned >= DAY_S) {
+        t->warned = now;
         server_log_event(EVENT_WARN, "tls_certificate_expiring left_s=%lld",
-                         (long long)days * DAY_S + seconds);
+                         (long long)(end - now));
     }
 }
 

@@ -15,6 +15,7 @@
 
 #include <openssl/types.h>
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "util/err.h"
 
@@ -39,6 +40,14 @@ void tls_close(struct tls *t);
  * each change and failure once, and daily a certificate that expires soon.
  * Blocking. */
 void tls_reload(struct tls *t);
+
+struct tls_stats {
+    uint64_t n_refused; /* handshakes */
+    uint64_t expiry_s;  /* Unix time at which the certificate ends; 0: none */
+};
+/* Zeros if t is NULL. */
+struct tls_stats tls_get_stats(struct tls *t);
+void tls_count_refusal(struct tls *t);
 
 /* A new connection without input and output; caller frees. NULL: no memory.
  * Only a peer connects. */

@@ -415,6 +415,20 @@ static void put_replication(struct report *r, const struct info_facts *f)
     }
 }
 
+static void report_tls(struct report *r, const struct info_process *p)
+{
+    report_number(r, "tls_refused_clients", p->n_tls_refused_clients,
+                  "tls_refused_total{port=\"client\"}",
+                  "Connections whose TLS handshake failed.");
+    report_number(r, "tls_refused_peers", p->n_tls_refused_peers,
+                  "tls_refused_total{port=\"peer\"}", "");
+    if (p->tls_expiry_s != 0) {
+        report_number(r, "tls_certificate_expiry_time", p->tls_expiry_s,
+                      "tls_certificate_expiry_timestamp_seconds",
+                      "Unix time at which the certificate expires.");
+    }
+}
+
 static void put_stats(struct report *r, const struct info_facts *f)
 {
     const struct service_stats *s = f->service;
@@ -471,6 +485,7 @@ static void put_stats(struct report *r, const struct info_facts *f)
                       "clients_closed_total{reason=\"incomplete_input\"}", "");
         report_number(r, "protocol_errors", f->process->n_protocol_errors,
                       "clients_closed_total{reason=\"protocol\"}", "");
+        report_tls(r, f->process);
         report_number(r, "server_log_dropped_lines",
                       f->process->n_server_log_dropped,
                       "server_log_dropped_lines_total",

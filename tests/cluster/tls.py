@@ -190,6 +190,10 @@ class Clients(Case):
             self.ctl(node, f'--cacert good/ca.crt --cert {name}.crt '
                      f'--key {name}.key put k v', code, text)
         node.wait('tls_refused port=client', 4)
+        client = tls(node.port, cert='good/client-app')
+        client.sendall(b'INFO stats\r\n')
+        self.assertRegex(client.recv(65536), rb'(?s)tls_refused_clients:[1-9].*'
+                         rb'tls_certificate_expiry_time:\d{10}\r')
         with self.assertRaises(OSError):
             tls(node.port, version=ssl.TLSVersion.TLSv1_2)
 
@@ -239,6 +243,34 @@ class Clients(Case):
         self.assertTrue(client.makefile('rb').read().endswith(b':1000\r\n'))
 
 
+class Login(Case):
+    def test_rejected_login_is_reported_by_each_verb(self):
+        node = self.node(TLS + ' --password-file good/password')
+        Path('one.tsv').write_text('k\tv\n')
+        for verb in ('put k v', 'scan', 'status', 'stats --interval 1ms', 'leader',
+                     'wait-healthy', 'member list', 'config get sync',
+                     'import one.tsv', 'export all.tsv', 'backup copy'):
+            verb = '--cacert good/ca.crt ' + verb
+            self.ctl(node, verb, 3, 'set --password-file')
+            self.ctl(node, verb, 3, 'WRONGPASS', CONCORDKV_PASSWORD='wrong')
+            self.ctl(node, verb + ' --password-file good/password')
+
+    def test_certificate_logs_in_as_its_user(self):
+        node = self.node(MUTUAL + ' --password-file good/password')
+        app = ('--cacert good/ca.crt --cert good/client-app.crt '
+               '--key good/client-app.key ')
+        admin = app + '--password-file good/password exec ACL SETUSER '
+        self.ctl(node, app + 'put app:1 v', 3, 'NOAUTH')
+        self.ctl(node, admin + 'app on ~app:* +@read +@write')
+        self.ctl(node, app + 'put app:1 v')
+        self.ctl(node, app + 'put other v', 3, 'NOPERM')
+        self.ctl(node, app + 'status', 3, 'NOPERM')
+        self.ctl(node, admin + 'second on >word ~other +set')
+        self.ctl(node, app + '--user second put other v', CONCORDKV_PASSWORD='word')
+        self.ctl(node, admin + 'app off')
+        self.ctl(node, app + 'get app:1', 3, 'NOAUTH')
+
+
 class Peers(Case):
     def test_node_without_the_secret_is_rejected(self):
         peers = [free_port() for _ in range(3)]
@@ -278,13 +310,14 @@ class Peers(Case):
         self.assertEqual(forged.recv(1), b'\x15')  # an alert
         onward = tcp(node.peer, hello)
         peer.sendall(onward.recv(65536))
-        finished = peer.recv(65536)
+        records = peer.makefile('rb')
+        finished = b''
+        for _ in 'change of cipher', 'finished', 'hello of the node':
+            header = records.read(5)
+            finished += header + records.read(int.from_bytes(header[3:], 'big'))
         flood = [tcp(node.peer, PART_OF_HELLO) for _ in range(300)]
         self.assertEqual(flood[200].recv(1), b'')
         self.assertLess(node.n_files(), before + 64 + 16)
-        with contextlib.suppress(BlockingIOError):
-            time.sleep(0.05)
-            finished += peer.recv(65536, socket.MSG_DONTWAIT)
         onward.sendall(finished)
         node.wait('reason=wrong_cluster')  # so it has passed TLS
 
