@@ -2,6 +2,9 @@
 add_executable(client_hiredis client.c client_load.c client_tour.c)
 target_link_libraries(client_hiredis PRIVATE PkgConfig::HIREDIS
                       Threads::Threads)
+if(HIREDIS_VERSION VERSION_GREATER_EQUAL 1)
+  target_link_libraries(client_hiredis PRIVATE hiredis_ssl PkgConfig::OPENSSL)
+endif()
 foreach(name redis_tools conformance)
   add_test(NAME clients/${name}
            COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${name}.sh

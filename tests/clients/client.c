@@ -8,6 +8,10 @@
 #include <string.h>
 #include <time.h>
 
+#if HIREDIS_MAJOR >= 1
+#include <hiredis/hiredis_ssl.h>
+#endif
+
 static const char all_parts[] =
     "session,strings,pipeline,scan,expiry,transaction";
 
@@ -55,6 +59,33 @@ static bool is_accepted(redisContext *c, const char *command)
     return reply != NULL;
 }
 
+/* Start TLS and log in, by the same variables as concordctl. */
+static bool authenticate(redisContext *c)
+{
+    const char *password = getenv("CONCORDKV_PASSWORD");
+    char auth[128];
+
+#if HIREDIS_MAJOR >= 1
+    const char *ca = getenv("CONCORDKV_CACERT");
+
+    if (ca != NULL) {
+        redisSSLContext *tls =
+            redisCreateSSLContext(ca, NULL, NULL, NULL, NULL, NULL);
+        int rc = redisInitiateSSLWithContext(c, tls);
+
+        redisFreeSSLContext(tls);
+        if (rc != REDIS_OK) {
+            return false;
+        }
+    }
+#endif
+    if (password == NULL) {
+        return true;
+    }
+    snprintf(auth, sizeof auth, "AUTH %s", password);
+    return is_accepted(c, auth);
+}
+
 redisContext *client_connect(const struct client_options *o, unsigned address)
 {
     struct timeval connect_limit = {5, 0};
@@ -76,7 +107,7 @@ redisContext *client_connect(const struct client_options *o, unsigned address)
         redisFree(c);
         return NULL;
     }
-    if ((o->resp != 3 || is_accepted(c, "HELLO 3")) &&
+    if (authenticate(c) && (o->resp != 3 || is_accepted(c, "HELLO 3")) &&
         (o->db == 0 || is_accepted(c, select))) {
         return c;
     }

@@ -36,29 +36,40 @@ def speaks_resp3():
     return int(redis.__version__.split(".")[0]) >= 5
 
 
+def credentials():
+    """From the same variables as concordctl."""
+    ca = os.environ.get("CONCORDKV_CACERT")
+    tls = {"ssl": True, "ssl_ca_certs": ca} if ca else {}
+    return dict(tls, password=os.environ.get("CONCORDKV_PASSWORD"))
+
+
+def settings(resp):
+    version = {"protocol": resp} if speaks_resp3() else {}
+    return dict(credentials(), **version)
+
+
 def connect(address, resp, db=0):
     host, port = address.rsplit(":", 1)
-    version = {"protocol": resp} if speaks_resp3() else {}
     # The library must not retry, because INCR is counted.
     return redis.Redis(host=host, port=int(port), db=db, socket_timeout=20,
                        socket_connect_timeout=5, retry=Retry(NoBackoff(), 0),
-                       **version)
+                       **settings(resp))
 
 
 def connect_cluster(addresses, resp):
     nodes = [ClusterNode(host, int(port)) for host, port in
              (address.rsplit(":", 1) for address in addresses)]
-    version = {"protocol": resp} if speaks_resp3() else {}
-    return RedisCluster(startup_nodes=nodes, socket_timeout=20, **version)
+    return RedisCluster(startup_nodes=nodes, socket_timeout=20, **settings(resp))
 
 
 def connect_sentinel(addresses, resp):
     """A client that follows the leader. Every node is a Sentinel."""
-    version = {"protocol": resp} if speaks_resp3() else {}
     nodes = [(host, int(port)) for host, port in
              (address.rsplit(":", 1) for address in addresses)]
     return Sentinel(nodes, socket_timeout=20, socket_connect_timeout=5,
-                    **version).master_for(
+                    sentinel_kwargs=dict(credentials(), socket_timeout=20,
+                                         socket_connect_timeout=5),
+                    **settings(resp)).master_for(
                         CLUSTER_NAME, db=LOAD_DB, retry=Retry(NoBackoff(), 0))
 
 

@@ -72,7 +72,6 @@ load_end() {
 }
 
 # Run the load on addresses $@, and kill the leader of $1 KILLS times.
-KILLS='1 2 3'
 load_with_kills() {
     cluster=$DIR/$1
     shift
@@ -91,6 +90,21 @@ load_with_kills() {
 # Set A, B and C to the addresses of the started cluster.
 addresses() {
     A=127.0.0.1:$PORT B=127.0.0.1:$((PORT + 1)) C=127.0.0.1:$((PORT + 2))
+}
+
+# From here on, nodes and clients use a password, a cluster secret and TLS.
+secure() {
+    "$here/../../scripts/certificates" "$DIR/secrets" >/dev/null
+    CONCORDKV_PASSWORD=$(cat "$DIR/secrets/password")
+    export CONCORDKV_PASSWORD
+    export CONCORDKV_CLUSTER_SECRET_FILE="$DIR/secrets/cluster-secret"
+    case $(client version) in
+    'hiredis 0.'*) echo 'with a password; this hiredis has no TLS' && return ;;
+    esac
+    export CONCORDKV_TLS_CERT_FILE="$DIR/secrets/node.crt"
+    export CONCORDKV_TLS_KEY_FILE="$DIR/secrets/node.key"
+    export CONCORDKV_CACERT="$DIR/secrets/ca.crt"
+    echo 'with a password and TLS'
 }
 
 client version
@@ -117,17 +131,26 @@ RESP=${VERSIONS##* }
 echo "RESP$RESP, load on a redis-server:"
 load_begin "$REDIS"
 load_end
-echo "RESP$RESP, load on the cluster, three kills of the leader:"
+echo "RESP$RESP, load on the cluster, two kills of the leader:"
+KILLS='1 2'
 load_with_kills forward "$A" "$B" "$C"
+"$CTL" wait-healthy --nodes 3 --same-hash --timeout 60 --endpoints "$ENDPOINTS"
+"$CTL" local down --dir "$DIR/forward" >/dev/null
+
+secure
+start_cluster secure
+addresses
+client tour --resp "$RESP" "$A" "$C"
+echo "RESP$RESP, load on the cluster, a kill of the leader:"
+KILLS=1
+load_with_kills secure "$A" "$B" "$C"
 "$CTL" wait-healthy --nodes 3 --same-hash --timeout 60 --endpoints "$ENDPOINTS"
 
 # The same with the library's client for Sentinel, which must follow the leader.
 case $LIBRARY in
 python | go)
     echo "RESP$RESP, the client for Sentinel, a kill of the leader:"
-    KILLS=1
-    load_with_kills forward --sentinel "$A" "$B" "$C"
-    KILLS='1 2 3'
+    load_with_kills secure --sentinel "$A" "$B" "$C"
     ;;
 esac
 
@@ -139,7 +162,7 @@ hiredis) exit 0 ;; # it has none
 # has no transactions.
 python) PARTS=strings,pipeline,scan,expiry ;;
 esac
-"$CTL" local down --dir "$DIR/forward" >/dev/null
+"$CTL" local down --dir "$DIR/secure" >/dev/null
 start_cluster moved --redirect moved
 addresses
 for RESP in $VERSIONS; do
@@ -147,5 +170,6 @@ for RESP in $VERSIONS; do
     client tour --cluster --resp "$RESP" --parts "$PARTS" "$A" "$B" "$C"
 done
 echo "RESP$RESP, its load, three kills of the leader:"
+KILLS='1 2 3'
 load_with_kills moved --cluster --parts "$PARTS" "$A" "$B" "$C"
 "$CTL" wait-healthy --nodes 3 --same-hash --timeout 60 --endpoints "$ENDPOINTS"

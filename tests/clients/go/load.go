@@ -71,7 +71,7 @@ func retriable(err error) (string, bool) {
 	var opErr *net.OpError
 	var errno syscall.Errno
 	if errors.As(err, &opErr) || errors.As(err, &errno) ||
-		errors.Is(err, io.EOF) {
+		errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return "connection", true
 	}
 	if strings.Contains(err.Error(), "all sentinels") {

@@ -3,6 +3,8 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"flag"
 	"fmt"
 	"os"
@@ -32,12 +34,29 @@ func (o *options) has(part string) bool {
 	return false
 }
 
+// Password and CA come from the same variables as for concordctl.
+var password = os.Getenv("CONCORDKV_PASSWORD")
+
+func tlsConfig() *tls.Config {
+	path := os.Getenv("CONCORDKV_CACERT")
+	if path == "" {
+		return nil
+	}
+	roots := x509.NewCertPool()
+	if pem, err := os.ReadFile(path); err != nil || !roots.AppendCertsFromPEM(pem) {
+		die("cannot read certificates from %s", path)
+	}
+	return &tls.Config{RootCAs: roots}
+}
+
 // connect creates a client of one node. The library must not retry, because INCR is
 // counted.
 func (o *options) connect(address string) *redis.Client {
 	return redis.NewClient(&redis.Options{
 		Addr:        address,
 		DB:          o.db,
+		Password:    password,
+		TLSConfig:   tlsConfig(),
 		Protocol:    o.resp,
 		MaxRetries:  -1,
 		DialTimeout: 5 * time.Second,
@@ -49,6 +68,8 @@ func (o *options) connect(address string) *redis.Client {
 func (o *options) connectCluster() *redis.ClusterClient {
 	return redis.NewClusterClient(&redis.ClusterOptions{
 		Addrs:       o.addresses,
+		Password:    password,
+		TLSConfig:   tlsConfig(),
 		Protocol:    o.resp,
 		ReadTimeout: 20 * time.Second,
 	})
@@ -57,13 +78,16 @@ func (o *options) connectCluster() *redis.ClusterClient {
 // connectSentinel creates a client that follows the leader. Every node is a Sentinel.
 func (o *options) connectSentinel() *redis.Client {
 	return redis.NewFailoverClient(&redis.FailoverOptions{
-		MasterName:    "concordkv",
-		SentinelAddrs: o.addresses,
-		DB:            o.db,
-		Protocol:      o.resp,
-		MaxRetries:    -1,
-		DialTimeout:   5 * time.Second,
-		ReadTimeout:   20 * time.Second,
+		MasterName:       "concordkv",
+		SentinelPassword: password,
+		SentinelAddrs:    o.addresses,
+		DB:               o.db,
+		Password:         password,
+		TLSConfig:        tlsConfig(),
+		Protocol:         o.resp,
+		MaxRetries:       -1,
+		DialTimeout:      5 * time.Second,
+		ReadTimeout:      20 * time.Second,
 	})
 }
 
