@@ -303,8 +303,8 @@ static uint64_t combined(enum bit_operation operation, uint64_t a, uint64_t b)
                                   : ~b;
 }
 
-/* Combine the result with a value that may be shorter. */
-static void combine(enum bit_operation operation, uint8_t *result, size_t size,
+/* Combine the first value.size bytes of the result with a value. */
+static void combine(enum bit_operation operation, uint8_t *result,
                     struct bytes value)
 {
     size_t i = 0;
@@ -318,9 +318,6 @@ static void combine(enum bit_operation operation, uint8_t *result, size_t size,
     }
     for (; i < value.size; i++) {
         result[i] = (uint8_t)combined(operation, result[i], value.data[i]);
-    }
-    if (operation == BIT_AND) {
-        memset(result + i, 0, size - i);
     }
 }
 
@@ -363,6 +360,7 @@ void command_bitop(struct command_env *env, uint32_t argc,
     struct bytes *values = calloc(n, sizeof *values);
     struct bytes result;
     uint8_t *bits = NULL;
+    size_t shortest;
 
     if (values == NULL) {
         command_out_of_memory(env, reply);
@@ -376,10 +374,14 @@ void command_bitop(struct command_env *env, uint32_t argc,
         command_out_of_memory(env, reply);
         goto done;
     }
-    combine(operation == BIT_NOT ? BIT_NOT : BIT_OR, bits, result.size,
-            values[0]);
+    combine(operation == BIT_NOT ? BIT_NOT : BIT_OR, bits, values[0]);
+    shortest = values[0].size;
     for (uint32_t i = 1; i < n; i++) {
-        combine(operation, bits, result.size, values[i]);
+        combine(operation, bits, values[i]);
+        shortest = values[i].size < shortest ? values[i].size : shortest;
+    }
+    if (operation == BIT_AND) { /* once: short values must cost little */
+        memset(bits + shortest, 0, result.size - shortest);
     }
     result.data = bits;
     if (result.size > 0

@@ -106,6 +106,15 @@ static size_t n_words(const struct lcs *l)
     return (l->b.size + COLUMNS - 1) / COLUMNS * l->a.size;
 }
 
+/* The bytes of the table. However small it is, each byte of the longer value
+ * costs as much as a word. */
+static uint64_t cost_bytes(const struct lcs *l)
+{
+    size_t longer = l->a.size > l->b.size ? l->a.size : l->b.size;
+
+    return (n_words(l) > longer ? n_words(l) : longer) * sizeof(uint64_t);
+}
+
 /* False after writing an error reply. The caller frees l->steps. */
 static bool compute(struct lcs *l, bool length_only, struct buffer *reply)
 {
@@ -245,7 +254,7 @@ void command_lcs(struct command_env *env, uint32_t argc,
                           "exceeds proto-max-bulk-len");
         return;
     }
-    if (!command_may_process(env, n_words(&l) * sizeof(uint64_t), reply) ||
+    if (!command_may_process(env, cost_bytes(&l), reply) ||
         !compute(&l, o.length_only, reply)) {
         return;
     }

@@ -171,6 +171,19 @@ static void run(const struct row *c, struct costs *k)
     end(k, c->name, "in MULTI");
 }
 
+/* The longest value with many missing ones. */
+static void run_bitop(struct costs *k)
+{
+    static const char *const start[] = {"BITOP", "AND", "b", "a"};
+    begin(k);
+    for (int i = 0; i < N_KEYS; i++) {
+        const char *word = i < 4 ? start[i] : "missing";
+        set_arg(i, word, strlen(word));
+    }
+    ask(N_KEYS, 3);
+    end(k, "bitop", "with missing keys");
+}
+
 static void test_command_cost_is_limited(void **state)
 {
     char build[32] = "";
@@ -182,6 +195,7 @@ static void test_command_cost_is_limited(void **state)
     cpu_factor = strcmp(build, "release") == 0 ? 1 : 10;
     client = cluster_connect(&cluster, 0);
     term = cluster_info_u64(&cluster, 0, "raft_term");
+    run_bitop(&k);
     table = cluster_ask(&cluster, client, "COMMAND");
     assert_true(table->elements > 50);
     for (size_t i = 0; i < table->elements; i++) {

@@ -173,6 +173,8 @@ static void test_command_processing_above_limit_is_rejected(void **state)
     check(f, "COPY a b REPLACE", refused);
     check(f, "SETRANGE d 99999 x", refused);
     check(f, "SETRANGE a 199999 x", refused);
+    check(f, "LCS missing a", refused);
+    check(f, "LCS a missing", refused);
     check(f, "BITCOUNT a", refused);
     check(f, "BITPOS a 1", refused);
     check(f, "BITCOUNT a 0 39999", ":0\r\n");
@@ -199,6 +201,7 @@ static void test_command_lcs_above_limit_is_rejected(void **state)
     check(f, "LCS a b LEN", refused);
     check(f, "SETRANGE b 8388607 x", ":8388608\r\n");
     check(f, "SET a 12345678901234", OK);
+    f->env.n_processed = 0;
     check(f, "LCS a b LEN", ":0\r\n");
     f->env.n_processed = 0;
     check(f, "LCS b a", "$0\r\n\r\n");
