@@ -67,11 +67,13 @@ static uint64_t lag_of(struct replica *r, uint64_t id, uint64_t last)
     return last > match ? last - match : 0;
 }
 
-/* A connected voter that has persisted the log through `last`; 0: none. */
+/* A connected voter that has persisted the log through `last`; 0: none. Each
+ * attempt begins after the target of the previous one, which may hang. */
 static uint64_t find_target(struct replica *r, uint64_t last)
 {
     for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
-        const struct replica_peer *peer = &r->peers[i];
+        const struct replica_peer *peer =
+            &r->peers[(r->transfer.first_peer + i) % CLUSTER_MEMBERS_MAX];
         if (peer->id != 0 && peer->connected && replica_is_voter(r, peer->id) &&
             (r->transfer.target == 0 || r->transfer.target == peer->id) &&
             lag_of(r, peer->id, last) == 0) {
@@ -86,10 +88,12 @@ static uint64_t find_target(struct replica *r, uint64_t last)
 static bool target_is_close(struct replica *r, uint64_t now)
 {
     struct leader_transfer *t = &r->transfer;
+    uint64_t timeout = r->options.election_timeout_ms;
+    bool late = now + 2 * timeout >= t->deadline_ms;
     if (now < t->retry_ms || find_target(r, t->round_index) == 0) {
         return false;
     }
-    if (now - t->round_ms > r->options.election_timeout_ms / 8) {
+    if (now - t->round_ms > (late ? timeout / 2 : timeout / 8)) {
         begin_round(r);
     }
     return find_target(r, t->round_index) != 0;
@@ -199,6 +203,8 @@ static void start_election(struct replica *r)
     if (target == 0) {
         return;
     }
+    r->transfer.first_peer =
+        (unsigned)(replica_find_peer(r, target) - r->peers) + 1;
     memset(&event, 0, sizeof event);
     event.type = RAFT_TRANSFER;
     event.transfer.server_id = target;

@@ -3,10 +3,11 @@
  *
  * Proposals are accepted until a target is close: it has just persisted, within
  * an eighth of an election timeout, all that the log had (as in the rounds of
- * the Raft thesis, 4.2.1). Then they are refused and the pending ones
- * submitted. When the log of the target is as long as the leader's,
- * RAFT_TRANSFER is stepped (B8: libraft sends TimeoutNow only once, and the
- * target ignores it unless the logs end equally).
+ * the Raft thesis, 4.2.1). After two timeouts, half a timeout suffices: a far
+ * node or a slow disk is never closer. Then proposals are refused and the
+ * pending ones submitted. When the log of the target is as long as the
+ * leader's, RAFT_TRANSFER is stepped (B8: libraft sends TimeoutNow only once,
+ * and the target ignores it unless the logs end equally).
  *
  * If this node still leads after half an election timeout, it accepts proposals
  * for one timeout and tries again. After four timeouts the transfer fails. */
@@ -31,7 +32,8 @@ struct leader_transfer {
     bool draining;  /* the process is about to end */
     bool requested; /* by replica_transfer */
     enum leader_transfer_reason reason;
-    uint64_t target; /* 0: any */
+    uint64_t target;     /* 0: any */
+    unsigned first_peer; /* where the search for any target begins */
     uint64_t deadline_ms;
     /* Proposals are refused until then; 0: they are accepted. */
     uint64_t refuse_until_ms;

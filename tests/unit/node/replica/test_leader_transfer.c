@@ -219,6 +219,48 @@ test_leader_transfer_to_a_slow_target_proposals_succeed(void **state)
     harness_close(&s);
 }
 
+/* Each entry takes 50 ms to the followers and back, and writes never pause. */
+static void test_leader_transfer_to_a_far_target_succeeds(void **state)
+{
+    (void)state;
+    harness_open(&s, 1, 3);
+    harness_lead(&s);
+    harness_propose(&s, "k", "1");
+    harness_settle(&s);
+    replica_drain(s.r, 0);
+    while (harness_count(&s, 2, WIRE_TIMEOUT_NOW) == 0) {
+        uint64_t sent = raftlog_last_index(s.r->log);
+        assert_int_equal(s.n_drained, 0);
+        if (replica_accepts(s.r)) {
+            harness_propose(&s, "k", "2");
+        }
+        harness_advance(&s, 50);
+        harness_ack(&s, 2, replica_term(s.r), sent);
+        harness_settle(&s);
+    }
+    harness_close(&s);
+}
+
+/* Node 2 hangs: it is connected, and has the complete log of an idle cluster.
+ */
+static void
+test_leader_transfer_after_a_silent_target_tries_another(void **state)
+{
+    uint64_t last;
+    (void)state;
+    harness_open(&s, 1, 3);
+    harness_lead(&s);
+    last = raftlog_last_index(s.r->log);
+    harness_ack(&s, 2, replica_term(s.r), last);
+    replica_drain(s.r, 0);
+    while (harness_count(&s, 3, WIRE_TIMEOUT_NOW) == 0) {
+        assert_int_equal(s.n_drained, 0);
+        harness_ack(&s, 3, replica_term(s.r), last);
+        harness_advance(&s, 50);
+    }
+    harness_close(&s);
+}
+
 static void test_leader_transfer_without_effect_ends_early(void **state)
 {
     uint64_t term;
@@ -260,6 +302,9 @@ int main(void)
         cmocka_unit_test(test_leader_transfer_without_effect_ends_early),
         cmocka_unit_test(
             test_leader_transfer_after_a_failure_proposals_succeed),
+        cmocka_unit_test(test_leader_transfer_to_a_far_target_succeeds),
+        cmocka_unit_test(
+            test_leader_transfer_after_a_silent_target_tries_another),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
