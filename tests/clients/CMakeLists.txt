@@ -12,7 +12,7 @@ foreach(name redis_tools conformance)
   set_tests_properties(clients/${name} PROPERTIES LABELS clients TIMEOUT 300
                        RESOURCE_LOCK clients)
 endforeach()
-foreach(library hiredis python go)
+foreach(library hiredis python go node)
   add_test(NAME clients/${library}
            COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/library.sh
                    $<TARGET_FILE:concordctl> $<TARGET_FILE:concordkv>

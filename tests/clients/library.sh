@@ -2,7 +2,7 @@
 # Test one client library: the same program runs against a real redis-server and
 # against a cluster of three. See README.md.
 #
-#   library.sh CONCORDCTL CONCORDKV CLIENT_HIREDIS hiredis|python|go
+#   library.sh CONCORDCTL CONCORDKV CLIENT_HIREDIS hiredis|python|go|node|php
 #
 # The Go program is built into the folder of CLIENT_HIREDIS.
 set -eu
@@ -34,6 +34,8 @@ go)
         go build -o "$PROGRAM" .) || fail 'the Go client could not be built' \
         '(its modules come from the module proxy)'
     ;;
+node) client() { NODE_PATH=/usr/share/nodejs node "$here/client.js" "$@"; } ;;
+php) client() { php "$here/client.php" "$@"; } ;;
 *) fail "no library '$LIBRARY'" ;;
 esac
 
@@ -112,6 +114,18 @@ start_redis
 start_cluster forward
 addresses
 REDIS=127.0.0.1:$REDIS_PORT
+case $LIBRARY in
+node | php) # these programs have only a load
+    RESP=2 KILLS=1
+    echo 'load on a redis-server:'
+    load_begin "$REDIS"
+    load_end
+    echo 'load on the leader, found by SENTINEL, which is killed:'
+    load_with_kills forward --sentinel "$A" "$B" "$C"
+    "$CTL" wait-healthy --nodes 3 --same-hash --timeout 60 --endpoints "$ENDPOINTS"
+    exit
+    ;;
+esac
 VERSIONS=''
 for RESP in 2 3; do
     code=0

@@ -17,6 +17,14 @@ expect() { # wanted, then arguments of redis-cli
     [ "$got" = "$wanted" ] || fail "redis-cli $*: '$got', not '$wanted'"
 }
 
+# Print the first row of --stat, which never ends, on port $1.
+first_stat() {
+    rm -f "$DIR/stat" && mkfifo "$DIR/stat"
+    stdbuf -oL redis-cli -p "$1" --stat >"$DIR/stat" &
+    sed -n '3{p;q}' "$DIR/stat"
+    kill $!
+}
+
 # Test the modes of redis-cli on port $1: pipes, scans and statistics.
 cli_modes() {
     expect OK -p "$1" flushall
@@ -40,7 +48,15 @@ OK' -p "$1" -r 3 -i 0 set key 'a value'
 x' ] || fail "--scan: $got"
     redis-cli -p "$1" --bigkeys -i 0 >"$DIR/out" 2>&1 ||
         fail "--bigkeys: $(cat "$DIR/out")"
-    grep -q '3 strings with' "$DIR/out" || fail "--bigkeys: $(cat "$DIR/out")"
+    grep -q '3 strings with 18 bytes' "$DIR/out" || fail "--bigkeys: $(cat "$DIR/out")"
+    bytes=$(for key in key x n; do redis-cli -p "$1" memory usage $key; done |
+        awk '{ n += $1 } END { print n }')
+    redis-cli -p "$1" --memkeys | grep -q "^3 strings with $bytes bytes" ||
+        fail "--memkeys does not show $bytes bytes"
+    # Keys, memory, clients, blocked clients, requests.
+    got=$(first_stat "$1")
+    printf '%s\n' "$got" | grep -qE '^3 +[0-9.]+[MG] +[1-9] +0 +[1-9]' ||
+        fail "--stat: $got"
     # 1,000 encoded commands at once.
     awk 'BEGIN { for (i = 0; i < 1000; i++) {
         k = "pipe" i
@@ -85,6 +101,11 @@ for node in 0 1 2; do
     bench 1 -p "$port" -n 1000 -c 10 -r 50 getrange key:__rand_int__ 0 -1
     bench 1 -p "$port" -n 1000 -c 10 -r 50 -P 8 del key:__rand_int__
 done
+start_redis
+expect OK -p "$REDIS_PORT" set moved 'from Redis' ex 1000
+expect OK -p "$REDIS_PORT" migrate 127.0.0.1 "$PORT" moved 3 20000
+expect 'from Redis' -p $((PORT + 1)) -n 3 get moved
+expect 1 -p $((PORT + 2)) -n 3 persist moved
 echo 'redis-cli and redis-benchmark: three nodes, every mode'
 "$CTL" wait-healthy --nodes 3 --same-hash --timeout 30 --endpoints "$ENDPOINTS"
 
