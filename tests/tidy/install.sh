@@ -26,3 +26,11 @@ while read -r file; do
     grep -qF "$file" "$dir/commands" ||
         { echo "the target product does not build $file" && exit 1; }
 done <"$dir/files"
+
+# Without a preset, a distribution chooses its own flags and can omit the tests.
+CFLAGS='' cmake -S . -B "$dir/build" -G Ninja -DBUILD_TESTING=OFF >"$dir/log" ||
+    { cat "$dir/log" && exit 1; }
+grep -q node/daemon/daemon.c "$dir/build/compile_commands.json"
+if grep -m 1 -E -- '-Werror|_FORTIFY_SOURCE|tests/unit' "$dir/build/compile_commands.json"; then
+    echo 'a plain build has fixed flags or tests' && exit 1
+fi
