@@ -8,6 +8,8 @@ foreach(target util raftlog snapshot persist)
   list(APPEND objects $<TARGET_OBJECTS:${target}>)
 endforeach()
 
+target_compile_options(persist PRIVATE -fexceptions) # see unwind.h
+
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS symbols.txt)
 file(STRINGS symbols.txt symbols)
 list(JOIN symbols "; " names)

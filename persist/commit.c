@@ -33,6 +33,15 @@ enum {
     SAMPLE = 16
 };
 
+/* Why the log gets no further segment; 0: it does. */
+static int space_error(const struct wal_private *w)
+{
+    struct raftlog_stats stats;
+
+    raftlog_get_stats(w->log, &stats);
+    return stats.no_files ? ERR_FILES : stats.no_space ? ERR_NOSPACE : 0;
+}
+
 void commit_init(struct commit *c)
 {
     wal_cond_init(&c->progress);
@@ -75,8 +84,8 @@ static void check_stuck(struct wal_private *w)
     uint64_t now = wal_now_ns(w);
     uint64_t written = raftlog_persisted_index(w->log);
     bool is_idle = !raftlog_is_writing(w->log) && w->service.n_open == 0;
-    struct raftlog_stats stats;
     struct err_info info;
+    int code;
 
     if (written != c->written_seq || written == raftlog_last_index(w->log)) {
         c->stuck_ns = 0;
@@ -89,13 +98,11 @@ static void check_stuck(struct wal_private *w)
     if (c->stuck_ns <= (uint64_t)STUCK_MS * NS_PER_MS) {
         return;
     }
-    raftlog_get_stats(w->log, &stats);
-    (void)err_set(&info, stats.no_space ? ERR_NOSPACE : ERR_NOMEM,
+    code = space_error(w) != 0 ? space_error(w) : ERR_NOMEM;
+    (void)err_set(&info, code,
                   "cannot write to the log in %s for %d s: %s; free some, then "
                   "open the directory again",
-                  w->dir, STUCK_MS / 1000,
-                  stats.no_space ? "no space left on the device"
-                                 : "out of memory");
+                  w->dir, STUCK_MS / 1000, err_text(code));
     commit_fail(w, &info);
 }
 
@@ -173,12 +180,34 @@ static int check_large(struct wal_private *w, size_t size)
                : rv;
 }
 
-static bool is_full(const struct wal_private *w)
+void commit_use_spares(struct commit *c)
 {
-    struct raftlog_stats stats;
+    for (unsigned i = 0; i < WAL_SPARES; i++) {
+        file_close(c->spares[i]);
+        c->spares[i] = NULL;
+    }
+}
 
-    raftlog_get_stats(w->log, &stats);
-    return stats.no_space;
+/* Errors: ERR_FILES, ERR_NOMEM. */
+static int keep_spares(struct wal_private *w)
+{
+    struct commit *c = &w->commit;
+    char path[FILE_PATH_MAX];
+    int rv = 0;
+
+    if (c->spares[0] != NULL || w->dir_pin == NULL) {
+        return 0;
+    }
+    if (raftlog_pending_bytes(w->log) > 0) {
+        return ERR_FILES;
+    }
+    for (unsigned i = 0; i < WAL_SPARES && rv == 0; i++) {
+        rv = file_pin_dir(w->dir, &c->spares[i], path);
+    }
+    if (rv != 0) {
+        commit_use_spares(c);
+    }
+    return rv;
 }
 
 /* Wait until the log can accept an entry. A large entry requires that all
@@ -205,8 +234,8 @@ static int wait_for_room(struct wal_private *w, size_t size)
                     rv = check_large(w, size);
                     break;
                 }
-                if (is_full(w)) {
-                    rv = ERR_NOSPACE;
+                rv = space_error(w);
+                if (rv != 0) {
                     break;
                 }
             }
@@ -264,6 +293,7 @@ static int append(struct wal_private *w, const struct entry *e, uint64_t *seq)
     if (rv == 0 && (w->commit.n_large > 0 || !has_room(w, entry_size(e)))) {
         rv = wait_for_room(w, entry_size(e));
     }
+    rv = rv == 0 ? keep_spares(w) : rv;
     rv = rv == 0 ? encode(&w->commit, e, &entry) : rv;
     if (rv != 0) {
         return rv;

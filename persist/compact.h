@@ -60,7 +60,7 @@ uint64_t compact_space_free(struct wal_private *w);
 void compact_space_keep(struct wal_private *w);
 
 /* ---- compact_auto.c ---- */
-int compact_auto_start(struct wal_private *w, struct err_info *info);
+int compact_auto_start(wal_t *wal, struct err_info *info);
 void compact_auto_stop(struct wal_private *w);
 /* Whether automatic compaction would start now. The caller holds no lock. */
 bool compact_is_due(struct wal_private *w);

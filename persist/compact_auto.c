@@ -34,7 +34,7 @@ static uint64_t cpu_ns(void)
 
 static bool is_running(const struct wal_private *w)
 {
-    return service_is_set(&w->shown->compact_running);
+    return __atomic_load_n(&w->compact_running, __ATOMIC_RELAXED);
 }
 
 /* ---- throttle -------------------------------------------------------------*/
@@ -292,8 +292,9 @@ static void *auto_main(void *arg)
     return NULL;
 }
 
-int compact_auto_start(struct wal_private *w, struct err_info *info)
+int compact_auto_start(wal_t *wal, struct err_info *info)
 {
+    struct wal_private *w = wal->wal_private;
     struct compaction *c = &w->compaction;
     int rv = 0;
 
@@ -306,7 +307,8 @@ int compact_auto_start(struct wal_private *w, struct err_info *info)
     pthread_mutex_unlock(&c->lock);
     pthread_mutex_lock(&w->lock);
     if (rv == 0) {
-        __atomic_store_n(&w->shown->compact_running, 1, __ATOMIC_RELAXED);
+        __atomic_store_n(&wal->compact_running, 1, __ATOMIC_RELAXED);
+        __atomic_store_n(&w->compact_running, true, __ATOMIC_RELAXED);
     }
     pthread_cond_broadcast(&c->wake);
     pthread_mutex_unlock(&w->lock);

@@ -19,6 +19,7 @@
 #include <string.h>
 
 #include "persist/error.h"
+#include "persist/unwind.h"
 
 enum {
     /* Disk space is checked in steps of this part of what was written. */
@@ -40,8 +41,10 @@ static int by_bytes(const void *a, const void *b)
     return strcmp(*x, *y); /* by unsigned bytes, like snapshot files */
 }
 
-static void free_keys(struct keys *k)
+static void free_keys(void *keys)
 {
+    struct keys *k = keys;
+
     for (int i = 0; k->keys != NULL && i < k->n; i++) {
         free(k->keys[i]);
     }
@@ -141,6 +144,11 @@ static int write_key(struct target *t, void *engine,
     return rv;
 }
 
+static void abort_writer(void *writer)
+{
+    snapshot_writer_abort(writer);
+}
+
 static int write_keys(struct wal_private *w, uint64_t to, const struct keys *k,
                       void *engine,
                       int (*get_value)(void *, const char *, char **),
@@ -157,7 +165,9 @@ static int write_keys(struct wal_private *w, uint64_t to, const struct keys *k,
     throttle_start(&throttle, w, false);
     for (int i = 0; rv == 0 && i < k->n; i++) {
         if (i == 0 || strcmp(k->keys[i - 1], k->keys[i]) != 0) {
-            rv = write_key(&t, engine, get_value, k->keys[i], info);
+            UNWIND_WITH(abort_writer, t.writer,
+                        rv =
+                            write_key(&t, engine, get_value, k->keys[i], info));
         }
     }
     rv = rv == 0 ? commit_force(w, info) : rv;
@@ -196,7 +206,10 @@ static int compact(struct wal_private *w, void *engine,
     int rv = find_end(w, &to, info);
 
     rv = rv == 0 ? get_keys(engine, get_all_keys, &k, info) : rv;
-    rv = rv == 0 ? write_keys(w, to, &k, engine, get_value, info) : rv;
+    if (rv == 0) {
+        UNWIND_WITH(free_keys, &k,
+                    rv = write_keys(w, to, &k, engine, get_value, info));
+    }
     free_keys(&k);
     if (rv == 0) {
         pthread_mutex_lock(&w->lock);
@@ -210,6 +223,17 @@ static int compact(struct wal_private *w, void *engine,
     }
     compact_end(w, rv, started);
     return rv;
+}
+
+static void abandon(void *log)
+{
+    struct wal_private *w = log;
+
+    if (w->compaction.gave_reserve) {
+        compact_space_keep(w);
+    }
+    compact_end(w, ERR_STOPPED, wal_now_ns(w));
+    pthread_mutex_unlock(&w->compaction.lock);
 }
 
 int wal_compact_logs(wal_t *wal, void *engine,
@@ -229,7 +253,8 @@ int wal_compact_logs(wal_t *wal, void *engine,
         return error_say(ERR_INVALID, "a callback is NULL");
     }
     compact_enter(w);
-    rv = compact(w, engine, get_all_keys, get_value, &info);
+    UNWIND_WITH(abandon, w,
+                rv = compact(w, engine, get_all_keys, get_value, &info));
     pthread_mutex_unlock(&w->compaction.lock);
     return error_return(rv, &info);
 }
@@ -248,7 +273,7 @@ int wal_start_compaction(wal_t *wal, void *engine,
     if (get_all_keys == NULL) {
         return error_say(ERR_INVALID, "the callback is NULL");
     }
-    return error_return(compact_auto_start(w, &info), &info);
+    return error_return(compact_auto_start(wal, &info), &info);
 }
 
 void wal_cleanup_old_logs(wal_t *wal, uint64_t before_seq)

@@ -52,3 +52,47 @@ int directory_make(const char *dir, char **path, struct err_info *info)
                          dir)
                : err_set(info, rv, "cannot create %s: %s", dir, err_text(rv));
 }
+
+int directory_pin(char **path, struct file **pin, struct err_info *info)
+{
+    char pinned[FILE_PATH_MAX];
+    char *copy;
+    int rv;
+
+    *pin = NULL;
+    rv = file_pin_dir(*path, pin, pinned);
+    if (rv != 0) {
+        return rv == ERR_NOTFOUND ? 0
+                                  : err_set(info, rv, "cannot open %s: %s",
+                                            *path, err_text(rv));
+    }
+    copy = strdup(pinned);
+    if (copy == NULL) {
+        return err_set(info, ERR_NOMEM, "out of memory");
+    }
+    free(*path);
+    *path = copy;
+    return 0;
+}
+
+void directory_name_in(char message[ERR_MESSAGE_MAX])
+{
+    char *at, *end;
+
+    while ((at = strstr(message, FILE_PIN_PREFIX)) != NULL &&
+           (end = strstr(at, "/.")) != NULL) {
+        char name[ERR_MESSAGE_MAX / 2];
+        struct err_info named;
+        ssize_t n;
+
+        *end = '\0';
+        n = readlink(at, name, sizeof name);
+        *end = '/';
+        if (n < 0) {
+            return;
+        }
+        (void)err_set(&named, ERR_IO, "%.*s%.*s%s", (int)(at - message),
+                      message, (int)n, name, end + 2);
+        strcpy(message, named.message);
+    }
+}

@@ -3,6 +3,7 @@
 #define PERSIST_DIRECTORY_H
 
 #include "util/err.h"
+#include "util/file.h"
 
 enum { DIRECTORY_PATH_MAX = 3800 };
 
@@ -11,5 +12,13 @@ enum { DIRECTORY_PATH_MAX = 3800 };
  * ERR_INVALID empty or too long; ERR_NOTFOUND no parent; ERR_EXISTS not a
  * directory; ERR_ACCESS; ERR_NOSPACE; ERR_NOMEM; ERR_IO. */
 int directory_make(const char *dir, char **path, struct err_info *info);
+
+/* Replace *path by one that also survives a rename of the directory, if the
+ * system can. The caller closes *pin, which may be NULL. Errors: ERR_FILES;
+ * ERR_NOMEM. */
+int directory_pin(char **path, struct file **pin, struct err_info *info);
+/* Replace such paths in a message by the present names, while they are pinned.
+ */
+void directory_name_in(char message[ERR_MESSAGE_MAX]);
 
 #endif

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "persist/directory.h"
 #include "persist/kv_persist.h"
 
 static __thread char message[ERR_MESSAGE_MAX];
@@ -51,6 +52,8 @@ int error_number(int code)
         return ECANCELED;
     case ERR_ACCESS:
         return EACCES;
+    case ERR_FILES:
+        return EMFILE;
     case ERR_READONLY:
         return EROFS;
     default:
@@ -67,6 +70,7 @@ int error_return(int code, const struct err_info *info)
     }
     (void)snprintf(message, sizeof message, "%s",
                    text[0] != '\0' ? text : err_text(code));
+    directory_name_in(message);
     errno = error_number(code);
     return -1;
 }

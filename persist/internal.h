@@ -41,6 +41,8 @@ enum {
     /* Maximum bytes of entries that are not written; an append that would
      * exceed it waits. */
     WAL_PENDING_BYTES_MAX = 16 * 1024 * 1024,
+    /* Descriptors in reserve: one for each prepared file. */
+    WAL_SPARES = 3,
     /* Delay of a small write that no append waits for. */
     WAL_WRITE_DELAY_MS = 10,
     /* The log has at most RAFTLOG_READS_MAX reads and one job each to prepare,
@@ -74,7 +76,8 @@ struct commit {
     bool was_idle;
     uint64_t checked_ns;
     uint64_t written_seq;
-    int failed; /* atomic; error code, or 0 */
+    struct file *spares[WAL_SPARES]; /* NULL: given up */
+    int failed;                      /* atomic; error code, or 0 */
     struct err_info failure;
 };
 
@@ -151,13 +154,16 @@ struct compaction {
 #define WAL_RESTORE "; restore the directory from a backup"
 
 struct wal_private {
-    wal_t *shown; /* the program may write its int fields at any time */
+    /* Atomic; the fields of wal_t at the last call. The program may move that.
+     */
+    bool compact_running, incremental_running;
     struct wal_environment environment;
     unsigned n_forks; /* number of forks at open, see wal.c */
     char *dir;
     char *snapshot_dir;
     uint8_t cluster_id[RAFTLOG_CLUSTER_ID_SIZE];
     struct file *dir_lock;
+    struct file *dir_pin;
     uint64_t options[WAL_OPTION_END]; /* atomic; option.c */
 
     pthread_mutex_t lock;
@@ -179,7 +185,7 @@ static inline uint64_t wal_now_ns(const struct wal_private *w)
 struct wal_private *wal_inside(wal_t *wal);
 
 /* ---- open.c ---- */
-int wal_private_open(wal_t *shown, const char *dir, bool sync,
+int wal_private_open(const wal_t *shown, const char *dir, bool sync,
                      const struct wal_environment *environment,
                      struct wal_private **out, struct err_info *info);
 /* Write and sync all entries, if possible, and free the handle. */
@@ -194,6 +200,9 @@ void wal_option_defaults(uint64_t options[WAL_OPTION_END]);
 /* ---- commit.c ---- */
 void commit_init(struct commit *c);
 void commit_close(struct commit *c);
+/* Close the spare descriptors, so that the log can write what it has accepted.
+ * No more is accepted without them. The caller holds `lock`. */
+void commit_use_spares(struct commit *c);
 /* Append an entry; under WAL_SYNC_ALWAYS wait until it is durable. Errors:
  * ERR_NOSPACE and ERR_NOMEM, nothing was appended; the code of
  * commit_failure. */
@@ -219,8 +228,6 @@ void commit_wait(struct wal_private *w, int timeout_ms);
 /* ---- service.c ---- */
 void service_init(struct service *s);
 void service_close(struct service *s);
-/* Read a field of wal_t that the program may change at any time. */
-bool service_is_set(const int *field);
 /* Fill in the callbacks of struct raftlog. */
 void service_io(struct wal_private *w, struct raftlog_io *io);
 /* Get the sync policy that the options require now. */

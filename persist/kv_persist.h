@@ -19,6 +19,7 @@
  * Threads: any thread may call the functions of one handle at the same time,
  * except init and destroy. A callback must not use the handle that called it.
  * In the child of a fork, handles of the parent can only be destroyed.
+ * A handle may be moved in memory, and a callback may throw an exception.
  *
  * Guide with examples: docs/EMBEDDING.md. Formats and durability:
  * persist/README.md. */
@@ -61,8 +62,8 @@ const char *persist_version(void);
 struct wal_private;
 
 typedef struct {
-    /* 1 while the automatic work is on. Store 0 to stop it before its next
-     * step; call the function named here to start it again. */
+    /* 1 while the automatic work is on. Store 0 to stop it from the next call
+     * with this handle on; call the function named here to start it again. */
     int compact_running;     /* wal_start_compaction */
     int incremental_running; /* wal_start_incremental_sync */
     struct wal_private *wal_private;
@@ -83,8 +84,8 @@ int wal_init(wal_t *wal, const char *dir, int sync_write);
 void wal_destroy(wal_t *wal);
 
 /* Append one operation. value is required for SET and MOD, ignored for DEL.
- * errno: EINVAL; EMSGSIZE; ENOSPC and ENOMEM, nothing was appended and later
- * calls may succeed; EIO. */
+ * errno: EINVAL; EMSGSIZE; ENOSPC, ENOMEM and EMFILE, nothing was appended and
+ * later calls may succeed; EIO. */
 int wal_append(wal_t *wal, uint8_t op, const char *key, const char *value);
 
 /* Replay everything appended so far, in order: first the base (each key once,

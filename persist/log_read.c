@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "persist/unwind.h"
 #include "util/array.h"
 #include "util/block.h"
 
@@ -48,6 +49,14 @@ static void drop(struct piece *p)
         block_unref(p->entries[i].block);
     }
     p->n = 0;
+}
+
+static void close_piece(void *piece)
+{
+    struct piece *p = piece;
+
+    drop(p);
+    free(p->entries);
 }
 
 /* Read a piece that starts with entry `first`. */
@@ -116,11 +125,10 @@ int log_read(struct wal_private *w, uint64_t first, uint64_t last,
             break;
         }
         assert(p.n > 0);
-        rv = visit(&p, first, cb, ctx, info);
+        UNWIND_WITH(close_piece, &p, rv = visit(&p, first, cb, ctx, info));
         first += p.n;
         drop(&p);
     }
-    drop(&p);
-    free(p.entries);
+    close_piece(&p);
     return rv;
 }

@@ -1,5 +1,12 @@
 #include "persist/merge.h"
 
+#include "persist/unwind.h"
+
+static void close_merge(void *merge)
+{
+    snapshot_merge_close(merge);
+}
+
 int merge_chain(const char *dir, const struct snapshot_manifest *chain,
                 unsigned first, merge_cb cb, void *ctx, struct err_info *info)
 {
@@ -12,7 +19,7 @@ int merge_chain(const char *dir, const struct snapshot_manifest *chain,
         return rv;
     }
     while ((rv = snapshot_merge_next(merge, &record, info)) == 1) {
-        rv = cb(ctx, &record);
+        UNWIND_WITH(close_merge, merge, rv = cb(ctx, &record));
         if (rv != 0) {
             break;
         }

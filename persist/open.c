@@ -182,7 +182,7 @@ void wal_cond_init(pthread_cond_t *cond)
 }
 
 /* Takes ownership of dir. */
-static struct wal_private *handle_new(wal_t *shown, char *dir, bool sync,
+static struct wal_private *handle_new(const wal_t *shown, char *dir, bool sync,
                                       const struct wal_environment *environment)
 {
     struct wal_private *w = calloc(1, sizeof *w);
@@ -198,7 +198,7 @@ static struct wal_private *handle_new(wal_t *shown, char *dir, bool sync,
     (void)snprintf(snapshot_dir, size, "%s/snapshots", dir);
     w->snapshot_dir = snapshot_dir;
     w->dir = dir;
-    w->shown = shown;
+    w->incremental_running = shown->incremental_running != 0;
     w->environment = *environment;
     wal_option_defaults(w->options);
     if (sync) {
@@ -219,26 +219,36 @@ static void handle_free(struct wal_private *w)
     commit_close(&w->commit);
     pthread_mutex_destroy(&w->lock);
     file_close(w->dir_lock);
+    file_close(w->dir_pin);
     free(w->snapshot_dir);
     free(w->dir);
     free(w);
 }
 
-int wal_private_open(wal_t *shown, const char *dir, bool sync,
+int wal_private_open(const wal_t *shown, const char *dir, bool sync,
                      const struct wal_environment *environment,
                      struct wal_private **out, struct err_info *info)
 {
     struct wal_private *w;
     char *path;
+    struct file *pin;
     int rv = directory_make(dir, &path, info);
 
     if (rv != 0) {
         return rv;
     }
+    rv = directory_pin(&path, &pin, info);
+    if (rv != 0) {
+        file_close(pin);
+        free(path);
+        return rv;
+    }
     w = handle_new(shown, path, sync, environment);
     if (w == NULL) {
+        file_close(pin);
         return err_set(info, ERR_NOMEM, "out of memory");
     }
+    w->dir_pin = pin;
     rv = identity_lock(w->dir, &w->dir_lock, info);
     if (rv == ERR_LOCKED) {
         (void)err_set(info, rv,
@@ -251,6 +261,7 @@ int wal_private_open(wal_t *shown, const char *dir, bool sync,
     rv = rv == 0 ? open_chain(w, info) : rv;
     rv = rv == 0 ? service_start(w, info) : rv;
     if (rv != 0) {
+        directory_name_in(info->message);
         wal_private_close(w);
         return rv;
     }
@@ -263,6 +274,7 @@ void wal_private_close(struct wal_private *w)
     compact_auto_stop(w);
     service_stop(w);
     pthread_mutex_lock(&w->lock);
+    commit_use_spares(&w->commit);
     raftlog_close(w->log); /* writes and syncs all entries */
     w->log = NULL;
     pthread_mutex_unlock(&w->lock);

@@ -10,6 +10,7 @@
 
 #include "persist/compact.h"
 #include "persist/merge.h"
+#include "persist/unwind.h"
 #include "util/array.h"
 
 /* A reusable buffer for a NUL-terminated copy. */
@@ -19,6 +20,7 @@ struct text {
 };
 
 struct replay {
+    struct wal_private *w;
     recover_cb cb;
     void *ctx;
     struct text key;
@@ -75,6 +77,15 @@ static int on_entry(void *ctx, uint64_t seq, const struct entry *e)
     return 0;
 }
 
+static void end_replay(void *replay)
+{
+    struct replay *r = replay;
+
+    pthread_mutex_unlock(&r->w->compaction.lock);
+    free(r->key.data);
+    free(r->value.data);
+}
+
 int recover_replay(struct wal_private *w, recover_cb cb, void *ctx,
                    struct err_info *info)
 {
@@ -87,23 +98,25 @@ int recover_replay(struct wal_private *w, recover_cb cb, void *ctx,
     }
     memset(&r, 0, sizeof r);
     r.cb = cb;
+    r.w = w;
     r.ctx = ctx;
     compact_enter(w);
     last = commit_durable_seq(w);
     if (w->compaction.chain.n_files > 0) {
-        rv = merge_chain(w->snapshot_dir, &w->compaction.chain, 0, on_record,
-                         &r, info);
+        UNWIND_WITH(end_replay, &r,
+                    rv = merge_chain(w->snapshot_dir, &w->compaction.chain, 0,
+                                     on_record, &r, info));
     }
     if (rv == 0) {
-        rv = log_read(w, compact_chain_to(w) + 1, last, on_entry, &r, info);
+        UNWIND_WITH(end_replay, &r,
+                    rv = log_read(w, compact_chain_to(w) + 1, last, on_entry,
+                                  &r, info));
     }
-    pthread_mutex_unlock(&w->compaction.lock);
+    end_replay(&r);
     if (rv == ERR_STOPPED && commit_failure(w, NULL) == 0) {
         (void)err_set(info, rv, "the callback stopped the replay");
     } else if (rv == ERR_NOMEM) {
         (void)err_set(info, rv, "out of memory");
     }
-    free(r.key.data);
-    free(r.value.data);
     return rv;
 }

@@ -46,14 +46,6 @@ void service_wait_until(pthread_cond_t *cond, pthread_mutex_t *lock,
     (void)pthread_cond_timedwait(cond, lock, &t);
 }
 
-/* A program may clear the field with a plain store, which cannot be
- * synchronized with. The next read returns the new value. */
-__attribute__((noinline, no_sanitize("thread"))) bool
-service_is_set(const int *field)
-{
-    return *(const volatile int *)field != 0;
-}
-
 /* ---- callbacks of the log -------------------------------------------------*/
 
 static void on_work(void *ctx, void (*work)(void *arg), void (*done)(void *arg),
@@ -128,6 +120,18 @@ static bool take_job(struct service *s, struct wal_job *job)
     return true;
 }
 
+static void check_descriptors(struct wal_private *w)
+{
+    struct raftlog_stats stats;
+
+    if (w->log != NULL) {
+        raftlog_get_stats(w->log, &stats);
+        if (stats.no_files && stats.pending_bytes > 0) {
+            commit_use_spares(&w->commit);
+        }
+    }
+}
+
 static void *job_main(void *arg)
 {
     struct wal_private *w = arg;
@@ -146,6 +150,7 @@ static void *job_main(void *arg)
         job.work(job.arg);
         pthread_mutex_lock(&w->lock);
         job.done(job.arg);
+        check_descriptors(w);
         s->n_open--;
         pthread_cond_broadcast(&w->commit.progress);
         if (w->log != NULL) {
@@ -180,9 +185,10 @@ void service_policy(const struct wal_private *w,
                   : policy == WAL_SYNC_BATCH ? RAFTLOG_SYNC_BATCH
                                              : RAFTLOG_SYNC_INTERVAL;
     out->batch_entries = wal_option_get(w, WAL_OPTION_BATCH_SIZE);
-    out->interval_ms = service_is_set(&w->shown->incremental_running)
-                           ? wal_option_get(w, WAL_OPTION_SYNC_INTERVAL_MS)
-                           : UINT64_MAX;
+    out->interval_ms =
+        __atomic_load_n(&w->incremental_running, __ATOMIC_RELAXED)
+            ? wal_option_get(w, WAL_OPTION_SYNC_INTERVAL_MS)
+            : UINT64_MAX;
 }
 
 void service_tick(struct wal_private *w)

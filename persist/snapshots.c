@@ -15,6 +15,7 @@
 #include "persist/kv_persist.h"
 #include "persist/stream_header.h"
 #include "persist/stream.h"
+#include "persist/unwind.h"
 #include "util/file.h"
 #include "snapshot/snapshot.h"
 
@@ -25,6 +26,7 @@ struct snapshot_private {
     char *dir;
     pthread_mutex_t lock; /* held during a call; guards the fields below */
     struct file *dir_lock;
+    struct file *dir_pin;
     struct snapshot_manifest chain; /* valid during a call */
     /* This handle has loaded or applied the files of this base through this
      * number. */
@@ -42,8 +44,10 @@ static int path_of(const struct snapshot_private *s, const char *name,
                : err_set(info, ERR_INVALID, "the directory's path is too long");
 }
 
-static void leave(struct snapshot_private *s)
+static void leave(void *handle)
 {
+    struct snapshot_private *s = handle;
+
     snapshot_manifest_clear(&s->chain);
     file_close(s->dir_lock);
     s->dir_lock = NULL;
@@ -119,6 +123,24 @@ static int verify_file(const struct snapshot_private *s, const char *folder,
     return rv == 0 ? snapshot_file_verify(path, file, stream_id, info) : rv;
 }
 
+/* What is open during a callback. */
+struct open_stream {
+    struct snapshot_writer *writer; /* or */
+    struct snapshot_reader *reader;
+    struct stream *stream;
+    FILE *file;
+};
+
+static void abandon(void *open_stream)
+{
+    struct open_stream *o = open_stream;
+    struct err_info ignored;
+
+    (void)stream_finish(o->stream, o->file, &ignored);
+    snapshot_writer_abort(o->writer);
+    snapshot_reader_close(o->reader);
+}
+
 /* ---- writing --------------------------------------------------------------*/
 
 /* The callback that writes a base or an increment, with its arguments. */
@@ -133,18 +155,19 @@ struct save_call {
 static int fill(struct snapshot_writer *writer, const struct save_call *call,
                 struct err_info *info)
 {
-    struct stream *stream;
-    FILE *file;
+    struct open_stream o = {.writer = writer};
     int given;
-    int rv = stream_to(writer, &stream, &file);
+    int rv = stream_to(writer, &o.stream, &o.file);
 
     if (rv != 0) {
         return err_set(info, rv, "out of memory");
     }
-    given = call->save != NULL
-                ? call->save(call->engine, file)
-                : call->save_range(call->engine, file, call->from, call->to);
-    rv = stream_finish(stream, file, info);
+    UNWIND_WITH(abandon, &o,
+                given = call->save != NULL
+                            ? call->save(call->engine, o.file)
+                            : call->save_range(call->engine, o.file, call->from,
+                                               call->to));
+    rv = stream_finish(o.stream, o.file, info);
     if (rv == 0 && given != 0) {
         rv = err_set(info, ERR_STOPPED,
                      "the callback stopped the snapshot; nothing has changed");
@@ -265,9 +288,8 @@ static int give(const struct snapshot_private *s, unsigned i, void *engine,
                 int (*take)(void *engine, FILE *stream), struct err_info *info)
 {
     struct snapshot_reader *reader;
-    struct stream *stream;
+    struct open_stream o = {0};
     char path[PATH_MAX];
-    FILE *file;
     int taken;
     int rv = path_of(s, s->chain.files[i].name, path, info);
 
@@ -275,12 +297,13 @@ static int give(const struct snapshot_private *s, unsigned i, void *engine,
     if (rv != 0) {
         return rv;
     }
-    rv = stream_from(reader, &stream, &file);
+    o.reader = reader;
+    rv = stream_from(reader, &o.stream, &o.file);
     if (rv != 0) {
         (void)err_set(info, rv, "out of memory");
     } else {
-        taken = take(engine, file);
-        rv = stream_finish(stream, file, info);
+        UNWIND_WITH(abandon, &o, taken = take(engine, o.file));
+        rv = stream_finish(o.stream, o.file, info);
         if (rv == 0 && taken != 0) {
             rv = err_set(info, ERR_STOPPED, "the callback stopped reading %s",
                          path);
@@ -410,10 +433,12 @@ int snapshot_init(snapshot_t *snap, const char *dir)
     s->dir = path;
     pthread_mutex_init(&s->lock, NULL);
     snap->snapshot_private = s;
-    rv = enter(s, &info);
+    rv = directory_pin(&s->dir, &s->dir_pin, &info);
+    rv = rv == 0 ? enter(s, &info) : rv;
     if (rv == 0) {
         leave(s);
     } else if (rv != ERR_LOCKED) { /* locked: in use, so it is valid */
+        directory_name_in(info.message);
         snapshot_destroy(snap);
         return error_return(rv, &info);
     }
@@ -428,6 +453,7 @@ void snapshot_destroy(snapshot_t *snap)
         return;
     }
     pthread_mutex_destroy(&s->lock);
+    file_close(s->dir_pin);
     free(s->dir);
     free(s);
     memset(snap, 0, sizeof *snap);
@@ -445,7 +471,9 @@ int snapshot_create_at(snapshot_t *snap, void *engine, uint64_t seq,
     }
     rv = enter(snap->snapshot_private, &info);
     if (rv == 0) {
-        rv = create_base(snap->snapshot_private, seq, &call, &info);
+        UNWIND_WITH(leave, snap->snapshot_private,
+                    rv =
+                        create_base(snap->snapshot_private, seq, &call, &info));
         leave(snap->snapshot_private);
     }
     return error_return(rv, &info);
@@ -477,7 +505,9 @@ int snapshot_create_incremental(snapshot_t *snap, void *engine, uint64_t from,
     }
     rv = enter(snap->snapshot_private, &info);
     if (rv == 0) {
-        rv = create_increment(snap->snapshot_private, &call, &info);
+        UNWIND_WITH(leave, snap->snapshot_private,
+                    rv =
+                        create_increment(snap->snapshot_private, &call, &info));
         leave(snap->snapshot_private);
     }
     return error_return(rv, &info);
@@ -494,7 +524,9 @@ int snapshot_load(snapshot_t *snap, void *engine,
     }
     rv = enter(snap->snapshot_private, &info);
     if (rv == 0) {
-        rv = load_base(snap->snapshot_private, engine, load, &info);
+        UNWIND_WITH(leave, snap->snapshot_private,
+                    rv =
+                        load_base(snap->snapshot_private, engine, load, &info));
         leave(snap->snapshot_private);
     }
     return error_return(rv, &info);
@@ -511,7 +543,9 @@ int snapshot_apply_incremental(snapshot_t *snap, void *engine,
     }
     rv = enter(snap->snapshot_private, &info);
     if (rv == 0) {
-        rv = apply_all(snap->snapshot_private, engine, apply, &info);
+        UNWIND_WITH(
+            leave, snap->snapshot_private,
+            rv = apply_all(snap->snapshot_private, engine, apply, &info));
         leave(snap->snapshot_private);
     }
     return error_return(rv, &info);

@@ -27,8 +27,27 @@ static bool is_forked(const struct wal_private *w)
     return w->n_forks != __atomic_load_n(&n_forks, __ATOMIC_RELAXED);
 }
 
+/* A program may clear the field with a plain store, which cannot be
+ * synchronized with. The next read returns the new value. */
+__attribute__((noinline, no_sanitize("thread"))) static bool
+is_set(const int *field)
+{
+    return *(const volatile int *)field != 0;
+}
+
+static void copy_field(struct wal_private *w, bool *copy, const int *field)
+{
+    if (__atomic_load_n(copy, __ATOMIC_RELAXED) != is_set(field)) {
+        pthread_mutex_lock(&w->lock);
+        __atomic_store_n(copy, is_set(field), __ATOMIC_RELAXED);
+        pthread_mutex_unlock(&w->lock);
+    }
+}
+
 struct wal_private *wal_inside(wal_t *wal)
 {
+    struct wal_private *w;
+
     if (wal == NULL) {
         (void)error_say(ERR_INVALID, "the log handle is NULL");
         return NULL;
@@ -42,7 +61,10 @@ struct wal_private *wal_inside(wal_t *wal)
                                      "in this process");
         return NULL;
     }
-    return wal->wal_private;
+    w = wal->wal_private;
+    copy_field(w, &w->compact_running, &wal->compact_running);
+    copy_field(w, &w->incremental_running, &wal->incremental_running);
+    return w;
 }
 
 int wal_init(wal_t *wal, const char *dir, int sync_write)
@@ -174,6 +196,7 @@ int wal_start_incremental_sync(wal_t *wal, void *engine)
         return -1;
     }
     __atomic_store_n(&wal->incremental_running, 1, __ATOMIC_RELAXED);
+    copy_field(w, &w->incremental_running, &wal->incremental_running);
     pthread_mutex_lock(&w->lock);
     service_tick(w);
     service_wake(w);
@@ -220,8 +243,7 @@ int persist_init(persist_state_t *state, const char *data_dir, int sync_write)
     (void)snprintf(path, sizeof path, "%s/streams", data_dir);
     rv = snapshot_init(&state->snap, path);
     if (rv == 0) {
-        rv = error_return(compact_auto_start(state->wal.wal_private, &info),
-                          &info);
+        rv = error_return(compact_auto_start(&state->wal, &info), &info);
     }
     if (rv != 0) {
         int saved = errno;

@@ -235,6 +235,9 @@ typedef void (*raftlog_read_cb)(void *ctx, int status, uint64_t first,
                                 const struct raftlog_entry *entries, size_t n);
 int raftlog_read(struct raftlog *log, uint64_t first, uint64_t last,
                  size_t bytes_max, raftlog_read_cb cb, void *ctx);
+/* The same through the durable index, from disk even if they are in memory. */
+int raftlog_check(struct raftlog *log, uint64_t first, size_t bytes_max,
+                  raftlog_read_cb cb, void *ctx);
 
 /* Whether a payload of this size can be appended without waiting for disk
  * space. If not, refuse client writes and drop incoming entries. Some space
@@ -319,6 +322,7 @@ struct raftlog_stats {
     /* Age of the write in flight, or of a sync that blocks writes; 0: none. */
     uint64_t oldest_write_ms;
     bool no_space; /* no segment could be created */
+    bool no_files; /* then: for lack of a descriptor */
 };
 void raftlog_get_stats(const struct raftlog *log, struct raftlog_stats *out);
 /* Since the log was opened or raftlog_reset_latency. Borrowed until the next

@@ -265,8 +265,9 @@ static int collect_frames(const struct raftlog *log, struct read_job *r,
     return 0;
 }
 
-int raftlog_read(struct raftlog *log, uint64_t first, uint64_t last,
-                 size_t bytes_max, raftlog_read_cb cb, void *ctx)
+static int read_start(struct raftlog *log, bool from_disk, uint64_t first,
+                      uint64_t last, size_t bytes_max, raftlog_read_cb cb,
+                      void *ctx)
 {
     struct read_job *r;
     int rv;
@@ -293,7 +294,9 @@ int raftlog_read(struct raftlog *log, uint64_t first, uint64_t last,
     r->bytes_max = bytes_max;
     r->align = log->align;
     memcpy(r->cluster_id, log->options.cluster_id, sizeof r->cluster_id);
-    if (cache_get(&log->cache, first) != NULL) {
+    if (from_disk) {
+        rv = collect_frames(log, r, first, last);
+    } else if (cache_get(&log->cache, first) != NULL) {
         rv = collect_cached(log, r, first, last);
     } else {
         if (last >= log->cache.first) {
@@ -308,4 +311,17 @@ int raftlog_read(struct raftlog *log, uint64_t first, uint64_t last,
     log->n_reads++;
     job_start(log, &r->job);
     return 0;
+}
+
+int raftlog_read(struct raftlog *log, uint64_t first, uint64_t last,
+                 size_t bytes_max, raftlog_read_cb cb, void *ctx)
+{
+    return read_start(log, false, first, last, bytes_max, cb, ctx);
+}
+
+int raftlog_check(struct raftlog *log, uint64_t first, size_t bytes_max,
+                  raftlog_read_cb cb, void *ctx)
+{
+    return read_start(log, true, first, raftlog_durable_index(log), bytes_max,
+                      cb, ctx);
 }

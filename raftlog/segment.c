@@ -91,8 +91,7 @@ static int fail(struct err_info *info, int code, const char *what,
     return err_set(info, code, "%s %s: %s", what, path, err_text(code));
 }
 
-/* A failure to open a file can be retried: usually the process has too many
- * open files, and nothing was written. */
+/* A failure to open a file can be retried: nothing was written. */
 static int retriable(int code)
 {
     return code == ERR_IO ? ERR_AGAIN : code;

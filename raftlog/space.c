@@ -30,8 +30,11 @@ static bool waits_until(const struct raftlog *log, uint64_t at_ms)
     return log->io.now_ms(log->io.ctx) < at_ms;
 }
 
-static void set_no_space(struct raftlog *log, bool value)
+/* status: why no segment could be created; 0: one could. */
+static void set_no_space(struct raftlog *log, int status)
 {
+    bool value = status != 0;
+    log->stats.no_files = status == ERR_FILES;
     if (log->no_space != value) {
         log->no_space = value;
         log->changed = true;
@@ -41,7 +44,8 @@ static void set_no_space(struct raftlog *log, bool value)
 /* Errors that do not mean that the disk has failed. */
 static bool may_retry(int status)
 {
-    return status == ERR_NOSPACE || status == ERR_NOMEM || status == ERR_AGAIN;
+    return status == ERR_NOSPACE || status == ERR_NOMEM ||
+           status == ERR_AGAIN || status == ERR_FILES;
 }
 
 /* ---- the pool -------------------------------------------------------------*/
@@ -136,11 +140,11 @@ static void prepare_finish(struct job *job)
     }
     if (p->status == 0) {
         space_pool_add(log, p->id, p->bytes);
-        set_no_space(log, false);
+        set_no_space(log, 0);
         log->changed = true;
         space_maintain(log);
     } else if (may_retry(p->status)) {
-        set_no_space(log, true);
+        set_no_space(log, p->status);
         log->prepare_at_ms = later(log);
     } else {
         raftlog_internal_fail(log, &p->info);
@@ -229,11 +233,14 @@ static void rotate_finish(struct job *job)
         log->stats.bytes_on_disk += r->file.bytes;
         r->segment = NULL;
         log->changed = true;
+        if (log->stats.no_files) {
+            set_no_space(log, 0);
+        }
         space_update_oldest(log);
         space_maintain(log);
     } else if (may_retry(r->status)) {
         space_pool_add(log, r->file.id, r->file.bytes);
-        set_no_space(log, true);
+        set_no_space(log, r->status);
         log->rotate_at_ms = later(log);
     } else {
         raftlog_internal_fail(log, &r->info);
@@ -385,7 +392,7 @@ static void release_finish(struct job *job)
     }
     log->prepare_at_ms = 0; /* there is space again */
     if (r->n_kept > 0) {
-        set_no_space(log, false);
+        set_no_space(log, 0);
     }
     log->changed = true;
     space_maintain(log);

@@ -84,6 +84,9 @@ int err_from_errno(int errno_value)
         return ERR_ACCESS;
     case EROFS:
         return ERR_READONLY;
+    case EMFILE:
+    case ENFILE:
+        return ERR_FILES;
     case EAGAIN:
         return ERR_AGAIN;
     default:

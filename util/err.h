@@ -30,7 +30,8 @@
     X(ACCESS, 18, "permission denied")                                         \
     X(GAP, 19, "does not continue what is there")                              \
     X(READONLY, 20, "read-only file system")                                   \
-    X(MEMORY, 21, "more data than --memory-max allows")
+    X(MEMORY, 21, "more data than --memory-max allows")                        \
+    X(FILES, 22, "too many open files")
 
 enum {
 #define ERR_ENUM(name, number, text) ERR_##name = -(number),

@@ -38,10 +38,25 @@ static int last_error(void)
     return errno != 0 ? err_from_errno(errno) : ERR_IO;
 }
 
+/* Text for a closed stdout or stderr must not reach a file. Reads and writes of
+ * the placeholders fail as before. */
+static void occupy_standard_fds(void)
+{
+    int fd;
+
+    do {
+        fd = open("/", O_PATH | O_CLOEXEC);
+    } while (fd >= 0 && fd <= STDERR_FILENO);
+    if (fd >= 0) {
+        close(fd);
+    }
+}
+
 static int open_fd(const char *path, int flags)
 {
     int fd;
 
+    occupy_standard_fds();
     do {
         fd = open(path, flags | O_CLOEXEC, FILE_MODE);
     } while (fd < 0 && errno == EINTR);
@@ -276,6 +291,10 @@ int file_sync_dir(const char *path)
     int fd = open_fd(path, O_RDONLY | O_DIRECTORY);
     int rv = 0;
 
+    if (fd < 0 && last_error() == ERR_FILES) {
+        sync(); /* slower, but the caller cannot undo its rename */
+        return 0;
+    }
     if (fd < 0) {
         return last_error();
     }
@@ -284,6 +303,22 @@ int file_sync_dir(const char *path)
     }
     close_fd(fd);
     return rv;
+}
+
+int file_pin_dir(const char *dir, struct file **pin, char out[FILE_PATH_MAX])
+{
+    int fd = open_fd(dir, O_PATH | O_DIRECTORY);
+    struct stat st;
+
+    if (fd < 0) {
+        return last_error();
+    }
+    (void)snprintf(out, FILE_PATH_MAX, FILE_PIN_PREFIX "%d/.", fd);
+    if (stat(out, &st) != 0) {
+        close_fd(fd);
+        return ERR_NOTFOUND;
+    }
+    return wrap_fd(fd, pin);
 }
 
 int file_exists(const char *path, bool *out)

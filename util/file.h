@@ -2,8 +2,8 @@
  * simulator can replace them with simulated disks.
  *
  * Functions return 0 or a negative code of err.h (ERR_NOTFOUND, ERR_EXISTS,
- * ERR_NOSPACE, ERR_ACCESS, ERR_LOCKED, ERR_NOMEM, else ERR_IO) and leave errno
- * set. They handle EINTR and short transfers.
+ * ERR_NOSPACE, ERR_ACCESS, ERR_LOCKED, ERR_NOMEM, ERR_FILES, else ERR_IO) and
+ * leave errno set. They handle EINTR and short transfers.
  *
  * Thread: any. One thread at a time uses a struct file, except that
  * file_read_at may run at any time. */
@@ -72,6 +72,11 @@ enum { FILE_PATH_MAX = 4096 };
 int file_path(char out[FILE_PATH_MAX], const char *dir, const char *name);
 /* The same in new memory; the caller frees it. NULL: out of memory. */
 char *file_path_new(const char *dir, const char *name);
+
+/* A path that leads to this directory even after it was renamed, until the
+ * caller closes *pin. Errors: ERR_NOTFOUND also if /proc is not mounted. */
+#define FILE_PIN_PREFIX "/proc/thread-self/fd/"
+int file_pin_dir(const char *dir, struct file **pin, char out[FILE_PATH_MAX]);
 
 /* Replace a small file atomically and durably: write path.tmp, sync it, rename
  * it, sync the directory. */

@@ -443,6 +443,14 @@ int file_free_bytes(const char *path, uint64_t *out)
 
 /* The interface does not name the node: it is the one that
  * runs now. */
+int file_pin_dir(const char *dir, struct file **pin, char out[FILE_PATH_MAX])
+{
+    (void)dir;
+    (void)pin;
+    (void)out;
+    return ERR_NOTFOUND; /* as without /proc */
+}
+
 int file_boot_id(char out[FILE_BOOT_ID_SIZE])
 {
     memcpy(out, sim_disk_current()->boot_id, FILE_BOOT_ID_SIZE);

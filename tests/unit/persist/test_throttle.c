@@ -95,7 +95,7 @@ static struct wal_private *open_with_clock(struct fixture *x)
                                       &x->wal.wal_private, &info),
                      0);
     x->wal.compact_running = 1;
-    return x->wal.wal_private;
+    return wal_inside(&x->wal);
 }
 
 static void test_throttle_rate_limits_bytes(void **state)
