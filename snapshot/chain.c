@@ -131,9 +131,9 @@ static int remove_orphans_incoming(const char *dir, const char *incoming)
 
 /* ---- opening --------------------------------------------------------------*/
 
-static int read_manifest(const char *dir,
-                         const uint8_t cluster_id[SNAPSHOT_CLUSTER_ID_SIZE],
-                         struct snapshot_manifest *m, struct err_info *info)
+int snapshot_manifest_read(const char *dir,
+                           const uint8_t cluster_id[SNAPSHOT_CLUSTER_ID_SIZE],
+                           struct snapshot_manifest *m, struct err_info *info)
 {
     char path[PATH_MAX];
     void *data;
@@ -228,7 +228,7 @@ int snapshot_chain_open(const char *dir,
     if (m == NULL) {
         return err_set(info, ERR_NOMEM, "out of memory");
     }
-    rv = read_manifest(dir, cluster_id, m, info);
+    rv = snapshot_manifest_read(dir, cluster_id, m, info);
     if (rv != 0) {
         goto cleanup;
     }
@@ -450,7 +450,7 @@ int snapshot_chain_cut(const char *dir,
     struct snapshot_manifest *m = calloc(1, sizeof *m);
     char from[PATH_MAX], to[PATH_MAX];
     int rv = m == NULL ? err_set(info, ERR_NOMEM, "out of memory")
-                       : read_manifest(dir, cluster_id, m, info);
+                       : snapshot_manifest_read(dir, cluster_id, m, info);
 
     if (rv == ERR_CORRUPT) {
         memset(m, 0, sizeof *m); /* it names no file */

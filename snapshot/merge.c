@@ -33,14 +33,15 @@ static int advance(struct source *s, struct err_info *info)
     return rv < 0 ? rv : 0;
 }
 
-static int open_source(struct source *s, const char *dir, const char *name,
-                       struct err_info *info)
+static int open_source(struct source *s, const char *dir,
+                       const struct snapshot_file *file, struct err_info *info)
 {
     char path[PATH_MAX];
-    int rv;
+    int rv = snapshot_file_find(dir, file, path);
 
-    if (file_path(path, dir, name) != 0) {
-        return err_set(info, ERR_INVALID, "the directory's path is too long");
+    if (rv != 0) {
+        return err_set(info, rv, "cannot open snapshot file %.300s/%s: %s", dir,
+                       file->name, err_text(rv));
     }
     rv = snapshot_reader_open(path, &s->reader, info);
     return rv == 0 ? advance(s, info) : rv;
@@ -61,8 +62,7 @@ int snapshot_merge_open(const char *dir, const struct snapshot_manifest *chain,
     m->n = n;
     m->is_base = first == 0;
     for (unsigned i = 0; rv == 0 && i < n; i++) {
-        rv = open_source(&m->sources[i], dir, chain->files[first + i].name,
-                         info);
+        rv = open_source(&m->sources[i], dir, &chain->files[first + i], info);
     }
     if (rv != 0) {
         snapshot_merge_close(m);

@@ -193,6 +193,11 @@ int snapshot_manifest_encode(const struct snapshot_manifest *m, void **out,
 int snapshot_manifest_decode(const void *data, size_t size,
                              struct snapshot_manifest *out,
                              struct err_info *info);
+/* Only read dir/MANIFEST; result and errors as in snapshot_chain_open. */
+int snapshot_manifest_read(const char *dir,
+                           const uint8_t cluster_id[SNAPSHOT_CLUSTER_ID_SIZE],
+                           struct snapshot_manifest *out,
+                           struct err_info *info);
 /* Read dir/MANIFEST (n_files is 0 if there is none) and check that each file
  * exists with its size. Create dir and dir/incoming/ if missing. Delete
  * snapshot files that the manifest does not name, but not incomplete transfers

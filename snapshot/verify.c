@@ -14,7 +14,7 @@ static int differs(struct err_info *info, const char *path, const char *what)
 {
     return err_set(info, ERR_CORRUPT,
                    "snapshot file %.300s does not match the manifest: %s "
-                   "differs; restore the file from a backup",
+                   "differs",
                    path, what);
 }
 

@@ -5,10 +5,12 @@
 #include <string.h>
 
 #include "node/command/encoding.h"
+#include "node/resp/number.h"
 #include "util/block.h"
 #include "util/err.h"
 
 enum {
+    LZF_RATIO_MAX = 88, /* 3 bytes repeat 264 */
     N_INLINE = sizeof((struct proposal *)0)->inline_argv / sizeof(struct bytes)
 };
 
@@ -168,6 +170,55 @@ bool proposal_has_flag(const void *payload, size_t size, unsigned flag)
 bool proposal_changes_users(const struct proposal *p)
 {
     return p->kind == PROPOSAL_COMMAND && p->code == COMMAND_CODE_ACL;
+}
+
+static uint64_t bytes_before(struct bytes offset, int64_t per_byte)
+{
+    int64_t n;
+    return number_parse(offset, &n) && n >= 0 && n / per_byte <= STORE_VALUE_MAX
+               ? (uint64_t)(n / per_byte)
+               : 0;
+}
+
+static uint64_t command_growth(uint16_t code, const struct bytes *argv)
+{
+    switch (code) {
+    case COMMAND_CODE_SETRANGE:
+        return bytes_before(argv[2], 1);
+    case COMMAND_CODE_SETBIT:
+        return bytes_before(argv[2], 8);
+    case COMMAND_CODE_RESTORE:
+        return argv[3].size < STORE_VALUE_MAX / LZF_RATIO_MAX
+                   ? argv[3].size * LZF_RATIO_MAX
+                   : STORE_VALUE_MAX;
+    case COMMAND_CODE_BITFIELD:
+    case COMMAND_CODE_BITOP:
+    case COMMAND_CODE_COPY:
+        return STORE_VALUE_MAX;
+    default:
+        return 0;
+    }
+}
+
+uint64_t proposal_growth(const struct proposal *p)
+{
+    const struct transaction *t = &p->transaction;
+    struct byte_reader r;
+    uint64_t sum = 0;
+
+    if (p->kind != PROPOSAL_TRANSACTION) {
+        return command_growth(p->code, p->argv);
+    }
+    r = byte_reader(t->commands.data, t->commands.size);
+    for (uint32_t i = 0; i < t->n_commands; i++) {
+        const struct command *c;
+        uint32_t argc;
+        if (command_decode(&r, &c, &argc) == 0 &&
+            command_decode_args(&r, c, argc, p->argv)) {
+            sum += command_growth(c->code, p->argv);
+        }
+    }
+    return sum < COMMAND_PROCESSED_MAX ? sum : COMMAND_PROCESSED_MAX;
 }
 
 bool proposal_start(const struct proposal *p, struct command_env *env,

@@ -62,6 +62,9 @@ void proposal_clear(struct proposal *p);
 bool proposal_has_flag(const void *payload, size_t size, unsigned flag);
 /* Whether it is ACL SETUSER or DELUSER. */
 bool proposal_changes_users(const struct proposal *p);
+/* Bytes that a decoded proposal can add to the data beyond its own size, at
+ * most. Changes argv of a transaction. */
+uint64_t proposal_growth(const struct proposal *p);
 /* Run a decoded command or transaction, as every node does when it applies the
  * entry. The reply is for the client. See env->error. */
 void proposal_run(const struct proposal *p, struct command_env *env,

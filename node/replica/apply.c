@@ -71,6 +71,9 @@ static void entry_applied(struct replica *r, uint64_t index,
 {
     struct apply *a = &r->apply;
     struct store_counts after;
+    if (p != NULL) {
+        proposals_applied(r, entry->term, p);
+    }
     a->index = index;
     a->term = entry->term;
     r->events.applied(r->events.ctx, index, entry->term, p,

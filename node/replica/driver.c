@@ -479,6 +479,7 @@ static void tick(struct replica *r, uint64_t now)
     voting_tick(r);
     expiry_tick(r);
     snapshots_tick(r->snapshots);
+    repair_tick(r);
     install_tick(r);
     proposals_report_room(r);
 }

@@ -35,8 +35,9 @@ static bool skip_committed(struct replica *r, struct raft_append_entries *ae)
     if (skip > ae->n_entries) {
         skip = ae->n_entries;
     }
-    if (skip > 0 &&
-        contradicts(r, ae->prev_log_index + skip, ae->entries[skip - 1].term)) {
+    if (contradicts(r, ae->prev_log_index + skip,
+                    skip > 0 ? ae->entries[skip - 1].term
+                             : ae->prev_log_term)) {
         driver_fatal_conflict(r);
         return false;
     }
@@ -121,6 +122,19 @@ static bool filter_append_result(struct replica *r, uint64_t from,
            res->rejected > match;
 }
 
+static bool filter_offer(struct replica *r,
+                         const struct raft_install_snapshot *offer)
+{
+    uint64_t term = raft_current_term(&r->raft);
+    if (offer->term >= term && !r->install.active &&
+        offer->last_index <= r->apply.commit &&
+        contradicts(r, offer->last_index, offer->last_term)) {
+        driver_fatal_conflict(r);
+        return false;
+    }
+    return raft_state(&r->raft) != RAFT_LEADER || offer->term > term;
+}
+
 /* libraft reads the fields of a candidate in any state. */
 static bool filter_vote_result(struct replica *r,
                                const struct raft_request_vote_result *res)
@@ -176,8 +190,7 @@ bool filter_message(struct replica *r, struct raft_message *m)
     case RAFT_REQUEST_VOTE_RESULT:
         return filter_vote_result(r, &m->request_vote_result);
     case RAFT_INSTALL_SNAPSHOT:
-        return raft_state(&r->raft) != RAFT_LEADER ||
-               m->install_snapshot.term > raft_current_term(&r->raft);
+        return filter_offer(r, &m->install_snapshot);
     case RAFT_TIMEOUT_NOW:
         return voting_may_campaign(r);
     }

@@ -102,6 +102,37 @@ void install_accepted(struct replica *r,
     configuration_truncate(&r->configurations, 0); /* the log is replaced */
 }
 
+/* store_visit_cb. Without memory, the store is freed and set to NULL. */
+static bool copy_user(void *ctx, struct store_item *user)
+{
+    struct store **to = ctx;
+    if (store_copy(*to, STORE_USERS, store_item_key(user), user, 0) != 0) {
+        store_free(*to);
+        *to = NULL;
+    }
+    return *to != NULL;
+}
+
+/* Clients still log in, so a store with only the users stands in. */
+static struct store *node_take_store(void *ctx)
+{
+    struct replica *r = ctx;
+    struct store *store = r->store;
+    struct store *users = NULL;
+    if (store_new(&users) == 0) {
+        store_visit(store, STORE_USERS, (struct bytes){NULL, 0}, copy_user,
+                    &users);
+    }
+    if (users == NULL) {
+        return NULL;
+    }
+    r->store = users;
+    apply_drop_partial(r);
+    store_on_touch(store, NULL, NULL); /* the installation breaks all watches */
+    r->install.loading = true;
+    return store;
+}
+
 static void node_installed(void *ctx, struct store *store,
                            const struct snapshot_meta *meta)
 {
@@ -109,11 +140,8 @@ static void node_installed(void *ctx, struct store *store,
     struct raft_event event;
     int rv;
 
-    if (r->install.old_store != NULL) {
-        store_free(r->install.old_store);
-    }
-    store_clear_all(r->store);
-    r->install.old_store = r->store;
+    store_free(r->store);
+    r->install.loading = false;
     r->store = store;
     rv = apply_restore(r, meta);
     if (rv == 0) {
@@ -146,7 +174,8 @@ struct snapshots_node install_node(struct replica *r)
 {
     struct snapshots_node node = {
         r,          node_view,    node_match_index, node_send,
-        node_taken, node_offered, node_installed,   node_fatal};
+        node_taken, node_offered, node_take_store,  node_installed,
+        node_fatal};
     return node;
 }
 
@@ -166,14 +195,6 @@ static void return_memory(struct replica *r)
 void install_tick(struct replica *r)
 {
     bool more = store_reclaim(r->store, RECLAIM_ITEMS);
-    if (r->install.old_store != NULL) {
-        if (store_reclaim(r->install.old_store, RECLAIM_ITEMS)) {
-            more = true;
-        } else {
-            store_free(r->install.old_store);
-            r->install.old_store = NULL;
-        }
-    }
     r->install.reclaim_ms = more ? replica_now(r) + RECLAIM_INTERVAL_MS : 0;
     return_memory(r);
 }
@@ -185,8 +206,5 @@ uint64_t install_deadline_ms(const struct replica *r)
 
 void install_close(struct replica *r)
 {
-    if (r->install.old_store != NULL) {
-        store_free(r->install.old_store);
-    }
     raft_configuration_close(&r->install.metadata.configuration);
 }

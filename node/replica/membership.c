@@ -1,8 +1,8 @@
 /* Changes of the configuration, one server at a time (Raft thesis, 4.1), with
  * the rules that libraft leaves to its driver (docs/LIBRAFT.md, B6, B7):
  *   - an entry of the leader's own term is committed first;
- *   - no change while another is open, and every voter must have the last one:
- *     a server that does not know that it is a voter never grants its vote;
+ *   - no change while another is open, and every connected voter must have the
+ *     last one. Not the others: of two lost voters, neither could be removed;
  *   - a server becomes a voter only when its log is as long as the leader's was
  *     an election timeout ago (thesis, 4.2.1);
  *   - a leader does not remove itself;
@@ -20,6 +20,12 @@ struct edit {
     int role;            /* -1: as it is */
     const char *address; /* NULL: as it is */
 };
+
+static bool is_connected(struct replica *r, uint64_t id)
+{
+    const struct replica_peer *peer = replica_find_peer(r, id);
+    return id == r->options.id || (peer != NULL && peer->connected);
+}
 
 /* Whether a change may start now. `leaving` is the server that it removes, or
  * 0: that one may be dead and need not have the last change. */
@@ -45,7 +51,7 @@ static int check_quiet(struct replica *r, uint64_t leaving,
         raft_index match = 0;
         const struct raft_server *s = &conf->servers[i];
         if (s->role != RAFT_VOTER || s->id == r->options.id ||
-            s->id == leaving) {
+            s->id == leaving || !is_connected(r, s->id)) {
             continue;
         }
         raft_match_index(&r->raft, s->id, &match);
@@ -126,12 +132,9 @@ static int check_majority(struct replica *r,
 {
     unsigned n_voters = 0, n_connected = 0;
     for (unsigned i = 0; i < conf->n; i++) {
-        uint64_t id = conf->servers[i].id;
-        const struct replica_peer *peer = replica_find_peer(r, id);
         if (conf->servers[i].role == RAFT_VOTER) {
             n_voters++;
-            n_connected +=
-                id == r->options.id || (peer != NULL && peer->connected);
+            n_connected += is_connected(r, conf->servers[i].id);
         }
     }
     if (n_connected >= n_voters / 2 + 1) {

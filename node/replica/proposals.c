@@ -34,19 +34,46 @@ static int check_limits(struct replica *r, uint32_t size)
     return refuse(r, log.no_space ? ERR_NOSPACE : ERR_BUSY);
 }
 
+/* Deleted keys have their own limit: no command could free them. */
+static bool exceeds_memory(const struct replica *r, uint64_t more)
+{
+    const struct proposals *p = &r->proposals;
+    struct store_counts counts;
+    store_get_counts(r->store, &counts);
+    return r->options.memory_max > 0 &&
+           store_memory(r->store) - counts.deleted_bytes +
+                   p->uncommitted_bytes + p->pending_bytes + more >
+               r->options.memory_max;
+}
+
 /* Only the leader refuses proposals, so all nodes apply the same. */
 bool replica_is_over_memory(const struct replica *r)
 {
-    const struct proposals *p = &r->proposals;
-    return r->options.memory_max > 0 &&
-           store_memory(r->store) + p->uncommitted_bytes + p->pending_bytes >
-               r->options.memory_max;
+    return exceeds_memory(r, 0);
+}
+
+/* A few bytes can create a value of 8 MiB. Such a proposal waits while those
+ * before it may reach the limit; what earlier leaders accepted is not known. */
+static int check_growth(struct replica *r, const void *payload, uint32_t size,
+                        uint64_t *growth)
+{
+    struct proposal p;
+    *growth = 0;
+    if (proposal_decode(payload, size, &p) == 0) {
+        *growth = proposal_growth(&p);
+        proposal_clear(&p);
+    }
+    return *growth > 0 && (r->apply.term != raft_current_term(&r->raft) ||
+                           exceeds_memory(r, r->proposals.growth))
+               ? refuse(r, ERR_BUSY)
+               : 0;
 }
 
 int replica_propose(struct replica *r, uint64_t term, void *payload,
                     uint32_t size)
 {
     struct proposals *p = &r->proposals;
+    uint64_t growth;
     int rv;
     if (r->failed || raft_state(&r->raft) != RAFT_LEADER ||
         term != raft_current_term(&r->raft)) {
@@ -63,6 +90,10 @@ int replica_propose(struct replica *r, uint64_t term, void *payload,
         proposal_has_flag(payload, size, COMMAND_DENYOOM)) {
         return ERR_MEMORY;
     }
+    rv = check_growth(r, payload, size, &growth);
+    if (rv != 0) {
+        return rv;
+    }
     if (array_reserve(&p->pending, &p->capacity, p->n_pending + 1,
                       sizeof *p->pending) != 0) {
         return ERR_NOMEM;
@@ -74,6 +105,7 @@ int replica_propose(struct replica *r, uint64_t term, void *payload,
     p->pending[p->n_pending].size = size;
     p->n_pending++;
     p->pending_bytes += size;
+    p->growth += growth;
     return 0;
 }
 
@@ -149,10 +181,21 @@ void proposals_committed(struct replica *r, uint32_t size)
         p->uncommitted_bytes >= size ? p->uncommitted_bytes - size : 0;
 }
 
+void proposals_applied(struct replica *r, uint64_t term,
+                       const struct proposal *p)
+{
+    uint64_t *sum = &r->proposals.growth;
+    if (*sum > 0 && term == raft_current_term(&r->raft)) {
+        uint64_t growth = proposal_growth(p);
+        *sum -= growth < *sum ? growth : *sum;
+    }
+}
+
 void proposals_reset(struct replica *r)
 {
     drop_pending(&r->proposals);
     r->proposals.uncommitted_bytes = 0;
+    r->proposals.growth = 0;
 }
 
 void proposals_report_room(struct replica *r)

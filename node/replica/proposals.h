@@ -11,6 +11,7 @@
 #include <stdint.h>
 
 struct replica;
+struct proposal;
 
 struct pending_proposal {
     void *block;
@@ -23,7 +24,8 @@ struct proposals {
     uint64_t pending_bytes;
     uint64_t pending_since_ms; /* of the first one */
     uint64_t uncommitted_bytes;
-    bool refused; /* since events.room */
+    uint64_t growth; /* proposal_growth of those that are not applied */
+    bool refused;    /* since events.room */
 };
 
 /* Submit what is pending, if a batch is due or `force`. */
@@ -31,6 +33,9 @@ void proposals_submit(struct replica *r, bool force);
 uint64_t proposals_deadline_ms(const struct replica *r);
 /* An entry of `size` bytes is committed. */
 void proposals_committed(struct replica *r, uint32_t size);
+/* A command of this term is applied. */
+void proposals_applied(struct replica *r, uint64_t term,
+                       const struct proposal *p);
 /* Role or term has changed: drop what is pending. The service learns it from
  * the next leader's first entry, which has a higher term. */
 void proposals_reset(struct replica *r);

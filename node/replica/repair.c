@@ -23,6 +23,8 @@
 
 #include "util/file.h"
 
+enum { CHECK_BYTES = 1024 * 1024 }; /* in each tick */
+
 static const char damaged[] = "damaged";
 static const char contradicted[] = "contradicted";
 static const char rebuild_mark[] = "REBUILD";
@@ -34,8 +36,11 @@ static bool can_repair(const struct replica *r, const struct replica_options *o)
     const struct loaded_entries *l = &r->loaded;
     const void *data = r->configurations.applied.block;
     size_t size = r->configurations.applied.size;
+    struct snapshot_manifest chain = {.n_files = 0};
     struct raft_configuration conf;
+    char dir[FILE_PATH_MAX];
     unsigned n_voters = 0, n_others = 0;
+    bool is_known;
 
     for (size_t i = 0; i < l->n; i++) {
         if (l->entries[i].type == RAFT_CHANGE) {
@@ -43,7 +48,15 @@ static bool can_repair(const struct replica *r, const struct replica_options *o)
             size = l->entries[i].buf.len;
         }
     }
-    if (data == NULL || wire_configuration_decode(data, size, &conf) != 0) {
+    if (data == NULL && file_path(dir, r->data_dir, "snapshots") == 0 &&
+        snapshot_manifest_read(dir, r->options.cluster_id, &chain, NULL) == 0) {
+        data = chain.configuration;
+        size = chain.configuration_size;
+    }
+    is_known =
+        data != NULL && wire_configuration_decode(data, size, &conf) == 0;
+    snapshot_manifest_clear(&chain);
+    if (!is_known) {
         return o->n_initial == 0 || o->n_initial > 2;
     }
     for (unsigned i = 0; i < conf.n; i++) {
@@ -145,6 +158,39 @@ int repair_requested(struct replica *r, struct err_info *info)
                                err_text(rv));
     }
     return rv;
+}
+
+/* ---- the periodic check ---- */
+
+static void check_done(void *ctx, int status, uint64_t first,
+                       const struct raftlog_entry *entries, size_t n)
+{
+    struct replica *r = ctx;
+    (void)status; /* then n is 0, and the next tick continues */
+    (void)entries;
+    r->check.reading = false;
+    r->check.next = first + n;
+}
+
+/* Damage ends the process, so the check waits until the cluster can do without
+ * this node. */
+void repair_tick(struct replica *r)
+{
+    struct repair_check *c = &r->check;
+    uint64_t first = raftlog_first_index(r->log);
+
+    if (c->reading ||
+        2 * replica_n_voters_connected(r) <= replica_n_voters(r) + 2) {
+        return;
+    }
+    if (replica_now(r) >= c->due_ms) {
+        c->next = first;
+        c->last = c->due_ms == 0 ? 0 : raftlog_durable_index(r->log);
+        c->due_ms = replica_now(r) + SNAPSHOTS_CHECK_MS;
+    }
+    first = c->next > first ? c->next : first;
+    c->reading = first <= c->last &&
+                 raftlog_check(r->log, first, CHECK_BYTES, check_done, r) == 0;
 }
 
 /* ---- the end --------------------------------------------------------------*/

@@ -374,7 +374,12 @@ struct store *replica_store(struct replica *r)
 
 bool replica_is_applying(const struct replica *r)
 {
-    return r->apply.partial.active;
+    return r->apply.partial.active || r->install.loading;
+}
+
+bool replica_is_loading(const struct replica *r)
+{
+    return r->install.loading;
 }
 
 const char *replica_role_name(enum replica_role role)

@@ -183,6 +183,10 @@ struct store *replica_store(struct replica *r);
 /* Whether a long transaction is being applied: the store has only a part of its
  * changes, so nothing may depend on its contents. */
 bool replica_is_applying(const struct replica *r);
+/* Whether it is applying a snapshot, which can take long. The store has only
+ * the users.
+ */
+bool replica_is_loading(const struct replica *r);
 
 struct replica_status {
     uint64_t id;

@@ -51,6 +51,13 @@ struct loaded_entries {
     struct raft_entry *entries; /* on libraft's heap */
 };
 
+/* The periodic check of the log. */
+struct repair_check {
+    uint64_t due_ms;     /* 0: not planned yet */
+    uint64_t next, last; /* entries that are left */
+    bool reading;
+};
+
 struct replica {
     struct raft raft; /* changed by raft_step only */
     struct raftlog *log;
@@ -80,6 +87,7 @@ struct replica {
     struct leader_loss loss;
     struct voting voting;
     struct install install;
+    struct repair_check check;
     struct lag lag;
 };
 
@@ -111,6 +119,8 @@ int repair_log(struct replica *r, const struct replica_options *o,
 void repair_request(struct replica *r);
 /* Do so if the last process has requested it. */
 int repair_requested(struct replica *r, struct err_info *info);
+/* Read a part of the log if its check is due. Damage is fatal. */
+void repair_tick(struct replica *r);
 /* The node has everything again: delete the damaged files. */
 void repair_done(struct replica *r);
 

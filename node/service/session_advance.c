@@ -352,12 +352,22 @@ static bool makes_output(const struct request *r)
                : r->kind != REQUEST_WRITE && r->state == REQUEST_WAITING;
 }
 
+/* PING and INFO do not wait while a snapshot is loaded: health checks would end
+ * the node. */
+static bool passes_snapshot(const struct request *r)
+{
+    const struct replica *replica = r->service->replica;
+    return r->kind == REQUEST_LOCAL && replica != NULL &&
+           replica_is_loading(replica) &&
+           buffer_size(&r->session->output) < SESSION_OUTPUT_BYTES;
+}
+
 bool session_emit_first(struct session *session)
 {
     struct service *s = session->service;
     struct request *r = session->first;
     size_t from = buffer_size(&session->output);
-    if (makes_output(r) && !session_has_room(session)) {
+    if (makes_output(r) && !passes_snapshot(r) && !session_has_room(session)) {
         request_untime(r); /* the client is slow, not the cluster */
         return false;
     }

@@ -1,21 +1,30 @@
-/* Damage to snapshot files that is found while the node runs: by a merge, or by
- * a peer that has received them. The node has the state in memory, so it writes
- * a new base. */
+/* Finds damage to snapshot files while the node runs. The chain is read and its
+ * state hash compared every SNAPSHOTS_CHECK_MS, one step in each tick, and at
+ * once when a peer could not use it. The node has the state in memory, so it
+ * repairs damage by a new base. */
 #include "node/snapshots/private.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "util/file.h"
-
 struct check {
     struct snapshots *owner; /* NULL: aborted, the job's done frees */
-    struct snapshot_file file;
-    uint8_t cluster_id[SNAPSHOT_CLUSTER_ID_SIZE];
+    bool working;            /* a pool thread has the fields from chain on */
+    bool urgent;             /* a peer waits */
+    struct snapshot_manifest chain;
     char *dir;
-    int status;
+    struct restore_progress progress;
+    int status; /* 1: not complete */
     struct err_info info;
 };
+
+static void check_free(struct check *c)
+{
+    snapshot_merge_close(c->progress.source);
+    snapshot_manifest_clear(&c->chain);
+    free(c->dir);
+    free(c);
+}
 
 void check_failed(struct snapshots *s, const struct err_info *info)
 {
@@ -28,54 +37,104 @@ void check_failed(struct snapshots *s, const struct err_info *info)
 static void work(void *arg)
 {
     struct check *c = arg;
-    char path[FILE_PATH_MAX];
-    c->status = file_path(path, c->dir, c->file.name);
-    if (c->status == 0) {
-        c->status =
-            snapshot_file_verify(path, &c->file, c->cluster_id, &c->info);
-    }
+    c->status = restore_check_step(&c->progress, c->dir, &c->chain, &c->info);
 }
 
 static void done(void *arg)
 {
     struct check *c = arg;
-    struct snapshots *s = c->owner;
-    if (s != NULL) {
-        s->check = NULL;
-        /* Unless it has been replaced since. */
-        if (c->status == ERR_CORRUPT &&
-            snapshot_manifest_find(&s->chain, c->file.id) != NULL) {
-            check_failed(s, &c->info);
-        }
+    c->working = false;
+    if (c->owner == NULL) {
+        check_free(c);
+    } else if (c->urgent) {
+        check_tick(c->owner);
     }
-    free(c->dir);
-    free(c);
+}
+
+static void begin(struct snapshots *s)
+{
+    struct check *c;
+
+    if (s->check != NULL || s->damaged || s->chain.n_files == 0 ||
+        (c = calloc(1, sizeof *c)) == NULL) {
+        return;
+    }
+    c->dir = strdup(s->dir);
+    if (c->dir == NULL || snapshot_manifest_copy(&c->chain, &s->chain) != 0) {
+        check_free(c);
+        return;
+    }
+    c->owner = s;
+    c->status = 1;
+    s->check = c;
 }
 
 void check_start(struct snapshots *s, const uint8_t id[SNAPSHOT_ID_SIZE])
 {
-    const struct snapshot_file *file = snapshot_manifest_find(&s->chain, id);
-    struct check *c;
+    if (snapshot_manifest_find(&s->chain, id) != NULL) {
+        begin(s);
+        if (s->check != NULL) {
+            s->check->urgent = true;
+        }
+    }
+}
 
-    if (file == NULL || s->check != NULL || s->damaged) {
+static bool is_in_chain(const struct snapshots *s,
+                        const struct snapshot_file *file)
+{
+    return snapshot_manifest_find(&s->chain, file->id) != NULL;
+}
+
+/* An error counts only if no file was replaced, or is about to be. */
+static void finish(struct snapshots *s, const struct check *c)
+{
+    bool damaged = c->status == ERR_CORRUPT || c->status == ERR_VERSION ||
+                   c->status == ERR_NOTFOUND || c->status == ERR_IO;
+
+    if (s->snapshotter != NULL || merger_is_adopting(s) ||
+        fetch_is_installing(s)) {
         return;
     }
-    c = calloc(1, sizeof *c);
-    if (c == NULL || (c->dir = strdup(s->dir)) == NULL) {
-        free(c);
+    for (unsigned i = 0; i < c->chain.n_files; i++) {
+        damaged &= is_in_chain(s, &c->chain.files[i]);
+    }
+    if (damaged) {
+        check_failed(s, &c->info);
+    }
+    check_abort(s);
+}
+
+void check_tick(struct snapshots *s)
+{
+    struct check *c = s->check;
+
+    if (snapshots_now_ms(s) - s->checked_ms >= SNAPSHOTS_CHECK_MS) {
+        s->checked_ms = snapshots_now_ms(s);
+        begin(s);
+    }
+    if (c == NULL || c->working) {
         return;
     }
-    c->owner = s;
-    c->file = *file;
-    memcpy(c->cluster_id, s->chain.cluster_id, sizeof c->cluster_id);
-    s->check = c;
-    s->io.work(s->io.ctx, work, done, c);
+    if (!is_in_chain(s, &c->chain.files[0])) {
+        check_abort(s); /* open files would keep their space */
+    } else if (c->status == 1) {
+        c->working = true;
+        s->io.work(s->io.ctx, work, done, c);
+    } else {
+        finish(s, c);
+    }
 }
 
 void check_abort(struct snapshots *s)
 {
-    if (s->check != NULL) {
-        s->check->owner = NULL;
-        s->check = NULL;
+    struct check *c = s->check;
+
+    if (c == NULL) {
+        return;
+    }
+    s->check = NULL;
+    c->owner = NULL;
+    if (!c->working) {
+        check_free(c);
     }
 }

@@ -2,8 +2,10 @@
  *
  * Happy path: the leader offers its manifest; the missing files are requested
  * in a window of chunks and written to incoming/; a pool thread verifies them
- * and loads a new store; only then is the offer passed to Raft; if Raft accepts
- * it, a pool thread adopts the chain, and the node continues from there.
+ * and their state hash; only then is the offer passed to Raft. If Raft accepts
+ * it, a pool thread adopts the chain and applies the deltas after the applied
+ * index to the store of the node. If that is older than the base, it is freed
+ * first: the data are never in memory twice.
  *
  * If the deltas of the leader reach back to the chain of this node, only these
  * are fetched, and they continue the chain that is here. In the same way they
@@ -21,14 +23,17 @@
  *   damaged or no space         the fetch ends, bad files are removed, and the
  *                               sender checks its own; the next offer retries
  *   no space to adopt           retried: Raft has dropped its log
- *   another error to adopt      fatal: the node restarts from its disk
+ *   another error from there on fatal: the node restarts from its disk
  *   crash after adopting        node/replica/load.c resets the log */
 #include "node/snapshots/private.h"
 
+#include <malloc.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "util/block.h"
+
+enum { TIMEOUT_MS_MAX = 16 * SNAPSHOT_FETCH_TIMEOUT_MS };
 
 struct chunk_in {
     struct chunk_in *next;
@@ -52,10 +57,14 @@ struct fetch {
     bool resumes;    /* wanted has files of that one, not of the offer */
     char *dir;
     unsigned n_requested; /* chunks on their way */
+    uint64_t asked_bytes; /* done_bytes when they have arrived */
+    bool flowing;         /* a chunk has arrived since the last timeout */
     uint64_t refused_by;  /* first node without the next file; 0: none */
     bool refused;         /* by the source: ask the next when all is written */
     uint64_t arrived_ms;  /* last progress */
     uint64_t asked_ms;    /* last repetition for lack of it */
+    uint64_t timeout_ms;  /* until the next one */
+    uint64_t done_bytes, total_bytes; /* of the receiver, after its last job */
     struct chunk_in *chunks, **chunks_tail;
     struct chunk_in *writing; /* list in the pool thread */
     bool working;
@@ -65,6 +74,7 @@ struct fetch {
     /* Installing. */
     bool accepted; /* by Raft, which waits for it */
     struct store *store;
+    unsigned n_applied; /* files whose changes the store had */
     struct snapshot_meta meta;
 };
 
@@ -98,14 +108,6 @@ static const struct snapshot_file *last_wanted(const struct fetch *f)
     return &f->wanted.files[f->wanted.n_files - 1];
 }
 
-/* Pool thread. */
-static void discard_work(void *arg)
-{
-    struct fetch *f = arg;
-    store_free(f->store);
-    f->store = NULL;
-}
-
 static void write_done(void *arg);
 
 /* End without installing. What has arrived stays in incoming/ for the next
@@ -118,10 +120,7 @@ static void fetch_end(struct snapshots *s, const char *reason)
                       reason);
     }
     f->ended = true;
-    if (!f->working && f->store != NULL) {
-        f->working = true;
-        s->io.work(s->io.ctx, discard_work, write_done, f);
-    } else if (!f->working) {
+    if (!f->working) {
         s->fetch = NULL;
         fetch_free(f);
     }
@@ -129,7 +128,9 @@ static void fetch_end(struct snapshots *s, const char *reason)
 
 /* ---- chunks ---- */
 
-/* Request the next ranges, up to the window. */
+/* Request the next ranges: one until the source answers, then up to the window.
+ * That begins at what is written, because chunks after a lost one are useless.
+ */
 static void request_chunks(struct snapshots *s)
 {
     struct fetch *f = s->fetch;
@@ -140,10 +141,16 @@ static void request_chunks(struct snapshots *s)
     }
     memset(&m, 0, sizeof m);
     m.type = WIRE_SNAPSHOT_FETCH;
-    while (f->n_requested < SNAPSHOT_WINDOW &&
+    if (f->asked_bytes < f->done_bytes) {
+        f->asked_bytes = f->done_bytes;
+    }
+    while (f->n_requested < (f->flowing ? SNAPSHOT_WINDOW : 1) &&
+           f->asked_bytes - f->done_bytes <
+               2 * SNAPSHOT_WINDOW * SNAPSHOT_CHUNK_BYTES &&
            snapshot_receiver_next(f->receiver, SNAPSHOT_CHUNK_BYTES,
                                   &m.as.snapshot.range)) {
         f->n_requested++;
+        f->asked_bytes += m.as.snapshot.range.size;
         wire_encode(&m, &frame);
         s->node.send(s->node.ctx, f->source, &frame);
     }
@@ -173,8 +180,8 @@ static void resume_last(struct fetch *f)
     snapshot_manifest_clear(&last);
 }
 
-/* Pool thread: open the receiver, write what has arrived, verify and load it
- * when it is complete. */
+/* Pool thread: open the receiver, write what has arrived, verify it when it is
+ * complete. */
 static void write_work(void *arg)
 {
     struct fetch *f = arg;
@@ -198,8 +205,7 @@ static void write_work(void *arg)
         f->verified = f->status == 0;
     }
     if (f->verified) {
-        f->status =
-            restore_chain(f->dir, &f->wanted, &f->store, &f->meta, &f->info);
+        f->status = restore_check(f->dir, &f->wanted, &f->info);
     }
 }
 
@@ -229,6 +235,7 @@ static void fetch_everything(struct snapshots *s)
     f->resumes = false;
     f->refused_by = 0;
     f->n_requested = 0;
+    f->asked_bytes = 0;
     f->present.n_files = 0;
     snapshot_receiver_close(f->receiver);
     f->receiver = NULL;
@@ -240,6 +247,8 @@ static void fetch_everything(struct snapshots *s)
 static void ask_again(struct snapshots *s)
 {
     s->fetch->n_requested = 0;
+    s->fetch->asked_bytes = 0;
+    s->fetch->flowing = false;
     snapshot_receiver_retry(s->fetch->receiver);
     request_chunks(s);
 }
@@ -255,11 +264,9 @@ static void ask_next(struct snapshots *s)
  * then a node that has it may return. */
 static bool is_worth_waiting(const struct snapshots *s)
 {
-    uint64_t done, total;
-    snapshot_receiver_progress(s->fetch->receiver, &done, &total);
     return (snapshots_now_ms(s) - s->fetch->arrived_ms) *
                (s->options->snapshot_rate_bytes / 1024) / 1000 <
-           done / 1024;
+           s->fetch->done_bytes / 1024;
 }
 
 /* The source does not have the next file. */
@@ -287,7 +294,8 @@ static void source_refused(struct snapshots *s)
 }
 
 /* The sender may have read what it sent from a damaged file: the first one that
- * is missing again. */
+ * is missing again. If none is, its files give another state than they record.
+ */
 static void report_damage(struct snapshots *s)
 {
     struct wire_message m;
@@ -295,10 +303,22 @@ static void report_damage(struct snapshots *s)
     memset(&m, 0, sizeof m);
     m.type = WIRE_SNAPSHOT_CHUNK;
     m.as.snapshot.status = ERR_CORRUPT;
-    if (snapshot_receiver_next(s->fetch->receiver, 1, &m.as.snapshot.range)) {
-        wire_encode(&m, &frame);
-        s->node.send(s->node.ctx, s->fetch->source, &frame);
+    if (!snapshot_receiver_next(s->fetch->receiver, 1, &m.as.snapshot.range)) {
+        memcpy(m.as.snapshot.range.id, last_wanted(s->fetch)->id,
+               SNAPSHOT_ID_SIZE);
+        m.as.snapshot.range.size = 1;
     }
+    wire_encode(&m, &frame);
+    s->node.send(s->node.ctx, s->fetch->source, &frame);
+}
+
+/* Whether the fault may be in files that were here before the offer. */
+static bool doubts_own_files(const struct fetch *f)
+{
+    return (f->status == ERR_CORRUPT || f->status == ERR_NOTFOUND) &&
+           f->verified && f->offer.n_files > 0 &&
+           (f->resumes ||
+            snapshot_manifest_find(&f->present, f->wanted.files[0].id) != NULL);
 }
 
 static void write_done(void *arg)
@@ -306,15 +326,17 @@ static void write_done(void *arg)
     struct fetch *f = arg;
     struct snapshots *s = f->owner;
     f->working = false;
-    if (s != NULL && f->status == ERR_CORRUPT && f->receiver != NULL &&
-        !f->verified && !f->ended) {
-        report_damage(s);
+    if (f->receiver != NULL) {
+        snapshot_receiver_progress(f->receiver, &f->done_bytes,
+                                   &f->total_bytes);
     }
     if (s == NULL) {
         fetch_free(f);
-    } else if (f->status == ERR_CORRUPT && f->verified &&
-               (f->extends || f->resumes) && !f->ended) {
+    } else if (doubts_own_files(f) && !f->ended) {
         fetch_everything(s);
+    } else if (f->status == ERR_CORRUPT && f->receiver != NULL && !f->ended) {
+        report_damage(s);
+        fetch_end(s, f->info.message);
     } else if (f->status != 0 || f->ended) {
         fetch_end(s, f->info.message);
     } else if (f->verified) {
@@ -329,6 +351,17 @@ static void write_done(void *arg)
     }
 }
 
+/* On a slow link, repeated requests would fill it with copies: wait twice as
+ * long as this chunk has taken. */
+static void chunk_arrived(struct fetch *f, uint64_t now_ms)
+{
+    uint64_t ms = 2 * (now_ms - f->arrived_ms);
+    ms = ms > SNAPSHOT_FETCH_TIMEOUT_MS ? ms : SNAPSHOT_FETCH_TIMEOUT_MS;
+    f->timeout_ms = ms < TIMEOUT_MS_MAX ? ms : TIMEOUT_MS_MAX;
+    f->arrived_ms = now_ms;
+    f->flowing = true;
+}
+
 void fetch_chunk(struct snapshots *s, const struct wire_message *m, void *block)
 {
     struct fetch *f = s->fetch;
@@ -338,7 +371,8 @@ void fetch_chunk(struct snapshots *s, const struct wire_message *m, void *block)
         check_start(s, m->as.snapshot.range.id); /* it has got it from here */
         return;
     }
-    if (f == NULL || f->ended || m->from != f->source || f->n_requested == 0 ||
+    if (f == NULL || f->ended || f->n_requested == 0 ||
+        (m->from != f->source && m->as.snapshot.status != 0) ||
         (!f->working && f->verified) ||
         snapshot_manifest_find(&f->wanted, m->as.snapshot.range.id) == NULL) {
         return; /* late, after a timeout or of an earlier fetch */
@@ -357,7 +391,8 @@ void fetch_chunk(struct snapshots *s, const struct wire_message *m, void *block)
     }
     f->n_requested--;
     f->refused_by = 0;
-    f->arrived_ms = snapshots_now_ms(s);
+    f->source = m->from; /* a slow one was taken for lost */
+    chunk_arrived(f, snapshots_now_ms(s));
     chunk->range = m->as.snapshot.range;
     chunk->block = block_ref(block);
     chunk->data = m->as.snapshot.body.data;
@@ -371,11 +406,8 @@ void fetch_chunk(struct snapshots *s, const struct wire_message *m, void *block)
 void fetch_progress(const struct snapshots *s, uint64_t *done, uint64_t *total)
 {
     const struct fetch *f = s->fetch;
-    *done = 0;
-    *total = 0;
-    if (f != NULL && !f->working && f->receiver != NULL) {
-        snapshot_receiver_progress(f->receiver, done, total);
-    }
+    *done = f != NULL ? f->done_bytes : 0;
+    *total = f != NULL ? f->total_bytes : 0;
 }
 
 /* ---- offers ---- */
@@ -385,7 +417,7 @@ static bool keep_fetching(struct snapshots *s, const struct wire_message *m)
 {
     struct fetch *f = s->fetch;
     uint64_t idle_ms = snapshots_now_ms(s) - f->arrived_ms;
-    if (f->working || f->verified || idle_ms < 2 * SNAPSHOT_FETCH_TIMEOUT_MS ||
+    if (f->working || f->verified || idle_ms < 2 * f->timeout_ms ||
         is_worth_waiting(s)) {
         return true;
     }
@@ -439,6 +471,7 @@ static void fetch_start(struct snapshots *s, const struct wire_message *m,
     f->source = m->from;
     f->chunks_tail = &f->chunks;
     f->arrived_ms = snapshots_now_ms(s);
+    f->timeout_ms = SNAPSHOT_FETCH_TIMEOUT_MS;
     f->dir = strdup(s->dir);
     if (f->dir == NULL || snapshot_manifest_copy(&f->present, &s->chain) != 0 ||
         snapshot_manifest_extend(&f->present, manifest, &f->wanted) != 0) {
@@ -474,12 +507,6 @@ bool fetch_offered(struct snapshots *s, const struct wire_message *m)
         (!is_known && s->fetch != NULL && keep_fetching(s, m))) {
         return true;
     }
-    /* Raft would install an old snapshot whose last entry differs from the one
-     * here. */
-    if (is_known && offer->last_index > s->index &&
-        raftlog_term(s->log, offer->last_index) != offer->last_term) {
-        return true;
-    }
     memset(&manifest, 0, sizeof manifest);
     if (snapshot_manifest_decode(m->manifest.data, m->manifest.size, &manifest,
                                  NULL) != 0 ||
@@ -511,6 +538,23 @@ static void install_work(void *arg)
                                      &f->info);
 }
 
+/* Pool thread. */
+static void load_work(void *arg)
+{
+    struct fetch *f = arg;
+    if (f->n_applied > 0 &&
+        restore_files(f->dir, &f->wanted, f->n_applied, f->wanted.n_files,
+                      f->store, &f->meta, &f->info) == 0) {
+        return;
+    }
+    f->n_applied = 0;
+    store_free(f->store);
+    f->store = NULL;
+    (void)malloc_trim(0); /* this thread allocates from another arena */
+    f->status =
+        restore_chain(f->dir, &f->wanted, &f->store, &f->meta, &f->info);
+}
+
 static void install_done(void *arg);
 
 static void install_start(struct snapshots *s)
@@ -521,12 +565,31 @@ static void install_start(struct snapshots *s)
     s->io.work(s->io.ctx, install_work, install_done, f);
 }
 
+static int load_start(struct snapshots *s, struct fetch *f)
+{
+    uint64_t applied = snapshots_view(s).applied_index;
+    f->store = s->node.take_store(s->node.ctx);
+    if (f->store == NULL) {
+        return err_set(&f->info, ERR_NOMEM, "no memory for a store");
+    }
+    while (f->wanted.files[f->n_applied].to <= applied) {
+        f->n_applied++;
+    }
+    f->working = true;
+    s->io.work(s->io.ctx, load_work, install_done, f);
+    return 0;
+}
+
 /* The chain is on disk and its state in memory. */
 static void install_finish(struct snapshots *s, struct fetch *f)
 {
     struct store *store = f->store;
     struct raftlog_stats log;
     f->store = NULL;
+    node_io_event(&s->io, EVENT_INFO,
+                  "snapshot_loaded files=%u skipped=%u fetched_bytes=%llu",
+                  f->wanted.n_files - f->n_applied, f->n_applied,
+                  (unsigned long long)f->total_bytes);
     merger_abort(s); /* its files are gone */
     raftlog_get_stats(s->log, &log);
     snapshots_set_chain(s, &f->wanted, f->meta.clock_ms, log.written_bytes);
@@ -551,6 +614,13 @@ static void install_done(void *arg)
                       "snapshot_install_delayed error=\"%s\"", f->info.message);
         f->arrived_ms = snapshots_now_ms(s);
         return;
+    }
+    if (f->status == 0 && f->store == NULL) {
+        int rv = load_start(s, f);
+        if (rv == 0) {
+            return;
+        }
+        f->status = rv;
     }
     s->fetch = NULL;
     if (f->status != 0) {
@@ -614,8 +684,8 @@ void fetch_tick(struct snapshots *s)
     if (f == NULL || f->working) {
         return;
     }
-    is_late = snapshots_now_ms(s) - f->asked_ms >= SNAPSHOT_FETCH_TIMEOUT_MS &&
-              snapshots_now_ms(s) - f->arrived_ms >= SNAPSHOT_FETCH_TIMEOUT_MS;
+    is_late = snapshots_now_ms(s) - f->asked_ms >= f->timeout_ms &&
+              snapshots_now_ms(s) - f->arrived_ms >= f->timeout_ms;
     if (f->accepted) {
         if (is_late) {
             install_start(s);

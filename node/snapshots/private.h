@@ -82,6 +82,7 @@ struct snapshots {
     uint64_t slice_us_max;           /* snapshotter.c */
     struct fetch *fetch;             /* fetch.c; NULL: fetching none */
     struct check *check;             /* check.c; NULL: checking none */
+    uint64_t checked_ms;             /* check.c: when the last one was due */
     struct backups backups;
 };
 
@@ -165,11 +166,12 @@ void serve_tick(struct snapshots *s);
 void serve_close(struct snapshots *s);
 
 /* ---- check.c ---- */
-/* A peer has received damaged bytes of a file: read it here. */
+/* A peer could not use this file: check the chain, if it has the file. */
 void check_start(struct snapshots *s, const uint8_t id[SNAPSHOT_ID_SIZE]);
 /* A file of the chain is damaged. Its state is in memory: the next snapshot is
  * a base, as soon as possible. */
 void check_failed(struct snapshots *s, const struct err_info *info);
+void check_tick(struct snapshots *s);
 void check_abort(struct snapshots *s);
 
 /* ---- fetch.c ---- */

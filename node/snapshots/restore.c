@@ -1,5 +1,3 @@
-/* Loads a snapshot chain into a store and checks the hash of the state after
- * each file. */
 #include "node/snapshots/private.h"
 
 #include <limits.h>
@@ -11,7 +9,9 @@
 
 enum {
     RECORD_OVERHEAD = 48, /* of an item and its place in the tree */
-    SMALL_BYTES = 4 * 1024 * 1024
+    SMALL_BYTES = 4 * 1024 * 1024,
+    STEP_BYTES = 2 * 1024 * 1024,
+    LARGE_BYTES = 4096
 };
 
 static int load_file(struct snapshot_reader *reader, struct store *store,
@@ -25,6 +25,9 @@ static int load_file(struct snapshot_reader *reader, struct store *store,
         if (allocated >= MEMORY_AHEAD_BYTES) {
             memory_allocate_ahead();
             allocated = 0;
+        }
+        if (record.value.size >= LARGE_BYTES) {
+            (void)store_reclaim(store, SIZE_MAX); /* the last one replaced */
         }
         allocated += record.key.size + record.value.size + RECORD_OVERHEAD;
         if (record.kind == SNAPSHOT_KEY) {
@@ -49,7 +52,6 @@ static int restore_file(const char *dir, const struct snapshot_file *file,
                         struct err_info *info)
 {
     struct snapshot_reader *reader;
-    struct checksum128 hash;
     char path[PATH_MAX];
     int rv = snapshot_file_find(dir, file, path);
     if (rv != 0) {
@@ -62,14 +64,37 @@ static int restore_file(const char *dir, const struct snapshot_file *file,
         *meta = *snapshot_reader_meta(reader);
         snapshot_reader_close(reader);
     }
-    hash = store_hash(store);
-    if (rv == 0 && (hash.low != file->state_hash.low ||
-                    hash.high != file->state_hash.high)) {
-        rv = err_set(info, ERR_CORRUPT,
-                     "%s: the loaded state has another hash than the file "
-                     "records",
-                     path);
+    return rv;
+}
+
+static int compare(const char *dir, const struct snapshot_file *file,
+                   struct checksum128 hash, struct err_info *info)
+{
+    if (hash.low == file->state_hash.low &&
+        hash.high == file->state_hash.high) {
+        return 0;
     }
+    return err_set(
+        info, ERR_CORRUPT,
+        "%s/%s: the loaded state has another hash than the file records", dir,
+        file->name);
+}
+
+int restore_files(const char *dir, const struct snapshot_manifest *chain,
+                  unsigned first, unsigned end, struct store *store,
+                  struct snapshot_meta *meta, struct err_info *info)
+{
+    int rv = 0;
+    for (unsigned i = first; i < end && rv == 0; i++) {
+        rv = restore_file(dir, &chain->files[i], store, meta, info);
+    }
+    if (rv == 0 && end > 0) {
+        rv = compare(dir, &chain->files[end - 1], store_hash(store), info);
+    }
+    store_set_saved(store);
+    meta->configuration = chain->configuration;
+    meta->configuration_size = chain->configuration_size;
+    meta->configuration_index = chain->configuration_index;
     return rv;
 }
 
@@ -82,17 +107,50 @@ int restore_chain(const char *dir, const struct snapshot_manifest *chain,
     if (rv != 0) {
         return err_set(info, rv, "no memory for a store");
     }
-    for (unsigned i = 0; i < chain->n_files && rv == 0; i++) {
-        rv = restore_file(dir, &chain->files[i], store, meta, info);
-    }
+    rv = restore_files(dir, chain, 0, chain->n_files, store, meta, info);
     if (rv != 0) {
         store_free(store);
         return rv;
     }
-    store_set_saved(store);
-    meta->configuration = chain->configuration;
-    meta->configuration_size = chain->configuration_size;
-    meta->configuration_index = chain->configuration_index;
     *out = store;
     return 0;
+}
+
+int restore_check_step(struct restore_progress *p, const char *dir,
+                       const struct snapshot_manifest *chain,
+                       struct err_info *info)
+{
+    struct snapshot_record r;
+    uint64_t bytes = 0;
+    int rv = p->source != NULL
+                 ? 0
+                 : snapshot_merge_open(dir, chain, 0, chain->n_files,
+                                       &p->source, info);
+    if (rv != 0) {
+        return rv;
+    }
+    while (bytes < STEP_BYTES &&
+           (rv = snapshot_merge_next(p->source, &r, info)) == 1) {
+        bytes += r.key.size + r.value.size + RECORD_OVERHEAD;
+        if (r.kind == SNAPSHOT_KEY &&
+            store_digest_add(&p->digest, r.db, r.key, r.value, r.type,
+                             r.expire_ms) != 0) {
+            return err_set(info, ERR_NOMEM, "no memory to check a snapshot");
+        }
+    }
+    return rv != 0 ? rv
+                   : compare(dir, &chain->files[chain->n_files - 1],
+                             store_digest_hash(&p->digest), info);
+}
+
+int restore_check(const char *dir, const struct snapshot_manifest *chain,
+                  struct err_info *info)
+{
+    struct restore_progress p = {0};
+    int rv;
+    do {
+        rv = restore_check_step(&p, dir, chain, info);
+    } while (rv == 1);
+    snapshot_merge_close(p.source);
+    return rv;
 }

@@ -7,12 +7,33 @@
 #include "snapshot/snapshot.h"
 #include "util/err.h"
 
-/* Load a chain into a new store and check the hash of the state after each
- * file. Blocking: start-up or pool thread. meta is of the last file; its
- * configuration is the chain's. The caller frees *out. Errors: those of
- * snapshot_reader_open; ERR_CORRUPT another hash; ERR_NOMEM. */
+/* All functions block: start-up or pool thread. Errors: those of
+ * snapshot_reader_open; ERR_CORRUPT the state has another hash than the last
+ * file records; ERR_NOMEM. */
+
+/* Load a chain into a new store, which the caller frees. meta is of the last
+ * file; its configuration is the chain's. */
 int restore_chain(const char *dir, const struct snapshot_manifest *chain,
                   struct store **out, struct snapshot_meta *meta,
                   struct err_info *info);
+/* The same for the files first..end-1, into a store whose state is in the range
+ * of the first. After an error the store can only be freed. */
+int restore_files(const char *dir, const struct snapshot_manifest *chain,
+                  unsigned first, unsigned end, struct store *store,
+                  struct snapshot_meta *meta, struct err_info *info);
+
+/* Find out whether a chain with at least one file can be loaded, in the memory
+ * of one block of each. */
+int restore_check(const char *dir, const struct snapshot_manifest *chain,
+                  struct err_info *info);
+/* The same in steps of a few MiB: returns 1 until it is complete. Begin with
+ * zeroes, and close `source` at the end. */
+struct restore_progress {
+    struct snapshot_merge *source;
+    struct store_digest digest;
+};
+int restore_check_step(struct restore_progress *p, const char *dir,
+                       const struct snapshot_manifest *chain,
+                       struct err_info *info);
 
 #endif

@@ -265,7 +265,7 @@ static void chunk_done(void *arg)
         struct serve_peer *peer = find_peer(s, job->to);
         peer->chunks = job->next;
         peer->n_chunks--;
-        if (job->status == ERR_CORRUPT) {
+        if (job->status != 0) {
             check_start(s, job->range.id);
         }
         chunk_send(s, job);
@@ -290,10 +290,10 @@ static void chunk_queue(struct snapshots *s, struct serve_peer *peer,
 static bool is_last_chunk(const struct snapshots *s,
                           const struct snapshot_range *range)
 {
-    const struct snapshot_file *last = &s->chain.files[s->chain.n_files - 1];
-    return s->chain.n_files > 0 &&
-           memcmp(range->id, last->id, SNAPSHOT_ID_SIZE) == 0 &&
-           range->offset + range->size == last->size;
+    const struct snapshot_file *file =
+        snapshot_manifest_find(&s->chain, range->id);
+    return file != NULL && file->to == s->index &&
+           range->offset + range->size == file->size;
 }
 
 void serve_request(struct snapshots *s, const struct wire_message *m)

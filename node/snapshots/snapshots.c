@@ -62,6 +62,7 @@ void snapshots_start(struct snapshots *s, struct raftlog *log,
                      uint64_t uncovered_bytes)
 {
     s->log = log;
+    s->checked_ms = snapshots_now_ms(s);
     s->log_written = 0 - uncovered_bytes; /* unsigned: differences are right */
     compaction_reset(&s->compaction);
 }
@@ -99,6 +100,7 @@ bool snapshots_receive(struct snapshots *s, const struct wire_message *m,
 void snapshots_tick(struct snapshots *s)
 {
     snapshotter_tick(s);
+    check_tick(s);
     /* Before the next snapshot, which it may have to wait for. */
     merger_tick(s);
     retention_tick(s);

@@ -31,6 +31,9 @@
 
 struct snapshots;
 
+/* How often a running node reads its files to find damage. */
+enum { SNAPSHOTS_CHECK_MS = 6 * 3600 * 1000 };
+
 struct snapshots_options {
     uint64_t segment_bytes;       /* of the log */
     uint64_t inflight_entries;    /* sent to a follower ahead of its answers */
@@ -76,6 +79,9 @@ struct snapshots_node {
      * waits for installed(). chain is borrowed. */
     bool (*offered)(void *ctx, uint64_t from, uint64_t term,
                     const struct snapshot_manifest *chain);
+    /* An accepted snapshot is on disk: give up the store, which the caller then
+     * owns, and read nothing until installed(). NULL: out of memory. */
+    struct store *(*take_store)(void *ctx);
     /* An accepted snapshot is on disk and loaded: continue from it. Takes
      * ownership of the store; meta is borrowed. */
     void (*installed)(void *ctx, struct store *store,

@@ -1,7 +1,7 @@
 /* The keys that were deleted since the last saved view, for a view of changes.
  *
- * Deletions that leave no difference are not recorded: of a key that was added
- * in the same epoch. If it had existed before, its first deletion was recorded.
+ * Also a key that was added in the same epoch is recorded: a delta is applied
+ * to any state within its range, on other nodes and in backups.
  *
  * The keys take a limited amount of memory. Beyond it, and when databases are
  * cleared or swapped, the changes are not known until the next complete view is
@@ -27,7 +27,7 @@ static void deleted_discard(struct store *s)
 
 void deleted_lose(struct store *s)
 {
-    s->known_epoch = s->epoch + EPOCH_STEP;
+    s->known_epoch = s->epoch + 1;
     deleted_discard(s);
 }
 
@@ -54,7 +54,7 @@ void deleted_add(struct store *s, struct store_db *db,
     static const struct bytes none = {NULL, 0};
     struct store_item *key;
 
-    if (s->epoch < s->known_epoch || item->epoch == s->epoch + EPOCH_ADDED) {
+    if (s->epoch < s->known_epoch) {
         return;
     }
     key =

@@ -6,11 +6,7 @@
 
 enum {
     INDEX_KEY_HEAD = 8,
-    STORE_OLD_MARKS = 4096, /* deleted marks that are remembered */
-    /* The epoch of an item is that of its last change, and one more if its key
-     * was added in that epoch. */
-    EPOCH_ADDED = 1,
-    EPOCH_STEP = 2
+    STORE_OLD_MARKS = 4096 /* deleted marks that are remembered */
 };
 
 /* A database. */
@@ -22,8 +18,8 @@ struct store_db {
     struct tree marks;       /* index of the marks (mark.c), by number */
     uint64_t data_bytes;     /* of keys and values */
     unsigned viewed_as;      /* its number when the view was opened */
-    /* An item without a value for each key that was deleted in this epoch, and
-     * existed at its start; it may exist again. */
+    /* An item without a value for each key that was deleted in this epoch; it
+     * may exist again. */
     struct tree deleted;
     /* The same of a view that was not saved: deleted.c adds them again. */
     struct tree unsaved;

@@ -21,7 +21,7 @@ int store_new(struct store **out)
     if (s == NULL) {
         return ERR_NOMEM;
     }
-    s->known_epoch = EPOCH_STEP;
+    s->known_epoch = 1;
     s->deleted_bytes_max = DELETED_BYTES_MAX;
     *out = s;
     return 0;
@@ -122,6 +122,7 @@ static uint64_t data_bytes(const struct store_item *item)
 void store_get_counts(const struct store *s, struct store_counts *out)
 {
     *out = s->counts;
+    out->deleted_bytes = s->deleted_bytes;
 }
 
 /* Add a difference, which may be negative, mod 2^64. */
@@ -148,13 +149,6 @@ static struct store_item *new_item(const struct store *s, struct bytes key,
                : store_item_new(key, value, type, expire_ms, epoch);
 }
 
-/* The epoch of an item that changes now. */
-static uint32_t changed_epoch(const struct store *s,
-                              const struct store_item *item)
-{
-    return item->epoch > s->epoch ? item->epoch : s->epoch;
-}
-
 /* Replace the value of an existing key, but not its entry in the expiry index.
  */
 static int replace_item(struct store *s, struct store_db *db,
@@ -170,13 +164,12 @@ static int replace_item(struct store *s, struct store_db *db,
     if (aside == NULL && !store_item_shared(old) &&
         (s->source == NULL || s->source == old) &&
         store_item_overwrite(old, value, type, expire_ms)) {
-        old->epoch = changed_epoch(s, old);
+        old->epoch = s->epoch;
         hash_subtract(&db->hash, old_hash);
         hash_add(&db->hash, store_item_hash(old));
         return 0;
     }
-    item = new_item(s, store_item_key(old), value, type, expire_ms,
-                    changed_epoch(s, old));
+    item = new_item(s, store_item_key(old), value, type, expire_ms, s->epoch);
     if (item == NULL) {
         return ERR_NOMEM;
     }
@@ -220,7 +213,7 @@ static int store_add(struct store *s, struct store_db *db, struct bytes key,
                      struct bytes value, uint8_t type, uint64_t expire_ms)
 {
     struct store_item *item =
-        new_item(s, key, value, type, expire_ms, s->epoch + EPOCH_ADDED);
+        new_item(s, key, value, type, expire_ms, s->epoch);
     int rc;
 
     if (item == NULL) {
@@ -314,7 +307,7 @@ int store_write(struct store *s, unsigned number, struct bytes key,
     if (rc != 0) {
         return rc;
     }
-    (*slot)->epoch = changed_epoch(s, *slot);
+    (*slot)->epoch = s->epoch;
     hash_subtract(&db->hash, old_hash);
     hash_add(&db->hash, store_item_hash(*slot));
     db->tree.n_bytes += store_item_bytes(*slot) - n_allocated;

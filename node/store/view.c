@@ -26,9 +26,9 @@ enum { VIEW_STEPS_MAX = 4096 };
 
 static void epoch_begin(struct store *s)
 {
-    /* Would take 2^31 snapshots in the lifetime of a process. */
-    assert(s->epoch < UINT32_MAX - 2 * EPOCH_STEP);
-    s->epoch += EPOCH_STEP;
+    /* Would take 2^32 snapshots in the lifetime of a process. */
+    assert(s->epoch < UINT32_MAX - 2);
+    s->epoch++;
 }
 
 static bool is_returning(const struct store *s)

@@ -4,7 +4,9 @@
  *
  * Processor time is measured, not time, because the machine may be busy. The
  * limits are far above what the commands need, and far below what a command
- * would take that copies its value each time in a MULTI. */
+ * would take that copies its value each time in a MULTI.
+ * On a quiet machine, LOOP_MS_MAX=50 in the environment also limits each
+ * iteration of the loop. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -122,6 +124,8 @@ static uint64_t cpu_ms(unsigned node)
 struct costs {
     uint64_t before[3], most;
     const char *most_of;
+    uint64_t loop_ms;
+    unsigned n_slow;
 };
 
 static void begin(struct costs *k)
@@ -129,6 +133,22 @@ static void begin(struct costs *k)
     restore_values();
     for (unsigned i = 0; i < cluster.n_nodes; i++) {
         k->before[i] = cpu_ms(i);
+    }
+}
+
+static void check_loop(struct costs *k, unsigned node, const char *name,
+                       const char *how)
+{
+    const char *limit = getenv("LOOP_MS_MAX");
+    uint64_t ms = cluster_info_u64(&cluster, node, "loop_stall_us_max") / 1000;
+    k->loop_ms = ms > k->loop_ms ? ms : k->loop_ms;
+    if (limit != NULL && ms > strtoull(limit, NULL, 10)) {
+        redisContext *c = cluster_connect(&cluster, node);
+        print_message("%s %s held node %u for %llu ms\n", name, how, node + 1,
+                      (unsigned long long)ms);
+        k->n_slow++;
+        freeReplyObject(cluster_ask(&cluster, c, "CONFIG RESETSTAT"));
+        redisFree(c);
     }
 }
 
@@ -140,6 +160,7 @@ static void end(struct costs *k, const char *name, const char *how)
             cluster_fail(&cluster, "%s %s took %llu ms of processor time", name,
                          how, (unsigned long long)ms);
         }
+        check_loop(k, i, name, how);
         if (ms > k->most) {
             k->most = ms;
             k->most_of = name;
@@ -187,8 +208,8 @@ static void run_bitop(struct costs *k)
 static void test_command_cost_is_limited(void **state)
 {
     char build[32] = "";
-    uint64_t term, peak = 0, stall = 0;
-    struct costs k = {{0}, 0, ""};
+    uint64_t term, peak = 0;
+    struct costs k = {.most_of = ""};
     redisReply *table;
     (void)state;
     (void)cluster_info(&cluster, 0, "build", build, sizeof build);
@@ -210,17 +231,16 @@ static void test_command_cost_is_limited(void **state)
     redisFree(client);
     for (unsigned i = 0; i < cluster.n_nodes; i++) {
         uint64_t rss = cluster_info_u64(&cluster, i, "used_memory_peak");
-        uint64_t us = cluster_info_u64(&cluster, i, "loop_stall_us_max");
         peak = rss > peak ? rss : peak;
-        stall = us > stall ? us : stall;
         assert_int_equal(cluster_info_u64(&cluster, i, "raft_term"), term);
     }
     print_message("           %zu commands: at most %llu ms of processor time "
                   "(%s), longest loop iteration %llu ms, peak %llu MiB\n",
                   table->elements, (unsigned long long)k.most, k.most_of,
-                  (unsigned long long)stall / 1000,
+                  (unsigned long long)k.loop_ms,
                   (unsigned long long)peak >> 20);
     assert_true(cpu_factor > 1 || peak <= RESIDENT_MAX);
+    assert_int_equal(k.n_slow, 0);
     freeReplyObject(table);
 }
 

@@ -44,6 +44,7 @@
     X(pause_leader)                                                            \
     X(node_busy)                                                               \
     X(disk_stall)                                                              \
+    X(memory_refused)                                                          \
     X(disk_full)                                                               \
     X(disk_full_refused)                                                       \
     X(disk_error)                                                              \

@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#include "node/replica/inspect.h"
+#include "node/replica/state.h"
 
 /* ---- random faults ---- */
 
@@ -30,6 +30,7 @@ enum fault_kind {
     FAULT_CORRUPTION,
     FAULT_MEMBER,
     FAULT_SYNC,
+    FAULT_MEMORY,
     FAULT_N
 };
 
@@ -161,6 +162,32 @@ static void room_due(void *ctx, uint64_t unused_a, uint64_t unused_b)
     (void)unused_b;
     sim_trace(n->sim, "n%u has free disk space", n->id);
     n->disk.capacity_bytes = UINT64_MAX / 2;
+}
+
+static void memory_due(void *ctx, uint64_t unused_a, uint64_t unused_b)
+{
+    struct sim_node *n = ctx;
+
+    (void)unused_a;
+    (void)unused_b;
+    if (n->up) {
+        n->replica->options.memory_max = 0;
+    }
+}
+
+/* A limit close to the size of the data, so that some writes pass. */
+static void fault_memory(struct sim *sim, struct sim_node *n)
+{
+    struct sim_random *random = &sim->faults.random;
+
+    if (n->up) {
+        sim_trace(sim, "n%u reaches its memory limit", n->id);
+        n->replica->options.memory_max =
+            store_memory(replica_store(n->replica)) +
+            sim_random_range(random, 1, 500);
+        sim_clock_after(&sim->clock, sim_random_delay(random, 100000, 3000000),
+                        memory_due, n, 0, 0);
+    }
 }
 
 static void fault_crash_all(struct sim *sim)
@@ -504,6 +531,9 @@ static void inject(struct sim *sim, enum fault_kind kind)
     case FAULT_SLOW_NET:
         fault_slow_net(sim);
         break;
+    case FAULT_MEMORY:
+        fault_memory(sim, n);
+        break;
     case FAULT_CLOCK:
         fault_clock(sim, n);
         break;
@@ -599,6 +629,7 @@ void sim_faults_stop(struct sim *sim)
         n->disk.fail_reads = 0;
         n->disk.write_us_max = 2000;
         n->disk.sync_us = 0;
+        memory_due(n, 0, 0);
         sim_node_unrot(n);
         sim_node_pause(n, false);
         if (!n->up) {

@@ -346,6 +346,9 @@ static void note_error(struct sim_client *c, const struct sim_op *op,
         sim_history_unknown(c);
         return;
     }
+    if (strncmp(c->last_error, "OOM", 3) == 0) {
+        COVER(memory_refused);
+    }
     if (strncmp(c->last_error, "CLUSTERDOWN", 11) == 0) {
         COVER(answer_clusterdown);
         c->saw_no_leader = true;

@@ -3,7 +3,7 @@
  *
  * damage NODE STEP: stop a node, damage one place of its log or its snapshots,
  * and start it again. It must get everything back from the others: never wrong
- * data, never a refusal. Damaged are one bit in each STEP-th sector, then the
+ * data, never a refusal. Damaged are one bit in each STEP-th byte, then its
  * whole sector; and each file is deleted.
  *
  * crash-each NODE FAILPOINT [power] [after]: start all nodes that are down, and
@@ -73,14 +73,14 @@ static bool is_repaired(struct sim *sim)
 static int try_damage(struct scenario *s, const struct attempt *a)
 {
     struct sim_node *n = a->node;
-    uint64_t sector = a->offset / SIM_SECTOR;
-    uint64_t at = a->offset + sector * 37 % SIM_SECTOR;
+    uint64_t at = a->offset;
+    uint64_t sector = at - at % SIM_SECTOR;
 
-    if (!sim_node_rot(n, a->path, at, (unsigned)sector % 8)) {
-        return 0; /* the end of a short file */
+    if (!sim_node_rot(n, a->path, at, (unsigned)(at % 8))) {
+        return 1;
     }
-    for (uint64_t i = a->offset;
-         a->damage == DAMAGED_SECTOR && i < a->offset + SIM_SECTOR; i++) {
+    for (uint64_t i = sector;
+         a->damage == DAMAGED_SECTOR && i < sector + SIM_SECTOR; i++) {
         if (i != at) {
             (void)sim_disk_flip_bit(&n->disk, a->path, i, (unsigned)(i % 8));
         }
@@ -122,7 +122,7 @@ void scenario_damage(struct scenario *s, unsigned n_words, char **w)
 {
     struct attempt a = {.node = scenario_node(s, w[1])};
     struct sim_disk *disk = &a.node->disk;
-    uint64_t step = SIM_SECTOR * scenario_number(s, w[2]);
+    uint64_t step = scenario_number(s, w[2]);
     unsigned n_tried = 0;
     uint64_t size;
 
@@ -139,8 +139,11 @@ void scenario_damage(struct scenario *s, unsigned n_words, char **w)
         size = used_bytes(a.node, a.path, size);
         for (; !s->failed && a.offset < size; a.offset += step) {
             damage_at(s, &a, DAMAGED_BIT);
-            damage_at(s, &a, DAMAGED_SECTOR);
-            n_tried += 2;
+            n_tried++;
+            if (a.offset % SIM_SECTOR < step) {
+                damage_at(s, &a, DAMAGED_SECTOR);
+                n_tried++;
+            }
         }
     }
     if (!s->failed) {

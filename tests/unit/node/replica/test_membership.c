@@ -290,6 +290,62 @@ static void test_membership_learner_is_promoted_under_writes(void **state)
     harness_close(&s);
 }
 
+static void test_membership_two_lost_voters_of_five_are_removed(void **state)
+{
+    struct err_info info;
+    (void)state;
+    harness_open(&s, 1, 5);
+    harness_campaign(&s);
+    for (int pre_vote = 1; pre_vote >= 0; pre_vote--) {
+        harness_vote(&s, 2, 2, pre_vote);
+        harness_vote(&s, 3, 2, pre_vote);
+        harness_settle(&s);
+    }
+    replica_peer(s.r, 4, false);
+    replica_peer(s.r, 5, false);
+    for (uint64_t id = 4; id <= 5; id++) {
+        ack_all();
+        assert_int_equal(replica_member_remove(s.r, id, &info), 0);
+    }
+    harness_close(&s);
+}
+
+/* Raft thesis, 4.1: with a change of the last leader, there could be two
+ * majorities. */
+static void test_membership_change_of_a_new_leader_is_rejected(void **state)
+{
+    struct err_info info;
+    (void)state;
+    harness_open(&s, 1, 3);
+    harness_elect(&s);
+    harness_ack(&s, 2, replica_term(s.r), 1);
+    harness_ack(&s, 3, replica_term(s.r), 1);
+    assert_int_equal(replica_member_remove(s.r, 3, &info), ERR_BUSY);
+    ack_all();
+    assert_int_equal(replica_member_remove(s.r, 3, &info), 0);
+    assert_int_equal(replica_member_remove(s.r, 2, &info), ERR_BUSY);
+    harness_close(&s);
+}
+
+static void test_membership_truncated_change_is_in_no_snapshot(void **state)
+{
+    (void)state;
+    for (int truncated = 0; truncated < 2; truncated++) {
+        harness_follow(&s, 3);
+        harness_append(&s, 2, 2, 3, 2, 3, "C", 2, 4);
+        harness_settle(&s);
+        if (truncated) {
+            harness_append(&s, 3, 3, 3, 2, 5, "bc", 3, 3);
+            harness_settle(&s);
+            assert_int_equal(harness_status(&s).n_servers, 3);
+        }
+        harness_snapshot(&s);
+        harness_reopen(&s);
+        assert_int_equal(s.r->configurations.applied.index, 1);
+        harness_close(&s);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -307,6 +363,9 @@ int main(void)
         cmocka_unit_test(test_membership_change_is_done_when_committed),
         cmocka_unit_test(test_membership_change_needs_a_connected_majority),
         cmocka_unit_test(test_membership_learner_is_promoted_under_writes),
+        cmocka_unit_test(test_membership_two_lost_voters_of_five_are_removed),
+        cmocka_unit_test(test_membership_change_of_a_new_leader_is_rejected),
+        cmocka_unit_test(test_membership_truncated_change_is_in_no_snapshot),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -126,6 +126,20 @@ static void test_proposals_above_memory_max_may_only_delete(void **state)
     harness_close(&s);
 }
 
+static void test_proposals_that_may_reach_memory_max_go_one_by_one(void **state)
+{
+    (void)state;
+    harness_open(&s, 1, 1);
+    harness_settle(&s);
+    s.r->options.memory_max = STORE_VALUE_MAX;
+    assert_int_equal(propose(COMMAND_CODE_COPY, 3), 0);
+    assert_int_equal(propose(COMMAND_CODE_COPY, 3), ERR_BUSY);
+    assert_int_equal(propose(COMMAND_CODE_SET, 3), 0);
+    harness_settle(&s);
+    assert_int_equal(propose(COMMAND_CODE_COPY, 3), 0);
+    harness_close(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -134,6 +148,8 @@ int main(void)
         cmocka_unit_test(test_proposals_without_a_prepared_segment_are_busy),
         cmocka_unit_test(test_proposals_above_the_pending_limit_are_rejected),
         cmocka_unit_test(test_proposals_above_memory_max_may_only_delete),
+        cmocka_unit_test(
+            test_proposals_that_may_reach_memory_max_go_one_by_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "raftlog/internal.h"
 #include "util/file.h"
 #include "tests/lib/harness.h"
 
@@ -276,6 +277,34 @@ static void test_repair_contradicted_node_takes_the_leaders_data(void **state)
     harness_close(&s);
 }
 
+static void test_repair_background_check_waits_for_the_others(void **state)
+{
+    (void)state;
+    harness_follow(&s, 9);
+    harness_advance(&s, 200);
+    s.now_ms += SNAPSHOTS_CHECK_MS;
+    harness_advance(&s, 500);
+    assert_int_equal(s.r->check.next, 10);
+    flip(path_of("log", "0"), s.r->log->align + 20);
+    replica_peer(s.r, OTHER, false);
+    s.now_ms += SNAPSHOTS_CHECK_MS;
+    harness_advance(&s, 500);
+    assert_false(s.fatal);
+    replica_peer(s.r, OTHER, true);
+    harness_advance(&s, 500);
+    assert_non_null(strstr(s.fatal_message, "gets its log from the others"));
+    harness_close(&s);
+}
+
+static void test_repair_contradiction_without_entries_is_found(void **state)
+{
+    (void)state;
+    harness_follow(&s, 9);
+    harness_append(&s, OTHER, 3, 5, 3, 5, "", 3, 3);
+    assert_non_null(strstr(s.fatal_message, "contradicts"));
+    harness_close(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -289,6 +318,8 @@ int main(void)
         cmocka_unit_test(test_repair_damaged_votes_are_refused),
         cmocka_unit_test(test_repair_of_the_only_voter_is_refused),
         cmocka_unit_test(test_repair_contradicted_node_takes_the_leaders_data),
+        cmocka_unit_test(test_repair_background_check_waits_for_the_others),
+        cmocka_unit_test(test_repair_contradiction_without_entries_is_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

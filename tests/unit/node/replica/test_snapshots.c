@@ -671,6 +671,19 @@ static void test_snapshots_offer_replaces_released_entries(void **st)
     harness_close(&a);
 }
 
+static void test_snapshots_users_stay_while_one_is_loaded(void **state)
+{
+    struct bytes name = bytes_of("default");
+    (void)state;
+    harness_follow(&b, 3);
+    assert_int_equal(
+        store_set(b.r->store, STORE_USERS, name, bytes_of("off"), 0, 0), 0);
+    store_free(install_node(b.r).take_store(b.r));
+    assert_non_null(store_get(replica_store(b.r), STORE_USERS, name));
+    assert_true(replica_is_applying(b.r)); /* reads wait */
+    harness_close(&b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -699,6 +712,7 @@ int main(void)
         cmocka_unit_test(test_snapshots_space_for_the_next_one_is_reserved),
         cmocka_unit_test(test_snapshots_start_loads_only_the_newest_entries),
         cmocka_unit_test(test_snapshots_offer_replaces_released_entries),
+        cmocka_unit_test(test_snapshots_users_stay_while_one_is_loaded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

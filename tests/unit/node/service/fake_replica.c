@@ -131,6 +131,12 @@ struct store *replica_store(struct replica *r)
     return r->store;
 }
 
+bool replica_is_loading(const struct replica *r)
+{
+    (void)r;
+    return false;
+}
+
 bool replica_is_applying(const struct replica *r)
 {
     (void)r;

@@ -151,6 +151,14 @@ static inline void fake_set_state(struct fake_node *n, struct store *store,
     n->view.clock_ms = meta->clock_ms;
 }
 
+static inline struct store *fake_take_store(void *ctx)
+{
+    struct fake_node *n = ctx;
+    struct store *store = n->view.store;
+    assert_int_equal(store_new(&n->view.store), 0);
+    return store;
+}
+
 static inline void fake_installed(void *ctx, struct store *store,
                                   const struct snapshot_meta *meta)
 {
@@ -204,7 +212,8 @@ static inline void fake_start(struct fake_node *n)
                          fake_event, EVENT_DEBUG, NULL};
     struct snapshots_node node = {
         n,          fake_view,    fake_match_index, fake_send,
-        fake_taken, fake_offered, fake_installed,   fake_fatal};
+        fake_taken, fake_offered, fake_take_store,  fake_installed,
+        fake_fatal};
     struct raftlog_io log_io = {n,        fake_work, fake_progress, fake_fatal,
                                 fake_now, NULL,      fake_clock,    NULL};
     struct raftlog_options options = {0};

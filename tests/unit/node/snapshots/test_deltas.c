@@ -1,5 +1,5 @@
-/* Deltas and merges. A restart loads the chain and checks the state hash after
- * each file, so it proves that the chain is right. */
+/* Deltas and merges. A restart loads the chain and checks the state hash, so it
+ * proves that the chain is right. */
 #include "tests/unit/node/snapshots/fake_node.h"
 
 #include "node/store/internal.h"
@@ -81,7 +81,7 @@ static void test_delta_contains_what_has_changed(void **state)
     take();
     assert_int_equal(n.s->chain.n_files, 2);
     assert_int_equal(last_file()->from, n.s->chain.files[0].to);
-    assert_int_equal(last_file()->n_records, 30);
+    assert_int_equal(last_file()->n_records, 31);
     assert_true(last_file()->size < base / 50);
     restart();
     assert_int_equal(store_count(n.view.store), N_KEYS - 1);
@@ -304,6 +304,36 @@ static void test_deltas_random_steps_survive_restarts(void **state)
     fake_close(&n);
 }
 
+static void test_background_check_replaces_only_damaged_files(void **state)
+{
+    (void)state;
+    open_with_base();
+    set_keys(0, 20);
+    take();
+    n.now_ms += SNAPSHOTS_CHECK_MS;
+    fake_advance(&n, 10 * FAKE_TICK_MS);
+    fake_damage(&n, last_file());
+    fake_advance(&n, 10 * FAKE_TICK_MS);
+    assert_int_equal(n.s->chain.n_files, 2);
+    n.now_ms += SNAPSHOTS_CHECK_MS;
+    fake_advance(&n, 10 * FAKE_TICK_MS);
+    assert_int_equal(n.s->chain.n_files, 1);
+    restart();
+    fake_close(&n);
+}
+
+static void test_delta_within_a_transaction_is_rejected(void **state)
+{
+    (void)state;
+    fake_open(&n, 1, SEGMENT);
+    set_keys(0, 1);
+    n.view.is_applying = true;
+    assert_int_equal(snapshots_take(n.s), ERR_AGAIN);
+    n.view.is_applying = false;
+    take();
+    fake_close(&n);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -317,6 +347,8 @@ int main(void)
         cmocka_unit_test(test_merge_of_a_damaged_file_takes_a_new_base),
         cmocka_unit_test(test_merge_with_a_wrong_state_takes_a_new_base),
         cmocka_unit_test(test_deltas_random_steps_survive_restarts),
+        cmocka_unit_test(test_background_check_replaces_only_damaged_files),
+        cmocka_unit_test(test_delta_within_a_transaction_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,6 +2,8 @@
  * to do with it is in node/replica/test_snapshots.c. */
 #include "tests/unit/node/snapshots/fake_node.h"
 
+#include "node/store/internal.h"
+
 static struct fake_node a; /* has a snapshot */
 static struct fake_node b; /* empty */
 
@@ -408,6 +410,94 @@ static void test_transfer_from_a_damaged_sender_repairs_it(void **state)
     teardown();
 }
 
+static void take(struct fake_node *n)
+{
+    fake_settle(n);
+    assert_int_equal(snapshots_take(n->s), 0);
+    fake_settle(n);
+}
+
+static void offer_and_exchange(void)
+{
+    b.installed_index = 0;
+    fake_advance(&a, 2 * SNAPSHOT_FETCH_TIMEOUT_MS);
+    snapshots_offer(a.s, 2, 1);
+    exchange();
+}
+
+/* The leader adds and deletes a key within one delta; the follower has it. */
+static void test_transfer_applies_only_the_deltas_to_the_store(void **state)
+{
+    struct bytes key = {(const uint8_t *)"k7", 2};
+    struct store_item *item;
+    (void)state;
+    setup();
+    exchange();
+    fake_set(&a, "lock", "1");
+    fake_set(&b, "lock", "1");
+    take(&b);
+    fake_set(&a, "lock", NULL);
+    take(&a);
+    item = store_item_ref(store_get(b.view.store, 0, key));
+    offer_and_exchange();
+    assert_ptr_equal(store_get(b.view.store, 0, key), item);
+    store_item_unref(item);
+    assert_same_state();
+    teardown();
+}
+
+static void test_transfer_to_a_store_of_another_history_loads_all(void **state)
+{
+    (void)state;
+    setup_lagging("k2");
+    fake_set(&b, "lost", "1");
+    exchange();
+    assert_same_state();
+    teardown();
+}
+
+static void test_transfer_replaces_a_damaged_copy_of_the_same_base(void **state)
+{
+    (void)state;
+    setup();
+    exchange();
+    fake_damage(&b, &b.s->chain.files[0]);
+    take_delta(&a);
+    offer_and_exchange();
+    assert_same_state();
+    teardown();
+}
+
+static void test_transfer_of_a_missing_file_repairs_the_sender(void **state)
+{
+    char path[FILE_PATH_MAX];
+    (void)state;
+    setup();
+    assert_int_equal(file_path(path, a.s->dir, a.s->chain.files[0].name), 0);
+    assert_int_equal(file_unlink(path), 0);
+    exchange();
+    offer_and_exchange();
+    assert_installed();
+    teardown();
+}
+
+static void
+test_transfer_of_a_delta_that_lacks_a_key_ends_with_a_base(void **state)
+{
+    struct bytes key = {(const uint8_t *)"k7", 2};
+    (void)state;
+    setup();
+    exchange();
+    fake_set(&a, "k7", "new");
+    store_get(a.view.store, 0, key)->epoch = 0;
+    take(&a);
+    offer_and_exchange();
+    assert_int_equal(b.installed_index, 0);
+    offer_and_exchange();
+    assert_installed();
+    teardown();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -424,6 +514,13 @@ int main(void)
         cmocka_unit_test(test_transfer_continues_after_a_change_of_leader),
         cmocka_unit_test(test_transfer_of_files_that_no_node_has_starts_again),
         cmocka_unit_test(test_transfer_from_a_damaged_sender_repairs_it),
+        cmocka_unit_test(test_transfer_applies_only_the_deltas_to_the_store),
+        cmocka_unit_test(test_transfer_to_a_store_of_another_history_loads_all),
+        cmocka_unit_test(
+            test_transfer_replaces_a_damaged_copy_of_the_same_base),
+        cmocka_unit_test(test_transfer_of_a_missing_file_repairs_the_sender),
+        cmocka_unit_test(
+            test_transfer_of_a_delta_that_lacks_a_key_ends_with_a_base),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

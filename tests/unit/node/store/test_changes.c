@@ -113,8 +113,8 @@ static void test_store_changes_show_what_was_set_and_deleted(void **state)
     store_free(s);
 }
 
-/* Short-lived keys cost nothing. */
-static void test_store_changes_omit_keys_added_and_deleted(void **state)
+/* Another node may have a snapshot with the key. */
+static void test_store_changes_show_keys_added_and_deleted(void **state)
 {
     struct store *s = saved_store();
 
@@ -124,8 +124,8 @@ static void test_store_changes_omit_keys_added_and_deleted(void **state)
         set(s, "new", "2");
         drop(s, "new");
     }
-    assert_int_equal(s->dbs[0].deleted.n_items, 0);
-    assert_changes(s, "", true);
+    assert_int_equal(s->dbs[0].deleted.n_items, 1);
+    assert_changes(s, "new- ", true);
     store_free(s);
 }
 
@@ -429,7 +429,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_store_changes_of_unchanged_store_are_empty),
         cmocka_unit_test(test_store_changes_show_what_was_set_and_deleted),
-        cmocka_unit_test(test_store_changes_omit_keys_added_and_deleted),
+        cmocka_unit_test(test_store_changes_show_keys_added_and_deleted),
         cmocka_unit_test(test_store_changes_show_a_write_into_a_large_value),
         cmocka_unit_test(test_store_changes_during_a_view_are_in_the_next),
         cmocka_unit_test(test_store_changes_of_an_unsaved_view_are_shown_again),
