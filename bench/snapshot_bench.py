@@ -1,22 +1,22 @@
 #!/usr/bin/env python3
 """Measure what snapshots cost: a base, and deltas after a part of the keys changed.
 
-Three nodes run on this machine with --keys keys of --bytes random bytes. A share
-of the keys is changed and a snapshot requested, for each share. Then a follower
-is stopped, 1% of the keys are changed, the leader takes a snapshot and releases
-its log, and the follower returns. At last the follower loses its log and its
-snapshots, and is killed twice while it gets them from the others. Last, the leader
-is restarted.
+Three nodes run on this machine with --keys keys of --bytes random bytes. For 1%, 10%
+and 50%: a follower is stopped, this share of the keys is changed, the leader takes
+a snapshot and releases its log, and the follower returns. Then the leader merges
+its files. The follower loses its log and its snapshots, and is killed twice while
+it gets them from the others. Last, the leader is restarted.
 
-    bench/snapshot_bench.py [--keys N] [--bytes N]      builds nothing
+    bench/snapshot_bench.py [--keys N] [--bytes N] [--out DIR]      builds nothing
 
-Prints a table: file size and time of each snapshot, the longest time that it
-kept the event loop busy at once, peak memory, what the follower received, and how
-long a restart takes, compared with `lz4 -d` of the snapshot files.
+Prints a table: size and time of each snapshot at rest and on the wire (with its
+installation), and the longest loop iteration and the extra memory while it is taken.
 Other traffic on the loopback interface counts as sent again: run it alone, or
 under `unshare -rn sh -c 'ip link set lo up; bench/snapshot_bench.py'`.
 """
 import argparse
+import datetime
+import json
 import pathlib
 import random
 import re
@@ -47,6 +47,7 @@ class Node:
                 [BIN / 'concordkv', '--id', str(self.number), '--data-dir', self.dir,
                  '--initial-cluster', members, '--segment-bytes', '1m',
                  '--snapshot-log-bytes', '1024g', '--trailing-entries', '1',
+                 '--election-timeout-ms', '3000',
                  '--listen-client', f'127.0.0.1:{PORT + self.number}',
                  '--listen-peer', f'127.0.0.1:{PORT + 10 + self.number}'],
                 stderr=log)
@@ -119,18 +120,68 @@ def write(node, keys, size):
                     for j in range(i, min(i + 10000, len(keys)), 100)))
 
 
-def snapshot(node):
-    """Take one; return the fields of the event of the latest."""
+def events(node, name):
+    """The numbers and the time of each such line in the server log."""
+    return [{'at': datetime.datetime.fromisoformat(line.split()[0]).timestamp(),
+             **{k: int(v) for k, v in re.findall(r'(\w+)=(\d+)', line)}}
+            for line in node.log.read_text().splitlines() if f' {name} ' in line]
+
+
+def snapshot(node, event='snapshot_taken'):
+    """Take one and wait for the event; return what it has cost."""
+    n_events = len(events(node, event))
+    data = int(node.info('used_memory_dataset'))
+    node.call((b'CONFIG', b'RESETSTAT'))
+    pathlib.Path(f'/proc/{node.process.pid}/clear_refs').write_text('5')  # VmHWM
+    resident = node.status('VmHWM')
     node.call((b'CONCORDKV', b'COMPACT'))
-    events = [line for line in node.log.read_text().splitlines()
-              if ' snapshot_taken ' in line]
-    return {k: int(v) for k, v in re.findall(r'(\w+)=(\d+)', events[-1])}
+    wait(lambda: len(events(node, event)) > n_events, event)
+    last = events(node, event)[-1]
+    return {'bytes': last['bytes'], 'seconds': last['ms'] / 1000,
+            'loop_ms': int(node.info('loop_stall_us_max')) / 1000,
+            'memory_share': (node.status('VmHWM') - resident) * 1024 / data}
 
 
-def report(name, node, taken, base):
-    print(f'{name:12} {taken["bytes"] / 2**20:9.2f} {taken["bytes"] / base:8.1%} '
-          f'{taken["ms"] / 1000:8.2f} {taken["slice_us_max"] / 1000:9.2f} '
-          f'{node.status("VmHWM") / 1024:9.0f}', flush=True)
+def catch_up(follower):
+    installations = follower.installations()
+    follower.start()
+    wait(lambda: follower.installations() > installations, 'installation')
+    loaded = events(follower, 'snapshot_loaded')[-1]
+    return {'wire_bytes': loaded['fetched_bytes'], 'wire_seconds':
+            loaded['at'] - events(follower, 'snapshot_fetch_started')[-1]['at']}
+
+
+def print_table(result):
+    base = result['snapshots']['base']['bytes']
+    print('changed      MiB  of base       s  loop ms   memory   wire MiB  wire s')
+    for name, r in result['snapshots'].items():
+        wire = (f'{r["wire_bytes"] / 2**20:11.2f}{r["wire_seconds"]:8.2f}'
+                if 'wire_bytes' in r else '')
+        print(f'{name:7}{r["bytes"] / 2**20:9.2f}{r["bytes"] / base:9.1%}'
+              f'{r["seconds"]:8.2f}{r["loop_ms"]:9.2f}{r["memory_share"]:+9.1%}{wire}')
+    cut, best = result['cut_transfer'], result['restart_seconds']
+    print(f'killed twice in a transfer of {cut["bytes"] / 2**20:.0f} MiB, a follower '
+          f'received {cut["bytes_again"] / 2**20:.1f} MiB more')
+    print(f'a restart takes {best["node"]:.2f} s, lz4 -d {best["lz4"]:.2f} s: '
+          f'{best["node"] / best["lz4"]:.1f} times (best of 3)')
+
+
+def chart(snapshots):
+    """SVG with two bars for each snapshot that was sent."""
+    sent = {name: r for name, r in snapshots.items() if 'wire_bytes' in r}
+    parts = ['<svg xmlns="http://www.w3.org/2000/svg" width="720" height="250" '
+             'font-family="sans-serif" font-size="13" fill="#777">',
+             '<text x="8" y="20">Size of a snapshot by the share of changed keys</text>']
+    for i, (name, r) in enumerate(sent.items()):
+        parts.append(f'<text x="8" y="{60 + 52 * i}">{name}</text>')
+        for y, prefix, color, label in ((36 + 52 * i, '', '#3b82c4', 'at rest'),
+                                        (56 + 52 * i, 'wire_', '#d9822b', 'on the wire')):
+            size, seconds = r[prefix + 'bytes'], r[prefix + 'seconds']
+            width = 430 * size / sent['base']['bytes']
+            parts.append(f'<rect x="55" y="{y}" width="{width:.1f}" height="18" '
+                         f'fill="{color}"/><text x="{61 + width:.1f}" y="{y + 14}">'
+                         f'{size / 2**20:.1f} MiB, {seconds:.2f} s {label}</text>')
+    return '\n'.join(parts) + '\n</svg>\n'
 
 
 def restart(node):
@@ -149,45 +200,29 @@ def restart(node):
         node.stop()
         for name, seconds in (('lz4', middle - start), ('node', end - middle)):
             best[name] = min(seconds, best.get(name, seconds))
-    print(f'a restart takes {best["node"]:.2f} s, lz4 -d {best["lz4"]:.2f} s: '
-          f'{best["node"] / best["lz4"]:.1f} times (best of 3)')
+    return best
 
 
 def measure(nodes, n_keys, size):
     wait(lambda: any('leader_elected' in n.log.read_text() for n in nodes), 'leader')
     time.sleep(0.5)
     leader = next(n for n in nodes if n.info('role') == 'master')
+    follower = next(n for n in nodes if n is not leader)
+    follower.stop()
     write(leader, range(n_keys), size)
+    leader.call((b'CONCORDKV', b'COMPACT'))
     # After this the next snapshot is a base.
     leader.call((b'SWAPDB', b'0', b'1'), (b'SWAPDB', b'1', b'0'))
-    print(f'{"changed":12} {"MiB":>9} {"of base":>8} {"s":>8} {"stall ms":>9} '
-          f'{"peak MiB":>9}')
-    leader.call((b'CONFIG', b'RESETSTAT'))
-    taken = snapshot(leader)
-    base = taken['bytes']
-    report('base', leader, taken, base)
+    rows = {'base': snapshot(leader) | catch_up(follower)}
     for percent in (1, 10, 50):
-        leader.call((b'CONFIG', b'RESETSTAT'))
+        follower.stop()
         write(leader, random.sample(range(n_keys), n_keys * percent // 100), size)
-        report(f'{percent}%', leader, snapshot(leader), base)
-
-    follower = next(n for n in nodes if n is not leader)
-    follower.call((b'CONCORDKV', b'COMPACT'))
-    time.sleep(1)
-    follower.stop()
-    before = follower.snapshots()
-    keys = random.sample(range(n_keys), n_keys // 100)
-    for _ in range(4 * 2**20 // (len(keys) * size) + 1):  # several segments of log
-        write(leader, keys, size)
-    snapshot(leader)
-    follower.start()
-    wait(lambda: 'snapshot_installed' in follower.log.read_text(), 'installation')
-    received = sum(size for name, size in follower.snapshots().items()
-                   if name not in before and name in leader.snapshots())
-    print(f'a follower that missed 1% received {received / 2**20:.2f} MiB, '
-          f'{received / base:.1%} of the base')
-    cut_transfer(nodes, follower)
-    restart(leader)
+        rows[f'{percent}%'] = snapshot(leader) | catch_up(follower)
+    write(leader, random.sample(range(n_keys), n_keys // 2), size)
+    rows['merge'] = snapshot(leader, 'snapshots_merged')
+    return {'keys': n_keys, 'value_bytes': size, 'snapshots': rows,
+            'cut_transfer': cut_transfer(nodes, follower),
+            'restart_seconds': restart(leader)}
 
 
 def cut_transfer(nodes, follower):
@@ -207,8 +242,7 @@ def cut_transfer(nodes, follower):
     wait(lambda: follower.installations() > installations, 'installation')
     received = loopback_bytes() - before
     size = sum(follower.snapshots().values())
-    print(f'killed twice in a transfer of {size / 2**20:.0f} MiB, it received '
-          f'{(received - size) / 2**20:.1f} MiB more')
+    return {'bytes': size, 'bytes_again': received - size}
 
 
 def main():
@@ -216,16 +250,23 @@ def main():
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument('--keys', type=int, default=1000000)
     parser.add_argument('--bytes', type=int, default=100)
+    parser.add_argument('--out', type=pathlib.Path,
+                        help='write snapshots.json and snapshots.svg there')
     args = parser.parse_args()
     random.seed(1)
     with tempfile.TemporaryDirectory(prefix='concordkv-bench-') as directory:
         nodes = [Node(directory, n) for n in (1, 2, 3)]
         try:
-            measure(nodes, args.keys, args.bytes)
+            result = measure(nodes, args.keys, args.bytes)
         finally:
             for n in nodes:
                 n.process.kill()
                 n.process.wait()
+    print_table(result)
+    if args.out:
+        args.out.mkdir(parents=True, exist_ok=True)
+        (args.out / 'snapshots.json').write_text(json.dumps(result, indent=2) + '\n')
+        (args.out / 'snapshots.svg').write_text(chart(result['snapshots']))
 
 
 if __name__ == '__main__':
