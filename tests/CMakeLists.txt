@@ -144,6 +144,10 @@ add_test(NAME cluster/member
                  $<TARGET_FILE:concordctl> $<TARGET_FILE:concordkv>)
 set_tests_properties(cluster/member PROPERTIES LABELS cluster TIMEOUT 300
                      RESOURCE_LOCK cluster)
+add_test(NAME cluster/recovery
+         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/cluster/recovery.py
+                 $<TARGET_FILE:concordctl> $<TARGET_FILE:concordkv>)
+set_tests_properties(cluster/recovery PROPERTIES LABELS cluster TIMEOUT 300)
 add_test(NAME cluster/environment
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/cluster/environment.py
                  $<TARGET_FILE:concordkv>)

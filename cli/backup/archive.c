@@ -40,6 +40,17 @@ int archive_path(char out[FILE_PATH_MAX], const char *dir, unsigned number)
     return file_path(out, dir, name);
 }
 
+static int refuse_file(void *ctx, const char *name)
+{
+    (void)ctx;
+    return strcmp(name, "incoming") == 0 ? 0 : ERR_EXISTS;
+}
+
+bool archive_is_unfinished(const char *dir)
+{
+    return file_list(dir, refuse_file, NULL) == 0;
+}
+
 int archive_read_manifest(const char *dir, struct snapshot_manifest *out,
                           struct err_info *info)
 {

@@ -22,5 +22,7 @@ int archive_path(char out[FILE_PATH_MAX], const char *dir, unsigned number);
  * ERR_NOMEM. */
 int archive_read_manifest(const char *dir, struct snapshot_manifest *out,
                           struct err_info *info);
+/* Whether the first backup into this chain was interrupted: it has no state. */
+bool archive_is_unfinished(const char *dir);
 
 #endif

@@ -145,7 +145,7 @@ static int write_log(const char *dir, const struct new_node *node,
                             .fatal = log_fatal,
                             .now_ms = log_now_ms};
     struct raftlog_options options = {.node_id = node->member.id,
-                                      .segment_bytes_min = 1024 * 1024};
+                                      .segment_bytes_min = 64 * 1024};
     struct raftlog_report report;
     struct raftlog *log;
     int rv;
@@ -208,10 +208,13 @@ static int is_used(void *ctx, const char *name)
 int new_node_write(const char *dir, const struct new_node *node,
                    struct state *s, struct err_info *info)
 {
-    char snapshots[FILE_PATH_MAX];
+    char snapshots[FILE_PATH_MAX], log[FILE_PATH_MAX];
     int rv = file_make_dir_durable(dir);
     rv = rv == 0 ? file_list(dir, is_used, NULL) : rv;
     rv = rv == 0 ? file_path(snapshots, dir, "snapshots") : rv;
+    /* With this and no identity, a node refuses to start. */
+    rv = rv == 0 ? file_path(log, dir, "log") : rv;
+    rv = rv == 0 ? file_make_dir_durable(log) : rv;
     if (rv != 0) {
         return err_set(info, rv, "cannot use %s: %s", dir,
                        rv == ERR_EXISTS ? "it is not empty" : err_text(rv));

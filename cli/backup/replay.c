@@ -92,6 +92,7 @@ static int apply(struct log_replay *r, uint64_t index,
             rv = env.error;
         }
         proposal_clear(&p);
+        (void)store_reclaim(s->store, SIZE_MAX);
     }
     return rv == 0 ? 0
                    : err_set(r->info, rv, "cannot apply entry %" PRIu64 ": %s",

@@ -26,6 +26,16 @@ bool state_is_node(const char *source)
            file_exists(path, &exists) == 0 && exists;
 }
 
+/* ERR_NOTFOUND would select an older chain. */
+static int missing_is_damage(int rv, struct err_info *info)
+{
+    if (rv == ERR_NOTFOUND) {
+        rv = info->code = ERR_CORRUPT;
+        err_add(info, "; for an older state, move this chain away");
+    }
+    return rv;
+}
+
 /* Load the files of a chain that end at or before `at`. */
 static int load_chain(const char *dir, uint64_t at, struct state *out,
                       struct err_info *info)
@@ -36,7 +46,7 @@ static int load_chain(const char *dir, uint64_t at, struct state *out,
     memset(&m, 0, sizeof m);
     rv = archive_read_manifest(dir, &m, info);
     if (rv != 0) {
-        return rv;
+        return missing_is_damage(rv, info);
     }
     while (m.n_files > 0 && m.files[m.n_files - 1].to > at) {
         m.n_files--;
@@ -44,7 +54,8 @@ static int load_chain(const char *dir, uint64_t at, struct state *out,
     rv = m.n_files == 0
              ? err_set(info, ERR_NOTFOUND,
                        "%s has no state at or before index %" PRIu64, dir, at)
-             : restore_chain(dir, &m, &out->store, &meta, info);
+             : missing_is_damage(
+                   restore_chain(dir, &m, &out->store, &meta, info), info);
     if (rv == 0) {
         memcpy(out->cluster_id, m.cluster_id, sizeof out->cluster_id);
         out->index = meta.to;
@@ -75,6 +86,7 @@ static int load_backup(const char *source, uint64_t at, struct state *out,
                            source, at);
         }
         rv = archive_path(dir, source, number);
+        rv = rv == 0 && archive_is_unfinished(dir) ? ERR_NOTFOUND : rv;
         rv = rv == 0 ? load_chain(dir, at, out, info) : rv;
     }
     return rv;
@@ -130,11 +142,14 @@ int state_lock(const char *source, struct file **out, struct err_info *info)
     rv = rv == 0 ? file_exists(path, &exists) : rv;
     rv = rv == 0 && exists ? file_lock(path, out) : rv;
     /* A directory that cannot be written has no running node. */
-    if (rv == 0 || rv == ERR_ACCESS) {
+    if (rv == 0 || rv == ERR_ACCESS || rv == ERR_READONLY) {
         return 0;
     }
     return err_set(info, rv, "cannot read %s: %s", source,
-                   rv == ERR_LOCKED ? "stop its node first" : err_text(rv));
+                   rv != ERR_LOCKED ? err_text(rv)
+                   : state_is_node(source)
+                       ? "stop its node first"
+                       : "another concordctl uses it; retry");
 }
 
 int state_load(const char *source, uint64_t at, struct state *out,

@@ -4,7 +4,8 @@
  * write that was acknowledged before. Then the node lists its files and keeps
  * them readable, and the missing ones are received as by a follower
  * (snapshot/receiver.c): an interrupted backup continues where it ended. The
- * manifest of the chain is replaced last.
+ * manifest of the chain is replaced last, after all its files were read and
+ * gave the state of the node. If they do not, a new chain begins.
  *
  * If a node fails, the next one is used. Deltas of one node can follow those of
  * another; a base has to be received again. */
@@ -19,6 +20,7 @@
 #include "cli/output/progress.h"
 #include "cli/output/text.h"
 #include "cli/verb/verb.h"
+#include "node/snapshots/restore.h"
 
 enum {
     READ_BYTES = 512 * 1024, /* the most that a node sends at a time */
@@ -30,7 +32,8 @@ struct backup_run {
     const char *dir;
     struct conn conn;
     struct progress progress;
-    uint64_t received;              /* bytes, of all attempts */
+    uint64_t received; /* bytes, of all attempts */
+    uint64_t reached;  /* most bytes that one had in the directory */
     struct snapshot_manifest chain; /* the result */
 };
 
@@ -92,6 +95,10 @@ static int list_files(struct backup_run *b, struct snapshot_manifest *out,
         rv = snapshot_manifest_decode(reply->str, reply->len, out, info);
         freeReplyObject(reply);
     }
+    if (rv == 0 && out->n_files == 0) {
+        rv = conn_fail(&b->conn, ERR_PROTOCOL, "no snapshot from", "no files",
+                       info);
+    }
     return rv;
 }
 
@@ -136,6 +143,7 @@ static int receive(struct backup_run *b, struct snapshot_receiver *r,
             freeReplyObject(reply);
             b->received += range.size;
             done += range.size;
+            b->reached = done > b->reached ? done : b->reached;
             b->progress.done = b->progress.n_items = done;
             progress_update(&b->progress, clock_now_ms());
         }
@@ -143,7 +151,14 @@ static int receive(struct backup_run *b, struct snapshot_receiver *r,
     return rv == 0 ? snapshot_receiver_verify(r, info) : rv;
 }
 
-/* Bring the chain in dir to the state of `wanted`, and keep it in b->chain. */
+static int give_up_chain(struct backup_run *b, const struct err_info *info)
+{
+    progress_note(&b->progress, "beginning a new chain: %s", info->message);
+    return ERR_GAP;
+}
+
+/* Bring the chain in dir to the state of `wanted`, and keep it in b->chain.
+ * Errors: ERR_GAP its files cannot be continued. */
 static int update_chain(struct backup_run *b, const char *dir,
                         const struct snapshot_manifest *present,
                         struct snapshot_manifest *wanted, struct err_info *info)
@@ -155,6 +170,12 @@ static int update_chain(struct backup_run *b, const char *dir,
         snapshot_receiver_close(r);
     }
     if (rv == 0) {
+        rv = restore_check(dir, wanted, info);
+        if (rv == ERR_CORRUPT && present->n_files > 0) {
+            return give_up_chain(b, info);
+        }
+    }
+    if (rv == 0) {
         rv = snapshot_chain_adopt(dir, present, wanted, NULL, 0, info);
     }
     if (rv == 0) {
@@ -164,9 +185,20 @@ static int update_chain(struct backup_run *b, const char *dir,
     return rv;
 }
 
+/* A cluster that began again with the same options has the same id, and lower
+ * indexes. */
+static bool ends_alike(const struct snapshot_manifest *a,
+                       const struct snapshot_manifest *b)
+{
+    const struct snapshot_file *x = &a->files[a->n_files - 1];
+    const struct snapshot_file *y = &b->files[b->n_files - 1];
+    return x->to == y->to &&
+           memcmp(&x->state_hash, &y->state_hash, sizeof x->state_hash) == 0;
+}
+
 /* Open chain `number`, and find out what it becomes with the files of the node.
  * Errors: ERR_GAP it cannot be continued. */
-static int plan(const struct backup_run *b, unsigned number,
+static int plan(struct backup_run *b, unsigned number,
                 const struct snapshot_manifest *offered, char *dir,
                 struct snapshot_manifest *present,
                 struct snapshot_manifest *wanted, struct err_info *info)
@@ -174,6 +206,9 @@ static int plan(const struct backup_run *b, unsigned number,
     int rv = archive_path(dir, b->dir, number);
     rv = rv == 0 ? snapshot_chain_open(dir, offered->cluster_id, present, info)
                  : rv;
+    if (rv == ERR_CORRUPT) {
+        return give_up_chain(b, info);
+    }
     if (rv == ERR_CLUSTER) {
         return err_set(info, rv,
                        "%s has backups of another cluster: use another "
@@ -185,33 +220,35 @@ static int plan(const struct backup_run *b, unsigned number,
                  ? snapshot_manifest_copy(wanted, offered)
                  : snapshot_manifest_append(present, offered, wanted);
     }
+    return rv == 0 && !ends_alike(wanted, offered) ? ERR_GAP : rv;
+}
+
+static int back_up_to(struct backup_run *b, unsigned number,
+                      const struct snapshot_manifest *offered,
+                      struct err_info *info)
+{
+    struct snapshot_manifest present = {.n_files = 0}, wanted = {.n_files = 0};
+    char dir[FILE_PATH_MAX];
+    int rv = plan(b, number, offered, dir, &present, &wanted, info);
+    rv = rv == 0 ? update_chain(b, dir, &present, &wanted, info) : rv;
+    snapshot_manifest_clear(&present);
+    snapshot_manifest_clear(&wanted);
     return rv;
 }
 
 /* Back up from the node at b->conn. */
 static int back_up(struct backup_run *b, struct err_info *info)
 {
-    struct snapshot_manifest offered, present, wanted;
-    char dir[FILE_PATH_MAX];
-    unsigned number;
-    int rv;
-    memset(&offered, 0, sizeof offered);
-    memset(&present, 0, sizeof present);
-    memset(&wanted, 0, sizeof wanted);
-    rv = list_files(b, &offered, info);
+    struct snapshot_manifest offered = {.n_files = 0};
+    unsigned number = 0;
+    int rv = list_files(b, &offered, info);
     rv = rv == 0 ? archive_find(b->dir, UINT32_MAX, &number) : rv;
-    if (rv == 0) {
-        number += number == 0;
-        rv = plan(b, number, &offered, dir, &present, &wanted, info);
-    }
+    number += number == 0;
+    rv = rv == 0 ? back_up_to(b, number, &offered, info) : rv;
     if (rv == ERR_GAP) {
-        snapshot_manifest_clear(&present);
-        rv = plan(b, number + 1, &offered, dir, &present, &wanted, info);
+        rv = back_up_to(b, number + 1, &offered, info);
     }
-    rv = rv == 0 ? update_chain(b, dir, &present, &wanted, info) : rv;
     snapshot_manifest_clear(&offered);
-    snapshot_manifest_clear(&present);
-    snapshot_manifest_clear(&wanted);
     return rv;
 }
 
@@ -257,17 +294,17 @@ static int try_nodes(struct backup_run *b, struct err_info *info)
     return rv;
 }
 
-/* Try all nodes until one succeeds, or none has sent anything for the timeout.
+/* Try all nodes until one succeeds, or none has come further for the timeout.
  */
 static int run(struct backup_run *b, struct err_info *info)
 {
     int64_t deadline = verb_deadline_ms(b->in);
     char shown[sizeof info->message] = "";
-    uint64_t received = 0;
+    uint64_t reached = 0;
     int rv;
     while (may_retry(rv = try_nodes(b, info)) && !clock_interrupted()) {
-        if (b->received > received) {
-            received = b->received;
+        if (b->reached > reached) {
+            reached = b->reached;
             deadline = verb_deadline_ms(b->in);
         } else if (clock_now_ms() >= deadline) {
             break;

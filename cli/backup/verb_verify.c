@@ -83,12 +83,27 @@ static bool verify_file(struct inspect *inspect, struct listing *l,
     return row.valid;
 }
 
+/* Each state can be restored, so each hash is compared. */
+static int load_each(const char *dir, const struct snapshot_manifest *m,
+                     struct err_info *info)
+{
+    struct snapshot_meta meta;
+    struct store *store;
+    int rv = store_new(&store);
+    if (rv != 0) {
+        return err_set(info, rv, "no memory for a store");
+    }
+    for (unsigned i = 0; i < m->n_files && rv == 0; i++) {
+        rv = restore_files(dir, m, i, i + 1, store, &meta, info);
+    }
+    store_free(store);
+    return rv;
+}
+
 static void verify_chain(struct inspect *inspect, struct listing *l,
                          const char *dir)
 {
     struct snapshot_manifest m;
-    struct snapshot_meta meta;
-    struct store *store = NULL;
     struct err_info info = {0, ""};
     bool valid = true;
     memset(&m, 0, sizeof m);
@@ -100,11 +115,8 @@ static void verify_chain(struct inspect *inspect, struct listing *l,
         valid &=
             verify_file(inspect, l, dir, inspect_name(dir), &m, &m.files[i]);
     }
-    if (valid && restore_chain(dir, &m, &store, &meta, &info) != 0) {
+    if (valid && load_each(dir, &m, &info) != 0) {
         inspect_problem_report(&inspect->problems, dir, &info);
-    }
-    if (store != NULL) {
-        store_free(store);
     }
     snapshot_manifest_clear(&m);
 }
@@ -119,10 +131,11 @@ static int verify_backup(struct inspect *inspect, struct listing *l,
     unsigned n = 0;
     int rv;
     while ((rv = archive_find(source, number, &number)) == 0 && number > 0) {
-        if (archive_path(dir, source, number) == 0) {
+        if (archive_path(dir, source, number) == 0 &&
+            !archive_is_unfinished(dir)) {
             verify_chain(inspect, l, dir);
+            n++;
         }
-        n++;
     }
     return rv == 0 && n == 0 ? ERR_NOTFOUND : rv;
 }

@@ -13,6 +13,7 @@
 #include "cli/output/progress.h"
 #include "cli/output/text.h"
 #include "cli/verb/verb.h"
+#include "node/wire/address.h"
 
 enum { START_MS = 60000 /* how long `replace` waits for the new node */ };
 
@@ -228,6 +229,8 @@ static const struct member *find_new(const struct replacement *r)
     }
     if (old != NULL) {
         new = members_at(&r->members, old->address, true);
+    } else {
+        new = members_find(&r->members, r->old_id + CLUSTER_ID_STEP);
     }
     return new != NULL ? new : find_waiting(&r->members, NULL);
 }
