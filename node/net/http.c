@@ -3,12 +3,9 @@
  * a complete request nor a way to replace a connection. */
 #include "node/net/http.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
-#include <unistd.h>
 
 #include <microhttpd.h>
 
@@ -26,7 +23,7 @@ struct http {
     int listen_fd; /* -1: none */
     uv_poll_t listener, events;
     uv_timer_t timer;
-    uv_tcp_t bound;     /* only to open listen_fd */
+    uv_tcp_t bound;     /* owns listen_fd */
     unsigned n_handles; /* not closed yet */
     /* The time used so far is within the share from this time on. */
     uint64_t paid_us;
@@ -127,7 +124,8 @@ static void notified(void *ctx, struct MHD_Connection *connection, void **state,
     }
 }
 
-void http_serve(struct http *h, int fd)
+/* Version 1.0 of the library starts the connection only when it runs next. */
+static void add_connection(struct http *h, int fd)
 {
     /* Only for limits by address, which are not used. */
     struct sockaddr_in from = {.sin_family = AF_INET};
@@ -193,7 +191,7 @@ static void run(struct http *h)
     uint64_t pause_ms;
 
     if (fd >= 0) {
-        http_serve(h, fd);
+        add_connection(h, fd);
     }
     while (h->n_connections > 0 && h->connections[0].deadline_ms <= now_ms) {
         end_oldest(h);
@@ -209,6 +207,14 @@ static void run(struct http *h)
     } else if (h->n_connections > 0) {
         uv_timer_start(&h->timer, timer_over,
                        h->connections[0].deadline_ms - now_ms, 0);
+    }
+}
+
+void http_serve(struct http *h, int fd)
+{
+    add_connection(h, fd);
+    if (uv_is_active((uv_handle_t *)&h->events)) {
+        run(h); /* else after the pause */
     }
 }
 
@@ -264,29 +270,17 @@ static void closed(uv_handle_t *handle)
     }
 }
 
-static void close_handle(uv_handle_t *handle)
-{
-    if (handle->data != NULL && !uv_is_closing(handle)) {
-        uv_close(handle, closed);
-    }
-}
-
 int http_listen(struct http *h, const char *address, struct err_info *info)
 {
     int rc = listen_start(&h->bound, address, "listen-http", NULL, info);
-    uv_os_fd_t fd = -1;
 
     if (rc != 0) {
         return rc;
     }
     /* Connections inherit this: the kernel drops a page that is not read. */
     listen_tune(&h->bound, KEEPALIVE_S, h->options.timeout_ms);
-    (void)uv_fileno((uv_handle_t *)&h->bound, &fd);
-    h->listen_fd = fcntl(fd, F_DUPFD_CLOEXEC, 0);
-    rc = h->listen_fd < 0
-             ? uv_translate_sys_error(errno)
-             : uv_poll_init(h->timer.loop, &h->listener, h->listen_fd);
-    close_handle((uv_handle_t *)&h->bound);
+    (void)uv_fileno((uv_handle_t *)&h->bound, &h->listen_fd);
+    rc = uv_poll_init(h->timer.loop, &h->listener, h->listen_fd);
     if (rc != 0) {
         return err_set(info, ERR_IO, "--listen-http: cannot listen on %s: %s",
                        address, uv_strerror(rc));
@@ -299,12 +293,11 @@ int http_listen(struct http *h, const char *address, struct err_info *info)
 
 void http_close(struct http *h)
 {
-    close_handle((uv_handle_t *)&h->bound);
-    close_handle((uv_handle_t *)&h->listener);
-    close_handle((uv_handle_t *)&h->events);
-    close_handle((uv_handle_t *)&h->timer);
-    if (h->listen_fd >= 0) {
-        close(h->listen_fd);
+    if (h->listener.data != NULL) {
+        uv_close((uv_handle_t *)&h->listener, closed);
     }
+    uv_close((uv_handle_t *)&h->bound, closed);
+    uv_close((uv_handle_t *)&h->events, closed);
+    uv_close((uv_handle_t *)&h->timer, closed);
     MHD_stop_daemon(h->mhd);
 }

@@ -25,7 +25,7 @@ static enum http_status page(void *ctx, const char *path, struct buffer *body)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    const struct http_options options = {page, NULL, 1000, 100};
+    const struct http_options options = {page, NULL, 100, 100};
     size_t split = size > 0 ? data[size / 2] % size : 0;
     size_t n_read = 0;
     char reply[4096];
