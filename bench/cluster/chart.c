@@ -45,6 +45,7 @@ static const struct {
              {"partition-in", "leader is deaf"},
              {"partition-out", "leader is mute"},
              {"transfer", "leader changed"},
+             {"rolling-restart", "node restarted"},
              {"slow-sync", "leader's disk slow"},
              {"stall-sync", "leader's disk stalls"},
              {"fail-sync", "leader's disk fails"},

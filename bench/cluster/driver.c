@@ -13,7 +13,7 @@
 
 #include "bench/cluster/loop.h"
 
-#define ENTERED "CONCORDKV_BENCH_ENTERED"
+#define ENTERED "BENCH_ENTERED"
 
 extern char **environ;
 
