@@ -59,9 +59,9 @@ pkg_check_modules(OPENSSL REQUIRED IMPORTED_TARGET openssl>=3.0)
 pkg_check_modules(HIREDIS REQUIRED IMPORTED_TARGET hiredis)
 pkg_check_modules(EDIT REQUIRED IMPORTED_TARGET libedit)
 pkg_check_modules(MHD REQUIRED IMPORTED_TARGET libmicrohttpd)
-# raft_step, on which the replica stands, came with 0.22.
+# raft_step, which the replica needs, came with 0.22.
 pkg_check_modules(RAFT REQUIRED raft>=0.22)
-# Static: the core is used without its I/O part, whose libraries would
+# Static: libraft is used without its I/O part, whose libraries would
 # otherwise be loaded for nothing.
 find_library(RAFT_LIBRARY libraft.a REQUIRED)
 
@@ -119,7 +119,7 @@ add_subdirectory(persist)
 add_subdirectory(node)
 add_subdirectory(cli)
 add_subdirectory(bench)
-# Side by side, as when installed: concordctl finds concordkv beside itself.
+# Side by side, as when installed: concordctl finds concordkv in its own folder.
 set_target_properties(concordkv concordctl PROPERTIES
                       RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 # Everything that `cmake --install` copies.

@@ -20,7 +20,7 @@ x-concordkv: &concordkv
 x-node: &node
   <<: *concordkv
   restart: unless-stopped
-  # Longer than --drain-timeout-ms (5 s), so that a handover is never cut off.
+  # Longer than --drain-timeout-ms (5 s), so that a leadership transfer is never cut off.
   stop_grace_period: 20s
 
 # Nodes know each other by name and resolve it again at each connection.

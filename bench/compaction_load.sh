@@ -11,7 +11,7 @@
 # compaction on and off in turns, in one run, so that what else the machine does
 # falls on both alike. Off means limits that are out of reach; the backlog that such
 # a span leaves is compacted before the next one begins. After each span: SET
-# latencies (INFO latencystats of the leader, begun anew), the largest log of any
+# latencies (INFO latencystats of the leader, reset), the largest log of any
 # node in any second of it, compactions. At the end: mean of p99 on, off, their
 # ratio; the largest log with compaction. --svg draws the log over time.
 set -eu

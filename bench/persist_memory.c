@@ -197,7 +197,7 @@ static void list_log(wal_t *wal, const char *name, struct parts *p)
 }
 
 /* Drop the files from the page cache. */
-static void forget(const struct parts *p)
+static void evict(const struct parts *p)
 {
     for (size_t i = 0; i < p->n; i++) {
         int fd = open(p->files[i].path, O_RDONLY);
@@ -251,13 +251,13 @@ void bench_recovery(void)
     wal_destroy(&wal);
     for (unsigned round = 0; round < ROUNDS; round++) {
         uint64_t start;
-        forget(&parts);
+        evict(&parts);
         read_seconds += read_raw(&parts, &bytes);
-        forget(&parts);
+        evict(&parts);
         start = bench_now_ns();
         bench_open_wal(&wal, "recovery", 0);
         open_seconds += bench_seconds_since(start);
-        forget(&parts);
+        evict(&parts);
         replay_seconds += replay(&wal, n);
         wal_destroy(&wal);
     }

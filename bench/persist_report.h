@@ -23,7 +23,7 @@ struct report_case {
     struct histogram ns;
 };
 
-/* One number that stands for itself. A ratio can be held against a baseline;
+/* A single measurement. A ratio can be compared with a baseline;
  * then lower is better, or higher. */
 struct report_figure {
     char name[REPORT_NAME_MAX];
@@ -63,7 +63,7 @@ void report_ratio(struct report *r, const char *name, double value,
                   bool lower_is_better);
 /* A stage begins, and ends the one before. */
 void report_stage(struct report *r, const char *name, double at_s);
-/* So much was resident during the stage; before the first one, nothing. */
+/* Bytes resident during the stage; before the first one, nothing. */
 void report_stage_saw(struct report *r, double mib);
 /* A point of the curve; those beyond the limit are left out. */
 void report_memory(struct report *r, double at_s, double mib);

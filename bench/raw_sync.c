@@ -4,7 +4,7 @@
  * prints the percentiles of their durations: first each with pwrite and
  * fdatasync, then each as one direct write with RWF_DSYNC, as the log does it.
  * The two take turns of a hundred, so that both meet the same disk. That is the
- * floor under one client's write: what a store adds is the rest.
+ * lower limit of one client's write: what a store adds is the rest.
  *
  *   raw_sync DIRECTORY [WRITES]      default 3000 of each, 4096 bytes */
 #include <errno.h>

@@ -165,7 +165,7 @@ static bool has_room(struct wal_private *w, size_t size)
         return false;
     }
     c->entry_bytes_max = size > c->entry_bytes_max ? size : c->entry_bytes_max;
-    return raftlog_room(w->log, c->entry_bytes_max) >=
+    return raftlog_free_bytes(w->log, c->entry_bytes_max) >=
            (uint64_t)size + RAFTLOG_ENTRY_OVERHEAD;
 }
 

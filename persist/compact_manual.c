@@ -95,7 +95,7 @@ static uint64_t least(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
-static int take_room(struct target *t, uint64_t bytes, struct err_info *info)
+static int take_space(struct target *t, uint64_t bytes, struct err_info *info)
 {
     bytes += RECORD_OVERHEAD;
     if (bytes > t->room) {
@@ -132,7 +132,7 @@ static int write_key(struct target *t, void *engine,
     record.key.size = strlen(key);
     record.value.data = (const uint8_t *)value;
     record.value.size = strlen(value);
-    rv = take_room(t, record.key.size + record.value.size, info);
+    rv = take_space(t, record.key.size + record.value.size, info);
     if (rv == 0) {
         rv = snapshot_writer_add(t->writer, &record);
         if (rv != 0) {
@@ -156,7 +156,7 @@ static int write_keys(struct wal_private *w, uint64_t to, const struct keys *k,
 {
     struct target t = {w, NULL, 0, 0};
     struct throttle throttle;
-    int rv = take_room(&t, 0, info);
+    int rv = take_space(&t, 0, info);
 
     rv = rv == 0 ? compact_begin(w, 0, to, &t.writer, info) : rv;
     if (rv != 0) {

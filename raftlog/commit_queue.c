@@ -75,12 +75,12 @@ struct plan {
     bool durable; /* an entry requires a durable write */
 };
 
-/* Choose the pending entries for a frame of at most `room` bytes. */
-static struct plan plan_entries(const struct raftlog *log, uint64_t room)
+/* Choose the pending entries for a frame of at most `space` bytes. */
+static struct plan plan_entries(const struct raftlog *log, uint64_t space)
 {
     struct plan p = {0, 0, 0, false};
     size_t block = log->align;
-    uint64_t limit = room < FRAME_BYTES_MAX ? room : FRAME_BYTES_MAX;
+    uint64_t limit = space < FRAME_BYTES_MAX ? space : FRAME_BYTES_MAX;
     for (uint64_t i = log->commit.unframed_first; i <= log->index.last; i++) {
         const struct raftlog_entry *e = cache_get(&log->cache, i);
         size_t size = record_size(e);

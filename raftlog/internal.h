@@ -251,7 +251,7 @@ bool space_is_reusable(const struct raftlog *log, uint64_t bytes);
 void space_update_oldest(struct raftlog *log);
 /* Start to recycle segments that a durable frame has released. */
 void space_release(struct raftlog *log);
-bool space_has_room(const struct raftlog *log, size_t bytes);
+bool space_suffices(const struct raftlog *log, size_t bytes);
 void space_pool_add(struct raftlog *log, uint64_t id, uint64_t bytes);
 
 #endif

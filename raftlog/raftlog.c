@@ -409,9 +409,9 @@ int raftlog_get(struct raftlog *log, uint64_t index, struct raftlog_entry *out)
     return 0;
 }
 
-bool raftlog_has_room(const struct raftlog *log, size_t bytes)
+bool raftlog_has_space(const struct raftlog *log, size_t bytes)
 {
-    return space_has_room(log, bytes);
+    return space_suffices(log, bytes);
 }
 
 const struct raftlog_latency *raftlog_latency(const struct raftlog *log)

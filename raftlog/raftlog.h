@@ -158,7 +158,7 @@ int raftlog_discard(const char *data_dir, const struct raftlog_options *options,
 /* Append n >= 1 entries from index first on. If first <= last index, the log is
  * truncated from first on; the truncation is durable no later than the new
  * entries. The log takes its own references to the blocks. Never blocks; the
- * caller checks raftlog_has_room first.
+ * caller checks raftlog_has_space first.
  * Errors: ERR_GAP first > last + 1 or is released; ERR_TOOBIG; ERR_NOMEM;
  * ERR_STOPPED after a fatal error. */
 int raftlog_append(struct raftlog *log, uint64_t first,
@@ -242,7 +242,7 @@ int raftlog_check(struct raftlog *log, uint64_t first, size_t bytes_max,
 /* Whether a payload of this size can be appended without waiting for disk
  * space. If not, refuse client writes and drop incoming entries. Some space
  * remains reserved for control records and Raft's own entries. */
-bool raftlog_has_room(const struct raftlog *log, size_t bytes);
+bool raftlog_has_space(const struct raftlog *log, size_t bytes);
 /* Create no segment if less than this would remain free on the disk. The owner
  * needs that space for the snapshot that will release segments. */
 void raftlog_set_reserve(struct raftlog *log, uint64_t bytes);
@@ -252,9 +252,9 @@ void raftlog_set_reserve(struct raftlog *log, uint64_t bytes);
  * of at most entry_bytes_max, and RAFTLOG_ENTRY_OVERHEAD. 0 after a fatal
  * error. */
 enum { RAFTLOG_ENTRY_OVERHEAD = 16 };
-uint64_t raftlog_room(const struct raftlog *log, size_t entry_bytes_max);
+uint64_t raftlog_free_bytes(const struct raftlog *log, size_t entry_bytes_max);
 /* Whether an entry of this size fits an empty segment. If not, do not wait for
- * raftlog_room: append it alone, and the log creates a larger file. */
+ * raftlog_free_bytes: append it alone, and the log creates a larger file. */
 bool raftlog_fits_segment(const struct raftlog *log, size_t entry_bytes);
 
 /* Wait until raftlog_poll has something to do, for owners without a loop. May

@@ -39,10 +39,10 @@ enum recover_case recover_classify_tail(const struct recover_tail *t)
     }
     if (!t->last_segment) {
         return t->next_continues && !t->header_valid ? RECOVER_SEALED
-                                                     : RECOVER_ROT;
+                                                     : RECOVER_CORRUPT;
     }
     if (t->evidence) {
-        return RECOVER_ROT;
+        return RECOVER_CORRUPT;
     }
     if (t->header_valid) {
         return RECOVER_TORN;

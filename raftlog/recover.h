@@ -68,7 +68,7 @@
     X(LOST, 0,                                                                 \
       "no frame, but later ones, and none says that it was durable: written "  \
       "under a relaxed sync policy; save them, cut them off")                  \
-    X(ROT, ERR_CORRUPT,                                                        \
+    X(CORRUPT, ERR_CORRUPT,                                                    \
       "no frame or a broken one, but evidence that it was "                    \
       "durable: refuse")                                                       \
     X(MISPLACED, ERR_CORRUPT,                                                  \

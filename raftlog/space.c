@@ -484,7 +484,8 @@ void space_release(struct raftlog *log)
     job_start(log, &r->job);
 }
 
-/* ---- room -----------------------------------------------------------------*/
+/* ---- space
+ * -----------------------------------------------------------------*/
 
 void raftlog_set_reserve(struct raftlog *log, uint64_t bytes)
 {
@@ -501,7 +502,7 @@ uint64_t space_left(const struct raftlog *log)
 /* Unless the disk is full, the limit protects memory: entries are in the cache
  * until they are written. On a full disk it is the free space of existing
  * files, without the reserve. */
-bool space_has_room(const struct raftlog *log, size_t bytes)
+bool space_suffices(const struct raftlog *log, size_t bytes)
 {
     uint64_t reserve = log->options.segment_bytes / RESERVE_PART;
     uint64_t room = space_left(log);

@@ -33,18 +33,19 @@ bool raftlog_fits_segment(const struct raftlog *log, size_t entry_bytes)
            (uint64_t)entry_bytes + RAFTLOG_ENTRY_OVERHEAD;
 }
 
-uint64_t raftlog_room(const struct raftlog *log, size_t entry_bytes_max)
+uint64_t raftlog_free_bytes(const struct raftlog *log, size_t entry_bytes_max)
 {
-    uint64_t room;
+    uint64_t space;
     if (log->stopped || log->closing) {
         return 0;
     }
-    room = log->rotating ? 0 : usable(log, space_left(log), entry_bytes_max);
+    space = log->rotating ? 0 : usable(log, space_left(log), entry_bytes_max);
     for (size_t i = 0; i < log->n_pool; i++) {
-        room += usable_fresh(log, log->pool[i].bytes, entry_bytes_max);
+        space += usable_fresh(log, log->pool[i].bytes, entry_bytes_max);
     }
-    return room > log->commit.unframed_bytes ? room - log->commit.unframed_bytes
-                                             : 0;
+    return space > log->commit.unframed_bytes
+               ? space - log->commit.unframed_bytes
+               : 0;
 }
 
 int raftlog_wait(const struct raftlog *log, int timeout_ms)

@@ -57,7 +57,7 @@ struct left_behind {
     unsigned n;
 };
 
-static int gather(void *ctx, const char *name)
+static int collect(void *ctx, const char *name)
 {
     struct left_behind *l = ctx;
     size_t size = strlen(name) + 1;
@@ -82,7 +82,7 @@ static int remove_unwanted(const struct snapshot_receiver *r)
     }
     rv = file_path(path, r->dir, "incoming");
     if (rv == 0) {
-        rv = file_list(path, gather, l);
+        rv = file_list(path, collect, l);
     }
     for (unsigned i = 0; rv == 0 && i < l->n; i++) {
         bool wanted = false;

@@ -65,7 +65,7 @@ size_t snapshot_record_size(const struct snapshot_record *record)
 static void put_number(struct byte_writer *w, uint64_t v)
 {
     size_t n = number_size(v);
-    uint8_t *p = byte_put_room(w, n);
+    uint8_t *p = byte_put_space(w, n);
 
     while (p != NULL && n > 0) {
         p[--n] = (uint8_t)('0' + v % 10);

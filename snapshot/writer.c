@@ -211,8 +211,8 @@ static void start_block(struct snapshot_writer *w,
 }
 
 /* Store the key, to check the order of the next record. */
-static int remember_key(struct snapshot_writer *w,
-                        const struct snapshot_record *record)
+static int keep_key(struct snapshot_writer *w,
+                    const struct snapshot_record *record)
 {
     int rv;
 
@@ -253,7 +253,7 @@ static int add_record(struct snapshot_writer *w,
     snapshot_record_encode(&raw, record);
     w->raw.size += size;
     w->entry.n_records++;
-    rv = remember_key(w, record);
+    rv = keep_key(w, record);
     if (rv == 0 && w->raw.size >= SNAPSHOT_BLOCK_TARGET) {
         rv = flush_block(w);
     }

@@ -104,7 +104,7 @@ static inline uint64_t byte_get_varint(struct byte_reader *r)
 }
 
 /* The next size bytes, which the caller fills; NULL after a failure. */
-static inline uint8_t *byte_put_room(struct byte_writer *w, size_t size)
+static inline uint8_t *byte_put_space(struct byte_writer *w, size_t size)
 {
     uint8_t *p = w->at;
     if (w->failed || (size_t)(w->end - w->at) < size) {
@@ -118,7 +118,7 @@ static inline uint8_t *byte_put_room(struct byte_writer *w, size_t size)
 static inline void byte_put(struct byte_writer *w, const void *data,
                             size_t size)
 {
-    uint8_t *p = byte_put_room(w, size);
+    uint8_t *p = byte_put_space(w, size);
     if (p != NULL && size > 0) {
         memcpy(p, data, size);
     }
@@ -126,7 +126,7 @@ static inline void byte_put(struct byte_writer *w, const void *data,
 
 static inline void byte_put_uint(struct byte_writer *w, uint64_t v, size_t size)
 {
-    uint8_t *p = byte_put_room(w, size);
+    uint8_t *p = byte_put_space(w, size);
     for (size_t i = 0; p != NULL && i < size; i++) {
         p[i] = (uint8_t)(v >> (8 * i));
     }

@@ -124,7 +124,7 @@ bool rdb_decode_lzf(const uint8_t *data, size_t size, uint8_t *out,
         if (distance > (size_t)(w.at - out)) {
             return false;
         }
-        to = byte_put_room(&w, n);
+        to = byte_put_space(&w, n);
         for (size_t i = 0; to != NULL && i < n; i++) {
             to[i] = to[(ptrdiff_t)i - (ptrdiff_t)distance]; /* may overlap */
         }

@@ -38,7 +38,7 @@ static bool is_done(const struct linear_op *op)
     return op->returned != LINEAR_NEVER;
 }
 
-/* Remember the contradiction if it is the first. x may be NULL. */
+/* Record the contradiction if it is the first. x may be NULL. */
 static void note(struct anomalies *a, const struct history_op *x,
                  const struct history_op *y, const struct history_op *last)
 {

@@ -15,7 +15,7 @@
 /* The search of a normal history takes about one step for an operation. */
 enum { STEPS_MIN = 1000 * 1000, STEPS_PER_OP = 20, TRIES_MAX = 400 };
 
-/* One key, with room for a changed copy of its operations. */
+/* One key, with space for a changed copy of its operations. */
 struct key {
     const struct history_op *ops;
     size_t n;

@@ -1,4 +1,5 @@
-/* The verdict on a history, and the operations that contradict each other. */
+/* The result of checking a history, and the operations that contradict each
+ * other. */
 #ifndef BENCH_CHECK_CHECK_H
 #define BENCH_CHECK_CHECK_H
 

@@ -221,7 +221,7 @@ static void memory_put(struct key128 *memory, size_t size, struct key128 k)
 }
 
 /* False when this set and state were visited before. */
-static bool remember(struct search *s, const struct linear_state *state)
+static bool keep(struct search *s, const struct linear_state *state)
 {
     struct key128 k = s->taken_key;
     size_t i;
@@ -466,7 +466,7 @@ static void advance(struct search *s, struct frame *f, size_t op,
         f->pass = PASS_NONE; /* no other choice can do better */
         f->again = false;
     }
-    if (!remember(s, &state)) {
+    if (!keep(s, &state)) {
         put_back(s, op, x);
         return;
     }

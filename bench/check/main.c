@@ -2,9 +2,9 @@
  *
  *   concordkv-check [--json] FILE        "-" reads the standard input
  *
- * Says whether acknowledged writes were lost, increments applied twice, reads
- * stale, and the history linearizable; and shows the few operations of the
- * first violation. history.h describes the file.
+ * Reports whether acknowledged writes were lost, increments applied twice,
+ * reads stale, and the history linearizable; and shows the few operations of
+ * the first violation. history.h describes the file.
  *
  * Exit codes: 0 linearizable; 1 not; 2 invalid command line or file; 3 the
  * check of a key took too many steps. */

@@ -1,7 +1,7 @@
 /* The chart of a run: successful requests per second, their latency, and the
  * faults, over time. See report.h.
  *
- * Each point stands for 1/POINTS of the run, at least 10 ms. Colors have
+ * Each point represents 1/POINTS of the run, at least 10 ms. Colors have
  * enough contrast on white and on black. */
 #include <math.h>
 #include <string.h>

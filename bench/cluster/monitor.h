@@ -1,4 +1,4 @@
-/* Who leads, as the nodes themselves say: ROLE on a connection to each. */
+/* The leader that the nodes report: ROLE on a connection to each. */
 #ifndef BENCH_CLUSTER_MONITOR_H
 #define BENCH_CLUSTER_MONITOR_H
 

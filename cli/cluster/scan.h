@@ -8,8 +8,8 @@
  * A SCAN cursor is valid on one node and for a limited time. If a node rejects
  * it, the scan continues with SCAN 0 AFTER <last key>, a ConcordKV extension:
  * every node lists keys in byte order. A key that exists during the whole scan
- * is therefore returned exactly once; one that is created or deleted meanwhile
- * may be returned. A plain Redis may return a key twice. Pure. */
+ * is therefore returned exactly once; one that is created or deleted during the
+ * scan may be returned. A plain Redis may return a key twice. Pure. */
 #ifndef CLI_CLUSTER_SCAN_H
 #define CLI_CLUSTER_SCAN_H
 

@@ -35,7 +35,7 @@ struct aof *aof_new(void)
     }
     buffer_init(&a->reply);
     buffer_init(&a->transaction);
-    /* The clock stands at 0: Redis logs when a key expires as a deletion. */
+    /* The clock stays at 0: Redis logs when a key expires as a deletion. */
     a->env.store = a->store;
     return a;
 }

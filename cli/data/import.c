@@ -54,7 +54,7 @@ static void import_connect(struct import *im)
 }
 
 /* Add im->record to the window, unless its key is there already. The record
- * stays valid, because nothing is read meanwhile. */
+ * stays valid, because nothing is read in between. */
 static bool import_push(struct import *im)
 {
     if (window_has_key(&im->window, im->record.key, im->record.key_size)) {
@@ -75,7 +75,7 @@ static bool import_push(struct import *im)
 static bool import_take_records(struct import *im)
 {
     while (!im->draining && im->input_code == EXIT_CODE_OK &&
-           window_has_room(&im->window)) {
+           window_has_space(&im->window)) {
         if (!im->has_record) {
             int rc = record_reader_next(&im->reader, &im->record,
                                         &im->transfer.info);

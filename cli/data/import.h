@@ -21,7 +21,7 @@
 
 enum {
     IMPORT_DRAIN_MS = 2000,
-    IMPORT_STALL_MS = 1000,     /* without a reply, then check who leads */
+    IMPORT_STALL_MS = 1000, /* without a reply, then check which node leads */
     IMPORT_STALL_MAX_MS = 8000, /* without a reply, then drop the connection */
     IMPORT_RETRY_MS = 100,
     IMPORT_WINDOW_RECORDS = 1024,

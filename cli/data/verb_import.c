@@ -62,7 +62,7 @@ static int report(const struct invocation *in, const struct import *im)
         im->transfer.info.message, db, line);
 }
 
-/* Say what a file of Redis contains besides what was imported. */
+/* Report what a file of Redis contains besides what was imported. */
 static void report_skipped(const struct skipped *s)
 {
     for (size_t i = 0; i < s->n_rows; i++) {

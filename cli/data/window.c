@@ -89,7 +89,7 @@ void window_close(struct window *w)
     memset(w, 0, sizeof(*w));
 }
 
-bool window_has_room(const struct window *w)
+bool window_has_space(const struct window *w)
 {
     return w->n_items < w->n_items_max && w->bytes < w->bytes_max;
 }

@@ -55,7 +55,7 @@ enum { WINDOW_PARTS_MAX = 64 };
 int window_init(struct window *w, size_t n_items_max, size_t bytes_max);
 void window_close(struct window *w);
 
-bool window_has_room(const struct window *w);
+bool window_has_space(const struct window *w);
 bool window_has_key(const struct window *w, const char *key, size_t size);
 
 /* Append a SET, or the command of the record, which is borrowed. Errors:

@@ -77,12 +77,12 @@ int local_config_parse(struct local_config *c, const char *text,
         memcpy(line, text, n);
         line[n] = '\0';
         text += size + (text[size] == '\n' ? 1 : 0);
-        char *blank = strchr(line, ' ');
-        if (blank == NULL || n != size) {
+        char *space = strchr(line, ' ');
+        if (space == NULL || n != size) {
             return fail_line(line, "", info);
         }
-        *blank = '\0';
-        int rc = take_line(c, line, blank + 1, info);
+        *space = '\0';
+        int rc = take_line(c, line, space + 1, info);
         if (rc != 0) {
             return rc;
         }

@@ -83,7 +83,7 @@ char *progress_format(const struct progress *p, int width, int64_t now_ms,
     int64_t elapsed = now_ms - p->start_ms;
     double part = 0;
     int bar_min = 0;
-    int room = 0;
+    int space = 0;
     snprintf(head, sizeof(head), "%.40s", p->label);
     snprintf(time, sizeof(time), "%s", text_duration(duration, elapsed));
     if (p->total > 0) {
@@ -101,15 +101,15 @@ char *progress_format(const struct progress *p, int width, int64_t now_ms,
     }
     for (int step = 0; step < STEPS; step++) {
         progress_put_tail(p, step, time, tail);
-        room = width - 1 - (int)strlen(head) - (int)strlen(tail);
-        if (room >= bar_min) {
+        space = width - 1 - (int)strlen(head) - (int)strlen(tail);
+        if (space >= bar_min) {
             break;
         }
     }
-    if (bar_min > 0 && room >= bar_min) {
-        room -= BRACKETS;
-        progress_put_bar(bar, room < PROGRESS_BAR_MAX ? room : PROGRESS_BAR_MAX,
-                         part);
+    if (bar_min > 0 && space >= bar_min) {
+        space -= BRACKETS;
+        progress_put_bar(
+            bar, space < PROGRESS_BAR_MAX ? space : PROGRESS_BAR_MAX, part);
     }
     snprintf(out, PROGRESS_LINE_MAX, "%.60s%s%.60s", head, bar, tail);
     /* Some terminals wrap when the last column is written. */

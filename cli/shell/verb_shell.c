@@ -9,9 +9,9 @@
 static int read_lines(struct shell *p)
 {
     char *line = NULL;
-    size_t room = 0;
+    size_t space = 0;
     while (!p->quit && !clock_interrupted() &&
-           getline(&line, &room, stdin) > 0) {
+           getline(&line, &space, stdin) > 0) {
         (void)shell_run(p, line);
     }
     free(line);

@@ -142,7 +142,7 @@ static void reply_unknown_command(uint32_t argc, const struct bytes *argv,
         size_t n = argv[i].size < max ? argv[i].size : max;
         int put = snprintf(args + used, sizeof args - used, "'%.*s' ", (int)n,
                            n > 0 ? (const char *)argv[i].data : "");
-        /* At most n + 3 bytes, for which args has room. */
+        /* At most n + 3 bytes, for which args has space. */
         used += (size_t)put;
     }
     resp_errorf(reply,

@@ -185,7 +185,7 @@ void command_restore(struct command_env *env, uint32_t argc,
     if (at_ms > 0 && !r.absolute) {
         at_ms += env->now_ms;
     }
-    if (at_ms > 0 && at_ms <= env->now_ms) { /* it has expired meanwhile */
+    if (at_ms > 0 && at_ms <= env->now_ms) { /* it has already expired */
         if (command_delete(env, argv[1], reply)) {
             resp_simple(reply, "OK");
         }

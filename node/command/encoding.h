@@ -2,7 +2,7 @@
  *
  *   u16 code | varint n | n * (varint size, bytes)
  *
- * n is the number of arguments without the name, which the code stands for. */
+ * n is the number of arguments without the name, which the code represents. */
 #ifndef NODE_COMMAND_ENCODING_H
 #define NODE_COMMAND_ENCODING_H
 

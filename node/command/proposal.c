@@ -270,7 +270,7 @@ void proposal_set_clock(void *payload, uint32_t size, uint64_t clock_ms)
         return;
     }
     w = byte_writer(payload, size);
-    (void)byte_put_room(&w, size - byte_left(&r));
+    (void)byte_put_space(&w, size - byte_left(&r));
     byte_put_u64(&w, clock_ms);
 }
 

@@ -39,7 +39,7 @@ struct proposal {
     uint16_t code;               /* COMMAND */
     uint32_t argc;               /* COMMAND: with the name; else 0 */
     struct bytes *argv;          /* borrows from the payload. In a decoded
-                                  * transaction: room for its longest command */
+                                  * transaction: space for its longest command */
     struct bytes inline_argv[8]; /* argv of short commands */
     struct transaction transaction;
 };

@@ -164,7 +164,7 @@ static bool scan_visit(void *ctx, struct store_item *item)
 static uint64_t scan_next(struct scan *s)
 {
     if (s->mark == 0) {
-        return store_remember_mark(s->env->store, s->last);
+        return store_keep_mark(s->env->store, s->last);
     }
     s->n_keys = s->mark_keys;
     buffer_truncate(&s->keys, s->mark_bytes);

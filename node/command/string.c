@@ -28,25 +28,25 @@ void command_get(struct command_env *env, uint32_t argc,
 }
 
 /* Reserve memory for the values from argv[first] on: a reply that grows with
- * each large value is copied each time. False: they do not fit into `room`. */
+ * each large value is copied each time. False: they do not fit into `space`. */
 static bool reserve_values(struct command_env *env, uint32_t first,
-                           uint32_t argc, const struct bytes *argv, size_t room,
-                           struct buffer *reply)
+                           uint32_t argc, const struct bytes *argv,
+                           size_t space, struct buffer *reply)
 {
     enum { HEAD_MAX = 16 };
     size_t total = 0;
 
-    for (uint32_t i = first; i < argc && total <= room; i++) {
+    for (uint32_t i = first; i < argc && total <= space; i++) {
         const struct store_item *item = store_get(env->store, env->db, argv[i]);
         if (item != NULL && command_is_live(env, item) &&
             store_item_type(item) == STORE_STRING) {
             total += store_item_value(item).size;
         }
     }
-    if (total <= room) {
+    if (total <= space) {
         (void)buffer_reserve(reply, total + HEAD_MAX * (size_t)(argc - first));
     }
-    return total <= room;
+    return total <= space;
 }
 
 /* Null for keys that do not exist or are not strings, as in Redis. */

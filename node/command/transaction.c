@@ -15,14 +15,14 @@ void transaction_put_watch(struct buffer *out,
 {
     size_t size = 1 + (watch->present ? 16u : 0u) +
                   byte_varint_size(watch->key.size) + watch->key.size;
-    uint8_t *room = buffer_reserve(out, size);
+    uint8_t *space = buffer_reserve(out, size);
     struct byte_writer w;
 
-    if (room == NULL) {
+    if (space == NULL) {
         out->failed = true;
         return;
     }
-    w = byte_writer(room, size);
+    w = byte_writer(space, size);
     byte_put_u8(&w, (uint8_t)(watch->present | watch->db << 1));
     if (watch->present) {
         byte_put_u64(&w, watch->hash.low);
@@ -53,14 +53,14 @@ void transaction_put_command(struct buffer *out, const struct command *command,
                              uint32_t argc, const struct bytes *argv)
 {
     size_t size = (size_t)command_encoded_size(argc, argv);
-    uint8_t *room = buffer_reserve(out, size);
+    uint8_t *space = buffer_reserve(out, size);
     struct byte_writer w;
 
-    if (room == NULL) {
+    if (space == NULL) {
         out->failed = true;
         return;
     }
-    w = byte_writer(room, size);
+    w = byte_writer(space, size);
     command_encode(command->code, argc, argv, &w);
     buffer_commit(out, size);
 }

@@ -76,7 +76,7 @@ void transaction_encode(const struct transaction *t, struct byte_writer *w);
  * number of arguments; ERR_VERSION unknown command. */
 int transaction_decode(struct byte_reader *r, struct transaction *out);
 
-/* Read the next command of a decoded transaction into argv, which has room for
+/* Read the next command of a decoded transaction into argv, which has space for
  * argc_max arguments. r starts as a reader of t->commands. Returns the number
  * of arguments with the name, 0 at the end. */
 uint32_t transaction_next(struct byte_reader *r, struct bytes *argv);
@@ -97,9 +97,9 @@ bool transaction_continue(const struct transaction *t, struct command_env *env,
                           struct transaction_progress *at, struct bytes *argv,
                           struct buffer *reply);
 
-/* Run a decoded transaction. argv has room for argc_max arguments. The reply is
- * an array with the replies of the commands, or a null array if a watched key
- * has changed. env->random must be the same on all nodes. */
+/* Run a decoded transaction. argv has space for argc_max arguments. The reply
+ * is an array with the replies of the commands, or a null array if a watched
+ * key has changed. env->random must be the same on all nodes. */
 void transaction_run(const struct transaction *t, struct command_env *env,
                      struct bytes *argv, struct buffer *reply);
 

@@ -73,7 +73,7 @@ static int delete_log(const char *data_dir)
 
     rc = rc == 0 ? file_exists(path, &exists) : rc;
     rc = rc == 0 && exists ? file_list(path, delete_segment, path) : rc;
-    /* Deleted segments must not return beside the new identity. */
+    /* Deleted segments must not return alongside the new identity. */
     return rc == 0 && exists ? file_sync_dir(path) : rc;
 }
 

@@ -36,7 +36,7 @@ const char *daemon_standing(const struct daemon *d,
     return is_empty(s) ? "waiting" : "removed";
 }
 
-/* Close the connections to others without data; see would_begin_anew in
+/* Close the connections to others without data; see would_begin_again in
  * node/net/peer_in.c. */
 static void leave_empty_peers(struct daemon *d)
 {

@@ -401,22 +401,22 @@ static void read_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
     struct conn *c = handle->data;
     struct server *s = c->server;
     size_t have = buffer_size(&c->in);
-    size_t room = c->anonymous ? CONN_LOGIN_READ_BYTES : CONN_SCRATCH_BYTES;
+    size_t space = c->anonymous ? CONN_LOGIN_READ_BYTES : CONN_SCRATCH_BYTES;
     size_t wanted;
     uint8_t *at;
 
     (void)suggested;
     if (have == 0 || c->state != CONN_OPEN) {
-        *buf = uv_buf_init((char *)s->scratch, (unsigned)room);
+        *buf = uv_buf_init((char *)s->scratch, (unsigned)space);
         return;
     }
     wanted = resp_wanted(&c->parser);
-    if (wanted > have && wanted - have > room) {
-        room = wanted - have;
+    if (wanted > have && wanted - have > space) {
+        space = wanted - have;
     }
-    at = buffer_reserve(&c->in, room);
+    at = buffer_reserve(&c->in, space);
     /* With size 0 the read fails with UV_ENOBUFS, which closes c. */
-    *buf = uv_buf_init((char *)at, at != NULL ? io_size(room) : 0);
+    *buf = uv_buf_init((char *)at, at != NULL ? io_size(space) : 0);
 }
 
 /* The client has shut down its side, as a pipe into a socket does at its end.

@@ -163,7 +163,7 @@ struct handshake_known peer_known(const struct transport *t,
 /* Record a node that waits to be added. */
 void transport_saw_waiting(struct transport *t,
                            const struct handshake_node *node);
-void transport_forget_waiting(struct transport *t, const char *address);
+void transport_drop_waiting(struct transport *t, const char *address);
 bool peer_may_log(struct peer_log_limit *limit, uint64_t now_ms,
                   uint64_t interval_ms, unsigned reason);
 void peer_handle_closed(struct peer *p);

@@ -149,9 +149,9 @@ static bool renumbered(struct transport *t, const struct hello *hello)
 }
 
 /* Whether neither node has data although the cluster exists. Together they
- * could be a majority, and begin anew without any data. */
-static bool would_begin_anew(const struct transport *t,
-                             const struct handshake_node *other)
+ * could be a majority, and begin again without any data. */
+static bool would_begin_again(const struct transport *t,
+                              const struct handshake_node *other)
 {
     return t->self.configuration == 0 && other->configuration == 0 &&
            transport_refusal(t)[0] != '\0';
@@ -192,7 +192,7 @@ static void greeted(struct peer_in *in, const struct hello *hello)
                  "of --initial-cluster",
                  (unsigned long long)t->self.id, (unsigned long long)hello->to);
     }
-    if (w.reason == HANDSHAKE_ACCEPTED && would_begin_anew(t, &hello->from)) {
+    if (w.reason == HANDSHAKE_ACCEPTED && would_begin_again(t, &hello->from)) {
         w.reason = HANDSHAKE_UNKNOWN;
         snprintf(w.text, sizeof w.text,
                  "nodes %llu and %llu have no data, but their cluster exists; "
@@ -210,7 +210,7 @@ static void greeted(struct peer_in *in, const struct hello *hello)
         refuse(in, p, hello->from.id, &w);
         return;
     }
-    transport_forget_waiting(t, hello->from.peer_address);
+    transport_drop_waiting(t, hello->from.peer_address);
     take_place(in, p, hello->lane);
     send_welcome(in, &w);
     peer_learn(p, &hello->from);
@@ -279,7 +279,7 @@ static void take_direct(struct peer_in *in, size_t n)
     int rc;
 
     in->peer->received_bytes += n;
-    rc = frame_reader_feed_room(&in->reader, n, &block, &block_size, &info);
+    rc = frame_reader_feed_space(&in->reader, n, &block, &block_size, &info);
     if (rc < 0) {
         close_malformed(in, &info);
     } else if (rc == FRAME_READY) {
@@ -322,7 +322,7 @@ static void read_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 {
     struct peer_in *in = handle->data;
     size_t size;
-    uint8_t *room;
+    uint8_t *space;
 
     (void)suggested;
     if (in->peer == NULL) {
@@ -330,12 +330,12 @@ static void read_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
                            (unsigned)(sizeof in->buffer - in->n_buffer));
         return;
     }
-    room = frame_reader_room(&in->reader, &size);
-    if (room == NULL) {
-        room = in->transport->scratch;
+    space = frame_reader_space(&in->reader, &size);
+    if (space == NULL) {
+        space = in->transport->scratch;
         size = sizeof in->transport->scratch;
     }
-    *buf = uv_buf_init((char *)room, (unsigned)size);
+    *buf = uv_buf_init((char *)space, (unsigned)size);
 }
 
 static void read_done(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)

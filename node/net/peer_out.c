@@ -212,14 +212,14 @@ static void failed(struct peer_out *o, const char *what, int uv_code)
 /* Add a part of a frame, without the first *skip bytes; both are reduced by
  * what was added or skipped. */
 static void add_part(uv_buf_t *bufs, unsigned *n_bufs, const uint8_t *at,
-                     size_t size, size_t *skip, size_t *room)
+                     size_t size, size_t *skip, size_t *space)
 {
     size_t skipped = *skip < size ? *skip : size;
 
     *skip -= skipped;
     size -= skipped;
-    size = size < *room ? size : *room;
-    *room -= size;
+    size = size < *space ? size : *space;
+    *space -= size;
     if (size > 0) {
         bufs[(*n_bufs)++] =
             uv_buf_init((char *)(uintptr_t)(at + skipped), (unsigned)size);
@@ -227,20 +227,20 @@ static void add_part(uv_buf_t *bufs, unsigned *n_bufs, const uint8_t *at,
 }
 
 /* The next bytes to write, at most PEER_WRITE_BYTES. Returns their number. */
-static size_t gather(struct peer_out *o, uv_buf_t *bufs, unsigned *n_bufs)
+static size_t collect(struct peer_out *o, uv_buf_t *bufs, unsigned *n_bufs)
 {
     size_t skip = o->first_sent;
-    size_t room = PEER_WRITE_BYTES;
+    size_t space = PEER_WRITE_BYTES;
     unsigned n_frames = 0;
 
     *n_bufs = 0;
     for (struct peer_frame *f = o->first;
-         f != NULL && room > 0 && n_frames < PEER_WRITE_FRAMES; f = f->next) {
-        add_part(bufs, n_bufs, f->front, f->front_size, &skip, &room);
-        add_part(bufs, n_bufs, f->body_at, f->body_size, &skip, &room);
+         f != NULL && space > 0 && n_frames < PEER_WRITE_FRAMES; f = f->next) {
+        add_part(bufs, n_bufs, f->front, f->front_size, &skip, &space);
+        add_part(bufs, n_bufs, f->body_at, f->body_size, &skip, &space);
         n_frames++;
     }
-    return PEER_WRITE_BYTES - room;
+    return PEER_WRITE_BYTES - space;
 }
 
 static void written(uv_write_t *req, int status)
@@ -276,7 +276,7 @@ void peer_out_flush(struct peer_out *o)
     }
     stream = &o->dial->stream;
     while (o->first != NULL && o->n_writing == 0) {
-        size = gather(o, bufs, &n_bufs);
+        size = collect(o, bufs, &n_bufs);
         /* uv_write reports its end in the next iteration of the loop. */
         n = done < PEER_WRITE_BYTES ? stream_try_write(stream, bufs, n_bufs)
                                     : UV_EAGAIN;
@@ -291,7 +291,7 @@ void peer_out_flush(struct peer_out *o)
         if (n > 0 && (size_t)n == size) {
             continue;
         }
-        size = gather(o, bufs, &n_bufs);
+        size = collect(o, bufs, &n_bufs);
         o->dial->write.data = o->dial;
         n = stream_write(stream, &o->dial->write, bufs, n_bufs, written);
         if (n != 0) {

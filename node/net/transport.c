@@ -279,7 +279,7 @@ void transport_saw_waiting(struct transport *t,
     }
 }
 
-void transport_forget_waiting(struct transport *t, const char *address)
+void transport_drop_waiting(struct transport *t, const char *address)
 {
     for (unsigned i = 0; i < TRANSPORT_WAITING_MAX; i++) {
         if (strcmp(t->waiting[i].address, address) == 0) {

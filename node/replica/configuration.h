@@ -1,6 +1,6 @@
 /* Configurations in the log: the applied one, and later ones that Raft may
- * still roll back. libraft is told of each as soon as it is committed, even if
- * the store lags; a snapshot contains the applied one. */
+ * still roll back. libraft is notified of each as soon as it is committed, even
+ * if the store lags; a snapshot contains the applied one. */
 #ifndef NODE_REPLICA_CONFIGURATION_H
 #define NODE_REPLICA_CONFIGURATION_H
 

@@ -250,7 +250,7 @@ static struct raft_server *voting_learner(struct replica *r,
 
 /* A follower that enters a later term, as by a vote, knows no leader of it yet,
  * but libraft still names the last one. */
-static void forget_old_leader(struct replica *r, const struct raft_event *event)
+static void clear_old_leader(struct replica *r, const struct raft_event *event)
 {
     bool from_leader = event->type == RAFT_RECEIVE &&
                        (event->receive.message->type == RAFT_APPEND_ENTRIES ||
@@ -304,7 +304,7 @@ int driver_step(struct replica *r, struct raft_event *event)
         step_failed(r, event, rv);
         return rv;
     }
-    forget_old_leader(r, event);
+    clear_old_leader(r, event);
     became_leader = raft_state(&r->raft) == RAFT_LEADER &&
                     (d->state_before != RAFT_LEADER ||
                      d->term_before != raft_current_term(&r->raft));
@@ -349,7 +349,7 @@ void driver_receive(struct replica *r, struct raft_message *message)
 
 /* ---- progress of the log ---- */
 
-/* libraft would shut down if it were told as candidate. While a snapshot is
+/* libraft would shut down if it were notified as candidate. While a snapshot is
  * installed, the log is about to be replaced. */
 static void report_persisted(struct replica *r)
 {
@@ -455,7 +455,7 @@ static void fire_timeout(struct replica *r, uint64_t now)
         return;
     }
     if (raft_state(&r->raft) == RAFT_FOLLOWER && !voting_may_campaign(r)) {
-        /* libraft forgets a leader only by a timeout; while there is one,
+        /* libraft clears a leader only by a timeout; while there is one,
          * voting.c does not ask for the ends of logs. */
         filter_silent_leader(r);
         r->driver.timeout_ms = retry_ms;

@@ -48,7 +48,7 @@ void driver_fatal(struct replica *r, int code, const char *format, ...)
 /* The leader has another entry than the one that is committed here. */
 void driver_fatal_conflict(struct replica *r);
 
-/* Monotonic; never goes back, as libraft requires. */
+/* Monotonic; never decreases, as libraft requires. */
 uint64_t replica_now(struct replica *r);
 /* As leader: an entry of its own term is committed. */
 bool replica_own_term_committed(const struct replica *r);

@@ -40,7 +40,7 @@ struct expiry {
 
 /* An entry of the log or the state of a snapshot has this clock. */
 void expiry_saw_clock(struct replica *r, uint64_t clock_ms);
-/* The clock of this node as leader; never goes back. */
+/* The clock of this node as leader; never decreases. */
 uint64_t expiry_clock(struct replica *r);
 /* As leader: bring the state's clock to clock_ms by an entry. False: one is on
  * its way. True: the clock is there, or no entry can be written now. */

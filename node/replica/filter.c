@@ -78,7 +78,7 @@ static bool filter_append_entries(struct replica *r,
         }
         bytes += ae->entries[i].buf.len + 64;
     }
-    if (ae->n_entries > 0 && !raftlog_has_room(r->log, bytes)) {
+    if (ae->n_entries > 0 && !raftlog_has_space(r->log, bytes)) {
         /* Full disk: still a heartbeat; the entries are sent again. */
         ae->n_entries = 0;
     }
@@ -87,7 +87,7 @@ static bool filter_append_entries(struct replica *r,
 
 /* B20: a follower that was restarted with an older copy of its data directory
  * lacks entries that it acknowledged in this term, and libraft would ignore its
- * rejections until the next election. Tell it, so that it suspends its voting
+ * rejections until the next election. Notify it, so that it suspends its voting
  * and ends this term. */
 static void check_lost_entries(struct replica *r, uint64_t from,
                                const struct raft_append_entries_result *res)
@@ -144,7 +144,7 @@ static bool filter_vote_result(struct replica *r,
              res->term > raft_current_term(&r->raft) + 1);
 }
 
-/* B12: a follower refuses votes while it has a leader, and libraft forgets the
+/* B12: a follower refuses votes while it has a leader, and libraft clears the
  * leader only when the node's own randomized timeout has expired. The minimum
  * election timeout suffices (Raft thesis, 4.2.3), and so does a loss that a
  * majority has confirmed. */

@@ -26,10 +26,10 @@ static int check_limits(struct replica *r, uint32_t size)
             r->options.uncommitted_bytes_max) {
         return refuse(r, ERR_BUSY);
     }
-    if (raftlog_has_room(r->log, p->pending_bytes + size + 64)) {
+    if (raftlog_has_space(r->log, p->pending_bytes + size + 64)) {
         return 0;
     }
-    /* Without a full disk the log has room again in a moment. */
+    /* Without a full disk the log has space again in a moment. */
     raftlog_get_stats(r->log, &log);
     return refuse(r, log.no_space ? ERR_NOSPACE : ERR_BUSY);
 }

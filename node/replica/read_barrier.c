@@ -329,7 +329,7 @@ static void confirm_led(struct read_barrier *b)
 
 void read_barrier_changed(struct read_barrier *b)
 {
-    read_barrier_applied(b); /* settle is void without leadership */
+    read_barrier_applied(b); /* settle has no effect without leadership */
     if (b->rounds.list.first == NULL) {
         return;
     }

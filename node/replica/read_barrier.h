@@ -46,12 +46,12 @@ struct read_barrier_node {
     bool (*is_leader)(void *ctx);
     /* Leader of the current term; 0: unknown. Not called on the leader. */
     uint64_t (*leader_id)(void *ctx);
-    /* Never goes down. */
+    /* Never decreases. */
     uint64_t (*commit_index)(void *ctx);
     uint64_t (*applied_index)(void *ctx);
     /* commit_index() covers an entry of term(). */
     bool (*own_term_committed)(void *ctx);
-    /* Clock of this node as leader; never goes back. */
+    /* Clock of this node as leader; never decreases. */
     uint64_t (*clock_ms)(void *ctx);
     /* As leader: advance the clock of the state to clock_ms by an entry. False:
      * one is on its way, and read_barrier_applied follows. True: the clock is

@@ -45,8 +45,8 @@ struct replica_options {
     unsigned election_timeout_ms; /* 0: 300 */
     uint64_t segment_bytes;       /* of the log; 0: 64 MiB */
     uint64_t cache_bytes;         /* log entries in memory; 0: 64 MiB */
-    /* Entries below a snapshot that libraft is told of at a start; 0: 2 Mi. A
-     * follower that lags more gets the snapshot. */
+    /* Entries below a snapshot that libraft is notified of at a start; 0: 2 Mi.
+     * A follower that lags more gets the snapshot. */
     uint64_t loaded_entries_max;
     unsigned inflight_entries;        /* per follower; 0: 16384 */
     uint64_t uncommitted_entries_max; /* 0: 8192 */
@@ -89,7 +89,7 @@ struct replica_events {
     /* Proposals refused with ERR_BUSY or ERR_NOSPACE may be accepted now. */
     void (*room)(void *ctx);
     /* FORWARD, TRANSFER, MATCH and their results. m is borrowed; its pointers
-     * lie in payload_block. */
+     * are in payload_block. */
     void (*message)(void *ctx, const struct wire_message *m,
                     void *payload_block);
     /* A connection to a peer was opened or has closed. */

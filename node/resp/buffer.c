@@ -65,17 +65,17 @@ void buffer_commit(struct buffer *b, size_t size)
 
 void buffer_append(struct buffer *b, const void *data, size_t size)
 {
-    uint8_t *room;
+    uint8_t *space;
 
     if (size == 0) {
         return;
     }
-    room = buffer_reserve(b, size);
-    if (room == NULL) {
+    space = buffer_reserve(b, size);
+    if (space == NULL) {
         b->failed = true;
         return;
     }
-    memcpy(room, data, size);
+    memcpy(space, data, size);
     b->end += size;
 }
 
@@ -91,18 +91,18 @@ void buffer_printf(struct buffer *b, const char *format, ...)
 void buffer_vprintf(struct buffer *b, const char *format, va_list args)
 {
     va_list copy;
-    uint8_t *room;
+    uint8_t *space;
     int n;
 
     va_copy(copy, args);
     n = vsnprintf(NULL, 0, format, copy);
     va_end(copy);
-    room = n < 0 ? NULL : buffer_reserve(b, (size_t)n + 1);
-    if (room == NULL) {
+    space = n < 0 ? NULL : buffer_reserve(b, (size_t)n + 1);
+    if (space == NULL) {
         b->failed = true;
         return;
     }
-    (void)vsnprintf((char *)room, (size_t)n + 1, format, args);
+    (void)vsnprintf((char *)space, (size_t)n + 1, format, args);
     b->end += (size_t)n;
 }
 

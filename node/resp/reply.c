@@ -17,20 +17,21 @@ void resp_simple(struct buffer *b, const char *text)
 void resp_error(struct buffer *b, const char *text)
 {
     size_t size = strlen(text);
-    uint8_t *room;
+    uint8_t *space;
 
     buffer_append(b, "-", 1);
-    room = buffer_reserve(b, size + 2);
-    if (room == NULL) {
+    space = buffer_reserve(b, size + 2);
+    if (space == NULL) {
         b->failed = true;
         return;
     }
     /* A line break would start another reply. */
     for (size_t i = 0; i < size; i++) {
-        room[i] = (uint8_t)(text[i] == '\r' || text[i] == '\n' ? ' ' : text[i]);
+        space[i] =
+            (uint8_t)(text[i] == '\r' || text[i] == '\n' ? ' ' : text[i]);
     }
-    room[size] = '\r';
-    room[size + 1] = '\n';
+    space[size] = '\r';
+    space[size + 1] = '\n';
     buffer_commit(b, size + 2);
 }
 

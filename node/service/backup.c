@@ -10,7 +10,7 @@
 
 enum { POLL_MS = 1, BUSY_MS = 5 };
 
-static void backup_forget(struct operation *o)
+static void backup_cleanup(struct operation *o)
 {
     if (o->as.backup.job != NULL) {
         snapshots_backup_free(o->as.backup.job);
@@ -39,7 +39,7 @@ static void backup_poll(struct operation *o)
         return;
     }
     if (rv == ERR_AGAIN) {
-        backup_forget(o);
+        backup_cleanup(o);
         operation_due(o, now + BUSY_MS);
         return;
     }
@@ -66,7 +66,7 @@ static void begin(struct request *r, const struct snapshot_range *range)
         request_error(r, "ERR out of memory");
         return;
     }
-    o->forget = backup_forget;
+    o->cleanup = backup_cleanup;
     o->as.backup.range = *range;
     backup_poll(o);
 }

@@ -33,7 +33,7 @@ static bool count_key(void *ctx, struct store_item *item)
     return true;
 }
 
-static void count_forget(struct operation *o)
+static void count_cleanup(struct operation *o)
 {
     if (o->as.count.last != NULL) {
         store_item_unref(o->as.count.last);
@@ -59,7 +59,7 @@ static void count_poll(struct operation *o)
     s->steps_used += (uint64_t)slice.n_visited * COMMAND_VISIT_STEPS;
     if (slice.more) {
         store_item_ref(slice.last);
-        count_forget(o);
+        count_cleanup(o);
         c->last = slice.last;
         operation_due(o, service_now_ms(s));
         return;
@@ -79,7 +79,7 @@ void count_begin(struct request *r)
     } else if (operation_new(r, count_poll, &o) != 0) {
         request_error(r, "ERR out of memory");
     } else {
-        o->forget = count_forget;
+        o->cleanup = count_cleanup;
         o->as.count.slot = (unsigned)slot;
         count_poll(o);
     }

@@ -400,7 +400,7 @@ static void answer(struct service *s, uint64_t id, const void *reply,
 
 /* Mark all writes as not sent. Only valid when none that was sent in sent_term
  * can be committed any more. */
-static void forget_term(struct service *s)
+static void abandon_term(struct service *s)
 {
     for (uint64_t id = s->forward.first_id; id != s->forward.end_id; id++) {
         slot(s, id)->n_out = 0;
@@ -449,7 +449,7 @@ void forward_applied(struct service *s, uint64_t index, uint64_t term,
     if (term > s->forward.applied_term) {
         s->forward.applied_term = term;
         if (term > s->forward.sent_term && s->forward.n_live > 0) {
-            forget_term(s);
+            abandon_term(s);
         }
     }
 }

@@ -46,8 +46,8 @@ void operation_free(struct operation *o)
     if (o->next != NULL) {
         o->next->previous = o->previous;
     }
-    if (o->forget != NULL) {
-        o->forget(o);
+    if (o->cleanup != NULL) {
+        o->cleanup(o);
     }
     o->request->operation = NULL;
     free(o);

@@ -165,8 +165,8 @@ struct operation {
     struct operation *previous, *next; /* in the service */
     struct request *request;
     operation_poll_cb poll;
-    operation_poll_cb forget; /* releases what `as` refers to; or NULL */
-    uint64_t due_ms;          /* UINT64_MAX: polled on events only */
+    operation_poll_cb cleanup; /* releases what `as` refers to; or NULL */
+    uint64_t due_ms;           /* UINT64_MAX: polled on events only */
     union {
         struct transfer transfer;
         struct wait wait;
@@ -342,7 +342,7 @@ struct wait_list {
     uint64_t last_id, asked_ms;
 };
 
-/* sentinel.c: the leader that clients were last told of; 0: none */
+/* sentinel.c: the leader that clients were last notified of; 0: none */
 struct sentinel_state {
     uint64_t leader_id;
     struct address address;

@@ -6,7 +6,7 @@
  *
  * SUBSCRIBE and PSUBSCRIBE exist for the event +switch-master. Its message is
  * "<name> <old host> <old port> <new host> <new port>". Messages are queued
- * behind the replies to earlier requests, so that a client that speaks RESP2
+ * after the replies to earlier requests, so that a client that speaks RESP2
  * never takes one for a reply. */
 #include "node/service/private.h"
 

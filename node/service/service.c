@@ -240,7 +240,7 @@ static void on_changed(void *ctx)
     service_run_ready(s);
 }
 
-static void on_room(void *ctx)
+static void on_space(void *ctx)
 {
     struct service *s = ctx;
     forward_resume(s);
@@ -296,7 +296,7 @@ void service_events(struct service *s, struct replica_events *out)
     out->applied = on_applied;
     out->snapshot_installed = on_snapshot_installed;
     out->changed = on_changed;
-    out->room = on_room;
+    out->room = on_space;
     out->message = on_message;
     out->peer = on_peer;
     out->drained = on_drained;

@@ -119,7 +119,7 @@ static void done(void *arg)
             *place = job->chain;
             job->chain->refs++;
         } else if (job->status == ERR_NOTFOUND) {
-            job->status = ERR_AGAIN; /* the chain was replaced meanwhile */
+            job->status = ERR_AGAIN; /* the chain was replaced during the job */
         }
     }
     if (job->freed) {

@@ -1,6 +1,6 @@
 /* Decides when to take a snapshot, after which the log segments that it covers
  * are released. One is taken for the first of these reasons that holds:
- *   space      the disk has no room for another segment, and retention.c has
+ *   space      the disk has no space for another segment, and retention.c has
  *              nothing left to release
  *   requested  CONCORDKV COMPACT
  *   bytes      the log since the last one is as large as the live data, but at
@@ -130,7 +130,7 @@ static uint64_t next_base_bytes(const struct snapshots *s)
     return raw + FILE_OVERHEAD;
 }
 
-bool compaction_has_room(struct snapshots *s)
+bool compaction_has_space(struct snapshots *s)
 {
     uint64_t need = next_base_bytes(s);
     uint64_t available;

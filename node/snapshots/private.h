@@ -104,9 +104,9 @@ void compaction_failed(struct compaction *c, uint64_t now_ms);
 /* Another state replaced the one that was counted. */
 void compaction_reset(struct compaction *c);
 void compaction_reset_stats(struct compaction *c);
-/* Whether the disk has room for the next snapshot. If not, none is taken for a
+/* Whether the disk has space for the next snapshot. If not, none is taken for a
  * while. */
-bool compaction_has_room(struct snapshots *s);
+bool compaction_has_space(struct snapshots *s);
 /* Bytes that the disk lacks for the next base and `spare` bytes of log. */
 uint64_t compaction_missing_bytes(const struct snapshots *s, uint64_t spare);
 /* Whether the chain has to stay because a peer fetches it. */

@@ -8,7 +8,7 @@
  * of a file, so it survives a restart. Each tick releases what is no longer
  * covered by these rules.
  *
- * If the disk has little more room than the next base and the log of the next
+ * If the disk has little more space than the next base and the log of the next
  * ticks need, files that only their age retains are released early, the oldest
  * first and no more than necessary. */
 #include "node/snapshots/private.h"
@@ -124,7 +124,7 @@ static void release_early(struct snapshots *s, uint64_t missing)
 }
 
 /* With a small disk and many writes the next tick would be too late: the log
- * has room only for the rest of a segment. */
+ * has space only for the rest of a segment. */
 void snapshots_log_progress(struct snapshots *s)
 {
     struct raftlog_stats stats;

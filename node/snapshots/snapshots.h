@@ -113,7 +113,7 @@ void snapshots_applied(struct snapshots *s, uint32_t size,
                        const struct store_counts *before,
                        const struct store_counts *after);
 /* INSTALL_SNAPSHOT, SNAPSHOT_FETCH or SNAPSHOT_CHUNK; m is borrowed, block is
- * what its pointers lie in. False: the message is invalid. */
+ * what its pointers are in. False: the message is invalid. */
 bool snapshots_receive(struct snapshots *s, const struct wire_message *m,
                        void *block);
 /* A connection was opened or has closed. */

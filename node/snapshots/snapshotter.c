@@ -290,7 +290,7 @@ int snapshotter_start(struct snapshots *s, const char *reason, bool requested)
         v.applied_index > v.persisted_index || v.configuration == NULL) {
         return ERR_AGAIN;
     }
-    if (!compaction_has_room(s)) {
+    if (!compaction_has_space(s)) {
         return ERR_NOSPACE;
     }
     t = calloc(1, sizeof *t);

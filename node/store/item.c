@@ -89,7 +89,7 @@ static void item_set_large(struct store_item *item, struct value *v)
 /* The allocator uses steps of 16 bytes, less 8 for its own data. Allocating
  * whole steps costs nothing, and allows small changes of the value's size in
  * place without storing the capacity. */
-static size_t item_room(size_t body_size)
+static size_t item_space(size_t body_size)
 {
     size_t size = sizeof(struct store_item) + body_size;
     return ((size + 8 + 15) & ~(size_t)15) - 8;
@@ -115,7 +115,7 @@ static struct store_item *item_alloc(struct bytes key, size_t value_size,
 {
     size_t at = expire_ms != 0 ? ITEM_HEAD + ITEM_EXPIRY : ITEM_HEAD;
     size_t size = at + key.size + item_tail_size(value_size);
-    struct store_item *item = malloc(item_room(size));
+    struct store_item *item = malloc(item_space(size));
 
     if (item == NULL) {
         return NULL;
@@ -177,8 +177,8 @@ bool store_item_overwrite(struct store_item *item, struct bytes value,
 
     if (has_expiry != (expire_ms != 0) ||
         large != (value.size > STORE_ITEM_INLINE_MAX) ||
-        item_room(key_end + item_tail_size(value.size)) !=
-            item_room(item_body_size(item))) {
+        item_space(key_end + item_tail_size(value.size)) !=
+            item_space(item_body_size(item))) {
         return false;
     }
     if (large) {
@@ -229,8 +229,8 @@ size_t store_item_bytes(const struct store_item *item)
 {
     size_t size = item_value_size(item);
 
-    return item_room(item_body_size(item)) +
-           (store_item_is_large(item) ? value_room(size) : 0);
+    return item_space(item_body_size(item)) +
+           (store_item_is_large(item) ? value_space(size) : 0);
 }
 
 struct bytes store_item_key(const struct store_item *item)

@@ -1,11 +1,11 @@
-/* Marks: keys that a SCAN cursor can stand for on every node.
+/* Marks: keys that a SCAN cursor can represent on every node.
  *
  * One in MARK_EVERY keys is a mark. Which ones, and their numbers, depends only
  * on the key, so all nodes agree without storing anything in the log or in
  * snapshots. A tree for each database finds a mark by its number.
  *
  * A client may delete the keys that it has received before it continues its
- * scan. So the store remembers the last STORE_OLD_MARKS marks that were
+ * scan. So the store keeps the last STORE_OLD_MARKS marks that were
  * deleted. */
 #include <string.h>
 
@@ -38,7 +38,7 @@ int mark_add(struct store *s, struct store_db *db, struct bytes key)
     return number != 0 ? index_add(s, &db->marks, key, number) : 0;
 }
 
-static void remember(struct store *s, uint64_t number, struct store_item *item)
+static void keep(struct store *s, uint64_t number, struct store_item *item)
 {
     struct old_mark *old = &s->old_marks[s->next_old_mark];
 
@@ -55,7 +55,7 @@ void mark_remove(struct store *s, struct store_db *db, struct bytes key)
     uint64_t number = store_mark_number(key);
 
     if (number != 0) {
-        remember(s, number, index_take(s, &db->marks, key, number));
+        keep(s, number, index_take(s, &db->marks, key, number));
     }
 }
 
@@ -87,7 +87,7 @@ int store_find_mark(struct store *s, unsigned db, uint64_t number,
     return 0;
 }
 
-uint64_t store_remember_mark(struct store *s, struct bytes key)
+uint64_t store_keep_mark(struct store *s, struct bytes key)
 {
     bool is_mark;
     uint64_t number = number_of(key, &is_mark);
@@ -96,6 +96,6 @@ uint64_t store_remember_mark(struct store *s, struct bytes key)
     if (item == NULL) {
         return 0;
     }
-    remember(s, number, item);
+    keep(s, number, item);
     return number;
 }

@@ -140,9 +140,9 @@ uint64_t store_mark_number(struct bytes key);
  * until the next change. Errors: ERR_NOTFOUND. */
 int store_find_mark(struct store *s, unsigned db, uint64_t number,
                     struct bytes *key);
-/* Remember any key for a while, on this node only. Returns its number; 0: out
+/* Keep any key for a while, on this node only. Returns its number; 0: out
  * of memory. */
-uint64_t store_remember_mark(struct store *s, struct bytes key);
+uint64_t store_keep_mark(struct store *s, struct bytes key);
 
 /* Called after each change of a key: it was set (present) or deleted. key NULL:
  * all keys of the database were deleted, or replaced by others (present). key

@@ -72,10 +72,10 @@ static uint64_t random_next(uint64_t *state)
 }
 
 /* Walk down, each time to a random one of TREE_WIDTH places, and start again at
- * an empty place. So each item has the same chance, however full its node is.
- * The root needs no empty places, because all walks pass it. Nodes are at least
- * a third full on average; after RANDOM_WALKS_MAX walks, empty places are no
- * longer drawn. */
+ * an empty place. So each item has the same probability, however full its node
+ * is. The root needs no empty places, because all walks pass it. Nodes are at
+ * least a third full on average; after RANDOM_WALKS_MAX walks, empty places are
+ * no longer drawn. */
 struct store_item *tree_random(const struct tree *t, uint64_t *random)
 {
     enum { RANDOM_WALKS_MAX = 1000 };

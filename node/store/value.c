@@ -8,7 +8,7 @@
 #include "util/err.h"
 #include "util/memory.h"
 
-size_t value_room(size_t size)
+size_t value_space(size_t size)
 {
     size_t step = VALUE_CHUNK;
 
@@ -34,7 +34,7 @@ static struct checksum128 hash_chunks(const struct value *v, size_t size,
 
 static struct value *value_alloc(size_t size)
 {
-    struct value *v = malloc(value_room(size));
+    struct value *v = malloc(value_space(size));
 
     memory_prefer_large_pages(v, size);
     if (v != NULL) {
@@ -84,7 +84,7 @@ bool value_overwrite(struct value *v, size_t size, struct bytes data)
     if (data.data == v->data && data.size == size) {
         return true;
     }
-    if (value_shared(v) || value_room(size) != value_room(data.size)) {
+    if (value_shared(v) || value_space(size) != value_space(data.size)) {
         return false;
     }
     memmove(v->data, data.data, data.size);
@@ -92,13 +92,13 @@ bool value_overwrite(struct value *v, size_t size, struct bytes data)
     return true;
 }
 
-/* Make *v exclusive, with room for new_size bytes. */
+/* Make *v exclusive, with space for new_size bytes. */
 static int value_prepare(struct value **v, size_t size, size_t new_size)
 {
     struct value *old = *v;
     struct value *new;
 
-    if (!value_shared(old) && value_room(size) == value_room(new_size)) {
+    if (!value_shared(old) && value_space(size) == value_space(new_size)) {
         return 0;
     }
     new = value_alloc(new_size);

@@ -38,7 +38,7 @@ static inline void hash_subtract(struct checksum128 *sum, struct checksum128 v)
 
 /* Allocated bytes of a value of this size: up to an eighth more, so that
  * appending rarely moves it. */
-size_t value_room(size_t size);
+size_t value_space(size_t size);
 /* With one reference. NULL: out of memory. */
 struct value *value_new(struct bytes data);
 struct value *value_ref(struct value *v);

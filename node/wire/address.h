@@ -32,7 +32,7 @@ bool cluster_id_follows(uint64_t id, uint64_t earlier);
 /* Errors: ERR_INVALID. */
 int address_parse(const char *text, struct address *out, struct err_info *info);
 
-/* Whether it stands for all addresses of a machine, so that no other machine
+/* Whether it represents all addresses of a machine, so that no other machine
  * can connect to it. */
 bool address_is_wildcard(const struct address *a);
 

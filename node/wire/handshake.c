@@ -244,7 +244,7 @@ static enum handshake_reason reject(char *text, enum handshake_reason reason,
     return reason;
 }
 
-/* Say how a node that is no member comes in. */
+/* Explain how a node that is no member can join. */
 static void advise(const struct handshake_node *self,
                    const struct handshake_node *other, uint64_t at_address,
                    char *text)

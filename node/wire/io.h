@@ -25,7 +25,7 @@ enum event_level {
 
 struct node_io {
     void *ctx;
-    /* Monotonic milliseconds; never goes back. */
+    /* Monotonic milliseconds; never decreases. */
     uint64_t (*now_ms)(void *ctx);
     /* Wall clock in ms since 1970; may jump. */
     uint64_t (*clock_ms)(void *ctx);

@@ -120,7 +120,7 @@ int frame_reader_feed(struct frame_reader *r, const void *data, size_t size,
     return r->have == r->size ? finish(r, block, block_size, info) : FRAME_MORE;
 }
 
-uint8_t *frame_reader_room(struct frame_reader *r, size_t *size)
+uint8_t *frame_reader_space(struct frame_reader *r, size_t *size)
 {
     if (r->block == NULL || r->size - r->have < FRAME_DIRECT_MIN) {
         return NULL;
@@ -129,8 +129,8 @@ uint8_t *frame_reader_room(struct frame_reader *r, size_t *size)
     return r->block + r->have;
 }
 
-int frame_reader_feed_room(struct frame_reader *r, size_t n, void **block,
-                           uint32_t *block_size, struct err_info *info)
+int frame_reader_feed_space(struct frame_reader *r, size_t n, void **block,
+                            uint32_t *block_size, struct err_info *info)
 {
     r->have += (uint32_t)n;
     return r->have == r->size ? finish(r, block, block_size, info) : FRAME_MORE;

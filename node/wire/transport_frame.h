@@ -53,10 +53,10 @@ int frame_reader_feed(struct frame_reader *r, const void *data, size_t size,
                       struct err_info *info);
 
 /* Where to put the next bytes of a large payload, to avoid a copy; report them
- * by frame_reader_feed_room, which otherwise works as frame_reader_feed. NULL:
+ * by frame_reader_feed_space, which otherwise works as frame_reader_feed. NULL:
  * use frame_reader_feed. */
-uint8_t *frame_reader_room(struct frame_reader *r, size_t *size);
-int frame_reader_feed_room(struct frame_reader *r, size_t n, void **block,
-                           uint32_t *block_size, struct err_info *info);
+uint8_t *frame_reader_space(struct frame_reader *r, size_t *size);
+int frame_reader_feed_space(struct frame_reader *r, size_t n, void **block,
+                            uint32_t *block_size, struct err_info *info);
 
 #endif

@@ -183,7 +183,7 @@ static int get_status(struct byte_reader *r)
     return -(int)byte_get_u8(r);
 }
 
-/* Entries of an AppendEntries. Their terms do not decrease and lie between the
+/* Entries of an AppendEntries. Their terms do not decrease and are between the
  * previous entry's and the message's. Only the first may be a configuration
  * (docs/LIBRAFT.md, B1). */
 static int decode_entries(struct byte_reader *r, uint32_t n,

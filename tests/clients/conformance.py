@@ -147,7 +147,7 @@ def listing():
 
 # ---- random commands
 
-# {a|b} stands for one of its alternatives, {key} for a word of this list.
+# {a|b} represents one of its alternatives, {key} for a word of this list.
 WORDS = {
     "key": 'a|b|c|""|"k\\x00\\xff"|num|flt',
     "value": 'v|""|12|-5|3.25|"\\x00\\r\\n\\xff"|"hello world"',

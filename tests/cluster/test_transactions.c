@@ -40,7 +40,7 @@ static bool stop;
 static uint64_t n_executed;
 static uint8_t *values; /* written by an increment that was executed */
 
-static uint64_t chance(struct worker *w, uint64_t n)
+static uint64_t draw_random(struct worker *w, uint64_t n)
 {
     w->random = w->random * 6364136223846793005u + 1442695040888963407u;
     return (w->random >> 33) % n;
@@ -157,9 +157,10 @@ static void increment(struct worker *w)
 
 static void transfer(struct worker *w)
 {
-    unsigned from = (unsigned)chance(w, N_ACCOUNTS);
-    unsigned to = (from + 1 + (unsigned)chance(w, N_ACCOUNTS - 1)) % N_ACCOUNTS;
-    int amount = 1 + (int)chance(w, 9);
+    unsigned from = (unsigned)draw_random(w, N_ACCOUNTS);
+    unsigned to =
+        (from + 1 + (unsigned)draw_random(w, N_ACCOUNTS - 1)) % N_ACCOUNTS;
+    int amount = 1 + (int)draw_random(w, 9);
 
     redisAppendCommand(w->context, "MULTI");
     redisAppendCommand(w->context, "DECRBY account%u %d", from, amount);
@@ -202,7 +203,7 @@ static void *work(void *arg)
     struct worker *w = arg;
 
     while (!__atomic_load_n(&stop, __ATOMIC_RELAXED)) {
-        uint64_t draw = chance(w, 10);
+        uint64_t draw = draw_random(w, 10);
         if (w->context == NULL) {
             w->node = (w->node + 1) % w->cluster->n_nodes;
             w->context =

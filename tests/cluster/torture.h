@@ -19,12 +19,13 @@ struct torture_options {
 };
 
 struct torture_cycle {
-    unsigned killed;        /* node, from 0 */
-    unsigned elected;       /* node, from 0 */
-    uint64_t term;          /* of the new leader */
-    uint64_t leaderless_us; /* from the kill until a node says it leads */
-    uint64_t gap_us;        /* longest time without an acknowledged write */
-    uint64_t rejoin_us;     /* from restart until it has caught up */
+    unsigned killed;  /* node, from 0 */
+    unsigned elected; /* node, from 0 */
+    uint64_t term;    /* of the new leader */
+    uint64_t
+        leaderless_us;  /* from the kill until a node reports that it leads */
+    uint64_t gap_us;    /* longest time without an acknowledged write */
+    uint64_t rejoin_us; /* from restart until it has caught up */
 };
 
 struct torture_result {

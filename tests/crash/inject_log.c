@@ -111,7 +111,7 @@ static void append_all(struct owner *o, struct inject_result *result)
     for (unsigned i = 0; i < ROUNDS_MAX && o->log_owner.n_fatal == 0; i++) {
         uint64_t next = raftlog_last_index(o->log_owner.log) + 1;
         if (next <= N_ENTRIES &&
-            raftlog_has_room(o->log_owner.log, ENTRY_SIZE)) {
+            raftlog_has_space(o->log_owner.log, ENTRY_SIZE)) {
             struct raftlog_entry e = entry_of(next, TERM);
             int rv = raftlog_append(o->log_owner.log, next, &e, 1);
             inject_check(rv == 0 || rv == ERR_NOMEM || rv == ERR_STOPPED,

@@ -131,7 +131,7 @@ static enum outcome check_log_state(struct sim_clock *clock,
     modeled_log_kill(&o);
     /* Compare all entries. A frame that was cut is not found again. */
     after = log_made;
-    after.mended = true;
+    after.repaired = true;
     after.now.durable = report.last_index;
     log_model_recover(&after, "/n2", clock, &after, &o);
     crash_check(after.now.last == report.last_index, "the next start differs");

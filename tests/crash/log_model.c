@@ -142,7 +142,7 @@ void modeled_log_append(struct modeled_log *o, uint64_t first, unsigned n,
     crash_check(n <= 16 && first + n < LOG_MODEL_INDEX_MAX &&
                     term < LOG_MODEL_TERMS_MAX,
                 "the workload is too long for the model");
-    m->mended = false;
+    m->repaired = false;
     if (first <= m->now.durable) {
         m->now.durable = first - 1;
     }
@@ -184,7 +184,7 @@ void modeled_log_reset(struct modeled_log *o, uint64_t index, uint64_t term)
     struct log_model *m = o->model;
     crash_check(!m->reset_open, "the model knows one open reset");
     m->before_reset = m->now;
-    m->mended = false;
+    m->repaired = false;
     m->reset_open = true;
     m->reset_index = index;
     memset(&m->now, 0, sizeof m->now);
@@ -285,8 +285,8 @@ void log_model_recover(const struct log_model *m, const char *dir,
     memset(&after->before_reset, 0, sizeof after->before_reset);
     after->reset_open = false;
     after->reset_index = 0;
-    after->mended = true;
-    crash_check(!m->mended || report.torn_bytes == 0,
+    after->repaired = true;
+    crash_check(!m->repaired || report.torn_bytes == 0,
                 "a torn tail is found again");
     after->now.base = report.first_index - 1;
     after->now.last = report.last_index;

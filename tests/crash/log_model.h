@@ -30,7 +30,7 @@ struct log_model {
     bool reset_open;
     uint64_t reset_index;
     uint64_t hard_given, hard_durable; /* hard states are numbered by term */
-    bool mended; /* recovered and not written since: has no torn tail */
+    bool repaired; /* recovered and not written since: has no torn tail */
     /* Term of the entry before (index, term), plus 1; 0: never appended. */
     uint8_t before[LOG_MODEL_INDEX_MAX][LOG_MODEL_TERMS_MAX];
 };

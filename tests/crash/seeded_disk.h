@@ -28,7 +28,7 @@ static inline uint64_t below(struct seeded_disk *d, uint64_t n)
     return sim_random_below(&d->random, n);
 }
 
-static inline bool chance(struct seeded_disk *d, unsigned permille)
+static inline bool happens(struct seeded_disk *d, unsigned permille)
 {
     return sim_random_chance(&d->random, permille);
 }

@@ -43,11 +43,11 @@ static void expect(const struct world *w, int rv, const struct err_info *info)
 static void step_append(struct world *w)
 {
     struct err_info info = {0};
-    bool waits = chance(&w->sim, 300);
+    bool waits = happens(&w->sim, 300);
     w->wal.wal_private->options[WAL_OPTION_SYNC_POLICY] =
-        waits                  ? WAL_SYNC_ALWAYS
-        : chance(&w->sim, 500) ? WAL_SYNC_BATCH
-                               : WAL_SYNC_INTERVAL;
+        waits                   ? WAL_SYNC_ALWAYS
+        : happens(&w->sim, 500) ? WAL_SYNC_BATCH
+                                : WAL_SYNC_INTERVAL;
     expect(w, persist_model_append(&w->model, &w->wal, &info), &info);
     if (waits && !w->sim.disk.frozen) {
         w->model.durable = w->model.appended;
@@ -131,7 +131,7 @@ static void close_log(struct world *w)
 
 static void crash(struct world *w)
 {
-    bool power = chance(&w->sim, 600);
+    bool power = happens(&w->sim, 600);
     sim_disk_freeze(&w->sim.disk); /* what close would write never arrives */
     close_log(w);
     w->sim.freeze_in = 0;
@@ -170,13 +170,13 @@ static void check(struct world *w)
 static void begin_run(struct world *w)
 {
     uint64_t last;
-    while (chance(&w->sim, 300)) {
+    while (happens(&w->sim, 300)) {
         w->sim.freeze_in = sim_random_range(&w->sim.random, 1, 40);
         (void)try_open(w);
         crash(w);
     }
     assert_int_equal(try_open(w), 0);
-    if (chance(&w->sim, 300)) {
+    if (happens(&w->sim, 300)) {
         last = wal_last_seq(&w->wal);
         crash(w);
         assert_int_equal(try_open(w), 0);
@@ -187,8 +187,8 @@ static void begin_run(struct world *w)
 
 static void end_run(struct world *w)
 {
-    if (!w->sim.disk.frozen && chance(&w->sim, 300)) {
-        if (chance(&w->sim, 400)) {
+    if (!w->sim.disk.frozen && happens(&w->sim, 300)) {
+        if (happens(&w->sim, 400)) {
             w->sim.freeze_in = sim_random_range(&w->sim.random, 1, 20);
         }
         close_log(w);
@@ -218,7 +218,7 @@ static void test_persist_crash_anywhere_leaves_a_valid_state(void **state)
         for (int run = 0; run < RUNS; run++) {
             uint64_t n = sim_random_range(&w.sim.random, 1, STEPS_MAX);
             begin_run(&w);
-            if (chance(&w.sim, 500)) {
+            if (happens(&w.sim, 500)) {
                 w.sim.freeze_in = sim_random_range(&w.sim.random, 1, 400);
             }
             while (n-- > 0 && !w.sim.disk.frozen) {

@@ -225,7 +225,7 @@ static void write_on(struct writer *w)
     while (w->owner.n_fatal == 0) {
         struct pollfd p = {.fd = raftlog_fd(w->owner.log), .events = POLLIN};
         uint64_t durable;
-        if (raftlog_has_room(w->owner.log, 8 * 1024)) {
+        if (raftlog_has_space(w->owner.log, 8 * 1024)) {
             append_some(w);
         }
         if (sim_random_chance(&w->random, 20)) {
@@ -325,7 +325,7 @@ int main(int argc, char **argv)
     if (ok) {
         printf("%llu ends by %s: %llu entries, snapshots to %llu, %llu "
                "terms, no durable data lost; %llu torn tails\n",
-               (unsigned long long)n_cycles, killed ? "kill -9" : "a power cut",
+               (unsigned long long)n_cycles, killed ? "kill -9" : "a power failure",
                (unsigned long long)reported->durable,
                (unsigned long long)reported->snapshot,
                (unsigned long long)reported->term,

@@ -4,7 +4,7 @@
  *     test_power_sync [RUNS [ext4|xfs [SEED]]]        4 runs, ext4, seed 1
  *
  * A child opens the log, compares it with what earlier runs reported, and
- * appends under `batch` or `interval`; meanwhile the parent cuts the power.
+ * appends under `batch` or `interval`; during that the parent cuts the power.
  * Only the child advances the log's clock, so the speed of this machine does
  * not matter: when the clock has passed an interval and the log did what is
  * due, every earlier entry must be durable. So must every entry before a forced
@@ -241,7 +241,7 @@ static void run_child(struct shared *shared, const char *dir, uint64_t seed)
     for (;; __atomic_add_fetch(&shared->n_steps, 1, __ATOMIC_RELEASE)) {
         uint64_t what = sim_random_below(&n.random, 100);
         uint64_t before = raftlog_last_index(n.owner.log);
-        if (!raftlog_has_room(n.owner.log, APPEND_MAX * 400)) {
+        if (!raftlog_has_space(n.owner.log, APPEND_MAX * 400)) {
             power_child_fail(&shared->child,
                              "the disk is too small for this test", "");
         }

@@ -182,15 +182,15 @@ static void step_append(struct world *w)
     uint64_t first = w->last + 1;
     uint32_t before;
     int rv;
-    if (chance(&w->sim, 150) && w->last > w->base) {
+    if (happens(&w->sim, 150) && w->last > w->base) {
         first = w->last - below(&w->sim, w->last - w->base);
         w->term++;
     }
-    w->term += chance(&w->sim, 50);
+    w->term += happens(&w->sim, 50);
     before = w->uids[first - 1];
     for (size_t i = 0; i < n; i++) {
         uint32_t size = (uint32_t)sim_random_range(&w->sim.random, 4, 3000);
-        if (chance(&w->sim, 10)) {
+        if (happens(&w->sim, 10)) {
             size += (uint32_t)below(&w->sim, 2 * SEGMENT);
         }
         before = new_fact(w, before, first + i, w->term, size);
@@ -448,7 +448,7 @@ static int try_open(struct world *w, struct raftlog_report *report)
 
 static void crash(struct world *w)
 {
-    bool power_cut = chance(&w->sim, 600);
+    bool power_cut = happens(&w->sim, 600);
     if (w->owner.log != NULL) {
         if (power_cut) {
             sim_disk_freeze(&w->sim.disk);
@@ -478,9 +478,9 @@ static void begin_run(struct world *w)
     struct raftlog_report again;
     w->owner.options.sync = draw_policy(w);
     w->owner.options.sync_kinds =
-        chance(&w->sim, 500) ? 1U << below(&w->sim, 5) : 0;
-    while (chance(&w->sim, 300)) {
-        if (chance(&w->sim, 200)) {
+        happens(&w->sim, 500) ? 1U << below(&w->sim, 5) : 0;
+    while (happens(&w->sim, 300)) {
+        if (happens(&w->sim, 200)) {
             w->sim.disk.fail_syncs = 1 + (unsigned)below(&w->sim, 2);
         } else {
             w->sim.freeze_in = sim_random_range(&w->sim.random, 1, 25);
@@ -492,7 +492,7 @@ static void begin_run(struct world *w)
         w->closed_clean = false; /* the mark may have been set again */
     }
     assert_int_equal(try_open(w, &report), 0);
-    if (chance(&w->sim, 300)) {
+    if (happens(&w->sim, 300)) {
         crash(w);
         w->closed_clean = false;
         assert_int_equal(try_open(w, &again), 0);
@@ -507,11 +507,11 @@ static void begin_run(struct world *w)
 static void end_run(struct world *w)
 {
     observe(w);
-    if (w->owner.n_fatal > 0 || w->sim.disk.frozen || chance(&w->sim, 700)) {
+    if (w->owner.n_fatal > 0 || w->sim.disk.frozen || happens(&w->sim, 700)) {
         crash(w);
         return;
     }
-    if (chance(&w->sim, 300)) {
+    if (happens(&w->sim, 300)) {
         w->sim.freeze_in = sim_random_range(&w->sim.random, 1, 10);
     }
     raftlog_close(w->owner.log);
@@ -576,10 +576,10 @@ static void test_crash_log_keeps_what_was_durable(void **state)
             uint64_t n = sim_random_range(&w->sim.random, 1, 2 * STEPS);
             uint64_t fail_at;
             begin_run(w);
-            if (chance(&w->sim, 500)) {
+            if (happens(&w->sim, 500)) {
                 w->sim.freeze_in = sim_random_range(&w->sim.random, 1, 150);
             }
-            fail_at = chance(&w->sim, 300) ? below(&w->sim, n) : n;
+            fail_at = happens(&w->sim, 300) ? below(&w->sim, n) : n;
             while (n-- > 0 && w->owner.n_fatal == 0 && !w->sim.disk.frozen) {
                 w->sim.disk.fail_writes += n == fail_at;
                 step(w);

@@ -17,7 +17,7 @@ struct harness_sent {
     uint64_t to;
     enum wire_lane lane;
     struct wire_message m;
-    void *block; /* that m's pointers lie in */
+    void *block; /* that m's pointers are in */
 };
 
 struct harness {

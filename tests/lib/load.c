@@ -278,12 +278,12 @@ static void *run_worker(void *arg)
 
     while (!__atomic_load_n(&w->load->stop, __ATOMIC_RELAXED) &&
            connect_somewhere(w)) {
-        uint64_t chance = random_next(&w->random) % 16;
-        if (chance < 9) {
+        uint64_t draw_random = random_next(&w->random) % 16;
+        if (draw_random < 9) {
             write_key(w);
-        } else if (chance < 12) {
+        } else if (draw_random < 12) {
             count_own(w);
-        } else if (chance < 15) {
+        } else if (draw_random < 15) {
             count_shared(w);
         } else {
             read_own(w);

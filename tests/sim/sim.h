@@ -431,7 +431,7 @@ uint64_t sim_clock_bound_ms(struct sim *sim);
 /* Update the earliest and latest expiry of all TTLs. Call it before each new
  * timestamp of the histories. */
 void sim_ttls_update(struct sim *sim);
-/* Set the wall clock of a node by so much. */
+/* Set the wall clock of a node by this offset. */
 void sim_node_set_wall(struct sim_node *n, int64_t by_ms);
 /* Add a TTL to a key and return its number. Kind and tag identify it when its
  * entry is applied. */

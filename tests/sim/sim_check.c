@@ -131,7 +131,7 @@ static void check_majority(struct sim *sim, const struct sim_node *by,
     }
 }
 
-/* The node says that its entries through commit are committed. */
+/* The node reports that its entries through commit are committed. */
 static void check_commit(struct sim_node *n, uint64_t commit)
 {
     struct sim *sim = n->sim;

@@ -487,7 +487,7 @@ static void power_cut(struct sim_disk *d)
     for (size_t i = 0; i < d->n_durable; i++) {
         names_put(&d->live, &d->n_live, d->durable[i].path,
                   d->durable[i].inode);
-        sim_inode_power_cut(d->durable[i].inode);
+        sim_inode_power_failure(d->durable[i].inode);
     }
     new_boot_id(d);
 }

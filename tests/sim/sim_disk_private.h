@@ -120,7 +120,7 @@ void sim_inode_write_failed(struct sim_inode *inode, const void *buf,
 /* Drop the page cache: doomed changes are no longer visible. */
 void sim_inode_drop_clean(struct sim_inode *inode);
 /* Draw which unsynced changes survive. */
-void sim_inode_power_cut(struct sim_inode *inode);
+void sim_inode_power_failure(struct sim_inode *inode);
 
 /* The inode of a visible name; NULL. */
 struct sim_inode *sim_disk_find(const struct sim_disk *d, const char *path);

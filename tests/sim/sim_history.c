@@ -272,7 +272,7 @@ static bool has_key(const struct sim_op *op, unsigned key)
     return false;
 }
 
-/* A read sees nothing that its client sent behind it. The checker cannot tell:
+/* A read sees nothing that its client sent after it. The checker cannot tell:
  * to it, requests in one pipeline are concurrent. */
 static void check_order(const struct sim_client *c, const struct sim_op *op,
                         unsigned key, const struct linear_op *l)

@@ -17,7 +17,7 @@ struct sim_inode *sim_inode_ref(struct sim_inode *inode)
     return inode;
 }
 
-static void forget_changes(struct sim_inode *inode)
+static void clear_changes(struct sim_inode *inode)
 {
     while (inode->first != NULL) {
         struct sim_change_data *c = inode->first;
@@ -34,7 +34,7 @@ void sim_inode_unref(struct sim_inode *inode)
         return;
     }
     inode->disk->used_bytes -= inode->size;
-    forget_changes(inode);
+    clear_changes(inode);
     free(inode->data);
     free(inode);
 }
@@ -189,7 +189,7 @@ void sim_inode_sync(struct sim_inode *inode)
         any_doomed = any_doomed || c->doomed;
     }
     if (!any_doomed) {
-        forget_changes(inode);
+        clear_changes(inode);
         return;
     }
     /* After a failed sync the pages count as clean: a later sync covers only
@@ -359,7 +359,7 @@ void sim_inode_write_failed(struct sim_inode *inode, const void *buf,
     }
 }
 
-void sim_inode_power_cut(struct sim_inode *inode)
+void sim_inode_power_failure(struct sim_inode *inode)
 {
     struct sim_random *random = &inode->disk->random;
     /* Often one outcome for all of a file's writes, else one for each. */
@@ -389,5 +389,5 @@ void sim_inode_power_cut(struct sim_inode *inode)
             set_size(inode, c->size_after);
         }
     }
-    forget_changes(inode);
+    clear_changes(inode);
 }

@@ -194,7 +194,7 @@ static void end_service(struct sim_node *n)
 }
 
 /* The power failure has taken unsynced data, or may have. */
-static void forget_unsynced(struct sim_node *n)
+static void drop_unsynced(struct sim_node *n)
 {
     if (n->unsynced) {
         sim_data_loss_cut(n, n->durable_index, n->persisted_index);
@@ -215,7 +215,7 @@ void sim_node_take_down(struct sim_node *n)
         sim_check_crashed(n);
     }
     if (n->dying_by_power) {
-        forget_unsynced(n);
+        drop_unsynced(n);
     }
     sim_clients_node_down(n);
     n->up = false;
@@ -225,7 +225,7 @@ void sim_node_take_down(struct sim_node *n)
     end_service(n);
     n->inside = false;
     n->lifetime++; /* Scheduled events are ignored. */
-    sim_node_forget_deferred(n);
+    sim_node_drop_deferred(n);
     n->paused = false;
     sim_disk_crash(&n->disk, n->dying_by_power);
     if (was_up) {
@@ -302,7 +302,7 @@ void sim_node_stop(struct sim_node *n)
     end_service(n);
     n->inside = false;
     n->lifetime++;
-    sim_node_forget_deferred(n);
+    sim_node_drop_deferred(n);
     n->paused = false;
     n->stopping = false;
     n->failpoint.kind = SIM_AIM_NONE;
@@ -310,12 +310,12 @@ void sim_node_stop(struct sim_node *n)
         /* The end syncs all, if the disk lets it. */
         n->unsynced = was_pending && n->disk.stats.n_errors_injected > n_errors;
     } else if (n->dying_by_power) {
-        forget_unsynced(n);
+        drop_unsynced(n);
     }
     if (n->dying) {
         COVER(crash_in_stop);
     }
-    /* Otherwise only lets go of locks. */
+    /* Otherwise only releases locks. */
     sim_disk_crash(&n->disk, n->dying && n->dying_by_power);
     sim_net_stop(&n->sim->net, n->id, false);
 }
@@ -661,7 +661,7 @@ void sim_node_close(struct sim_node *n)
         n->dying = true;
         sim_node_take_down(n);
     }
-    sim_node_forget_deferred(n);
+    sim_node_drop_deferred(n);
     sim_data_loss_close(n);
     sim_disk_close(&n->disk);
 }

@@ -237,7 +237,7 @@ static void on_changed(void *ctx)
     n->service_events.changed(n->service_events.ctx);
 }
 
-static void on_room(void *ctx)
+static void on_space(void *ctx)
 {
     struct sim_node *n = ctx;
 
@@ -276,7 +276,7 @@ void sim_node_make_events(struct sim_node *n, struct replica_events *events)
 {
     *events = (struct replica_events){
         n,          on_applying,   on_applied, on_snapshot_installed,
-        on_changed, on_room,       on_message, on_event_peer,
+        on_changed, on_space,      on_message, on_event_peer,
         on_drained, on_transferred};
 }
 

@@ -23,7 +23,7 @@ void sim_node_defer(struct sim_node *n, uint64_t kind, uint64_t arg)
     n->deferred_tail = &d->next;
 }
 
-void sim_node_forget_deferred(struct sim_node *n)
+void sim_node_drop_deferred(struct sim_node *n)
 {
     while (n->deferred != NULL) {
         struct sim_deferred *d = n->deferred;

@@ -20,7 +20,7 @@ void sim_node_schedule(struct sim_node *n, uint64_t delay_us,
 void sim_node_due(void *ctx, uint64_t kind_and_lifetime, uint64_t arg);
 /* Keep an event until the node is neither paused nor busy. */
 void sim_node_defer(struct sim_node *n, uint64_t kind, uint64_t arg);
-void sim_node_forget_deferred(struct sim_node *n);
+void sim_node_drop_deferred(struct sim_node *n);
 /* Make the node busy for the processor time of what it has just written. */
 void sim_node_charge(struct sim_node *n);
 void sim_node_ready(struct sim_node *n);

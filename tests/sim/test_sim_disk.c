@@ -120,7 +120,8 @@ static void open_queue(struct file **f, struct file_queue **q)
     assert_int_equal(file_queue_new(q), 0);
 }
 
-static void test_sim_disk_synced_file_and_name_survive_power_cut(void **state)
+static void
+test_sim_disk_synced_file_and_name_survive_power_failure(void **state)
 {
     (void)state;
     for (uint64_t seed = 0; seed < ROUNDS; seed++) {
@@ -292,8 +293,8 @@ static void test_sim_disk_moved_and_reused_file_keeps_one_name(void **state)
     }
 }
 
-/* The calls of file_whole.c, on a disk that forgets. */
-static void test_sim_disk_durable_directory_survives_power_cut(void **state)
+/* The calls of file_whole.c, on a disk that loses unsynced writes. */
+static void test_sim_disk_durable_directory_survives_power_failure(void **state)
 {
     static const char *const paths[] = {"/n1/data", "/n1/data/", "/n1/data//"};
     (void)state;
@@ -526,7 +527,8 @@ static void test_sim_disk_frozen_disk_rejects_everything(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_sim_disk_synced_file_and_name_survive_power_cut),
+        cmocka_unit_test(
+            test_sim_disk_synced_file_and_name_survive_power_failure),
         cmocka_unit_test(test_sim_disk_unsynced_write_is_lost_kept_or_torn),
         cmocka_unit_test(test_sim_disk_later_write_can_survive_an_earlier_one),
         cmocka_unit_test(test_sim_disk_size_can_be_ahead_of_the_data),
@@ -535,7 +537,8 @@ int main(void)
         cmocka_unit_test(test_sim_disk_moved_and_reused_file_keeps_one_name),
         cmocka_unit_test(
             test_sim_disk_process_crash_keeps_what_a_later_cut_loses),
-        cmocka_unit_test(test_sim_disk_durable_directory_survives_power_cut),
+        cmocka_unit_test(
+            test_sim_disk_durable_directory_survives_power_failure),
         cmocka_unit_test(test_sim_disk_failed_sync_loses_its_writes),
         cmocka_unit_test(
             test_sim_disk_failed_write_is_visible_until_cache_is_dropped),

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Each text that docs/TROUBLESHOOTING.md quotes in a heading stands in the
+# Each text that docs/TROUBLESHOOTING.md quotes in a heading is in the
 # sources: what is between `...`, with string literals that follow each other
 # joined.
 set -eu

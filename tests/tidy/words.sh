@@ -11,7 +11,7 @@ else
 fi
 n_bad=0
 check() { # pattern, what it is, then patterns of lines that may have it
-    # shellcheck disable=SC2086 # no file of the tree has a blank in its name
+    # shellcheck disable=SC2086 # no file of the tree has a space in its name
     found=$(printf '%s\n' $files | xargs grep -snIE "$1" /dev/null |
         grep -vE "${3:-^$}" || :)
     if [ -n "$found" ]; then

@@ -310,7 +310,7 @@ static void test_compact_overwrites_save_most_of_the_log(void **state)
     assert_int_equal(after.compact_saved_bytes, 0);
 }
 
-/* Poll, bounded, until the automatic compaction has covered so much. */
+/* Poll, bounded, until the automatic compaction has covered this index. */
 static void wait_covered(struct fixture *x, uint64_t seq)
 {
     for (unsigned i = 0; i < 20000 && stats_of(x).compact_seq < seq; i++) {
@@ -411,7 +411,7 @@ static void fill_files(struct fixture *x)
     assert_int_equal(wal_force_sync(&x->wal), 0);
 }
 
-/* Poll, bounded, until only so many files are left. */
+/* Poll, bounded, until only this number of files are left. */
 static void wait_files(struct fixture *x, size_t n)
 {
     wal_file_info_t files[64];

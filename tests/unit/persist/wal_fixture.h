@@ -35,7 +35,7 @@ struct fixture {
     size_t stop_at; /* the callback fails at this operation; 0: never */
 };
 
-static inline void fixture_forget(struct fixture *x)
+static inline void fixture_drop(struct fixture *x)
 {
     for (size_t i = 0; i < x->n_ops; i++) {
         free(x->ops[i].key);
@@ -68,7 +68,7 @@ static inline int fixture_teardown(void **state)
 {
     struct fixture *x = *state;
     wal_destroy(&x->wal);
-    fixture_forget(x);
+    fixture_drop(x);
     free(x->ops);
     temp_dir_remove(&x->dir);
     assert_int_equal(block_bytes_in_use(), 0);
@@ -122,7 +122,7 @@ static inline int fixture_apply(void *engine, uint8_t op, const char *key,
 
 static inline void fixture_recover(struct fixture *x)
 {
-    fixture_forget(x);
+    fixture_drop(x);
     if (wal_recover(&x->wal, x, fixture_apply) != 0) {
         fail_msg("wal_recover: %s", persist_errmsg());
     }

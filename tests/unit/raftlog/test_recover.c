@@ -182,7 +182,7 @@ static void test_recover_missing_last(void **state)
     fixture_append_each(x, 1, 30, 1, 3000);
     tail_path(x, tail);
     log_owner_close(x);
-    expect_refused_without(x, tail, RECOVER_ROT, "durable");
+    expect_refused_without(x, tail, RECOVER_CORRUPT, "durable");
     fixture_open(x);
     fixture_check_range(x, 1, 30, 1, 3000);
 }
@@ -276,7 +276,7 @@ test_recover_classify_tail_is_total_and_never_cuts_evidence(void **s)
         }
         assert_true(c == RECOVER_SEALED || c == RECOVER_END ||
                     c == RECOVER_LOST || c == RECOVER_TORN ||
-                    c == RECOVER_ROT || c == RECOVER_MISPLACED);
+                    c == RECOVER_CORRUPT || c == RECOVER_MISPLACED);
     }
 }
 

@@ -164,10 +164,10 @@ static void test_recover_rot_in_a_sealed_segment(void **state)
     build(x, 30, &s);
     flip(log_path(x, s.first), 3 * BLOCK + 700);
     snprintf(words, sizeof words, "offset %d", 3 * BLOCK);
-    expect_refused(x, RECOVER_ROT, words);
+    expect_refused(x, RECOVER_CORRUPT, words);
     flip(log_path(x, s.first), 3 * BLOCK + 700);
     zero(log_path(x, s.first), 2 * BLOCK, BLOCK);
-    expect_refused(x, RECOVER_ROT, "entry 2");
+    expect_refused(x, RECOVER_CORRUPT, "entry 2");
 }
 
 static void test_recover_rot_before_a_later_frame(void **state)
@@ -176,12 +176,12 @@ static void test_recover_rot_before_a_later_frame(void **state)
     struct scene s;
     build(x, 6, &s);
     flip(log_path(x, s.tail), 3 * BLOCK + 700);
-    expect_refused(x, RECOVER_ROT,
+    expect_refused(x, RECOVER_CORRUPT,
                    "offset 12288: frame 3, which begins with "
                    "entry 3");
     flip(log_path(x, s.tail), 3 * BLOCK + 700);
     flip(log_path(x, s.tail), 3 * BLOCK + 2); /* its header */
-    expect_refused(x, RECOVER_ROT, s.tail);
+    expect_refused(x, RECOVER_CORRUPT, s.tail);
     flip(log_path(x, s.tail), 3 * BLOCK + 2);
     expect_opened(x, RECOVER_END, 1, 6);
 }
@@ -202,7 +202,7 @@ static void test_recover_rot_below_the_watermark_of_an_idle_log(void **state)
     tail_path(x, tail);
     log_owner_kill(x);
     flip(tail, BLOCK + 700);
-    expect_refused(x, RECOVER_ROT, "entry 1");
+    expect_refused(x, RECOVER_CORRUPT, "entry 1");
     flip(tail, BLOCK + 700);
     /* Damage to the watermark's own frame loses nothing. */
     flip(tail, 2 * BLOCK + 700);
@@ -222,7 +222,7 @@ static void test_recover_rot_below_the_watermark_of_the_hard_state(void **s)
     tail_path(x, tail);
     log_owner_kill(x);
     zero(tail, BLOCK, BLOCK);
-    expect_refused(x, RECOVER_ROT, "entry 1");
+    expect_refused(x, RECOVER_CORRUPT, "entry 1");
 }
 
 static void test_recover_misplaced(void **state)
@@ -355,7 +355,7 @@ static void test_recover_rot_after_the_clean_mark(void **state)
     fixture_append_durable(x, 5, 1, 1, 100);
     log_owner_kill(x);
     flip(log_path(x, tail), end + 2);
-    expect_refused(x, RECOVER_ROT, "which begins with entry 4");
+    expect_refused(x, RECOVER_CORRUPT, "which begins with entry 4");
 }
 
 int main(void)

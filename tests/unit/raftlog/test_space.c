@@ -14,7 +14,7 @@ static uint64_t fill_up(struct log_owner *x)
     uint64_t i = 1;
     disk_full();
     fixture_tick(x);
-    while (raftlog_has_room(x->log, 3000)) {
+    while (raftlog_has_space(x->log, 3000)) {
         disk_full();
         fixture_append_durable(x, i, 1, 1, 3000);
         i++;
@@ -44,7 +44,7 @@ static void test_space_on_full_disk_recovers_automatically(void **state)
     }
     raftlog_get_stats(x->log, &stats);
     assert_false(stats.no_space);
-    assert_true(raftlog_has_room(x->log, 3000));
+    assert_true(raftlog_has_space(x->log, 3000));
     for (uint64_t i = n + 2; i <= n + 30; i++) {
         fixture_append_durable(x, i, 1, 2, 3000);
     }
@@ -56,13 +56,13 @@ static void test_space_pending_entries_are_written_when_free(void **s)
     fixture_open(x);
     disk_full();
     fixture_tick(x);
-    for (uint64_t i = 1; i <= 30; i++) { /* without raftlog_has_room */
+    for (uint64_t i = 1; i <= 30; i++) { /* without raftlog_has_space */
         disk_full();
         assert_int_equal(fixture_append(x, i, 1, 1, 3000), 0);
         fixture_settle(x);
     }
     assert_true(raftlog_durable_index(x->log) < 30);
-    assert_false(raftlog_has_room(x->log, 1));
+    assert_false(raftlog_has_space(x->log, 1));
     fault_file_disarm();
     for (int i = 0; i < 24; i++) {
         fixture_tick(x);
@@ -204,7 +204,7 @@ static void test_space_failed_write_is_reported_once(void **state)
                    FAULT_ONCE);
     assert_int_equal(fixture_append(x, 3, 1, 1, 100), ERR_STOPPED);
     assert_int_equal(raftlog_reset(x->log, 9, 1), ERR_STOPPED);
-    assert_false(raftlog_has_room(x->log, 1));
+    assert_false(raftlog_has_space(x->log, 1));
     raftlog_release(x->log, 1);
     raftlog_tick(x->log);
     raftlog_poll(x->log);

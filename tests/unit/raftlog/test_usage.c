@@ -54,27 +54,27 @@ static void test_usage_of_empty_log_reports_one_file(void **state)
     assert_int_equal(file.last_index, 0);
 }
 
-/* raftlog_room bytes can be appended on a full disk. */
-static void test_usage_room_is_available_on_a_full_disk(void **state)
+/* raftlog_free_bytes bytes can be appended on a full disk. */
+static void test_usage_space_is_available_on_a_full_disk(void **state)
 {
     struct log_owner *x = *state;
     uint64_t index = 1;
     for (uint32_t size = 1; size < 9000; size = size * 3 + 7) {
-        uint64_t room;
+        uint64_t space;
         fixture_fresh_dir(x);
         fixture_open(x);
         fixture_settle(x);
         index = 1;
-        room = raftlog_room(x->log, size);
-        assert_true(room > FIXTURE_SEGMENT);
-        while (room >= size + 16) {
+        space = raftlog_free_bytes(x->log, size);
+        assert_true(space > FIXTURE_SEGMENT);
+        while (space >= size + 16) {
             fault_file_arm(FAULT_FILL, 1, ERR_NOSPACE, FAULT_ONCE);
             assert_int_equal(fixture_append(x, index, 1, 1, size), 0);
             fixture_settle(x);
             assert_int_equal(raftlog_durable_index(x->log), index);
             index++;
             x->now_ms += 1;
-            room = raftlog_room(x->log, size);
+            space = raftlog_free_bytes(x->log, size);
         }
         (void)fault_file_disarm();
         assert_true(index > 2);
@@ -232,7 +232,7 @@ int main(void)
         fixture_test(test_usage_files_contain_each_entry_once),
         fixture_test(test_usage_frame_bytes_start_at_an_entry),
         fixture_test(test_usage_of_empty_log_reports_one_file),
-        fixture_test(test_usage_room_is_available_on_a_full_disk),
+        fixture_test(test_usage_space_is_available_on_a_full_disk),
         fixture_test(test_usage_wait_ends_with_a_completion),
         fixture_test(test_usage_file_age_starts_when_sealed),
         fixture_test(test_usage_file_age_survives_restart),
@@ -240,5 +240,5 @@ int main(void)
         fixture_test(test_usage_file_age_with_clock_set_back_starts_at_open),
         fixture_test(test_usage_release_point_by_size_counts_files),
     };
-    return cmocka_run_group_tests_name("survey", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("usage", tests, NULL, NULL);
 }

@@ -280,7 +280,7 @@ static int read_forged(struct fixture *fx, const struct forged *fg)
     footer.n_records += (uint64_t)fg->records_too_many;
     byte_put(&file, frame, (size_t)(index.at - frame));
     snapshot_footer_encode(&footer, seed,
-                           byte_put_room(&file, SNAPSHOT_FOOTER_SIZE));
+                           byte_put_space(&file, SNAPSHOT_FOOTER_SIZE));
     assert_false(file.failed || index.failed);
     store(fixture_path(fx, "forged"), out, (size_t)(file.at - out));
     free(out);

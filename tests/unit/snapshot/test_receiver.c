@@ -283,29 +283,30 @@ static void test_receiver_damaged_file_is_requested_again(void **state)
 static void test_receiver_wrong_manifest_is_rejected(void **state)
 {
     struct pair *p = *state;
-    struct snapshot_manifest lie;
+    struct snapshot_manifest wrong;
     int i;
 
     for (i = 0; i < 3; i++) {
-        assert_int_equal(snapshot_manifest_copy(&lie, &p->from->chain), 0);
+        assert_int_equal(snapshot_manifest_copy(&wrong, &p->from->chain), 0);
         if (i == 0) {
-            lie.files[1].n_records++;
+            wrong.files[1].n_records++;
         } else if (i == 1) {
-            lie.files[1].state_hash.low++;
+            wrong.files[1].state_hash.low++;
         } else {
-            lie.files[1].to_term++;
+            wrong.files[1].to_term++;
         }
         snapshot_receiver_close(p->receiver);
         p->receiver = NULL;
         temp_dir_remove_path(p->to->dir);
         fixture_restart(p->to);
-        assert_int_equal(snapshot_receiver_open(p->to->dir, &p->to->chain, &lie,
-                                                &p->receiver, &p->to->info),
+        assert_int_equal(snapshot_receiver_open(p->to->dir, &p->to->chain,
+                                                &wrong, &p->receiver,
+                                                &p->to->info),
                          0);
         bring_all(p);
         assert_int_equal(snapshot_receiver_verify(p->receiver, &p->to->info),
                          ERR_CORRUPT);
-        snapshot_manifest_clear(&lie);
+        snapshot_manifest_clear(&wrong);
     }
 }
 

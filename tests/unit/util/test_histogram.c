@@ -68,11 +68,11 @@ static void test_histogram_quantile_is_at_most_1_32_above(void **state)
         double exact = shares[i] * N;
         size_t rank = (size_t)exact;
         uint64_t value;
-        uint64_t told = histogram_quantile(&h, shares[i]);
+        uint64_t reported = histogram_quantile(&h, shares[i]);
         rank += (double)rank < exact;
         value = values[rank == 0 ? 0 : rank - 1];
-        assert_true(told >= value);
-        assert_true(told - value <= value / 32 + 1);
+        assert_true(reported >= value);
+        assert_true(reported - value <= value / 32 + 1);
     }
     assert_true(h.min == values[0] && h.max == values[N - 1]);
     assert_true(histogram_quantile(&h, 1) == h.max);

@@ -107,19 +107,19 @@ static void test_window_push_copies_a_command(void **state)
     window_close(&w);
 }
 
-static void test_window_room_ends_at_items_and_at_bytes(void **state)
+static void test_window_space_ends_at_items_and_at_bytes(void **state)
 {
     (void)state;
     struct window w;
     assert_int_equal(window_init(&w, 2, 1000), 0);
-    assert_true(window_has_room(&w));
+    assert_true(window_has_space(&w));
     push(&w, "a", "1", 1);
     push(&w, "b", "2", 2);
-    assert_false(window_has_room(&w));
+    assert_false(window_has_space(&w));
     window_close(&w);
     assert_int_equal(window_init(&w, 100, 50), 0);
     push(&w, "a", "1234567890123456789012345678901234567890", 1);
-    assert_false(window_has_room(&w));
+    assert_false(window_has_space(&w));
     window_close(&w);
 }
 
@@ -246,7 +246,7 @@ int main(void)
         cmocka_unit_test(test_window_push_encodes_a_set),
         cmocka_unit_test(test_window_push_encodes_the_expiry_time),
         cmocka_unit_test(test_window_push_copies_a_command),
-        cmocka_unit_test(test_window_room_ends_at_items_and_at_bytes),
+        cmocka_unit_test(test_window_space_ends_at_items_and_at_bytes),
         cmocka_unit_test(test_window_advance_in_any_steps_sends_in_order),
         cmocka_unit_test(
             test_window_rewind_after_a_lost_connection_keeps_order),

@@ -182,13 +182,13 @@ static void test_log_walk_damage_is_named_and_the_rest_is_read(void **state)
     assert_int_equal(run(dir.path, 0), 0);
     assert_int_equal(problems.n_all, 1);
     check_problem(0, path, 3 * BLOCK,
-                  "durable frame 3 (entry 5) has a damaged body [ROT]");
+                  "durable frame 3 (entry 5) has a damaged body [CORRUPT]");
     assert_int_equal(n_entries_seen, 2 * (N_FRAMES - 1));
     done();
     flip(path, 3 * BLOCK); /* now its header too */
     assert_int_equal(run(dir.path, 0), 0);
     assert_int_equal(problems.n_all, 1);
-    check_problem(0, path, 3 * BLOCK, "is missing [ROT]");
+    check_problem(0, path, 3 * BLOCK, "is missing [CORRUPT]");
     done();
 }
 
@@ -229,7 +229,7 @@ static void test_log_walk_last_frame_is_torn_without_evidence(void **state)
     /* By the hard state, it was durable. */
     assert_int_equal(run(path, N_FRAMES), 0);
     assert_int_equal(problems.n_all, 1);
-    check_problem(0, path, N_FRAMES * BLOCK, "[ROT]");
+    check_problem(0, path, N_FRAMES * BLOCK, "[CORRUPT]");
     done();
 }
 
@@ -294,7 +294,7 @@ static void test_log_walk_damaged_segment_leaves_the_next_readable(void **state)
     flip(first, N_FRAMES * BLOCK + 200);
     assert_int_equal(run(dir.path, 0), 0);
     assert_int_equal(problems.n_all, 1);
-    check_problem(0, first, N_FRAMES * BLOCK, "[ROT]");
+    check_problem(0, first, N_FRAMES * BLOCK, "[CORRUPT]");
     assert_int_equal(n_entries_seen, 4 * N_FRAMES - 2);
     done();
     flip(first, 5); /* the first can no longer be read */

@@ -29,9 +29,9 @@ static inline int decode_refused(uint8_t *bytes, size_t size)
 
 /* Copy the first bytes of a proposal, followed by zeros. The caller frees them.
  */
-static inline uint8_t *copy_of(const uint8_t *bytes, size_t size, size_t room)
+static inline uint8_t *copy_of(const uint8_t *bytes, size_t size, size_t space)
 {
-    uint8_t *copy = calloc(1, room > 0 ? room : 1);
+    uint8_t *copy = calloc(1, space > 0 ? space : 1);
 
     assert_non_null(copy);
     memcpy(copy, bytes, size);

@@ -233,7 +233,7 @@ static void test_transport_node_without_data_waits(void **state)
     close_sides(&loop, &a, &b);
 }
 
-/* They could be a majority, and begin anew although node 3 has data. */
+/* They could be a majority, and begin again although node 3 has data. */
 static void test_transport_two_nodes_without_data_stay_apart(void **state)
 {
     struct side a, b;

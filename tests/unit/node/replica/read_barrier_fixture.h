@@ -1,5 +1,5 @@
 /* The read barrier alone: the node around it and its peers are plain fields,
- * and every message it sends is kept for the test to look at and to answer. */
+ * and every message it sends is kept for the test to check and to answer. */
 #ifndef TESTS_UNIT_NODE_REPLICA_READ_BARRIER_FIXTURE_H
 #define TESTS_UNIT_NODE_REPLICA_READ_BARRIER_FIXTURE_H
 
@@ -42,8 +42,8 @@ struct node {
     bool apply_learned; /* learned applies at once, as the replica may */
     struct read_barrier *barrier; /* NULL: shut */
     struct read reads[READS_MAX];
-    int status[READS_MAX];       /* what each read was told */
-    uint64_t told_ms[READS_MAX]; /* the same: the leader's clock */
+    int status[READS_MAX];           /* what each read has received */
+    uint64_t reported_ms[READS_MAX]; /* the same: the leader's clock */
     unsigned order[READS_MAX], n_called;
 };
 
@@ -137,7 +137,7 @@ static inline void node_learned(void *ctx, uint64_t term, uint64_t index)
 
 /* ---- nodes ---- */
 
-/* A test that opens a node; it is closed behind it, also when it fails. */
+/* A test that opens a node; it is closed after it, also when it fails. */
 #define TEST(name)                                                             \
     cmocka_unit_test_teardown(test_read_barrier_##name, close_node)
 
@@ -256,7 +256,7 @@ static inline void called(void *ctx, int status, uint64_t clock_ms)
     struct node *n = r->n;
     assert_int_equal(n->status[r->i], PENDING);
     n->status[r->i] = status;
-    n->told_ms[r->i] = clock_ms;
+    n->reported_ms[r->i] = clock_ms;
     n->order[n->n_called++] = r->i;
     if (r->again) {
         r->again = false;

@@ -450,8 +450,7 @@ static void test_driver_message_to_id_0_is_ignored(void **state)
     harness_follow(&s, 3);
     harness_append(&s, 2, 2, 3, 2, 3, "c", 2, 3); /* in flight */
     s.now_ms += 301;
-    harness_request_vote(&s, 3, 2, 1, 2,
-                         false); /* makes it forget the leader */
+    harness_request_vote(&s, 3, 2, 1, 2, false); /* clears the leader */
     harness_settle(&s);
     assert_int_equal(replica_leader(s.r), 0);
     assert_int_equal(harness_status(&s).durable_index, 4);
@@ -481,7 +480,7 @@ static void test_driver_campaign_waits_for_the_log(void **state)
 }
 
 /* Otherwise it would forward writes to the last leader. */
-static void test_driver_vote_in_a_later_term_forgets_the_leader(void **state)
+static void test_driver_vote_in_a_later_term_clears_the_leader(void **state)
 {
     struct wire_message m = harness_message(WIRE_REQUEST_VOTE);
     struct raft_request_vote *request = &m.as.raft.request_vote;
@@ -527,7 +526,7 @@ static void test_driver_committed_term_is_announced_at_once(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_driver_vote_in_a_later_term_forgets_the_leader),
+        cmocka_unit_test(test_driver_vote_in_a_later_term_clears_the_leader),
         cmocka_unit_test(test_driver_committed_term_is_announced_at_once),
         cmocka_unit_test(test_driver_configures_libraft),
         cmocka_unit_test(test_driver_first_entry_is_equal_on_all_nodes),

@@ -1,7 +1,7 @@
-/* What a node says rests on its disk: votes and acknowledgements, at the
- * moments where a driver could say too much. Completions of writes are seen by
- * replica_poll only, so a test that does not call it holds every write in
- * flight; the tick is what makes the driver look at its log meanwhile. */
+/* What a node reports depends on its disk: votes and acknowledgements, at the
+ * moments where a driver could report too much. Completions of writes are seen
+ * by replica_poll only, so a test that does not call it holds every write in
+ * flight; the tick is what makes the driver check its log until then. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -306,7 +306,7 @@ static void test_expiry_settle_of_many_reads_writes_one_entry(void **state)
 }
 
 /* The leadership is being given away: nothing can be written any more, and who
- * asked is told so by a clock that has not come. */
+ * asked sees that from a clock that has not advanced. */
 static void test_expiry_settle_without_an_entry_ends(void **state)
 {
     (void)state;

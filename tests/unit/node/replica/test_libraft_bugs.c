@@ -91,7 +91,7 @@ static void test_b2_second_change_commits_the_first(void **state)
 {
     (void)state;
     harness_follow(&s, 3);
-    /* C1 at 4 (two servers), then, before this node was told that C1 is
+    /* C1 at 4 (two servers), then, before this node was notified that C1 is
      * committed, C2 at 5 (three servers), which is then truncated away. */
     harness_append(&s, 2, 2, 3, 2, 3, "C", 2, 2);
     harness_settle(&s);
@@ -363,7 +363,7 @@ static void test_b12_confirmed_leader_loss_starts_election(void **state)
     assert_int_equal(raft_state(&s.r->raft), RAFT_FOLLOWER);
     harness_leader_lost(&s, 3, 3);
     harness_advance(&s, 4);
-    /* Equal logs: the lowest id goes, without a pre-vote. */
+    /* Equal logs: the lowest id campaigns, without a pre-vote. */
     assert_int_equal(raft_state(&s.r->raft), RAFT_CANDIDATE);
     assert_int_equal(replica_term(s.r), 3);
     assert_false(
@@ -395,7 +395,7 @@ static void test_b12_one_lost_connection_is_ignored(void **state)
 
 /* ---- B13, B15: messages ---- */
 
-/* What libraft does not initialize must not be zero by chance. */
+/* What libraft does not initialize must not be zero by accident. */
 static __attribute__((noinline)) void dirty_stack(void)
 {
     volatile uint8_t bytes[64 * 1024];
@@ -449,7 +449,7 @@ static void test_b15_late_rejection_is_ignored(void **state)
 
 /* A follower returns with an older copy of its data directory. What it does
  * then is tested in test_voting.c. */
-static void test_b20_follower_that_lost_entries_is_told(void **state)
+static void test_b20_follower_that_lost_entries_is_notified(void **state)
 {
     const struct wire_message *m;
     uint64_t term;
@@ -511,7 +511,7 @@ int main(void)
         cmocka_unit_test(test_b12_one_lost_connection_is_ignored),
         cmocka_unit_test(test_b13_reply_to_lower_term_is_initialized),
         cmocka_unit_test(test_b15_late_rejection_is_ignored),
-        cmocka_unit_test(test_b20_follower_that_lost_entries_is_told),
+        cmocka_unit_test(test_b20_follower_that_lost_entries_is_notified),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -20,7 +20,7 @@ enum { VALUE_BYTES = 768 * 1024, N_VALUES = 8 };
 static void lead(uint64_t cache_bytes)
 {
     harness_open(&s, 1, 3);
-    s.options.segment_bytes = 16 << 20; /* has room for all values at once */
+    s.options.segment_bytes = 16 << 20; /* has space for all values at once */
     s.options.cache_bytes = cache_bytes;
     harness_reopen(&s);
     harness_lead(&s);
@@ -38,7 +38,7 @@ static void propose_large(unsigned n)
     }
 }
 
-/* Entries sent to a peer, each behind the one before; *bytes of payload. */
+/* Entries sent to a peer, each after the one before; *bytes of payload. */
 static unsigned n_entries_to(uint64_t to, uint64_t first, size_t *bytes)
 {
     uint64_t next = first;
@@ -95,7 +95,7 @@ static void test_outbound_large_window_takes_several_steps(void **state)
     replica_flush(s.r);
     assert_true(n_entries_to(2, first, &bytes) > 0);
     assert_true(bytes <= OUTBOUND_STEP_BYTES + VALUE_BYTES + 64);
-    /* Small ones behind them wait for their turn. */
+    /* Small ones after them wait for their turn. */
     harness_propose(&s, "a", "1");
     harness_advance(&s, 10);
     assert_int_equal(n_entries_to(2, first, &bytes), N_VALUES + 1);

@@ -1,5 +1,5 @@
 /* Proposals are submitted together while a batch is written, and how much may
- * wait has a limit that is told apart from a full disk. */
+ * wait has a limit that is distinguished from a full disk. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -65,7 +65,7 @@ static void test_read_barrier_old_sequence_is_not_counted(void **state)
 {
     struct node *n = open_leader(state);
     ask_now(n, 0);
-    ask(n, 1); /* behind the start of the round */
+    ask(n, 1); /* after the start of the round */
     pong(n, 2, 5, FIRST_ID);
     assert_int_equal(n->status[0], 0);
     assert_int_equal(n->status[1], PENDING);
@@ -160,7 +160,7 @@ static void test_read_barrier_rounds_are_limited(void **state)
 }
 
 /* The answer is the current term, whatever the role and
- * whoever asks. */
+ * for every node that asks. */
 static void test_read_barrier_ping_answers_current_term(void **state)
 {
     struct node *n = open_follower(state);

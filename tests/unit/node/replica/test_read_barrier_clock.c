@@ -1,4 +1,4 @@
-/* The leader's clock that a confirmed read is told, and reads that wait until
+/* The leader's clock that a confirmed read receives, and reads that wait until
  * the state's clock is there. */
 #include "tests/unit/node/replica/read_barrier_fixture.h"
 
@@ -23,13 +23,13 @@ static void test_read_barrier_clock_is_of_the_start(void **state)
     pong(n, 2, 5, sequence);
     pong(n, 4, 5, sequence);
     assert_int_equal(n->status[0], 0);
-    assert_int_equal(n->told_ms[0], 500);
+    assert_int_equal(n->reported_ms[0], 500);
     assert_int_equal(
         sent(n, 4, 3, WIRE_READ_INDEX_RESULT)->as.read_index.clock_ms, 500);
     assert_int_equal(n->settle_clock_ms, 0); /* nobody asked for it */
 }
 
-static void test_read_barrier_follower_is_told_the_clock(void **state)
+static void test_read_barrier_follower_gets_the_clock(void **state)
 {
     struct node *n = open_follower(state);
     const struct wire_message *m;
@@ -39,7 +39,7 @@ static void test_read_barrier_follower_is_told_the_clock(void **state)
     assert_true(m->as.read_index.settle);
     result_at(n, 2, m->as.read_index.id, 10, 0, 777);
     assert_int_equal(n->status[0], 0);
-    assert_int_equal(n->told_ms[0], 777);
+    assert_int_equal(n->reported_ms[0], 777);
 }
 
 static void test_read_barrier_settle_waits_others_pass(void **state)
@@ -50,7 +50,7 @@ static void test_read_barrier_settle_waits_others_pass(void **state)
     pong(n, 2, 5, start(n));
     assert_int_equal(n->status[0], PENDING);
     assert_int_equal(n->settle_clock_ms, 500);
-    /* A round behind it. */
+    /* A round after it. */
     ask(n, 1);
     pong(n, 2, 5, start(n));
     assert_int_equal(n->status[1], 0);
@@ -58,7 +58,7 @@ static void test_read_barrier_settle_waits_others_pass(void **state)
     n->settled = true;
     read_barrier_applied(n->barrier);
     assert_int_equal(n->status[0], 0);
-    assert_int_equal(n->told_ms[0], 500);
+    assert_int_equal(n->reported_ms[0], 500);
 }
 
 /* The asker has to apply the entry that settled the clock, too. */
@@ -104,7 +104,7 @@ static void test_read_barrier_step_down_ends_settling(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(clock_is_of_the_start),    TEST(follower_is_told_the_clock),
+        TEST(clock_is_of_the_start),    TEST(follower_gets_the_clock),
         TEST(settle_waits_others_pass), TEST(asker_gets_the_settled_index),
         TEST(step_down_ends_settling),
     };

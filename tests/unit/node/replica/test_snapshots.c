@@ -42,7 +42,7 @@ static void ack_by_2(void)
     harness_ack(&a, 2, replica_term(a.r), raftlog_last_index(a.r->log));
 }
 
-/* Time passes, and the leader has something to say. */
+/* Time passes, and the leader has something to send. */
 static void begin_turn(void)
 {
     a.now_ms += 10;
@@ -93,7 +93,7 @@ static void write_keys(unsigned first, unsigned n)
     harness_settle(&a);
 }
 
-/* A leader with a snapshot and no log below it, and a blank follower. */
+/* A leader with a snapshot and no log below it, and an empty follower. */
 static void setup(void)
 {
     harness_open(&a, 1, 3);
@@ -307,7 +307,8 @@ static void test_snapshots_crash_before_the_log_reset_is_repaired(void **state)
     teardown();
 }
 
-/* A fetch is under way, and no thread has taken the leader's job of it yet. */
+/* A fetch is in progress, and no thread has taken the leader's job of it yet.
+ */
 static void test_snapshots_close_during_a_transfer_frees_memory(void **state)
 {
     (void)state;
@@ -439,7 +440,7 @@ static void test_snapshots_fetch_ends_when_the_log_has_caught_up(void **state)
 /* libraft decides by the message, so it must describe the files. */
 static void test_snapshots_offer_unlike_its_manifest_is_rejected(void **state)
 {
-    /* Behind the type: term, last index, last term, index of configuration. */
+    /* After the type: term, last index, last term, index of configuration. */
     static const size_t at[] = {9, 17, 25};
     static const uint8_t flip[] = {1, 3, 2}; /* still possible values */
     uint64_t refused = 0;

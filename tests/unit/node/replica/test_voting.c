@@ -54,7 +54,7 @@ static void lose_power(void)
 
 /* One of n voters that followed node 2 in term 2 through entry 3, under a
  * relaxed policy, until the power went. */
-static void forget(unsigned n)
+static void lose_entries(unsigned n)
 {
     harness_open(&s, 1, n);
     s.options.sync.policy = RAFTLOG_SYNC_INTERVAL;
@@ -68,9 +68,9 @@ static void forget(unsigned n)
     harness_clear_sent(&s);
 }
 
-/* A voter tells where its log ends. */
-static void tell(uint64_t from, uint64_t term, uint64_t index,
-                 uint64_t last_term)
+/* A voter reports where its log ends. */
+static void report(uint64_t from, uint64_t term, uint64_t index,
+                   uint64_t last_term)
 {
     struct wire_message m = harness_message(WIRE_LOG_END_RESULT);
     m.as.log_end.term = term;
@@ -79,7 +79,7 @@ static void tell(uint64_t from, uint64_t term, uint64_t index,
     harness_receive(&s, from, &m);
 }
 
-/* The leader of term 2 says which entry this node had acknowledged. */
+/* The leader of term 2 reports which entry this node had acknowledged. */
 static void report_lost(uint64_t index)
 {
     struct wire_message m = harness_message(WIRE_LOG_END_LOST);
@@ -134,7 +134,7 @@ static void test_voting_request_in_an_implausible_term_is_ignored(void **state)
 static void test_voting_request_while_suspended_is_rejected(void **state)
 {
     (void)state;
-    forget(3);
+    lose_entries(3);
     assert_true(harness_status(&s).voting_suspended);
     assert_int_equal(replica_term(s.r), 3);
     assert_false(harness_gives_vote(&s, OTHER, 3, 100, 2, false));
@@ -149,11 +149,11 @@ static void test_voting_suspended_node_does_not_campaign(void **state)
 {
     struct wire_message m = harness_message(WIRE_TIMEOUT_NOW);
     (void)state;
-    forget(3);
+    lose_entries(3);
     harness_advance(&s, 5 * ELECTION_MS);
     assert_int_equal(harness_count(&s, 0, WIRE_REQUEST_VOTE), 0);
     assert_true(harness_count(&s, 0, WIRE_LOG_END_REQUEST) > 0);
-    /* Not when it is told to, either. */
+    /* Not when it is asked to, either. */
     harness_append(&s, LEADER, 3, 3, 2, 3, "", 3, 3);
     m.as.raft.timeout_now.term = 3;
     m.as.raft.timeout_now.last_log_index = 3;
@@ -168,7 +168,7 @@ static void test_voting_suspended_node_does_not_campaign(void **state)
 static void test_voting_old_leader_gets_a_higher_term(void **state)
 {
     (void)state;
-    forget(3);
+    lose_entries(3);
     harness_append(&s, LEADER, 2, 3, 2, 3, "c", 2, 3);
     harness_settle(&s);
     assert_int_equal(harness_append_result(&s, LEADER)->term, 3);
@@ -179,7 +179,7 @@ static void test_voting_old_leader_gets_a_higher_term(void **state)
 static void test_voting_stays_suspended_with_entries_of_old_terms(void **state)
 {
     (void)state;
-    forget(3);
+    lose_entries(3);
     harness_append(&s, LEADER, 4, 3, 2, 4, "cc", 2, 3);
     harness_settle(&s);
     raftlog_force_sync(s.r->log);
@@ -193,7 +193,7 @@ static void test_voting_stays_suspended_with_entries_of_old_terms(void **state)
 static void test_voting_resumes_with_an_entry_of_a_later_term(void **state)
 {
     (void)state;
-    forget(3);
+    lose_entries(3);
     harness_append(&s, LEADER, 4, 3, 2, 3, "b", 4, 3);
     harness_settle(&s);
     harness_advance(&s, 2 * REPLICA_TICK_MS);
@@ -207,18 +207,18 @@ static void test_voting_resumes_with_an_entry_of_a_later_term(void **state)
     harness_close(&s);
 }
 
-/* Persisted is not durable: the next power cut would take it again. */
+/* Persisted is not durable: the next power failure would take it again. */
 static void
 test_voting_stays_suspended_until_that_entry_is_durable(void **state)
 {
     (void)state;
-    forget(3);
+    lose_entries(3);
     harness_append(&s, LEADER, 4, 3, 2, 3, "b", 4, 3);
     for (unsigned i = 0; i < 1000 && raftlog_persisted_index(s.r->log) < 4;
          i++) {
         struct pollfd p = {replica_fd(s.r), POLLIN, 0};
         poll(&p, 1, 10);
-        raftlog_poll(s.r->log); /* the sync it asks for is still under way */
+        raftlog_poll(s.r->log); /* the sync it asks for is still in progress */
     }
     assert_int_equal(raftlog_persisted_index(s.r->log), 4);
     assert_true(raftlog_durable_index(s.r->log) < 4);
@@ -229,7 +229,7 @@ test_voting_stays_suspended_until_that_entry_is_durable(void **state)
 static void test_voting_suspension_survives_restart(void **state)
 {
     (void)state;
-    forget(3);
+    lose_entries(3);
     for (unsigned i = 0; i < 3; i++) {
         kill_process();
         harness_restart(&s);
@@ -246,11 +246,11 @@ static void test_voting_suspension_survives_restart(void **state)
 static void test_voting_for_the_best_of_all_logs_succeeds(void **state)
 {
     (void)state;
-    forget(3);
-    tell(LEADER, 3, 7, 2);
+    lose_entries(3);
+    report(LEADER, 3, 7, 2);
     assert_false(
         harness_gives_vote(&s, LEADER, 4, 7, 2, false)); /* one is missing */
-    tell(OTHER, 3, 9, 2);
+    report(OTHER, 3, 9, 2);
     assert_false(harness_gives_vote(&s, LEADER, 5, 8, 2,
                                     false)); /* there is a better one */
     assert_true(harness_gives_vote(&s, OTHER, 6, 9, 2, false));
@@ -261,16 +261,16 @@ static void test_voting_for_the_best_of_all_logs_succeeds(void **state)
 static void test_voting_log_end_of_the_old_term_is_ignored(void **state)
 {
     (void)state;
-    forget(3);
-    tell(LEADER, 3, 3, 2);
-    tell(OTHER, 2, 3, 2); /* it may still acknowledge entries of term 2 */
+    lose_entries(3);
+    report(LEADER, 3, 3, 2);
+    report(OTHER, 2, 3, 2); /* it may still acknowledge entries of term 2 */
     assert_false(harness_gives_vote(&s, OTHER, 4, 9, 2, false));
-    tell(OTHER, 3, 3, 2);
+    report(OTHER, 3, 3, 2);
     replica_peer(s.r, LEADER,
                  false); /* it may have lost entries when it returns */
     replica_peer(s.r, LEADER, true);
     assert_false(harness_gives_vote(&s, OTHER, 5, 9, 2, false));
-    tell(LEADER, 3, 2, 2);
+    report(LEADER, 3, 2, 2);
     assert_true(harness_gives_vote(&s, OTHER, 6, 9, 2, false));
     harness_close(&s);
 }
@@ -278,12 +278,12 @@ static void test_voting_log_end_of_the_old_term_is_ignored(void **state)
 static void test_voting_node_with_the_best_log_campaigns(void **state)
 {
     (void)state;
-    forget(3);
-    tell(LEADER, 3, 4, 2);
-    tell(OTHER, 3, 2, 2);
+    lose_entries(3);
+    report(LEADER, 3, 4, 2);
+    report(OTHER, 3, 2, 2);
     harness_advance(&s, 3 * ELECTION_MS);
     assert_int_equal(harness_count(&s, 0, WIRE_REQUEST_VOTE), 0);
-    tell(LEADER, 3, 3, 2);
+    report(LEADER, 3, 3, 2);
     harness_advance(&s, 3 * ELECTION_MS);
     assert_true(harness_count(&s, 0, WIRE_REQUEST_VOTE) > 0);
     harness_close(&s);
@@ -305,7 +305,7 @@ static void test_voting_of_the_only_voter_resumes(void **state)
 
 static void test_voting_log_end_is_reported_in_the_requested_term(void **state)
 {
-    const struct wire_message *told;
+    const struct wire_message *reported;
     struct wire_message m = harness_message(WIRE_LOG_END_REQUEST);
     (void)state;
     harness_follow(&s, 3);
@@ -313,30 +313,30 @@ static void test_voting_log_end_is_reported_in_the_requested_term(void **state)
     harness_receive(&s, OTHER, &m);
     harness_settle(&s);
     /* There is a leader: it will come to terms with the other one. */
-    told = harness_last(&s, OTHER, WIRE_LOG_END_RESULT);
-    assert_non_null(told);
-    assert_int_equal(told->as.log_end.term, 2);
-    assert_int_equal(told->as.log_end.last_index, 3);
-    assert_int_equal(told->as.log_end.last_term, 2);
+    reported = harness_last(&s, OTHER, WIRE_LOG_END_RESULT);
+    assert_non_null(reported);
+    assert_int_equal(reported->as.log_end.term, 2);
+    assert_int_equal(reported->as.log_end.last_index, 3);
+    assert_int_equal(reported->as.log_end.last_term, 2);
     harness_reopen(&s);
     harness_connect_all(&s);
     harness_receive(&s, OTHER, &m);
     harness_settle(&s);
-    told = harness_last(&s, OTHER, WIRE_LOG_END_RESULT);
-    assert_non_null(told);
-    assert_int_equal(told->as.log_end.term, 7);
+    reported = harness_last(&s, OTHER, WIRE_LOG_END_RESULT);
+    assert_non_null(reported);
+    assert_int_equal(reported->as.log_end.term, 7);
     assert_false(harness_vote_result(&s, OTHER)->vote_granted);
     harness_close(&s);
 }
 
 /* A leader that it followed for a moment and whose entries never came: when too
  * many are suspended, the others wait for its answer in their term. */
-static void test_voting_silent_leader_is_forgotten(void **state)
+static void test_voting_silent_leader_is_cleared(void **state)
 {
-    const struct wire_message *told;
+    const struct wire_message *reported;
     struct wire_message m = harness_message(WIRE_LOG_END_REQUEST);
     (void)state;
-    forget(3);
+    lose_entries(3);
     harness_append(&s, LEADER, 4, 9, 4, 3, "", 0, 3);
     harness_settle(&s);
     assert_true(harness_status(&s).voting_suspended);
@@ -350,18 +350,18 @@ static void test_voting_silent_leader_is_forgotten(void **state)
     m.as.log_end.term = 7;
     harness_receive(&s, OTHER, &m);
     harness_settle(&s);
-    told = harness_last(&s, OTHER, WIRE_LOG_END_RESULT);
-    assert_non_null(told);
-    assert_int_equal(told->as.log_end.term, 7);
+    reported = harness_last(&s, OTHER, WIRE_LOG_END_RESULT);
+    assert_non_null(reported);
+    assert_int_equal(reported->as.log_end.term, 7);
     harness_close(&s);
 }
 
-/* Others must not wait for a node that will not stand. */
+/* Others must not wait for a node that will not campaign. */
 static void test_voting_suspended_node_ignores_leader_loss(void **state)
 {
     const struct wire_message *m;
     (void)state;
-    forget(3);
+    lose_entries(3);
     harness_append(&s, LEADER, 3, 3, 2, 3, "", 3, 3);
     harness_settle(&s);
     assert_int_equal(replica_leader(s.r), LEADER);
@@ -409,7 +409,7 @@ int main(void)
         cmocka_unit_test(test_voting_node_with_the_best_log_campaigns),
         cmocka_unit_test(test_voting_of_the_only_voter_resumes),
         cmocka_unit_test(test_voting_log_end_is_reported_in_the_requested_term),
-        cmocka_unit_test(test_voting_silent_leader_is_forgotten),
+        cmocka_unit_test(test_voting_silent_leader_is_cleared),
         cmocka_unit_test(test_voting_suspended_node_ignores_leader_loss),
         cmocka_unit_test(test_voting_configuration_is_synced_at_once),
     };

@@ -42,13 +42,13 @@ static void test_buffer_append_and_consume_keeps_order(void **state)
 static void test_buffer_reserved_space_counts_after_commit(void **state)
 {
     struct buffer b;
-    uint8_t *room;
+    uint8_t *space;
 
     (void)state;
     buffer_init(&b);
-    room = buffer_reserve(&b, 1000);
-    assert_non_null(room);
-    memset(room, 'x', 1000);
+    space = buffer_reserve(&b, 1000);
+    assert_non_null(space);
+    memset(space, 'x', 1000);
     assert_int_equal(buffer_size(&b), 0);
     buffer_commit(&b, 3);
     assert_contents(&b, "xxx");

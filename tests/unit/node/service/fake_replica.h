@@ -1,5 +1,5 @@
-/* A replica made of plain fields, for tests of what stands on it: proposals,
- * reads and frames are kept for the test to look at and to answer. Commands
+/* A replica made of plain fields, for tests of the layers above it: proposals,
+ * reads and frames are kept for the test to check and to answer. Commands
  * run on a real store when the test applies an entry. */
 #ifndef TESTS_UNIT_NODE_SERVICE_FAKE_REPLICA_H
 #define TESTS_UNIT_NODE_SERVICE_FAKE_REPLICA_H
@@ -74,7 +74,7 @@ enum { FAKE_MAX = 4096 };
 void fake_open(struct replica *r, uint64_t id);
 void fake_close(struct replica *r);
 void fake_frame_clear(struct fake_frame *f);
-/* Run an entry on the node's store and tell the service. */
+/* Run an entry on the node's store and notify the service. */
 void fake_apply(struct replica *r, const struct replica_events *events,
                 uint64_t term, const void *payload, size_t size);
 

@@ -1,6 +1,6 @@
 /* Nodes as their clients see them: the service on a fake replica, with two
  * clients connected. Entries are applied, reads confirmed and frames delivered
- * when the test says so, and time stands still unless it lets some pass:
+ * when the test says so, and time passes only when it advances the clock:
  *
  *     struct node *n = open_leader(state);
  *     submit(n->a, "SET k v");
@@ -26,7 +26,7 @@ static const uint64_t CLOCK_MS = 1700000000000;
 struct client {
     struct node *node;
     struct session *session; /* NULL: it has hung up */
-    unsigned n_output;       /* how often it was told of output */
+    unsigned n_output;       /* how often it was notified of output */
     bool close_in_output;    /* hang up the next time */
 };
 
@@ -36,7 +36,7 @@ struct node {
     struct service *service;
     struct replica_events events;
     uint64_t now_ms, random;
-    uint64_t leader_ms; /* the leader's clock, as confirmed reads are told */
+    uint64_t leader_ms; /* the leader's clock, as confirmed reads receive it */
     char audit[1024];   /* the last audit line */
     unsigned n_audit;
     struct client *a, *b, clients[2];
@@ -44,7 +44,7 @@ struct node {
 
 /* ---- nodes ---- */
 
-/* A test that opens nodes; they are closed behind it, also when it fails. */
+/* A test that opens nodes; they are closed after it, also when it fails. */
 #define TEST(name) cmocka_unit_test_teardown(name, close_nodes)
 int close_nodes(void **state);
 
@@ -55,12 +55,12 @@ struct node *open_follower(void **state);
 /* Node `id`, with these options; node 1 leads in term 5. */
 struct node *open_node(void **state, uint64_t id,
                        struct service_options options);
-/* Node `id` whose service has no replica before `attach`; its chance begins at
- * `random`. */
+/* Node `id` whose service has no replica before `attach`; its random sequence
+ * begins at `random`. */
 struct node *open_detached(void **state, uint64_t id, uint64_t random,
                            struct service_options options);
 void attach(struct node *n);
-/* What the replica says of its term and leader; 0: it knows none. */
+/* What the replica reports of its term and leader; 0: it knows none. */
 void changed(struct node *n, uint64_t term, uint64_t leader_id);
 /* Another leads from now on, in the next term. */
 void elect(struct node *n, uint64_t leader_id);

@@ -220,7 +220,7 @@ static void test_client_kill_by_address_is_answered_by_a_word(void **state)
     say(n->b, "CLIENT KILL 10.0.0.1:6", "-ERR No such client\r\n");
     say(n->b, "CLIENT KILL 10.0.0.1:5", OK);
     assert_true(session_finished(n->a->session));
-    /* The old form does not spare the one who asks. */
+    /* The old form does not spare the calling client. */
     say(n->b, "CLIENT KILL 10.0.0.2:5", OK);
     assert_true(session_finished(n->b->session));
 }

@@ -166,7 +166,7 @@ static void test_forward_jump_of_older_term_keeps_writes(void **state)
 
 /* ---- limits ---- */
 
-static void test_forward_busy_leader_goes_on_with_room(void **state)
+static void test_forward_busy_leader_goes_on_with_space(void **state)
 {
     struct node *n = open_leader(state);
     n->replica.propose_rv = ERR_AGAIN;
@@ -259,7 +259,7 @@ int main(void)
         TEST(test_forward_same_term_again_sends_nothing_twice),
         TEST(test_forward_jump_makes_sent_writes_unknown),
         TEST(test_forward_jump_of_older_term_keeps_writes),
-        TEST(test_forward_busy_leader_goes_on_with_room),
+        TEST(test_forward_busy_leader_goes_on_with_space),
         TEST(test_forward_keeps_to_its_window),
         TEST(test_forward_used_up_ids_start_an_epoch),
         TEST(test_forward_ring_grows_with_holes),

@@ -56,10 +56,10 @@ static void test_forward_refused_write_is_not_overtaken(void **state)
     deliver(f, 1, l); /* refused */
     assert_int_equal(l->replica.n_frames, 1);
     assert_answered(l, 0, 2, ERR_BUSY);
-    l->replica.n_accepted_max = UINT32_MAX; /* there is room again */
+    l->replica.n_accepted_max = UINT32_MAX; /* there is space again */
     deliver(f, 2, l);
     deliver(l, 0, f);
-    submit(f->b, "INCR n"); /* behind the refused ones, and held */
+    submit(f->b, "INCR n"); /* after the refused ones, and deferred */
     assert_int_equal(f->replica.n_frames, 4);
     deliver(f, 3, l);
     assert_int_equal(l->replica.n_entries, 1);
@@ -101,7 +101,7 @@ static void test_forward_refused_and_given_up_lets_later_pass(void **state)
     assert_int_equal(l->replica.n_entries, 1);
 }
 
-static void test_forward_restarted_origin_starts_anew(void **state)
+static void test_forward_restarted_origin_starts_again(void **state)
 {
     struct node *l = open_leader(state), *f = open_follower(state);
     struct node *again =
@@ -127,7 +127,7 @@ static void test_forward_no_space_is_said(void **state)
     pipeline(f->a, "SET k v", "SET k w");
     deliver(f, 0, l);
     l->replica.n_accepted_max = UINT32_MAX;
-    deliver(f, 1, l); /* the next is taken as soon as there is room */
+    deliver(f, 1, l); /* the next is taken as soon as there is space */
     apply(l, 1);
     deliver(l, 0, f);
     deliver(l, 1, f);
@@ -217,7 +217,7 @@ static void test_forward_of_strange_proposals_is_refused(void **state)
                         4);
 }
 
-static void test_forward_many_origins_are_told_apart(void **state)
+static void test_forward_many_origins_are_distinguished(void **state)
 {
     struct node *n = open_leader(state);
     struct bytes argv[2];
@@ -235,7 +235,7 @@ static void test_forward_many_origins_are_told_apart(void **state)
     assert_int_equal(n->replica.n_entries, FORWARD_ORIGINS_MAX + 1);
 }
 
-/* Whoever sent it: the leader writes its clock into what it proposes. */
+/* For every sender: the leader writes its clock into what it proposes. */
 static void test_forward_leader_writes_its_clock(void **state)
 {
     struct node *n = open_leader(state);
@@ -295,11 +295,11 @@ int main(void)
         TEST(test_forward_reconnect_leader_drops_repetitions),
         TEST(test_forward_refused_write_is_not_overtaken),
         TEST(test_forward_refused_and_given_up_lets_later_pass),
-        TEST(test_forward_restarted_origin_starts_anew),
+        TEST(test_forward_restarted_origin_starts_again),
         TEST(test_forward_no_space_is_said),
         TEST(test_forward_of_other_term_is_refused),
         TEST(test_forward_of_strange_proposals_is_refused),
-        TEST(test_forward_many_origins_are_told_apart),
+        TEST(test_forward_many_origins_are_distinguished),
         TEST(test_forward_leader_writes_its_clock),
         TEST(test_forward_new_command_with_an_old_node_is_rejected),
     };

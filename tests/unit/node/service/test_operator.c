@@ -152,7 +152,7 @@ static void test_operator_requests_behind_wait_for_it(void **state)
                  "leads\r\n+PONG\r\n+OK\r\n");
 }
 
-static void test_operator_client_gone_forgets_it(void **state)
+static void test_operator_client_gone_clears_it(void **state)
 {
     struct node *n = open_leader(state);
     pipeline(n->a, "CONCORDKV LEADER TRANSFER", "SET k w");
@@ -325,7 +325,7 @@ int main(void)
         TEST(test_operator_refusal_of_leader_is_passed_on),
         TEST(test_operator_given_up_is_said),
         TEST(test_operator_requests_behind_wait_for_it),
-        TEST(test_operator_client_gone_forgets_it),
+        TEST(test_operator_client_gone_clears_it),
         TEST(test_operator_follower_passes_it_to_the_leader),
         TEST(test_operator_same_leader_at_time_limit_is_said),
         TEST(test_operator_refusal_over_the_wire_is_escaped),

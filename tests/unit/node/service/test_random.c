@@ -79,7 +79,7 @@ struct world {
 
 static struct world *world;
 
-static uint64_t chance(uint64_t n)
+static uint64_t draw_random(uint64_t n)
 {
     uint64_t z = (world->seed += 0x9e3779b97f4a7c15ULL);
     z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9ULL;
@@ -97,9 +97,9 @@ static uint64_t io_random(void *ctx)
 {
     (void)ctx;
     /* Often near the end of an epoch. */
-    return chance(2) == 0
-               ? (chance(UINT32_MAX) << 32) | (UINT32_MAX - chance(40))
-               : chance(UINT64_MAX);
+    return draw_random(2) == 0 ? (draw_random(UINT32_MAX) << 32) |
+                                     (UINT32_MAX - draw_random(40))
+                               : draw_random(UINT64_MAX);
 }
 
 static void local(void *ctx, const struct command *command, bool resp3,
@@ -145,7 +145,7 @@ static void drop_pending(struct node *n)
     n->replica.n_entries = 0;
 }
 
-/* What replica_propose gathered goes into the leader's log. */
+/* Pending proposals go into the leader's log. */
 static void submit_pending(struct node *n)
 {
     struct replica *r = &n->replica;
@@ -173,10 +173,10 @@ static void set_term(struct node *n, uint64_t term, uint64_t leader_id)
 
 static void elect(void)
 {
-    unsigned i = (unsigned)chance(N_NODES), j;
+    unsigned i = (unsigned)draw_random(N_NODES), j;
     struct node *n = &world->nodes[i], *voter;
     uint64_t term;
-    j = (i + 1 + (unsigned)chance(N_NODES - 1)) % N_NODES;
+    j = (i + 1 + (unsigned)draw_random(N_NODES - 1)) % N_NODES;
     voter = &world->nodes[j];
     if (last_term(voter) > last_term(n) ||
         (last_term(voter) == last_term(n) && voter->n_log > n->n_log)) {
@@ -204,7 +204,7 @@ static void replicate(struct node *leader, struct node *follower)
            leader->log[same].term == follower->log[same].term) {
         same++;
     }
-    to = same + (unsigned)chance(leader->n_log - same + 1);
+    to = same + (unsigned)draw_random(leader->n_log - same + 1);
     if (to > same && same < follower->n_log) {
         log_truncate(follower, same);
     }
@@ -269,7 +269,7 @@ static void confirm_reads(struct node *n)
 {
     struct replica *r = &n->replica;
     unsigned commit = 0, until = r->n_reads;
-    int status = chance(4) == 0 ? ERR_NOTLEADER : 0;
+    int status = draw_random(4) == 0 ? ERR_NOTLEADER : 0;
     for (unsigned i = 0; i < N_NODES; i++) {
         if (world->nodes[i].commit > commit) {
             commit = world->nodes[i].commit;
@@ -425,13 +425,13 @@ static void send(struct client *c, const char *name, const char *key)
 static void submit(struct client *c)
 {
     char key[16];
-    uint64_t way = chance(4);
+    uint64_t way = draw_random(4);
     struct request_record *r = &world->records[world->n_records];
     if (!c->alive || c->n_requests == REQUESTS_MAX ||
         world->n_records == 2 * REQUESTS_MAX) {
         return;
     }
-    r->read = c->last_write > 0 && chance(4) == 0;
+    r->read = c->last_write > 0 && draw_random(4) == 0;
     r->key = r->read ? c->last_write - 1 : world->n_records;
     if (!r->read) {
         c->last_write = world->n_records + 1;
@@ -473,7 +473,7 @@ static void flush(void)
 {
     for (unsigned i = 0; i < N_NODES; i++) {
         struct node *n = &world->nodes[i];
-        if (n->replica.leading && chance(2) == 0) {
+        if (n->replica.leading && draw_random(2) == 0) {
             submit_pending(n);
         }
         if (service_deadline_ms(n->service) <= world->now_ms) {
@@ -485,14 +485,15 @@ static void flush(void)
 
 static void step(void)
 {
-    struct node *n = &world->nodes[chance(N_NODES)];
-    struct node *m = &world->nodes[chance(N_NODES)];
-    unsigned i = (unsigned)chance(N_NODES), j = (unsigned)chance(N_NODES);
-    uint64_t dice = chance(1000);
+    struct node *n = &world->nodes[draw_random(N_NODES)];
+    struct node *m = &world->nodes[draw_random(N_NODES)];
+    unsigned i = (unsigned)draw_random(N_NODES),
+             j = (unsigned)draw_random(N_NODES);
+    uint64_t dice = draw_random(1000);
     if (dice < 250) {
-        submit(&world->clients[chance(N_CLIENTS)]);
+        submit(&world->clients[draw_random(N_CLIENTS)]);
     } else if (dice < 500) {
-        for (uint64_t k = chance(12); k > 0; k--) {
+        for (uint64_t k = draw_random(12); k > 0; k--) {
             deliver(i, j);
         }
     } else if (dice < 700) {
@@ -500,11 +501,12 @@ static void step(void)
             replicate(&world->nodes[k], m);
         }
     } else if (dice < 850) {
-        apply(n, n->applied + (unsigned)chance(n->commit - n->applied + 1));
+        apply(n,
+              n->applied + (unsigned)draw_random(n->commit - n->applied + 1));
     } else if (dice < 910) {
         confirm_reads(n);
     } else if (dice < 935) {
-        world->now_ms += chance(40);
+        world->now_ms += draw_random(40);
     } else if (dice < 950) {
         set_connected(i, j, false);
     } else if (dice < 980) {
@@ -512,7 +514,7 @@ static void step(void)
     } else if (dice < 988) {
         n->replica.n_accepted_max =
             n->replica.n_accepted_max == 0 ? UINT32_MAX : 0;
-        n->replica.propose_rv = chance(2) == 0 ? ERR_BUSY : ERR_AGAIN;
+        n->replica.propose_rv = draw_random(2) == 0 ? ERR_BUSY : ERR_AGAIN;
         n->events.room(n->events.ctx);
     } else if (dice < 992) {
         set_term(n, n->replica.term, 0); /* loses sight of its leader */
@@ -520,8 +522,8 @@ static void step(void)
         elect();
     } else if (dice < 999) {
         jump(n);
-    } else if (chance(3) == 0) {
-        client_close(&world->clients[chance(N_CLIENTS)]);
+    } else if (draw_random(3) == 0) {
+        client_close(&world->clients[draw_random(N_CLIENTS)]);
     }
     flush();
 }

@@ -69,7 +69,7 @@ static void test_readonly_moved_without_leader_is_clusterdown(void **state)
     say(n->a, "GET foo",
         "-CLUSTERDOWN Hash slot not served: no leader is known; "
         "retry\r\n");
-    elect(n, 3); /* which has not told its address yet */
+    elect(n, 3); /* which has not reported its address yet */
     say(n->a, "GET foo",
         "-CLUSTERDOWN Hash slot not served: no leader is known; "
         "retry\r\n");

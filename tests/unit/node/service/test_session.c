@@ -1,5 +1,5 @@
 /* Sessions: program order, replies in the order of the requests, limits, and
- * clients that go while their requests are under way. */
+ * clients that disconnect while their requests are in progress. */
 #include "tests/unit/node/service/service_fixture.h"
 
 /* ---- order ---- */
@@ -129,7 +129,7 @@ static void test_session_not_attached_waits(void **state)
     expect(n->b, "$1\r\nv\r\n");
 }
 
-static void test_session_drained_is_remembered(void **state)
+static void test_session_drained_is_kept(void **state)
 {
     struct node *n = open_leader(state);
     assert_false(service_drained(n->service));
@@ -343,7 +343,7 @@ int main(void)
         TEST(test_session_quit_ends_after_replies),
         TEST(test_session_protocol_error_goes_out_last),
         TEST(test_session_not_attached_waits),
-        TEST(test_session_drained_is_remembered),
+        TEST(test_session_drained_is_kept),
         TEST(test_session_full_output_makes_reads_wait),
         TEST(test_session_full_output_goes_on_by_itself),
         TEST(test_session_many_pending_stop_reading),

@@ -39,7 +39,8 @@ static void test_session_reads_without_a_later_write_ask(void **state)
     expect(n->a, OK "$1\r\n1\r\n$1\r\n1\r\n");
 }
 
-static void test_session_reads_under_way_are_overtaken_by_no_write(void **state)
+static void
+test_session_reads_in_progress_are_overtaken_by_no_write(void **state)
 {
     struct node *n = open_leader(state);
     pipeline(n->a, "GET k", "SET k 1");
@@ -234,7 +235,7 @@ static void test_session_reads_on_a_follower_wait_for_its_state(void **state)
     expect(n->a, "$1\r\n1\r\n");
 }
 
-/* The leader had no room for the first write, and its message was lost. */
+/* The leader had no space for the first write, and its message was lost. */
 static void test_session_reads_behind_a_skipped_write_keep_order(void **state)
 {
     struct node *n = open_follower(state);
@@ -258,7 +259,7 @@ int main(void)
         TEST(test_session_reads_between_writes_need_no_barrier),
         TEST(test_session_reads_see_what_others_wrote_before),
         TEST(test_session_reads_without_a_later_write_ask),
-        TEST(test_session_reads_under_way_are_overtaken_by_no_write),
+        TEST(test_session_reads_in_progress_are_overtaken_by_no_write),
         TEST(test_session_reads_before_a_refused_write_ask),
         TEST(test_session_reads_of_unknown_cost_hold_writes),
         TEST(test_session_reads_beyond_the_output_hold_writes),

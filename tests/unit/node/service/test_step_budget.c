@@ -1,4 +1,4 @@
-/* How much the service does in one turn of the loop: reads that look at many
+/* How much the service does in one loop iteration: reads that visit many
  * keys let the others have their turn, and all of them are answered in the
  * end. */
 #include "tests/unit/node/service/service_fixture.h"
@@ -19,7 +19,7 @@ static struct node *open_with_keys(void **state, unsigned n_keys)
     return n;
 }
 
-/* Each looks at all keys and finds none. */
+/* Each visits all keys and finds none. */
 static void submit_slow_reads(struct client *c)
 {
     for (unsigned i = 0; i < N_PIPELINED; i++) {

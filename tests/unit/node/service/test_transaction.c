@@ -96,7 +96,7 @@ static void reply_of(const struct node *n, const struct proposal *p,
     proposal_run(p, &env, reply);
 }
 
-/* The leader tells the other nothing; each makes the reply itself. */
+/* The leader sends the other nothing; each makes the reply itself. */
 static void test_transaction_random_key_is_the_same_on_each_node(void **state)
 {
     struct node *n = open_leader(state), *m = open_follower(state);
@@ -116,7 +116,7 @@ static void test_transaction_random_key_is_the_same_on_each_node(void **state)
         assert_int_equal(n->replica.n_entries, 21 + i);
         decode_entry(n, 20 + i, &p);
         reply_of(n, &p, 0, &one);
-        reply_of(m, &p, 1, &two); /* chance is not what decides */
+        reply_of(m, &p, 1, &two); /* randomness does not decide */
         assert_int_equal(buffer_size(&one), buffer_size(&two));
         assert_memory_equal(buffer_data(&one), buffer_data(&two),
                             buffer_size(&one));
@@ -343,7 +343,7 @@ static void test_transaction_reply_beyond_the_limit_tells_so(void **state)
         "bytes\r\n:1\r\n");
 }
 
-/* ---- told about it ---- */
+/* ---- reports ---- */
 
 static void test_transaction_shows_in_client_info(void **state)
 {

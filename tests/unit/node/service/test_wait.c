@@ -51,7 +51,7 @@ static void test_wait_time_limit_answers_the_count_so_far(void **state)
     expect(n->a, ":1\r\n");
 }
 
-/* Acknowledged by a majority is not yet on those who were not in it. */
+/* Acknowledged by a majority is not yet on the nodes that were not in it. */
 static void test_wait_counts_what_was_written_before(void **state)
 {
     struct node *n = open_leader(state);
@@ -112,8 +112,8 @@ static void test_wait_end_of_node_answers(void **state)
 /* ---- through another node ---- */
 
 /* The leader's answer: how far it has committed, and the disks of two. */
-static void tell(struct node *n, uint64_t id, uint64_t commit, uint64_t first,
-                 uint64_t second)
+static void report(struct node *n, uint64_t id, uint64_t commit, uint64_t first,
+                   uint64_t second)
 {
     uint8_t body[16];
     struct byte_writer w = byte_writer(body, sizeof body);
@@ -142,7 +142,7 @@ static void test_wait_follower_asks_the_leader(void **state)
     run(n->a, "SET k v", OK);
     elect(n, 2);
     say(n->a, "WAIT 1 0", "");
-    tell(n, asked(n), 7, 6, 7);
+    report(n, asked(n), 7, 6, 7);
     expect(n->a, ":1\r\n");
 }
 
@@ -153,12 +153,12 @@ static void test_wait_follower_keeps_the_index_of_the_first_answer(void **state)
     run(n->a, "SET k v", OK);
     elect(n, 2);
     say(n->a, "WAIT 2 0", "");
-    tell(n, asked(n), 7, 6, 7);
+    report(n, asked(n), 7, 6, 7);
     expect(n->a, "");
     n_frames = n->replica.n_frames;
     pass(n, WAIT_POLL_MS);
     assert_int_equal(n->replica.n_frames, n_frames + 1);
-    tell(n, asked(n), 900, 7, 800); /* others write on */
+    report(n, asked(n), 900, 7, 800); /* others write on */
     expect(n->a, ":2\r\n");
 }
 
@@ -171,11 +171,11 @@ static void test_wait_answer_to_an_older_question_does_not_count(void **state)
     say(n->b, "WAIT 2 0", "");
     id = asked(n);
     say(n->a, "WAIT 2 0", "");
-    tell(n, id, 3, 3, 3);
+    report(n, id, 3, 3, 3);
     expect(n->b, ":2\r\n");
     expect(n->a, "");
     pass(n, WAIT_POLL_MS);
-    tell(n, asked(n), 7, 7, 7);
+    report(n, asked(n), 7, 7, 7);
     expect(n->a, ":2\r\n");
 }
 
@@ -198,7 +198,7 @@ static void test_wait_new_leader_is_asked(void **state)
     run(n->a, "SET k v", OK);
     elect(n, 2);
     say(n->a, "WAIT 2 0", "");
-    tell(n, asked(n), 7, 6, 7);
+    report(n, asked(n), 7, 6, 7);
     elect(n, 0);
     pass(n, 50);
     elect(n, 1); /* this one */

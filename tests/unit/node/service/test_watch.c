@@ -313,7 +313,7 @@ static void test_watch_given_up_in_a_pipeline_does_not_count(void **state)
     }
 }
 
-/* One transaction behind the other, all under way at once. */
+/* One transaction after the other, all in progress at once. */
 static void test_watch_in_a_pipeline_belongs_to_the_next_exec(void **state)
 {
     struct node *n = open_leader(state);

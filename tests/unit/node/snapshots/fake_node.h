@@ -37,7 +37,7 @@ struct fake_node {
     uint64_t match_index; /* of every peer */
     uint64_t taken_index, taken_trailing;
     unsigned n_offered;
-    bool rejects; /* what Raft says to offered() */
+    bool rejects; /* what Raft answers to offered() */
     uint64_t installed_index;
     bool failed;
 };

@@ -302,9 +302,9 @@ static void contents_clone(struct contents *to, const struct contents *from)
 
 static void run_change(struct run *r)
 {
-    uint8_t key_room[MODEL_KEY_MAX];
-    uint8_t value_room[MODEL_VALUE_MAX];
-    struct bytes key = model_key(&r->random, r->n_keys, key_room);
+    uint8_t key_space[MODEL_KEY_MAX];
+    uint8_t value_space[MODEL_VALUE_MAX];
+    struct bytes key = model_key(&r->random, r->n_keys, key_space);
     uint64_t what = model_random(&r->random) % 20000;
     unsigned db = (unsigned)(model_random(&r->random) % RUN_DATABASES);
     struct model *m = &r->now.dbs[db];
@@ -318,7 +318,7 @@ static void run_change(struct run *r)
         *m = first;
         store_swap(r->store, 0, db);
     } else if (what < 11000) {
-        struct bytes value = model_value(&r->random, value_room);
+        struct bytes value = model_value(&r->random, value_space);
         assert_int_equal(store_set(r->store, db, key, value, 0, 0), 0);
         model_set(m, key, value);
     } else {

@@ -367,23 +367,23 @@ static void assert_same(struct store *s, const struct model *m,
 static void model_step(struct store *s, struct model *m, uint64_t *random,
                        unsigned n_keys, unsigned sets_in_16)
 {
-    uint8_t key_room[MODEL_KEY_MAX];
-    uint8_t value_room[MODEL_VALUE_MAX];
-    struct bytes key = model_key(random, n_keys, key_room);
+    uint8_t key_space[MODEL_KEY_MAX];
+    uint8_t value_space[MODEL_VALUE_MAX];
+    struct bytes key = model_key(random, n_keys, key_space);
     struct bytes value;
     struct store_item *item;
     bool found;
     size_t i;
 
     if (model_random(random) % 16 < sets_in_16) {
-        value = model_value(random, value_room);
+        value = model_value(random, value_space);
         assert_int_equal(store_set(s, 0, key, value, 0, 0), 0);
         model_set(m, key, value);
     } else {
         assert_int_equal(store_delete(s, 0, key),
                          model_delete(m, key) ? 0 : ERR_NOTFOUND);
     }
-    key = model_key(random, n_keys, key_room);
+    key = model_key(random, n_keys, key_space);
     i = model_lower(m, key, &found);
     item = store_get(s, 0, key);
     assert_int_equal(item != NULL, found);
@@ -408,8 +408,8 @@ static void test_store_random_changes_match_the_model(void **state)
             store_check(s);
             assert_same(s, &m, model_bytes(NULL, 0));
             for (unsigned i = 0; i < 10; i++) {
-                uint8_t room[MODEL_KEY_MAX];
-                assert_same(s, &m, model_key(&random, universe[u], room));
+                uint8_t space[MODEL_KEY_MAX];
+                assert_same(s, &m, model_key(&random, universe[u], space));
             }
         }
         while (m.n > 0) {

@@ -426,9 +426,9 @@ struct run {
 
 static void run_change(struct run *r)
 {
-    uint8_t key_room[MODEL_KEY_MAX];
-    uint8_t value_room[MODEL_VALUE_MAX];
-    struct bytes key = model_key(&r->random, r->n_keys, key_room);
+    uint8_t key_space[MODEL_KEY_MAX];
+    uint8_t value_space[MODEL_VALUE_MAX];
+    struct bytes key = model_key(&r->random, r->n_keys, key_space);
     uint64_t what = model_random(&r->random) % 1000;
     unsigned db = (unsigned)(model_random(&r->random) % RUN_DATABASES);
 
@@ -441,7 +441,7 @@ static void run_change(struct run *r)
         r->now[0] = swapped;
         store_swap(r->store, 0, db);
     } else if (what < 600) {
-        struct bytes value = model_value(&r->random, value_room);
+        struct bytes value = model_value(&r->random, value_space);
         assert_int_equal(store_set(r->store, db, key, value, 0, 0), 0);
         model_set(&r->now[db], key, value);
     } else {

@@ -1,4 +1,5 @@
-/* Hello and welcome: round trip, damage, versions, and who is let in. */
+/* Hello and welcome: round trip, damage, versions, and which nodes are
+ * accepted. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -154,13 +155,13 @@ static void test_handshake_golden_messages_are_version_2(void **state)
     golden_check(__FILE__, "frame-v2-welcome", data, welcome_encode(&w, data));
 }
 
-/* ---- who is let in
+/* ---- which nodes are accepted
  * ---------------------------------------------------------*/
 
-static enum handshake_reason judge(const struct handshake_node *other,
-                                   uint64_t expected,
-                                   const struct handshake_known *known,
-                                   const char *words)
+static enum handshake_reason classify(const struct handshake_node *other,
+                                      uint64_t expected,
+                                      const struct handshake_known *known,
+                                      const char *words)
 {
     struct handshake_node self = node(1);
     char text[HANDSHAKE_TEXT_MAX + 1];
@@ -177,10 +178,10 @@ static void test_handshake_check_member_is_accepted(void **state)
     struct handshake_known known = {true, false, {0}, 0};
 
     (void)state;
-    assert_int_equal(judge(&other, 2, &known, ""), HANDSHAKE_ACCEPTED);
+    assert_int_equal(classify(&other, 2, &known, ""), HANDSHAKE_ACCEPTED);
     known.has_instance = true;
     memcpy(known.instance, other.instance, sizeof known.instance);
-    assert_int_equal(judge(&other, 0, &known, ""), HANDSHAKE_ACCEPTED);
+    assert_int_equal(classify(&other, 0, &known, ""), HANDSHAKE_ACCEPTED);
 }
 
 static void test_handshake_refusal_reports_the_reason(void **state)
@@ -190,15 +191,15 @@ static void test_handshake_refusal_reports_the_reason(void **state)
     struct handshake_known unknown = {false, false, {0}, 0};
 
     (void)state;
-    assert_int_equal(judge(&other, 2, &known, "another data directory"),
+    assert_int_equal(classify(&other, 2, &known, "another data directory"),
                      HANDSHAKE_INSTANCE);
-    assert_int_equal(judge(&other, 0, &unknown, "was removed"),
+    assert_int_equal(classify(&other, 0, &unknown, "was removed"),
                      HANDSHAKE_UNKNOWN);
-    assert_int_equal(judge(&other, 3, &known, "node 3 was expected"),
+    assert_int_equal(classify(&other, 3, &known, "node 3 was expected"),
                      HANDSHAKE_TARGET);
-    assert_int_equal(judge(&self, 2, &known, "the same id"), HANDSHAKE_SELF);
+    assert_int_equal(classify(&self, 2, &known, "the same id"), HANDSHAKE_SELF);
     other.cluster_id[0] ^= 1;
-    assert_int_equal(judge(&other, 3, &unknown, "another cluster"),
+    assert_int_equal(classify(&other, 3, &unknown, "another cluster"),
                      HANDSHAKE_CLUSTER);
 }
 
@@ -209,7 +210,7 @@ static void test_handshake_check_newer_configuration_is_accepted(void **state)
 
     (void)state;
     other.configuration = 8; /* node 1 lacks the change that added node 4 */
-    assert_int_equal(judge(&other, 0, &unknown, ""), HANDSHAKE_ACCEPTED);
+    assert_int_equal(classify(&other, 0, &unknown, ""), HANDSHAKE_ACCEPTED);
 }
 
 static void test_handshake_check_names_the_command_for_a_new_node(void **state)
@@ -220,10 +221,10 @@ static void test_handshake_check_names_the_command_for_a_new_node(void **state)
 
     (void)state;
     other.configuration = 0;
-    judge(&other, 0, &unknown, "'concordctl member add host:2'");
+    classify(&other, 0, &unknown, "'concordctl member add host:2'");
     unknown.at_address = 102;
-    judge(&other, 0, &unknown, "'concordctl member replace 102'");
-    judge(&other, 0, &lost, "'concordctl member replace 2'");
+    classify(&other, 0, &unknown, "'concordctl member replace 102'");
+    classify(&other, 0, &lost, "'concordctl member replace 2'");
 }
 
 static void test_handshake_version_1_round_trips(void **state)

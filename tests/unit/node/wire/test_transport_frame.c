@@ -1,4 +1,4 @@
-/* Framing: parts and whole, lies about lengths, every flipped bit. */
+/* Framing: parts and whole, wrong lengths, every flipped bit. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -13,7 +13,7 @@
 #include "util/block.h"
 #include "tests/lib/golden.h"
 
-/* head + body behind the header; returns the size. out must have room. */
+/* head + body after the header; returns the size. out must have space. */
 static size_t make(uint8_t *out, const char *head, uint32_t head_size,
                    const uint8_t *body, uint32_t body_size)
 {
@@ -147,8 +147,8 @@ static void test_transport_frame_large_is_read_in_place(void **state)
     size = make(stream, "head", 4, body, body_size);
     frame_reader_init(&r);
     while (rc == FRAME_MORE) {
-        size_t room = 0, used = 0;
-        uint8_t *to = frame_reader_room(&r, &room);
+        size_t space = 0, used = 0;
+        uint8_t *to = frame_reader_space(&r, &space);
 
         if (to == NULL) {
             size_t n = size - at < 1000 ? size - at : 1000;
@@ -156,10 +156,10 @@ static void test_transport_frame_large_is_read_in_place(void **state)
                                    &block_size, NULL);
         } else {
             first = first != NULL ? first : to - at + FRAME_HEADER_SIZE;
-            used = room < 70000 ? room : 70000;
+            used = space < 70000 ? space : 70000;
             memcpy(to, stream + at, used);
             n_direct += used;
-            rc = frame_reader_feed_room(&r, used, &block, &block_size, NULL);
+            rc = frame_reader_feed_space(&r, used, &block, &block_size, NULL);
         }
         at += used;
     }

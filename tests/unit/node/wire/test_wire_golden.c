@@ -1,4 +1,4 @@
-/* Peer messages that carry a body, and the configuration that stands in log
+/* Peer messages that carry a body, and the configuration that is in log
  * entries and snapshots, against their golden files. Messages without a body
  * meet theirs in test_wire.c; between them every type has one. */
 #include <setjmp.h>
@@ -13,7 +13,7 @@
 #include "tests/lib/golden.h"
 #include "tests/lib/harness.h"
 
-/* The message, its body behind it, and back. */
+/* The message, its body after it, and back. */
 static struct wire_message check(const struct wire_message *m, const void *body,
                                  size_t size)
 {
