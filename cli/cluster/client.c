@@ -58,7 +58,7 @@ enum client_kind client_kind_of(const char *command_name)
 {
     static const char *const local[] = {"PING", "ECHO", "INFO", "TIME",
                                         "COMMAND"};
-    struct bytes name = {(const uint8_t *)command_name, strlen(command_name)};
+    struct bytes name = bytes_of(command_name);
     const struct command *command = command_find(name);
     if (command != NULL && (command->flags & COMMAND_READ) != 0) {
         return CLIENT_READ;

@@ -206,7 +206,7 @@ static int run_command(struct shell *p, const struct words *w)
 
 static const struct command *find_command(const char *name)
 {
-    struct bytes bytes = {(const uint8_t *)name, strlen(name)};
+    struct bytes bytes = bytes_of(name);
     return command_find(bytes);
 }
 

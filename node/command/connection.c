@@ -200,8 +200,7 @@ bool command_check_hello(uint32_t argc, const struct bytes *argv,
 static bool check_channels(uint32_t argc, const struct bytes *argv,
                            bool patterns, struct buffer *reply)
 {
-    const struct bytes event = {(const uint8_t *)COMMAND_EVENT_SWITCH,
-                                strlen(COMMAND_EVENT_SWITCH)};
+    const struct bytes event = bytes_of(COMMAND_EVENT_SWITCH);
 
     for (uint32_t i = 1; i < argc; i++) {
         struct bytes name = argv[i];

@@ -78,8 +78,7 @@ bool command_decode_args(struct byte_reader *r, const struct command *command,
         }
     }
     if (argv != NULL) {
-        argv[0].data = (const uint8_t *)command->name;
-        argv[0].size = strlen(command->name);
+        argv[0] = bytes_of(command->name);
     }
     return true;
 }

@@ -224,8 +224,7 @@ bool session_subscribed(struct session *session, const struct command *command,
 
 static void publish(struct session *session, const char *message)
 {
-    const struct bytes event = {(const uint8_t *)COMMAND_EVENT_SWITCH,
-                                strlen(COMMAND_EVENT_SWITCH)};
+    const struct bytes event = bytes_of(COMMAND_EVENT_SWITCH);
     struct buffer *out = &session->service->scratch;
     buffer_clear(out);
     for (const struct subscription *at = session->subscriptions; at != NULL;

@@ -201,8 +201,7 @@ static void help(struct buffer *reply)
 
 static bool is_cluster(const struct cluster_facts *f, struct bytes name)
 {
-    return name.size == strlen(f->name) &&
-           memcmp(name.data, f->name, name.size) == 0;
+    return bytes_is(name, f->name);
 }
 
 void sentinel_command(const struct cluster_facts *f, const struct bytes *argv,

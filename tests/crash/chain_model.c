@@ -85,10 +85,8 @@ struct snapshot_file chain_write(const char *dir, uint64_t from, uint64_t to,
         snprintf(key, sizeof key, "key:%06u", i * 3);
         snprintf(value, sizeof value, "value %u of %llu",
                  i * 2654435761u ^ (unsigned)to, (unsigned long long)to);
-        r.key.data = (const uint8_t *)key;
-        r.key.size = strlen(key);
-        r.value.data = (const uint8_t *)value;
-        r.value.size = strlen(value);
+        r.key = bytes_of(key);
+        r.value = bytes_of(value);
         crash_check(snapshot_writer_add(w, &r) == 0, "add a record");
     }
     crash_check(snapshot_writer_finish(w, &file, &info) == 0, info.message);

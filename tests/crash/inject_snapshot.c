@@ -47,8 +47,7 @@ static int grow(const char *dir, struct snapshot_manifest *chain, uint64_t to,
         for (size_t k = 0; k + 1 < sizeof value; k++) {
             value[k] = (char)('a' + (i * 7919 + k * k * 31 + to) % 26);
         }
-        r.key.data = (const uint8_t *)key;
-        r.key.size = strlen(key);
+        r.key = bytes_of(key);
         r.value.data = (const uint8_t *)value;
         r.value.size = sizeof value - 1;
         rv = snapshot_writer_add(w, &r);

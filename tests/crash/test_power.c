@@ -136,8 +136,7 @@ static bool take_snapshot(struct writer *w, uint64_t to)
         char key[32];
         struct snapshot_record r = {.kind = SNAPSHOT_KEY};
         snprintf(key, sizeof key, "k%08u-%llu", i, (unsigned long long)to);
-        r.key.data = (const uint8_t *)key;
-        r.key.size = strlen(key);
+        r.key = bytes_of(key);
         r.value = r.key;
         if (snapshot_writer_add(writer, &r) != 0) {
             snapshot_writer_abort(writer);
@@ -325,7 +324,8 @@ int main(int argc, char **argv)
     if (ok) {
         printf("%llu ends by %s: %llu entries, snapshots to %llu, %llu "
                "terms, no durable data lost; %llu torn tails\n",
-               (unsigned long long)n_cycles, killed ? "kill -9" : "a power failure",
+               (unsigned long long)n_cycles,
+               killed ? "kill -9" : "a power failure",
                (unsigned long long)reported->durable,
                (unsigned long long)reported->snapshot,
                (unsigned long long)reported->term,

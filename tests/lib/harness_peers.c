@@ -49,8 +49,8 @@ static void *set_payload(struct harness *s, const char *key, const char *value,
     static uint64_t request_id;
     struct bytes argv[3] = {
         {(const uint8_t *)"SET", 3},
-        {(const uint8_t *)key, strlen(key)},
-        {(const uint8_t *)value, strlen(value)},
+        bytes_of(key),
+        bytes_of(value),
     };
     memset(&p, 0, sizeof p);
     p.kind = PROPOSAL_COMMAND;

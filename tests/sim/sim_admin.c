@@ -67,13 +67,6 @@ static struct bytes put_number(char text[24], int64_t number)
     return b;
 }
 
-static struct bytes word(const char *text)
-{
-    struct bytes b = {(const uint8_t *)text, strlen(text)};
-
-    return b;
-}
-
 void sim_admin_submit(struct sim_client *c, const struct sim_op *op)
 {
     struct bytes argv[4];
@@ -81,15 +74,15 @@ void sim_admin_submit(struct sim_client *c, const struct sim_op *op)
     uint32_t argc = 3;
 
     if (op->kind == SIM_OP_WAIT) {
-        argv[0] = word("WAIT");
+        argv[0] = bytes_of("WAIT");
         argv[1] = put_number(numbers[0], op->argument);
         argv[2] = put_number(numbers[1], op->ttl_ms);
         sim_trace(c->sim, "c%u n%u WAIT %" PRId64 " %" PRId64, c->id, c->node,
                   op->argument, op->ttl_ms);
     } else {
-        argv[0] = word("CONCORDKV");
-        argv[1] = word("LEADER");
-        argv[2] = word("TRANSFER");
+        argv[0] = bytes_of("CONCORDKV");
+        argv[1] = bytes_of("LEADER");
+        argv[2] = bytes_of("TRANSFER");
         if (op->argument != 0) {
             argv[argc++] = put_number(numbers[0], op->argument);
         }

@@ -67,7 +67,7 @@ struct sim_op sim_transaction_draw(struct sim_client *c, unsigned counter)
 static void submit(struct sim_client *c, const char *name, const char *key,
                    int64_t number, bool has_number)
 {
-    struct bytes argv[3] = {{(const uint8_t *)name, strlen(name)}};
+    struct bytes argv[3] = {bytes_of(name)};
     uint32_t argc = 1;
     char text[32];
 

@@ -100,10 +100,8 @@ static struct wal_private *open_with(struct fixture *x, bool threads,
 static struct entry entry_of(const char *key, const char *value)
 {
     struct entry e = {ENTRY_SET, {NULL, 0}, {NULL, 0}};
-    e.key.data = (const uint8_t *)key;
-    e.key.size = strlen(key);
-    e.value.data = (const uint8_t *)value;
-    e.value.size = strlen(value);
+    e.key = bytes_of(key);
+    e.value = bytes_of(value);
     return e;
 }
 

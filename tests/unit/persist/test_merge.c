@@ -123,8 +123,7 @@ static void test_merge_in_a_full_chain_succeeds(void **state)
         char key[32];
         int rv;
         snprintf(key, sizeof key, "key-%u", i);
-        record.key.data = (const uint8_t *)key;
-        record.key.size = strlen(key);
+        record.key = bytes_of(key);
         fixture_set(x, key, "");
         assert_int_equal(wal_force_sync(&x->wal), 0);
         pthread_mutex_lock(&w->compaction.lock);

@@ -10,8 +10,7 @@ static int add_key(struct snapshot_writer *w, enum snapshot_record_kind kind,
 
     memset(&r, 0, sizeof r);
     r.kind = kind;
-    r.key.data = (const uint8_t *)key;
-    r.key.size = strlen(key);
+    r.key = bytes_of(key);
     return snapshot_writer_add(w, &r);
 }
 

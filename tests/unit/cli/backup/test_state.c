@@ -19,12 +19,6 @@ static struct temp_dir dir;
 static struct new_node node = {.cluster_id = "a new cluster",
                                .member = {3, "host:7100", 1}};
 
-static struct bytes text(const char *s)
-{
-    struct bytes b = {(const uint8_t *)s, strlen(s)};
-    return b;
-}
-
 static int write_node(void **state)
 {
     struct state s = {.index = INDEX, .term = TERM, .clock_ms = 1000};
@@ -32,9 +26,12 @@ static int write_node(void **state)
     (void)state;
     temp_dir_make_in(&dir, NULL);
     assert_int_equal(store_new(&s.store), 0);
-    assert_int_equal(store_set(s.store, 0, text("a"), text("1"), 0, 0), 0);
-    assert_int_equal(store_set(s.store, 0, text("b"), text("2"), 0, 5000), 0);
-    assert_int_equal(store_set(s.store, 9, text("a"), text("3"), 0, 0), 0);
+    assert_int_equal(store_set(s.store, 0, bytes_of("a"), bytes_of("1"), 0, 0),
+                     0);
+    assert_int_equal(
+        store_set(s.store, 0, bytes_of("b"), bytes_of("2"), 0, 5000), 0);
+    assert_int_equal(store_set(s.store, 9, bytes_of("a"), bytes_of("3"), 0, 0),
+                     0);
     if (new_node_write(dir.path, &node, &s, &info) != 0) {
         fail_msg("%s", info.message);
     }
@@ -61,7 +58,7 @@ static void load(uint64_t at, struct state *s)
 static void assert_value(const struct state *s, const char *key,
                          const char *value)
 {
-    const struct store_item *item = store_get(s->store, 0, text(key));
+    const struct store_item *item = store_get(s->store, 0, bytes_of(key));
     assert_int_equal(item != NULL, value != NULL);
     if (value != NULL) {
         struct bytes found = store_item_value(item);
@@ -93,9 +90,9 @@ static struct raftlog_entry entry_of(const char *command, const char *key,
     struct raftlog_entry e = {.term = TERM, .kind = 1};
     struct proposal p = {.kind = PROPOSAL_COMMAND, .clock_ms = clock_ms};
     p.argv = p.inline_argv;
-    p.argv[0] = text(command);
-    p.argv[1] = text(key);
-    p.argv[2] = text(value != NULL ? value : "");
+    p.argv[0] = bytes_of(command);
+    p.argv[1] = bytes_of(key);
+    p.argv[2] = bytes_of(value != NULL ? value : "");
     p.argc = value != NULL ? 3 : 2;
     p.code = command_find(p.argv[0])->code;
     e.block = proposal_encode(&p, &e.size);

@@ -113,7 +113,7 @@ void check_pattern_limit(struct fixture *f, uint32_t argc, struct bytes *argv,
 
 uint64_t expire_ms_of(const struct fixture *f, const char *key)
 {
-    struct bytes name = {(const uint8_t *)key, strlen(key)};
+    struct bytes name = bytes_of(key);
     const struct store_item *item = store_get(f->env.store, 0, name);
 
     assert_non_null(item);

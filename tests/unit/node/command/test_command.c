@@ -64,8 +64,7 @@ static void test_command_arity_is_checked_for_all(void **state)
                            : "ERR ",
                        lower);
         for (unsigned j = 0; j < 8; j++) {
-            argv[j].data = (const uint8_t *)c->name;
-            argv[j].size = strlen(c->name);
+            argv[j] = bytes_of(c->name);
         }
         if (least > 1) {
             run_args(f, least - 1, argv);

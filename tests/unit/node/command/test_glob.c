@@ -12,8 +12,8 @@
 
 static bool match(const char *pattern, const char *text)
 {
-    struct bytes p = {(const uint8_t *)pattern, strlen(pattern)};
-    struct bytes t = {(const uint8_t *)text, strlen(text)};
+    struct bytes p = bytes_of(pattern);
+    struct bytes t = bytes_of(text);
 
     return glob_match(p, t, false, NULL);
 }

@@ -5,13 +5,6 @@
 #include "util/block.h"
 #include "tests/lib/golden.h"
 
-static struct bytes text(const char *s)
-{
-    struct bytes b = {(const uint8_t *)s, strlen(s)};
-
-    return b;
-}
-
 static void *encode(uint16_t code, uint32_t argc, struct bytes *argv,
                     uint32_t *size)
 {
@@ -42,7 +35,8 @@ enum { AT_CLOCK = 12, AT_CODE = 20, AT_ARGC = 22, AT_KEY = 24 };
 
 static void test_proposal_encoding_is_stable(void **state)
 {
-    struct bytes argv[] = {text("SET"), text("key"), {(const uint8_t *)"v", 2}};
+    struct bytes argv[] = {
+        bytes_of("SET"), bytes_of("key"), {(const uint8_t *)"v", 2}};
     uint32_t size;
     void *block = encode(COMMAND_CODE_SET, 3, argv, &size);
 
@@ -105,7 +99,7 @@ static void test_proposal_many_arguments_are_decoded(void **state)
 
 static void test_proposal_command_without_arguments_succeeds(void **state)
 {
-    struct bytes argv[] = {text("FLUSHALL")};
+    struct bytes argv[] = {bytes_of("FLUSHALL")};
     struct proposal p;
     uint32_t size;
     void *block = encode(COMMAND_CODE_FLUSHALL, 1, argv, &size);
@@ -239,10 +233,10 @@ static void check_golden_command(const char *name, uint16_t code, uint32_t argc,
 
 static void test_proposal_golden_files_are_decoded(void **state)
 {
-    struct bytes set[] = {text("SET"), text("key"), text("value")};
-    struct bytes incr[] = {text("INCR"), text("counter")};
-    struct bytes mset[] = {text("MSET"), text("a"), text("1"), text("b"),
-                           text("2")};
+    struct bytes set[] = {bytes_of("SET"), bytes_of("key"), bytes_of("value")};
+    struct bytes incr[] = {bytes_of("INCR"), bytes_of("counter")};
+    struct bytes mset[] = {bytes_of("MSET"), bytes_of("a"), bytes_of("1"),
+                           bytes_of("b"), bytes_of("2")};
     struct proposal p;
     uint32_t size;
     void *block;

@@ -101,8 +101,7 @@ static void make(struct arguments *a)
             } else {
                 (void)snprintf(word, sizeof a->words[0], "%.*s", (int)n, at);
             }
-            a->argv[a->argc].data = (const uint8_t *)word;
-            a->argv[a->argc].size = strlen(word);
+            a->argv[a->argc] = bytes_of(word);
         }
         at += n + (at[n] == ' ');
     }

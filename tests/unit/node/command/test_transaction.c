@@ -9,13 +9,6 @@
 #include "tests/lib/line.h"
 #include "util/block.h"
 
-static struct bytes text(const char *s)
-{
-    struct bytes b = {(const uint8_t *)s, strlen(s)};
-
-    return b;
-}
-
 struct fixture {
     struct command_env env;
     struct buffer watches, commands, reply;
@@ -66,7 +59,7 @@ static void watch(struct fixture *f, const char *key)
 {
     struct transaction_watch w;
 
-    transaction_look(&f->env, text(key), &w);
+    transaction_look(&f->env, bytes_of(key), &w);
     transaction_put_watch(&f->watches, &w);
     f->t.n_watches++;
 }
@@ -122,8 +115,8 @@ static void run(struct fixture *f, const char *want)
 
 static void set(struct fixture *f, const char *key, const char *value)
 {
-    assert_int_equal(store_set(f->env.store, 0, text(key), text(value), 0, 0),
-                     0);
+    assert_int_equal(
+        store_set(f->env.store, 0, bytes_of(key), bytes_of(value), 0, 0), 0);
 }
 
 /* ---- encoding ---- */
@@ -147,7 +140,7 @@ enum { AT_WATCHES = 19, AT_PRESENT = 23, AT_COMMANDS = 43 };
 static void test_transaction_encoding_is_stable(void **state)
 {
     struct fixture *f = *state;
-    struct transaction_watch present = {.key = text("k"), .present = true};
+    struct transaction_watch present = {.key = bytes_of("k"), .present = true};
     uint32_t size;
     void *block;
 
@@ -324,8 +317,8 @@ static void test_transaction_with_a_changed_key_is_not_executed(void **state)
     set(f, "b", "1");
     set(f, "none", "1");
     run(f, "*-1\r\n");
-    assert_int_equal(store_delete(f->env.store, 0, text("none")), 0);
-    assert_int_equal(store_delete(f->env.store, 0, text("a")), 0);
+    assert_int_equal(store_delete(f->env.store, 0, bytes_of("none")), 0);
+    assert_int_equal(store_delete(f->env.store, 0, bytes_of("a")), 0);
     run(f, "*-1\r\n");
     set(f, "a", "1");
     run(f, "*2\r\n:2\r\n+OK\r\n");
@@ -342,10 +335,10 @@ static void test_transaction_many_arguments_and_commands_succeed(void **state)
 
     assert_non_null(argv);
     assert_non_null(keys);
-    argv[0] = text("MSET");
+    argv[0] = bytes_of("MSET");
     for (unsigned i = 0; i < N; i++) {
         snprintf(keys[i], sizeof keys[i], "k%u", i);
-        argv[2 * i + 1] = argv[2 * i + 2] = text(keys[i]);
+        argv[2 * i + 1] = argv[2 * i + 2] = bytes_of(keys[i]);
     }
     transaction_put_command(&f->commands, command_find(argv[0]), 2 * N + 1,
                             argv);
@@ -372,7 +365,7 @@ static void test_transaction_replies_above_limit_are_rejected(void **state)
     const char *end;
 
     assert_non_null(value);
-    assert_int_equal(store_set(f->env.store, 0, text("k"), big, 0, 0), 0);
+    assert_int_equal(store_set(f->env.store, 0, bytes_of("k"), big, 0, 0), 0);
     for (size_t i = 0; i < n_fit + 1; i++) {
         add(f, "GET k");
     }

@@ -458,8 +458,8 @@ static void test_config_set_to_the_present_value_succeeds(void **state)
     (void)state;
     load(NULL);
     for (unsigned i = 0; config_show(&config, i, &name, value); i++) {
-        struct bytes n = {(const uint8_t *)name, strlen(name)};
-        struct bytes v = {(const uint8_t *)value, strlen(value)};
+        struct bytes n = bytes_of(name);
+        struct bytes v = bytes_of(value);
         int rc = config_set(&config, n, v, &info);
         assert_true(rc == 0 || rc == ERR_ACCESS);
         n_live += rc == 0;

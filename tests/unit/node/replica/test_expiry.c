@@ -15,18 +15,12 @@
 
 static struct harness s;
 
-static struct bytes text(const char *word)
-{
-    struct bytes b = {(const uint8_t *)word, strlen(word)};
-    return b;
-}
-
 /* SET key v PXAT at_ms, stamped as the service does. */
 static void set_until(const char *key, uint64_t at_ms)
 {
     char number[32] = "";
-    struct bytes argv[] = {text("SET"), text(key), text("v"), text("PXAT"),
-                           text(number)};
+    struct bytes argv[] = {bytes_of("SET"), bytes_of(key), bytes_of("v"),
+                           bytes_of("PXAT"), bytes_of(number)};
     struct proposal p = {.kind = PROPOSAL_COMMAND,
                          .origin = 1,
                          .request_id = 7,
@@ -37,7 +31,7 @@ static void set_until(const char *key, uint64_t at_ms)
     void *payload;
 
     snprintf(number, sizeof number, "%llu", (unsigned long long)at_ms);
-    argv[4] = text(number);
+    argv[4] = bytes_of(number);
     p.clock_ms = replica_leader_clock(s.r);
     payload = proposal_encode(&p, &size);
     assert_non_null(payload);
@@ -126,7 +120,8 @@ static void test_expiry_follower_deletes_only_by_an_entry(void **state)
     (void)state;
     harness_open(&s, 1, 3);
     harness_connect_all(&s);
-    assert_int_equal(store_set(s.r->store, 0, text("k"), text("v"), 0, 5), 0);
+    assert_int_equal(
+        store_set(s.r->store, 0, bytes_of("k"), bytes_of("v"), 0, 5), 0);
     harness_append(&s, 2, 2, 1, 1, 1, "b", 2, 3);
     harness_settle(&s);
     harness_advance(&s, 3 * REPLICA_TICK_MS);

@@ -11,7 +11,7 @@
 
 static bool parse(const char *s, int64_t *out)
 {
-    struct bytes text = {(const uint8_t *)s, strlen(s)};
+    struct bytes text = bytes_of(s);
 
     return number_parse(text, out);
 }

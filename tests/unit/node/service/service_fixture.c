@@ -366,7 +366,6 @@ void answer(struct node *n, uint64_t id, uint64_t term, int status,
     m.as.forward.request_id = id;
     m.as.forward.term = term;
     m.as.forward.status = status;
-    m.as.forward.body.data = (const uint8_t *)reply;
-    m.as.forward.body.size = strlen(reply);
+    m.as.forward.body = bytes_of(reply);
     receive(n, &m);
 }

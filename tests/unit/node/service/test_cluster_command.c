@@ -47,9 +47,7 @@ static int setup(void **state)
 static void expect_of(const char *command, const char *a, const char *b,
                       const char *want)
 {
-    struct bytes argv[3] = {{(const uint8_t *)command, strlen(command)},
-                            {(const uint8_t *)a, strlen(a)},
-                            {(const uint8_t *)b, strlen(b)}};
+    struct bytes argv[3] = {bytes_of(command), bytes_of(a), bytes_of(b)};
     uint32_t argc = b[0] != '\0' ? 3 : 2;
     struct buffer reply;
     buffer_init(&reply);

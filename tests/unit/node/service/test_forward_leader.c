@@ -164,8 +164,7 @@ static struct proposal proposal_of(uint64_t origin, uint64_t id,
                          .request_id = id,
                          .argc = 2,
                          .argv = argv};
-    argv[0].data = (const uint8_t *)name;
-    argv[0].size = strlen(name);
+    argv[0] = bytes_of(name);
     argv[1].data = (const uint8_t *)"n";
     argv[1].size = 1;
     p.code = command_find(argv[0])->code;

@@ -86,8 +86,7 @@ static void info(const char *section)
     unsigned long size;
     char *end;
     if (section != NULL) {
-        argv[1].data = (const uint8_t *)section;
-        argv[1].size = strlen(section);
+        argv[1] = bytes_of(section);
     }
     buffer_init(&reply);
     info_reply(&facts, section == NULL ? 1 : 2, argv, &reply);

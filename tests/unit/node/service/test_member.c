@@ -39,8 +39,7 @@ static void reply_as_leader(struct node *n, const struct wire_message *question,
     m.as.member.request_id = question->as.member.request_id;
     m.as.member.term = question->as.member.term;
     m.as.member.status = status;
-    m.as.member.text.data = (const uint8_t *)text;
-    m.as.member.text.size = strlen(text);
+    m.as.member.text = bytes_of(text);
     receive(n, &m);
 }
 

@@ -185,8 +185,7 @@ static void refuse(struct node *n, const struct wire_message *question,
     m.as.transfer.request_id = request_id;
     m.as.transfer.term = question->as.transfer.term;
     m.as.transfer.status = status;
-    m.as.transfer.text.data = (const uint8_t *)text;
-    m.as.transfer.text.size = strlen(text);
+    m.as.transfer.text = bytes_of(text);
     receive(n, &m);
 }
 

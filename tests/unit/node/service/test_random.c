@@ -412,7 +412,7 @@ static void output(void *ctx)
 
 static void send(struct client *c, const char *name, const char *key)
 {
-    struct bytes argv[2] = {{(const uint8_t *)name, strlen(name)}};
+    struct bytes argv[2] = {bytes_of(name)};
     uint32_t argc = 1;
     if (key != NULL) {
         argv[argc].data = (const uint8_t *)key;

@@ -20,7 +20,7 @@ static void exec(struct client *c)
 static void set_k(struct node *n, const char *value, uint64_t expire_ms)
 {
     struct bytes k = {(const uint8_t *)"k", 1};
-    struct bytes v = {(const uint8_t *)value, strlen(value)};
+    struct bytes v = bytes_of(value);
     assert_int_equal(store_set(n->replica.store, 0, k, v, 0, expire_ms), 0);
 }
 

@@ -13,12 +13,6 @@
 
 enum { SIZE = 100 * 1000 };
 
-static struct bytes text(const char *s)
-{
-    struct bytes b = {(const uint8_t *)s, strlen(s)};
-    return b;
-}
-
 static int setup(void **state)
 {
     struct store *s;
@@ -29,7 +23,7 @@ static int setup(void **state)
         data[i] = (uint8_t)(i * 7 + i / 251);
     }
     assert_int_equal(store_new(&s), 0);
-    assert_int_equal(store_set(s, 0, text("a"), value, 0, 0), 0);
+    assert_int_equal(store_set(s, 0, bytes_of("a"), value, 0, 0), 0);
     *state = s;
     return 0;
 }
@@ -66,7 +60,7 @@ static void expect_equal_store(struct store *s)
 
 static const uint8_t *data_of(struct store *s, const char *key)
 {
-    return store_item_value(store_get(s, 0, text(key))).data;
+    return store_item_value(store_get(s, 0, bytes_of(key))).data;
 }
 
 static void test_value_copy_is_shared_until_written(void **state)
@@ -74,11 +68,12 @@ static void test_value_copy_is_shared_until_written(void **state)
     struct store *s = *state;
     const uint8_t *before = data_of(s, "a");
 
-    assert_int_equal(store_copy(s, 0, text("b"), store_get(s, 0, text("a")), 5),
-                     0);
+    assert_int_equal(
+        store_copy(s, 0, bytes_of("b"), store_get(s, 0, bytes_of("a")), 5), 0);
     assert_ptr_equal(data_of(s, "b"), before);
     expect_equal_store(s);
-    assert_int_equal(store_write(s, 0, text("b"), 5000, text("new")), 0);
+    assert_int_equal(store_write(s, 0, bytes_of("b"), 5000, bytes_of("new")),
+                     0);
     assert_ptr_equal(data_of(s, "a"), before);
     assert_memory_equal(data_of(s, "b") + 5000, "new", 3);
     assert_memory_not_equal(before + 5000, "new", 3);
@@ -91,8 +86,9 @@ static void test_value_expiry_does_not_copy_it(void **state)
     const uint8_t *before = data_of(s, "a");
 
     for (uint64_t ms = 0; ms < 6; ms++) {
-        assert_int_equal(
-            store_copy(s, 0, text("a"), store_get(s, 0, text("a")), ms / 2), 0);
+        assert_int_equal(store_copy(s, 0, bytes_of("a"),
+                                    store_get(s, 0, bytes_of("a")), ms / 2),
+                         0);
         assert_ptr_equal(data_of(s, "a"), before);
         expect_equal_store(s);
     }
@@ -109,18 +105,19 @@ static void test_value_write_succeeds_at_any_offset(void **state)
     for (unsigned i = 0; i < sizeof offsets / sizeof *offsets; i++) {
         size_t end = offsets[i] + 6;
         assert_int_equal(
-            store_write(s, 0, text("a"), offsets[i], text("123456")), 0);
+            store_write(s, 0, bytes_of("a"), offsets[i], bytes_of("123456")),
+            0);
         size = end > size ? end : size;
-        assert_int_equal(store_item_value(store_get(s, 0, text("a"))).size,
+        assert_int_equal(store_item_value(store_get(s, 0, bytes_of("a"))).size,
                          size);
         assert_memory_equal(data_of(s, "a") + offsets[i], "123456", 6);
         assert_true(i > 0 || data_of(s, "a") == before);
         expect_equal_store(s);
     }
     assert_memory_equal(data_of(s, "a") + SIZE + 11, "\0\0\0", 3);
-    assert_int_equal(
-        store_write(s, 0, text("a"), STORE_VALUE_MAX - 5, text("123456")),
-        ERR_TOOBIG);
+    assert_int_equal(store_write(s, 0, bytes_of("a"), STORE_VALUE_MAX - 5,
+                                 bytes_of("123456")),
+                     ERR_TOOBIG);
 }
 
 static void test_value_write_leaves_a_view_unchanged(void **state)
@@ -135,8 +132,9 @@ static void test_value_write_leaves_a_view_unchanged(void **state)
     assert_non_null(before);
     memcpy(before, data_of(s, "a"), SIZE);
     assert_int_equal(store_view_open(s, false, &view), 0);
-    assert_int_equal(store_write(s, 0, text("a"), 1, text("new")), 0);
-    assert_int_equal(store_write(s, 0, text("a"), SIZE, text("new")), 0);
+    assert_int_equal(store_write(s, 0, bytes_of("a"), 1, bytes_of("new")), 0);
+    assert_int_equal(store_write(s, 0, bytes_of("a"), SIZE, bytes_of("new")),
+                     0);
     (void)store_view_next(view, &db, &item, 1, 1, &n);
     assert_int_equal(n, 1);
     assert_int_equal(store_item_value(item).size, SIZE);
