@@ -411,8 +411,9 @@ static void describe(struct service *s, const struct info_process *process,
         facts.compactions = replica_compactions(s->replica);
         facts.read_us = &s->read_us;
         facts.write_us = &s->write_us;
+        /* The clock of the state advances only with writes. */
         for (unsigned i = 0; i < STORE_DATABASES; i++) {
-            store_get_keyspace(store, i, replica_clock(s->replica),
+            store_get_keyspace(store, i, s->io.clock_ms(s->io.ctx),
                                &facts.keyspace[i]);
         }
         facts.state_hash = store_hash(store);

@@ -38,11 +38,13 @@ done
 log=$DIR/suite/log
 n_failed=0
 for unit; do
-    # "raw protocol" tests need sets, and disturb the tests after them.
+    # "raw protocol" tests need sets, and disturb the tests after them. "very long
+    # nested loops" has a pattern above the limit of 4 KiB, which gets an error.
     (cd "$DIR/suite" && timeout 300 tclsh tests/test_helper.tcl \
         --host 127.0.0.1 --port "$leader" --durable --ignore-encoding \
         --ignore-digest --tags '-needs:repl -needs:debug' \
-        --skiptest '/raw protocol.*' --single "unit/$unit" 2>&1) |
+        --skiptest '/raw protocol.*' --skiptest '/very long nested loops' \
+        --single "unit/$unit" 2>&1) |
         sed 's/\x1b\[[0-9;]*m//g' >"$log"
     grep -q '^\[1/1 done\]' "$log" ||
         { tail -n 20 "$log" && fail "$unit did not end"; }

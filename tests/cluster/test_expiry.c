@@ -1,5 +1,6 @@
 /* Keys expire on all nodes, also after a failover and a restart. While no key
  * is due, nothing is written. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -116,12 +117,28 @@ static void test_expiry_all_keys_deleted_writes_nothing_more(void **state)
                      index);
 }
 
+static void test_expiry_mean_ttl_without_writes_decreases(void **state)
+{
+    unsigned leader = cluster_wait_leader(&cluster);
+    unsigned ms = 0;
+    char text[64];
+    (void)state;
+
+    cluster_expect(&cluster,
+                   cluster_command(&cluster, leader, "SET k v EX 1000"), "OK");
+    cluster_sleep_ms(50);
+    assert_true(cluster_info(&cluster, leader, "db0", text, sizeof text));
+    assert_int_equal(sscanf(text, "keys=1,expires=1,avg_ttl=%u", &ms), 1);
+    assert_in_range(ms, 1, 1000000 - 40);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_expiry_expired_key_is_missing_on_every_node),
         cmocka_unit_test(test_expiry_survives_failover_and_restart),
         cmocka_unit_test(test_expiry_all_keys_deleted_writes_nothing_more),
+        cmocka_unit_test(test_expiry_mean_ttl_without_writes_decreases),
     };
 
     return cmocka_run_group_tests_name("expiry", tests, setup, group_teardown);
