@@ -154,7 +154,7 @@ static int make_durable(struct wal_private *w, uint64_t seq)
 
 /* ---- append ---------------------------------------------------------------*/
 
-static bool has_room(struct wal_private *w, size_t size)
+static bool has_space(struct wal_private *w, size_t size)
 {
     struct commit *c = &w->commit;
     uint64_t pending = raftlog_pending_bytes(w->log);
@@ -212,7 +212,7 @@ static int keep_spares(struct wal_private *w)
 
 /* Wait until the log can accept an entry. A large entry requires that all
  * earlier ones are written, so no later append may overtake it. */
-static int wait_for_room(struct wal_private *w, size_t size)
+static int wait_for_space(struct wal_private *w, size_t size)
 {
     struct commit *c = &w->commit;
     uint64_t started = wal_now_ns(w);
@@ -224,7 +224,7 @@ static int wait_for_room(struct wal_private *w, size_t size)
     c->n_large += is_large;
     while (rv == 0) {
         if (is_large || c->n_large == 0 || turn != c->large_turn) {
-            if (has_room(w, size)) {
+            if (has_space(w, size)) {
                 break;
             }
             raftlog_tick(w->log);
@@ -290,8 +290,8 @@ static int append(struct wal_private *w, const struct entry *e, uint64_t *seq)
     struct raftlog_entry entry;
     int rv = commit_failure(w, NULL);
 
-    if (rv == 0 && (w->commit.n_large > 0 || !has_room(w, entry_size(e)))) {
-        rv = wait_for_room(w, entry_size(e));
+    if (rv == 0 && (w->commit.n_large > 0 || !has_space(w, entry_size(e)))) {
+        rv = wait_for_space(w, entry_size(e));
     }
     rv = rv == 0 ? keep_spares(w) : rv;
     rv = rv == 0 ? encode(&w->commit, e, &entry) : rv;

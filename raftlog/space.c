@@ -505,7 +505,7 @@ uint64_t space_left(const struct raftlog *log)
 bool space_suffices(const struct raftlog *log, size_t bytes)
 {
     uint64_t reserve = log->options.segment_bytes / RESERVE_PART;
-    uint64_t room = space_left(log);
+    uint64_t space = space_left(log);
     uint64_t need = log->commit.unframed_bytes + bytes + 4 * log->align;
     if (log->stopped) {
         return false;
@@ -518,7 +518,7 @@ bool space_suffices(const struct raftlog *log, size_t bytes)
         reserve = RESERVE_BYTES_MAX;
     }
     for (size_t i = 0; i < log->n_pool; i++) {
-        room += log->pool[i].bytes - (1 + SPACE_RESERVED_BLOCKS) * log->align;
+        space += log->pool[i].bytes - (1 + SPACE_RESERVED_BLOCKS) * log->align;
     }
-    return need + reserve <= room;
+    return need + reserve <= space;
 }

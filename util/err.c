@@ -123,9 +123,9 @@ char *err_escape(char *out, size_t out_size, const void *raw, size_t size)
     for (size_t i = 0; i < size; i++) {
         size_t n = escape_byte(one, p[i]);
         if (used + n + 1 > out_size) {
-            size_t room = out_size - 1 - fits;
-            memcpy(out + fits, "...", room < 3 ? room : 3);
-            out[fits + (room < 3 ? room : 3)] = '\0';
+            size_t space = out_size - 1 - fits;
+            memcpy(out + fits, "...", space < 3 ? space : 3);
+            out[fits + (space < 3 ? space : 3)] = '\0';
             return out;
         }
         memcpy(out + used, one, n);

@@ -238,7 +238,7 @@ static const struct member *find_new(const struct replacement *r)
 static int wait_for_new(struct replacement *r)
 {
     int64_t limit = clock_now_ms() + START_MS;
-    bool told = false;
+    bool reported = false;
     for (;;) {
         const struct member *new;
         int code = ask(r);
@@ -267,8 +267,8 @@ static int wait_for_new(struct replacement *r)
                     r->address != NULL ? r->address : "");
             return EXIT_CODE_NOT_FOUND;
         }
-        if (!told) {
-            told = true;
+        if (!reported) {
+            reported = true;
             verb_fail(0, "waiting for the new node; start it with an empty "
                          "data directory");
         }

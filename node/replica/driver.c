@@ -379,7 +379,7 @@ void driver_log_progress(void *replica)
     snapshots_log_progress(r->snapshots);
     voting_check(r);
     proposals_submit(r, false);
-    proposals_report_room(r);
+    proposals_report_space(r);
 }
 
 /* ---- timers ---- */
@@ -481,7 +481,7 @@ static void tick(struct replica *r, uint64_t now)
     snapshots_tick(r->snapshots);
     repair_tick(r);
     install_tick(r);
-    proposals_report_room(r);
+    proposals_report_space(r);
 }
 
 void driver_timer(struct replica *r)

@@ -198,7 +198,7 @@ void proposals_reset(struct replica *r)
     r->proposals.growth = 0;
 }
 
-void proposals_report_room(struct replica *r)
+void proposals_report_space(struct replica *r)
 {
     if (r->proposals.refused) {
         r->proposals.refused = false;

@@ -40,7 +40,7 @@ void proposals_applied(struct replica *r, uint64_t term,
  * the next leader's first entry, which has a higher term. */
 void proposals_reset(struct replica *r);
 /* Call events.room if a proposal was refused. */
-void proposals_report_room(struct replica *r);
+void proposals_report_space(struct replica *r);
 void proposals_close(struct replica *r);
 
 #endif

@@ -443,7 +443,7 @@ bool session_start(struct session *session, struct request *r, uint32_t argc,
 void session_start_read(struct request *r);
 /* Whether the output accepts a further value, and the store can be read. If
  * not, the session is advanced again soon. */
-bool session_has_room(struct session *session);
+bool session_has_space(struct session *session);
 /* Deliver the first reply in order. Returns false if there is none yet. */
 bool session_emit_first(struct session *session);
 

@@ -303,7 +303,7 @@ static bool continue_later(struct session *session, struct request *r)
     return true;
 }
 
-bool session_has_room(struct session *session)
+bool session_has_space(struct session *session)
 {
     struct service *s = session->service;
     /* A read must not see a part of a transaction. */
@@ -367,7 +367,7 @@ bool session_emit_first(struct session *session)
     struct service *s = session->service;
     struct request *r = session->first;
     size_t from = buffer_size(&session->output);
-    if (makes_output(r) && !passes_snapshot(r) && !session_has_room(session)) {
+    if (makes_output(r) && !passes_snapshot(r) && !session_has_space(session)) {
         request_untime(r); /* the client is slow, not the cluster */
         return false;
     }

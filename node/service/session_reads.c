@@ -97,7 +97,7 @@ bool session_write_may_pass(struct session *session, bool returns_value)
         session->last_costed = r;
     }
     if (session->replies_cost == 0) {
-        return session_has_room(session);
+        return session_has_space(session);
     }
     return buffer_size(&session->output) + session->replies_cost <=
            SESSION_OUTPUT_BYTES;

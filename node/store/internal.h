@@ -6,7 +6,7 @@
 
 enum {
     INDEX_KEY_HEAD = 8,
-    STORE_OLD_MARKS = 4096 /* deleted marks that are remembered */
+    STORE_OLD_MARKS = 4096 /* deleted marks that are kept */
 };
 
 /* A database. */

@@ -448,9 +448,9 @@ static int try_open(struct world *w, struct raftlog_report *report)
 
 static void crash(struct world *w)
 {
-    bool power_cut = happens(&w->sim, 600);
+    bool power_failure = happens(&w->sim, 600);
     if (w->owner.log != NULL) {
-        if (power_cut) {
+        if (power_failure) {
             sim_disk_freeze(&w->sim.disk);
         }
         raftlog_abandon(w->owner.log);
@@ -466,8 +466,8 @@ static void crash(struct world *w)
         w->loss_not_recorded = true;
     }
     w->owner.n_fatal = 0;
-    sim_disk_crash(&w->sim.disk, power_cut);
-    w->power_was_cut = w->power_was_cut || power_cut;
+    sim_disk_crash(&w->sim.disk, power_failure);
+    w->power_was_cut = w->power_was_cut || power_failure;
     w->n_crashes++;
 }
 

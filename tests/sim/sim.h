@@ -142,7 +142,7 @@ bool sim_node_start(struct sim_node *n);
 /* Kill the process, or cut the power of its machine. Called from the node's own
  * code, the crash happens after the current event; until then, nothing that the
  * node does has any effect. */
-void sim_node_crash(struct sim_node *n, bool power_cut, const char *why);
+void sim_node_crash(struct sim_node *n, bool power_failure, const char *why);
 void sim_node_stop(struct sim_node *n); /* replica_close: clean */
 void sim_node_pause(struct sim_node *n, bool paused);
 /* Set the sync policy of this lifetime and later ones; draw: a random one. */

@@ -10,7 +10,7 @@
 
 #define SIM_COVER_LIST(X)                                                      \
     X(process_crash)                                                           \
-    X(power_cut)                                                               \
+    X(power_failure)                                                           \
     X(crash_leader)                                                            \
     X(crash_in_open)                                                           \
     X(crash_in_stop)                                                           \

@@ -476,7 +476,7 @@ static void drop_orphans(struct sim_disk *d)
     }
 }
 
-static void power_cut(struct sim_disk *d)
+static void power_failure(struct sim_disk *d)
 {
     draw_names(d);
     drop_orphans(d);
@@ -496,7 +496,7 @@ void sim_disk_crash(struct sim_disk *d, bool cut)
 {
     sim_disk_freeze(d);
     if (cut) {
-        power_cut(d);
+        power_failure(d);
     }
     for (size_t i = 0; i < d->n_live; i++) {
         d->live[i].inode->locked = false;

@@ -128,7 +128,7 @@ void sim_disk_select(struct sim_disk *d);
 void sim_disk_freeze(struct sim_disk *d);
 /* Call it after the process has closed its files: decide what survives, thaw.
  */
-void sim_disk_crash(struct sim_disk *d, bool power_cut);
+void sim_disk_crash(struct sim_disk *d, bool power_failure);
 /* Remove everything: a replaced disk. */
 void sim_disk_wipe(struct sim_disk *d);
 

@@ -92,12 +92,12 @@ const char *sim_failpoint_draw(struct sim_random *random)
     return aims[sim_random_below(random, N_AIMS)].name;
 }
 
-bool sim_failpoint_set(struct sim_node *n, const char *name, bool power_cut)
+bool sim_failpoint_set(struct sim_node *n, const char *name, bool power_failure)
 {
     for (unsigned i = 0; i < N_AIMS; i++) {
         if (strcmp(aims[i].name, name) == 0) {
             n->failpoint = aims[i].failpoint;
-            n->failpoint.power_cut = power_cut;
+            n->failpoint.power_failure = power_failure;
             return true;
         }
     }
@@ -113,7 +113,7 @@ static void strike(struct sim_node *n)
     n->failpoint.kind = SIM_AIM_NONE;
     sim_cover_counts[n->failpoint.cover]++;
     n->sim->faults.n_faults++;
-    sim_node_crash(n, n->failpoint.power_cut,
+    sim_node_crash(n, n->failpoint.power_failure,
                    sim_cover_name(n->failpoint.cover));
 }
 

@@ -87,7 +87,7 @@ static void restart_due(void *ctx, uint64_t unused_a, uint64_t unused_b)
             .operations = SIM_DISK_ANY,
             .text = "/",
             .countdown = (unsigned)sim_random_below(random, 12),
-            .power_cut = sim_random_chance(random, 500),
+            .power_failure = sim_random_chance(random, 500),
             .cover = SIM_COVER_crash_in_open,
         };
     }
@@ -154,7 +154,7 @@ static void calm_due(void *ctx, uint64_t unused_a, uint64_t unused_b)
     sim->net.options.bytes_per_second = 100 * 1000 * 1000;
 }
 
-static void room_due(void *ctx, uint64_t unused_a, uint64_t unused_b)
+static void space_due(void *ctx, uint64_t unused_a, uint64_t unused_b)
 {
     struct sim_node *n = ctx;
 
@@ -192,7 +192,7 @@ static void fault_memory(struct sim *sim, struct sim_node *n)
 
 static void fault_crash_all(struct sim *sim)
 {
-    bool power_cut = sim_random_chance(&sim->faults.random, 700);
+    bool power_failure = sim_random_chance(&sim->faults.random, 700);
     unsigned first =
         (unsigned)sim_random_below(&sim->faults.random, sim->options.n_nodes);
     unsigned spared = 0;
@@ -211,7 +211,7 @@ static void fault_crash_all(struct sim *sim)
     for (unsigned i = spared; i < sim->options.n_nodes; i++) {
         unsigned id = 1 + (first + i) % sim->options.n_nodes;
         sim->nodes[id].disk.lose_all = forgetful;
-        sim_node_crash(&sim->nodes[id], power_cut, "all at once");
+        sim_node_crash(&sim->nodes[id], power_failure, "all at once");
     }
 }
 
@@ -338,7 +338,7 @@ static void fault_disk(struct sim *sim, struct sim_node *n,
         n->disk.capacity_bytes =
             n->disk.used_bytes + sim_random_below(random, 100000);
         sim_clock_after(&sim->clock, sim_random_delay(random, 100000, 5000000),
-                        room_due, n, 0, 0);
+                        space_due, n, 0, 0);
     } else if (kind == FAULT_DISK_ERROR && n->up) {
         COVER(disk_error);
         if (sim_random_chance(random, 500)) {
@@ -417,7 +417,7 @@ static void stop_node(struct sim_node *n)
             .text = "/",
             .after = sim_random_chance(random, 500),
             .countdown = (unsigned)sim_random_below(random, 3),
-            .power_cut = sim_random_chance(random, 700),
+            .power_failure = sim_random_chance(random, 700),
             .cover = SIM_COVER_crash_in_stop,
         };
     }

@@ -31,7 +31,7 @@ struct sim_failpoint {
     unsigned messages;   /* SEND: mask of 1 << enum wire_type */
     bool granted_only;   /* SEND: votes that were granted */
     unsigned countdown;  /* number of operations to skip */
-    bool power_cut;
+    bool power_failure;
     enum sim_cover_point cover;
 };
 
@@ -50,7 +50,8 @@ void sim_faults_stop(struct sim *sim);
 /* A drain has ended: the process stops soon. */
 void sim_node_drained(struct sim_node *n);
 /* Arm the failpoint of this name ("vote", "manifest", ...); false: unknown. */
-bool sim_failpoint_set(struct sim_node *n, const char *name, bool power_cut);
+bool sim_failpoint_set(struct sim_node *n, const char *name,
+                       bool power_failure);
 const char *sim_failpoint_draw(struct sim_random *random); /* any name */
 /* Called when a rare operation begins: sometimes arms a failpoint for a later
  * step of it. */

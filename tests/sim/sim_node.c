@@ -232,7 +232,7 @@ void sim_node_take_down(struct sim_node *n)
         sim_net_stop(&n->sim->net, n->id, n->dying_by_power);
     }
     if (n->dying_by_power) {
-        COVER(power_cut);
+        COVER(power_failure);
     } else {
         COVER(process_crash);
     }
@@ -255,7 +255,7 @@ static bool may_lose_power(const struct sim_node *n)
            !n->unsynced || n_lossy + 1 <= (sim->options.n_members - 1) / 2;
 }
 
-void sim_node_crash(struct sim_node *n, bool power_cut, const char *why)
+void sim_node_crash(struct sim_node *n, bool power_failure, const char *why)
 {
     if ((!n->up && !n->opening) || n->dying) {
         return;
@@ -265,14 +265,14 @@ void sim_node_crash(struct sim_node *n, bool power_cut, const char *why)
     if (n->stopping && n->up) {
         sim_check_crashed(n); /* a clean stop has synced since it began */
     }
-    power_cut = power_cut && may_lose_power(n);
+    power_failure = power_failure && may_lose_power(n);
     sim_trace(n->sim, "n%u %s: %s", n->id,
-              power_cut ? "loses power" : "is killed", why);
+              power_failure ? "loses power" : "is killed", why);
     if (n->up && replica_is_leader(n->replica)) {
         COVER(crash_leader);
     }
     n->dying = true;
-    n->dying_by_power = power_cut;
+    n->dying_by_power = power_failure;
     sim_disk_freeze(&n->disk);
     if (!n->inside) {
         sim_node_take_down(n);
