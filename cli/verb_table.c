@@ -46,7 +46,7 @@ static const struct verb verbs[] = {
      .usage = "[PREFIX]",
      .summary = "list keys, or those that begin with PREFIX",
      .details = "A key that exists during the whole scan is listed once; one "
-                "that is created or\ndeleted meanwhile may be listed.",
+                "that is created or\ndeleted during the scan may be listed.",
      .example = "scan session: --values",
      .options = CLIENT_OPTIONS | OPTION_BIT(MATCH) | OPTION_BIT(LIMIT) |
                 OPTION_BIT(VALUES),

@@ -113,7 +113,7 @@ static bool copy_user(void *ctx, struct store_item *user)
     return *to != NULL;
 }
 
-/* Clients still log in, so a store with only the users is in. */
+/* Clients still log in, so a store with only the users is used. */
 static struct store *node_take_store(void *ctx)
 {
     struct replica *r = ctx;
