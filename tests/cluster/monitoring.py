@@ -1,10 +1,13 @@
 #!/usr/bin/env python3
-"""--listen-http of a real cluster, for Prometheus, probes and hostile clients.
-Argument: concordkv."""
+"""--listen-http of a real cluster, for Prometheus, probes and hostile clients,
+and the files of monitoring/. Argument: concordkv."""
 import contextlib
 import http.client
+import json
 import os
+import pathlib
 import random
+import re
 import socket
 import subprocess
 import sys
@@ -13,6 +16,7 @@ import time
 import unittest
 
 PROGRAM = sys.argv.pop(1)
+FILES = pathlib.Path(__file__).resolve().parents[2] / 'monitoring'
 WAIT_S = 30
 CONNECTIONS_MAX = 16
 # Its own address, so that no port is in use.
@@ -24,8 +28,8 @@ def wait_for(condition):
     end = time.monotonic() + WAIT_S
     while time.monotonic() < end:
         with contextlib.suppress(ConnectionError):
-            if condition():
-                return
+            if result := condition():
+                return result
         time.sleep(0.02)
     raise TimeoutError
 
@@ -115,11 +119,35 @@ class Monitoring(unittest.TestCase):
             subprocess.run(['promtool', 'check', 'metrics'], check=True,
                            input=get(node, '/metrics')[1], text=True)
 
+    def test_alerts_pass_promtool(self):
+        for words in 'check config prometheus.yml', 'test rules alerts_test.yml':
+            subprocess.run(['promtool', *words.split()], check=True, cwd=FILES)
+        self.assertEqual(*(set(re.findall(r'ConcordKV\w+', (FILES / f).read_text()))
+                           for f in ('alerts.yml', 'alerts_test.yml')))
+
+    def test_dashboard_queries_pass_promtool(self):
+        text = (FILES / 'dashboard.json').read_text()
+        panels = json.loads(text.replace('$__rate_interval', '1m'))['panels']
+        rules = [{'record': f'panel{p["id"]}{t["refId"]}', 'expr': t['expr']}
+                 for p in panels for t in p['targets']]
+        path = pathlib.Path(self.dir, 'rules.yml')
+        path.write_text(json.dumps({'groups': [{'name': 'a', 'rules': rules}]}))
+        subprocess.run(['promtool', 'check', 'rules', path], check=True)
+
+    def test_metrics_of_dashboard_and_alerts_exist(self):
+        used = {name for f in ('alerts.yml', 'dashboard.json')
+                for name in re.findall(r'concordkv_(\w+)', (FILES / f).read_text())}
+        leader = wait_for(lambda: [m for m in map(metrics, self.nodes)
+                                   if m['raft_is_leader']])[0]
+        served = {name.split('{')[0] for name in leader}
+        # tls.py checks this one.
+        self.assertEqual(used - served, {'tls_certificate_expiry_timestamp_seconds'})
+
     def test_pages_show_no_data(self):
-        ask(1, 'CLIENT SETNAME secret\r\nSET secret secret\r\nsecret')
-        for path in '/metrics', '/livez', '/readyz', '/secret':
+        ask(1, 'CLIENT SETNAME hidden\r\nSET hidden hidden\r\nhidden')
+        for path in '/metrics', '/livez', '/readyz', '/hidden':
             page = get(1, path)[1]
-            for text in 'secret', self.dir, HOST:
+            for text in 'hidden', self.dir, HOST:
                 self.assertNotIn(text, page)
 
     def test_slowlog_has_no_passwords(self):
@@ -133,13 +161,20 @@ class Monitoring(unittest.TestCase):
         self.assertNotIn('hidden', entries)
         self.assertNotIn('SETUSER', entries)
 
+    def test_slowlog_without_admin_rights_is_denied_and_counted(self):
+        ask(2, 'ACL SETUSER app on >word ~* +@all -@admin')
+        wait_for(lambda: ask(2, 'AUTH app word').startswith('+OK'))
+        for words in 'GET', 'LEN', 'RESET':
+            self.assertIn('-NOPERM', ask(2, f'AUTH app word\r\nSLOWLOG {words}'))
+        self.assertEqual(metrics(2)['denied_requests_total{reason="command"}'], 3)
+
     def test_node_without_majority_is_live_and_not_ready(self):
         self.stop(2)
         wait_for(lambda: get(1, '/readyz')[1].startswith('no_leader: '))
         self.assertEqual(get(1, '/readyz', 'HEAD'), (503, ''))
         self.assertEqual(get(1, '/livez?verbose'), (200, 'ok\n'))
         self.assertEqual(metrics(1)['ready'], 0)
-        self.assertEqual(metrics(1)['peer_connected{peer="2"}'], 0)
+        wait_for(lambda: metrics(1)['peer_connected{peer="2"}'] == 0)
         self.start(2)
 
     def test_port_in_use_is_reported(self):

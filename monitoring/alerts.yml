@@ -1,0 +1,91 @@
+# Each cluster is one job, whose name begins with "concordkv".
+# critical: clients are affected. warning: they will be if nobody acts.
+groups:
+  - name: concordkv
+    rules:
+      - alert: ConcordKVNodeDown
+        expr: up{job=~"concordkv.*"} == 0
+        for: 30s
+        labels: {severity: warning}
+        annotations:
+          summary: The node does not answer. Start it, or replace it (docs/REPLACING.md).
+      - alert: ConcordKVNoLeader
+        expr: >
+          count by (job) (up{job=~"concordkv.*"})
+          unless on (job) concordkv_raft_leader_id > 0
+        for: 15s
+        labels: {severity: critical}
+        annotations:
+          summary: No node knows a leader. Start or reconnect a majority of the nodes.
+      - alert: ConcordKVNodeNotReady
+        expr: concordkv_ready == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: The node lags or is cut off. Its /readyz gives the reason.
+      - alert: ConcordKVPeerDisconnected
+        expr: min without (peer) (concordkv_peer_connected) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The node cannot reach a member. Run concordctl status.
+      - alert: ConcordKVFrequentElections
+        expr: max by (job) (delta(concordkv_raft_term[15m])) > 5
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The leader changes often. Check network, disks and processor load.
+      - alert: ConcordKVRequestsFailing
+        expr: >
+          sum by (job) (rate(concordkv_request_errors_total[1m]))
+          > 0.01 * sum by (job) (rate(concordkv_requests_total[1m]))
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Over 1% of requests fail. See 'Clients get errors' in docs/TROUBLESHOOTING.md.
+      - alert: ConcordKVDiskSlow
+        expr: histogram_quantile(0.99, rate(concordkv_log_write_duration_seconds_bucket[5m])) > 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Over 1% of log writes take 100 ms. Check the disk.
+      - alert: ConcordKVDiskFull
+        expr: concordkv_log_no_space == 1
+        for: 15s
+        labels: {severity: critical}
+        annotations:
+          summary: The log cannot grow. Free space on the disk of the node.
+      - alert: ConcordKVSnapshotsFailing
+        expr: sum without (result) (increase(concordkv_snapshots_total{result!="ok"}[15m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: A snapshot failed, so the log grows. Read the server log.
+      - alert: ConcordKVMemoryNearLimit
+        expr: concordkv_memory_data_bytes > 0.8 * concordkv_memory_max_bytes
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The data exceed 80% of --memory-max. Delete keys or raise the limit.
+      - alert: ConcordKVClientsNearLimit
+        expr: concordkv_clients > 0.8 * concordkv_clients_max
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Connections exceed 80% of --max-clients. Find a leak with CLIENT LIST.
+      - alert: ConcordKVAccessDenied
+        expr: sum without (reason) (rate(concordkv_denied_requests_total[5m])) > 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Access is denied more than 6 times a minute. Read the server log.
+      - alert: ConcordKVHandshakesFailing
+        expr: rate(concordkv_tls_refused_total[5m]) > 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: TLS fails more than 6 times a minute. Find tls_refused in the server log.
+      - alert: ConcordKVCertificateExpiring
+        expr: concordkv_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: The certificate expires within 14 days. Renew it (docs/TLS.md).

@@ -1,0 +1,131 @@
+# promtool test rules alerts_test.yml
+# Each alert must fire for the job concordkv-bad, and not for concordkv-good.
+rule_files: [alerts.yml]
+evaluation_interval: 15s
+tests:
+  - interval: 15s
+    input_series:
+      - {series: 'up{job="concordkv-bad"}', values: 0+0x80}
+      - {series: 'up{job="concordkv-good"}', values: 1+0x80}
+    promql_expr_test:
+      - expr: sum by (job) (ALERTS{alertname="ConcordKVNodeDown",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="concordkv-bad"}', value: 1}]
+  - interval: 15s
+    input_series:
+      - {series: 'up{job="concordkv-bad"}', values: 1+0x80}
+      - {series: 'up{job="concordkv-good"}', values: 1+0x80}
+      - {series: 'concordkv_raft_leader_id{job="concordkv-bad"}', values: 0+0x80}
+      - {series: 'concordkv_raft_leader_id{job="concordkv-good"}', values: 2+0x80}
+    promql_expr_test:
+      - expr: sum by (job) (ALERTS{alertname="ConcordKVNoLeader",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="concordkv-bad"}', value: 1}]
+  - interval: 15s
+    input_series:
+      - {series: 'concordkv_ready{job="concordkv-bad"}', values: 0+0x80}
+      - {series: 'concordkv_ready{job="concordkv-good"}', values: 1+0x75 0+0x4}
+    promql_expr_test:
+      - expr: sum by (job) (ALERTS{alertname="ConcordKVNodeNotReady",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="concordkv-bad"}', value: 1}]
+  - interval: 15s
+    input_series:
+      - {series: 'concordkv_peer_connected{peer="2",job="concordkv-bad"}', values: 0+0x80}
+      - {series: 'concordkv_peer_connected{peer="2",job="concordkv-good"}', values: 1+0x80}
+    promql_expr_test:
+      - expr: sum by (job) (ALERTS{alertname="ConcordKVPeerDisconnected",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="concordkv-bad"}', value: 1}]
+  - interval: 15s
+    input_series:
+      - {series: 'concordkv_raft_term{job="concordkv-bad"}', values: 1+1x80}
+      - {series: 'concordkv_raft_term{job="concordkv-good"}', values: 1+0x40 4+0x40}
+    promql_expr_test:
+      - expr: sum by (job) (ALERTS{alertname="ConcordKVFrequentElections",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="concordkv-bad"}', value: 1}]
+  - interval: 15s
+    input_series:
+      - {series: 'concordkv_request_errors_total{job="concordkv-bad"}', values: 0+20x80}
+      - {series: 'concordkv_request_errors_total{job="concordkv-good"}', values: 0+5x80}
+      - {series: 'concordkv_requests_total{job="concordkv-bad"}', values: 0+1000x80}
+      - {series: 'concordkv_requests_total{job="concordkv-good"}', values: 0+1000x80}
+    promql_expr_test:
+      - expr: sum by (job) (ALERTS{alertname="ConcordKVRequestsFailing",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="concordkv-bad"}', value: 1}]
+  - interval: 15s
+    input_series:
+      - {series: 'concordkv_log_write_duration_seconds_bucket{le="0.065536",job="concordkv-bad"}', values: 0+90x80}
+      - {series: 'concordkv_log_write_duration_seconds_bucket{le="0.065536",job="concordkv-good"}', values: 0+100x80}
+      - {series: 'concordkv_log_write_duration_seconds_bucket{le="0.131072",job="concordkv-bad"}', values: 0+95x80}
+      - {series: 'concordkv_log_write_duration_seconds_bucket{le="0.131072",job="concordkv-good"}', values: 0+100x80}
+      - {series: 'concordkv_log_write_duration_seconds_bucket{le="+Inf",job="concordkv-bad"}', values: 0+100x80}
+      - {series: 'concordkv_log_write_duration_seconds_bucket{le="+Inf",job="concordkv-good"}', values: 0+100x80}
+    promql_expr_test:
+      - expr: sum by (job) (ALERTS{alertname="ConcordKVDiskSlow",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="concordkv-bad"}', value: 1}]
+  - interval: 15s
+    input_series:
+      - {series: 'concordkv_log_no_space{job="concordkv-bad"}', values: 1+0x80}
+      - {series: 'concordkv_log_no_space{job="concordkv-good"}', values: 0+0x80}
+    promql_expr_test:
+      - expr: sum by (job) (ALERTS{alertname="ConcordKVDiskFull",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="concordkv-bad"}', value: 1}]
+  - interval: 15s
+    input_series:
+      - {series: 'concordkv_snapshots_total{result="ok",job="concordkv-bad"}', values: 0+0x80}
+      - {series: 'concordkv_snapshots_total{result="ok",job="concordkv-good"}', values: 0+1x80}
+      - {series: 'concordkv_snapshots_total{result="no_space",job="concordkv-bad"}', values: 0+0x70 1+0x10}
+      - {series: 'concordkv_snapshots_total{result="no_space",job="concordkv-good"}', values: 1+0x80}
+    promql_expr_test:
+      - expr: sum by (job) (ALERTS{alertname="ConcordKVSnapshotsFailing",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="concordkv-bad"}', value: 1}]
+  - interval: 15s
+    input_series:
+      - {series: 'concordkv_memory_data_bytes{job="concordkv-bad"}', values: 81+0x80}
+      - {series: 'concordkv_memory_data_bytes{job="concordkv-good"}', values: 79+0x80}
+      - {series: 'concordkv_memory_max_bytes{job="concordkv-bad"}', values: 100+0x80}
+      - {series: 'concordkv_memory_max_bytes{job="concordkv-good"}', values: 100+0x80}
+    promql_expr_test:
+      - expr: sum by (job) (ALERTS{alertname="ConcordKVMemoryNearLimit",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="concordkv-bad"}', value: 1}]
+  - interval: 15s
+    input_series:
+      - {series: 'concordkv_clients{job="concordkv-bad"}', values: 81+0x80}
+      - {series: 'concordkv_clients{job="concordkv-good"}', values: 79+0x80}
+      - {series: 'concordkv_clients_max{job="concordkv-bad"}', values: 100+0x80}
+      - {series: 'concordkv_clients_max{job="concordkv-good"}', values: 100+0x80}
+    promql_expr_test:
+      - expr: sum by (job) (ALERTS{alertname="ConcordKVClientsNearLimit",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="concordkv-bad"}', value: 1}]
+  - interval: 15s
+    input_series:
+      - {series: 'concordkv_denied_requests_total{reason="login",job="concordkv-bad"}', values: 0+2x80}
+      - {series: 'concordkv_denied_requests_total{reason="login",job="concordkv-good"}', values: 0+1x80}
+    promql_expr_test:
+      - expr: sum by (job) (ALERTS{alertname="ConcordKVAccessDenied",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="concordkv-bad"}', value: 1}]
+  - interval: 15s
+    input_series:
+      - {series: 'concordkv_tls_certificate_expiry_timestamp_seconds{job="concordkv-bad"}', values: 1200000+0x80}
+      - {series: 'concordkv_tls_certificate_expiry_timestamp_seconds{job="concordkv-good"}', values: 1300000+0x80}
+    promql_expr_test:
+      - expr: sum by (job) (ALERTS{alertname="ConcordKVCertificateExpiring",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="concordkv-bad"}', value: 1}]
+  - interval: 15s
+    input_series:
+      - {series: 'concordkv_tls_refused_total{port="peer",job="concordkv-bad"}', values: 0+2x80}
+      - {series: 'concordkv_tls_refused_total{port="peer",job="concordkv-good"}', values: 0+1x80}
+    promql_expr_test:
+      - expr: sum by (job) (ALERTS{alertname="ConcordKVHandshakesFailing",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="concordkv-bad"}', value: 1}]
