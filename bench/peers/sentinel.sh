@@ -50,6 +50,8 @@ healthy() {
     for n in $NODES; do
         [ "$(master "$n")" = "$leader" ] || return 1
         sentinel "$n" ckquorum main | grep -q '^OK 3' || return 1
+        # A Sentinel finds replicas within 10 s, and cannot fail over before.
+        [ "$(sentinel "$n" replicas main | grep -cx ok)" = 2 ] || return 1
         redis-cli -h "$(address "$n")" info replication 2>/dev/null |
             grep -qE 'master_link_status:up|connected_slaves:2' || return 1
     done
