@@ -323,7 +323,8 @@ static void put_peers(struct report *r, const struct info_facts *f)
         }
     }
     for (unsigned i = 0; i < st->n_servers; i++) {
-        if (st->servers[i].id != st->id && st->role == REPLICA_LEADER) {
+        /* 0: unknown, as the member has not answered this node as leader. */
+        if (st->servers[i].id != st->id && st->match[i] != 0) {
             put_peer(
                 r, st->servers[i].id, st->last_index - st->match[i],
                 "peer_lag_entries",

@@ -138,7 +138,7 @@ class Monitoring(unittest.TestCase):
         used = {name for f in ('alerts.yml', 'dashboard.json')
                 for name in re.findall(r'concordkv_(\w+)', (FILES / f).read_text())}
         leader = wait_for(lambda: [m for m in map(metrics, self.nodes)
-                                   if m['raft_is_leader']])[0]
+                                   if 'peer_lag_entries' in str(m)])[0]
         served = {name.split('{')[0] for name in leader}
         # tls.py checks this one.
         self.assertEqual(used - served, {'tls_certificate_expiry_timestamp_seconds'})

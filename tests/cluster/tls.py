@@ -197,6 +197,18 @@ class Clients(Case):
         with self.assertRaises(OSError):
             tls(node.port, version=ssl.TLSVersion.TLSv1_2)
 
+    def test_refusals_and_expiry_are_in_metrics(self):
+        port = free_port()
+        node = self.node(f'{TLS} {SECRET} --listen-http 127.0.0.1:{port}')
+        for refusing in node.port, node.peer, node.peer:
+            tcp(refusing, b'PING\r\n').recv(1)
+        node.wait('tls_refused', 3)
+        expiry = ssl.cert_time_to_seconds(tls(node.port).getpeercert()['notAfter'])
+        page = tcp(port, b'GET /metrics HTTP/1.0\r\n\r\n').makefile().read()
+        for line in ('refused_total{port="client"} 1', 'refused_total{port="peer"} 2',
+                     f'certificate_expiry_timestamp_seconds {expiry}'):
+            self.assertIn(f'\nconcordkv_tls_{line}\n', page)
+
     def test_wrong_node_certificate_is_rejected(self):
         node = self.node(TLS)
         self.ctl(node, '--cacert other/ca.crt status', 3, 'check --cacert')
