@@ -169,9 +169,6 @@ static void start_cluster(void)
 {
     struct err_info info;
     const char *addresses;
-    if (mkdir(options.out, 0755) != 0 && errno != EEXIST) {
-        die("cannot create %s: %s", options.out, strerror(errno));
-    }
     setenv("BENCH_BIN", BENCH_BIN, 1);
     setenv("BENCH_DIR", options.out, 1);
     setenv("BENCH_FAULTS", options.fault_names, 1);
@@ -203,6 +200,10 @@ int main(int argc, char **argv)
     }
     clock_catch_signals();
     loop_open();
+    if (options.out != NULL && mkdir(options.out, 0755) != 0 &&
+        errno != EEXIST) {
+        die("cannot create %s: %s", options.out, strerror(errno));
+    }
     if (options.cluster != NULL) {
         start_cluster();
     } else {
