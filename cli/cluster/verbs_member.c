@@ -150,6 +150,20 @@ static int change_one(const struct invocation *in, const char *verb)
                                 : verb_fail_call(in, code, &info);
 }
 
+/* A part of a snapshot counts as the same part of the entries. */
+static uint64_t copied_entries(const struct members *m, uint64_t id)
+{
+    for (size_t i = 0; i < view.n_nodes; i++) {
+        const struct cluster_node *n = &view.nodes[i];
+        if (n->reachable && n->info.node_id == id &&
+            n->info.install_total > 0) {
+            return n->info.install_done * 100 / n->info.install_total *
+                   m->commit_index / 100;
+        }
+    }
+    return members_find(m, id)->match;
+}
+
 /* Promote a learner when it has caught up, and show how far it is. */
 static int promote(const struct invocation *in, uint64_t id,
                    int64_t deadline_ms, struct err_info *info)
@@ -168,7 +182,7 @@ static int promote(const struct invocation *in, uint64_t id,
             break;
         }
         p.total = members.commit_index;
-        p.done = p.n_items = members_find(&members, id)->match;
+        p.done = p.n_items = copied_entries(&members, id);
         progress_update(&p, clock_now_ms());
     }
     progress_finish(&p);
