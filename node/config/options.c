@@ -138,8 +138,9 @@ const struct config_option config_options[] = {
      BYTES(
          LIVE, "memory-max", memory_max, "0", 0, 1024 * GIB,
          "Reply -OOM to commands that add data while the keys and values take "
-         "more memory than this; deletes and reads continue. The leader's "
-         "value counts. 0 sets 60% of the memory of the machine or "
+         "more memory than this; deletes and reads continue. The lowest "
+         "value of the connected voters counts. 0 sets 60% of the memory of "
+         "the machine or "
          "container.")},
 
     {.section = "Clients",

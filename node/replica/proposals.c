@@ -7,6 +7,8 @@
 #include "util/array.h"
 #include "util/block.h"
 
+enum { SHARE_MS = 500 };
+
 static int refuse(struct replica *r, int error)
 {
     r->proposals.refused = true;
@@ -34,16 +36,60 @@ static int check_limits(struct replica *r, uint32_t size)
     return refuse(r, log.no_space ? ERR_NOSPACE : ERR_BUSY);
 }
 
+/* 0: no limit. */
+static uint64_t lower_limit(uint64_t a, uint64_t b)
+{
+    return a != 0 && (b == 0 || a < b) ? a : b;
+}
+
+uint64_t proposals_memory_max(const struct replica *r)
+{
+    return lower_limit(r->options.memory_max, r->proposals.voters_memory_max);
+}
+
+void proposals_peer_limit(struct replica *r, uint64_t id, uint64_t memory_max)
+{
+    struct replica_peer *peer = replica_find_peer(r, id);
+    if (peer != NULL) {
+        peer->memory_max = memory_max;
+    }
+}
+
+/* A node cannot refuse a committed entry, so it must fit the smallest. */
+void replica_share_memory_max(struct replica *r)
+{
+    struct wire_message m = {.type = WIRE_MEMORY_MAX,
+                             .as.memory_max = r->options.memory_max};
+    bool is_due = replica_now(r) - r->proposals.shared_ms >= SHARE_MS;
+    uint64_t lowest = 0;
+    if (is_due) {
+        r->proposals.shared_ms = replica_now(r);
+    }
+    for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
+        struct replica_peer *peer = &r->peers[i];
+        if (peer->id == 0 || !peer->connected) {
+            continue;
+        }
+        if (replica_is_voter(r, peer->id)) {
+            lowest = lower_limit(lowest, peer->memory_max);
+        }
+        if (is_due) {
+            outbound_send_message(r, peer->id, &m);
+        }
+    }
+    r->proposals.voters_memory_max = lowest;
+}
+
 /* Deleted keys have their own limit: no command could free them. */
 static bool exceeds_memory(const struct replica *r, uint64_t more)
 {
     const struct proposals *p = &r->proposals;
+    uint64_t max = proposals_memory_max(r);
     struct store_counts counts;
     store_get_counts(r->store, &counts);
-    return r->options.memory_max > 0 &&
-           store_memory(r->store) - counts.deleted_bytes +
-                   p->uncommitted_bytes + p->pending_bytes + more >
-               r->options.memory_max;
+    return max > 0 && store_memory(r->store) - counts.deleted_bytes +
+                              p->uncommitted_bytes + p->pending_bytes + more >
+                          max;
 }
 
 /* Only the leader refuses proposals, so all nodes apply the same. */

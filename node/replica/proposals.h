@@ -25,7 +25,9 @@ struct proposals {
     uint64_t pending_since_ms; /* of the first one */
     uint64_t uncommitted_bytes;
     uint64_t growth; /* proposal_growth of those that are not applied */
-    bool refused;    /* since events.room */
+    uint64_t voters_memory_max; /* the lowest of the others; 0: none */
+    uint64_t shared_ms;         /* when this node sent its own */
+    bool refused;               /* since events.room */
 };
 
 /* Submit what is pending, if a batch is due or `force`. */
@@ -36,6 +38,9 @@ void proposals_committed(struct replica *r, uint32_t size);
 /* A command of this term is applied. */
 void proposals_applied(struct replica *r, uint64_t term,
                        const struct proposal *p);
+/* The memory limit that applies; 0: none. */
+uint64_t proposals_memory_max(const struct replica *r);
+void proposals_peer_limit(struct replica *r, uint64_t id, uint64_t memory_max);
 /* Role or term has changed: drop what is pending. The service learns it from
  * the next leader's first entry, which has a higher term. */
 void proposals_reset(struct replica *r);

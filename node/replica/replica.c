@@ -212,6 +212,9 @@ void replica_receive(struct replica *r, uint64_t from, void *block, size_t size)
     case WIRE_MEMBER_RESULT:
         r->events.message(r->events.ctx, &m, block);
         break;
+    case WIRE_MEMORY_MAX:
+        proposals_peer_limit(r, from, m.as.memory_max);
+        break;
     case WIRE_SNAPSHOT_FETCH:
     case WIRE_SNAPSHOT_CHUNK:
         receive_snapshot(r, &m, block);
@@ -438,7 +441,7 @@ void replica_status(struct replica *r, struct replica_status *out)
     out->accepts = replica_accepts(r);
     out->lagging = lag_is_high(r);
     out->lag_us = &r->lag.acknowledged_us;
-    out->memory_max = r->options.memory_max;
+    out->memory_max = proposals_memory_max(r);
     out->n_elections_started = r->driver.n_elections_started;
     out->n_elections_won = r->driver.n_elections_won;
     out->transfer_reason = leader_transfer_reason_name(r->transfer.reason);

@@ -230,6 +230,9 @@ uint64_t replica_applied(const struct replica *r);
 /* Whether the data, with what uncommitted entries may add, exceed memory_max.
  */
 bool replica_is_over_memory(const struct replica *r);
+/* Send memory_max to the peers, and take over a lower one of a connected voter.
+ * Call it regularly. */
+void replica_share_memory_max(struct replica *r);
 /* Clock of the applied state: it decides which keys have expired. */
 uint64_t replica_clock(const struct replica *r);
 /* Clock that a leader writes into an entry (expiry.h). */

@@ -37,6 +37,7 @@ struct replica_peer {
      * match_term. */
     raft_index match_before;
     uint64_t match_term;
+    uint64_t memory_max; /* its limit; 0: unknown */
     struct replica *replica;
     struct outbound_queue outbound;
     struct leader_loss_report loss;

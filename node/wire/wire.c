@@ -398,6 +398,9 @@ static void decode_own(struct byte_reader *r, struct wire_message *m)
             get_body(r, &m->as.transfer.text);
         }
         break;
+    case WIRE_MEMORY_MAX:
+        m->as.memory_max = byte_get_u64(r);
+        break;
     case WIRE_MEMBER:
     case WIRE_MEMBER_RESULT:
         m->as.member.request_id = byte_get_u64(r);
@@ -575,6 +578,9 @@ static void encode_own(struct byte_writer *w, const struct wire_message *m)
         } else {
             byte_put_u8(w, (uint8_t)-m->as.transfer.status);
         }
+        break;
+    case WIRE_MEMORY_MAX:
+        byte_put_u64(w, m->as.memory_max);
         break;
     case WIRE_MEMBER:
     case WIRE_MEMBER_RESULT:

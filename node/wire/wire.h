@@ -53,7 +53,8 @@ enum wire_type {
     WIRE_LOG_END_LOST = 22, /* from the leader: the receiver lacks this entry */
     WIRE_MEMBER = 23,       /* to the leader: change a member; body: address */
     WIRE_MEMBER_RESULT = 24, /* body: the reason of a refusal */
-    WIRE_TYPE_MAX = 24
+    WIRE_MEMORY_MAX = 25,    /* --memory-max of the sender */
+    WIRE_TYPE_MAX = 25
 };
 
 /* Order is kept within a lane. Each has its own connection: no other message
@@ -140,6 +141,7 @@ struct wire_message {
             int status;        /* RESULT: 0 or ERR_ code */
             struct bytes text;
         } member; /* MEMBER, MEMBER_RESULT */
+        uint64_t memory_max;
     } as;
     struct bytes manifest;
 };

@@ -241,6 +241,13 @@ class Recovery(unittest.TestCase):
             self.assertEqual(replies.count('-OOM'), 27)
             node.call(*(f'DEL k{i}' for i in range(30)))
 
+    def test_memory_limit_of_a_follower_counts(self):
+        leader, follower = sorted(self.cluster(2), key=lambda n: n.info('role'))
+        leader.call(f'SETRANGE large {MIB} x')
+        for limit, reply in (('1m', '-OOM'), ('1g', '+OK')):
+            follower.call(f'CONFIG SET memory-max {limit}')
+            wait(lambda: reply in leader.call('SET k 1'))
+
     def test_follower_installs_without_a_second_copy_of_the_data(self):
         a, b, c = self.cluster(3)
         for i in range(8):

@@ -435,6 +435,14 @@ static void test_wire_unknown_type_and_flags_are_rejected(void **state)
     assert_int_equal(decode(n_bytes, &out), ERR_PROTOCOL);
 }
 
+static void test_wire_memory_max_round_trips(void **state)
+{
+    struct wire_message m = harness_message(WIRE_MEMORY_MAX);
+    (void)state;
+    m.as.memory_max = 1234567;
+    assert_int_equal(round_trip(&m).as.memory_max, 1234567);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -449,6 +457,7 @@ int main(void)
         cmocka_unit_test(test_wire_configuration_is_checked),
         cmocka_unit_test(test_wire_snapshot_offer_is_checked),
         cmocka_unit_test(test_wire_unknown_type_and_flags_are_rejected),
+        cmocka_unit_test(test_wire_memory_max_round_trips),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
