@@ -18,7 +18,7 @@ static void expect_numbers(bool metrics, const char *want)
     report_number(&r, NULL, 2, "gets_total{hit=\"n\"}", "");
     report_ms(&r, "age_ms", 1002, "age_seconds", "Age.");
     buffer_append(&text, "", 1);
-    assert_string_equal(buffer_data(&text), want);
+    assert_string_equal((const char *)buffer_data(&text), want);
     buffer_close(&text);
 }
 
