@@ -20,3 +20,12 @@ foreach(library hiredis python go node)
   set_tests_properties(clients/${library} PROPERTIES LABELS clients TIMEOUT 600
                        RESOURCE_LOCK clients)
 endforeach()
+
+add_executable(example_c ${CMAKE_SOURCE_DIR}/examples/visits.c)
+target_link_libraries(example_c PRIVATE PkgConfig::HIREDIS)
+add_test(NAME clients/examples
+         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/examples.sh
+                 $<TARGET_FILE:concordctl> $<TARGET_FILE:concordkv>
+                 $<TARGET_FILE:example_c>)
+set_tests_properties(clients/examples PROPERTIES LABELS clients TIMEOUT 600
+                     RESOURCE_LOCK clients)

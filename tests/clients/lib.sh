@@ -30,6 +30,16 @@ fail() {
     exit 1
 }
 
+# build_go MODULE PROGRAM
+build_go() {
+    command -v go >/dev/null || fail 'go is missing: scripts/install-deps check'
+    # Keep both caches for the next build. HOME may not exist.
+    [ -n "${HOME:-}" ] || export GOCACHE="${2%/*}/go-cache" GOPATH="${2%/*}/go"
+    (cd "$1" && GOTOOLCHAIN=local GOFLAGS=-mod=readonly CGO_ENABLED=0 \
+        go build -o "$2" .) ||
+        fail "cannot build $1 (its modules come from the module proxy)"
+}
+
 # start_cluster NAME [OPTION...]: in $DIR/NAME, with these options of concordkv.
 # Tries other ports if one is in use.
 start_cluster() {

@@ -26,13 +26,8 @@ python)
     client() { "$PYTHON" "$here/client.py" "$@"; }
     ;;
 go)
-    command -v go >/dev/null || fail 'go is missing: scripts/install-deps check'
     PROGRAM=$FOLDER/client_go
-    # Keep both caches for the next build. HOME may not exist.
-    [ -n "${HOME:-}" ] || export GOCACHE="$FOLDER/go-cache" GOPATH="$FOLDER/go"
-    (cd "$here/go" && GOTOOLCHAIN=local GOFLAGS=-mod=readonly CGO_ENABLED=0 \
-        go build -o "$PROGRAM" .) || fail 'the Go client could not be built' \
-        '(its modules come from the module proxy)'
+    build_go "$here/go" "$PROGRAM"
     ;;
 node) client() { NODE_PATH=/usr/share/nodejs node "$here/client.js" "$@"; } ;;
 php) client() { php "$here/client.php" "$@"; } ;;
