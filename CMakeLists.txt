@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.22)
-project(concordkv VERSION 0.1.0 LANGUAGES C
+project(concordkv VERSION 0.2.0 LANGUAGES C
         DESCRIPTION "Raft-replicated key/value cluster with an enhanced WAL")
 include(GNUInstallDirs)
 

@@ -8,7 +8,7 @@
 # There is no password, so the client ports are open to this machine only.
 
 x-concordkv: &concordkv
-  image: ${CONCORDKV_IMAGE:-concordkv:latest}
+  image: ${CONCORDKV_IMAGE:-concordkv:0.2.0}
   build:
     context: .
     args:

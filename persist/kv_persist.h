@@ -54,7 +54,7 @@ extern "C" {
 /* The message of the last error in this thread. Never NULL; valid until the
  * next error in the thread. */
 const char *persist_errmsg(void);
-/* "0.1.0" */
+/* The version of the library, as "major.minor.patch". */
 const char *persist_version(void);
 
 /* ---- the log ------------------------------------------------------------- */

@@ -100,7 +100,7 @@ endforeach()
 
 # The tree itself: scripts that run in its root. Argument: the build.
 foreach(name words owners sources commands quotes layers install pages
-        mutants)
+        mutants version)
   add_test(NAME tidy/${name} COMMAND tests/tidy/${name}.sh ${CMAKE_BINARY_DIR}
            WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
   set_tests_properties(tidy/${name} PROPERTIES LABELS tidy TIMEOUT 120)

@@ -20,9 +20,10 @@ start() {
     esac
     [ -n "${BENCH_PORT:-}" ] || enter="ip netns exec node$1"
     # shellcheck disable=SC2086 # words
-    env $preload $enter "$BENCH_BIN/concordkv" --id "$1" \
+    env CONCORDKV_PROTECTED_MODE=no $preload $enter \
+        "${BENCH_PROGRAM:-$BENCH_BIN/concordkv}" --id "$1" \
         --data-dir "$dir/disk/data" --listen-client "$(client "$1")" \
-        --listen-peer "$(peer "$1")" --protected-mode no \
+        --listen-peer "$(peer "$1")" \
         --initial-cluster "1=$(peer 1),2=$(peer 2),3=$(peer 3)" \
         >>"$dir/log" 2>&1 &
     echo $! >"$dir/pid"

@@ -1,0 +1,37 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+jobs:
+  check:
+    strategy:
+      fail-fast: false
+      matrix:
+        suite: [bookworm, trixie]
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      # Privileged: tests use network namespaces and loop devices. There is no
+      # container engine inside, so the job below runs the stage compose.
+      - run: >
+          docker run --rm --init --privileged -v /dev:/dev -v "$PWD:/src" -w /src
+          debian:${{ matrix.suite }} sh -c 'chown -R root . && apt-get -q update &&
+          apt-get -qy install git e2fsprogs && .ci/run && scripts/build-deb'
+
+  compose:
+    runs-on: ubuntu-latest
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: sudo scripts/compose-check

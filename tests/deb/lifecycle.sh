@@ -1,0 +1,101 @@
+#!/bin/sh
+# The packages from installation to purge. Runs in the container of
+# scripts/deb-check.
+set -eu
+fail() { echo "failed: $*" >&2 && exit 1; }
+[ "${container:-}" = docker ] && cd /packages || fail 'run scripts/deb-check'
+export CONCORDKV_ENDPOINTS=127.0.0.1:6379
+
+apt() {
+    apt-get -qy --no-install-recommends "$@" >/tmp/apt.log 2>&1 ||
+        { cat /tmp/apt.log && fail "apt-get $1"; }
+}
+show() { systemctl show concordkv -P "$1"; }
+expect() { [ "$(show "$1")" = "$2" ] || fail "$1 is $(show "$1"), not $2"; }
+await() {
+    for _ in $(seq 150); do [ "$(show "$1")" != "$2" ] && sleep 0.2 || break; done
+    expect "$@"
+}
+has_key() {
+    concordctl wait-healthy --timeout 30 >/dev/null
+    [ "$(concordctl get key)" = value ] || fail 'the key is lost'
+}
+# Install the node's package again, with a higher version.
+upgrade() {
+    dpkg-deb -R concordkv_*.deb "/tmp/next$1"
+    sed -i "/^Version:/s/\$/.$1/" "/tmp/next$1/DEBIAN/control"
+    dpkg-deb -Znone -b "/tmp/next$1" >/dev/null
+    apt install "/tmp/next$1.deb"
+}
+
+echo 'install: nothing starts'
+apt update
+apt install ./*.deb gcc libc6-dev pkgconf
+expect ActiveState inactive
+expect UnitFileState disabled
+[ "$(stat -c %U:%G:%a /etc/concordkv)" = root:concordkv:750 ] || fail /etc/concordkv
+(cd /usr/share && ls man/man8/concordkv.8.gz man/man1/concordctl.1.gz \
+    bash-completion/completions/concordctl zsh/vendor-completions/_concordctl \
+    fish/vendor_completions.d/concordctl.fish >/dev/null)
+systemd-analyze verify --man=no concordkv.service
+systemd-analyze security --threshold=20 concordkv >/tmp/security
+tail -n 1 /tmp/security
+
+echo 'library: a program links, and has the version of the package'
+printf '#include <stdio.h>\n#include <kv_persist.h>\n%s\n' \
+    'int main(void) { puts(persist_version()); }' >/tmp/version.c
+# shellcheck disable=SC2046 # words
+gcc -o /tmp/version /tmp/version.c $(pkgconf --cflags --libs concordkv-persist)
+ls "concordkv_$(/tmp/version)"+deb*.deb
+
+echo 'bad option: no restart'
+echo CONCORDKV_ID=one >>/etc/default/concordkv
+systemctl start concordkv || :
+await ActiveState failed
+expect ExecMainStatus 2
+
+echo 'start: log, snapshots and the memory holder work in the sandbox'
+sed -i s/=one/=1/ /etc/default/concordkv
+systemctl -q enable --now concordkv
+concordctl wait-healthy --timeout 30 >/dev/null
+concordctl exec SET key value >/dev/null
+concordctl compact >/dev/null
+pid=$(show MainPID)
+grep -q "^Uid:.$(id -u concordkv)" "/proc/$pid/status" || fail 'wrong user'
+grep -q ' / ro,' "/proc/$pid/mountinfo" || fail 'the node can write to /'
+grep -qs '(concordkv-mem) S' /proc/[0-9]*/stat || fail 'no memory holder'
+
+echo 'kill: the node restarts'
+kill -KILL "$pid"
+await NRestarts 1
+has_key
+
+echo 'upgrade: a running node restarts, with its options and data'
+pid=$(show MainPID)
+upgrade 1
+has_key
+[ "$(show MainPID)" != "$pid" ] || fail 'the old process still runs'
+grep -q ^CONCORDKV_ID=1 /etc/default/concordkv || fail 'the options are lost'
+expect UnitFileState enabled
+
+echo 'upgrade: a stopped node stays stopped'
+systemctl stop concordkv
+expect Result success
+upgrade 2
+expect ActiveState inactive
+systemctl start concordkv
+
+echo 'remove: the node stops; options and data stay'
+has_key
+apt remove concordkv
+expect ActiveState inactive
+ls /etc/default/concordkv >/dev/null
+
+echo 'purge: only the data stays, and a new installation reads it'
+apt purge concordkv concordctl 'libconcordkv-*'
+grep 'is kept' /tmp/apt.log
+left=$(find /etc /usr -name '*concord*')
+[ -z "$left" ] || fail "left after the purge: $left"
+apt install ./concord*.deb
+systemctl start concordkv
+has_key

@@ -1,0 +1,28 @@
+# Sourced after scripts/lib.sh: containers that stand for machines with a bare
+# Debian and systemd. The packages are in /packages, their working directory.
+
+machine_image() { # suite
+    ls "build/deb/$1"/concordkv_*.deb >/dev/null 2>&1 ||
+        die "there are no packages for $1: run scripts/build-deb $1"
+    scripts/base-image "$1-slim"
+    docker build -q -t "concordkv-machine:$1" - >/dev/null <<END
+FROM concordkv-base:$1-slim
+ENV container=docker DEBIAN_FRONTEND=noninteractive
+RUN rm /etc/dpkg/dpkg.cfg.d/slim && apt-get update && \
+    apt-get -y install --no-install-recommends systemd dbus
+END
+}
+
+# systemd needs SYS_ADMIN for its sandboxes, and a writable cgroup of its own.
+machine_start() { # suite, name, options of `docker run`
+    suite=$1 name=$2
+    shift 2
+    docker run -d --name "$name" --cap-add SYS_ADMIN --cgroupns private \
+        --security-opt apparmor=unconfined --tmpfs /run \
+        -v "$ROOT/build/deb/$suite:/packages:ro" -w /packages "$@" \
+        "concordkv-machine:$suite" sh -c 'umount -R /sys/fs/cgroup &&
+            mount -t cgroup2 none /sys/fs/cgroup && exec /lib/systemd/systemd' >/dev/null
+    docker exec "$name" timeout 60 sh -c \
+        'until systemctl -q is-active multi-user.target 2>/dev/null; do sleep 0.2; done' ||
+        die "systemd does not start in the container $name"
+}
