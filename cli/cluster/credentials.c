@@ -1,14 +1,13 @@
 /* Login and TLS settings; see credentials.h. */
 #include "cli/cluster/credentials.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 
-enum { PASSWORD_BYTES_MAX = 4096 };
+#include "util/password.h"
 
 static struct credentials own;
 
@@ -22,30 +21,6 @@ static const char *setting(const char *option, const char *variable)
 {
     const char *text = option != NULL ? option : getenv(variable);
     return text != NULL && text[0] != '\0' ? text : NULL;
-}
-
-/* The file may be a pipe. */
-static int read_password(const char *path, struct err_info *info)
-{
-    static char line[PASSWORD_BYTES_MAX + 2];
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
-        return err_set(info, ERR_INVALID,
-                       "--password-file: cannot read %.300s: %s", path,
-                       strerror(errno));
-    }
-    size_t size =
-        fgets(line, sizeof(line), file) != NULL ? strcspn(line, "\r\n") : 0;
-    fclose(file);
-    if (size == 0 || size > PASSWORD_BYTES_MAX) {
-        return err_set(
-            info, ERR_INVALID,
-            "--password-file: the first line of %.300s must have 1 to %d bytes",
-            path, PASSWORD_BYTES_MAX);
-    }
-    line[size] = '\0';
-    own.password = line;
-    return 0;
 }
 
 static int unusable(const char *option, const char *path, struct err_info *info)
@@ -96,11 +71,12 @@ static int load_tls(const struct options *o, struct err_info *info)
 
 int credentials_load(const struct options *o, struct err_info *info)
 {
+    static char password[PASSWORD_MAX + 1];
     const char *path = setting(o->password_file, "CONCORDKV_PASSWORD_FILE");
     const char *user = setting(o->user, "CONCORDKV_USER");
     own.user = user != NULL ? user : "default";
-    own.password = setting(NULL, "CONCORDKV_PASSWORD");
-    int rc = path != NULL ? read_password(path, info) : 0;
+    int rc = password_read(path, password, info);
+    own.password = password[0] != '\0' ? password : NULL;
     if (rc == 0 && user != NULL && own.password == NULL) {
         rc = err_set(info, ERR_INVALID,
                      "--user needs --password-file or CONCORDKV_PASSWORD");

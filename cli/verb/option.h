@@ -85,7 +85,7 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
     X(USER, "user", TEXT, user, "NAME", 0, 0,                                  \
       "log in as this user; default: CONCORDKV_USER")                          \
     X(PASSWORD_FILE, "password-file", TEXT, password_file, "FILE", 0, 0,       \
-      "log in with the first line of this file; default: "                     \
+      "log in with the password in this file; default: "                       \
       "CONCORDKV_PASSWORD_FILE, else the text of CONCORDKV_PASSWORD")          \
     X(TLS, "tls", FLAG, tls, NULL, 0, 0,                                       \
       "use TLS; without --cacert, trust the CAs of this machine")              \

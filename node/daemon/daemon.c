@@ -13,6 +13,7 @@
 #include "node/daemon/data_dir.h"
 #include "node/daemon/memory_holder.h"
 #include "node/net/server_log.h"
+#include "util/password.h"
 
 /* ---- loop iteration ---- */
 
@@ -249,20 +250,18 @@ static void init_handles(struct daemon *d)
 static int open_service(struct daemon *d, struct err_info *info)
 {
     struct service_options so;
-    struct buffer password;
-    int rc;
+    char password[PASSWORD_MAX + 1];
+    int rc = password_read(d->config->password_file, password, info);
 
-    buffer_init(&password);
-    rc = daemon_read_password(d->config, &password, info);
-    daemon_service_options(d->config, &so);
-    so.password =
-        (struct bytes){buffer_data(&password), buffer_size(&password)};
-    if (rc == 0 &&
-        service_new(&so, &d->io, daemon_local, d, &d->service) != 0) {
-        rc = err_set(info, ERR_NOMEM, "no memory for the service");
+    if (rc != 0) {
+        return rc;
     }
-    buffer_close(&password);
-    return rc;
+    daemon_service_options(d->config, &so);
+    so.password = bytes_of(password);
+    if (service_new(&so, &d->io, daemon_local, d, &d->service) != 0) {
+        return err_set(info, ERR_NOMEM, "no memory for the service");
+    }
+    return 0;
 }
 
 static int open_replica(struct daemon *d, struct err_info *info)

@@ -77,11 +77,6 @@ void daemon_warn_relaxed_sync(const struct config *c);
 /* Apply changed options; ctx is the daemon. */
 void daemon_configure(void *ctx);
 
-/* password.c: append the password of the default user, if there is one. Errors:
- * those of file_read_all; ERR_INVALID empty or several lines; ERR_TOOBIG. */
-int daemon_read_password(const struct config *c, struct buffer *out,
-                         struct err_info *info);
-
 /* local.c: execute a command about the process; ctx is the daemon. */
 void daemon_local(void *ctx, const struct command *command, bool resp3,
                   uint32_t argc, const struct bytes *argv,

@@ -7,6 +7,7 @@
 
 #include "node/command/category.h"
 #include "node/resp/resp.h"
+#include "util/password.h"
 
 /* ---- SETUSER and DELUSER ---- */
 
@@ -82,7 +83,7 @@ static const char *put_rule(struct buffer *out, struct bytes rule)
 {
     struct bytes rest = bytes_after(rule, 1);
     char hash[ACCESS_HASH_SIZE + 1];
-    if (rule.size > SESSION_PASSWORD_MAX) {
+    if (rule.size > PASSWORD_MAX) {
         return "It is too long";
     }
     switch (rule.size > 0 ? rule.data[0] : 0) {

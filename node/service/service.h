@@ -39,8 +39,6 @@ struct info_process; /* info.h */
 enum { SESSION_OUTPUT_BYTES = 1024 * 1024 };
 enum { SERVICE_SLOWLOG_MAX = 1024 }; /* entries of at most 8 KiB */
 
-enum { SESSION_PASSWORD_MAX = 4096 }; /* bytes */
-
 struct service_options {
     /* Of the default user; empty: none. Only service_new reads it. */
     struct bytes password;

@@ -136,11 +136,14 @@ class Access(unittest.TestCase):
         self.assertEqual(known.client_id(), number)
 
     def test_invalid_password_file_is_rejected(self):
-        Path('empty').write_text('\n')
-        for name in 'empty', 'missing':
-            done = run(PROGRAM, f'--id 1 --data-dir x --password-file {name}')
-            self.assertEqual(done.returncode, 1)
-            self.assertIn(f'--password-file {name}', done.stderr)
+        texts = {'empty': '\n', 'two': 'a\nb\n', 'zero': 'a\0b', 'long': 'a' * 4097}
+        for name, text in texts.items():
+            Path(name).write_text(text)
+        for name in *texts, 'missing':
+            for program, line in (PROGRAM, '--id 1 --data-dir x'), (CTL, 'get k'):
+                done = run(program, f'{line} --password-file {name}')
+                self.assertGreater(done.returncode, 0)
+                self.assertIn(f'--password-file {name}', done.stderr)
 
 
 unittest.main()
