@@ -256,6 +256,11 @@ static int open_service(struct daemon *d, struct err_info *info)
     if (rc != 0) {
         return rc;
     }
+    if (password[0] == '\0' && d->config->tls_client_ca_file[0] != '\0') {
+        return err_set(info, ERR_INVALID,
+                       "--tls-client-ca-file needs --password-file: without a "
+                       "password, every certificate has all rights");
+    }
     daemon_service_options(d->config, &so);
     so.password = bytes_of(password);
     if (service_new(&so, &d->io, daemon_local, d, &d->service) != 0) {

@@ -18,7 +18,7 @@ CTL, PROGRAM = (os.path.abspath(sys.argv.pop(1)) for _ in range(2))
 CERTIFICATES = Path(__file__).resolve().parents[2] / 'scripts/certificates'
 WAIT_S = 30
 TLS = '--tls-cert-file good/node.crt --tls-key-file good/node.key'
-MUTUAL = TLS + ' --tls-client-ca-file good/ca.crt'
+MUTUAL = TLS + ' --tls-client-ca-file good/ca.crt --password-file good/password'
 SECRET = '--cluster-secret-file good/cluster-secret'
 PART_OF_HELLO = b'\x16\x03\x01\x02\x00\x01'
 
@@ -88,6 +88,12 @@ def ask(s, line):
     return s.recv(65536).decode().split('\r\n')[-2]
 
 
+def log_in(s):
+    reply = ask(s, 'AUTH ' + Path('good/password').read_text().strip())
+    assert reply == '+OK', reply
+    return s
+
+
 def replace(path, *sources):
     Path('new').write_text(''.join(Path(s).read_text() for s in sources))
     os.replace('new', path)
@@ -154,7 +160,8 @@ class Start(Case):
                 ('--tls-client-ca-file good/ca.crt', 'needs both'),
                 (TLS + ' --tls-key-file other/node.key', 'mismatch'),
                 (TLS + ' --tls-cert-file short', 'cannot use short'),
-                (TLS + ' --tls-client-ca-file short', 'cannot use short'),
+                (TLS + ' --tls-client-ca-file good/ca.crt', 'needs --password-file'),
+                (MUTUAL + ' --tls-client-ca-file short', 'cannot use short'),
                 (f'{TLS} {SECRET} --listen-client 127.0.0.1:'
                  f'{taken.getsockname()[1]}', 'in use')):
             node = self.node(options)
@@ -188,9 +195,10 @@ class Clients(Case):
                                  ('good/node', 3, 'unsupported certificate'),
                                  ('good/client-app', 0, 'OK')):
             self.ctl(node, f'--cacert good/ca.crt --cert {name}.crt '
-                     f'--key {name}.key put k v', code, text)
+                     f'--key {name}.key --password-file good/password put k v',
+                     code, text)
         node.wait('tls_refused port=client', 4)
-        client = tls(node.port, cert='good/client-app')
+        client = log_in(tls(node.port, cert='good/client-app'))
         client.sendall(b'INFO stats\r\n')
         self.assertRegex(client.recv(65536), rb'(?s)tls_refused_clients:[1-9].*'
                          rb'tls_certificate_expiry_time:\d{10}\r')
@@ -268,7 +276,7 @@ class Login(Case):
             self.ctl(node, verb + ' --password-file good/password')
 
     def test_certificate_logs_in_as_its_user(self):
-        node = self.node(MUTUAL + ' --password-file good/password')
+        node = self.node(MUTUAL)
         app = ('--cacert good/ca.crt --cert good/client-app.crt '
                '--key good/client-app.key ')
         admin = app + '--password-file good/password exec ACL SETUSER '
