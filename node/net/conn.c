@@ -24,6 +24,53 @@ static void closed(uv_handle_t *handle)
     server_handle_closed(s);
 }
 
+/* ---- limits before a login ---- */
+
+static void update_reading(struct conn *c);
+
+static void grant_reads(uv_idle_t *idle)
+{
+    struct server *s = idle->data;
+
+    for (unsigned i = 0; i < CONN_LOGIN_READS; i++) {
+        struct conn *c = TAILQ_FIRST(&s->deferred);
+
+        if (c == NULL) {
+            uv_idle_stop(idle);
+            return;
+        }
+        TAILQ_REMOVE(&s->deferred, c, deferred_entry);
+        c->next_read = CONN_READ_GRANTED;
+        update_reading(c);
+    }
+}
+
+static bool has_sent_too_much(const struct conn *c)
+{
+    return c->stream.may_read != NULL &&
+           c->stream.n_read >= CONN_LOGIN_BYTES_MAX;
+}
+
+/* Clients take turns, so that a flood stops neither heartbeats nor logins. */
+static bool may_read_before_login(struct stream *stream)
+{
+    struct conn *c = stream->tcp.data;
+    struct server *s = c->server;
+
+    if (has_sent_too_much(c)) {
+        return false;
+    }
+    if (c->next_read == CONN_READ_GRANTED ||
+        s->n_login_reads++ < CONN_LOGIN_READS) {
+        c->next_read = CONN_READ_SHARED;
+        return true;
+    }
+    c->next_read = CONN_READ_DEFERRED;
+    TAILQ_INSERT_TAIL(&s->deferred, c, deferred_entry);
+    uv_idle_start(&s->grant, grant_reads);
+    return false;
+}
+
 /* Apply the limits before a login, or those after it. */
 static void set_anonymous(struct conn *c, bool anonymous)
 {
@@ -32,6 +79,8 @@ static void set_anonymous(struct conn *c, bool anonymous)
     }
     c->anonymous = anonymous;
     c->n_login_requests = 0;
+    c->stream.may_read = anonymous ? may_read_before_login : NULL;
+    c->stream.n_read = 0;
     c->parser.limits = anonymous ? resp_login_limits : resp_client_limits;
     if (anonymous) {
         TAILQ_INSERT_TAIL(&c->server->anonymous, c, anonymous_entry);
@@ -50,6 +99,9 @@ void conn_close(struct conn *c)
     c->state = CONN_CLOSED;
     LIST_REMOVE(c, all);
     set_anonymous(c, false);
+    if (c->next_read == CONN_READ_DEFERRED) {
+        TAILQ_REMOVE(&s->deferred, c, deferred_entry);
+    }
     if (c->dirty) {
         LIST_REMOVE(c, dirty_entry);
     }
@@ -70,8 +122,6 @@ void conn_close(struct conn *c)
 }
 
 /* ---- writing ---- */
-
-static void update_reading(struct conn *c);
 
 /* All output is in the socket. conn_check_time closes the connection if the
  * client does not. */
@@ -273,10 +323,17 @@ static size_t submit_requests(struct conn *c, const uint8_t *data, size_t size)
     size_t used;
 
     while (done < size && c->state == CONN_OPEN && !c->paused) {
-        set_anonymous(c, !session_is_authenticated(c->session));
         status = resp_parse(&c->parser, data + done, size - done, &used, &argc,
                             &argv);
         if (status == RESP_MORE) {
+            return done;
+        }
+        /* A login by certificate may raise the limits of the parser. */
+        if (status == RESP_ERROR && c->anonymous &&
+            !session_admit(c->session, 0, 0, NULL)) {
+            resp_parser_close(&c->parser);
+            resp_parser_init(&c->parser, &resp_login_limits);
+            conn_pause(c);
             return done;
         }
         if (status == RESP_ERROR) {
@@ -299,6 +356,7 @@ static size_t submit_requests(struct conn *c, const uint8_t *data, size_t size)
             conn_pause(c);
         }
         done += used;
+        set_anonymous(c, !session_is_authenticated(c->session));
         if (session_finished(c->session)) {
             c->state = CONN_FINISHING;
             return size;
@@ -345,8 +403,23 @@ static struct conn *largest_input(const struct server *s)
     return most;
 }
 
+static bool has_too_much_input(const struct server *s)
+{
+    return s->stats.query_bytes > s->options.total_query_bytes;
+}
+
+static void drop_input(struct conn *c)
+{
+    c->server->stats.n_query_refused++;
+    c->server->stats.query_bytes -= c->in_counted;
+    c->in_counted = 0;
+    fail(c, "ERR too many bytes of incomplete commands are held in this "
+            "node; retry later");
+}
+
 /* Update the total size of buffered input, with the memory of its parser. While
- * it exceeds the limit, end the session with the most. */
+ * it exceeds the limit, end sessions: first those without a login, then the one
+ * with the most. */
 static void count_in(struct conn *c)
 {
     struct server *s = c->server;
@@ -355,13 +428,15 @@ static void count_in(struct conn *c)
     size += size > 0 ? resp_memory(&c->parser) : 0;
     s->stats.query_bytes += size - c->in_counted;
     c->in_counted = size;
-    while (s->stats.query_bytes > s->options.total_query_bytes &&
-           (c = largest_input(s)) != NULL) {
-        s->stats.n_query_refused++;
-        s->stats.query_bytes -= c->in_counted;
-        c->in_counted = 0;
-        fail(c, "ERR too many bytes of incomplete commands are held in this "
-                "node; retry later");
+    for (c = TAILQ_FIRST(&s->anonymous); c != NULL && has_too_much_input(s);
+         c = TAILQ_NEXT(c, anonymous_entry)) {
+        if (c->state == CONN_OPEN && c->in_counted > 0 &&
+            !session_is_authenticated(c->session)) {
+            drop_input(c);
+        }
+    }
+    while (has_too_much_input(s) && (c = largest_input(s)) != NULL) {
+        drop_input(c);
     }
 }
 
@@ -401,7 +476,7 @@ static void read_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
     struct conn *c = handle->data;
     struct server *s = c->server;
     size_t have = buffer_size(&c->in);
-    size_t space = c->anonymous ? CONN_LOGIN_READ_BYTES : CONN_SCRATCH_BYTES;
+    size_t space = c->anonymous ? STREAM_LIMITED_READ_BYTES : CONN_SCRATCH_BYTES;
     size_t wanted;
     uint8_t *at;
 
@@ -447,6 +522,15 @@ static void read_done(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
         }
         return;
     }
+    if (n == UV_ENOBUFS &&
+        (c->next_read == CONN_READ_DEFERRED || has_sent_too_much(c))) {
+        if (c->state == CONN_OPEN && has_sent_too_much(c)) {
+            fail(c, "NOAUTH too many bytes without a login");
+            count_in(c);
+        }
+        update_reading(c);
+        return;
+    }
     if (n < 0) {
         conn_close(c);
         return;
@@ -483,6 +567,8 @@ static bool may_read_ahead(const struct conn *c)
 static void update_reading(struct conn *c)
 {
     bool reading = c->state != CONN_CLOSED && !c->eof &&
+                   c->next_read != CONN_READ_DEFERRED &&
+                   (c->state == CONN_OPEN || !has_sent_too_much(c)) &&
                    (!c->paused || c->state != CONN_OPEN || may_read_ahead(c));
 
     if (reading == c->reading || c->state == CONN_CLOSED) {
@@ -504,6 +590,7 @@ void conn_resume(struct conn *c)
     c->paused = false;
     LIST_REMOVE(c, paused_entry);
     c->server->stats.n_paused--;
+    set_anonymous(c, !session_is_authenticated(c->session));
     if (buffer_size(&c->in) > 0) {
         c->server->resumed = true;
         take_from_in(c);
@@ -529,6 +616,7 @@ static void refuse(struct conn *c)
         return;
     }
     c->refused = true;
+    c->stream.may_read = may_read_before_login;
     c->server->n_refused_here++;
     linger(c);
 }

@@ -22,8 +22,10 @@ enum {
     CONN_CHUNK_BYTES = 256 * 1024,       /* limit for one uv_write */
     CONN_TURN_BYTES = 1024 * 1024,       /* written at once by conn_flush */
     CONN_AHEAD_BYTES = 32 * 1024 * 1024, /* read ahead without delay */
-    /* Before a login: bytes of one read, and requests in a row. */
-    CONN_LOGIN_READ_BYTES = 4096,
+    /* Before a login: reads of all clients in one loop iteration, without
+     * waiting and again after it; the total input of one client. */
+    CONN_LOGIN_READS = 16,
+    CONN_LOGIN_BYTES_MAX = 64 * 1024,
     CONN_LOGIN_REQUESTS_MAX = 100,
     CONN_LINGER_MS = 1000,
     CONN_REST_MS = 100, /* at shutdown, for the next request or its rest */
@@ -57,7 +59,9 @@ struct conn {
     LIST_ENTRY(conn) all, dirty_entry, paused_entry;
     bool anonymous; /* in server->anonymous */
     unsigned n_login_requests;
-    TAILQ_ENTRY(conn) anonymous_entry;
+    /* DEFERRED: in server->deferred. GRANTED: the next read does not wait. */
+    enum { CONN_READ_SHARED, CONN_READ_DEFERRED, CONN_READ_GRANTED } next_read;
+    TAILQ_ENTRY(conn) anonymous_entry, deferred_entry;
 };
 
 LIST_HEAD(conn_list, conn);
@@ -72,6 +76,10 @@ struct server {
     struct conn_list all, dirty, paused;
     /* Clients that may not have logged in, oldest first. */
     TAILQ_HEAD(, conn) anonymous;
+    /* Those of them that wait for a read, in order. */
+    TAILQ_HEAD(, conn) deferred;
+    uv_idle_t grant;        /* active while there are some */
+    unsigned n_login_reads; /* without waiting, in this loop iteration */
     struct server_stats stats;
     bool stopped_accepting, finishing, closing;
     bool resumed; /* a paused connection has submitted requests */

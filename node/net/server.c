@@ -112,7 +112,10 @@ int server_open(uv_loop_t *loop, const struct server_options *options,
     s->listener.data = s;
     uv_timer_init(loop, &s->sweep);
     s->sweep.data = s;
-    s->n_handles = 2;
+    TAILQ_INIT(&s->deferred);
+    uv_idle_init(loop, &s->grant);
+    s->grant.data = s;
+    s->n_handles = 3;
     rc = listen_start(&s->listener, options->listen_address, "listen-client",
                       options->tls == NULL ? incoming : NULL, info);
     if (rc == 0 && options->tls != NULL) {
@@ -133,6 +136,7 @@ bool server_flush(struct server *s)
     struct conn *c, *next;
 
     s->resumed = false;
+    s->n_login_reads = 0;
     while ((c = LIST_FIRST(&s->dirty)) != NULL) {
         LIST_REMOVE(c, dirty_entry);
         c->dirty = false;
@@ -179,6 +183,7 @@ void server_close(struct server *s)
         conn_close(c);
     }
     server_stop_accepting(s);
+    uv_close((uv_handle_t *)&s->grant, own_handle_closed);
     uv_close((uv_handle_t *)&s->sweep, own_handle_closed);
 }
 

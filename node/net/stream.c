@@ -280,18 +280,9 @@ static int decrypt_next(struct stream *s)
     return rc;
 }
 
-static void read_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
+static void decrypt_all(struct stream *s, ssize_t n, const uv_buf_t *buf)
 {
-    static char scratch[STREAM_BATCH_BYTES];
-
-    (void)handle;
-    (void)suggested;
-    *buf = uv_buf_init(scratch, sizeof scratch);
-}
-
-static void read_done(uv_stream_t *tcp, ssize_t n, const uv_buf_t *buf)
-{
-    struct stream *s = (struct stream *)tcp;
+    uv_stream_t *tcp = (uv_stream_t *)&s->tcp;
     int rc = n < 0 ? (int)n : 0;
 
     s->in = uv_buf_init(buf->base, n > 0 ? (unsigned)n : 0);
@@ -309,11 +300,37 @@ static void read_done(uv_stream_t *tcp, ssize_t n, const uv_buf_t *buf)
     }
 }
 
+static void read_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
+{
+    static char scratch[STREAM_BATCH_BYTES];
+    struct stream *s = (struct stream *)handle;
+
+    if (s->may_read != NULL && !s->may_read(s)) {
+        *buf = uv_buf_init(NULL, 0);
+    } else if (s->ssl != NULL) {
+        *buf = uv_buf_init(scratch, sizeof scratch);
+    } else {
+        s->alloc(handle, suggested, buf);
+    }
+    if (s->may_read != NULL && buf->len > STREAM_LIMITED_READ_BYTES) {
+        buf->len = STREAM_LIMITED_READ_BYTES;
+    }
+}
+
+static void read_done(uv_stream_t *tcp, ssize_t n, const uv_buf_t *buf)
+{
+    struct stream *s = (struct stream *)tcp;
+
+    s->n_read += n > 0 ? (uint64_t)n : 0;
+    if (s->ssl != NULL) {
+        decrypt_all(s, n, buf);
+    } else {
+        s->read(tcp, n, buf);
+    }
+}
+
 int stream_read_start(struct stream *s, uv_alloc_cb alloc, uv_read_cb read)
 {
-    if (s->ssl == NULL) {
-        return uv_read_start((uv_stream_t *)&s->tcp, alloc, read);
-    }
     s->alloc = alloc;
     s->read = read;
     return uv_read_start((uv_stream_t *)&s->tcp, read_alloc, read_done);

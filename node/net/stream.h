@@ -1,8 +1,7 @@
 /* A TCP connection of a client or a peer, with or without TLS.
  *
  * The functions work as those of libuv with the same names, and return its
- * error codes; a TLS error is UV_EPROTO. Without TLS they only call libuv. With
- * TLS there are three more rules:
+ * error codes; a TLS error is UV_EPROTO. With TLS there are three more rules:
  * - If stream_try_write takes less than it is given, the rest must follow
  *   unchanged in stream_write; at least STREAM_BATCH_BYTES of it, or all.
  * - Only one stream_write may be in progress.
@@ -21,6 +20,7 @@
 
 enum {
     STREAM_BATCH_BYTES = 64 * 1024,
+    STREAM_LIMITED_READ_BYTES = 4096,
     /* Sent with one key of TLS 1.3; RFC 8446, 5.5 allows 2^24.5. */
     STREAM_KEY_RECORDS = 1 << 22
 };
@@ -32,6 +32,10 @@ struct stream {
     uv_tcp_t tcp;        /* first: callbacks cast it to the stream */
     SSL *ssl;            /* NULL: no TLS */
     const char *failure; /* the cause of UV_EPROTO; static */
+    /* Unless NULL, allows each read of up to STREAM_LIMITED_READ_BYTES from the
+     * socket. After false, the read callback gets UV_ENOBUFS. */
+    bool (*may_read)(struct stream *s);
+    uint64_t n_read; /* bytes from the socket; the owner may reset it */
     /* Private. */
     stream_ready_cb ready; /* during the handshake */
     uv_alloc_cb alloc;

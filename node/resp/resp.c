@@ -269,6 +269,9 @@ static enum resp_status resp_line(struct resp_parser *p, const uint8_t *data,
     if (at - p->line > LINE_MAX_BYTES) {
         return resp_fail(p, "too big %s count string", what);
     }
+    if (at > p->limits.request_max) {
+        return resp_fail(p, "too big request");
+    }
     if (end == NULL || size - at < 2) {
         return RESP_MORE;
     }

@@ -229,8 +229,7 @@ void access_reset(struct session *session)
 
 bool session_is_authenticated(const struct session *session)
 {
-    return session->login.as != ACCESS_NOBODY ||
-           session->login.certificate[0] != '\0';
+    return session->login.as != ACCESS_NOBODY;
 }
 
 struct bytes access_user_name(const struct session *session)

@@ -120,10 +120,10 @@ void session_set_address(struct session *session, const char *address,
  * request. The session is logged in as the user of this name if there is one,
  * unless it begins with another login. */
 void session_login_certificate(struct session *session, const char *name);
-/* Whether the client has logged in, or may be logged in by its certificate. */
+/* Whether the client has logged in, or needs no login. */
 bool session_is_authenticated(const struct session *session);
 /* Whether to submit a request of this size now. If not, submit it when
- * session_ready. */
+ * session_ready. Begins the login by a certificate, also if argc is 0. */
 bool session_admit(struct session *session, size_t size, uint32_t argc,
                    const struct bytes *argv);
 /* Submit one request. argv is borrowed. Returns false if the session is over

@@ -4,6 +4,7 @@ Arguments: concordctl concordkv."""
 import os
 import random
 import shutil
+import signal
 import socket
 import subprocess
 import sys
@@ -122,6 +123,8 @@ class Access(unittest.TestCase):
     def test_requests_before_a_login_are_limited(self):
         large = b'*2\r\n$4\r\nECHO\r\n$20000\r\n'
         self.assertRegex(self.send(large).read(), b'^-ERR Protocol error')
+        self.assertRegex(self.send(b'*' + b'1' * 20000).readline(), b'too big')
+        self.assertRegex(self.send((b' ' * 7000 + b'\n') * 10).readline(), b'^-NOAUTH')
         self.assertEqual(len(self.send(b'AUTH x\r\n' * 500).readlines()), 101)
         replies = self.send(f'AUTH {PASSWORD}\r\n'.encode() + large +
                             b'x' * 20000 + b'\r\nQUIT\r\n')
@@ -134,6 +137,29 @@ class Access(unittest.TestCase):
         self.assertTrue(client(1).ping())
         self.assertEqual(silent[0].read(), b'')
         self.assertEqual(known.client_id(), number)
+
+    def test_clients_after_reset_keep_nobody_out(self):
+        for _ in range(2 * MAX_CLIENTS):
+            replies = self.send(f'AUTH {PASSWORD}\r\nRESET\r\n'.encode())
+            self.assertEqual(replies.read(13), b'+OK\r\n+RESET\r\n')
+
+    def test_concurrent_logins_are_all_read(self):
+        pid = client(1).info()['process_id']
+        os.kill(pid, signal.SIGSTOP)
+        try:
+            logins = [self.send(b' ' * 15000 + f'AUTH {PASSWORD}\r\n'.encode())
+                      for _ in range(30)]
+        finally:
+            os.kill(pid, signal.SIGCONT)
+        self.assertEqual({login.readline() for login in logins}, {b'+OK\r\n'})
+
+    def test_input_without_a_login_is_dropped_first(self):
+        known = client(1)
+        known.config_set('client-memory-bytes', '1m')
+        self.addCleanup(known.config_set, 'client-memory-bytes', '2g')
+        for _ in range(25):
+            self.send(b'PING\r\n' + b'x' * 16000).readline()
+        self.assertTrue(known.set('large', 'x' * 400000))
 
     def test_invalid_password_file_is_rejected(self):
         texts = {'empty': '\n', 'two': 'a\nb\n', 'zero': 'a\0b', 'long': 'a' * 4097}

@@ -290,6 +290,23 @@ class Login(Case):
         self.ctl(node, admin + 'app off')
         self.ctl(node, app + 'get app:1', 3, 'NOAUTH')
 
+    def test_certificate_without_user_has_the_limits_before_a_login(self):
+        node = self.node(MUTUAL + ' --max-clients 4')
+        silent = [tls(node.port, cert='good/client-app') for _ in range(8)]
+        admin = log_in(tls(node.port, cert='good/client-app'))
+        self.assertEqual(ask(silent[-1], 'PING')[:7], '-NOAUTH')
+        for rules, reply in ('off', 'Protocol error'), ('on ~* +set', '+OK'):
+            ask(admin, 'ACL SETUSER app ' + rules)
+            self.assertIn(reply, ask(tls(node.port, cert='good/client-app'),
+                                     'SET k ' + 'x' * 30000))
+
+    def test_small_records_before_a_login_are_limited(self):
+        client = tls(self.node(MUTUAL).port, cert='good/client-app')
+        with contextlib.suppress(OSError):
+            for _ in range(3200):  # of 23 bytes each
+                client.send(b' ')
+        self.assertIn(b'too many bytes', client.recv(100))
+
 
 class Peers(Case):
     def test_node_without_the_secret_is_rejected(self):
