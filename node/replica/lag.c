@@ -40,6 +40,7 @@ void lag_received(struct replica *r, const struct raft_message *m)
         } else if (r->driver.now_ms < r->lag.commit_until_ms) {
             return;
         }
+        r->lag.missed = r->apply.index < r->lag.commit;
         r->lag.commit = m->append_entries.leader_commit;
         r->lag.commit_until_ms = r->driver.now_ms + LAG_MS_MAX;
     }
@@ -54,6 +55,12 @@ bool lag_is_high(const struct replica *r)
     return r->driver.now_ms >= (r->apply.index >= r->lag.commit
                                     ? r->lag.commit_until_ms
                                     : r->lag.current_until_ms);
+}
+
+bool replica_is_behind(const struct replica *r)
+{
+    return r->apply.index < r->lag.commit &&
+           (r->lag.missed || r->driver.now_ms >= r->lag.commit_until_ms);
 }
 
 void lag_reset_stats(struct replica *r)

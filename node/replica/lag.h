@@ -1,4 +1,4 @@
-/* Measures replication lag, for monitoring only.
+/* Measures replication lag.
  *
  * A leader times one entry for each follower, from its append until the
  * follower acknowledges it, and then the next one that it appends. A follower
@@ -26,6 +26,7 @@ struct lag {
     /* With `commit` applied, this node is current until commit_until_ms. */
     uint64_t commit, commit_until_ms;
     uint64_t current_until_ms; /* by an earlier commit index */
+    bool missed; /* the one before `commit` was not applied in time */
 };
 
 /* As leader: entries through `last` were appended. */

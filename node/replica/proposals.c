@@ -8,6 +8,19 @@
 #include "util/block.h"
 
 enum { SHARE_MS = 500 };
+/* Log space of a full disk that only changes of users may take. */
+enum { USERS_RESERVE_BYTES = 64 * 1024 };
+
+static bool changes_users(const void *payload, uint32_t size)
+{
+    struct proposal p;
+    bool changes = false;
+    if (proposal_decode(payload, size, &p) == 0) {
+        changes = proposal_changes_users(&p);
+        proposal_clear(&p);
+    }
+    return changes;
+}
 
 static int refuse(struct replica *r, int error)
 {
@@ -16,23 +29,28 @@ static int refuse(struct replica *r, int error)
 }
 
 /* Errors: ERR_BUSY, ERR_NOSPACE. */
-static int check_limits(struct replica *r, uint32_t size)
+static int check_limits(struct replica *r, const void *payload, uint32_t size)
 {
     const struct proposals *p = &r->proposals;
     uint64_t n_uncommitted = r->driver.last_submitted > r->apply.commit
                                  ? r->driver.last_submitted - r->apply.commit
                                  : 0;
+    size_t bytes = p->pending_bytes + size + 64;
     struct raftlog_stats log;
     if (n_uncommitted + p->n_pending >= r->options.uncommitted_entries_max ||
         p->uncommitted_bytes + p->pending_bytes >=
             r->options.uncommitted_bytes_max) {
         return refuse(r, ERR_BUSY);
     }
-    if (raftlog_has_space(r->log, p->pending_bytes + size + 64)) {
+    if (raftlog_has_space(r->log, bytes + USERS_RESERVE_BYTES)) {
+        return 0;
+    }
+    raftlog_get_stats(r->log, &log);
+    if (raftlog_has_space(r->log, bytes) &&
+        (!log.no_space || changes_users(payload, size))) {
         return 0;
     }
     /* Without a full disk the log has space again in a moment. */
-    raftlog_get_stats(r->log, &log);
     return refuse(r, log.no_space ? ERR_NOSPACE : ERR_BUSY);
 }
 
@@ -128,7 +146,7 @@ int replica_propose(struct replica *r, uint64_t term, void *payload,
     if (r->transfer.refuse_until_ms != 0) {
         return ERR_AGAIN;
     }
-    rv = check_limits(r, size);
+    rv = check_limits(r, payload, size);
     if (rv != 0) {
         return rv;
     }

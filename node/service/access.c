@@ -257,6 +257,14 @@ static bool allows_nobody(struct session *session,
     return true;
 }
 
+/* Whether a command can change something without passing the read barrier. */
+static bool needs_current_users(const struct command *c)
+{
+    return (c->flags & COMMAND_WRITE) != 0 || c->code == COMMAND_CODE_EXEC ||
+           c->code == COMMAND_CODE_ACL || c->code == COMMAND_CODE_CONFIG ||
+           c->code == COMMAND_CODE_CONCORDKV;
+}
+
 bool access_allows(struct session *session, const struct command *command,
                    uint32_t argc, const struct bytes *argv,
                    struct buffer *reply)
@@ -267,6 +275,12 @@ bool access_allows(struct session *session, const struct command *command,
     if (session->login.as != ACCESS_USER) {
         return session->login.as == ACCESS_DEFAULT ||
                allows_nobody(session, command, reply);
+    }
+    if (needs_current_users(command) && replica_is_behind(s->replica)) {
+        s->stats.n_clusterdown++;
+        resp_error(reply, "CLUSTERDOWN this node lags and cannot check the "
+                          "rights of users; ask another node");
+        return false;
     }
     switch (rights_check(&session->login.user->rights, command, argc, argv,
                          &key, &s->steps_used)) {

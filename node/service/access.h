@@ -7,8 +7,9 @@
  * A login as such a user passes the read barrier: it sees every acknowledged
  * change. A command is checked when it arrives, on the node of its client, also
  * if it is forwarded or queued by MULTI. When this node applies a change that
- * takes rights away, no accepted command may run under the old ones: an open
- * MULTI is aborted, and a session with waiting requests is closed. */
+ * takes rights away, an open MULTI is aborted, and a session with waiting
+ * requests is closed; only writes that were already sent may still run. A node
+ * that is behind may lack such a change, so it accepts no writes of users. */
 #ifndef NODE_SERVICE_ACCESS_H
 #define NODE_SERVICE_ACCESS_H
 

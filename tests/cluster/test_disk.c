@@ -126,6 +126,9 @@ static void test_disk_full_on_the_leader_refuses_only_writes(void **state)
     if (strncmp(error, "NOSPACE", 7) != 0) {
         cluster_fail(&c, "the error is not NOSPACE: %s", error);
     }
+    for (unsigned i = 0; i < 8; i++) { /* more than a refused write leaves */
+        cluster_expect(&c, cluster_command(&c, 0, "ACL SETUSER u off"), "OK");
+    }
     assert_reads(&c, n_acked);
     for (unsigned i = 0; i < c.n_nodes; i++) {
         if (cluster_node_wait(&c, i, 0) >= 0) {

@@ -55,13 +55,16 @@ static void test_lag_of_follower_without_progress_becomes_high(void **state)
     harness_follow(&s, 3);
     for (unsigned ms = 0; ms < LAG_MS_MAX; ms += 100) {
         assert_false(harness_status(&s).lagging);
+        assert_false(replica_is_behind(s.r));
         harness_append(&s, 2, 2, 3, 2, 4, "", 2, 3);
         harness_advance(&s, 100);
     }
     harness_append(&s, 2, 2, 3, 2, 4, "", 2, 3);
     assert_true(harness_status(&s).lagging);
+    assert_true(replica_is_behind(s.r));
     harness_append(&s, 2, 2, 3, 2, 4, "c", 2, 3);
     harness_settle(&s);
+    assert_false(replica_is_behind(s.r));
     assert_false(harness_status(&s).lagging);
     harness_close(&s);
 }

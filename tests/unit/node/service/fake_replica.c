@@ -175,6 +175,11 @@ uint64_t replica_clock(const struct replica *r)
     return r->clock_ms;
 }
 
+bool replica_is_behind(const struct replica *r)
+{
+    return r->behind;
+}
+
 bool replica_is_over_memory(const struct replica *r)
 {
     return r->over_memory;

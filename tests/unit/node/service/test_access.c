@@ -283,6 +283,21 @@ static void test_access_changes_and_refusals_are_reported(void **state)
                                   "skipped=7");
 }
 
+static void test_access_write_of_user_on_lagging_node_is_rejected(void **state)
+{
+    struct node *n = open_with_user(state);
+    run(n->a, "ACL SETUSER app +@all", OK);
+    multi(n->b, "SET app:1 v");
+    n->replica.behind = true;
+    refused(n->b, "EXEC", "-CLUSTERDOWN");
+    refused(n->b, "GETEX app:1 PERSIST", "-CLUSTERDOWN");
+    refused(n->b, "ACL SETUSER app on", "-CLUSTERDOWN");
+    refused(n->b, "CONCORDKV MEMBER REMOVE 2", "-CLUSTERDOWN");
+    run(n->a, "SET k v", OK);
+    n->replica.behind = false;
+    run(n->b, "SET app:1 v", OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -302,6 +317,7 @@ int main(void)
         TEST(test_access_invalid_change_is_rejected),
         TEST(test_access_users_and_rules_over_limit_are_rejected),
         TEST(test_access_changes_and_refusals_are_reported),
+        TEST(test_access_write_of_user_on_lagging_node_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
