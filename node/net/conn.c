@@ -476,7 +476,8 @@ static void read_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
     struct conn *c = handle->data;
     struct server *s = c->server;
     size_t have = buffer_size(&c->in);
-    size_t space = c->anonymous ? STREAM_LIMITED_READ_BYTES : CONN_SCRATCH_BYTES;
+    size_t space =
+        c->anonymous ? STREAM_LIMITED_READ_BYTES : CONN_SCRATCH_BYTES;
     size_t wanted;
     uint8_t *at;
 

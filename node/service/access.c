@@ -170,7 +170,8 @@ void access_audit(const struct session *session, uint32_t argc,
     as_word(name, sizeof name, access_user_name(session));
     for (uint32_t i = 0; i < argc; i++) {
         as_word(word, sizeof word, argv[i]);
-        if (i > 2 && (word[0] == '#' || word[0] == '!')) {
+        if (i > 2 && command_is(argv[1], "SETUSER") &&
+            (word[0] == '#' || word[0] == '!')) {
             strcpy(word + 1, "..."); /* the hash of a password */
         }
         size += (size_t)snprintf(text + size, sizeof text - size, " %s", word);
@@ -192,9 +193,10 @@ static void audit_refusal(const struct session *session, struct bytes user,
     uint64_t second = service_now_ms(s) / 1000;
     char name[64];
     s->stats.n_denied_auth++;
-    a->n_logged = second == a->second ? a->n_logged : 0;
-    a->second = second;
-    if (a->n_logged == ACCESS_REFUSALS_LOGGED_MAX) {
+    if (a->logged_until_s < second) {
+        a->logged_until_s = second;
+    }
+    if (a->logged_until_s - second >= ACCESS_REFUSALS_LOGGED_MAX) {
         a->n_unlogged++;
         return;
     }
@@ -202,7 +204,7 @@ static void audit_refusal(const struct session *session, struct bytes user,
                   "login_refused user=%s address=%s reason=%s skipped=%" PRIu64,
                   as_word(name, sizeof name, user), session->address, reason,
                   a->n_unlogged);
-    a->n_logged++;
+    a->logged_until_s++;
     a->n_unlogged = 0;
 }
 
@@ -265,13 +267,35 @@ static bool needs_current_users(const struct command *c)
            c->code == COMMAND_CODE_CONCORDKV;
 }
 
+static enum rights_result check_rights(struct session *session,
+                                       const struct command *command,
+                                       uint32_t argc, const struct bytes *argv)
+{
+    struct service *s = session->service;
+    struct access_login *login = &session->login;
+    uint64_t n = 0;
+    struct bytes key;
+    enum rights_result result =
+        rights_check(&login->user->rights, command, argc, argv, &key, &n);
+    s->steps_used += n;
+    login->n_steps = login->budget == s->n_budgets ? login->n_steps + n : n;
+    login->budget = s->n_budgets;
+    return result;
+}
+
+bool access_must_wait(const struct session *session)
+{
+    return session->login.n_steps >= ACCESS_SESSION_STEPS &&
+           session->login.budget == session->service->n_budgets &&
+           service_budget_spent(session->service);
+}
+
 bool access_allows(struct session *session, const struct command *command,
                    uint32_t argc, const struct bytes *argv,
                    struct buffer *reply)
 {
     struct service *s = session->service;
     char name[COMMAND_FULL_NAME_MAX];
-    struct bytes key;
     if (session->login.as != ACCESS_USER) {
         return session->login.as == ACCESS_DEFAULT ||
                allows_nobody(session, command, reply);
@@ -282,8 +306,7 @@ bool access_allows(struct session *session, const struct command *command,
                           "rights of users; ask another node");
         return false;
     }
-    switch (rights_check(&session->login.user->rights, command, argc, argv,
-                         &key, &s->steps_used)) {
+    switch (check_rights(session, command, argc, argv)) {
     case RIGHTS_ALLOWED:
         return true;
     case RIGHTS_NO_COMMAND:

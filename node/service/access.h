@@ -21,8 +21,13 @@
 
 enum {
     ACCESS_HASH_SIZE = 64, /* SHA-256 in hex */
-    /* Audit lines per second about refused logins. Further ones are counted. */
-    ACCESS_REFUSALS_LOGGED_MAX = 100
+    /* Audit lines about refused logins at once; then one per second. */
+    ACCESS_REFUSALS_LOGGED_MAX = 100,
+    /* Logins that have ended but are still in the read barrier (request.c). At
+     * this number, further ones wait outside it. */
+    ACCESS_ORPHANS_MAX = 256,
+    /* Steps for key patterns after which a session waits for a new budget. */
+    ACCESS_SESSION_STEPS = 100 * 1000
 };
 
 struct request;
@@ -41,9 +46,8 @@ struct access {
     char default_rules[ACCESS_HASH_SIZE + 16];
     bool has_password;
     struct access_user *users;
-    uint64_t second;     /* of the last refused login */
-    unsigned n_logged;   /* refused logins in it */
-    uint64_t n_unlogged; /* since the last line */
+    uint64_t logged_until_s; /* each line about a refused login adds 1 s */
+    uint64_t n_unlogged;     /* since the last line */
 };
 
 /* Of a session. */
@@ -53,6 +57,7 @@ struct access_login {
     struct access_user *user;
     bool denied;                         /* by the protected mode */
     char certificate[USER_NAME_MAX + 1]; /* a login to try; "": none */
+    uint64_t budget, n_steps; /* of the last check; used in that budget */
 };
 
 void access_init(struct service *s);
@@ -74,6 +79,8 @@ struct bytes access_user_name(const struct session *session);
 bool access_allows(struct session *session, const struct command *command,
                    uint32_t argc, const struct bytes *argv,
                    struct buffer *reply);
+/* Whether the next check must wait for the next loop iteration. */
+bool access_must_wait(const struct session *session);
 
 /* Whether a request is AUTH, or HELLO with AUTH. */
 bool access_is_login(uint32_t argc, const struct bytes *argv);

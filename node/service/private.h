@@ -256,7 +256,8 @@ struct session_list {
 struct request_list {
     struct request *oldest, *newest; /* with a running time limit */
     struct request *orphans; /* left to the read barrier; linked by newer */
-    struct request *free;    /* for new requests; linked by next */
+    unsigned n_orphan_logins;
+    struct request *free; /* for new requests; linked by next */
     uint64_t n, n_free;
     uint64_t n_retry; /* reads in REQUEST_RETRY */
     /* The store contains every write that any node acknowledged before
@@ -368,6 +369,7 @@ struct service {
     bool held;           /* between service_hold and service_release */
     uint64_t retry_ms;   /* UINT64_MAX: not armed */
     uint64_t steps_used; /* since service_timer; see SERVICE_STEP_BUDGET */
+    uint64_t n_budgets;  /* how often it was reset */
 
     struct access access;
     struct session_list sessions;

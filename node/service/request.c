@@ -228,6 +228,11 @@ void request_free(struct request *r)
     request_recycle(r);
 }
 
+static bool is_login(const struct request *r)
+{
+    return (r->command->flags & COMMAND_NO_AUTH) != 0;
+}
+
 void request_release(struct request *r)
 {
     struct service *s = r->service;
@@ -245,11 +250,13 @@ void request_release(struct request *r)
         s->requests.orphans->older = r;
     }
     s->requests.orphans = r;
+    s->requests.n_orphan_logins += is_login(r);
 }
 
 static void orphan_free(struct request *r)
 {
     struct service *s = r->service;
+    s->requests.n_orphan_logins -= is_login(r);
     if (r->older != NULL) {
         r->older->newer = r->newer;
     } else {
@@ -451,7 +458,8 @@ void request_ask(struct request *r)
 {
     struct service *s = r->service;
     r->asked_ms = service_now_ms(s);
-    if (replica_read(s->replica, r->advance_clock, read_confirmed, r) == 0) {
+    if ((s->requests.n_orphan_logins < ACCESS_ORPHANS_MAX || !is_login(r)) &&
+        replica_read(s->replica, r->advance_clock, read_confirmed, r) == 0) {
         r->state = REQUEST_ASKED;
         r->asked = true;
     } else {

@@ -322,6 +322,7 @@ void service_timer(struct service *s)
 {
     uint64_t now = service_now_ms(s);
     s->steps_used = 0;
+    s->n_budgets++;
     request_expire_due(s);
     if (now >= s->operations.due_ms) {
         operations_poll(s, false);

@@ -144,7 +144,7 @@ bool session_ready(const struct session *session)
         more += session->queue->counted; /* waits after EXEC */
     }
     return !session->ending && !session->failed && session->gate == NULL &&
-           session->next_db == session->db &&
+           session->next_db == session->db && !access_must_wait(session) &&
            session->n_requests < o->session_pending_max &&
            session->bytes + buffer_size(&session->output) <
                o->session_bytes_max &&

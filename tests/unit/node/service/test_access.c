@@ -281,6 +281,10 @@ static void test_access_changes_and_refusals_are_reported(void **state)
     assert_string_equal(n->audit, "login_refused user=x?y\\x0a "
                                   "address=127.0.0.9:5 reason=unknown_user "
                                   "skipped=7");
+    say(n->b, "AUTH wrong", WRONGPASS);
+    assert_int_equal(n->n_audit, 2 + ACCESS_REFUSALS_LOGGED_MAX);
+    run(n->a, "ACL DELUSER a #b", ":0\r\n");
+    assert_non_null(strstr(n->audit, "a #b"));
 }
 
 static void test_access_write_of_user_on_lagging_node_is_rejected(void **state)
@@ -296,6 +300,36 @@ static void test_access_write_of_user_on_lagging_node_is_rejected(void **state)
     run(n->a, "SET k v", OK);
     n->replica.behind = false;
     run(n->b, "SET app:1 v", OK);
+}
+
+static void test_access_abandoned_logins_are_bounded(void **state)
+{
+    struct node *n = open_with_user(state);
+    for (unsigned i = 0; i < 2 * ACCESS_ORPHANS_MAX; i++) {
+        submit(n->b, "AUTH any any");
+        hang_up(n->b);
+        connect_client(n, n->b);
+    }
+    assert_int_equal(n->service->requests.n, ACCESS_ORPHANS_MAX);
+    run(n->b, "AUTH app abc", "");
+    pass(n, SERVICE_RETRY_MS);
+    settle(n);
+    expect(n->b, OK);
+}
+
+static void test_access_slow_patterns_wait_for_the_next_budget(void **state)
+{
+    struct node *n = open_with_user(state);
+    char line[1024];
+    (void)snprintf(line, sizeof line, "ACL SETUSER app ~*%0400d", 1);
+    run(n->a, line, OK);
+    (void)snprintf(line, sizeof line, "GET %01000d", 0);
+    for (unsigned i = 0; submit(n->b, line); i++) {
+        assert_in_range(i, 0, 20);
+    }
+    assert_true(session_ready(n->a->session));
+    pass(n, 0);
+    assert_true(session_ready(n->b->session));
 }
 
 int main(void)
@@ -318,6 +352,8 @@ int main(void)
         TEST(test_access_users_and_rules_over_limit_are_rejected),
         TEST(test_access_changes_and_refusals_are_reported),
         TEST(test_access_write_of_user_on_lagging_node_is_rejected),
+        TEST(test_access_abandoned_logins_are_bounded),
+        TEST(test_access_slow_patterns_wait_for_the_next_budget),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
