@@ -115,6 +115,9 @@ static inline bool fake_send(void *ctx, uint64_t to, struct wire_frame *f)
     if (f->body_size > 0) {
         memcpy(block + f->head_size, f->body_at, f->body_size);
     }
+    /* Nothing else waits for a chunk. */
+    assert_int_equal(f->lane == WIRE_LANE_BULK,
+                     f->head[0] == WIRE_SNAPSHOT_CHUNK);
     n->n_sent_of[f->head[0]]++;
     n->sent_to[n->n_sent] = to;
     n->sent[n->n_sent++] = block;
