@@ -181,7 +181,10 @@ void sim_data_loss_cut(struct sim_node *n, uint64_t durable, uint64_t persisted)
 void sim_data_loss_damaged(struct sim_node *n)
 {
     n->at_risk.lost_first = 1;
-    n->at_risk.lost_last = n->persisted_index;
+    /* After a second damage it still lacks what the first one took. */
+    if (!n->lossy || n->at_risk.lost_last < n->persisted_index) {
+        n->at_risk.lost_last = n->persisted_index;
+    }
     n->lossy = true;
 }
 
