@@ -24,71 +24,6 @@ static void closed(uv_handle_t *handle)
     server_handle_closed(s);
 }
 
-/* ---- limits before a login ---- */
-
-static void update_reading(struct conn *c);
-
-static void grant_reads(uv_idle_t *idle)
-{
-    struct server *s = idle->data;
-
-    for (unsigned i = 0; i < CONN_LOGIN_READS; i++) {
-        struct conn *c = TAILQ_FIRST(&s->deferred);
-
-        if (c == NULL) {
-            uv_idle_stop(idle);
-            return;
-        }
-        TAILQ_REMOVE(&s->deferred, c, deferred_entry);
-        c->next_read = CONN_READ_GRANTED;
-        update_reading(c);
-    }
-}
-
-static bool has_sent_too_much(const struct conn *c)
-{
-    return c->stream.may_read != NULL &&
-           c->stream.n_read >= CONN_LOGIN_BYTES_MAX;
-}
-
-/* Clients take turns, so that a flood stops neither heartbeats nor logins. */
-static bool may_read_before_login(struct stream *stream)
-{
-    struct conn *c = stream->tcp.data;
-    struct server *s = c->server;
-
-    if (has_sent_too_much(c)) {
-        return false;
-    }
-    if (c->next_read == CONN_READ_GRANTED ||
-        s->n_login_reads++ < CONN_LOGIN_READS) {
-        c->next_read = CONN_READ_SHARED;
-        return true;
-    }
-    c->next_read = CONN_READ_DEFERRED;
-    TAILQ_INSERT_TAIL(&s->deferred, c, deferred_entry);
-    uv_idle_start(&s->grant, grant_reads);
-    return false;
-}
-
-/* Apply the limits before a login, or those after it. */
-static void set_anonymous(struct conn *c, bool anonymous)
-{
-    if (c->anonymous == anonymous) {
-        return;
-    }
-    c->anonymous = anonymous;
-    c->n_login_requests = 0;
-    c->stream.may_read = anonymous ? may_read_before_login : NULL;
-    c->stream.n_read = 0;
-    c->parser.limits = anonymous ? resp_login_limits : resp_client_limits;
-    if (anonymous) {
-        TAILQ_INSERT_TAIL(&c->server->anonymous, c, anonymous_entry);
-    } else {
-        TAILQ_REMOVE(&c->server->anonymous, c, anonymous_entry);
-    }
-}
-
 void conn_close(struct conn *c)
 {
     struct server *s = c->server;
@@ -98,7 +33,7 @@ void conn_close(struct conn *c)
     }
     c->state = CONN_CLOSED;
     LIST_REMOVE(c, all);
-    set_anonymous(c, false);
+    conn_set_anonymous(c, false);
     if (c->next_read == CONN_READ_DEFERRED) {
         TAILQ_REMOVE(&s->deferred, c, deferred_entry);
     }
@@ -138,7 +73,7 @@ static void linger(struct conn *c)
         conn_close(c);
         return;
     }
-    update_reading(c);
+    conn_update_reading(c);
 }
 
 size_t conn_waiting_bytes(const struct conn *c)
@@ -165,7 +100,7 @@ static void written(uv_write_t *req, int status)
     }
     c->progress_ms = uv_now(c->server->loop);
     conn_flush(c);
-    update_reading(c);
+    conn_update_reading(c);
 }
 
 /* The socket buffer is full, or this iteration of the loop has written enough:
@@ -194,7 +129,7 @@ static void write_later(struct conn *c, struct buffer *out)
         conn_close(c);
         return;
     }
-    update_reading(c);
+    conn_update_reading(c);
 }
 
 static unsigned io_size(size_t size)
@@ -309,7 +244,7 @@ void conn_pause(struct conn *c)
         LIST_INSERT_HEAD(&c->server->paused, c, paused_entry);
         c->server->stats.n_paused++;
     }
-    update_reading(c);
+    conn_update_reading(c);
 }
 
 /* Submit the complete requests at the start of data to the session, until a
@@ -356,7 +291,7 @@ static size_t submit_requests(struct conn *c, const uint8_t *data, size_t size)
             conn_pause(c);
         }
         done += used;
-        set_anonymous(c, !session_is_authenticated(c->session));
+        conn_set_anonymous(c, !session_is_authenticated(c->session));
         if (session_finished(c->session)) {
             c->state = CONN_FINISHING;
             return size;
@@ -517,19 +452,19 @@ static void read_done(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
     }
     if (n == UV_EOF && c->state < CONN_LINGER) {
         c->eof = true;
-        update_reading(c);
+        conn_update_reading(c);
         if (!c->paused) {
             half_closed(c);
         }
         return;
     }
     if (n == UV_ENOBUFS &&
-        (c->next_read == CONN_READ_DEFERRED || has_sent_too_much(c))) {
-        if (c->state == CONN_OPEN && has_sent_too_much(c)) {
+        (c->next_read == CONN_READ_DEFERRED || conn_has_sent_too_much(c))) {
+        if (c->state == CONN_OPEN && conn_has_sent_too_much(c)) {
             fail(c, "NOAUTH too many bytes without a login");
             count_in(c);
         }
-        update_reading(c);
+        conn_update_reading(c);
         return;
     }
     if (n < 0) {
@@ -548,7 +483,7 @@ static void read_done(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
         buffer_commit(&c->in, (size_t)n);
         take_from_in(c);
     }
-    update_reading(c);
+    conn_update_reading(c);
 }
 
 /* Whether to read requests that cannot be executed yet. A client that sends a
@@ -564,12 +499,11 @@ static bool may_read_ahead(const struct conn *c)
             uv_now(s->loop) - c->progress_ms >= CONN_SWEEP_MS);
 }
 
-/* Start or stop reading from the socket, as the state of c requires. */
-static void update_reading(struct conn *c)
+void conn_update_reading(struct conn *c)
 {
     bool reading = c->state != CONN_CLOSED && !c->eof &&
                    c->next_read != CONN_READ_DEFERRED &&
-                   (c->state == CONN_OPEN || !has_sent_too_much(c)) &&
+                   (c->state == CONN_OPEN || !conn_has_sent_too_much(c)) &&
                    (!c->paused || c->state != CONN_OPEN || may_read_ahead(c));
 
     if (reading == c->reading || c->state == CONN_CLOSED) {
@@ -591,7 +525,7 @@ void conn_resume(struct conn *c)
     c->paused = false;
     LIST_REMOVE(c, paused_entry);
     c->server->stats.n_paused--;
-    set_anonymous(c, !session_is_authenticated(c->session));
+    conn_set_anonymous(c, !session_is_authenticated(c->session));
     if (buffer_size(&c->in) > 0) {
         c->server->resumed = true;
         take_from_in(c);
@@ -599,7 +533,7 @@ void conn_resume(struct conn *c)
     if (c->eof && !c->paused && c->state == CONN_OPEN) {
         half_closed(c);
     }
-    update_reading(c);
+    conn_update_reading(c);
 }
 
 /* ---- opening and closing ---- */
@@ -617,25 +551,9 @@ static void refuse(struct conn *c)
         return;
     }
     c->refused = true;
-    c->stream.may_read = may_read_before_login;
+    c->stream.may_read = conn_may_read_before_login;
     c->server->n_refused_here++;
     linger(c);
-}
-
-/* At the limit of clients, close the oldest one that has not logged in, so that
- * unknown clients cannot keep known ones out. */
-static void close_anonymous(struct server *s)
-{
-    struct conn *c;
-
-    while (s->stats.n_clients >= s->options.max_clients &&
-           (c = TAILQ_FIRST(&s->anonymous)) != NULL) {
-        set_anonymous(c, false);
-        if (!session_is_authenticated(c->session)) {
-            s->stats.n_refused++;
-            conn_close(c);
-        }
-    }
 }
 
 void conn_accept(struct server *s, SSL *ssl)
@@ -661,7 +579,7 @@ void conn_accept(struct server *s, SSL *ssl)
         return;
     }
     listen_tune(&c->stream.tcp, 60, 0);
-    close_anonymous(s);
+    conn_close_anonymous(s);
     if (s->stats.n_clients >= s->options.max_clients) {
         refuse(c);
         return;
@@ -678,8 +596,8 @@ void conn_accept(struct server *s, SSL *ssl)
     if (ssl != NULL && tls_client_name(ssl, user)) {
         session_login_certificate(c->session, user);
     }
-    set_anonymous(c, !session_is_authenticated(c->session));
-    update_reading(c);
+    conn_set_anonymous(c, !session_is_authenticated(c->session));
+    conn_update_reading(c);
 }
 
 void conn_evict(struct conn *c)
@@ -709,7 +627,7 @@ void conn_check_time(struct conn *c, uint64_t now_ms)
         conn_evict(c);
         return;
     }
-    update_reading(c);
+    conn_update_reading(c);
     if (c->eof && !c->paused && c->chunk == NULL &&
         now_ms - c->read_ms > o->stall_timeout_ms) {
         conn_close(c); /* Only a write would detect a lost client. */

@@ -1,4 +1,4 @@
-/* A client connection; internal to server.c and conn.c.
+/* A client connection; internal to server.c and conn*.c.
  *
  *   OPEN       reads requests and writes replies
  *   FINISHING  the session accepts no more requests (QUIT, protocol error, or
@@ -101,7 +101,21 @@ void conn_close(struct conn *c);
 size_t conn_waiting_bytes(const struct conn *c);
 /* Close a client that accepts replies too slowly, and log it. */
 void conn_evict(struct conn *c);
+/* Start or stop reading from the socket, as the state of c requires. */
+void conn_update_reading(struct conn *c);
 
+/* ---- conn_anonymous.c ---- */
+/* Apply the limits before a login, or those after it. */
+void conn_set_anonymous(struct conn *c, bool anonymous);
+/* For stream.may_read. */
+bool conn_may_read_before_login(struct stream *stream);
+/* Whether it has reached CONN_LOGIN_BYTES_MAX. */
+bool conn_has_sent_too_much(const struct conn *c);
+/* At the limit of clients, close the oldest one that has not logged in, so that
+ * unknown clients cannot keep known ones out. */
+void conn_close_anonymous(struct server *s);
+
+/* ---- server.c ---- */
 void server_handle_closed(struct server *s);
 
 #endif

@@ -1,0 +1,76 @@
+/* Limits what clients can take before their login. */
+#include "node/net/conn.h"
+
+static void grant_reads(uv_idle_t *idle)
+{
+    struct server *s = idle->data;
+
+    for (unsigned i = 0; i < CONN_LOGIN_READS; i++) {
+        struct conn *c = TAILQ_FIRST(&s->deferred);
+
+        if (c == NULL) {
+            uv_idle_stop(idle);
+            return;
+        }
+        TAILQ_REMOVE(&s->deferred, c, deferred_entry);
+        c->next_read = CONN_READ_GRANTED;
+        conn_update_reading(c);
+    }
+}
+
+bool conn_has_sent_too_much(const struct conn *c)
+{
+    return c->stream.may_read != NULL &&
+           c->stream.n_read >= CONN_LOGIN_BYTES_MAX;
+}
+
+/* Clients take turns, so that a flood stops neither heartbeats nor logins. */
+bool conn_may_read_before_login(struct stream *stream)
+{
+    struct conn *c = stream->tcp.data;
+    struct server *s = c->server;
+
+    if (conn_has_sent_too_much(c)) {
+        return false;
+    }
+    if (c->next_read == CONN_READ_GRANTED ||
+        s->n_login_reads++ < CONN_LOGIN_READS) {
+        c->next_read = CONN_READ_SHARED;
+        return true;
+    }
+    c->next_read = CONN_READ_DEFERRED;
+    TAILQ_INSERT_TAIL(&s->deferred, c, deferred_entry);
+    uv_idle_start(&s->grant, grant_reads);
+    return false;
+}
+
+void conn_set_anonymous(struct conn *c, bool anonymous)
+{
+    if (c->anonymous == anonymous) {
+        return;
+    }
+    c->anonymous = anonymous;
+    c->n_login_requests = 0;
+    c->stream.may_read = anonymous ? conn_may_read_before_login : NULL;
+    c->stream.n_read = 0;
+    c->parser.limits = anonymous ? resp_login_limits : resp_client_limits;
+    if (anonymous) {
+        TAILQ_INSERT_TAIL(&c->server->anonymous, c, anonymous_entry);
+    } else {
+        TAILQ_REMOVE(&c->server->anonymous, c, anonymous_entry);
+    }
+}
+
+void conn_close_anonymous(struct server *s)
+{
+    struct conn *c;
+
+    while (s->stats.n_clients >= s->options.max_clients &&
+           (c = TAILQ_FIRST(&s->anonymous)) != NULL) {
+        conn_set_anonymous(c, false);
+        if (!session_is_authenticated(c->session)) {
+            s->stats.n_refused++;
+            conn_close(c);
+        }
+    }
+}
