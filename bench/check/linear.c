@@ -729,7 +729,9 @@ enum linear_result linear_check_ttls(const struct linear_op *ops, size_t n,
     };
     enum linear_result result = LINEAR_NO;
 
-    memcpy(h.ops, ops, n * sizeof *ops);
+    if (n > 0) {
+        memcpy(h.ops, ops, n * sizeof *ops);
+    }
     linear_values_init(&h.values, h.ops, n, initial);
     if (!h.values.impossible) {
         result = check_in_steps(&h);

@@ -187,7 +187,9 @@ static void receive_question(struct service *s, const struct wire_message *m)
     if (m->as.member.text.size > ADDRESS_TEXT_MAX) {
         return;
     }
-    memcpy(address, m->as.member.text.data, m->as.member.text.size);
+    if (m->as.member.text.size > 0) {
+        memcpy(address, m->as.member.text.data, m->as.member.text.size);
+    }
     change.operation = (enum member_operation)m->as.member.operation;
     change.id = m->as.member.node_id;
     change.address = address;
