@@ -520,8 +520,10 @@ static void put_keyspace(struct report *r, const struct info_facts *f)
         n_keys += f->keyspace[i].n_keys;
     }
     report_number(r, "keys", n_keys, "keys", "Keys in all databases.");
-    report_printf(r, "state_hash:%016" PRIx64 "%016" PRIx64 "\r\n",
-                  f->state_hash.high, f->state_hash.low);
+    if (!f->loading) {
+        report_printf(r, "state_hash:%016" PRIx64 "%016" PRIx64 "\r\n",
+                      f->state_hash.high, f->state_hash.low);
+    }
     put_number(r, "state_index", f->status->applied_index);
     for (unsigned i = 0; i < STORE_DATABASES; i++) {
         const struct store_keyspace *k = &f->keyspace[i];

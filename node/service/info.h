@@ -71,6 +71,7 @@ struct info_facts {
     struct store_keyspace keyspace[STORE_DATABASES];
     uint64_t store_bytes;
     struct checksum128 state_hash;
+    bool loading; /* a snapshot: state_hash is not that of the applied index */
 };
 
 /* Write the reply. argv is INFO [section ...]. No section or "default" selects

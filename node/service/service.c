@@ -418,6 +418,7 @@ static void describe(struct service *s, const struct info_process *process,
                                &facts.keyspace[i]);
         }
         facts.state_hash = store_hash(store);
+        facts.loading = replica_is_loading(s->replica);
         facts.store_bytes = store_memory(store);
     }
     if (argv != NULL) {

@@ -177,7 +177,8 @@ static bool may_be_stale(const struct request *r)
 void session_start_read(struct request *r)
 {
     struct service *s = r->service;
-    if (may_be_stale(r)) {
+    /* A stale read would wait for a snapshot without a time limit. */
+    if (may_be_stale(r) && !replica_is_loading(s->replica)) {
         r->state = REQUEST_READY;
         /* A key that has expired only by this clock needs the barrier. */
         r->clock_ms = s->requests.fresh_clock_ms;
@@ -352,12 +353,15 @@ static bool makes_output(const struct request *r)
                : r->kind != REQUEST_WRITE && r->state == REQUEST_WAITING;
 }
 
-/* PING and INFO do not wait while a snapshot is loaded: health checks would end
- * the node. */
+/* PING, INFO and logins do not wait while a snapshot is loaded: health checks
+ * would end the node. */
 static bool passes_snapshot(const struct request *r)
 {
     const struct replica *replica = r->service->replica;
-    return r->kind == REQUEST_LOCAL && replica != NULL &&
+    bool is_login =
+        r->kind == REQUEST_LATER && (r->command->code == COMMAND_CODE_AUTH ||
+                                     r->command->code == COMMAND_CODE_HELLO);
+    return (r->kind == REQUEST_LOCAL || is_login) && replica != NULL &&
            replica_is_loading(replica) &&
            buffer_size(&r->session->output) < SESSION_OUTPUT_BYTES;
 }

@@ -133,14 +133,12 @@ struct store *replica_store(struct replica *r)
 
 bool replica_is_loading(const struct replica *r)
 {
-    (void)r;
-    return false;
+    return r->loading;
 }
 
 bool replica_is_applying(const struct replica *r)
 {
-    (void)r;
-    return false;
+    return r->loading;
 }
 
 void replica_status(struct replica *r, struct replica_status *out)

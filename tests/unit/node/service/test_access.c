@@ -332,6 +332,16 @@ static void test_access_slow_patterns_wait_for_the_next_budget(void **state)
     assert_true(session_ready(n->b->session));
 }
 
+static void test_access_login_while_loading_succeeds(void **state)
+{
+    struct node *n = open_secured(state, 2);
+    n->replica.loading = true;
+    say(n->b, "AUTH secret", OK);
+    say(n->b, "PING", PONG);
+    submit(n->b, "HELLO 3 AUTH default secret");
+    expect_prefix(n->b, "%7\r\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -354,6 +364,7 @@ int main(void)
         TEST(test_access_write_of_user_on_lagging_node_is_rejected),
         TEST(test_access_abandoned_logins_are_bounded),
         TEST(test_access_slow_patterns_wait_for_the_next_budget),
+        TEST(test_access_login_while_loading_succeeds),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

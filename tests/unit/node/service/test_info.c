@@ -305,6 +305,15 @@ static void test_info_percentiles_of_waits_and_compactions(void **state)
     assert_false(has_field("latency_percentiles_usec_loop"));
 }
 
+static void test_info_hash_while_loading_is_left_out(void **state)
+{
+    (void)state;
+    facts.loading = true;
+    info("keyspace");
+    assert_true(has_field("keys"));
+    assert_false(has_field("state_hash"));
+}
+
 #define TEST(name) cmocka_unit_test_setup(test_info_##name, setup)
 
 int main(void)
@@ -318,6 +327,7 @@ int main(void)
         TEST(several_sections_come_in_their_order),
         TEST(calls_are_shown_when_asked_for),
         TEST(percentiles_of_waits_and_compactions),
+        TEST(hash_while_loading_is_left_out),
     };
     return cmocka_run_group_tests_name("info", tests, NULL, NULL);
 }

@@ -241,6 +241,18 @@ static void test_readonly_ends_with_reset(void **state)
     say(n->a, "GET k", "");
 }
 
+static void test_readonly_read_while_loading_times_out(void **state)
+{
+    struct node *n = open_bounded(state);
+    follow(n);
+    say(n->a, "READONLY", OK);
+    run(n->a, "GET k", "$1\r\nv\r\n");
+    n->replica.loading = true;
+    say(n->a, "GET k", "");
+    pass(n, 5000);
+    expect_prefix(n->a, "-STALE");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -259,6 +271,7 @@ int main(void)
         TEST(test_readonly_never_confirmed_claims_no_age),
         TEST(test_readonly_expired_key_asks_the_leader),
         TEST(test_readonly_ends_with_reset),
+        TEST(test_readonly_read_while_loading_times_out),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
