@@ -98,6 +98,11 @@ void replica_share_memory_max(struct replica *r)
     r->proposals.voters_memory_max = lowest;
 }
 
+void replica_use_own_memory_max(struct replica *r)
+{
+    r->proposals.voters_memory_max = 0;
+}
+
 /* Deleted keys have their own limit: no command could free them. */
 static bool exceeds_memory(const struct replica *r, uint64_t more)
 {

@@ -233,6 +233,8 @@ bool replica_is_over_memory(const struct replica *r);
 /* Send memory_max to the peers, and take over a lower one of a connected voter.
  * Call it regularly. */
 void replica_share_memory_max(struct replica *r);
+/* Call this instead while a peer runs version 0.1: no node sends updates. */
+void replica_use_own_memory_max(struct replica *r);
 /* Whether this node knows of committed entries, and has not applied them within
  * LAG_MS_MAX. Unlike status.lagging, a silent leader does not cause it. */
 bool replica_is_behind(const struct replica *r);

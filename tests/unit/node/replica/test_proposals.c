@@ -140,6 +140,27 @@ static void test_proposals_that_may_reach_memory_max_go_one_by_one(void **state)
     harness_close(&s);
 }
 
+static void test_proposals_limit_of_a_voter_ends_with_sharing(void **state)
+{
+    struct wire_message m = harness_message(WIRE_MEMORY_MAX);
+    (void)state;
+    harness_open(&s, 1, 3);
+    harness_lead(&s);
+    s.r->options.memory_max = 1000;
+    m.as.memory_max = UINT64_MAX;
+    harness_receive(&s, 2, &m);
+    m.as.memory_max = 1;
+    harness_receive(&s, 9, &m); /* not a member */
+    replica_share_memory_max(s.r);
+    assert_int_equal(harness_status(&s).memory_max, 1000);
+    harness_receive(&s, 3, &m);
+    replica_share_memory_max(s.r);
+    assert_int_equal(harness_status(&s).memory_max, 1);
+    replica_use_own_memory_max(s.r);
+    assert_int_equal(harness_status(&s).memory_max, 1000);
+    harness_close(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -150,6 +171,7 @@ int main(void)
         cmocka_unit_test(test_proposals_above_memory_max_may_only_delete),
         cmocka_unit_test(
             test_proposals_that_may_reach_memory_max_go_one_by_one),
+        cmocka_unit_test(test_proposals_limit_of_a_voter_ends_with_sharing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
