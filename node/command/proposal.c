@@ -180,7 +180,27 @@ static uint64_t bytes_before(struct bytes offset, int64_t per_byte)
                : 0;
 }
 
-static uint64_t command_growth(uint16_t code, const struct bytes *argv)
+/* The highest offset that is written. "#n" counts fields of at most 8 bytes. */
+static uint64_t bitfield_growth(uint32_t argc, const struct bytes *argv)
+{
+    uint64_t max = 0;
+    for (uint32_t i = 2; i + 2 < argc; i++) {
+        struct bytes at = argv[i + 2];
+        if (command_is(argv[i], "SET") || command_is(argv[i], "INCRBY")) {
+            uint64_t n = bytes_before(at, 8);
+            if (at.size > 0 && at.data[0] == '#') {
+                n = 64 * bytes_before((struct bytes){at.data + 1, at.size - 1},
+                                      8) +
+                    64;
+            }
+            max = n > max ? n : max;
+        }
+    }
+    return max < STORE_VALUE_MAX ? max : STORE_VALUE_MAX;
+}
+
+static uint64_t command_growth(uint16_t code, uint32_t argc,
+                               const struct bytes *argv)
 {
     switch (code) {
     case COMMAND_CODE_SETRANGE:
@@ -192,6 +212,7 @@ static uint64_t command_growth(uint16_t code, const struct bytes *argv)
                    ? argv[3].size * LZF_RATIO_MAX
                    : STORE_VALUE_MAX;
     case COMMAND_CODE_BITFIELD:
+        return bitfield_growth(argc, argv);
     case COMMAND_CODE_BITOP:
     case COMMAND_CODE_COPY:
         return STORE_VALUE_MAX;
@@ -207,7 +228,7 @@ uint64_t proposal_growth(const struct proposal *p)
     uint64_t sum = 0;
 
     if (p->kind != PROPOSAL_TRANSACTION) {
-        return command_growth(p->code, p->argv);
+        return command_growth(p->code, p->argc, p->argv);
     }
     r = byte_reader(t->commands.data, t->commands.size);
     for (uint32_t i = 0; i < t->n_commands; i++) {
@@ -215,7 +236,7 @@ uint64_t proposal_growth(const struct proposal *p)
         uint32_t argc;
         if (command_decode(&r, &c, &argc) == 0 &&
             command_decode_args(&r, c, argc, p->argv)) {
-            sum += command_growth(c->code, p->argv);
+            sum += command_growth(c->code, argc, p->argv);
         }
     }
     return sum < COMMAND_PROCESSED_MAX ? sum : COMMAND_PROCESSED_MAX;

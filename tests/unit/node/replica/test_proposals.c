@@ -161,6 +161,29 @@ static void test_proposals_limit_of_a_voter_ends_with_sharing(void **state)
     harness_close(&s);
 }
 
+static void test_proposals_bitfield_grows_by_its_offset(void **state)
+{
+    static const struct {
+        const char *verb, *offset;
+        uint64_t growth;
+    } cases[] = {{"incrby", "0", 0},
+                 {"SET", "8000", 1000},
+                 {"incrby", "#1000", 8064},
+                 {"SET", "#60000000", STORE_VALUE_MAX},
+                 {"SET", "", 0}};
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct bytes argv[] = {bytes_of("BITFIELD"),      bytes_of("k"),
+                               bytes_of(cases[i].verb),   bytes_of("u1"),
+                               bytes_of(cases[i].offset), bytes_of("1")};
+        struct proposal p = {.kind = PROPOSAL_COMMAND,
+                             .code = COMMAND_CODE_BITFIELD,
+                             .argc = 6,
+                             .argv = argv};
+        assert_int_equal(proposal_growth(&p), cases[i].growth);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -172,6 +195,7 @@ int main(void)
         cmocka_unit_test(
             test_proposals_that_may_reach_memory_max_go_one_by_one),
         cmocka_unit_test(test_proposals_limit_of_a_voter_ends_with_sharing),
+        cmocka_unit_test(test_proposals_bitfield_grows_by_its_offset),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
