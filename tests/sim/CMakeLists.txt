@@ -49,4 +49,5 @@ endif()
 set(SIM_RUNS ${sim_runs} CACHE STRING "Seeds that the test sim/random runs")
 add_test(NAME sim/random
          COMMAND sim_run --runs ${SIM_RUNS} --from-seed 1 ${sim_cover})
-set_tests_properties(sim/random PROPERTIES LABELS sim TIMEOUT 900)
+# COST: the longest test starts first.
+set_tests_properties(sim/random PROPERTIES LABELS sim TIMEOUT 900 COST 900)
