@@ -291,9 +291,13 @@ int file_sync_dir(const char *path)
     int fd = open_fd(path, O_RDONLY | O_DIRECTORY);
     int rv = 0;
 
+    /* The caller cannot undo its rename. Without a free descriptor, sync the
+     * file system by that of the pin. */
     if (fd < 0 && last_error() == ERR_FILES) {
-        sync(); /* slower, but the caller cannot undo its rename */
-        return 0;
+        if (sscanf(path, FILE_PIN_PREFIX "%d/", &fd) != 1) {
+            return ERR_IO; /* not ERR_FILES, after which callers retry */
+        }
+        return syncfs(fd) == 0 ? 0 : last_error();
     }
     if (fd < 0) {
         return last_error();
@@ -307,7 +311,7 @@ int file_sync_dir(const char *path)
 
 int file_pin_dir(const char *dir, struct file **pin, char out[FILE_PATH_MAX])
 {
-    int fd = open_fd(dir, O_PATH | O_DIRECTORY);
+    int fd = open_fd(dir, O_RDONLY | O_DIRECTORY);
     struct stat st;
 
     if (fd < 0) {

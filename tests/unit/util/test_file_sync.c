@@ -1,7 +1,7 @@
 /* A failed sync is reported and never retried: the kernel then considers the
  * pages clean, so a second fdatasync would succeed without writing them.
  *
- * This program replaces fdatasync of the C library. */
+ * This program replaces fdatasync and syncfs of the C library. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include <errno.h>
+#include <sys/resource.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -29,6 +30,11 @@ int fdatasync(int fd)
         return -1;
     }
     return (int)syscall(SYS_fdatasync, fd);
+}
+
+int syncfs(int fd)
+{
+    return fdatasync(fd);
 }
 
 static void test_file_sync_failure_is_reported_and_not_retried(void **state)
@@ -55,10 +61,39 @@ static void test_file_sync_failure_is_reported_and_not_retried(void **state)
     temp_dir_remove(&dir);
 }
 
+static void
+test_file_sync_dir_failure_without_descriptors_is_reported(void **state)
+{
+    char pinned[FILE_PATH_MAX];
+    struct rlimit before, none;
+    struct temp_dir dir;
+    struct file *pin;
+    int failed, synced, unpinned;
+    (void)state;
+
+    temp_dir_make(&dir);
+    assert_int_equal(file_pin_dir(temp_dir_path(&dir, "."), &pin, pinned), 0);
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &before), 0);
+    none = (struct rlimit){3, before.rlim_max};
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &none), 0);
+    fail_with = EIO;
+    failed = file_sync_dir(pinned);
+    synced = file_sync_dir(pinned);
+    unpinned = file_sync_dir(temp_dir_path(&dir, "."));
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
+    assert_int_equal(failed, ERR_IO);
+    assert_int_equal(synced, 0);
+    assert_int_equal(unpinned, ERR_IO);
+    file_close(pin);
+    temp_dir_remove(&dir);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_file_sync_failure_is_reported_and_not_retried),
+        cmocka_unit_test(
+            test_file_sync_dir_failure_without_descriptors_is_reported),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
