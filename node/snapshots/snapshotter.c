@@ -147,6 +147,9 @@ static void done(void *arg);
 static bool must_pause(const struct snapshotter *t)
 {
     const struct snapshots *s = t->owner;
+    if (s->fetch != NULL) {
+        return false; /* its installation waits for this snapshot */
+    }
     if (t->finishing) {
         return t->meta.from == 0 && !t->requested && compaction_must_wait(s);
     }

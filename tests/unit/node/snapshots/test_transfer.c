@@ -87,6 +87,20 @@ static void assert_installed(void)
     assert_int_equal(raftlog_first_index(b.log), b.installed_index + 1);
 }
 
+static void test_transfer_during_a_throttled_snapshot_succeeds(void **state)
+{
+    (void)state;
+    setup();
+    set_keys(&b, N_KEYS / 2);
+    b.options.compact_rate_bytes = 1024;
+    assert_int_equal(snapshots_take(b.s), 0);
+    fake_settle(&b);
+    assert_true(fake_status(&b).taking);
+    exchange();
+    assert_installed();
+    teardown();
+}
+
 static void test_transfer_installs_the_snapshot(void **state)
 {
     struct raftlog_stats log;
@@ -501,6 +515,7 @@ test_transfer_of_a_delta_that_lacks_a_key_ends_with_a_base(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_transfer_during_a_throttled_snapshot_succeeds),
         cmocka_unit_test(test_transfer_installs_the_snapshot),
         cmocka_unit_test(test_transfer_with_lost_chunks_succeeds),
         cmocka_unit_test(test_transfer_while_the_sender_takes_deltas_succeeds),
