@@ -5,6 +5,7 @@
 set -eu
 here=$(cd "$(dirname -- "$0")" && pwd)
 . "$here/faults.sh"
+[ -z "${BENCH_DIR:-}" ] || BENCH_DIR=$(realpath -- "$BENCH_DIR")
 cd "$here/../.."
 export COMPOSE_PROJECT_NAME=concordkv-bench
 export CONCORDKV_PORT_1=17201 CONCORDKV_PORT_2=17202 CONCORDKV_PORT_3=17203
