@@ -442,6 +442,18 @@ static void half_closed(struct conn *c)
     output_added(c);
 }
 
+/* A client writes each TLS record separately. If it uses Nagle's algorithm, the
+ * rest of its request would wait 40 ms for a delayed acknowledgement. */
+static void acknowledge_now(struct conn *c)
+{
+    uv_os_fd_t fd;
+    int on = 1;
+
+    if (uv_fileno((const uv_handle_t *)&c->stream.tcp, &fd) == 0) {
+        setsockopt(fd, IPPROTO_TCP, TCP_QUICKACK, &on, sizeof on);
+    }
+}
+
 static void read_done(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 {
     struct conn *c = stream->data;
@@ -482,6 +494,9 @@ static void read_done(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
     } else {
         buffer_commit(&c->in, (size_t)n);
         take_from_in(c);
+    }
+    if (c->stream.ssl != NULL && buffer_size(&c->in) > 0) {
+        acknowledge_now(c);
     }
     conn_update_reading(c);
 }
