@@ -197,12 +197,9 @@ uint64_t leader_loss_deadline_ms(const struct replica *r)
 
 /* ---- reports ---- */
 
-static void report_loss(struct replica *r, bool silent)
+static void send_report(struct replica *r)
 {
     struct wire_message m;
-    r->loss.term = raft_current_term(&r->raft);
-    r->loss.leader = replica_leader(r);
-    r->loss.silent = silent;
     memset(&m, 0, sizeof m);
     m.type = WIRE_LEADER_LOST;
     m.as.leader_lost.term = r->loss.term;
@@ -216,6 +213,14 @@ static void report_loss(struct replica *r, bool silent)
             outbound_send_message(r, r->peers[i].id, &m);
         }
     }
+}
+
+static void report_loss(struct replica *r, bool silent)
+{
+    r->loss.term = raft_current_term(&r->raft);
+    r->loss.leader = replica_leader(r);
+    r->loss.silent = silent;
+    send_report(r);
     consider_campaign(r);
 }
 
@@ -236,6 +241,10 @@ void leader_loss_timer(struct replica *r)
 
 void leader_loss_peer_lost(struct replica *r, uint64_t id)
 {
+    struct replica_peer *peer = replica_find_peer(r, id);
+    if (peer != NULL) {
+        peer->loss.term = 0; /* a withdrawal of its report could be lost */
+    }
     if (raft_state(&r->raft) == RAFT_FOLLOWER && replica_leader(r) == id &&
         id != 0) {
         report_loss(r, false);
@@ -249,6 +258,7 @@ void leader_loss_peer_found(struct replica *r, uint64_t id)
         r->loss.term = 0;
         r->loss.leader = 0;
         r->loss.campaigning = false;
+        send_report(r);
     }
 }
 

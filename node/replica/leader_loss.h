@@ -6,7 +6,9 @@
  * timeout. It reports that, with the end of its log, to the other nodes. The
  * loss is confirmed when a majority of voters has reported the same leader and
  * term. The voter with the longest log (at equal logs, the lowest id) then
- * campaigns at once, or when its whole log is persisted.
+ * campaigns at once, or when its whole log is persisted. A follower that is
+ * connected again withdraws its report, by one of leader 0: at the next loss,
+ * the old end of its log would make a second voter campaign.
  *
  * Connection closed: it steps the TimeoutNow that the leader can no longer
  * send. It may fail, or lose because a report was outdated. Therefore, for one

@@ -127,6 +127,30 @@ static void test_leader_loss_old_report_is_ignored(void **state)
     harness_close(&s);
 }
 
+static void test_leader_loss_reconnected_leader_is_reported(void **state)
+{
+    (void)state;
+    harness_follow(&s, 3);
+    replica_peer(s.r, 2, false);
+    replica_peer(s.r, 2, true);
+    assert_int_equal(
+        harness_last(&s, 3, WIRE_LEADER_LOST)->as.leader_lost.leader_id, 0);
+    harness_close(&s);
+}
+
+static void test_leader_loss_report_of_old_connection_is_ignored(void **state)
+{
+    (void)state;
+    harness_follow(&s, 3);
+    harness_leader_lost(&s, 3, 3);
+    replica_peer(s.r, 3, false);
+    replica_peer(s.r, 3, true);
+    replica_peer(s.r, 2, false);
+    harness_advance(&s, 20);
+    assert_int_equal(raft_state(&s.r->raft), RAFT_FOLLOWER);
+    harness_close(&s);
+}
+
 /* libraft ignores a TimeoutNow until then. */
 static void test_leader_loss_persisted_log_starts_election(void **state)
 {
@@ -224,6 +248,8 @@ int main(void)
             test_leader_loss_silence_shorter_log_does_not_campaign),
         cmocka_unit_test(test_leader_loss_silence_that_has_ended_is_ignored),
         cmocka_unit_test(test_leader_loss_silence_during_a_stall_is_ignored),
+        cmocka_unit_test(test_leader_loss_reconnected_leader_is_reported),
+        cmocka_unit_test(test_leader_loss_report_of_old_connection_is_ignored),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
