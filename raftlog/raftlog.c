@@ -14,6 +14,8 @@ enum {
     SEGMENT_BYTES_DEFAULT = 64 * 1024 * 1024,
     SEGMENT_BLOCKS_MIN = 16,
     CACHE_BYTES_DEFAULT = 64 * 1024 * 1024,
+    EVICT_KEEP_BYTES = 1024 * 1024,
+    EVICT_ENTRIES_MAX = 8192,
     BATCH_BYTES_DEFAULT = 1024 * 1024,
     PREPARED_DEFAULT = 1,
     POOLED_DEFAULT = 4,
@@ -341,6 +343,15 @@ int raftlog_reset(struct raftlog *log, uint64_t index, uint64_t term)
 }
 
 /* ---- events ---------------------------------------------------------------*/
+
+void raftlog_evict(struct raftlog *log, uint64_t through)
+{
+    uint64_t last = log->cache.first + EVICT_ENTRIES_MAX - 1;
+    if (last > raftlog_persisted_index(log)) {
+        last = raftlog_persisted_index(log);
+    }
+    cache_evict(&log->cache, EVICT_KEEP_BYTES, through < last ? through : last);
+}
 
 void raftlog_poll(struct raftlog *log)
 {

@@ -189,6 +189,10 @@ int raftlog_clear_data_loss(struct raftlog *log);
  * They cannot be read any more. Segments with only released entries are
  * recycled in the background. */
 void raftlog_release(struct raftlog *log, uint64_t through);
+/* The entries through this index are unlikely to be read again: evict a few
+ * thousand of them while more than 1 MiB is cached. New entries then reuse
+ * their memory, without page faults. */
+void raftlog_evict(struct raftlog *log, uint64_t through);
 
 /* Delete all entries after a snapshot was installed: the next append is at
  * index + 1, after an entry of this term. Durable in order with appends.

@@ -333,7 +333,7 @@ int driver_step(struct replica *r, struct raft_event *event)
         begin_leadership(r);
     }
     if (!d->announced && replica_own_term_committed(r)) {
-        d->announced = outbound_announce_term(r);
+        d->announced = replication_announce_term(r);
     }
     return 0;
 }
@@ -378,7 +378,6 @@ void driver_log_progress(void *replica)
     leader_loss_persisted(r);
     snapshots_log_progress(r->snapshots);
     voting_check(r);
-    proposals_submit(r, false);
     proposals_report_space(r);
 }
 
@@ -422,6 +421,7 @@ uint64_t driver_deadline_ms(const struct replica *r)
     deadline = earlier(deadline, r->driver.tick_ms + REPLICA_TICK_MS);
     deadline = earlier(deadline, install_deadline_ms(r));
     deadline = earlier(deadline, proposals_deadline_ms(r));
+    deadline = earlier(deadline, replication_deadline_ms(r));
     deadline = earlier(deadline, leader_transfer_deadline_ms(r));
     deadline = earlier(deadline, leader_loss_deadline_ms(r));
     return earlier(deadline, read_barrier_deadline_ms(r->barrier));
@@ -465,7 +465,7 @@ static void fire_timeout(struct replica *r, uint64_t now)
     event.type = RAFT_TIMEOUT;
     driver_step(r, &event);
     if (raft_state(&r->raft) == RAFT_LEADER && !r->failed) {
-        outbound_heartbeat(r);
+        replication_heartbeat(r);
     }
 }
 

@@ -108,7 +108,7 @@ static int check_target(struct replica *r, uint64_t id, struct err_info *info)
         return err_set(info, ERR_AGAIN, "node %llu is not connected",
                        (unsigned long long)id);
     }
-    if (lag > r->options.inflight_entries) {
+    if (lag > 2 * r->options.uncommitted_entries_max) {
         return err_set(info, ERR_AGAIN,
                        "node %llu is %llu entries behind; retry when it has "
                        "caught up",

@@ -29,14 +29,15 @@ static void fill_options(struct replica_options *o)
     default_unsigned(&o->election_timeout_ms, 300);
     default_u64(&o->segment_bytes, (uint64_t)64 << 20);
     default_u64(&o->loaded_entries_max, (uint64_t)2 << 20);
-    default_unsigned(&o->inflight_entries, 16384);
+    default_unsigned(&o->inflight_entries, 262144);
     default_u64(&o->uncommitted_entries_max, 8192);
     default_u64(&o->uncommitted_bytes_max, (uint64_t)128 << 20);
     default_u64(&o->batch_bytes, 1 << 20);
     default_unsigned(&o->batch_delay_ms, 1);
     default_unsigned(&o->transaction_step_us, 10000);
     s->segment_bytes = o->segment_bytes;
-    s->inflight_entries = o->inflight_entries;
+    s->inflight_entries =
+        o->inflight_entries < 16384 ? o->inflight_entries : 16384;
     default_u64(&s->snapshot_log_bytes, (uint64_t)256 << 20);
     default_u64(&s->snapshot_entries, 1000000);
     default_u64(&s->snapshot_rate_bytes, (uint64_t)128 << 20);

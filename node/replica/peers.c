@@ -8,7 +8,6 @@ void replica_init_peers(struct replica *r)
 {
     for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
         r->peers[i].replica = r;
-        outbound_init_queue(&r->peers[i].outbound);
     }
 }
 
@@ -73,11 +72,10 @@ static struct replica_peer *free_peer(struct replica *r)
     struct replica_peer *peer = replica_find_peer(r, 0);
     for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX && peer == NULL; i++) {
         struct replica_peer *old = &r->peers[i];
-        if (replica_find_server(r, old->id) == NULL && !old->outbound.reading) {
-            outbound_clear_queue(&old->outbound);
+        if (replica_find_server(r, old->id) == NULL &&
+            !old->replication.reading) {
             memset(old, 0, sizeof *old);
             old->replica = r;
-            outbound_init_queue(&old->outbound);
             peer = old;
         }
     }

@@ -3,7 +3,8 @@
  * confirmed read stays valid when leadership changes. A read in a round fails
  * if term, role or leader differ from those at its start.
  *
- * Leader: flush records the commit index and sends PING to every other voter.
+ * Leader: flush records the commit index and sends PING to the other voters,
+ * to spare ones less often.
  * Others: flush sends READ_INDEX to the leader. The index in its result is
  * passed to `learned`.
  *
@@ -27,6 +28,7 @@
 #include <string.h>
 
 #include "node/replica/read_batch.h"
+#include "node/replica/spare.h"
 #include "util/array.h"
 
 enum {
@@ -56,6 +58,9 @@ struct rounds {
     unsigned n;
     uint64_t started_ms, started_us; /* the last one */
     uint64_t resent_ms;
+    uint64_t confirmed;     /* the last that a majority has answered */
+    uint64_t pinged_all_ms; /* spare voters too */
+    bool spared;            /* the last round has left them out */
     struct ack acks[READ_BARRIER_VOTERS_MAX];
     uint64_t trip_us; /* the shortest round lately */
     unsigned n_trips;
@@ -318,6 +323,7 @@ static void confirm_led(struct read_barrier *b)
     bool any = false;
     while (l->first != NULL && is_majority(b, 0, l->first->sequence)) {
         struct read_batch *batch = read_list_remove(l, &l->first);
+        b->rounds.confirmed = batch->sequence;
         measure_trip(b, batch);
         confirm(b, batch);
         any = true;
@@ -342,17 +348,27 @@ void read_barrier_changed(struct read_barrier *b)
 
 /* ---- the start of a round ---- */
 
-/* Ping a voter, or all (0), that has not answered the last round. */
-static void ping(struct read_barrier *b, uint64_t to)
+/* Ping a voter, or all (0), that has not answered the last round. With `spare`,
+ * leave out those that were not in the last majority. */
+static void ping(struct read_barrier *b, uint64_t to, bool spare)
 {
+    struct rounds *r = &b->rounds;
     uint64_t ids[READ_BARRIER_VOTERS_MAX];
     unsigned n = b->node.voters(b->node.ctx, ids, READ_BARRIER_VOTERS_MAX);
     for (unsigned i = 0; i < n; i++) {
-        if (ids[i] != b->self_id && (to == 0 || to == ids[i]) &&
-            acked(&b->rounds, ids[i]) < b->sequence) {
-            send_barrier(b, ids[i], WIRE_BARRIER_PING, b->rounds.term,
-                         b->sequence);
+        uint64_t answered = acked(r, ids[i]);
+        if (ids[i] == b->self_id || (to != 0 && to != ids[i])) {
+            continue;
         }
+        if (spare && answered < r->confirmed) {
+            r->spared = true;
+        } else if (answered < b->sequence) {
+            send_barrier(b, ids[i], WIRE_BARRIER_PING, r->term, b->sequence);
+        }
+    }
+    if (to == 0 && !spare) {
+        r->spared = false;
+        r->pinged_all_ms = b->io.now_ms(b->io.ctx);
     }
 }
 
@@ -361,7 +377,7 @@ static void ask_again(struct read_barrier *b, uint64_t peer)
 {
     const struct rounds *r = &b->rounds;
     if (r->leading) {
-        ping(b, peer);
+        ping(b, peer, false);
     } else if (peer == 0 || peer == r->leader_id) {
         for (struct read_batch *i = r->list.first; i != NULL; i = i->next) {
             send_read_index(b, r->leader_id, i);
@@ -398,6 +414,7 @@ static void start(struct read_barrier *b, struct read_batch *batch,
     r->leader_id = leader_id;
     r->started_ms = b->io.now_ms(b->io.ctx);
     r->started_us = node_io_now_us(&b->io);
+    r->spared = false;
     r->n++;
     batch->sequence = ++b->sequence;
     batch->started_ms = r->started_ms;
@@ -406,7 +423,7 @@ static void start(struct read_barrier *b, struct read_batch *batch,
     batch->clock_ms = leading ? n->clock_ms(n->ctx) : 0;
     read_list_append(&r->list, batch);
     if (leading) {
-        ping(b, 0);
+        ping(b, 0, r->started_ms < r->pinged_all_ms + SPARE_INTERVAL_MS);
         confirm_led(b); /* the only voter */
     } else {
         send_read_index(b, leader_id, batch);
@@ -449,6 +466,9 @@ static uint64_t resend_ms(const struct read_barrier *b)
     const struct read_batch *first = b->rounds.list.first;
     if (first == NULL) {
         return UINT64_MAX;
+    }
+    if (b->rounds.spared) {
+        return b->rounds.pinged_all_ms + SPARE_DELAY_MS;
     }
     return READ_BARRIER_RESEND_MS + (first->started_ms > b->rounds.resent_ms
                                          ? first->started_ms

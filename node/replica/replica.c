@@ -142,6 +142,9 @@ static void receive_raft(struct replica *r, struct wire_message *m, void *block)
     raft->server_address = peer != NULL ? peer->address : "";
     outbound_set_request(r, raft);
     lag_received(r, raft);
+    if (raft->type == RAFT_APPEND_ENTRIES_RESULT && peer != NULL) {
+        replication_answered(r, peer, &raft->append_entries_result);
+    }
     if (filter_message(r, raft)) {
         if (raft->type == RAFT_INSTALL_SNAPSHOT) {
             receive_snapshot(r, m, block);
@@ -181,6 +184,9 @@ void replica_receive(struct replica *r, uint64_t from, void *block, size_t size)
                       "frame_dropped from=%llu error=\"%s\"",
                       (unsigned long long)from, info.message);
         return;
+    }
+    if (m.type == WIRE_READ_INDEX || m.type == WIRE_FORWARD) {
+        replication_expedite(r, from);
     }
     switch (m.type) {
     case WIRE_APPEND_ENTRIES:
@@ -259,7 +265,8 @@ void replica_peer(struct replica *r, uint64_t id, bool connected)
     if (connected) {
         leader_loss_peer_found(r, id);
     } else {
-        outbound_peer_lost(r, peer);
+        outbound_peer_lost(r, id);
+        replication_reset(peer);
         voting_peer_lost(&peer->log_end);
         leader_loss_peer_lost(r, id);
     }
@@ -301,6 +308,7 @@ void replica_flush(struct replica *r)
     expiry_flush(r);
     proposals_submit(r, false);
     leader_transfer_poll(r);
+    replication_flush(r);
     replica_sync_peers(r);
     driver_report_change(r);
 }
@@ -365,6 +373,7 @@ int replica_match(struct replica *r, uint64_t *commit,
         if (conf->servers[i].id != r->options.id) {
             raft_match_index(&r->raft, conf->servers[i].id, &index);
             match[(*n)++] = index;
+            replication_expedite(r, conf->servers[i].id);
         }
     }
     return 0;

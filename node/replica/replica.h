@@ -48,7 +48,7 @@ struct replica_options {
     /* Entries below a snapshot that libraft is notified of at a start; 0: 2 Mi.
      * A follower that lags more gets the snapshot. */
     uint64_t loaded_entries_max;
-    unsigned inflight_entries;        /* per follower; 0: 16384 */
+    unsigned inflight_entries;        /* per follower; 0: 262144 */
     uint64_t uncommitted_entries_max; /* 0: 8192 */
     uint64_t uncommitted_bytes_max;   /* 0: 128 MiB */
     /* Refuse proposals that add data above this size of the store; 0: no limit

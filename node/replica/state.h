@@ -22,6 +22,7 @@
 #include "node/replica/proposals.h"
 #include "node/replica/read_barrier.h"
 #include "node/replica/replica.h"
+#include "node/replica/replication.h"
 #include "node/replica/voting.h"
 
 _Static_assert(RAFT_VERSION_NUMBER == 2201,
@@ -39,7 +40,7 @@ struct replica_peer {
     uint64_t match_term;
     uint64_t memory_max; /* its limit; 0: unknown */
     struct replica *replica;
-    struct outbound_queue outbound;
+    struct replication replication;
     struct leader_loss_report loss;
     struct voting_log_end log_end;
     struct lag_sample lag_sample;

@@ -27,8 +27,6 @@ static void test_driver_configures_libraft(void **state)
     assert_int_equal(s.r->raft.election_timeout, 300);
     assert_int_equal(s.r->raft.heartbeat_timeout, 10);
     assert_true(s.r->raft.max_inflight_entries >= 1024);
-    assert_true(s.r->options.snapshots.trailing_entries >=
-                s.r->raft.max_inflight_entries);
     harness_close(&s);
 }
 

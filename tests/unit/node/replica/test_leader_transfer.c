@@ -132,13 +132,13 @@ static void test_leader_transfer_to_a_lagging_node_is_rejected(void **state)
     memset(&s, 0, sizeof s);
     harness_open(&s, 1, 3);
     harness_lead(&s);
-    s.r->options.inflight_entries = 2;
     for (int i = 0; i < 4; i++) {
         harness_propose(&s, "k", "v");
     }
     harness_settle(&s);
     harness_ack(&s, 3, replica_term(s.r), raftlog_last_index(s.r->log));
     harness_settle(&s);
+    s.r->options.uncommitted_entries_max = 1;
     assert_int_equal(replica_transfer(s.r, 2, NULL), ERR_AGAIN);
     assert_int_equal(replica_transfer(s.r, 3, NULL), 0);
     assert_refused(3, ERR_BUSY, "a leadership transfer is already in progress");

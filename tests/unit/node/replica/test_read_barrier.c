@@ -2,6 +2,8 @@
  * when the round is repeated. */
 #include "tests/unit/node/replica/read_barrier_fixture.h"
 
+#include "node/replica/spare.h"
+
 static void count(void *ctx, int status, uint64_t clock_ms)
 {
     (void)clock_ms;
@@ -87,7 +89,7 @@ static void test_read_barrier_many_reads_share_one_round(void **state)
     assert_int_equal(n->n_sent, 2);
     pong(n, 2, 5, FIRST_ID);
     flush(n);
-    assert_int_equal(n->n_sent, 4);
+    assert_int_equal(n->n_sent, 3);
     pong(n, 2, 5, FIRST_ID + 1);
     for (unsigned i = 0; i < 6; i++) {
         assert_int_equal(n->status[i], 0);
@@ -106,7 +108,7 @@ static void test_read_barrier_far_rounds_overlap(void **state)
     for (unsigned i = 1; i < 7; i++) {
         ask_now(n, i); /* four start at once, the others share the next */
     }
-    assert_int_equal(n->n_sent, 10);
+    assert_int_equal(n->n_sent, 7); /* node 3 is spare in the last three */
     assert_int_equal(read_barrier_deadline_ms(n->barrier), n->now_ms + 1);
     pong(n, 2, 5, FIRST_ID + 2);
     assert_int_equal(n->status[1], 0);
@@ -406,6 +408,26 @@ static void test_read_barrier_too_many_reads_are_refused(void **state)
     assert_int_equal(n_called, READ_BARRIER_READS_MAX);
 }
 
+static void test_read_barrier_spare_voter_replaces_a_silent_one(void **state)
+{
+    struct node *n = open_leader(state);
+    ask_now(n, 0);
+    pong(n, 2, 5, FIRST_ID);
+    n->n_sent = 0;
+    ask_now(n, 1);
+    assert_int_equal(n->n_sent, 1);
+    sent(n, 0, 2, WIRE_BARRIER_PING);
+    n->now_ms += SPARE_DELAY_MS;
+    assert_int_equal(read_barrier_deadline_ms(n->barrier), n->now_ms);
+    read_barrier_timer(n->barrier);
+    assert_true(read_barrier_deadline_ms(n->barrier) > n->now_ms + 100);
+    pong(n, 3, 5, sent(n, 2, 3, WIRE_BARRIER_PING)->as.barrier.sequence);
+    assert_int_equal(n->status[1], 0);
+    ask_now(n, 2);
+    assert_int_equal(n->n_sent, 4);
+    sent(n, 3, 3, WIRE_BARRIER_PING);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -433,6 +455,7 @@ int main(void)
         TEST(queued_read_wakes_the_loop),
         TEST(close_calls_everything),
         TEST(too_many_reads_are_refused),
+        TEST(spare_voter_replaces_a_silent_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,7 +7,7 @@ static uint64_t start(struct node *n)
 {
     n->n_sent = 0;
     flush(n);
-    assert_int_equal(n->n_sent, n->n_voters - 1);
+    assert_in_range(n->n_sent, n->n_voters / 2, n->n_voters - 1);
     return sent(n, 0, 2, WIRE_BARRIER_PING)->as.barrier.sequence;
 }
 

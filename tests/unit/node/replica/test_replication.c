@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "node/replica/spare.h"
 #include "util/block.h"
 #include "tests/lib/harness.h"
 
@@ -25,7 +26,7 @@ static void lead(uint64_t cache_bytes)
     harness_reopen(&s);
     harness_lead(&s);
     harness_ack(&s, 3, replica_term(s.r), raftlog_last_index(s.r->log));
-    harness_settle(&s);
+    harness_advance(&s, SPARE_DELAY_MS);
     harness_clear_sent(&s);
 }
 
@@ -63,7 +64,7 @@ static unsigned n_entries_to(uint64_t to, uint64_t first, size_t *bytes)
 
 /* A window of entries, encoded again and again for a node that is down, would
  * hold the loop at every heartbeat. */
-static void test_outbound_disconnected_peer_gets_nothing(void **state)
+static void test_replication_disconnected_peer_gets_nothing(void **state)
 {
     uint64_t last;
     (void)state;
@@ -84,7 +85,7 @@ static void test_outbound_disconnected_peer_gets_nothing(void **state)
     harness_close(&s);
 }
 
-static void test_outbound_large_window_takes_several_steps(void **state)
+static void test_replication_large_window_takes_several_steps(void **state)
 {
     uint64_t first;
     size_t bytes;
@@ -94,7 +95,7 @@ static void test_outbound_large_window_takes_several_steps(void **state)
     propose_large(N_VALUES);
     replica_flush(s.r);
     assert_true(n_entries_to(2, first, &bytes) > 0);
-    assert_true(bytes <= OUTBOUND_STEP_BYTES + VALUE_BYTES + 64);
+    assert_true(bytes <= REPLICATION_STEP_BYTES + VALUE_BYTES + 64);
     /* Small ones after them wait for their turn. */
     harness_propose(&s, "a", "1");
     harness_advance(&s, 10);
@@ -116,7 +117,7 @@ static bool refuse_entries_to_2(void *ctx, uint64_t to,
     return true;
 }
 
-static void test_outbound_dropped_message_drops_the_next(void **state)
+static void test_replication_dropped_message_drops_the_next(void **state)
 {
     (void)state;
     lead(0);
@@ -143,7 +144,7 @@ static bool count_shared(void *ctx, uint64_t to, const struct wire_frame *f)
     return true;
 }
 
-static void test_outbound_large_entry_is_not_copied(void **state)
+static void test_replication_large_entry_is_not_copied(void **state)
 {
     (void)state;
     lead(0);
@@ -167,7 +168,7 @@ static void live(uint64_t ms, uint64_t match)
 
 /* libraft repeats them at each heartbeat until there is an answer, which takes
  * longer the more a slow follower gets. */
-static void test_outbound_entries_in_flight_are_sent_once(void **state)
+static void test_replication_entries_in_flight_are_sent_once(void **state)
 {
     uint64_t term, base;
     size_t bytes;
@@ -193,7 +194,7 @@ static void test_outbound_entries_in_flight_are_sent_once(void **state)
     harness_close(&s);
 }
 
-static void test_outbound_votes_overtake_entries(void **state)
+static void test_replication_votes_overtake_entries(void **state)
 {
     (void)state;
     harness_open(&s, 1, 3);
@@ -213,11 +214,11 @@ static uint64_t queued_bytes(void *ctx, uint64_t to, enum wire_lane lane)
     (void)ctx;
     (void)lane;
     return full_after_first && harness_count(&s, to, WIRE_APPEND_ENTRIES) > 0
-               ? OUTBOUND_TRANSPORT_BYTES + 1
+               ? REPLICATION_WINDOW_BYTES
                : 0;
 }
 
-static void test_outbound_queue_waits_for_a_full_transport(void **state)
+static void test_replication_queue_waits_for_a_full_transport(void **state)
 {
     uint64_t first;
     uint64_t match;
@@ -248,7 +249,7 @@ static void test_outbound_queue_waits_for_a_full_transport(void **state)
     harness_close(&s);
 }
 
-static void test_outbound_entries_on_disk_are_sent(void **state)
+static void test_replication_entries_on_disk_are_sent(void **state)
 {
     uint64_t base;
     uint64_t term;
@@ -276,7 +277,7 @@ static void test_outbound_entries_on_disk_are_sent(void **state)
 }
 
 /* A former leader returns: its log differs earlier than its length suggests. */
-static void test_outbound_rejection_replaces_queued_entries(void **state)
+static void test_replication_rejection_replaces_queued_entries(void **state)
 {
     size_t bytes;
     (void)state;
@@ -296,7 +297,7 @@ static void test_outbound_rejection_replaces_queued_entries(void **state)
 }
 
 /* Entries that a later leader has truncated must not be sent. */
-static void test_outbound_read_of_a_truncated_log_is_ignored(void **state)
+static void test_replication_read_of_a_truncated_log_is_ignored(void **state)
 {
     uint64_t base;
     uint64_t term;
@@ -314,7 +315,7 @@ static void test_outbound_read_of_a_truncated_log_is_ignored(void **state)
     harness_clear_sent(&s);
     s.jobs_deferred = true;
     harness_reject(&s, 3, term, base + 20, base);
-    assert_non_null(replica_find_peer(s.r, 3)->outbound.first);
+    assert_true(replica_find_peer(s.r, 3)->replication.reading);
     harness_append(&s, 2, term + 1, base, term, base, "b", term + 1, 3);
     s.jobs_deferred = false;
     harness_settle(&s);
@@ -322,23 +323,151 @@ static void test_outbound_read_of_a_truncated_log_is_ignored(void **state)
         assert_false(s.sent[i].m.type == WIRE_APPEND_ENTRIES &&
                      s.sent[i].m.as.raft.append_entries.n_entries > 0);
     }
-    assert_null(replica_find_peer(s.r, 3)->outbound.first);
+    assert_false(replica_find_peer(s.r, 3)->replication.reading);
+    harness_close(&s);
+}
+
+/* Node 2 commits n entries, `each` at a time, and no time passes. */
+static uint64_t commit_small(unsigned n, unsigned each)
+{
+    for (unsigned i = 1; i <= n; i++) {
+        harness_propose(&s, "k", "v");
+        if (i % each == 0) {
+            harness_settle(&s);
+            harness_ack(&s, 2, replica_term(s.r), raftlog_last_index(s.r->log));
+            replica_timer(s.r); /* applies the rest */
+        }
+    }
+    return raftlog_last_index(s.r->log);
+}
+
+/* Node 3 is spare. Returns the first of three entries that it lacks. */
+static uint64_t delay_three(void)
+{
+    uint64_t last;
+    lead(0);
+    last = commit_small(1, 1);
+    harness_ack(&s, 3, replica_term(s.r), last);
+    harness_clear_sent(&s);
+    commit_small(3, 1);
+    assert_int_equal(harness_count(&s, 2, WIRE_APPEND_ENTRIES), 3);
+    assert_int_equal(harness_count(&s, 3, WIRE_APPEND_ENTRIES), 0);
+    return last + 1;
+}
+
+static void test_replication_spare_follower_gets_one_message(void **state)
+{
+    uint64_t first = delay_three();
+    size_t bytes;
+    (void)state;
+    assert_true(replica_deadline_ms(s.r) <= s.now_ms + SPARE_DELAY_MS);
+    harness_advance(&s, SPARE_DELAY_MS);
+    assert_int_equal(harness_count(&s, 3, WIRE_APPEND_ENTRIES), 1);
+    assert_int_equal(n_entries_to(3, first, &bytes), 3);
+    assert_true(replica_deadline_ms(s.r) > s.now_ms);
+    harness_close(&s);
+}
+
+static void test_replication_spare_follower_replaces_a_slow_one(void **state)
+{
+    uint64_t first = delay_three();
+    size_t bytes;
+    (void)state;
+    harness_propose(&s, "k", "v");
+    harness_advance(&s, SPARE_DELAY_MS);
+    harness_ack(&s, 3, replica_term(s.r), first + 3);
+    harness_propose(&s, "k", "v");
+    harness_settle(&s);
+    assert_int_equal(n_entries_to(3, first, &bytes), 5);
+    harness_close(&s);
+}
+
+static void test_replication_follower_with_clients_is_not_delayed(void **state)
+{
+    struct wire_message m = harness_message(WIRE_READ_INDEX);
+    uint64_t first = delay_three();
+    size_t bytes;
+    (void)state;
+    m.as.read_index.term = replica_term(s.r);
+    harness_receive(&s, 3, &m);
+    assert_int_equal(n_entries_to(3, first, &bytes), 3);
+    commit_small(1, 1);
+    assert_int_equal(n_entries_to(3, first, &bytes), 4);
+    harness_close(&s);
+}
+
+static uint64_t cached_bytes(void)
+{
+    struct raftlog_stats stats;
+    for (int i = 0; i < 10; i++) {
+        replica_flush(s.r);
+    }
+    replica_log_stats(s.r, &stats);
+    return stats.cache_bytes;
+}
+
+/* A round trip of 100 ms at 400,000 writes per second. */
+static void test_replication_far_follower_gets_all_from_memory(void **state)
+{
+    enum { N = 40000 };
+    uint64_t last;
+    size_t bytes;
+    (void)state;
+    lead(0);
+    last = commit_small(N, 2000);
+    harness_advance(&s, SPARE_DELAY_MS);
+    assert_int_equal(n_entries_to(3, last - N + 1, &bytes), N);
+    assert_true(cached_bytes() > 2 << 20);
+    harness_ack(&s, 3, replica_term(s.r), last);
+    assert_true(cached_bytes() <= 1 << 20);
+    harness_close(&s);
+}
+
+static void test_replication_full_window_waits_for_answers(void **state)
+{
+    enum { N = REPLICATION_WINDOW_BYTES / VALUE_BYTES + 4 };
+    uint64_t base, term;
+    unsigned n;
+    size_t bytes;
+    (void)state;
+    lead(0);
+    term = replica_term(s.r);
+    base = raftlog_last_index(s.r->log);
+    for (unsigned i = 0; i < N; i++) {
+        propose_large(1);
+        harness_advance(&s, 1);
+    }
+    n = n_entries_to(3, base + 1, &bytes);
+    assert_in_range(bytes, REPLICATION_WINDOW_BYTES - VALUE_BYTES,
+                    REPLICATION_WINDOW_BYTES + 2 * VALUE_BYTES);
+    /* A follower that has dropped some can reject this. */
+    assert_int_equal(harness_last(&s, 3, WIRE_APPEND_ENTRIES)
+                         ->as.raft.append_entries.prev_log_index,
+                     base + n);
+    harness_ack(&s, 3, term, base + 6);
+    harness_settle(&s);
+    assert_int_equal(n_entries_to(3, base + 1, &bytes), N);
     harness_close(&s);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_outbound_disconnected_peer_gets_nothing),
-        cmocka_unit_test(test_outbound_large_window_takes_several_steps),
-        cmocka_unit_test(test_outbound_dropped_message_drops_the_next),
-        cmocka_unit_test(test_outbound_large_entry_is_not_copied),
-        cmocka_unit_test(test_outbound_entries_in_flight_are_sent_once),
-        cmocka_unit_test(test_outbound_votes_overtake_entries),
-        cmocka_unit_test(test_outbound_queue_waits_for_a_full_transport),
-        cmocka_unit_test(test_outbound_entries_on_disk_are_sent),
-        cmocka_unit_test(test_outbound_rejection_replaces_queued_entries),
-        cmocka_unit_test(test_outbound_read_of_a_truncated_log_is_ignored),
+        cmocka_unit_test(test_replication_disconnected_peer_gets_nothing),
+        cmocka_unit_test(test_replication_large_window_takes_several_steps),
+        cmocka_unit_test(test_replication_dropped_message_drops_the_next),
+        cmocka_unit_test(test_replication_large_entry_is_not_copied),
+        cmocka_unit_test(test_replication_entries_in_flight_are_sent_once),
+        cmocka_unit_test(test_replication_votes_overtake_entries),
+        cmocka_unit_test(test_replication_queue_waits_for_a_full_transport),
+        cmocka_unit_test(test_replication_entries_on_disk_are_sent),
+        cmocka_unit_test(test_replication_rejection_replaces_queued_entries),
+        cmocka_unit_test(test_replication_read_of_a_truncated_log_is_ignored),
+        cmocka_unit_test(test_replication_spare_follower_gets_one_message),
+        cmocka_unit_test(test_replication_spare_follower_replaces_a_slow_one),
+        cmocka_unit_test(test_replication_follower_with_clients_is_not_delayed),
+        cmocka_unit_test(test_replication_far_follower_gets_all_from_memory),
+        cmocka_unit_test(test_replication_full_window_waits_for_answers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

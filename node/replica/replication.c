@@ -1,0 +1,375 @@
+#include "node/replica/state.h"
+
+#include <string.h>
+
+#include "node/replica/spare.h"
+#include "util/block.h"
+
+enum {
+    PIECE_BYTES = 1024 * 1024, /* of entries in one message */
+    PIECE_ENTRIES = 1024,      /* in one message from the cache */
+    PART_BYTES = REPLICATION_WINDOW_BYTES / REPLICATION_WINDOW_PARTS,
+    EXPEDITE_MS = 100
+};
+
+/* ---- messages ---- */
+
+static uint64_t match_of(const struct replica *r,
+                         const struct replica_peer *peer)
+{
+    raft_index match;
+    return raft_match_index(&r->raft, peer->id, &match) == 0 ? match : 0;
+}
+
+static void encode_head(const struct replica *r, uint64_t prev_index,
+                        uint64_t prev_term, size_t n, struct wire_frame *frame)
+{
+    struct wire_message m;
+    struct raft_append_entries *args = &m.as.raft.append_entries;
+    memset(&m, 0, sizeof m);
+    m.type = WIRE_APPEND_ENTRIES;
+    m.as.raft.type = RAFT_APPEND_ENTRIES;
+    args->term = raft_current_term(&r->raft);
+    args->prev_log_index = prev_index;
+    args->prev_log_term = prev_term;
+    args->leader_commit = r->raft.commit_index;
+    args->n_entries = (unsigned)n;
+    wire_encode(&m, frame);
+}
+
+/* How many of n entries fit in one message. A configuration starts a message of
+ * its own (B1). */
+static size_t piece_length(const struct raftlog_entry *entries, size_t n,
+                           size_t *bytes)
+{
+    size_t i;
+    *bytes = 0;
+    for (i = 0; i < n && i < WIRE_ENTRIES_MAX; i++) {
+        size_t size = wire_entry_size(entries[i].term, entries[i].size);
+        if (i > 0 &&
+            (*bytes + size > PIECE_BYTES || entries[i].kind == RAFT_CHANGE)) {
+            break;
+        }
+        *bytes += size;
+    }
+    return i;
+}
+
+static void *encode_entries(const struct raftlog_entry *entries, size_t n,
+                            size_t bytes)
+{
+    void *block = block_new(bytes);
+    struct byte_writer w = byte_writer(block, block != NULL ? bytes : 0);
+    for (size_t i = 0; block != NULL && i < n; i++) {
+        wire_entry_put(&w, entries[i].kind, entries[i].term, entries[i].data,
+                       entries[i].size);
+    }
+    return block;
+}
+
+/* ---- heartbeats ---- */
+
+static void send_empty(struct replica *r, const struct replica_peer *peer,
+                       uint64_t prev_index, uint64_t prev_term,
+                       enum wire_lane lane)
+{
+    struct wire_frame frame;
+    encode_head(r, prev_index, prev_term, 0, &frame);
+    frame.lane = lane;
+    outbound_send(r, peer->id, &frame);
+}
+
+/* The follower accepts a heartbeat at its match index in any case. */
+static void send_heartbeat(struct replica *r, const struct replica_peer *peer,
+                           raft_index match)
+{
+    uint64_t term = raftlog_term(r->log, match);
+    /* 0: the follower has confirmed nothing yet. It answers with its commit
+     * index (filter.c). */
+    if (match == 0 || term != 0) {
+        send_empty(r, peer, match, term, WIRE_LANE_URGENT);
+    }
+}
+
+void replication_heartbeat(struct replica *r)
+{
+    for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
+        raft_index match = 0;
+        if (r->peers[i].connected &&
+            raft_match_index(&r->raft, r->peers[i].id, &match) == 0) {
+            send_heartbeat(r, &r->peers[i], match);
+        }
+    }
+}
+
+bool replication_announce_term(struct replica *r)
+{
+    uint64_t term = raft_current_term(&r->raft);
+    bool all = true;
+    for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
+        struct replica_peer *peer = &r->peers[i];
+        raft_index match = 0;
+        if (!peer->connected || peer->replication.announced_term == term ||
+            raft_match_index(&r->raft, peer->id, &match) != 0) {
+            continue;
+        }
+        if (match < r->driver.own_term_index) {
+            all = false;
+            continue;
+        }
+        peer->replication.announced_term = term;
+        send_heartbeat(r, peer, match);
+    }
+    return all;
+}
+
+/* ---- the window ---- */
+
+static size_t part_at(uint64_t bytes)
+{
+    return (size_t)(bytes / PART_BYTES % REPLICATION_WINDOW_PARTS);
+}
+
+static void window_add(struct replication_range *range, uint64_t bytes)
+{
+    uint64_t at = range->n_bytes - range->n_bytes % PART_BYTES;
+    range->n_bytes += bytes;
+    for (; at + PART_BYTES <= range->n_bytes; at += PART_BYTES) {
+        range->part_ends[part_at(at)] = range->sent;
+    }
+}
+
+/* The transport may still hold the messages of a range that was dropped. */
+static bool window_is_full(struct replica *r, const struct replica_peer *peer)
+{
+    const struct replication_range *range = &peer->replication.range;
+    return range->part_ends[part_at(range->n_bytes)] > match_of(r, peer) ||
+           r->io.queued_bytes(r->io.ctx, peer->id, WIRE_LANE_MAIN) >
+               REPLICATION_WINDOW_BYTES / 2;
+}
+
+/* ---- the range ---- */
+
+void replication_reset(struct replica_peer *peer)
+{
+    memset(&peer->replication.range, 0, sizeof peer->replication.range);
+}
+
+/* A leader never changes its entries, so a range is valid for its term. */
+static bool has_unsent(const struct replica *r, const struct replica_peer *peer)
+{
+    const struct replication_range *range = &peer->replication.range;
+    return range->sent < range->end && replica_is_leader(r) && !r->failed &&
+           range->term == raft_current_term(&r->raft);
+}
+
+/* Send the next n entries of the range. If a message is dropped, so is the
+ * range: the follower would reject the rest. */
+static void send_entries(struct replica *r, struct replica_peer *peer,
+                         const struct raftlog_entry *entries, size_t n)
+{
+    struct replication_range *range = &peer->replication.range;
+    while (n > 0) {
+        struct wire_frame frame;
+        size_t bytes;
+        size_t count = piece_length(entries, n, &bytes);
+        encode_head(r, range->sent, range->sent_term, count, &frame);
+        if (count == 1) {
+            wire_entry_share(&frame, entries->kind, entries->term,
+                             entries->block, entries->data, entries->size);
+        } else {
+            frame.body = encode_entries(entries, count, bytes);
+            frame.body_at = frame.body;
+            frame.body_size = (uint32_t)bytes;
+        }
+        if ((count > 1 && frame.body == NULL) ||
+            !outbound_send(r, peer->id, &frame)) {
+            replication_reset(peer);
+            return;
+        }
+        range->sent += count;
+        range->sent_term = entries[count - 1].term;
+        range->sent_ms = replica_now(r);
+        window_add(range, bytes + count * sizeof *entries);
+        entries += count;
+        n -= count;
+    }
+}
+
+/* Send the next piece if it is in the cache. Returns the memory of its entries;
+ * 0: it is only on disk. */
+static size_t send_cached(struct replica *r, struct replica_peer *peer)
+{
+    const struct replication_range *range = &peer->replication.range;
+    struct raftlog_entry entries[PIECE_ENTRIES];
+    size_t bytes = 0;
+    size_t n = 0;
+    while (n < PIECE_ENTRIES && range->sent + n < range->end &&
+           bytes < PIECE_BYTES &&
+           raftlog_get(r->log, range->sent + n + 1, &entries[n]) == 0) {
+        bytes += entries[n++].size + sizeof *entries;
+    }
+    send_entries(r, peer, entries, n);
+    return bytes;
+}
+
+/* The next flush continues. */
+static void read_done(void *ctx, int status, uint64_t first,
+                      const struct raftlog_entry *entries, size_t n)
+{
+    struct replica_peer *peer = ctx;
+    const struct replication_range *range = &peer->replication.range;
+    uint64_t n_unsent = range->end - range->sent;
+    peer->replication.reading = false;
+    if (status != 0) {
+        replication_reset(peer);
+    } else if (has_unsent(peer->replica, peer) && first == range->sent + 1 &&
+               peer->replication.read_term == range->term) {
+        send_entries(peer->replica, peer, entries, n < n_unsent ? n : n_unsent);
+    }
+}
+
+static void start_read(struct replica *r, struct replica_peer *peer)
+{
+    const struct replication_range *range = &peer->replication.range;
+    int rv = raftlog_read(r->log, range->sent + 1, range->end, PIECE_BYTES,
+                          read_done, peer);
+    peer->replication.reading = rv == 0;
+    peer->replication.read_term = range->term;
+    if (rv == ERR_NOTFOUND) {
+        /* Retention has released them, which libraft does not know: it would
+         * ask for these entries until the next snapshot. The follower's answer
+         * after the installation moves libraft on. */
+        snapshots_offer(r->snapshots, peer->id, range->term);
+        send_empty(r, peer, range->sent, range->sent_term, WIRE_LANE_MAIN);
+        replication_reset(peer);
+    }
+}
+
+static void send_unsent(struct replica *r, struct replica_peer *peer)
+{
+    size_t total = 0;
+    peer->replication.range.delayed_until_ms = 0;
+    while (has_unsent(r, peer) && !peer->replication.reading &&
+           !window_is_full(r, peer)) {
+        size_t bytes =
+            total < REPLICATION_STEP_BYTES ? send_cached(r, peer) : 0;
+        if (bytes == 0) {
+            start_read(r, peer);
+            return;
+        }
+        total += bytes;
+    }
+}
+
+/* Send a heartbeat after the entries in flight, but not after `end`. The answer
+ * shows whether the follower lacks some. */
+static void send_probe(struct replica *r, const struct replica_peer *peer,
+                       uint64_t end)
+{
+    const struct replication_range *range = &peer->replication.range;
+    uint64_t term = end < range->sent ? raftlog_term(r->log, end) : 0;
+    if (term != 0) {
+        send_empty(r, peer, end, term, WIRE_LANE_MAIN);
+    } else {
+        send_empty(r, peer, range->sent, range->sent_term, WIRE_LANE_MAIN);
+    }
+}
+
+static bool may_delay(struct replica *r, const struct replica_peer *peer)
+{
+    const struct replication *p = &peer->replication;
+    uint64_t now = replica_now(r);
+    return p->range.spare && now < p->range.sent_ms + SPARE_INTERVAL_MS &&
+           now >= p->prompt_until_ms;
+}
+
+void replication_send(struct replica *r, struct replica_peer *peer,
+                      const struct raft_append_entries *args)
+{
+    struct replication_range *range = &peer->replication.range;
+    uint64_t end = args->prev_log_index + args->n_entries;
+    uint64_t sent;
+    bool is_new;
+
+    if (!peer->connected || args->term != raft_current_term(&r->raft)) {
+        return;
+    }
+    if (range->term != args->term || args->prev_log_index > range->end ||
+        match_of(r, peer) > range->sent) {
+        replication_reset(peer);
+        range->term = args->term;
+        range->sent = range->end = args->prev_log_index;
+        range->sent_term = args->prev_log_term;
+    }
+    /* B19: libraft repeats all entries in flight to a silent follower. */
+    is_new = end > range->end;
+    if (is_new) {
+        range->end = end;
+    }
+    if (is_new && may_delay(r, peer)) {
+        range->delayed_until_ms = range->sent_ms + SPARE_DELAY_MS;
+        return;
+    }
+    sent = range->sent;
+    send_unsent(r, peer);
+    if (range->term != 0 && range->sent == sent &&
+        !(is_new && peer->replication.reading)) {
+        send_probe(r, peer, end);
+    }
+}
+
+void replication_answered(struct replica *r, struct replica_peer *peer,
+                          const struct raft_append_entries_result *result)
+{
+    if (result->rejected > 0) {
+        replication_reset(peer); /* the rest would be rejected too */
+    } else if (result->last_log_index > match_of(r, peer)) {
+        peer->replication.range.spare =
+            result->last_log_index <= r->raft.commit_index;
+    }
+}
+
+void replication_expedite(struct replica *r, uint64_t id)
+{
+    struct replica_peer *peer = replica_find_peer(r, id);
+    if (peer != NULL) {
+        peer->replication.prompt_until_ms = replica_now(r) + EXPEDITE_MS;
+        send_unsent(r, peer);
+    }
+}
+
+void replication_flush(struct replica *r)
+{
+    uint64_t everywhere = r->apply.index;
+    uint64_t now = replica_now(r);
+    for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
+        struct replica_peer *peer = &r->peers[i];
+        const struct replication_range *range = &peer->replication.range;
+        raft_index match;
+        if (peer->id == 0) {
+            continue;
+        }
+        if (now >= range->delayed_until_ms || !range->spare ||
+            r->transfer.active) {
+            send_unsent(r, peer);
+        }
+        if (raft_match_index(&r->raft, peer->id, &match) == 0 &&
+            match < everywhere) {
+            everywhere = match;
+        }
+    }
+    raftlog_evict(r->log, everywhere);
+}
+
+uint64_t replication_deadline_ms(const struct replica *r)
+{
+    uint64_t deadline = UINT64_MAX;
+    for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
+        uint64_t until = r->peers[i].replication.range.delayed_until_ms;
+        if (until != 0 && until < deadline) {
+            deadline = until;
+        }
+    }
+    return deadline;
+}
