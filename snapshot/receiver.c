@@ -31,7 +31,9 @@ struct item {
     struct snapshot_file file;
     uint64_t written;
     uint64_t asked;
-    bool verified;
+    bool is_ok; /* the name of its file ends with .ok */
+    bool
+        verified; /* in this transfer: it may be damaged since an earlier one */
 };
 
 struct snapshot_receiver {
@@ -132,7 +134,7 @@ static int resume_item(const struct snapshot_receiver *r, struct item *item)
     if (rv == 0 && size == item->file.size) {
         item->written = size;
         item->asked = size;
-        item->verified = true;
+        item->is_ok = true;
         return 0;
     }
     if (rv == 0) {
@@ -300,9 +302,11 @@ static void restart_item(struct snapshot_receiver *r, struct item *item)
     item->written = 0;
     item->asked = 0;
     item->verified = false;
-    if (snapshot_received_path(path, r->dir, item->file.id, ".part") == 0) {
+    if (snapshot_received_path(path, r->dir, item->file.id,
+                               item->is_ok ? ".ok" : ".part") == 0) {
         (void)file_unlink(path);
     }
+    item->is_ok = false;
 }
 
 /* Open the .part of item i and truncate it to the bytes that were received. */
@@ -437,8 +441,9 @@ static int verify_item(struct snapshot_receiver *r, struct item *item,
     if (rv != 0) {
         return failed(info, rv, "name", item->file.name);
     }
-    rv = snapshot_file_verify(part, &item->file, r->cluster_id, info);
-    if (rv != 0) {
+    rv = snapshot_file_verify(item->is_ok ? ok : part, &item->file,
+                              r->cluster_id, info);
+    if (rv != 0 || item->is_ok) {
         return rv;
     }
     rv = sync_path(part);
@@ -446,7 +451,7 @@ static int verify_item(struct snapshot_receiver *r, struct item *item,
         rv = file_rename(part, ok);
     }
     if (rv == 0) {
-        item->verified = true;
+        item->is_ok = true;
         return 0;
     }
     return failed(info, rv, "keep", part);
@@ -468,6 +473,7 @@ int snapshot_receiver_verify(struct snapshot_receiver *r, struct err_info *info)
             continue;
         }
         rv = verify_item(r, &r->items[i], info);
+        r->items[i].verified = rv == 0;
         if (rv == ERR_CORRUPT || rv == ERR_IO || rv == ERR_NOTFOUND) {
             restart_item(r, &r->items[i]);
         }

@@ -1,6 +1,8 @@
 /* Transfer of a chain from one directory to another, chunk by chunk. */
 #include "tests/unit/snapshot/fixture.h"
 
+#include "snapshot/format.h"
+
 enum { CHUNK = 700 };
 
 struct pair {
@@ -500,6 +502,29 @@ static void test_receiver_read_of_a_missing_chunk_fails(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
+static void test_receiver_file_damaged_after_verify_is_replaced(void **state)
+{
+    struct pair *p = *state;
+    char path[PATH_MAX];
+    FILE *f;
+
+    open_receiver(p);
+    bring_all(p);
+    assert_int_equal(snapshot_receiver_verify(p->receiver, &p->to->info), 0);
+    assert_int_equal(snapshot_received_path(path, p->to->dir,
+                                            p->from->chain.files[0].id, ".ok"),
+                     0);
+    f = fopen(path, "r+");
+    assert_non_null(f);
+    assert_true(fputs("damage", f) >= 0 && fclose(f) == 0);
+    open_receiver(p);
+    assert_int_equal(snapshot_receiver_verify(p->receiver, &p->to->info),
+                     ERR_CORRUPT);
+    open_receiver(p);
+    assert_true(bring_all(p) > 0);
+    verify_and_adopt(p);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -521,6 +546,7 @@ int main(void)
         TEST(test_receiver_crash_at_each_operation_is_overcome),
         TEST(test_receiver_torn_write_at_each_is_overcome),
         TEST(test_receiver_read_of_a_missing_chunk_fails),
+        TEST(test_receiver_file_damaged_after_verify_is_replaced),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
