@@ -38,7 +38,8 @@ struct chart {
 
 static const struct {
     const char *fault, *text;
-} texts[] = {{"kill", "leader killed"},
+} texts[] = {{"none", "no fault"},
+             {"kill", "leader killed"},
              {"terminate", "leader shut down"},
              {"pause", "leader frozen"},
              {"partition", "leader cut off"},
@@ -182,7 +183,7 @@ static void draw_faults(const struct chart *c, const struct report *r,
                       "<text class=\"name\" x=\"%.1f\" y=\"%d\">%s</text>"
                       "<text x=\"%.1f\" y=\"%d\">no write for %.0f ms</text>\n",
                       from, RATE_TOP - 22, text_of(f, text), from, RATE_TOP - 7,
-                      (double)r->write_gaps[i] / 1e6);
+                      (double)r->writes.outage[i] / 1e6);
         free_from = from + LABEL_WIDTH;
     }
 }

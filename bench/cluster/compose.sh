@@ -33,7 +33,8 @@ remove() {
     done
 }
 
-clients() { echo 127.0.0.1:17201,127.0.0.1:17202,127.0.0.1:17203; }
+# Not the published ports: their proxy would be measured too.
+clients() { cat "$BENCH_DIR"/node?/address | paste -s -d ,; }
 container() { cat "$BENCH_DIR/node$1/container"; }
 
 find_process() {
@@ -74,6 +75,8 @@ up)
         # The benchmark decides when a node starts again.
         docker update --restart=no "$(container "$n")" >/dev/null
         find_process "$n"
+        docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}:6379' \
+            "$(container "$n")" >"$BENCH_DIR/node$n/address"
         ln -s "$(docker volume inspect -f '{{.Mountpoint}}' \
             "${COMPOSE_PROJECT_NAME}_node$n")" "$BENCH_DIR/node$n/disk"
     done

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -20,8 +21,16 @@ extern char **environ;
 static char path[4096], command[128], output[4096];
 static size_t n_output;
 static int pipe_fd = -1;
-static pid_t pid;
 static bool is_up;
+
+/* The driver's process. A thread starts it and waits for it, because each takes
+ * milliseconds that would count as an outage. */
+static struct {
+    pthread_t thread;
+    char *args[5], node[16];
+    int output_fd;
+    int error, status;
+} child;
 
 void driver_open(const char *name)
 {
@@ -64,31 +73,44 @@ static void take_output(struct watch *w, uint32_t events)
     } else if (n == 0 || errno != EINTR) {
         close(pipe_fd); /* the driver has exited */
         pipe_fd = -1;
+        pthread_join(child.thread, NULL);
     }
+}
+
+static void *run_child(void *unused)
+{
+    posix_spawn_file_actions_t actions;
+    pid_t pid;
+    posix_spawn_file_actions_init(&actions);
+    posix_spawn_file_actions_adddup2(&actions, child.output_fd, 1);
+    child.error = posix_spawn(&pid, path, &actions, NULL, child.args, environ);
+    posix_spawn_file_actions_destroy(&actions);
+    if (child.error == 0 && waitpid(pid, &child.status, 0) != pid) {
+        child.error = errno;
+    }
+    close(child.output_fd);
+    return unused;
 }
 
 void driver_start(const char *verb, const char *fault, unsigned node)
 {
     static struct watch watch = {take_output};
-    char number[16];
-    char *args[] = {path, (char *)(uintptr_t)verb, (char *)(uintptr_t)fault,
-                    fault != NULL ? number : NULL, NULL};
-    posix_spawn_file_actions_t actions;
     int fds[2], rc;
-    (void)snprintf(number, sizeof number, "%u", node);
+    (void)snprintf(child.node, sizeof child.node, "%u", node);
     (void)snprintf(command, sizeof command, "%s %s %s", verb,
-                   fault != NULL ? fault : "", fault != NULL ? number : "");
+                   fault != NULL ? fault : "", fault != NULL ? child.node : "");
     if (pipe2(fds, O_CLOEXEC) != 0) {
         die("cannot create a pipe: %s", strerror(errno));
     }
-    posix_spawn_file_actions_init(&actions);
-    posix_spawn_file_actions_adddup2(&actions, fds[1], 1);
-    rc = posix_spawn(&pid, path, &actions, NULL, args, environ);
+    child.args[0] = path;
+    child.args[1] = (char *)(uintptr_t)verb;
+    child.args[2] = (char *)(uintptr_t)fault;
+    child.args[3] = child.node;
+    child.output_fd = fds[1];
+    rc = pthread_create(&child.thread, NULL, run_child, NULL);
     if (rc != 0) {
-        die("cannot run %s: %s", path, strerror(rc));
+        die("cannot start a thread: %s", strerror(rc));
     }
-    posix_spawn_file_actions_destroy(&actions);
-    close(fds[1]);
     pipe_fd = fds[0];
     n_output = 0;
     loop_add(pipe_fd, EPOLLIN, &watch);
@@ -99,13 +121,20 @@ bool driver_is_done(void)
     return pipe_fd < 0;
 }
 
-const char *driver_wait(void)
+static void wait_for_child(void)
 {
-    int status;
     while (!driver_is_done()) {
         take_output(NULL, 0);
     }
-    if (waitpid(pid, &status, 0) != pid || status != 0) {
+}
+
+const char *driver_wait(void)
+{
+    wait_for_child();
+    if (child.error != 0) {
+        die("cannot run %s: %s", path, strerror(child.error));
+    }
+    if (child.status != 0) {
         die("%s %s failed", path, command);
     }
     output[n_output] = '\0';
@@ -117,6 +146,7 @@ void driver_down(void)
 {
     if (is_up) {
         is_up = false;
+        wait_for_child();
         driver_start("down", NULL, 0);
         driver_wait();
     }

@@ -130,6 +130,7 @@ static void watch_leader(struct fault *f)
     if (since <= f->begin) {
         return;
     }
+    f->leader_at = since;
     if (lost_at > f->begin && lost_at < since) {
         f->leader_ns = since - lost_at;
     } else {

@@ -17,6 +17,7 @@ struct fault {
     uint64_t begin, begun; /* the driver's command that causes the fault */
     uint64_t end, ended;   /* the one that repairs it */
     uint64_t leader_ns;    /* until another node led; 0: none did */
+    uint64_t leader_at;    /* when that was seen */
 };
 
 struct fault_options {

@@ -24,6 +24,7 @@ drop() { # node, chains
 
 begin_fault() { # fault, node
     case $1 in
+    none) ;;
     kill) kill -KILL "$(pid "$2")" ;;
     terminate | rolling-restart) kill -TERM "$(pid "$2")" ;;
     pause) kill -STOP "$(pid "$2")" ;;
@@ -45,7 +46,7 @@ end_fault() { # fault, node
     kill | terminate | rolling-restart) restart "$2" ;;
     pause) kill -CONT "$(pid "$2")" ;;
     partition*) nsenter -t "$(pid "$2")" -n nft delete table inet cut ;;
-    transfer) ;;
+    none | transfer) ;;
     fail-sync) # a node stops when a sync fails
         rm "$BENCH_DIR/node$2/sync"
         restart "$2"

@@ -201,7 +201,7 @@ static void close_connection(struct connection *c, uint64_t now)
                now);
     }
     if (c->fd >= 0) {
-        close(c->fd);
+        loop_close(c->fd);
     }
     c->fd = -1;
     c->is_open = c->is_leaving = false;

@@ -65,6 +65,12 @@ void loop_change(int fd, uint32_t events, struct watch *w)
     control(EPOLL_CTL_MOD, fd, events, w);
 }
 
+void loop_close(int fd)
+{
+    (void)epoll_ctl(poll_fd, EPOLL_CTL_DEL, fd, NULL);
+    close(fd);
+}
+
 void loop_wait(uint64_t until_ns)
 {
     struct epoll_event events[EVENTS_MAX];

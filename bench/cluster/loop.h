@@ -25,6 +25,9 @@ void loop_open(void);
 /* w is retained until the descriptor is closed. */
 void loop_add(int fd, uint32_t events, struct watch *w);
 void loop_change(int fd, uint32_t events, struct watch *w);
+/* Unlike close, this ends the events even while a starting driver has a copy.
+ */
+void loop_close(int fd);
 /* Wait for events until the given time, and handle them. */
 void loop_wait(uint64_t until_ns);
 

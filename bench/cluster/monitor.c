@@ -30,7 +30,7 @@ static void lose(struct probe *p)
         p->lost_at = now;
     }
     if (p->fd >= 0) {
-        close(p->fd);
+        loop_close(p->fd);
     }
     p->fd = -1;
     p->is_open = p->is_asked = p->is_leader = false;
@@ -107,6 +107,9 @@ void monitor_open(const struct endpoint_list *nodes)
 void monitor_set_fast(bool is_fast)
 {
     monitor.interval_ns = is_fast ? fast_ns : slow_ns;
+    for (size_t i = 0; is_fast && i < monitor.nodes->n_items; i++) {
+        monitor.probes[i].next = 0;
+    }
 }
 
 bool monitor_is_healthy(uint64_t now)

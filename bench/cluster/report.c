@@ -8,6 +8,8 @@
 
 /* Length of the parts before and after a fault. */
 static const uint64_t around_ns = NS_PER_S / 2;
+/* The time without a leader is known only this exactly. */
+static const uint64_t margin_ns = 3 * NS_PER_MS;
 
 static struct report_fault *fault_of(struct report *r, const char *name)
 {
@@ -81,11 +83,23 @@ static void add_to_faults(struct report *r, const struct op *op, int current)
     }
 }
 
-/* Extend the longest time without success by the one that ends now. */
-static void close_gap(uint64_t *gaps, uint64_t *last, int current, uint64_t now)
+static bool is_outage(const struct fault *f, uint64_t from, uint64_t to)
 {
-    if (current >= 0 && now - *last > gaps[current]) {
-        gaps[current] = now - *last;
+    return f->leader_ns == 0 || (from <= f->leader_at + margin_ns &&
+                                 to + margin_ns >= f->leader_at - f->leader_ns);
+}
+
+/* Extend the longest time without success by the one that ends now. */
+static void close_gap(struct report_gaps *gaps, uint64_t *last, int current,
+                      uint64_t now)
+{
+    if (current >= 0) {
+        uint64_t *longest = is_outage(faults_at((unsigned)current), *last, now)
+                                ? &gaps->outage[current]
+                                : &gaps->other[current];
+        if (now - *last > *longest) {
+            *longest = now - *last;
+        }
     }
     *last = now;
 }
@@ -101,8 +115,9 @@ static void summarize_faults(struct report *r)
     for (unsigned i = 0; i < faults_count(); i++) {
         const struct fault *f = faults_at(i);
         struct report_fault *of = fault_of(r, f->name);
-        add_time(&of->writes, r->write_gaps[i]);
-        add_time(&of->reads, r->read_gaps[i]);
+        add_time(&of->writes, r->writes.outage[i]);
+        add_time(&of->writes_other, r->writes.other[i]);
+        add_time(&of->reads, r->reads.outage[i]);
         if (f->leader_ns != 0) {
             add_time(&of->leader, f->leader_ns);
         }
@@ -118,6 +133,7 @@ static void summarize_faults(struct report *r)
 void report_compute(struct report *r, const struct history *h)
 {
     uint64_t last_write = r->begin, last_read = r->begin;
+    bool has_writes = false, has_reads = false;
     int current = -1; /* the last fault that has begun */
     r->all.ns = r->end - r->begin;
     for (size_t i = 0; i < h->n_ops; i++) {
@@ -130,18 +146,24 @@ void report_compute(struct report *r, const struct history *h)
             current++;
         }
         r->outcomes[op->outcome]++;
+        has_writes |= op_is_write(op);
+        has_reads |= !op_is_write(op);
         if (op->outcome == OUTCOME_OK) {
             add_latency(&r->all, op);
             add_latency(&r->kinds[op->kind], op);
             if (op_is_write(op)) {
-                close_gap(r->write_gaps, &last_write, current, op->end);
+                close_gap(&r->writes, &last_write, current, op->end);
             } else {
-                close_gap(r->read_gaps, &last_read, current, op->end);
+                close_gap(&r->reads, &last_read, current, op->end);
             }
         }
         add_to_faults(r, op, current);
     }
-    close_gap(r->write_gaps, &last_write, current, r->end);
-    close_gap(r->read_gaps, &last_read, current, r->end);
+    if (has_writes) {
+        close_gap(&r->writes, &last_write, current, r->end);
+    }
+    if (has_reads) {
+        close_gap(&r->reads, &last_read, current, r->end);
+    }
     summarize_faults(r);
 }

@@ -24,11 +24,19 @@ struct report_times {
     unsigned n;
 };
 
+/* Longest times in which no request succeeded, for each fault of faults_at().
+ */
+struct report_gaps {
+    /* Overlaps the time without a leader; any if the leader stayed. */
+    uint64_t outage[FAULTS_MAX];
+    uint64_t other[FAULTS_MAX]; /* until the next fault */
+};
+
 /* All faults of one name. */
 struct report_fault {
     const char *name;
-    struct report_times writes,
-        reads;                  /* longest time in which none succeeded */
+    struct report_times writes, reads; /* their outages */
+    struct report_times writes_other;
     struct report_times leader; /* time until another node led */
     struct report_part phases[PHASES];
     uint64_t outcomes[OUTCOMES];
@@ -40,8 +48,7 @@ struct report {
     uint64_t outcomes[OUTCOMES];
     struct report_fault faults[REPORT_FAULTS_MAX];
     unsigned n_faults;
-    /* For each fault of faults_at(). */
-    uint64_t write_gaps[FAULTS_MAX], read_gaps[FAULTS_MAX];
+    struct report_gaps writes, reads;
     char verdict[REPORT_TEXT_MAX]; /* of the checker; "": not checked */
     int is_valid;                  /* its result */
 };

@@ -35,32 +35,33 @@ static void print_latency(const char *name, const struct report_part *p,
     }
 }
 
+static void print_times(struct report_times *t, bool with_p99, FILE *out)
+{
+    (void)fprintf(out, " | %6.1f", ms(report_quantile(t, 0.5)));
+    if (with_p99) {
+        (void)fprintf(out, " %6.1f", ms(report_quantile(t, 0.99)));
+    }
+    (void)fprintf(out, " %6.1f", ms(report_quantile(t, 1)));
+}
+
 static void print_outages(struct report *r, FILE *out)
 {
-    (void)fprintf(out,
-                  "\n%-16s %5s | %26s | %26s | %17s\n%-16s %5s | %8s %8s %8s | "
-                  "%8s %8s %8s | %8s %8s\n",
-                  "", "", "no write succeeded for, ms",
-                  "no read succeeded for, ms", "new leader, ms", "fault",
-                  "times", "median", "p99", "max", "median", "p99", "max",
-                  "median", "max");
+    (void)fputs("\n"
+                "in ms                  |   no write succeeded |    no read "
+                "succeeded |    new leader | other stalls\n"
+                "fault            times | median    p99    max | median    "
+                "p99    max | median    max | median    max\n",
+                out);
     for (unsigned i = 0; i < r->n_faults; i++) {
         struct report_fault *f = &r->faults[i];
-        (void)fprintf(out, "%-16s %5u | %8.1f %8.1f %8.1f | %8.1f %8.1f %8.1f",
-                      f->name, f->writes.n,
-                      ms(report_quantile(&f->writes, 0.5)),
-                      ms(report_quantile(&f->writes, 0.99)),
-                      ms(report_quantile(&f->writes, 1)),
-                      ms(report_quantile(&f->reads, 0.5)),
-                      ms(report_quantile(&f->reads, 0.99)),
-                      ms(report_quantile(&f->reads, 1)));
-        if (f->leader.n == 0) {
-            (void)fprintf(out, " | %8s %8s\n", "same", "");
-        } else {
-            (void)fprintf(out, " | %8.1f %8.1f\n",
-                          ms(report_quantile(&f->leader, 0.5)),
-                          ms(report_quantile(&f->leader, 1)));
+        (void)fprintf(out, "%-16s %5u", f->name, f->writes.n);
+        print_times(&f->writes, true, out);
+        print_times(&f->reads, true, out);
+        if (f->leader.n > 0) {
+            print_times(&f->leader, false, out);
+            print_times(&f->writes_other, false, out);
         }
+        (void)fputs(f->leader.n > 0 ? "\n" : " |   same\n", out);
     }
 }
 
@@ -151,6 +152,7 @@ static void json_fault(struct json_writer *w, struct report_fault *f)
     json_open(w, NULL, '{');
     json_text(w, "fault", f->name);
     json_times(w, "write_outage_ms", &f->writes);
+    json_times(w, "other_write_stall_ms", &f->writes_other);
     json_times(w, "read_outage_ms", &f->reads);
     json_times(w, "new_leader_ms", &f->leader);
     for (int p = 0; p < PHASES; p++) {
@@ -169,8 +171,9 @@ static void json_occurrence(struct json_writer *w, const struct report *r,
     json_uint(w, "node", f->node + 1);
     json_real(w, "at_s", ms(f->begin - r->begin) / 1000);
     json_real(w, "ended_s", ms(f->ended - r->begin) / 1000);
-    json_real(w, "write_outage_ms", ms(r->write_gaps[i]));
-    json_real(w, "read_outage_ms", ms(r->read_gaps[i]));
+    json_real(w, "write_outage_ms", ms(r->writes.outage[i]));
+    json_real(w, "other_write_stall_ms", ms(r->writes.other[i]));
+    json_real(w, "read_outage_ms", ms(r->reads.outage[i]));
     if (f->leader_ns != 0) {
         json_real(w, "new_leader_ms", ms(f->leader_ns));
     } else {

@@ -32,6 +32,7 @@ with tempfile.TemporaryDirectory() as folder:
     fault, = report['faults']
     assert fault['write_outage_ms']['n'] == 1
     assert fault['write_outage_ms']['max'] > 0
+    assert fault['other_write_stall_ms']['n'] == 1
     assert fault['new_leader_ms']['n'] == 1
     assert report['valid'], report['verdict']
     assert 'leader killed' in (out / 'chart.svg').read_text()
