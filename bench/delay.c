@@ -1,8 +1,9 @@
 /* A network with a delay between network namespaces. It needs no netem, which
  * some kernels lack, and the delay does not limit the bandwidth.
  *
- *   delay ROUND_TRIP_MS NAME...     as root; the names are those of `ip netns`
+ *   delay NAME=MS...     as root; the names are those of `ip netns`
  *
+ * The round trip between two namespaces is the larger of their times.
  * Namespace number N, from 1, gets the device t0 with the address 10.99.0.N/24.
  * This process carries the packets between these devices, and is the network
  * until it ends. It prints a line when the network is up. */
@@ -39,8 +40,12 @@ struct packet {
     unsigned char data[];
 };
 
-/* All packets have the same delay, so one queue keeps them in order. */
-static struct packet *first, **last = &first;
+/* One for each namespace. Its packets have the same delay, so they stay in
+ * order. */
+static struct queue {
+    struct packet *first, **last;
+    uint64_t delay_ns;
+} queues[DEVICES_MAX];
 static unsigned n_packets;
 static int devices[DEVICES_MAX];
 static int n_devices;
@@ -87,7 +92,7 @@ static int open_device(const char *name, int number)
     return fd;
 }
 
-static void take_packets(int from, uint64_t delay_ns)
+static void take_packets(int from)
 {
     static unsigned char buffer[PACKET_MAX];
     ssize_t size;
@@ -95,6 +100,7 @@ static void take_packets(int from, uint64_t delay_ns)
     while ((size = read(devices[from], buffer, sizeof buffer)) > 0) {
         const unsigned char *ip = buffer + HEAD;
         struct packet *p;
+        struct queue *q;
         int to;
 
         if (size < HEAD + IP_HEADER || ip[0] >> 4 != 4 ||
@@ -112,23 +118,24 @@ static void take_packets(int from, uint64_t delay_ns)
         memcpy(p->data, buffer, (size_t)size);
         p->size = (size_t)size;
         p->to = to;
-        p->due_ns = now_ns() + delay_ns;
+        q = &queues[queues[from].delay_ns > queues[to].delay_ns ? from : to];
+        p->due_ns = now_ns() + q->delay_ns;
         p->next = NULL;
-        *last = p;
-        last = &p->next;
+        *q->last = p;
+        q->last = &p->next;
         n_packets++;
     }
 }
 
-static void deliver_packets(void)
+static void deliver_packets(struct queue *q)
 {
-    while (first != NULL && first->due_ns <= now_ns()) {
-        struct packet *p = first;
+    while (q->first != NULL && q->first->due_ns <= now_ns()) {
+        struct packet *p = q->first;
         /* What the device does not take is lost, as in any network. */
         (void)!write(devices[p->to], p->data, p->size);
-        first = p->next;
-        if (first == NULL) {
-            last = &first;
+        q->first = p->next;
+        if (q->first == NULL) {
+            q->last = &q->first;
         }
         free(p);
         n_packets--;
@@ -139,7 +146,14 @@ static void wait_for_packets(struct pollfd polled[DEVICES_MAX])
 {
     struct timespec wait = {0, 0};
     uint64_t now = now_ns();
+    const struct packet *first = NULL;
 
+    for (int i = 0; i < n_devices; i++) {
+        const struct packet *p = queues[i].first;
+        if (p != NULL && (first == NULL || p->due_ns < first->due_ns)) {
+            first = p;
+        }
+    }
     if (first != NULL && first->due_ns > now) {
         wait.tv_sec = (time_t)((first->due_ns - now) / 1000000000u);
         wait.tv_nsec = (long)((first->due_ns - now) % 1000000000u);
@@ -155,16 +169,17 @@ int main(int argc, char **argv)
 {
     struct sched_param priority = {.sched_priority = 10};
     struct pollfd polled[DEVICES_MAX];
-    uint64_t delay_ns;
 
-    n_devices = argc - 2;
+    n_devices = argc - 1;
     if (n_devices < 2 || n_devices > DEVICES_MAX) {
-        (void)fprintf(stderr, "usage: delay ROUND_TRIP_MS NAME NAME...\n");
+        (void)fprintf(stderr, "usage: delay NAME=MS NAME=MS...\n");
         return 2;
     }
-    delay_ns = (uint64_t)(atof(argv[1]) * 1e6 / 2);
     for (int i = 0; i < n_devices; i++) {
-        devices[i] = open_device(argv[i + 2], i + 1);
+        char *ms = argv[i + 1];
+        devices[i] = open_device(strsep(&ms, "="), i + 1);
+        queues[i].last = &queues[i].first;
+        queues[i].delay_ns = ms != NULL ? (uint64_t)(atof(ms) * 1e6 / 2) : 0;
         polled[i] = (struct pollfd){.fd = devices[i], .events = POLLIN};
     }
     /* The delay must be right when the processors are busy, too. */
@@ -175,11 +190,13 @@ int main(int argc, char **argv)
     (void)puts("the network is up");
     (void)fflush(stdout);
     for (;;) {
-        deliver_packets();
+        for (int i = 0; i < n_devices; i++) {
+            deliver_packets(&queues[i]);
+        }
         wait_for_packets(polled);
         for (int i = 0; i < n_devices; i++) {
             if (polled[i].revents != 0) {
-                take_packets(i, delay_ns);
+                take_packets(i);
             }
         }
     }

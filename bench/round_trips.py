@@ -5,11 +5,15 @@ Three nodes run on this machine, each in a network namespace of its own, and
 bench/delay.c is the network between them. The clients of a node are next to it.
 
     bench/round_trips.py [--clients N,...] [--trips MS,...]
+    bench/round_trips.py --far [--trips MS,...]
 
 needs root, and builds nothing. Prints medians in ms. `link` is the time of a
-message and its answer between two nodes without ConcordKV.
+message and its answer between two nodes without ConcordKV. With --far, only one
+follower is away, and a client reads there while the leader writes at full speed.
 """
 import argparse
+import contextlib
+import json
 import os
 import pathlib
 import shutil
@@ -93,26 +97,29 @@ def median_ms(node, test, clients, trip_ms):
     return float(lines[-1].split(',')[4].strip('"'))
 
 
-def measure(trip_ms, numbers):
-    """For each number of clients: medians of SET and GET at the leader and at a
-    follower. Also the time of the link."""
-    names = ' '.join(f'node{n}' for n in NODES)
+def ctl(words):
+    return run(f'ip netns exec node1 {BIN}/concordctl {words} '
+               f'--endpoints {ENDPOINTS}')
+
+
+def find_leader():
+    return int(ctl('leader --address').split(':')[0].split('.')[-1])
+
+
+@contextlib.contextmanager
+def cluster(trips_ms):
+    """Run the network and the nodes; yields the time of the first link."""
     network = subprocess.Popen(
-        f'{ROOT}/build/release/bench/delay {trip_ms} {names}'.split(),
+        [ROOT / 'build/release/bench/delay',
+         *(f'node{n}={ms}' for n, ms in zip(NODES, trips_ms))],
         stdout=subprocess.PIPE)
     network.stdout.readline()
     folder = tempfile.mkdtemp(dir=ROOT / 'build')
     link = link_ms()
     nodes = [start(n, folder) for n in NODES]
     try:
-        ctl = f'ip netns exec node1 {BIN}/concordctl'
-        run(f'{ctl} wait-healthy --nodes 3 --endpoints {ENDPOINTS}')
-        address = run(f'{ctl} leader --address --endpoints {ENDPOINTS}')
-        leader = int(address.split(':')[0].split('.')[-1])
-        return link, [[median_ms(node, test, clients, trip_ms)
-                       for test in ('set', 'get')
-                       for node in (leader, leader % len(NODES) + 1)]
-                      for clients in numbers]
+        ctl('wait-healthy --nodes 3')
+        yield link
     finally:
         for process in (*nodes, network):
             process.kill()
@@ -120,12 +127,44 @@ def measure(trip_ms, numbers):
         shutil.rmtree(folder, ignore_errors=True)
 
 
+def measure(trip_ms, numbers):
+    """For each number of clients: medians of SET and GET at the leader and at a
+    follower. Also the time of the link."""
+    with cluster([trip_ms] * len(NODES)) as link:
+        leader = find_leader()
+        return link, [[median_ms(node, test, clients, trip_ms)
+                       for test in ('set', 'get')
+                       for node in (leader, leader % len(NODES) + 1)]
+                      for clients in numbers]
+
+
+def measure_far(trip_ms):
+    """Writes per second at the leader; p50 and p99 of reads at node 3."""
+    with cluster([0, 0, trip_ms]):
+        if find_leader() != 1:
+            ctl('leader transfer 1')
+        loads = [subprocess.Popen(
+            f'ip netns exec node{n} {BIN}/concordkv-bench --json --warm-up 2s '
+            f'--duration 5s --value-bytes 10 --keys 100 --connections 20 '
+            f'--endpoints 10.99.0.{n}:6379 {load}'.split(), stdout=subprocess.PIPE)
+            for n, load in ((1, '--mix set=100 --pipeline 50'), (3, '--mix get=100'))]
+        writes, reads = (json.loads(p.communicate()[0])['all'] for p in loads)
+        return writes['per_second'], reads['p50_ms'], reads['p99_ms']
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__.split('\n')[0])
     parser.add_argument('--clients', default='1,50')
     parser.add_argument('--trips', default='0,2,10,50')
+    parser.add_argument('--far', action='store_true')
     options = parser.parse_args()
     isolate()
+    if options.far:
+        print('trip   writes/s   far GET: p50     p99')
+        for trip in options.trips.split(','):
+            print('{:>4}  {:9.0f}  {:13.1f}  {:6.1f}'
+                  .format(trip, *measure_far(float(trip))), flush=True)
+        return
     numbers = [int(n) for n in options.clients.split(',')]
     print('trip   link  clients   SET: leader  follower   GET: leader  follower')
     for trip in options.trips.split(','):
