@@ -151,5 +151,5 @@ bool listen_is_loopback(const uv_tcp_t *tcp)
     char name[LISTEN_NAME_MAX];
 
     listen_own_name(tcp, name);
-    return strncmp(name, "127.", 4) == 0 || strncmp(name, "[::1]", 5) == 0;
+    return address_is_loopback(name);
 }

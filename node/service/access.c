@@ -211,19 +211,12 @@ static void audit_refusal(const struct session *session, struct bytes user,
 /* ---- commands ---- */
 
 /* address: as printed by the owner of the session; "": it has no socket. */
-static bool is_loopback(const char *address)
-{
-    return address[0] == '\0' || strncmp(address, "127.", 4) == 0 ||
-           strncmp(address, "[::1]", 5) == 0 ||
-           strncmp(address, "[::ffff:127.", 12) == 0;
-}
-
 void access_reset(struct session *session)
 {
     const struct service *s = session->service;
-    session->login.denied = s->options.protected_mode &&
-                            !s->access.has_password &&
-                            !is_loopback(session->address);
+    session->login.denied =
+        s->options.protected_mode && !s->access.has_password &&
+        session->address[0] != '\0' && !address_is_loopback(session->address);
     session->login.as = s->access.has_password || session->login.denied
                             ? ACCESS_NOBODY
                             : ACCESS_DEFAULT;

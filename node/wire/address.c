@@ -197,3 +197,9 @@ void address_print_cluster(const struct cluster_member *servers, unsigned n,
         used += (size_t)size;
     }
 }
+
+bool address_is_loopback(const char *text)
+{
+    return strncmp(text, "127.", 4) == 0 || strncmp(text, "[::1]", 5) == 0 ||
+           strncmp(text, "[::ffff:127.", 12) == 0;
+}

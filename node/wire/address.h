@@ -47,5 +47,7 @@ int address_parse_cluster(const char *text, struct cluster_member *out,
 enum { ADDRESS_CLUSTER_MAX = CLUSTER_MEMBERS_MAX * (ADDRESS_TEXT_MAX + 24) };
 void address_print_cluster(const struct cluster_member *servers, unsigned n,
                            char *out, size_t out_size);
+/* text: the numeric address of a socket, never a name. */
+bool address_is_loopback(const char *text);
 
 #endif
