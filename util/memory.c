@@ -18,6 +18,23 @@ void memory_prefer_large_pages(void *data, size_t size)
     (void)madvise((void *)first, (uintptr_t)data + size - first, MADV_HUGEPAGE);
 }
 
+void *memory_map(void *data, size_t old_size, size_t size)
+{
+    data = data != NULL ? mremap(data, old_size, size, MREMAP_MAYMOVE)
+                        : mmap(NULL, size, PROT_READ | PROT_WRITE,
+                               MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (data == MAP_FAILED) {
+        return NULL;
+    }
+    memory_prefer_large_pages(data, size);
+    return data;
+}
+
+void memory_unmap(void *data, size_t size)
+{
+    (void)munmap(data, size);
+}
+
 /* The first block of this size may have a mapping of its own. Freeing it tells
  * the C library that such blocks are common, and the next one extends the heap,
  * from which small blocks come after it was freed. It does not do so above

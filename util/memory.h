@@ -11,6 +11,11 @@ enum { MEMORY_LARGE_BYTES = 2 * 1024 * 1024 };
  * allowed. */
 void memory_prefer_large_pages(void *data, size_t size);
 
+/* Allocate such pages outside the heap, or resize the mapping `data` without a
+ * copy if it is not NULL. NULL: out of memory; data is unchanged. */
+void *memory_map(void *data, size_t old_size, size_t size);
+void memory_unmap(void *data, size_t size);
+
 /* Let the next small allocations of this thread, about MEMORY_AHEAD_BYTES
  * together, come from such pages, if the C library takes them from one area as
  * it usually does. For a thread that allocates much at once. */

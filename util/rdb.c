@@ -1,8 +1,10 @@
 #include "util/rdb.h"
 
+#include <endian.h>
 #include <inttypes.h>
 #include <pthread.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "util/err.h"
 
@@ -40,19 +42,21 @@ static void fill_tables(void)
 
 uint64_t rdb_checksum(uint64_t crc, const void *data, size_t size)
 {
-    struct byte_reader r = byte_reader(data, size);
+    const uint8_t *at = data;
 
     (void)pthread_once(&tables_once, fill_tables);
-    while (byte_left(&r) >= 8) {
-        uint64_t next = 0;
-        crc ^= byte_get_u64(&r);
+    for (; size >= 8; size -= 8, at += 8) {
+        uint64_t word, next = 0;
+        memcpy(&word, at, sizeof word);
+        crc ^= le64toh(word);
+#pragma GCC unroll 8
         for (unsigned k = 0; k < 8; k++) {
             next ^= tables[7 - k][(crc >> (8 * k)) & 0xff];
         }
         crc = next;
     }
-    while (byte_left(&r) > 0) {
-        crc = (crc >> 8) ^ tables[0][(crc ^ byte_get_u8(&r)) & 0xff];
+    while (size-- > 0) {
+        crc = (crc >> 8) ^ tables[0][(crc ^ *at++) & 0xff];
     }
     return crc;
 }

@@ -6,6 +6,7 @@
 
 #include "node/command/internal.h"
 #include "node/resp/number.h"
+#include "util/memory.h"
 
 /* ---- SETBIT, GETBIT ---- */
 
@@ -303,9 +304,8 @@ static uint64_t combined(enum bit_operation operation, uint64_t a, uint64_t b)
                                   : ~b;
 }
 
-/* Combine the first value.size bytes of the result with a value. */
-static void combine(enum bit_operation operation, uint8_t *result,
-                    struct bytes value)
+static inline void combine_as(enum bit_operation operation, uint8_t *result,
+                              struct bytes value)
 {
     size_t i = 0;
 
@@ -318,6 +318,22 @@ static void combine(enum bit_operation operation, uint8_t *result,
     }
     for (; i < value.size; i++) {
         result[i] = (uint8_t)combined(operation, result[i], value.data[i]);
+    }
+}
+
+/* Combine the first value.size bytes of the result with a value. A constant
+ * operation keeps its branches out of the loop. */
+static void combine(enum bit_operation operation, uint8_t *result,
+                    struct bytes value)
+{
+    if (operation == BIT_AND) {
+        combine_as(BIT_AND, result, value);
+    } else if (operation == BIT_OR) {
+        combine_as(BIT_OR, result, value);
+    } else if (operation == BIT_XOR) {
+        combine_as(BIT_XOR, result, value);
+    } else {
+        combine_as(BIT_NOT, result, value);
     }
 }
 
@@ -374,6 +390,7 @@ void command_bitop(struct command_env *env, uint32_t argc,
         command_out_of_memory(env, reply);
         goto done;
     }
+    memory_prefer_large_pages(bits, result.size);
     combine(operation == BIT_NOT ? BIT_NOT : BIT_OR, bits, values[0]);
     shortest = values[0].size;
     for (uint32_t i = 1; i < n; i++) {

@@ -78,9 +78,9 @@ struct replica_events {
      * its entry. The callback may read the store. */
     void (*applying)(void *ctx, const struct proposal *p);
     /* An entry was applied. p and reply (borrowed; for the client) are NULL if
-     * it is not a client's command. */
+     * it is not a client's command. The callback may empty reply. */
     void (*applied)(void *ctx, uint64_t index, uint64_t term,
-                    const struct proposal *p, const struct buffer *reply);
+                    const struct proposal *p, struct buffer *reply);
     /* A snapshot through index (of term) replaced the state, without applied()
      * for its entries. */
     void (*snapshot_installed)(void *ctx, uint64_t index, uint64_t term);

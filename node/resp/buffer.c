@@ -6,9 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "util/array.h"
+#include "util/memory.h"
 
 enum {
+    /* From this capacity on, the memory is a mapping. One value needs less. */
+    BUFFER_MAPPED = 9 * 1024 * 1024,
     BUFFER_FIRST = 256, /* first allocation, bytes */
     BUFFER_KEPT = 16384 /* buffer_clear frees a larger allocation */
 };
@@ -20,7 +22,11 @@ void buffer_init(struct buffer *b)
 
 void buffer_close(struct buffer *b)
 {
-    free(b->base);
+    if (b->capacity >= BUFFER_MAPPED) {
+        memory_unmap(b->base, b->capacity);
+    } else {
+        free(b->base);
+    }
     buffer_init(b);
 }
 
@@ -34,6 +40,40 @@ static void buffer_pack(struct buffer *b)
         b->end -= b->start;
         b->start = 0;
     }
+}
+
+/* realloc would copy large contents into small pages, with a fault for each. A
+ * mapping has large pages, and grows without a copy. */
+static uint8_t *grow_mapped(struct buffer *b, size_t capacity)
+{
+    bool was_mapped = b->capacity >= BUFFER_MAPPED;
+    uint8_t *base =
+        memory_map(was_mapped ? b->base : NULL, b->capacity, capacity);
+
+    if (base != NULL && !was_mapped && b->base != NULL) {
+        memcpy(base, b->base, b->end);
+        free(b->base);
+    }
+    return base;
+}
+
+static bool grow(struct buffer *b, size_t capacity)
+{
+    uint8_t *base;
+
+    if (capacity >= BUFFER_MAPPED) {
+        /* The kernel aligns such a size to large pages. */
+        capacity += (0 - capacity) % MEMORY_LARGE_BYTES;
+        base = grow_mapped(b, capacity);
+    } else {
+        base = realloc(b->base, capacity);
+        memory_prefer_large_pages(base, capacity);
+    }
+    if (base != NULL) {
+        b->base = base;
+        b->capacity = capacity;
+    }
+    return base != NULL;
 }
 
 uint8_t *buffer_reserve(struct buffer *b, size_t size)
@@ -54,8 +94,11 @@ uint8_t *buffer_reserve(struct buffer *b, size_t size)
         return NULL;
     }
     n = b->end + size > BUFFER_FIRST ? b->end + size : BUFFER_FIRST;
-    return array_reserve(&b->base, &b->capacity, n, 1) == 0 ? b->base + b->end
-                                                            : NULL;
+    if (size > BUFFER_KEPT) {
+        n += BUFFER_FIRST; /* for the line end after a value */
+    }
+    return grow(b, n > 2 * b->capacity ? n : 2 * b->capacity) ? b->base + b->end
+                                                              : NULL;
 }
 
 void buffer_commit(struct buffer *b, size_t size)
@@ -77,6 +120,28 @@ void buffer_append(struct buffer *b, const void *data, size_t size)
     }
     memcpy(space, data, size);
     b->end += size;
+}
+
+void buffer_move(struct buffer *b, struct buffer *from)
+{
+    size_t before = buffer_size(b), size = buffer_size(from);
+
+    b->failed |= from->failed;
+    if (size <= BUFFER_KEPT || size <= before ||
+        buffer_reserve(from, before) == NULL) {
+        buffer_append(b, buffer_data(from), size);
+        buffer_clear(from);
+        return;
+    }
+    if (before > 0) {
+        memmove(from->base + from->start + before, buffer_data(from), size);
+        memcpy(from->base + from->start, buffer_data(b), before);
+        from->end += before;
+    }
+    from->failed = b->failed;
+    buffer_close(b);
+    *b = *from;
+    buffer_init(from);
 }
 
 void buffer_printf(struct buffer *b, const char *format, ...)

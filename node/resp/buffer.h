@@ -34,6 +34,9 @@ uint8_t *buffer_reserve(struct buffer *b, size_t size);
 /* Append bytes that have been written to the reserved space. */
 void buffer_commit(struct buffer *b, size_t size);
 void buffer_append(struct buffer *b, const void *data, size_t size);
+/* Append the contents of `from`, which is empty afterwards, and its failure.
+ * Large contents keep their memory: a copy would cost a fault for each page. */
+void buffer_move(struct buffer *b, struct buffer *from);
 void buffer_printf(struct buffer *b, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 void buffer_vprintf(struct buffer *b, const char *format, va_list args)

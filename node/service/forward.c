@@ -372,8 +372,9 @@ void forward_dispatch(struct service *s)
 
 /* ---- answers ---- */
 
+/* owner: the buffer that consists of the reply and may be emptied, or NULL. */
 static void answer(struct service *s, uint64_t id, const void *reply,
-                   size_t size)
+                   size_t size, struct buffer *owner)
 {
     uint64_t bytes = slot(s, id)->size;
     struct request *request = take(s, id);
@@ -389,7 +390,9 @@ static void answer(struct service *s, uint64_t id, const void *reply,
                                "bytes of replies wait on this connection");
         return;
     }
-    if (size > REQUEST_SHORT_BYTES) {
+    if (owner != NULL && (size > REQUEST_SHORT_BYTES || owner->failed)) {
+        buffer_move(&request->reply, owner);
+    } else if (size > REQUEST_SHORT_BYTES) {
         buffer_append(&request->reply, reply, size);
     } else if (size > 0) {
         memcpy(request->short_reply, reply, size);
@@ -439,12 +442,12 @@ void forward_applying(struct service *s, const struct proposal *p)
 }
 
 void forward_applied(struct service *s, uint64_t index, uint64_t term,
-                     const struct proposal *p, const struct buffer *reply)
+                     const struct proposal *p, struct buffer *reply)
 {
     if (p != NULL && p->origin != s->self_id) {
         forward_send_result(s, index, term, p, reply);
     } else if (p != NULL && find(s, p->request_id) != NULL) {
-        answer(s, p->request_id, buffer_data(reply), buffer_size(reply));
+        answer(s, p->request_id, buffer_data(reply), buffer_size(reply), reply);
     }
     if (term > s->forward.applied_term) {
         s->forward.applied_term = term;
@@ -542,7 +545,7 @@ static void receive_result(struct service *s, const struct wire_message *m)
     if (m->as.forward.status != 0) {
         receive_refusal(s, m);
     } else if (find(s, id) != NULL && !waits_for_reads(find(s, id)->request)) {
-        answer(s, id, m->as.forward.body.data, m->as.forward.body.size);
+        answer(s, id, m->as.forward.body.data, m->as.forward.body.size, NULL);
     }
 }
 

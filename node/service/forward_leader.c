@@ -17,7 +17,7 @@ void forward_send_result(struct service *s, uint64_t index, uint64_t term,
     struct wire_message m = {.type = WIRE_FORWARD_RESULT, .from = s->self_id};
     void *body;
     if (!replica_is_leader(s->replica) || size > FORWARD_REPLY_MAX ||
-        proposal_changes_users(p)) {
+        reply->failed || proposal_changes_users(p)) {
         return;
     }
     body = block_new(size);

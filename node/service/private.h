@@ -640,7 +640,7 @@ bool forward_may_run(const struct service *s, uint64_t id);
 void forward_dispatch(struct service *s);
 void forward_applying(struct service *s, const struct proposal *p);
 void forward_applied(struct service *s, uint64_t index, uint64_t term,
-                     const struct proposal *p, const struct buffer *reply);
+                     const struct proposal *p, struct buffer *reply);
 void forward_snapshot_installed(struct service *s, uint64_t term);
 void forward_message(struct service *s, const struct wire_message *m);
 void forward_peer(struct service *s, uint64_t id);

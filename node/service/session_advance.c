@@ -326,7 +326,7 @@ static bool put_reply(struct session *session, struct request *r)
     if (r->state == REQUEST_DONE) {
         session->failed |= r->reply.failed;
         buffer_append(output, r->short_reply, r->short_size);
-        buffer_append(output, buffer_data(&r->reply), buffer_size(&r->reply));
+        buffer_move(output, &r->reply);
         return true;
     }
     if (r->state == REQUEST_READY) {

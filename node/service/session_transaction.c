@@ -275,6 +275,13 @@ void session_exec_read(struct session *session, const struct request *r,
     if (argv == NULL || watches.failed) {
         resp_error(reply, "ERR out of memory");
     } else {
+        /* Growing step by step would copy large replies several times. */
+        if (r->queue->cost > SESSION_OUTPUT_BYTES + (uint64_t)r->queue->n_keys *
+                                                        SESSION_COST_MIN) {
+            (void)buffer_reserve(reply, r->queue->cost < env->reply_max
+                                            ? r->queue->cost
+                                            : env->reply_max);
+        }
         transaction_run(&t, env, argv, reply);
         env->n_steps += (uint64_t)t.n_commands * SERVICE_ARGUMENT_STEPS;
     }

@@ -88,7 +88,7 @@ static void on_applying(void *ctx, const struct proposal *p)
 }
 
 static void on_applied(void *ctx, uint64_t index, uint64_t term,
-                       const struct proposal *p, const struct buffer *reply)
+                       const struct proposal *p, struct buffer *reply)
 {
     struct harness *s = ctx;
     (void)index;

@@ -113,6 +113,38 @@ static void test_buffer_impossible_size_fails(void **state)
     buffer_close(&b);
 }
 
+static void test_buffer_move_of_large_contents_keeps_their_memory(void **state)
+{
+    static char large[3 * 1024 * 1024];
+    struct buffer b, from;
+    const uint8_t *base;
+
+    (void)state;
+    memset(large, 'x', sizeof large);
+    buffer_init(&b);
+    buffer_init(&from);
+    buffer_append(&b, "-ab", 3);
+    buffer_consume(&b, 1);
+    buffer_append(&from, "-c", 2);
+    buffer_consume(&from, 1);
+    buffer_append(&from, large, sizeof large);
+    base = from.base;
+    buffer_move(&b, &from);
+    assert_ptr_equal(b.base, base);
+    assert_int_equal(buffer_size(&from), 0);
+    assert_int_equal(buffer_size(&b), 3 + sizeof large);
+    for (int i = 0; i < 8; i++) { /* becomes a mapping, which grows */
+        buffer_append(&b, large, sizeof large);
+    }
+    assert_false(b.failed);
+    assert_memory_equal(buffer_data(&b), "abc", 3);
+    assert_memory_equal(buffer_data(&b) + 3, large, sizeof large);
+    from.failed = true;
+    buffer_move(&b, &from);
+    assert_true(b.failed);
+    buffer_close(&b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -121,6 +153,7 @@ int main(void)
         cmocka_unit_test(test_buffer_constant_load_does_not_grow),
         cmocka_unit_test(test_buffer_clear_frees_large_memory),
         cmocka_unit_test(test_buffer_impossible_size_fails),
+        cmocka_unit_test(test_buffer_move_of_large_contents_keeps_their_memory),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
