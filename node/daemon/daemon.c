@@ -54,6 +54,26 @@ static void arm_deadline(struct daemon *d, bool at_once)
     uv_timer_start(&d->deadline, deadline_over, due > now ? due - now : 0, 0);
 }
 
+/* Unlike the time of an iteration, its processor time does not depend on other
+ * processes. Reading it is a system call, so short iterations count together.
+ */
+static void measure_cpu(struct daemon *d, uint64_t now_ns)
+{
+    struct timespec t;
+    uint64_t us;
+
+    if (now_ns - d->cpu_read_ns < 1000000 ||
+        clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t) != 0) {
+        return;
+    }
+    us = (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
+    if (d->cpu_read_ns != 0 && us - d->cpu_us > d->iteration_cpu_us_max) {
+        d->iteration_cpu_us_max = us - d->cpu_us;
+    }
+    d->cpu_us = us;
+    d->cpu_read_ns = now_ns;
+}
+
 /* Record the time since the end of the last iteration, without sleep. */
 static void measure_iteration(struct daemon *d)
 {
@@ -69,6 +89,7 @@ static void measure_iteration(struct daemon *d)
     }
     d->iteration_ns = now;
     d->idle_ns = idle;
+    measure_cpu(d, now);
 }
 
 /* Runs before the loop sleeps, after all callbacks of the iteration. */

@@ -79,6 +79,7 @@ static void fill_process(struct daemon *d, uint64_t leader,
     p->net_in_bytes = clients.input_bytes;
     p->net_out_bytes = clients.output_bytes;
     p->loop_stall_us_max = d->iteration_us_max;
+    p->loop_cpu_us_max = d->iteration_cpu_us_max;
     p->loop_us = &d->iteration_us;
 }
 
@@ -126,6 +127,7 @@ static void reset_stats(void *ctx)
     service_reset_stats(d->service);
     server_reset_stats(d->server);
     d->iteration_us_max = 0;
+    d->iteration_cpu_us_max = 0;
     histogram_reset(&d->iteration_us);
 }
 

@@ -42,7 +42,9 @@ struct daemon {
     struct histogram iteration_us;
     uint64_t iteration_us_max;
     uint64_t iteration_ns, idle_ns; /* clocks at the end of the last one */
-    unsigned n_jobs;                /* in the thread pool */
+    uint64_t iteration_cpu_us_max;
+    uint64_t cpu_us, cpu_read_ns; /* of this thread, and when it was read */
+    unsigned n_jobs;              /* in the thread pool */
     struct handshake_node self;
     struct replica *replica;
     struct service *service;

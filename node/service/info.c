@@ -497,6 +497,7 @@ static void put_stats(struct report *r, const struct info_facts *f)
         report_number(r, "total_net_output_bytes", f->process->net_out_bytes,
                       "client_sent_bytes_total", "Bytes sent to clients.");
         put_number(r, "loop_stall_us_max", f->process->loop_stall_us_max);
+        put_number(r, "loop_cpu_us_max", f->process->loop_cpu_us_max);
     }
 }
 

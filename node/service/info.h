@@ -45,6 +45,7 @@ struct info_process {
     uint64_t query_bytes, waiting_bytes; /* of all clients, current */
     uint64_t net_in_bytes, net_out_bytes;
     uint64_t loop_stall_us_max;      /* longest loop iteration */
+    uint64_t loop_cpu_us_max;        /* most processor time of one */
     const struct histogram *loop_us; /* all iterations; borrowed */
     /* Why the node does not take part, see daemon_standing; NULL: it does. */
     const char *standing, *refusal;

@@ -3,10 +3,9 @@
  * commands are included automatically.
  *
  * Processor time is measured, not time, because the machine may be busy. The
- * limits are far above what the commands need, and far below what a command
- * would take that copies its value each time in a MULTI.
- * On a quiet machine, LOOP_MS_MAX=50 in the environment also limits each
- * iteration of the loop. */
+ * host of a virtual machine can inflate that too, so the best of several tries
+ * counts. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,7 +18,9 @@ enum {
     N_REPEATED = 1000,
     ARGS_MAX = 2 * N_KEYS + 1,
     CPU_MS_MAX = 2000,
-    RESIDENT_MAX = 640 * 1024 * 1024
+    LOOP_CPU_MS_MAX = 50,
+    N_TRIES = 5,
+    RESIDENT_MAX = 320 * 1024 * 1024
 };
 
 /* A row of the reply of COMMAND. */
@@ -32,7 +33,7 @@ static redisContext *client;
 static const char *argv[ARGS_MAX];
 static size_t sizes[ARGS_MAX];
 static char *large;
-static unsigned cpu_factor = 1;
+static bool is_release;
 
 static int setup(void **state)
 {
@@ -121,102 +122,115 @@ static uint64_t cpu_ms(unsigned node)
     return (uint64_t)((strtod(user, NULL) + strtod(system, NULL)) * 1000);
 }
 
+/* The highest of the nodes. */
 struct costs {
-    uint64_t before[3], most;
-    const char *most_of;
-    uint64_t loop_ms;
-    unsigned n_slow;
+    uint64_t cpu_ms;
+    uint64_t loop_cpu_ms, loop_ms; /* of one iteration */
 };
 
-static void begin(struct costs *k)
+static void raise_to(uint64_t *max, uint64_t n)
 {
-    restore_values();
-    for (unsigned i = 0; i < cluster.n_nodes; i++) {
-        k->before[i] = cpu_ms(i);
-    }
+    *max = n > *max ? n : *max;
 }
 
-static void check_loop(struct costs *k, unsigned node, const char *name,
-                       const char *how)
+static void send_large(const struct row *c)
 {
-    const char *limit = getenv("LOOP_MS_MAX");
-    uint64_t ms = cluster_info_u64(&cluster, node, "loop_stall_us_max") / 1000;
-    k->loop_ms = ms > k->loop_ms ? ms : k->loop_ms;
-    if (limit != NULL && ms > strtoull(limit, NULL, 10)) {
-        redisContext *c = cluster_connect(&cluster, node);
-        print_message("%s %s held node %u for %llu ms\n", name, how, node + 1,
-                      (unsigned long long)ms);
-        k->n_slow++;
-        freeReplyObject(cluster_ask(&cluster, c, "CONFIG RESETSTAT"));
-        redisFree(c);
-    }
-}
-
-static void end(struct costs *k, const char *name, const char *how)
-{
-    for (unsigned i = 0; i < cluster.n_nodes; i++) {
-        uint64_t ms = cpu_ms(i) - k->before[i];
-        if (ms > (uint64_t)CPU_MS_MAX * cpu_factor) {
-            cluster_fail(&cluster, "%s %s took %llu ms of processor time", name,
-                         how, (unsigned long long)ms);
-        }
-        check_loop(k, i, name, how);
-        if (ms > k->most) {
-            k->most = ms;
-            k->most_of = name;
-        }
-    }
-}
-
-static void run(const struct row *c, struct costs *k)
-{
-    int least = c->arity < 0 ? -c->arity : c->arity;
-    begin(k);
+    int least = abs(c->arity), argc = 1 + N_KEYS * c->key_step;
+    static char keys[ARGS_MAX][8];
     for (int at = 1; at < least; at++) {
         if (!is_key(c, at, least)) {
             set_args(c, least, at);
             ask(least, 1);
         }
     }
-    if (c->last_key < 0) {
-        int argc = 1 + N_KEYS * c->key_step;
-        set_args(c, argc, 0);
-        ask(argc, 1);
+    if (c->last_key >= 0) {
+        return;
     }
-    end(k, c->name, "with large arguments");
-    begin(k);
-    ask_text("MULTI");
-    set_args(c, least, 0);
-    ask(least, N_REPEATED);
-    ask_text("EXEC");
-    end(k, c->name, "in MULTI");
+    set_args(c, argc, 0);
+    ask(argc, 1);
+    for (int i = c->first_key; i < argc; i += c->key_step) {
+        set_arg(i, keys[i], (size_t)sprintf(keys[i], "%hu", (unsigned short)i));
+    }
+    ask(argc, 1);
 }
 
-/* The longest value with many missing ones. */
-static void run_bitop(struct costs *k)
+static void send_multi(const struct row *c)
 {
-    static const char *const start[] = {"BITOP", "AND", "b", "a"};
-    begin(k);
+    ask_text("MULTI");
+    set_args(c, abs(c->arity), 0);
+    ask(abs(c->arity), N_REPEATED);
+    ask_text("EXEC");
+}
+
+/* The most bytes, and the longest value with many missing ones. */
+static void send_bitop(const struct row *c)
+{
+    const char *const start[] = {c->name, "AND", "b", "a"};
+    ask_text("BITOP XOR b a b a b a b a");
     for (int i = 0; i < N_KEYS; i++) {
         const char *word = i < 4 ? start[i] : "missing";
         set_arg(i, word, strlen(word));
     }
     ask(N_KEYS, 3);
-    end(k, "bitop", "with missing keys");
+}
+
+static struct costs measure(const struct row *c,
+                            void (*send)(const struct row *))
+{
+    struct costs k = {0, 0, 0};
+    uint64_t before[3];
+    restore_values();
+    for (unsigned i = 0; i < cluster.n_nodes; i++) {
+        before[i] = cpu_ms(i);
+    }
+    send(c);
+    for (unsigned i = 0; i < cluster.n_nodes; i++) {
+        redisContext *node = cluster_connect(&cluster, i);
+        /* A read waits until this node has applied the writes. */
+        freeReplyObject(cluster_ask(&cluster, node, "EXISTS a"));
+        raise_to(&k.cpu_ms, cpu_ms(i) - before[i]);
+        raise_to(&k.loop_cpu_ms,
+                 cluster_info_u64(&cluster, i, "loop_cpu_us_max") / 1000);
+        raise_to(&k.loop_ms,
+                 cluster_info_u64(&cluster, i, "loop_stall_us_max") / 1000);
+        freeReplyObject(cluster_ask(&cluster, node, "CONFIG RESETSTAT"));
+        redisFree(node);
+    }
+    return k;
+}
+
+static void check(const struct row *c, void (*send)(const struct row *),
+                  struct costs *most)
+{
+    for (unsigned i = 0; i < N_TRIES; i++) {
+        struct costs k = measure(c, send);
+        if (is_release
+                ? k.cpu_ms <= CPU_MS_MAX && k.loop_cpu_ms <= LOOP_CPU_MS_MAX
+                : k.cpu_ms <= 10 * CPU_MS_MAX) {
+            raise_to(&most->cpu_ms, k.cpu_ms);
+            raise_to(&most->loop_cpu_ms, k.loop_cpu_ms);
+            raise_to(&most->loop_ms, k.loop_ms);
+            return;
+        }
+        print_message("%s%s: %" PRIu64 " ms, %" PRIu64 " in one iteration\n",
+                      c->name, send == send_multi ? " in MULTI" : "", k.cpu_ms,
+                      k.loop_cpu_ms);
+    }
+    cluster_fail(&cluster, "%s takes too much processor time", c->name);
 }
 
 static void test_command_cost_is_limited(void **state)
 {
     char build[32] = "";
     uint64_t term, peak = 0;
-    struct costs k = {.most_of = ""};
+    struct costs k = {0, 0, 0};
     redisReply *table;
     (void)state;
     (void)cluster_info(&cluster, 0, "build", build, sizeof build);
-    cpu_factor = strcmp(build, "release") == 0 ? 1 : 10;
+    is_release = strcmp(build, "release") == 0;
     client = cluster_connect(&cluster, 0);
     term = cluster_info_u64(&cluster, 0, "raft_term");
-    run_bitop(&k);
+    check(&(struct row){.name = "bitop"}, send_bitop, &k);
     table = cluster_ask(&cluster, client, "COMMAND");
     assert_true(table->elements > 50);
     for (size_t i = 0; i < table->elements; i++) {
@@ -225,7 +239,8 @@ static void test_command_cost_is_limited(void **state)
                         (int)e[4]->integer, (int)e[5]->integer};
         /* It changes the leader, as an operator wants. */
         if (strcmp(c.name, "concordkv") != 0) {
-            run(&c, &k);
+            check(&c, send_large, &k);
+            check(&c, send_multi, &k);
         }
     }
     redisFree(client);
@@ -234,13 +249,12 @@ static void test_command_cost_is_limited(void **state)
         peak = rss > peak ? rss : peak;
         assert_int_equal(cluster_info_u64(&cluster, i, "raft_term"), term);
     }
-    print_message("           %zu commands: at most %llu ms of processor time "
-                  "(%s), longest loop iteration %llu ms, peak %llu MiB\n",
-                  table->elements, (unsigned long long)k.most, k.most_of,
-                  (unsigned long long)k.loop_ms,
-                  (unsigned long long)peak >> 20);
-    assert_true(cpu_factor > 1 || peak <= RESIDENT_MAX);
-    assert_int_equal(k.n_slow, 0);
+    print_message("%zu commands; processor time: %" PRIu64 " ms, %" PRIu64
+                  " in one iteration; longest iteration %" PRIu64
+                  " ms; peak %" PRIu64 " MiB\n",
+                  table->elements, k.cpu_ms, k.loop_cpu_ms, k.loop_ms,
+                  peak >> 20);
+    assert_true(!is_release || peak <= RESIDENT_MAX);
     freeReplyObject(table);
 }
 
