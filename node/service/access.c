@@ -192,6 +192,7 @@ static void audit_refusal(const struct session *session, struct bytes user,
     struct access *a = &s->access;
     uint64_t second = service_now_ms(s) / 1000;
     char name[64];
+    struct bytes rules;
     s->stats.n_denied_auth++;
     if (a->logged_until_s < second) {
         a->logged_until_s = second;
@@ -199,6 +200,10 @@ static void audit_refusal(const struct session *session, struct bytes user,
     if (a->logged_until_s - second >= ACCESS_REFUSALS_LOGGED_MAX) {
         a->n_unlogged++;
         return;
+    }
+    if (session->login.certificate[0] == '\0' &&
+        !access_find_rules(s, user, &rules)) {
+        user = bytes_of("?"); /* it may be a password in the wrong place */
     }
     node_io_event(&s->io, EVENT_AUDIT,
                   "login_refused user=%s address=%s reason=%s skipped=%" PRIu64,

@@ -276,15 +276,20 @@ static void test_access_changes_and_refusals_are_reported(void **state)
         say(n->b, "AUTH wrong", WRONGPASS);
     }
     assert_int_equal(n->n_audit, 1 + ACCESS_REFUSALS_LOGGED_MAX);
+    assert_non_null(strstr(n->audit, "user=default "));
     pass(n, 1000);
-    run(n->b, "AUTH \"x y\\n\" wrong", WRONGPASS);
-    assert_string_equal(n->audit, "login_refused user=x?y\\x0a "
+    run(n->b, "AUTH abc u", WRONGPASS);
+    assert_string_equal(n->audit, "login_refused user=? "
                                   "address=127.0.0.9:5 reason=unknown_user "
                                   "skipped=7");
     say(n->b, "AUTH wrong", WRONGPASS);
     assert_int_equal(n->n_audit, 2 + ACCESS_REFUSALS_LOGGED_MAX);
     run(n->a, "ACL DELUSER a #b", ":0\r\n");
     assert_non_null(strstr(n->audit, "a #b"));
+    pass(n, 1000);
+    present(n, "x y\n");
+    settle(n);
+    assert_non_null(strstr(n->audit, "user=x?y\\x0a "));
 }
 
 static void test_access_write_of_user_on_lagging_node_is_rejected(void **state)
