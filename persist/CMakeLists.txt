@@ -18,6 +18,7 @@ add_library(concordkv-persist SHARED ${objects})
 target_link_libraries(concordkv-persist PRIVATE PkgConfig::XXHASH PkgConfig::LZ4
                       Threads::Threads)
 target_link_options(concordkv-persist PRIVATE
+  -Wl,-z,nodelete # a thread can outlive wal_destroy, and so dlclose
   -Wl,--version-script=${CMAKE_CURRENT_BINARY_DIR}/persist.map)
 set_target_properties(concordkv-persist PROPERTIES
   VERSION ${PROJECT_VERSION} SOVERSION 0

@@ -45,6 +45,8 @@ enum {
     WAL_SPARES = 3,
     /* Delay of a small write that no append waits for. */
     WAL_WRITE_DELAY_MS = 10,
+    /* A disk that is only slow must be able to sync the log in this time. */
+    WAL_CLOSE_MS_MAX = 30000,
     /* The log has at most RAFTLOG_READS_MAX reads and one job each to prepare,
      * rotate and release in progress. */
     WAL_JOBS_MAX = 256
@@ -190,6 +192,9 @@ int wal_private_open(const wal_t *shown, const char *dir, bool sync,
                      struct wal_private **out, struct err_info *info);
 /* Write and sync all entries, if possible, and free the handle. */
 void wal_private_close(struct wal_private *w);
+/* The same in a new thread. Returns false if that has not ended in time: it
+ * continues, and retains the handle and the lock of the directory. */
+bool wal_private_close_within(struct wal_private *w, unsigned timeout_ms);
 /* Initialize a condition variable for service_wait_until. */
 void wal_cond_init(pthread_cond_t *cond);
 

@@ -79,8 +79,8 @@ int wal_init(wal_t *wal, const char *dir, int sync_write);
 
 /* Write and sync everything appended, then close. To learn whether that
  * succeeds, call wal_force_sync before. NULL and a handle whose init failed are
- * allowed. While the disk does not answer, this waits: a write in progress uses
- * the handle's memory, and another handle must not open the directory. */
+ * allowed. If the disk does not answer, this returns after 30 s. A thread
+ * continues to close the log; until it ends, wal_init fails with EBUSY. */
 void wal_destroy(wal_t *wal);
 
 /* Append one operation. value is required for SET and MOD, ignored for DEL.

@@ -281,3 +281,36 @@ void wal_private_close(struct wal_private *w)
     service_stop_jobs(w);
     handle_free(w);
 }
+
+static void *close_main(void *w)
+{
+    wal_private_close(w);
+    return NULL;
+}
+
+bool wal_private_close_within(struct wal_private *w, unsigned timeout_ms)
+{
+    enum { SLICE_MS = 100, NS_PER_S = 1000000000 };
+    struct err_info info;
+    pthread_t thread;
+
+    if (!w->environment.threads ||
+        service_thread(&thread, close_main, w, &info) != 0) {
+        wal_private_close(w);
+        return true;
+    }
+    /* In slices, so that a jump of the clock or a pause of the process does not
+     * use up the time. */
+    for (unsigned ms = 0; ms < timeout_ms; ms += SLICE_MS) {
+        struct timespec t;
+        clock_gettime(CLOCK_REALTIME, &t);
+        t.tv_nsec += SLICE_MS * 1000000;
+        t.tv_sec += t.tv_nsec / NS_PER_S;
+        t.tv_nsec %= NS_PER_S;
+        if (pthread_timedjoin_np(thread, NULL, &t) == 0) {
+            return true;
+        }
+    }
+    pthread_detach(thread);
+    return false;
+}

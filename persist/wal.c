@@ -95,8 +95,11 @@ int wal_init(wal_t *wal, const char *dir, int sync_write)
 void wal_destroy(wal_t *wal)
 {
     if (wal != NULL && wal->wal_private != NULL) {
-        if (!is_forked(wal->wal_private)) {
-            wal_private_close(wal->wal_private);
+        if (!is_forked(wal->wal_private) &&
+            !wal_private_close_within(wal->wal_private, WAL_CLOSE_MS_MAX)) {
+            (void)error_say(
+                ERR_IO,
+                "the disk does not answer; the log is closed when it does");
         }
         memset(wal, 0, sizeof *wal);
     }

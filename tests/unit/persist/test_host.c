@@ -1,7 +1,10 @@
 /* What the program around the library may do (docs/EMBEDDING.md). */
 #include "tests/unit/persist/wal_fixture.h"
 
+#include <semaphore.h>
 #include <sys/resource.h>
+
+#include "persist/internal.h"
 
 enum { VALUE_BYTES = 30000, N_APPENDS = 40 /* several segment files */ };
 
@@ -191,6 +194,41 @@ static void test_host_callback_that_unwinds_leaves_no_lock(void **state)
     snapshot_destroy(&snap);
 }
 
+/* ---- a job of the log that the disk does not answer ---- */
+
+static void wait_for_disk(void *disk)
+{
+    sem_wait(disk);
+}
+
+static void disk_answered(void *disk)
+{
+    (void)disk;
+}
+
+static void test_host_close_on_a_silent_disk_returns(void **state)
+{
+    static sem_t disk;
+    struct fixture *x = *state;
+    struct raftlog_io io;
+    wal_t first;
+    sem_init(&disk, 0, 0);
+    assert_int_equal(wal_init(&first, x->path, 0), 0);
+    assert_int_equal(append(&first), 0);
+    service_io(first.wal_private, &io);
+    pthread_mutex_lock(&first.wal_private->lock);
+    io.work(io.ctx, wait_for_disk, disk_answered, &disk);
+    pthread_mutex_unlock(&first.wal_private->lock);
+    assert_false(wal_private_close_within(first.wal_private, 1));
+    assert_int_equal(wal_init(&x->wal, x->path, 0), -1);
+    assert_int_equal(errno, EBUSY);
+    sem_post(&disk);
+    for (unsigned i = 0; i < 30000 && wal_init(&x->wal, x->path, 0) != 0; i++) {
+        usleep(1000);
+    }
+    expect_ops(x, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -199,6 +237,7 @@ int main(void)
         fixture_test(test_host_without_descriptors_appends_fail_for_a_while),
         fixture_test(test_host_text_for_closed_descriptors_reaches_no_file),
         fixture_test(test_host_callback_that_unwinds_leaves_no_lock),
+        fixture_test(test_host_close_on_a_silent_disk_returns),
     };
     return cmocka_run_group_tests_name("host", tests, NULL, NULL);
 }
