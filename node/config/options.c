@@ -175,7 +175,8 @@ const struct config_option config_options[] = {
            1024 * GIB,
            "Limit the memory of all clients: this much for unread replies, "
            "half of it for incomplete commands and pipelines sent ahead, an "
-           "eighth for waiting requests and an eighth for transactions.")},
+           "eighth for waiting requests and an eighth for transactions. At "
+           "most a quarter of the memory of the machine or container counts.")},
 };
 
 const unsigned config_n_options =

@@ -191,6 +191,7 @@ static void tick(uv_timer_t *timer)
         close_handles(d);
         uv_stop(&d->loop);
     } else if (d->phase == DAEMON_RUNNING) {
+        daemon_check_memory(d);
         daemon_peers_sync(d);
     } else {
         end_waiting(d);

@@ -1,8 +1,10 @@
 #include "node/daemon/memory_limit.h"
 
 #include <inttypes.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/resource.h>
 
 #include <uv.h>
 
@@ -12,13 +14,15 @@ static uint64_t lower(uint64_t a, uint64_t b)
 }
 
 /* UINT64_MAX if the file is missing or contains "max". */
-static uint64_t read_limit(const char *mount, const char *cgroup)
+static uint64_t read_limit(const char *mount, const char *cgroup, bool v1)
 {
     char path[2 * FILENAME_MAX];
     uint64_t limit = UINT64_MAX;
     FILE *f;
 
-    (void)snprintf(path, sizeof path, "%s%s/memory.max", mount, cgroup);
+    (void)snprintf(path, sizeof path,
+                   v1 ? "%s/memory%s/memory.limit_in_bytes" : "%s%s/memory.max",
+                   mount, cgroup);
     f = fopen(path, "r");
     if (f != NULL) {
         if (fscanf(f, "%" SCNu64, &limit) != 1) {
@@ -40,13 +44,15 @@ uint64_t memory_limit_of_cgroup(const char *file, const char *mount)
     }
     while (fgets(line, sizeof line, f) != NULL) {
         char *end = line + strcspn(line, "\n");
-        if (strncmp(line, "0::/", 4) != 0) {
-            continue; /* cgroup v1 */
+        char *cgroup = strchr(line, '/');
+        bool v1 = strstr(line, ":memory:/") != NULL;
+        if (!v1 && strncmp(line, "0::/", 4) != 0) {
+            continue;
         }
         while (end != NULL) {
             *end = '\0';
-            limit = lower(limit, read_limit(mount, line + 3));
-            end = strrchr(line + 3, '/');
+            limit = lower(limit, read_limit(mount, cgroup, v1));
+            end = strrchr(cgroup, '/');
         }
     }
     (void)fclose(f);
@@ -56,9 +62,12 @@ uint64_t memory_limit_of_cgroup(const char *file, const char *mount)
 uint64_t memory_limit(void)
 {
     uint64_t limit = uv_get_total_memory();
-    uint64_t v1 = uv_get_constrained_memory(); /* 0: unknown */
+    struct rlimit space;
 
-    limit = lower(limit, v1 > 0 ? v1 : UINT64_MAX);
+    /* Stacks and arenas take address space that is never resident. */
+    if (getrlimit(RLIMIT_AS, &space) == 0) {
+        limit = lower(limit, space.rlim_cur / 2);
+    }
     return lower(limit,
                  memory_limit_of_cgroup("/proc/self/cgroup", "/sys/fs/cgroup"));
 }

@@ -4,10 +4,11 @@
 
 #include <stdint.h>
 
-/* The physical memory, or less in a container or service with a limit. */
+/* The physical memory, or less in a container or service with a limit, or
+ * half of `ulimit -v`. */
 uint64_t memory_limit(void);
 
-/* The lowest memory.max of the cgroup (v2) that the file of /proc/self/cgroup
+/* The lowest limit of the cgroup (v1 or v2) that the file of /proc/self/cgroup
  * names, and of its parents. UINT64_MAX: none. */
 uint64_t memory_limit_of_cgroup(const char *file, const char *mount);
 

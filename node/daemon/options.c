@@ -3,6 +3,7 @@
 #include "node/daemon/private.h"
 
 #include <assert.h>
+#include <malloc.h>
 #include <string.h>
 
 #include "node/daemon/memory_limit.h"
@@ -15,12 +16,55 @@ enum { QUERY_SHARE = 2, PENDING_SHARE = 8, TRANSACTION_SHARE = 8 };
  * clients, the log, the copies of a snapshot, and fragmentation. */
 enum { DATA_PERCENT = 60 };
 
+/* A small machine or container has less of these. */
+enum {
+    CACHE_BYTES = 64 * 1024 * 1024,
+    /* For entries that are accepted before the leader knows that memory is
+       short. */
+    RESERVE_BYTES = 512 * 1024 * 1024
+};
+
+enum { TRIM_MS = 10000 };
+
+static uint64_t at_most_share(uint64_t bytes, unsigned share)
+{
+    uint64_t max = memory_limit() / share;
+    return bytes < max ? bytes : max;
+}
+
+static uint64_t client_memory(const struct config *c)
+{
+    return at_most_share(c->client_memory_bytes, 4);
+}
+
+void daemon_check_memory(struct daemon *d)
+{
+    size_t resident;
+
+    if (d->resident_max == 0) {
+        d->resident_max = memory_limit() - at_most_share(RESERVE_BYTES, 4);
+    }
+    if (uv_resident_set_memory(&resident) != 0) {
+        return;
+    }
+    replica_set_free_memory(d->replica, resident < d->resident_max
+                                            ? d->resident_max - resident
+                                            : 0);
+    /* Buffers that were freed must not keep writes refused. */
+    if (resident >= d->resident_max && uv_now(&d->loop) >= d->trim_ms) {
+        d->trim_ms = uv_now(&d->loop) + TRIM_MS;
+        (void)malloc_trim(0);
+    }
+}
+
 void daemon_service_options(const struct config *c, struct service_options *out)
 {
+    uint64_t client_bytes = client_memory(c);
+
     memset(out, 0, sizeof *out);
     out->request_timeout_ms = (unsigned)c->request_timeout_ms;
-    out->total_pending_bytes = c->client_memory_bytes / PENDING_SHARE;
-    out->total_transaction_bytes = c->client_memory_bytes / TRANSACTION_SHARE;
+    out->total_pending_bytes = client_bytes / PENDING_SHARE;
+    out->total_transaction_bytes = client_bytes / TRANSACTION_SHARE;
     out->protected_mode = strcmp(c->protected_mode, "yes") == 0;
     out->redirect = strcmp(c->redirect, "moved") == 0;
     out->stale_read_max_ms = c->stale_read_max_ms;
@@ -37,6 +81,7 @@ void daemon_replica_options(const struct config *c, struct replica_options *out)
     out->data_dir = c->data_dir;
     out->election_timeout_ms = (unsigned)c->election_timeout_ms;
     out->segment_bytes = c->segment_bytes;
+    out->cache_bytes = at_most_share(CACHE_BYTES, 16);
     out->memory_max =
         c->memory_max > 0 ? c->memory_max : memory_limit() / 100 * DATA_PERCENT;
     while (strcmp(raftlog_sync_name(out->sync.policy), c->sync) != 0) {
@@ -54,6 +99,7 @@ void daemon_replica_options(const struct config *c, struct replica_options *out)
 void daemon_server_options(const struct daemon *d, struct server_options *out)
 {
     const struct config *c = d->config;
+    uint64_t client_bytes = client_memory(c);
 
     memset(out, 0, sizeof *out);
     out->listen_address = c->listen_client;
@@ -63,8 +109,8 @@ void daemon_server_options(const struct daemon *d, struct server_options *out)
         c->max_clients < d->clients_max ? c->max_clients : d->clients_max;
     out->idle_timeout_ms = c->client_idle_timeout_ms;
     out->stall_timeout_ms = c->client_stall_timeout_ms;
-    out->total_output_bytes = c->client_memory_bytes;
-    out->total_query_bytes = c->client_memory_bytes / QUERY_SHARE;
+    out->total_output_bytes = client_bytes;
+    out->total_query_bytes = client_bytes / QUERY_SHARE;
 }
 
 void daemon_warn_relaxed_sync(const struct config *c)
@@ -83,6 +129,7 @@ void daemon_configure(void *ctx)
     struct server_options server;
     struct raftlog_stats log;
 
+    d->resident_max = 0; /* the container may have been resized */
     server_log_init(d->config->id, event_level_named(d->config->log_level));
     daemon_service_options(d->config, &service);
     service_configure(d->service, &service);

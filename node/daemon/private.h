@@ -38,6 +38,8 @@ struct daemon {
     uint64_t start_ms;
     uint64_t clients_max;    /* that the limit of open files allows */
     unsigned handshakes_max; /* of TLS clients, likewise */
+    uint64_t resident_max;   /* above it, no data is added; 0: not computed */
+    uint64_t trim_ms;        /* earliest time to return freed memory */
     /* Busy time of loop iterations. */
     struct histogram iteration_us;
     uint64_t iteration_us_max;
@@ -74,6 +76,8 @@ void daemon_service_options(const struct config *c,
 void daemon_replica_options(const struct config *c,
                             struct replica_options *out);
 void daemon_server_options(const struct daemon *d, struct server_options *out);
+/* Report to the replica how much more memory the process may use. */
+void daemon_check_memory(struct daemon *d);
 /* Log a warning if the sync policy is relaxed. */
 void daemon_warn_relaxed_sync(const struct config *c);
 /* Apply changed options; ctx is the daemon. */

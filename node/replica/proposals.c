@@ -7,7 +7,7 @@
 #include "util/array.h"
 #include "util/block.h"
 
-enum { SHARE_MS = 500 };
+enum { SHARE_MS = 500, REPORT_MS = 60000 };
 /* Log space of a full disk that only changes of users may take. */
 enum { USERS_RESERVE_BYTES = 64 * 1024 };
 
@@ -60,9 +60,42 @@ static uint64_t lower_limit(uint64_t a, uint64_t b)
     return a != 0 && (b == 0 || a < b) ? a : b;
 }
 
+void replica_set_free_memory(struct replica *r, uint64_t free_bytes)
+{
+    struct store_counts counts;
+    if (replica_is_loading(r)) {
+        return; /* the data are in memory, but not in the store */
+    }
+    store_get_counts(r->store, &counts);
+    /* data_bytes is below store_memory on every node. */
+    r->proposals.fitting_bytes =
+        free_bytes > 0
+            ? store_memory(r->store) - counts.deleted_bytes + free_bytes
+            : counts.data_bytes + 1;
+}
+
+static uint64_t own_memory_max(const struct replica *r)
+{
+    return lower_limit(r->options.memory_max, r->proposals.fitting_bytes);
+}
+
+/* The error of clients is that of Redis, which names no node. */
+static void report_memory(struct replica *r, uint64_t smallest_voter)
+{
+    uint64_t max = proposals_memory_max(r);
+    if (replica_now(r) >= r->proposals.report_ms && replica_is_over_memory(r)) {
+        r->proposals.report_ms = replica_now(r) + REPORT_MS;
+        node_io_event(
+            &r->io, EVENT_WARN, "memory_full limited_by=%llu max_bytes=%llu",
+            (unsigned long long)(max == own_memory_max(r) ? r->options.id
+                                                          : smallest_voter),
+            (unsigned long long)max);
+    }
+}
+
 uint64_t proposals_memory_max(const struct replica *r)
 {
-    return lower_limit(r->options.memory_max, r->proposals.voters_memory_max);
+    return lower_limit(own_memory_max(r), r->proposals.voters_memory_max);
 }
 
 void proposals_peer_limit(struct replica *r, uint64_t id, uint64_t memory_max)
@@ -77,9 +110,10 @@ void proposals_peer_limit(struct replica *r, uint64_t id, uint64_t memory_max)
 void replica_share_memory_max(struct replica *r)
 {
     struct wire_message m = {.type = WIRE_MEMORY_MAX,
-                             .as.memory_max = r->options.memory_max};
-    bool is_due = replica_now(r) - r->proposals.shared_ms >= SHARE_MS;
-    uint64_t lowest = 0;
+                             .as.memory_max = own_memory_max(r)};
+    bool is_due = replica_now(r) - r->proposals.shared_ms >= SHARE_MS ||
+                  m.as.memory_max != r->options.memory_max;
+    uint64_t lowest = 0, smallest_voter = 0;
     if (is_due) {
         r->proposals.shared_ms = replica_now(r);
     }
@@ -90,12 +124,15 @@ void replica_share_memory_max(struct replica *r)
         }
         if (replica_is_voter(r, peer->id)) {
             lowest = lower_limit(lowest, peer->memory_max);
+            smallest_voter =
+                lowest == peer->memory_max ? peer->id : smallest_voter;
         }
         if (is_due) {
             outbound_send_message(r, peer->id, &m);
         }
     }
     r->proposals.voters_memory_max = lowest;
+    report_memory(r, smallest_voter);
 }
 
 void replica_use_own_memory_max(struct replica *r)

@@ -230,6 +230,9 @@ uint64_t replica_applied(const struct replica *r);
 /* Whether the data, with what uncommitted entries may add, exceed memory_max.
  */
 bool replica_is_over_memory(const struct replica *r);
+/* Lower memory_max until the next call, so that the data can grow by at most
+ * free_bytes. Fragmentation and buffers take memory that it does not count. */
+void replica_set_free_memory(struct replica *r, uint64_t free_bytes);
 /* Send memory_max to the peers, and take over a lower one of a connected voter.
  * Call it regularly. */
 void replica_share_memory_max(struct replica *r);

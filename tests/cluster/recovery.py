@@ -5,6 +5,7 @@ import json
 import pathlib
 import random
 import re
+import resource
 import shutil
 import signal
 import socket
@@ -247,6 +248,18 @@ class Recovery(unittest.TestCase):
         for limit, reply in (('1m', '-OOM'), ('1g', '+OK')):
             follower.call(f'CONFIG SET memory-max {limit}')
             wait(lambda: reply in leader.call('SET k 1'))
+        wait(lambda: leader.has_logged(f'memory_full limited_by={follower.number} '))
+
+    def test_follower_with_less_memory_than_its_option_survives(self):
+        leader, follower = sorted(self.cluster(2), key=lambda n: n.info('role'))
+        pid = follower.process.pid
+        pages = int(pathlib.Path(f'/proc/{pid}/statm').read_text().split()[0])
+        space = pages * resource.getpagesize() + 512 * MIB
+        resource.prlimit(pid, resource.RLIMIT_AS, (space, space))
+        follower.call('CONFIG SET memory-max 100g')
+        wait(lambda: int(leader.info('maxmemory')) < space)
+        self.assertIn('-OOM', leader.call(*(f'SETRANGE k{i} {8 * MIB - 1} x' for i in range(200))))
+        self.agree(leader, follower)
 
     def test_follower_installs_without_a_second_copy_of_the_data(self):
         a, b, c = self.cluster(3)

@@ -44,6 +44,13 @@ static void test_memory_limit_of_each_parent_counts(void **state)
     assert_int_equal(memory_limit_of_cgroup("self", "."), 1000);
     write_file("self", "0::/\n");
     assert_int_equal(memory_limit_of_cgroup("self", "."), 1000);
+    assert_int_equal(mkdir("memory", 0700) | mkdir("memory/a", 0700), 0);
+    write_file("self", "4:memory:/a/b\n");
+    write_file("memory/a/memory.limit_in_bytes", "500\n");
+    assert_int_equal(memory_limit_of_cgroup("self", "."), 500);
+    assert_int_equal(remove("memory/a/memory.limit_in_bytes"), 0);
+    assert_int_equal(remove("memory/a"), 0);
+    assert_int_equal(remove("memory"), 0);
     assert_int_equal(remove("a/b/memory.max") | remove("a/memory.max") |
                          remove("memory.max") | remove("self") | remove("a/b") |
                          remove("a") | remove(dir),

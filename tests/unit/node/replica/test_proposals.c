@@ -184,6 +184,23 @@ static void test_proposals_bitfield_grows_by_its_offset(void **state)
     }
 }
 
+static void test_proposals_without_free_memory_may_only_delete(void **state)
+{
+    (void)state;
+    harness_open(&s, 1, 1);
+    harness_settle(&s);
+    replica_set_free_memory(s.r, 10);
+    assert_int_equal(propose(COMMAND_CODE_SET, 3), 0);
+    harness_settle(&s);
+    assert_int_equal(propose(COMMAND_CODE_SET, 3), ERR_MEMORY);
+    replica_set_free_memory(s.r, 0);
+    assert_int_equal(propose(COMMAND_CODE_SET, 3), ERR_MEMORY);
+    assert_int_equal(propose(COMMAND_CODE_DEL, 2), 0);
+    replica_set_free_memory(s.r, 1000);
+    assert_int_equal(propose(COMMAND_CODE_SET, 3), 0);
+    harness_close(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -196,6 +213,7 @@ int main(void)
             test_proposals_that_may_reach_memory_max_go_one_by_one),
         cmocka_unit_test(test_proposals_limit_of_a_voter_ends_with_sharing),
         cmocka_unit_test(test_proposals_bitfield_grows_by_its_offset),
+        cmocka_unit_test(test_proposals_without_free_memory_may_only_delete),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
