@@ -213,22 +213,30 @@ static uint64_t command_growth(uint16_t code, uint32_t argc,
                    : STORE_VALUE_MAX;
     case COMMAND_CODE_BITFIELD:
         return bitfield_growth(argc, argv);
-    case COMMAND_CODE_BITOP:
-    case COMMAND_CODE_COPY:
-        return STORE_VALUE_MAX;
     default:
         return 0;
     }
 }
 
-uint64_t proposal_growth(const struct proposal *p)
+static void add_growth(struct proposal_growth *sum, uint16_t code,
+                       uint32_t argc, const struct bytes *argv)
+{
+    sum->n_copies += code == COMMAND_CODE_BITOP || code == COMMAND_CODE_COPY;
+    sum->bytes += command_growth(code, argc, argv);
+    if (sum->bytes > COMMAND_PROCESSED_MAX) {
+        sum->bytes = COMMAND_PROCESSED_MAX;
+    }
+}
+
+struct proposal_growth proposal_growth(const struct proposal *p)
 {
     const struct transaction *t = &p->transaction;
     struct byte_reader r;
-    uint64_t sum = 0;
+    struct proposal_growth sum = {0, 0};
 
     if (p->kind != PROPOSAL_TRANSACTION) {
-        return command_growth(p->code, p->argc, p->argv);
+        add_growth(&sum, p->code, p->argc, p->argv);
+        return sum;
     }
     r = byte_reader(t->commands.data, t->commands.size);
     for (uint32_t i = 0; i < t->n_commands; i++) {
@@ -236,10 +244,10 @@ uint64_t proposal_growth(const struct proposal *p)
         uint32_t argc;
         if (command_decode(&r, &c, &argc) == 0 &&
             command_decode_args(&r, c, argc, p->argv)) {
-            sum += command_growth(c->code, argc, p->argv);
+            add_growth(&sum, c->code, argc, p->argv);
         }
     }
-    return sum < COMMAND_PROCESSED_MAX ? sum : COMMAND_PROCESSED_MAX;
+    return sum;
 }
 
 bool proposal_start(const struct proposal *p, struct command_env *env,

@@ -62,9 +62,13 @@ void proposal_clear(struct proposal *p);
 bool proposal_has_flag(const void *payload, size_t size, unsigned flag);
 /* Whether it is ACL SETUSER or DELUSER. */
 bool proposal_changes_users(const struct proposal *p);
-/* Bytes that a decoded proposal can add to the data beyond its own size, at
- * most. Changes argv of a transaction. */
-uint64_t proposal_growth(const struct proposal *p);
+/* What a proposal can add to the data beyond its own size, at most. */
+struct proposal_growth {
+    uint64_t bytes;
+    uint64_t n_copies; /* values with the size of an existing one */
+};
+/* Of a decoded proposal. Changes argv of a transaction. */
+struct proposal_growth proposal_growth(const struct proposal *p);
 /* Run a decoded command or transaction, as every node does when it applies the
  * entry. The reply is for the client. See env->error. */
 void proposal_run(const struct proposal *p, struct command_env *env,

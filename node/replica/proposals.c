@@ -158,19 +158,33 @@ bool replica_is_over_memory(const struct replica *r)
     return exceeds_memory(r, 0);
 }
 
+/* The source of a copy is in the store, or earlier proposals extend it. */
+static uint64_t unapplied_growth(const struct replica *r)
+{
+    const struct proposals *p = &r->proposals;
+    struct store_counts counts;
+    uint64_t size;
+    store_get_counts(r->store, &counts);
+    size = counts.item_bytes_max + p->uncommitted_bytes + p->pending_bytes +
+           p->growth;
+    return p->growth +
+           p->n_copies * (size < STORE_VALUE_MAX ? size : STORE_VALUE_MAX);
+}
+
 /* A few bytes can create a value of 8 MiB. Such a proposal waits while those
  * before it may reach the limit; what earlier leaders accepted is not known. */
 static int check_growth(struct replica *r, const void *payload, uint32_t size,
-                        uint64_t *growth)
+                        struct proposal_growth *growth)
 {
     struct proposal p;
-    *growth = 0;
+    memset(growth, 0, sizeof *growth);
     if (proposal_decode(payload, size, &p) == 0) {
         *growth = proposal_growth(&p);
         proposal_clear(&p);
     }
-    return *growth > 0 && (r->apply.term != raft_current_term(&r->raft) ||
-                           exceeds_memory(r, r->proposals.growth))
+    return growth->bytes + growth->n_copies > 0 &&
+                   (r->apply.term != raft_current_term(&r->raft) ||
+                    exceeds_memory(r, unapplied_growth(r)))
                ? refuse(r, ERR_BUSY)
                : 0;
 }
@@ -179,7 +193,7 @@ int replica_propose(struct replica *r, uint64_t term, void *payload,
                     uint32_t size)
 {
     struct proposals *p = &r->proposals;
-    uint64_t growth;
+    struct proposal_growth growth;
     int rv;
     if (r->failed || raft_state(&r->raft) != RAFT_LEADER ||
         term != raft_current_term(&r->raft)) {
@@ -211,7 +225,8 @@ int replica_propose(struct replica *r, uint64_t term, void *payload,
     p->pending[p->n_pending].size = size;
     p->n_pending++;
     p->pending_bytes += size;
-    p->growth += growth;
+    p->growth += growth.bytes;
+    p->n_copies += growth.n_copies;
     return 0;
 }
 
@@ -290,10 +305,11 @@ void proposals_committed(struct replica *r, uint32_t size)
 void proposals_applied(struct replica *r, uint64_t term,
                        const struct proposal *p)
 {
-    uint64_t *sum = &r->proposals.growth;
-    if (*sum > 0 && term == raft_current_term(&r->raft)) {
-        uint64_t growth = proposal_growth(p);
-        *sum -= growth < *sum ? growth : *sum;
+    uint64_t *sum = &r->proposals.growth, *n = &r->proposals.n_copies;
+    if (*sum + *n > 0 && term == raft_current_term(&r->raft)) {
+        struct proposal_growth growth = proposal_growth(p);
+        *sum -= growth.bytes < *sum ? growth.bytes : *sum;
+        *n -= growth.n_copies < *n ? growth.n_copies : *n;
     }
 }
 
@@ -302,6 +318,7 @@ void proposals_reset(struct replica *r)
     drop_pending(&r->proposals);
     r->proposals.uncommitted_bytes = 0;
     r->proposals.growth = 0;
+    r->proposals.n_copies = 0;
 }
 
 void proposals_report_space(struct replica *r)

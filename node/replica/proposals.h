@@ -24,7 +24,8 @@ struct proposals {
     uint64_t pending_bytes;
     uint64_t pending_since_ms; /* of the first one */
     uint64_t uncommitted_bytes;
-    uint64_t growth; /* proposal_growth of those that are not applied */
+    uint64_t growth,
+        n_copies; /* proposal_growth of those that are not applied */
     uint64_t voters_memory_max; /* the lowest of the others; 0: none */
     uint64_t fitting_bytes;     /* see replica_set_free_memory; 0: unknown */
     uint64_t report_ms;         /* earliest time of the next memory_full */

@@ -132,6 +132,18 @@ static void count_data(struct store *s, struct store_db *db, uint64_t n_bytes)
     db->data_bytes += n_bytes;
 }
 
+/* before: data_bytes of the item before its change. */
+static void count_item(struct store *s, struct store_db *db,
+                       const struct store_item *item, uint64_t before)
+{
+    uint64_t n_bytes = data_bytes(item);
+
+    count_data(s, db, n_bytes - before);
+    if (n_bytes > s->counts.item_bytes_max) {
+        s->counts.item_bytes_max = n_bytes;
+    }
+}
+
 /* See store_view_aside. */
 static struct tree *store_aside(const struct store *s,
                                 const struct store_db *db,
@@ -233,7 +245,7 @@ static int store_add(struct store *s, struct store_db *db, struct bytes key,
     }
     hash_add(&db->hash, store_item_hash(item));
     s->counts.n_added++;
-    count_data(s, db, data_bytes(item));
+    count_item(s, db, item, 0);
     store_touched(s, db, store_item_key(item), true);
     return 0;
 
@@ -261,7 +273,7 @@ int store_set(struct store *s, unsigned number, struct bytes key,
         int rc = store_replace(s, db, slot, value, type, expire_ms);
         if (rc == 0) {
             s->counts.n_replaced++;
-            count_data(s, db, data_bytes(*slot) - before);
+            count_item(s, db, *slot, before);
             store_touched(s, db, store_item_key(*slot), true);
         }
         return rc;
@@ -312,7 +324,7 @@ int store_write(struct store *s, unsigned number, struct bytes key,
     hash_add(&db->hash, store_item_hash(*slot));
     db->tree.n_bytes += store_item_bytes(*slot) - n_allocated;
     s->counts.n_replaced++;
-    count_data(s, db, data_bytes(*slot) - n_data);
+    count_item(s, db, *slot, n_data);
     store_touched(s, db, store_item_key(*slot), true);
     return 0;
 }

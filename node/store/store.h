@@ -115,11 +115,12 @@ int store_digest_add(struct store_digest *d, unsigned db, struct bytes key,
                      struct bytes value, uint8_t type, uint64_t expire_ms);
 struct checksum128 store_digest_hash(const struct store_digest *d);
 struct store_counts {
-    uint64_t n_added;       /* new keys */
-    uint64_t n_replaced;    /* items replaced or deleted */
-    uint64_t n_cleared;     /* times that all keys were cleared */
-    uint64_t data_bytes;    /* of all present keys and values */
-    uint64_t deleted_bytes; /* of store_memory, for the next view of changes */
+    uint64_t n_added;        /* new keys */
+    uint64_t n_replaced;     /* items replaced or deleted */
+    uint64_t n_cleared;      /* times that all keys were cleared */
+    uint64_t data_bytes;     /* of all present keys and values */
+    uint64_t item_bytes_max; /* largest key with value that was ever present */
+    uint64_t deleted_bytes;  /* of store_memory, for the next view of changes */
 };
 void store_get_counts(const struct store *s, struct store_counts *out);
 /* Bytes allocated for items, index and tree nodes. */

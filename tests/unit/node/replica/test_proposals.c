@@ -128,10 +128,19 @@ static void test_proposals_above_memory_max_may_only_delete(void **state)
 
 static void test_proposals_that_may_reach_memory_max_go_one_by_one(void **state)
 {
+    static uint8_t large[STORE_VALUE_MAX / 2];
     (void)state;
     harness_open(&s, 1, 1);
     harness_settle(&s);
     s.r->options.memory_max = STORE_VALUE_MAX;
+    for (int i = 0; i < 100; i++) { /* no value is large */
+        assert_int_equal(propose(COMMAND_CODE_COPY, 3), 0);
+    }
+    harness_settle(&s);
+    assert_int_equal(store_set(s.r->store, 0, bytes_of("large"),
+                               (struct bytes){large, sizeof large},
+                               STORE_STRING, 0),
+                     0);
     assert_int_equal(propose(COMMAND_CODE_COPY, 3), 0);
     assert_int_equal(propose(COMMAND_CODE_COPY, 3), ERR_BUSY);
     assert_int_equal(propose(COMMAND_CODE_SET, 3), 0);
@@ -180,7 +189,7 @@ static void test_proposals_bitfield_grows_by_its_offset(void **state)
                              .code = COMMAND_CODE_BITFIELD,
                              .argc = 6,
                              .argv = argv};
-        assert_int_equal(proposal_growth(&p), cases[i].growth);
+        assert_int_equal(proposal_growth(&p).bytes, cases[i].growth);
     }
 }
 
