@@ -158,6 +158,20 @@ class Environment(unittest.TestCase):
                 s.close()
             self.assertEqual(node.stop(), 0)
 
+    def test_memory_of_an_emptied_store_is_returned(self):
+        with Node(stderr=subprocess.DEVNULL) as node:
+            client = node.connect()
+            empty = node.connect().info('used_memory_rss')
+            client.socket.sendall(b''.join(
+                b'SETRANGE k%d 60000 x\r\n' % i for i in range(2000)))
+            for _ in range(2000):
+                self.assertEqual(client.file.readline(), b':60001\r\n')
+            self.assertEqual(client.ask('FLUSHALL'), '+OK')
+            end = time.monotonic() + STOP_S
+            while node.connect().info('used_memory_rss') > empty + (64 << 20):
+                self.assertLess(time.monotonic(), end)
+                time.sleep(0.05)
+
     def test_mistyped_variable_is_reported(self):
         with tempfile.TemporaryFile() as log:
             env = dict(os.environ, CONCORDKV_INITIAL_CLUSTERS='1=a:1')
