@@ -251,7 +251,7 @@ static void send_unsent(struct replica *r, struct replica_peer *peer)
     size_t total = 0;
     peer->replication.range.delayed_until_ms = 0;
     while (has_unsent(r, peer) && !peer->replication.reading &&
-           !window_is_full(r, peer)) {
+           !peer->replication.range.paused && !window_is_full(r, peer)) {
         size_t bytes =
             total < REPLICATION_STEP_BYTES ? send_cached(r, peer) : 0;
         if (bytes == 0) {
@@ -299,7 +299,7 @@ void replication_send(struct replica *r, struct replica_peer *peer,
         match_of(r, peer) > range->sent) {
         replication_reset(peer);
         range->term = args->term;
-        range->sent = range->end = args->prev_log_index;
+        range->start = range->sent = range->end = args->prev_log_index;
         range->sent_term = args->prev_log_term;
     }
     /* B19: libraft repeats all entries in flight to a silent follower. */
@@ -319,12 +319,31 @@ void replication_send(struct replica *r, struct replica_peer *peer,
     }
 }
 
+/* After a rejection, more follow: for the messages that were in flight, or for
+ * all if the follower's disk is full. So without progress, the same entries are
+ * repeated only once in an election timeout. */
+static void handle_rejection(struct replica *r, struct replica_peer *peer,
+                             const struct raft_append_entries_result *result)
+{
+    struct replication *p = &peer->replication;
+    uint64_t now = replica_now(r);
+    if (result->last_log_index >= p->range.start &&
+        (now < p->retry_ms || result->rejected > p->range.sent)) {
+        p->range.paused = p->range.sent > match_of(r, peer);
+        return;
+    }
+    p->retry_ms = now + r->options.election_timeout_ms;
+    replication_reset(peer); /* the rest would be rejected too */
+}
+
 void replication_answered(struct replica *r, struct replica_peer *peer,
                           const struct raft_append_entries_result *result)
 {
     if (result->rejected > 0) {
-        replication_reset(peer); /* the rest would be rejected too */
+        handle_rejection(r, peer, result);
     } else if (result->last_log_index > match_of(r, peer)) {
+        peer->replication.retry_ms = 0;
+        peer->replication.range.paused = false;
         peer->replication.range.spare =
             result->last_log_index <= r->raft.commit_index;
     }

@@ -6,6 +6,7 @@
  *   - for a read, if it is only on disk or too long for one loop iteration;
  *   - for acknowledgements, while REPLICATION_WINDOW_BYTES are in flight. Below
  *     that, TCP adapts to the link;
+ *   - for an acknowledgement, after a repeated rejection;
  *   - for up to SPARE_DELAY_MS, if the follower is spare (README.md).
  * The range is dropped when the follower rejects entries or disconnects, and
  * when the term ends. libraft then names another one. */
@@ -28,7 +29,8 @@ enum {
 
 /* What one follower is to get: the entries after `sent`, through `end`. */
 struct replication_range {
-    uint64_t term; /* of this leader; 0: no range */
+    uint64_t term;  /* of this leader; 0: no range */
+    uint64_t start; /* the first value of `sent` */
     uint64_t sent, sent_term;
     uint64_t end;
     uint64_t sent_ms;          /* when entries were last sent */
@@ -36,13 +38,15 @@ struct replication_range {
     uint64_t n_bytes;          /* sent */
     /* Ring: the last entry of each part of the window. */
     uint64_t part_ends[REPLICATION_WINDOW_PARTS];
-    bool spare; /* what it acknowledged last was already committed */
+    bool spare;  /* what it acknowledged last was already committed */
+    bool paused; /* by a repeated rejection */
 };
 
 struct replication {
     struct replication_range range;
     bool reading;
     uint64_t read_term;       /* range.term when the read began */
+    uint64_t retry_ms;        /* until then, a rejection is a repeated one */
     uint64_t prompt_until_ms; /* see replication_expedite */
     uint64_t announced_term;  /* by replication_announce_term */
 };

@@ -450,6 +450,59 @@ static void test_replication_full_window_waits_for_answers(void **state)
     harness_close(&s);
 }
 
+/* Node 3 has rejected entries, and got the first step of them again. Returns
+ * the end of its log. */
+static uint64_t reject_twice(unsigned *n_resent)
+{
+    uint64_t base;
+    size_t bytes;
+    lead(0);
+    base = raftlog_last_index(s.r->log);
+    propose_large(N_VALUES);
+    harness_settle(&s);
+    harness_clear_sent(&s);
+    s.jobs_deferred = true;
+    harness_reject(&s, 3, replica_term(s.r), base + 1, base);
+    harness_reject(&s, 3, replica_term(s.r), base + 2, base);
+    s.jobs_deferred = false;
+    live(100, base);
+    *n_resent = n_entries_to(3, base + 1, &bytes);
+    assert_in_range(*n_resent, 1, N_VALUES - 1);
+    return base;
+}
+
+static void test_replication_late_rejection_repeats_nothing(void **state)
+{
+    unsigned n;
+    uint64_t base = reject_twice(&n);
+    size_t bytes;
+    (void)state;
+    live(s.r->options.election_timeout_ms, base);
+    harness_reject(&s, 3, replica_term(s.r), base + N_VALUES, base);
+    harness_ack(&s, 3, replica_term(s.r), base + 1);
+    harness_settle(&s);
+    assert_int_equal(n_entries_to(3, base + 1, &bytes), N_VALUES);
+    /* After progress, a rejection counts at once. */
+    harness_clear_sent(&s);
+    harness_reject(&s, 3, replica_term(s.r), base + 2, base + 1);
+    assert_true(n_entries_to(3, base + 2, &bytes) > 0);
+    harness_close(&s);
+}
+
+static void test_replication_full_follower_is_tried_again(void **state)
+{
+    unsigned n;
+    uint64_t base = reject_twice(&n);
+    size_t bytes;
+    (void)state;
+    harness_clear_sent(&s);
+    live(s.r->options.election_timeout_ms, base);
+    harness_reject(&s, 3, replica_term(s.r), base + n, base);
+    live(100, base);
+    assert_int_equal(n_entries_to(3, base + 1, &bytes), N_VALUES);
+    harness_close(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -468,6 +521,8 @@ int main(void)
         cmocka_unit_test(test_replication_follower_with_clients_is_not_delayed),
         cmocka_unit_test(test_replication_far_follower_gets_all_from_memory),
         cmocka_unit_test(test_replication_full_window_waits_for_answers),
+        cmocka_unit_test(test_replication_late_rejection_repeats_nothing),
+        cmocka_unit_test(test_replication_full_follower_is_tried_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
