@@ -38,11 +38,9 @@ struct backup_job {
     int status;
 };
 
-static void chain_unref(struct backup_chain *c)
+static void chain_free(void *arg)
 {
-    if (c == NULL || --c->refs > 0) {
-        return;
-    }
+    struct backup_chain *c = arg;
     for (unsigned i = 0; i < c->manifest.n_files; i++) {
         file_close(c->files[i]);
     }
@@ -50,9 +48,19 @@ static void chain_unref(struct backup_chain *c)
     free(c);
 }
 
+static void chain_release(struct snapshots *s, struct backup_chain *c)
+{
+    if (c != NULL && --c->refs == 0) {
+        snapshots_dispose(&s->io, chain_free, c);
+    }
+}
+
+/* A job may outlive the thread pool. */
 static void job_free(struct backup_job *job)
 {
-    chain_unref(job->chain);
+    if (job->chain != NULL && --job->chain->refs == 0) {
+        chain_free(job->chain);
+    }
     block_unref(job->data);
     free(job->dir);
     free(job);
@@ -115,7 +123,7 @@ static void done(void *arg)
         s->backups.listing = NULL;
         if (job->status == 0) {
             struct backup_chain **place = oldest(&s->backups);
-            chain_unref(*place);
+            chain_release(s, *place);
             *place = job->chain;
             job->chain->refs++;
         } else if (job->status == ERR_NOTFOUND) {
@@ -258,7 +266,7 @@ static void release(struct snapshots *s, uint64_t unused_ms)
         struct backup_chain *c = s->backups.chains[i];
         if (c != NULL && snapshots_now_ms(s) - c->used_ms >= unused_ms) {
             s->backups.chains[i] = NULL;
-            chain_unref(c);
+            chain_release(s, c);
         }
     }
 }

@@ -11,6 +11,7 @@ struct check {
     struct snapshots *owner; /* NULL: aborted, the job's done frees */
     bool working;            /* a pool thread has the fields from chain on */
     bool urgent;             /* a peer waits */
+    struct node_io io;
     struct snapshot_manifest chain;
     char *dir;
     struct restore_progress progress;
@@ -18,8 +19,9 @@ struct check {
     struct err_info info;
 };
 
-static void check_free(struct check *c)
+static void check_free(void *arg)
 {
+    struct check *c = arg;
     snapshot_merge_close(c->progress.source);
     snapshot_manifest_clear(&c->chain);
     free(c->dir);
@@ -45,7 +47,7 @@ static void done(void *arg)
     struct check *c = arg;
     c->working = false;
     if (c->owner == NULL) {
-        check_free(c);
+        snapshots_dispose(&c->io, check_free, c);
     } else if (c->urgent) {
         check_tick(c->owner);
     }
@@ -65,6 +67,7 @@ static void begin(struct snapshots *s)
         return;
     }
     c->owner = s;
+    c->io = s->io;
     c->status = 1;
     s->check = c;
 }
@@ -135,6 +138,6 @@ void check_abort(struct snapshots *s)
     s->check = NULL;
     c->owner = NULL;
     if (!c->working) {
-        check_free(c);
+        snapshots_dispose(&c->io, check_free, c);
     }
 }

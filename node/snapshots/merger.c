@@ -32,6 +32,7 @@ enum phase { MERGE_WRITE, MERGE_CHECK, MERGE_ADOPT };
 struct merger {
     struct snapshots *owner; /* NULL: aborted, the job's done frees */
     enum phase phase;        /* the pool thread's while working */
+    struct node_io io;
     char *dir;
     struct snapshot_manifest chain; /* at the start, then the next one */
     struct snapshot_manifest previous;
@@ -50,8 +51,10 @@ struct merger {
     struct err_info info;
 };
 
-static void merger_free(struct merger *m)
+static void merger_free(void *arg)
 {
+    struct merger *m = arg;
+
     snapshot_merge_close(m->source);
     snapshot_writer_abort(m->writer);
     snapshot_reader_close(m->reader);
@@ -244,7 +247,7 @@ static void done(void *arg)
 
     m->working = false;
     if (s == NULL) {
-        merger_free(m);
+        snapshots_dispose(&m->io, merger_free, m);
         return;
     }
     if (m->status == 0 && !m->adopting) {
@@ -264,7 +267,7 @@ static void done(void *arg)
         }
     }
     s->merger = NULL;
-    merger_free(m);
+    snapshots_dispose(&m->io, merger_free, m);
 }
 
 /* The end of the files to merge with the base: the newest deltas, with at most
@@ -293,6 +296,7 @@ static void merger_start(struct snapshots *s, unsigned first, unsigned end)
         return;
     }
     m->owner = s;
+    m->io = s->io;
     m->first = first;
     m->end = end;
     m->started_ms = snapshots_now_ms(s);
@@ -338,6 +342,6 @@ void merger_abort(struct snapshots *s)
     s->merger = NULL;
     m->owner = NULL;
     if (!m->working) {
-        merger_free(m);
+        snapshots_dispose(&m->io, merger_free, m);
     }
 }

@@ -92,6 +92,10 @@ uint64_t snapshots_now_ms(const struct snapshots *s);
 /* The chain on disk is another one. Takes ownership of its content. */
 void snapshots_set_chain(struct snapshots *s, struct snapshot_manifest *chain,
                          uint64_t taken_ms, uint64_t log_written);
+/* Call destroy(object) in a pool thread. The last close of a deleted file frees
+ * its blocks, which takes about 15 ms for 100 MiB. */
+void snapshots_dispose(const struct node_io *io, void (*destroy)(void *object),
+                       void *object);
 
 /* ---- compaction.c ---- */
 void compaction_started(struct compaction *c);

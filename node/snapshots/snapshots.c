@@ -27,6 +27,17 @@ void snapshots_set_chain(struct snapshots *s, struct snapshot_manifest *chain,
     s->log_written = log_written;
 }
 
+static void disposed(void *object)
+{
+    (void)object;
+}
+
+void snapshots_dispose(const struct node_io *io, void (*destroy)(void *object),
+                       void *object)
+{
+    io->work(io->ctx, destroy, disposed, object);
+}
+
 int snapshots_open(const char *dir, const uint8_t *cluster_id,
                    const struct snapshots_options *options,
                    const struct node_io *io, const struct snapshots_node *node,

@@ -2,6 +2,8 @@
  * proves that the chain is right. */
 #include "tests/unit/node/snapshots/fake_node.h"
 
+#include <glob.h>
+
 #include "node/store/internal.h"
 #include "tests/unit/node/store/store_model.h"
 
@@ -334,6 +336,28 @@ static void test_delta_within_a_transaction_is_rejected(void **state)
     fake_close(&n);
 }
 
+static void test_merge_that_is_aborted_deletes_its_file_in_a_job(void **state)
+{
+    char pattern[TEMP_DIR_MAX + 32];
+    glob_t files;
+    (void)state;
+    open_with_base();
+    for (unsigned i = 0; i < 8; i++) {
+        set_keys(i * 40, 20);
+        take();
+    }
+    n.jobs_deferred = true;
+    merger_tick(n.s);
+    merger_abort(n.s);
+    job_list_run(&n.jobs, 0);
+    snprintf(pattern, sizeof pattern, "%s/snapshots/incoming/*", n.dir.path);
+    assert_int_equal(glob(pattern, 0, NULL, &files), 0);
+    globfree(&files);
+    job_list_run_all(&n.jobs);
+    assert_int_equal(glob(pattern, 0, NULL, &files), GLOB_NOMATCH);
+    fake_close(&n);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -349,6 +373,7 @@ int main(void)
         cmocka_unit_test(test_deltas_random_steps_survive_restarts),
         cmocka_unit_test(test_background_check_replaces_only_damaged_files),
         cmocka_unit_test(test_delta_within_a_transaction_is_rejected),
+        cmocka_unit_test(test_merge_that_is_aborted_deletes_its_file_in_a_job),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
