@@ -99,16 +99,6 @@ static void drop_first(struct cache *c)
     c->n--;
 }
 
-void cache_trim(struct cache *c, uint64_t through)
-{
-    while (c->n > 0 && c->first <= through) {
-        drop_first(c);
-    }
-    if (c->n == 0 && c->first <= through) {
-        c->first = through + 1;
-    }
-}
-
 void cache_clear(struct cache *c, uint64_t first)
 {
     while (c->n > 0) {

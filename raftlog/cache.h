@@ -30,8 +30,6 @@ void cache_push(struct cache *c, const struct raftlog_entry *entry);
 const struct raftlog_entry *cache_get(const struct cache *c, uint64_t index);
 /* Delete the entries from `from` on. */
 void cache_truncate(struct cache *c, uint64_t from);
-/* Delete the entries through `through`. */
-void cache_trim(struct cache *c, uint64_t through);
 /* Delete all entries; the next push is at `first`. */
 void cache_clear(struct cache *c, uint64_t first);
 /* Evict the oldest entries, none after `through`, until at most bytes_max are

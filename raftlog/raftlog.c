@@ -16,6 +16,7 @@ enum {
     CACHE_BYTES_DEFAULT = 64 * 1024 * 1024,
     EVICT_KEEP_BYTES = 1024 * 1024,
     EVICT_ENTRIES_MAX = 8192,
+    RELEASE_BYTES = 1024 * 1024,
     BATCH_BYTES_DEFAULT = 1024 * 1024,
     PREPARED_DEFAULT = 1,
     POOLED_DEFAULT = 4,
@@ -314,6 +315,14 @@ bool raftlog_hard_state_durable(const struct raftlog *log)
     return log->hard.wanted.sequence == log->hard.durable_sequence;
 }
 
+/* In portions: freeing a full cache of small entries takes 20 ms. */
+static void evict_released(struct raftlog *log)
+{
+    uint64_t bytes = log->cache.bytes;
+    cache_evict(&log->cache, bytes > RELEASE_BYTES ? bytes - RELEASE_BYTES : 0,
+                log->index.base);
+}
+
 void raftlog_release(struct raftlog *log, uint64_t through)
 {
     if (through > log->sync.durable.last) {
@@ -323,7 +332,7 @@ void raftlog_release(struct raftlog *log, uint64_t through)
         return;
     }
     log_index_trim(&log->index, through);
-    cache_trim(&log->cache, through);
+    evict_released(log);
     space_update_oldest(log);
 }
 
@@ -375,6 +384,7 @@ void raftlog_tick(struct raftlog *log)
     }
     commit_pump(log);
     commit_tick(log);
+    evict_released(log);
     space_release(log);
     space_maintain(log);
 }

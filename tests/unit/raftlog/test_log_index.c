@@ -113,7 +113,7 @@ static void test_cache_after_random_changes_equals_model(void **state)
             first = c.first;
         } else if (last >= first) {
             first += below(last - first + 2);
-            cache_trim(&c, first - 1);
+            cache_evict(&c, 0, first - 1);
         }
         assert_int_equal(c.first, first);
         assert_int_equal(c.n, last + 1 - first);

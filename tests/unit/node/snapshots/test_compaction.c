@@ -173,6 +173,25 @@ static void test_snapshot_contains_the_state_at_its_start(void **state)
     fake_close(&n);
 }
 
+static void test_compaction_frees_cached_entries_in_portions(void **state)
+{
+    static char large[64 * 1024];
+    (void)state;
+    memset(large, 'v', sizeof large - 1);
+    fake_open(&n, 1, 8 * 1024 * 1024);
+    for (unsigned i = 0; i < 64; i++) {
+        fake_set(&n, "k", large);
+        fake_settle(&n);
+    }
+    assert_int_equal(snapshots_take(n.s), 0);
+    fake_settle(&n);
+    assert_int_equal(raftlog_first_index(n.log), 64);
+    assert_in_range(n.log->cache.n, 32, 63);
+    fake_advance(&n, 4 * FAKE_TICK_MS);
+    assert_int_equal(n.log->cache.n, 1);
+    fake_close(&n);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -184,6 +203,7 @@ int main(void)
         cmocka_unit_test(test_compaction_bounds_the_log_under_overwrites),
         cmocka_unit_test(test_compaction_counts_the_log_before_a_restart),
         cmocka_unit_test(test_snapshot_contains_the_state_at_its_start),
+        cmocka_unit_test(test_compaction_frees_cached_entries_in_portions),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
