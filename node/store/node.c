@@ -81,15 +81,18 @@ static unsigned node_first(const struct tree_node *n)
 
 static uint32_t key_head(struct bytes key, size_t skip)
 {
-    uint8_t b[4] = {0, 0, 0, 0};
+    uint32_t head = 0;
 
     if (key.size >= skip + 4) {
-        memcpy(b, key.data + skip, 4); /* one instruction */
-    } else if (key.size > skip) {
-        memcpy(b, key.data + skip, key.size - skip);
+        const uint8_t *b = key.data + skip;
+        return (uint32_t)b[0] << 24 | (uint32_t)b[1] << 16 |
+               (uint32_t)b[2] << 8 | b[3];
     }
-    return (uint32_t)b[0] << 24 | (uint32_t)b[1] << 16 | (uint32_t)b[2] << 8 |
-           b[3];
+    /* Not through memory: reading a word that was written in parts is slow. */
+    for (size_t i = skip; i < key.size; i++) {
+        head |= (uint32_t)key.data[i] << (24 - 8 * (i - skip));
+    }
+    return head;
 }
 
 /* Update the shared prefix and the heads. As the keys are in order, all share
