@@ -31,6 +31,7 @@ int operation_new(struct request *r, operation_poll_cb poll,
     s->operations.first = o;
     r->operation = o;
     r->state = REQUEST_OPERATING;
+    request_untime(r); /* operations have their own limits */
     *out = o;
     return 0;
 }

@@ -70,6 +70,7 @@ static void start_limit(struct request *r)
 void request_time(struct request *r)
 {
     struct service *s = r->service;
+    request_untime(r);
     r->arrived_ms = service_now_ms(s);
     if (r->started_us == 0 && s->io.now_us != NULL) {
         r->started_us = s->io.now_us(s->io.ctx);
@@ -379,6 +380,9 @@ static void request_expire(struct request *r)
                           "this node has; ask another node",
                           ms);
         }
+    } else if (s->replica != NULL && replica_is_loading(s->replica)) {
+        request_error(
+            r, "CLUSTERDOWN this node is loading a snapshot; ask another node");
     } else if (!led) {
         request_error(r, "CLUSTERDOWN no leader known for %u ms; retry", ms);
     } else if (r->state == REQUEST_WAITING || r->state == REQUEST_DEFERRED) {

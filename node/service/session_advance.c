@@ -147,6 +147,24 @@ static void speak(const struct request *r, struct buffer *reply, size_t from)
 
 /* ---- advancing ---- */
 
+/* Whether a snapshot delays the session, and not its unread output. */
+static bool awaits_snapshot(const struct session *session)
+{
+    const struct replica *replica = session->service->replica;
+    return replica != NULL && replica_is_loading(replica) &&
+           buffer_size(&session->output) < SESSION_OUTPUT_BYTES;
+}
+
+/* r has to wait, with a time limit unless the client is slow. */
+static void time_waiting(struct request *r)
+{
+    if (!awaits_snapshot(r->session)) {
+        request_untime(r);
+    } else if (r->session->first == r && !r->timed) {
+        request_time(r);
+    }
+}
+
 static int start_write(struct session *session, struct request *r,
                        uint32_t argc, const struct bytes *argv)
 {
@@ -177,7 +195,7 @@ static bool may_be_stale(const struct request *r)
 void session_start_read(struct request *r)
 {
     struct service *s = r->service;
-    /* A stale read would wait for a snapshot without a time limit. */
+    /* A stale read would be older than its bound after the snapshot. */
     if (may_be_stale(r) && !replica_is_loading(s->replica)) {
         r->state = REQUEST_READY;
         /* A key that has expired only by this clock needs the barrier. */
@@ -210,7 +228,7 @@ bool session_start(struct session *session, struct request *r, uint32_t argc,
     }
     cost = session_reply_cost(r, argc, argv);
     if (!session_write_may_pass(session, cost > 0)) {
-        request_untime(r); /* the client is slow, not the cluster */
+        time_waiting(r);
         return false;
     }
     if (session->first == r && !r->timed) {
@@ -357,13 +375,11 @@ static bool makes_output(const struct request *r)
  * would end the node. */
 static bool passes_snapshot(const struct request *r)
 {
-    const struct replica *replica = r->service->replica;
     bool is_login =
         r->kind == REQUEST_LATER && (r->command->code == COMMAND_CODE_AUTH ||
                                      r->command->code == COMMAND_CODE_HELLO);
-    return (r->kind == REQUEST_LOCAL || is_login) && replica != NULL &&
-           replica_is_loading(replica) &&
-           buffer_size(&r->session->output) < SESSION_OUTPUT_BYTES;
+    return (r->kind == REQUEST_LOCAL || is_login) &&
+           awaits_snapshot(r->session);
 }
 
 bool session_emit_first(struct session *session)
@@ -372,7 +388,7 @@ bool session_emit_first(struct session *session)
     struct request *r = session->first;
     size_t from = buffer_size(&session->output);
     if (makes_output(r) && !passes_snapshot(r) && !session_has_space(session)) {
-        request_untime(r); /* the client is slow, not the cluster */
+        time_waiting(r);
         return false;
     }
     if (r->kind == REQUEST_LATER && r->state == REQUEST_WAITING) {

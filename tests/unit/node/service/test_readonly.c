@@ -253,6 +253,25 @@ static void test_readonly_read_while_loading_times_out(void **state)
     expect_prefix(n->a, "-STALE");
 }
 
+static void test_readonly_commands_while_loading_time_out(void **state)
+{
+    static const char *const commands[] = {
+        "EXEC",     "ACL LIST",  "SENTINEL MASTERS", "CONCORDKV COMPACT",
+        "WAIT 1 0", "GETSET k w"};
+    struct node *n = open_bounded(state);
+    follow(n);
+    run(n->a, "WATCH k", OK);
+    say(n->a, "MULTI", OK);
+    say(n->a, "SET k w", "+QUEUED\r\n");
+    n->replica.loading = true;
+    for (size_t i = 0; i < sizeof commands / sizeof commands[0]; i++) {
+        say(n->a, commands[i], "");
+        pass(n, 2500);
+        pass(n, 2500);
+        expect_prefix(n->a, "-CLUSTERDOWN this node is loading");
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -272,6 +291,7 @@ int main(void)
         TEST(test_readonly_expired_key_asks_the_leader),
         TEST(test_readonly_ends_with_reset),
         TEST(test_readonly_read_while_loading_times_out),
+        TEST(test_readonly_commands_while_loading_time_out),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
