@@ -87,14 +87,13 @@ static bool verify_file(struct inspect *inspect, struct listing *l,
 static int load_each(const char *dir, const struct snapshot_manifest *m,
                      struct err_info *info)
 {
-    struct snapshot_meta meta;
     struct store *store;
     int rv = store_new(&store);
     if (rv != 0) {
         return err_set(info, rv, "no memory for a store");
     }
     for (unsigned i = 0; i < m->n_files && rv == 0; i++) {
-        rv = restore_files(dir, m, i, i + 1, store, &meta, info);
+        rv = restore_files(dir, m, i, i + 1, store, NULL, info);
     }
     store_free(store);
     return rv;

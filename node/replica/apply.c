@@ -18,25 +18,32 @@ static bool step_is_over(const struct replica *r, uint64_t started_us)
     return node_io_now_us(&r->io) - started_us >= STEP_US;
 }
 
-int apply_restore(struct replica *r, const struct snapshot_meta *meta)
+static bool awaits_snapshot(const struct replica *r)
 {
-    struct apply *a = &r->apply;
-    int rv;
-    apply_drop_partial(r);
-    rv = configuration_restore(&r->configurations, meta);
+    return r->install.active || r->install.loading;
+}
+
+int apply_snapshot_adopted(struct replica *r, const struct snapshot_meta *meta)
+{
+    int rv = configuration_restore(&r->configurations, meta);
     if (rv != 0) {
         return rv;
     }
-    a->index = meta->to;
-    a->term = meta->to_term;
-    if (a->commit < meta->to) {
-        a->commit = meta->to;
-    }
-    if (a->clock_ms < meta->clock_ms) {
-        a->clock_ms = meta->clock_ms;
+    if (r->apply.commit < meta->to) {
+        r->apply.commit = meta->to;
     }
     expiry_saw_clock(r, meta->clock_ms);
     return 0;
+}
+
+void apply_snapshot_loaded(struct replica *r, const struct snapshot_meta *meta)
+{
+    struct apply *a = &r->apply;
+    a->index = meta->to;
+    a->term = meta->to_term;
+    if (a->clock_ms < meta->clock_ms) {
+        a->clock_ms = meta->clock_ms;
+    }
 }
 
 void apply_start(struct replica *r)
@@ -204,7 +211,7 @@ static void read_done(void *ctx, int status, uint64_t first,
     for (size_t i = 0; status == 0 && i < n && !r->failed &&
                        !r->apply.partial.active && !step_is_over(r, started_us);
          i++) {
-        if (first + i == r->apply.index + 1 && !r->install.active &&
+        if (first + i == r->apply.index + 1 && !awaits_snapshot(r) &&
             first + i <= r->apply.commit) {
             apply_entry(r, first + i, &entries[i]);
         }
@@ -255,10 +262,10 @@ static void apply_entries(struct replica *r)
     unsigned n = 0;
 
     a->more = false;
-    if (a->partial.active && !r->install.active) {
+    if (a->partial.active && !awaits_snapshot(r)) {
         continue_partial(r);
     }
-    while (a->index < a->commit && !r->failed && !r->install.active &&
+    while (a->index < a->commit && !r->failed && !awaits_snapshot(r) &&
            !a->reading) {
         if (n++ == ENTRIES_PER_STEP || bytes >= BYTES_PER_STEP ||
             a->partial.active || step_is_over(r, started_us)) {

@@ -44,8 +44,10 @@ void apply_committed(struct replica *r);
 void apply_continue(struct replica *r);
 /* Drop a transaction that is being applied: its store is replaced or freed. */
 void apply_drop_partial(struct replica *r);
-/* The store was restored from a snapshot. Errors: ERR_NOMEM. */
-int apply_restore(struct replica *r, const struct snapshot_meta *meta);
+/* A snapshot is on disk, so its entries are committed. Errors: ERR_NOMEM. */
+int apply_snapshot_adopted(struct replica *r, const struct snapshot_meta *meta);
+/* The store has its state. */
+void apply_snapshot_loaded(struct replica *r, const struct snapshot_meta *meta);
 /* Opening is complete: apply what is committed in the next iteration. */
 void apply_start(struct replica *r);
 

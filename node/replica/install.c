@@ -114,47 +114,38 @@ static bool copy_user(void *ctx, struct store_item *user)
 }
 
 /* Clients still log in, so a store with only the users is used. */
-static struct store *node_take_store(void *ctx)
+static int take_store(struct replica *r, struct store **out)
 {
-    struct replica *r = ctx;
-    struct store *store = r->store;
     struct store *users = NULL;
     if (store_new(&users) == 0) {
-        store_visit(store, STORE_USERS, (struct bytes){NULL, 0}, copy_user,
+        store_visit(r->store, STORE_USERS, (struct bytes){NULL, 0}, copy_user,
                     &users);
     }
     if (users == NULL) {
-        return NULL;
+        return ERR_NOMEM;
     }
+    *out = r->store;
     r->store = users;
     apply_drop_partial(r);
-    store_on_touch(store, NULL, NULL); /* the installation breaks all watches */
+    store_on_touch(*out, NULL, NULL); /* the installation breaks all watches */
     r->install.loading = true;
-    return store;
+    return 0;
 }
 
-static void node_installed(void *ctx, struct store *store,
-                           const struct snapshot_meta *meta)
+/* For libraft the installation ends here: it needs only what is on disk. To
+ * Raft, a node that loads is one that applies slowly. */
+static int node_adopted(void *ctx, const struct snapshot_meta *meta,
+                        struct store **store)
 {
     struct replica *r = ctx;
     struct raft_event event;
-    int rv;
+    int rv = apply_snapshot_adopted(r, meta);
 
-    store_free(r->store);
-    r->install.loading = false;
-    r->store = store;
-    rv = apply_restore(r, meta);
-    if (rv == 0) {
-        rv = raftlog_reset(r->log, meta->to, meta->to_term);
-    }
+    rv = rv == 0 ? raftlog_reset(r->log, meta->to, meta->to_term) : rv;
+    rv = rv == 0 ? take_store(r, store) : rv;
     if (rv != 0) {
-        driver_fatal(r, rv, "cannot install snapshot %llu: %s",
-                     (unsigned long long)meta->to, err_text(rv));
-        return;
+        return rv;
     }
-    node_io_event(&r->io, EVENT_INFO, "snapshot_installed index=%llu term=%llu",
-                  (unsigned long long)meta->to,
-                  (unsigned long long)meta->to_term);
     r->install.active = false;
     memset(&event, 0, sizeof event);
     event.type = RAFT_PERSISTED_SNAPSHOT;
@@ -162,11 +153,27 @@ static void node_installed(void *ctx, struct store *store,
     raft_configuration_init(&r->install.metadata.configuration);
     event.persisted_snapshot.offset = 0;
     event.persisted_snapshot.last = true;
+    driver_step(r, &event);
+    driver_report_change(r);
+    return 0;
+}
+
+static void node_installed(void *ctx, struct store *store,
+                           const struct snapshot_meta *meta)
+{
+    struct replica *r = ctx;
+
+    store_free(r->store);
+    r->install.loading = false;
+    r->store = store;
+    apply_snapshot_loaded(r, meta);
+    node_io_event(&r->io, EVENT_INFO, "snapshot_installed index=%llu term=%llu",
+                  (unsigned long long)meta->to,
+                  (unsigned long long)meta->to_term);
     /* Before any read runs: the state may contain writes in flight that come
      * after the read on its connection. */
     r->events.snapshot_installed(r->events.ctx, meta->to, meta->to_term);
-    driver_step(r, &event);
-    read_barrier_applied(r->barrier);
+    apply_committed(r);
     driver_report_change(r);
 }
 
@@ -174,7 +181,7 @@ struct snapshots_node install_node(struct replica *r)
 {
     struct snapshots_node node = {
         r,          node_view,    node_match_index, node_send,
-        node_taken, node_offered, node_take_store,  node_installed,
+        node_taken, node_offered, node_adopted,     node_installed,
         node_fatal};
     return node;
 }

@@ -11,9 +11,9 @@
 struct replica;
 
 struct install {
-    bool active; /* libraft has accepted a snapshot that is not installed yet */
+    bool active; /* libraft has accepted a snapshot that is not on disk yet */
     struct raft_snapshot_metadata metadata; /* while active */
-    bool loading;                           /* a pool thread has the store */
+    bool loading;             /* after that: a pool thread has the store */
     uint64_t reclaim_ms;      /* free more at this time; 0: nothing is left */
     uint64_t memory_returned; /* size of the store when memory was returned */
 };

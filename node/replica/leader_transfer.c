@@ -5,7 +5,7 @@
 const char *leader_transfer_reason_name(enum leader_transfer_reason reason)
 {
     static const char *const names[] = {"none", "request", "shutdown",
-                                        "disk_stall"};
+                                        "disk_stall", "loading"};
     return names[reason];
 }
 
@@ -254,7 +254,7 @@ uint64_t leader_transfer_deadline_ms(const struct replica *r)
 }
 
 /* A leader whose disk stalls would stay leader: it sends heartbeats and commits
- * through the other nodes. */
+ * through the other nodes. So would one that loads a snapshot. */
 void leader_transfer_tick(struct replica *r)
 {
     struct raftlog_stats stats;
@@ -268,5 +268,7 @@ void leader_transfer_tick(struct replica *r)
         node_io_event(&r->io, EVENT_WARN, "disk_stalled write_ms=%llu",
                       (unsigned long long)stats.oldest_write_ms);
         begin(r, 0, LEADER_TRANSFER_DISK_STALL);
+    } else if (r->install.loading) {
+        begin(r, 0, LEADER_TRANSFER_LOADING);
     }
 }

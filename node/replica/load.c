@@ -210,7 +210,11 @@ static int load_snapshot(struct replica *r, struct err_info *info)
     rv = snapshots_open(dir, r->options.cluster_id, &r->options.snapshots,
                         &r->io, &node, &r->snapshots, &r->store, &meta, info);
     free(dir);
-    return rv != 0 || meta.to == 0 ? rv : apply_restore(r, &meta);
+    if (rv != 0 || meta.to == 0) {
+        return rv;
+    }
+    apply_snapshot_loaded(r, &meta);
+    return apply_snapshot_adopted(r, &meta);
 }
 
 /* Make log and snapshot agree. Errors: ERR_CORRUPT entries between them are

@@ -213,7 +213,7 @@ struct replica_status {
     uint64_t memory_max;
     uint64_t n_elections_started, n_elections_won;
     /* Why this node last transferred leadership, or does now: none, request,
-     * shutdown or disk_stall. */
+     * shutdown, disk_stall or loading. */
     const char *transfer_reason;
     uint64_t n_dropped_frames;    /* invalid */
     uint64_t configuration_index; /* of the entry with these servers; 0: none */

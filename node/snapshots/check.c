@@ -95,7 +95,7 @@ static void finish(struct snapshots *s, const struct check *c)
                    c->status == ERR_NOTFOUND || c->status == ERR_IO;
 
     if (s->snapshotter != NULL || merger_is_adopting(s) ||
-        fetch_is_installing(s)) {
+        s->installer != NULL) {
         return;
     }
     for (unsigned i = 0; i < c->chain.n_files; i++) {

@@ -226,7 +226,7 @@ void compaction_tick(struct snapshots *s)
     const char *reason;
 
     raftlog_set_reserve(s->log, next_base_bytes(s));
-    if (s->snapshotter != NULL || s->fetch != NULL ||
+    if (s->snapshotter != NULL || snapshots_is_receiving(s) ||
         snapshots_now_ms(s) < s->compaction.retry_ms ||
         (v.applied_index <= s->index && !s->damaged)) {
         return;
@@ -241,7 +241,7 @@ void compaction_tick(struct snapshots *s)
 
 int snapshots_compact(struct snapshots *s)
 {
-    if (s->snapshotter != NULL || s->fetch != NULL) {
+    if (s->snapshotter != NULL || snapshots_is_receiving(s)) {
         return ERR_BUSY;
     }
     if (snapshots_view(s).applied_index <= s->index) {
@@ -257,9 +257,11 @@ int snapshots_compact(struct snapshots *s)
 void snapshots_get_compaction(const struct snapshots *s,
                               struct compaction_stats *out)
 {
+    uint64_t applied =
+        snapshots_view(s).applied_index; /* lower while loading */
     *out = s->compaction.stats;
     out->pending_bytes = s->compaction.pending_bytes;
-    out->pending_entries = snapshots_view(s).applied_index - s->index;
+    out->pending_entries = applied > s->index ? applied - s->index : 0;
     out->superseded_percent = superseded_percent(&s->compaction);
     out->first_index = raftlog_first_index(s->log);
     out->frame_bytes = raftlog_frame_bytes(s->log, out->first_index);

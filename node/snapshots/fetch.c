@@ -1,11 +1,9 @@
-/* Fetches a snapshot from another node, checks it and installs it.
+/* Fetches a snapshot from another node and checks it.
  *
  * Happy path: the leader offers its manifest; the missing files are requested
  * in a window of chunks and written to incoming/; a pool thread verifies them
  * and their state hash; only then is the offer passed to Raft. If Raft accepts
- * it, a pool thread adopts the chain and applies the deltas after the applied
- * index to the store of the node. If that is older than the base, it is freed
- * first: the data are never in memory twice.
+ * it, installer.c continues.
  *
  * If the deltas of the leader reach back to the chain of this node, only these
  * are fetched, and they continue the chain that is here. In the same way they
@@ -22,12 +20,9 @@
  *                               offer is fetched, or the next one
  *   damaged or no space         the fetch ends, bad files are removed, and the
  *                               sender checks its own; the next offer retries
- *   no space to adopt           retried: Raft has dropped its log
- *   another error from there on fatal: the node restarts from its disk
- *   crash after adopting        node/replica/load.c resets the log */
+ */
 #include "node/snapshots/private.h"
 
-#include <malloc.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -71,11 +66,6 @@ struct fetch {
     bool ended; /* freed when the pool thread has finished */
     int status;
     struct err_info info;
-    /* Installing. */
-    bool accepted; /* by Raft, which waits for it */
-    struct store *store;
-    unsigned n_applied; /* files whose changes the store had */
-    struct snapshot_meta meta;
 };
 
 static void chunks_free(struct chunk_in *chunk)
@@ -96,9 +86,6 @@ static void fetch_free(struct fetch *f)
     snapshot_manifest_clear(&f->offer);
     snapshot_manifest_clear(&f->wanted);
     snapshot_manifest_clear(&f->present);
-    if (f->store != NULL) {
-        store_free(f->store);
-    }
     free(f->dir);
     free(f);
 }
@@ -406,8 +393,8 @@ void fetch_chunk(struct snapshots *s, const struct wire_message *m, void *block)
 void fetch_progress(const struct snapshots *s, uint64_t *done, uint64_t *total)
 {
     const struct fetch *f = s->fetch;
-    *done = f != NULL ? f->done_bytes : 0;
-    *total = f != NULL ? f->total_bytes : 0;
+    *done = f != NULL ? f->done_bytes : installer_fetched_bytes(s);
+    *total = f != NULL ? f->total_bytes : installer_fetched_bytes(s);
 }
 
 /* ---- offers ---- */
@@ -502,8 +489,7 @@ bool fetch_offered(struct snapshots *s, const struct wire_message *m)
 
     /* A merge that is replacing the chain ends soon, and the offer is repeated.
      */
-    if (offer->term < v.term || fetch_is_installing(s) ||
-        merger_is_adopting(s) ||
+    if (offer->term < v.term || s->installer != NULL || merger_is_adopting(s) ||
         (!is_known && s->fetch != NULL && keep_fetching(s, m))) {
         return true;
     }
@@ -526,115 +512,6 @@ bool fetch_offered(struct snapshots *s, const struct wire_message *m)
     return is_valid;
 }
 
-/* ---- installing ---- */
-
-/* Pool thread. */
-static void install_work(void *arg)
-{
-    struct fetch *f = arg;
-    snapshot_receiver_close(f->receiver);
-    f->receiver = NULL;
-    f->status = snapshot_chain_adopt(f->dir, &f->present, &f->wanted, NULL, 0,
-                                     &f->info);
-}
-
-/* Pool thread. */
-static void load_work(void *arg)
-{
-    struct fetch *f = arg;
-    if (f->n_applied > 0 &&
-        restore_files(f->dir, &f->wanted, f->n_applied, f->wanted.n_files,
-                      f->store, &f->meta, &f->info) == 0) {
-        return;
-    }
-    f->n_applied = 0;
-    store_free(f->store);
-    f->store = NULL;
-    (void)malloc_trim(0); /* this thread allocates from another arena */
-    f->status =
-        restore_chain(f->dir, &f->wanted, &f->store, &f->meta, &f->info);
-}
-
-static void install_done(void *arg);
-
-static void install_start(struct snapshots *s)
-{
-    struct fetch *f = s->fetch;
-    f->status = 0;
-    f->working = true;
-    s->io.work(s->io.ctx, install_work, install_done, f);
-}
-
-static int load_start(struct snapshots *s, struct fetch *f)
-{
-    uint64_t applied = snapshots_view(s).applied_index;
-    f->store = s->node.take_store(s->node.ctx);
-    if (f->store == NULL) {
-        return err_set(&f->info, ERR_NOMEM, "no memory for a store");
-    }
-    while (f->wanted.files[f->n_applied].to <= applied) {
-        f->n_applied++;
-    }
-    f->working = true;
-    s->io.work(s->io.ctx, load_work, install_done, f);
-    return 0;
-}
-
-/* The chain is on disk and its state in memory. */
-static void install_finish(struct snapshots *s, struct fetch *f)
-{
-    struct store *store = f->store;
-    struct raftlog_stats log;
-    f->store = NULL;
-    node_io_event(&s->io, EVENT_INFO,
-                  "snapshot_loaded files=%u skipped=%u fetched_bytes=%llu",
-                  f->wanted.n_files - f->n_applied, f->n_applied,
-                  (unsigned long long)f->total_bytes);
-    merger_abort(s); /* its files are gone */
-    raftlog_get_stats(s->log, &log);
-    snapshots_set_chain(s, &f->wanted, f->meta.clock_ms, log.written_bytes);
-    s->damaged = false;
-    compaction_reset(&s->compaction);
-    retention_reset(&s->retention);
-    s->node.installed(s->node.ctx, store, &f->meta);
-}
-
-static void install_done(void *arg)
-{
-    struct fetch *f = arg;
-    struct snapshots *s = f->owner;
-    f->working = false;
-    if (s == NULL) {
-        fetch_free(f);
-        return;
-    }
-    if (f->status == ERR_NOSPACE) {
-        /* Nothing was replaced: the tick retries until there is space. */
-        node_io_event(&s->io, EVENT_WARN,
-                      "snapshot_install_delayed error=\"%s\"", f->info.message);
-        f->arrived_ms = snapshots_now_ms(s);
-        return;
-    }
-    if (f->status == 0 && f->store == NULL) {
-        int rv = load_start(s, f);
-        if (rv == 0) {
-            return;
-        }
-        f->status = rv;
-    }
-    s->fetch = NULL;
-    if (f->status != 0) {
-        struct err_info info;
-        err_set(&info, f->status,
-                "cannot install a snapshot: %s; start the node again",
-                f->info.message);
-        s->node.fatal(s->node.ctx, &info);
-    } else {
-        install_finish(s, f);
-    }
-    fetch_free(f);
-}
-
 /* Pass the offer to Raft in the name of the current leader: the snapshot covers
  * only committed entries, which every later leader has as well. */
 static void install_verified(struct snapshots *s)
@@ -655,23 +532,12 @@ static void install_verified(struct snapshots *s)
         fetch_end(s, "this node has taken a new base");
         return;
     }
-    /* The node may have taken a snapshot since the fetch began. */
-    snapshot_manifest_clear(&f->present);
-    if (snapshot_manifest_copy(&f->present, &s->chain) != 0) {
-        fetch_end(s, "no memory for a manifest");
-        return;
-    }
-    f->accepted = s->node.offered(s->node.ctx, v.leader_id, v.term, &f->wanted);
-    if (f->accepted) {
-        install_start(s);
+    if (s->node.offered(s->node.ctx, v.leader_id, v.term, &f->wanted)) {
+        installer_start(s, &f->wanted, f->total_bytes);
+        fetch_close(s);
     } else {
         fetch_end(s, "no longer needed");
     }
-}
-
-bool fetch_is_installing(const struct snapshots *s)
-{
-    return s->fetch != NULL && s->fetch->accepted;
 }
 
 /* ---- time ---- */
@@ -686,12 +552,6 @@ void fetch_tick(struct snapshots *s)
     }
     is_late = snapshots_now_ms(s) - f->asked_ms >= f->timeout_ms &&
               snapshots_now_ms(s) - f->arrived_ms >= f->timeout_ms;
-    if (f->accepted) {
-        if (is_late) {
-            install_start(s);
-        }
-        return;
-    }
     v = snapshots_view(s);
     if (last_wanted(f)->to <= v.commit_index) {
         /* Also as leader, which gets no further offer: a fetch that does not

@@ -215,7 +215,7 @@ static void next_step(struct snapshots *s)
     struct merger *m = s->merger;
 
     if (m->phase == MERGE_ADOPT) {
-        if (s->snapshotter != NULL || s->fetch != NULL ||
+        if (s->snapshotter != NULL || snapshots_is_receiving(s) ||
             compaction_must_wait(s)) {
             return;
         }
@@ -315,7 +315,7 @@ void merger_tick(struct snapshots *s)
         }
         return;
     }
-    if (s->chain.n_files < 2 || s->fetch != NULL ||
+    if (s->chain.n_files < 2 || snapshots_is_receiving(s) ||
         snapshots_now_ms(s) < s->merge_retry_ms) {
         return;
     }

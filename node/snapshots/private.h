@@ -81,6 +81,7 @@ struct snapshots {
     uint64_t merge_retry_ms;         /* merger.c: none before */
     uint64_t slice_us_max;           /* snapshotter.c */
     struct fetch *fetch;             /* fetch.c; NULL: fetching none */
+    struct installer *installer;     /* installer.c; NULL: installing none */
     struct check *check;             /* check.c; NULL: checking none */
     uint64_t checked_ms;             /* check.c: when the last one was due */
     struct backups backups;
@@ -89,6 +90,8 @@ struct snapshots {
 /* ---- snapshots.c ---- */
 struct snapshots_view snapshots_view(const struct snapshots *s);
 uint64_t snapshots_now_ms(const struct snapshots *s);
+/* Whether a chain is being fetched or installed. */
+bool snapshots_is_receiving(const struct snapshots *s);
 /* The chain on disk is another one. Takes ownership of its content. */
 void snapshots_set_chain(struct snapshots *s, struct snapshot_manifest *chain,
                          uint64_t taken_ms, uint64_t log_written);
@@ -183,10 +186,16 @@ void check_abort(struct snapshots *s);
 bool fetch_offered(struct snapshots *s, const struct wire_message *m);
 void fetch_chunk(struct snapshots *s, const struct wire_message *m,
                  void *block);
-/* Whether Raft waits for the snapshot. */
-bool fetch_is_installing(const struct snapshots *s);
 void fetch_progress(const struct snapshots *s, uint64_t *done, uint64_t *total);
 void fetch_tick(struct snapshots *s);
 void fetch_close(struct snapshots *s);
+
+/* ---- installer.c ---- */
+/* Raft has accepted this chain, which is borrowed. Errors are fatal. */
+void installer_start(struct snapshots *s, const struct snapshot_manifest *chain,
+                     uint64_t fetched_bytes);
+uint64_t installer_fetched_bytes(const struct snapshots *s);
+void installer_tick(struct snapshots *s);
+void installer_close(struct snapshots *s);
 
 #endif

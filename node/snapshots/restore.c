@@ -15,13 +15,16 @@ enum {
 };
 
 static int load_file(struct snapshot_reader *reader, struct store *store,
-                     struct err_info *info)
+                     const bool *canceled, struct err_info *info)
 {
     struct snapshot_record record;
     /* Since the last call; a small file needs none. */
     uint64_t allocated = MEMORY_AHEAD_BYTES - SMALL_BYTES;
     int rv;
     while ((rv = snapshot_reader_next(reader, &record, info)) == 1) {
+        if (canceled != NULL && __atomic_load_n(canceled, __ATOMIC_RELAXED)) {
+            return err_set(info, ERR_STOPPED, "loading was canceled");
+        }
         if (allocated >= MEMORY_AHEAD_BYTES) {
             memory_allocate_ahead();
             allocated = 0;
@@ -47,24 +50,16 @@ static int load_file(struct snapshot_reader *reader, struct store *store,
     return rv;
 }
 
-static int restore_file(const char *dir, const struct snapshot_file *file,
-                        struct store *store, struct snapshot_meta *meta,
-                        struct err_info *info)
+static int open_file(const char *dir, const struct snapshot_file *file,
+                     struct snapshot_reader **out, struct err_info *info)
 {
-    struct snapshot_reader *reader;
     char path[PATH_MAX];
     int rv = snapshot_file_find(dir, file, path);
     if (rv != 0) {
         return err_set(info, rv, "cannot open snapshot file %s: %s", file->name,
                        err_text(rv));
     }
-    rv = snapshot_reader_open(path, &reader, info);
-    if (rv == 0) {
-        rv = load_file(reader, store, info);
-        *meta = *snapshot_reader_meta(reader);
-        snapshot_reader_close(reader);
-    }
-    return rv;
+    return snapshot_reader_open(path, out, info);
 }
 
 static int compare(const char *dir, const struct snapshot_file *file,
@@ -82,20 +77,36 @@ static int compare(const char *dir, const struct snapshot_file *file,
 
 int restore_files(const char *dir, const struct snapshot_manifest *chain,
                   unsigned first, unsigned end, struct store *store,
-                  struct snapshot_meta *meta, struct err_info *info)
+                  const bool *canceled, struct err_info *info)
 {
     int rv = 0;
     for (unsigned i = first; i < end && rv == 0; i++) {
-        rv = restore_file(dir, &chain->files[i], store, meta, info);
+        struct snapshot_reader *reader = NULL;
+        rv = open_file(dir, &chain->files[i], &reader, info);
+        rv = rv == 0 ? load_file(reader, store, canceled, info) : rv;
+        snapshot_reader_close(reader);
     }
     if (rv == 0 && end > 0) {
         rv = compare(dir, &chain->files[end - 1], store_hash(store), info);
     }
     store_set_saved(store);
+    return rv;
+}
+
+int restore_meta(const char *dir, const struct snapshot_manifest *chain,
+                 struct snapshot_meta *meta, struct err_info *info)
+{
+    struct snapshot_reader *reader = NULL;
+    int rv = open_file(dir, &chain->files[chain->n_files - 1], &reader, info);
+    if (rv != 0) {
+        return rv;
+    }
+    *meta = *snapshot_reader_meta(reader);
+    snapshot_reader_close(reader);
     meta->configuration = chain->configuration;
     meta->configuration_size = chain->configuration_size;
     meta->configuration_index = chain->configuration_index;
-    return rv;
+    return 0;
 }
 
 int restore_chain(const char *dir, const struct snapshot_manifest *chain,
@@ -107,7 +118,10 @@ int restore_chain(const char *dir, const struct snapshot_manifest *chain,
     if (rv != 0) {
         return err_set(info, rv, "no memory for a store");
     }
-    rv = restore_files(dir, chain, 0, chain->n_files, store, meta, info);
+    rv = restore_files(dir, chain, 0, chain->n_files, store, NULL, info);
+    if (rv == 0 && chain->n_files > 0) {
+        rv = restore_meta(dir, chain, meta, info);
+    }
     if (rv != 0) {
         store_free(store);
         return rv;

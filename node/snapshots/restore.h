@@ -17,10 +17,14 @@ int restore_chain(const char *dir, const struct snapshot_manifest *chain,
                   struct store **out, struct snapshot_meta *meta,
                   struct err_info *info);
 /* The same for the files first..end-1, into a store whose state is in the range
- * of the first. After an error the store can only be freed. */
+ * of the first. After an error the store can only be freed. Ends with
+ * ERR_STOPPED when another thread sets *canceled, which may be NULL. */
 int restore_files(const char *dir, const struct snapshot_manifest *chain,
                   unsigned first, unsigned end, struct store *store,
-                  struct snapshot_meta *meta, struct err_info *info);
+                  const bool *canceled, struct err_info *info);
+/* Read only the meta of a chain with at least one file. */
+int restore_meta(const char *dir, const struct snapshot_manifest *chain,
+                 struct snapshot_meta *meta, struct err_info *info);
 
 /* Find out whether a chain with at least one file can be loaded, in the memory
  * of one block of each. */

@@ -129,7 +129,7 @@ void snapshots_log_progress(struct snapshots *s)
 {
     struct raftlog_stats stats;
     if (s->options->log_retention_ms == 0 || s->index == 0 ||
-        fetch_is_installing(s)) {
+        s->installer != NULL) {
         return;
     }
     raftlog_get_stats(s->log, &stats);
@@ -140,7 +140,7 @@ void snapshots_log_progress(struct snapshots *s)
 
 void retention_tick(struct snapshots *s)
 {
-    if (s->index == 0 || fetch_is_installing(s)) {
+    if (s->index == 0 || s->installer != NULL) {
         return;
     }
     retention_release(s);

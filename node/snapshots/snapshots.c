@@ -16,6 +16,11 @@ uint64_t snapshots_now_ms(const struct snapshots *s)
     return s->io.now_ms(s->io.ctx);
 }
 
+bool snapshots_is_receiving(const struct snapshots *s)
+{
+    return s->fetch != NULL || s->installer != NULL;
+}
+
 void snapshots_set_chain(struct snapshots *s, struct snapshot_manifest *chain,
                          uint64_t taken_ms, uint64_t log_written)
 {
@@ -86,6 +91,7 @@ void snapshots_close(struct snapshots *s)
     serve_close(s);
     backups_close(s);
     fetch_close(s);
+    installer_close(s);
     snapshotter_abort(s);
     merger_abort(s);
     check_abort(s);
@@ -119,6 +125,7 @@ void snapshots_tick(struct snapshots *s)
     serve_tick(s);
     backups_tick(s);
     fetch_tick(s);
+    installer_tick(s);
 }
 
 void snapshots_get_status(const struct snapshots *s,
@@ -129,7 +136,7 @@ void snapshots_get_status(const struct snapshots *s,
     out->taken_ms = s->taken_ms;
     out->bytes = snapshot_chain_bytes(&s->chain, 0);
     out->taking = s->snapshotter != NULL;
-    out->installing = s->fetch != NULL;
+    out->installing = snapshots_is_receiving(s);
     fetch_progress(s, &out->install_bytes_done, &out->install_bytes_total);
     out->slice_us_max = s->slice_us_max;
 }

@@ -76,12 +76,14 @@ struct snapshots_node {
     void (*taken)(void *ctx, const struct snapshot_meta *meta,
                   uint64_t trailing);
     /* Pass an InstallSnapshot of `from` to Raft. True: Raft has accepted it and
-     * waits for installed(). chain is borrowed. */
+     * waits for adopted(). chain is borrowed. */
     bool (*offered)(void *ctx, uint64_t from, uint64_t term,
                     const struct snapshot_manifest *chain);
-    /* An accepted snapshot is on disk: give up the store, which the caller then
-     * owns, and read nothing until installed(). NULL: out of memory. */
-    struct store *(*take_store)(void *ctx);
+    /* An accepted snapshot is on disk: continue the log after it. Give up the
+     * store, which the caller then owns, and neither read nor apply anything
+     * until installed(). meta is borrowed. An error is fatal. */
+    int (*adopted)(void *ctx, const struct snapshot_meta *meta,
+                   struct store **store);
     /* An accepted snapshot is on disk and loaded: continue from it. Takes
      * ownership of the store; meta is borrowed. */
     void (*installed)(void *ctx, struct store *store,

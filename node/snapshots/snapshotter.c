@@ -147,7 +147,7 @@ static void done(void *arg);
 static bool must_pause(const struct snapshotter *t)
 {
     const struct snapshots *s = t->owner;
-    if (s->fetch != NULL) {
+    if (snapshots_is_receiving(s)) {
         return false; /* its installation waits for this snapshot */
     }
     if (t->finishing) {
@@ -282,7 +282,8 @@ int snapshotter_start(struct snapshots *s, const char *reason, bool requested)
     struct snapshotter *t;
     int rv;
 
-    if (s->snapshotter != NULL || s->fetch != NULL || merger_is_adopting(s) ||
+    if (s->snapshotter != NULL || snapshots_is_receiving(s) ||
+        merger_is_adopting(s) ||
         (s->chain.n_files == SNAPSHOT_FILES_MAX && s->merger != NULL)) {
         return ERR_BUSY;
     }

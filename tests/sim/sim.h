@@ -46,6 +46,7 @@ struct sim_options {
     bool majority_cuts;   /* power failures of more nodes than a minority */
     unsigned skew_ms_max; /* of wall clocks, either way, at first */
     bool large_values;    /* up to the largest that a node accepts */
+    unsigned load_ms;     /* to load a snapshot of another node */
     unsigned work_ns_per_byte; /* processor time for what the log writes */
     bool flush_late; /* several events of a node before one replica_flush */
 };
@@ -117,6 +118,7 @@ struct sim_node {
     bool flush_pending;
     struct sim_job *jobs;
     uint64_t n_jobs;
+    bool loads_next; /* its next job loads a snapshot */
     struct sim_deferred *deferred, **deferred_tail;
     uint64_t timers_window_us, timers_in_window;
 

@@ -301,6 +301,9 @@ void sim_check_sent(struct sim_node *n, unsigned to,
         if (granted && !pre_vote) {
             durable = true;
             record_vote(n, term, to);
+            if (n->replica != NULL && replica_is_loading(n->replica)) {
+                COVER(vote_while_loading);
+            }
         }
     }
     if (durable && term > n->sent_term) {

@@ -68,6 +68,7 @@
     X(log_reset)                                                               \
     X(snapshot_taken)                                                          \
     X(snapshots_merged)                                                        \
+    X(vote_while_loading)                                                      \
     X(snapshot_installed)                                                      \
     X(snapshot_fetch_ended)                                                    \
     X(write_forwarded)                                                         \

@@ -82,6 +82,8 @@ static void io_work(void *ctx, void (*work)(void *arg), void (*done)(void *arg),
 {
     struct sim_node *n = ctx;
     struct sim_job *job = calloc(1, sizeof *job);
+    uint64_t load_us =
+        n->loads_next ? n->sim->options.load_ms * UINT64_C(1000) : 0;
 
     assert(job != NULL);
     job->number = n->n_jobs++;
@@ -90,7 +92,8 @@ static void io_work(void *ctx, void (*work)(void *arg), void (*done)(void *arg),
     job->arg = arg;
     job->next = n->jobs;
     n->jobs = job;
-    sim_node_schedule(n, sim_random_delay(&n->disk.random, 5, 5000),
+    n->loads_next = false;
+    sim_node_schedule(n, load_us + sim_random_delay(&n->disk.random, 5, 5000),
                       SIM_NODE_WORK, job->number);
 }
 
@@ -160,6 +163,8 @@ static void io_event(void *ctx, enum event_level level, const char *line)
     } else if (strncmp(line, "voting_resumed ", 15) == 0 &&
                strstr(line, "later_term") != NULL) {
         n->lossy = false; /* also if it crashes in this event */
+    } else if (strncmp(line, "snapshot_load_started ", 22) == 0) {
+        n->loads_next = true;
     }
     if (!n->dying) {
         cover_line(line);

@@ -66,6 +66,9 @@ static void draw_options(struct sim_options *o)
     /* The largest value takes up to 50 ms. */
     o->work_ns_per_byte =
         o->large_values ? (unsigned)sim_random_range(&r, 1, 6) : 0;
+    if (sim_random_chance(&r, 333)) {
+        o->load_ms = (unsigned)sim_random_range(&r, 1, 2000);
+    }
 }
 
 static void run_until(struct sim *sim, uint64_t limit_us)

@@ -292,7 +292,7 @@ static void test_snapshots_crash_before_the_log_reset_is_repaired(void **state)
     exchange_until(true, NULL);
     assert_int_equal(b.jobs.n, 1);
     install = job_list_take(&b.jobs, 0);
-    install.work(install.arg); /* adopts and loads ... */
+    install.work(install.arg); /* adopts ... */
     replica_abandon(b.r);      /* ... and the process dies */
     install.done(install.arg);
     b.jobs_deferred = false;
@@ -672,17 +672,24 @@ static void test_snapshots_offer_replaces_released_entries(void **st)
     harness_close(&a);
 }
 
+static void exchange_until_loading(void)
+{
+    exchange_until(true, NULL);
+    job_list_run(&b.jobs, 0);
+    assert_true(replica_is_loading(b.r));
+}
+
 static void test_snapshots_users_stay_while_one_is_loaded(void **state)
 {
     struct bytes name = bytes_of("default");
     (void)state;
-    harness_follow(&b, 3);
+    setup();
     assert_int_equal(
         store_set(b.r->store, STORE_USERS, name, bytes_of("off"), 0, 0), 0);
-    store_free(install_node(b.r).take_store(b.r));
+    exchange_until_loading();
     assert_non_null(store_get(replica_store(b.r), STORE_USERS, name));
     assert_true(replica_is_applying(b.r)); /* reads wait */
-    harness_close(&b);
+    teardown();
 }
 
 int main(void)

@@ -154,12 +154,13 @@ static inline void fake_set_state(struct fake_node *n, struct store *store,
     n->view.clock_ms = meta->clock_ms;
 }
 
-static inline struct store *fake_take_store(void *ctx)
+static inline int fake_adopted(void *ctx, const struct snapshot_meta *meta,
+                               struct store **store)
 {
     struct fake_node *n = ctx;
-    struct store *store = n->view.store;
-    assert_int_equal(store_new(&n->view.store), 0);
-    return store;
+    assert_int_equal(raftlog_reset(n->log, meta->to, meta->to_term), 0);
+    *store = n->view.store;
+    return store_new(&n->view.store);
 }
 
 static inline void fake_installed(void *ctx, struct store *store,
@@ -168,7 +169,6 @@ static inline void fake_installed(void *ctx, struct store *store,
     struct fake_node *n = ctx;
     store_free(n->view.store);
     fake_set_state(n, store, meta);
-    assert_int_equal(raftlog_reset(n->log, meta->to, meta->to_term), 0);
     n->installed_index = meta->to;
 }
 
@@ -215,7 +215,7 @@ static inline void fake_start(struct fake_node *n)
                          fake_event, EVENT_DEBUG, NULL};
     struct snapshots_node node = {
         n,          fake_view,    fake_match_index, fake_send,
-        fake_taken, fake_offered, fake_take_store,  fake_installed,
+        fake_taken, fake_offered, fake_adopted,     fake_installed,
         fake_fatal};
     struct raftlog_io log_io = {n,        fake_work, fake_progress, fake_fatal,
                                 fake_now, NULL,      fake_clock,    NULL};

@@ -3,6 +3,7 @@
 #include "tests/unit/node/snapshots/fake_node.h"
 
 #include "node/store/internal.h"
+#include "tests/lib/fault_file.h"
 
 static struct fake_node a; /* has a snapshot */
 static struct fake_node b; /* empty */
@@ -512,6 +513,29 @@ test_transfer_of_a_delta_that_lacks_a_key_ends_with_a_base(void **state)
     teardown();
 }
 
+static void test_transfer_close_while_loading_cancels_it(void **state)
+{
+    (void)state;
+    setup();
+    b.jobs_deferred = true;
+    for (int i = 0; i < 200 && fake_status(&b).index == 0; i++) {
+        fake_deliver(&a, &b);
+        if (b.jobs.n > 0) {
+            job_list_run(&b.jobs, 0);
+        }
+        fake_deliver(&b, &a);
+        fake_advance(&a, FAKE_TICK_MS);
+    }
+    assert_non_null(b.s->installer);
+    fault_file_arm(FAULT_READ, 0, ERR_IO, FAULT_ONCE);
+    fake_stop(&b);
+    assert_in_range(fault_file_bytes_read(), 1, fake_status(&a).bytes / 2);
+    assert_false(fault_file_disarm());
+    fake_start(&b);
+    assert_int_equal(store_count(b.view.store), N_KEYS);
+    teardown();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -536,6 +560,7 @@ int main(void)
         cmocka_unit_test(test_transfer_of_a_missing_file_repairs_the_sender),
         cmocka_unit_test(
             test_transfer_of_a_delta_that_lacks_a_key_ends_with_a_base),
+        cmocka_unit_test(test_transfer_close_while_loading_cancels_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
