@@ -194,9 +194,7 @@ static int check_files(const char *dir, const struct snapshot_manifest *m,
             rv = size_of(path, &size);
         }
         if (rv == ERR_NOTFOUND || (rv == 0 && size != m->files[i].size)) {
-            return err_set(info, ERR_CORRUPT,
-                           "snapshot file %.300s %s: restore it from a backup",
-                           path,
+            return err_set(info, ERR_CORRUPT, "snapshot file %.300s %s", path,
                            rv == 0 ? "has another size than in the manifest"
                                    : "is missing");
         }

@@ -41,9 +41,8 @@ static int damaged(const struct snapshot_reader *r, struct err_info *info,
                    const char *what, uint64_t offset)
 {
     return err_set(info, ERR_CORRUPT,
-                   "snapshot file %.300s is damaged: %s at byte %llu; restore "
-                   "it from a backup",
-                   r->path, what, (unsigned long long)offset);
+                   "snapshot file %.300s is damaged: %s at byte %llu", r->path,
+                   what, (unsigned long long)offset);
 }
 
 /* Set the message for a part that cannot be read or decoded; return rv. */
