@@ -96,11 +96,8 @@ static int envelope_head(const uint8_t *data, enum snapshot_part part,
     if (memcmp(magic, magics[part], MAGIC_SIZE) != 0 || version == 0) {
         return ERR_CORRUPT;
     }
-    if (version > SNAPSHOT_VERSION) {
-        return ERR_VERSION;
-    }
     *length = byte_get_u32(&r);
-    return 0;
+    return version > SNAPSHOT_VERSION ? ERR_VERSION : 0;
 }
 
 int snapshot_envelope_open(const void *data, size_t size,
@@ -189,14 +186,15 @@ int snapshot_header_size(const uint8_t *data, size_t *size)
     }
     rv =
         envelope_head(data + SNAPSHOT_SKIP_SIZE, SNAPSHOT_PART_HEADER, &length);
-    if (rv != 0) {
+    if (rv == ERR_CORRUPT) {
         return rv;
     }
     if (inner > SNAPSHOT_HEADER_MAX - SNAPSHOT_SKIP_SIZE ||
         inner < SNAPSHOT_ENVELOPE_SIZE + SNAPSHOT_HEADER_FIXED ||
         length != inner - SNAPSHOT_ENVELOPE_HEAD) {
-        return ERR_CORRUPT;
+        return rv != 0 ? rv : ERR_CORRUPT;
     }
+    /* Only the checksum shows whether a newer version is damage. */
     *size = SNAPSHOT_SKIP_SIZE + (size_t)inner;
     return 0;
 }

@@ -25,6 +25,27 @@ uint64_t checksum(const void *data, size_t size, uint64_t seed)
     return XXH3_64bits_withSeed(data, size, seed);
 }
 
+/* Whether the checksum is right with this version in place of the one found. */
+static bool was_written_as(const uint8_t *data, size_t size, uint32_t version,
+                           uint64_t seed)
+{
+    size_t n = size - CHECKSUM_SIZE;
+    struct byte_reader end = byte_reader(data + n, CHECKSUM_SIZE);
+    uint8_t *copy = malloc(size);
+    struct byte_writer w;
+    bool matches;
+
+    if (copy == NULL) {
+        return false;
+    }
+    memcpy(copy, data, size);
+    w = byte_writer(copy + MAGIC_SIZE, sizeof version);
+    byte_put_u32(&w, version);
+    matches = byte_get_u64(&end) == checksum(copy, n, seed);
+    free(copy);
+    return matches;
+}
+
 int checksum_open(const void *data, size_t size, const void *magic,
                   uint32_t version, uint64_t seed, struct byte_reader *fields)
 {
@@ -36,7 +57,7 @@ int checksum_open(const void *data, size_t size, const void *magic,
     if (r.failed || memcmp(found, magic, MAGIC_SIZE) != 0) {
         return ERR_CORRUPT;
     }
-    if (found_version > version) {
+    if (found_version > version && !was_written_as(data, size, version, seed)) {
         return ERR_VERSION;
     }
     if (found_version != version || byte_left(&r) < CHECKSUM_SIZE) {

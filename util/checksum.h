@@ -13,7 +13,8 @@ uint64_t checksum(const void *data, size_t size, uint64_t seed);
 
 /* Check data that begins with 8 bytes of magic and a u32 version, and ends with
  * the checksum of all bytes before it. *fields reads the bytes between. Errors:
- * ERR_VERSION newer than `version`; else ERR_CORRUPT. */
+ * ERR_VERSION newer than `version`; else ERR_CORRUPT, also if the checksum
+ * shows that only the version is damaged. */
 int checksum_open(const void *data, size_t size, const void *magic,
                   uint32_t version, uint64_t seed, struct byte_reader *fields);
 

@@ -100,7 +100,7 @@ static void test_identity_with_any_damage_is_rejected(void **state)
         int rv;
         data[i] ^= 0x20;
         rv = identity_decode(data, size, &x->found);
-        assert_true(rv == ERR_CORRUPT || (rv == ERR_VERSION && i < 12));
+        assert_int_equal(rv, ERR_CORRUPT);
         data[i] ^= 0x20;
     }
     for (size_t n = 0; n < size; n++) {
@@ -110,8 +110,7 @@ static void test_identity_with_any_damage_is_rejected(void **state)
     assert_int_equal(file_replace(path, data, size), 0);
     assert_int_equal(open_identity(x), ERR_CORRUPT);
     assert_non_null(strstr(x->info.message, "damaged"));
-    data[30] ^= 1;
-    data[8] = 2;
+    data[8] = 2; /* not only the version differs */
     assert_int_equal(file_replace(path, data, size), 0);
     assert_int_equal(open_identity(x), ERR_VERSION);
     free(data);

@@ -104,7 +104,7 @@ static void build(uint8_t out[N_BLOCKS * BLOCK])
 }
 
 /* Flip a bit in each of the first `size` bytes of a valid block, or cut the
- * block there: ERR_CORRUPT, or ERR_VERSION if the version became higher. */
+ * block there: ERR_CORRUPT. */
 static void every_flip_and_prefix_is_refused(uint8_t block[BLOCK], size_t size,
                                              int (*decode)(const uint8_t *data,
                                                            size_t size))
@@ -113,7 +113,7 @@ static void every_flip_and_prefix_is_refused(uint8_t block[BLOCK], size_t size,
         int rv;
         block[i] ^= 0x40;
         rv = decode(block, BLOCK);
-        assert_true(rv == ERR_CORRUPT || (rv == ERR_VERSION && i < 12));
+        assert_int_equal(rv, ERR_CORRUPT);
         block[i] ^= 0x40;
     }
     for (size_t i = 0; i < size; i++) {

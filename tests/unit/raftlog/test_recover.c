@@ -109,13 +109,17 @@ static void test_recover_newer_version(void **state)
     uint8_t old = RECORD_VERSION;
     build(x, 3, &s);
     change(log_path(x, s.tail), 8, &version, 1);
+    flip(log_path(x, s.tail), 20); /* not only the version differs */
     expect_refused(x, RECOVER_NEWER_VERSION, "newer");
     change(log_path(x, s.tail), 8, &old, 1);
+    flip(log_path(x, s.tail), 20);
     version = HARDSTATE_VERSION + 1;
     old = HARDSTATE_VERSION;
     change(temp_dir_path(&x->dir, "hardstate.1"), 8, &version, 1);
+    flip(temp_dir_path(&x->dir, "hardstate.1"), 20);
     assert_int_equal(log_owner_open(x), ERR_VERSION);
     change(temp_dir_path(&x->dir, "hardstate.1"), 8, &old, 1);
+    flip(temp_dir_path(&x->dir, "hardstate.1"), 20);
     fixture_open(x);
 }
 

@@ -85,9 +85,6 @@ static void test_recover_hard_torn_write_keeps_previous_state(void **state)
         change(newest, 0, good, size);
         flip(newest, at);
         x->log = NULL;
-        if (at >= 8 && at < 12) {
-            continue; /* the version: refused, see NEWER_VERSION */
-        }
         fixture_open(x);
         if (at < 12 || at >= 16) { /* the reserved field counts too */
             assert_int_equal(x->report.current_term, 7);

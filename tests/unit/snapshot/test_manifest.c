@@ -127,7 +127,7 @@ static void test_manifest_damage_at_every_byte_is_detected(void **state)
             int rv;
             bytes[i] ^= (uint8_t)(1u << bit);
             rv = snapshot_manifest_decode(data, size, &back, &info);
-            assert_true(rv == ERR_CORRUPT || (rv == ERR_VERSION && i < 12));
+            assert_int_equal(rv, ERR_CORRUPT);
             bytes[i] ^= (uint8_t)(1u << bit);
         }
     }
@@ -153,6 +153,7 @@ static void test_manifest_newer_version_is_rejected(void **state)
     (void)state;
     assert_int_equal(snapshot_manifest_encode(&m, &data, &size), 0);
     ((uint8_t *)data)[8] = SNAPSHOT_VERSION + 1;
+    ((uint8_t *)data)[size - 1] ^= 1; /* not only the version differs */
     assert_int_equal(snapshot_manifest_decode(data, size, &back, &info),
                      ERR_VERSION);
     free(data);

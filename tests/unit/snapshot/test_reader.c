@@ -143,8 +143,7 @@ static void test_reader_damage_at_every_byte_is_detected(void **state)
             bytes[i] ^= masks[m];
             store(path, bytes, c.size);
             rv = fixture_read_through(path, &fx->info);
-            /* A damaged version number may be the number of a later one. */
-            if (rv != ERR_CORRUPT && rv != ERR_VERSION) {
+            if (rv != ERR_CORRUPT) {
                 fail_msg("byte %zu of %zu, mask %02x: %d", i, c.size, masks[m],
                          rv);
             }
@@ -189,6 +188,7 @@ static void test_reader_newer_version_is_rejected(void **state)
     const char *path = fixture_path(fx, "newer");
 
     ((uint8_t *)c.data)[8 + 8] = SNAPSHOT_VERSION + 1;
+    ((uint8_t *)c.data)[30] ^= 1; /* not only the version differs */
     store(path, c.data, c.size);
     assert_int_equal(fixture_read_through(path, &fx->info), ERR_VERSION);
     assert_non_null(strstr(fx->info.message, "upgrade"));

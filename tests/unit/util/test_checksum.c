@@ -95,7 +95,7 @@ static void test_checksum_open_checks_each_byte(void **state)
         data[i] ^= 1;
         assert_int_equal(
             checksum_open(data, sizeof data, "CKVtest\n", 2, 5, &r),
-            i >= 8 && i < 12 ? ERR_VERSION : ERR_CORRUPT);
+            ERR_CORRUPT);
         data[i] ^= 1;
     }
 }
