@@ -52,6 +52,7 @@ void scenario_expect(struct scenario *s, unsigned n, char **w);
 
 /* ---- sim_scenario_damage.c ---- */
 void scenario_damage(struct scenario *s, unsigned n, char **w);
+void scenario_damage_chain(struct scenario *s, unsigned n_words, char **w);
 void scenario_crash_each(struct scenario *s, unsigned n, char **w);
 
 #endif

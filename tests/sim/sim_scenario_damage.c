@@ -6,6 +6,12 @@
  * data, never a refusal. Damaged are one bit in each STEP-th byte, then its
  * whole sector; and each file is deleted.
  *
+ * damage-chain NODE STEP: the same for the snapshots alone, fast enough for
+ * STEP 1, and always for each sector. A start depends on the damage only
+ * through two results: that of loading the chain, and that of the check which
+ * decides where it is cut. Both are computed for each place; the cluster runs
+ * wherever they differ from those of the place before.
+ *
  * crash-each NODE FAILPOINT [power] [after]: start all nodes that are down, and
  * crash this one at the first, second, ... occurrence of a step, until it does
  * not occur any more. All nodes must agree at the end. */
@@ -15,6 +21,7 @@
 #include <unistd.h>
 
 #include "node/replica/inspect.h"
+#include "node/snapshots/private.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_disk_private.h"
 #include "tests/sim/sim_scenario.h"
@@ -68,6 +75,17 @@ static bool is_repaired(struct sim *sim)
         }
     }
     return sim_check_converged(sim);
+}
+
+/* Flip the bits of a damage; a second call undoes it. */
+static void flip(const struct attempt *a)
+{
+    uint64_t n = a->damage == DAMAGED_SECTOR ? SIM_SECTOR : 1;
+    uint64_t first = a->offset - a->offset % n;
+
+    for (uint64_t i = first; i < first + n; i++) {
+        (void)sim_disk_flip_bit(&a->node->disk, a->path, i, (unsigned)(i % 8));
+    }
 }
 
 static int try_damage(struct scenario *s, const struct attempt *a)
@@ -151,6 +169,99 @@ void scenario_damage(struct scenario *s, unsigned n_words, char **w)
     }
     if (n_tried < 20 || !sim_node_start(a.node)) {
         scenario_fail(s, "too little was tried, or the node does not start");
+    }
+}
+
+/* ---- damage at every offset ---- */
+
+struct chain {
+    char dir[FILE_PATH_MAX];
+    struct snapshot_manifest manifest;
+    unsigned n_tried, n_repaired;
+};
+
+struct outcome {
+    struct err_info load, check;
+};
+
+/* As snapshots_open and snapshot_chain_cut. file: NULL for the manifest. */
+static void find_outcome(const struct chain *c,
+                         const struct snapshot_file *file,
+                         const struct attempt *a, struct outcome *out)
+{
+    const uint8_t *id = c->manifest.cluster_id;
+    struct snapshot_manifest m = {.n_files = 0};
+    struct snapshot_meta meta;
+    struct store *store;
+
+    memset(out, 0, sizeof *out);
+    flip(a);
+    if (snapshot_chain_open(c->dir, id, &m, &out->load) == 0 &&
+        restore_chain(c->dir, &m, &store, &meta, &out->load) == 0) {
+        store_free(store);
+    }
+    snapshot_manifest_clear(&m);
+    if (file != NULL) {
+        (void)snapshot_file_verify(a->path, file, id, &out->check);
+    } else if (snapshot_manifest_read(c->dir, id, &m, &out->check) == 0) {
+        snapshot_manifest_clear(&m);
+    }
+    flip(a);
+}
+
+static void damage_file(struct scenario *s, struct chain *c,
+                        const struct snapshot_file *file, struct attempt a,
+                        uint64_t step)
+{
+    struct outcome now, before = {0};
+    char path[FILE_PATH_MAX];
+    uint64_t size;
+
+    (void)file_path(path, c->dir, file != NULL ? file->name : "MANIFEST");
+    a.path = path;
+    size = sim_disk_find(&a.node->disk, path)->size;
+    for (a.offset = 0; !s->failed && a.offset < size; a.offset += step) {
+        find_outcome(c, file, &a, &now);
+        c->n_tried++;
+        if (now.load.code == 0 || now.check.code == 0) {
+            scenario_fail(s, "damage of %s at offset %" PRIu64 " is not found",
+                          path, a.offset);
+        } else if (memcmp(&now, &before, sizeof now) != 0) {
+            damage_at(s, &a, a.damage);
+            c->n_repaired++;
+            before = now;
+        }
+    }
+}
+
+void scenario_damage_chain(struct scenario *s, unsigned n_words, char **w)
+{
+    struct attempt a = {.node = scenario_node(s, w[1])};
+    const struct snapshots *snapshots = replica_snapshots(a.node->replica);
+    struct chain c = {.n_tried = 0};
+    uint8_t id[SNAPSHOT_CLUSTER_ID_SIZE];
+
+    (void)n_words;
+    snprintf(c.dir, sizeof c.dir, "%s", snapshots->dir);
+    memcpy(id, snapshots->chain.cluster_id, sizeof id);
+    sim_node_stop(a.node);
+    if (snapshot_manifest_read(c.dir, id, &c.manifest, NULL) != 0 ||
+        c.manifest.n_files < 2) {
+        scenario_fail(s, "node %s has no base with deltas", w[1]);
+    }
+    for (unsigned i = 0; !s->failed && i <= c.manifest.n_files; i++) {
+        const struct snapshot_file *file =
+            i < c.manifest.n_files ? &c.manifest.files[i] : NULL;
+        a.damage = DAMAGED_BIT;
+        damage_file(s, &c, file, a, scenario_number(s, w[2]));
+        a.damage = DAMAGED_SECTOR;
+        damage_file(s, &c, file, a, SIM_SECTOR);
+    }
+    printf("%u damaged places in %" PRIu64 " bytes had %u outcomes\n",
+           c.n_tried, snapshot_chain_bytes(&c.manifest, 0), c.n_repaired);
+    snapshot_manifest_clear(&c.manifest);
+    if (!sim_node_start(a.node)) {
+        scenario_fail(s, "the node does not start");
     }
 }
 
