@@ -14,8 +14,10 @@ enum {
     LARGE_BYTES = 4096
 };
 
-static int load_file(struct snapshot_reader *reader, struct store *store,
-                     const bool *canceled, struct err_info *info)
+/* A base goes into an empty store, and the reader returns no key twice. */
+static int load_file(struct snapshot_reader *reader, bool is_base,
+                     struct store *store, const bool *canceled,
+                     struct err_info *info)
 {
     struct snapshot_record record;
     /* Since the last call; a small file needs none. */
@@ -34,8 +36,9 @@ static int load_file(struct snapshot_reader *reader, struct store *store,
         }
         allocated += record.key.size + record.value.size + RECORD_OVERHEAD;
         if (record.kind == SNAPSHOT_KEY) {
-            rv = store_set(store, record.db, record.key, record.value,
-                           record.type, record.expire_ms);
+            rv = (is_base ? store_insert : store_set)(
+                store, record.db, record.key, record.value, record.type,
+                record.expire_ms);
         } else if (record.kind == SNAPSHOT_TOMBSTONE) {
             rv = store_delete(store, record.db, record.key);
             rv = rv == ERR_NOTFOUND ? 0 : rv;
@@ -83,7 +86,7 @@ int restore_files(const char *dir, const struct snapshot_manifest *chain,
     for (unsigned i = first; i < end && rv == 0; i++) {
         struct snapshot_reader *reader = NULL;
         rv = open_file(dir, &chain->files[i], &reader, info);
-        rv = rv == 0 ? load_file(reader, store, canceled, info) : rv;
+        rv = rv == 0 ? load_file(reader, i == 0, store, canceled, info) : rv;
         snapshot_reader_close(reader);
     }
     if (rv == 0 && end > 0) {

@@ -17,8 +17,9 @@ int restore_chain(const char *dir, const struct snapshot_manifest *chain,
                   struct store **out, struct snapshot_meta *meta,
                   struct err_info *info);
 /* The same for the files first..end-1, into a store whose state is in the range
- * of the first. After an error the store can only be freed. Ends with
- * ERR_STOPPED when another thread sets *canceled, which may be NULL. */
+ * of the first, or empty if that is 0. After an error the store can only be
+ * freed. Ends with ERR_STOPPED when another thread sets *canceled, which may be
+ * NULL. */
 int restore_files(const char *dir, const struct snapshot_manifest *chain,
                   unsigned first, unsigned end, struct store *store,
                   const bool *canceled, struct err_info *info);

@@ -258,6 +258,15 @@ err_item:
     return rc;
 }
 
+int store_insert(struct store *s, unsigned db, struct bytes key,
+                 struct bytes value, uint8_t type, uint64_t expire_ms)
+{
+    if (key.size > STORE_KEY_MAX || value.size > STORE_VALUE_MAX) {
+        return ERR_TOOBIG;
+    }
+    return store_add(s, &s->dbs[db], key, value, type, expire_ms);
+}
+
 int store_set(struct store *s, unsigned number, struct bytes key,
               struct bytes value, uint8_t type, uint64_t expire_ms)
 {

@@ -66,6 +66,9 @@ struct store_item *store_random(struct store *s, unsigned db, uint64_t *random);
  * ERR_NOMEM, ERR_TOOBIG; the store is then unchanged. */
 int store_set(struct store *s, unsigned db, struct bytes key,
               struct bytes value, uint8_t type, uint64_t expire_ms);
+/* The same for a key that must not exist, with one search less. */
+int store_insert(struct store *s, unsigned db, struct bytes key,
+                 struct bytes value, uint8_t type, uint64_t expire_ms);
 /* Set a key to the value and type of an item, which may be its own. O(1): a
  * large value is shared. Errors as store_set. */
 int store_copy(struct store *s, unsigned db, struct bytes key,
