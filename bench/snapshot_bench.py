@@ -7,8 +7,9 @@ a snapshot and releases its log, and the follower returns. Then the leader merge
 its files. The follower loses its log and its snapshots, and is killed twice while
 it gets them from the others. Last, the leader is restarted.
 
-    bench/snapshot_bench.py [--keys N] [--bytes N] [--out DIR]      builds nothing
+    bench/snapshot_bench.py [--keys N] [--bytes N] [--own-core] [--out DIR]
 
+Builds nothing.
 Prints a table: size and time of each snapshot at rest and on the wire (with its
 installation), and the longest loop iteration and the extra memory while it is taken.
 Other traffic on the loopback interface counts as sent again: run it alone, or
@@ -17,6 +18,7 @@ under `unshare -rn sh -c 'ip link set lo up; bench/snapshot_bench.py'`.
 import argparse
 import datetime
 import json
+import os
 import pathlib
 import random
 import re
@@ -31,6 +33,7 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 BIN = ROOT / 'build/release/bin'
 PORT = 17940
 TIMEOUT_S = 120
+CORES = os.sched_getaffinity(0)
 
 
 class Node:
@@ -127,6 +130,16 @@ def events(node, name):
             for line in node.log.read_text().splitlines() if f' {name} ' in line]
 
 
+def pin(nodes, leader):
+    """Give a core to the loop of `leader` alone; None: all cores to all threads."""
+    own = {max(CORES)} if leader else set()
+    for pid in [os.getpid(), *(n.process.pid for n in nodes if n.process.poll() is None)]:
+        for thread in os.listdir(f'/proc/{pid}/task'):
+            os.sched_setaffinity(int(thread), CORES - own)
+    if leader:
+        os.sched_setaffinity(leader.process.pid, own)
+
+
 def snapshot(node, event='snapshot_taken'):
     """Take one and wait for the event; return what it has cost."""
     n_events = len(events(node, event))
@@ -203,7 +216,7 @@ def restart(node):
     return best
 
 
-def measure(nodes, n_keys, size):
+def measure(nodes, n_keys, size, own_core):
     wait(lambda: any('leader_elected' in n.log.read_text() for n in nodes), 'leader')
     time.sleep(0.5)
     leader = next(n for n in nodes if n.info('role') == 'master')
@@ -211,6 +224,7 @@ def measure(nodes, n_keys, size):
     follower.stop()
     write(leader, range(n_keys), size)
     leader.call((b'CONCORDKV', b'COMPACT'))
+    pin(nodes, leader if own_core else None)
     # After this the next snapshot is a base.
     leader.call((b'SWAPDB', b'0', b'1'), (b'SWAPDB', b'1', b'0'))
     rows = {'base': snapshot(leader) | catch_up(follower)}
@@ -220,7 +234,8 @@ def measure(nodes, n_keys, size):
         rows[f'{percent}%'] = snapshot(leader) | catch_up(follower)
     write(leader, random.sample(range(n_keys), n_keys // 2), size)
     rows['merge'] = snapshot(leader, 'snapshots_merged')
-    return {'keys': n_keys, 'value_bytes': size, 'snapshots': rows,
+    pin(nodes, None)
+    return {'keys': n_keys, 'value_bytes': size, 'own_core': own_core, 'snapshots': rows,
             'cut_transfer': cut_transfer(nodes, follower),
             'restart_seconds': restart(leader)}
 
@@ -228,6 +243,8 @@ def measure(nodes, n_keys, size):
 def cut_transfer(nodes, follower):
     for n in nodes:
         n.call((b'CONFIG', b'SET', b'snapshot-rate-bytes', b'16m'))
+        if n is not follower:
+            n.call((b'CONCORDKV', b'COMPACT'))  # entries would count as sent again
     size = min(sum(n.snapshots().values()) for n in nodes)
     follower.stop()
     for folder in ('log', 'snapshots'):
@@ -250,6 +267,8 @@ def main():
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument('--keys', type=int, default=1000000)
     parser.add_argument('--bytes', type=int, default=100)
+    parser.add_argument('--own-core', action='store_true',
+                        help="keep all other threads off the core of the leader's loop")
     parser.add_argument('--out', type=pathlib.Path,
                         help='write snapshots.json and snapshots.svg there')
     args = parser.parse_args()
@@ -257,7 +276,7 @@ def main():
     with tempfile.TemporaryDirectory(prefix='concordkv-bench-') as directory:
         nodes = [Node(directory, n) for n in (1, 2, 3)]
         try:
-            result = measure(nodes, args.keys, args.bytes)
+            result = measure(nodes, args.keys, args.bytes, args.own_core)
         finally:
             for n in nodes:
                 n.process.kill()
