@@ -411,11 +411,6 @@ uint64_t raftlog_term(const struct raftlog *log, uint64_t index)
     return log_index_term(&log->index, index);
 }
 
-uint64_t raftlog_epoch(const struct raftlog *log)
-{
-    return log->epoch;
-}
-
 int raftlog_get(struct raftlog *log, uint64_t index, struct raftlog_entry *out)
 {
     const struct raftlog_entry *e;

@@ -220,9 +220,6 @@ uint64_t raftlog_durable_index(const struct raftlog *log);
 uint64_t raftlog_persisted_index(const struct raftlog *log);
 /* Term of an entry in first - 1..last; 0 outside. O(log terms). */
 uint64_t raftlog_term(const struct raftlog *log, uint64_t index);
-/* Counts truncations and resets: if it has not changed, the result of an
- * earlier raftlog_read is still valid. */
-uint64_t raftlog_epoch(const struct raftlog *log);
 
 /* Get an entry from memory, borrowed until the next call; block_ref(out->block)
  * retains it. Errors: ERR_AGAIN only on disk, use raftlog_read; ERR_NOTFOUND.

@@ -60,7 +60,7 @@ struct replica_options {
      * is completed. 0: 10000 */
     unsigned transaction_step_us;
     struct raftlog_sync_policy sync;
-    /* 0: as in open.c. segment_bytes and inflight_entries are those above. */
+    /* 0: as in open.c. segment_bytes is the one above. */
     struct snapshots_options snapshots;
 };
 

@@ -3,7 +3,7 @@
  *
  * Retained are the last trailing_entries; with log_retention_ms also the files
  * sealed more recently than that, limited by log_retention_bytes; never less
- * than the entries in flight to a follower (docs/LIBRAFT.md, B3); and what
+ * than trailing_entries_min, which may be in flight to a follower; and what
  * peers lacked when the snapshot was taken (serve.c). The log records the age
  * of a file, so it survives a restart. Each tick releases what is no longer
  * covered by these rules.
@@ -20,8 +20,8 @@ enum {
 
 static uint64_t min_entries(const struct snapshots *s)
 {
-    return s->options->inflight_entries < s->options->trailing_entries
-               ? s->options->inflight_entries
+    return s->options->trailing_entries_min < s->options->trailing_entries
+               ? s->options->trailing_entries_min
                : s->options->trailing_entries;
 }
 

@@ -36,12 +36,12 @@ enum { SNAPSHOTS_CHECK_MS = 6 * 3600 * 1000 };
 
 struct snapshots_options {
     uint64_t segment_bytes;       /* of the log */
-    uint64_t inflight_entries;    /* sent to a follower ahead of its answers */
     uint64_t snapshot_log_bytes;  /* take one after this much log */
     uint64_t snapshot_entries;    /* or after this many entries */
     uint64_t snapshot_rate_bytes; /* sent per second and peer */
     /* Log retained below a snapshot (retention.c). */
     uint64_t trailing_entries;
+    uint64_t trailing_entries_min; /* of those, despite log_retention_bytes */
     uint64_t log_retention_ms; /* files sealed more recently; 0: not by age */
     uint64_t log_retention_bytes; /* at most; 0: no limit */
     uint64_t compact_rate_bytes;  /* of data written per second */

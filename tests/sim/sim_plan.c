@@ -41,7 +41,10 @@ static void draw_options(struct sim_options *o)
     o->trailing_entries = sim_random_range(&r, 8, 100);
     o->inflight_entries = (unsigned)sim_random_range(&r, 4, 64);
     if (o->trailing_entries < o->inflight_entries) {
-        o->trailing_entries = o->inflight_entries; /* docs/LIBRAFT.md, B3 */
+        o->trailing_entries = o->inflight_entries;
+    }
+    if (o->inflight_entries % 3 == 0) {
+        o->inflight_entries = 0; /* the default: more than the log retains */
     }
     o->request_timeout_ms = (unsigned)sim_random_range(&r, 500, 3000);
     o->skew_ms_max = sim_random_chance(&r, 500)

@@ -30,16 +30,13 @@ static void test_truncate_before_its_write_is_lost_in_a_crash(void **s)
 static void test_truncate_lowers_durable_index_immediately(void **state)
 {
     struct log_owner *x = *state;
-    uint64_t epoch;
     fixture_open(x);
     fixture_append_durable(x, 1, 10, 1, 100);
-    epoch = raftlog_epoch(x->log);
     assert_int_equal(fixture_append(x, 5, 1, 2, 100), 0);
     assert_int_equal(raftlog_durable_index(x->log), 4);
     assert_int_equal(raftlog_last_index(x->log), 5);
     assert_int_equal(raftlog_term(x->log, 5), 2);
     assert_int_equal(raftlog_term(x->log, 6), 0);
-    assert_true(raftlog_epoch(x->log) > epoch);
     fixture_settle(x);
     assert_int_equal(raftlog_durable_index(x->log), 5);
 }

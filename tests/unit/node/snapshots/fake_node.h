@@ -264,7 +264,7 @@ static inline void fake_open(struct fake_node *n, uint64_t id,
     n->now_ms = 1000000;
     n->clock_ms = 1700000000000u;
     n->options.segment_bytes = segment_bytes;
-    n->options.inflight_entries = 1;
+    n->options.trailing_entries_min = 1;
     n->options.snapshot_log_bytes = UINT64_MAX / 8;
     n->options.snapshot_entries = UINT64_MAX / 8;
     n->options.snapshot_rate_bytes = 1 << 30;
