@@ -150,18 +150,26 @@ static int change_one(const struct invocation *in, const char *verb)
                                 : verb_fail_call(in, code, &info);
 }
 
-/* A part of a snapshot counts as the same part of the entries. */
-static uint64_t copied_entries(const struct members *m, uint64_t id)
+/* The node, if it fetched or loaded a snapshot when it was last asked. */
+static const struct cluster_node *find_installing(uint64_t id)
 {
     for (size_t i = 0; i < view.n_nodes; i++) {
         const struct cluster_node *n = &view.nodes[i];
         if (n->reachable && n->info.node_id == id &&
             n->info.install_total > 0) {
-            return n->info.install_done * 100 / n->info.install_total *
-                   m->commit_index / 100;
+            return n;
         }
     }
-    return members_find(m, id)->match;
+    return NULL;
+}
+
+/* A part of a snapshot counts as the same part of the entries. */
+static uint64_t copied_entries(const struct members *m, uint64_t id)
+{
+    const struct cluster_node *n = find_installing(id);
+    return n == NULL ? members_find(m, id)->match
+                     : n->info.install_done * 100 / n->info.install_total *
+                           m->commit_index / 100;
 }
 
 /* Promote a learner when it has caught up, and show how far it is. */
@@ -169,13 +177,13 @@ static int promote(const struct invocation *in, uint64_t id,
                    int64_t deadline_ms, struct err_info *info)
 {
     static struct members members; /* large */
+    struct err_info ignored;
     struct progress p;
     int code;
     progress_init(&p, stderr, "copying", "entries", clock_now_ms());
     while ((code = change(in, "PROMOTE", id, NULL, deadline_ms, info)) ==
                EXIT_CODE_REFUSED &&
            clock_now_ms() < deadline_ms && !clock_interrupted()) {
-        struct err_info ignored;
         if (members_ask(&in->endpoints, deadline_ms, &view, &members,
                         &ignored) != EXIT_CODE_OK ||
             members_find(&members, id) == NULL) {
@@ -184,6 +192,15 @@ static int promote(const struct invocation *in, uint64_t id,
         p.total = members.commit_index;
         p.done = p.n_items = copied_entries(&members, id);
         progress_update(&p, clock_now_ms());
+    }
+    /* A node votes while it loads the snapshot, but serves no client yet. */
+    while (code == EXIT_CODE_OK && clock_now_ms() < deadline_ms &&
+           !clock_interrupted() &&
+           members_ask(&in->endpoints, deadline_ms, &view, &members,
+                       &ignored) == EXIT_CODE_OK &&
+           find_installing(id) != NULL) {
+        progress_update(&p, clock_now_ms());
+        clock_pause(CLUSTER_POLL_MS, deadline_ms);
     }
     progress_finish(&p);
     return code;
