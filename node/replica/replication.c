@@ -84,11 +84,9 @@ static void send_heartbeat(struct replica *r, const struct replica_peer *peer,
                            raft_index match)
 {
     uint64_t term = raftlog_term(r->log, match);
-    /* 0: the follower has confirmed nothing yet. It answers with its commit
-     * index (filter.c). */
-    if (match == 0 || term != 0) {
-        send_empty(r, peer, match, term, WIRE_LANE_URGENT);
-    }
+    /* At 0 if the follower has confirmed nothing, or an entry that is released.
+     * It answers with its commit index (filter.c). */
+    send_empty(r, peer, term != 0 ? match : 0, term, WIRE_LANE_URGENT);
 }
 
 void replication_heartbeat(struct replica *r)

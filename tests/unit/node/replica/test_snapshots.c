@@ -692,6 +692,26 @@ static void test_snapshots_users_stay_while_one_is_loaded(void **state)
     teardown();
 }
 
+static void test_snapshots_restarted_follower_gets_heartbeats(void **state)
+{
+    (void)state;
+    setup();
+    exchange(60, NULL);
+    replica_peer(a.r, 3, false);
+    write_keys(N_KEYS, N_KEYS);
+    harness_snapshot(&a); /* releases the last entry that it has confirmed */
+    harness_reopen(&b);
+    harness_connect_all(&b);
+    harness_clear_sent(&a);
+    replica_peer(a.r, 3, true);
+    replication_heartbeat(a.r);
+    end_turn(NULL);
+    assert_int_equal(replica_leader(b.r), 1);
+    exchange(60, NULL);
+    assert_true(same_state());
+    teardown();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -721,6 +741,7 @@ int main(void)
         cmocka_unit_test(test_snapshots_start_loads_only_the_newest_entries),
         cmocka_unit_test(test_snapshots_offer_replaces_released_entries),
         cmocka_unit_test(test_snapshots_users_stay_while_one_is_loaded),
+        cmocka_unit_test(test_snapshots_restarted_follower_gets_heartbeats),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
