@@ -192,7 +192,8 @@ bool filter_message(struct replica *r, struct raft_message *m)
     case RAFT_INSTALL_SNAPSHOT:
         return filter_offer(r, &m->install_snapshot);
     case RAFT_TIMEOUT_NOW:
-        return voting_may_campaign(r);
+        /* While loading it would give the leadership back. */
+        return voting_may_campaign(r) && !r->install.loading;
     }
     return false;
 }
