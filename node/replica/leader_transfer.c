@@ -259,12 +259,12 @@ void leader_transfer_tick(struct replica *r)
 {
     struct raftlog_stats stats;
     if (raft_state(&r->raft) != RAFT_LEADER || r->transfer.active ||
-        replica_n_voters(r) < 2 ||
-        replica_now(r) < r->transfer.stall_retry_ms) {
+        replica_n_voters(r) < 2) {
         return;
     }
     raftlog_get_stats(r->log, &stats);
-    if (stats.oldest_write_ms > 3 * (uint64_t)r->options.election_timeout_ms) {
+    if (replica_now(r) >= r->transfer.stall_retry_ms &&
+        stats.oldest_write_ms > 3 * (uint64_t)r->options.election_timeout_ms) {
         node_io_event(&r->io, EVENT_WARN, "disk_stalled write_ms=%llu",
                       (unsigned long long)stats.oldest_write_ms);
         begin(r, 0, LEADER_TRANSFER_DISK_STALL);

@@ -37,7 +37,9 @@ static int check_limits(struct replica *r, const void *payload, uint32_t size)
                                  : 0;
     size_t bytes = p->pending_bytes + size + 64;
     struct raftlog_stats log;
-    if (n_uncommitted + p->n_pending >= r->options.uncommitted_entries_max ||
+    /* While a snapshot is loaded, the size of the data is not known. */
+    if (replica_is_loading(r) ||
+        n_uncommitted + p->n_pending >= r->options.uncommitted_entries_max ||
         p->uncommitted_bytes + p->pending_bytes >=
             r->options.uncommitted_bytes_max) {
         return refuse(r, ERR_BUSY);

@@ -712,6 +712,28 @@ static void test_snapshots_restarted_follower_gets_heartbeats(void **state)
     teardown();
 }
 
+static void test_snapshots_proposal_while_loading_is_rejected(void **state)
+{
+    struct raftlog_entry set;
+    (void)state;
+    setup();
+    assert_int_equal(raftlog_get(a.r->log, raftlog_last_index(a.r->log), &set),
+                     0);
+    b.r->options.memory_max = store_memory(a.r->store) / 2;
+    exchange_until_loading();
+    harness_campaign(&b);
+    harness_vote(&b, 2, replica_term(b.r) + 1, true);
+    harness_settle(&b);
+    harness_vote(&b, 2, replica_term(b.r), false);
+    assert_int_equal(
+        replica_propose(b.r, replica_term(b.r), set.block, set.size), ERR_BUSY);
+    harness_run_jobs(&b);
+    assert_int_equal(
+        replica_propose(b.r, replica_term(b.r), set.block, set.size),
+        ERR_MEMORY);
+    teardown();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -742,6 +764,7 @@ int main(void)
         cmocka_unit_test(test_snapshots_offer_replaces_released_entries),
         cmocka_unit_test(test_snapshots_users_stay_while_one_is_loaded),
         cmocka_unit_test(test_snapshots_restarted_follower_gets_heartbeats),
+        cmocka_unit_test(test_snapshots_proposal_while_loading_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
