@@ -47,6 +47,13 @@ static void count_poll(struct operation *o)
     struct count *c = &o->as.count;
     struct slice slice = {c, NULL, 0, false};
     struct bytes after = {NULL, 0};
+    if (replica_is_loading(s->replica)) {
+        resp_error(
+            &o->request->reply,
+            "CLUSTERDOWN this node is loading a snapshot; ask another node");
+        operation_done(o);
+        return;
+    }
     if (service_budget_spent(s) || replica_is_applying(s->replica)) {
         operation_due(o, service_now_ms(s));
         return;

@@ -169,6 +169,15 @@ static void test_step_budget_long_local_commands_take_several(void **state)
     }
 }
 
+static void test_step_budget_count_during_a_load_fails(void **state)
+{
+    struct node *n = open_with_keys(state, 4 * N_KEYS);
+    submit(n->a, "CLUSTER COUNTKEYSINSLOT 0");
+    n->replica.loading = true;
+    pass(n, 1);
+    expect_prefix(n->a, "-CLUSTERDOWN this node is loading");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -181,6 +190,7 @@ int main(void)
         TEST(test_step_budget_count_ends_with_its_client),
         TEST(test_step_budget_count_refuses_what_is_no_slot),
         TEST(test_step_budget_long_local_commands_take_several),
+        TEST(test_step_budget_count_during_a_load_fails),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
