@@ -1,8 +1,9 @@
 #include "util/memory.h"
 
-#include <stdint.h>
+#include <malloc.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <time.h>
 #include <unistd.h>
 
 void memory_prefer_large_pages(void *data, size_t size)
@@ -48,4 +49,15 @@ void memory_allocate_ahead(void)
         memory_prefer_large_pages(data, BYTES);
         free(data);
     }
+}
+
+uint64_t memory_trim(void)
+{
+    struct timespec a, b;
+
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &a);
+    (void)malloc_trim(0);
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &b);
+    return (uint64_t)((b.tv_sec - a.tv_sec) * 1000000 +
+                      (b.tv_nsec - a.tv_nsec) / 1000);
 }

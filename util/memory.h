@@ -3,6 +3,7 @@
 #define UTIL_MEMORY_H
 
 #include <stddef.h>
+#include <stdint.h>
 
 enum { MEMORY_LARGE_BYTES = 2 * 1024 * 1024 };
 
@@ -21,5 +22,8 @@ void memory_unmap(void *data, size_t size);
  * it usually does. For a thread that allocates much at once. */
 enum { MEMORY_AHEAD_BYTES = 26 * 1024 * 1024 };
 void memory_allocate_ahead(void);
+
+/* Return freed pages to the system. The result is the processor time in us. */
+uint64_t memory_trim(void);
 
 #endif

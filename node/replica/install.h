@@ -16,6 +16,7 @@ struct install {
     bool loading;             /* after that: a pool thread has the store */
     uint64_t reclaim_ms;      /* free more at this time; 0: nothing is left */
     uint64_t memory_returned; /* size of the store when memory was returned */
+    bool has_gaps;            /* that was slow */
 };
 
 struct snapshots_node install_node(struct replica *r);
