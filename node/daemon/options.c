@@ -50,6 +50,7 @@ void daemon_check_memory(struct daemon *d)
     replica_set_free_memory(d->replica, resident < d->resident_max
                                             ? d->resident_max - resident
                                             : 0);
+    server_set_short_of_memory(d->server, resident >= d->resident_max);
     /* Buffers that were freed must not keep writes refused. */
     if (resident >= d->resident_max && uv_now(&d->loop) >= d->trim_ms) {
         d->trim_ms = uv_now(&d->loop) + TRIM_MS;
@@ -60,10 +61,16 @@ void daemon_check_memory(struct daemon *d)
 void daemon_service_options(const struct config *c, struct service_options *out)
 {
     uint64_t client_bytes = client_memory(c);
+    /* For the largest transaction; one client gets half of the share. */
+    uint64_t least = (uint64_t)2 * COMMAND_BYTES_MAX * TRANSACTION_SHARE;
 
     memset(out, 0, sizeof *out);
     out->request_timeout_ms = (unsigned)c->request_timeout_ms;
     out->total_pending_bytes = client_bytes / PENDING_SHARE;
+    if (client_bytes < least) {
+        client_bytes =
+            c->client_memory_bytes < least ? c->client_memory_bytes : least;
+    }
     out->total_transaction_bytes = client_bytes / TRANSACTION_SHARE;
     out->protected_mode = strcmp(c->protected_mode, "yes") == 0;
     out->redirect = strcmp(c->redirect, "moved") == 0;

@@ -76,11 +76,17 @@ static void linger(struct conn *c)
     conn_update_reading(c);
 }
 
-size_t conn_waiting_bytes(const struct conn *c)
+static size_t conn_waiting_bytes(const struct conn *c)
 {
     return c->session == NULL
                ? 0
                : c->chunk_size + buffer_size(session_output(c->session));
+}
+
+size_t conn_reply_memory(const struct conn *c)
+{
+    return c->session == NULL ? 0
+                              : c->chunk_size + session_output(c->session)->end;
 }
 
 static void written(uv_write_t *req, int status)
@@ -628,7 +634,11 @@ void conn_evict(struct conn *c)
 void conn_check_time(struct conn *c, uint64_t now_ms)
 {
     const struct server_options *o = &c->server->options;
+    uint64_t stall_ms = o->stall_timeout_ms;
 
+    if (c->server->short_of_memory && stall_ms > CONN_SHORT_STALL_MS) {
+        stall_ms = CONN_SHORT_STALL_MS;
+    }
     if (c->state == CONN_LINGER) {
         if (now_ms - c->progress_ms > CONN_LINGER_MS) {
             conn_close(c);
@@ -637,7 +647,7 @@ void conn_check_time(struct conn *c, uint64_t now_ms)
     }
     if (c->chunk == NULL) {
         c->progress_ms = now_ms;
-    } else if (now_ms - c->progress_ms > o->stall_timeout_ms) {
+    } else if (now_ms - c->progress_ms > stall_ms) {
         c->server->stats.n_slow++;
         conn_evict(c);
         return;
@@ -649,7 +659,7 @@ void conn_check_time(struct conn *c, uint64_t now_ms)
         return;
     }
     if (c->state == CONN_OPEN && !c->paused && buffer_size(&c->in) > 0 &&
-        now_ms - c->read_ms > o->stall_timeout_ms) {
+        now_ms - c->read_ms > stall_ms) {
         c->server->stats.n_partial++;
         fail(c, "ERR command incomplete for too long; see "
                 "--client-stall-timeout-ms");

@@ -30,6 +30,8 @@ enum {
     CONN_LINGER_MS = 1000,
     CONN_REST_MS = 100, /* at shutdown, for the next request or its rest */
     CONN_SWEEP_MS = 500,
+    CONN_SHORT_STALL_MS = 2000,          /* while the node is short of memory */
+    CONN_EVICT_BYTES = 64 * 1024 * 1024, /* new replies between two checks */
     /* Refused connections in LINGER: they use descriptors that are reserved for
      * the log. */
     CONN_REFUSED_MAX = 8
@@ -78,10 +80,11 @@ struct server {
     TAILQ_HEAD(, conn) anonymous;
     /* Those of them that wait for a read, in order. */
     TAILQ_HEAD(, conn) deferred;
-    uv_idle_t grant;        /* active while there are some */
-    unsigned n_login_reads; /* without waiting, in this loop iteration */
+    uv_idle_t grant;          /* active while there are some */
+    unsigned n_login_reads;   /* without waiting, in this loop iteration */
+    uint64_t unchecked_bytes; /* replies since the last check, at most */
     struct server_stats stats;
-    bool stopped_accepting, finishing, closing;
+    bool stopped_accepting, finishing, closing, short_of_memory;
     bool resumed; /* a paused connection has submitted requests */
     unsigned n_handles;
     unsigned n_refused_here; /* lingering; not in stats.n_clients */
@@ -97,8 +100,8 @@ void conn_resume(struct conn *c);
 void conn_pause(struct conn *c);
 void conn_check_time(struct conn *c, uint64_t now_ms);
 void conn_close(struct conn *c);
-/* Bytes of replies that the client has not accepted. */
-size_t conn_waiting_bytes(const struct conn *c);
+/* Bytes of pending replies. Their accepted part is freed only with the rest. */
+size_t conn_reply_memory(const struct conn *c);
 /* Close a client that accepts replies too slowly, and log it. */
 void conn_evict(struct conn *c);
 /* Start or stop reading from the socket, as the state of c requires. */

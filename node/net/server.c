@@ -64,9 +64,9 @@ static void evict(struct server *s)
         total = 0;
         LIST_FOREACH(c, &s->all, all)
         {
-            total += conn_waiting_bytes(c);
+            total += conn_reply_memory(c);
             if (most == NULL ||
-                conn_waiting_bytes(c) > conn_waiting_bytes(most)) {
+                conn_reply_memory(c) > conn_reply_memory(most)) {
                 most = c;
             }
         }
@@ -76,6 +76,7 @@ static void evict(struct server *s)
         }
     } while (total > s->options.total_output_bytes);
     s->stats.waiting_bytes = total;
+    s->unchecked_bytes = 0;
 }
 
 static void sweep(uv_timer_t *timer)
@@ -141,6 +142,10 @@ bool server_flush(struct server *s)
         LIST_REMOVE(c, dirty_entry);
         c->dirty = false;
         conn_flush(c);
+        s->unchecked_bytes += conn_reply_memory(c);
+    }
+    if (s->unchecked_bytes >= CONN_EVICT_BYTES) {
+        evict(s);
     }
     /* A connection that pauses again moves to the front, so this loop visits it
      * only once. */
@@ -196,6 +201,11 @@ void server_configure(struct server *s, const struct server_options *options)
 {
     s->options = *options;
     s->options.listen_address = NULL;
+}
+
+void server_set_short_of_memory(struct server *s, bool is_short)
+{
+    s->short_of_memory = is_short;
 }
 
 void server_reset_stats(struct server *s)

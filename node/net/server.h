@@ -67,6 +67,9 @@ struct server_stats {
 };
 /* Set new limits; listen_address and those of TLS are ignored. */
 void server_configure(struct server *s, const struct server_options *options);
+/* While set, stalled clients are closed sooner: their buffers must not keep the
+ * cluster from accepting writes. */
+void server_set_short_of_memory(struct server *s, bool is_short);
 /* Reset the counters, but not the current values. */
 void server_reset_stats(struct server *s);
 void server_get_stats(const struct server *s, struct server_stats *out);

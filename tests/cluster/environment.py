@@ -86,6 +86,12 @@ class Client:
         return None
 
 
+def small_node():
+    """A node with 256 MiB, which is half of its address space."""
+    return Node(stderr=subprocess.DEVNULL, env=dict(os.environ, MALLOC_ARENA_MAX='1'),
+                preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_AS, (512 << 20,) * 2))
+
+
 def full_pipe():
     """Both ends of a pipe that takes no more bytes."""
     reader, writer = os.pipe()
@@ -171,6 +177,29 @@ class Environment(unittest.TestCase):
             while node.connect().info('used_memory_rss') > empty + (64 << 20):
                 self.assertLess(time.monotonic(), end)
                 time.sleep(0.05)
+
+    def test_unread_replies_neither_exhaust_memory_nor_stop_writes(self):
+        with small_node() as node:
+            client = node.connect()
+            for i in range(18):
+                client.ask('SETRANGE', f'k{i}', '8000000', 'x')
+            readers = [node.connect() for _ in range(40)]
+            for reader in readers:
+                reader.socket.sendall(b'GET k0\r\n')
+                reader.socket.recv(1)
+            self.assertLess(node.connect().info('used_memory_peak'), 320 << 20)
+            end = time.monotonic() + STOP_S
+            while node.connect().info('output_bytes') > 48 << 20:
+                self.assertLess(time.monotonic(), end)
+                time.sleep(0.05)
+
+    def test_largest_transaction_fits_a_small_node(self):
+        with small_node() as node:
+            client = node.connect()
+            client.ask('MULTI')
+            for _ in range(16):
+                self.assertEqual(client.ask('SET', 'k', 'x' * 1040000), '+QUEUED')
+            self.assertEqual(client.ask('EXEC'), '*16')
 
     def test_mistyped_variable_is_reported(self):
         with tempfile.TemporaryFile() as log:
