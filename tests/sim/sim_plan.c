@@ -236,7 +236,11 @@ static uint64_t do_surely(struct sim *sim, unsigned node, struct sim_op op,
                     gap_us = sim->clock.now_us - since_us;
                 }
             }
-            if (c->n_pending == 0 && c->last_ok) {
+            /* An earlier transfer may have had the same target. */
+            if (c->n_pending == 0 &&
+                (c->last_ok ||
+                 (op.kind == SIM_OP_LEADER &&
+                  strstr(c->last_error, "already the leader") != NULL))) {
                 return gap_us;
             }
         }
