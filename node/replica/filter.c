@@ -51,6 +51,18 @@ static bool skip_committed(struct replica *r, struct raft_append_entries *ae)
     return true;
 }
 
+/* The log asks for no more than a segment ahead of its writes, but the leader's
+ * window may be larger, and dropped entries would be sent again. */
+static bool can_append(const struct replica *r, size_t bytes)
+{
+    struct raftlog_stats log;
+    if (raftlog_has_space(r->log, bytes)) {
+        return true;
+    }
+    raftlog_get_stats(r->log, &log);
+    return !log.no_space && log.pending_bytes < 2 * REPLICATION_WINDOW_BYTES;
+}
+
 static bool filter_append_entries(struct replica *r,
                                   struct raft_append_entries *ae)
 {
@@ -78,7 +90,7 @@ static bool filter_append_entries(struct replica *r,
         }
         bytes += ae->entries[i].buf.len + 64;
     }
-    if (ae->n_entries > 0 && !raftlog_has_space(r->log, bytes)) {
+    if (ae->n_entries > 0 && !can_append(r, bytes)) {
         /* Full disk: still a heartbeat; the entries are sent again. */
         ae->n_entries = 0;
     }
