@@ -125,7 +125,8 @@ const struct config_option config_options[] = {
     {COUNT(LIVE, "trailing-entries", trailing_entries, "entries", "16384", 1,
            UINT64_C(1) << 32,
            "Keep this many log entries before a snapshot, so that a follower "
-           "that lags by less needs no snapshot.")},
+           "that lags by less needs no snapshot. At most 256 MiB are kept, and "
+           "less on a full disk.")},
     {COUNT(LIVE, "log-retention-s", log_retention_s, "s", "0", 0, 31536000,
            "Keep log segments for at least this long, even if a snapshot "
            "covers them. If the disk is full, the oldest are released early. 0 "

@@ -19,7 +19,6 @@ static void node_view(void *ctx, struct snapshots_view *out)
     out->leader_id = replica_leader(r);
     out->is_leader = replica_is_leader(r);
     out->commit_index = r->apply.commit;
-    out->persisted_index = r->raft.last_stored;
     out->applied_index = r->apply.index;
     out->applied_term = r->apply.term;
     out->clock_ms = r->apply.clock_ms;
@@ -53,6 +52,10 @@ static void node_taken(void *ctx, const struct snapshot_meta *meta,
 {
     struct replica *r = ctx;
     struct raft_event event;
+    if (meta->to >= r->raft.last_stored + trailing) {
+        /* libraft needs the terms of the entries that are not persisted. */
+        trailing = meta->to - r->raft.last_stored + 1;
+    }
     memset(&event, 0, sizeof event);
     event.type = RAFT_SNAPSHOT;
     event.snapshot.metadata.index = meta->to;

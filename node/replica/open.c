@@ -36,7 +36,6 @@ static void fill_options(struct replica_options *o)
     default_unsigned(&o->batch_delay_ms, 1);
     default_unsigned(&o->transaction_step_us, 10000);
     s->segment_bytes = o->segment_bytes;
-    default_u64(&s->trailing_entries_min, 16384);
     default_u64(&s->snapshot_log_bytes, (uint64_t)256 << 20);
     default_u64(&s->snapshot_entries, 1000000);
     default_u64(&s->snapshot_rate_bytes, (uint64_t)128 << 20);

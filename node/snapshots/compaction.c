@@ -13,7 +13,8 @@
  *
  * Space: a new base, taken or merged, is written next to the old one, so a full
  * disk could make itself permanent. The log therefore leaves the size of the
- * next base free, and no base is started that does not fit. */
+ * next base free, and so do deltas: a base is taken instead. No base is started
+ * that does not fit. */
 #include "node/snapshots/private.h"
 
 #include <string.h>
@@ -71,6 +72,7 @@ void compaction_done(struct compaction *c, uint64_t us, uint64_t file_bytes,
         c->file_bytes = file_bytes;
         c->file_raw_bytes = raw_bytes;
     }
+    c->has_failed = false;
     c->stats.n_done++;
     c->stats.log_bytes += c->pending_at_start;
     c->stats.saved_bytes += c->superseded_at_start;
@@ -96,6 +98,7 @@ void compaction_merged(struct compaction *c, uint64_t file_bytes)
 void compaction_failed(struct compaction *c, uint64_t now_ms)
 {
     c->stats.n_failed++;
+    c->has_failed = true;
     c->retry_ms = now_ms + RETRY_MS;
 }
 
@@ -114,7 +117,7 @@ void compaction_reset_stats(struct compaction *c)
 /* ---- space ---- */
 
 /* Estimated size of the next base: the live data, compressed like the last
- * snapshot plus a quarter; uncompressed if this process has taken none. */
+ * snapshot; uncompressed if this process has taken none. */
 static uint64_t next_base_bytes(const struct snapshots *s)
 {
     const struct compaction *c = &s->compaction;
@@ -125,9 +128,27 @@ static uint64_t next_base_bytes(const struct snapshots *s)
     raw = counts.data_bytes + store_count(store) * RECORD_OVERHEAD;
     if (c->file_raw_bytes > 0 && c->file_bytes < c->file_raw_bytes) {
         double packed = (double)c->file_bytes / (double)c->file_raw_bytes;
-        raw = (uint64_t)((double)raw * packed * 1.25);
+        raw = (uint64_t)((double)raw * packed);
     }
     return raw + FILE_OVERHEAD;
+}
+
+/* With a margin, because the data change until the base is taken. */
+static uint64_t reserve_bytes(const struct snapshots *s)
+{
+    return next_base_bytes(s) / 4 * 5;
+}
+
+bool compaction_needs_base(const struct snapshots *s)
+{
+    uint64_t base = next_base_bytes(s);
+    uint64_t delta = s->compaction.pending_bytes;
+    uint64_t available;
+    /* If no base fits and none is being merged, a delta still frees the log. */
+    return file_free_bytes(s->dir, &available) == 0 &&
+           available < reserve_bytes(s) + (delta < base ? delta : base) &&
+           ((available >= base && !s->compaction.has_failed) ||
+            s->merger != NULL);
 }
 
 bool compaction_has_space(struct snapshots *s)
@@ -152,7 +173,7 @@ bool compaction_has_space(struct snapshots *s)
 
 uint64_t compaction_missing_bytes(const struct snapshots *s, uint64_t spare)
 {
-    uint64_t base = next_base_bytes(s);
+    uint64_t base = reserve_bytes(s);
     uint64_t available, pooled, missing;
     struct raftlog_stats log;
     raftlog_get_stats(s->log, &log);
@@ -225,7 +246,7 @@ void compaction_tick(struct snapshots *s)
     struct raftlog_stats log;
     const char *reason;
 
-    raftlog_set_reserve(s->log, next_base_bytes(s));
+    raftlog_set_reserve(s->log, reserve_bytes(s));
     if (s->snapshotter != NULL || snapshots_is_receiving(s) ||
         snapshots_now_ms(s) < s->compaction.retry_ms ||
         (v.applied_index <= s->index && !s->damaged)) {

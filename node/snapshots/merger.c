@@ -316,7 +316,8 @@ void merger_tick(struct snapshots *s)
         return;
     }
     if (s->chain.n_files < 2 || snapshots_is_receiving(s) ||
-        snapshots_now_ms(s) < s->merge_retry_ms) {
+        snapshots_now_ms(s) < s->merge_retry_ms ||
+        snapshotter_is_taking_base(s)) {
         return;
     }
     raftlog_get_stats(s->log, &log);

@@ -21,6 +21,7 @@ struct compaction {
     uint64_t file_bytes, file_raw_bytes; /* of the last one that is not small */
     uint64_t retry_ms;                   /* none before */
     bool requested;
+    bool has_failed; /* the last one */
     struct compaction_stats stats;
     struct compaction_histograms histograms;
 };
@@ -114,6 +115,8 @@ void compaction_reset_stats(struct compaction *c);
 /* Whether the disk has space for the next snapshot. If not, none is taken for a
  * while. */
 bool compaction_has_space(struct snapshots *s);
+/* Whether a delta would take the space that the next base needs. */
+bool compaction_needs_base(const struct snapshots *s);
 /* Bytes that the disk lacks for the next base and `spare` bytes of log. */
 uint64_t compaction_missing_bytes(const struct snapshots *s, uint64_t spare);
 /* Whether the chain has to stay because a peer fetches it. */
@@ -143,6 +146,7 @@ void snapshotter_abort(struct snapshots *s);
 
 /* Whether the next snapshot is a delta. */
 bool snapshotter_takes_changes(const struct snapshots *s);
+bool snapshotter_is_taking_base(const struct snapshots *s);
 
 /* ---- merger.c ---- */
 void merger_tick(struct snapshots *s);

@@ -1,47 +1,41 @@
 /* Decides how much log to retain below a snapshot, for followers that lag a
  * little, which then need no snapshot, and for inspection.
  *
- * Retained are the last trailing_entries; with log_retention_ms also the files
- * sealed more recently than that, limited by log_retention_bytes; never less
- * than trailing_entries_min, which may be in flight to a follower; and what
+ * Retained are the last trailing_entries, up to TRAILING_BYTES_MAX; with
+ * log_retention_ms also the files sealed more recently than that; both limited
+ * by log_retention_bytes; and what
  * peers lacked when the snapshot was taken (serve.c). The log records the age
  * of a file, so it survives a restart. Each tick releases what is no longer
  * covered by these rules.
  *
  * If the disk has little more space than the next base and the log of the next
- * ticks need, files that only their age retains are released early, the oldest
+ * ticks need, retained files are released early, the oldest
  * first and no more than necessary. */
 #include "node/snapshots/private.h"
 
 enum {
+    TRAILING_BYTES_MAX = 256 * 1024 * 1024,
     SPARE_SEGMENTS = 2,
     SPARE_TICKS = 2 /* at the write rate of the last one */
 };
 
-static uint64_t min_entries(const struct snapshots *s)
-{
-    return s->options->trailing_entries_min < s->options->trailing_entries
-               ? s->options->trailing_entries_min
-               : s->options->trailing_entries;
-}
-
-/* keep, reduced so that the files stay within log_retention_bytes. */
+/* keep, reduced so that the files stay within limit; 0: none. */
 static uint64_t limit_bytes(const struct snapshots *s, uint64_t index,
-                            uint64_t keep)
+                            uint64_t keep, uint64_t limit)
 {
-    uint64_t limit = s->options->log_retention_bytes;
     if (limit > 0) {
         uint64_t through = raftlog_release_point_by_size(s->log, index, limit);
         uint64_t most = through < index ? index - through : 0;
         keep = keep < most ? keep : most;
     }
-    return keep > min_entries(s) ? keep : min_entries(s);
+    return keep > 0 ? keep : 1;
 }
 
 /* How many entries at and below index to retain. */
 static uint64_t entries_to_keep(const struct snapshots *s, uint64_t index)
 {
-    uint64_t keep = s->options->trailing_entries;
+    uint64_t keep =
+        limit_bytes(s, index, s->options->trailing_entries, TRAILING_BYTES_MAX);
     if (s->options->log_retention_ms > 0) {
         uint64_t old =
             raftlog_release_point_by_age(s->log, s->options->log_retention_ms);
@@ -51,7 +45,7 @@ static uint64_t entries_to_keep(const struct snapshots *s, uint64_t index)
         recent = old < index ? index - old : 0;
         keep = recent > keep ? recent : keep;
     }
-    keep = limit_bytes(s, index, keep);
+    keep = limit_bytes(s, index, keep, s->options->log_retention_bytes);
     return keep > s->retention.needed_by_peers ? keep
                                                : s->retention.needed_by_peers;
 }
@@ -82,16 +76,9 @@ void retention_release(struct snapshots *s)
 
 /* ---- a full disk ---- */
 
-/* Last entry that may be released early. */
-static uint64_t early_release_limit(const struct snapshots *s)
-{
-    uint64_t keep = limit_bytes(s, s->index, s->options->trailing_entries);
-    return s->index > keep ? s->index - keep : 0;
-}
-
 bool retention_can_release_early(const struct snapshots *s)
 {
-    return raftlog_release_point_to_free(s->log, 0) <= early_release_limit(s);
+    return raftlog_release_point_to_free(s->log, 0) <= s->index;
 }
 
 /* Log space needed before the next ticks take effect. */
@@ -111,8 +98,7 @@ static uint64_t spare_bytes(struct snapshots *s)
 static void release_early(struct snapshots *s, uint64_t missing)
 {
     uint64_t through = raftlog_release_point_to_free(s->log, missing);
-    uint64_t limit = early_release_limit(s);
-    through = through < limit ? through : limit;
+    through = through < s->index ? through : s->index;
     if (through < raftlog_first_index(s->log)) {
         return;
     }
@@ -128,8 +114,7 @@ static void release_early(struct snapshots *s, uint64_t missing)
 void snapshots_log_progress(struct snapshots *s)
 {
     struct raftlog_stats stats;
-    if (s->options->log_retention_ms == 0 || s->index == 0 ||
-        s->installer != NULL) {
+    if (s->index == 0 || s->installer != NULL) {
         return;
     }
     raftlog_get_stats(s->log, &stats);
@@ -140,14 +125,13 @@ void snapshots_log_progress(struct snapshots *s)
 
 void retention_tick(struct snapshots *s)
 {
+    uint64_t missing;
     if (s->index == 0 || s->installer != NULL) {
         return;
     }
     retention_release(s);
-    if (s->options->log_retention_ms > 0) {
-        uint64_t missing = compaction_missing_bytes(s, spare_bytes(s));
-        if (missing > 0 && retention_can_release_early(s)) {
-            release_early(s, missing);
-        }
+    missing = compaction_missing_bytes(s, spare_bytes(s));
+    if (missing > 0 && retention_can_release_early(s)) {
+        release_early(s, missing);
     }
 }

@@ -41,7 +41,6 @@ struct snapshots_options {
     uint64_t snapshot_rate_bytes; /* sent per second and peer */
     /* Log retained below a snapshot (retention.c). */
     uint64_t trailing_entries;
-    uint64_t trailing_entries_min; /* of those, despite log_retention_bytes */
     uint64_t log_retention_ms; /* files sealed more recently; 0: not by age */
     uint64_t log_retention_bytes; /* at most; 0: no limit */
     uint64_t compact_rate_bytes;  /* of data written per second */
@@ -53,7 +52,6 @@ struct snapshots_view {
     uint64_t leader_id; /* 0: none known */
     bool is_leader;
     uint64_t commit_index;
-    uint64_t persisted_index; /* as reported to Raft */
     /* Of the applied state. */
     uint64_t applied_index, applied_term;
     uint64_t clock_ms;

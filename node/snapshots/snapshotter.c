@@ -42,8 +42,8 @@ struct snapshotter {
     uint64_t raw_bytes;   /* keys and values collected so far */
     bool requested;       /* by an operator */
     bool working;         /* a pool thread has it */
-    /* For compact_rate_bytes; before the end, for the log or while a peer
-     * fetches the chain that this one replaces. The tick continues. */
+    /* For compact_rate_bytes, or before the end, while a peer fetches the chain
+     * that this one replaces. The tick continues. */
     bool paused;
     bool finishing;
     int status;
@@ -143,21 +143,10 @@ static void work(void *arg)
 
 static void done(void *arg);
 
-/* Entries that a majority has may be applied before they are persisted here, on
- * a slow disk all the time. The chain must not cover them until they are. */
-static bool is_ahead_of_log(const struct snapshotter *t)
-{
-    return t->finishing &&
-           t->meta.to > snapshots_view(t->owner).persisted_index;
-}
-
-/* A full disk waits only for the log. */
+/* A full disk waits for nothing. */
 static bool must_pause(const struct snapshotter *t)
 {
     const struct snapshots *s = t->owner;
-    if (is_ahead_of_log(t)) {
-        return true;
-    }
     if (snapshots_is_receiving(s)) {
         return false; /* its installation waits for this snapshot */
     }
@@ -283,7 +272,13 @@ bool snapshotter_takes_changes(const struct snapshots *s)
 {
     return !s->damaged && s->chain.n_files > 0 &&
            s->chain.n_files < SNAPSHOT_FILES_MAX &&
-           store_knows_changes(snapshots_view(s).store);
+           store_knows_changes(snapshots_view(s).store) &&
+           !compaction_needs_base(s);
+}
+
+bool snapshotter_is_taking_base(const struct snapshots *s)
+{
+    return s->snapshotter != NULL && s->snapshotter->meta.from == 0;
 }
 
 int snapshotter_start(struct snapshots *s, const char *reason, bool requested)
@@ -295,9 +290,12 @@ int snapshotter_start(struct snapshots *s, const char *reason, bool requested)
 
     if (s->snapshotter != NULL || snapshots_is_receiving(s) ||
         merger_is_adopting(s) ||
-        (s->chain.n_files == SNAPSHOT_FILES_MAX && s->merger != NULL)) {
+        (s->merger != NULL && (s->chain.n_files == SNAPSHOT_FILES_MAX ||
+                               compaction_needs_base(s)))) {
         return ERR_BUSY;
     }
+    /* Not all applied entries need to be in the log yet, which may be slow or
+     * wait for space: node/replica/load.c resets a log that ends too early. */
     if (v.is_applying || v.applied_index < s->index ||
         (v.applied_index == s->index && !s->damaged) ||
         v.configuration == NULL) {
@@ -354,15 +352,7 @@ void snapshotter_abort(struct snapshots *s)
 void snapshotter_tick(struct snapshots *s)
 {
     struct snapshotter *t = s->snapshotter;
-    if (t == NULL || !t->paused) {
-        return;
-    }
-    if (is_ahead_of_log(t) && snapshots_is_receiving(s)) {
-        snapshotter_abort(s); /* the installation replaces that log */
-        compaction_failed(&s->compaction, snapshots_now_ms(s));
-        return;
-    }
-    if (must_pause(t)) {
+    if (t == NULL || !t->paused || must_pause(t)) {
         return;
     }
     t->paused = false;

@@ -24,6 +24,13 @@ enum {
 
 static char value[VALUE_BYTES + 1];
 
+static void fill_with_noise(char *data, size_t size)
+{
+    for (size_t i = 0; i < size; i++) {
+        data[i] = (char)rand();
+    }
+}
+
 /* Start a cluster whose node 0 has its data on a file system of mb MiB. */
 static void start_on_small_disk(struct cluster *c,
                                 struct cluster_options *options,
@@ -51,7 +58,10 @@ static unsigned write_until_refused(struct cluster *c, unsigned i, char *error,
 
     error[0] = '\0';
     while (n < WRITES_MAX && error[0] == '\0') {
-        redisReply *reply = redisCommand(r, "SET full:%d %s", n, value);
+        redisReply *reply;
+        fill_with_noise(value, VALUE_BYTES); /* or snapshots would make space */
+        reply =
+            redisCommand(r, "SET full:%d %b", n, value, (size_t)VALUE_BYTES);
         if (reply == NULL) {
             cluster_fail(c, "no reply to write %u: %s", n, r->errstr);
         }
@@ -210,12 +220,52 @@ static void test_disk_full_releases_retained_segments(void **state)
     small_disk_close(&disk);
 }
 
+/* The data take a third of the disk and do not compress. Neither deltas nor
+ * trailing entries may fill it permanently. */
+static void test_disk_for_three_snapshots_keeps_taking_writes(void **state)
+{
+    enum { N_KEYS = 100, BYTES = 100000 };
+    struct cluster_options options = {.n_nodes = 1,
+                                      .args = {"--segment-bytes", "1m", NULL}};
+    static char noise[BYTES];
+    struct small_disk disk;
+    struct cluster c;
+    uint64_t end;
+    redisContext *r;
+    (void)state;
+
+    start_on_small_disk(&c, &options, &disk, DISK_MB);
+    small_disk_leave(&disk, 3 * N_KEYS * BYTES);
+    fill_with_noise(noise, BYTES); /* repeats only beyond the reach of LZ4 */
+    r = cluster_connect(&c, 0);
+    end = cluster_now_us() + (uint64_t)2 * RECOVERY_MS * 1000;
+    for (unsigned n = 0; n < 6 * N_KEYS;) {
+        redisReply *reply =
+            redisCommand(r, "SET k%u %b", n % N_KEYS, noise, sizeof noise);
+        assert_non_null(reply);
+        if (reply->type == REDIS_REPLY_STATUS) {
+            if (++n == N_KEYS) { /* from now on, the data do not grow */
+                freeReplyObject(cluster_command(&c, 0, "CONCORDKV COMPACT"));
+            }
+        } else if (cluster_now_us() > end) {
+            cluster_fail(&c, "write %u is still refused: %s", n, reply->str);
+        } else {
+            cluster_sleep_ms(10);
+        }
+        freeReplyObject(reply);
+    }
+    redisFree(r);
+    cluster_close(&c);
+    small_disk_close(&disk);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_disk_full_on_the_leader_refuses_only_writes),
         cmocka_unit_test(test_disk_overwrites_are_compacted_before_it_is_full),
         cmocka_unit_test(test_disk_full_releases_retained_segments),
+        cmocka_unit_test(test_disk_for_three_snapshots_keeps_taking_writes),
     };
     return cmocka_run_group_tests_name("disk", tests, NULL, NULL);
 }

@@ -62,7 +62,6 @@ static void make_options(struct sim_node *n, struct replica_options *o,
     o->snapshots.log_retention_ms = s->log_retention_ms;
     o->snapshots.compact_rate_bytes = s->compact_rate_bytes;
     o->inflight_entries = s->inflight_entries;
-    o->snapshots.trailing_entries_min = s->inflight_entries;
     o->transaction_step_us = 1; /* one command of a transaction */
     o->sync = n->sync;
 }

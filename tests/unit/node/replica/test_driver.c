@@ -164,7 +164,7 @@ static void test_driver_received_blocks_are_freed(void **state)
 
 /* ---- ahead of the local disk ---- */
 
-static void test_driver_snapshot_ahead_of_the_disk_waits_for_it(void **state)
+static void test_driver_snapshot_ahead_of_the_disk_succeeds(void **state)
 {
     (void)state;
     harness_follow(&s, 3);
@@ -176,11 +176,9 @@ static void test_driver_snapshot_ahead_of_the_disk_waits_for_it(void **state)
     for (int i = 0; i < 10; i++) {
         harness_run_jobs(&s);
     }
-    assert_int_equal(harness_status(&s).snapshot_index, 0);
-    harness_settle(&s);
-    harness_advance(&s, 2 * REPLICA_TICK_MS);
-    harness_settle(&s);
     assert_int_equal(harness_status(&s).snapshot_index, 4);
+    harness_settle(&s);
+    assert_int_equal(harness_append_result(&s, 2)->last_log_index, 4);
     harness_close(&s);
 }
 
@@ -538,7 +536,7 @@ int main(void)
         cmocka_unit_test(test_driver_refused_event_is_fatal),
         cmocka_unit_test(test_driver_refused_submit_is_reported),
         cmocka_unit_test(test_driver_received_blocks_are_freed),
-        cmocka_unit_test(test_driver_snapshot_ahead_of_the_disk_waits_for_it),
+        cmocka_unit_test(test_driver_snapshot_ahead_of_the_disk_succeeds),
         cmocka_unit_test(test_driver_heartbeats_have_a_fixed_interval),
         cmocka_unit_test(
             test_driver_snapshot_contains_the_applied_configuration),

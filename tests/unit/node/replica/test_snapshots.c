@@ -629,7 +629,6 @@ static void test_snapshots_offer_replaces_released_entries(void **st)
     (void)st;
     harness_open(&a, 1, 3);
     a.r->options.snapshots.trailing_entries = 1;
-    a.r->options.snapshots.trailing_entries_min = 1;
     a.r->options.snapshots.log_retention_ms = 3600 * 1000;
     harness_lead(&a);
     replica_peer(a.r, 3, false);

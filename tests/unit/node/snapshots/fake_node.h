@@ -148,8 +148,7 @@ static inline void fake_set_state(struct fake_node *n, struct store *store,
                                   const struct snapshot_meta *meta)
 {
     n->view.store = store;
-    n->view.applied_index = n->view.commit_index = n->view.persisted_index =
-        meta->to;
+    n->view.applied_index = n->view.commit_index = meta->to;
     n->view.applied_term = meta->to_term;
     n->view.clock_ms = meta->clock_ms;
 }
@@ -264,7 +263,6 @@ static inline void fake_open(struct fake_node *n, uint64_t id,
     n->now_ms = 1000000;
     n->clock_ms = 1700000000000u;
     n->options.segment_bytes = segment_bytes;
-    n->options.trailing_entries_min = 1;
     n->options.snapshot_log_bytes = UINT64_MAX / 8;
     n->options.snapshot_entries = UINT64_MAX / 8;
     n->options.snapshot_rate_bytes = 1 << 30;
@@ -319,8 +317,7 @@ static inline void fake_set(struct fake_node *n, const char *key,
         (void)store_delete(n->view.store, 0, k);
     }
     store_get_counts(n->view.store, &after);
-    n->view.applied_index = n->view.commit_index = n->view.persisted_index =
-        index;
+    n->view.applied_index = n->view.commit_index = index;
     n->view.applied_term = n->view.term;
     snapshots_applied(n->s, entry.size, &before, &after);
 }

@@ -188,18 +188,19 @@ static void test_retention_on_a_full_disk_releases_early(void **state)
     fake_close(&n);
 }
 
-static void test_retention_on_a_full_disk_keeps_trailing_entries(void **state)
+static void test_retention_on_a_full_disk_drops_trailing_entries(void **state)
 {
     (void)state;
     open_node();
-    n.options.log_retention_ms = 3600 * 1000;
+    n.options.log_retention_ms = 0;
     n.options.trailing_entries = 1000;
     write_minutes();
     compact();
+    assert_int_equal(n_files(), 6);
     n.log->no_space = true;
     pass(0);
-    assert_int_equal(fake_stats(&n).n_early_releases, 0);
-    assert_int_equal(n_files(), 6);
+    assert_true(fake_stats(&n).n_early_releases > 0);
+    assert_true(n_files() < 6);
     fake_close(&n);
 }
 
@@ -213,7 +214,7 @@ int main(void)
         cmocka_unit_test(test_retention_bytes_limit_retention_by_age),
         cmocka_unit_test(test_retention_bytes_limit_trailing_entries),
         cmocka_unit_test(test_retention_on_a_full_disk_releases_early),
-        cmocka_unit_test(test_retention_on_a_full_disk_keeps_trailing_entries),
+        cmocka_unit_test(test_retention_on_a_full_disk_drops_trailing_entries),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
