@@ -3,7 +3,6 @@
 #define UTIL_MEMORY_H
 
 #include <stddef.h>
-#include <stdint.h>
 
 enum { MEMORY_LARGE_BYTES = 2 * 1024 * 1024 };
 
@@ -16,14 +15,5 @@ void memory_prefer_large_pages(void *data, size_t size);
  * copy if it is not NULL. NULL: out of memory; data is unchanged. */
 void *memory_map(void *data, size_t old_size, size_t size);
 void memory_unmap(void *data, size_t size);
-
-/* Let the next small allocations of this thread, about MEMORY_AHEAD_BYTES
- * together, come from such pages, if the C library takes them from one area as
- * it usually does. For a thread that allocates much at once. */
-enum { MEMORY_AHEAD_BYTES = 26 * 1024 * 1024 };
-void memory_allocate_ahead(void);
-
-/* Return freed pages to the system. The result is the processor time in us. */
-uint64_t memory_trim(void);
 
 #endif

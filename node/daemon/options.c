@@ -3,7 +3,6 @@
 #include "node/daemon/private.h"
 
 #include <assert.h>
-#include <malloc.h>
 #include <string.h>
 
 #include "node/daemon/memory_limit.h"
@@ -23,8 +22,6 @@ enum {
        short. */
     RESERVE_BYTES = 512 * 1024 * 1024
 };
-
-enum { TRIM_MS = 10000 };
 
 static uint64_t at_most_share(uint64_t bytes, unsigned share)
 {
@@ -51,11 +48,6 @@ void daemon_check_memory(struct daemon *d)
                                             ? d->resident_max - resident
                                             : 0);
     server_set_short_of_memory(d->server, resident >= d->resident_max);
-    /* Buffers that were freed must not keep writes refused. */
-    if (resident >= d->resident_max && uv_now(&d->loop) >= d->trim_ms) {
-        d->trim_ms = uv_now(&d->loop) + TRIM_MS;
-        (void)malloc_trim(0);
-    }
 }
 
 void daemon_service_options(const struct config *c, struct service_options *out)

@@ -39,7 +39,6 @@ struct daemon {
     uint64_t clients_max;    /* that the limit of open files allows */
     unsigned handshakes_max; /* of TLS clients, likewise */
     uint64_t resident_max;   /* above it, no data is added; 0: not computed */
-    uint64_t trim_ms;        /* earliest time to return freed memory */
     /* Busy time of loop iterations. */
     struct histogram iteration_us;
     uint64_t iteration_us_max;

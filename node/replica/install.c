@@ -2,14 +2,9 @@
 
 #include <string.h>
 
-#include "util/memory.h"
-
 enum {
     RECLAIM_ITEMS = 10000, /* at 0.2 us each, the loop stalls for 2 ms */
-    RECLAIM_INTERVAL_MS = 10,
-    RETURN_BYTES = 32 * 1024 * 1024,
-    RETURN_BYTES_PER_US = 2048, /* without gaps it is faster */
-    FEW_KEYS = 4096
+    RECLAIM_INTERVAL_MS = 10
 };
 
 static void node_view(void *ctx, struct snapshots_view *out)
@@ -192,31 +187,10 @@ struct snapshots_node install_node(struct replica *r)
     return node;
 }
 
-/* free() keeps most pages for the next allocations. Return them when the store
- * has become smaller, in portions, because the call takes time. It also visits
- * every gap between values, each time. Once that is slow, wait until there are
- * few gaps again: the store has grown back, or has few keys. */
-static void return_memory(struct replica *r)
-{
-    struct install *i = &r->install;
-    uint64_t bytes = store_memory(r->store);
-    if (bytes >= i->memory_returned + (i->has_gaps ? RETURN_BYTES : 0)) {
-        i->memory_returned = bytes;
-        i->has_gaps = false;
-    } else if (i->memory_returned >= bytes + RETURN_BYTES &&
-               (!i->has_gaps ||
-                (i->reclaim_ms == 0 && store_count(r->store) <= FEW_KEYS))) {
-        i->has_gaps =
-            memory_trim() > (i->memory_returned - bytes) / RETURN_BYTES_PER_US;
-        i->memory_returned = bytes;
-    }
-}
-
 void install_tick(struct replica *r)
 {
     bool more = store_reclaim(r->store, RECLAIM_ITEMS);
     r->install.reclaim_ms = more ? replica_now(r) + RECLAIM_INTERVAL_MS : 0;
-    return_memory(r);
 }
 
 uint64_t install_deadline_ms(const struct replica *r)

@@ -13,7 +13,6 @@
  *   the node stops         loading is canceled */
 #include "node/snapshots/private.h"
 
-#include <malloc.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -72,7 +71,6 @@ static void load_work(void *arg)
     t->n_applied = 0;
     store_free(t->store);
     t->store = NULL;
-    (void)malloc_trim(0); /* this thread allocates from another arena */
     t->status = store_new(&t->store) == 0
                     ? load_files(t)
                     : err_set(&t->info, ERR_NOMEM, "no memory for a store");

@@ -5,11 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "util/memory.h"
-
 enum {
-    RECORD_OVERHEAD = 48, /* of an item and its place in the tree */
-    SMALL_BYTES = 4 * 1024 * 1024,
+    RECORD_OVERHEAD = 48, /* work for each record, as bytes */
     STEP_BYTES = 2 * 1024 * 1024,
     LARGE_BYTES = 4096
 };
@@ -20,21 +17,14 @@ static int load_file(struct snapshot_reader *reader, bool is_base,
                      struct err_info *info)
 {
     struct snapshot_record record;
-    /* Since the last call; a small file needs none. */
-    uint64_t allocated = MEMORY_AHEAD_BYTES - SMALL_BYTES;
     int rv;
     while ((rv = snapshot_reader_next(reader, &record, info)) == 1) {
         if (canceled != NULL && __atomic_load_n(canceled, __ATOMIC_RELAXED)) {
             return err_set(info, ERR_STOPPED, "loading was canceled");
         }
-        if (allocated >= MEMORY_AHEAD_BYTES) {
-            memory_allocate_ahead();
-            allocated = 0;
-        }
         if (record.value.size >= LARGE_BYTES) {
             (void)store_reclaim(store, SIZE_MAX); /* the last one replaced */
         }
-        allocated += record.key.size + record.value.size + RECORD_OVERHEAD;
         if (record.kind == SNAPSHOT_KEY) {
             rv = (is_base ? store_insert : store_set)(
                 store, record.db, record.key, record.value, record.type,

@@ -88,7 +88,7 @@ class Client:
 
 def small_node():
     """A node with 256 MiB, which is half of its address space."""
-    return Node(stderr=subprocess.DEVNULL, env=dict(os.environ, MALLOC_ARENA_MAX='1'),
+    return Node(stderr=subprocess.DEVNULL,
                 preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_AS, (512 << 20,) * 2))
 
 
