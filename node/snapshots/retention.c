@@ -3,14 +3,13 @@
  *
  * Retained are the last trailing_entries, up to TRAILING_BYTES_MAX; with
  * log_retention_ms also the files sealed more recently than that; both limited
- * by log_retention_bytes; and what
- * peers lacked when the snapshot was taken (serve.c). The log records the age
- * of a file, so it survives a restart. Each tick releases what is no longer
- * covered by these rules.
+ * by log_retention_bytes; and what peers lacked when the snapshot was taken
+ * (serve.c). The log records the age of a file, so it survives a restart. Each
+ * tick releases what is no longer covered by these rules.
  *
  * If the disk has little more space than the next base and the log of the next
- * ticks need, retained files are released early, the oldest
- * first and no more than necessary. */
+ * ticks need, retained files are released early, the oldest first and no more
+ * than necessary. */
 #include "node/snapshots/private.h"
 
 enum {
