@@ -76,7 +76,7 @@ static void linger(struct conn *c)
     conn_update_reading(c);
 }
 
-static size_t conn_waiting_bytes(const struct conn *c)
+size_t conn_waiting_bytes(const struct conn *c)
 {
     return c->session == NULL
                ? 0

@@ -100,6 +100,8 @@ void conn_resume(struct conn *c);
 void conn_pause(struct conn *c);
 void conn_check_time(struct conn *c, uint64_t now_ms);
 void conn_close(struct conn *c);
+/* Bytes of replies that the client has not accepted. */
+size_t conn_waiting_bytes(const struct conn *c);
 /* Bytes of pending replies. Their accepted part is freed only with the rest. */
 size_t conn_reply_memory(const struct conn *c);
 /* Close a client that accepts replies too slowly, and log it. */

@@ -62,9 +62,11 @@ static void evict(struct server *s)
         struct conn *c, *most = NULL;
 
         total = 0;
+        s->stats.waiting_bytes = 0;
         LIST_FOREACH(c, &s->all, all)
         {
             total += conn_reply_memory(c);
+            s->stats.waiting_bytes += conn_waiting_bytes(c);
             if (most == NULL ||
                 conn_reply_memory(c) > conn_reply_memory(most)) {
                 most = c;
@@ -75,7 +77,6 @@ static void evict(struct server *s)
             conn_evict(most);
         }
     } while (total > s->options.total_output_bytes);
-    s->stats.waiting_bytes = total;
     s->unchecked_bytes = 0;
 }
 

@@ -31,8 +31,8 @@ void buffer_close(struct buffer *b)
 }
 
 /* Move the contents to the front. The caller does this only if the free space
- * in front is at least as large as the contents, so each byte is moved at most
- * once for each byte consumed. */
+ * in front is at least a quarter of the contents, so each byte is moved at most
+ * four times for each byte consumed. */
 static void buffer_pack(struct buffer *b)
 {
     if (b->start > 0) {
@@ -84,7 +84,7 @@ uint8_t *buffer_reserve(struct buffer *b, size_t size)
     if (b->base != NULL && b->capacity - b->end >= size) {
         return b->base + b->end;
     }
-    if (b->start >= used && b->base != NULL) {
+    if (b->start >= used / 4 && b->base != NULL) {
         buffer_pack(b);
         if (b->capacity - b->end >= size) {
             return b->base + b->end;

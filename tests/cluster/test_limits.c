@@ -250,9 +250,8 @@ static void test_limits_slow_reader_is_bounded_and_closed(void **state)
         cluster_sleep_ms(100);
     }
     assert_true(closed);
-    /* Its limit and one reply, and one buffer of the socket. The sent part
-     * counts too: a buffer doubles unless that is half of it. */
-    assert_true(most > 0 && most <= 4 * (1024 * 1024 + 60100) + 256 * 1024);
+    /* Its limit, one reply, and one buffer of the socket. */
+    assert_true(most > 0 && most <= 1024 * 1024 + 60100 + 256 * 1024);
     close(fd);
 }
 
