@@ -23,6 +23,7 @@ struct log_replay {
     size_t n, capacity;
     uint64_t n_entries; /* seen in this pass */
     bool gap;           /* the log has only entries after first */
+    bool conflicts;     /* its entry before first is not that of the state */
     struct buffer reply;
     int status;
     struct err_info *info;
@@ -36,6 +37,9 @@ static void truncate_entries(void *ctx, const struct log_segment *s,
     struct log_replay *r = ctx;
     (void)s;
     (void)offset;
+    if (h->first_index == r->first) {
+        r->conflicts = h->previous_term != r->state->term;
+    }
     if ((h->flags & FRAME_RESET) != 0) {
         r->n = 0;
     } else if ((h->flags & FRAME_TRUNCATE) != 0 &&
@@ -51,8 +55,10 @@ static void find_entry(void *ctx, const struct log_segment *s, uint64_t offset,
     struct log_replay *r = ctx;
     (void)s;
     (void)offset;
-    (void)e;
     r->n_entries++;
+    if (index == r->state->index) {
+        r->conflicts = e->term != r->state->term;
+    }
     if (index < r->first || index > r->at || r->status != 0) {
         return;
     }
@@ -167,7 +173,7 @@ int replay_log(const char *data_dir, uint64_t at, struct state *s,
         rv = err_set(info, ERR_CORRUPT,
                      "%s: the entries after %" PRIu64 " are missing", data_dir,
                      s->index);
-    } else if (rv == 0 && r.n > 0) {
+    } else if (rv == 0 && r.n > 0 && !r.conflicts) {
         rv = run_pass(&r, &run, data_dir);
     }
     buffer_close(&r.reply);

@@ -2,7 +2,7 @@
  *
  * An initial member with a new directory first writes the first configuration.
  * If the log ends before the snapshot or conflicts with it, the node crashed
- * between adopting an installed snapshot and resetting the log; the log is
+ * before the log caught up with a snapshot, taken or installed; the log is
  * reset now. If files are damaged or missing, repair.c removes what cannot be
  * used, and loading continues with the rest. */
 #include "node/replica/state.h"

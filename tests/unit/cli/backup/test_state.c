@@ -107,14 +107,19 @@ static void append(struct log_owner *o, uint64_t index, struct raftlog_entry e)
     block_unref(e.block);
 }
 
+static void open_log(struct log_owner *o)
+{
+    log_owner_init(o, dir.path);
+    o->options.node_id = node.member.id;
+    memcpy(o->options.cluster_id, node.cluster_id, sizeof node.cluster_id);
+    assert_int_equal(log_owner_open(o), 0);
+}
+
 static void write_log(void)
 {
     struct log_owner o;
     struct raftlog_entry sweep = {.term = TERM, .kind = 1};
-    log_owner_init(&o, dir.path);
-    o.options.node_id = node.member.id;
-    memcpy(o.options.cluster_id, node.cluster_id, sizeof node.cluster_id);
-    assert_int_equal(log_owner_open(&o), 0);
+    open_log(&o);
     assert_int_equal(raftlog_last_index(o.log), INDEX);
     append(&o, INDEX + 1, entry_of("SET", "a", "x", 2000));
     append(&o, INDEX + 2, entry_of("SET", "a", "lost", 2000));
@@ -149,6 +154,28 @@ static void test_state_includes_the_log(void **state)
     assert_value(&s, "a", "x");
     assert_value(&s, "b", "2");
     state_close(&s);
+}
+
+/* The snapshot became durable, but not the truncation of the log. */
+static void test_state_excludes_a_log_that_conflicts(void **state)
+{
+    struct raftlog_entry e = entry_of("SET", "a", "lost", 2000);
+    (void)state;
+    e.term = TERM - 1;
+    for (uint64_t base = INDEX - 1; base <= INDEX; base++) {
+        struct raftlog_entry entries[] = {e, e};
+        struct log_owner o;
+        struct state s;
+        open_log(&o);
+        assert_int_equal(raftlog_reset(o.log, base, e.term), 0);
+        assert_int_equal(raftlog_append(o.log, base + 1, entries, 2), 0);
+        log_owner_close(&o);
+        load(UINT64_MAX, &s);
+        assert_value(&s, "a", "1");
+        assert_int_equal(s.index, INDEX);
+        state_close(&s);
+    }
+    block_unref(e.block);
 }
 
 static void test_state_of_a_running_node_is_refused(void **state)
@@ -220,6 +247,8 @@ int main(void)
                                         write_node, remove_node),
         cmocka_unit_test_setup_teardown(test_state_includes_the_log, write_node,
                                         remove_node),
+        cmocka_unit_test_setup_teardown(
+            test_state_excludes_a_log_that_conflicts, write_node, remove_node),
         cmocka_unit_test_setup_teardown(test_state_of_a_running_node_is_refused,
                                         write_node, remove_node),
         cmocka_unit_test_setup_teardown(
