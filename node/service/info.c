@@ -111,7 +111,7 @@ static void put_memory(struct report *r, const struct info_facts *f)
                   "memory_max_bytes",
                   "Size of the data at which writes fail with -OOM.");
     put_text(r, "maxmemory_policy", "noeviction");
-    put_text(r, "mem_allocator", "libc");
+    put_text(r, "mem_allocator", "jemalloc");
     if (f->process != NULL) {
         /* The allocator's own count would take a walk through its lists. */
         put_number(r, "used_memory", f->process->rss_bytes);

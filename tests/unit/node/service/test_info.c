@@ -136,7 +136,7 @@ static void test_info_all_has_every_promised_field(void **state)
         "used_memory_rss:12345678",
         "used_memory_human:11.77M",
         "maxmemory_policy:noeviction",
-        "mem_allocator:libc",
+        "mem_allocator:jemalloc",
         "used_cpu_user:61.000007",
         "uptime_in_seconds:61",
         "version:0.1.0",
