@@ -31,9 +31,8 @@ struct item {
     struct snapshot_file file;
     uint64_t written;
     uint64_t asked;
-    bool is_ok; /* the name of its file ends with .ok */
-    bool
-        verified; /* in this transfer: it may be damaged since an earlier one */
+    bool is_ok;    /* the name of its file ends with .ok */
+    bool verified; /* in this transfer; an older .ok may be damaged */
 };
 
 struct snapshot_receiver {

@@ -215,7 +215,7 @@ static void audit_refusal(const struct session *session, struct bytes user,
 
 /* ---- commands ---- */
 
-/* address: as printed by the owner of the session; "": it has no socket. */
+/* A session without an address has no socket. */
 void access_reset(struct session *session)
 {
     const struct service *s = session->service;
