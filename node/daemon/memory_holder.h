@@ -3,13 +3,13 @@
  * When a process ends, Linux frees its memory before it closes its files. That
  * takes 150 ms or more for each GB, during which the other nodes do not know
  * that their leader is dead. But memory that another process shares is not
- * freed. So a child shares it, without any open file, until the kernel kills
- * it: after its parent's files were closed. */
+ * freed. So a child shares it, but no file, and ends after its parent's files
+ * were closed. */
 #ifndef NODE_DAEMON_MEMORY_HOLDER_H
 #define NODE_DAEMON_MEMORY_HOLDER_H
 
-/* Start the child of this process, once. It ends when the calling thread ends.
- * If it cannot start, nothing else changes. */
+/* Start the child of this process, once. If it cannot start, nothing else
+ * changes. */
 void memory_holder_start(void);
 
 #endif

@@ -23,6 +23,7 @@ enum { DATA_BYTES = 32 * 1024 * 1024 };
 static void run_node(int ready)
 {
     char *data;
+    prctl(PR_SET_PDEATHSIG, SIGKILL); /* if an assertion fails */
     memory_holder_start();
     memory_holder_start(); /* as a node that starts again with another id */
     data = malloc(DATA_BYTES);
@@ -84,14 +85,14 @@ static void test_memory_holder_has_memory_but_no_files(void **state)
     close(ends[1]);
     assert_int_equal(read(ends[0], &byte, 1), 1);
     holder = (pid_t)read_number("/proc/%d/task/%d/children", node);
-    assert_int_equal(count_files(holder), 0);
+    assert_int_equal(count_files(holder), 1); /* its own socket */
     assert_true(read_number("/proc/%d/statm", holder) * sysconf(_SC_PAGESIZE) >
                 DATA_BYTES);
     kill(node, SIGKILL);
     assert_int_equal(read(ends[0], &byte, 1), 0);
     assert_int_equal(waitpid(node, &status, 0), node);
     assert_int_equal(waitpid(holder, &status, __WALL), holder);
-    assert_true(WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL);
+    assert_true(WIFEXITED(status)); /* not killed by the end of one thread */
     assert_int_equal(waitpid(-1, &status, __WALL), -1); /* no other */
     close(ends[0]);
 }
