@@ -46,7 +46,13 @@ struct peer_frame {
     uint8_t front[];
 };
 
-enum peer_out_state { OUT_WAITING, OUT_RESOLVING, OUT_GREETING, OUT_UP };
+enum peer_out_state {
+    OUT_WAITING,
+    OUT_RESOLVING,
+    OUT_CONNECTING,
+    OUT_GREETING,
+    OUT_UP
+};
 
 /* Limits how often an event with the same reason is logged. */
 struct peer_log_limit {
@@ -173,6 +179,8 @@ int peer_out_init(struct peer_out *o, struct peer *p, enum wire_lane lane);
 void peer_out_close(struct peer_out *o);
 void peer_out_dial(struct peer_out *o);   /* now, if it is waiting */
 void peer_out_redial(struct peer_out *o); /* close and connect again */
+/* The peer is running: connect without delay. */
+void peer_out_expedite(struct peer_out *o);
 bool peer_out_send(struct peer_out *o, const struct wire_frame *frame);
 void peer_out_flush(struct peer_out *o);
 

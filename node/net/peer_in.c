@@ -215,10 +215,8 @@ static void greeted(struct peer_in *in, const struct hello *hello)
     send_welcome(in, &w);
     peer_learn(p, &hello->from);
     peer_update(p);
-    /* The peer is running: connect to it without delay. */
     for (int lane = 0; lane < WIRE_N_LANES; lane++) {
-        p->out[lane].backoff_ms = PEER_BACKOFF_MIN_MS;
-        peer_out_dial(&p->out[lane]);
+        peer_out_expedite(&p->out[lane]);
     }
 }
 

@@ -323,15 +323,15 @@ static void refused(struct peer_out *o, enum handshake_reason reason,
     lost(o, true);
 }
 
-/* The peer runs the previous release: connect again, to the same address. */
-static void dial_old(struct peer_out *o)
+/* Connect again, to the same address. is_old: as the previous release. */
+static void repeat_attempt(struct peer_out *o, bool is_old)
 {
     bool elsewhere = o->elsewhere;
 
     lost(o, false);
     o->elsewhere = elsewhere;
     o->n_attempts--;
-    o->is_old = true;
+    o->is_old = is_old;
     peer_out_dial(o);
 }
 
@@ -344,7 +344,7 @@ static void welcomed(struct peer_out *o, const struct welcome *w)
     char text[HANDSHAKE_TEXT_MAX + 1];
 
     if (w->reason == HANDSHAKE_VERSION && w->from.is_old && !o->is_old) {
-        dial_old(o);
+        repeat_attempt(o, true);
         return;
     }
     if (w->reason == HANDSHAKE_UNKNOWN || w->reason == HANDSHAKE_INSTANCE) {
@@ -474,6 +474,7 @@ static void connected(uv_connect_t *req, int status)
         failed(o, "connect", status);
         return;
     }
+    o->state = OUT_GREETING;
     listen_tune(&d->stream.tcp, PEER_KEEPALIVE_S,
                 o->peer->transport->silence_ms);
     tls = o->peer->transport->tls;
@@ -492,7 +493,7 @@ static void connect_to(struct peer_out *o, const struct sockaddr *address)
     struct peer_dial *d = o->dial;
     int rc;
 
-    o->state = OUT_GREETING;
+    o->state = OUT_CONNECTING;
     d->connect.data = d;
     rc = uv_tcp_connect(&d->connect, &d->stream.tcp, address, connected);
     if (rc != 0) {
@@ -597,6 +598,17 @@ void peer_out_redial(struct peer_out *o)
         lost(o, false);
     }
     peer_out_dial(o);
+}
+
+void peer_out_expedite(struct peer_out *o)
+{
+    o->backoff_ms = PEER_BACKOFF_MIN_MS;
+    if (o->state == OUT_CONNECTING) {
+        /* TCP repeats a lost SYN only after a second. */
+        repeat_attempt(o, o->is_old);
+    } else {
+        peer_out_dial(o);
+    }
 }
 
 int peer_out_init(struct peer_out *o, struct peer *p, enum wire_lane lane)

@@ -259,6 +259,9 @@ void leader_loss_peer_found(struct replica *r, uint64_t id)
         r->loss.leader = 0;
         r->loss.campaigning = false;
         send_report(r);
+    } else if (r->loss.term != 0 && !r->loss.silent &&
+               r->loss.term == raft_current_term(&r->raft)) {
+        send_report(r); /* this peer has missed it */
     }
 }
 

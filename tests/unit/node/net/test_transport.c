@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <linux/filter.h>
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
@@ -73,7 +74,7 @@ static void test_transport_attempt_after_slow_start_has_full_time(void **state)
     skipped_s += 10; /* in which the node opens its log */
     assert_int_equal(transport_set_peer(t, 2, address), 0);
     uv_run(&loop, UV_RUN_NOWAIT);
-    assert_int_equal(t->peers[0]->out[0].state, OUT_GREETING);
+    assert_in_range(t->peers[0]->out[0].state, OUT_CONNECTING, OUT_GREETING);
     assert_int_equal(t->peers[0]->out[0].failures.last_ms, 0);
     transport_close(t);
     uv_close((uv_handle_t *)&peer, NULL);
@@ -169,6 +170,33 @@ static void close_sides(uv_loop_t *loop, struct side *a, struct side *b)
     transport_close(b->t);
     uv_run(loop, UV_RUN_DEFAULT);
     assert_int_equal(uv_loop_close(loop), 0);
+}
+
+static void test_transport_hello_repeats_a_lost_syn(void **state)
+{
+    struct sock_filter drop = BPF_STMT(BPF_RET | BPF_K, 0);
+    struct sock_fprog filter = {1, &drop};
+    struct side a, b;
+    uv_loop_t loop;
+    uv_os_fd_t fd;
+
+    (void)state;
+    assert_int_equal(uv_loop_init(&loop), 0);
+    open_side(&loop, &a, 1, 5);
+    open_side(&loop, &b, 2, 5);
+    assert_int_equal(uv_fileno((uv_handle_t *)&b.t->listener, &fd), 0);
+    assert_int_equal(
+        setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter),
+        0);
+    assert_int_equal(transport_set_peer(a.t, 2, b.address), 0);
+    uv_timer_stop(&a.t->peers[0]->out[0].timer); /* a new attempt starts it */
+    assert_int_equal(transport_set_peer(b.t, 1, a.address), 0);
+    while (a.t->peers[0]->in[0] == NULL) {
+        uv_run(&loop, UV_RUN_ONCE);
+    }
+    assert_int_equal(a.t->peers[0]->out[0].state, OUT_CONNECTING);
+    assert_true(uv_is_active((uv_handle_t *)&a.t->peers[0]->out[0].timer));
+    close_sides(&loop, &a, &b);
 }
 
 static void test_transport_moved_peer_is_found(void **state)
@@ -316,6 +344,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_transport_attempt_after_slow_start_has_full_time),
+        cmocka_unit_test(test_transport_hello_repeats_a_lost_syn),
         cmocka_unit_test(test_transport_moved_peer_is_found),
         cmocka_unit_test(test_transport_node_with_newer_configuration_is_added),
         cmocka_unit_test(test_transport_node_without_data_waits),

@@ -127,6 +127,19 @@ static void test_leader_loss_old_report_is_ignored(void **state)
     harness_close(&s);
 }
 
+static void test_leader_loss_late_peer_gets_the_report(void **state)
+{
+    (void)state;
+    harness_follow(&s, 3);
+    replica_peer(s.r, 3, false);
+    replica_peer(s.r, 2, false);
+    harness_clear_sent(&s);
+    replica_peer(s.r, 3, true);
+    assert_int_equal(
+        harness_last(&s, 3, WIRE_LEADER_LOST)->as.leader_lost.leader_id, 2);
+    harness_close(&s);
+}
+
 static void test_leader_loss_reconnected_leader_is_reported(void **state)
 {
     (void)state;
@@ -248,6 +261,7 @@ int main(void)
             test_leader_loss_silence_shorter_log_does_not_campaign),
         cmocka_unit_test(test_leader_loss_silence_that_has_ended_is_ignored),
         cmocka_unit_test(test_leader_loss_silence_during_a_stall_is_ignored),
+        cmocka_unit_test(test_leader_loss_late_peer_gets_the_report),
         cmocka_unit_test(test_leader_loss_reconnected_leader_is_reported),
         cmocka_unit_test(test_leader_loss_report_of_old_connection_is_ignored),
     };
