@@ -134,13 +134,18 @@ void outbound_set_request(struct replica *r, const struct raft_message *m)
                                       m->append_entries.n_entries == 0;
 }
 
+void outbound_mute(struct replica *r, bool muted)
+{
+    r->outbound.muted = muted;
+}
+
 void outbound_message(struct replica *r, const struct raft_message *m)
 {
     struct replica_peer *peer = replica_find_peer(r, m->server_id);
     struct wire_message out;
     struct wire_frame frame;
 
-    if (peer == NULL) {
+    if (peer == NULL || r->outbound.muted) {
         return;
     }
     if (m->type == RAFT_APPEND_ENTRIES) {

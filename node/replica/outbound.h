@@ -21,6 +21,7 @@ struct outbound {
     /* The message being stepped has a lower term than this node (B13). */
     bool answering_lower_term;
     bool answering_heartbeat;
+    bool muted;
 };
 
 void outbound_init(struct replica *r);
@@ -38,6 +39,8 @@ void outbound_send_deferred(struct replica *r);
 void outbound_peer_lost(struct replica *r, uint64_t id);
 /* The message that is processed now; NULL: none. */
 void outbound_set_request(struct replica *r, const struct raft_message *m);
+/* While muted, the messages of libraft are dropped. */
+void outbound_mute(struct replica *r, bool muted);
 void outbound_close(struct replica *r);
 
 #endif

@@ -103,7 +103,9 @@ static void learn_commit(void *ctx, uint64_t term, uint64_t commit)
     m.append_entries.prev_log_index = commit;
     m.append_entries.prev_log_term = term;
     m.append_entries.leader_commit = commit;
+    outbound_mute(r, true); /* the leader expects no answer */
     driver_receive(r, &m);
+    outbound_mute(r, false);
 }
 
 int replica_open_barrier(struct replica *r)
