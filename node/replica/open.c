@@ -32,8 +32,6 @@ static void fill_options(struct replica_options *o)
     default_unsigned(&o->inflight_entries, 262144);
     default_u64(&o->uncommitted_entries_max, 8192);
     default_u64(&o->uncommitted_bytes_max, (uint64_t)128 << 20);
-    default_u64(&o->batch_bytes, 1 << 20);
-    default_unsigned(&o->batch_delay_ms, 1);
     default_unsigned(&o->transaction_step_us, 10000);
     s->segment_bytes = o->segment_bytes;
     default_u64(&s->snapshot_log_bytes, (uint64_t)256 << 20);
@@ -57,8 +55,6 @@ void replica_configure(struct replica *r, const struct replica_options *options,
     r->options.uncommitted_entries_max = o.uncommitted_entries_max;
     r->options.uncommitted_bytes_max = o.uncommitted_bytes_max;
     r->options.memory_max = o.memory_max;
-    r->options.batch_bytes = o.batch_bytes;
-    r->options.batch_delay_ms = o.batch_delay_ms;
     r->options.sync = o.sync;
     (void)raftlog_set_sync(r->log, &o.sync); /* stopped: nothing to sync */
     r->io.event_level_max = level_max;

@@ -8,6 +8,7 @@
 #include "util/block.h"
 
 enum { SHARE_MS = 500, REPORT_MS = 60000 };
+enum { BATCH_BYTES = 1024 * 1024 }; /* are submitted without a delay */
 /* Log space of a full disk that only changes of users may take. */
 enum { USERS_RESERVE_BYTES = 64 * 1024 };
 
@@ -28,18 +29,23 @@ static int refuse(struct replica *r, int error)
     return error;
 }
 
+/* Entries that are pending or not committed. */
+static uint64_t n_outstanding(const struct replica *r)
+{
+    uint64_t last = r->driver.last_submitted;
+    return r->proposals.n_pending +
+           (last > r->apply.commit ? last - r->apply.commit : 0);
+}
+
 /* Errors: ERR_BUSY, ERR_NOSPACE. */
 static int check_limits(struct replica *r, const void *payload, uint32_t size)
 {
     const struct proposals *p = &r->proposals;
-    uint64_t n_uncommitted = r->driver.last_submitted > r->apply.commit
-                                 ? r->driver.last_submitted - r->apply.commit
-                                 : 0;
     size_t bytes = p->pending_bytes + size + 64;
     struct raftlog_stats log;
     /* While a snapshot is loaded, the size of the data is not known. */
     if (replica_is_loading(r) ||
-        n_uncommitted + p->n_pending >= r->options.uncommitted_entries_max ||
+        n_outstanding(r) >= r->options.uncommitted_entries_max ||
         p->uncommitted_bytes + p->pending_bytes >=
             r->options.uncommitted_bytes_max) {
         return refuse(r, ERR_BUSY);
@@ -241,14 +247,18 @@ static void drop_pending(struct proposals *p)
     p->pending_bytes = 0;
 }
 
-/* Whether to wait for the batch that this node is writing: what arrives in the
- * meantime is written after it in any case. */
+/* Whether to wait for more proposals, or for the batch that this node is
+ * writing: what arrives in the meantime is written after it in any case. */
 static bool should_wait(struct replica *r)
 {
-    const struct proposals *p = &r->proposals;
-    return r->driver.last_submitted > raftlog_persisted_index(r->log) &&
-           p->pending_bytes < r->options.batch_bytes &&
-           replica_now(r) - p->pending_since_ms < r->options.batch_delay_ms;
+    struct proposals *p = &r->proposals;
+    if (p->pending_bytes >= BATCH_BYTES) {
+        return false;
+    }
+    batch_delay_update(&p->delay, &r->io, p->n_pending, n_outstanding(r));
+    return batch_delay_waits(&p->delay) ||
+           (r->driver.last_submitted > raftlog_persisted_index(r->log) &&
+            replica_now(r) - p->pending_since_ms < BATCH_DELAY_MS);
 }
 
 void proposals_submit(struct replica *r, bool force)
@@ -288,13 +298,17 @@ void proposals_submit(struct replica *r, bool force)
     }
     free(entries);
     drop_pending(p);
+    batch_delay_end(&p->delay);
 }
 
 uint64_t proposals_deadline_ms(const struct replica *r)
 {
-    return r->proposals.n_pending == 0
-               ? UINT64_MAX
-               : r->proposals.pending_since_ms + r->options.batch_delay_ms;
+    const struct proposals *p = &r->proposals;
+    if (batch_delay_waits(&p->delay)) {
+        return p->delay.check_ms;
+    }
+    return p->n_pending == 0 ? UINT64_MAX
+                             : p->pending_since_ms + BATCH_DELAY_MS;
 }
 
 void proposals_committed(struct replica *r, uint32_t size)
@@ -318,6 +332,7 @@ void proposals_applied(struct replica *r, uint64_t term,
 void proposals_reset(struct replica *r)
 {
     drop_pending(&r->proposals);
+    memset(&r->proposals.delay, 0, sizeof r->proposals.delay);
     r->proposals.uncommitted_bytes = 0;
     r->proposals.growth = 0;
     r->proposals.n_copies = 0;

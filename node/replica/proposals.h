@@ -10,6 +10,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "node/replica/batch_delay.h"
+
 struct replica;
 struct proposal;
 
@@ -23,6 +25,7 @@ struct proposals {
     size_t n_pending, capacity;
     uint64_t pending_bytes;
     uint64_t pending_since_ms; /* of the first one */
+    struct batch_delay delay;
     uint64_t uncommitted_bytes;
     uint64_t growth,
         n_copies; /* proposal_growth of those that are not applied */

@@ -27,13 +27,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/replica/batch_delay.h"
 #include "node/replica/read_batch.h"
 #include "node/replica/spare.h"
 #include "util/array.h"
 
 enum {
     /* On a faster link, messages cost more than the delay: a round waits for
-     * the end of the one before, but at most for 1 ms. */
+     * the end of the one before, but at most for 1 ms, and for more reads. */
     NEAR_TRIP_US = 400,
     /* Otherwise this number of rounds do not wait for each other. Further ones
      * start ROUNDS_PER_TRIP times in a round trip. */
@@ -72,6 +73,7 @@ struct read_barrier {
     uint64_t self_id;
     uint64_t sequence; /* the last given out */
     struct read_batch *queued;
+    struct batch_delay delay; /* of queued */
     struct rounds rounds;
     struct read_list confirmed; /* indexes ascend */
     uint64_t confirmed_index;   /* of the last */
@@ -396,6 +398,9 @@ static uint64_t start_ms(const struct read_barrier *b)
         return UINT64_MAX;
     }
     is_near = r->trip_us < NEAR_TRIP_US;
+    if (is_near && batch_delay_waits(&b->delay) && b->queued->n_askers == 0) {
+        return b->delay.check_ms;
+    }
     if (r->n < (is_near ? 1 : FREE_ROUNDS) ||
         (!is_near && node_io_now_us(&b->io) - r->started_us >=
                          r->trip_us / ROUNDS_PER_TRIP)) {
@@ -440,11 +445,15 @@ void read_barrier_flush(struct read_barrier *b)
     if (b->rounds.list.first != NULL && !rounds_are_valid(b)) {
         fail_rounds(b);
     }
+    if (b->queued != NULL && b->queued->n_reads > 0) {
+        batch_delay_update(&b->delay, &b->io, b->queued->n_reads, b->n_waiting);
+    }
     if (start_ms(b) > b->io.now_ms(b->io.ctx)) {
         return;
     }
     batch = b->queued;
     b->queued = NULL;
+    batch_delay_end(&b->delay);
     if (!leading && (leader_id == 0 || leader_id == b->self_id)) {
         fail_batch(b, batch);
         return;

@@ -54,8 +54,6 @@ struct replica_options {
     /* Refuse proposals that add data above this size of the store; 0: no limit
      */
     uint64_t memory_max;
-    uint64_t batch_bytes;    /* submit pending proposals at; 0: 1 MiB */
-    unsigned batch_delay_ms; /* or after; 0: 1 */
     /* Time for a transaction in one loop iteration; the command that exceeds it
      * is completed. 0: 10000 */
     unsigned transaction_step_us;

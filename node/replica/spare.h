@@ -6,7 +6,7 @@
 enum {
     /* After a message, a spare follower is left out for this time. It gets the
      * next one together with the others, and can show that it is faster. */
-    SPARE_INTERVAL_MS = 2,
+    SPARE_INTERVAL_MS = 4,
     /* Without a next one, it gets what it lacks after this time. */
     SPARE_DELAY_MS = SPARE_INTERVAL_MS + 1
 };

@@ -255,7 +255,9 @@ void harness_settle(struct harness *s)
     for (int i = 0; i < 1000 && !s->fatal; i++) {
         struct pollfd p = {replica_fd(s->r), POLLIN, 0};
         harness_iterate(s);
-        if (is_at_rest(s)) {
+        if (is_at_rest(s) && s->r->proposals.delay.check_ms > s->now_ms) {
+            s->now_ms++; /* no more proposals come */
+        } else if (is_at_rest(s)) {
             size_t n = s->r->proposals.n_pending;
             harness_iterate(s);
             if (is_at_rest(s) && s->r->proposals.n_pending == n) {

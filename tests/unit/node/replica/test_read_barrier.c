@@ -110,6 +110,7 @@ static void test_read_barrier_far_rounds_overlap(void **state)
     }
     assert_int_equal(n->n_sent, 7); /* node 3 is spare in the last three */
     assert_int_equal(read_barrier_deadline_ms(n->barrier), n->now_ms + 1);
+    n->now_ms += 50;
     pong(n, 2, 5, FIRST_ID + 2);
     assert_int_equal(n->status[1], 0);
     assert_int_equal(n->status[2], 0);
@@ -150,6 +151,8 @@ static void test_read_barrier_rounds_are_limited(void **state)
         n->n_sent = 0;
         assert_int_equal(read_barrier_add(n->barrier, false, count, &n_called),
                          0);
+        flush(n);
+        n->now_ms++; /* ends a batch delay */
         flush(n);
         assert_int_equal(n->n_sent, i < 256);
     }

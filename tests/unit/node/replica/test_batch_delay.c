@@ -1,0 +1,94 @@
+/* When a batch waits for more requests. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "node/replica/batch_delay.h"
+
+static uint64_t clock_us = 1000000;
+
+static uint64_t now_us(void *ctx)
+{
+    (void)ctx;
+    return clock_us;
+}
+
+static uint64_t now_ms(void *ctx)
+{
+    return now_us(ctx) / 1000;
+}
+
+static bool waits(struct batch_delay *d, uint64_t n_batch)
+{
+    static const struct node_io io = {.now_ms = now_ms, .now_us = now_us};
+    batch_delay_update(d, &io, n_batch, n_batch);
+    return batch_delay_waits(d);
+}
+
+/* A batch that does not grow. Returns whether it was delayed. */
+static bool run_batch(struct batch_delay *d, uint64_t n)
+{
+    bool delayed = waits(d, n);
+    if (delayed) {
+        assert_int_equal(d->check_ms, now_ms(NULL) + 1);
+        clock_us += BATCH_DELAY_MS * 1000;
+        assert_false(waits(d, n));
+    }
+    batch_delay_end(d);
+    return delayed;
+}
+
+static void test_batch_delay_few_clients_never_wait(void **state)
+{
+    struct batch_delay d = {0};
+    (void)state;
+    assert_false(run_batch(&d, BATCH_DELAY_SIBLINGS - 1));
+    assert_false(run_batch(&d, 1));
+}
+
+static void test_batch_delay_ends_when_most_clients_are_back(void **state)
+{
+    struct batch_delay d = {0};
+    (void)state;
+    assert_false(run_batch(&d, 40));
+    assert_true(waits(&d, 1));
+    assert_true(waits(&d, 25));
+    assert_false(waits(&d, 30));
+}
+
+static void test_batch_delay_full_batch_never_waits(void **state)
+{
+    struct batch_delay d = {0};
+    (void)state;
+    assert_false(run_batch(&d, 1000000));
+    assert_false(run_batch(&d, BATCH_DELAY_FULL));
+}
+
+/* One client sends a pipeline and a shorter one, in turns. */
+static void test_batch_delay_without_use_becomes_rare(void **state)
+{
+    (void)state;
+    for (uint64_t n_short = 1; n_short < 60; n_short += 10) {
+        struct batch_delay d = {0};
+        unsigned n_delayed = 0;
+        for (int i = 0; i < 5000; i++) {
+            assert_false(run_batch(&d, 100));
+            n_delayed += run_batch(&d, n_short);
+        }
+        assert_in_range(n_delayed, 10, 20);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_batch_delay_few_clients_never_wait),
+        cmocka_unit_test(test_batch_delay_ends_when_most_clients_are_back),
+        cmocka_unit_test(test_batch_delay_full_batch_never_waits),
+        cmocka_unit_test(test_batch_delay_without_use_becomes_rare),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
