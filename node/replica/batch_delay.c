@@ -34,7 +34,7 @@ void batch_delay_update(struct batch_delay *d, const struct node_io *io,
     d->check_ms = 0;
     if (d->n_to_skip > 0 || n_batch >= n_wanted ||
         d->peak < BATCH_DELAY_SIBLINGS * PEAK_UNIT) {
-        d->backoff /= has_waited ? 2 : 1;
+        d->backoff -= has_waited ? d->backoff / 8 : 0;
         return;
     }
     now_us = node_io_now_us(io);

@@ -8,7 +8,7 @@
  *
  * A delay was of no use if, at its time limit, the batch has stopped growing or
  * has not half of that size. The next batches then start at once: four times as
- * many after each such delay, and half as many after a successful one.
+ * many after each such delay, and an eighth fewer after a successful one.
  *
  * A zeroed struct is ready for use. Thread: the loop. */
 #ifndef NODE_REPLICA_BATCH_DELAY_H

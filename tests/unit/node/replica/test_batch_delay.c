@@ -82,6 +82,23 @@ static void test_batch_delay_without_use_becomes_rare(void **state)
     }
 }
 
+/* A pipeline that arrives in two parts is a successful delay, but a short one.
+ */
+static void test_batch_delay_few_successes_keep_the_backoff(void **state)
+{
+    struct batch_delay d = {0};
+    unsigned n_delayed = 0;
+    (void)state;
+    for (int i = 0; i < 5000; i++) {
+        for (int k = 0; k < 5; k++) {
+            (void)waits(&d, 16);
+            assert_false(run_batch(&d, 32));
+        }
+        n_delayed += run_batch(&d, 1);
+    }
+    assert_in_range(n_delayed, 1, 100);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -89,6 +106,7 @@ int main(void)
         cmocka_unit_test(test_batch_delay_ends_when_most_clients_are_back),
         cmocka_unit_test(test_batch_delay_full_batch_never_waits),
         cmocka_unit_test(test_batch_delay_without_use_becomes_rare),
+        cmocka_unit_test(test_batch_delay_few_successes_keep_the_backoff),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
