@@ -26,12 +26,13 @@ enum {
  * the child makes no more calls that can fail. All signals are blocked. The
  * functions of the C library that wait would change the state of that thread.
  *
- * PR_SET_PDEATHSIG would come too early: when one thread has ended. */
+ * A deadly PR_SET_PDEATHSIG would come too early: when one thread has ended. */
 static int hold(void *socket_fd)
 {
     struct timespec election = {0, ELECTION_MS * 1000000L};
     char byte;
 
+    prctl(PR_SET_PDEATHSIG, SIGCONT); /* in case both were stopped */
     prctl(PR_SET_NAME, "concordkv-mem");
     /* If both are killed, the one that ends last frees the memory. */
     setpriority(PRIO_PROCESS, 0, 19);

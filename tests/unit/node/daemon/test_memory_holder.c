@@ -88,6 +88,7 @@ static void test_memory_holder_has_memory_but_no_files(void **state)
     assert_int_equal(count_files(holder), 1); /* its own socket */
     assert_true(read_number("/proc/%d/statm", holder) * sysconf(_SC_PAGESIZE) >
                 DATA_BYTES);
+    kill(holder, SIGSTOP); /* must not keep it alive */
     kill(node, SIGKILL);
     assert_int_equal(read(ends[0], &byte, 1), 0);
     assert_int_equal(waitpid(node, &status, 0), node);
