@@ -215,9 +215,7 @@ static void greeted(struct peer_in *in, const struct hello *hello)
     send_welcome(in, &w);
     peer_learn(p, &hello->from);
     peer_update(p);
-    for (int lane = 0; lane < WIRE_N_LANES; lane++) {
-        peer_out_expedite(&p->out[lane]);
-    }
+    peer_out_expedite(&p->out[hello->lane]);
 }
 
 static void close_malformed(struct peer_in *in, const struct err_info *info)

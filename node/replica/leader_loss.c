@@ -261,7 +261,7 @@ void leader_loss_peer_found(struct replica *r, uint64_t id)
         send_report(r);
     } else if (r->loss.term != 0 && !r->loss.silent &&
                r->loss.term == raft_current_term(&r->raft)) {
-        send_report(r); /* this peer has missed it */
+        send_report(r); /* again, for the peer that has missed it */
     }
 }
 
