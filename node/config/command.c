@@ -43,6 +43,7 @@ struct answer {
     uint32_t n_patterns;
     struct buffer pairs;
     size_t n;
+    uint64_t n_steps;
 };
 
 static bool is_glob(struct bytes pattern)
@@ -55,10 +56,11 @@ static bool is_glob(struct bytes pattern)
 /* Add the pair if a pattern matches. A name keeps the case of the request. */
 static void offer(struct answer *a, const char *name, const char *value)
 {
-    for (uint32_t i = 0; i < a->n_patterns; i++) {
+    for (uint32_t i = 0; i < a->n_patterns && a->n_steps < GLOB_STEPS_MAX;
+         i++) {
         struct bytes pattern = a->patterns[i];
         struct bytes shown = bytes_of(name);
-        if (pattern.size > 0 && glob_match(pattern, shown, true, NULL)) {
+        if (pattern.size > 0 && glob_match(pattern, shown, true, &a->n_steps)) {
             if (!is_glob(pattern)) {
                 shown = pattern;
             }
@@ -114,6 +116,9 @@ static void get(const struct config *c, uint32_t argc, const struct bytes *argv,
     answer(&a, c);
     if (a.pairs.failed) {
         resp_error(reply, "ERR out of memory");
+    } else if (a.n_steps >= GLOB_STEPS_MAX) {
+        resp_error(reply,
+                   "ERR the patterns take too long to match; simplify them");
     } else {
         resp_array(reply, a.n);
         buffer_append(reply, buffer_data(&a.pairs), buffer_size(&a.pairs));

@@ -441,10 +441,17 @@ static void test_config_get_with_too_many_patterns_is_rejected(void **state)
     config_command(&config, &hooks, 2 + 129, argv, &b);
     argv[2] = (struct bytes){long_pattern, sizeof long_pattern};
     config_command(&config, &hooks, 3, argv, &b);
+    memcpy(long_pattern, "*[", 2);
+    for (size_t i = 2; i < 2 + 128; i++) {
+        argv[i] = (struct bytes){long_pattern, sizeof long_pattern - 1};
+    }
+    config_command(&config, &hooks, 2 + 128, argv, &b);
     buffer_append(&b, "", 1);
-    assert_string_equal((const char *)buffer_data(&b),
-                        "-ERR more than 128 patterns\r\n"
-                        "-ERR pattern is too long\r\n");
+    assert_string_equal(
+        (const char *)buffer_data(&b),
+        "-ERR more than 128 patterns\r\n"
+        "-ERR pattern is too long\r\n"
+        "-ERR the patterns take too long to match; simplify them\r\n");
     buffer_close(&b);
 }
 
