@@ -30,7 +30,8 @@ enum command_flags {
     /* Transactions. */
     COMMAND_TRANSACTION = 128, /* MULTI, EXEC, DISCARD, WATCH, UNWATCH */
     COMMAND_NO_MULTI = 256,    /* a read that cannot be queued */
-    COMMAND_MULTI = 512        /* a local command that can be queued */
+    COMMAND_MULTI = 512,       /* a local command that can be queued */
+    COMMAND_AFTER_EXEC = 4096  /* likewise, but it is not logged */
 };
 
 /* COMMAND_CODE_GET and so on: the codes in log entries. */

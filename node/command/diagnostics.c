@@ -1,5 +1,5 @@
-/* LATENCY and MEMORY, as far as tools use them, and the arguments of SLOWLOG.
- */
+/* LATENCY and MEMORY, as far as tools use them, and the arguments of SLOWLOG
+ * and SHUTDOWN. */
 #include "node/command/internal.h"
 #include "node/resp/number.h"
 #include "node/store/item.h"
@@ -70,6 +70,27 @@ void command_memory(struct command_env *env, uint32_t argc,
     } else {
         resp_integer(reply, (int64_t)store_item_bytes(item));
     }
+}
+
+/* ---- SHUTDOWN ---- */
+
+/* The options of Redis change nothing: the log has all data. */
+bool command_check_shutdown(uint32_t argc, const struct bytes *argv,
+                            struct buffer *reply)
+{
+    if (argc == 2 && command_is(argv[1], "ABORT")) {
+        resp_error(reply, "ERR a shutdown cannot be aborted");
+        return false;
+    }
+    for (uint32_t i = 1; i < argc; i++) {
+        if (i > 3 ||
+            (!command_is(argv[i], "SAVE") && !command_is(argv[i], "NOSAVE") &&
+             !command_is(argv[i], "NOW") && !command_is(argv[i], "FORCE"))) {
+            resp_error(reply, command_error_syntax);
+            return false;
+        }
+    }
+    return true;
 }
 
 /* ---- SLOWLOG ---- */

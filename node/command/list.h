@@ -6,7 +6,7 @@
  *
  * code    the command in log entries. Never change or reuse a code, even if its
  *         command is removed. Next: 73;
- *         225 for a command that is never logged.
+ *         227 for a command that is never logged.
  * arity   the number of arguments with the name; negative: the minimum
  * flags   enum command_flags
  * keys    which arguments are keys: NO_KEYS, ONE_KEY (the first argument),
@@ -45,8 +45,8 @@ COMMAND(4, COMMAND, -1, COMMAND_LOCAL, NO_KEYS, subcommand, command, "server",
         "2.8.13", "Get array of command details")
 COMMAND(200, CONCORDKV, -2, COMMAND_LOCAL | COMMAND_ADMIN, NO_KEYS, none,
         none, "server", "1.0.0", "A container for commands to operators")
-COMMAND(5, CONFIG, -2, COMMAND_LOCAL, NO_KEYS, subcommand, none, "server",
-        "2.0.0", "Get the values of configuration parameters")
+COMMAND(5, CONFIG, -2, COMMAND_LOCAL | COMMAND_AFTER_EXEC, NO_KEYS, subcommand,
+        none, "server", "2.0.0", "Get the values of configuration parameters")
 COMMAND(40, COPY, -3, COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_KEYSPACE,
         TWO_KEYS, copy, copy, "generic", "6.2.0", "Copy a key")
 COMMAND(8, DBSIZE, 1, COMMAND_READ | COMMAND_FAST | COMMAND_KEYSPACE, NO_KEYS,
@@ -116,13 +116,15 @@ COMMAND(16, INCRBY, 3, COMMAND_WRITE | COMMAND_FAST | COMMAND_DENYOOM, ONE_KEY,
 COMMAND(32, INCRBYFLOAT, 3, COMMAND_WRITE | COMMAND_FAST | COMMAND_DENYOOM,
         ONE_KEY, incrbyfloat, incrbyfloat, "string", "2.6.0",
         "Increment the float value of a key by the given amount")
-COMMAND(6, INFO, -1, COMMAND_LOCAL | COMMAND_DANGEROUS, NO_KEYS, none, none,
-        "server", "1.0.0", "Get information and statistics about the server")
+COMMAND(6, INFO, -1, COMMAND_LOCAL | COMMAND_DANGEROUS | COMMAND_AFTER_EXEC,
+        NO_KEYS, none, none, "server", "1.0.0",
+        "Get information and statistics about the server")
 COMMAND(35, KEYS, 2,
         COMMAND_READ | COMMAND_KEYSPACE | COMMAND_DANGEROUS | COMMAND_NO_MULTI,
         NO_KEYS, keys, keys, "generic", "1.0.0",
         "Find all keys matching the given pattern")
-COMMAND(201, LASTSAVE, 1, COMMAND_LOCAL | COMMAND_FAST | COMMAND_ADMIN,
+COMMAND(201, LASTSAVE, 1,
+        COMMAND_LOCAL | COMMAND_FAST | COMMAND_ADMIN | COMMAND_AFTER_EXEC,
         NO_KEYS, none, none, "server", "1.0.0",
         "Get the UNIX time stamp of the last successful save to disk")
 COMMAND(220, LATENCY, -2, COMMAND_LOCAL, NO_KEYS, subcommand,
@@ -193,9 +195,12 @@ COMMAND(71, RESTORE, -4,
         ONE_KEY, restore, restore, "generic", "2.6.0",
         "Create a key using the provided serialized value, previously obtained "
         "using DUMP.")
-COMMAND(214, ROLE, 1, COMMAND_LOCAL | COMMAND_FAST | COMMAND_DANGEROUS, NO_KEYS,
-        none, none, "server", "2.8.12",
+COMMAND(214, ROLE, 1,
+        COMMAND_LOCAL | COMMAND_FAST | COMMAND_DANGEROUS | COMMAND_AFTER_EXEC,
+        NO_KEYS, none, none, "server", "2.8.12",
         "Return the role of the instance in the context of replication")
+COMMAND(225, SAVE, 1, COMMAND_LOCAL | COMMAND_ADMIN, NO_KEYS, none, none,
+        "server", "1.0.0", "Synchronously save the dataset to disk")
 COMMAND(20, SCAN, -2, COMMAND_READ | COMMAND_KEYSPACE | COMMAND_NO_MULTI,
         NO_KEYS, scan, scan, "generic", "2.8.0",
         "Incrementally iterate the keys space")
@@ -217,6 +222,9 @@ COMMAND(26, SETNX, 3, COMMAND_WRITE | COMMAND_FAST | COMMAND_DENYOOM, ONE_KEY,
 COMMAND(30, SETRANGE, 4, COMMAND_WRITE | COMMAND_DENYOOM, ONE_KEY, setrange,
         setrange, "string", "2.2.0",
         "Overwrite part of a string at key starting at the specified offset")
+COMMAND(226, SHUTDOWN, -1, COMMAND_LOCAL | COMMAND_ADMIN, NO_KEYS, shutdown,
+        none, "server", "1.0.0",
+        "Synchronously save the dataset to disk and then shut down the server")
 COMMAND(224, SLOWLOG, -2, COMMAND_LOCAL, NO_KEYS, slowlog,
         none, "server", "2.2.12", "A container for slow log commands")
 COMMAND(23, STRLEN, 2, COMMAND_READ | COMMAND_FAST, ONE_KEY, none, strlen,

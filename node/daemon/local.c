@@ -1,7 +1,8 @@
-/* Commands about the process: INFO, CONFIG, CLUSTER, ROLE, SENTINEL and
- * LASTSAVE. */
+/* Commands about the process: INFO, CONFIG, CLUSTER, ROLE, SENTINEL,
+ * LASTSAVE and SHUTDOWN. */
 #include "node/daemon/private.h"
 
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -225,6 +226,13 @@ void daemon_local(void *ctx, const struct command *command, bool resp3,
         break;
     case COMMAND_CODE_LASTSAVE:
         last_save(d, reply);
+        break;
+    case COMMAND_CODE_SHUTDOWN:
+        /* A second signal would end the leadership transfer. */
+        if (d->phase == DAEMON_RUNNING && !d->shutdown_requested) {
+            d->shutdown_requested = true;
+            raise(SIGTERM);
+        }
         break;
     default:
         resp_errorf(reply, "ERR '%s' is not supported by this node",

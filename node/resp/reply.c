@@ -144,7 +144,7 @@ static size_t element_size(const uint8_t *at, size_t size, bool *null,
         return size;
     }
     line = (size_t)(end - at) + 1;
-    if (at[0] != '$' && at[0] != '*') {
+    if (at[0] != '$' && at[0] != '=' && at[0] != '*') {
         return line;
     }
     text.size = line - 3;
@@ -162,6 +162,20 @@ static size_t element_size(const uint8_t *at, size_t size, bool *null,
         return size;
     }
     return line + (size_t)*number + 2;
+}
+
+size_t resp_skip(struct bytes replies, uint64_t n)
+{
+    size_t at = 0;
+
+    for (; n > 0 && at < replies.size; n--) {
+        bool null, is_array = replies.data[at] == '*';
+        int64_t number = 0;
+        at +=
+            element_size(replies.data + at, replies.size - at, &null, &number);
+        n += is_array && !null ? (uint64_t)number : 0;
+    }
+    return at;
 }
 
 void resp3_convert(struct buffer *b, size_t from)

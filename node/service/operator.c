@@ -1,4 +1,4 @@
-/* CONCORDKV: operator commands that Redis does not have.
+/* CONCORDKV: operator commands that Redis does not have. Also SAVE.
  *
  * To add a subcommand, add a row to the table below. Its function answers the
  * request at once (request_done) or begins an operation (operation.c); argv
@@ -27,7 +27,11 @@ static void compact_poll(struct operation *o)
     replica_status(s->replica, &status);
     replica_compaction(s->replica, &stats);
     if (status.snapshot_index >= c->index) {
-        resp_integer(&o->request->reply, (int64_t)status.snapshot_index);
+        if (o->request->command->code == COMMAND_CODE_SAVE) {
+            resp_simple(&o->request->reply, "OK");
+        } else {
+            resp_integer(&o->request->reply, (int64_t)status.snapshot_index);
+        }
         operation_done(o);
         return;
     }
@@ -69,6 +73,12 @@ static void compact_begin(struct request *r, uint32_t argc,
     o->as.compact.n_failed = stats.n_failed + stats.n_without_space;
     o->as.compact.n_without_space = stats.n_without_space;
     compact_poll(o);
+}
+
+void operator_save(struct request *r)
+{
+    access_audit(r->session, r->argc, r->argv);
+    compact_begin(r, r->argc, r->argv);
 }
 
 /* ---- LOG LIST ---- */

@@ -71,7 +71,8 @@ enum request_state {
 /* The commands queued by MULTI. */
 struct command_queue {
     struct service *service;
-    struct buffer commands; /* see transaction_put_command */
+    struct buffer commands;      /* see transaction_put_command */
+    struct queued_local *locals; /* until EXEC; see session_local.c */
     uint32_t n, argc_max;
     uint32_t n_keys;    /* with one for each command without keys */
     uint64_t cost;      /* sum of session_command_cost */
@@ -120,6 +121,7 @@ struct request {
     uint64_t cost;               /* included in the session's replies_cost */
     bool changes_watches;        /* when it is answered */
     struct command_queue *queue; /* of an EXEC not begun; or NULL */
+    struct queued_local *locals; /* of an EXEC; or NULL */
     struct buffer reply;
     /* The reply of most writes, which needs no allocation; before `reply`. */
     uint8_t short_reply[REQUEST_SHORT_BYTES];
@@ -437,6 +439,8 @@ void session_advance(struct session *session);
 bool session_run_command(struct service *s, const struct command *command,
                          uint32_t argc, const struct bytes *argv, unsigned db,
                          uint64_t clock_ms, bool resp3, struct buffer *reply);
+/* Add the steps that the command itself has not counted. */
+void session_count_work(const struct request *r, size_t reply_bytes);
 /* Begin a read or a write. Returns false if it must wait. */
 bool session_start(struct session *session, struct request *r, uint32_t argc,
                    const struct bytes *argv);
@@ -555,12 +559,24 @@ bool session_exec_confirmed(struct session *session, struct request *r);
 /* Execute an EXEC that contains no writes. */
 void session_exec_read(struct session *session, const struct request *r,
                        struct command_env *env, struct buffer *reply);
-/* Update the watches and the selected database after a request was answered.
- * reply: at least two bytes of its reply. */
+/* Complete a request whose reply begins at this offset of the output: update
+ * the watches and the selected database, and run the local commands of EXEC. */
 void session_transaction_emitted(struct session *session,
-                                 const struct request *r, const uint8_t *reply);
+                                 const struct request *r, size_t from);
 void session_transaction_close(struct session *session);
 void command_queue_free(struct command_queue *q); /* NULL is allowed */
+
+/* ---- session_local.c ---- */
+/* Execute a request of kind REQUEST_LOCAL; append its reply to the output. */
+void session_run_local(struct session *session, const struct request *r);
+size_t queued_local_size(uint32_t argc, const struct bytes *argv); /* bytes */
+/* Queue a command with COMMAND_AFTER_EXEC. Returns NULL, or the error. */
+const char *queued_local_add(struct command_queue *q,
+                             const struct command *command, uint32_t argc,
+                             const struct bytes *argv);
+/* Complete the array that exec has appended at this offset of the output. */
+void queued_locals_run(const struct request *exec, size_t from);
+void queued_locals_free(struct queued_local *first);
 
 /* ---- watch.c ---- */
 /* Execute WATCH on the current state. On an error, or if env->due is set, no
@@ -577,6 +593,10 @@ void watch_put(const struct session *session, struct transaction *t,
                struct buffer *out);
 
 /* ---- request.c ---- */
+/* Copy argv, followed by its bytes, to memory of request_args_size bytes. */
+void request_copy_args(struct bytes *to, uint32_t argc,
+                       const struct bytes *argv);
+size_t request_args_size(uint32_t argc, const struct bytes *argv);
 void request_close(struct service *s);
 /* Apply a lower time limit to waiting requests. */
 void request_limit_all(struct service *s);
@@ -689,6 +709,7 @@ void operations_poll(struct service *s, bool all);
 /* ---- operator.c ---- */
 /* Begin the CONCORDKV command in r->argv. */
 void operator_begin(struct request *r);
+void operator_save(struct request *r); /* begin SAVE */
 
 /* ---- backup.c ---- */
 void backup_list_begin(struct request *r, uint32_t argc,

@@ -167,21 +167,36 @@ static void request_recycle(struct request *r)
     list->n_free++;
 }
 
+size_t request_args_size(uint32_t argc, const struct bytes *argv)
+{
+    size_t size = argc * sizeof *argv;
+    for (uint32_t i = 0; i < argc; i++) {
+        size += argv[i].size;
+    }
+    return size;
+}
+
+void request_copy_args(struct bytes *to, uint32_t argc,
+                       const struct bytes *argv)
+{
+    uint8_t *at = (uint8_t *)(to + argc);
+    for (uint32_t i = 0; i < argc; i++) {
+        to[i].data = at;
+        to[i].size = argv[i].size;
+        if (argv[i].size > 0) {
+            memcpy(at, argv[i].data, argv[i].size);
+        }
+        at += argv[i].size;
+    }
+}
+
 struct request *request_new(struct session *session,
                             const struct command *command, bool copy,
                             uint32_t argc, const struct bytes *argv)
 {
     struct service *s = session->service;
-    struct request *r;
-    size_t extra = 0;
-    uint8_t *at;
-    if (copy) {
-        extra = argc * sizeof *argv;
-        for (uint32_t i = 0; i < argc; i++) {
-            extra += argv[i].size;
-        }
-    }
-    r = request_allocate(s, extra);
+    size_t extra = copy ? request_args_size(argc, argv) : 0;
+    struct request *r = request_allocate(s, extra);
     if (r == NULL) {
         session->failed = true;
         session_mark_dirty(session);
@@ -195,15 +210,7 @@ struct request *request_new(struct session *session,
     if (copy) {
         r->argc = argc;
         r->argv = (struct bytes *)(r + 1);
-        at = (uint8_t *)(r->argv + argc);
-        for (uint32_t i = 0; i < argc; i++) {
-            r->argv[i].data = at;
-            r->argv[i].size = argv[i].size;
-            if (argv[i].size > 0) {
-                memcpy(at, argv[i].data, argv[i].size);
-            }
-            at += argv[i].size;
-        }
+        request_copy_args(r->argv, argc, argv);
     }
     request_count(r, sizeof *r + extra);
     *session->last = r;
@@ -225,6 +232,7 @@ void request_free(struct request *r)
     s->requests.n--;
     assert(r->payload == NULL);
     command_queue_free(r->queue);
+    queued_locals_free(r->locals);
     buffer_close(&r->reply);
     request_recycle(r);
 }

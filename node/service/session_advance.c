@@ -87,64 +87,6 @@ static bool run_read(struct session *session, struct request *r)
     return !env.due;
 }
 
-static void run_local(struct session *session, const struct request *r)
-{
-    struct service *s = session->service;
-    uint64_t from_us = s->io.now_us != NULL ? s->io.now_us(s->io.ctx) : 0;
-    if (r->command->code == COMMAND_CODE_CLIENT) {
-        session_client(session, r->command, r->argc, r->argv, &session->output);
-    } else if (r->command->code == COMMAND_CODE_SLOWLOG) {
-        slowlog_command(s, r->argc, r->argv, &session->output);
-    } else if (r->command->run != NULL) {
-        (void)session_run_command(s, r->command, r->argc, r->argv, r->db, 0,
-                                  r->resp3, &session->output);
-    } else {
-        size_t from = buffer_size(&session->output);
-        s->local(s->local_ctx, r->command, r->resp3, r->argc, r->argv,
-                 &session->output);
-        /* Only +OK: a refused CONFIG SET requirepass has a password. */
-        if (r->command->code == COMMAND_CODE_CONFIG &&
-            buffer_size(&session->output) > from &&
-            buffer_data(&session->output)[from] == '+') {
-            access_audit(session, r->argc, r->argv);
-        }
-    }
-    if (s->io.now_us != NULL) {
-        request_took(r, s->io.now_us(s->io.ctx) - from_us);
-    }
-}
-
-/* Whether the reply is text for people, which has its own type in RESP3. */
-static bool is_text(const struct request *r)
-{
-    if (r->kind != REQUEST_LOCAL || r->command == NULL) {
-        return false;
-    }
-    return r->command->code == COMMAND_CODE_INFO ||
-           (r->command->code == COMMAND_CODE_CLIENT &&
-            command_is(r->argv[1], "LIST")) ||
-           (r->command->code == COMMAND_CODE_CLUSTER &&
-            (command_is(r->argv[1], "INFO") ||
-             command_is(r->argv[1], "NODES")));
-}
-
-/* Convert the reply that starts at `from` to the protocol of the client. */
-static void speak(const struct request *r, struct buffer *reply, size_t from)
-{
-    if (!r->resp3) {
-        return;
-    }
-    if (is_text(r)) {
-        resp3_convert_text(reply, from);
-    } else if (r->kind == REQUEST_LOCAL && r->command != NULL &&
-               r->command->code == COMMAND_CODE_CONFIG &&
-               command_is(r->argv[1], "GET")) {
-        resp3_convert_map(reply, from);
-    } else {
-        resp3_convert(reply, from);
-    }
-}
-
 /* ---- advancing ---- */
 
 /* Whether a snapshot delays the session, and not its unread output. */
@@ -272,8 +214,7 @@ static bool start_more(struct session *session)
     return progress;
 }
 
-/* Add the steps that the command itself has not counted. */
-static void count_work(const struct request *r, size_t reply_bytes)
+void session_count_work(const struct request *r, size_t reply_bytes)
 {
     r->service->steps_used += SERVICE_ARGUMENT_STEPS * (r->argc + 2) +
                               (r->bytes + reply_bytes) / SERVICE_STEP_BYTES;
@@ -292,6 +233,9 @@ static void begin_later(struct session *session, struct request *r)
         break;
     case COMMAND_CODE_ACL:
         acl_begin(r);
+        break;
+    case COMMAND_CODE_SAVE:
+        operator_save(r);
         break;
     case COMMAND_CODE_WAIT:
         wait_begin(r);
@@ -355,11 +299,11 @@ static bool put_reply(struct session *session, struct request *r)
         }
         request_answered(r);
     } else if (r->kind == REQUEST_LOCAL) {
-        run_local(session, r);
+        session_run_local(session, r);
     } else {
         return false;
     }
-    count_work(r, buffer_size(output) - from);
+    session_count_work(r, buffer_size(output) - from);
     return true;
 }
 
@@ -412,10 +356,11 @@ bool session_emit_first(struct session *session)
         /* The error of a login by certificate answers the first request. */
         session->ending |= session->login.certificate[0] != '\0';
     } else {
-        session_transaction_emitted(session, r,
-                                    buffer_data(&session->output) + from);
+        session_transaction_emitted(session, r, from);
     }
-    speak(r, &session->output, from);
+    if (r->resp3) {
+        resp3_convert(&session->output, from);
+    }
     if (session->unstarted == r) {
         session->unstarted = r->next;
     }

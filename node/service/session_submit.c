@@ -134,6 +134,8 @@ static void submit_local(struct session *session, const struct command *command,
                            ? REQUEST_LATER
                            : REQUEST_LOCAL,
                        argc, argv);
+        /* As in Redis, the end of the connection is its reply. */
+        session->ending |= command->code == COMMAND_CODE_SHUTDOWN;
         return;
     }
     (void)session_reply_scratch(session);
@@ -292,6 +294,7 @@ bool session_submit(struct session *session, uint32_t argc,
     } else if ((command->flags & COMMAND_TRANSACTION) != 0) {
         session_transaction(session, command, argc, argv);
     } else if (command->code == COMMAND_CODE_CONCORDKV ||
+               command->code == COMMAND_CODE_SAVE ||
                command->code == COMMAND_CODE_SENTINEL ||
                command->code == COMMAND_CODE_WAIT) {
         submit_in_line(session, command, REQUEST_LATER, argc, argv);

@@ -51,6 +51,7 @@ void command_queue_free(struct command_queue *q)
     if (q != NULL) {
         q->service->transaction_bytes -= q->counted;
         buffer_close(&q->commands);
+        queued_locals_free(q->locals);
         free(q);
     }
 }
@@ -69,6 +70,8 @@ void session_abort_queue(struct session *session)
         q->service->transaction_bytes -= q->counted;
         q->counted = 0;
         buffer_close(&q->commands);
+        queued_locals_free(q->locals);
+        q->locals = NULL;
     }
 }
 
@@ -79,12 +82,11 @@ static const char *queue_add(struct session *session,
 {
     struct service *s = session->service;
     struct command_queue *q = session->queue;
-    uint64_t size = command_encoded_size(argc, argv);
+    bool is_local = (command->flags & COMMAND_AFTER_EXEC) != 0;
+    uint64_t size = is_local ? queued_local_size(argc, argv)
+                             : command_encoded_size(argc, argv);
     uint32_t n_keys = command_n_keys(command, argc);
     unsigned db = q->db;
-    if (!command_may_queue(command)) {
-        return "ERR Command not allowed inside a transaction";
-    }
     /* A follower leaves this to the leader, which decides at EXEC. So does the
      * leader while earlier requests wait, because they may delete data. */
     if ((command->flags & COMMAND_DENYOOM) != 0 && session->first == NULL &&
@@ -112,7 +114,14 @@ static const char *queue_add(struct session *session,
         return "BUSY too many watched keys and queued commands in this node "
                "(--client-memory-bytes); retry";
     }
-    transaction_put_command(&q->commands, command, argc, argv);
+    if (is_local) {
+        const char *error = queued_local_add(q, command, argc, argv);
+        if (error != NULL) {
+            return error;
+        }
+    } else {
+        transaction_put_command(&q->commands, command, argc, argv);
+    }
     if (q->commands.failed) {
         return "ERR out of memory";
     }
@@ -134,10 +143,11 @@ void session_queue(struct session *session, const struct command *command,
                    uint32_t argc, const struct bytes *argv)
 {
     const char *error = NULL;
-    if (!session->queue->aborted) {
-        error = queue_add(session, command, argc, argv);
-    } else if (!command_may_queue(command)) {
+    if (!command_may_queue(command) &&
+        (command->flags & COMMAND_AFTER_EXEC) == 0) {
         error = "ERR Command not allowed inside a transaction";
+    } else if (!session->queue->aborted) {
+        error = queue_add(session, command, argc, argv);
     }
     if (error != NULL) {
         session_abort_queue(session);
@@ -176,11 +186,22 @@ void session_discard_queue(struct session *session)
     }
 }
 
-void session_transaction_emitted(struct session *session,
-                                 const struct request *r, const uint8_t *reply)
+/* Whether the reply of EXEC at this offset is an array. */
+static bool was_executed(const struct buffer *output, size_t from)
 {
-    if (r->selects && reply[0] == '*' && reply[1] != '-') {
-        session->db = session->next_db; /* executed */
+    return !output->failed && buffer_data(output)[from] == '*' &&
+           buffer_data(output)[from + 1] != '-';
+}
+
+void session_transaction_emitted(struct session *session,
+                                 const struct request *r, size_t from)
+{
+    if (r->locals != NULL && !session->failed &&
+        was_executed(&session->output, from)) {
+        queued_locals_run(r, from);
+    }
+    if (r->selects && was_executed(&session->output, from)) {
+        session->db = session->next_db;
     } else if (r->selects) {
         session->next_db = session->db;
     }
@@ -301,6 +322,8 @@ static void submit_exec(struct session *session, const struct command *command)
     }
     session->queue = NULL;
     r->queue = q;
+    r->locals = q->locals;
+    q->locals = NULL;
     r->selects = q->db != session->db;
     session->next_db = q->db;
     q->service->transaction_bytes -= q->counted;

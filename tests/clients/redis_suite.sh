@@ -29,7 +29,7 @@ sed -i 's/^ *lappend ::tests_failed .*/&\ncatch {r discard}\ncatch {r flushdb}/'
     "$DIR/suite/tests/support/test.tcl"
 
 # Errors of tests that use what does not exist here.
-MISSING='unknown command|Unknown option|immutable config|inside a transaction'
+MISSING='unknown command|Unknown option|immutable config'
 
 start_cluster cluster --sync interval
 for port in $PORT $((PORT + 1)) $((PORT + 2)); do

@@ -66,7 +66,7 @@ static void test_settings_last_save_follows_the_snapshots(void **state)
     assert_int_equal(reply->integer, 0);
     freeReplyObject(reply);
     freeReplyObject(cluster_command(&cluster, 0, "SET k v"));
-    freeReplyObject(cluster_command(&cluster, 0, "CONCORDKV COMPACT"));
+    expect(0, "SAVE", "OK");
     reply = cluster_command(&cluster, 0, "TIME");
     assert_int_equal(reply->elements, 2);
     now = strtoll(reply->element[0]->str, NULL, 10);

@@ -69,6 +69,33 @@ static void test_stop_sigterm_on_leader_transfers_leadership(void **state)
     cluster_close(&c);
 }
 
+static void test_stop_shutdown_command_transfers_leadership(void **state)
+{
+    struct cluster c;
+    redisContext *client;
+    unsigned leader;
+    void *none;
+    (void)state;
+
+    cluster_open(&c, NULL);
+    cluster_start(&c);
+    leader = cluster_wait_leader(&c);
+    client = cluster_connect(&c, leader);
+    redisAppendCommand(client, "SET k before");
+    redisAppendCommand(client, "SHUTDOWN NOSAVE");
+    redisAppendCommand(client, "SET k after");
+    cluster_expect(&c, cluster_next_reply(&c, client), "OK");
+    assert_int_equal(redisGetReply(client, &none), REDIS_ERR);
+    assert_int_equal(client->err, REDIS_ERR_EOF);
+    redisFree(client);
+    assert_int_equal(cluster_node_wait(&c, leader, STOP_MS), 0);
+    assert_true(cluster_log_has(&c, leader, "SHUTDOWN NOSAVE"));
+    assert_true(cluster_log_has(&c, leader, "leader_transfer_done"));
+    cluster_expect(&c, cluster_command(&c, (leader + 1) % 3, "GET k"),
+                   "before");
+    cluster_close(&c);
+}
+
 /* Some clients check before each request whether the node has ended their
  * connection. */
 static void test_stop_client_that_checks_its_connection_succeeds(void **state)
@@ -378,6 +405,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_stop_sigterm_on_leader_transfers_leadership),
+        cmocka_unit_test(test_stop_shutdown_command_transfers_leadership),
         cmocka_unit_test(test_stop_client_that_checks_its_connection_succeeds),
         cmocka_unit_test(
             test_stop_killed_leader_is_replaced_before_the_timeout),

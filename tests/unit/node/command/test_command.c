@@ -309,8 +309,8 @@ static void test_command_codes_never_change(void **state)
         {"ROLE", 214},        {"SENTINEL", 215},   {"SUBSCRIBE", 216},
         {"UNSUBSCRIBE", 217}, {"PSUBSCRIBE", 218}, {"PUNSUBSCRIBE", 219},
         {"LATENCY", 220},     {"SLOWLOG", 224},    {"MEMORY", 72},
-        {"DUMP", 70},         {"RESTORE", 71},     {"ACL", 69},
-        {"AUTH", 223},
+        {"SAVE", 225},        {"SHUTDOWN", 226},   {"DUMP", 70},
+        {"RESTORE", 71},      {"ACL", 69},         {"AUTH", 223},
     };
     unsigned n;
 

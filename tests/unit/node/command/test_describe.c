@@ -29,9 +29,10 @@ static void test_command_info_and_docs_succeed(void **state)
           "$8\r\ngetrange\r\n$6\r\ngetset\r\n");
     check(f, "COMMAND LIST FILTERBY MODULE x", "*0\r\n");
     check(f, "COMMAND LIST FILTERBY ACLCAT dangerous",
-          "*10\r\n$9\r\nconcordkv\r\n$8\r\nflushall\r\n$7\r\nflushdb\r\n"
+          "*12\r\n$9\r\nconcordkv\r\n$8\r\nflushall\r\n$7\r\nflushdb\r\n"
           "$4\r\ninfo\r\n$4\r\nkeys\r\n$8\r\nlastsave\r\n$7\r\nrestore\r\n"
-          "$4\r\nrole\r\n$8\r\nsentinel\r\n$6\r\nswapdb\r\n");
+          "$4\r\nrole\r\n$4\r\nsave\r\n$8\r\nsentinel\r\n$8\r\nshutdown\r\n$"
+          "6\r\nswapdb\r\n");
     check(f, "COMMAND GETKEYS mset a 1 b 2", "*2\r\n$1\r\na\r\n$1\r\nb\r\n");
     check(f, "COMMAND GETKEYS get k", "*1\r\n$1\r\nk\r\n");
 }

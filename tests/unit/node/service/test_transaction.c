@@ -39,8 +39,8 @@ static void test_transaction_resp3_replies_match_redis(void **state)
 static void test_transaction_differences_on_purpose(void **state)
 {
     static const char *const refused[] = {
-        "SCAN 0",       "KEYS *",      "INFO",          "HELLO 3",
-        "CONFIG GET *", "CLIENT LIST", "COMMAND COUNT", "SCAN x"};
+        "SCAN 0",   "KEYS *",      "SAVE",          "HELLO 3",
+        "SHUTDOWN", "CLIENT LIST", "COMMAND COUNT", "SCAN x"};
     struct node *n = open_leader(state);
     for (size_t i = 0; i < sizeof refused / sizeof refused[0]; i++) {
         run(n->a, "MULTI", OK);
@@ -50,6 +50,53 @@ static void test_transaction_differences_on_purpose(void **state)
             "-ERR Command not allowed inside a transaction\r\n");
         run(n->a, "EXEC", ABORTED);
     }
+}
+
+/* ---- commands about the node ---- */
+
+static void test_transaction_local_replies_keep_their_places(void **state)
+{
+    struct node *n = open_leader(state);
+    pipeline(n->a, "MULTI", "CONFIG GET a", "SET k *1", "MGET k none", "ROLE",
+             "CONFIG GET a", "GET k", "EXEC", "PING");
+    expect(n->a, OK QUEUED QUEUED QUEUED QUEUED QUEUED QUEUED);
+    settle(n);
+    expect(n->a, "*6\r\n*2\r\n$1\r\na\r\n$1\r\n1\r\n+OK\r\n"
+                 "*2\r\n$2\r\n*1\r\n$-1\r\n-ERR none\r\n"
+                 "*2\r\n$1\r\na\r\n$1\r\n1\r\n$2\r\n*1\r\n+PONG\r\n");
+}
+
+static void test_transaction_local_replies_have_resp3_types(void **state)
+{
+    struct node *n = open_leader(state);
+    submit(n->a, "HELLO 3");
+    expect_prefix(n->a, "%7\r\n");
+    pipeline(n->a, "MULTI", "INFO none", "CONFIG GET a", "GET k", "EXEC");
+    settle(n);
+    expect(n->a, OK QUEUED QUEUED QUEUED
+           "*3\r\n=4\r\ntxt:\r\n%1\r\n$1\r\na\r\n$1\r\n1\r\n_\r\n");
+}
+
+static void test_transaction_local_after_broken_watch_is_ignored(void **state)
+{
+    struct node *n = open_leader(state);
+    run(n->a, "WATCH k", OK);
+    run(n->b, "SET k v", OK);
+    pipeline(n->a, "MULTI", "CONFIG GET a", "SET k w", "EXEC");
+    settle(n);
+    expect(n->a, OK QUEUED QUEUED "*-1\r\n");
+}
+
+static void test_transaction_too_many_locals_are_rejected(void **state)
+{
+    struct node *n = open_leader(state);
+    run(n->a, "MULTI", OK);
+    for (int i = 0; i < 16; i++) {
+        run(n->a, "INFO", QUEUED);
+    }
+    submit(n->a, "INFO");
+    expect_prefix(n->a, "-ERR a transaction may have 16 commands");
+    run(n->a, "EXEC", ABORTED);
 }
 
 /* ---- what it becomes ---- */
@@ -361,6 +408,10 @@ int main(void)
         TEST(test_transaction_resp2_replies_match_redis),
         TEST(test_transaction_resp3_replies_match_redis),
         TEST(test_transaction_differences_on_purpose),
+        TEST(test_transaction_local_replies_keep_their_places),
+        TEST(test_transaction_local_replies_have_resp3_types),
+        TEST(test_transaction_local_after_broken_watch_is_ignored),
+        TEST(test_transaction_too_many_locals_are_rejected),
         TEST(test_transaction_that_writes_is_one_entry),
         TEST(test_transaction_that_reads_is_one_read),
         TEST(test_transaction_random_key_is_the_same_on_each_node),

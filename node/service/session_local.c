@@ -1,0 +1,161 @@
+/* Commands that the node answers from its own state, such as INFO and CONFIG.
+ *
+ * They cannot be in a log entry. In a transaction, a PING takes their place.
+ * They run when the reply of EXEC is delivered, and replace those replies. */
+#include "node/service/private.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/resp/resp.h"
+
+/* Whether the reply is text for people, which has its own type in RESP3. */
+static bool is_text(const struct request *r)
+{
+    return r->command->code == COMMAND_CODE_INFO ||
+           (r->command->code == COMMAND_CODE_CLIENT &&
+            command_is(r->argv[1], "LIST")) ||
+           (r->command->code == COMMAND_CODE_CLUSTER &&
+            (command_is(r->argv[1], "INFO") ||
+             command_is(r->argv[1], "NODES")));
+}
+
+static void run_in_daemon(struct session *session, const struct request *r)
+{
+    struct service *s = session->service;
+    size_t from = buffer_size(&session->output);
+    s->local(s->local_ctx, r->command, r->resp3, r->argc, r->argv,
+             &session->output);
+    /* Only +OK: a refused CONFIG SET requirepass has a password. */
+    if (r->command->code == COMMAND_CODE_SHUTDOWN ||
+        (r->command->code == COMMAND_CODE_CONFIG &&
+         buffer_size(&session->output) > from &&
+         buffer_data(&session->output)[from] == '+')) {
+        access_audit(session, r->argc, r->argv);
+    }
+}
+
+void session_run_local(struct session *session, const struct request *r)
+{
+    struct service *s = session->service;
+    struct buffer *output = &session->output;
+    size_t from = buffer_size(output);
+    uint64_t from_us = s->io.now_us != NULL ? s->io.now_us(s->io.ctx) : 0;
+    if (r->command->code == COMMAND_CODE_CLIENT) {
+        session_client(session, r->command, r->argc, r->argv, output);
+    } else if (r->command->code == COMMAND_CODE_SLOWLOG) {
+        slowlog_command(s, r->argc, r->argv, output);
+    } else if (r->command->run != NULL) {
+        (void)session_run_command(s, r->command, r->argc, r->argv, r->db, 0,
+                                  r->resp3, output);
+    } else {
+        run_in_daemon(session, r);
+    }
+    if (s->io.now_us != NULL) {
+        request_took(r, s->io.now_us(s->io.ctx) - from_us);
+    }
+    if (r->resp3 && is_text(r)) {
+        resp3_convert_text(output, from);
+    } else if (r->resp3 && r->command->code == COMMAND_CODE_CONFIG &&
+               command_is(r->argv[1], "GET")) {
+        resp3_convert_map(output, from);
+    }
+}
+
+/* ---- in a transaction ---- */
+
+enum {
+    LOCALS_MAX = 16,
+    LOCAL_BYTES_MAX = 4096,
+    LOCAL_REPLY_BYTES = 16 * 1024 /* about those of INFO everything */
+};
+
+struct queued_local {
+    struct queued_local *next;
+    const struct command *command;
+    uint32_t position; /* of its reply in that of EXEC */
+    uint32_t argc;
+    struct bytes argv[]; /* followed by their bytes */
+};
+
+size_t queued_local_size(uint32_t argc, const struct bytes *argv)
+{
+    return sizeof(struct queued_local) + request_args_size(argc, argv);
+}
+
+const char *queued_local_add(struct command_queue *q,
+                             const struct command *command, uint32_t argc,
+                             const struct bytes *argv)
+{
+    struct queued_local *local, **end = &q->locals;
+    struct bytes placeholder = bytes_of("PING");
+    size_t size = queued_local_size(argc, argv);
+    unsigned n = 0;
+    for (; *end != NULL; end = &(*end)->next) {
+        n++;
+    }
+    if (n == LOCALS_MAX || size > LOCAL_BYTES_MAX) {
+        return "ERR a transaction may have 16 commands about the node, of 4 "
+               "KiB "
+               "each; send this one outside";
+    }
+    local = malloc(size);
+    if (local == NULL) {
+        return "ERR out of memory";
+    }
+    *local = (struct queued_local){NULL, command, q->n, argc};
+    request_copy_args(local->argv, argc, argv);
+    *end = local;
+    q->cost += LOCAL_REPLY_BYTES;
+    transaction_put_command(&q->commands, command_find(placeholder), 1,
+                            &placeholder);
+    return NULL;
+}
+
+void queued_locals_free(struct queued_local *first)
+{
+    while (first != NULL) {
+        struct queued_local *next = first->next;
+        free(first);
+        first = next;
+    }
+}
+
+static void run_queued(const struct request *exec, struct queued_local *local)
+{
+    struct buffer *output = &exec->session->output;
+    size_t from = buffer_size(output);
+    struct request r = {.service = exec->service,
+                        .session = exec->session,
+                        .kind = REQUEST_LOCAL,
+                        .resp3 = exec->resp3,
+                        .command = local->command,
+                        .argc = local->argc,
+                        .argv = local->argv};
+    if (r.command->check == NULL || r.command->check(r.argc, r.argv, output)) {
+        session_run_local(r.session, &r);
+    }
+    session_count_work(&r, buffer_size(output) - from);
+}
+
+void queued_locals_run(const struct request *exec, size_t from)
+{
+    struct buffer *output = &exec->session->output;
+    struct buffer old = *output;
+    struct bytes rest = {buffer_data(&old), buffer_size(&old)};
+    const uint8_t *head_end = memchr(rest.data + from, '\n', rest.size - from);
+    size_t n_kept = (size_t)(head_end + 1 - rest.data);
+    uint32_t position = 0;
+    buffer_init(output);
+    for (struct queued_local *l = exec->locals; l != NULL; l = l->next) {
+        n_kept += resp_skip(bytes_after(rest, n_kept), l->position - position);
+        buffer_append(output, rest.data, n_kept);
+        run_queued(exec, l);
+        rest = bytes_after(rest, n_kept);
+        rest = bytes_after(rest, resp_skip(rest, 1)); /* the placeholder */
+        position = l->position + 1;
+        n_kept = 0;
+    }
+    buffer_append(output, rest.data, rest.size);
+    buffer_close(&old);
+}
