@@ -4,7 +4,9 @@ enum {
     LIMIT_US = BATCH_DELAY_MS * 1000,
     PEAK_UNIT = 256,
     PEAK_MAX = BATCH_DELAY_FULL * PEAK_UNIT * 4 / 3 + 1,
-    PEAK_DECAY = 32 /* each batch lowers the peak by this part */
+    PEAK_DECAY = 32, /* each batch lowers the peak by this part */
+    DEBT_MAX = 2 * BATCH_DELAY_PENALTY, /* with more, no batch waits */
+    REWARD = 4 /* for a delay that has filled its batch */
 };
 
 static void raise_peak(struct batch_delay *d, uint64_t n_outstanding)
@@ -15,12 +17,9 @@ static void raise_peak(struct batch_delay *d, uint64_t n_outstanding)
     }
 }
 
-static void back_off(struct batch_delay *d)
+static void repay(struct batch_delay *d, unsigned n)
 {
-    d->backoff = d->backoff < BATCH_DELAY_BACKOFF_MAX / 4
-                     ? 4 * d->backoff + 1
-                     : BATCH_DELAY_BACKOFF_MAX;
-    d->n_to_skip = d->backoff;
+    d->debt -= n < d->debt ? n : d->debt;
 }
 
 void batch_delay_update(struct batch_delay *d, const struct node_io *io,
@@ -32,9 +31,9 @@ void batch_delay_update(struct batch_delay *d, const struct node_io *io,
     raise_peak(d, n_outstanding);
     n_wanted = d->peak * 3 / 4 / PEAK_UNIT;
     d->check_ms = 0;
-    if (d->n_to_skip > 0 || n_batch >= n_wanted ||
+    if (d->debt > DEBT_MAX || n_batch >= n_wanted ||
         d->peak < BATCH_DELAY_SIBLINGS * PEAK_UNIT) {
-        d->backoff -= has_waited ? d->backoff / 8 : 0;
+        repay(d, has_waited ? REWARD : 0);
         return;
     }
     now_us = node_io_now_us(io);
@@ -49,7 +48,9 @@ void batch_delay_update(struct batch_delay *d, const struct node_io *io,
         d->check_ms = io->now_ms(io->ctx) + 1;
     } else if (has_waited && (n_batch < n_wanted / 2 ||
                               now_us - d->grown_us >= LIMIT_US / 2)) {
-        back_off(d);
+        d->debt += BATCH_DELAY_PENALTY;
+        d->peak = 0; /* the load may have changed */
+        raise_peak(d, n_outstanding);
     }
 }
 
@@ -63,5 +64,5 @@ void batch_delay_end(struct batch_delay *d)
     d->check_ms = 0;
     d->n_batch = 0;
     d->peak -= d->peak / PEAK_DECAY;
-    d->n_to_skip -= d->n_to_skip > 0;
+    repay(d, 1);
 }

@@ -7,8 +7,10 @@
  * PostgreSQL's commit_delay and commit_siblings serve the same purpose.
  *
  * A delay was of no use if, at its time limit, the batch has stopped growing or
- * has not half of that size. The next batches then start at once: four times as
- * many after each such delay, and an eighth fewer after a successful one.
+ * has not half of that size. Such a delay adds to a debt that later batches
+ * repay, and none waits while the debt is high (a leaky bucket). So about one
+ * batch in BATCH_DELAY_PENALTY waits in vain, and a new load is served well
+ * after at most that many.
  *
  * A zeroed struct is ready for use. Thread: the loop. */
 #ifndef NODE_REPLICA_BATCH_DELAY_H
@@ -20,19 +22,18 @@
 #include "node/wire/io.h"
 
 enum {
-    BATCH_DELAY_MS = 1,            /* the limit; the timer may add 1 ms */
-    BATCH_DELAY_SIBLINGS = 5,      /* with fewer outstanding, none waits */
-    BATCH_DELAY_FULL = 64,         /* requests of a batch that never waits */
-    BATCH_DELAY_BACKOFF_MAX = 1024 /* batches */
+    BATCH_DELAY_MS = 1,       /* the limit; the timer may add 1 ms */
+    BATCH_DELAY_SIBLINGS = 5, /* with fewer outstanding, none waits */
+    BATCH_DELAY_FULL = 64,    /* requests of a batch that never waits */
+    BATCH_DELAY_PENALTY = 128 /* batches */
 };
 
 struct batch_delay {
     uint64_t check_ms; /* when to update it again; 0: no batch waits */
     uint64_t n_batch;  /* at grown_us; 0: this batch has not waited */
     uint64_t since_us, grown_us;
-    unsigned peak;      /* of outstanding requests, in 256ths; decays */
-    unsigned backoff;   /* batches that start at once */
-    unsigned n_to_skip; /* the rest of these */
+    unsigned peak; /* of outstanding requests, in 256ths; decays */
+    unsigned debt; /* in batches */
 };
 
 /* Call in each loop iteration while there is a batch, of n_batch > 0 requests.

@@ -78,13 +78,13 @@ static void test_batch_delay_without_use_becomes_rare(void **state)
             assert_false(run_batch(&d, 100));
             n_delayed += run_batch(&d, n_short);
         }
-        assert_in_range(n_delayed, 10, 20);
+        assert_in_range(n_delayed, 1, 10000 / BATCH_DELAY_PENALTY + 3);
     }
 }
 
 /* A pipeline that arrives in two parts is a successful delay, but a short one.
  */
-static void test_batch_delay_few_successes_keep_the_backoff(void **state)
+static void test_batch_delay_few_successes_keep_the_debt(void **state)
 {
     struct batch_delay d = {0};
     unsigned n_delayed = 0;
@@ -96,7 +96,30 @@ static void test_batch_delay_few_successes_keep_the_backoff(void **state)
         }
         n_delayed += run_batch(&d, 1);
     }
-    assert_in_range(n_delayed, 1, 100);
+    assert_in_range(n_delayed, 1, 30000 / 100);
+}
+
+static void test_batch_delay_after_a_change_of_load_resumes(void **state)
+{
+    struct batch_delay d = {0};
+    (void)state;
+    for (int i = 0; i < 5000; i++) {
+        (void)run_batch(&d, i % 2 == 0 ? 100 : 1);
+    }
+    for (int i = 0; i < BATCH_DELAY_PENALTY; i++) {
+        assert_false(run_batch(&d, BATCH_DELAY_FULL));
+    }
+    assert_true(waits(&d, 1));
+}
+
+static void test_batch_delay_fewer_clients_wait_once(void **state)
+{
+    struct batch_delay d = {0};
+    (void)state;
+    assert_false(run_batch(&d, 100));
+    assert_true(run_batch(&d, 20));
+    assert_false(run_batch(&d, 20));
+    assert_true(waits(&d, 1));
 }
 
 int main(void)
@@ -106,7 +129,9 @@ int main(void)
         cmocka_unit_test(test_batch_delay_ends_when_most_clients_are_back),
         cmocka_unit_test(test_batch_delay_full_batch_never_waits),
         cmocka_unit_test(test_batch_delay_without_use_becomes_rare),
-        cmocka_unit_test(test_batch_delay_few_successes_keep_the_backoff),
+        cmocka_unit_test(test_batch_delay_few_successes_keep_the_debt),
+        cmocka_unit_test(test_batch_delay_after_a_change_of_load_resumes),
+        cmocka_unit_test(test_batch_delay_fewer_clients_wait_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
