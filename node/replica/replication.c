@@ -356,6 +356,19 @@ void replication_expedite(struct replica *r, uint64_t id)
     }
 }
 
+/* libraft sends no more to a follower until it has answered the first message
+ * of a term, which may lack even the barrier. That would add up to two round
+ * trips to a failover. Most followers accept it, so the rest follows at once.
+ */
+static void extend_first_range(struct replica *r, struct replica_peer *peer)
+{
+    struct replication_range *range = &peer->replication.range;
+    if (replica_is_leader(r) && !replica_own_term_committed(r) &&
+        range->term == raft_current_term(&r->raft)) {
+        range->end = raftlog_last_index(r->log);
+    }
+}
+
 void replication_flush(struct replica *r)
 {
     uint64_t everywhere = r->apply.index;
@@ -367,6 +380,7 @@ void replication_flush(struct replica *r)
         if (peer->id == 0) {
             continue;
         }
+        extend_first_range(r, peer);
         if (now >= range->delayed_until_ms || !range->spare ||
             r->transfer.active) {
             send_unsent(r, peer);

@@ -26,6 +26,7 @@ static void lead(uint64_t cache_bytes)
     harness_reopen(&s);
     harness_lead(&s);
     harness_ack(&s, 3, replica_term(s.r), raftlog_last_index(s.r->log));
+    replication_reset(replica_find_peer(s.r, 3)); /* late, but not spare */
     harness_advance(&s, SPARE_DELAY_MS);
     harness_clear_sent(&s);
 }
@@ -60,6 +61,25 @@ static unsigned n_entries_to(uint64_t to, uint64_t first, size_t *bytes)
         next += ae->n_entries;
     }
     return (unsigned)(next - first);
+}
+
+static void test_replication_new_leader_waits_for_no_answer(void **state)
+{
+    uint64_t barrier;
+    size_t bytes;
+    (void)state;
+    harness_open(&s, 1, 3);
+    harness_elect(&s);
+    barrier = raftlog_last_index(s.r->log);
+    harness_propose(&s, "k", "v");
+    harness_settle(&s);
+    assert_int_equal(n_entries_to(2, barrier, &bytes), 2);
+    harness_ack(&s, 2, replica_term(s.r), barrier - 1);
+    harness_ack(&s, 2, replica_term(s.r), barrier + 1);
+    harness_settle(&s);
+    assert_int_equal(s.r->apply.index, barrier + 1);
+    assert_int_equal(n_entries_to(2, barrier, &bytes), 2);
+    harness_close(&s);
 }
 
 /* A window of entries, encoded again and again for a node that is down, would
@@ -514,6 +534,7 @@ int main(void)
         cmocka_unit_test(test_replication_votes_overtake_entries),
         cmocka_unit_test(test_replication_queue_waits_for_a_full_transport),
         cmocka_unit_test(test_replication_entries_on_disk_are_sent),
+        cmocka_unit_test(test_replication_new_leader_waits_for_no_answer),
         cmocka_unit_test(test_replication_rejection_replaces_queued_entries),
         cmocka_unit_test(test_replication_read_of_a_truncated_log_is_ignored),
         cmocka_unit_test(test_replication_spare_follower_gets_one_message),
