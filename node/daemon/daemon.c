@@ -106,6 +106,7 @@ static void flush(uv_prepare_t *prepare)
         transport_flush(d->transport);
         again = server_flush(d->server);
     }
+    server_log_poll(uv_now(&d->loop));
     arm_deadline(d, again);
     measure_iteration(d);
 }
