@@ -106,7 +106,6 @@ static void flush(uv_prepare_t *prepare)
         transport_flush(d->transport);
         again = server_flush(d->server);
     }
-    server_log_poll(uv_now(&d->loop));
     arm_deadline(d, again);
     measure_iteration(d);
 }
@@ -184,6 +183,19 @@ static void end_waiting(struct daemon *d)
     }
 }
 
+static void tick(uv_timer_t *timer);
+
+/* signal_number 0: for SHUTDOWN. */
+static void begin_drain(struct daemon *d, int signal_number)
+{
+    server_log_event(EVENT_INFO, "node_draining signal=%d", signal_number);
+    d->phase = DAEMON_DRAINING;
+    d->end_ms = daemon_now_ms() + d->config->drain_timeout_ms;
+    server_stop_accepting(d->server);
+    replica_drain(d->replica, 0);
+    uv_timer_start(&d->tick, tick, 5, 5); /* calls end_waiting */
+}
+
 static void tick(uv_timer_t *timer)
 {
     struct daemon *d = timer->data;
@@ -191,6 +203,8 @@ static void tick(uv_timer_t *timer)
     if (d->next_id != 0) {
         close_handles(d);
         uv_stop(&d->loop);
+    } else if (d->phase == DAEMON_RUNNING && d->shutdown_requested) {
+        begin_drain(d, 0);
     } else if (d->phase == DAEMON_RUNNING) {
         daemon_check_memory(d);
         daemon_peers_sync(d);
@@ -206,17 +220,13 @@ static void signalled(uv_signal_t *handle, int number)
     if (d->phase == DAEMON_STOPPED) {
         return;
     }
-    if (d->phase != DAEMON_RUNNING) {
+    if (d->phase == DAEMON_RUNNING) {
+        begin_drain(d, number);
+    } else if (d->was_signalled) {
         d->end_ms = 0;
         end_waiting(d);
-        return;
     }
-    server_log_event(EVENT_INFO, "node_draining signal=%d", number);
-    d->phase = DAEMON_DRAINING;
-    d->end_ms = daemon_now_ms() + d->config->drain_timeout_ms;
-    server_stop_accepting(d->server);
-    replica_drain(d->replica, 0);
-    uv_timer_start(&d->tick, tick, 5, 5); /* calls end_waiting */
+    d->was_signalled = true;
 }
 
 /* ---- start ---- */

@@ -2,7 +2,6 @@
  * LASTSAVE and SHUTDOWN. */
 #include "node/daemon/private.h"
 
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -228,11 +227,7 @@ void daemon_local(void *ctx, const struct command *command, bool resp3,
         last_save(d, reply);
         break;
     case COMMAND_CODE_SHUTDOWN:
-        /* A second signal would end the leadership transfer. */
-        if (d->phase == DAEMON_RUNNING && !d->shutdown_requested) {
-            d->shutdown_requested = true;
-            raise(SIGTERM);
-        }
+        d->shutdown_requested = true;
         break;
     default:
         resp_errorf(reply, "ERR '%s' is not supported by this node",

@@ -77,7 +77,6 @@ static int run(int argc, char **argv)
     server_log_init(config.id, event_level_named(config.log_level));
     warn_of_unknown_variables();
     status = daemon_run(&config, &info);
-    server_log_flush();
     return status == DAEMON_EXIT_START ? fail(status, &info) : status;
 }
 

@@ -32,8 +32,9 @@ struct daemon {
     struct config *config;
     struct file *lock; /* of the data directory */
     enum daemon_phase phase;
-    bool shutdown_requested; /* by a client */
-    uint64_t end_ms;         /* limit of DRAINING and ENDING */
+    bool shutdown_requested; /* by a client; the next tick begins it */
+    bool was_signalled;
+    uint64_t end_ms; /* limit of DRAINING and ENDING */
     struct node_io io;
     uint64_t random;
     uint64_t start_ms;

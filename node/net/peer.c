@@ -76,8 +76,6 @@ static void report(struct peer *p, bool connected)
     p->connected = connected;
     if (connected) {
         p->n_connects++;
-    } else {
-        server_log_defer(uv_now(t->loop));
     }
     server_log_event(EVENT_INFO, "%s peer=%llu address=%s client_address=%s",
                      connected ? "peer_connected" : "peer_disconnected",

@@ -195,9 +195,6 @@ static void failed(struct peer_out *o, const char *what, int uv_code)
     bool was_up = o->state == OUT_UP;
     char text[128];
 
-    if (was_up) {
-        server_log_defer(uv_now(p->transport->loop));
-    }
     if (was_up || peer_may_log(&o->failures, uv_now(p->transport->loop),
                                PEER_FAILURE_LOG_MS, (unsigned)-uv_code)) {
         server_log_event(

@@ -1,7 +1,6 @@
 #include "node/net/server_log.h"
 
 #include <fcntl.h>
-#include <limits.h>
 #include <poll.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -15,12 +14,6 @@ static enum event_level level_max = EVENT_INFO;
 static int log_fd = STDERR_FILENO;
 static uint64_t n_dropped;  /* lines, since the start; atomic */
 static uint64_t n_reported; /* of them; atomic */
-
-static __thread struct {
-    uint64_t until_ms; /* 0: lines are not deferred */
-    size_t size, n_lines;
-    char text[PIPE_BUF]; /* a pipe takes all of it or nothing */
-} deferred;
 
 static const char *const level_names[] = {"audit", "error", "warn", "info",
                                           "debug"};
@@ -144,47 +137,16 @@ static bool put(const char *text, size_t size)
     return true;
 }
 
-void server_log_defer(uint64_t now_ms)
-{
-    if (deferred.until_ms == 0) {
-        deferred.until_ms = now_ms + SERVER_LOG_DEFER_MS;
-    }
-}
-
-void server_log_flush(void)
-{
-    if (!put(deferred.text, deferred.size)) {
-        __atomic_add_fetch(&n_dropped, deferred.n_lines, __ATOMIC_RELAXED);
-    }
-    deferred.until_ms = deferred.size = deferred.n_lines = 0;
-}
-
-void server_log_poll(uint64_t now_ms)
-{
-    if (now_ms >= deferred.until_ms) {
-        server_log_flush();
-    }
-}
-
 static bool put_event(enum event_level level, const char *line)
 {
     char out[SERVER_LOG_LINE_MAX];
     struct timespec now;
-    size_t size;
 
     clock_gettime(CLOCK_REALTIME, &now);
-    size = server_log_format(
-        out, (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000,
-        level, own_id, line);
-    if (deferred.until_ms != 0 && level == EVENT_INFO &&
-        size <= sizeof deferred.text - deferred.size) {
-        memcpy(deferred.text + deferred.size, out, size);
-        deferred.size += size;
-        deferred.n_lines++;
-        return true;
-    }
-    server_log_flush();
-    return put(out, size);
+    return put(out, server_log_format(out,
+                                      (uint64_t)now.tv_sec * 1000 +
+                                          (uint64_t)now.tv_nsec / 1000000,
+                                      level, own_id, line));
 }
 
 /* false: lines have been dropped, and the log still takes none. */

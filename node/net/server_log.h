@@ -15,7 +15,7 @@
 
 #include "node/wire/io.h"
 
-enum { SERVER_LOG_LINE_MAX = 1536, SERVER_LOG_DEFER_MS = 20 };
+enum { SERVER_LOG_LINE_MAX = 1536 };
 
 /* Take over stderr. Descriptors 0 to 2 that are closed become /dev/null, so
  * that no data file gets one of them: call this before any file is opened. */
@@ -30,14 +30,6 @@ enum event_level server_log_level_max(void);
 void server_log_line(enum event_level level, const char *line);
 void server_log_event(enum event_level level, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-
-/* Keep the info lines of this thread in memory, up to 4 KiB, because an
- * election may follow: each line wakes a log collector, which competes for the
- * processor. They are written by a poll SERVER_LOG_DEFER_MS later, by a flush,
- * or before a line of another level. A crash in that time loses them. */
-void server_log_defer(uint64_t now_ms);
-void server_log_poll(uint64_t now_ms);
-void server_log_flush(void);
 
 /* Lines dropped since the start. */
 uint64_t server_log_dropped(void);

@@ -103,44 +103,6 @@ static void test_server_log_line_dropped_at_full_pipe_is_reported(void **state)
     assert_non_null(strstr(text, "warn last\n"));
 }
 
-static void test_server_log_deferred_lines_are_written_in_order(void **state)
-{
-    static char early[256], due[256], warned[256], many[16384];
-    int stderr_was = dup(STDERR_FILENO);
-    int ends[2];
-
-    (void)state;
-    assert_int_equal(pipe2(ends, O_NONBLOCK), 0);
-    dup2(ends[1], STDERR_FILENO);
-    server_log_open();
-    server_log_defer(100);
-    server_log_event(EVENT_INFO, "first");
-    server_log_defer(110); /* does not extend the time */
-    server_log_poll(100 + SERVER_LOG_DEFER_MS - 1);
-    read_all(ends[0], early, sizeof early);
-    server_log_poll(100 + SERVER_LOG_DEFER_MS);
-    read_all(ends[0], due, sizeof due);
-    server_log_defer(200);
-    server_log_event(EVENT_INFO, "second");
-    server_log_event(EVENT_WARN, "third");
-    read_all(ends[0], warned, sizeof warned);
-    server_log_defer(300);
-    for (int i = 0; i < 200; i++) {
-        server_log_event(EVENT_INFO, "first");
-    }
-    read_all(ends[0], many, sizeof many);
-    dup2(stderr_was, STDERR_FILENO);
-    server_log_open();
-    close(stderr_was);
-    close(ends[0]);
-    close(ends[1]);
-    assert_string_equal(early, "");
-    assert_non_null(strstr(due, "info first\n"));
-    assert_non_null(strstr(warned, "info second\n"));
-    assert_non_null(strstr(strstr(warned, "second"), "warn third\n"));
-    assert_int_equal(strlen(many), 200 * strlen(due));
-}
-
 static void test_server_log_level_named_succeeds(void **state)
 {
     (void)state;
@@ -158,7 +120,6 @@ int main(void)
         cmocka_unit_test(test_server_log_quoted_text_has_no_inner_quotes),
         cmocka_unit_test(test_server_log_line_dropped_at_full_pipe_is_reported),
         cmocka_unit_test(test_server_log_level_named_succeeds),
-        cmocka_unit_test(test_server_log_deferred_lines_are_written_in_order),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
