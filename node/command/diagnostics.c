@@ -78,10 +78,6 @@ void command_memory(struct command_env *env, uint32_t argc,
 bool command_check_shutdown(uint32_t argc, const struct bytes *argv,
                             struct buffer *reply)
 {
-    if (argc == 2 && command_is(argv[1], "ABORT")) {
-        resp_error(reply, "ERR a shutdown cannot be aborted");
-        return false;
-    }
     for (uint32_t i = 1; i < argc; i++) {
         if (i > 3 ||
             (!command_is(argv[i], "SAVE") && !command_is(argv[i], "NOSAVE") &&

@@ -260,9 +260,9 @@ static bool allows_nobody(struct session *session,
 /* Whether a command can change something without passing the read barrier. */
 static bool needs_current_users(const struct command *c)
 {
-    return (c->flags & COMMAND_WRITE) != 0 || c->code == COMMAND_CODE_EXEC ||
-           c->code == COMMAND_CODE_ACL || c->code == COMMAND_CODE_CONFIG ||
-           c->code == COMMAND_CODE_CONCORDKV;
+    return (c->flags & (COMMAND_WRITE | COMMAND_ADMIN)) != 0 ||
+           c->code == COMMAND_CODE_EXEC || c->code == COMMAND_CODE_ACL ||
+           c->code == COMMAND_CODE_CONFIG;
 }
 
 static enum rights_result check_rights(struct session *session,

@@ -31,6 +31,7 @@ enum {
      * is completed, see KEYS_STEPS_MAX. */
     SERVICE_STEP_BUDGET = 4 * 1000 * 1000,
     SERVICE_ARGUMENT_STEPS = 64, /* per argument, which may need a key lookup */
+    SERVICE_STEPS_PER_US = 400,  /* for work that is timed, not counted */
     SERVICE_STEP_BYTES = 16,     /* bytes copied per step */
     /* Cost of a command in bytes, see session_command_cost. */
     SESSION_COST_MIN = SERVICE_ARGUMENT_STEPS * SERVICE_STEP_BYTES,

@@ -209,6 +209,9 @@ static bool start_more(struct session *session)
             }
             progress = true;
         }
+        if (r->locals != NULL) {
+            break; /* later requests must see their effect */
+        }
         session->unstarted = r->next;
     }
     return progress;

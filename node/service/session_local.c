@@ -1,7 +1,8 @@
 /* Commands that the node answers from its own state, such as INFO and CONFIG.
  *
  * They cannot be in a log entry. In a transaction, a PING takes their place.
- * They run when the reply of EXEC is delivered, and replace those replies. */
+ * They run when the reply of EXEC is delivered, and replace those replies.
+ * Later requests begin after that. */
 #include "node/service/private.h"
 
 #include <stdlib.h>
@@ -24,8 +25,10 @@ static void run_in_daemon(struct session *session, const struct request *r)
 {
     struct service *s = session->service;
     size_t from = buffer_size(&session->output);
+    uint64_t from_us = node_io_now_us(&s->io);
     s->local(s->local_ctx, r->command, r->resp3, r->argc, r->argv,
              &session->output);
+    s->steps_used += (node_io_now_us(&s->io) - from_us) * SERVICE_STEPS_PER_US;
     /* Only +OK: a refused CONFIG SET requirepass has a password. */
     if (r->command->code == COMMAND_CODE_SHUTDOWN ||
         (r->command->code == COMMAND_CODE_CONFIG &&
@@ -40,7 +43,7 @@ void session_run_local(struct session *session, const struct request *r)
     struct service *s = session->service;
     struct buffer *output = &session->output;
     size_t from = buffer_size(output);
-    uint64_t from_us = s->io.now_us != NULL ? s->io.now_us(s->io.ctx) : 0;
+    uint64_t from_us = node_io_now_us(&s->io);
     if (r->command->code == COMMAND_CODE_CLIENT) {
         session_client(session, r->command, r->argc, r->argv, output);
     } else if (r->command->code == COMMAND_CODE_SLOWLOG) {
@@ -51,9 +54,7 @@ void session_run_local(struct session *session, const struct request *r)
     } else {
         run_in_daemon(session, r);
     }
-    if (s->io.now_us != NULL) {
-        request_took(r, s->io.now_us(s->io.ctx) - from_us);
-    }
+    request_took(r, node_io_now_us(&s->io) - from_us);
     if (r->resp3 && is_text(r)) {
         resp3_convert_text(output, from);
     } else if (r->resp3 && r->command->code == COMMAND_CODE_CONFIG &&
@@ -141,20 +142,27 @@ static void run_queued(const struct request *exec, struct queued_local *local)
 void queued_locals_run(const struct request *exec, size_t from)
 {
     struct buffer *output = &exec->session->output;
-    struct buffer old = *output;
-    struct bytes rest = {buffer_data(&old), buffer_size(&old)};
-    const uint8_t *head_end = memchr(rest.data + from, '\n', rest.size - from);
-    size_t n_kept = (size_t)(head_end + 1 - rest.data);
+    const uint8_t *head = buffer_data(output) + from;
+    const uint8_t *head_end = memchr(head, '\n', buffer_size(output) - from);
+    size_t first = from + (size_t)(head_end + 1 - head);
+    struct buffer old;
+    struct bytes rest;
     uint32_t position = 0;
-    buffer_init(output);
+    buffer_init(&old);
+    buffer_append(&old, head_end + 1, buffer_size(output) - first);
+    if (old.failed) {
+        output->failed = true;
+        return;
+    }
+    rest = (struct bytes){buffer_data(&old), buffer_size(&old)};
+    buffer_truncate(output, first);
     for (struct queued_local *l = exec->locals; l != NULL; l = l->next) {
-        n_kept += resp_skip(bytes_after(rest, n_kept), l->position - position);
+        size_t n_kept = resp_skip(rest, l->position - position);
         buffer_append(output, rest.data, n_kept);
         run_queued(exec, l);
         rest = bytes_after(rest, n_kept);
         rest = bytes_after(rest, resp_skip(rest, 1)); /* the placeholder */
         position = l->position + 1;
-        n_kept = 0;
     }
     buffer_append(output, rest.data, rest.size);
     buffer_close(&old);

@@ -50,6 +50,7 @@ static void local(void *ctx, const struct command *command, bool resp3,
     if (command->code == COMMAND_CODE_INFO) {
         service_info(n->service, &process, argc, argv, reply);
     } else if (command->code == COMMAND_CODE_CONFIG) {
+        n->now_ms += argc > 2 && command_is(argv[2], "SLOW") ? 20 : 0;
         resp_array(reply, 2);
         resp_bulk(reply, "a", 1);
         resp_bulk(reply, "1", 1);

@@ -302,6 +302,7 @@ static void test_access_write_of_user_on_lagging_node_is_rejected(void **state)
     refused(n->b, "GETEX app:1 PERSIST", "-CLUSTERDOWN");
     refused(n->b, "ACL SETUSER app on", "-CLUSTERDOWN");
     refused(n->b, "CONCORDKV MEMBER REMOVE 2", "-CLUSTERDOWN");
+    refused(n->b, "SHUTDOWN", "-CLUSTERDOWN");
     run(n->a, "SET k v", OK);
     n->replica.behind = false;
     run(n->b, "SET app:1 v", OK);

@@ -87,6 +87,27 @@ static void test_transaction_local_after_broken_watch_is_ignored(void **state)
     expect(n->a, OK QUEUED QUEUED "*-1\r\n");
 }
 
+static void test_transaction_with_locals_delays_later_writes(void **state)
+{
+    struct node *n = open_leader(state);
+    pipeline(n->a, "MULTI", "ROLE", "EXEC", "SET k v");
+    assert_int_equal(n->replica.n_entries, 0);
+    confirm(n, 0);
+    assert_int_equal(n->replica.n_entries, 1);
+    settle(n);
+    expect(n->a, OK QUEUED "*1\r\n-ERR none\r\n" OK);
+}
+
+static void test_transaction_slow_local_ends_the_loop_iteration(void **state)
+{
+    struct node *n = open_leader(state);
+    pipeline(n->a, "MULTI", "CONFIG GET slow", "EXEC", "ROLE");
+    confirm(n, 0);
+    expect(n->a, OK QUEUED "*1\r\n*2\r\n$1\r\na\r\n$1\r\n1\r\n");
+    service_timer(n->service);
+    expect(n->a, "-ERR none\r\n");
+}
+
 static void test_transaction_too_many_locals_are_rejected(void **state)
 {
     struct node *n = open_leader(state);
@@ -412,6 +433,8 @@ int main(void)
         TEST(test_transaction_local_replies_have_resp3_types),
         TEST(test_transaction_local_after_broken_watch_is_ignored),
         TEST(test_transaction_too_many_locals_are_rejected),
+        TEST(test_transaction_with_locals_delays_later_writes),
+        TEST(test_transaction_slow_local_ends_the_loop_iteration),
         TEST(test_transaction_that_writes_is_one_entry),
         TEST(test_transaction_that_reads_is_one_read),
         TEST(test_transaction_random_key_is_the_same_on_each_node),
