@@ -94,12 +94,31 @@ static void execute_transaction(struct aof *a, struct skipped *skipped)
     buffer_clear(&a->transaction);
 }
 
+/* Whether a command replaces its first key, which may be a string, by a set. */
+static bool stores_a_set(struct bytes name)
+{
+    static const char *const names[] = {
+        "SUNIONSTORE", "SINTERSTORE", "SDIFFSTORE",  "ZUNIONSTORE",
+        "ZINTERSTORE", "ZDIFFSTORE",  "ZRANGESTORE", "GEOSEARCHSTORE"};
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        if (command_is(name, names[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Execute a command, or keep it until EXEC. */
 static void execute_or_queue(struct aof *a, uint32_t argc,
                              struct skipped *skipped)
 {
     const struct command *c;
     buffer_clear(&a->reply);
+    if (argc > 2 && stores_a_set(a->argv[0])) {
+        count_command(skipped, a->argv[0]);
+        a->argv[0] = bytes_of("DEL");
+        argc = 2;
+    }
     /* The number of a database may be above ours. */
     c = argc == 2 && command_is(a->argv[0], "SELECT")
             ? command_find(a->argv[0])

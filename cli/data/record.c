@@ -26,14 +26,6 @@ enum record_format record_format_choose(enum record_format format,
     return format;
 }
 
-static int record_check_key(const struct record *r, struct err_info *info)
-{
-    if (r->key_size == 0) {
-        return err_set(info, ERR_INVALID, "the key is empty");
-    }
-    return 0;
-}
-
 int record_parse_tsv(struct record *r, char *line, size_t size,
                      struct err_info *info)
 {
@@ -66,7 +58,7 @@ int record_parse_tsv(struct record *r, char *line, size_t size,
             "column %zu: invalid escape; use \\t \\n \\r \\\\ or \\xNN",
             (size_t)(tab + 1 - line) + bad + 1);
     }
-    return record_check_key(r, info);
+    return 0;
 }
 
 /* The rest of a line. */
@@ -325,5 +317,5 @@ int record_parse_json(struct record *r, char *line, size_t size,
         return err_set(info, ERR_INVALID, "the object has no \"%s\"",
                        r->key == NULL ? "key" : "value");
     }
-    return record_check_key(r, info);
+    return 0;
 }

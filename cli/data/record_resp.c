@@ -118,9 +118,6 @@ static int check(struct record *r, const struct argument *args, size_t n,
                       known ? "has unsupported arguments" : "is not supported",
                       info);
     }
-    if (args[1].size == 0) {
-        return err_set(info, ERR_INVALID, "the key is empty");
-    }
     r->key = args[1].data;
     r->key_size = args[1].size;
     return 0;

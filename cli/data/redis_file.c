@@ -126,8 +126,6 @@ static bool put_key(void *ctx, const struct rdb_key *key)
                        .expire_at_ms = key->expire_at_ms};
     if (key->db >= STORE_DATABASES) {
         skipped_count(&o->file->skipped, "keys of databases above 15");
-    } else if (key->key.size == 0) {
-        skipped_count(&o->file->skipped, "empty keys");
     } else if (key->expire_at_ms != 0 && key->expire_at_ms <= o->now_ms) {
         skipped_count(&o->file->skipped, "expired keys");
     } else {

@@ -167,6 +167,9 @@ int verb_exec(const struct invocation *in)
 {
     struct request command = {in->n_args, (const char **)in->args, NULL};
     redisReply *reply;
+    if (verb_refuses(in->args[0])) {
+        return EXIT_CODE_USAGE;
+    }
     int code = call(in, &command, 0, &reply);
     if (code != EXIT_CODE_OK) {
         return code;

@@ -180,6 +180,9 @@ static int run_command(struct shell *p, const struct words *w)
         return verb_fail(EXIT_CODE_USAGE,
                          "the shell supports RESP2 only; use redis-cli -3");
     }
+    if (verb_refuses(w->words[0])) {
+        return EXIT_CODE_USAGE;
+    }
     bool pinned = p->multi || p->watching;
     int64_t begin = clock_now_ms();
     int code = call(p, w, &reply, &info);

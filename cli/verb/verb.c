@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdarg.h>
 #include <string.h>
+#include <strings.h>
 
 #include "cli/output/clock.h"
 
@@ -27,6 +28,17 @@ int verb_fail(int code, const char *format, ...)
     va_end(args);
     putc('\n', stderr);
     return code;
+}
+
+bool verb_refuses(const char *command_name)
+{
+    if (strcasecmp(command_name, "SHUTDOWN") != 0) {
+        return false;
+    }
+    (void)verb_fail(EXIT_CODE_USAGE,
+                    "SHUTDOWN could reach the wrong node; send SIGTERM to the "
+                    "node, or use redis-cli");
+    return true;
 }
 
 int verb_fail_call(const struct invocation *in, int code,

@@ -109,6 +109,7 @@ expect 0 '"name":"request-timeout-ms","value":"4000"' config get 'request-t*' \
     -o json
 expect 3 'nope' config set nope 1
 expect 2 'must be a number' leader transfer x
+expect 2 'wrong node' exec shutdown
 expect 3 'not a member' leader transfer 99
 expect 0 '^ID +ADDRESS +TERM' leader transfer
 expect 0 '"node_id":2' leader transfer 2 --output json
@@ -119,6 +120,14 @@ code=0
     fail "shell from a pipe: exit code $code"
 
 # ---- export and import in every format, while the leader is killed
+expect 0 '' exec FLUSHALL
+expect 0 '' exec SET '' 'of the empty key'
+for form in jsonl tsv resp; do
+    expect 0 'exported 1 ' export --format "$form" "$dir/empty.$form"
+    expect 0 '' exec FLUSHALL
+    expect 0 'imported 1 ' import --format "$form" "$dir/empty.$form"
+    expect 0 'of the empty key' exec GET ''
+done
 expect 0 '' exec FLUSHALL
 awk 'BEGIN { for (i = 0; i < 40000; i++)
     printf "key:%d\\x00\\xff\tvalue \\t \\n \\\\ \\xfe %d\n", i, i * 7919 }' \

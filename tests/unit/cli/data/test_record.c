@@ -117,7 +117,6 @@ static void test_record_tsv_invalid_line_is_rejected(void **state)
     tsv_rejected("no tab", "no tab");
     tsv_rejected("", "no tab");
     tsv_rejected("a\tb\tc", "more than one tab");
-    tsv_rejected("\tvalue", "key is empty");
     tsv_rejected("a\\q\tb", "column 2");
     tsv_rejected("ab\tc\\", "column 5");
 }
@@ -176,7 +175,6 @@ static void test_record_json_invalid_member_is_rejected(void **state)
     (void)state;
     json_rejected("{\"key\":\"k\"}", "no \"value\"");
     json_rejected("{\"value\":\"v\"}", "no \"key\"");
-    json_rejected("{\"key\":\"\",\"value\":\"v\"}", "key is empty");
     json_rejected("{\"key\":\"k\",\"key\":\"k\",\"value\":\"v\"}", "twice");
     json_rejected("{\"key\":\"k\",\"value\":\"v\",\"value_base64\":\"\"}",
                   "twice");

@@ -296,6 +296,17 @@ static void test_redis_file_manifest_lists_the_files(void **state)
     assert_int_equal(file.error.code, ERR_CORRUPT);
 }
 
+static void test_redis_file_string_replaced_by_a_set_is_ignored(void **state)
+{
+    static const char aof[] =
+        "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n"
+        "*3\r\n$3\r\nSET\r\n$0\r\n\r\n$1\r\nw\r\n"
+        "*3\r\n$11\r\nsunionstore\r\n$1\r\nk\r\n$1\r\ns\r\n";
+    (void)state;
+    write_file("a.aof", aof, sizeof aof - 1);
+    assert_string_equal(commands_of(path_of("a.aof")), "*3 $3 SET $0  $1 w ");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -311,6 +322,7 @@ int main(void)
         cmocka_unit_test(test_redis_file_aof_databases_above_15_are_skipped),
         cmocka_unit_test(test_redis_file_aof_may_create_any_number_of_bytes),
         cmocka_unit_test(test_redis_file_manifest_lists_the_files),
+        cmocka_unit_test(test_redis_file_string_replaced_by_a_set_is_ignored),
     };
     return cmocka_run_group_tests_name("redis_file", tests, make_folder,
                                        remove_folder);
