@@ -2,6 +2,7 @@
 // random histories of registers and counters.
 //
 //	porcupine CONCORDKV-CHECK [HISTORIES [SEED]]
+//	porcupine CONCORDKV-CHECK FILE.jsonl      a history of concordkv-bench instead
 //
 // Clients run against a simulated store. In most histories the store has a
 // defect: it loses a write, applies an increment twice, or answers a read from an
@@ -19,6 +20,7 @@ import (
 	"os/exec"
 	"sort"
 	"strconv"
+	"strings"
 
 	"github.com/anishathalye/porcupine"
 )
@@ -71,7 +73,8 @@ var model = porcupine.Model{
 	Step: func(state, input, output any) (bool, any) {
 		op := input.(*operation)
 		next, result := apply(state.(string), op)
-		return op.Outcome == "unknown" || op.Op == "set" || result == op.Result, next
+		hasResult := op.Outcome == "ok" && (op.Op == "get" || op.Result != nil)
+		return !hasResult || result == op.Result, next
 	},
 }
 
@@ -181,6 +184,42 @@ func check(program string, lines []byte) (accepted bool, err error) {
 	return err == nil, nil
 }
 
+// compareOnFile runs both checkers on a recorded history.
+func compareOnFile(program, path string) error {
+	lines, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	keys := map[string][]*operation{}
+	for decoder := json.NewDecoder(bytes.NewReader(lines)); decoder.More(); {
+		op := new(operation)
+		if err := decoder.Decode(op); err != nil {
+			return err
+		}
+		if n, isNumber := op.Result.(float64); isNumber && op.Op == "get" {
+			op.Result = strconv.Itoa(int(n))
+		} else if isNumber {
+			op.Result = int(n)
+		}
+		if op.Op != "" { // else a fault
+			keys[op.Key] = append(keys[op.Key], op)
+		}
+	}
+	expected := true
+	for _, ops := range keys {
+		expected = expected && porcupineAccepts(ops)
+	}
+	accepted, err := check(program, lines)
+	if err != nil {
+		return err
+	}
+	if accepted != expected {
+		return fmt.Errorf("Porcupine says %v, concordkv-check %v", expected, accepted)
+	}
+	fmt.Printf("%d keys, both checkers agree; linearizable: %v\n", len(keys), accepted)
+	return nil
+}
+
 func argument(i, otherwise int) int {
 	if len(os.Args) > i {
 		if n, err := strconv.Atoi(os.Args[i]); err == nil {
@@ -192,8 +231,15 @@ func argument(i, otherwise int) int {
 
 func main() {
 	if len(os.Args) < 2 {
-		fmt.Fprintln(os.Stderr, "usage: porcupine CONCORDKV-CHECK [HISTORIES [SEED]]")
+		fmt.Fprintln(os.Stderr, "usage: porcupine CONCORDKV-CHECK [HISTORIES [SEED] | FILE.jsonl]")
 		os.Exit(2)
+	}
+	if len(os.Args) == 3 && strings.HasSuffix(os.Args[2], ".jsonl") {
+		if err := compareOnFile(os.Args[1], os.Args[2]); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
+		return
 	}
 	histories, first := argument(2, 300), argument(3, 1)
 	defects := []string{"", "lost", "double", "stale"}

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Build main.go and let it compare concordkv-check with Porcupine.
 #
-#   porcupine.sh CONCORDKV-CHECK [HISTORIES [SEED]]
+#   porcupine.sh CONCORDKV-CHECK [HISTORIES [SEED] | FILE.jsonl]
 #
 # The Go program is built into the current directory. Its module comes from the
 # module proxy.
