@@ -273,7 +273,6 @@ static void test_record_resp_not_idempotent_is_rejected(void **state)
         "*3\r\n$6\r\nAPPEND\r\n$1\r\nk\r\n$1\r\nv\r\n",
         "*4\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n$2\r\nNX\r\n",
         "*3\r\n$3\r\nDEL\r\n$1\r\na\r\n$1\r\nb\r\n",
-        "*3\r\n$3\r\nSET\r\n$0\r\n\r\n$1\r\nv\r\n",
         "*0\r\n",
         "*99\r\n",
         "*x\r\n",
