@@ -118,8 +118,7 @@ static void continue_rolling(const struct fault *done)
 }
 
 /* The time without a leader begins when the connection to the old one broke,
- * else when the driver had caused the fault. If the driver still runs, as for
- * a transfer, it begins with the last answer of the old leader. */
+ * else when the driver had caused the fault. */
 static void watch_leader(struct fault *f)
 {
     int leader = monitor_leader();
@@ -134,11 +133,9 @@ static void watch_leader(struct fault *f)
     f->leader_at = since;
     if (lost_at > f->begin && lost_at < since) {
         f->leader_ns = since - lost_at;
-    } else if (f->begun != 0 && f->begun < since) {
-        f->leader_ns = since - f->begun;
     } else {
-        uint64_t led_at = monitor_led_at(f->node);
-        f->leader_ns = since - (led_at < since ? led_at : f->begin);
+        f->leader_ns =
+            since - (f->begun != 0 && f->begun < since ? f->begun : f->begin);
     }
     monitor_set_fast(false);
 }

@@ -13,7 +13,7 @@ struct probe {
     struct watch watch;
     int fd;
     bool is_open, is_asked;
-    uint64_t next, answered_at, leads_since, led_at, lost_at;
+    uint64_t next, answered_at, leads_since, lost_at;
     bool is_leader;
 };
 
@@ -56,7 +56,6 @@ static void probe_ready(struct watch *w, uint32_t events)
     /* The reply of a small cluster arrives at once. */
     if (strstr(text, "master\r\n") != NULL) {
         p->leads_since = p->is_leader ? p->leads_since : now_ns();
-        p->led_at = now_ns();
         p->is_leader = true;
     } else {
         p->is_leader = false;
@@ -143,11 +142,6 @@ int monitor_leader(void)
 uint64_t monitor_leads_since(unsigned node)
 {
     return monitor.probes[node].leads_since;
-}
-
-uint64_t monitor_led_at(unsigned node)
-{
-    return monitor.probes[node].led_at;
 }
 
 uint64_t monitor_lost_at(unsigned node)

@@ -20,8 +20,6 @@ int monitor_leader(void);
 /* When this node last became leader, and when its connection last broke; 0 if
  * never. */
 uint64_t monitor_leads_since(unsigned node);
-/* When it last answered as the leader. */
-uint64_t monitor_led_at(unsigned node);
 uint64_t monitor_lost_at(unsigned node);
 
 #endif

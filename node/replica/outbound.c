@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { DEFERRED_FRAMES_MAX = 4096 };
+enum { DEFERRED_FRAMES_MAX = 4096, BUSY_LANE_BYTES = 64 * 1024 };
 
 struct deferred_frame {
     struct deferred_frame *next;
@@ -34,6 +34,13 @@ static bool needs_hard_state(const struct wire_frame *frame)
     default:
         return true;
     }
+}
+
+enum wire_lane outbound_fastest_lane(struct replica *r, uint64_t to)
+{
+    return r->io.queued_bytes(r->io.ctx, to, WIRE_LANE_MAIN) > BUSY_LANE_BYTES
+               ? WIRE_LANE_URGENT
+               : WIRE_LANE_MAIN;
 }
 
 bool outbound_send(struct replica *r, uint64_t to, struct wire_frame *frame)
@@ -173,8 +180,9 @@ void outbound_message(struct replica *r, const struct raft_message *m)
         out.as.raft.request_vote_result.term = raft_current_term(&r->raft);
     }
     wire_encode(&out, &frame);
-    if (m->type != RAFT_APPEND_ENTRIES_RESULT ||
-        r->outbound.answering_heartbeat) {
+    if (m->type != RAFT_APPEND_ENTRIES_RESULT) {
+        frame.lane = outbound_fastest_lane(r, m->server_id);
+    } else if (r->outbound.answering_heartbeat) {
         frame.lane = WIRE_LANE_URGENT; /* not behind a large write */
     }
     outbound_send(r, m->server_id, &frame);

@@ -29,6 +29,10 @@ void outbound_message(struct replica *r, const struct raft_message *m);
 /* Send, or defer until the hard state is durable. Takes ownership of the
  * frame's body. False: dropped. */
 bool outbound_send(struct replica *r, uint64_t to, struct wire_frame *frame);
+/* The lane for a read or an election: the main one, unless it is busy. A second
+ * connection costs system calls. After a partition it may also still wait for a
+ * retransmission of TCP when the peer has caught up through the main one. */
+enum wire_lane outbound_fastest_lane(struct replica *r, uint64_t to);
 /* Encode and send a message without a body. */
 bool outbound_send_message(struct replica *r, uint64_t to,
                            const struct wire_message *m);

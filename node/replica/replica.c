@@ -7,10 +7,6 @@
 
 #include "util/block.h"
 
-/* Reads do not wait for more than this, but a second connection costs system
- * calls. */
-enum { BUSY_LANE_BYTES = 64 * 1024 };
-
 /* ---- struct read_barrier_node ---- */
 
 static uint64_t barrier_term(void *ctx)
@@ -74,9 +70,7 @@ static bool barrier_send(void *ctx, uint64_t to, const struct wire_message *m)
     struct replica *r = ctx;
     struct wire_frame frame;
     wire_encode(m, &frame);
-    if (r->io.queued_bytes(r->io.ctx, to, WIRE_LANE_MAIN) > BUSY_LANE_BYTES) {
-        frame.lane = WIRE_LANE_URGENT;
-    }
+    frame.lane = outbound_fastest_lane(r, to);
     return outbound_send(r, to, &frame);
 }
 

@@ -62,7 +62,7 @@ enum wire_type {
 enum wire_lane {
     WIRE_LANE_MAIN = 0,
     WIRE_LANE_BULK = 1,   /* WIRE_SNAPSHOT_CHUNK */
-    WIRE_LANE_URGENT = 2, /* heartbeats, votes; reads if main is busy */
+    WIRE_LANE_URGENT = 2, /* heartbeats; votes and reads if main is busy */
     WIRE_N_LANES = 3
 };
 

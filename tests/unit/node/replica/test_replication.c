@@ -214,17 +214,21 @@ static void test_replication_entries_in_flight_are_sent_once(void **state)
     harness_close(&s);
 }
 
-static void test_replication_votes_overtake_entries(void **state)
+static void test_replication_votes_overtake_only_a_busy_lane(void **state)
 {
     (void)state;
-    harness_open(&s, 1, 3);
-    harness_campaign(&s);
-    assert_true(harness_count(&s, 2, WIRE_REQUEST_VOTE) > 0);
-    for (size_t i = 0; i < s.n_sent; i++) {
-        assert_true(s.sent[i].m.type != WIRE_REQUEST_VOTE ||
-                    s.sent[i].lane == WIRE_LANE_URGENT);
+    for (uint64_t busy = 0; busy < 2; busy++) {
+        harness_open(&s, 1, 3);
+        s.queued_bytes = busy << 20;
+        harness_campaign(&s);
+        assert_true(harness_count(&s, 0, WIRE_REQUEST_VOTE) > 0);
+        for (size_t i = 0; i < s.n_sent; i++) {
+            assert_true(s.sent[i].m.type != WIRE_REQUEST_VOTE ||
+                        s.sent[i].lane ==
+                            (busy ? WIRE_LANE_URGENT : WIRE_LANE_MAIN));
+        }
+        harness_close(&s);
     }
-    harness_close(&s);
 }
 
 static bool full_after_first;
@@ -531,7 +535,7 @@ int main(void)
         cmocka_unit_test(test_replication_dropped_message_drops_the_next),
         cmocka_unit_test(test_replication_large_entry_is_not_copied),
         cmocka_unit_test(test_replication_entries_in_flight_are_sent_once),
-        cmocka_unit_test(test_replication_votes_overtake_entries),
+        cmocka_unit_test(test_replication_votes_overtake_only_a_busy_lane),
         cmocka_unit_test(test_replication_queue_waits_for_a_full_transport),
         cmocka_unit_test(test_replication_entries_on_disk_are_sent),
         cmocka_unit_test(test_replication_new_leader_waits_for_no_answer),
