@@ -70,7 +70,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         if (rc == 0) {
             rc = record_reader_fill(&reader, &info);
         } else if (rc > 0) {
-            assert(record.key_size > 0 && reader.offset <= size + 1);
+            assert(record.key != NULL && reader.offset <= size + 1);
             assert((record.value == NULL) == (record.command != NULL));
             if (record.command == NULL) {
                 check_round_trip(&record, RECORD_TSV);
