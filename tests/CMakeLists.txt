@@ -18,43 +18,7 @@ add_library(fault_call OBJECT lib/fault_call.c)
 target_link_options(fault_call INTERFACE -Wl,--wrap=pread
                     -Wl,--wrap=pwritev2)
 
-# Each tests/unit/<folder>/test_<module>.c is one cmocka program, linked to the
-# layer of that folder and to the fixtures that are named here.
-add_library(transcript STATIC lib/transcript.c)
-target_link_libraries(transcript PUBLIC node_resp PkgConfig::CMOCKA)
-add_library(command_fixture STATIC unit/node/command/command_fixture.c)
-target_link_libraries(command_fixture PUBLIC node_command transcript)
-add_library(harness STATIC lib/harness.c lib/harness_peers.c)
-target_link_libraries(harness PUBLIC node_replica)
-# The replica is a fake.
-add_library(service_fixture STATIC unit/node/service/fake_replica.c
-            unit/node/service/service_fixture.c)
-target_link_libraries(service_fixture PUBLIC node_service transcript)
-set(fixtures_util fault_file)
-set(fixtures_raftlog fault_file)
-set(fixtures_snapshot fault_file)
-set(fixtures_persist fault_file)
-set(fixtures_node_command command_fixture)
-set(fixtures_node_wire harness)
-set(fixtures_node_replica harness fault_file)
-set(fixtures_node_snapshots fault_file)
-set(fixtures_node_service service_fixture)
-
-file(GLOB_RECURSE unit_sources CONFIGURE_DEPENDS unit/test_*.c)
-foreach(source ${unit_sources})
-  file(RELATIVE_PATH name ${CMAKE_CURRENT_SOURCE_DIR}/unit ${source})
-  string(REGEX REPLACE "\\.c$" "" name ${name})
-  get_filename_component(folder ${name} DIRECTORY)
-  string(REPLACE "/" "_" folder ${folder})
-  string(REPLACE "/" "_" target unit/${name})
-  add_executable(${target} ${source})
-  target_link_libraries(${target} PRIVATE ${fixtures_${folder}} ${folder}
-                        PkgConfig::CMOCKA)
-  # The directory of the compiler: some tests find files by __FILE__, which a
-  # compiler cache may have made relative to it.
-  add_test(NAME ${name} COMMAND ${target} WORKING_DIRECTORY ${CMAKE_BINARY_DIR})
-  set_tests_properties(${name} PROPERTIES LABELS unit TIMEOUT 300)
-endforeach()
+include(unit/unit.cmake)
 
 # Fuzz targets (tests/fuzz/fuzz.h), here with some thousand mutations of the golden files.
 set(fuzz_libs_access service_fixture)
@@ -171,6 +135,16 @@ add_test(NAME cluster/bench
                  $<TARGET_FILE:concordkv-bench>)
 set_tests_properties(cluster/bench PROPERTIES LABELS cluster TIMEOUT 300
                      RESOURCE_LOCK cluster)
+# Each cluster/test_<topic>.py takes the paths of concordctl and concordkv. Exit
+# code 77: it lacks a privilege.
+file(GLOB cluster_scripts CONFIGURE_DEPENDS cluster/test_*.py)
+foreach(script ${cluster_scripts})
+  get_filename_component(name ${script} NAME_WE)
+  add_test(NAME cluster/${name}
+           COMMAND ${script} $<TARGET_FILE:concordctl> $<TARGET_FILE:concordkv>)
+  set_tests_properties(cluster/${name} PROPERTIES LABELS cluster TIMEOUT 300
+                       SKIP_RETURN_CODE 77)
+endforeach()
 add_executable(cluster_torture cluster/cluster_torture.c)
 target_link_libraries(cluster_torture PRIVATE cluster_lib)
 add_dependencies(cluster_torture concordkv)

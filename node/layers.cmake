@@ -1,0 +1,15 @@
+# The layers of the server, lowest first; see layer() in CMakeLists.txt.
+layer(node/resp util)
+layer(node/store util)
+layer(node/command node/resp node/store)
+layer(node/wire node/resp raftlog snapshot)
+target_link_libraries(node_wire PUBLIC ${RAFT_LIBRARY})
+layer(node/snapshots node/store node/wire)
+layer(node/replica node/command node/snapshots)
+layer(node/config node/replica)
+layer(node/service node/replica)
+target_link_libraries(node_service PUBLIC PkgConfig::OPENSSL)
+layer(node/net node/service)
+target_link_libraries(node_net PUBLIC PkgConfig::UV PkgConfig::MHD
+                      PkgConfig::OPENSSL)
+layer(node/daemon node/net node/config)
