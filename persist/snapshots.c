@@ -225,7 +225,7 @@ static int adopt(struct snapshot_private *s, const struct snapshot_file *first,
     if (last != NULL) {
         next->files[next->n_files++] = *last;
     }
-    rv = snapshot_chain_adopt(s->dir, &s->chain, next, NULL, 0, info);
+    rv = snapshot_chain_adopt(s->dir, &s->chain, next, info);
     free(next);
     return rv;
 }

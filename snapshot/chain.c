@@ -70,27 +70,8 @@ static bool is_named(const struct snapshot_manifest *m, const char *name)
     return false;
 }
 
-/* Check whether a file name has the first digits of a content id in keep. */
-static bool is_kept(const char *name, const uint8_t (*keep)[SNAPSHOT_ID_SIZE],
-                    unsigned n_keep)
-{
-    const char *dash = strrchr(name, '-');
-    char hex[2 * SNAPSHOT_ID_SIZE + 1];
-
-    for (unsigned i = 0; dash != NULL && i < n_keep; i++) {
-        snapshot_id_hex(keep[i], hex);
-        if (strncmp(dash + 1, hex, 8) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Delete snapshot files in dir that neither m nor keep names; ignore other
- * files. */
-static int remove_orphans(const char *dir, const struct snapshot_manifest *m,
-                          const uint8_t (*keep)[SNAPSHOT_ID_SIZE],
-                          unsigned n_keep)
+/* Delete snapshot files in dir that m does not name; ignore other files. */
+static int remove_orphans(const char *dir, const struct snapshot_manifest *m)
 {
     struct names s = {NULL, 0, 0};
     char path[PATH_MAX];
@@ -100,7 +81,7 @@ static int remove_orphans(const char *dir, const struct snapshot_manifest *m,
         const char *name = s.names[i];
         bool is_snapshot = begins(name, "base-") || begins(name, "delta-") ||
                            strcmp(name, "MANIFEST.tmp") == 0;
-        if (is_snapshot && !is_named(m, name) && !is_kept(name, keep, n_keep) &&
+        if (is_snapshot && !is_named(m, name) &&
             file_path(path, dir, name) == 0) {
             (void)file_unlink(path);
         }
@@ -237,7 +218,7 @@ int snapshot_chain_open(const char *dir,
          * files, or log entries, that only the old manifest needs. */
         rv = file_sync_dir(dir);
         if (rv == 0) {
-            rv = remove_orphans(dir, m, NULL, 0);
+            rv = remove_orphans(dir, m);
         }
         if (rv == 0) {
             rv = remove_orphans_incoming(dir, incoming);
@@ -347,9 +328,7 @@ static int write_manifest(const char *dir, const struct snapshot_manifest *m,
 
 int snapshot_chain_adopt(const char *dir,
                          const struct snapshot_manifest *previous,
-                         const struct snapshot_manifest *next,
-                         const uint8_t (*keep)[SNAPSHOT_ID_SIZE],
-                         unsigned n_keep, struct err_info *info)
+                         const struct snapshot_manifest *next, struct err_info *info)
 {
     const char *why;
     int rv = snapshot_manifest_check(next, &why);
@@ -367,7 +346,7 @@ int snapshot_chain_adopt(const char *dir,
         rv = write_manifest(dir, next, info);
     }
     if (rv == 0) {
-        (void)remove_orphans(dir, next, keep, n_keep);
+        (void)remove_orphans(dir, next);
     }
     return rv;
 }

@@ -220,17 +220,15 @@ int snapshot_chain_cut(const char *dir,
 int snapshot_file_find(const char *dir, const struct snapshot_file *file,
                        char *out);
 /* Make `next` the chain. Its files are in dir, or complete in dir/incoming/
- * and, if received, verified. Files that `next` does not name are deleted,
- * except those with an id in `keep`, which a peer still reads. After a failure
+ * and, if received, verified. Files that `next` does not name are deleted.
+ * After a failure
  * the chain on disk is `previous` or `next`, with all files of both; the call
  * can be repeated. Errors: ERR_INVALID, ERR_CLUSTER, ERR_NOTFOUND a file of
  * next is missing, ERR_CORRUPT it has another size, ERR_NOSPACE, ERR_IO,
  * ERR_NOMEM. */
 int snapshot_chain_adopt(const char *dir,
                          const struct snapshot_manifest *previous,
-                         const struct snapshot_manifest *next,
-                         const uint8_t (*keep)[SNAPSHOT_ID_SIZE],
-                         unsigned n_keep, struct err_info *info);
+                         const struct snapshot_manifest *next, struct err_info *info);
 
 /* ---- transfer: files in chunks ----------------------------------------------
  * The receiver finds the missing files of a chain, writes chunks into

@@ -176,7 +176,7 @@ static int update_chain(struct backup_run *b, const char *dir,
         }
     }
     if (rv == 0) {
-        rv = snapshot_chain_adopt(dir, present, wanted, NULL, 0, info);
+        rv = snapshot_chain_adopt(dir, present, wanted, info);
     }
     if (rv == 0) {
         b->chain = *wanted;

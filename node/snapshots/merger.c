@@ -179,8 +179,7 @@ static void work(void *arg)
     } else if (m->phase == MERGE_CHECK) {
         m->status = check_step(m);
     } else {
-        m->status = snapshot_chain_adopt(m->dir, &m->previous, &m->chain, NULL,
-                                         0, &m->info);
+        m->status = snapshot_chain_adopt(m->dir, &m->previous, &m->chain, &m->info);
     }
 }
 

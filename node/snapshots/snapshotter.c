@@ -122,8 +122,7 @@ static void finish(struct snapshotter *t)
         t->status = make_next(t, &file);
     }
     if (t->status == 0) {
-        t->status = snapshot_chain_adopt(t->dir, &t->previous, &t->next, NULL,
-                                         0, &t->info);
+        t->status = snapshot_chain_adopt(t->dir, &t->previous, &t->next, &t->info);
     }
 }
 

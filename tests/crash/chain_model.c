@@ -116,7 +116,7 @@ void chain_take(struct chain_model *m, const char *dir, uint64_t from,
     struct snapshot_manifest next = chain_with(chain, &file);
     struct err_info info = {0};
     m->adopting = chain_known_add(&next);
-    crash_check(snapshot_chain_adopt(dir, chain, &next, NULL, 0, &info) == 0,
+    crash_check(snapshot_chain_adopt(dir, chain, &next, &info) == 0,
                 info.message);
     m->adopted = m->adopting;
     snapshot_manifest_clear(&next);

@@ -73,7 +73,7 @@ static void finish(const char *to, uint32_t version)
     crash_check(rv == 0, info.message);
     snapshot_receiver_close(r);
     crash_check(snapshot_chain_adopt(to, chain_known(version),
-                                     chain_known(wanted), NULL, 0, &info) == 0,
+                                     chain_known(wanted), &info) == 0,
                 info.message);
 }
 

@@ -66,7 +66,7 @@ static int grow(const char *dir, struct snapshot_manifest *chain, uint64_t to,
         return err_set(info, rv, "no memory for a manifest");
     }
     next.files[next.n_files++] = file;
-    rv = snapshot_chain_adopt(dir, chain, &next, NULL, 0, info);
+    rv = snapshot_chain_adopt(dir, chain, &next, info);
     if (rv == 0) {
         snapshot_manifest_clear(chain);
         *chain = next;
@@ -248,7 +248,7 @@ static int receive(const char *from, const struct snapshot_manifest *wanted,
     }
     rv = rv == 0 ? snapshot_receiver_verify(r, info) : rv;
     snapshot_receiver_close(r);
-    return rv == 0 ? snapshot_chain_adopt(to, present, wanted, NULL, 0, info)
+    return rv == 0 ? snapshot_chain_adopt(to, present, wanted, info)
                    : rv;
 }
 

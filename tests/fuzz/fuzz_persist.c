@@ -79,7 +79,7 @@ static void add_file(const char *dir, struct snapshot_manifest *chain,
     CHECK(snapshot_writer_new(dir, &meta, &w, &info) == 0);
     CHECK(snapshot_writer_add(w, &r) == 0);
     CHECK(snapshot_writer_finish(w, &next.files[next.n_files++], &info) == 0);
-    CHECK(snapshot_chain_adopt(dir, chain, &next, NULL, 0, &info) == 0);
+    CHECK(snapshot_chain_adopt(dir, chain, &next, &info) == 0);
     *chain = next;
 }
 

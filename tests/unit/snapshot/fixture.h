@@ -233,7 +233,7 @@ static inline int fixture_try_append(struct fixture *fx,
     memset(&next.files[next.n_files], 0,
            (SNAPSHOT_FILES_MAX - next.n_files) * sizeof *file);
     next.files[next.n_files++] = *file;
-    rv = snapshot_chain_adopt(fx->dir, &fx->chain, &next, NULL, 0, &fx->info);
+    rv = snapshot_chain_adopt(fx->dir, &fx->chain, &next, &fx->info);
     if (rv == 0) {
         snapshot_manifest_clear(&fx->chain);
         fx->chain = next;

@@ -83,29 +83,6 @@ static void test_chain_adopt_same_range_other_content_succeeds(void **state)
     check_whole(fx);
 }
 
-static void test_chain_adopt_kept_files_stay_until_a_later_call(void **state)
-{
-    struct fixture *fx = *state;
-    struct snapshot_file old = fixture_append(fx, 0, 10, 100);
-    struct snapshot_file base = fixture_write(fx, 0, 20, 100);
-    struct snapshot_manifest next;
-    uint8_t keep[1][SNAPSHOT_ID_SIZE];
-
-    memcpy(keep[0], old.id, SNAPSHOT_ID_SIZE);
-    assert_int_equal(snapshot_manifest_copy(&next, &fx->chain), 0);
-    next.files[0] = base;
-    assert_int_equal(snapshot_chain_adopt(fx->dir, &fx->chain, &next,
-                                          (const uint8_t(*)[16])keep, 1,
-                                          &fx->info),
-                     0);
-    assert_true(fixture_exists(fixture_path(fx, old.name)));
-    assert_int_equal(
-        snapshot_chain_adopt(fx->dir, &next, &next, NULL, 0, &fx->info), 0);
-    assert_false(fixture_exists(fixture_path(fx, old.name)));
-    assert_true(fixture_exists(fixture_path(fx, base.name)));
-    snapshot_manifest_clear(&next);
-}
-
 static void test_chain_adopt_missing_file_is_not_found(void **state)
 {
     struct fixture *fx = *state;
@@ -154,7 +131,7 @@ static void test_chain_adopt_other_cluster_is_rejected(void **state)
     assert_int_equal(snapshot_manifest_copy(&next, &fx->chain), 0);
     next.cluster_id[0] ^= 1;
     assert_int_equal(
-        snapshot_chain_adopt(fx->dir, &fx->chain, &next, NULL, 0, &fx->info),
+        snapshot_chain_adopt(fx->dir, &fx->chain, &next, &fx->info),
         ERR_CLUSTER);
     snapshot_manifest_clear(&next);
 }
@@ -463,7 +440,6 @@ int main(void)
         FIXTURE_TEST(test_chain_adopt_base_and_deltas_survive_restart),
         FIXTURE_TEST(test_chain_adopt_new_base_removes_the_old_chain),
         FIXTURE_TEST(test_chain_adopt_same_range_other_content_succeeds),
-        FIXTURE_TEST(test_chain_adopt_kept_files_stay_until_a_later_call),
         FIXTURE_TEST(test_chain_adopt_missing_file_is_not_found),
         FIXTURE_TEST(test_chain_adopt_truncated_file_is_rejected),
         FIXTURE_TEST(test_chain_adopt_gap_is_rejected),

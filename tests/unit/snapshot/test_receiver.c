@@ -89,7 +89,7 @@ static void verify_and_adopt(struct pair *p)
     }
     assert_int_equal(rv, 0);
     assert_int_equal(snapshot_chain_adopt(p->to->dir, &p->to->chain,
-                                          &p->from->chain, NULL, 0,
+                                          &p->from->chain,
                                           &p->to->info),
                      0);
     fixture_restart(p->to);
@@ -440,7 +440,7 @@ static void fail_each(struct pair *p, enum fault_mode mode)
         }
         if (rv == 0) {
             rv = snapshot_chain_adopt(p->to->dir, &p->to->chain,
-                                      &p->from->chain, NULL, 0, &p->to->info);
+                                      &p->from->chain, &p->to->info);
         }
         struck = fault_file_disarm();
         assert_true(struck || rv == 0);
