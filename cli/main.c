@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "cli/cluster/conn_names.h"
 #include "cli/cluster/credentials.h"
 #include "cli/local/local.h"
 #include "cli/output/clock.h"
@@ -63,6 +64,9 @@ int main(int argc, char **argv)
     if ((command_line_options(in.verb) & OPTION_CREDENTIALS) != 0 &&
         credentials_load(&in.options, &info) != 0) {
         return verb_fail(EXIT_CODE_USAGE, "%s", info.message);
+    }
+    if (conn_names_prepare(&in.endpoints, verb_deadline_ms(&in), &info) != 0) {
+        return verb_fail(EXIT_CODE_UNREACHABLE, "%s", info.message);
     }
     clock_catch_signals();
     return in.verb->run(&in);

@@ -2,10 +2,12 @@
  * sockets. */
 #include <errno.h>
 #include <fcntl.h>
+#include <netdb.h>
 #include <string.h>
 #include <sys/time.h>
 
 #include "cli/output/clock.h"
+#include "cli/cluster/conn_names.h"
 #include "cli/cluster/conn_tls.h"
 #include "cli/cluster/credentials.h"
 
@@ -47,9 +49,10 @@ static int authenticate(struct conn *c, int64_t deadline_ms,
     return rc;
 }
 
-int conn_open(struct conn *c, const struct endpoint *peer, int64_t deadline_ms,
-              struct err_info *info)
+static int connect_to(struct conn *c, const union lookup_address *address,
+                      int64_t deadline_ms, struct err_info *info)
 {
+    char host[NI_MAXHOST] = "";
     int64_t left = deadline_ms - clock_now_ms();
     struct timeval limit;
     if (left < 1) {
@@ -57,8 +60,9 @@ int conn_open(struct conn *c, const struct endpoint *peer, int64_t deadline_ms,
     }
     limit.tv_sec = (time_t)(left / 1000);
     limit.tv_usec = (suseconds_t)(left % 1000 * 1000);
-    *c = (struct conn){.peer = *peer};
-    c->redis = redisConnectWithTimeout(peer->host, peer->port, limit);
+    (void)getnameinfo(&address->any, sizeof(*address), host, sizeof(host), NULL,
+                      0, NI_NUMERICHOST);
+    c->redis = redisConnectWithTimeout(host, c->peer.port, limit);
     if (c->redis == NULL) {
         return conn_fail(c, ERR_NOMEM, "cannot connect to", "out of memory",
                          info);
@@ -70,11 +74,52 @@ int conn_open(struct conn *c, const struct endpoint *peer, int64_t deadline_ms,
         conn_close(c);
         return rc;
     }
+    return 0;
+}
+
+/* Try the addresses of the peer, IPv4 first. The lookup gets half of the time,
+ * so that a slow name leaves some to other endpoints; the addresses share the
+ * rest. */
+static int connect_any(struct conn *c, int64_t deadline_ms,
+                       struct err_info *info)
+{
+    static const sa_family_t families[] = {AF_INET, AF_INET6};
+    struct lookup_result found;
+    struct err_info why;
+    int rc = conn_names_get(c->peer.host, (clock_now_ms() + deadline_ms) / 2,
+                            &found, &why);
+    if (rc != 0) {
+        return conn_fail(c, rc, "cannot connect to", why.message, info);
+    }
+    unsigned n_left = found.n_addresses;
+    for (size_t f = 0; f < 2; f++) {
+        for (unsigned i = 0; i < found.n_addresses; i++) {
+            if (found.addresses[i].any.sa_family != families[f]) {
+                continue;
+            }
+            int64_t now = clock_now_ms();
+            rc = connect_to(c, &found.addresses[i],
+                            now + (deadline_ms - now) / n_left--, &why);
+            if (rc == 0) {
+                return 0;
+            }
+        }
+    }
+    return err_set(info, rc, "%s", why.message);
+}
+
+int conn_open(struct conn *c, const struct endpoint *peer, int64_t deadline_ms,
+              struct err_info *info)
+{
+    *c = (struct conn){.peer = *peer};
+    int rc = connect_any(c, deadline_ms, info);
+    if (rc != 0) {
+        return rc;
+    }
     /* All further waiting is done by poll(2) with a deadline. */
     int flags = fcntl(c->redis->fd, F_GETFL);
     if (flags < 0 || fcntl(c->redis->fd, F_SETFL, flags | O_NONBLOCK) != 0) {
-        int rc =
-            conn_fail(c, ERR_IO, "cannot connect to", strerror(errno), info);
+        rc = conn_fail(c, ERR_IO, "cannot connect to", strerror(errno), info);
         conn_close(c);
         return rc;
     }

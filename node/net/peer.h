@@ -4,9 +4,9 @@
  * peer_out is a connection that this node opens: resolve, connect, send hello,
  * receive welcome, send frames. A failed attempt is repeated after a delay that
  * doubles from 10 to 500 ms, with jitter; after a rejection it is 500 ms at
- * once. Each attempt resolves the name again and tries its next address. A peer
- * that has moved is found at the address that it names in its hello: failed
- * attempts alternate between that one and the configured one.
+ * once. Each attempt tries the next address of the name (see resolver.h). A
+ * peer that has moved is found at the address that it names in its hello:
+ * failed attempts alternate between that one and the configured one.
  *
  * peer_in is a connection that was accepted: receive hello, send welcome,
  * receive frames. It belongs to no peer until its hello is accepted.
@@ -18,6 +18,7 @@
 #define NODE_NET_PEER_H
 
 #include "node/net/acceptor.h"
+#include "node/net/resolver.h"
 #include "node/net/stream.h"
 #include "node/net/transport.h"
 #include "node/wire/transport_frame.h"
@@ -25,7 +26,7 @@
 enum {
     PEER_BACKOFF_MIN_MS = 10,
     PEER_BACKOFF_MAX_MS = 500,
-    PEER_ATTEMPT_MS = 2000, /* limit of resolve, connect and handshake */
+    PEER_ATTEMPT_MS = 2000, /* limit of connect and handshake */
     PEER_GRACE_MS = 10,     /* wait for the last bytes of a lost peer */
     PEER_PENDING_MAX = 64,  /* incoming connections before their hello */
     PEER_KEEPALIVE_S = 5,
@@ -46,13 +47,7 @@ struct peer_frame {
     uint8_t front[];
 };
 
-enum peer_out_state {
-    OUT_WAITING,
-    OUT_RESOLVING,
-    OUT_CONNECTING,
-    OUT_GREETING,
-    OUT_UP
-};
+enum peer_out_state { OUT_WAITING, OUT_CONNECTING, OUT_GREETING, OUT_UP };
 
 /* Limits how often an event with the same reason is logged. */
 struct peer_log_limit {
@@ -70,6 +65,7 @@ struct peer_out {
     uv_timer_t timer; /* OUT_WAITING: the delay; else the attempt's limit */
     unsigned backoff_ms;
     unsigned n_attempts;
+    struct resolver_watch watch;
     bool elsewhere; /* dial the address that the peer advertises */
     bool is_old;    /* this attempt uses WIRE_VERSION_OLD */
     struct peer_log_limit failures;
@@ -131,6 +127,7 @@ struct transport {
     struct transport_events events;
     unsigned silence_ms;
     uint64_t random;
+    struct resolver resolver;
     uv_tcp_t listener;
     struct tls *tls;           /* NULL: no cluster secret */
     struct acceptor *acceptor; /* likewise */

@@ -15,10 +15,7 @@
 
 struct peer_dial {
     struct peer_out *out; /* NULL: closing, waits for its callbacks */
-    uv_getaddrinfo_t resolve;
-    bool resolving;
     struct stream stream;
-    bool tcp_closed;
     uv_connect_t connect;
     uv_write_t write;
     uint8_t hello[HANDSHAKE_MAX];
@@ -32,25 +29,14 @@ static struct peer_dial *dial_of(void *stream)
                                 offsetof(struct peer_dial, stream));
 }
 
-static void dial_release(struct peer_dial *d)
-{
-    struct transport *t;
-
-    if (d->resolving || !d->tcp_closed) {
-        return;
-    }
-    t = d->stream.tcp.data;
-    stream_closed(&d->stream);
-    free(d);
-    transport_handle_closed(t);
-}
-
 static void dial_closed(uv_handle_t *handle)
 {
     struct peer_dial *d = dial_of(handle);
+    struct transport *t = handle->data;
 
-    d->tcp_closed = true;
-    dial_release(d);
+    stream_closed(&d->stream);
+    free(d);
+    transport_handle_closed(t);
 }
 
 /* ---- the queue ---- */
@@ -160,9 +146,6 @@ static void lost(struct peer_out *o, bool longest_delay)
     if (d != NULL) {
         o->dial = NULL;
         d->out = NULL;
-        if (d->resolving) {
-            uv_cancel((uv_req_t *)&d->resolve);
-        }
         uv_close((uv_handle_t *)&d->stream.tcp, dial_closed);
     }
     drop_queue(o);
@@ -501,32 +484,12 @@ static void connect_to(struct peer_out *o, const struct sockaddr *address)
     }
 }
 
-static void resolved(uv_getaddrinfo_t *req, int status, struct addrinfo *list)
+/* A name has new addresses: the one that is being dialed may be dead. */
+static void resolved(void *ctx, const char *host)
 {
-    struct peer_dial *d = req->data;
-    struct peer_out *o = d->out;
-    struct addrinfo *at = list;
-    unsigned count = 0;
-
-    d->resolving = false;
-    if (o == NULL) {
-        uv_freeaddrinfo(list);
-        dial_release(d);
-        return;
+    if (strcmp(host, dialed(ctx)->parsed.host) == 0) {
+        peer_out_expedite(ctx);
     }
-    if (status != 0 || list == NULL) {
-        uv_freeaddrinfo(list);
-        failed(o, "resolve", status != 0 ? status : UV_EAI_NODATA);
-        return;
-    }
-    for (struct addrinfo *a = list; a != NULL; a = a->ai_next) {
-        count++;
-    }
-    for (unsigned i = o->n_attempts % count; i > 0; i--) {
-        at = at->ai_next;
-    }
-    connect_to(o, at->ai_addr);
-    uv_freeaddrinfo(list);
 }
 
 static void took_too_long(uv_timer_t *timer)
@@ -534,33 +497,27 @@ static void took_too_long(uv_timer_t *timer)
     failed(timer->data, "timeout", UV_ETIMEDOUT);
 }
 
-/* Connect to a numeric address without resolver; false: it is a name. */
-static bool connect_numeric(struct peer_out *o)
-{
-    const struct address *a = &dialed(o)->parsed;
-    int port = atoi(a->port);
-    struct sockaddr_in in;
-    struct sockaddr_in6 in6;
-
-    if (uv_ip4_addr(a->host, port, &in) == 0) {
-        connect_to(o, (const struct sockaddr *)&in);
-        return true;
-    }
-    if (uv_ip6_addr(a->host, port, &in6) == 0) {
-        connect_to(o, (const struct sockaddr *)&in6);
-        return true;
-    }
-    return false;
-}
-
 void peer_out_dial(struct peer_out *o)
 {
     struct transport *t = o->peer->transport;
-    struct addrinfo hints;
+    union lookup_address address;
     struct peer_dial *d;
     int rc;
 
     if (o->state != OUT_WAITING || o->peer->closing) {
+        return;
+    }
+    uv_update_time(t->loop); /* stale while the node opens its log */
+    /* With two names, each has every second attempt. */
+    rc = resolver_get(&t->resolver, t->loop, &dialed(o)->parsed,
+                      o->n_attempts++ / (o->peer->advertised.text[0] ? 2 : 1),
+                      &address);
+    if (rc == UV_EAGAIN) {
+        lost(o, false);
+        return;
+    }
+    if (rc != 0) {
+        failed(o, "resolve", rc);
         return;
     }
     d = calloc(1, sizeof *d);
@@ -573,23 +530,8 @@ void peer_out_dial(struct peer_out *o)
     t->n_handles++;
     d->out = o;
     o->dial = d;
-    o->n_attempts++;
-    o->state = OUT_RESOLVING;
-    uv_update_time(t->loop); /* stale while the node opens its log */
     uv_timer_start(&o->timer, took_too_long, PEER_ATTEMPT_MS, 0);
-    if (connect_numeric(o)) {
-        return;
-    }
-    memset(&hints, 0, sizeof hints);
-    hints.ai_socktype = SOCK_STREAM;
-    d->resolve.data = d;
-    d->resolving = true;
-    rc = uv_getaddrinfo(t->loop, &d->resolve, resolved, dialed(o)->parsed.host,
-                        dialed(o)->parsed.port, &hints);
-    if (rc != 0) {
-        d->resolving = false;
-        failed(o, "resolve", rc);
-    }
+    connect_to(o, &address.any);
 }
 
 void peer_out_redial(struct peer_out *o)
@@ -617,6 +559,8 @@ int peer_out_init(struct peer_out *o, struct peer *p, enum wire_lane lane)
     o->lane = lane;
     o->backoff_ms = PEER_BACKOFF_MIN_MS;
     o->timer.data = o;
+    o->watch = (struct resolver_watch){.changed = resolved, .ctx = o};
+    resolver_watch(&p->transport->resolver, &o->watch);
     p->n_handles++;
     return uv_timer_init(p->transport->loop, &o->timer);
 }
@@ -633,6 +577,7 @@ void peer_out_close(struct peer_out *o)
     struct transport *t = o->peer->transport;
 
     lost(o, false);
+    resolver_unwatch(&t->resolver, &o->watch);
     for (struct peer_out **at = &t->dirty; *at != NULL;
          at = &(*at)->dirty_next) {
         if (*at == o) {

@@ -144,6 +144,7 @@ void transport_close(struct transport *t)
     while (t->pending != NULL) {
         peer_in_close(t->pending);
     }
+    resolver_close(&t->resolver);
     uv_close((uv_handle_t *)&t->pending_check, own_handle_closed);
     uv_close((uv_handle_t *)&t->listener, own_handle_closed);
 }

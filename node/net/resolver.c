@@ -1,0 +1,209 @@
+#include "node/net/resolver.h"
+
+#include <netdb.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "node/net/server_log.h"
+
+/* A lookup in progress; freed in the close callback. */
+struct pending {
+    uv_poll_t poll; /* data: the name */
+    int fd;
+    uint64_t since_ms;
+};
+
+struct resolver_name {
+    struct resolver *resolver;
+    struct resolver_name *next;
+    char host[ADDRESS_TEXT_MAX + 1];
+    struct lookup_result known;
+    struct pending *pending; /* NULL: none */
+    uint64_t quiet_until_ms; /* no name_lookup_slow before */
+};
+
+static void pending_closed(uv_handle_t *handle)
+{
+    free(handle);
+}
+
+static void end_lookup(struct resolver_name *name)
+{
+    if (name->pending != NULL) {
+        uv_close((uv_handle_t *)&name->pending->poll, pending_closed);
+        close(name->pending->fd);
+        name->pending = NULL;
+    }
+}
+
+static void report_if_slow(struct resolver_name *name)
+{
+    uint64_t now = uv_now(name->pending->poll.loop);
+    uint64_t waited_ms = now - name->pending->since_ms;
+
+    if (waited_ms >= RESOLVER_SLOW_MS && now >= name->quiet_until_ms) {
+        name->quiet_until_ms = now + RESOLVER_SLOW_LOG_MS;
+        server_log_event(
+            EVENT_WARN,
+            "name_lookup_slow host=%s waited_ms=%llu known_addresses=%u",
+            name->host, (unsigned long long)waited_ms, name->known.n_addresses);
+    }
+}
+
+static void answered(uv_poll_t *poll, int status, int events)
+{
+    struct resolver_name *name = poll->data;
+    struct resolver *r = name->resolver;
+    char host[sizeof name->host]; /* a watch may evict the name */
+    bool changed;
+
+    (void)events;
+    if (!lookup_take(name->pending->fd, &name->known, &changed) &&
+        status == 0) {
+        return;
+    }
+    report_if_slow(name);
+    end_lookup(name);
+    memcpy(host, name->host, sizeof host);
+    r->is_notifying = true;
+    for (struct resolver_watch *w = r->watches; changed && w != NULL;
+         w = w->next) {
+        w->changed(w->ctx, host);
+    }
+    r->is_notifying = false;
+}
+
+static int start_lookup(struct resolver_name *name, uv_loop_t *loop)
+{
+    struct pending *p = malloc(sizeof *p);
+    int rc = p != NULL ? lookup_start(name->host, &p->fd) : ERR_NOMEM;
+
+    if (rc != 0) {
+        free(p);
+        return rc == ERR_FILES ? UV_EMFILE : UV_ENOMEM;
+    }
+    rc = uv_poll_init(loop, &p->poll, p->fd);
+    if (rc != 0) {
+        close(p->fd);
+        free(p);
+        return rc;
+    }
+    p->poll.data = name;
+    p->since_ms = uv_now(loop);
+    name->pending = p;
+    rc = uv_poll_start(&p->poll, UV_READABLE, answered);
+    if (rc != 0) {
+        end_lookup(name);
+    }
+    return rc;
+}
+
+static void drop_name(struct resolver_name **link)
+{
+    struct resolver_name *name = *link;
+
+    *link = name->next;
+    end_lookup(name);
+    free(name);
+}
+
+/* Find or add a name, and make it the first. NULL: no memory. */
+static struct resolver_name *use_name(struct resolver *r, const char *host)
+{
+    struct resolver_name **link = &r->names;
+    struct resolver_name *name;
+
+    for (unsigned n = 1; *link != NULL && strcmp((*link)->host, host) != 0;
+         n++) {
+        if (n == RESOLVER_NAMES_MAX) {
+            drop_name(link);
+        } else {
+            link = &(*link)->next;
+        }
+    }
+    name = *link;
+    if (name != NULL) {
+        *link = name->next;
+    } else {
+        name = calloc(1, sizeof *name);
+        if (name == NULL) {
+            return NULL;
+        }
+        name->resolver = r;
+        memcpy(name->host, host, strlen(host));
+    }
+    name->next = r->names;
+    r->names = name;
+    return name;
+}
+
+static int code_of(int lookup_error)
+{
+    switch (lookup_error) {
+    case 0:
+        return UV_EAGAIN;
+    case EAI_AGAIN:
+        return UV_EAI_AGAIN;
+    case EAI_NONAME:
+        return UV_EAI_NONAME;
+    case EAI_NODATA:
+        return UV_EAI_NODATA;
+    default:
+        return UV_EAI_FAIL;
+    }
+}
+
+int resolver_get(struct resolver *r, uv_loop_t *loop,
+                 const struct address *address, unsigned turn,
+                 union lookup_address *out)
+{
+    struct lookup_result numeric;
+    const struct lookup_result *known = &numeric;
+
+    if (!lookup_numeric(address->host, &numeric)) {
+        struct resolver_name *name = use_name(r, address->host);
+        int rc = 0;
+
+        if (name == NULL) {
+            return UV_ENOMEM;
+        }
+        known = &name->known;
+        if (name->pending != NULL) {
+            report_if_slow(name);
+        } else if (!r->is_notifying) {
+            /* Else a name whose answers vary would be looked up forever. */
+            rc = start_lookup(name, loop);
+        }
+        if (known->n_addresses == 0) {
+            return rc != 0 ? rc : code_of(known->error);
+        }
+    }
+    *out = known->addresses[turn % known->n_addresses];
+    lookup_set_port(out, (unsigned)strtoul(address->port, NULL, 10));
+    return 0;
+}
+
+void resolver_watch(struct resolver *r, struct resolver_watch *w)
+{
+    w->next = r->watches;
+    r->watches = w;
+}
+
+void resolver_unwatch(struct resolver *r, struct resolver_watch *w)
+{
+    for (struct resolver_watch **at = &r->watches; *at != NULL;
+         at = &(*at)->next) {
+        if (*at == w) {
+            *at = w->next;
+            return;
+        }
+    }
+}
+
+void resolver_close(struct resolver *r)
+{
+    while (r->names != NULL) {
+        drop_name(&r->names);
+    }
+}
