@@ -1,5 +1,5 @@
 /* What libraft leaves to its driver, in the order in which an update is carried
- * out (docs/LIBRAFT.md, "Events"):
+ * out (LIBRAFT.md, "Events"):
  *   - term and vote are durable before any message of this or a later step is
  *     sent, and before entries of the new term (Raft paper, figure 2): the log
  *     orders its writes, outbound.c defers frames until then;
@@ -229,23 +229,13 @@ static void begin_leadership(struct replica *r)
 /* B7: libraft grants a vote only as a voter of its own configuration, but this
  * node may be a voter in one that it has not received, and the candidate may
  * need its vote. The candidate counts votes by its own configuration, so the
- * vote of a learner is harmless (Raft thesis, 4.1). Returns this node's server
- * if it must be a voter for this step. */
-static struct raft_server *voting_learner(struct replica *r,
-                                          const struct raft_event *event)
+ * vote of a learner is harmless (Raft thesis, 4.1). Returns whether this node
+ * has become a voter for this step. */
+static bool voting_learner(struct replica *r, const struct raft_event *event)
 {
-    if (event->type != RAFT_RECEIVE ||
-        event->receive.message->type != RAFT_REQUEST_VOTE) {
-        return NULL;
-    }
-    for (unsigned i = 0; i < r->raft.configuration.n; i++) {
-        struct raft_server *s = &r->raft.configuration.servers[i];
-        if (s->id == r->options.id && s->role == RAFT_STANDBY) {
-            s->role = RAFT_VOTER;
-            return s;
-        }
-    }
-    return NULL;
+    return event->type == RAFT_RECEIVE &&
+           event->receive.message->type == RAFT_REQUEST_VOTE &&
+           libraft_change_own_role(&r->raft, RAFT_STANDBY, RAFT_VOTER);
 }
 
 /* A follower that enters a later term, as by a vote, knows no leader of it yet,
@@ -257,7 +247,7 @@ static void clear_old_leader(struct replica *r, const struct raft_event *event)
                         event->receive.message->type == RAFT_INSTALL_SNAPSHOT);
     if (raft_state(&r->raft) == RAFT_FOLLOWER && !from_leader &&
         raft_current_term(&r->raft) != r->driver.term_before) {
-        r->raft.follower_state.current_leader.id = 0;
+        libraft_clear_leader(&r->raft);
     }
 }
 
@@ -281,7 +271,7 @@ int driver_step(struct replica *r, struct raft_event *event)
 {
     struct driver *d = &r->driver;
     struct raft_update u;
-    struct raft_server *learner;
+    bool learner;
     bool became_leader;
     int rv;
 
@@ -297,8 +287,8 @@ int driver_step(struct replica *r, struct raft_event *event)
     learner = voting_learner(r, event);
     rv = raft_step(&r->raft, event, &u);
     d->stepping = false;
-    if (learner != NULL) {
-        learner->role = RAFT_STANDBY;
+    if (learner) {
+        libraft_change_own_role(&r->raft, RAFT_VOTER, RAFT_STANDBY);
     }
     if (rv != 0) {
         step_failed(r, event, rv);
@@ -433,12 +423,12 @@ static void excuse_silence(struct replica *r, uint64_t now)
 {
     uint64_t interval = leader_interval_ms(r);
     uint64_t timeout = r->options.election_timeout_ms;
-    raft_time *start = &r->raft.election_timer_start;
+    raft_time start = r->raft.election_timer_start;
     if (raft_state(&r->raft) == RAFT_FOLLOWER &&
         now > r->driver.tick_ms + REPLICA_TICK_MS + interval &&
-        *start + timeout < now + interval && *start != r->driver.excused_ms) {
-        *start = now + interval - timeout;
-        r->driver.excused_ms = *start;
+        start + timeout < now + interval && start != r->driver.excused_ms) {
+        r->driver.excused_ms = now + interval - timeout;
+        libraft_set_timer_start(&r->raft, r->driver.excused_ms);
     }
 }
 

@@ -1,5 +1,5 @@
 /* Drives libraft: one event in, one update out, and the timers. How and why:
- * docs/LIBRAFT.md. */
+ * LIBRAFT.md. */
 #ifndef NODE_REPLICA_DRIVER_H
 #define NODE_REPLICA_DRIVER_H
 

@@ -1,5 +1,5 @@
 /* Checks messages against the state of this node before libraft sees them, and
- * rewrites those that would trigger a libraft bug (docs/LIBRAFT.md). wire.c has
+ * rewrites those that would trigger a libraft bug (LIBRAFT.md). wire.c has
  * checked everything that depends on the bytes alone. Dropping a message is
  * always safe: to Raft it is lost by the network. */
 #include "node/replica/state.h"
@@ -166,7 +166,7 @@ void filter_silent_leader(struct replica *r)
     if (r->raft.state == RAFT_FOLLOWER &&
         (leader_loss_is_silent(r) ||
          leader_loss_is_confirmed(r, replica_leader(r)))) {
-        r->raft.follower_state.current_leader.id = 0;
+        libraft_clear_leader(&r->raft);
     }
 }
 

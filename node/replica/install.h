@@ -1,5 +1,5 @@
 /* Connects node/snapshots to libraft: what it asks of this node, and the events
- * that report a snapshot (docs/LIBRAFT.md, "Snapshots"). */
+ * that report a snapshot (LIBRAFT.md, "Snapshots"). */
 #ifndef NODE_REPLICA_INSTALL_H
 #define NODE_REPLICA_INSTALL_H
 

@@ -56,7 +56,7 @@ static void fast_election_start(struct replica *r, uint64_t now)
     unsigned timeout = r->options.election_timeout_ms / 3;
     if (r->loss.fast_until_ms == 0) {
         r->loss.fast_until_ms = now + r->options.election_timeout_ms;
-        r->raft.election_timer_start = now;
+        libraft_set_timer_start(&r->raft, now);
         raft_set_election_timeout(&r->raft, timeout < 10 ? 10 : timeout);
     }
 }
@@ -112,7 +112,7 @@ static void request_pre_votes(struct replica *r)
     }
     memset(&event, 0, sizeof event);
     event.type = RAFT_TIMEOUT;
-    r->raft.follower_state.randomized_election_timeout = 0;
+    libraft_expire_timer(&r->raft);
     driver_step(r, &event);
 }
 

@@ -33,8 +33,7 @@ static void stop_refusing(struct replica *r)
 {
     r->transfer.refuse_until_ms = 0;
     if (raft_state(&r->raft) == RAFT_LEADER) {
-        r->raft.leader_state.transferee = 0;
-        r->raft.leader_state.transferring = false;
+        libraft_cancel_transfer(&r->raft);
     }
 }
 

@@ -1,5 +1,5 @@
 /* Changes of the configuration, one server at a time (Raft thesis, 4.1), with
- * the rules that libraft leaves to its driver (docs/LIBRAFT.md, B6, B7):
+ * the rules that libraft leaves to its driver (LIBRAFT.md, B6, B7):
  *   - an entry of the leader's own term is committed first;
  *   - no change while another is open, and every connected voter must have the
  *     last one. Not the others: of two lost voters, neither could be removed;

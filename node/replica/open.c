@@ -78,7 +78,7 @@ static int open_libraft(struct replica *r, const struct replica_options *o,
     if (raft_init(&r->raft, NULL, NULL, o->id, address) != 0) {
         return err_set(info, ERR_NOMEM, "no memory for libraft");
     }
-    r->raft.tracer = NULL;
+    libraft_disable_tracer(&r->raft);
     raft_seed(&r->raft, (unsigned)r->io.random(r->io.ctx));
     raft_set_pre_vote(&r->raft, true);
     raft_set_election_timeout(&r->raft, r->options.election_timeout_ms);
@@ -144,6 +144,10 @@ int replica_open(const struct replica_options *options,
         return err_set(info, ERR_INVALID,
                        "the node id is 0, or there are more than %d servers",
                        (int)CLUSTER_MEMBERS_MAX);
+    }
+    rv = libraft_check(info);
+    if (rv != 0) {
+        return rv;
     }
     r = calloc(1, sizeof *r);
     if (r == NULL) {

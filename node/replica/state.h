@@ -17,6 +17,7 @@
 #include "node/replica/lag.h"
 #include "node/replica/leader_loss.h"
 #include "node/replica/leader_transfer.h"
+#include "node/replica/libraft.h"
 #include "node/replica/membership.h"
 #include "node/replica/outbound.h"
 #include "node/replica/proposals.h"
@@ -24,9 +25,6 @@
 #include "node/replica/replica.h"
 #include "node/replica/replication.h"
 #include "node/replica/voting.h"
-
-_Static_assert(RAFT_VERSION_NUMBER == 2201,
-               "memory ownership was checked for libraft 0.22.1 only");
 
 /* A node that this one exchanges messages with: a member, or one that has
  * connected and whose membership is not known here yet. */
@@ -61,7 +59,7 @@ struct repair_check {
 };
 
 struct replica {
-    struct raft raft; /* changed by raft_step only */
+    struct raft raft; /* changed by its functions and libraft.h only */
     struct raftlog *log;
     struct store *store;
     struct read_barrier *barrier;

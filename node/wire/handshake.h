@@ -23,7 +23,7 @@
  *
  * The instance id is created with the data directory. A node that returns with
  * another one has lost its data, votes and acknowledged entries included, so it
- * is refused (docs/LIBRAFT.md, B16).
+ * is refused (node/replica/LIBRAFT.md, B16).
  *
  * A node that is not in the other's configuration is accepted if its own is
  * newer: the other lacks the change that added it. If it is older, the node was

@@ -185,7 +185,7 @@ static int get_status(struct byte_reader *r)
 
 /* Entries of an AppendEntries. Their terms do not decrease and are between the
  * previous entry's and the message's. Only the first may be a configuration
- * (docs/LIBRAFT.md, B1). */
+ * (node/replica/LIBRAFT.md, B1). */
 static int decode_entries(struct byte_reader *r, uint32_t n,
                           struct raft_append_entries *ae, struct err_info *info)
 {

@@ -1,4 +1,4 @@
-/* The rules of docs/LIBRAFT.md for a driver of libraft. Its bugs are in
+/* The rules of node/replica/LIBRAFT.md for a driver of libraft. Its bugs are in
  * test_libraft_bugs.c, durability is in test_durable.c. */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
-/* Each known bug of libraft (docs/LIBRAFT.md, B1 to B18), with a history that
- * triggers it: without the workaround the test fails. */
+/* Each known bug of libraft (node/replica/LIBRAFT.md, B1 to B18), with a
+ * history that triggers it: without the workaround the test fails. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
