@@ -7,7 +7,7 @@
 #define CLI_CLUSTER_CONN_NAMES_H
 
 #include "cli/verb/endpoint.h"
-#include "node/wire/lookup.h"
+#include "util/lookup.h"
 
 /* Look up all endpoints at once, before the short limits for single nodes
  * begin. Once one has an address, the others get only a moment more.

@@ -13,7 +13,7 @@
 #include <uv.h>
 
 #include "node/wire/address.h"
-#include "node/wire/lookup.h"
+#include "util/lookup.h"
 
 enum {
     RESOLVER_NAMES_MAX = 160, /* then the least recently used is evicted */

@@ -1,4 +1,4 @@
-#include "node/wire/lookup.h"
+#include "util/lookup.h"
 
 #include <errno.h>
 #include <netdb.h>

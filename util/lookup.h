@@ -3,8 +3,8 @@
  * getaddrinfo(3) can take many seconds and cannot be canceled. So a lookup
  * shares nothing with its owner but a socket: the owner polls it, and closes it
  * whenever it likes. Nothing waits for the thread. Thread: any. */
-#ifndef NODE_WIRE_LOOKUP_H
-#define NODE_WIRE_LOOKUP_H
+#ifndef UTIL_LOOKUP_H
+#define UTIL_LOOKUP_H
 
 #include <netinet/in.h>
 #include <stdbool.h>
