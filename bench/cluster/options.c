@@ -57,7 +57,7 @@ static const char help[] =
     "                         rolling-restart; none shows the stalls of the\n"
     "                         machine itself. stall-sync and full-disk need a\n"
     "                         longer --hold; see bench/README.md\n"
-    "  --hold TIME            from the begin of a fault to its repair; default "
+    "  --hold TIME            from the start of a fault to its repair; default "
     "1s\n"
     "  --gap TIME             from the recovery to the next fault; default 1s\n"
     "  --seed N               of the order of faults and of the requests\n"

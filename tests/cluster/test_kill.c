@@ -1,5 +1,4 @@
-/* SIGKILL under load: of the leader, of a follower, of all nodes at once.
- * cluster_torture repeats the first for longer. */
+/* SIGKILL under load: of the leader, of a follower, of all nodes at once. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -32,7 +31,7 @@ static void test_kill_leader_repeatedly_loses_nothing(void **state)
 
     cluster_open(&c, NULL);
     cluster_start(&c);
-    torture_run(&c, &options, NULL, &result);
+    torture_run(&c, &options, &result);
     torture_print(&result);
     if (result.n_broken != 0) {
         cluster_fail(&c, "%llu violations",

@@ -96,8 +96,6 @@ static void run_cycle(struct cluster *c, struct load *load, unsigned calm_ms,
 }
 
 void torture_run(struct cluster *c, const struct torture_options *options,
-                 void (*progress)(unsigned n,
-                                  const struct torture_cycle *cycle),
                  struct torture_result *out)
 {
     uint64_t begin = cluster_now_us(), random = options->seed | 1;
@@ -116,9 +114,6 @@ void torture_run(struct cluster *c, const struct torture_options *options,
                                     (CALM_MS_MAX - CALM_MS_MIN + 1),
                   &out->cycles[n]);
         out->n_cycles = n + 1;
-        if (progress != NULL) {
-            progress(n + 1, &out->cycles[n]);
-        }
     }
     load_stop(load);
     cluster_wait_leader(c);
@@ -167,14 +162,12 @@ static uint64_t percentile(const struct torture_result *r, size_t field,
 }
 
 static const struct figure {
-    const char *name, *title;
+    const char *title;
     size_t field;
 } figures[] = {
-    {"leaderless_ms", "without a leader",
-     offsetof(struct torture_cycle, leaderless_us)},
-    {"write_gap_ms", "without a write", offsetof(struct torture_cycle, gap_us)},
-    {"rejoin_ms", "restart to caught up",
-     offsetof(struct torture_cycle, rejoin_us)},
+    {"without a leader", offsetof(struct torture_cycle, leaderless_us)},
+    {"without a write", offsetof(struct torture_cycle, gap_us)},
+    {"restart to caught up", offsetof(struct torture_cycle, rejoin_us)},
 };
 enum { N_FIGURES = sizeof figures / sizeof *figures };
 
@@ -210,40 +203,4 @@ void torture_print(const struct torture_result *r)
            (unsigned long long)k->n_wrong, (unsigned long long)k->n_doubled,
            (unsigned long long)k->n_undead, (unsigned long long)k->n_stale,
            r->state_hash);
-}
-
-bool torture_write_json(const struct torture_result *r, const char *path)
-{
-    const struct load_counts *k = &r->counts;
-    FILE *f = fopen(path, "w");
-
-    if (f == NULL) {
-        return false;
-    }
-    fprintf(f, "{\"cycles\": %u, \"seconds\": %.1f,\n", r->n_cycles,
-            (double)r->duration_us / 1e6);
-    fprintf(f,
-            " \"acknowledged\": %llu, \"refused\": %llu, \"unknown\": %llu,\n"
-            " \"lost\": %llu, \"wrong\": %llu, \"doubled\": %llu,\n"
-            " \"refused_but_done\": %llu, \"stale_reads\": %llu,\n"
-            " \"reads_checked\": %llu, \"state_hash\": \"%s\",\n",
-            (unsigned long long)k->n_acked, (unsigned long long)k->n_refused,
-            (unsigned long long)k->n_unknown, (unsigned long long)k->n_lost,
-            (unsigned long long)k->n_wrong, (unsigned long long)k->n_doubled,
-            (unsigned long long)k->n_undead, (unsigned long long)k->n_stale,
-            (unsigned long long)k->n_reads, r->state_hash);
-    for (unsigned i = 0; i < N_FIGURES; i++) {
-        fprintf(f, " \"%s\": {\"median\": %.3f, \"p99\": %.3f, \"all\": [",
-                figures[i].name,
-                (double)percentile(r, figures[i].field, 50) / 1000,
-                (double)percentile(r, figures[i].field, 99) / 1000);
-        for (unsigned n = 0; n < r->n_cycles; n++) {
-            uint64_t us;
-            memcpy(&us, (const char *)&r->cycles[n] + figures[i].field,
-                   sizeof us);
-            fprintf(f, "%s%.3f", n == 0 ? "" : ", ", (double)us / 1000);
-        }
-        fprintf(f, "]}%s\n", i + 1 < N_FIGURES ? "," : "}");
-    }
-    return fclose(f) == 0;
 }

@@ -1,6 +1,5 @@
 /* Kills the leader (SIGKILL) repeatedly under load, measures the times without
- * a leader and without a write, and checks all writes at the end. Used by a
- * short test and by the program cluster_torture. */
+ * a leader and without a write, and checks all writes at the end. */
 #ifndef TESTS_CLUSTER_TORTURE_H
 #define TESTS_CLUSTER_TORTURE_H
 
@@ -37,15 +36,11 @@ struct torture_result {
     char state_hash[64];
 };
 
-/* The cluster is started already. progress (may be NULL) is called after each
- * cycle. */
+/* The cluster is started already. */
 void torture_run(struct cluster *c, const struct torture_options *options,
-                 void (*progress)(unsigned n,
-                                  const struct torture_cycle *cycle),
                  struct torture_result *out);
 void torture_result_free(struct torture_result *r);
 
 void torture_print(const struct torture_result *r);
-bool torture_write_json(const struct torture_result *r, const char *path);
 
 #endif

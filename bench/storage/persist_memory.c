@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "bench/persist_bench.h"
+#include "bench/storage/persist_bench.h"
 
 enum {
     N_KEYS = 1000000,

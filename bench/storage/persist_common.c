@@ -7,7 +7,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "bench/persist_bench.h"
+#include "bench/storage/persist_bench.h"
 
 enum { THREADS_MAX = 8 };
 

@@ -5,7 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "bench/persist_report.h"
+#include "bench/storage/persist_report.h"
 #include "persist/kv_persist.h"
 
 enum {

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "bench/persist_bench.h"
+#include "bench/storage/persist_bench.h"
 
 enum {
     ROUNDS = 3,

@@ -15,7 +15,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "bench/persist_bench.h"
+#include "bench/storage/persist_bench.h"
 
 enum { ROUNDS = 10, BATCH = 100, BLOCK = 4096 };
 

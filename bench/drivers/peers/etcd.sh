@@ -2,7 +2,7 @@
 # Fault driver for three nodes of etcd with its default settings. BENCH_PEERS has
 # the programs etcd and etcd-load.
 set -eu
-here=$(cd "$(dirname -- "$0")" && pwd)
+here=$(dirname -- "$(realpath -- "$0")")
 . "$here/peer.sh"
 NODES='1 2 3'
 

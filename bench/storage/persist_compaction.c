@@ -3,7 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "bench/persist_bench.h"
+#include "bench/storage/persist_bench.h"
 
 enum {
     PAIRS = 10,

@@ -1,4 +1,4 @@
-/* raw_sync: what one durable write costs on this disk, without any of us.
+/* raw_sync: what one durable write costs on this disk, without ConcordKV.
  *
  * Overwrites blocks of a file that were written before, one at a time, and
  * prints the percentiles of their durations: first each with pwrite and

@@ -3,7 +3,7 @@
 # the Sentinel documentation of Redis, and its default sync policy, once a second. A
 # Redis that was killed returns as a replica. Its Sentinel is not killed with it.
 set -eu
-here=$(cd "$(dirname -- "$0")" && pwd)
+here=$(dirname -- "$(realpath -- "$0")")
 . "$here/peer.sh"
 NODES='1 2 3'
 

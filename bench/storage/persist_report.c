@@ -1,4 +1,4 @@
-#include "bench/persist_report.h"
+#include "bench/storage/persist_report.h"
 
 #include <errno.h>
 #include <stdlib.h>

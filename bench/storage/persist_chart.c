@@ -4,7 +4,7 @@
 #include <math.h>
 #include <stdio.h>
 
-#include "bench/persist_report.h"
+#include "bench/storage/persist_report.h"
 
 enum {
     LEFT = 80,

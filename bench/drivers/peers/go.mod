@@ -1,4 +1,4 @@
-module concordkv/bench/peers
+module concordkv/bench/drivers/peers
 
 go 1.26.0
 

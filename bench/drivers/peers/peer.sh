@@ -7,8 +7,8 @@
 #   clients        print the addresses for clients
 #
 # and ends with: drive "$@"
-. "$here/../cluster/faults.sh"
-. "$here/../cluster/network.sh"
+. "$here/../faults.sh"
+. "$here/../network.sh"
 
 address() { echo "10.99.0.$1"; }
 disk() { echo "$BENCH_DIR/node$1"; }
@@ -47,7 +47,7 @@ add rule inet cut $chain ip daddr $(address "$other") drop"
 }
 
 # Write the processor time of the benchmark, which started this driver, and of the
-# nodes: seconds, for bench/compare.
+# nodes: seconds, for bench/measure/compare.
 count_time() {
     nodes=$(cat "$BENCH_DIR"/node*/pid)
     for process in "$PPID" $nodes; do

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Fault driver for one Redis that syncs every write.
 set -eu
-here=$(cd "$(dirname -- "$0")" && pwd)
+here=$(dirname -- "$(realpath -- "$0")")
 . "$here/peer.sh"
 NODES=1
 

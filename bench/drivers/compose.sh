@@ -1,0 +1,93 @@
+#!/bin/sh
+# Fault driver for the three containers of docker-compose.yml; see "Fault
+# drivers" in bench/README.md. They are a project of their own, apart from
+# `make cluster`, which builds the image. Needs root, to reach their processes.
+set -eu
+here=$(dirname -- "$(realpath -- "$0")")
+. "$here/faults.sh"
+[ -z "${BENCH_DIR:-}" ] || BENCH_DIR=$(realpath -- "$BENCH_DIR")
+cd "$here/../.."
+export COMPOSE_PROJECT_NAME=concordkv-bench
+export CONCORDKV_PORT_1=17201 CONCORDKV_PORT_2=17202 CONCORDKV_PORT_3=17203
+
+find_compose() {
+    have() { command -v "$1" >/dev/null 2>&1; }
+    . scripts/compose.sh
+    COMPOSE="$COMPOSE -f docker-compose.yml"
+    case $BENCH_FAULTS in
+    *-sync* | *full-disk*)
+        COMPOSE="$COMPOSE -f bench/drivers/compose.yml"
+        for n in 1 2 3; do export "BENCH_DISK_$n=$(loop_device "$n")"; done
+        ;;
+    esac
+}
+
+loop_device() { losetup -j "$BENCH_DIR/node$1/image" | cut -d: -f1; }
+
+remove() {
+    compose down -v >/dev/null 2>&1
+    for n in 1 2 3; do
+        device=$(loop_device "$n")
+        [ -z "$device" ] || losetup -d "$device"
+        rm -rf "$BENCH_DIR/node$n"
+    done
+}
+
+# Not the published ports: their proxy would be measured too.
+clients() { cat "$BENCH_DIR"/node?/address | paste -s -d ,; }
+container() { cat "$BENCH_DIR/node$1/container"; }
+
+find_process() {
+    docker inspect -f '{{.State.Pid}}' "$(container "$1")" \
+        >"$BENCH_DIR/node$1/pid"
+}
+
+start() {
+    docker wait "$(container "$1")" >/dev/null
+    docker start "$(container "$1")" >/dev/null
+    find_process "$1"
+}
+
+case $1 in
+enter)
+    shift
+    exec "$@"
+    ;;
+up)
+    find_compose
+    compose_require >&2
+    remove
+    for n in 1 2 3; do
+        mkdir -p "$BENCH_DIR/node$n"
+        case $BENCH_FAULTS in
+        *-sync* | *full-disk*)
+            make_image "$BENCH_DIR/node$n/image" 999
+            losetup -f "$BENCH_DIR/node$n/image"
+            ;;
+        esac
+    done
+    find_compose
+    compose up -d --no-build >"$BENCH_DIR/containers.log" 2>&1 ||
+        die "the containers did not start; see $BENCH_DIR/containers.log," \
+            "and run scripts/cluster build"
+    for n in 1 2 3; do
+        compose ps -q "node$n" >"$BENCH_DIR/node$n/container"
+        # The benchmark decides when a node starts again.
+        docker update --restart=no "$(container "$n")" >/dev/null
+        find_process "$n"
+        docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}:6379' \
+            "$(container "$n")" >"$BENCH_DIR/node$n/address"
+        ln -s "$(docker volume inspect -f '{{.Mountpoint}}' \
+            "${COMPOSE_PROJECT_NAME}_node$n")" "$BENCH_DIR/node$n/disk"
+    done
+    ctl wait-healthy --nodes 3 --timeout 30
+    clients
+    ;;
+begin) begin_fault "$2" "$3" ;;
+end) end_fault "$2" "$3" ;;
+down)
+    find_compose
+    compose logs --no-color >"$BENCH_DIR/containers.log" 2>&1
+    remove
+    ;;
+esac

@@ -1,0 +1,72 @@
+#!/bin/sh
+# Fault driver for three nodes on this machine; see "Fault drivers" in
+# bench/README.md. Each node has a network namespace, so that its packets can be
+# dropped. All ends with the benchmark. Without the right to create namespaces,
+# the nodes use the loopback interface and cannot be disconnected.
+set -eu
+here=$(dirname -- "$(realpath -- "$0")")
+. "$here/faults.sh"
+. "$here/network.sh"
+NODES='1 2 3'
+
+client() { [ -n "${BENCH_PORT:-}" ] && echo "127.0.0.1:$((BENCH_PORT + $1))" || echo "10.99.0.$1:6379"; }
+peer() { [ -n "${BENCH_PORT:-}" ] && echo "127.0.0.1:$((BENCH_PORT + 10 + $1))" || echo "10.99.0.$1:7379"; }
+clients() { echo "$(client 1),$(client 2),$(client 3)"; }
+
+start() {
+    dir=$BENCH_DIR/node$1 preload='' enter=''
+    case $BENCH_FAULTS in
+    *-sync*) preload="LD_PRELOAD=$BENCH_BIN/libsync_fault.so SYNC_FAULT=$dir/sync" ;;
+    esac
+    [ -n "${BENCH_PORT:-}" ] || enter="ip netns exec node$1"
+    # shellcheck disable=SC2086 # words
+    env CONCORDKV_PROTECTED_MODE=no $preload $enter \
+        "${BENCH_PROGRAM:-$BENCH_BIN/concordkv}" --id "$1" \
+        --data-dir "$dir/disk/data" --listen-client "$(client "$1")" \
+        --listen-peer "$(peer "$1")" \
+        --initial-cluster "1=$(peer 1),2=$(peer 2),3=$(peer 3)" \
+        >>"$dir/log" 2>&1 &
+    echo $! >"$dir/pid"
+}
+
+# A small disk for each node, if it is to be filled.
+make_disk() {
+    dir=$BENCH_DIR/node$1
+    rm -rf "$dir"
+    mkdir -p "$dir/disk"
+    case $BENCH_FAULTS in
+    *full-disk*)
+        make_image "$dir/image" 0
+        mount -o loop "$dir/image" "$dir/disk"
+        ;;
+    esac
+}
+
+case $1 in
+enter)
+    shift
+    namespaces='--net --mount --pid --fork --kill-child --mount-proc'
+    [ "$(id -u)" = 0 ] || namespaces="--user --map-root-user $namespaces"
+    # shellcheck disable=SC2086 # words
+    if unshare $namespaces ip link >/dev/null 2>&1; then
+        # The first process adopts the nodes and must reap them.
+        exec unshare $namespaces sh -c '"$@"; exit $?' sh "$@"
+    fi
+    BENCH_PORT=$((20000 + $$ % 10000)) exec "$@"
+    ;;
+up)
+    [ -n "${BENCH_PORT:-}" ] || make_network
+    for n in $NODES; do make_disk "$n" && start "$n"; done
+    ctl wait-healthy --nodes 3 --timeout 30
+    clients
+    ;;
+begin) begin_fault "$2" "$3" ;;
+end) end_fault "$2" "$3" ;;
+down)
+    for n in $NODES; do kill -KILL "$(pid "$n")"; done
+    for n in $NODES; do
+        umount "$BENCH_DIR/node$n/disk" 2>/dev/null || :
+        rm -rf "$BENCH_DIR/node$n/disk" "$BENCH_DIR/node$n/image"
+    done
+    ;;
+esac
