@@ -268,9 +268,6 @@ const struct command *command_check_form(uint32_t argc,
         }
         return NULL;
     }
-    if (c->code == COMMAND_CODE_INCRBYFLOAT && !command_float_fits(reply)) {
-        return NULL; /* Applying it would stop this node. */
-    }
     return sizes_fit(c, argc, argv, reply) ? c : NULL;
 }
 

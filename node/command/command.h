@@ -84,8 +84,8 @@ struct command_env {
     bool resp3;
     uint64_t
         reply_max; /* bytes; a longer reply becomes an error; 0: no limit */
-    /* Out: ERR_NOMEM or ERR_VERSION if a write could not be executed. The node
-     * must then stop, because its state would diverge. Never cleared. */
+    /* Out: ERR_NOMEM if a write could not be executed. The node must
+     * then stop, because its state would diverge. Never cleared. */
     int error;
     /* Out: a read found a key that has expired by leader_ms, but not by now_ms.
      * Its reply is invalid; run it again when now_ms has reached leader_ms.

@@ -99,8 +99,5 @@ void command_reply_too_long(const struct command_env *env,
                             struct buffer *reply);
 /* "wrong number of arguments for '<name>' command"; the name in any case. */
 void command_reply_arity(struct buffer *reply, const char *name);
-/* Do long doubles have the format that INCRBYFLOAT needs? False after writing
- * an error reply. */
-bool command_float_fits(struct buffer *reply);
 
 #endif

@@ -2,28 +2,13 @@
  * what these files cannot hold: limits, clocks and intended differences. */
 #include "tests/unit/node/command/command_fixture.h"
 
-#include <float.h>
-
 #include "tests/lib/transcript.h"
-
-/* Under valgrind long double has 64 bits, so INCRBYFLOAT gives other results.
- */
-static void skip_without_x87(void)
-{
-    volatile long double one = 1;
-    volatile long double sum = one + LDBL_EPSILON;
-
-    if (LDBL_MANT_DIG != 64 || sum == one) {
-        skip();
-    }
-}
 
 static void check_transcripts(struct fixture *f, bool resp3)
 {
     static const char *const names[] = {"string",    "bits",   "keys",
                                         "databases", "expiry", "server"};
 
-    skip_without_x87();
     f->resp3 = resp3;
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         struct transcript t;
@@ -55,7 +40,6 @@ static void test_conformance_float_overflow_is_rejected(void **state)
         "-ERR increment would produce NaN or Infinity\r\n";
     struct fixture *f = *state;
 
-    skip_without_x87();
     check(f, "SET k 9e4931", OK);
     check(f, "INCRBYFLOAT k 9e4931", overflow);
     check(f, "INCRBYFLOAT k inf", overflow);
@@ -188,7 +172,6 @@ static void test_conformance_write_to_expired_key_sets_no_expiry(void **state)
         "COPY m k",        "RENAME m k"};
     struct fixture *f = *state;
 
-    skip_without_x87();
     for (unsigned i = 0; i < sizeof lines / sizeof lines[0]; i++) {
         f->env.now_ms = NOW_MS;
         check(f, "FLUSHALL", OK);
