@@ -136,6 +136,34 @@ bool command_check_bitfield(uint32_t argc, const struct bytes *argv,
     return rc == 0;
 }
 
+/* The bytes before an offset; 0 if it is invalid. */
+static uint64_t bytes_before(struct bytes offset)
+{
+    int64_t n;
+
+    return number_parse(offset, &n) && n >= 0 && n / 8 <= STORE_VALUE_MAX
+               ? (uint64_t)n / 8
+               : 0;
+}
+
+/* The highest offset that is written. "#n" counts fields of at most 8 bytes. */
+void command_effects_bitfield(uint32_t argc, const struct bytes *argv,
+                              struct command_effects *effects)
+{
+    uint64_t max = 0;
+
+    for (uint32_t i = 2; i + 2 < argc; i++) {
+        struct bytes at = argv[i + 2];
+        if (command_is(argv[i], "SET") || command_is(argv[i], "INCRBY")) {
+            uint64_t n = at.size > 0 && at.data[0] == '#'
+                             ? 64 * bytes_before(bytes_after(at, 1)) + 64
+                             : bytes_before(at);
+            max = n > max ? n : max;
+        }
+    }
+    effects->growth.bytes = max < STORE_VALUE_MAX ? max : STORE_VALUE_MAX;
+}
+
 /* ---- fields ---- */
 
 /* The value, of which the bytes from..to are replaced by a changed copy. */

@@ -10,12 +10,17 @@
 
 /* ---- SETBIT, GETBIT ---- */
 
+static bool is_offset(struct bytes text, int64_t *offset)
+{
+    return number_parse(text, offset) && *offset >= 0 &&
+           *offset / 8 < STORE_VALUE_MAX;
+}
+
 /* False after writing an error reply. */
 static bool parse_offset(struct bytes text, int64_t *offset,
                          struct buffer *reply)
 {
-    if (!number_parse(text, offset) || *offset < 0 ||
-        *offset / 8 >= STORE_VALUE_MAX) {
+    if (!is_offset(text, offset)) {
         resp_error(reply, "ERR bit offset is not an integer or out of range");
         return false;
     }
@@ -45,6 +50,17 @@ bool command_check_setbit(uint32_t argc, const struct bytes *argv,
         return false;
     }
     return true;
+}
+
+void command_effects_setbit(uint32_t argc, const struct bytes *argv,
+                            struct command_effects *effects)
+{
+    int64_t offset;
+
+    (void)argc;
+    if (is_offset(argv[2], &offset)) {
+        effects->growth.bytes = (uint64_t)offset / 8;
+    }
 }
 
 /* The byte that contains a bit. */

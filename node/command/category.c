@@ -2,27 +2,12 @@
 
 #include <strings.h>
 
-enum {
-    KEYSPACE = 1 << 0,
-    READ = 1 << 1,
-    WRITE = 1 << 2,
-    STRING = 1 << 3,
-    BITMAP = 1 << 4,
-    PUBSUB = 1 << 5,
-    ADMIN = 1 << 6,
-    FAST = 1 << 7,
-    SLOW = 1 << 8,
-    DANGEROUS = 1 << 9,
-    CONNECTION = 1 << 10,
-    TRANSACTION = 1 << 11
-};
-
 const char *const category_names[N_CATEGORIES] = {
-    "keyspace", "read", "write", "string", "bitmap", "pubsub", "admin", "fast",
-    "slow", "dangerous", "connection", "transaction",
-    /* Empty. */
-    "set", "sortedset", "list", "hash", "hyperloglog", "geo", "stream",
-    "blocking", "scripting"};
+    "keyspace",   "read",        "write", "string",    "bitmap",
+    "pubsub",     "admin",       "fast",  "slow",      "dangerous",
+    "connection", "transaction", "set",   "sortedset", "list",
+    "hash",       "hyperloglog", "geo",   "stream",    "blocking",
+    "scripting"};
 
 uint32_t category_find(struct bytes name)
 {
@@ -39,22 +24,14 @@ uint32_t category_find(struct bytes name)
 uint32_t category_of(const struct command *c,
                      const struct command_subcommand *sub)
 {
-    unsigned flags = c->flags | (sub != NULL ? sub->flags : 0u);
-    uint32_t bits = (flags & COMMAND_FAST) != 0 ? FAST : SLOW;
+    uint32_t flags = c->flags | (sub != NULL ? sub->flags : 0u);
+    uint32_t bits = c->categories;
 
-    bits |= (flags & COMMAND_KEYSPACE) != 0 ? KEYSPACE : 0;
-    bits |= (flags & COMMAND_READ) != 0 ? READ : 0;
-    bits |= (flags & COMMAND_WRITE) != 0 ? WRITE : 0;
-    bits |= (flags & COMMAND_ADMIN) != 0 ? ADMIN | DANGEROUS : 0;
-    bits |= (flags & COMMAND_DANGEROUS) != 0 ? DANGEROUS : 0;
-    bits |= (flags & COMMAND_TRANSACTION) != 0 ? TRANSACTION : 0;
-    bits |= strcmp(c->group, "string") == 0 ? STRING : 0;
-    bits |= strcmp(c->group, "bitmap") == 0 ? BITMAP : 0;
-    bits |= strcmp(c->group, "pubsub") == 0 ? PUBSUB : 0;
-    if (strcmp(c->group, "connection") == 0 ||
-        c->code == COMMAND_CODE_COMMAND || c->code == COMMAND_CODE_WAIT ||
-        c->code == COMMAND_CODE_READONLY || c->code == COMMAND_CODE_READWRITE) {
-        bits |= CONNECTION;
-    }
+    bits |= (bits & CATEGORY_FAST) == 0 ? CATEGORY_SLOW : 0;
+    bits |= (flags & COMMAND_READ) != 0 ? CATEGORY_READ : 0;
+    bits |= (flags & COMMAND_WRITE) != 0 ? CATEGORY_WRITE : 0;
+    bits |=
+        (flags & COMMAND_ADMIN) != 0 ? CATEGORY_ADMIN | CATEGORY_DANGEROUS : 0;
+    bits |= (flags & COMMAND_TRANSACTION) != 0 ? CATEGORY_TRANSACTION : 0;
     return bits;
 }

@@ -5,42 +5,61 @@
 #include <assert.h>
 #include <stdio.h>
 
+#include "node/command/category.h"
 #include "node/command/internal.h"
 #include "util/err.h"
 #include "util/rdb.h"
 
-/* first_key, last_key and key_step */
-#define NO_KEYS 0, 0, 0
-#define ONE_KEY 1, 1, 1
-#define SECOND_KEY 2, 2, 1
-#define FROM_SECOND_KEY 2, -1, 1
-#define TWO_KEYS 1, 2, 1
-#define ALL_KEYS 1, -1, 1
-#define KEY_VALUE_PAIRS 1, -1, 2
+/* The words of list.h. */
+enum {
+    META = 0,
+    R = COMMAND_ACCESS_READ,
+    W = COMMAND_ACCESS_WRITE,
+    RW = R | W
+};
+#define KEYS(...) (__VA_ARGS__) /* stays one argument of COMMAND_ROW */
+#define KEY_FIELDS(first, last, step, access, other)                           \
+    .first_key = (first), .last_key = (last), .key_step = (step),              \
+    .first_access = (access), .other_access = (other)
+#define KEY(access) KEYS(1, 1, 1, access, META)
+#define NO_KEYS KEYS(0, 0, 0, META, META)
+#define GROWTH_NOTHING 0
+#define GROWTH_ARGS COMMAND_DENYOOM
+#define GROWTH_COPY (COMMAND_DENYOOM | COMMAND_COPIES)
 #define command_none NULL
 #define command_check_none NULL
 
 static const struct command commands[] = {
-#define COMMAND(code, name, arity, flags, keys, check, run, group, since,      \
-                summary)                                                       \
-    {#name,         code,  arity, flags,  keys, command_check_##check,         \
-     command_##run, group, since, summary},
+#define COMMAND_ROW(code_, name_, text, arity_, flags_, categories_, keys,     \
+                    reply_, growth, check_, run_, group_, since_, ...)         \
+    {.name = (text),                                                           \
+     .code = (code_),                                                          \
+     .arity = (arity_),                                                        \
+     .flags = (flags_) | GROWTH_##growth,                                      \
+     .categories = (categories_),                                              \
+     KEY_FIELDS keys,                                                          \
+     .reply = COMMAND_REPLY_##reply_,                                          \
+     .check = command_check_##check_,                                          \
+     .run = command_##run_,                                                    \
+     .group = (group_),                                                        \
+     .since = (since_),                                                        \
+     .summary = __VA_ARGS__},
 #include "node/command/list.h"
-#undef COMMAND
+#undef COMMAND_ROW
 };
 
 enum command_row {
-#define COMMAND(code, name, ...) ROW_##name,
+#define COMMAND_ROW(code, name, ...) ROW_##name,
 #include "node/command/list.h"
-#undef COMMAND
+#undef COMMAND_ROW
     N_COMMANDS
 };
 
 /* 1 + the row of each code. */
-static const uint8_t rows_by_code[COMMAND_CODES] = {
-#define COMMAND(code, name, ...) [code] = 1 + ROW_##name,
+static const uint16_t rows_by_code[COMMAND_CODES] = {
+#define COMMAND_ROW(code, name, ...) [code] = 1 + ROW_##name,
 #include "node/command/list.h"
-#undef COMMAND
+#undef COMMAND_ROW
 };
 
 const char command_error_syntax[] = "ERR syntax error";
@@ -104,7 +123,7 @@ const struct command *command_find(struct bytes name)
 
 const struct command *command_by_code(uint16_t code)
 {
-    unsigned row = code < sizeof rows_by_code ? rows_by_code[code] : 0;
+    unsigned row = code < COMMAND_CODES ? rows_by_code[code] : 0;
 
     return row > 0 ? &commands[row - 1] : NULL;
 }
@@ -177,14 +196,34 @@ uint32_t command_n_keys(const struct command *c, uint32_t argc)
     return first == 0 ? 0 : (command_last_key(c, argc) - first) / step + 1u;
 }
 
+struct command_effects command_effects(const struct command *c, uint32_t argc,
+                                       const struct bytes *argv)
+{
+    struct command_effects e = {
+        .keys = {command_n_keys(c, argc), (uint32_t)c->first_key,
+                 (uint32_t)(c->first_key + c->key_step), (uint32_t)c->key_step,
+                 c->first_access, c->other_access},
+        .reply = c->reply,
+        .growth = {0, (c->flags & COMMAND_COPIES) != 0}};
+
+    if (c->effects != NULL) {
+        c->effects(argc, argv, &e);
+    }
+    return e;
+}
+
 static bool keys_fit(const struct command *c, uint32_t argc,
                      const struct bytes *argv, struct buffer *reply)
 {
-    uint32_t last = command_last_key(c, argc);
-    uint32_t step = (uint32_t)c->key_step;
+    struct command_keys keys = command_effects(c, argc, argv).keys;
 
-    for (uint32_t i = (uint32_t)c->first_key; i > 0 && i <= last; i += step) {
-        if (argv[i].size > STORE_KEY_MAX) {
+    if (keys.n > COMMAND_KEYS_MAX) {
+        resp_errorf(reply, "ERR command has more than %d keys; split it",
+                    COMMAND_KEYS_MAX);
+        return false;
+    }
+    for (uint32_t i = 0; i < keys.n; i++) {
+        if (argv[command_key_at(&keys, i)].size > STORE_KEY_MAX) {
             resp_errorf(reply, "ERR key is larger than %d bytes",
                         STORE_KEY_MAX);
             return false;
@@ -200,7 +239,7 @@ static bool sizes_fit(const struct command *c, uint32_t argc,
     uint64_t n_bytes = 0;
     size_t size_max = STORE_VALUE_MAX;
 
-    if (c->code == COMMAND_CODE_RESTORE) {
+    if ((c->flags & COMMAND_DUMPED) != 0) {
         size_max += RDB_DUMP_HEAD_MAX + RDB_DUMP_TAIL;
     }
     for (uint32_t i = 1; i < argc; i++) {
@@ -215,18 +254,13 @@ static bool sizes_fit(const struct command *c, uint32_t argc,
         resp_error(reply, "ERR command is larger than the limit; split it");
         return false;
     }
-    if (command_n_keys(c, argc) > COMMAND_KEYS_MAX) {
-        resp_errorf(reply, "ERR command has more than %d keys; split it",
-                    COMMAND_KEYS_MAX);
-        return false;
-    }
     return keys_fit(c, argc, argv, reply);
 }
 
 bool command_writes(const struct command *c, uint32_t argc)
 {
     return (c->flags & COMMAND_WRITE) != 0 &&
-           (c->code != COMMAND_CODE_GETEX || argc > 2);
+           ((c->flags & COMMAND_BARE_READ) == 0 || argc > (uint32_t)-c->arity);
 }
 
 bool command_pattern_fits(struct bytes pattern, struct buffer *reply)

@@ -15,34 +15,52 @@
 
 enum command_flags {
     /* Each command has one of these three. */
-    COMMAND_READ = 1,     /* needs a linearizable view of the store */
-    COMMAND_WRITE = 2,    /* goes through the log */
-    COMMAND_LOCAL = 4,    /* answered by the node that receives it */
-    COMMAND_DENYOOM = 16, /* may add data: refused above --memory-max */
+    COMMAND_READ = 1 << 0,  /* needs a linearizable view of the store */
+    COMMAND_WRITE = 1 << 1, /* goes through the log */
+    COMMAND_LOCAL = 1 << 2, /* answered by the node that receives it */
+    /* May add data, so it is refused above --memory-max. Set by the column
+     * `growth`, as is COMMAND_COPIES. */
+    COMMAND_DENYOOM = 1 << 3,
+    COMMAND_COPIES = 1 << 4,
     /* The previous release cannot apply an entry with this command. */
-    COMMAND_NEW = 32768,
-    /* Categories, see category.h. */
-    COMMAND_FAST = 8,
-    COMMAND_DANGEROUS = 32,
-    COMMAND_KEYSPACE = 64,
-    COMMAND_ADMIN = 1024,
-    COMMAND_NO_AUTH = 2048, /* allowed to every client, also before a login */
+    COMMAND_NEW = 1 << 5,
+    /* A write that only reads if it has no optional argument. */
+    COMMAND_BARE_READ = 1 << 6,
+    COMMAND_USERS = 1 << 7,  /* local, but its changes of users are logged */
+    COMMAND_RANDOM = 1 << 8, /* uses command_env.random */
+    COMMAND_DUMPED = 1 << 9, /* takes a value with the frame of DUMP */
+    /* Access. */
+    COMMAND_ADMIN = 1 << 10,     /* operates the node or the cluster */
+    COMMAND_NO_AUTH = 1 << 11,   /* allowed to all, also before a login */
+    COMMAND_SECRET = 1 << 12,    /* its arguments may contain a password */
+    COMMAND_READS_ALL = 1 << 13, /* needs the right to read every key */
     /* Transactions. */
-    COMMAND_TRANSACTION = 128, /* MULTI, EXEC, DISCARD, WATCH, UNWATCH */
-    COMMAND_NO_MULTI = 256,    /* a read that cannot be queued */
-    COMMAND_MULTI = 512,       /* a local command that can be queued */
-    COMMAND_AFTER_EXEC = 4096  /* likewise, but it is not logged */
+    COMMAND_TRANSACTION = 1 << 14, /* MULTI, EXEC, DISCARD, WATCH, UNWATCH */
+    COMMAND_NO_MULTI = 1 << 15,    /* a read that cannot be queued */
+    COMMAND_MULTI = 1 << 16,       /* a local command that can be queued */
+    COMMAND_AFTER_EXEC = 1 << 17   /* likewise, but it is not logged */
+};
+
+/* What a command does with a key. 0: it reads only facts about the value. */
+enum command_access { COMMAND_ACCESS_READ = 1, COMMAND_ACCESS_WRITE = 2 };
+
+/* How much of the store a reply can contain. */
+enum command_reply {
+    COMMAND_REPLY_SMALL,    /* no key or value */
+    COMMAND_REPLY_KEY,      /* one key */
+    COMMAND_REPLY_VALUES,   /* the values of its keys */
+    COMMAND_REPLY_UNBOUNDED /* unknown until it has run */
 };
 
 /* COMMAND_CODE_GET and so on: the codes in log entries. */
 enum command_code {
-#define COMMAND(code, name, ...) COMMAND_CODE_##name = (code),
+#define COMMAND_ROW(code, name, ...) COMMAND_CODE_##name = (code),
 #include "node/command/list.h"
-#undef COMMAND
+#undef COMMAND_ROW
 };
 
 enum {
-    COMMAND_CODES = 256, /* all codes are lower */
+    COMMAND_CODES = 512, /* all codes are lower */
     COMMAND_ARGS_MAX = 1 << 20,
     /* Bounds the time for which a command holds the event loop. */
     COMMAND_KEYS_MAX = 1 << 14,
@@ -74,7 +92,7 @@ struct command_env {
     /* Reads: the clock of the leader when the read was requested; 0 if unknown.
      * Times to live count from the later of both clocks. */
     uint64_t leader_ms;
-    uint64_t random; /* a new number for each call; reads only */
+    uint64_t random; /* a new number for each call, with COMMAND_RANDOM */
     /* Out: the work done, in steps of matching a byte. Added to. */
     uint64_t n_steps;
     uint64_t n_processed;      /* bytes, see COMMAND_PROCESSED_MAX. Added to. */
@@ -100,14 +118,52 @@ typedef bool command_check_cb(uint32_t argc, const struct bytes *argv,
 typedef void command_run_cb(struct command_env *env, uint32_t argc,
                             const struct bytes *argv, struct buffer *reply);
 
+/* The keys among the arguments: argv[first], then argv[second], argv[second +
+ * step] and so on. This covers a destination before a counted list of keys. */
+struct command_keys {
+    uint32_t n, first, second, step;
+    uint8_t first_access, other_access; /* enum command_access */
+};
+
+/* What a command can add to the data beyond its arguments, at most. */
+struct command_growth {
+    uint64_t bytes;
+    uint64_t n_copies; /* values with the size of an existing one */
+};
+
+/* What one call of a command can do, as known before it runs. */
+struct command_effects {
+    struct command_keys keys;
+    enum command_reply reply;
+    struct command_growth growth;
+};
+
+/* Correct the effects of the command's row for these arguments. Only their
+ * number has been checked. */
+typedef void command_effects_cb(uint32_t argc, const struct bytes *argv,
+                                struct command_effects *effects);
+
+struct command_subcommand {
+    const char *name; /* upper case */
+    int16_t arity;    /* with both names; negative: the minimum */
+    uint32_t flags;   /* in addition to those of the command */
+};
+
+/* A row of list.h. */
 struct command {
     const char *name; /* upper case */
     uint16_t code;    /* in log entries */
     int16_t arity;    /* with the name; negative: the minimum */
-    uint16_t flags;
-    int16_t first_key, last_key, key_step; /* as in COMMAND INFO */
-    command_check_cb *check;               /* NULL: the arity is sufficient */
-    command_run_cb *run;                   /* NULL: executed by node/service */
+    uint32_t flags;
+    uint32_t categories; /* see category_of */
+    /* For COMMAND INFO. Use command_effects to find the keys of a call. */
+    int16_t first_key, last_key, key_step;
+    uint8_t first_access, other_access;
+    enum command_reply reply;
+    command_check_cb *check;     /* NULL: the arity is sufficient */
+    command_run_cb *run;         /* NULL: executed by a layer above */
+    command_effects_cb *effects; /* NULL: the row is sufficient */
+    const struct command_subcommand *subcommands; /* NULL: none */
     const char *group, *since, *summary;
 };
 
@@ -118,11 +174,6 @@ const struct command *command_by_code(uint16_t code);
 /* All commands, in the order of their names. */
 const struct command *command_table(unsigned *n);
 
-struct command_subcommand {
-    const char *name; /* upper case */
-    int16_t arity;    /* with both names; negative: the minimum */
-    uint16_t flags;   /* in addition to those of the command */
-};
 /* At most 31, followed by one whose name is NULL. */
 const struct command_subcommand *command_subcommands(const struct command *c);
 /* By name in any case; NULL if unknown. */
@@ -151,6 +202,15 @@ void command_run(const struct command *c, struct command_env *env,
                  uint32_t argc, const struct bytes *argv, struct buffer *reply);
 
 bool command_arity_fits(int arity, uint32_t argc);
+/* The arity must fit; the arguments may be invalid. */
+struct command_effects command_effects(const struct command *c, uint32_t argc,
+                                       const struct bytes *argv);
+/* The position in argv of key i, counted from 0. */
+static inline uint32_t command_key_at(const struct command_keys *keys,
+                                      uint32_t i)
+{
+    return i == 0 ? keys->first : keys->second + (i - 1) * keys->step;
+}
 /* The index of the last key; 0 without keys. */
 uint32_t command_last_key(const struct command *c, uint32_t argc);
 uint32_t command_n_keys(const struct command *c, uint32_t argc);
@@ -161,7 +221,7 @@ bool command_pattern_fits(struct bytes pattern, struct buffer *reply);
 bool command_parse_db(struct bytes text, unsigned *db, struct buffer *reply);
 /* Can it be queued in a transaction? */
 bool command_may_queue(const struct command *c);
-/* Does it go through the log with these arguments? GETEX may only read. */
+/* Does it go through the log with these arguments? */
 bool command_writes(const struct command *c, uint32_t argc);
 
 /* Write the name in lower case, truncated to COMMAND_NAME_MAX. Returns its

@@ -54,7 +54,7 @@ static void reply_flags(const struct command_env *env, struct buffer *reply,
         {(c->flags & COMMAND_WRITE) != 0, "write"},
         {(c->flags & COMMAND_READ) != 0, "readonly"},
         {(c->flags & COMMAND_DENYOOM) != 0, "denyoom"},
-        {(c->flags & COMMAND_FAST) != 0, "fast"},
+        {(c->categories & CATEGORY_FAST) != 0, "fast"},
         {(c->flags & COMMAND_NO_MULTI) != 0, "no_multi"},
     };
 
@@ -284,15 +284,13 @@ static void describe_getkeys(uint32_t argc, const struct bytes *argv,
 {
     const struct command *c = command_find(argv[2]);
     uint32_t n_args = argc - 2;
-    uint32_t first;
-    uint32_t last;
-    uint32_t step;
+    struct command_keys keys;
 
     if (c == NULL) {
         resp_error(reply, "ERR Invalid command specified");
         return;
     }
-    if (c->first_key == 0) {
+    if (c->first_key == 0 && c->effects == NULL) {
         resp_error(reply, "ERR The command has no key arguments");
         return;
     }
@@ -301,12 +299,11 @@ static void describe_getkeys(uint32_t argc, const struct bytes *argv,
                           "command");
         return;
     }
-    first = (uint32_t)c->first_key;
-    step = (uint32_t)c->key_step;
-    last = command_last_key(c, n_args);
-    resp_array(reply, (last - first) / step + 1);
-    for (uint32_t i = first; i <= last; i += step) {
-        resp_bulk(reply, argv[2 + i].data, argv[2 + i].size);
+    keys = command_effects(c, n_args, argv + 2).keys;
+    resp_array(reply, keys.n);
+    for (uint32_t i = 0; i < keys.n; i++) {
+        struct bytes key = argv[2 + command_key_at(&keys, i)];
+        resp_bulk(reply, key.data, key.size);
     }
 }
 

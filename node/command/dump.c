@@ -133,6 +133,17 @@ bool command_check_restore(uint32_t argc, const struct bytes *argv,
            (!r.replace || restore_parse(argv, rdb_read_dump, &r, reply));
 }
 
+void command_effects_restore(uint32_t argc, const struct bytes *argv,
+                             struct command_effects *effects)
+{
+    enum { LZF_RATIO_MAX = 88 }; /* 3 bytes repeat 264 */
+
+    (void)argc;
+    effects->growth.bytes = argv[3].size < STORE_VALUE_MAX / LZF_RATIO_MAX
+                                ? argv[3].size * LZF_RATIO_MAX
+                                : STORE_VALUE_MAX;
+}
+
 static void restore_value(struct command_env *env, struct bytes key,
                           const struct restore *r, uint64_t at_ms,
                           struct buffer *reply)

@@ -211,7 +211,8 @@ static bool round_product(struct big *n, int32_t fives, int32_t twos,
     if (top >= TOP_MAX) {
         return false;
     }
-    *out = (struct float80){bits, top - (SIGNIFICAND_BITS - 1), negative, false};
+    *out =
+        (struct float80){bits, top - (SIGNIFICAND_BITS - 1), negative, false};
     return true;
 }
 

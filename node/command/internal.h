@@ -8,11 +8,22 @@
 #include "node/resp/resp.h"
 
 /* Declare command_<run> and command_check_<check> for each row of the table. */
-#define COMMAND(code, name, arity, flags, keys, check, run, ...)               \
+#define COMMAND_ROW(code, name, text, arity, flags, categories, keys, reply,   \
+                    growth, check, run, ...)                                   \
     command_check_cb command_check_##check;                                    \
     command_run_cb command_##run;
 #include "node/command/list.h"
-#undef COMMAND
+#undef COMMAND_ROW
+
+/* The optional fields of rows. */
+command_effects_cb command_effects_bitfield, command_effects_restore,
+    command_effects_set, command_effects_setbit, command_effects_setrange;
+extern const struct command_subcommand command_subcommands_acl[],
+    command_subcommands_client[], command_subcommands_cluster[],
+    command_subcommands_command[], command_subcommands_concordkv[],
+    command_subcommands_config[], command_subcommands_latency[],
+    command_subcommands_memory[], command_subcommands_sentinel[],
+    command_subcommands_slowlog[];
 
 /* ---- the store ---- */
 

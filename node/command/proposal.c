@@ -5,12 +5,10 @@
 #include <string.h>
 
 #include "node/command/encoding.h"
-#include "node/resp/number.h"
 #include "util/block.h"
 #include "util/err.h"
 
 enum {
-    LZF_RATIO_MAX = 88, /* 3 bytes repeat 264 */
     N_INLINE = sizeof((struct proposal *)0)->inline_argv / sizeof(struct bytes)
 };
 
@@ -86,7 +84,7 @@ static int proposal_decode_command(struct byte_reader *r, struct proposal *p)
     if (rc != 0) {
         return rc;
     }
-    if ((c->flags & COMMAND_WRITE) == 0 && c->code != COMMAND_CODE_ACL) {
+    if ((c->flags & (COMMAND_WRITE | COMMAND_USERS)) == 0) {
         return ERR_CORRUPT;
     }
     p->code = c->code;
@@ -169,60 +167,17 @@ bool proposal_has_flag(const void *payload, size_t size, unsigned flag)
 
 bool proposal_changes_users(const struct proposal *p)
 {
-    return p->kind == PROPOSAL_COMMAND && p->code == COMMAND_CODE_ACL;
+    return p->kind == PROPOSAL_COMMAND &&
+           (command_by_code(p->code)->flags & COMMAND_USERS) != 0;
 }
 
-static uint64_t bytes_before(struct bytes offset, int64_t per_byte)
-{
-    int64_t n;
-    return number_parse(offset, &n) && n >= 0 && n / per_byte <= STORE_VALUE_MAX
-               ? (uint64_t)(n / per_byte)
-               : 0;
-}
-
-/* The highest offset that is written. "#n" counts fields of at most 8 bytes. */
-static uint64_t bitfield_growth(uint32_t argc, const struct bytes *argv)
-{
-    uint64_t max = 0;
-    for (uint32_t i = 2; i + 2 < argc; i++) {
-        struct bytes at = argv[i + 2];
-        if (command_is(argv[i], "SET") || command_is(argv[i], "INCRBY")) {
-            uint64_t n = bytes_before(at, 8);
-            if (at.size > 0 && at.data[0] == '#') {
-                n = 64 * bytes_before((struct bytes){at.data + 1, at.size - 1},
-                                      8) +
-                    64;
-            }
-            max = n > max ? n : max;
-        }
-    }
-    return max < STORE_VALUE_MAX ? max : STORE_VALUE_MAX;
-}
-
-static uint64_t command_growth(uint16_t code, uint32_t argc,
-                               const struct bytes *argv)
-{
-    switch (code) {
-    case COMMAND_CODE_SETRANGE:
-        return bytes_before(argv[2], 1);
-    case COMMAND_CODE_SETBIT:
-        return bytes_before(argv[2], 8);
-    case COMMAND_CODE_RESTORE:
-        return argv[3].size < STORE_VALUE_MAX / LZF_RATIO_MAX
-                   ? argv[3].size * LZF_RATIO_MAX
-                   : STORE_VALUE_MAX;
-    case COMMAND_CODE_BITFIELD:
-        return bitfield_growth(argc, argv);
-    default:
-        return 0;
-    }
-}
-
-static void add_growth(struct proposal_growth *sum, uint16_t code,
+static void add_growth(struct proposal_growth *sum, const struct command *c,
                        uint32_t argc, const struct bytes *argv)
 {
-    sum->n_copies += code == COMMAND_CODE_BITOP || code == COMMAND_CODE_COPY;
-    sum->bytes += command_growth(code, argc, argv);
+    struct command_growth growth = command_effects(c, argc, argv).growth;
+
+    sum->n_copies += growth.n_copies;
+    sum->bytes += growth.bytes;
     if (sum->bytes > COMMAND_PROCESSED_MAX) {
         sum->bytes = COMMAND_PROCESSED_MAX;
     }
@@ -234,8 +189,10 @@ struct proposal_growth proposal_growth(const struct proposal *p)
     struct byte_reader r;
     struct proposal_growth sum = {0, 0};
 
+    if (p->kind == PROPOSAL_COMMAND) {
+        add_growth(&sum, command_by_code(p->code), p->argc, p->argv);
+    }
     if (p->kind != PROPOSAL_TRANSACTION) {
-        add_growth(&sum, p->code, p->argc, p->argv);
         return sum;
     }
     r = byte_reader(t->commands.data, t->commands.size);
@@ -244,7 +201,7 @@ struct proposal_growth proposal_growth(const struct proposal *p)
         uint32_t argc;
         if (command_decode(&r, &c, &argc) == 0 &&
             command_decode_args(&r, c, argc, p->argv)) {
-            add_growth(&sum, c->code, argc, p->argv);
+            add_growth(&sum, c, argc, p->argv);
         }
     }
     return sum;

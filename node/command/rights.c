@@ -1,13 +1,16 @@
 #include "node/command/rights.h"
 
+#include <strings.h>
+
+#include "node/command/absent.h"
 #include "node/command/category.h"
 #include "node/command/glob.h"
 #include "node/command/user.h"
 
-/* What a command does with a key. ANY: it reads only facts about the value. */
-enum access { ANY = 0, READ = 1, WRITE = 2 };
-
-enum { PATTERN_STEPS = 4 }; /* to find a pattern in the rules */
+enum {
+    PATTERN_STEPS = 4, /* to find a pattern in the rules */
+    RULE_STEPS = 16    /* to parse a rule about commands */
+};
 
 /* ---- commands ---- */
 
@@ -25,9 +28,8 @@ static void set_bits(struct rights *r, const struct command *c, uint32_t bits,
     *word = allow ? *word | bits : *word & ~bits;
 }
 
-/* Allow or deny the parts of a command that are in one of the categories. */
-static void set_categories(struct rights *r, const struct command *c,
-                           uint32_t categories, bool allow)
+/* The bits of the parts of a command that are in one of the categories. */
+static uint32_t bits_in(const struct command *c, uint32_t categories)
 {
     const struct command_subcommand *sub = command_subcommands(c);
     uint32_t bits = (category_of(c, NULL) & categories) != 0;
@@ -35,60 +37,154 @@ static void set_categories(struct rights *r, const struct command *c,
     for (; sub->name != NULL; sub++) {
         bits |= (category_of(c, sub) & categories) != 0 ? bit_of(c, sub) : 0;
     }
-    set_bits(r, c, bits, allow);
+    return bits;
 }
 
-/* Allow or deny a category, command or subcommand. False if it is unknown. */
-static bool set_named(struct rights *r, struct bytes name, bool allow)
-{
-    const uint8_t *bar = memchr(name.data, '|', name.size);
-    struct bytes first = {name.data,
-                          bar != NULL ? (size_t)(bar - name.data) : name.size};
-    const struct command_subcommand *sub;
-    const struct command *c;
-    unsigned n;
+/* A rule such as +get, -@admin, +config|get or +select|0. */
+struct command_rule {
+    bool allow;
+    uint32_t categories;           /* 0: it names no known category */
+    const struct command *command; /* NULL: it names no known command */
+    struct bytes name;             /* before the bar */
+    struct bytes part;             /* after it; data NULL: there is no bar */
+};
 
-    if (name.size > 0 && name.data[0] == '@') {
-        uint32_t categories = command_is(name, "@ALL")
-                                  ? UINT32_MAX
-                                  : category_find(bytes_after(name, 1));
-        for (c = command_table(&n); n > 0; c++, n--) {
-            set_categories(r, c, categories, allow);
+static struct command_rule parse_rule(struct bytes text)
+{
+    struct command_rule rule = {.allow = text.size > 0 && text.data[0] == '+',
+                                .name = bytes_after(text, 1)};
+    const uint8_t *bar = memchr(text.data, '|', text.size);
+
+    if (rule.name.size > 0 && rule.name.data[0] == '@') {
+        rule.categories = command_is(rule.name, "@ALL")
+                              ? UINT32_MAX
+                              : category_find(bytes_after(rule.name, 1));
+        return rule;
+    }
+    if (bar != NULL) {
+        rule.part = bytes_after(text, (size_t)(bar - text.data) + 1);
+        rule.name.size -= rule.part.size + 1;
+    }
+    rule.command = command_find(rule.name);
+    return rule;
+}
+
+/* The bits of a command that a rule sets or clears. */
+static uint32_t bits_of_rule(const struct command_rule *rule,
+                             const struct command *c)
+{
+    const struct command_subcommand *sub;
+
+    if (rule->command != c) {
+        return rule->categories != 0 ? bits_in(c, rule->categories) : 0;
+    }
+    if (rule->part.data == NULL) {
+        return bits_in(c, UINT32_MAX);
+    }
+    sub = command_subcommand_find(c, rule->part);
+    return sub != NULL ? bit_of(c, sub) : 0;
+}
+
+/* Does it allow a command without subcommands for one first argument? */
+static bool is_argument_rule(const struct command_rule *rule)
+{
+    return rule->allow && rule->part.size > 0 && rule->command != NULL &&
+           rule->command->subcommands == NULL;
+}
+
+/* Do the rules allow a command without subcommands with this first argument?
+ * A later rule about the whole command overrides those about arguments. */
+static bool allows_argument(const struct rights *r, const struct command *c,
+                            struct bytes argument, uint64_t *n_steps)
+{
+    struct bytes rules = r->command_rules, text;
+    bool allowed = false;
+
+    while (user_next_rule(&rules, &text)) {
+        struct command_rule rule = parse_rule(text);
+        *n_steps += RULE_STEPS;
+        if (bits_of_rule(&rule, c) != 0) {
+            allowed = rule.allow;
+        } else if (rule.command == c && is_argument_rule(&rule)) {
+            allowed |=
+                rule.part.size == argument.size &&
+                strncasecmp((const char *)rule.part.data,
+                            (const char *)argument.data, argument.size) == 0;
         }
-        return categories != 0;
     }
-    c = command_find(first);
-    if (c == NULL) {
-        return false;
-    }
-    if (bar == NULL) {
-        set_categories(r, c, UINT32_MAX, allow);
-        return true;
-    }
-    sub = command_subcommand_find(c, bytes_after(name, first.size + 1));
-    if (sub != NULL) {
-        set_bits(r, c, bit_of(c, sub), allow);
-    }
-    return sub != NULL;
+    return allowed;
 }
 
 void rights_init(struct rights *r, struct bytes rules)
 {
-    struct bytes commands = user_rules_of(rules, USER_COMMANDS), rule;
+    struct bytes commands = user_rules_of(rules, USER_COMMANDS), text;
+    unsigned n;
+    const struct command *table = command_table(&n);
 
     memset(r, 0, sizeof *r);
-    while (user_next_rule(&commands, &rule)) {
-        (void)set_named(r, bytes_after(rule, 1), rule.data[0] == '+');
+    r->command_rules = commands;
+    while (user_next_rule(&commands, &text)) {
+        struct command_rule rule = parse_rule(text);
+        r->has_arguments |= is_argument_rule(&rule);
+        for (const struct command *c = table; c < table + n; c++) {
+            set_bits(r, c, bits_of_rule(&rule, c), rule.allow);
+        }
     }
     r->keys = user_rules_of(rules, USER_KEYS);
     r->all_keys = bytes_is(r->keys, "~*");
 }
 
+/* Can it be stored in a rule? Spaces separate the rules of a user. */
+static bool is_argument(struct bytes part)
+{
+    for (size_t i = 0; i < part.size; i++) {
+        if (part.data[i] <= ' ' || part.data[i] == '|') {
+            return false;
+        }
+    }
+    return part.size > 0;
+}
+
+bool rights_is_rule(struct bytes text)
+{
+    struct command_rule rule = parse_rule(text);
+
+    if (rule.categories != 0 || absent_has(bytes_after(text, 1))) {
+        return true;
+    }
+    if (rule.command == NULL) {
+        return rule.allow && absent_has(rule.name) && is_argument(rule.part);
+    }
+    return bits_of_rule(&rule, rule.command) != 0 ||
+           (is_argument_rule(&rule) && is_argument(rule.part));
+}
+
 bool rights_know(struct bytes name)
 {
-    struct rights unused = {0};
+    uint8_t text[COMMAND_FULL_NAME_MAX] = "-";
 
-    return set_named(&unused, name, true);
+    if (name.size >= sizeof text) {
+        return false;
+    }
+    memcpy(text + 1, name.data, name.size);
+    return rights_is_rule((struct bytes){text, name.size + 1});
+}
+
+static bool includes_arguments(const struct rights *r,
+                               const struct rights *other)
+{
+    struct bytes rules = other->command_rules, text;
+    uint64_t n_steps = 0;
+
+    while (other->has_arguments && user_next_rule(&rules, &text)) {
+        struct command_rule rule = parse_rule(text);
+        if (is_argument_rule(&rule) &&
+            allows_argument(other, rule.command, rule.part, &n_steps) &&
+            !allows_argument(r, rule.command, rule.part, &n_steps)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 bool rights_include(const struct rights *r, const struct rights *other)
@@ -105,57 +201,10 @@ bool rights_include(const struct rights *r, const struct rights *other)
             return false;
         }
     }
-    return true;
+    return includes_arguments(r, other);
 }
 
 /* ---- keys ---- */
-
-/* What a command does with the key argv[at]. One that is not listed needs the
- * most that its kind can need. */
-static unsigned access_of(const struct command *c, uint32_t argc,
-                          const struct bytes *argv, uint32_t at)
-{
-    switch (c->code) {
-    case COMMAND_CODE_EXISTS:
-    case COMMAND_CODE_MEMORY:
-    case COMMAND_CODE_STRLEN:
-    case COMMAND_CODE_TOUCH:
-    case COMMAND_CODE_TYPE:
-    case COMMAND_CODE_WATCH:
-        return ANY;
-    case COMMAND_CODE_SET:
-        for (uint32_t i = 3; i < argc; i++) {
-            if (command_is(argv[i], "GET") || command_is(argv[i], "IFEQ")) {
-                return READ | WRITE;
-            }
-        }
-        return WRITE;
-    case COMMAND_CODE_APPEND:
-    case COMMAND_CODE_DEL:
-    case COMMAND_CODE_EXPIRE:
-    case COMMAND_CODE_EXPIREAT:
-    case COMMAND_CODE_MSET:
-    case COMMAND_CODE_MSETNX:
-    case COMMAND_CODE_PERSIST:
-    case COMMAND_CODE_PEXPIRE:
-    case COMMAND_CODE_PEXPIREAT:
-    case COMMAND_CODE_PSETEX:
-    case COMMAND_CODE_RESTORE:
-    case COMMAND_CODE_SETEX:
-    case COMMAND_CODE_SETNX:
-    case COMMAND_CODE_SETRANGE:
-    case COMMAND_CODE_UNLINK:
-        return WRITE;
-    case COMMAND_CODE_BITOP:
-    case COMMAND_CODE_COPY:
-        return at == 2 ? WRITE : READ;
-    case COMMAND_CODE_RENAME:
-    case COMMAND_CODE_RENAMENX:
-        return at == 2 ? WRITE : READ | WRITE;
-    default:
-        return (c->flags & COMMAND_READ) != 0 ? READ : READ | WRITE;
-    }
-}
 
 static bool allows_key(const struct rights *r, struct bytes key,
                        unsigned access, uint64_t *n_steps)
@@ -164,9 +213,9 @@ static bool allows_key(const struct rights *r, struct bytes key,
 
     while (*n_steps < GLOB_STEPS_MAX && user_next_rule(&rules, &rule)) {
         bool limited = rule.size >= 3 && rule.data[0] == '%';
-        unsigned allowed = !limited              ? READ | WRITE
-                           : rule.data[1] == 'R' ? READ
-                                                 : WRITE;
+        unsigned allowed = !limited ? COMMAND_ACCESS_READ | COMMAND_ACCESS_WRITE
+                           : rule.data[1] == 'R' ? COMMAND_ACCESS_READ
+                                                 : COMMAND_ACCESS_WRITE;
         *n_steps += PATTERN_STEPS;
         if ((access & ~allowed) == 0 &&
             glob_match(bytes_after(rule, limited ? 3 : 1), key, false,
@@ -183,25 +232,29 @@ enum rights_result rights_check(const struct rights *r, const struct command *c,
 {
     const struct command_subcommand *sub =
         argc > 1 ? command_subcommand_find(c, argv[1]) : NULL;
-    uint32_t step = (uint32_t)c->key_step;
+    uint32_t flags = c->flags | (sub != NULL ? sub->flags : 0);
+    struct command_keys keys;
     uint64_t steps = 0;
     bool allowed = true;
 
     if ((r->commands[c->code] & bit_of(c, sub)) == 0 &&
-        (c->flags & COMMAND_NO_AUTH) == 0) {
+        (c->flags & COMMAND_NO_AUTH) == 0 &&
+        !(r->has_arguments && argc > 1 && c->subcommands == NULL &&
+          allows_argument(r, c, argv[1], n_steps))) {
         return RIGHTS_NO_COMMAND;
     }
     if (r->all_keys) {
         return RIGHTS_ALLOWED;
     }
-    if (c->code == COMMAND_CODE_CONCORDKV && command_is(argv[1], "BACKUP")) {
-        *key = bytes_of("*"); /* it returns all of them */
+    if ((flags & COMMAND_READS_ALL) != 0) {
+        *key = bytes_of("*");
         allowed = user_has_rule(r->keys, bytes_of("%R~*"));
     }
-    for (uint32_t i = (uint32_t)c->first_key;
-         allowed && i > 0 && i <= command_last_key(c, argc); i += step) {
-        *key = argv[i];
-        allowed = allows_key(r, *key, access_of(c, argc, argv, i), &steps);
+    keys = command_effects(c, argc, argv).keys;
+    for (uint32_t i = 0; allowed && i < keys.n; i++) {
+        *key = argv[command_key_at(&keys, i)];
+        allowed = allows_key(
+            r, *key, i == 0 ? keys.first_access : keys.other_access, &steps);
     }
     *n_steps += steps;
     return allowed                  ? RIGHTS_ALLOWED

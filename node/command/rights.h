@@ -12,6 +12,8 @@ struct rights {
     uint32_t commands[COMMAND_CODES];
     struct bytes keys; /* the rules with patterns */
     bool all_keys;
+    struct bytes command_rules;
+    bool has_arguments; /* one of them is like +select|0 */
 };
 
 enum rights_result {
@@ -23,7 +25,10 @@ enum rights_result {
 
 /* rules is retained. Rules about unknown commands have no effect. */
 void rights_init(struct rights *r, struct bytes rules);
-/* Whether "+name" is a valid rule. */
+/* Whether a text that begins with + or - is a valid rule. It may name a command
+ * that only Redis has (absent.h). */
+bool rights_is_rule(struct bytes text);
+/* Whether "-name" is a valid rule. */
 bool rights_know(struct bytes name);
 /* Check a command that has passed command_check_form. *key: the key that is
  * denied, borrowed. Adds its work to *n_steps. */

@@ -168,6 +168,19 @@ bool command_check_set(uint32_t argc, const struct bytes *argv,
     return set_time(&o, 0, "set", &at_ms, reply);
 }
 
+void command_effects_set(uint32_t argc, const struct bytes *argv,
+                         struct command_effects *effects)
+{
+    for (uint32_t i = 3; i < argc; i++) {
+        if (command_is(argv[i], "GET")) {
+            effects->reply = COMMAND_REPLY_VALUES;
+            effects->keys.first_access |= COMMAND_ACCESS_READ;
+        } else if (command_is(argv[i], "IFEQ")) {
+            effects->keys.first_access |= COMMAND_ACCESS_READ;
+        }
+    }
+}
+
 void command_set(struct command_env *env, uint32_t argc,
                  const struct bytes *argv, struct buffer *reply)
 {

@@ -348,6 +348,18 @@ bool command_check_setrange(uint32_t argc, const struct bytes *argv,
     return true;
 }
 
+void command_effects_setrange(uint32_t argc, const struct bytes *argv,
+                              struct command_effects *effects)
+{
+    int64_t offset;
+
+    (void)argc;
+    if (number_parse(argv[2], &offset) && offset >= 0 &&
+        offset <= STORE_VALUE_MAX) {
+        effects->growth.bytes = (uint64_t)offset;
+    }
+}
+
 void command_setrange(struct command_env *env, uint32_t argc,
                       const struct bytes *argv, struct buffer *reply)
 {

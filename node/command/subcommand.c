@@ -4,64 +4,54 @@
 #define ADMIN COMMAND_ADMIN
 
 /* clang-format off */
-static const struct command_subcommand acl[] = {
+const struct command_subcommand command_subcommands_acl[] = {
     {"CAT", -2, 0}, {"DELUSER", -3, ADMIN}, {"DRYRUN", -4, ADMIN},
     {"GETUSER", 3, ADMIN}, {"HELP", 2, 0}, {"LIST", 2, ADMIN},
     {"SETUSER", -3, ADMIN}, {"USERS", 2, ADMIN}, {"WHOAMI", 2, 0}, {0}};
-static const struct command_subcommand client[] = {
+const struct command_subcommand command_subcommands_client[] = {
     {"GETNAME", 2, 0}, {"HELP", 2, 0}, {"ID", 2, 0}, {"INFO", 2, 0},
     {"KILL", -3, ADMIN}, {"LIST", -2, ADMIN}, {"NO-EVICT", 3, ADMIN},
     {"NO-TOUCH", 3, 0}, {"SETINFO", 4, 0}, {"SETNAME", 3, 0},
     {"TRACKING", -3, 0}, {0}};
-static const struct command_subcommand cluster[] = {
+const struct command_subcommand command_subcommands_cluster[] = {
     {"COUNTKEYSINSLOT", 3, 0}, {"HELP", 2, 0}, {"INFO", 2, 0},
     {"KEYSLOT", 3, 0}, {"MYID", 2, 0}, {"NODES", 2, 0}, {"SHARDS", 2, 0},
     {"SLOTS", 2, 0}, {0}};
-static const struct command_subcommand command[] = {
+const struct command_subcommand command_subcommands_command[] = {
     {"COUNT", 2, 0}, {"DOCS", -2, 0}, {"GETKEYS", -4, 0}, {"HELP", 2, 0},
     {"INFO", -2, 0}, {"LIST", -2, 0}, {0}};
-/* node/service/operator.c checks the arguments. */
-static const struct command_subcommand concordkv[] = {
-    {"BACKUP", -2, 0}, {"COMPACT", -2, 0}, {"HELP", -2, 0}, {"LEADER", -2, 0},
-    {"LOG", -2, 0}, {"MEMBER", -2, 0}, {0}};
-static const struct command_subcommand config[] = {
+/* Their handlers check the arguments. */
+const struct command_subcommand command_subcommands_concordkv[] = {
+    {"BACKUP", -2, COMMAND_READS_ALL}, {"COMPACT", -2, 0}, {"HELP", -2, 0},
+    {"LEADER", -2, 0}, {"LOG", -2, 0}, {"MEMBER", -2, 0}, {0}};
+const struct command_subcommand command_subcommands_config[] = {
     {"GET", -3, ADMIN}, {"HELP", 2, 0}, {"RESETSTAT", 2, ADMIN},
     {"REWRITE", 2, ADMIN}, {"SET", -4, ADMIN}, {0}};
-static const struct command_subcommand latency[] = {
+const struct command_subcommand command_subcommands_latency[] = {
     {"HELP", 2, 0}, {"HISTORY", 3, ADMIN}, {"LATEST", 2, ADMIN},
     {"RESET", -2, ADMIN}, {0}};
-static const struct command_subcommand memory[] = {{"USAGE", -3, 0}, {0}};
-static const struct command_subcommand sentinel[] = {
+const struct command_subcommand command_subcommands_memory[] = {
+    {"USAGE", -3, 0}, {0}};
+const struct command_subcommand command_subcommands_sentinel[] = {
     {"CKQUORUM", 3, 0}, {"GET-MASTER-ADDR-BY-NAME", 3, 0}, {"HELP", 2, 0},
     {"MASTER", 3, 0}, {"MASTERS", 2, 0}, {"MYID", 2, 0}, {"REPLICAS", 3, 0},
     {"SENTINELS", 3, 0}, {"SLAVES", 3, 0}, {0}};
-static const struct command_subcommand slowlog[] = {
+const struct command_subcommand command_subcommands_slowlog[] = {
     {"GET", -2, ADMIN}, {"HELP", 2, 0}, {"LEN", 2, ADMIN}, {"RESET", 2, ADMIN},
     {0}};
-static const struct command_subcommand none[] = {{0}};
-
-static const struct command_subcommand *const by_code[COMMAND_CODES] = {
-    [COMMAND_CODE_ACL] = acl,
-    [COMMAND_CODE_CLIENT] = client,
-    [COMMAND_CODE_CLUSTER] = cluster,
-    [COMMAND_CODE_COMMAND] = command,
-    [COMMAND_CODE_CONCORDKV] = concordkv,
-    [COMMAND_CODE_CONFIG] = config,
-    [COMMAND_CODE_LATENCY] = latency,
-    [COMMAND_CODE_MEMORY] = memory,
-    [COMMAND_CODE_SENTINEL] = sentinel,
-    [COMMAND_CODE_SLOWLOG] = slowlog};
 /* clang-format on */
 
 const struct command_subcommand *command_subcommands(const struct command *c)
 {
-    return by_code[c->code] != NULL ? by_code[c->code] : none;
+    static const struct command_subcommand none[] = {{0}};
+
+    return c->subcommands != NULL ? c->subcommands : none;
 }
 
 const struct command_subcommand *
 command_subcommand_find(const struct command *c, struct bytes name)
 {
-    const struct command_subcommand *sub = by_code[c->code];
+    const struct command_subcommand *sub = c->subcommands;
 
     for (; sub != NULL && sub->name != NULL; sub++) {
         if (command_is(name, sub->name)) {

@@ -47,7 +47,7 @@ struct transaction {
     uint32_t n_watches, n_commands;
     struct bytes watches, commands; /* encoded, without the counts; borrowed */
     uint32_t argc_max; /* of the commands, with the name; set by decode */
-    uint16_t flags;    /* all flags of the commands; set by decode */
+    uint32_t flags;    /* all flags of the commands; set by decode */
 };
 
 /* A watched key and its state: absent, or the hash of its item. */

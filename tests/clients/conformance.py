@@ -26,8 +26,8 @@ HEAD = """\
 # Commands
 
 Semantics, replies and error texts are those of Redis, whose documentation
-describes each command. The column *cases* counts the command lines in
-[tests/conformance](../tests/conformance/README.md): the node answers them like
+describes each command. *Since* is the version of Redis or Valkey that introduced it.
+The node answers the cases in [tests/conformance](../tests/conformance/README.md) like
 redis-server 7.0.15, byte for byte, in RESP2 and RESP3. `make conformance`
 compares both again, together with random commands, and writes this file.
 """
@@ -91,8 +91,8 @@ def differences():
 
 # ---- docs/COMMANDS.md
 
-COMMAND = re.compile(r'^COMMAND\(\d+, (\w+),.*?"[\w-]+",\s*"([\d.]+)",\s*'
-                     r'((?:"[^"]*"\s*)+)\)', re.S | re.M)
+COMMAND = re.compile(r'^COMMAND(?:_ROW)?\(\d+, (?:\w+, ")?([\w-]+)"?,.*?"[\w-]+",\s*'
+                     r'"([\d.]+)",\s*((?:"[^"]*"\s*)+)[,)]', re.S | re.M)
 
 
 def commands():
@@ -100,7 +100,7 @@ def commands():
     text = read("node", "command", "list.h")
     found = {m[1]: (m[2], "".join(re.findall(r'"(.*?)"', m[3])))
              for m in COMMAND.finditer(text)}
-    if len(found) != len(re.findall(r"^COMMAND\(", text, re.M)):
+    if len(found) != len(re.findall(r"^COMMAND(?:_ROW)?\(", text, re.M)):
         raise SystemExit("cannot read all rows of node/command/list.h")
     return found
 
@@ -112,18 +112,14 @@ def row(*cells):
 def listing():
     known = commands()
     counts = Counter(c.name() for t in cases().values() for c in t)
-    n_cases = sum(counts.values())
     own = {s["own"]: s for s in differences() if "own" in s}
     out = HEAD.split("\n")
-    out += ["| command | cases | since | summary |", "|---|--:|---|---|"]
+    out += ["| command | since | summary |", "|---|---|---|"]
     for name, (since, summary) in sorted(known.items()):
-        n = counts.pop(name, 0)
-        if n == 0 and name not in own:
+        if counts[name] == 0 and name not in own:
             raise SystemExit("%s has no case in tests/conformance and no entry "
                              "in differences.txt" % name)
-        out.append(row(name, n or "own", since, summary))
-    out += ["", "%d cases, %d of them for commands that do not exist." % (
-        n_cases, sum(counts.values()))]
+        out.append(row(name, since, summary))
     out += ["", "## Intended differences", "",
             row("command", "Redis " + RECORDED_VERSION, "ConcordKV", "reason"),
             "|---|---|---|---|"]

@@ -258,7 +258,7 @@ static void test_command_table_is_consistent(void **state)
     for (unsigned i = 0; i < n; i++) {
         const struct command *c = &table[i];
         struct bytes name = {(const uint8_t *)c->name, strlen(c->name)};
-        uint16_t kinds =
+        uint32_t kinds =
             c->flags & (COMMAND_READ | COMMAND_WRITE | COMMAND_LOCAL);
         assert_true(i == 0 || strcmp(table[i - 1].name, c->name) < 0);
         assert_ptr_equal(command_find(name), c);
@@ -273,6 +273,71 @@ static void test_command_table_is_consistent(void **state)
     assert_null(command_by_code(60000));
 }
 
+/* Run a command on a store in which the key 100000 has a large value, and check
+ * its row against what it did. */
+static void check_effects(struct fixture *f, const struct command *c,
+                          uint32_t argc, const struct bytes *words)
+{
+    enum { LARGE = 50000, SLACK = 1000 };
+    static const uint8_t value[LARGE];
+    struct bytes argv[5] = {bytes_of(c->name), words[0], words[1], words[2],
+                            words[3]};
+    struct checksum128 before, after;
+    struct command_effects e;
+    uint64_t n_bytes = 0;
+
+    run(f, "FLUSHALL");
+    assert_int_equal(store_set(f->env.store, 0, bytes_of("100000"),
+                               (struct bytes){value, LARGE}, STORE_STRING, 0),
+                     0);
+    before = store_hash(f->env.store);
+    e = command_effects(c, argc, argv);
+    f->env.n_processed = 0;
+    run_args(f, argc, argv);
+    after = store_hash(f->env.store);
+    for (uint32_t i = 0; i < e.keys.n; i++) {
+        assert_in_range(command_key_at(&e.keys, i), 1, argc - 1);
+    }
+    for (uint32_t i = 1; i < argc; i++) {
+        const struct store_item *item = store_get(f->env.store, 0, argv[i]);
+        if (item != NULL && !bytes_is(argv[i], "100000")) {
+            n_bytes = store_item_value(item).size;
+        }
+    }
+    if (store_get(f->env.store, 0, bytes_of("100000")) == NULL) {
+        n_bytes = 0; /* it was renamed */
+    }
+    if ((e.reply == COMMAND_REPLY_SMALL && buffer_size(&f->reply) > SLACK) ||
+        (!command_writes(c, argc) && before.low != after.low) ||
+        (n_bytes > 0 && (c->flags & COMMAND_DENYOOM) == 0) ||
+        n_bytes > SLACK + e.growth.bytes + e.growth.n_copies * LARGE) {
+        fail_msg("%s with %u arguments does more than its row says", c->name,
+                 argc - 1);
+    }
+}
+
+static void test_command_rows_bound_replies_and_growth(void **state)
+{
+    static const char *const lines[] = {
+        "100000 0 -1 x",  "100000 new GET x",   "100000 PERSIST x x",
+        "new 100000 1 x", "OR new 100000 none", "USAGE 100000 x x"};
+    unsigned n;
+
+    for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
+        struct line l;
+        line_parse(&l, lines[i]);
+        for (const struct command *c = command_table(&n); n > 0; c++, n--) {
+            for (uint32_t argc = 1; argc <= 5; argc++) {
+                if ((c->flags & COMMAND_LOCAL) == 0 &&
+                    command_arity_fits(c->arity, argc)) {
+                    check_effects(*state, c, argc, l.argv);
+                }
+            }
+        }
+        line_clear(&l);
+    }
+}
+
 /* Logs on disk contain the codes. A new command needs a new line here. */
 static void test_command_codes_never_change(void **state)
 {
@@ -280,37 +345,53 @@ static void test_command_codes_never_change(void **state)
         const char *name;
         unsigned code;
     } codes[] = {
-        {"PING", 1},          {"ECHO", 2},         {"QUIT", 3},
-        {"COMMAND", 4},       {"CONFIG", 5},       {"INFO", 6},
-        {"TIME", 7},          {"DBSIZE", 8},       {"SELECT", 9},
-        {"SET", 10},          {"GET", 11},         {"DEL", 12},
-        {"EXISTS", 13},       {"INCR", 14},        {"DECR", 15},
-        {"INCRBY", 16},       {"DECRBY", 17},      {"MGET", 18},
-        {"MSET", 19},         {"SCAN", 20},        {"FLUSHALL", 21},
-        {"FLUSHDB", 22},      {"STRLEN", 23},      {"APPEND", 24},
-        {"GETSET", 25},       {"SETNX", 26},       {"GETDEL", 27},
-        {"MSETNX", 28},       {"GETRANGE", 29},    {"SETRANGE", 30},
-        {"SUBSTR", 31},       {"INCRBYFLOAT", 32}, {"UNLINK", 33},
-        {"TYPE", 34},         {"KEYS", 35},        {"RANDOMKEY", 36},
-        {"TOUCH", 37},        {"RENAME", 38},      {"RENAMENX", 39},
-        {"COPY", 40},         {"HELLO", 41},       {"RESET", 42},
-        {"CLIENT", 43},       {"EXPIRE", 44},      {"EXPIREAT", 45},
-        {"EXPIRETIME", 46},   {"GETEX", 47},       {"PERSIST", 48},
-        {"PEXPIRE", 49},      {"PEXPIREAT", 50},   {"PEXPIRETIME", 51},
-        {"PSETEX", 52},       {"PTTL", 53},        {"SETEX", 54},
-        {"TTL", 55},          {"UNWATCH", 56},     {"MOVE", 57},
-        {"SWAPDB", 58},       {"SETBIT", 59},      {"GETBIT", 60},
-        {"BITCOUNT", 61},     {"BITPOS", 62},      {"DELIFEQ", 63},
-        {"DELEX", 64},        {"BITOP", 65},       {"BITFIELD", 66},
-        {"BITFIELD_RO", 67},  {"LCS", 68},         {"CONCORDKV", 200},
-        {"LASTSAVE", 201},    {"CLUSTER", 202},    {"READONLY", 203},
-        {"READWRITE", 204},   {"WAIT", 205},       {"MULTI", 210},
-        {"EXEC", 211},        {"DISCARD", 212},    {"WATCH", 213},
-        {"ROLE", 214},        {"SENTINEL", 215},   {"SUBSCRIBE", 216},
-        {"UNSUBSCRIBE", 217}, {"PSUBSCRIBE", 218}, {"PUNSUBSCRIBE", 219},
-        {"LATENCY", 220},     {"SLOWLOG", 224},    {"MEMORY", 72},
-        {"SAVE", 225},        {"SHUTDOWN", 226},   {"DUMP", 70},
-        {"RESTORE", 71},      {"ACL", 69},         {"AUTH", 223},
+        {"PING", 1},         {"ECHO", 2},
+        {"QUIT", 3},         {"COMMAND", 4},
+        {"CONFIG", 5},       {"INFO", 6},
+        {"TIME", 7},         {"DBSIZE", 8},
+        {"SELECT", 9},       {"SET", 10},
+        {"GET", 11},         {"DEL", 12},
+        {"EXISTS", 13},      {"INCR", 14},
+        {"DECR", 15},        {"INCRBY", 16},
+        {"DECRBY", 17},      {"MGET", 18},
+        {"MSET", 19},        {"SCAN", 20},
+        {"FLUSHALL", 21},    {"FLUSHDB", 22},
+        {"STRLEN", 23},      {"APPEND", 24},
+        {"GETSET", 25},      {"SETNX", 26},
+        {"GETDEL", 27},      {"MSETNX", 28},
+        {"GETRANGE", 29},    {"SETRANGE", 30},
+        {"SUBSTR", 31},      {"INCRBYFLOAT", 32},
+        {"UNLINK", 33},      {"TYPE", 34},
+        {"KEYS", 35},        {"RANDOMKEY", 36},
+        {"TOUCH", 37},       {"RENAME", 38},
+        {"RENAMENX", 39},    {"COPY", 40},
+        {"HELLO", 41},       {"RESET", 42},
+        {"CLIENT", 43},      {"EXPIRE", 44},
+        {"EXPIREAT", 45},    {"EXPIRETIME", 46},
+        {"GETEX", 47},       {"PERSIST", 48},
+        {"PEXPIRE", 49},     {"PEXPIREAT", 50},
+        {"PEXPIRETIME", 51}, {"PSETEX", 52},
+        {"PTTL", 53},        {"SETEX", 54},
+        {"TTL", 55},         {"UNWATCH", 56},
+        {"MOVE", 57},        {"SWAPDB", 58},
+        {"SETBIT", 59},      {"GETBIT", 60},
+        {"BITCOUNT", 61},    {"BITPOS", 62},
+        {"DELIFEQ", 63},     {"DELEX", 64},
+        {"BITOP", 65},       {"BITFIELD", 66},
+        {"BITFIELD_RO", 67}, {"LCS", 68},
+        {"CONCORDKV", 200},  {"LASTSAVE", 201},
+        {"CLUSTER", 202},    {"READONLY", 203},
+        {"READWRITE", 204},  {"WAIT", 205},
+        {"MULTI", 210},      {"EXEC", 211},
+        {"DISCARD", 212},    {"WATCH", 213},
+        {"ROLE", 214},       {"SENTINEL", 215},
+        {"SUBSCRIBE", 216},  {"UNSUBSCRIBE", 217},
+        {"PSUBSCRIBE", 218}, {"PUNSUBSCRIBE", 219},
+        {"LATENCY", 220},    {"SLOWLOG", 224},
+        {"MEMORY", 72},      {"SAVE", 225},
+        {"SHUTDOWN", 226},   {"DUMP", 70},
+        {"RESTORE", 71},     {"ACL", 69},
+        {"AUTH", 223},       {"RESTORE-ASKING", 73},
     };
     unsigned n;
 
@@ -338,6 +419,7 @@ int main(void)
         TEST(test_command_lcs_above_limit_is_rejected),
         TEST(test_command_bits_above_limit_are_rejected),
         TEST(test_command_unchecked_arguments_are_rejected),
+        TEST(test_command_rows_bound_replies_and_growth),
         cmocka_unit_test(test_command_table_is_consistent),
         cmocka_unit_test(test_command_codes_never_change),
     };

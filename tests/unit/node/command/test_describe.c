@@ -22,15 +22,16 @@ static void test_command_info_and_docs_succeed(void **state)
     check(f, "COMMAND DOCS none", "*0\r\n");
     check(f, "COMMAND DOCS GET none",
           "*2\r\n$3\r\nget\r\n*6\r\n$7\r\nsummary\r\n"
-          "$22\r\nGet the value of a key\r\n$5\r\nsince\r\n$5\r\n1.0.0\r\n"
+          "$13\r\nRead a string\r\n$5\r\nsince\r\n$5\r\n1.0.0\r\n"
           "$5\r\ngroup\r\n$6\r\nstring\r\n");
     check(f, "COMMAND LIST FILTERBY PATTERN get*",
           "*6\r\n$3\r\nget\r\n$6\r\ngetbit\r\n$6\r\ngetdel\r\n$5\r\ngetex\r\n"
           "$8\r\ngetrange\r\n$6\r\ngetset\r\n");
     check(f, "COMMAND LIST FILTERBY MODULE x", "*0\r\n");
     check(f, "COMMAND LIST FILTERBY ACLCAT dangerous",
-          "*12\r\n$9\r\nconcordkv\r\n$8\r\nflushall\r\n$7\r\nflushdb\r\n"
+          "*13\r\n$9\r\nconcordkv\r\n$8\r\nflushall\r\n$7\r\nflushdb\r\n"
           "$4\r\ninfo\r\n$4\r\nkeys\r\n$8\r\nlastsave\r\n$7\r\nrestore\r\n"
+          "$14\r\nrestore-asking\r\n"
           "$4\r\nrole\r\n$4\r\nsave\r\n$8\r\nsentinel\r\n$8\r\nshutdown\r\n$"
           "6\r\nswapdb\r\n");
     check(f, "COMMAND GETKEYS mset a 1 b 2", "*2\r\n$1\r\na\r\n$1\r\nb\r\n");

@@ -249,8 +249,9 @@ static void test_float80_edges_equal_those_of_x87(void **state)
 static void test_float80_longest_texts_succeed(void **state)
 {
     static const char *const heads[] = {"", ".", "0x", "0x."};
-    static const char *const tails[] = {"",       "e-4950", "e-4951", "e4932",
-                                        "e10044", "e-9999", "e-10062", "p-9999"};
+    static const char *const tails[] = {"",        "e-4950", "e-4951",
+                                        "e4932",   "e10044", "e-9999",
+                                        "e-10062", "p-9999"};
     char text[FLOAT80_TEXT_MAX];
 
     (void)state;
