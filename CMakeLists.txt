@@ -1,27 +1,41 @@
 cmake_minimum_required(VERSION 3.22)
 project(concordkv VERSION 0.2.0 LANGUAGES C
         DESCRIPTION "Raft-replicated key/value cluster with an enhanced WAL")
-include(GNUInstallDirs)
+
+# Inside another project, only the library is built, with that project's build
+# type and flags, and every name of a target or a cache entry has a prefix.
+include(CMakeDependentOption)
+cmake_dependent_option(CONCORDKV_PROGRAMS
+    "Build the programs, not only the library" ON PROJECT_IS_TOP_LEVEL OFF)
+option(CONCORDKV_INSTALL_LIBRARY "Install the library" ${PROJECT_IS_TOP_LEVEL})
+if(CONCORDKV_PROGRAMS OR CONCORDKV_INSTALL_LIBRARY)
+  include(GNUInstallDirs)
+endif()
 
 set(CMAKE_C_STANDARD 99)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS OFF)
-set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
-if(NOT CMAKE_BUILD_TYPE)
-  set(CMAKE_BUILD_TYPE Release)
-endif()
 
 set(CONCORDKV_SANITIZE "" CACHE STRING
     "Sanitizers to build with: empty, address (with undefined), or thread")
 set_property(CACHE CONCORDKV_SANITIZE PROPERTY STRINGS "" address thread)
-option(BUILD_TESTING "Build the tests (needs cmocka)" ON)
 
-set(CMAKE_C_FLAGS_RELEASE "-O2 -g")
-# Atomic: counters that threads update in a race can become negative, which gcovr
-# refuses.
-set(CMAKE_C_FLAGS_COVERAGE
-    "-O0 -g --coverage -fprofile-update=atomic -fprofile-abs-path")
-set(CMAKE_C_FLAGS_DEBUG "-O1 -g3 -DCONCORDKV_DEBUG=1")
+if(PROJECT_IS_TOP_LEVEL)
+  set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
+  if(NOT CMAKE_BUILD_TYPE)
+    set(CMAKE_BUILD_TYPE Release)
+  endif()
+  set(CMAKE_C_FLAGS_RELEASE "-O2 -g")
+  if(CONCORDKV_SANITIZE)
+    # Compiles in half the time of -O2 -g.
+    set(CMAKE_C_FLAGS_RELEASE "-O1 -g1")
+  endif()
+  # Atomic: counters that threads update in a race can become negative, which
+  # gcovr refuses.
+  set(CMAKE_C_FLAGS_COVERAGE
+      "-O0 -g --coverage -fprofile-update=atomic -fprofile-abs-path")
+  set(CMAKE_C_FLAGS_DEBUG "-O1 -g3 -DCONCORDKV_DEBUG=1")
+endif()
 add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wconversion
                     -Wstrict-prototypes -Wmissing-prototypes
                     -fno-omit-frame-pointer -fstack-protector-strong
@@ -29,10 +43,6 @@ add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wconversion
                     # must stop the process.
                     -UNDEBUG)
 add_compile_definitions(_GNU_SOURCE CONCORDKV_VERSION="${PROJECT_VERSION}")
-if(CONCORDKV_SANITIZE)
-  # Compiles in half the time of -O2 -g.
-  set(CMAKE_C_FLAGS_RELEASE "-O1 -g1")
-endif()
 if(CONCORDKV_SANITIZE STREQUAL "address")
   add_compile_options(-fsanitize=address,undefined
                       -fno-sanitize-recover=undefined)
@@ -43,17 +53,22 @@ elseif(CONCORDKV_SANITIZE STREQUAL "thread")
 elseif(NOT CONCORDKV_SANITIZE STREQUAL "")
   message(FATAL_ERROR "CONCORDKV_SANITIZE is \"${CONCORDKV_SANITIZE}\", must "
                       "be empty, address or thread")
-elseif(CMAKE_BUILD_TYPE STREQUAL "Debug")
+elseif(CONCORDKV_PROGRAMS AND CMAKE_BUILD_TYPE STREQUAL "Debug")
   add_compile_options(-fsanitize=undefined -fno-sanitize-recover=undefined)
   add_link_options(-fsanitize=undefined)
 endif()
-include_directories(${CMAKE_SOURCE_DIR})
+include_directories(BEFORE ${PROJECT_SOURCE_DIR})
 
 # scripts/install-deps brings all of these.
 find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
-pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
-pkg_check_modules(LZ4 REQUIRED IMPORTED_TARGET liblz4)
+pkg_check_modules(CONCORDKV_XXHASH REQUIRED IMPORTED_TARGET libxxhash)
+pkg_check_modules(CONCORDKV_LZ4 REQUIRED IMPORTED_TARGET liblz4)
+if(NOT CONCORDKV_PROGRAMS)
+  add_subdirectory(persist)
+  return()
+endif()
+option(BUILD_TESTING "Build the tests (needs cmocka)" ON)
 pkg_check_modules(UV REQUIRED IMPORTED_TARGET libuv)
 pkg_check_modules(OPENSSL REQUIRED IMPORTED_TARGET openssl>=3.0)
 pkg_check_modules(HIREDIS REQUIRED IMPORTED_TARGET hiredis)
@@ -64,7 +79,8 @@ pkg_check_modules(JEMALLOC REQUIRED IMPORTED_TARGET jemalloc)
 pkg_check_modules(RAFT REQUIRED raft>=0.22)
 # Static: libraft is used without its I/O part, whose libraries would
 # otherwise be loaded for nothing.
-find_library(RAFT_LIBRARY libraft.a REQUIRED)
+find_library(RAFT_LIBRARY libraft.a REQUIRED NO_DEFAULT_PATH
+             PATHS ${RAFT_LIBRARY_DIRS} ${RAFT_LIBDIR})
 
 # layer(<folder> <folder it uses>...): a library of all C files of a folder. A
 # file may include headers of its own folder and of the folders that its layer
@@ -83,12 +99,13 @@ file(WRITE ${CMAKE_BINARY_DIR}/layers.txt "")
 
 # Lowest first.
 layer(util)
-target_link_libraries(util PUBLIC PkgConfig::XXHASH Threads::Threads)
+target_link_libraries(util PUBLIC PkgConfig::CONCORDKV_XXHASH Threads::Threads)
 layer(raftlog util)
 layer(snapshot util)
-target_link_libraries(snapshot PUBLIC PkgConfig::LZ4)
+target_link_libraries(snapshot PUBLIC PkgConfig::CONCORDKV_LZ4)
 layer(persist raftlog snapshot)
 include(node/layers.cmake)
+target_include_directories(node_wire SYSTEM PUBLIC ${RAFT_INCLUDE_DIRS})
 layer(cli/output util)
 target_link_libraries(cli_output PUBLIC PkgConfig::HIREDIS)
 layer(cli/verb cli/output)

@@ -13,7 +13,8 @@ foreach(name malloc calloc realloc strdup posix_memalign free XXH3_createState
         LZ4F_freeDecompressionContext)
   target_link_options(fault_alloc INTERFACE -Wl,--wrap=${name})
 endforeach()
-target_link_libraries(fault_alloc PUBLIC PkgConfig::XXHASH PkgConfig::LZ4)
+target_link_libraries(fault_alloc PUBLIC PkgConfig::CONCORDKV_XXHASH
+                      PkgConfig::CONCORDKV_LZ4)
 add_library(fault_call OBJECT lib/fault_call.c)
 target_link_options(fault_call INTERFACE -Wl,--wrap=pread
                     -Wl,--wrap=pwritev2)
@@ -63,9 +64,10 @@ foreach(source ${fuzz_sources})
 endforeach()
 
 # The tree itself: scripts that run in its root. Argument: the build.
-foreach(name words owners sources commands quotes layers install pages
-        mutants version)
-  add_test(NAME tidy/${name} COMMAND tests/tidy/${name}.sh ${CMAKE_BINARY_DIR}
+file(GLOB tidy_scripts CONFIGURE_DEPENDS tidy/*.sh)
+foreach(script ${tidy_scripts})
+  get_filename_component(name ${script} NAME_WE)
+  add_test(NAME tidy/${name} COMMAND ${script} ${CMAKE_BINARY_DIR}
            WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
   set_tests_properties(tidy/${name} PROPERTIES LABELS tidy TIMEOUT 120)
 endforeach()
@@ -88,7 +90,10 @@ endif()
 add_test(NAME embed/programs
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/embed/embed.sh ${CMAKE_BINARY_DIR}
                  ${embed_flags})
-set_tests_properties(embed/programs PROPERTIES LABELS embed TIMEOUT 300)
+add_test(NAME embed/cmake
+         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/embed/cmake.sh)
+set_tests_properties(embed/programs embed/cmake PROPERTIES LABELS embed
+                     TIMEOUT 300)
 
 # Clusters of real processes, one at a time: together they would slow each other
 # down to where elections fail. Other tests run alongside.
