@@ -13,7 +13,6 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 
-#include "node/net/listen.h"
 #include "node/net/server_log.h"
 
 enum {
@@ -35,7 +34,8 @@ struct attempt {
 
 struct acceptor {
     struct acceptor_options options;
-    int listener;
+    int listeners[LISTEN_SOCKETS_MAX];
+    unsigned n_listeners;
     pthread_t thread;
     uv_async_t wake;
     bool stopping;        /* atomic */
@@ -180,7 +180,7 @@ static bool make_space(struct acceptor *a)
 }
 
 /* Returns false if the next try should wait. */
-static bool accept_one(struct acceptor *a)
+static bool accept_one(struct acceptor *a, int listener)
 {
     struct attempt h = {.events = POLLIN, .since_ms = now_ms()};
     socklen_t size = sizeof h.from;
@@ -189,7 +189,7 @@ static bool accept_one(struct acceptor *a)
     if (!make_space(a)) {
         return false;
     }
-    h.fd = accept4(a->listener, (struct sockaddr *)&h.from, &size,
+    h.fd = accept4(listener, (struct sockaddr *)&h.from, &size,
                    SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (h.fd < 0) {
         return errno == EAGAIN || errno == ECONNABORTED;
@@ -202,7 +202,7 @@ static bool accept_one(struct acceptor *a)
 
 static void *run(void *arg)
 {
-    struct pollfd fds[ACCEPTOR_HANDSHAKES_MAX + 1];
+    struct pollfd fds[ACCEPTOR_HANDSHAKES_MAX + LISTEN_SOCKETS_MAX];
     struct acceptor *a = arg;
     uint64_t reload_ms = now_ms() + RELOAD_MS;
     bool accepting = true;
@@ -220,8 +220,12 @@ static void *run(void *arg)
             fds[i] =
                 (struct pollfd){a->attempts[i].fd, a->attempts[i].events, 0};
         }
-        fds[n] = (struct pollfd){a->listener, accepting ? POLLIN : 0, 0};
-        (void)poll(fds, n + 1, accepting ? (int)(reload_ms - now) : RETRY_MS);
+        for (unsigned i = 0; i < a->n_listeners; i++) {
+            fds[n + i] =
+                (struct pollfd){a->listeners[i], accepting ? POLLIN : 0, 0};
+        }
+        (void)poll(fds, n + a->n_listeners,
+                   accepting ? (int)(reload_ms - now) : RETRY_MS);
         now = now_ms();
         /* Backwards, because a removal moves the later ones. */
         for (unsigned i = n; i-- > 0 && !is_stopping(a);) {
@@ -231,7 +235,10 @@ static void *run(void *arg)
                 advance(a, &a->attempts[i]);
             }
         }
-        accepting = fds[n].revents == 0 || accept_one(a);
+        accepting = true;
+        for (unsigned i = n; i < n + a->n_listeners; i++) {
+            accepting &= fds[i].revents == 0 || accept_one(a, fds[i].fd);
+        }
     }
     while (a->n_attempts > 0) {
         drop(a, &a->attempts[a->n_attempts - 1]);
@@ -259,7 +266,8 @@ static void closed(uv_handle_t *wake)
     free(a);
 }
 
-int acceptor_start(uv_tcp_t *listener, const struct acceptor_options *options,
+int acceptor_start(const struct listener *listener,
+                   const struct acceptor_options *options,
                    struct acceptor **out, struct err_info *info)
 {
     /* The kernel holds a connection until its first bytes arrive. */
@@ -268,16 +276,20 @@ int acceptor_start(uv_tcp_t *listener, const struct acceptor_options *options,
     int rc;
 
     assert(options->n_max > 0 && options->n_max <= ACCEPTOR_HANDSHAKES_MAX);
-    if (a == NULL || uv_fileno((uv_handle_t *)listener, &a->listener) != 0 ||
-        uv_async_init(listener->loop, &a->wake, deliver) != 0) {
+    if (a == NULL ||
+        uv_async_init(listener->sockets[0].loop, &a->wake, deliver) != 0) {
         free(a);
         return err_set(info, ERR_NOMEM, "cannot start: out of memory");
     }
     a->options = *options;
     a->wake.data = a;
     pthread_mutex_init(&a->lock, NULL);
-    setsockopt(a->listener, IPPROTO_TCP, TCP_DEFER_ACCEPT, &defer_s,
-               sizeof defer_s);
+    a->n_listeners = listener->n_sockets;
+    for (unsigned i = 0; i < a->n_listeners; i++) {
+        a->listeners[i] = listen_fd(listener, i);
+        setsockopt(a->listeners[i], IPPROTO_TCP, TCP_DEFER_ACCEPT, &defer_s,
+                   sizeof defer_s);
+    }
     rc = pthread_create(&a->thread, NULL, run, a);
     if (rc != 0) {
         uv_close((uv_handle_t *)&a->wake, closed);
@@ -294,7 +306,7 @@ void acceptor_stop(struct acceptor *a)
         return;
     }
     __atomic_store_n(&a->stopping, true, __ATOMIC_RELEASE);
-    shutdown(a->listener, SHUT_RDWR); /* ends the poll of the thread */
+    shutdown(a->listeners[0], SHUT_RDWR); /* ends the poll of the thread */
     pthread_join(a->thread, NULL);
     while (a->n_ready > 0) {
         SSL_free(a->ready[--a->n_ready]);

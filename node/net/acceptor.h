@@ -15,6 +15,7 @@
 
 #include <uv.h>
 
+#include "node/net/listen.h"
 #include "node/net/tls.h"
 
 enum { ACCEPTOR_HANDSHAKES_MAX = 256 };
@@ -35,7 +36,8 @@ struct acceptor_options {
 
 /* listener: from listen_start without a callback; close it only after
  * acceptor_stop. Errors: ERR_NOMEM; ERR_IO no thread or descriptor. */
-int acceptor_start(uv_tcp_t *listener, const struct acceptor_options *options,
+int acceptor_start(const struct listener *listener,
+                   const struct acceptor_options *options,
                    struct acceptor **out, struct err_info *info);
 /* Stop listening and drop the handshakes in progress. The loop then frees the
  * memory. NULL is allowed. */

@@ -595,7 +595,7 @@ void conn_accept(struct server *s, SSL *ssl)
     c->stream.tcp.data = c;
     s->n_handles++;
     LIST_INSERT_HEAD(&s->all, c, all);
-    if (stream_accept(&c->stream, &s->listener, ssl) != 0) {
+    if (stream_accept(&c->stream, s->listener.ready, ssl) != 0) {
         conn_close(c);
         return;
     }

@@ -72,7 +72,7 @@ struct server {
     uv_loop_t *loop;
     struct server_options options;
     struct service *service;
-    uv_tcp_t listener;
+    struct listener listener;
     struct acceptor *acceptor; /* NULL: no TLS */
     uv_timer_t sweep;
     struct conn_list all, dirty, paused;

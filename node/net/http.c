@@ -20,11 +20,11 @@ enum {
 struct http {
     struct http_options options;
     struct MHD_Daemon *mhd;
-    int listen_fd; /* -1: none */
-    uv_poll_t listener, events;
+    uv_poll_t listeners[LISTEN_SOCKETS_MAX], events;
+    unsigned n_listeners;
     uv_timer_t timer;
-    uv_tcp_t bound;     /* owns listen_fd */
-    unsigned n_handles; /* not closed yet */
+    struct listener bound; /* owns the sockets of listeners */
+    unsigned n_handles;    /* not closed yet */
     /* The time used so far is within the share from this time on. */
     uint64_t paid_us;
     unsigned n_connections;
@@ -185,20 +185,24 @@ static void run(struct http *h)
 {
     uint64_t from_us = thread_time_us();
     uint64_t now_ms = uv_now(h->timer.loop);
-    int fd =
-        h->listen_fd < 0 ? -1 : accept4(h->listen_fd, NULL, NULL, SOCK_CLOEXEC);
     MHD_UNSIGNED_LONG_LONG library_ms;
     uint64_t pause_ms;
 
-    if (fd >= 0) {
-        add_connection(h, fd);
+    for (unsigned i = 0; i < h->n_listeners; i++) {
+        int fd = accept4(listen_fd(&h->bound, i), NULL, NULL, SOCK_CLOEXEC);
+
+        if (fd >= 0) {
+            add_connection(h, fd);
+        }
     }
     while (h->n_connections > 0 && h->connections[0].deadline_ms <= now_ms) {
         end_oldest(h);
     }
     (void)MHD_run(h->mhd);
     pause_ms = charge(h, thread_time_us() - from_us);
-    set_polling(&h->listener, pause_ms == 0);
+    for (unsigned i = 0; i < h->n_listeners; i++) {
+        set_polling(&h->listeners[i], pause_ms == 0);
+    }
     set_polling(&h->events, pause_ms == 0);
     /* The library has no timeouts, so it reports one only for pending work.
      * Not 0 ms: libuv 1.44 would repeat the timer without polling. */
@@ -230,7 +234,6 @@ int http_open(uv_loop_t *loop, const struct http_options *options,
         return err_set(info, ERR_NOMEM, "--listen-http: out of memory");
     }
     h->options = *options;
-    h->listen_fd = -1;
     /* The library also counts connections that end_oldest has ended. */
     h->mhd = MHD_start_daemon(
         MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET, 0, NULL, NULL, requested, h,
@@ -245,8 +248,8 @@ int http_open(uv_loop_t *loop, const struct http_options *options,
         goto err_started;
     }
     uv_timer_init(loop, &h->timer);
-    uv_tcp_init(loop, &h->bound);
-    h->events.data = h->timer.data = h->bound.data = h;
+    listen_init(&h->bound, loop, h);
+    h->events.data = h->timer.data = h;
     h->n_handles = 3;
     set_polling(&h->events, true);
     *out = h;
@@ -261,13 +264,18 @@ err_allocated:
                    "of open files");
 }
 
-static void closed(uv_handle_t *handle)
+static void release(void *ctx)
 {
-    struct http *h = handle->data;
+    struct http *h = ctx;
 
     if (--h->n_handles == 0) {
         free(h);
     }
+}
+
+static void closed(uv_handle_t *handle)
+{
+    release(handle->data);
 }
 
 int http_listen(struct http *h, const char *address, struct err_info *info)
@@ -277,26 +285,31 @@ int http_listen(struct http *h, const char *address, struct err_info *info)
     if (rc != 0) {
         return rc;
     }
-    /* Connections inherit this: the kernel drops a page that is not read. */
-    listen_tune(&h->bound, KEEPALIVE_S, h->options.timeout_ms);
-    (void)uv_fileno((uv_handle_t *)&h->bound, &h->listen_fd);
-    rc = uv_poll_init(h->timer.loop, &h->listener, h->listen_fd);
-    if (rc != 0) {
-        return err_set(info, ERR_IO, "--listen-http: cannot listen on %s: %s",
-                       address, uv_strerror(rc));
+    for (unsigned i = 0; i < h->bound.n_sockets; i++) {
+        /* Connections inherit this: the kernel drops a page that is not read.
+         */
+        listen_tune(&h->bound.sockets[i], KEEPALIVE_S, h->options.timeout_ms);
+        rc = uv_poll_init(h->timer.loop, &h->listeners[i],
+                          listen_fd(&h->bound, i));
+        if (rc != 0) {
+            return err_set(info, ERR_IO,
+                           "--listen-http: cannot listen on %s: %s", address,
+                           uv_strerror(rc));
+        }
+        h->listeners[i].data = h;
+        h->n_listeners++;
+        h->n_handles++;
+        set_polling(&h->listeners[i], true);
     }
-    h->listener.data = h;
-    h->n_handles++;
-    set_polling(&h->listener, true);
     return 0;
 }
 
 void http_close(struct http *h)
 {
-    if (h->listener.data != NULL) {
-        uv_close((uv_handle_t *)&h->listener, closed);
+    for (unsigned i = 0; i < h->n_listeners; i++) {
+        uv_close((uv_handle_t *)&h->listeners[i], closed);
     }
-    uv_close((uv_handle_t *)&h->bound, closed);
+    listen_close(&h->bound, release);
     uv_close((uv_handle_t *)&h->events, closed);
     uv_close((uv_handle_t *)&h->timer, closed);
     MHD_stop_daemon(h->mhd);

@@ -4,8 +4,10 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include "node/wire/address.h"
 
@@ -37,50 +39,115 @@ static int refuse(struct err_info *info, const char *label, const char *address,
                    address, uv_strerror(uv_code), advice);
 }
 
-static int listen_unwatched(uv_tcp_t *tcp)
+void listen_init(struct listener *l, uv_loop_t *loop, void *ctx)
 {
-    struct sockaddr_storage name;
-    int size = sizeof name;
-    uv_os_fd_t fd;
-    /* libuv reports an address in use here, not in uv_tcp_bind. */
-    int rc = uv_tcp_getsockname(tcp, (struct sockaddr *)&name, &size);
-
-    if (rc == 0) {
-        rc = uv_fileno((uv_handle_t *)tcp, &fd);
-    }
-    return rc == 0 && listen(fd, LISTEN_BACKLOG) != 0 ? -errno : rc;
+    memset(l, 0, sizeof *l);
+    l->ctx = ctx;
+    /* There is always a handle, whose close callback ends the listener. */
+    uv_tcp_init(loop, &l->sockets[0]);
+    l->sockets[0].data = l;
+    l->n_sockets = 1;
+    l->ready = &l->sockets[0];
 }
 
-int listen_start(uv_tcp_t *tcp, const char *address, const char *label,
-                 uv_connection_cb cb, struct err_info *info)
+int listen_fd(const struct listener *l, unsigned i)
 {
-    struct addrinfo hints;
+    uv_os_fd_t fd;
+
+    return uv_fileno((const uv_handle_t *)&l->sockets[i], &fd) == 0 ? fd : -1;
+}
+
+static void connected(uv_stream_t *socket, int status)
+{
+    struct listener *l = socket->data;
+
+    if (status == 0) {
+        l->ready = (uv_tcp_t *)socket;
+        l->incoming(l->ctx);
+    }
+}
+
+/* Returns a code of libuv. If the address cannot be bound, l is unchanged. */
+static int add_socket(struct listener *l, const union lookup_address *address)
+{
+    static const int on = 1, off = 0;
+    int fd = socket(address->any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    uv_tcp_t *tcp = &l->sockets[0];
+    int rc;
+
+    if (fd < 0) {
+        return -errno;
+    }
+    setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    if (address->any.sa_family == AF_INET6) {
+        setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
+    }
+    if (bind(fd, &address->any, sizeof *address) != 0 ||
+        listen(fd, LISTEN_BACKLOG) != 0) {
+        rc = -errno;
+        close(fd);
+        return rc;
+    }
+    if (listen_fd(l, 0) >= 0) {
+        tcp = &l->sockets[l->n_sockets++];
+        uv_tcp_init(l->sockets[0].loop, tcp);
+        tcp->data = l;
+    }
+    rc = uv_tcp_open(tcp, fd);
+    if (rc != 0) {
+        close(fd);
+        return rc;
+    }
+    return l->incoming != NULL
+               ? uv_listen((uv_stream_t *)tcp, LISTEN_BACKLOG, connected)
+               : 0;
+}
+
+int listen_start(struct listener *l, const char *address, const char *label,
+                 void (*incoming)(void *ctx), struct err_info *info)
+{
+    struct lookup_result found;
     struct address parsed;
     struct err_info detail;
-    uv_getaddrinfo_t request;
     int rc;
 
     rc = address_parse(address, &parsed, &detail);
     if (rc != 0) {
         return err_set(info, rc, "--%s: %.300s", label, detail.message);
     }
-    memset(&hints, 0, sizeof hints);
-    hints.ai_socktype = SOCK_STREAM;
-    hints.ai_flags = AI_PASSIVE;
-    /* Blocking, because there is no callback. */
-    rc = uv_getaddrinfo(tcp->loop, &request, NULL, parsed.host, parsed.port,
-                        &hints);
-    if (rc != 0) {
+    lookup_run(parsed.host, &found);
+    if (found.error != 0) {
         return err_set(info, ERR_NOTFOUND, "--%s: cannot resolve %s: %s", label,
-                       address, uv_strerror(rc));
+                       address, gai_strerror(found.error));
     }
-    rc = uv_tcp_bind(tcp, request.addrinfo->ai_addr, 0);
-    uv_freeaddrinfo(request.addrinfo);
-    if (rc == 0) {
-        rc = cb != NULL ? uv_listen((uv_stream_t *)tcp, LISTEN_BACKLOG, cb)
-                        : listen_unwatched(tcp);
+    l->incoming = incoming;
+    for (unsigned i = 0; i < found.n_addresses; i++) {
+        lookup_set_port(&found.addresses[i], (unsigned)atoi(parsed.port));
+        rc = add_socket(l, &found.addresses[i]);
+        /* A link-local address without an interface is UV_EINVAL. */
+        if (rc != 0 && rc != UV_EADDRNOTAVAIL && rc != UV_EAFNOSUPPORT &&
+            rc != UV_EINVAL) {
+            return refuse(info, label, address, rc);
+        }
     }
-    return rc == 0 ? 0 : refuse(info, label, address, rc);
+    return listen_fd(l, 0) >= 0 ? 0 : refuse(info, label, address, rc);
+}
+
+static void socket_closed(uv_handle_t *socket)
+{
+    struct listener *l = socket->data;
+
+    if (--l->n_sockets == 0) {
+        l->closed(l->ctx);
+    }
+}
+
+void listen_close(struct listener *l, void (*closed)(void *ctx))
+{
+    l->closed = closed;
+    for (unsigned i = 0; i < l->n_sockets; i++) {
+        uv_close((uv_handle_t *)&l->sockets[i], socket_closed);
+    }
 }
 
 void listen_tune(uv_tcp_t *tcp, unsigned idle_s, unsigned unacknowledged_ms)
@@ -146,10 +213,15 @@ void listen_own_name(const uv_tcp_t *tcp, char out[LISTEN_NAME_MAX])
     }
 }
 
-bool listen_is_loopback(const uv_tcp_t *tcp)
+bool listen_is_loopback(const struct listener *l)
 {
     char name[LISTEN_NAME_MAX];
 
-    listen_own_name(tcp, name);
-    return address_is_loopback(name);
+    for (unsigned i = 0; i < l->n_sockets; i++) {
+        listen_own_name(&l->sockets[i], name);
+        if (!address_is_loopback(name)) {
+            return false;
+        }
+    }
+    return true;
 }

@@ -6,14 +6,33 @@
 #include <uv.h>
 
 #include "util/err.h"
+#include "util/lookup.h"
 
-/* Resolve address ("host:port") and listen there with an initialized tcp.
- * Blocking. label: the option that the message names. If cb is NULL, the loop
- * accepts no connections: an acceptor does.
+enum { LISTEN_SOCKETS_MAX = LOOKUP_ADDRESSES_MAX };
+
+/* One socket for each address of a host. Thread: the loop. */
+struct listener {
+    uv_tcp_t sockets[LISTEN_SOCKETS_MAX];
+    unsigned n_sockets;
+    uv_tcp_t *ready; /* during incoming: the socket to accept from */
+    void (*incoming)(void *ctx);
+    void (*closed)(void *ctx);
+    void *ctx;
+};
+
+/* The caller must call listen_close, also if listen_start fails. */
+void listen_init(struct listener *l, uv_loop_t *loop, void *ctx);
+/* Resolve address ("host:port") and listen on each of its addresses that this
+ * machine has. Blocking. label: the option that the message names. If incoming
+ * is NULL, the loop accepts no connections: the caller does.
  * Errors: ERR_INVALID malformed; ERR_NOTFOUND unknown host; ERR_BUSY in use by
  * another process; ERR_ACCESS; ERR_IO. */
-int listen_start(uv_tcp_t *tcp, const char *address, const char *label,
-                 uv_connection_cb cb, struct err_info *info);
+int listen_start(struct listener *l, const char *address, const char *label,
+                 void (*incoming)(void *ctx), struct err_info *info);
+/* l is retained until the loop calls closed. */
+void listen_close(struct listener *l, void (*closed)(void *ctx));
+/* The descriptor of socket i; -1 if it has none. */
+int listen_fd(const struct listener *l, unsigned i);
 
 /* Disable Nagle's algorithm, and detect a dead peer: by keepalive after idle_s
  * seconds, and by sent bytes that are unacknowledged for unacknowledged_ms (0:
@@ -28,7 +47,7 @@ void listen_own_name(const uv_tcp_t *tcp, char out[LISTEN_NAME_MAX]);
 void listen_print_name(const struct sockaddr_storage *name,
                        char out[LISTEN_NAME_MAX]);
 
-/* Whether only this machine can reach the local address. */
-bool listen_is_loopback(const uv_tcp_t *tcp);
+/* Whether only this machine can reach the sockets. */
+bool listen_is_loopback(const struct listener *l);
 
 #endif

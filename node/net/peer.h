@@ -128,7 +128,7 @@ struct transport {
     unsigned silence_ms;
     uint64_t random;
     struct resolver resolver;
-    uv_tcp_t listener;
+    struct listener listener;
     struct tls *tls;           /* NULL: no cluster secret */
     struct acceptor *acceptor; /* likewise */
     uint8_t plain_refusal[HANDSHAKE_MAX];

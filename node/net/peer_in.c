@@ -390,7 +390,7 @@ void peer_in_accept(struct transport *t, SSL *ssl)
     if (t->n_pending > PEER_PENDING_MAX) {
         peer_in_close(oldest_pending(t));
     }
-    if (stream_accept(&in->stream, &t->listener, ssl) != 0 ||
+    if (stream_accept(&in->stream, t->listener.ready, ssl) != 0 ||
         stream_read_start(&in->stream, read_alloc, read_done) != 0) {
         peer_in_close(in);
     }

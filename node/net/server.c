@@ -23,13 +23,14 @@ static void own_handle_closed(uv_handle_t *handle)
     server_handle_closed(handle->data);
 }
 
-static void incoming(uv_stream_t *listener, int status)
+static void listener_closed(void *ctx)
 {
-    struct server *s = listener->data;
+    server_handle_closed(ctx);
+}
 
-    if (status == 0) {
-        conn_accept(s, NULL);
-    }
+static void incoming(void *ctx)
+{
+    conn_accept(ctx, NULL);
 }
 
 static void incoming_tls(void *ctx, SSL *ssl)
@@ -110,8 +111,7 @@ int server_open(uv_loop_t *loop, const struct server_options *options,
     LIST_INIT(&s->dirty);
     LIST_INIT(&s->paused);
     TAILQ_INIT(&s->anonymous);
-    uv_tcp_init(loop, &s->listener);
-    s->listener.data = s;
+    listen_init(&s->listener, loop, s);
     uv_timer_init(loop, &s->sweep);
     s->sweep.data = s;
     TAILQ_INIT(&s->deferred);
@@ -162,7 +162,7 @@ void server_stop_accepting(struct server *s)
     if (!s->stopped_accepting) {
         s->stopped_accepting = true;
         acceptor_stop(s->acceptor);
-        uv_close((uv_handle_t *)&s->listener, own_handle_closed);
+        listen_close(&s->listener, listener_closed);
     }
 }
 

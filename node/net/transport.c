@@ -45,11 +45,14 @@ static void own_handle_closed(uv_handle_t *handle)
     transport_handle_closed(handle->data);
 }
 
-static void incoming(uv_stream_t *listener, int status)
+static void listener_closed(void *ctx)
 {
-    if (status == 0) {
-        peer_in_accept(listener->data, NULL);
-    }
+    transport_handle_closed(ctx);
+}
+
+static void incoming(void *ctx)
+{
+    peer_in_accept(ctx, NULL);
 }
 
 static void incoming_tls(void *ctx, SSL *ssl)
@@ -102,8 +105,7 @@ int transport_open(uv_loop_t *loop, const struct transport_options *options,
     t->events = *events;
     t->silence_ms = options->silence_ms;
     t->random = options->random_seed;
-    uv_tcp_init(loop, &t->listener);
-    t->listener.data = t;
+    listen_init(&t->listener, loop, t);
     uv_timer_init(loop, &t->pending_check);
     t->pending_check.data = t;
     t->n_handles = 2;
@@ -146,7 +148,7 @@ void transport_close(struct transport *t)
     }
     resolver_close(&t->resolver);
     uv_close((uv_handle_t *)&t->pending_check, own_handle_closed);
-    uv_close((uv_handle_t *)&t->listener, own_handle_closed);
+    listen_close(&t->listener, listener_closed);
 }
 
 static void insert_peer(struct transport *t, struct peer *p)

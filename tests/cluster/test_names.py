@@ -15,6 +15,7 @@ from pathlib import Path
 
 CTL, PROGRAM = (os.path.abspath(sys.argv.pop(1)) for _ in range(2))
 SERVER = Path(__file__).resolve().parents[1] / 'lib/fake_names.c'
+CERTIFICATES = Path(__file__).resolve().parents[2] / 'scripts/certificates'
 WAIT_S = 30
 
 
@@ -135,6 +136,43 @@ class Peers(Case):
         self.name('kv2', '127.0.0.9 127.0.0.2')
         self.start(2, host='127.0.0.2')
         self.wait(2, 'peer_connected peer=1')
+
+
+class Listeners(Case):
+    def listen(self, options=''):
+        """The first address, one for documentation, is not of this machine."""
+        self.name('many', '2001:db8::1 127.0.0.2 127.0.0.3 127.0.0.2')
+        self.start(1, 1, f'--listen-client many:{self.ports[1]} '
+                   f'--listen-http many:{self.ports[2]} {options}', host='many')
+        self.wait(1, 'node_started')
+
+    def test_all_addresses_of_a_name_are_served(self):
+        self.listen()
+        for host in ('127.0.0.2', '127.0.0.3'):
+            self.ctl(f'{host}:{self.ports[1]}', 'put k v')
+            with socket.create_connection((host, self.ports[2]), WAIT_S) as s:
+                s.sendall(b'GET /metrics HTTP/1.0\r\n\r\n')
+                self.assertIn(b' 200 ', s.recv(100))
+            with socket.create_connection((host, self.peers[1]), WAIT_S) as s:
+                s.shutdown(socket.SHUT_WR)
+                self.assertEqual(s.recv(100), b'')
+        self.stop(1)
+
+    def test_all_addresses_of_a_name_are_served_with_tls(self):
+        subprocess.run([CERTIFICATES, self.dir / 'tls', '127.0.0.2', '127.0.0.3'],
+                       check=True, capture_output=True)
+        self.listen(f'--tls-cert-file {self.dir}/tls/node.crt '
+                    f'--tls-key-file {self.dir}/tls/node.key')
+        for host in ('127.0.0.2', '127.0.0.3'):
+            self.ctl(f'{host}:{self.ports[1]}', f'put k v --cacert {self.dir}/tls/ca.crt')
+        self.stop(1)
+
+    def test_one_address_in_use_is_reported(self):
+        self.name('many', '127.0.0.2 127.0.0.3')
+        with socket.create_server(('127.0.0.3', self.peers[1])):
+            self.start(1, 1, host='many')
+            self.assertEqual(self.nodes[1].wait(WAIT_S), 1)
+        self.wait(1, 'address already in use')
 
 
 class Clients(Case):

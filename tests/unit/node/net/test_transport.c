@@ -51,7 +51,7 @@ static void listen_somewhere(uv_loop_t *loop, uv_tcp_t *peer, char *address,
 static void accept_peer(uv_stream_t *listener, int status)
 {
     assert_int_equal(status, 0);
-    peer_in_accept(listener->data, NULL);
+    peer_in_accept(((struct listener *)listener->data)->ctx, NULL);
 }
 
 static void test_transport_attempt_after_slow_start_has_full_time(void **state)
@@ -67,9 +67,8 @@ static void test_transport_attempt_after_slow_start_has_full_time(void **state)
     listen_somewhere(&loop, &peer, address, sizeof address);
     t->loop = &loop;
     t->n_handles = 2;
-    uv_tcp_init(&loop, &t->listener);
+    listen_init(&t->listener, &loop, t);
     uv_timer_init(&loop, &t->pending_check);
-    t->listener.data = t;
     t->pending_check.data = t;
     skipped_s += 10; /* in which the node opens its log */
     assert_int_equal(transport_set_peer(t, 2, address), 0);
@@ -146,15 +145,15 @@ static void open_side(uv_loop_t *loop, struct side *s, uint64_t id,
     s->t->n_handles = 2;
     uv_timer_init(loop, &s->t->pending_check);
     s->t->pending_check.data = s->t;
-    assert_int_equal(uv_tcp_init(loop, &s->t->listener), 0);
-    s->t->listener.data = s->t;
+    listen_init(&s->t->listener, loop, s->t);
     assert_int_equal(uv_ip4_addr("127.0.0.1", 0, &in), 0);
-    assert_int_equal(uv_tcp_bind(&s->t->listener, (struct sockaddr *)&in, 0),
-                     0);
-    assert_int_equal(uv_listen((uv_stream_t *)&s->t->listener, 9, accept_peer),
-                     0);
     assert_int_equal(
-        uv_tcp_getsockname(&s->t->listener, (struct sockaddr *)&in, &size), 0);
+        uv_tcp_bind(s->t->listener.sockets, (struct sockaddr *)&in, 0), 0);
+    assert_int_equal(
+        uv_listen((uv_stream_t *)s->t->listener.sockets, 9, accept_peer), 0);
+    assert_int_equal(uv_tcp_getsockname(s->t->listener.sockets,
+                                        (struct sockaddr *)&in, &size),
+                     0);
     snprintf(s->address, sizeof s->address, "127.0.0.1:%u", ntohs(in.sin_port));
     memset(&self, 0, sizeof self);
     self.id = id;
@@ -184,7 +183,7 @@ static void test_transport_hello_repeats_a_lost_syn(void **state)
     assert_int_equal(uv_loop_init(&loop), 0);
     open_side(&loop, &a, 1, 5);
     open_side(&loop, &b, 2, 5);
-    assert_int_equal(uv_fileno((uv_handle_t *)&b.t->listener, &fd), 0);
+    assert_int_equal(uv_fileno((uv_handle_t *)b.t->listener.sockets, &fd), 0);
     assert_int_equal(
         setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter),
         0);
@@ -316,7 +315,8 @@ static void test_transport_old_peer_is_reported_until_upgraded(void **state)
     assert_int_equal(uv_loop_init(&later), 0);
     open_side(&loop, &a, 1, 1);
     open_side(&later, &b, 2, 1);
-    assert_int_equal(uv_fileno((uv_handle_t *)&b.t->listener, &listener), 0);
+    assert_int_equal(uv_fileno((uv_handle_t *)b.t->listener.sockets, &listener),
+                     0);
     assert_int_equal(transport_set_peer(a.t, 2, b.address), 0);
     b.t->self.instance[0] = 0;
     for (int i = 0; i < 2 * WIRE_N_LANES; i++) {
