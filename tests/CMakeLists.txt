@@ -158,12 +158,9 @@ foreach(source ${cluster_sources})
   add_dependencies(cluster_${name} concordkv)
   add_test(NAME cluster/${name} COMMAND cluster_${name})
   set_tests_properties(cluster/${name} PROPERTIES LABELS cluster TIMEOUT 300
-                       RESOURCE_LOCK cluster)
+                       RESOURCE_LOCK cluster SKIP_RETURN_CODE 77)
 endforeach()
-# Skipped without root and loop devices.
 target_link_libraries(cluster_test_power PRIVATE power_disk)
-set_tests_properties(cluster/test_power PROPERTIES SKIP_RETURN_CODE 77)
-
 
 # concordctl on a pseudo terminal (tests/lib/screen.h).
 add_library(screen STATIC lib/screen.c)

@@ -24,8 +24,7 @@ jobs:
       # container engine inside, so the job below runs the stage compose.
       - run: >
           docker run --rm --init --privileged -v /dev:/dev -v "$PWD:/src" -w /src
-          debian:${{ matrix.suite }} sh -c 'chown -R root . && apt-get -q update &&
-          apt-get -qy install git e2fsprogs && .ci/run && scripts/build-deb'
+          debian:${{ matrix.suite }} sh -c 'chown -R root . && .ci/run && scripts/build-deb'
 
   compose:
     runs-on: ubuntu-latest

@@ -36,11 +36,7 @@ static void start_on_small_disk(struct cluster *c,
                                 struct cluster_options *options,
                                 struct small_disk *disk, unsigned mb)
 {
-    char why[400] = "";
-
-    if (!small_disk_open(disk, mb, why, sizeof why)) {
-        fail_msg("cannot create a small file system: %s", why);
-    }
+    small_disk_open(disk, mb);
     cluster_open(c, options);
     snprintf(c->nodes[0].data_dir, sizeof c->nodes[0].data_dir, "%s/n1",
              disk->dir.path);

@@ -104,7 +104,7 @@ static unsigned count_descriptors(void)
 static bool try_point(const struct inject_case *c, const struct fault *f,
                       unsigned long nth)
 {
-    const char *parent = access("/dev/shm", W_OK) == 0 ? "/dev/shm" : NULL;
+    const char *parent = temp_dir_memory();
     struct temp_dir dir;
     struct inject_result result;
     unsigned n_descriptors;

@@ -247,12 +247,8 @@ int main(void)
         cmocka_unit_test(test_full_disk_value_beside_a_new_segment_is_rejected),
         cmocka_unit_test(test_full_disk_compaction_frees_space),
     };
-    char why[200];
     int rv;
-    if (!small_disk_open(&disk, 24, why, sizeof why)) {
-        fprintf(stderr, "no small disk here: %s\n", why);
-        return 1;
-    }
+    small_disk_open(&disk, 24);
     rv = cmocka_run_group_tests_name("persist_full_disk", tests, NULL, NULL);
     small_disk_close(&disk);
     return rv;

@@ -7,7 +7,10 @@
 #include <sys/mount.h>
 #include <sys/statvfs.h>
 
-enum { SHM_MEGABYTES_MAX = 256 };
+enum { SHM_MEGABYTES_MAX = 256, EXIT_SKIPPED = 77 };
+
+/* A fixed name, so that what a failed test left can be deleted. */
+static const struct temp_dir shm_dir = {"/dev/shm/concordkv-small-disk"};
 
 static bool write_text(const char *path, const char *text)
 {
@@ -69,34 +72,46 @@ static void fill(const struct small_disk *d, const char *name, uint64_t bytes)
     }
 }
 
-bool small_disk_open(struct small_disk *d, unsigned megabytes, char *why,
-                     unsigned why_size)
+static bool use_shm(struct small_disk *d, unsigned megabytes)
 {
     struct statvfs shm;
 
-    temp_dir_make(&d->dir);
-    d->is_mounted = enter_mounts() && mount_tmpfs(d, megabytes);
-    if (!d->is_mounted) {
-        snprintf(why, why_size, "mount of a tmpfs: %s", strerror(errno));
-        d->is_mounted = enter_namespace() && mount_tmpfs(d, megabytes);
+    d->dir = shm_dir;
+    if (statvfs("/dev/shm", &shm) != 0 ||
+        shm.f_blocks * shm.f_frsize > (uint64_t)SHM_MEGABYTES_MAX << 20) {
+        return false;
     }
-    if (d->is_mounted) {
-        return true;
-    }
-    snprintf(why + strlen(why), why_size - strlen(why),
-             "; in a user namespace: %s", strerror(errno));
     temp_dir_remove(&d->dir);
-    if (statvfs("/dev/shm", &shm) == 0 &&
-        shm.f_blocks * shm.f_frsize <= (uint64_t)SHM_MEGABYTES_MAX << 20 &&
-        shm.f_bavail * shm.f_frsize >= (uint64_t)megabytes << 20) {
-        temp_dir_make_in(&d->dir, "/dev/shm");
-        fill(d, "ballast", (uint64_t)megabytes << 20);
-        return true;
+    if (statvfs("/dev/shm", &shm) != 0 ||
+        shm.f_bavail * shm.f_frsize < (uint64_t)megabytes << 20 ||
+        mkdir(d->dir.path, 0700) != 0) {
+        return false;
     }
-    snprintf(why + strlen(why), why_size - strlen(why),
-             "; /dev/shm is larger than %d MiB, or smaller than %u MiB",
-             SHM_MEGABYTES_MAX, megabytes);
-    return false;
+    fill(d, "ballast", (uint64_t)megabytes << 20);
+    return true;
+}
+
+void small_disk_open(struct small_disk *d, unsigned megabytes)
+{
+    static unsigned n_calls;
+    bool was_opened = n_calls++ > 0; /* a skip must not hide earlier failures */
+    int error;
+
+    temp_dir_make(&d->dir);
+    d->is_mounted = (enter_mounts() && mount_tmpfs(d, megabytes)) ||
+                    (enter_namespace() && mount_tmpfs(d, megabytes));
+    if (d->is_mounted) {
+        return;
+    }
+    error = errno;
+    temp_dir_remove(&d->dir);
+    if (!use_shm(d, megabytes)) {
+        fprintf(stderr,
+                "cannot mount a tmpfs: %s; /dev/shm is larger than %d MiB, "
+                "or has less than %u MiB free\n",
+                strerror(error), SHM_MEGABYTES_MAX, megabytes);
+        exit(was_opened ? 1 : EXIT_SKIPPED);
+    }
 }
 
 void small_disk_close(struct small_disk *d)

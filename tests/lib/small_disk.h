@@ -15,10 +15,9 @@ struct small_disk {
     bool is_mounted;
 };
 
-/* Call while the program has one thread. Returns false if it is not
- * possible; why gives the attempts. */
-bool small_disk_open(struct small_disk *d, unsigned megabytes, char *why,
-                     unsigned why_size);
+/* Call while the program has one thread. If it is not possible, the
+ * program exits; at the first call with 77, which ctest reports as skipped. */
+void small_disk_open(struct small_disk *d, unsigned megabytes);
 void small_disk_close(struct small_disk *d);
 /* Make the filler so large that only `bytes` are free; 0 fills to the last
  * block. */

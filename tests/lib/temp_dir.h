@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 enum { TEMP_DIR_MAX = 200 };
@@ -29,6 +30,19 @@ static inline void temp_dir_make_in(struct temp_dir *t, const char *parent)
         perror(t->path);
         abort();
     }
+}
+
+/* The parent for a test that needs fast syncs and no real disk: /dev/shm, if
+ * $TMPDIR is not set and it has 1 GiB free. Containers have only 64 MiB. */
+static inline const char *temp_dir_memory(void)
+{
+    struct statvfs shm;
+    if (getenv("TMPDIR") != NULL || access("/dev/shm", W_OK) != 0 ||
+        statvfs("/dev/shm", &shm) != 0 ||
+        shm.f_bavail * shm.f_frsize < 1u << 30) {
+        return NULL;
+    }
+    return "/dev/shm";
 }
 
 static inline void temp_dir_make(struct temp_dir *t)

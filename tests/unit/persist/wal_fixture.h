@@ -49,9 +49,7 @@ static inline int fixture_setup(void **state)
     static struct fixture x;
     const char *parent = NULL;
 #ifdef FIXTURE_IN_MEMORY /* for tests with many directories */
-    if (getenv("TMPDIR") == NULL && access("/dev/shm", W_OK) == 0) {
-        parent = "/dev/shm";
-    }
+    parent = temp_dir_memory();
 #endif
     memset(&x, 0, sizeof x);
     temp_dir_make_in(&x.dir, parent);

@@ -33,9 +33,7 @@ static inline void fixture_make_dir(struct log_owner *x)
 {
     const char *parent = NULL;
 #ifdef FIXTURE_IN_MEMORY
-    if (getenv("TMPDIR") == NULL && access("/dev/shm", W_OK) == 0) {
-        parent = "/dev/shm";
-    }
+    parent = temp_dir_memory();
 #endif
     temp_dir_make_in(&x->dir, parent);
 }

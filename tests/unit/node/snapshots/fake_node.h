@@ -257,7 +257,6 @@ static inline void fake_stop(struct fake_node *n)
 static inline void fake_open(struct fake_node *n, uint64_t id,
                              uint64_t segment_bytes)
 {
-    const char *parent = NULL;
     memset(n, 0, sizeof *n);
     n->id = id;
     n->now_ms = 1000000;
@@ -273,10 +272,7 @@ static inline void fake_open(struct fake_node *n, uint64_t id,
     n->view.is_leader = true;
     n->view.configuration = fake_configuration(&n->view.configuration_size);
     n->view.configuration_index = 1;
-    if (getenv("TMPDIR") == NULL && access("/dev/shm", W_OK) == 0) {
-        parent = "/dev/shm"; /* fast syncs */
-    }
-    temp_dir_make_in(&n->dir, parent);
+    temp_dir_make_in(&n->dir, temp_dir_memory());
     fake_start(n);
 }
 
