@@ -8,6 +8,8 @@ layer(node/snapshots node/store node/wire)
 layer(node/replica node/command node/snapshots)
 layer(node/config node/replica)
 layer(node/service node/replica)
+file(GLOB session_sources ${CMAKE_CURRENT_LIST_DIR}/session/*.c)
+target_sources(node_service PRIVATE ${session_sources})
 target_link_libraries(node_service PUBLIC PkgConfig::OPENSSL)
 layer(node/net node/service)
 target_link_libraries(node_net PUBLIC PkgConfig::UV PkgConfig::MHD
