@@ -9,7 +9,7 @@
  *
  * Items have no version, so two checks detect a change of a watched key:
  *  - Before EXEC, every change that is applied on the node of the client is
- *    noticed there (node/service/watch.c), also one to the same value.
+ *    noticed there (node/client/watch.c), also one to the same value.
  *    EXEC waits for a read barrier first, so this covers all writes that were
  *    acknowledged before it, on any node.
  *  - After that, the entry carries the hashes, and every node compares them

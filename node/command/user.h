@@ -6,7 +6,7 @@
  *     on #<SHA-256 in hex> ~app:* %R~shared:* -@all +@read +config|get
  *
  * The node of the client checks the rules and hashes the passwords before it
- * proposes them (node/service/acl.c). Applying them only edits this text, so
+ * proposes them (node/client/acl.c). Applying them only edits this text, so
  * the result does not depend on the commands that a version knows. */
 #ifndef NODE_COMMAND_USER_H
 #define NODE_COMMAND_USER_H

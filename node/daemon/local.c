@@ -8,10 +8,10 @@
 #include <unistd.h>
 
 #include "node/daemon/memory_limit.h"
-#include "node/service/sentinel_command.h"
+#include "node/report/sentinel.h"
 #include "node/config/command.h"
 #include "node/net/server_log.h"
-#include "node/service/info.h"
+#include "node/report/info.h"
 #include "node/resp/resp.h"
 
 #if defined(__SANITIZE_ADDRESS__)

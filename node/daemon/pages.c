@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "node/service/info.h"
+#include "node/report/info.h"
 
 enum {
     HTTP_TIMEOUT_MS = 10000, /* the default of Prometheus */

@@ -1,204 +1,111 @@
 /* Events, time limits and the order of work.
  *
  * An event first changes state and activates the sessions that it affects.
- * service_run_ready then does all work that has become possible, and calls the
+ * advance_all then does all work that has become possible, and calls the
  * owners of sessions last. So no function here is reentered while it works. */
-#include "node/service/private.h"
+#include "node/service/service.h"
 
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/service/info.h"
+#include "node/admin/admin.h"
+#include "node/client/client.h"
+#include "node/client/login.h"
+#include "node/report/info.h"
+#include "node/session/advance.h"
+#include "node/session/timeout.h"
 
-static void set_defaults(struct service_options *o)
+struct service {
+    struct core core;
+    struct clients clients;
+    struct admin admin;
+};
+
+struct core *service_core(struct service *service)
 {
-    if (o->cluster_name == NULL) {
-        o->cluster_name = "";
-    }
-    if (o->request_timeout_ms == 0) {
-        o->request_timeout_ms = 5000;
-    }
-    if (o->session_pending_max == 0) {
-        o->session_pending_max = 16384;
-    }
-    if (o->session_bytes_max == 0) {
-        o->session_bytes_max = 96 * 1024 * 1024;
-    }
-    if (o->total_pending_bytes == 0) {
-        o->total_pending_bytes = 256 * 1024 * 1024;
-    }
-    if (o->reply_bytes_max == 0) {
-        o->reply_bytes_max = 32 * 1024 * 1024;
-    }
-    if (o->queued_bytes_max == 0) {
-        o->queued_bytes_max = COMMAND_BYTES_MAX;
-    }
-    if (o->queued_keys_max == 0) {
-        o->queued_keys_max = TRANSACTION_KEYS_MAX;
-    }
-    if (o->watched_max == 0) {
-        o->watched_max = 1024;
-    }
-    if (o->total_transaction_bytes == 0) {
-        o->total_transaction_bytes = 256 * 1024 * 1024;
-    }
+    return &service->core;
 }
 
-void service_configure(struct service *s, const struct service_options *o)
+void service_configure(struct service *service, const struct service_options *o)
 {
-    s->options = *o;
-    set_defaults(&s->options);
+    struct core *s = &service->core;
+    core_configure(s, o);
     request_limit_all(s);
-    assert(o->slowlog_max <= SERVICE_SLOWLOG_MAX);
     slowlog_trim(s, o->slowlog_max);
 }
 
-void service_set_old_node(struct service *s, uint64_t id)
+void service_set_old_node(struct service *service, uint64_t id)
 {
-    s->old_node = id;
+    core_set_old_node(&service->core, id);
 }
 
-void service_refuse_clients(struct service *s, const char *reason)
+void service_refuse_clients(struct service *service, const char *reason)
 {
-    if (strcmp(s->refusal, reason) != 0) {
-        (void)err_escape(s->refusal, sizeof s->refusal, reason, strlen(reason));
-    }
+    core_refuse_clients(&service->core, reason);
 }
 
 int service_new(const struct service_options *options, const struct node_io *io,
                 service_local_cb local, void *local_ctx, struct service **out)
 {
-    struct service *s = calloc(1, sizeof *s);
-    unsigned n_commands;
-    if (s == NULL) {
+    struct service *service = calloc(1, sizeof *service);
+    struct core *s;
+    if (service == NULL ||
+        core_init(&service->core, io, local, local_ctx) != 0) {
+        free(service);
         return ERR_NOMEM;
     }
-    (void)command_table(&n_commands);
-    s->calls = calloc(n_commands, sizeof *s->calls);
-    if (s->calls == NULL) {
-        free(s);
-        return ERR_NOMEM;
-    }
-    s->io = *io;
-    service_configure(s, options);
-    s->local = local;
-    s->local_ctx = local_ctx;
-    s->retry_ms = UINT64_MAX;
+    s = &service->core;
+    core_bind(s, advance_all, &service->clients, &service->admin);
+    service_configure(service, options);
     access_init(s);
-    session_init(s);
     operation_init(s);
     transfer_init(s);
     wait_init(s);
-    buffer_init(&s->scratch);
     forward_init(s);
-    *out = s;
+    *out = service;
     return 0;
 }
 
-void service_free(struct service *s)
+void service_free(struct service *service)
 {
-    if (s == NULL) {
+    struct core *s;
+    if (service == NULL) {
         return;
     }
-    assert(s->sessions.first == NULL);
+    s = &service->core;
+    assert(list_is_empty(&s->sessions.all));
     forward_close(s);
     request_close(s);
     slowlog_trim(s, 0);
     assert(s->requests.n == 0);
-    buffer_close(&s->scratch);
-    free(s->calls);
-    free(s);
+    core_close(s);
+    free(service);
 }
 
-void service_attach(struct service *s, struct replica *r)
+void service_attach(struct service *service, struct replica *r)
 {
-    struct replica_status status;
-    replica_status(r, &status);
-    s->replica = r;
-    s->self_id = status.id;
-    for (struct session *at = s->sessions.first; at != NULL; at = at->next) {
-        session_activate(at);
-    }
-    service_run_ready(s);
+    core_attach(&service->core, r);
+    session_activate_all(&service->core);
+    advance_all(&service->core);
 }
 
-uint64_t service_now_ms(const struct service *s)
+void service_hold(struct service *service)
 {
-    return s->io.now_ms(s->io.ctx);
+    core_set_held(&service->core, true);
 }
 
-void service_arm_retry(struct service *s)
+void service_release(struct service *service)
 {
-    if (s->retry_ms == UINT64_MAX) {
-        s->retry_ms = service_now_ms(s) + SERVICE_RETRY_MS;
-    }
-}
-
-bool service_send(struct service *s, uint64_t to, const struct wire_message *m,
-                  void *body, uint32_t body_size)
-{
-    struct wire_frame frame;
-    wire_encode(m, &frame);
-    frame.body = body;
-    frame.body_at = body;
-    frame.body_size = body_size;
-    return replica_send(s->replica, to, &frame);
-}
-
-void service_hold(struct service *s)
-{
-    assert(!s->held);
-    s->held = true;
-}
-
-void service_release(struct service *s)
-{
-    s->held = false;
-    service_run_ready(s);
-}
-
-bool service_may_hold(uint64_t held, uint64_t more, uint64_t used,
-                      uint64_t total)
-{
-    return held + more <= SERVICE_SMALL_BYTES ||
-           (used < total && held <= total - used);
-}
-
-bool service_budget_spent(const struct service *s)
-{
-    return s->steps_used >= SERVICE_STEP_BUDGET;
-}
-
-void service_run_ready(struct service *s)
-{
-    struct session *session;
-    if (s->held) {
-        return;
-    }
-    do {
-        while (!service_budget_spent(s) &&
-               (session = session_pop_active(s)) != NULL) {
-            session_advance(session);
-        }
-        if (forward_ids_returned(s)) {
-            for (session = s->sessions.first; session != NULL;
-                 session = session->next) {
-                session_activate(session);
-            }
-        }
-        forward_dispatch(s); /* may refuse writes, which activates sessions */
-    } while (s->sessions.active != NULL && !service_budget_spent(s));
-    while ((session = session_pop_dirty(s)) != NULL) {
-        session->output_cb(session->ctx);
-    }
+    core_set_held(&service->core, false);
+    advance_all(&service->core);
 }
 
 /* ---- events ---- */
 
 static void on_applying(void *ctx, const struct proposal *p)
 {
-    struct service *s = ctx;
+    struct core *s = ctx;
     if (s->replica != NULL && !s->stopping) {
         forward_applying(s, p);
     }
@@ -207,50 +114,50 @@ static void on_applying(void *ctx, const struct proposal *p)
 static void on_applied(void *ctx, uint64_t index, uint64_t term,
                        const struct proposal *p, struct buffer *reply)
 {
-    struct service *s = ctx;
+    struct core *s = ctx;
     if (s->replica != NULL && !s->stopping) {
         forward_applied(s, index, term, p, reply);
         if (p != NULL && proposal_changes_users(p)) {
-            access_users_changed(s, false);
+            login_users_changed(s, false);
         }
-        service_run_ready(s);
+        advance_all(s);
     }
 }
 
 static void on_snapshot_installed(void *ctx, uint64_t index, uint64_t term)
 {
-    struct service *s = ctx;
+    struct core *s = ctx;
     (void)index;
     if (s->replica == NULL || s->stopping) {
         return;
     }
     watch_snapshot_installed(s);
-    access_users_changed(s, true);
+    login_users_changed(s, true);
     forward_snapshot_installed(s, term);
-    service_run_ready(s);
+    advance_all(s);
 }
 
 static void on_changed(void *ctx)
 {
-    struct service *s = ctx;
+    struct core *s = ctx;
     sentinel_leader_changed(s);
     forward_resume(s);
     request_retry_all(s);
     operations_poll(s, true);
-    service_run_ready(s);
+    advance_all(s);
 }
 
 static void on_space(void *ctx)
 {
-    struct service *s = ctx;
+    struct core *s = ctx;
     forward_resume(s);
-    service_run_ready(s);
+    advance_all(s);
 }
 
 static void on_message(void *ctx, const struct wire_message *m,
                        void *payload_block)
 {
-    struct service *s = ctx;
+    struct core *s = ctx;
     (void)payload_block; /* a proposal must start its block, so it is copied */
     if (m->type == WIRE_TRANSFER || m->type == WIRE_TRANSFER_RESULT) {
         transfer_message(s, m);
@@ -261,37 +168,37 @@ static void on_message(void *ctx, const struct wire_message *m,
     } else {
         forward_message(s, m);
     }
-    service_run_ready(s);
+    advance_all(s);
 }
 
 static void on_peer(void *ctx, uint64_t id, bool connected)
 {
-    struct service *s = ctx;
+    struct core *s = ctx;
     (void)connected; /* unanswered writes are sent again in both cases */
     sentinel_leader_changed(s);
     forward_peer(s, id);
-    service_run_ready(s);
+    advance_all(s);
 }
 
 static void on_drained(void *ctx)
 {
-    struct service *s = ctx;
-    s->drained = true;
+    struct core *s = ctx;
+    core_set_drained(s);
     operations_poll(s, true);
-    service_run_ready(s);
+    advance_all(s);
 }
 
 static void on_transferred(void *ctx, bool done)
 {
-    struct service *s = ctx;
+    struct core *s = ctx;
     transfer_ended(s, done);
-    service_run_ready(s);
+    advance_all(s);
 }
 
-void service_events(struct service *s, struct replica_events *out)
+void service_events(struct service *service, struct replica_events *out)
 {
     memset(out, 0, sizeof *out);
-    out->ctx = s;
+    out->ctx = &service->core;
     out->applying = on_applying;
     out->applied = on_applied;
     out->snapshot_installed = on_snapshot_installed;
@@ -305,12 +212,13 @@ void service_events(struct service *s, struct replica_events *out)
 
 /* ---- time ---- */
 
-uint64_t service_deadline_ms(const struct service *s)
+uint64_t service_deadline_ms(const struct service *service)
 {
-    uint64_t deadline = service_budget_spent(s) ? 0 : s->retry_ms;
-    if (s->requests.oldest != NULL &&
-        s->requests.oldest->deadline_ms < deadline) {
-        deadline = s->requests.oldest->deadline_ms;
+    const struct core *s = &service->core;
+    uint64_t deadline = core_budget_spent(s) ? 0 : s->retry_ms;
+    const struct request *r = request_most_urgent(s);
+    if (r != NULL && r->deadline_ms < deadline) {
+        deadline = r->deadline_ms;
     }
     if (s->operations.due_ms < deadline) {
         deadline = s->operations.due_ms;
@@ -318,77 +226,57 @@ uint64_t service_deadline_ms(const struct service *s)
     return deadline;
 }
 
-void service_timer(struct service *s)
+void service_timer(struct service *service)
 {
-    uint64_t now = service_now_ms(s);
-    s->steps_used = 0;
-    s->n_budgets++;
+    struct core *s = &service->core;
+    uint64_t now = core_now_ms(s);
+    core_new_budget(s);
     request_expire_due(s);
     if (now >= s->operations.due_ms) {
         operations_poll(s, false);
     }
-    if (now >= s->retry_ms) {
-        /* Requests that must still wait set it again. */
-        s->retry_ms = UINT64_MAX;
+    if (core_take_retry(s, now)) {
         request_retry_all(s);
-        for (struct session *at = s->sessions.first;
-             at != NULL && s->sessions.n_stalled > 0; at = at->next) {
+        for (struct session *at = session_newest(s);
+             at != NULL && s->sessions.n_stalled > 0; at = session_older(at)) {
             if (at->stalled) {
                 session_activate(at);
             }
         }
     }
-    service_run_ready(s);
+    advance_all(s);
 }
 
-bool service_drained(const struct service *s)
+bool service_drained(const struct service *service)
 {
-    return s->drained;
+    return service->core.drained;
 }
 
-uint64_t service_pending(const struct service *s)
+uint64_t service_pending(const struct service *service)
 {
-    return s->requests.n;
+    return service->core.requests.n;
 }
 
-void service_get_stats(const struct service *s, struct service_stats *out)
+void service_get_stats(const struct service *service, struct service_stats *out)
 {
+    const struct core *s = &service->core;
     *out = s->stats;
-    out->transaction_bytes = s->transaction_bytes;
-    out->n_watching = s->watches.n_sessions;
-    out->n_watched = s->watches.n_watches;
+    out->n_watching = s->clients->watches.n_sessions;
+    out->n_watched = s->clients->watches.n_watches;
     out->n_operating = operations_count(s);
 }
 
-void service_reset_stats(struct service *s)
+void service_reset_stats(struct service *service)
 {
-    struct service_stats old = s->stats;
-    unsigned n;
-    (void)command_table(&n);
-    memset(&s->stats, 0, sizeof s->stats);
-    memset(s->calls, 0, n * sizeof *s->calls);
-    memset(&s->read_us, 0, sizeof s->read_us);
-    memset(&s->write_us, 0, sizeof s->write_us);
-    if (s->replica != NULL) {
-        replica_reset_stats(s->replica);
-    }
-    s->rate_from = 0;
-    s->stats.n_sessions = old.n_sessions;
-    s->stats.pending_bytes = old.pending_bytes;
-}
-
-struct service_calls *service_calls(struct service *s,
-                                    const struct command *command)
-{
-    unsigned n;
-    return &s->calls[command - command_table(&n)];
+    core_reset_stats(&service->core);
 }
 
 /* Write INFO, or the metrics if argv is NULL. */
-static void describe(struct service *s, const struct info_process *process,
-                     uint32_t argc, const struct bytes *argv,
-                     struct buffer *reply)
+static void describe(struct service *service,
+                     const struct info_process *process, uint32_t argc,
+                     const struct bytes *argv, struct buffer *reply)
 {
+    struct core *s = &service->core;
     struct service_stats stats;
     struct replica_status status;
     struct raftlog_stats log;
@@ -396,7 +284,7 @@ static void describe(struct service *s, const struct info_process *process,
     struct info_facts facts;
     memset(&facts, 0, sizeof facts);
     facts.process = process;
-    service_get_stats(s, &stats);
+    service_get_stats(service, &stats);
     facts.service = &stats;
     facts.calls = s->calls;
     facts.n_pending = s->requests.n;
@@ -428,14 +316,14 @@ static void describe(struct service *s, const struct info_process *process,
     }
 }
 
-void service_info(struct service *s, const struct info_process *process,
+void service_info(struct service *service, const struct info_process *process,
                   uint32_t argc, const struct bytes *argv, struct buffer *reply)
 {
-    describe(s, process, argc, argv, reply);
+    describe(service, process, argc, argv, reply);
 }
 
-void service_metrics(struct service *s, const struct info_process *process,
-                     struct buffer *text)
+void service_metrics(struct service *service,
+                     const struct info_process *process, struct buffer *text)
 {
-    describe(s, process, 0, NULL, text);
+    describe(service, process, 0, NULL, text);
 }

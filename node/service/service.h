@@ -30,51 +30,13 @@
 #include "node/resp/buffer.h"
 #include "node/command/command.h"
 #include "node/replica/replica.h"
+#include "node/session/options.h"
+#include "node/session/stats.h"
 
+struct core; /* node/session/core.h */
 struct service;
 struct session;
-struct info_process; /* info.h */
-
-/* A session runs no further reads while its output has at least this size. */
-enum { SESSION_OUTPUT_BYTES = 1024 * 1024 };
-enum { SERVICE_SLOWLOG_MAX = 1024 }; /* entries of at most 8 KiB */
-
-struct service_options {
-    /* Of the default user; empty: none. Only service_new reads it. */
-    struct bytes password;
-    bool protected_mode; /* without a password, accept only loopback clients */
-    unsigned request_timeout_ms;  /* to find a leader and commit; 0: 5000 */
-    uint64_t session_pending_max; /* requests per session; 0: 16384 */
-    uint64_t session_bytes_max;   /* of requests and replies; 0: 96 MiB */
-    uint64_t total_pending_bytes; /* all waiting requests; 0: 256 MiB */
-    uint64_t reply_bytes_max;     /* reply of a read; 0: 32 MiB */
-    /* Answer commands with keys with -MOVED unless this node leads. */
-    bool redirect;
-    /* Maximum age of the state that READONLY sessions read on a node that does
-     * not lead; 0: no stale reads. */
-    uint64_t stale_read_max_ms;
-    /* Return the address at which clients reach a node, or "" if unknown. ctx
-     * is the local_ctx of service_new. The result is borrowed until the next
-     * call. NULL: no address is known. */
-    const char *(*client_address)(void *local_ctx, uint64_t id);
-    const char *cluster_name; /* retained; NULL: "" */
-    /* Commands queued by a MULTI; 0: COMMAND_BYTES_MAX, TRANSACTION_KEYS_MAX.
-     */
-    uint64_t queued_bytes_max;
-    uint64_t queued_keys_max; /* a command without keys counts as one */
-    uint64_t watched_max;     /* keys per session; 0: 1024 */
-    /* Queued commands and watched keys of all sessions; 0: 256 MiB. */
-    uint64_t total_transaction_bytes;
-    uint64_t slowlog_us;  /* a request that takes this long is slow */
-    uint64_t slowlog_max; /* entries; 0: none */
-};
-
-/* Executes the COMMAND_LOCAL commands that need the process, such as CONFIG and
- * INFO. The arguments have been checked. resp3: protocol of the reply. */
-typedef void (*service_local_cb)(void *ctx, const struct command *command,
-                                 bool resp3, uint32_t argc,
-                                 const struct bytes *argv,
-                                 struct buffer *reply);
+struct info_process; /* node/report/info.h */
 
 int service_new(const struct service_options *options, const struct node_io *io,
                 service_local_cb local, void *local_ctx, struct service **out);
@@ -82,6 +44,8 @@ int service_new(const struct service_options *options, const struct node_io *io,
 void service_events(struct service *s, struct replica_events *out);
 void service_attach(struct service *s, struct replica *r);
 void service_free(struct service *s); /* close all sessions first */
+/* The state of the lower layers, for node/service and for tests. */
+struct core *service_core(struct service *s);
 
 /* Change the limits. They apply from the next request on, and a lower time
  * limit also to waiting requests. */
@@ -107,10 +71,6 @@ void service_timer(struct service *s);
 bool service_drained(const struct service *s);
 uint64_t service_pending(const struct service *s); /* waiting requests */
 
-/* Called when bytes were added to session_output, which the owner consumes. It
- * may be called during session_submit, session_fail and session_resume, but
- * never during session_open and session_close. */
-typedef void (*session_output_cb)(void *ctx);
 int session_open(struct service *s, session_output_cb output, void *ctx,
                  struct session **out);
 /* Set the addresses of client and node, before the first request. */
@@ -150,26 +110,7 @@ void session_resume(struct session *session);
  * dropped. */
 void session_close(struct session *session);
 
-/* Counters for INFO. */
-struct service_calls {
-    uint64_t n;
-    uint64_t us; /* from request to reply; 0 for those answered at once */
-};
-struct service_stats {
-    uint64_t n_sessions, n_sessions_total;
-    uint64_t n_commands, n_reads, n_writes, n_forwarded, n_retried;
-    uint64_t n_unknown, n_clusterdown, n_refused;
-    uint64_t n_denied_auth, n_denied_command, n_denied_key;
-    uint64_t n_hits, n_misses; /* keys that reads looked up */
-    uint64_t commands_per_s;   /* over the last second or more */
-    uint64_t n_operating;      /* clients that WAIT or the like */
-    uint64_t n_stale;          /* reads answered without the leader */
-    uint64_t n_slow;           /* see slowlog_us */
-    uint64_t n_moved;          /* answered -MOVED */
-    uint64_t pending_bytes;
-    uint64_t transaction_bytes;     /* queued commands and watched keys */
-    uint64_t n_watching, n_watched; /* sessions and keys */
-};
+/* Get the counters for INFO. */
 void service_get_stats(const struct service *s, struct service_stats *out);
 /* Reset the counters. Current values, such as n_sessions, are kept. */
 void service_reset_stats(struct service *s);

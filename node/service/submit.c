@@ -1,144 +1,64 @@
-/* Accepts requests: answers or refuses them, adds them to a MULTI, or queues
- * them for session_advance.c. */
-#include "node/service/private.h"
+/* Accepts commands: refuses them, adds them to a MULTI, passes them to their
+ * handler, or queues them as plain reads and writes. */
+#include "node/service/service.h"
 
 #include <assert.h>
 #include <string.h>
 
+#include "node/admin/count.h"
+#include "node/admin/operator.h"
+#include "node/admin/sentinel.h"
+#include "node/client/acl.h"
+#include "node/client/client.h"
+#include "node/client/connection.h"
+#include "node/client/local.h"
+#include "node/client/login.h"
 #include "node/command/key_slot.h"
 #include "node/resp/resp.h"
+#include "node/session/advance.h"
+#include "node/session/queue.h"
+#include "node/session/reads.h"
 
-struct request *session_reply_scratch(struct session *session)
-{
-    struct service *s = session->service;
-    const uint8_t *data = buffer_data(&s->scratch);
-    size_t size = buffer_size(&s->scratch);
-    struct request *r = NULL;
-    if (s->scratch.failed) {
-        session->failed = true;
-        session_mark_dirty(session);
-        return NULL;
-    }
-    if (session->first == NULL) {
-        buffer_append(&session->output, data, size);
-        session_output_added(session);
-        return NULL;
-    }
-    r = request_new(session, NULL, false, 0, NULL);
-    if (r != NULL) {
-        buffer_append(&r->reply, data, size);
-        request_count(r, size);
-        r->state = REQUEST_DONE;
-    }
-    return r;
-}
+/* The handlers of commands with COMMAND_LOCAL. The default is local_handler. */
+static const struct handler *const handlers[COMMAND_CODES] = {
+    [COMMAND_CODE_ACL] = &acl_handler,
+    [COMMAND_CODE_AUTH] = &login_handler,
+    [COMMAND_CODE_CLUSTER] = &count_handler,
+    [COMMAND_CODE_CONCORDKV] = &operator_handler,
+    [COMMAND_CODE_DISCARD] = &transaction_handler,
+    [COMMAND_CODE_EXEC] = &transaction_handler,
+    [COMMAND_CODE_HELLO] = &login_handler,
+    [COMMAND_CODE_MULTI] = &transaction_handler,
+    [COMMAND_CODE_PSUBSCRIBE] = &pubsub_handler,
+    [COMMAND_CODE_PUNSUBSCRIBE] = &pubsub_handler,
+    [COMMAND_CODE_QUIT] = &connection_handler,
+    [COMMAND_CODE_READONLY] = &connection_handler,
+    [COMMAND_CODE_READWRITE] = &connection_handler,
+    [COMMAND_CODE_RESET] = &login_reset_handler,
+    [COMMAND_CODE_SAVE] = &operator_save_handler,
+    [COMMAND_CODE_SELECT] = &connection_handler,
+    [COMMAND_CODE_SENTINEL] = &sentinel_handler,
+    [COMMAND_CODE_SUBSCRIBE] = &pubsub_handler,
+    [COMMAND_CODE_UNSUBSCRIBE] = &pubsub_handler,
+    [COMMAND_CODE_UNWATCH] = &transaction_handler,
+    [COMMAND_CODE_WAIT] = &wait_handler,
+    [COMMAND_CODE_WATCH] = &transaction_handler,
+};
 
-/* Queue a request, which begins in request order. */
-static void line_up(struct session *session, struct request *r,
-                    enum request_kind kind)
+static void submit_to_handler(struct session *session,
+                              const struct command *command, uint32_t argc,
+                              const struct bytes *argv)
 {
-    r->kind = kind;
-    r->resp3 = session->resp3;
-    if (session->unstarted == NULL) {
-        session->unstarted = r;
+    const struct handler *handler = handlers[command->code];
+    if (handler == NULL) {
+        handler = &local_handler;
     }
-    session_activate(session);
-}
-
-void session_begin_later(struct session *session, struct request *r,
-                         enum request_kind kind)
-{
-    struct service *s = session->service;
-    request_time(r);
-    if (kind == REQUEST_READ) {
-        s->stats.n_reads++;
+    if (handler->submit != NULL) {
+        handler->submit(session, command, argc, argv);
     } else {
-        s->stats.n_writes++;
+        session_submit_in_line(session, command, REQUEST_LATER, handler, argc,
+                               argv);
     }
-    line_up(session, r, kind);
-}
-
-static void submit_in_line(struct session *session,
-                           const struct command *command,
-                           enum request_kind kind, uint32_t argc,
-                           const struct bytes *argv)
-{
-    struct request *r = request_new(session, command, true, argc, argv);
-    if (r != NULL) {
-        line_up(session, r, kind);
-    }
-}
-
-void session_submit_gate(struct session *session, const struct command *command,
-                         enum request_kind kind, uint32_t argc,
-                         const struct bytes *argv)
-{
-    session->gate = request_new(session, command, true, argc, argv);
-    if (session->gate != NULL) {
-        request_time(session->gate);
-        line_up(session, session->gate, kind);
-    }
-}
-
-/* Whether a local command may take long, and so counts for the step budget. */
-static bool is_long(const struct command *command, const struct bytes *argv)
-{
-    return command->code == COMMAND_CODE_COMMAND ||
-           (command->code == COMMAND_CODE_CLIENT &&
-            session_client_searches(argv));
-}
-
-static void submit_local(struct session *session, const struct command *command,
-                         uint32_t argc, const struct bytes *argv)
-{
-    struct service *s = session->service;
-    if (command->code == COMMAND_CODE_ACL) {
-        acl_submit(session, argc, argv);
-        return;
-    }
-    if (access_is_login(argc, argv)) {
-        session_submit_gate(session, command, REQUEST_LATER, argc, argv);
-        return;
-    }
-    if (is_long(command, argv)) {
-        submit_in_line(session, command, REQUEST_LOCAL, argc, argv);
-        return;
-    }
-    if (command->code == COMMAND_CODE_QUIT) {
-        resp_simple(&s->scratch, "OK");
-        session->ending = true;
-    } else if (command->code == COMMAND_CODE_HELLO ||
-               command->code == COMMAND_CODE_READONLY ||
-               command->code == COMMAND_CODE_READWRITE ||
-               command->code == COMMAND_CODE_RESET ||
-               command->code == COMMAND_CODE_SELECT ||
-               command->code == COMMAND_CODE_CLIENT) {
-        session_client(session, command, argc, argv, &s->scratch);
-        if (command->code == COMMAND_CODE_RESET) {
-            session_discard_queue(session);
-            return;
-        }
-    } else if (command->run != NULL) {
-        (void)session_run_command(s, command, argc, argv, session->db, 0,
-                                  session->resp3, &s->scratch);
-        if (session->resp3) {
-            resp3_convert(&s->scratch, 0);
-        }
-    } else if (strcmp(command->group, "pubsub") == 0) {
-        session_subscribe(session, command, argc, argv, &s->scratch);
-    } else {
-        /* Queued, so that the reply reflects all earlier requests. */
-        submit_in_line(session, command,
-                       command->code == COMMAND_CODE_CLUSTER &&
-                               command_is(argv[1], "COUNTKEYSINSLOT")
-                           ? REQUEST_LATER
-                           : REQUEST_LOCAL,
-                       argc, argv);
-        /* As in Redis, the end of the connection is its reply. */
-        session->ending |= command->code == COMMAND_CODE_SHUTDOWN;
-        return;
-    }
-    (void)session_reply_scratch(session);
 }
 
 /* Write a redirection to the leader into scratch. Returns false if this node
@@ -147,7 +67,7 @@ static void submit_local(struct session *session, const struct command *command,
 static bool redirect(struct session *session, const struct command *command,
                      const struct bytes *argv)
 {
-    struct service *s = session->service;
+    struct core *s = session->core;
     uint64_t leader = s->replica != NULL ? replica_leader(s->replica) : 0;
     const char *address = "";
     if (!s->options.redirect || command->first_key == 0 ||
@@ -173,7 +93,7 @@ static bool redirect(struct session *session, const struct command *command,
 
 /* Write an error into scratch if this node does not belong to the cluster and
  * the command needs it. */
-static bool refuse_outside(struct service *s, const struct command *command)
+static bool refuse_outside(struct core *s, const struct command *command)
 {
     if (s->refusal[0] == '\0' ||
         (command->flags & (COMMAND_READ | COMMAND_WRITE)) == 0) {
@@ -188,22 +108,22 @@ static void submit_queued(struct session *session,
                           const struct command *command, uint32_t argc,
                           const struct bytes *argv)
 {
-    struct service *s = session->service;
+    struct core *s = session->core;
     bool write = command_writes(command, argc);
     /* A write that can begin now is encoded from the caller's arguments. */
-    bool now = write && session->unstarted == NULL && s->replica != NULL &&
-               !s->stopping && forward_has_ids(s) &&
+    bool now = write && session->requests.unstarted == NULL &&
+               s->replica != NULL && !s->stopping && forward_has_ids(s) &&
                session_write_may_pass(
                    session, session_returns_value(command, argc, argv));
-    struct request *r = request_new(session, command, !now, argc, argv);
+    struct request *r =
+        request_new(session, command, write ? REQUEST_WRITE : REQUEST_READ,
+                    NULL, argc, now ? NULL : argv);
     if (r == NULL) {
         return;
     }
     if (now) {
         uint64_t size = 0;
         bool started;
-        r->kind = REQUEST_WRITE;
-        r->resp3 = session->resp3;
         request_time(r);
         s->stats.n_writes++;
         for (uint32_t i = 0; i < argc; i++) {
@@ -215,11 +135,10 @@ static void submit_queued(struct session *session,
         (void)started;
         return;
     }
-    r->readonly = session->readonly;
-    session_begin_later(session, r, write ? REQUEST_WRITE : REQUEST_READ);
-    if (!write && session->unstarted == r &&
+    session_begin_later(r);
+    if (!write && session->requests.unstarted == r &&
         session_start(session, r, r->argc, r->argv)) {
-        session->unstarted = NULL; /* a write after it may begin at once */
+        request_started(r); /* a write after it may begin at once */
     }
 }
 
@@ -231,29 +150,18 @@ static bool is_http(struct bytes name)
     return command_is(name, "POST") || command_is(name, "HOST:");
 }
 
-static void measure_rate(struct service *s, uint64_t now_ms)
-{
-    uint64_t ms = now_ms - s->rate_ms;
-    if (ms >= 1000) {
-        s->stats.commands_per_s =
-            (s->stats.n_commands - s->rate_from) * 1000 / ms;
-        s->rate_ms = now_ms;
-        s->rate_from = s->stats.n_commands;
-    }
-}
-
 /* Find and check a command. NULL after writing an error into scratch. */
 static const struct command *check(struct session *session, uint32_t argc,
                                    const struct bytes *argv)
 {
-    struct buffer *reply = &session->service->scratch;
+    struct buffer *reply = &session->core->scratch;
     const struct command *c = command_check_form(argc, argv, reply);
     if (c == NULL || !access_allows(session, c, argc, argv, reply)) {
         return NULL;
     }
     /* In a transaction, invalid arguments are reported when the command runs.
      */
-    return session->queue != NULL || c->check == NULL ||
+    return client_of(session)->transaction.queue != NULL || c->check == NULL ||
                    c->check(argc, argv, reply)
                ? c
                : NULL;
@@ -262,7 +170,7 @@ static const struct command *check(struct session *session, uint32_t argc,
 bool session_submit(struct session *session, uint32_t argc,
                     const struct bytes *argv)
 {
-    struct service *s = session->service;
+    struct core *s = session->core;
     const struct command *command;
     bool ready;
     if (session->ending || session->failed) {
@@ -271,14 +179,11 @@ bool session_submit(struct session *session, uint32_t argc,
     if (argc == 0) {
         return session_ready(session);
     }
-    s->stats.n_commands++;
     buffer_clear(&s->scratch);
     command = check(session, argc, argv);
-    session->used_ms = service_now_ms(s);
-    measure_rate(s, session->used_ms);
+    session_used(session, command, core_count_command(s));
     if (command != NULL) {
-        session->last_command = command;
-        service_calls(s, command)->n++;
+        core_calls(s, command)->n++;
     }
     if (command == NULL && is_http(argv[0])) {
         session_fail(session, "ERR Protocol error: this port speaks the Redis "
@@ -288,35 +193,28 @@ bool session_submit(struct session *session, uint32_t argc,
     } else if (refuse_outside(s, command) || redirect(session, command, argv)) {
         session_refused(session, argv[0]);
     } else if (session_subscribed(session, command, argc, argv, &s->scratch)) {
-        (void)session_reply_scratch(session);
+        session_reply_scratch(session);
     } else if (session_takes_for_queue(session, command)) {
         session_queue(session, command, argc, argv);
-    } else if ((command->flags & COMMAND_TRANSACTION) != 0) {
-        session_transaction(session, command, argc, argv);
-    } else if (command->code == COMMAND_CODE_CONCORDKV ||
-               command->code == COMMAND_CODE_SAVE ||
-               command->code == COMMAND_CODE_SENTINEL ||
-               command->code == COMMAND_CODE_WAIT) {
-        submit_in_line(session, command, REQUEST_LATER, argc, argv);
     } else if ((command->flags & COMMAND_LOCAL) != 0) {
-        submit_local(session, command, argc, argv);
+        submit_to_handler(session, command, argc, argv);
     } else {
         submit_queued(session, command, argc, argv);
     }
     ready = session_ready(session);
-    service_run_ready(s);
+    advance_all(s);
     return ready;
 }
 
 void session_fail(struct session *session, const char *error)
 {
-    struct service *s = session->service;
+    struct core *s = session->core;
     if (session->ending) {
         return;
     }
-    session->ending = true;
+    session_set_ending(session);
     buffer_clear(&s->scratch);
     resp_error(&s->scratch, error);
-    (void)session_reply_scratch(session);
-    service_run_ready(s);
+    session_reply_scratch(session);
+    advance_all(s);
 }

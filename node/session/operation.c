@@ -1,64 +1,63 @@
-/* Operations: requests that wait for something other than a read or a write.
- *
- * Such a request begins when it is first in its session, and later requests
- * begin after its reply, so that a client sees its program order. Its operation
- * is polled on events.changed and events.drained, and when it is due. It ends
- * with the reply, or when the client disconnects. */
-#include "node/service/private.h"
+/* The list of operations, and when each is polled. */
+#include "node/session/operation.h"
 
 #include <stdlib.h>
 
-void operation_init(struct service *s)
+#include "node/session/core.h"
+
+void operation_init(struct core *s)
 {
     s->operations.due_ms = UINT64_MAX;
 }
 
-int operation_new(struct request *r, operation_poll_cb poll,
-                  struct operation **out)
+static struct operation *operation_of(struct list_link *link)
 {
-    struct service *s = r->service;
-    struct operation *o = calloc(1, sizeof *o);
+    return LIST_ITEM(link, struct operation, link);
+}
+
+void *operation_new(struct request *r, size_t size, operation_poll_cb poll,
+                    operation_poll_cb cleanup)
+{
+    struct operation *o = calloc(1, size);
     if (o == NULL) {
-        return ERR_NOMEM;
+        request_error(r, "ERR out of memory");
+        return NULL;
     }
     o->request = r;
     o->poll = poll;
+    o->cleanup = cleanup;
     o->due_ms = UINT64_MAX;
-    o->next = s->operations.first;
-    if (s->operations.first != NULL) {
-        s->operations.first->previous = o;
+    list_prepend(&r->core->operations.all, &o->link);
+    request_begin_operation(r, o);
+    return o;
+}
+
+struct operation *operation_find(const struct core *s,
+                                 const struct operation *after,
+                                 operation_poll_cb poll)
+{
+    struct operation *o = operation_of(after != NULL ? after->link.next
+                                                     : s->operations.all.first);
+    while (o != NULL && o->poll != poll) {
+        o = operation_of(o->link.next);
     }
-    s->operations.first = o;
-    r->operation = o;
-    r->state = REQUEST_OPERATING;
-    request_untime(r); /* operations have their own limits */
-    *out = o;
-    return 0;
+    return o;
 }
 
 void operation_free(struct operation *o)
 {
-    struct service *s = o->request->service;
-    if (o->previous != NULL) {
-        o->previous->next = o->next;
-    } else {
-        s->operations.first = o->next;
-    }
-    if (o->next != NULL) {
-        o->next->previous = o->previous;
-    }
+    struct core *s = o->request->core;
+    list_remove(&s->operations.all, &o->link);
     if (o->cleanup != NULL) {
         o->cleanup(o);
     }
-    o->request->operation = NULL;
     free(o);
 }
 
-uint64_t operations_count(const struct service *s)
+uint64_t operations_count(const struct core *s)
 {
     uint64_t n = 0;
-    for (const struct operation *o = s->operations.first; o != NULL;
-         o = o->next) {
+    LIST_FOR_EACH (struct operation, o, &s->operations.all, link) {
         n++;
     }
     return n;
@@ -66,7 +65,7 @@ uint64_t operations_count(const struct service *s)
 
 void operation_due(struct operation *o, uint64_t ms)
 {
-    struct service *s = o->request->service;
+    struct core *s = o->request->core;
     o->due_ms = ms;
     if (ms < s->operations.due_ms) {
         s->operations.due_ms = ms;
@@ -80,18 +79,19 @@ void operation_done(struct operation *o)
     request_done(r);
 }
 
-void operations_poll(struct service *s, bool all)
+void operations_poll(struct core *s, bool all)
 {
-    uint64_t now = service_now_ms(s);
+    uint64_t now = core_now_ms(s);
     struct operation *next;
-    for (struct operation *o = s->operations.first; o != NULL; o = next) {
-        next = o->next;
+    for (struct operation *o = operation_of(s->operations.all.first); o != NULL;
+         o = next) {
+        next = operation_of(o->link.next);
         if (all || o->due_ms <= now) {
             o->poll(o);
         }
     }
     s->operations.due_ms = UINT64_MAX;
-    for (struct operation *o = s->operations.first; o != NULL; o = o->next) {
+    LIST_FOR_EACH (struct operation, o, &s->operations.all, link) {
         if (o->due_ms < s->operations.due_ms) {
             s->operations.due_ms = o->due_ms;
         }

@@ -7,7 +7,7 @@
  *   its reply is dropped.
  * - The read barrier: its requests cannot be canceled, so the read stays in the
  *   list of orphans until the callback. */
-#include "node/service/private.h"
+#include "node/session/request.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -17,110 +17,129 @@
 #include <string.h>
 
 #include "node/resp/resp.h"
+#include "node/session/core.h"
 #include "util/block.h"
 
-void request_close(struct service *s)
+/* The states that may follow each state. */
+#define TO(state) (1U << REQUEST_##state)
+static const unsigned successors[] = {
+    [REQUEST_WAITING] = TO(DEFERRED) | TO(ASKED) | TO(RETRY) | TO(READY) |
+                        TO(WRITING) | TO(OPERATING) | TO(DONE),
+    [REQUEST_DEFERRED] = TO(ASKED) | TO(RETRY) | TO(READY) | TO(DONE),
+    [REQUEST_ASKED] = TO(RETRY) | TO(READY) | TO(DONE),
+    [REQUEST_RETRY] = TO(ASKED) | TO(RETRY) | TO(READY) | TO(DONE),
+    /* ASKED, RETRY: a key is due. READY: a later write confirms it again. */
+    [REQUEST_READY] =
+        TO(ASKED) | TO(RETRY) | TO(READY) | TO(WRITING) | TO(DONE),
+    [REQUEST_WRITING] = TO(DONE),
+    [REQUEST_OPERATING] = TO(DONE),
+    [REQUEST_DONE] = 0,
+};
+#undef TO
+
+/* The only function that changes the state, and the counts of two states. */
+static inline void set_state(struct request *r, enum request_state to)
 {
-    struct request *r;
-    while ((r = s->requests.orphans) != NULL) {
-        s->requests.orphans = r->newer;
-        request_free(r);
+    assert((successors[r->state] & (1U << to)) != 0);
+    if (r->state == REQUEST_RETRY) {
+        r->core->requests.n_retry--;
+    } else if (r->state == REQUEST_DEFERRED) {
+        r->session->requests.n_deferred--;
     }
-    while ((r = s->requests.free) != NULL) {
-        s->requests.free = r->next;
-        free(r);
+    if (to == REQUEST_RETRY) {
+        r->core->requests.n_retry++;
+    } else if (to == REQUEST_DEFERRED) {
+        r->session->requests.n_deferred++;
+    }
+    r->state = to;
+}
+
+void request_close(struct core *s)
+{
+    struct list_link *link;
+    while ((link = list_pop(&s->requests.orphans)) != NULL) {
+        request_free(LIST_ITEM(link, struct request, link));
+    }
+    while ((link = list_pop(&s->requests.free)) != NULL) {
+        free(LIST_ITEM(link, struct request, link));
     }
 }
 
-/* Deadlines are only lowered, to a common limit, so the list stays sorted. */
-void request_limit_all(struct service *s)
+/* ---- time limit ---- */
+
+struct request *request_most_urgent(const struct core *s)
 {
-    uint64_t latest = service_now_ms(s) + s->options.request_timeout_ms;
-    for (struct request *r = s->requests.oldest; r != NULL; r = r->newer) {
+    return LIST_ITEM(s->requests.timed.first, struct request, timed_link);
+}
+
+/* Deadlines are only lowered, to a common limit, so the list stays sorted. */
+void request_limit_all(struct core *s)
+{
+    uint64_t latest = core_now_ms(s) + s->options.request_timeout_ms;
+    LIST_FOR_EACH (struct request, r, &s->requests.timed, timed_link) {
         r->deadline_ms = r->deadline_ms < latest ? r->deadline_ms : latest;
     }
 }
 
-/* The deadline of a request that is first in its session, or has none. */
-static uint64_t deadline_of(const struct request *r)
+uint64_t request_deadline_ms(const struct request *r)
 {
     uint64_t from_ms = r->arrived_ms;
-    if (r->session != NULL && r->session->progress_ms > from_ms) {
-        from_ms = r->session->progress_ms;
+    if (r->session != NULL && r->session->requests.progress_ms > from_ms) {
+        from_ms = r->session->requests.progress_ms;
     }
-    return from_ms + r->service->options.request_timeout_ms;
+    return from_ms + r->core->options.request_timeout_ms;
 }
 
 /* Insert r by its deadline, which is nearly always the latest. */
 static void start_limit(struct request *r)
 {
-    struct request_list *list = &r->service->requests;
-    struct request *older = list->newest;
-    r->deadline_ms = deadline_of(r);
-    while (older != NULL && older->deadline_ms > r->deadline_ms) {
-        older = older->older;
+    struct list *timed = &r->core->requests.timed;
+    struct list_link *older = timed->last;
+    r->deadline_ms = request_deadline_ms(r);
+    while (older != NULL &&
+           LIST_ITEM(older, struct request, timed_link)->deadline_ms >
+               r->deadline_ms) {
+        older = older->previous;
     }
     r->timed = true;
-    r->older = older;
-    r->newer = older != NULL ? older->newer : list->oldest;
-    *(older != NULL ? &older->newer : &list->oldest) = r;
-    *(r->newer != NULL ? &r->newer->older : &list->newest) = r;
+    list_insert(timed, older, &r->timed_link);
 }
 
 void request_time(struct request *r)
 {
-    struct service *s = r->service;
+    struct core *s = r->core;
     request_untime(r);
-    r->arrived_ms = service_now_ms(s);
+    r->arrived_ms = core_now_ms(s);
     if (r->started_us == 0 && s->io.now_us != NULL) {
         r->started_us = s->io.now_us(s->io.ctx);
     }
-    if (r->session == NULL || r->session->first == r) {
+    if (r->session == NULL || session_first(r->session) == r) {
         start_limit(r);
     }
 }
 
-/* Whether r has a time limit and waits for other nodes. */
-static bool can_expire(const struct request *r)
+bool request_can_expire(const struct request *r)
 {
     return r->arrived_ms != 0 && r->state != REQUEST_READY &&
            r->state != REQUEST_OPERATING && r->state != REQUEST_DONE;
 }
 
-void request_next(struct request *answered)
+void request_untime(struct request *r)
 {
-    struct request *next = answered->next;
-    if (next != NULL && can_expire(next)) {
-        start_limit(next);
+    if (r->timed) {
+        r->timed = false;
+        list_remove(&r->core->requests.timed, &r->timed_link);
     }
 }
 
-void request_untime(struct request *r)
-{
-    struct service *s = r->service;
-    if (!r->timed) {
-        return;
-    }
-    r->timed = false;
-    if (r->older != NULL) {
-        r->older->newer = r->newer;
-    } else {
-        s->requests.oldest = r->newer;
-    }
-    if (r->newer != NULL) {
-        r->newer->older = r->older;
-    } else {
-        s->requests.newest = r->older;
-    }
-    r->older = r->newer = NULL;
-}
+/* ---- lifetime ---- */
 
 void request_count(struct request *r, uint64_t bytes)
 {
     r->bytes += bytes;
-    r->service->stats.pending_bytes += bytes;
+    r->core->stats.pending_bytes += bytes;
     if (r->session != NULL) {
-        r->session->bytes += bytes;
+        r->session->requests.bytes += bytes;
     }
 }
 
@@ -136,14 +155,14 @@ enum {
 /* Allocate a request with `extra` bytes after it. Malloc is slow when hundreds
  * are freed in the order of their allocation, so up to REQUESTS_KEPT are kept.
  */
-static struct request *request_allocate(struct service *s, size_t extra)
+static struct request *request_allocate(struct core *s, size_t extra)
 {
     struct request_list *list = &s->requests;
-    struct request *r = list->free;
+    struct request *r;
     if (extra > REQUEST_EXTRA_BYTES) {
         r = malloc(sizeof *r + extra);
-    } else if (r != NULL) {
-        list->free = r->next;
+    } else if (list->n_free > 0) {
+        r = LIST_ITEM(list_pop(&list->free), struct request, link);
         list->n_free--;
     } else {
         r = malloc(sizeof *r + REQUEST_EXTRA_BYTES);
@@ -157,13 +176,12 @@ static struct request *request_allocate(struct service *s, size_t extra)
 
 static void request_recycle(struct request *r)
 {
-    struct request_list *list = &r->service->requests;
+    struct request_list *list = &r->core->requests;
     if (!r->reusable || list->n_free + 1 > REQUESTS_KEPT) {
         free(r);
         return;
     }
-    r->next = list->free;
-    list->free = r;
+    list_prepend(&list->free, &r->link);
     list->n_free++;
 }
 
@@ -191,48 +209,114 @@ void request_copy_args(struct bytes *to, uint32_t argc,
 }
 
 struct request *request_new(struct session *session,
-                            const struct command *command, bool copy,
-                            uint32_t argc, const struct bytes *argv)
+                            const struct command *command,
+                            enum request_kind kind,
+                            const struct handler *handler, uint32_t argc,
+                            const struct bytes *argv)
 {
-    struct service *s = session->service;
-    size_t extra = copy ? request_args_size(argc, argv) : 0;
+    struct core *s = session->core;
+    size_t extra = argv != NULL ? request_args_size(argc, argv) : 0;
     struct request *r = request_allocate(s, extra);
     if (r == NULL) {
-        session->failed = true;
-        session_mark_dirty(session);
+        session_kill(session);
         return NULL;
     }
     buffer_init(&r->reply);
-    r->service = s;
+    r->core = s;
     r->session = session;
     r->command = command;
+    r->kind = kind;
+    r->handler = handler;
     r->db = session->db;
-    if (copy) {
+    r->resp3 = session->resp3;
+    r->readonly = session->readonly && handler == NULL;
+    if (argv != NULL) {
         r->argc = argc;
         r->argv = (struct bytes *)(r + 1);
         request_copy_args(r->argv, argc, argv);
     }
     request_count(r, sizeof *r + extra);
-    *session->last = r;
-    session->last = &r->next;
-    session->n_requests++;
+    list_append(&session->requests.list, &r->link);
+    session->requests.n++;
     s->requests.n++;
     return r;
 }
 
+struct request *request_new_reply(struct session *session,
+                                  const struct handler *handler,
+                                  const void *reply, size_t size)
+{
+    struct request *r =
+        request_new(session, NULL, REQUEST_LOCAL, handler, 0, NULL);
+    if (r != NULL) {
+        r->resp3 = false; /* the reply is in the client's protocol already */
+        buffer_append(&r->reply, reply, size);
+        request_count(r, size);
+        set_state(r, REQUEST_DONE);
+    }
+    return r;
+}
+
+void request_set_ctx(struct request *r, void *ctx, bool holds_later)
+{
+    r->ctx = ctx;
+    r->holds_later = holds_later;
+}
+
+void request_set_gate(struct request *r)
+{
+    r->session->requests.gate = r;
+}
+
+void request_line_up(struct request *r)
+{
+    if (r->session->requests.unstarted == NULL) {
+        r->session->requests.unstarted = r;
+    }
+    session_activate(r->session);
+}
+
+void request_started(struct request *r)
+{
+    r->session->requests.unstarted = request_after(r);
+}
+
+void request_begin_write(struct request *r, uint64_t cost)
+{
+    struct request_queue *q = &r->session->requests;
+    set_state(r, REQUEST_WRITING);
+    if (r->kind == REQUEST_LATER) {
+        /* It is alone, so the counts that order requests do not include it. */
+        q->wrote = true;
+        request_time(r);
+        return;
+    }
+    r->cost = cost;
+    q->replies_cost += cost;
+    q->n_writes++;
+    if (r->bytes > q->written_max) {
+        q->written_max = r->bytes;
+    }
+}
+
+void request_begin_operation(struct request *r, struct operation *o)
+{
+    r->operation = o;
+    set_state(r, REQUEST_OPERATING);
+    request_untime(r); /* operations have their own limits */
+}
+
 void request_free(struct request *r)
 {
-    struct service *s = r->service;
+    struct core *s = r->core;
     request_untime(r);
-    if (r->session != NULL) {
-        r->session->bytes -= r->bytes;
-        r->session->n_requests--;
-    }
+    assert(r->session == NULL);
     s->stats.pending_bytes -= r->bytes;
     s->requests.n--;
     assert(r->payload == NULL);
-    command_queue_free(r->queue);
-    queued_locals_free(r->locals);
+    if (r->ctx != NULL) {
+        r->handler->release(r);
+    }
     buffer_close(&r->reply);
     request_recycle(r);
 }
@@ -242,82 +326,116 @@ static bool is_login(const struct request *r)
     return (r->command->flags & COMMAND_NO_AUTH) != 0;
 }
 
-void request_release(struct request *r)
+static void leave_session(struct request *r)
 {
-    struct service *s = r->service;
+    struct request_queue *q = &r->session->requests;
+    list_remove(&q->list, &r->link);
+    q->bytes -= r->bytes;
+    q->n--;
+    r->session = NULL;
+}
+
+/* Free a request that its session no longer needs: now, or when the read
+ * barrier has called back. */
+static void release(struct request *r)
+{
+    struct core *s = r->core;
+    leave_session(r);
     if (!r->asked) {
         request_free(r);
         return;
     }
     request_untime(r);
-    r->session->bytes -= r->bytes;
-    r->session->n_requests--;
-    r->session = NULL;
-    r->older = NULL;
-    r->newer = s->requests.orphans;
-    if (s->requests.orphans != NULL) {
-        s->requests.orphans->older = r;
-    }
-    s->requests.orphans = r;
+    list_prepend(&s->requests.orphans, &r->link);
     s->requests.n_orphan_logins += is_login(r);
+}
+
+void request_delivered(struct request *r)
+{
+    struct request_queue *q = &r->session->requests;
+    struct request *next = request_after(r);
+    if (q->gate == r) {
+        q->gate = NULL;
+    }
+    if (q->unstarted == r) {
+        q->unstarted = next;
+    }
+    if (q->last_costed == r) {
+        q->last_costed = NULL;
+    }
+    if (q->first_open == r) {
+        q->first_open = next;
+    }
+    if (next != NULL && request_can_expire(next)) {
+        start_limit(next);
+    }
+    release(r);
+}
+
+void request_abandon(struct request *r)
+{
+    leave_session(r);
+    if (!r->timed) {
+        request_time(r);
+    }
 }
 
 static void orphan_free(struct request *r)
 {
-    struct service *s = r->service;
+    struct core *s = r->core;
     s->requests.n_orphan_logins -= is_login(r);
-    if (r->older != NULL) {
-        r->older->newer = r->newer;
-    } else {
-        s->requests.orphans = r->newer;
-    }
-    if (r->newer != NULL) {
-        r->newer->older = r->older;
-    }
+    list_remove(&s->requests.orphans, &r->link);
     request_free(r);
 }
 
-void request_end(struct request *r)
+/* Set r to REQUEST_DONE. It no longer counts as begun in its session, so that
+ * requests of the other kind may begin. */
+static void request_end(struct request *r)
 {
     struct session *session = r->session;
-    if (r->state == REQUEST_RETRY) {
-        r->service->requests.n_retry--;
-    }
     if (session != NULL && r->state != REQUEST_WAITING) {
-        session->replies_cost -= r->cost;
+        session->requests.replies_cost -= r->cost;
         r->cost = 0;
         if (r->kind == REQUEST_READ) {
-            session->n_reads--;
-            session->n_deferred -= r->state == REQUEST_DEFERRED;
+            session->requests.n_reads--;
         } else if (r->kind == REQUEST_WRITE) {
-            session->wrote = true;
-            if (--session->n_writes == 0) {
-                session->written_max = 0;
+            session->requests.wrote = true;
+            if (--session->requests.n_writes == 0) {
+                session->requests.written_max = 0;
             }
         }
     }
     if (session != NULL && r->arrived_ms != 0 && !r->expired) {
-        session->progress_ms = service_now_ms(r->service);
+        session->requests.progress_ms = core_now_ms(r->core);
     }
     if (r->payload != NULL) {
         block_unref(r->payload);
         r->payload = NULL;
     }
-    r->state = REQUEST_DONE;
+    r->operation = NULL;
+    set_state(r, REQUEST_DONE);
     request_untime(r);
+}
+
+void request_cancel(struct request *r)
+{
+    if (r->state != REQUEST_DONE) {
+        request_end(r);
+    }
+    release(r);
 }
 
 void request_took(const struct request *r, uint64_t us)
 {
-    service_calls(r->service, r->command)->us += us;
-    if (us >= r->service->options.slowlog_us) {
+    core_calls(r->core, r->command)->us += us;
+    if (us >= r->core->options.slowlog_us) {
         slowlog_add(r, us);
     }
 }
 
 static void count_time(const struct request *r)
 {
-    struct service *s = r->service;
+    struct core *s = r->core;
     if (r->started_us != 0 && r->kind != REQUEST_LATER) {
         uint64_t us = s->io.now_us(s->io.ctx) - r->started_us;
         histogram_record(r->kind == REQUEST_WRITE ? &s->write_us : &s->read_us,
@@ -334,7 +452,6 @@ void request_answered(struct request *r)
 
 void request_done(struct request *r)
 {
-    assert(r->state != REQUEST_DONE);
     request_answered(r);
     if (r->session != NULL) {
         request_count(r, buffer_size(&r->reply));
@@ -355,24 +472,18 @@ void request_error(struct request *r, const char *format, ...)
     request_done(r);
 }
 
-static void request_expire(struct request *r)
+void request_set_expired(struct request *r)
 {
-    struct service *s = r->service;
+    r->expired = true;
+}
+
+void request_expire(struct request *r)
+{
+    struct core *s = r->core;
     unsigned ms = s->options.request_timeout_ms;
     bool led = s->replica != NULL && (replica_is_leader(s->replica) ||
                                       replica_leader(s->replica) != 0);
     r->expired = true;
-    if (r->state == REQUEST_WRITING && forward_remove(s, r->write_id)) {
-        s->stats.n_unknown++;
-        if (r->session != NULL) {
-            session_refuse_reads_before(r);
-        }
-        request_error(r,
-                      "UNKNOWN the write may or may not have been applied: "
-                      "not confirmed within %u ms",
-                      ms);
-        return;
-    }
     s->stats.n_clusterdown++;
     if (r->kind == REQUEST_READ && r->readonly &&
         s->options.stale_read_max_ms > 0) {
@@ -381,7 +492,7 @@ static void request_expire(struct request *r)
                           "STALE no leader has confirmed for %" PRIu64
                           " ms what this node has, and none did within %u ms; "
                           "ask another node, or raise --stale-read-max-ms",
-                          service_now_ms(s) - s->requests.fresh_ms, ms);
+                          core_now_ms(s) - s->requests.fresh_ms, ms);
         } else {
             request_error(r,
                           "STALE no leader could confirm within %u ms what "
@@ -413,29 +524,18 @@ static void request_expire(struct request *r)
     }
 }
 
-void request_expire_due(struct service *s)
-{
-    uint64_t now = service_now_ms(s);
-    struct request *r;
-    while ((r = s->requests.oldest) != NULL && r->deadline_ms <= now) {
-        struct request *next = r->next;
-        request_expire(r);
-        /* Later requests of the session have made no progress either. */
-        for (r = next; r != NULL && (!can_expire(r) || deadline_of(r) <= now);
-             r = r->next) {
-            if (can_expire(r)) {
-                request_expire(r);
-            }
-        }
-    }
-}
-
 /* ---- reads ---- */
+
+static void ask_later(struct request *r)
+{
+    set_state(r, REQUEST_RETRY);
+    core_arm_retry(r->core);
+}
 
 static void read_confirmed(void *ctx, int status, uint64_t clock_ms)
 {
     struct request *r = ctx;
-    struct service *s = r->service;
+    struct core *s = r->core;
     r->asked = false;
     if (r->session == NULL) {
         orphan_free(r);
@@ -451,40 +551,78 @@ static void read_confirmed(void *ctx, int status, uint64_t clock_ms)
         s->requests.fresh_clock_ms = clock_ms;
     }
     if (status == 0) {
-        r->state = REQUEST_READY;
+        set_state(r, REQUEST_READY);
         r->clock_ms = clock_ms;
         request_untime(r);
         session_activate(r->session);
     } else if (status == ERR_STOPPED) {
-        s->stopping = true;
+        core_set_stopping(s);
         request_error(r, "CLUSTERDOWN this node is stopping");
     } else {
-        r->state = REQUEST_RETRY;
-        s->requests.n_retry++;
-        service_arm_retry(s);
+        ask_later(r);
     }
-    service_run_ready(s);
+    s->advance(s);
 }
 
 void request_ask(struct request *r)
 {
-    struct service *s = r->service;
-    r->asked_ms = service_now_ms(s);
-    if ((s->requests.n_orphan_logins < ACCESS_ORPHANS_MAX || !is_login(r)) &&
+    struct core *s = r->core;
+    r->asked_ms = core_now_ms(s);
+    if ((s->requests.n_orphan_logins < REQUEST_ORPHAN_LOGINS_MAX ||
+         !is_login(r)) &&
         replica_read(s->replica, r->advance_clock, read_confirmed, r) == 0) {
-        r->state = REQUEST_ASKED;
+        set_state(r, REQUEST_ASKED);
         r->asked = true;
     } else {
-        r->state = REQUEST_RETRY;
-        s->requests.n_retry++;
-        service_arm_retry(s);
+        ask_later(r);
     }
+}
+
+/* Whether a read may use the state without the read barrier. The age of the
+ * state is at most the time since the last confirmed read was requested, by the
+ * clock of this node only. A leader does not serve stale reads. */
+static bool may_be_stale(const struct request *r)
+{
+    const struct core *s = r->core;
+    return r->readonly && s->requests.fresh && !replica_is_leader(s->replica) &&
+           core_now_ms(s) - s->requests.fresh_ms < s->options.stale_read_max_ms;
+}
+
+void session_start_read(struct request *r)
+{
+    struct core *s = r->core;
+    /* A stale read would be older than its bound after the snapshot. */
+    if (may_be_stale(r) && !replica_is_loading(s->replica)) {
+        set_state(r, REQUEST_READY);
+        /* A key that has expired only by this clock needs the barrier. */
+        r->clock_ms = s->requests.fresh_clock_ms;
+        request_untime(r);
+        s->stats.n_stale++;
+    } else {
+        request_ask(r);
+    }
+}
+
+void request_begin_read(struct request *r)
+{
+    r->session->requests.n_reads++;
+    if (r->session->requests.n_writes > 0) {
+        set_state(r, REQUEST_DEFERRED);
+    } else {
+        session_start_read(r);
+    }
+}
+
+void request_skip_barrier(struct request *r)
+{
+    set_state(r, REQUEST_READY);
+    request_untime(r);
 }
 
 void request_ask_to_advance(struct request *r)
 {
-    struct service *s = r->service;
-    uint64_t now = service_now_ms(s);
+    struct core *s = r->core;
+    uint64_t now = core_now_ms(s);
     request_time(r);
     if (!r->advance_clock) {
         r->advance_clock = true;
@@ -495,26 +633,19 @@ void request_ask_to_advance(struct request *r)
     } else {
         /* The leader could not write an entry, or has changed. An immediate
          * retry would loop. */
-        r->state = REQUEST_RETRY;
-        s->requests.n_retry++;
-        service_arm_retry(s);
+        ask_later(r);
     }
 }
 
 void request_confirm(struct request *r, uint64_t clock_ms)
 {
-    if (r->state == REQUEST_DEFERRED) {
-        r->session->n_deferred--;
-    } else if (r->state == REQUEST_RETRY) {
-        r->service->requests.n_retry--;
-    }
-    r->state = REQUEST_READY;
+    set_state(r, REQUEST_READY);
     r->clock_ms = clock_ms;
     r->passed = true;
     request_untime(r);
 }
 
-void request_retry_all(struct service *s)
+void request_retry_all(struct core *s)
 {
     uint64_t n = s->requests.n_retry;
     if (n == 0 || s->replica == NULL || s->stopping) {
@@ -523,16 +654,35 @@ void request_retry_all(struct service *s)
     if (!replica_is_leader(s->replica) && replica_leader(s->replica) == 0) {
         return; /* events.changed follows when there is a leader */
     }
-    for (struct session *session = s->sessions.first; session != NULL && n > 0;
-         session = session->next) {
-        for (struct request *r = session->first; r != NULL && n > 0;
-             r = r->next) {
+    for (struct session *session = session_newest(s); session != NULL && n > 0;
+         session = session_older(session)) {
+        for (struct request *r = session_first(session); r != NULL && n > 0;
+             r = request_after(r)) {
             if (r->state == REQUEST_RETRY) {
                 n--;
-                s->requests.n_retry--;
                 s->stats.n_retried++;
                 request_ask(r);
             }
         }
     }
+}
+
+void request_costed(struct request *r, uint64_t cost)
+{
+    r->cost += cost;
+    r->session->requests.replies_cost += cost;
+    r->session->requests.last_costed = r;
+}
+
+/* first_open avoids rescanning thousands of answered requests. */
+struct request *request_first_open(struct session *session)
+{
+    struct request_queue *q = &session->requests;
+    struct request *r =
+        q->first_open != NULL ? q->first_open : session_first(session);
+    while (r->state == REQUEST_DONE) {
+        r = request_after(r);
+    }
+    q->first_open = r;
+    return r;
 }

@@ -1,38 +1,73 @@
-/* Session lists, and the interface for the owner of a session. */
-#include "node/service/private.h"
+/* The lists of sessions, and the settings of each. */
+#include "node/session/session.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+
+#include "node/session/core.h"
+
+void session_init(struct session *session, struct core *s,
+                  session_output_cb output, void *ctx)
+{
+    session->core = s;
+    session->output_cb = output;
+    session->ctx = ctx;
+    buffer_init(&session->output);
+    list_prepend(&s->sessions.all, &session->link);
+    s->stats.n_sessions++;
+    s->stats.n_sessions_total++;
+    session->id = ++s->sessions.last_id;
+    session->opened_ms = session->used_ms = core_now_ms(s);
+}
+
+void session_remove(struct session *session)
+{
+    struct core *s = session->core;
+    assert(session->requests.bytes == 0 && session->requests.n == 0);
+    session_set_stalled(session, false);
+    if (session->active) {
+        list_remove(&s->sessions.active, &session->active_link);
+    }
+    if (session->dirty) {
+        list_remove(&s->sessions.dirty, &session->dirty_link);
+    }
+    list_remove(&s->sessions.all, &session->link);
+    s->stats.n_sessions--;
+    buffer_close(&session->output);
+    for (unsigned i = 0; i < SESSION_LABELS; i++) {
+        free((void *)(uintptr_t)session->labels[i].data);
+    }
+}
 
 /* ---- lists ---- */
 
-void session_init(struct service *s)
+struct session *session_newest(const struct core *s)
 {
-    s->sessions.active_last = &s->sessions.active;
-    s->sessions.dirty_last = &s->sessions.dirty;
+    return LIST_ITEM(s->sessions.all.first, struct session, link);
 }
 
-struct session *session_pop_active(struct service *s)
+struct session *session_older(const struct session *session)
 {
-    struct session *session = s->sessions.active;
+    return LIST_ITEM(session->link.next, struct session, link);
+}
+
+struct session *session_pop_active(struct core *s)
+{
+    struct session *session =
+        LIST_ITEM(list_pop(&s->sessions.active), struct session, active_link);
     if (session != NULL) {
-        s->sessions.active = session->next_active;
-        if (s->sessions.active == NULL) {
-            s->sessions.active_last = &s->sessions.active;
-        }
         session->active = false;
     }
     return session;
 }
 
-struct session *session_pop_dirty(struct service *s)
+struct session *session_pop_dirty(struct core *s)
 {
-    struct session *session = s->sessions.dirty;
+    struct session *session =
+        LIST_ITEM(list_pop(&s->sessions.dirty), struct session, dirty_link);
     if (session != NULL) {
-        s->sessions.dirty = session->next_dirty;
-        if (s->sessions.dirty == NULL) {
-            s->sessions.dirty_last = &s->sessions.dirty;
-        }
         session->dirty = false;
     }
     return session;
@@ -42,29 +77,30 @@ void session_set_stalled(struct session *session, bool stalled)
 {
     if (session->stalled != stalled) {
         session->stalled = stalled;
-        session->service->sessions.n_stalled += stalled ? 1 : UINT64_MAX;
+        session->core->sessions.n_stalled += stalled ? 1 : UINT64_MAX;
     }
 }
 
 void session_activate(struct session *session)
 {
-    struct service *s = session->service;
     if (!session->active) {
         session->active = true;
-        session->next_active = NULL;
-        *s->sessions.active_last = session;
-        s->sessions.active_last = &session->next_active;
+        list_append(&session->core->sessions.active, &session->active_link);
+    }
+}
+
+void session_activate_all(struct core *s)
+{
+    LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
+        session_activate(at);
     }
 }
 
 void session_mark_dirty(struct session *session)
 {
-    struct service *s = session->service;
     if (!session->dirty) {
         session->dirty = true;
-        session->next_dirty = NULL;
-        *s->sessions.dirty_last = session;
-        s->sessions.dirty_last = &session->next_dirty;
+        list_append(&session->core->sessions.dirty, &session->dirty_link);
     }
 }
 
@@ -76,181 +112,58 @@ void session_output_added(struct session *session)
     session_mark_dirty(session);
 }
 
-static void unlink_active(struct session *session)
-{
-    struct service *s = session->service;
-    struct session **at = &s->sessions.active;
-    while (*at != session) {
-        at = &(*at)->next_active;
-    }
-    *at = session->next_active;
-    if (s->sessions.active_last == &session->next_active) {
-        s->sessions.active_last = at;
-    }
-}
+/* ---- the end ---- */
 
-static void unlink_dirty(struct session *session)
-{
-    struct service *s = session->service;
-    struct session **at = &s->sessions.dirty;
-    while (*at != session) {
-        at = &(*at)->next_dirty;
-    }
-    *at = session->next_dirty;
-    if (s->sessions.dirty_last == &session->next_dirty) {
-        s->sessions.dirty_last = at;
-    }
-}
-
-/* ---- interface for the owner ---- */
-
-int session_open(struct service *s, session_output_cb output, void *ctx,
-                 struct session **out)
-{
-    struct session *session = calloc(1, sizeof *session);
-    if (session == NULL) {
-        return ERR_NOMEM;
-    }
-    session->service = s;
-    session->output_cb = output;
-    session->ctx = ctx;
-    buffer_init(&session->output);
-    session->last = &session->first;
-    session->next = s->sessions.first;
-    if (s->sessions.first != NULL) {
-        s->sessions.first->previous = session;
-    }
-    s->sessions.first = session;
-    s->stats.n_sessions++;
-    s->stats.n_sessions_total++;
-    session->id = ++s->sessions.last_id;
-    session->opened_ms = session->used_ms = service_now_ms(s);
-    access_reset(session);
-    *out = session;
-    return 0;
-}
-
-void session_end(struct session *session)
+void session_set_ending(struct session *session)
 {
     session->ending = true;
 }
 
-bool session_ready(const struct session *session)
+void session_kill(struct session *session)
 {
-    const struct service *s = session->service;
-    const struct service_options *o = &s->options;
-    uint64_t more = session->next_bytes;
-    if (session->queue != NULL) {
-        more += session->queue->counted; /* waits after EXEC */
-    }
-    return !session->ending && !session->failed && session->gate == NULL &&
-           session->next_db == session->db && !access_must_wait(session) &&
-           session->n_requests < o->session_pending_max &&
-           session->bytes + buffer_size(&session->output) <
-               o->session_bytes_max &&
-           service_may_hold(session->bytes, more, s->stats.pending_bytes,
-                            o->total_pending_bytes);
+    session->failed = true;
+    session_mark_dirty(session);
 }
 
-bool session_admit(struct session *session, size_t size, uint32_t argc,
-                   const struct bytes *argv)
+/* ---- settings ---- */
+
+void session_set_addresses(struct session *session, const char *address,
+                           const char *local)
 {
-    bool ready;
-    access_use_certificate(session, argc, argv);
-    session->next_bytes = size;
-    ready = session_ready(session);
-    if (ready) {
-        session->next_bytes = 0;
-    }
-    return ready;
+    (void)snprintf(session->address, sizeof session->address, "%s", address);
+    (void)snprintf(session->local, sizeof session->local, "%s", local);
 }
 
-bool session_failed(const struct session *session)
+bool session_set_label(struct session *session, enum session_label label,
+                       struct bytes to)
 {
-    return session->failed;
-}
-
-bool session_is_idle(const struct session *session)
-{
-    return session->first == NULL;
-}
-
-bool session_finished(const struct session *session)
-{
-    return session->failed || (session->ending && session->first == NULL);
-}
-
-struct buffer *session_output(struct session *session)
-{
-    return &session->output;
-}
-
-void session_resume(struct session *session)
-{
-    if (session->stalled) {
-        session_activate(session);
-        service_run_ready(session->service);
-    }
-}
-
-/* Release a request whose session is being closed. */
-static void request_drop(struct request *r)
-{
-    struct service *s = r->service;
-    struct session *session = r->session;
-    if (r->state == REQUEST_WRITING && forward_may_run(s, r->write_id)) {
-        /* Complete the write and drop its reply. Its time limit applies. */
-        session->bytes -= r->bytes;
-        session->n_requests--;
-        r->session = NULL;
-        if (!r->timed) {
-            request_time(r);
+    struct bytes *text = &session->labels[label];
+    uint8_t *copy = NULL;
+    if (to.size > 0) {
+        copy = malloc(to.size);
+        if (copy == NULL) {
+            return false;
         }
-        return;
+        memcpy(copy, to.data, to.size);
     }
-    if (r->state == REQUEST_WRITING) {
-        (void)forward_remove(s, r->write_id);
-    }
-    if (r->operation != NULL) {
-        operation_free(r->operation);
-    }
-    if (r->state != REQUEST_DONE) {
-        request_end(r);
-    }
-    request_release(r);
+    free((void *)(uintptr_t)text->data);
+    text->data = copy;
+    text->size = to.size;
+    return true;
 }
 
-void session_close(struct session *session)
+void session_set_resp3(struct session *session, bool resp3)
 {
-    struct service *s = session->service;
-    struct request *r = session->first;
-    while (r != NULL) {
-        struct request *next = r->next;
-        r->next = NULL;
-        request_drop(r);
-        r = next;
-    }
-    assert(session->bytes == 0 && session->n_requests == 0);
-    session_set_stalled(session, false);
-    if (session->active) {
-        unlink_active(session);
-    }
-    if (session->dirty) {
-        unlink_dirty(session);
-    }
-    if (session->previous != NULL) {
-        session->previous->next = session->next;
-    } else {
-        s->sessions.first = session->next;
-    }
-    if (session->next != NULL) {
-        session->next->previous = session->previous;
-    }
-    s->stats.n_sessions--;
-    buffer_close(&session->output);
-    access_close(session);
-    session_client_close(session);
-    session_subscribe_close(session);
-    session_transaction_close(session);
-    free(session);
+    session->resp3 = resp3;
+}
+
+void session_set_readonly(struct session *session, bool readonly)
+{
+    session->readonly = readonly;
+}
+
+void session_select(struct session *session, unsigned db, unsigned next_db)
+{
+    session->db = (uint8_t)db;
+    session->next_db = (uint8_t)next_db;
 }

@@ -2,6 +2,7 @@
 # Every #include names a header of the file's own layer or of one that its layer
 # uses, as the calls of layer() in CMakeLists.txt say, and system headers that
 # reach the outside world stay in the layers named here. Argument: the build.
+# The files of the layers of the service use each other without a circle.
 set -eu
 files=$(find util raftlog snapshot persist node cli bench -name '*.[ch]' | sort)
 # shellcheck disable=SC2086 # no file of the tree has a space in its name
@@ -53,7 +54,7 @@ awk '
         } else if (!index(uses[me], " " folder_of(name) " "))
             complain(me " does not use the layer of \"" name "\"")
     }
-    /[^_a-z](fsync|fdatasync)\(/ && me != "util" && me != "bench" {
+    /[^_a-z](fsync|fdatasync)\(/ && me != "util" && me !~ /^bench/ {
         complain("only util/ may sync files: use util/file.h")
     }
     END {
@@ -62,3 +63,33 @@ awk '
         # Too little work is no pass.
         exit n_bad > 0 || n_files < 100 || n_includes < 500
     }' "$1/layers.txt" $files
+
+# Print "user used" for each symbol that one object file takes from another, and
+# for each header that includes another, since headers have inline functions.
+dependencies() { # build
+    for layer in session report client admin service; do
+        nm -A -P -g "$(find "$1" -name "libnode_$layer.a" | head -n 1)"
+    done | awk '
+        {
+            file = $1 # build/libnode_session.a[core.c.o]:
+            gsub(/.*libnode_|\.o\]:$/, "", file)
+            sub(/\.a\[/, "/", file)
+        }
+        $3 == "U" { users[$2] = users[$2] " " file }
+        $3 ~ /^[TDRB]$/ { defined[$2] = file }
+        END {
+            for (symbol in defined)
+                for (i = split(users[symbol], user, " "); i > 0; i--)
+                    print user[i], defined[symbol]
+        }'
+    (cd node && grep '^#include "node/' session/*.h report/*.h client/*.h admin/*.h \
+        service/*.h) | sed 's/:#include "node\// /; s/"$//'
+}
+pairs=$(dependencies "$1" | sort -u)
+n_pairs=$(echo "$pairs" | grep -c '\.c$' || :)
+if ! echo "$pairs" | tsort >/dev/null; then
+    echo "these files use each other in a circle: see node/service/README.md"
+    exit 1
+fi
+echo "$n_pairs uses between the files of the service checked, no circle"
+[ "$n_pairs" -ge 100 ] # too little work is no pass

@@ -13,8 +13,7 @@ check() { # folder, header of the containing struct
                     if (!sub(/_[a-z]*$/, "", name))
                         name = ""
                 # Options and counters of the whole folder have no single owner.
-                if (name != "" && name != "replica" && name != "service" &&
-                    name != "raftlog")
+                if (name != "" && name != "replica" && name != "raftlog")
                     owner[substr($3, 1, length($3) - 1)] = name
             }
             next
@@ -46,5 +45,75 @@ check() { # folder, header of the containing struct
 }
 check node/replica state.h
 check node/snapshots private.h
-check node/service private.h
 check raftlog internal.h
+
+# In the layers of the service, a struct is changed only by the file that defines
+# it, or by the source of that header. Checked are all assignments, increments and
+# changes of a list through a pointer; the types come from the declarations. The
+# counters and options have a header without a source, and so no owner.
+set -- node/session/*.[ch] node/report/*.[ch] node/client/*.[ch] node/admin/*.[ch] \
+    node/service/*.[ch]
+awk -v files=" $* " '
+    function complain(problem) {
+        printf "%s:%d: %s\n", FILENAME, FNR, problem
+        n_bad++
+    }
+    # Record the names in "struct type a, *b" as types[prefix name].
+    function declare(text, types, prefix,    word, n, i) {
+        while (match(text, /struct [a-z_0-9]+,? \**[a-z_0-9]+(, \**[a-z_0-9]+[,;])*/)) {
+            n = split(substr(text, RSTART, RLENGTH), word, /[ ,;*]+/)
+            text = substr(text, RSTART + RLENGTH)
+            for (i = 3; i <= n; i++)
+                types[prefix word[i]] = word[2]
+        }
+    }
+    # path: such as client_of(session)->login.as
+    function check(path,    part, n, i, type, changed) {
+        if (path !~ /->/)
+            return # a local variable
+        gsub(/\([^()]*\)|\[[^]]*\]/, "", path)
+        n = split(path, part, /->|\./)
+        type = part[1] in variable ? variable[part[1]] : result[part[1]]
+        if (type == "")
+            complain("the type of " part[1] " is unknown: declare it as struct NAME *")
+        for (i = 2; i <= n && type in owner; i++) {
+            changed = type
+            type = field[type " " part[i]]
+        }
+        if (changed == "" || !index(files, " " owner[changed] ".c "))
+            return
+        n_checked++
+        if (owner[changed] != stem)
+            complain("only " owner[changed] ".c changes struct " changed)
+    }
+    FNR == 1 {
+        stem = substr(FILENAME, 1, length(FILENAME) - 2)
+        split("", variable)
+    }
+    pass == 1 {
+        if (/^struct [a-z_]+ \{/)
+            owner[inside = $2] = stem
+        else if (/^}/)
+            inside = ""
+        else if (inside != "")
+            declare($0, field, inside " ")
+        else if (/^[a-z]/)
+            declare($0, result, "")
+        next
+    }
+    {
+        declare(/^[a-z]/ ? substr($0, index($0, "(") + 1) : $0, variable, "")
+        line = $0
+        while (match(line, /[a-z_0-9]+(\([^()]*\))?((->|\.)[a-z_0-9]+(\[[^]]*\])?)+/)) {
+            before = substr(line, 1, RSTART - 1)
+            path = substr(line, RSTART, RLENGTH)
+            line = substr(line, RSTART + RLENGTH)
+            if (line ~ /^( [-+*\/|&]?=( |$)|\+\+|--)/ ||
+                before ~ /(\+\+|--|list_(insert|append|prepend|remove|pop)\(&)$/)
+                check(path)
+        }
+    }
+    END {
+        printf "the service: %d changes checked, %d wrong\n", n_checked, n_bad
+        exit n_bad > 0 || n_checked < 200 # too little work is no pass
+    }' pass=1 "$@" pass=2 "$@"

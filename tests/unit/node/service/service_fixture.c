@@ -1,7 +1,7 @@
 /* Nodes and their clients for the tests of the service: see the header. */
 #include "tests/unit/node/service/service_fixture.h"
 
-#include "node/service/info.h"
+#include "node/report/info.h"
 #include "node/resp/resp.h"
 #include "tests/lib/line.h"
 

@@ -16,7 +16,7 @@
 
 #include <stdio.h>
 
-#include "node/service/private.h"
+#include "node/session/core.h"
 
 enum { BEGIN_MS = 10000, TIMEOUT_MS = 1000 };
 

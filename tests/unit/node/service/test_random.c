@@ -13,7 +13,7 @@
 #include <stdio.h>
 
 #include "node/resp/resp.h"
-#include "node/service/private.h"
+#include "node/session/core.h"
 
 enum {
     N_NODES = 3,

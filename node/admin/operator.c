@@ -1,0 +1,230 @@
+/* CONCORDKV: operator commands that Redis does not have. Also SAVE.
+ *
+ * To add a subcommand, add a row to the table below. Its function answers the
+ * request at once (request_done) or begins an operation (operation.h); argv
+ * includes CONCORDKV. */
+#include "node/admin/operator.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "node/admin/backup.h"
+#include "node/admin/member.h"
+#include "node/admin/transfer.h"
+#include "node/client/access.h"
+#include "node/resp/resp.h"
+#include "node/session/core.h"
+
+enum { POLL_MS = 20, LINE_MAX = 256 };
+
+/* ---- COMPACT ---- */
+
+struct compact {
+    struct operation operation;
+    uint64_t index; /* applied index when the command began */
+    uint64_t n_failed, n_without_space;
+};
+
+static struct compact *compact_of(struct operation *o)
+{
+    return (struct compact *)o;
+}
+
+/* Request a compaction every POLL_MS until a snapshot covers the index that was
+ * applied when the command arrived. A failed compaction ends the command. */
+static void compact_poll(struct operation *o)
+{
+    struct compact *c = compact_of(o);
+    struct core *s = o->request->core;
+    struct replica_status status;
+    struct compaction_stats stats;
+    int rv;
+    replica_status(s->replica, &status);
+    replica_compaction(s->replica, &stats);
+    if (status.snapshot_index >= c->index) {
+        if (o->request->command->code == COMMAND_CODE_SAVE) {
+            resp_simple(&o->request->reply, "OK");
+        } else {
+            resp_integer(&o->request->reply, (int64_t)status.snapshot_index);
+        }
+        operation_done(o);
+        return;
+    }
+    if (stats.n_failed + stats.n_without_space > c->n_failed || s->drained) {
+        resp_error(&o->request->reply,
+                   s->drained ? "ERR this node is stopping; ask another"
+                   : stats.n_without_space > c->n_without_space
+                       ? "NOSPACE the disk has no space for a snapshot"
+                       : "ERR the snapshot failed; see snapshot_failed in the "
+                         "server log");
+        operation_done(o);
+        return;
+    }
+    rv = replica_compact(s->replica);
+    if (rv == ERR_STOPPED) {
+        resp_error(&o->request->reply,
+                   "ERR this node is stopping; ask another");
+        operation_done(o);
+        return;
+    }
+    operation_due(o, core_now_ms(s) + POLL_MS);
+}
+
+static void compact_begin(struct request *r, uint32_t argc,
+                          const struct bytes *argv)
+{
+    struct replica_status status;
+    struct compaction_stats stats;
+    struct operation *o;
+    (void)argc;
+    (void)argv;
+    o = operation_new(r, sizeof(struct compact), compact_poll, NULL);
+    if (o == NULL) {
+        return;
+    }
+    replica_status(r->core->replica, &status);
+    replica_compaction(r->core->replica, &stats);
+    compact_of(o)->index = status.applied_index;
+    compact_of(o)->n_failed = stats.n_failed + stats.n_without_space;
+    compact_of(o)->n_without_space = stats.n_without_space;
+    compact_poll(o);
+}
+
+static void operator_save(struct request *r)
+{
+    access_audit(r->session, r->argc, r->argv);
+    compact_begin(r, r->argc, r->argv);
+}
+
+const struct handler operator_save_handler = {.begin = operator_save};
+
+/* ---- LOG LIST ---- */
+
+static const char *state_of(const struct raftlog_file *f, uint64_t durable)
+{
+    if (f->active) {
+        return f->last_index > durable ? "active,unsynced" : "active";
+    }
+    return f->last_index < f->first_index ? "empty" : "sealed";
+}
+
+static void log_list(struct request *r, uint32_t argc, const struct bytes *argv)
+{
+    struct replica *replica = r->core->replica;
+    size_t n = replica_log_files(replica, NULL, 0);
+    struct raftlog_file *files = calloc(n + 1, sizeof *files);
+    struct replica_status status;
+    (void)argc;
+    (void)argv;
+    if (files == NULL) {
+        request_error(r, "ERR out of memory");
+        return;
+    }
+    (void)replica_log_files(replica, files, n);
+    replica_status(replica, &status);
+    resp_array(&r->reply, n);
+    for (size_t i = 0; i < n; i++) {
+        const struct raftlog_file *f = &files[i];
+        char line[LINE_MAX];
+        int size =
+            snprintf(line, sizeof line,
+                     "file=%s first=%" PRIu64 " last=%" PRIu64 " bytes=%" PRIu64
+                     " used=%" PRIu64 " state=%s sealed_s=%" PRIu64,
+                     f->name, f->first_index, f->last_index, f->file_bytes,
+                     f->used_bytes, state_of(f, status.durable_index),
+                     f->sealed_ms / 1000);
+        resp_bulk(&r->reply, line, (size_t)size);
+    }
+    free(files);
+    request_done(r);
+}
+
+/* ---- subcommands ---- */
+
+static void help(struct request *r, uint32_t argc, const struct bytes *argv);
+
+static const struct subcommand {
+    const char *first, *second; /* words, upper case; second NULL: one word */
+    uint32_t argc_min, argc_max;
+    void (*run)(struct request *r, uint32_t argc, const struct bytes *argv);
+    const char *syntax, *text; /* for HELP */
+} subcommands[] = {
+    {"LEADER", "TRANSFER", 3, 4, transfer_begin, "LEADER TRANSFER [<id>]",
+     "Transfer leadership to this voter, or to the most up-to-date one. "
+     "Returns the id of the new leader."},
+    {"MEMBER", "ADD", 5, 5, member_add, "MEMBER ADD <id> <host:port>",
+     "Add a node as a learner, with its peer address. OK when committed."},
+    {"MEMBER", "PROMOTE", 4, 4, member_promote, "MEMBER PROMOTE <id>",
+     "Make a learner a voter, once it has caught up."},
+    {"MEMBER", "DEMOTE", 4, 4, member_demote, "MEMBER DEMOTE <id>",
+     "Make a voter a learner."},
+    {"MEMBER", "REMOVE", 4, 4, member_remove, "MEMBER REMOVE <id>",
+     "Remove a node from the cluster."},
+    {"COMPACT", NULL, 2, 2, compact_begin, "COMPACT",
+     "Compact this node's log now. Returns the index of its snapshot."},
+    {"LOG", "LIST", 3, 3, log_list, "LOG LIST",
+     "The files of this node's log: name, indexes, bytes, state."},
+    {"BACKUP", "LIST", 3, 3, backup_list_begin, "BACKUP LIST",
+     "The manifest of this node's snapshot files, for concordctl backup."},
+    {"BACKUP", "READ", 6, 6, backup_read_begin,
+     "BACKUP READ <id> <offset> "
+     "<size>",
+     "A range of a listed file."},
+    {"HELP", NULL, 2, 2, help, "HELP", "Print this help."},
+};
+
+enum { N_SUBCOMMANDS = sizeof subcommands / sizeof subcommands[0] };
+
+static void help(struct request *r, uint32_t argc, const struct bytes *argv)
+{
+    char line[256];
+    (void)argc;
+    (void)argv;
+    resp_array(&r->reply, 1 + 2 * N_SUBCOMMANDS);
+    resp_simple(&r->reply, "CONCORDKV <subcommand> [<arg> ...]. Subcommands "
+                           "are:");
+    for (unsigned i = 0; i < N_SUBCOMMANDS; i++) {
+        resp_simple(&r->reply, subcommands[i].syntax);
+        (void)snprintf(line, sizeof line, "    %s", subcommands[i].text);
+        resp_simple(&r->reply, line);
+    }
+    request_done(r);
+}
+
+static const struct subcommand *find(uint32_t argc, const struct bytes *argv)
+{
+    for (unsigned i = 0; i < N_SUBCOMMANDS; i++) {
+        const struct subcommand *c = &subcommands[i];
+        if (command_is(argv[1], c->first) &&
+            (c->second == NULL ||
+             (argc > 2 && command_is(argv[2], c->second)))) {
+            return c;
+        }
+    }
+    return NULL;
+}
+
+static void operator_begin(struct request *r)
+{
+    uint32_t argc = r->argc;
+    const struct bytes *argv = r->argv;
+    const struct subcommand *c = find(argc, argv);
+    char shown[64];
+    if (c == NULL) {
+        request_error(
+            r, "ERR unknown subcommand '%s'. Try CONCORDKV HELP.",
+            err_escape(shown, sizeof shown, argv[1].data, argv[1].size));
+    } else if (argc < c->argc_min || argc > c->argc_max) {
+        request_error(r, "ERR wrong number of arguments; it is CONCORDKV %s",
+                      c->syntax);
+    } else {
+        if (c->run != help && c->run != log_list &&
+            c->run != backup_read_begin) {
+            access_audit(r->session, argc, argv);
+        }
+        c->run(r, argc, argv);
+    }
+}
+
+const struct handler operator_handler = {.begin = operator_begin};

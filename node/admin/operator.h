@@ -1,0 +1,12 @@
+/* The commands CONCORDKV and SAVE.
+ *
+ * Thread: the loop. */
+#ifndef NODE_ADMIN_OPERATOR_H
+#define NODE_ADMIN_OPERATOR_H
+
+#include "node/session/handler.h"
+
+extern const struct handler operator_handler;      /* CONCORDKV */
+extern const struct handler operator_save_handler; /* SAVE */
+
+#endif

@@ -1,0 +1,383 @@
+#include "node/client/access.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <openssl/crypto.h>
+#include <openssl/sha.h>
+
+#include "node/client/client.h"
+#include "node/resp/resp.h"
+
+/* ---- users ---- */
+
+void access_hash(struct bytes password, char out[ACCESS_HASH_SIZE + 1])
+{
+    uint8_t hash[SHA256_DIGEST_LENGTH];
+    if (SHA256(password.data, password.size, hash) == NULL) {
+        abort(); /* OpenSSL is unusable; any result could let a client in */
+    }
+    for (unsigned i = 0; i < sizeof hash; i++) {
+        (void)snprintf(out + 2 * i, 3, "%02x", hash[i]);
+    }
+}
+
+void access_init(struct core *s)
+{
+    char password[1 + ACCESS_HASH_SIZE + 1] = "nopass";
+    s->clients->access.has_password = s->options.password.size > 0;
+    if (s->clients->access.has_password) {
+        password[0] = '#';
+        access_hash(s->options.password, password + 1);
+    }
+    (void)snprintf(s->clients->access.default_rules,
+                   sizeof s->clients->access.default_rules, "on %s ~* +@all",
+                   password);
+}
+
+static struct store_item *find_item(struct core *s, struct bytes name)
+{
+    return s->replica != NULL
+               ? store_get(replica_store(s->replica), STORE_USERS, name)
+               : NULL;
+}
+
+bool access_find_rules(struct core *s, struct bytes name, struct bytes *rules)
+{
+    const struct store_item *item = find_item(s, name);
+    *rules = item != NULL ? store_item_value(item)
+                          : bytes_of(s->clients->access.default_rules);
+    return item != NULL || bytes_is(name, ACCESS_DEFAULT_USER);
+}
+
+/* NULL: out of memory. */
+static struct access_user *user_ref(struct core *s, struct store_item *item)
+{
+    struct access_user *u;
+    LIST_FOR_EACH (struct access_user, at, &s->clients->access.users, link) {
+        if (at->item == item) {
+            at->n_sessions++;
+            return at;
+        }
+    }
+    u = calloc(1, sizeof *u);
+    if (u == NULL) {
+        return NULL;
+    }
+    u->item = store_item_ref(item);
+    rights_init(&u->rights, store_item_value(item));
+    list_prepend(&s->clients->access.users, &u->link);
+    u->n_sessions++;
+    return u;
+}
+
+void access_close(struct session *session)
+{
+    struct access_user *u = client_of(session)->login.user;
+    client_of(session)->login.user = NULL;
+    if (u == NULL || --u->n_sessions > 0) {
+        return;
+    }
+    list_remove(&session->core->clients->access.users, &u->link);
+    store_item_unref(u->item);
+    free(u);
+}
+
+/* Take the present rules of a user, and set u->change. */
+static void user_update(struct core *s, struct access_user *u, bool replaced)
+{
+    struct store_item *item = find_item(s, store_item_key(u->item));
+    struct rights rights;
+    u->change = ACCESS_KEPT;
+    if (item == NULL ||
+        (replaced && bytes_compare(store_item_value(item),
+                                   store_item_value(u->item)) != 0)) {
+        u->change = ACCESS_DELETED;
+    } else if (item != u->item) {
+        rights_init(&rights, store_item_value(item));
+        if (!rights_include(&rights, &u->rights)) {
+            u->change = ACCESS_NARROWED;
+        }
+        store_item_unref(u->item);
+        u->item = store_item_ref(item);
+        u->rights = rights;
+    }
+}
+
+static bool has_waiting_requests(const struct session *session)
+{
+    const struct request *r = session_first(session);
+    while (r != NULL && r->state == REQUEST_DONE) {
+        r = request_after(r);
+    }
+    return r != NULL;
+}
+
+bool access_revoke(struct session *session)
+{
+    struct access_login *login = &client_of(session)->login;
+    if (login->user == NULL || login->user->change == ACCESS_KEPT) {
+        return false;
+    }
+    if (has_waiting_requests(session)) {
+        session_kill(session);
+    }
+    session_mark_dirty(session);
+    if (login->as == ACCESS_USER && login->user->change == ACCESS_NARROWED) {
+        return true;
+    }
+    if (login->as == ACCESS_USER) {
+        session_set_ending(session);
+        login->as = ACCESS_NOBODY;
+    }
+    access_close(session);
+    return false;
+}
+
+bool access_update_users(struct core *s, bool replaced)
+{
+    bool any = false;
+    LIST_FOR_EACH (struct access_user, u, &s->clients->access.users, link) {
+        user_update(s, u, replaced);
+        any |= u->change != ACCESS_KEPT;
+    }
+    return any;
+}
+
+/* ---- audit lines ---- */
+
+/* Escape raw bytes as one word of a line, so that they cannot forge a field. */
+static char *as_word(char *out, size_t out_size, struct bytes raw)
+{
+    err_escape(out, out_size, raw.data, raw.size);
+    for (char *p = out; (p = strpbrk(p, " \"")) != NULL;) {
+        *p = '?';
+    }
+    return out;
+}
+
+/* A long command takes several lines, so that nothing can hide at its end. */
+void access_audit(const struct session *session, uint32_t argc,
+                  const struct bytes *argv)
+{
+    char name[USER_NAME_MAX + 8], word[sizeof name], text[sizeof word + 100];
+    const char *field = "command";
+    size_t size = 0;
+    as_word(name, sizeof name, access_user_name(session));
+    for (uint32_t i = 0; i < argc; i++) {
+        as_word(word, sizeof word, argv[i]);
+        if (i > 2 && command_is(argv[1], "SETUSER") &&
+            (word[0] == '#' || word[0] == '!')) {
+            strcpy(word + 1, "..."); /* the hash of a password */
+        }
+        size += (size_t)snprintf(text + size, sizeof text - size, " %s", word);
+        if (i + 1 == argc || size + sizeof word >= sizeof text) {
+            node_io_event(&session->core->io, EVENT_AUDIT,
+                          "admin_command user=%s address=%s %s=\"%s\"", name,
+                          session->address, field, text + 1);
+            field = "continued";
+            size = 0;
+        }
+    }
+}
+
+static void audit_refusal(const struct session *session, struct bytes user,
+                          const char *reason)
+{
+    struct core *s = session->core;
+    struct access *a = &s->clients->access;
+    uint64_t second = core_now_ms(s) / 1000;
+    char name[64];
+    struct bytes rules;
+    s->stats.n_denied_auth++;
+    if (a->logged_until_s < second) {
+        a->logged_until_s = second;
+    }
+    if (a->logged_until_s - second >= ACCESS_REFUSALS_LOGGED_MAX) {
+        a->n_unlogged++;
+        return;
+    }
+    if (client_of(session)->login.certificate[0] == '\0' &&
+        !access_find_rules(s, user, &rules)) {
+        user = bytes_of("?"); /* it may be a password in the wrong place */
+    }
+    node_io_event(&s->io, EVENT_AUDIT,
+                  "login_refused user=%s address=%s reason=%s skipped=%" PRIu64,
+                  as_word(name, sizeof name, user), session->address, reason,
+                  a->n_unlogged);
+    a->logged_until_s++;
+    a->n_unlogged = 0;
+}
+
+/* ---- commands ---- */
+
+/* A session without an address has no socket. */
+void access_reset(struct session *session)
+{
+    const struct core *s = session->core;
+    client_of(session)->login.denied =
+        s->options.protected_mode && !s->clients->access.has_password &&
+        session->address[0] != '\0' && !address_is_loopback(session->address);
+    client_of(session)->login.as =
+        s->clients->access.has_password || client_of(session)->login.denied
+            ? ACCESS_NOBODY
+            : ACCESS_DEFAULT;
+}
+
+bool access_is_authenticated(const struct session *session)
+{
+    return client_of(session)->login.as != ACCESS_NOBODY;
+}
+
+struct bytes access_user_name(const struct session *session)
+{
+    return client_of(session)->login.as == ACCESS_USER
+               ? store_item_key(client_of(session)->login.user->item)
+               : bytes_of(ACCESS_DEFAULT_USER);
+}
+
+static bool allows_nobody(struct session *session,
+                          const struct command *command, struct buffer *reply)
+{
+    if (client_of(session)->login.denied) {
+        audit_refusal(session, access_user_name(session), "protected_mode");
+        resp_error(reply, "DENIED this node has no password and accepts only "
+                          "local clients; start it with --password-file, or "
+                          "with --protected-mode no");
+        session_set_ending(session);
+        return false;
+    }
+    if ((command->flags & COMMAND_NO_AUTH) == 0) {
+        resp_error(reply, "NOAUTH Authentication required.");
+        return false;
+    }
+    return true;
+}
+
+/* Whether a command can change something without passing the read barrier. */
+static bool needs_current_users(const struct command *c)
+{
+    return (c->flags & (COMMAND_WRITE | COMMAND_ADMIN)) != 0 ||
+           c->code == COMMAND_CODE_EXEC || c->code == COMMAND_CODE_ACL ||
+           c->code == COMMAND_CODE_CONFIG;
+}
+
+static enum rights_result check_rights(struct session *session,
+                                       const struct command *command,
+                                       uint32_t argc, const struct bytes *argv)
+{
+    struct core *s = session->core;
+    struct access_login *login = &client_of(session)->login;
+    uint64_t n = 0;
+    struct bytes key;
+    enum rights_result result =
+        rights_check(&login->user->rights, command, argc, argv, &key, &n);
+    core_spend(s, n);
+    login->n_steps = login->budget == s->n_budgets ? login->n_steps + n : n;
+    login->budget = s->n_budgets;
+    return result;
+}
+
+bool access_must_wait(const struct session *session)
+{
+    return client_of(session)->login.n_steps >= ACCESS_SESSION_STEPS &&
+           client_of(session)->login.budget == session->core->n_budgets &&
+           core_budget_spent(session->core);
+}
+
+bool access_allows(struct session *session, const struct command *command,
+                   uint32_t argc, const struct bytes *argv,
+                   struct buffer *reply)
+{
+    struct core *s = session->core;
+    char name[COMMAND_FULL_NAME_MAX];
+    if (client_of(session)->login.as != ACCESS_USER) {
+        return client_of(session)->login.as == ACCESS_DEFAULT ||
+               allows_nobody(session, command, reply);
+    }
+    if (needs_current_users(command) && replica_is_behind(s->replica)) {
+        s->stats.n_clusterdown++;
+        resp_error(reply, "CLUSTERDOWN this node lags and cannot check the "
+                          "rights of users; ask another node");
+        return false;
+    }
+    switch (check_rights(session, command, argc, argv)) {
+    case RIGHTS_ALLOWED:
+        return true;
+    case RIGHTS_NO_COMMAND:
+        s->stats.n_denied_command++;
+        resp_errorf(
+            reply,
+            "NOPERM this user has no permissions to run the '%s' command",
+            command_called_name(command, argc, argv, name));
+        break;
+    case RIGHTS_NO_KEY:
+        s->stats.n_denied_key++;
+        resp_error(reply, "NOPERM this user has no permissions to access one "
+                          "of the keys used as arguments");
+        break;
+    case RIGHTS_TOO_SLOW:
+        resp_error(reply, "ERR the keys take too long to match the patterns of "
+                          "this user; split the command");
+        break;
+    }
+    return false;
+}
+
+/* ---- logins ---- */
+
+void access_set_certificate(struct session *session, const char *name)
+{
+    if (strlen(name) <= USER_NAME_MAX && !client_of(session)->login.denied &&
+        strcmp(name, ACCESS_DEFAULT_USER) != 0) {
+        strcpy(client_of(session)->login.certificate, name);
+    }
+}
+
+static bool has_hash(struct bytes rules, const char *hash)
+{
+    struct bytes passwords = user_rules_of(rules, USER_PASSWORDS), rule;
+    bool found = bytes_is(passwords, "nopass");
+    while (user_next_rule(&passwords, &rule)) {
+        found |= rule.size == 1 + ACCESS_HASH_SIZE &&
+                 CRYPTO_memcmp(rule.data + 1, hash, ACCESS_HASH_SIZE) == 0;
+    }
+    return found;
+}
+
+/* Returns NULL, or the reason of the refusal. hash NULL: by a certificate. */
+static const char *log_in(struct session *session, struct bytes name,
+                          const char *hash)
+{
+    struct core *s = session->core;
+    struct access_user *user = NULL;
+    struct bytes rules;
+    if (!access_find_rules(s, name, &rules)) {
+        return "unknown_user";
+    }
+    if (!user_has_rule(rules, bytes_of("on"))) {
+        return "user_off";
+    }
+    if (hash != NULL && !has_hash(rules, hash)) {
+        return "wrong_password";
+    }
+    if (!bytes_is(name, ACCESS_DEFAULT_USER) &&
+        (user = user_ref(s, find_item(s, name))) == NULL) {
+        return "no_memory";
+    }
+    access_close(session);
+    client_of(session)->login.user = user;
+    client_of(session)->login.as = user != NULL ? ACCESS_USER : ACCESS_DEFAULT;
+    return NULL;
+}
+
+bool access_log_in(struct session *session, struct bytes name, const char *hash)
+{
+    const char *refusal = log_in(session, name, hash);
+    if (refusal != NULL) {
+        audit_refusal(session, name, refusal);
+    }
+    return refusal == NULL;
+}

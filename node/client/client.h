@@ -1,0 +1,36 @@
+/* A client: a session with its login, transaction, watches and subscriptions.
+ * Every session is the first member of one. Each part is changed only by the
+ * file whose header declares it.
+ *
+ * Thread: the loop. */
+#ifndef NODE_CLIENT_CLIENT_H
+#define NODE_CLIENT_CLIENT_H
+
+#include "node/client/access.h"
+#include "node/client/pubsub.h"
+#include "node/client/transaction.h"
+#include "node/client/wait.h"
+#include "node/client/watch.h"
+#include "node/session/core.h"
+
+struct client {
+    struct session session;
+    struct access_login login;
+    struct transaction_state transaction;
+    struct watch_set watches;
+    struct pubsub pubsub;
+};
+
+/* What all clients share; core.clients points to it. */
+struct clients {
+    struct access access;
+    struct watch_table watches;
+    struct wait_list waits;
+};
+
+static inline struct client *client_of(const struct session *session)
+{
+    return (struct client *)(uintptr_t)session;
+}
+
+#endif

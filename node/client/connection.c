@@ -1,0 +1,397 @@
+/* HELLO, RESET, QUIT, SELECT, READONLY, READWRITE and CLIENT: the state of a
+ * connection.
+ *
+ * These commands take effect when they arrive: later requests of a pipeline
+ * use the new protocol version, and earlier ones keep the old one, which each
+ * request stores. This state is not part of log entries and does not change
+ * the effect of a write. */
+#include "node/client/connection.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "node/client/client.h"
+#include "node/report/info.h"
+#include "node/resp/number.h"
+#include "node/resp/resp.h"
+#include "node/session/queue.h"
+
+/* The work for each client, see SERVICE_STEP_BUDGET. */
+enum { SEARCH_STEPS = 3, LINE_STEPS = 1400 };
+
+static void reply_set(struct buffer *reply, bool done)
+{
+    if (done) {
+        resp_simple(reply, "OK");
+    } else {
+        resp_error(reply, "ERR out of memory");
+    }
+}
+
+/* ---- HELLO and RESET ---- */
+
+static void hello(struct session *session, uint32_t argc,
+                  const struct bytes *argv, struct buffer *reply)
+{
+    int64_t version = session->resp3 ? 3 : 2;
+    if (!access_is_authenticated(session)) {
+        resp_error(reply,
+                   "NOAUTH HELLO must be called with the client already "
+                   "authenticated, otherwise the HELLO AUTH <user> <pass> "
+                   "option can be used to authenticate the client and select "
+                   "the RESP protocol version at the same time");
+        return;
+    }
+    for (uint32_t i = 2; i + 1 < argc; i += 2) {
+        if (command_is(argv[i], "AUTH")) {
+            i++; /* see login.c */
+        } else if (!session_set_label(session, SESSION_NAME, argv[i + 1])) {
+            reply_set(reply, false);
+            return;
+        }
+    }
+    if (argc >= 2) {
+        (void)number_parse(argv[1], &version);
+    }
+    session_set_resp3(session, version == 3);
+    resp_pairs(reply, session->resp3, 7);
+    resp_text(reply, "server");
+    resp_text(reply, "redis");
+    resp_text(reply, "version");
+    resp_text(reply, INFO_REDIS_VERSION);
+    resp_text(reply, "proto");
+    resp_integer(reply, version);
+    resp_text(reply, "id");
+    resp_integer(reply, (int64_t)session->id);
+    resp_text(reply, "mode");
+    resp_text(reply,
+              session->core->options.redirect ? "cluster" : "standalone");
+    resp_text(reply, "role");
+    /* Every node accepts writes and forwards them to the leader. */
+    resp_text(reply, "master");
+    resp_text(reply, "modules");
+    resp_array(reply, 0);
+}
+
+static void reset(struct session *session, struct buffer *reply)
+{
+    struct bytes none = {NULL, 0};
+    session_set_resp3(session, false);
+    session_set_readonly(session, false);
+    access_reset(session);
+    session_subscribe_close(session);
+    session_select(session, 0, 0);
+    (void)session_set_label(session, SESSION_NAME, none);
+    resp_simple(reply, "RESET");
+}
+
+static void select_db(struct session *session, struct bytes number,
+                      struct buffer *reply)
+{
+    unsigned db;
+    if (!command_parse_db(number, &db, reply)) {
+        return;
+    }
+    if (db > 0 && session->core->options.redirect) {
+        /* A client that follows -MOVED would use database 0 there. */
+        resp_error(reply, "ERR SELECT is not allowed in cluster mode");
+        return;
+    }
+    session_select(session, db, db);
+    resp_simple(reply, "OK");
+}
+
+/* ---- CLIENT ---- */
+
+static void put_name(struct buffer *b, const char *label, struct bytes name)
+{
+    buffer_printf(b, " %s=", label);
+    if (name.size > 0) {
+        buffer_append(b, name.data, name.size);
+    }
+}
+
+/* Client libraries require all of these fields. qbuf and obl, bytes that are
+ * not parsed or not sent yet, are not known here. */
+static void put_memory(struct buffer *b, const struct session *of)
+{
+    const struct command_queue *q = client_of(of)->transaction.queue;
+    uint64_t multi = q != NULL ? q->counted : 0;
+    size_t output = buffer_size(&of->output);
+    buffer_printf(b,
+                  " qbuf=0 qbuf-free=0 argv-mem=%" PRIu64 " multi-mem=%" PRIu64
+                  " obl=0 oll=0 omem=%zu tot-mem=%" PRIu64,
+                  of->requests.bytes, multi, output,
+                  of->requests.bytes + multi + client_of(of)->watches.bytes +
+                      output);
+}
+
+static void put_client(struct buffer *b, const struct session *of)
+{
+    uint64_t now = core_now_ms(of->core);
+    const struct command_queue *q = client_of(of)->transaction.queue;
+    char command[COMMAND_NAME_MAX] = "NULL";
+    if (of->last_command != NULL) {
+        (void)command_name_lower(of->last_command->name, command);
+    }
+    buffer_printf(b, "id=%" PRIu64, of->id);
+    if (of->address[0] != '\0') {
+        buffer_printf(b, " addr=%s", of->address);
+    }
+    if (of->local[0] != '\0') {
+        buffer_printf(b, " laddr=%s", of->local);
+    }
+    put_name(b, "name", of->labels[SESSION_NAME]);
+    buffer_printf(b, " age=%" PRIu64 " idle=%" PRIu64 " flags=%s db=%u",
+                  (now - of->opened_ms) / 1000, (now - of->used_ms) / 1000,
+                  q != NULL ? "x" : "N", of->db);
+    buffer_printf(b, " sub=%u psub=%u multi=%" PRId64 " watch=%" PRIu32,
+                  session_n_subscriptions(of, false),
+                  session_n_subscriptions(of, true),
+                  q != NULL ? (int64_t)q->n : -1, client_of(of)->watches.n);
+    put_memory(b, of);
+    buffer_printf(b, " cmd=%s", command);
+    put_name(b, "user", access_user_name(of));
+    put_name(b, "lib-name", of->labels[SESSION_LIB_NAME]);
+    put_name(b, "lib-ver", of->labels[SESSION_LIB_VERSION]);
+    buffer_printf(b, " resp=%d\n", of->resp3 ? 3 : 2);
+}
+
+static bool is_listed(uint64_t id, uint32_t argc, const struct bytes *argv)
+{
+    int64_t n;
+    if (argc > 2 && command_is(argv[2], "TYPE")) {
+        return command_is(argv[3], "NORMAL");
+    }
+    for (uint32_t i = 3; i < argc; i++) {
+        if (number_parse(argv[i], &n) && n > 0 && (uint64_t)n == id) {
+            return true;
+        }
+    }
+    return argc == 2;
+}
+
+bool session_client_searches(const struct bytes *argv)
+{
+    return command_is(argv[1], "LIST") || command_is(argv[1], "KILL");
+}
+
+/* Reply to CLIENT LIST, oldest client first, or to CLIENT INFO. */
+static void list(struct session *session, uint32_t argc,
+                 const struct bytes *argv, struct buffer *reply)
+{
+    struct core *s = session->core;
+    struct buffer text;
+    buffer_init(&text);
+    if (command_is(argv[1], "INFO")) {
+        put_client(&text, session);
+    } else {
+        for (struct list_link *link = s->sessions.all.last; link != NULL;
+             link = link->previous) {
+            struct session *at = LIST_ITEM(link, struct session, link);
+            core_spend(s, SEARCH_STEPS * argc);
+            if (is_listed(at->id, argc, argv)) {
+                core_spend(s, LINE_STEPS);
+                put_client(&text, at);
+            }
+        }
+    }
+    if (text.failed) {
+        resp_error(reply, "ERR out of memory");
+    } else {
+        resp_bulk(reply, buffer_data(&text), buffer_size(&text));
+    }
+    buffer_close(&text);
+}
+
+/* ---- CLIENT KILL ---- */
+
+struct kill_filter {
+    int64_t id;                              /* 0: any */
+    struct bytes address, local, type, user; /* data NULL: any */
+    bool skip_me;
+};
+
+static bool is_meant(const struct session *at, const struct kill_filter *f)
+{
+    return (f->id == 0 || (uint64_t)f->id == at->id) &&
+           (f->address.data == NULL || bytes_is(f->address, at->address)) &&
+           (f->local.data == NULL || bytes_is(f->local, at->local)) &&
+           (f->user.data == NULL ||
+            bytes_compare(f->user, access_user_name(at)) == 0) &&
+           (f->type.data == NULL || command_is(f->type, "NORMAL"));
+}
+
+/* Parse the arguments of CLIENT KILL. As in Redis, the form with options skips
+ * the caller unless SKIPME is NO. */
+static void read_filter(uint32_t argc, const struct bytes *argv,
+                        struct kill_filter *f)
+{
+    memset(f, 0, sizeof *f);
+    f->skip_me = argc > 3;
+    if (argc == 3) {
+        f->address = argv[2];
+        return;
+    }
+    for (uint32_t i = 2; i + 1 < argc; i += 2) {
+        if (command_is(argv[i], "SKIPME")) {
+            f->skip_me = command_is(argv[i + 1], "YES");
+        } else if (command_is(argv[i], "ADDR")) {
+            f->address = argv[i + 1];
+        } else if (command_is(argv[i], "LADDR")) {
+            f->local = argv[i + 1];
+        } else if (command_is(argv[i], "TYPE")) {
+            f->type = argv[i + 1];
+        } else if (command_is(argv[i], "USER")) {
+            f->user = argv[i + 1];
+        } else if (command_is(argv[i], "ID")) {
+            (void)number_parse(argv[i + 1], &f->id);
+        }
+    }
+}
+
+static void kill_clients(struct session *session, uint32_t argc,
+                         const struct bytes *argv, struct buffer *reply)
+{
+    struct kill_filter filter;
+    int64_t n = 0;
+    struct bytes rules;
+    read_filter(argc, argv, &filter);
+    if (filter.user.data != NULL &&
+        !access_find_rules(session->core, filter.user, &rules)) {
+        struct resp_shown shown = resp_shown(filter.user);
+        resp_errorf(reply, "ERR No such user '%.*s'", shown.size, shown.text);
+        return;
+    }
+    core_spend(session->core, SEARCH_STEPS * session->core->stats.n_sessions);
+    LIST_FOR_EACH (struct session, at, &session->core->sessions.all, link) {
+        if (!is_meant(at, &filter) || at->failed ||
+            (at == session && filter.skip_me)) {
+            continue;
+        }
+        n++;
+        if (at == session) {
+            session_set_ending(session); /* closes after this reply */
+        } else {
+            session_kill(at);
+        }
+    }
+    if (argc > 3) {
+        resp_integer(reply, n);
+    } else if (n > 0) {
+        resp_simple(reply, "OK");
+    } else {
+        resp_error(reply, "ERR No such client");
+    }
+}
+
+static void client_help(struct buffer *reply)
+{
+    static const char *const lines[] = {
+        "CLIENT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
+        "GETNAME",
+        "    Return the name of the current connection.",
+        "ID",
+        "    Return the ID of the current connection.",
+        "INFO",
+        "    Return information about the current client connection.",
+        "KILL <ip:port>",
+        "    Kill connection made from <ip:port>.",
+        "KILL <option> <value> [<option> <value> [...]]",
+        "    Kill connections. Options are: ADDR, LADDR, TYPE, USER, ID, "
+        "SKIPME (YES|NO).",
+        "LIST [TYPE <type> | ID <id> ...]",
+        "    Return information about client connections.",
+        "NO-EVICT (ON|OFF)",
+        "    Accepted without effect: clients are not evicted.",
+        "NO-TOUCH (ON|OFF)",
+        "    Accepted without effect: keys have no time of last access.",
+        "SETINFO <LIB-NAME|LIB-VER> <value>",
+        "    Set the name or version of the client library.",
+        "SETNAME <name>",
+        "    Assign the name <name> to the current connection.",
+        "HELP",
+        "    Prints this help.",
+    };
+
+    resp_lines(reply, lines, sizeof lines / sizeof *lines);
+}
+
+static void client(struct session *session, uint32_t argc,
+                   const struct bytes *argv, struct buffer *reply)
+{
+    if (command_is(argv[1], "ID")) {
+        resp_integer(reply, (int64_t)session->id);
+    } else if (command_is(argv[1], "SETNAME")) {
+        reply_set(reply, session_set_label(session, SESSION_NAME, argv[2]));
+    } else if (command_is(argv[1], "GETNAME")) {
+        struct bytes name = session->labels[SESSION_NAME];
+        if (name.size > 0) {
+            resp_bulk(reply, name.data, name.size);
+        } else {
+            resp_null(reply);
+        }
+    } else if (command_is(argv[1], "SETINFO")) {
+        reply_set(reply, session_set_label(session,
+                                           command_is(argv[2], "LIB-NAME")
+                                               ? SESSION_LIB_NAME
+                                               : SESSION_LIB_VERSION,
+                                           argv[3]));
+    } else if (command_is(argv[1], "KILL")) {
+        kill_clients(session, argc, argv, reply);
+    } else if (command_is(argv[1], "HELP")) {
+        client_help(reply);
+    } else if (command_is(argv[1], "NO-EVICT") ||
+               command_is(argv[1], "NO-TOUCH") ||
+               command_is(argv[1], "TRACKING")) {
+        resp_simple(reply, "OK"); /* nothing is evicted or tracked */
+    } else {
+        list(session, argc, argv, reply);
+    }
+    if (!session->resp3 || session_client_searches(argv)) {
+        return; /* the reply of a request is converted when it is delivered */
+    }
+    if (command_is(argv[1], "INFO")) {
+        resp3_convert_text(reply, 0);
+    } else {
+        resp3_convert(reply, 0);
+    }
+}
+
+void session_client(struct session *session, const struct command *command,
+                    uint32_t argc, const struct bytes *argv,
+                    struct buffer *reply)
+{
+    switch (command->code) {
+    case COMMAND_CODE_HELLO:
+        hello(session, argc, argv, reply);
+        break;
+    case COMMAND_CODE_READONLY:
+    case COMMAND_CODE_READWRITE:
+        session_set_readonly(session, command->code == COMMAND_CODE_READONLY);
+        resp_simple(reply, "OK");
+        break;
+    case COMMAND_CODE_QUIT:
+        resp_simple(reply, "OK");
+        session_set_ending(session);
+        break;
+    case COMMAND_CODE_RESET:
+        reset(session, reply);
+        break;
+    case COMMAND_CODE_SELECT:
+        select_db(session, argv[1], reply);
+        break;
+    default:
+        client(session, argc, argv, reply);
+        break;
+    }
+}
+
+static void submit(struct session *session, const struct command *command,
+                   uint32_t argc, const struct bytes *argv)
+{
+    session_client(session, command, argc, argv, &session->core->scratch);
+    session_reply_scratch(session);
+}
+
+const struct handler connection_handler = {.submit = submit};

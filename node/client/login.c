@@ -1,0 +1,143 @@
+/* A login is the gate of its session. It begins when it is first, passes the
+ * read barrier unless its user is the default one, and is then answered. */
+#include "node/client/login.h"
+
+#include "node/client/client.h"
+#include "node/client/connection.h"
+#include "node/resp/resp.h"
+#include "node/session/queue.h"
+
+/* The position of the password in a login, else 0. Unless it is 1, the name of
+ * the user is before it. */
+static uint32_t find_password(uint32_t argc, const struct bytes *argv)
+{
+    if (argc > 0 && command_is(argv[0], "AUTH")) {
+        return argc - 1;
+    }
+    for (uint32_t i = 2; i + 2 < argc && command_is(argv[0], "HELLO"); i += 2) {
+        if (command_is(argv[i], "AUTH")) {
+            return i + 2;
+        }
+    }
+    return 0;
+}
+
+/* Whether a request is AUTH, or HELLO with AUTH. */
+static bool is_login(uint32_t argc, const struct bytes *argv)
+{
+    return find_password(argc, argv) > 0;
+}
+
+/* The first request decides, so that AUTH as the default user needs no leader.
+ * The login is an AUTH without arguments and without a reply. */
+void login_use_certificate(struct session *session, uint32_t argc,
+                           const struct bytes *argv)
+{
+    if (client_of(session)->login.certificate[0] == '\0' ||
+        session->requests.gate != NULL) {
+        return;
+    }
+    if (is_login(argc, argv)) {
+        access_set_certificate(session, "");
+    } else {
+        session_submit_gate(session, command_by_code(COMMAND_CODE_AUTH),
+                            REQUEST_LATER, &login_handler, 0, NULL);
+    }
+}
+
+static struct bytes name_in(const struct request *r)
+{
+    uint32_t at = find_password(r->argc, r->argv);
+    return at > 1
+               ? r->argv[at - 1]
+               : bytes_of(at == 1 ? ACCESS_DEFAULT_USER
+                                  : client_of(r->session)->login.certificate);
+}
+
+static void begin(struct request *r)
+{
+    if (bytes_is(name_in(r), ACCESS_DEFAULT_USER)) {
+        request_skip_barrier(r);
+    } else {
+        request_ask(r);
+    }
+}
+
+static bool confirmed(struct request *r)
+{
+    struct session *session = r->session;
+    uint32_t at = find_password(r->argc, r->argv);
+    char hash[ACCESS_HASH_SIZE + 1];
+    bool accepted;
+    if (at == 1 && !r->core->clients->access.has_password) {
+        request_error(r, "ERR AUTH <password> called without any password "
+                         "configured for the default user. Are you sure your "
+                         "configuration is correct?");
+        return true;
+    }
+    if (at > 0) {
+        access_hash(r->argv[at], hash);
+    }
+    accepted = access_log_in(session, name_in(r), at > 0 ? hash : NULL);
+    if (at == 0) {
+        access_set_certificate(session, "");
+    } else if (!accepted) {
+        resp_error(&r->reply, "WRONGPASS invalid username-password pair or "
+                              "user is disabled.");
+    } else if (r->command->code == COMMAND_CODE_HELLO) {
+        session_client(session, r->command, r->argc, r->argv, &r->reply);
+    } else {
+        resp_simple(&r->reply, "OK");
+    }
+    request_done(r);
+    return true;
+}
+
+static void delivered(const struct request *r, size_t from)
+{
+    (void)from;
+    /* The error of a login by certificate answers the first request. */
+    if (client_of(r->session)->login.certificate[0] != '\0') {
+        session_set_ending(r->session);
+    }
+}
+
+static void submit(struct session *session, const struct command *command,
+                   uint32_t argc, const struct bytes *argv)
+{
+    if (is_login(argc, argv)) {
+        session_submit_gate(session, command, REQUEST_LATER, &login_handler,
+                            argc, argv);
+    } else {
+        connection_handler.submit(session, command, argc, argv);
+    }
+}
+
+const struct handler login_handler = {
+    .submit = submit,
+    .begin = begin,
+    .confirmed = confirmed,
+    .delivered = delivered,
+    .passes_snapshot = true,
+};
+
+static void submit_reset(struct session *session, const struct command *command,
+                         uint32_t argc, const struct bytes *argv)
+{
+    session_client(session, command, argc, argv, &session->core->scratch);
+    session_discard_queue(session);
+}
+
+const struct handler login_reset_handler = {.submit = submit_reset};
+
+void login_users_changed(struct core *s, bool replaced)
+{
+    if (!access_update_users(s, replaced)) {
+        return;
+    }
+    LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
+        if (access_revoke(at)) {
+            session_abort_queue(at);
+        }
+    }
+}

@@ -1,0 +1,486 @@
+/* MULTI, EXEC, DISCARD, WATCH and UNWATCH.
+ *
+ * MULTI opens a queue, which holds commands in their log format
+ * (node/command/transaction.h). Whether a command is queued is decided when it
+ * arrives, so MULTI and DISCARD take effect then. EXEC turns the queue into one
+ * request: a write, or a read if no command writes. It is handled like any
+ * other request (forwarded, sent again, -UNKNOWN) and executed once or not at
+ * all.
+ *
+ * Requests change the watched keys in order, each when it is answered. An EXEC
+ * with watches starts after all earlier requests are answered, and later ones
+ * wait for it. It passes the read barrier before it is proposed: all writes
+ * that any node acknowledged before EXEC arrived are then applied here, and
+ * have broken the watch if they touched the key, even if its value is the
+ * same. An EXEC without watches needs neither. WATCH and a read-only EXEC are
+ * linearizable even after READONLY.
+ *
+ * Failure cases:
+ * - A command cannot be queued (unknown, wrong arity, over a limit, not
+ *   allowed, -MOVED, -OOM): it returns its error, and EXEC returns -EXECABORT.
+ * - A watched key has changed: if this node has applied the change, EXEC
+ *   returns null and proposes nothing. Otherwise the entry, which carries the
+ *   watched state, has no effect when it is applied.
+ * - RESET, QUIT or disconnect: queue and watches are dropped. An EXEC that was
+ *   sent is completed and its reply dropped. */
+#include "node/client/transaction.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/client/client.h"
+#include "node/client/local.h"
+#include "node/command/encoding.h"
+#include "node/resp/resp.h"
+#include "node/session/queue.h"
+#include "node/session/reads.h"
+
+enum { LOCAL_REPLY_BYTES = 16 * 1024 }; /* about those of INFO everything */
+
+/* ---- the queue ---- */
+
+static bool queue_open(struct session *session)
+{
+    struct command_queue *q = calloc(1, sizeof *q);
+    if (q == NULL) {
+        return false;
+    }
+    buffer_init(&q->commands);
+    q->core = session->core;
+    q->db = session->db;
+    client_of(session)->transaction.queue = q;
+    return true;
+}
+
+static void command_queue_free(struct command_queue *q)
+{
+    if (q != NULL) {
+        q->core->stats.transaction_bytes -= q->counted;
+        buffer_close(&q->commands);
+        queued_locals_free(&q->locals);
+        free(q);
+    }
+}
+
+static void queue_drop(struct session *session)
+{
+    command_queue_free(client_of(session)->transaction.queue);
+    client_of(session)->transaction.queue = NULL;
+}
+
+void session_abort_queue(struct session *session)
+{
+    struct command_queue *q = client_of(session)->transaction.queue;
+    if (q != NULL && !q->aborted) {
+        q->aborted = true;
+        q->core->stats.transaction_bytes -= q->counted;
+        q->counted = 0;
+        buffer_close(&q->commands);
+        queued_locals_free(&q->locals);
+    }
+}
+
+/* Queue a command. Returns NULL, or the error to reply. */
+static const char *queue_add(struct session *session,
+                             const struct command *command, uint32_t argc,
+                             const struct bytes *argv)
+{
+    struct core *s = session->core;
+    struct command_queue *q = client_of(session)->transaction.queue;
+    bool is_local = (command->flags & COMMAND_AFTER_EXEC) != 0;
+    uint64_t size = is_local ? queued_local_size(argc, argv)
+                             : command_encoded_size(argc, argv);
+    uint32_t n_keys = command_n_keys(command, argc);
+    unsigned db = q->db;
+    /* A follower leaves this to the leader, which decides at EXEC. So does the
+     * leader while earlier requests wait, because they may delete data. */
+    if ((command->flags & COMMAND_DENYOOM) != 0 &&
+        session_first(session) == NULL && s->replica != NULL &&
+        replica_is_leader(s->replica) && replica_is_over_memory(s->replica)) {
+        return SERVICE_ERROR_MEMORY;
+    }
+    n_keys += n_keys == 0;
+    if (command->code == COMMAND_CODE_SELECT) {
+        /* An invalid number gives an error when it is executed. */
+        (void)command_parse_db(argv[1], &db, NULL);
+        if (db > 0 && s->options.redirect) {
+            return "ERR SELECT is not allowed in cluster mode";
+        }
+    }
+    if (buffer_size(&q->commands) + size > s->options.queued_bytes_max) {
+        return "ERR too many bytes in a transaction; split it";
+    }
+    if (q->n_keys + n_keys > s->options.queued_keys_max) {
+        return "ERR too many keys in a transaction; split it";
+    }
+    if (!core_may_hold(q->counted + client_of(session)->watches.bytes, size,
+                       s->stats.transaction_bytes,
+                       s->options.total_transaction_bytes)) {
+        return "BUSY too many watched keys and queued commands in this node "
+               "(--client-memory-bytes); retry";
+    }
+    if (is_local) {
+        struct bytes placeholder = bytes_of("PING");
+        const char *error =
+            queued_local_add(&q->locals, q->n, command, argc, argv);
+        if (error != NULL) {
+            return error;
+        }
+        q->cost += LOCAL_REPLY_BYTES;
+        transaction_put_command(&q->commands, command_find(placeholder), 1,
+                                &placeholder);
+    } else {
+        transaction_put_command(&q->commands, command, argc, argv);
+    }
+    if (q->commands.failed) {
+        return "ERR out of memory";
+    }
+    q->db = (uint8_t)db;
+    q->n++;
+    q->argc_max = argc > q->argc_max ? argc : q->argc_max;
+    q->writes |= (command->flags & COMMAND_WRITE) != 0;
+    q->returns_value |= session_returns_value(command, argc, argv);
+    q->n_keys += n_keys;
+    q->cost += s->replica != NULL
+                   ? session_command_cost(s, command, argc, argv, db, 0)
+                   : SESSION_COST_MIN;
+    q->counted += size;
+    s->stats.transaction_bytes += size;
+    return NULL;
+}
+
+void session_queue(struct session *session, const struct command *command,
+                   uint32_t argc, const struct bytes *argv)
+{
+    const char *error = NULL;
+    if (!command_may_queue(command) &&
+        (command->flags & COMMAND_AFTER_EXEC) == 0) {
+        error = "ERR Command not allowed inside a transaction";
+    } else if (!client_of(session)->transaction.queue->aborted) {
+        error = queue_add(session, command, argc, argv);
+    }
+    if (error != NULL) {
+        session_abort_queue(session);
+        resp_error(&session->core->scratch, error);
+    } else {
+        resp_simple(&session->core->scratch, "QUEUED");
+    }
+    session_reply_scratch(session);
+}
+
+/* ---- changes of the watched keys, in the order of requests ---- */
+
+/* Whether keys are watched, or may be once earlier requests are answered. */
+static bool is_watching(const struct session *session)
+{
+    return client_of(session)->transaction.n_watch_changes > 0 ||
+           client_of(session)->watches.n > 0 ||
+           client_of(session)->watches.broken;
+}
+
+static void watch_delivered(const struct request *r, size_t from)
+{
+    (void)from;
+    client_of(r->session)->transaction.n_watch_changes--;
+}
+
+static void unwatch_delivered(const struct request *r, size_t from)
+{
+    watch_delivered(r, from);
+    watch_clear(r->session);
+}
+
+static void watch_read(const struct request *r, struct command_env *env)
+{
+    watch_keys(r->session, env, r->argc, r->argv, &r->session->output);
+}
+
+static const struct handler watch_handler = {
+    .read = watch_read,
+    .delivered = watch_delivered,
+};
+
+static const struct handler unwatch_handler = {.delivered = unwatch_delivered};
+
+void session_discard_queue(struct session *session)
+{
+    queue_drop(session);
+    if (session_first(session) == NULL) {
+        watch_clear(session);
+    }
+    if (!is_watching(session)) {
+        session_reply_scratch(session);
+    } else if (session_reply_scratch_with(session, &unwatch_handler)) {
+        client_of(session)->transaction.n_watch_changes++;
+    }
+}
+
+/* ---- EXEC ---- */
+
+/* Whether the reply of EXEC at this offset is an array. */
+static bool was_executed(const struct buffer *output, size_t from)
+{
+    return !output->failed && buffer_data(output)[from] == '*' &&
+           buffer_data(output)[from + 1] != '-';
+}
+
+/* Run the local commands, and update the selected database and the watches. */
+static void exec_delivered(const struct request *r, size_t from)
+{
+    struct session *session = r->session;
+    const struct command_queue *q = r->ctx;
+    if (!list_is_empty(&q->locals) && !session->failed &&
+        was_executed(&session->output, from)) {
+        queued_locals_run(&q->locals, r, from);
+    }
+    if (q->selects) {
+        unsigned db = was_executed(&session->output, from) ? session->next_db
+                                                           : session->db;
+        session_select(session, db, db);
+    }
+    if (q->changes_watches) {
+        unwatch_delivered(r, from);
+    }
+}
+
+/* Describe the transaction in t, which borrows the bytes of q and watches. */
+static void describe(const struct session *session,
+                     const struct command_queue *q, struct buffer *watches,
+                     struct transaction *t)
+{
+    memset(t, 0, sizeof *t);
+    watch_put(session, t, watches);
+    t->n_commands = q->n;
+    t->argc_max = q->argc_max;
+    t->commands.data = buffer_data(&q->commands);
+    t->commands.size = buffer_size(&q->commands);
+}
+
+/* Propose EXEC as a write that includes the watches. */
+static int exec_propose(struct request *r)
+{
+    struct session *session = r->session;
+    struct command_queue *q = r->ctx;
+    struct buffer watches;
+    struct proposal p;
+    int rv;
+    buffer_init(&watches);
+    memset(&p, 0, sizeof p);
+    p.kind = PROPOSAL_TRANSACTION;
+    p.db = r->db;
+    describe(session, q, &watches, &p.transaction);
+    rv = watches.failed ? ERR_NOMEM : forward_add(session->core, r, &p);
+    buffer_close(&watches);
+    if (rv != ERR_AGAIN) {
+        buffer_close(&q->commands);
+    }
+    return rv;
+}
+
+static void exec_begin(struct request *r)
+{
+    if (client_of(r->session)->watches.n > 0) {
+        request_ask(r);
+    } else {
+        request_skip_barrier(r); /* no watches, or broken */
+    }
+}
+
+static bool exec_confirmed(struct request *r)
+{
+    int rv;
+    if (client_of(r->session)->watches.broken) {
+        resp_null_array(&r->reply);
+        request_done(r);
+        return true;
+    }
+    rv = exec_propose(r);
+    if (rv == ERR_AGAIN) {
+        return false; /* called again when ids are available */
+    }
+    if (rv != 0) {
+        request_error(r, "ERR the write was not taken: %s", err_text(rv));
+        return true;
+    }
+    request_begin_write(r, 0);
+    return true;
+}
+
+/* Execute an EXEC that contains no writes. */
+static void exec_read(const struct request *r, struct command_env *env)
+{
+    struct session *session = r->session;
+    struct buffer *reply = &session->output;
+    const struct command_queue *q = r->ctx;
+    struct transaction t;
+    struct buffer watches;
+    struct bytes *argv;
+    assert(!q->writes);
+    env->random = r->core->io.random(r->core->io.ctx);
+    if (client_of(session)->watches.broken) {
+        resp_null_array(reply);
+        return;
+    }
+    buffer_init(&watches);
+    describe(session, q, &watches, &t);
+    argv = malloc((t.argc_max + 1) * sizeof *argv);
+    if (argv == NULL || watches.failed) {
+        resp_error(reply, "ERR out of memory");
+    } else {
+        /* Growing step by step would copy large replies several times. */
+        if (q->cost >
+            SESSION_OUTPUT_BYTES + (uint64_t)q->n_keys * SESSION_COST_MIN) {
+            (void)buffer_reserve(
+                reply, q->cost < env->reply_max ? q->cost : env->reply_max);
+        }
+        transaction_run(&t, env, argv, reply);
+        env->n_steps += (uint64_t)t.n_commands * SERVICE_ARGUMENT_STEPS;
+    }
+    free(argv);
+    buffer_close(&watches);
+}
+
+static uint64_t exec_reply_cost(const struct request *r, uint64_t written)
+{
+    const struct command_queue *q = r->ctx;
+    return q->returns_value ? q->cost + q->n * written : 0;
+}
+
+static void exec_release(struct request *r)
+{
+    command_queue_free(r->ctx);
+}
+
+static const struct handler exec_handler = {
+    .begin = exec_begin,
+    .confirmed = exec_confirmed,
+    .read = exec_read,
+    .propose = exec_propose,
+    .reply_cost = exec_reply_cost,
+    .delivered = exec_delivered,
+    .release = exec_release,
+};
+
+static void submit_exec(struct session *session, const struct command *command)
+{
+    struct command_queue *q = client_of(session)->transaction.queue;
+    /* A read is not interrupted, but the application of an entry is. */
+    bool logged = q->writes || q->n_keys > COMMAND_KEYS_MAX;
+    bool watching = is_watching(session);
+    enum request_kind kind = !logged    ? REQUEST_READ
+                             : watching ? REQUEST_LATER
+                                        : REQUEST_WRITE;
+    struct request *r =
+        request_new(session, command, kind, &exec_handler, 0, NULL);
+    if (r == NULL) {
+        return;
+    }
+    client_of(session)->transaction.queue = NULL;
+    request_set_ctx(r, q, !list_is_empty(&q->locals));
+    q->selects = q->db != session->db;
+    session_select(session, session->db, q->db);
+    q->core->stats.transaction_bytes -= q->counted;
+    request_count(r, q->counted);
+    q->counted = 0;
+    q->changes_watches = watching;
+    client_of(session)->transaction.n_watch_changes += watching;
+    session_begin_later(r);
+}
+
+/* ---- commands ---- */
+
+static void submit_watch(struct session *session, const struct command *command,
+                         uint32_t argc, const struct bytes *argv)
+{
+    struct request *r =
+        request_new(session, command, REQUEST_READ, &watch_handler, argc, argv);
+    if (r != NULL) {
+        client_of(session)->transaction.n_watch_changes++;
+        session_begin_later(r);
+    }
+}
+
+static void exec(struct session *session, const struct command *command)
+{
+    struct buffer *reply = &session->core->scratch;
+    if (client_of(session)->transaction.queue == NULL) {
+        resp_error(reply, "ERR EXEC without MULTI");
+        session_reply_scratch(session);
+    } else if (client_of(session)->transaction.queue->aborted) {
+        resp_error(reply, "EXECABORT Transaction discarded because of previous "
+                          "errors.");
+        session_discard_queue(session);
+    } else {
+        submit_exec(session, command);
+    }
+}
+
+static void submit(struct session *session, const struct command *command,
+                   uint32_t argc, const struct bytes *argv)
+{
+    struct buffer *reply = &session->core->scratch;
+    bool open = client_of(session)->transaction.queue != NULL;
+    switch (command->code) {
+    case COMMAND_CODE_EXEC:
+        exec(session, command);
+        return;
+    case COMMAND_CODE_DISCARD:
+    case COMMAND_CODE_UNWATCH:
+        if (open || command->code == COMMAND_CODE_UNWATCH) {
+            resp_simple(reply, "OK");
+            session_discard_queue(session);
+            return;
+        }
+        resp_error(reply, "ERR DISCARD without MULTI");
+        break;
+    case COMMAND_CODE_WATCH:
+        if (!open) {
+            submit_watch(session, command, argc, argv);
+            return;
+        }
+        resp_error(reply, "ERR WATCH inside MULTI is not allowed");
+        break;
+    default:
+        if (open) {
+            resp_error(reply, "ERR MULTI calls can not be nested");
+        } else if (queue_open(session)) {
+            resp_simple(reply, "OK");
+        } else {
+            resp_error(reply, "ERR out of memory");
+        }
+        break;
+    }
+    session_reply_scratch(session);
+}
+
+const struct handler transaction_handler = {.submit = submit};
+
+void session_refused(struct session *session, struct bytes name)
+{
+    if (client_of(session)->transaction.queue != NULL &&
+        command_is(name, "EXEC")) {
+        session_discard_queue(session);
+        return;
+    }
+    session_abort_queue(session);
+    session_reply_scratch(session);
+}
+
+bool session_takes_for_queue(const struct session *session,
+                             const struct command *command)
+{
+    if (client_of(session)->transaction.queue == NULL ||
+        command->code == COMMAND_CODE_QUIT ||
+        command->code == COMMAND_CODE_RESET) {
+        return false;
+    }
+    return (command->flags & COMMAND_TRANSACTION) == 0 ||
+           command->code == COMMAND_CODE_UNWATCH;
+}
+
+void session_transaction_close(struct session *session)
+{
+    queue_drop(session);
+    watch_clear(session);
+}

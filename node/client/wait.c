@@ -1,0 +1,209 @@
+/* WAIT: waits until N other nodes have persisted the writes of the session.
+ *
+ * A write is acknowledged when a majority has persisted it, so WAIT is about
+ * further nodes. Only the leader knows the progress of each follower. Another
+ * node asks it in its current term, once for all waiting sessions, and repeats
+ * this while any session waits.
+ *
+ * The target is a commit index that the leader had after WAIT began. It covers
+ * all writes of the session, because they were answered before. It may cover
+ * writes of other sessions, so the reply is never too early. For a session that
+ * has not written, the target is index 1.
+ *
+ * As in Redis, the leader is not counted. The count never decreases, because
+ * persisted entries up to the target are not lost.
+ *
+ * Failure cases:
+ * - No leader, a leader that has committed nothing in its term, or a lost
+ *   message: ask again.
+ * - The time limit of the client, or the end of this node: reply with the count
+ *   so far. */
+#include "node/client/wait.h"
+
+#include <string.h>
+
+#include "node/client/client.h"
+#include "node/resp/number.h"
+#include "node/resp/resp.h"
+#include "util/block.h"
+
+enum { MATCH_SIZE = 8 }; /* bytes per index in the body of a result */
+
+struct wait {
+    struct operation operation;
+    int64_t n_wanted, n_reached;
+    uint64_t index; /* target index; 0: not known yet */
+    bool wrote;
+    uint64_t after_id; /* use only results of requests with a higher id */
+    uint64_t deadline_ms;
+};
+
+static struct wait *wait_of(struct operation *o)
+{
+    return (struct wait *)o;
+}
+
+/* ---- progress of the other nodes ---- */
+
+/* Update the count from the leader's state, which must not be older than the
+ * operation. */
+static void learn(struct operation *o, uint64_t commit, const uint64_t *match,
+                  unsigned n)
+{
+    struct wait *w = wait_of(o);
+    int64_t n_reached = 0;
+    if (w->index == 0) {
+        w->index = w->wrote ? commit : 1;
+    }
+    for (unsigned i = 0; i < n; i++) {
+        n_reached += match[i] >= w->index;
+    }
+    if (n_reached > w->n_reached) {
+        w->n_reached = n_reached;
+    }
+}
+
+static void answer(struct operation *o)
+{
+    resp_integer(&o->request->reply, wait_of(o)->n_reached);
+    operation_done(o);
+}
+
+/* Ask the leader, unless it was asked less than WAIT_ASK_MS ago. The next poll
+ * tries again. */
+static void ask_leader(struct core *s, uint64_t now)
+{
+    struct wire_message m;
+    uint64_t leader = replica_leader(s->replica);
+    if (leader == 0 || leader == s->self_id ||
+        now < s->clients->waits.asked_ms + WAIT_ASK_MS) {
+        return;
+    }
+    memset(&m, 0, sizeof m);
+    m.type = WIRE_MATCH;
+    m.as.match.request_id = ++s->clients->waits.last_id;
+    m.as.match.term = replica_term(s->replica);
+    s->clients->waits.asked_ms = now;
+    (void)core_send(s, leader, &m, NULL, 0);
+}
+
+static void wait_poll(struct operation *o)
+{
+    struct wait *w = wait_of(o);
+    struct core *s = o->request->core;
+    uint64_t match[CLUSTER_MEMBERS_MAX];
+    uint64_t now = core_now_ms(s), again = now + WAIT_POLL_MS;
+    uint64_t commit;
+    unsigned n;
+    if (replica_is_leader(s->replica)) {
+        if (replica_match(s->replica, &commit, match, &n) == 0) {
+            learn(o, commit, match, n);
+        }
+    } else {
+        ask_leader(s, now);
+    }
+    if ((w->index != 0 && w->n_reached >= w->n_wanted) ||
+        now >= w->deadline_ms || s->drained) {
+        answer(o);
+        return;
+    }
+    operation_due(o, again < w->deadline_ms ? again : w->deadline_ms);
+}
+
+void wait_init(struct core *s)
+{
+    s->clients->waits.last_id =
+        s->io.random(s->io.ctx) >> 1; /* must not wrap */
+}
+
+static void wait_begin(struct request *r)
+{
+    struct core *s = r->core;
+    struct operation *o;
+    int64_t n_wanted = 0, timeout_ms = 0;
+    /* command_check has validated both. */
+    (void)number_parse(r->argv[1], &n_wanted);
+    (void)number_parse(r->argv[2], &timeout_ms);
+    o = operation_new(r, sizeof(struct wait), wait_poll, NULL);
+    if (o == NULL) {
+        return;
+    }
+    wait_of(o)->n_wanted = n_wanted;
+    wait_of(o)->wrote = r->session->requests.wrote;
+    wait_of(o)->after_id = s->clients->waits.last_id;
+    if (timeout_ms == 0 && n_wanted <= 0) {
+        timeout_ms = s->options.request_timeout_ms; /* avoid an endless wait */
+    }
+    wait_of(o)->deadline_ms =
+        timeout_ms == 0 ? UINT64_MAX : core_now_ms(s) + (uint64_t)timeout_ms;
+    wait_poll(o);
+}
+
+const struct handler wait_handler = {.begin = wait_begin};
+
+/* ---- messages ---- */
+
+static void receive_question(struct core *s, const struct wire_message *q)
+{
+    uint64_t match[CLUSTER_MEMBERS_MAX];
+    struct wire_message m;
+    struct byte_writer w;
+    uint64_t commit;
+    unsigned n;
+    void *body;
+    if (q->as.match.term != replica_term(s->replica) ||
+        replica_match(s->replica, &commit, match, &n) != 0) {
+        return; /* the sender asks again */
+    }
+    body = block_new((size_t)n * MATCH_SIZE);
+    if (body == NULL) {
+        return;
+    }
+    w = byte_writer(body, (size_t)n * MATCH_SIZE);
+    for (unsigned i = 0; i < n; i++) {
+        byte_put_u64(&w, match[i]);
+    }
+    memset(&m, 0, sizeof m);
+    m.type = WIRE_MATCH_RESULT;
+    m.as.match.request_id = q->as.match.request_id;
+    m.as.match.term = q->as.match.term;
+    m.as.match.commit = commit;
+    (void)core_send(s, q->from, &m, body, n * MATCH_SIZE);
+    block_unref(body);
+}
+
+static void receive_answer(struct core *s, const struct wire_message *m)
+{
+    uint64_t match[CLUSTER_MEMBERS_MAX];
+    struct byte_reader r =
+        byte_reader(m->as.match.body.data, m->as.match.body.size);
+    struct operation *next;
+    unsigned n = 0;
+    while (n < CLUSTER_MEMBERS_MAX && byte_left(&r) >= MATCH_SIZE) {
+        match[n++] = byte_get_u64(&r);
+    }
+    for (struct operation *o = operation_find(s, NULL, wait_poll); o != NULL;
+         o = next) {
+        struct wait *w = wait_of(o);
+        next = operation_find(s, o, wait_poll);
+        if (m->as.match.request_id <= w->after_id) {
+            continue;
+        }
+        learn(o, m->as.match.commit, match, n);
+        if (w->n_reached >= w->n_wanted) {
+            answer(o);
+        }
+    }
+}
+
+void wait_message(struct core *s, const struct wire_message *m)
+{
+    if (s->replica == NULL || s->stopping) {
+        return;
+    }
+    if (m->type == WIRE_MATCH) {
+        receive_question(s, m);
+    } else if (m->as.match.term == replica_term(s->replica)) {
+        receive_answer(s, m);
+    }
+}

@@ -1,0 +1,41 @@
+/* The watched keys of all sessions.
+ *
+ * Thread: the loop. */
+#ifndef NODE_CLIENT_WATCH_H
+#define NODE_CLIENT_WATCH_H
+
+#include "node/command/transaction.h"
+#include "node/session/request.h"
+#include "util/list.h"
+
+/* The watches of all sessions, by key */
+struct watch_table {
+    struct list *buckets; /* NULL: no watches */
+    uint64_t n_buckets;   /* power of two */
+    uint64_t n_watches;
+    uint64_t n_sessions; /* with watches */
+};
+
+/* Of a session. */
+struct watch_set {
+    struct list list; /* newest first */
+    uint32_t n;
+    uint64_t bytes; /* size of the watches in a log entry */
+    bool broken;    /* a watched key has changed; no watches left */
+    struct list_link broken_link; /* while a change is handled */
+};
+
+/* Execute WATCH on the current state. On an error, or if env->due is set, no
+ * watch is added. */
+void watch_keys(struct session *session, struct command_env *env, uint32_t argc,
+                const struct bytes *argv, struct buffer *reply);
+/* Drop all watches and clear `broken`. */
+void watch_clear(struct session *session);
+/* Break all watches, because a snapshot has replaced the state. */
+void watch_snapshot_installed(struct core *s);
+/* Describe the watches in t, for a log entry. Their bytes are appended to out,
+ * which must outlive t. */
+void watch_put(const struct session *session, struct transaction *t,
+               struct buffer *out);
+
+#endif

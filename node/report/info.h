@@ -1,0 +1,86 @@
+/* Writes the reply of INFO: "field:value" lines in sections, as in Redis. Also
+ * writes the metrics, which are mostly the same numbers.
+ *
+ * All input comes from struct info_facts. Field names are a public interface
+ * that concordctl and the tests read: an existing field keeps its name and
+ * meaning. */
+#ifndef NODE_REPORT_INFO_H
+#define NODE_REPORT_INFO_H
+
+#include <stdint.h>
+
+#include "node/resp/buffer.h"
+#include "node/command/command.h"
+#include "node/replica/replica.h"
+#include "node/session/stats.h"
+#include "util/checksum.h"
+
+/* The Redis version whose commands are supported, for tools that check it. */
+#define INFO_REDIS_VERSION "7.0.0"
+
+/* Facts that only the process knows. Strings are borrowed; NULL: omitted. */
+struct info_process {
+    const char *version;
+    const char *build; /* "release", "debug", "address" ... */
+    const char *data_dir;
+    const char *listen_client; /* as configured */
+    const char *listen_peer;
+    const char *client_address;        /* advertised */
+    const char *leader_client_address; /* NULL: unknown */
+    const uint8_t *cluster_id;         /* RAFTLOG_CLUSTER_ID_SIZE bytes */
+    uint64_t pid;
+    uint64_t port;
+    uint64_t uptime_ms;
+    uint64_t rss_bytes, rss_peak_bytes;
+    uint64_t cpu_user_us, cpu_system_us;
+    uint64_t system_bytes; /* memory of the machine or container */
+    bool redirect;         /* --redirect moved */
+    uint64_t clients_max;
+    uint64_t n_clients_refused;
+    uint64_t n_clients_slow, n_clients_partial; /* closed for this reason */
+    uint64_t n_protocol_errors;
+    uint64_t n_tls_refused_clients, n_tls_refused_peers;
+    uint64_t tls_expiry_s;               /* Unix time; 0: no certificate */
+    uint64_t n_server_log_dropped;       /* lines */
+    uint64_t query_bytes, waiting_bytes; /* of all clients, current */
+    uint64_t net_in_bytes, net_out_bytes;
+    uint64_t loop_stall_us_max;      /* longest loop iteration */
+    uint64_t loop_cpu_us_max;        /* most processor time of one */
+    const struct histogram *loop_us; /* all iterations; borrowed */
+    /* Why the node does not take part, see daemon_standing; NULL: it does. */
+    const char *standing, *refusal;
+    unsigned n_waiting; /* nodes that wait to be added */
+    struct cluster_member waiting[CLUSTER_MEMBERS_MAX];
+    bool connected[CLUSTER_MEMBERS_MAX]; /* of replica_status.servers */
+    bool ready;                          /* see daemon_unready */
+};
+
+struct info_facts {
+    const struct info_process *process;
+    const struct service_stats *service;
+    /* In the order of command_table; or NULL. */
+    const struct service_calls *calls;
+    uint64_t n_pending;
+    /* Of the replica; NULL before it is open. */
+    const struct replica_status *status;
+    const struct raftlog_stats *log;
+    const struct raftlog_latency *latency;
+    const struct compaction_stats *compaction;
+    const struct compaction_histograms *compactions;
+    /* Request latencies in us; borrowed, may be NULL. */
+    const struct histogram *read_us, *write_us;
+    struct store_keyspace keyspace[STORE_DATABASES];
+    uint64_t store_bytes;
+    struct checksum128 state_hash;
+    bool loading; /* a snapshot: state_hash is not that of the applied index */
+};
+
+/* Write the reply. argv is INFO [section ...]. No section or "default" selects
+ * all but the command counters; "all" and "everything" include them. Unknown
+ * sections are ignored, as in Redis. */
+void info_reply(const struct info_facts *facts, uint32_t argc,
+                const struct bytes *argv, struct buffer *reply);
+/* Append the metrics in Prometheus' text format. */
+void info_metrics(const struct info_facts *facts, struct buffer *text);
+
+#endif

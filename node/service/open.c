@@ -1,0 +1,114 @@
+/* The life of a session, as its owner sees it: open, flow control, close. */
+#include "node/service/service.h"
+
+#include <stdlib.h>
+
+#include "node/client/client.h"
+#include "node/client/login.h"
+#include "node/session/advance.h"
+
+int session_open(struct service *s, session_output_cb output, void *ctx,
+                 struct session **out)
+{
+    struct client *client = calloc(1, sizeof *client);
+    if (client == NULL) {
+        return ERR_NOMEM;
+    }
+    session_init(&client->session, service_core(s), output, ctx);
+    access_reset(&client->session);
+    *out = &client->session;
+    return 0;
+}
+
+void session_set_address(struct session *session, const char *address,
+                         const char *local)
+{
+    session_set_addresses(session, address, local);
+    access_reset(session);
+}
+
+void session_login_certificate(struct session *session, const char *name)
+{
+    access_set_certificate(session, name);
+}
+
+bool session_is_authenticated(const struct session *session)
+{
+    return access_is_authenticated(session);
+}
+
+void session_end(struct session *session)
+{
+    session_set_ending(session);
+}
+
+bool session_ready(const struct session *session)
+{
+    const struct core *s = session->core;
+    const struct service_options *o = &s->options;
+    uint64_t more = session->next_bytes;
+    const struct command_queue *q = client_of(session)->transaction.queue;
+    if (q != NULL) {
+        more += q->counted; /* waits after EXEC */
+    }
+    return !session->ending && !session->failed &&
+           session->requests.gate == NULL && session->next_db == session->db &&
+           !access_must_wait(session) &&
+           session->requests.n < o->session_pending_max &&
+           session->requests.bytes + buffer_size(&session->output) <
+               o->session_bytes_max &&
+           core_may_hold(session->requests.bytes, more, s->stats.pending_bytes,
+                         o->total_pending_bytes);
+}
+
+bool session_admit(struct session *session, size_t size, uint32_t argc,
+                   const struct bytes *argv)
+{
+    bool ready;
+    login_use_certificate(session, argc, argv);
+    session_set_next_bytes(session, size);
+    ready = session_ready(session);
+    if (ready) {
+        session_set_next_bytes(session, 0);
+    }
+    return ready;
+}
+
+bool session_failed(const struct session *session)
+{
+    return session->failed;
+}
+
+bool session_is_idle(const struct session *session)
+{
+    return session_first(session) == NULL;
+}
+
+bool session_finished(const struct session *session)
+{
+    return session->failed ||
+           (session->ending && session_first(session) == NULL);
+}
+
+struct buffer *session_output(struct session *session)
+{
+    return &session->output;
+}
+
+void session_resume(struct session *session)
+{
+    if (session->stalled) {
+        session_activate(session);
+        advance_all(session->core);
+    }
+}
+
+void session_close(struct session *session)
+{
+    session_drop_requests(session);
+    session_remove(session);
+    access_close(session);
+    session_subscribe_close(session);
+    session_transaction_close(session);
+    free(client_of(session));
+}

@@ -1,0 +1,208 @@
+/* The state that all sessions share. */
+#include "node/session/core.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+static void set_defaults(struct service_options *o)
+{
+    if (o->cluster_name == NULL) {
+        o->cluster_name = "";
+    }
+    if (o->request_timeout_ms == 0) {
+        o->request_timeout_ms = 5000;
+    }
+    if (o->session_pending_max == 0) {
+        o->session_pending_max = 16384;
+    }
+    if (o->session_bytes_max == 0) {
+        o->session_bytes_max = 96 * 1024 * 1024;
+    }
+    if (o->total_pending_bytes == 0) {
+        o->total_pending_bytes = 256 * 1024 * 1024;
+    }
+    if (o->reply_bytes_max == 0) {
+        o->reply_bytes_max = 32 * 1024 * 1024;
+    }
+    if (o->queued_bytes_max == 0) {
+        o->queued_bytes_max = COMMAND_BYTES_MAX;
+    }
+    if (o->queued_keys_max == 0) {
+        o->queued_keys_max = TRANSACTION_KEYS_MAX;
+    }
+    if (o->watched_max == 0) {
+        o->watched_max = 1024;
+    }
+    if (o->total_transaction_bytes == 0) {
+        o->total_transaction_bytes = 256 * 1024 * 1024;
+    }
+}
+
+void core_configure(struct core *s, const struct service_options *o)
+{
+    assert(o->slowlog_max <= SERVICE_SLOWLOG_MAX);
+    s->options = *o;
+    set_defaults(&s->options);
+}
+
+int core_init(struct core *s, const struct node_io *io, service_local_cb local,
+              void *local_ctx)
+{
+    unsigned n_commands;
+    (void)command_table(&n_commands);
+    s->calls = calloc(n_commands, sizeof *s->calls);
+    if (s->calls == NULL) {
+        return ERR_NOMEM;
+    }
+    s->io = *io;
+    s->local = local;
+    s->local_ctx = local_ctx;
+    s->retry_ms = UINT64_MAX;
+    buffer_init(&s->scratch);
+    return 0;
+}
+
+void core_bind(struct core *s, void (*advance)(struct core *s),
+               struct clients *clients, struct admin *admin)
+{
+    s->advance = advance;
+    s->clients = clients;
+    s->admin = admin;
+}
+
+void core_close(struct core *s)
+{
+    buffer_close(&s->scratch);
+    free(s->calls);
+}
+
+void core_attach(struct core *s, struct replica *r)
+{
+    struct replica_status status;
+    replica_status(r, &status);
+    s->replica = r;
+    s->self_id = status.id;
+}
+
+void core_set_old_node(struct core *s, uint64_t id)
+{
+    s->old_node = id;
+}
+
+void core_refuse_clients(struct core *s, const char *reason)
+{
+    if (strcmp(s->refusal, reason) != 0) {
+        (void)err_escape(s->refusal, sizeof s->refusal, reason, strlen(reason));
+    }
+}
+
+void core_set_held(struct core *s, bool held)
+{
+    assert(!held || !s->held);
+    s->held = held;
+}
+
+void core_set_drained(struct core *s)
+{
+    s->drained = true;
+}
+
+void core_set_stopping(struct core *s)
+{
+    s->stopping = true;
+}
+
+uint64_t core_now_ms(const struct core *s)
+{
+    return s->io.now_ms(s->io.ctx);
+}
+
+void core_arm_retry(struct core *s)
+{
+    if (s->retry_ms == UINT64_MAX) {
+        s->retry_ms = core_now_ms(s) + SERVICE_RETRY_MS;
+    }
+}
+
+bool core_take_retry(struct core *s, uint64_t now_ms)
+{
+    if (now_ms < s->retry_ms) {
+        return false;
+    }
+    s->retry_ms = UINT64_MAX; /* requests that must still wait set it again */
+    return true;
+}
+
+bool core_send(struct core *s, uint64_t to, const struct wire_message *m,
+               void *body, uint32_t body_size)
+{
+    struct wire_frame frame;
+    wire_encode(m, &frame);
+    frame.body = body;
+    frame.body_at = body;
+    frame.body_size = body_size;
+    return replica_send(s->replica, to, &frame);
+}
+
+bool core_may_hold(uint64_t held, uint64_t more, uint64_t used, uint64_t total)
+{
+    return held + more <= SERVICE_SMALL_BYTES ||
+           (used < total && held <= total - used);
+}
+
+bool core_budget_spent(const struct core *s)
+{
+    return s->steps_used >= SERVICE_STEP_BUDGET;
+}
+
+void core_new_budget(struct core *s)
+{
+    s->steps_used = 0;
+    s->n_budgets++;
+}
+
+/* ---- counters ---- */
+
+static void measure_rate(struct core *s, uint64_t now_ms)
+{
+    uint64_t ms = now_ms - s->rate_ms;
+    if (ms >= 1000) {
+        s->stats.commands_per_s =
+            (s->stats.n_commands - s->rate_from) * 1000 / ms;
+        s->rate_ms = now_ms;
+        s->rate_from = s->stats.n_commands;
+    }
+}
+
+uint64_t core_count_command(struct core *s)
+{
+    uint64_t now_ms = core_now_ms(s);
+    s->stats.n_commands++;
+    measure_rate(s, now_ms);
+    return now_ms;
+}
+
+struct service_calls *core_calls(struct core *s, const struct command *command)
+{
+    unsigned n;
+    return &s->calls[command - command_table(&n)];
+}
+
+void core_reset_stats(struct core *s)
+{
+    struct service_stats old = s->stats;
+    unsigned n;
+    (void)command_table(&n);
+    memset(&s->stats, 0, sizeof s->stats);
+    memset(s->calls, 0, n * sizeof *s->calls);
+    memset(&s->read_us, 0, sizeof s->read_us);
+    memset(&s->write_us, 0, sizeof s->write_us);
+    if (s->replica != NULL) {
+        replica_reset_stats(s->replica);
+    }
+    s->rate_from = 0;
+    s->stats.n_sessions = old.n_sessions;
+    s->stats.pending_bytes = old.pending_bytes;
+    s->stats.transaction_bytes = old.transaction_bytes;
+}

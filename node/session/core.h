@@ -1,0 +1,128 @@
+/* The state that all sessions share: options, replica, counters, and the budget
+ * of work for one loop iteration. It also contains the state of the other files
+ * of node/session, each of which changes only its own.
+ *
+ * Thread: the loop. */
+#ifndef NODE_SESSION_CORE_H
+#define NODE_SESSION_CORE_H
+
+#include "node/session/forward.h"
+#include "node/session/forward_leader.h"
+#include "node/session/operation.h"
+#include "node/session/options.h"
+#include "node/session/request.h"
+#include "node/session/session.h"
+#include "node/session/slowlog.h"
+#include "node/session/stats.h"
+#include "node/replica/replica.h"
+#include "util/histogram.h"
+
+/* As in Redis. */
+#define SERVICE_ERROR_MEMORY                                                   \
+    "OOM command not allowed when used memory > 'maxmemory'."
+
+#define SERVICE_OLD_NODE                                                       \
+    "a node runs an older version without this command; upgrade all nodes "    \
+    "first"
+
+enum {
+    SERVICE_SMALL_BYTES = 16 * 1024, /* see core_may_hold */
+    SERVICE_RETRY_MS = 20, /* retry interval if no event may follow a refusal */
+    /* Work that reads may do in one loop iteration before other work continues,
+     * in steps of a few nanoseconds: about 10 ms. The command that exceeds it
+     * is completed, see KEYS_STEPS_MAX. */
+    SERVICE_STEP_BUDGET = 4 * 1000 * 1000,
+    SERVICE_ARGUMENT_STEPS = 64, /* per argument, which may need a key lookup */
+    SERVICE_STEPS_PER_US = 400,  /* for work that is timed, not counted */
+    SERVICE_STEP_BYTES = 16      /* bytes copied per step */
+};
+
+struct admin;
+struct clients;
+
+struct core {
+    struct service_options options;
+    struct node_io io;
+    struct replica *replica; /* NULL: not attached yet */
+    uint64_t self_id;
+    service_local_cb local;
+    void *local_ctx;
+    void (*advance)(struct core *s); /* advance_all, for the files below it */
+    struct clients *clients;         /* the state of node/client */
+    struct admin *admin;             /* the state of node/admin */
+    bool drained, stopping;
+    char refusal[ERR_MESSAGE_MAX]; /* see service_refuse_clients */
+    uint64_t old_node;             /* see service_set_old_node */
+    bool held;           /* between service_hold and service_release */
+    uint64_t retry_ms;   /* UINT64_MAX: not armed */
+    uint64_t steps_used; /* since core_new_budget; see SERVICE_STEP_BUDGET */
+    uint64_t n_budgets;  /* how often it was reset */
+
+    struct session_list sessions;
+    struct request_list requests;
+    struct forward forward;
+    struct forward_leader forwarded;
+    struct operation_list operations;
+    struct slowlog slowlog;
+
+    /* When commands_per_s was computed, and n_commands then. */
+    uint64_t rate_ms, rate_from;
+
+    /* Updated by all files. */
+    struct service_stats stats;
+    struct histogram read_us, write_us; /* from request to reply */
+    struct service_calls *calls;        /* in the order of command_table */
+    struct buffer scratch; /* reply that session_submit is writing */
+};
+
+/* Initialize a zeroed core. io is copied; the other pointers are retained.
+ * Errors: ERR_NOMEM. */
+int core_init(struct core *s, const struct node_io *io, service_local_cb local,
+              void *local_ctx);
+/* Connect the core to the code above it. The pointers are retained. */
+void core_bind(struct core *s, void (*advance)(struct core *s),
+               struct clients *clients, struct admin *admin);
+void core_close(struct core *s);
+
+/* As the functions of node/service/service.h with these names, but they only
+ * store the values. */
+void core_configure(struct core *s, const struct service_options *o);
+void core_attach(struct core *s, struct replica *r);
+void core_set_old_node(struct core *s, uint64_t id);
+void core_refuse_clients(struct core *s, const char *reason);
+void core_reset_stats(struct core *s);
+void core_set_held(struct core *s, bool held);
+void core_set_drained(struct core *s);
+/* Begin no more requests, because the replica has stopped. */
+void core_set_stopping(struct core *s);
+
+uint64_t core_now_ms(const struct core *s);
+/* Let service_timer retry refused work within SERVICE_RETRY_MS. */
+void core_arm_retry(struct core *s);
+/* Whether that time has come; true only once. */
+bool core_take_retry(struct core *s, uint64_t now_ms);
+/* Send a message. body is a borrowed block, or NULL. Returns false if the
+ * message was dropped. */
+bool core_send(struct core *s, uint64_t to, const struct wire_message *m,
+               void *body, uint32_t body_size);
+/* Whether a client that holds `held` of the `used` bytes may add more to them.
+ * Each may hold as much as is still free, and small amounts are always allowed,
+ * so no client can use up the total. One addition may exceed it. */
+bool core_may_hold(uint64_t held, uint64_t more, uint64_t used, uint64_t total);
+
+/* Count work of this loop iteration. */
+static inline void core_spend(struct core *s, uint64_t n_steps)
+{
+    s->steps_used += n_steps;
+}
+
+/* Whether this loop iteration has used SERVICE_STEP_BUDGET. Active sessions
+ * then wait for service_timer, which is due at once. */
+bool core_budget_spent(const struct core *s);
+void core_new_budget(struct core *s);
+
+/* Count a command that has arrived. Returns core_now_ms. */
+uint64_t core_count_command(struct core *s);
+struct service_calls *core_calls(struct core *s, const struct command *command);
+
+#endif

@@ -1,0 +1,68 @@
+/* The unanswered writes of this node, from proposal or forwarding to their
+ * result.
+ *
+ * Thread: the loop. */
+#ifndef NODE_SESSION_FORWARD_H
+#define NODE_SESSION_FORWARD_H
+
+#include "node/replica/replica.h"
+#include "node/session/request.h"
+
+enum {
+    /* Limits of the window of bytes sent to the leader and not answered. It
+     * bounds what must be sent again, and the queue of the transport. */
+    FORWARD_WINDOW_MAX = 16 * 1024 * 1024,
+    FORWARD_WINDOW_MIN = 64 * 1024
+};
+
+/* An unanswered write. Its id determines its slot in the ring. */
+struct write {
+    struct request *request; /* NULL: completed out of order */
+    void *payload;           /* a block */
+    uint32_t size;
+    /* Times it was sent in sent_term and not refused. While this is not 0, the
+     * write may be executed. */
+    uint32_t n_out;
+    /* Sends among them that this connection to the leader may still answer. */
+    uint32_t n_in_flight;
+    bool shared; /* payload may have other references: do not modify it */
+};
+
+/* The writes first_id .. end_id - 1. Those below next_id were sent
+ * in sent_term to sent_to; the others are queued. */
+struct forward {
+    struct write *ring;
+    uint64_t ring_size; /* power of two */
+    uint64_t first_id, next_id, end_id;
+    uint64_t sent_term, sent_to;
+    uint64_t sent_bytes;
+    uint64_t window_bytes;
+    uint64_t n_live;        /* writes with n_out > 0 */
+    uint64_t write_hold_ms; /* send nothing before this time */
+    uint64_t applied_term;  /* highest term of an applied entry */
+    bool id_wait;           /* low half of the ids used up: drain first */
+};
+
+void forward_init(struct core *s);
+void forward_close(struct core *s);
+/* Queue a write. p is borrowed; its origin and request_id are set. Sets
+ * request->write_id. Errors: ERR_NOMEM; ERR_TOOBIG; ERR_AGAIN no ids are free,
+ * retry when forward_has_ids. */
+int forward_add(struct core *s, struct request *request, struct proposal *p);
+bool forward_has_ids(const struct core *s);
+/* Whether a write waited for ids and some are free again; true only once. */
+bool forward_ids_returned(struct core *s);
+/* Send without delay, because the reason for a refusal may be gone. */
+void forward_resume(struct core *s);
+/* Remove a write. Returns whether it may have been or may yet be executed. */
+bool forward_remove(struct core *s, uint64_t id);
+bool forward_may_run(const struct core *s, uint64_t id);
+void forward_dispatch(struct core *s);
+void forward_applying(struct core *s, const struct proposal *p);
+void forward_applied(struct core *s, uint64_t index, uint64_t term,
+                     const struct proposal *p, struct buffer *reply);
+void forward_snapshot_installed(struct core *s, uint64_t term);
+void forward_message(struct core *s, const struct wire_message *m);
+void forward_peer(struct core *s, uint64_t id);
+
+#endif

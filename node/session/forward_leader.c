@@ -1,0 +1,174 @@
+/* The leader's part of forwarding: proposes the writes of other nodes, each
+ * once and in the order of their ids. See forward.c for the origin's part and
+ * for why no write is executed twice. */
+#include "node/session/forward_leader.h"
+
+#include <string.h>
+
+#include "node/session/core.h"
+#include "util/block.h"
+
+bool forward_is_final(int status)
+{
+    switch (status) {
+    case ERR_NOSPACE:
+    case ERR_MEMORY:
+    case ERR_TOOBIG:
+    case ERR_INVALID:
+    case ERR_VERSION:
+        return true;
+    default:
+        return false;
+    }
+}
+
+bool forward_send(struct core *s, uint64_t to, enum wire_type type, uint64_t id,
+                  uint64_t term, int status, void *body, uint32_t body_size)
+{
+    struct wire_message m;
+    memset(&m, 0, sizeof m);
+    m.type = type;
+    m.from = s->self_id;
+    m.as.forward.request_id = id;
+    m.as.forward.term = term;
+    m.as.forward.status = status;
+    return core_send(s, to, &m, body, body_size);
+}
+
+/* Send the result to the origin, which can then answer before it applies the
+ * entry. A lost result costs only this time. A change of users must be in
+ * effect on the origin when it answers. */
+void forward_send_result(struct core *s, uint64_t index, uint64_t term,
+                         const struct proposal *p, const struct buffer *reply)
+{
+    size_t size = buffer_size(reply);
+    struct wire_message m = {.type = WIRE_FORWARD_RESULT, .from = s->self_id};
+    void *body;
+    if (!replica_is_leader(s->replica) || size > FORWARD_REPLY_MAX ||
+        reply->failed || proposal_changes_users(p)) {
+        return;
+    }
+    body = block_new(size);
+    if (body == NULL) {
+        return;
+    }
+    if (size > 0) {
+        memcpy(body, buffer_data(reply), size);
+    }
+    m.as.forward.request_id = p->request_id;
+    m.as.forward.term = term;
+    m.as.forward.index = index;
+    (void)core_send(s, p->origin, &m, body, (uint32_t)size);
+    block_unref(body);
+}
+
+/* Return the record of a node, reset if the term or the epoch is new. NULL: all
+ * records are in use. */
+static struct origin *origin_of(struct core *s, uint64_t node, uint64_t term,
+                                uint64_t epoch)
+{
+    struct origin *o = NULL;
+    for (unsigned i = 0; i < FORWARD_ORIGINS_MAX && o == NULL; i++) {
+        if (s->forwarded.origins[i].id == node) {
+            o = &s->forwarded.origins[i];
+        }
+    }
+    for (unsigned i = 0; i < FORWARD_ORIGINS_MAX && o == NULL; i++) {
+        if (s->forwarded.origins[i].id == 0 ||
+            s->forwarded.origins[i].term != term) {
+            o = &s->forwarded.origins[i];
+        }
+    }
+    if (o != NULL && (o->id != node || o->term != term || o->epoch != epoch)) {
+        memset(o, 0, sizeof *o);
+        o->id = node;
+        o->term = term;
+        o->epoch = epoch;
+    }
+    return o;
+}
+
+int forward_propose(struct core *s, uint64_t term, void *payload, uint32_t size)
+{
+    if (s->old_node != 0 && proposal_has_flag(payload, size, COMMAND_NEW)) {
+        return ERR_VERSION;
+    }
+    return replica_propose(s->replica, term, payload, size);
+}
+
+/* Validate a forwarded payload, and propose a copy with the clock of this
+ * leader. */
+static int propose_forwarded(struct core *s, const struct wire_message *m)
+{
+    struct bytes body = m->as.forward.body;
+    struct proposal p;
+    void *payload;
+    bool valid;
+    int rv;
+
+    if (body.size > FORWARD_PAYLOAD_MAX) {
+        return ERR_TOOBIG;
+    }
+    rv = proposal_decode(body.data, body.size, &p);
+    if (rv != 0) {
+        return rv == ERR_NOMEM ? ERR_BUSY : ERR_INVALID;
+    }
+    valid = p.kind != PROPOSAL_SWEEP && p.origin == m->from &&
+            p.request_id == m->as.forward.request_id;
+    proposal_clear(&p);
+    if (!valid) {
+        return ERR_INVALID;
+    }
+    payload = block_new(body.size);
+    if (payload == NULL) {
+        return ERR_BUSY;
+    }
+    memcpy(payload, body.data, body.size);
+    proposal_set_clock(payload, (uint32_t)body.size,
+                       replica_leader_clock(s->replica));
+    rv = forward_propose(s, m->as.forward.term, payload, (uint32_t)body.size);
+    block_unref(payload);
+    return rv == ERR_NOMEM ? ERR_BUSY : rv;
+}
+
+void forward_receive(struct core *s, const struct wire_message *m)
+{
+    uint64_t id = m->as.forward.request_id;
+    uint64_t term = m->as.forward.term;
+    struct origin *o = NULL;
+    int rv = ERR_NOTLEADER;
+
+    if (replica_is_leader(s->replica) && term == replica_term(s->replica)) {
+        o = origin_of(s, m->from, term, forward_epoch(id));
+        rv = o == NULL ? ERR_BUSY : 0;
+    }
+    if (o != NULL && o->seen && id <= o->last) {
+        return; /* sent again after a reconnect; its entry will answer it */
+    }
+    if (o != NULL && o->gated && id > o->gate) {
+        /* Sent before the origin received the refusal. */
+        o->gate = id;
+        rv = o->gate_status;
+    } else if (o != NULL) {
+        /* A new write, or the lowest refused one that the origin has not given
+         * up. */
+        rv = propose_forwarded(s, m);
+        /* A permanently refused write is not sent again, so later writes need
+         * not wait for it. */
+        o->gated = rv != 0 && !forward_is_final(rv);
+        o->gate = id;
+        o->gate_status = rv;
+        if (rv == 0 || (forward_is_final(rv) && rv != ERR_INVALID)) {
+            /* The origin may have answered its client, so a repetition must not
+             * be executed, even if it would be accepted now. An invalid write
+             * stays invalid, and its id cannot be trusted. */
+            o->last = id;
+            o->seen = true;
+        }
+    }
+    if (rv != 0) {
+        s->stats.n_refused++;
+        (void)forward_send(s, m->from, WIRE_FORWARD_RESULT, id, term, rv, NULL,
+                           0);
+    }
+}

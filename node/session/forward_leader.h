@@ -1,0 +1,57 @@
+/* The leader's part of forwarding, and what both parts share.
+ *
+ * Thread: the loop. */
+#ifndef NODE_SESSION_FORWARD_LEADER_H
+#define NODE_SESSION_FORWARD_LEADER_H
+
+#include "node/replica/replica.h"
+
+struct core;
+
+enum {
+    /* Largest reply that the leader sends to the origin of a write. For a
+     * larger one, the origin replies when it applies the entry. */
+    FORWARD_REPLY_MAX = 1024 * 1024,
+    FORWARD_ORIGINS_MAX = 2 * CLUSTER_MEMBERS_MAX,
+    /* A payload must fit into a frame, also alone in an AppendEntries. */
+    FORWARD_PAYLOAD_MAX = WIRE_FRAME_MAX - 1024 * 1024
+};
+
+/* The leader's record of the writes that one node forwarded in one term. */
+struct origin {
+    uint64_t id; /* 0: free */
+    uint64_t term;
+    uint64_t last; /* highest id proposed; lower ones are duplicates */
+    bool seen;     /* last is valid */
+    bool gated;    /* refuse higher ids: none may overtake a refused one */
+    uint64_t gate; /* highest id refused since then */
+    uint64_t epoch;
+    int gate_status;
+};
+
+struct forward_leader {
+    struct origin origins[FORWARD_ORIGINS_MAX];
+};
+
+/* The high half of an id. It changes when the origin restarts. */
+static inline uint64_t forward_epoch(uint64_t id)
+{
+    return id >> 32;
+}
+
+/* Whether a refusal is final: the same write would be refused again, but a
+ * later one may be accepted. */
+bool forward_is_final(int status);
+/* As replica_propose. Errors: also ERR_VERSION, a node could not apply it. */
+int forward_propose(struct core *s, uint64_t term, void *payload,
+                    uint32_t size);
+/* Send a message about the write `id`. body is a borrowed block, or NULL. */
+bool forward_send(struct core *s, uint64_t to, enum wire_type type, uint64_t id,
+                  uint64_t term, int status, void *body, uint32_t body_size);
+/* Send the result of an applied entry to the node that forwarded it. */
+void forward_send_result(struct core *s, uint64_t index, uint64_t term,
+                         const struct proposal *p, const struct buffer *reply);
+/* Handle a write that another node has forwarded. */
+void forward_receive(struct core *s, const struct wire_message *m);
+
+#endif

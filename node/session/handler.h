@@ -1,0 +1,56 @@
+/* What a command does that is not a plain read or write.
+ *
+ * node/service/submit.c finds the handler of a command and calls `submit`. A
+ * request that this creates carries a handler, through which node/session calls
+ * the layers above. Unused callbacks are NULL. node/service/README.md shows how
+ * to add one.
+ *
+ * Thread: the loop. No callback may call advance_all. */
+#ifndef NODE_SESSION_HANDLER_H
+#define NODE_SESSION_HANDLER_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "node/command/command.h"
+
+struct request;
+struct session;
+
+struct handler {
+    /* The command has arrived and was checked; argv is borrowed. Answer it or
+     * queue it (queue.h). NULL: queue it as REQUEST_LATER with this handler. */
+    void (*submit)(struct session *session, const struct command *command,
+                   uint32_t argc, const struct bytes *argv);
+
+    /* REQUEST_LOCAL, first in its session: append the reply to the output. */
+    void (*run)(const struct request *r);
+
+    /* REQUEST_LATER, first in its session: answer it, park it (operation_new),
+     * or call request_ask or request_skip_barrier. */
+    void (*begin)(struct request *r);
+    /* REQUEST_LATER, after one of the last two: answer or propose it. Returns
+     * false to be called again when forward_has_ids. */
+    bool (*confirmed)(struct request *r);
+
+    /* REQUEST_READ, confirmed and first in its session: append the reply to the
+     * output. If env->due is set, it is dropped and the read is repeated. */
+    void (*read)(const struct request *r, struct command_env *env);
+    /* REQUEST_WRITE: call forward_add, and return its result. */
+    int (*propose)(struct request *r);
+    /* REQUEST_READ or REQUEST_WRITE: as session_reply_cost, if a write of this
+     * size may come first. NULL: estimated from the arguments. */
+    uint64_t (*reply_cost)(const struct request *r, uint64_t written);
+
+    /* The reply is in the output from this offset on, not yet in RESP3. */
+    void (*delivered)(const struct request *r, size_t from);
+    /* Free r->ctx. The session may be closed already. */
+    void (*release)(struct request *r);
+
+    /* Answer also while a snapshot is loaded, because health checks would end
+     * the node. */
+    bool passes_snapshot;
+};
+
+#endif

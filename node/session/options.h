@@ -1,0 +1,57 @@
+/* The options of the service, and the callbacks that its owner provides. */
+#ifndef NODE_SESSION_OPTIONS_H
+#define NODE_SESSION_OPTIONS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "node/command/command.h"
+#include "node/resp/buffer.h"
+
+/* A session runs no further reads while its output has at least this size. */
+enum { SESSION_OUTPUT_BYTES = 1024 * 1024 };
+enum { SERVICE_SLOWLOG_MAX = 1024 }; /* entries of at most 8 KiB */
+
+struct service_options {
+    /* Of the default user; empty: none. Only service_new reads it. */
+    struct bytes password;
+    bool protected_mode; /* without a password, accept only loopback clients */
+    unsigned request_timeout_ms;  /* to find a leader and commit; 0: 5000 */
+    uint64_t session_pending_max; /* requests per session; 0: 16384 */
+    uint64_t session_bytes_max;   /* of requests and replies; 0: 96 MiB */
+    uint64_t total_pending_bytes; /* all waiting requests; 0: 256 MiB */
+    uint64_t reply_bytes_max;     /* reply of a read; 0: 32 MiB */
+    /* Answer commands with keys with -MOVED unless this node leads. */
+    bool redirect;
+    /* Maximum age of the state that READONLY sessions read on a node that does
+     * not lead; 0: no stale reads. */
+    uint64_t stale_read_max_ms;
+    /* Return the address at which clients reach a node, or "" if unknown. ctx
+     * is the local_ctx of service_new. The result is borrowed until the next
+     * call. NULL: no address is known. */
+    const char *(*client_address)(void *local_ctx, uint64_t id);
+    const char *cluster_name; /* retained; NULL: "" */
+    /* Commands queued by a MULTI; 0: COMMAND_BYTES_MAX, TRANSACTION_KEYS_MAX.
+     */
+    uint64_t queued_bytes_max;
+    uint64_t queued_keys_max; /* a command without keys counts as one */
+    uint64_t watched_max;     /* keys per session; 0: 1024 */
+    /* Queued commands and watched keys of all sessions; 0: 256 MiB. */
+    uint64_t total_transaction_bytes;
+    uint64_t slowlog_us;  /* a request that takes this long is slow */
+    uint64_t slowlog_max; /* entries; 0: none */
+};
+
+/* Executes the COMMAND_LOCAL commands that need the process, such as CONFIG and
+ * INFO. The arguments have been checked. resp3: protocol of the reply. */
+typedef void (*service_local_cb)(void *ctx, const struct command *command,
+                                 bool resp3, uint32_t argc,
+                                 const struct bytes *argv,
+                                 struct buffer *reply);
+
+/* Called when bytes were added to session_output, which the owner consumes. It
+ * may be called during session_submit, session_fail and session_resume, but
+ * never during session_open and session_close. */
+typedef void (*session_output_cb)(void *ctx);
+
+#endif

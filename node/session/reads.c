@@ -1,0 +1,175 @@
+/* Reads that are confirmed by a later write of the same connection, and the
+ * memory for the replies of both.
+ *
+ * Clients send reads and writes of many threads over one connection. A read
+ * before a write needs no read barrier: this node answers it right before it
+ * applies the write.
+ *
+ * This is linearizable. The write is proposed after the read has arrived. A
+ * write acknowledged before that was already committed, so it precedes this one
+ * in the log and is in the state. The commit also proves that the leader was
+ * the leader. Right after the previous write of the connection would be too
+ * early: another node may have acknowledged a later write.
+ *
+ * Reads without a later write, or whose later write was refused, request the
+ * read barrier once all writes before them are answered.
+ *
+ * Applying an entry cannot wait for a slow client. So a write that has reads
+ * before it, or returns a value itself, waits while the unanswered replies may
+ * exceed the free output space, by the size of their values or of the largest
+ * write before them. It always waits for reads of unknown cost, such as KEYS.
+ * Growth by writes of other clients is not included: above session_bytes_max,
+ * the values are replaced by errors. */
+#include "node/session/reads.h"
+
+#include <assert.h>
+
+#include "node/session/reply.h"
+
+static bool is_unanswered_read(const struct request *r)
+{
+    return r->kind == REQUEST_READ && r->state != REQUEST_DONE;
+}
+
+bool session_returns_value(const struct command *command, uint32_t argc,
+                           const struct bytes *argv)
+{
+    bool get = (command->flags & COMMAND_WRITE) == 0 ||
+               command->code == COMMAND_CODE_GETEX ||
+               command->code == COMMAND_CODE_GETDEL ||
+               command->code == COMMAND_CODE_GETSET;
+    for (uint32_t i = 3; command->code == COMMAND_CODE_SET && i < argc; i++) {
+        get |= command_is(argv[i], "GET");
+    }
+    return get;
+}
+
+uint64_t session_command_cost(struct core *s, const struct command *command,
+                              uint32_t argc, const struct bytes *argv,
+                              unsigned db, uint64_t written)
+{
+    uint64_t cost = 0;
+    uint32_t last = command_last_key(command, argc);
+    uint32_t step = (uint32_t)command->key_step;
+    bool copies = session_returns_value(command, argc, argv);
+    if ((command->flags & COMMAND_NO_MULTI) != 0) {
+        return SESSION_COST_MAX; /* KEYS and SCAN */
+    }
+    if (command->first_key == 0) {
+        return command->code == COMMAND_CODE_RANDOMKEY
+                   ? SESSION_COST_MIN + STORE_KEY_MAX
+                   : SESSION_COST_MIN;
+    }
+    for (uint32_t i = (uint32_t)command->first_key; i <= last; i += step) {
+        const struct store_item *item =
+            copies ? store_get(replica_store(s->replica), db, argv[i]) : NULL;
+        uint64_t size = item != NULL ? store_item_value(item).size : 0;
+        cost += SESSION_COST_MIN + (size > written ? size : written);
+    }
+    return cost;
+}
+
+uint64_t session_reply_cost(const struct request *r, uint32_t argc,
+                            const struct bytes *argv)
+{
+    uint64_t written = r->session->requests.written_max;
+    if (r->handler != NULL && r->handler->reply_cost != NULL) {
+        return r->handler->reply_cost(r, written);
+    }
+    return session_returns_value(r->command, argc, argv)
+               ? session_command_cost(r->core, r->command, argc, argv, r->db,
+                                      written)
+               : 0;
+}
+
+bool session_write_may_pass(struct session *session, bool returns_value)
+{
+    struct request *r = session->requests.last_costed != NULL
+                            ? request_after(session->requests.last_costed)
+                            : session_first(session);
+    if (session->requests.n_reads == 0 && !returns_value) {
+        return true;
+    }
+    for (; session->requests.n_reads > 0 && r != session->requests.unstarted;
+         r = request_after(r)) {
+        request_costed(r, is_unanswered_read(r)
+                              ? session_reply_cost(r, r->argc, r->argv)
+                              : 0);
+    }
+    if (session->requests.replies_cost == 0) {
+        return session_has_space(session);
+    }
+    return buffer_size(&session->output) + session->requests.replies_cost <=
+           SESSION_OUTPUT_BYTES;
+}
+
+bool session_is_full(const struct session *session)
+{
+    return session->requests.bytes + buffer_size(&session->output) >
+           2 * session->core->options.session_bytes_max;
+}
+
+void session_confirm_deferred(struct session *session)
+{
+    for (struct request *r = session_first(session);
+         session->requests.n_deferred > 0; r = request_after(r)) {
+        if (r->state == REQUEST_DEFERRED) {
+            session_start_read(r);
+        }
+    }
+}
+
+/* Return the first unanswered read before `end`, or NULL. `end` must be
+ * unanswered. */
+static struct request *first_read(struct session *session,
+                                  const struct request *end)
+{
+    struct request *r = request_first_open(session);
+    while (r != end && !is_unanswered_read(r)) {
+        r = request_after(r);
+    }
+    return r != end ? r : NULL;
+}
+
+/* Deliver all replies through r. They are available, because a later write is
+ * about to be applied. */
+static void emit_through(struct session *session, const struct request *r)
+{
+    bool last = false;
+    while (!last) {
+        bool emitted;
+        last = session_first(session) == r;
+        emitted = session_emit_first(session);
+        assert(emitted);
+        (void)emitted;
+    }
+}
+
+void session_answer_reads_before(struct request *write)
+{
+    struct session *session = write->session;
+    struct core *s = session->core;
+    struct request *r;
+    while (session->requests.n_reads > 0 &&
+           (r = first_read(session, write)) != NULL) {
+        if (buffer_size(&session->output) > s->options.session_bytes_max) {
+            request_error(r, "BUSY too many bytes of replies wait on this "
+                             "connection; retry");
+        } else {
+            request_confirm(r, replica_clock(s->replica));
+        }
+        emit_through(session, r);
+    }
+}
+
+void session_refuse_reads_before(struct request *write)
+{
+    struct session *session = write->session;
+    struct request *r;
+    while (session->requests.n_reads > 0 &&
+           (r = first_read(session, write)) != NULL) {
+        request_set_expired(r);
+        request_error(r, "CLUSTERDOWN what a later write of this connection "
+                         "did is not known; retry");
+    }
+}

@@ -1,0 +1,188 @@
+/* Runs the first request of a session, and delivers its reply.
+ *
+ * Replies are delivered in request order, so only the first request writes to
+ * the output. What it does beyond a plain read is up to its handler. */
+#include "node/session/reply.h"
+
+#include <string.h>
+
+#include "node/resp/resp.h"
+#include "node/session/core.h"
+
+/* ---- execution ---- */
+
+/* clock_ms: the leader's clock, for a read; otherwise 0. */
+static void make_env(struct core *s, unsigned db, uint64_t clock_ms,
+                     struct command_env *env)
+{
+    memset(env, 0, sizeof *env);
+    if (s->replica != NULL) {
+        env->store = replica_store(s->replica);
+        env->now_ms = replica_clock(s->replica);
+    }
+    env->db = db;
+    env->leader_ms = clock_ms;
+    env->reply_max = s->options.reply_bytes_max;
+}
+
+/* Add what a command has counted. */
+static void count_env(struct core *s, const struct command_env *env)
+{
+    core_spend(s, env->n_steps);
+    if (!env->due) {
+        s->stats.n_hits += env->n_hits;
+        s->stats.n_misses += env->n_misses;
+    }
+}
+
+bool session_run_command(struct core *s, const struct command *command,
+                         uint32_t argc, const struct bytes *argv, unsigned db,
+                         uint64_t clock_ms, bool resp3, struct buffer *reply)
+{
+    struct command_env env;
+    make_env(s, db, clock_ms, &env);
+    if ((command->flags & COMMAND_LOCAL) != 0) {
+        env.now_ms = s->io.clock_ms(s->io.ctx);
+    }
+    env.resp3 = resp3;
+    if (command->code == COMMAND_CODE_RANDOMKEY) {
+        env.random = s->io.random(s->io.ctx);
+    }
+    command_run(command, &env, argc, argv, reply);
+    count_env(s, &env);
+    return !env.due;
+}
+
+/* Run a confirmed read that is first in its session. Returns as
+ * session_run_command. */
+static bool run_read(struct session *session, struct request *r)
+{
+    struct core *s = session->core;
+    struct command_env env;
+    if (r->handler == NULL) {
+        return session_run_command(s, r->command, r->argc, r->argv, r->db,
+                                   r->clock_ms, r->resp3, &session->output);
+    }
+    make_env(s, r->db, r->clock_ms, &env);
+    r->handler->read(r, &env);
+    count_env(s, &env);
+    return !env.due;
+}
+
+void session_count_work(const struct request *r, size_t reply_bytes)
+{
+    core_spend(r->core, SERVICE_ARGUMENT_STEPS * (r->argc + 2) +
+                            (r->bytes + reply_bytes) / SERVICE_STEP_BYTES);
+}
+
+/* ---- delivery ---- */
+
+/* Whether a snapshot delays the session, and not its unread output. */
+static bool awaits_snapshot(const struct session *session)
+{
+    const struct replica *replica = session->core->replica;
+    return replica != NULL && replica_is_loading(replica) &&
+           buffer_size(&session->output) < SESSION_OUTPUT_BYTES;
+}
+
+void session_time_waiting(struct request *r)
+{
+    if (!awaits_snapshot(r->session)) {
+        request_untime(r);
+    } else if (session_first(r->session) == r && !r->timed) {
+        request_time(r);
+    }
+}
+
+bool session_has_space(struct session *session)
+{
+    struct core *s = session->core;
+    /* A read must not see a part of a transaction. */
+    bool applying = s->replica != NULL && replica_is_applying(s->replica);
+    if (buffer_size(&session->output) < SESSION_OUTPUT_BYTES && !applying) {
+        return true;
+    }
+    session_set_stalled(session, true);
+    core_arm_retry(s);
+    return false;
+}
+
+/* Append the reply of the first request to the output. Returns false if there
+ * is none yet. */
+static bool put_reply(struct session *session, struct request *r)
+{
+    struct buffer *output = &session->output;
+    size_t from = buffer_size(output);
+    if (r->state == REQUEST_DONE) {
+        if (r->reply.failed) {
+            session_kill(session);
+        }
+        buffer_append(output, r->short_reply, r->short_size);
+        buffer_move(output, &r->reply);
+        return true;
+    }
+    if (r->state == REQUEST_READY) {
+        if (!run_read(session, r)) {
+            buffer_truncate(output, from);
+            request_ask_to_advance(r);
+            return false;
+        }
+        request_answered(r);
+    } else if (r->kind == REQUEST_LOCAL) {
+        r->handler->run(r);
+    } else {
+        return false;
+    }
+    session_count_work(r, buffer_size(output) - from);
+    return true;
+}
+
+/* Whether r can begin or run now and will add to the output. */
+static bool makes_output(const struct request *r)
+{
+    return r->kind == REQUEST_READ
+               ? r->state == REQUEST_READY && !r->passed
+               : r->kind != REQUEST_WRITE && r->state == REQUEST_WAITING;
+}
+
+static bool passes_snapshot(const struct request *r)
+{
+    return r->handler != NULL && r->handler->passes_snapshot &&
+           awaits_snapshot(r->session);
+}
+
+bool session_emit_first(struct session *session)
+{
+    struct core *s = session->core;
+    struct request *r = session_first(session);
+    size_t from = buffer_size(&session->output);
+    if (makes_output(r) && !passes_snapshot(r) && !session_has_space(session)) {
+        session_time_waiting(r);
+        return false;
+    }
+    if (r->kind == REQUEST_LATER && r->state == REQUEST_WAITING) {
+        if (s->replica == NULL || s->stopping) {
+            return false;
+        }
+        if (r->arrived_ms != 0 && !r->timed) {
+            request_time(r);
+        }
+        r->handler->begin(r);
+    }
+    if (r->kind == REQUEST_LATER && r->state == REQUEST_READY &&
+        !r->handler->confirmed(r)) {
+        return false;
+    }
+    if (!put_reply(session, r)) {
+        return false;
+    }
+    if (r->handler != NULL && r->handler->delivered != NULL) {
+        r->handler->delivered(r, from);
+    }
+    if (r->resp3) {
+        resp3_convert(&session->output, from);
+    }
+    request_delivered(r);
+    session_output_added(session);
+    return true;
+}

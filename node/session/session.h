@@ -1,0 +1,123 @@
+/* A session: a client connection without its socket. It has the output, the
+ * settings that requests depend on, and the requests (request.h). It is the
+ * first member of a struct client, which node/service/open.c allocates.
+ *
+ * Thread: the loop. */
+#ifndef NODE_SESSION_SESSION_H
+#define NODE_SESSION_SESSION_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "node/resp/buffer.h"
+#include "node/session/options.h"
+#include "node/session/request.h"
+#include "util/list.h"
+
+enum { SESSION_ADDRESS_MAX = 80 };
+
+/* Texts that the client sets. */
+enum session_label {
+    SESSION_NAME,
+    SESSION_LIB_NAME,
+    SESSION_LIB_VERSION,
+    SESSION_LABELS
+};
+
+struct session {
+    struct core *core;
+    struct list_link link; /* in the core, newest first */
+    /* Work lists; a session is in each at most once. */
+    struct list_link active_link, dirty_link;
+    bool active, dirty, stalled, ending, failed;
+    session_output_cb output_cb;
+    void *ctx;
+    struct buffer output; /* any file may append to it */
+    struct request_queue requests;
+    uint64_t next_bytes; /* of the request that session_admit refused; or 0 */
+    uint8_t db;          /* selected */
+    /* Selected by an EXEC that is not answered yet, else db. As the EXEC may
+     * have no effect, no requests are accepted until then. */
+    uint8_t next_db;
+    /* Set by HELLO and CLIENT. Never part of a log entry. */
+    bool resp3;
+    bool readonly; /* READONLY: reads may be stale */
+    uint64_t id;   /* unique in this process */
+    uint64_t opened_ms, used_ms;
+    const struct command *last_command;  /* or NULL */
+    struct bytes labels[SESSION_LABELS]; /* allocated with malloc */
+    char address[SESSION_ADDRESS_MAX];   /* of the client; "": unknown */
+    char local[SESSION_ADDRESS_MAX];     /* of this node; "": unknown */
+};
+
+struct session_list {
+    struct list all;
+    struct list active; /* may have work to do */
+    struct list dirty;  /* have new output */
+    uint64_t n_stalled; /* sessions whose reads wait for output space */
+    uint64_t last_id;
+};
+
+/* Add a zeroed session to the core. ctx is retained. */
+void session_init(struct session *session, struct core *s,
+                  session_output_cb output, void *ctx);
+/* Remove a session that has no requests, and free what it holds. */
+void session_remove(struct session *session);
+
+/* The oldest request; or NULL. */
+static inline struct request *session_first(const struct session *session)
+{
+    return LIST_ITEM(session->requests.list.first, struct request, link);
+}
+
+/* ---- lists ---- */
+
+/* Visit all sessions; NULL: there is none, or no further one. */
+struct session *session_newest(const struct core *s);
+struct session *session_older(const struct session *session);
+/* Remove the next session to advance, or with new output; NULL: none. */
+struct session *session_pop_active(struct core *s);
+struct session *session_pop_dirty(struct core *s);
+/* Set whether reads of the session wait for output space. */
+void session_set_stalled(struct session *session, bool stalled);
+void session_activate(struct session *session);
+void session_activate_all(struct core *s);
+void session_mark_dirty(struct session *session);
+/* Report that bytes were added to the output. */
+void session_output_added(struct session *session);
+
+/* ---- the end ---- */
+
+/* Accept no more requests, and close after the last reply. */
+void session_set_ending(struct session *session);
+/* Let the owner close the session at once. */
+void session_kill(struct session *session);
+
+/* ---- settings ---- */
+
+void session_set_addresses(struct session *session, const char *address,
+                           const char *local);
+/* Store a copy of the text; an empty one unsets it. False: out of memory, the
+ * old text is unchanged. */
+bool session_set_label(struct session *session, enum session_label label,
+                       struct bytes to);
+void session_set_resp3(struct session *session, bool resp3);
+void session_set_readonly(struct session *session, bool readonly);
+void session_select(struct session *session, unsigned db, unsigned next_db);
+
+static inline void session_set_next_bytes(struct session *session, size_t size)
+{
+    session->next_bytes = size;
+}
+
+/* Record the arrival of a command; NULL: it was refused. */
+static inline void session_used(struct session *session,
+                                const struct command *command, uint64_t now_ms)
+{
+    session->used_ms = now_ms;
+    if (command != NULL) {
+        session->last_command = command;
+    }
+}
+
+#endif

@@ -1,0 +1,178 @@
+/* SLOWLOG: the last slow requests of this node, in the format of Redis.
+ *
+ * It uses the times that the statistics measure, so a fast request costs one
+ * comparison. Unlike in Redis, they include the wait for disk and majority.
+ * A stall therefore makes thousands of requests slow at once; recording all
+ * would prolong it and evict its cause. */
+#include "node/session/slowlog.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "node/resp/number.h"
+#include "node/resp/resp.h"
+#include "node/session/core.h"
+
+enum {
+    ARGUMENTS_MAX = 32, /* these three as in Redis */
+    ARGUMENT_BYTES_MAX = 128,
+    GET_DEFAULT = 10,
+    BURST_MAX = 16 /* entries with about the same end and duration */
+};
+
+static struct buffer *entry(struct core *s, uint64_t id)
+{
+    return &s->slowlog.entries[id % SERVICE_SLOWLOG_MAX];
+}
+
+void slowlog_trim(struct core *s, uint64_t n)
+{
+    for (; s->slowlog.n > n; s->slowlog.n--) {
+        buffer_close(entry(s, s->slowlog.next_id - s->slowlog.n));
+    }
+}
+
+static void put_arguments(struct buffer *b, uint32_t argc,
+                          const struct bytes *argv)
+{
+    uint32_t n = argc > ARGUMENTS_MAX ? ARGUMENTS_MAX - 1 : argc;
+    char text[2 * ARGUMENT_BYTES_MAX];
+
+    resp_array(b, n + (n < argc));
+    for (uint32_t i = 0; i < n; i++) {
+        if (argv[i].size <= ARGUMENT_BYTES_MAX) {
+            resp_bulk(b, argv[i].data, argv[i].size);
+        } else {
+            int size = snprintf(text + ARGUMENT_BYTES_MAX, ARGUMENT_BYTES_MAX,
+                                "... (%zu more bytes)",
+                                argv[i].size - ARGUMENT_BYTES_MAX);
+            memcpy(text, argv[i].data, ARGUMENT_BYTES_MAX);
+            resp_bulk(b, text, ARGUMENT_BYTES_MAX + (size_t)size);
+        }
+    }
+    if (n < argc) {
+        snprintf(text, sizeof text, "... (%" PRIu32 " more arguments)",
+                 argc - n);
+        resp_text(b, text);
+    }
+}
+
+/* CONFIG: users of Redis try to set requirepass. */
+static bool may_have_password(const struct command *c)
+{
+    return c->code == COMMAND_CODE_ACL || c->code == COMMAND_CODE_AUTH ||
+           c->code == COMMAND_CODE_HELLO || c->code == COMMAND_CODE_CONFIG;
+}
+
+static void put_command(struct buffer *b, const struct request *r)
+{
+    struct proposal p;
+
+    if (may_have_password(r->command)) {
+        resp_array(b, 2);
+        resp_text(b, r->command->name);
+        resp_text(b, "(redacted)");
+    } else if (r->argv != NULL) {
+        put_arguments(b, r->argc, r->argv);
+    } else if (r->payload != NULL && r->command->code != COMMAND_CODE_EXEC &&
+               proposal_decode(r->payload, r->payload_size, &p) == 0) {
+        put_arguments(b, p.argc, p.argv);
+        proposal_clear(&p);
+    } else {
+        resp_array(b, 1);
+        resp_text(b, r->command->name);
+    }
+}
+
+static bool exceeds_burst(struct core *s, uint64_t us)
+{
+    uint64_t now_ms = core_now_ms(s);
+
+    if (now_ms != s->slowlog.burst_ms ||
+        us >= s->slowlog.burst_us + s->options.slowlog_us) {
+        s->slowlog.burst_ms = now_ms;
+        s->slowlog.burst_us = us;
+        s->slowlog.n_burst = 0;
+    }
+    return ++s->slowlog.n_burst > BURST_MAX && s->options.slowlog_us > 0;
+}
+
+void slowlog_add(const struct request *r, uint64_t us)
+{
+    struct core *s = r->core;
+    struct buffer b;
+
+    s->stats.n_slow++;
+    if (s->options.slowlog_max == 0 || exceeds_burst(s, us)) {
+        return;
+    }
+    buffer_init(&b);
+    resp_array(&b, 6);
+    resp_integer(&b, (int64_t)s->slowlog.next_id);
+    resp_integer(&b, (int64_t)(s->io.clock_ms(s->io.ctx) / 1000));
+    resp_integer(&b, (int64_t)us);
+    put_command(&b, r);
+    if (r->session != NULL) {
+        struct bytes name = r->session->labels[SESSION_NAME];
+        resp_text(&b, r->session->address);
+        resp_bulk(&b, name.data, name.size);
+    } else {
+        resp_text(&b, "");
+        resp_text(&b, "");
+    }
+    if (b.failed) {
+        buffer_close(&b);
+        return;
+    }
+    slowlog_trim(s, s->options.slowlog_max - 1);
+    *entry(s, s->slowlog.next_id++) = b;
+    s->slowlog.n++;
+}
+
+static void get(struct core *s, uint32_t argc, const struct bytes *argv,
+                struct buffer *reply)
+{
+    int64_t wanted = GET_DEFAULT;
+    uint64_t n = s->slowlog.n;
+
+    if (argc > 2) {
+        (void)number_parse(argv[2], &wanted);
+    }
+    if (wanted >= 0 && (uint64_t)wanted < n) {
+        n = (uint64_t)wanted;
+    }
+    resp_array(reply, n);
+    for (uint64_t i = 1; i <= n; i++) {
+        const struct buffer *b = entry(s, s->slowlog.next_id - i);
+        buffer_append(reply, buffer_data(b), buffer_size(b));
+    }
+}
+
+void slowlog_command(struct core *s, uint32_t argc, const struct bytes *argv,
+                     struct buffer *reply)
+{
+    static const char *const lines[] = {
+        "SLOWLOG <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
+        "GET [<count>]",
+        "    Return the newest <count> entries (default: 10, -1: all): id,",
+        "    time, microseconds, arguments, client address, client name.",
+        "LEN",
+        "    Return the number of entries.",
+        "RESET",
+        "    Delete all entries.",
+        "HELP",
+        "    Prints this help.",
+    };
+
+    if (command_is(argv[1], "GET")) {
+        get(s, argc, argv, reply);
+    } else if (command_is(argv[1], "LEN")) {
+        resp_integer(reply, (int64_t)s->slowlog.n);
+    } else if (command_is(argv[1], "RESET")) {
+        slowlog_trim(s, 0);
+        resp_simple(reply, "OK");
+    } else {
+        resp_lines(reply, lines, sizeof lines / sizeof *lines);
+    }
+}

@@ -1,0 +1,29 @@
+/* Counters for INFO. They have no owner: each file counts its own events.
+ *
+ * Thread: the loop. */
+#ifndef NODE_SESSION_STATS_H
+#define NODE_SESSION_STATS_H
+
+#include <stdint.h>
+
+struct service_calls {
+    uint64_t n;
+    uint64_t us; /* from request to reply; 0 for those answered at once */
+};
+struct service_stats {
+    uint64_t n_sessions, n_sessions_total;
+    uint64_t n_commands, n_reads, n_writes, n_forwarded, n_retried;
+    uint64_t n_unknown, n_clusterdown, n_refused;
+    uint64_t n_denied_auth, n_denied_command, n_denied_key;
+    uint64_t n_hits, n_misses; /* keys that reads looked up */
+    uint64_t commands_per_s;   /* over the last second or more */
+    uint64_t n_operating;      /* clients that WAIT or the like */
+    uint64_t n_stale;          /* reads answered without the leader */
+    uint64_t n_slow;           /* see slowlog_us */
+    uint64_t n_moved;          /* answered -MOVED */
+    uint64_t pending_bytes;
+    uint64_t transaction_bytes;     /* queued commands and watched keys */
+    uint64_t n_watching, n_watched; /* sessions and keys */
+};
+
+#endif

@@ -1,0 +1,41 @@
+/* Expiry of requests, including writes that may have been executed. */
+#include "node/session/timeout.h"
+
+#include "node/session/core.h"
+#include "node/session/reads.h"
+
+static void expire(struct request *r)
+{
+    struct core *s = r->core;
+    if (r->state != REQUEST_WRITING || !forward_remove(s, r->write_id)) {
+        request_expire(r);
+        return;
+    }
+    request_set_expired(r);
+    s->stats.n_unknown++;
+    if (r->session != NULL) {
+        session_refuse_reads_before(r);
+    }
+    request_error(r,
+                  "UNKNOWN the write may or may not have been applied: "
+                  "not confirmed within %u ms",
+                  s->options.request_timeout_ms);
+}
+
+void request_expire_due(struct core *s)
+{
+    uint64_t now = core_now_ms(s);
+    struct request *r;
+    while ((r = request_most_urgent(s)) != NULL && r->deadline_ms <= now) {
+        struct request *next = request_after(r);
+        expire(r);
+        /* Later requests of the session have made no progress either. */
+        for (r = next; r != NULL && (!request_can_expire(r) ||
+                                     request_deadline_ms(r) <= now);
+             r = request_after(r)) {
+            if (request_can_expire(r)) {
+                expire(r);
+            }
+        }
+    }
+}
