@@ -305,10 +305,10 @@ static const struct verb verbs[] = {
      .group = "backup",
      .usage = "DIR",
      .summary = "make the first node of a new cluster from a backup",
-     .details = "DIR can also be the data directory of a stopped node, to "
-                "continue when a majority\nof the nodes is lost. Nothing is "
-                "changed there. Nodes of the old cluster cannot\njoin the new "
-                "one.",
+     .details = "DIR can also be one chain of a backup, or the data directory "
+                "of a stopped node, to\ncontinue when a majority of the nodes "
+                "is lost. Nothing is changed there. Nodes of\nthe old cluster "
+                "cannot join the new one.",
      .example = "restore /var/backups/concordkv --data-dir /var/lib/concordkv "
                 "--cluster-name kv-2 --initial-cluster 1=10.0.0.1:7100",
      .options = OPTION_BIT(DATA_DIR) | OPTION_BIT(CLUSTER_NAME) |

@@ -97,7 +97,8 @@ static int adopt(struct wal_private *w, const struct snapshot_file *file,
     }
     assert(next->n_files < SNAPSHOT_FILES_MAX);
     next->files[next->n_files++] = *file;
-    rv = snapshot_chain_adopt(w->snapshot_dir, &w->compaction.chain, next, info);
+    rv =
+        snapshot_chain_adopt(w->snapshot_dir, &w->compaction.chain, next, info);
     if (rv == 0) {
         w->compaction.chain = *next;
     }

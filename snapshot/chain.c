@@ -328,7 +328,8 @@ static int write_manifest(const char *dir, const struct snapshot_manifest *m,
 
 int snapshot_chain_adopt(const char *dir,
                          const struct snapshot_manifest *previous,
-                         const struct snapshot_manifest *next, struct err_info *info)
+                         const struct snapshot_manifest *next,
+                         struct err_info *info)
 {
     const char *why;
     int rv = snapshot_manifest_check(next, &why);

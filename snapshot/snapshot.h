@@ -228,7 +228,8 @@ int snapshot_file_find(const char *dir, const struct snapshot_file *file,
  * ERR_NOMEM. */
 int snapshot_chain_adopt(const char *dir,
                          const struct snapshot_manifest *previous,
-                         const struct snapshot_manifest *next, struct err_info *info);
+                         const struct snapshot_manifest *next,
+                         struct err_info *info);
 
 /* ---- transfer: files in chunks ----------------------------------------------
  * The receiver finds the missing files of a chain, writes chunks into

@@ -25,15 +25,16 @@ static int take_name(void *ctx, const char *name)
     return 0;
 }
 
-int archive_find(const char *dir, unsigned before, unsigned *out)
+/* The highest number of a chain below `before`; 0: there is none. */
+static int find_number(const char *dir, unsigned before, unsigned *out)
 {
     struct search s = {before, 0};
     int rv = file_list(dir, take_name, &s);
-    *out = s.found;
+    *out = rv == 0 ? s.found : 0;
     return rv;
 }
 
-int archive_path(char out[FILE_PATH_MAX], const char *dir, unsigned number)
+static int chain_path(char out[FILE_PATH_MAX], const char *dir, unsigned number)
 {
     char name[32];
     (void)snprintf(name, sizeof name, "chain-%04u", number);
@@ -46,9 +47,45 @@ static int refuse_file(void *ctx, const char *name)
     return strcmp(name, "incoming") == 0 ? 0 : ERR_EXISTS;
 }
 
-bool archive_is_unfinished(const char *dir)
+/* Version 0.2 gave a chain its number before it had a state. */
+static bool has_no_state(const char *chain)
 {
-    return file_list(dir, refuse_file, NULL) == 0;
+    return file_list(chain, refuse_file, NULL) == 0;
+}
+
+void archive_walk_init(struct archive_walk *w, const char *dir)
+{
+    w->dir = dir;
+    w->number = UINT_MAX;
+    w->status = 0;
+}
+
+/* Also to a chain without a state. */
+static bool walk_any(struct archive_walk *w)
+{
+    w->status = find_number(w->dir, w->number, &w->number);
+    if (w->number > 0) {
+        w->status = chain_path(w->path, w->dir, w->number);
+    }
+    return w->status == 0 && w->number > 0;
+}
+
+bool archive_walk_next(struct archive_walk *w)
+{
+    while (walk_any(w)) {
+        if (!has_no_state(w->path)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool archive_is_chain(const char *dir)
+{
+    char path[FILE_PATH_MAX];
+    bool exists = false;
+    return file_path(path, dir, "MANIFEST") == 0 &&
+           file_exists(path, &exists) == 0 && exists;
 }
 
 int archive_read_manifest(const char *dir, struct snapshot_manifest *out,
@@ -67,4 +104,92 @@ int archive_read_manifest(const char *dir, struct snapshot_manifest *out,
     rv = snapshot_manifest_decode(data, size, out, info);
     free(data);
     return rv;
+}
+
+bool archive_contradicts(const struct snapshot_file *a,
+                         const struct snapshot_file *b)
+{
+    if (a->to != b->to) {
+        return a->to < b->to ? a->to_term > b->to_term
+                             : a->to_term < b->to_term;
+    }
+    return a->to_term != b->to_term ||
+           memcmp(&a->state_hash, &b->state_hash, sizeof a->state_hash) != 0;
+}
+
+/* ---- writing ---- */
+
+/* A transfer writes its manifest into incoming/ before any data, and it stays
+ * there. So it also identifies a chain whose own manifest is damaged. */
+static int check_chain(const char *chain, const uint8_t *cluster_id,
+                       struct err_info *info)
+{
+    struct snapshot_manifest m = {.n_files = 0};
+    char incoming[FILE_PATH_MAX];
+    int rv = snapshot_manifest_read(chain, cluster_id, &m, NULL);
+    if (rv != ERR_CLUSTER && m.n_files == 0 &&
+        file_path(incoming, chain, "incoming") == 0) {
+        snapshot_manifest_clear(&m);
+        rv = snapshot_manifest_read(incoming, cluster_id, &m, NULL);
+    }
+    snapshot_manifest_clear(&m);
+    return rv != ERR_CLUSTER
+               ? 0
+               : err_set(info, rv,
+                         "%.300s is a backup of another cluster: use another "
+                         "directory, or move this one away",
+                         chain);
+}
+
+int archive_check_cluster(const char *dir, const uint8_t *cluster_id,
+                          struct err_info *info)
+{
+    struct archive_walk w;
+    int rv = 0;
+    archive_walk_init(&w, dir);
+    while (rv == 0 && walk_any(&w)) {
+        rv = check_chain(w.path, cluster_id, info);
+    }
+    if (w.status != 0) {
+        return err_set(info, w.status, "cannot read %s: %s", dir,
+                       err_text(w.status));
+    }
+    return rv == 0 && file_path(w.path, dir, ARCHIVE_UNFINISHED) == 0
+               ? check_chain(w.path, cluster_id, info)
+               : rv;
+}
+
+int archive_begin_chain(const char *dir, const uint8_t *cluster_id,
+                        char path[FILE_PATH_MAX],
+                        struct snapshot_manifest *empty, struct err_info *info)
+{
+    char manifest[FILE_PATH_MAX];
+    struct archive_walk w;
+    int rv = file_path(path, dir, ARCHIVE_UNFINISHED);
+    archive_walk_init(&w, dir);
+    if (rv == 0 && walk_any(&w) && has_no_state(w.path)) {
+        (void)file_rename(w.path, path); /* else its files are received again */
+    }
+    /* It exists if a backup ended just before archive_finish_chain. */
+    rv = rv == 0 ? file_path(manifest, path, "MANIFEST") : rv;
+    rv = rv == 0 ? file_unlink(manifest) : rv;
+    if (rv != 0 && rv != ERR_NOTFOUND) {
+        return err_set(info, rv, "cannot begin a chain in %s: %s", dir,
+                       err_text(rv));
+    }
+    return snapshot_chain_open(path, cluster_id, empty, info);
+}
+
+int archive_finish_chain(const char *dir, struct err_info *info)
+{
+    char from[FILE_PATH_MAX], to[FILE_PATH_MAX];
+    unsigned number;
+    int rv = find_number(dir, UINT_MAX, &number);
+    rv = rv == 0 ? file_path(from, dir, ARCHIVE_UNFINISHED) : rv;
+    rv = rv == 0 ? chain_path(to, dir, number + 1) : rv;
+    rv = rv == 0 ? file_rename(from, to) : rv;
+    rv = rv == 0 ? file_sync_dir(dir) : rv;
+    return rv == 0 ? 0
+                   : err_set(info, rv, "cannot add a chain to %s: %s", dir,
+                             err_text(rv));
 }

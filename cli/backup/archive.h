@@ -1,7 +1,10 @@
 /* A backup directory. It contains chains, each a directory in the format of a
  * node's snapshots/: chain-0001, chain-0002, ... A backup extends the newest
  * chain if the node still has the deltas for it, else it begins another. Older
- * chains are never changed, so they can be deleted. */
+ * chains are never changed, so they can be deleted.
+ *
+ * A new chain is made in the directory ARCHIVE_UNFINISHED and gets its number
+ * when it is complete. So an interrupted backup never resembles damage. */
 #ifndef CLI_BACKUP_ARCHIVE_H
 #define CLI_BACKUP_ARCHIVE_H
 
@@ -11,18 +14,43 @@
 #include "util/err.h"
 #include "util/file.h"
 
-/* The highest number of a chain below `before`; 0: there is none. Errors: those
- * of file_list. */
-int archive_find(const char *dir, unsigned before, unsigned *out);
-/* The path of a chain. Errors: ERR_INVALID too long. */
-int archive_path(char out[FILE_PATH_MAX], const char *dir, unsigned number);
+#define ARCHIVE_UNFINISHED "unfinished"
 
+/* Visits the chains from the newest to the oldest. */
+struct archive_walk {
+    const char *dir; /* borrowed */
+    unsigned number; /* of the present chain; 0: there are no more */
+    char path[FILE_PATH_MAX];
+    int status; /* of file_list, if it has ended the walk */
+};
+void archive_walk_init(struct archive_walk *w, const char *dir);
+/* Go to the next chain. False: there is none. */
+bool archive_walk_next(struct archive_walk *w);
+
+/* Whether dir is a single chain. */
+bool archive_is_chain(const char *dir);
 /* Read the manifest in a directory of snapshots, without changing it; the
  * caller clears *out. Errors: ERR_NOTFOUND, ERR_CORRUPT, ERR_VERSION, ERR_IO,
  * ERR_NOMEM. */
 int archive_read_manifest(const char *dir, struct snapshot_manifest *out,
                           struct err_info *info);
-/* Whether the first backup into this chain was interrupted: it has no state. */
-bool archive_is_unfinished(const char *dir);
+/* Whether two states of a cluster cannot be part of one history. Uses only
+ * `to`, to_term and state_hash. */
+bool archive_contradicts(const struct snapshot_file *a,
+                         const struct snapshot_file *b);
+
+/* ---- writing; the caller holds the lock of dir ---- */
+
+/* Check that all chains, also unfinished ones, are of this cluster. Errors:
+ * ERR_CLUSTER; those of file_list. */
+int archive_check_cluster(const char *dir, const uint8_t *cluster_id,
+                          struct err_info *info);
+/* Open the directory for a new chain, which keeps the files that an interrupted
+ * backup has received. *empty is its manifest. Errors: ERR_NOSPACE; ERR_IO. */
+int archive_begin_chain(const char *dir, const uint8_t *cluster_id,
+                        char path[FILE_PATH_MAX],
+                        struct snapshot_manifest *empty, struct err_info *info);
+/* Make it the newest chain, durably. Errors: ERR_NOSPACE; ERR_IO. */
+int archive_finish_chain(const char *dir, struct err_info *info);
 
 #endif

@@ -76,8 +76,7 @@ static int write_snapshots(const char *dir, const struct new_node *node,
         next.configuration_size = meta.configuration_size;
         next.configuration_index = meta.configuration_index;
         rv = write_base(dir, &meta, s->store, &next.files[0], info);
-        rv = rv == 0 ? snapshot_chain_adopt(dir, &old, &next, info)
-                     : rv;
+        rv = rv == 0 ? snapshot_chain_adopt(dir, &old, &next, info) : rv;
     }
     free(configuration);
     return rv;

@@ -78,10 +78,9 @@ static void find_entry(void *ctx, const struct log_segment *s, uint64_t offset,
 
 /* ---- second pass ---- */
 
-static int apply(struct log_replay *r, uint64_t index,
-                 const struct raftlog_entry *e)
+static int run_command(struct state *s, const struct raftlog_entry *e,
+                       struct buffer *reply)
 {
-    struct state *s = r->state;
     struct command_env env = {0};
     struct proposal p;
     size_t n;
@@ -90,19 +89,30 @@ static int apply(struct log_replay *r, uint64_t index,
         s->clock_ms = p.clock_ms > s->clock_ms ? p.clock_ms : s->clock_ms;
         env.store = s->store;
         env.now_ms = s->clock_ms;
-        buffer_clear(&r->reply);
+        buffer_clear(reply);
         if (p.kind == PROPOSAL_SWEEP) {
             rv = store_expire(s->store, s->clock_ms, p.sweep_max, &n);
         } else {
-            proposal_run(&p, &env, &r->reply);
+            proposal_run(&p, &env, reply);
             rv = env.error;
         }
         proposal_clear(&p);
         (void)store_reclaim(s->store, SIZE_MAX);
     }
-    return rv == 0 ? 0
-                   : err_set(r->info, rv, "cannot apply entry %" PRIu64 ": %s",
-                             index, err_text(rv));
+    return rv;
+}
+
+int replay_entry(struct state *s, const struct raftlog_entry *e,
+                 struct buffer *reply, struct err_info *info)
+{
+    int rv = e->kind == KIND_COMMAND ? run_command(s, e, reply) : 0;
+    if (rv != 0) {
+        return err_set(info, rv, "cannot apply entry %" PRIu64 ": %s",
+                       s->index + 1, err_text(rv));
+    }
+    s->index++;
+    s->term = e->term;
+    return 0;
 }
 
 static void apply_entry(void *ctx, const struct log_segment *s, uint64_t offset,
@@ -117,13 +127,7 @@ static void apply_entry(void *ctx, const struct log_segment *s, uint64_t offset,
         r->last_entry[index - r->first] != r->n_entries) {
         return;
     }
-    if (e->kind == KIND_COMMAND) {
-        r->status = apply(r, index, e);
-    }
-    if (r->status == 0) {
-        r->state->index = index;
-        r->state->term = e->term;
-    }
+    r->status = replay_entry(r->state, e, &r->reply, r->info);
 }
 
 /* ---- both ---- */

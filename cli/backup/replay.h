@@ -4,6 +4,13 @@
 #define CLI_BACKUP_REPLAY_H
 
 #include "cli/backup/state.h"
+#include "node/resp/buffer.h"
+#include "raftlog/raftlog.h"
+
+/* Apply the entry after s->index; reply is scratch space. Errors: ERR_CORRUPT;
+ * ERR_VERSION; ERR_NOMEM. */
+int replay_entry(struct state *s, const struct raftlog_entry *e,
+                 struct buffer *reply, struct err_info *info);
 
 /* Apply the entries after s->index through `at`. If the log does not continue
  * the state, nothing is applied. Errors: ERR_CORRUPT the log is damaged;

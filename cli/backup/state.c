@@ -1,7 +1,7 @@
 #include "cli/backup/state.h"
 
 #include <inttypes.h>
-#include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -31,7 +31,7 @@ static int missing_is_damage(int rv, struct err_info *info)
 {
     if (rv == ERR_NOTFOUND) {
         rv = info->code = ERR_CORRUPT;
-        err_add(info, "; for an older state, move this chain away");
+        err_add(info, "; 'concordctl verify' lists the valid states");
     }
     return rv;
 }
@@ -61,33 +61,124 @@ static int load_chain(const char *dir, uint64_t at, struct state *out,
         out->index = meta.to;
         out->term = meta.to_term;
         out->clock_ms = meta.clock_ms;
+        (void)snprintf(out->chain, sizeof out->chain, "%s", dir);
     }
     snapshot_manifest_clear(&m);
     return rv;
 }
 
-/* The newest chain that begins early enough. */
-static int load_backup(const char *source, uint64_t at, struct state *out,
-                       struct err_info *info)
+static int no_state(const struct archive_walk *w, uint64_t at,
+                    struct err_info *info)
 {
-    char dir[FILE_PATH_MAX];
-    unsigned number = UINT_MAX;
-    int rv = ERR_NOTFOUND;
-    while (rv == ERR_NOTFOUND) {
-        rv = archive_find(source, number, &number);
+    if (w->status != 0) {
+        return err_set(info, w->status, "cannot read %s: %s", w->dir,
+                       err_text(w->status));
+    }
+    return at == UINT64_MAX
+               ? err_set(info, ERR_NOTFOUND, "%s has no complete backup",
+                         w->dir)
+               : err_set(info, ERR_NOTFOUND,
+                         "%s has no state at or before index %" PRIu64
+                         "; 'concordctl verify' lists those of a backup",
+                         w->dir, at);
+}
+
+/* The state of the last backup, also if an earlier one has a higher index. */
+static int load_last(const char *source, struct state *out,
+                     struct err_info *info)
+{
+    struct archive_walk w;
+    archive_walk_init(&w, source);
+    return archive_walk_next(&w) ? load_chain(w.path, UINT64_MAX, out, info)
+                                 : no_state(&w, UINT64_MAX, info);
+}
+
+/* The last file that ends at or before `at`; NULL: none. */
+static const struct snapshot_file *file_at(const struct snapshot_manifest *m,
+                                           uint64_t at)
+{
+    unsigned n = m->n_files;
+    while (n > 0 && m->files[n - 1].to > at) {
+        n--;
+    }
+    return n > 0 ? &m->files[n - 1] : NULL;
+}
+
+/* The state with the highest index in all chains. */
+struct choice {
+    struct snapshot_file file;
+    uint8_t cluster_id[SNAPSHOT_CLUSTER_ID_SIZE];
+    unsigned number; /* of the newest chain with this index; 0: none */
+};
+
+/* A chain begins with the base of a node, which can be older than the states in
+ * earlier chains. So all of them are searched. */
+static int choose(const char *source, uint64_t at, struct choice *out,
+                  struct err_info *info)
+{
+    struct archive_walk w;
+    int damage = 0;
+    memset(out, 0, sizeof *out);
+    archive_walk_init(&w, source);
+    while (archive_walk_next(&w)) {
+        struct snapshot_manifest m = {.n_files = 0};
+        struct err_info why;
+        int rv = archive_read_manifest(w.path, &m, &why);
+        const struct snapshot_file *file = file_at(&m, at);
         if (rv != 0) {
-            return err_set(info, rv, "cannot read %s: %s", source,
-                           err_text(rv));
+            damage = err_set(info, rv == ERR_NOTFOUND ? ERR_CORRUPT : rv,
+                             "%.200s may have the state, but: %.200s", w.path,
+                             why.message);
+        } else if (file != NULL && file->to > out->file.to) {
+            out->file = *file;
+            out->number = w.number;
+            memcpy(out->cluster_id, m.cluster_id, sizeof out->cluster_id);
         }
-        if (number == 0) {
-            return err_set(info, ERR_NOTFOUND,
-                           "%s has no state at or before index %" PRIu64
-                           "; 'concordctl verify' lists those of a backup",
-                           source, at);
+        snapshot_manifest_clear(&m);
+    }
+    if (damage != 0 && out->file.to != at) {
+        err_add(info, "; give --at an index that 'concordctl verify' lists");
+        return damage;
+    }
+    return w.status != 0 || out->number == 0 ? no_state(&w, at, info) : 0;
+}
+
+static bool has_other_history(const struct snapshot_manifest *m,
+                              unsigned number, const struct choice *c)
+{
+    bool other =
+        memcmp(m->cluster_id, c->cluster_id, sizeof c->cluster_id) != 0 ||
+        (number > c->number && m->files[m->n_files - 1].to < c->file.to);
+    for (unsigned i = 0; i < m->n_files; i++) {
+        other = other || archive_contradicts(&m->files[i], &c->file);
+    }
+    return other;
+}
+
+/* If a chain is damaged, another one may have the same state. */
+static int load_at(const char *source, uint64_t at, struct state *out,
+                   struct err_info *info)
+{
+    struct archive_walk w;
+    struct choice c;
+    int rv = choose(source, at, &c, info);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = err_set(info, ERR_CORRUPT, "cannot read %s again", source);
+    archive_walk_init(&w, source);
+    while (archive_walk_next(&w)) {
+        struct snapshot_manifest m = {.n_files = 0};
+        if (archive_read_manifest(w.path, &m, NULL) == 0 && m.n_files > 0) {
+            const struct snapshot_file *file = file_at(&m, at);
+            bool other = has_other_history(&m, w.number, &c);
+            out->is_ambiguous = out->is_ambiguous || other;
+            if (rv == ERR_CORRUPT && !other && file != NULL &&
+                file->to == c.file.to) {
+                rv = load_chain(w.path, at, out, info);
+            }
         }
-        rv = archive_path(dir, source, number);
-        rv = rv == 0 && archive_is_unfinished(dir) ? ERR_NOTFOUND : rv;
-        rv = rv == 0 ? load_chain(dir, at, out, info) : rv;
+        snapshot_manifest_clear(&m);
     }
     return rv;
 }
@@ -157,8 +248,10 @@ int state_load(const char *source, uint64_t at, struct state *out,
 {
     int rv;
     memset(out, 0, sizeof *out);
-    rv = state_is_node(source) ? load_node(source, at, out, info)
-                               : load_backup(source, at, out, info);
+    rv = state_is_node(source)      ? load_node(source, at, out, info)
+         : archive_is_chain(source) ? load_chain(source, at, out, info)
+         : at == UINT64_MAX         ? load_last(source, out, info)
+                                    : load_at(source, at, out, info);
     if (rv != 0) {
         state_close(out);
     }

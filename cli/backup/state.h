@@ -16,16 +16,19 @@ struct state {
     struct store *store; /* owned */
     uint8_t cluster_id[SNAPSHOT_CLUSTER_ID_SIZE];
     uint64_t index, term;
-    uint64_t clock_ms; /* of the last entry with a clock */
-    bool is_node;      /* the source is a data directory */
+    uint64_t clock_ms;         /* of the last entry with a clock */
+    bool is_node;              /* the source is a data directory */
+    char chain[FILE_PATH_MAX]; /* that was loaded; "": none */
+    bool is_ambiguous; /* another chain has another history or cluster */
 };
 
 /* Lock a directory until the caller closes *out, which may be NULL. Errors:
  * ERR_LOCKED its node is running. */
 int state_lock(const char *source, struct file **out, struct err_info *info);
-/* Load the newest state whose index is at most `at`. Needs as much memory as a
- * node. The caller calls state_close. Errors: ERR_NOTFOUND there is no such
- * state; those of restore_chain. */
+/* Load the state with the highest index that is at most `at`; UINT64_MAX: that
+ * of the last backup. source may also be one chain of a backup. Needs as much
+ * memory as a node. The caller calls state_close. Errors: ERR_NOTFOUND there is
+ * no such state; those of restore_chain. */
 int state_load(const char *source, uint64_t at, struct state *out,
                struct err_info *info);
 void state_close(struct state *s);

@@ -8,118 +8,75 @@
  * gave the state of the node. If they do not, a new chain begins.
  *
  * If a node fails, the next one is used. Deltas of one node can follow those of
- * another; a base has to be received again. */
+ * another; a base has to be received again. If no node can compact, as on full
+ * disks, the log after a node's last snapshot completes it (log_tail.h). */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "cli/backup/archive.h"
+#include "cli/backup/log_tail.h"
+#include "cli/backup/state.h"
 #include "cli/cluster/view.h"
-#include "cli/cluster/conn.h"
 #include "cli/output/clock.h"
 #include "cli/output/progress.h"
 #include "cli/output/text.h"
 #include "cli/verb/verb.h"
 #include "node/snapshots/restore.h"
 
-enum {
-    READ_BYTES = 512 * 1024, /* the most that a node sends at a time */
-    COMPACT_MS = 3600 * 1000
+enum { READ_BYTES = 512 * 1024 }; /* the most that a node sends at a time */
+
+/* In the order in which they are tried. */
+enum method {
+    NEW_SNAPSHOT,
+    SNAPSHOT_AND_LOG,
+    LAST_SNAPSHOT /* lacks later writes; version 0.2 cannot send its log */
 };
 
 struct backup_run {
     const struct invocation *in;
     const char *dir;
-    struct conn conn;
+    struct source source;
     struct progress progress;
     uint64_t received; /* bytes, of all attempts */
     uint64_t reached;  /* most bytes that one had in the directory */
-    struct snapshot_manifest chain; /* the result */
+    bool went_back;    /* the directory has a state that the cluster has lost */
+    /* Of the present attempt. */
+    enum method method;
+    struct snapshot_manifest offered; /* the node's files; may be none */
+    struct backup_log_head head;      /* the state to reach */
+    struct snapshot_manifest chain;   /* the result */
 };
 
-/* ---- calls ----------------------------------------------------------------*/
-
-/* The reply must have this type. Errors: those of conn_call; ERR_PROTOCOL an
- * error reply; ERR_NOTFOUND the node wants to list its files again. */
-static int call(struct backup_run *b, const struct request *request, int type,
-                int64_t timeout_ms, redisReply **out, struct err_info *info)
+static const struct snapshot_file *last_file(const struct snapshot_manifest *m)
 {
-    redisReply *reply;
-    bool sent;
-    int rv = conn_call(&b->conn, request, clock_now_ms() + timeout_ms, &reply,
-                       &sent, info);
+    return &m->files[m->n_files - 1];
+}
+
+/* Set b->offered and b->head. */
+static int ask_node(struct backup_run *b, struct err_info *info)
+{
+    struct source_log log;
+    int rv = source_catch_up(&b->source, info);
+    if (rv == 0 && b->method == NEW_SNAPSHOT) {
+        rv = source_compact(&b->source, info);
+    }
     if (rv != 0) {
         return rv;
     }
-    if (reply->type != type) {
-        bool again = reply->type == REDIS_REPLY_ERROR &&
-                     strncmp(reply->str, "NOTFOUND ", 9) == 0;
-        rv = conn_fail_reply(&b->conn, again ? ERR_NOTFOUND : ERR_PROTOCOL,
-                             "no snapshot from", reply, info);
-        freeReplyObject(reply);
-        return rv;
-    }
-    *out = reply;
-    return 0;
-}
-
-static int call_words(struct backup_run *b, int n, const char **words, int type,
-                      int64_t timeout_ms, redisReply **out,
-                      struct err_info *info)
-{
-    struct request request = {n, words, NULL};
-    return call(b, &request, type, timeout_ms, out, info);
-}
-
-static int list_files(struct backup_run *b, struct snapshot_manifest *out,
-                      struct err_info *info)
-{
-    static const char *read[] = {"EXISTS", ""};
-    static const char *compact[] = {"CONCORDKV", "COMPACT"};
-    static const char *list[] = {"CONCORDKV", "BACKUP", "LIST"};
-    int64_t timeout_ms = verb_timeout_ms(b->in);
-    redisReply *reply;
-    int rv =
-        call_words(b, 2, read, REDIS_REPLY_INTEGER, timeout_ms, &reply, info);
-    if (rv == 0) {
-        freeReplyObject(reply);
-        rv = call_words(b, 2, compact, REDIS_REPLY_INTEGER, COMPACT_MS, &reply,
-                        info);
-    }
-    if (rv == 0) {
-        freeReplyObject(reply);
-        rv = call_words(b, 3, list, REDIS_REPLY_STRING, timeout_ms, &reply,
-                        info);
-    }
-    if (rv == 0) {
-        rv = snapshot_manifest_decode(reply->str, reply->len, out, info);
-        freeReplyObject(reply);
-    }
-    if (rv == 0 && out->n_files == 0) {
-        rv = conn_fail(&b->conn, ERR_PROTOCOL, "no snapshot from", "no files",
-                       info);
-    }
-    return rv;
-}
-
-static int read_range(struct backup_run *b, const struct snapshot_range *range,
-                      redisReply **out, struct err_info *info)
-{
-    char offset[24], size[24];
-    const char *words[] = {
-        "CONCORDKV", "BACKUP", "READ", (const char *)range->id, offset, size};
-    size_t sizes[] = {9, 6, 4, sizeof range->id, 0, 0};
-    struct request request = {6, words, sizes};
-    int rv;
-    sizes[4] =
-        (size_t)snprintf(offset, sizeof offset, "%" PRIu64, range->offset);
-    sizes[5] = (size_t)snprintf(size, sizeof size, "%" PRIu32, range->size);
-    rv = call(b, &request, REDIS_REPLY_STRING, verb_timeout_ms(b->in), out,
-              info);
-    if (rv == 0 && (*out)->len != range->size) {
-        freeReplyObject(*out);
-        rv = conn_fail(&b->conn, ERR_PROTOCOL, "no snapshot from",
-                       "a reply of another size", info);
+    rv = source_list(&b->source, &b->offered, info);
+    if (b->method == SNAPSHOT_AND_LOG && (rv == 0 || rv == ERR_NOTFOUND)) {
+        rv = source_read_log(&b->source, 0, &log, info);
+        if (rv == 0) {
+            b->head = log.head;
+            memcpy(b->offered.cluster_id, log.head.cluster_id,
+                   sizeof b->offered.cluster_id);
+            freeReplyObject(log.reply);
+        }
+    } else if (rv == 0) {
+        b->head.index = last_file(&b->offered)->to;
+        b->head.term = last_file(&b->offered)->to_term;
+        b->head.state_hash = last_file(&b->offered)->state_hash;
     }
     return rv;
 }
@@ -137,7 +94,7 @@ static int receive(struct backup_run *b, struct snapshot_receiver *r,
     b->progress.total = total;
     while (rv == 0 && snapshot_receiver_next(r, READ_BYTES, &range)) {
         redisReply *reply = NULL;
-        rv = read_range(b, &range, &reply, info);
+        rv = source_read(&b->source, &range, &reply, info);
         if (rv == 0) {
             rv = snapshot_receiver_put(r, &range, reply->str, info);
             freeReplyObject(reply);
@@ -151,14 +108,39 @@ static int receive(struct backup_run *b, struct snapshot_receiver *r,
     return rv == 0 ? snapshot_receiver_verify(r, info) : rv;
 }
 
+/* Delete received files that the chain in dir does not need. */
+static void drop_transfer(const char *dir,
+                          const struct snapshot_manifest *chain)
+{
+    struct snapshot_receiver *r;
+    if (snapshot_receiver_open(dir, chain, chain, &r, NULL) == 0) {
+        snapshot_receiver_close(r);
+    }
+}
+
 static int give_up_chain(struct backup_run *b, const struct err_info *info)
 {
     progress_note(&b->progress, "beginning a new chain: %s", info->message);
     return ERR_GAP;
 }
 
-/* Bring the chain in dir to the state of `wanted`, and keep it in b->chain.
- * Errors: ERR_GAP its files cannot be continued. */
+static int leave_history(struct backup_run *b,
+                         const struct snapshot_manifest *present)
+{
+    if (!b->went_back) {
+        progress_note(&b->progress,
+                      "warning: the history has gone back: the cluster, at "
+                      "index %" PRIu64 ", lacks writes of the last backup, at "
+                      "index %" PRIu64 "; that state stays, and a new chain "
+                      "begins",
+                      b->head.index, last_file(present)->to);
+    }
+    b->went_back = true;
+    return ERR_GAP;
+}
+
+/* Bring the chain in dir to the state of the node, by way of `wanted`, and keep
+ * it in b->chain. Errors: ERR_GAP its files cannot be continued. */
 static int update_chain(struct backup_run *b, const char *dir,
                         const struct snapshot_manifest *present,
                         struct snapshot_manifest *wanted, struct err_info *info)
@@ -169,86 +151,114 @@ static int update_chain(struct backup_run *b, const char *dir,
         rv = receive(b, r, info);
         snapshot_receiver_close(r);
     }
-    if (rv == 0) {
-        rv = restore_check(dir, wanted, info);
-        if (rv == ERR_CORRUPT && present->n_files > 0) {
-            return give_up_chain(b, info);
-        }
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        rv = snapshot_chain_adopt(dir, present, wanted, info);
+    rv = b->method == SNAPSHOT_AND_LOG
+             ? log_tail_append(&b->source, &b->head, dir, present->n_files == 0,
+                               wanted, &b->received, info)
+             : restore_check(dir, wanted, info);
+    if (rv == ERR_CORRUPT && present->n_files > 0) {
+        return restore_check(dir, present, info) == 0
+                   ? leave_history(b, present)
+                   : give_up_chain(b, info);
     }
+    rv = rv == 0 ? snapshot_chain_adopt(dir, present, wanted, info) : rv;
     if (rv == 0) {
+        snapshot_manifest_clear(&b->chain);
         b->chain = *wanted;
         memset(wanted, 0, sizeof *wanted);
     }
     return rv;
 }
 
-/* A cluster that began again with the same options has the same id, and lower
- * indexes. */
-static bool ends_alike(const struct snapshot_manifest *a,
-                       const struct snapshot_manifest *b)
+/* The node has applied every acknowledged write, so also those of the last
+ * backup, unless the cluster has lost them. */
+static bool has_gone_back(const struct backup_run *b,
+                          const struct snapshot_file *last)
 {
-    const struct snapshot_file *x = &a->files[a->n_files - 1];
-    const struct snapshot_file *y = &b->files[b->n_files - 1];
-    return x->to == y->to &&
-           memcmp(&x->state_hash, &y->state_hash, sizeof x->state_hash) == 0;
+    struct snapshot_file head = {.to = b->head.index,
+                                 .to_term = b->head.term,
+                                 .state_hash = b->head.state_hash};
+    bool back = archive_contradicts(&head, last) ||
+                (head.to < last->to && b->method != LAST_SNAPSHOT);
+    for (unsigned i = 0; i < b->offered.n_files; i++) {
+        back = back || archive_contradicts(&b->offered.files[i], last);
+    }
+    return back;
 }
 
-/* Open chain `number`, and find out what it becomes with the files of the node.
+/* Open a chain, and find out what it becomes with the files of the node.
  * Errors: ERR_GAP it cannot be continued. */
-static int plan(struct backup_run *b, unsigned number,
-                const struct snapshot_manifest *offered, char *dir,
+static int plan(struct backup_run *b, const char *dir,
                 struct snapshot_manifest *present,
                 struct snapshot_manifest *wanted, struct err_info *info)
 {
-    int rv = archive_path(dir, b->dir, number);
-    rv = rv == 0 ? snapshot_chain_open(dir, offered->cluster_id, present, info)
-                 : rv;
-    if (rv == ERR_CORRUPT) {
-        return give_up_chain(b, info);
+    /* Without a manifest, opening would delete all files. */
+    int rv =
+        archive_is_chain(dir)
+            ? snapshot_chain_open(dir, b->offered.cluster_id, present, info)
+            : err_set(info, ERR_CORRUPT, "%s/MANIFEST is missing", dir);
+    if (rv != 0 || present->n_files == 0) {
+        return rv == ERR_CORRUPT ? give_up_chain(b, info)
+               : rv == 0         ? ERR_GAP
+                                 : rv;
     }
-    if (rv == ERR_CLUSTER) {
-        return err_set(info, rv,
-                       "%s has backups of another cluster: use another "
-                       "directory",
-                       b->dir);
+    if (has_gone_back(b, last_file(present))) {
+        return leave_history(b, present);
     }
-    if (rv == 0) {
-        rv = present->n_files == 0
-                 ? snapshot_manifest_copy(wanted, offered)
-                 : snapshot_manifest_append(present, offered, wanted);
-    }
-    return rv == 0 && !ends_alike(wanted, offered) ? ERR_GAP : rv;
+    return b->offered.n_files == 0
+               ? snapshot_manifest_copy(wanted, present)
+               : snapshot_manifest_append(present, &b->offered, wanted);
 }
 
-static int back_up_to(struct backup_run *b, unsigned number,
-                      const struct snapshot_manifest *offered,
-                      struct err_info *info)
+/* Errors: ERR_GAP a new chain is needed. */
+static int continue_chain(struct backup_run *b, struct err_info *info)
 {
     struct snapshot_manifest present = {.n_files = 0}, wanted = {.n_files = 0};
-    char dir[FILE_PATH_MAX];
-    int rv = plan(b, number, offered, dir, &present, &wanted, info);
-    rv = rv == 0 ? update_chain(b, dir, &present, &wanted, info) : rv;
+    struct archive_walk w;
+    int rv;
+    archive_walk_init(&w, b->dir);
+    if (!archive_walk_next(&w)) {
+        return ERR_GAP;
+    }
+    rv = plan(b, w.path, &present, &wanted, info);
+    rv = rv == 0 ? update_chain(b, w.path, &present, &wanted, info) : rv;
+    if (rv == ERR_GAP && present.n_files > 0) {
+        drop_transfer(w.path, &present);
+    }
+    if (rv == 0 && file_path(w.path, b->dir, ARCHIVE_UNFINISHED) == 0) {
+        drop_transfer(w.path, &b->chain); /* begun with another node */
+    }
     snapshot_manifest_clear(&present);
     snapshot_manifest_clear(&wanted);
     return rv;
 }
 
-/* Back up from the node at b->conn. */
+static int begin_chain(struct backup_run *b, struct err_info *info)
+{
+    struct snapshot_manifest empty = {.n_files = 0};
+    char dir[FILE_PATH_MAX];
+    int rv =
+        archive_begin_chain(b->dir, b->offered.cluster_id, dir, &empty, info);
+    rv = rv == 0 ? update_chain(b, dir, &empty, &b->offered, info) : rv;
+    if (rv == 0) {
+        drop_transfer(dir, &b->chain); /* a base from the log replaces it */
+        rv = archive_finish_chain(b->dir, info);
+    }
+    snapshot_manifest_clear(&empty);
+    return rv;
+}
+
+/* Back up from the node at b->source. */
 static int back_up(struct backup_run *b, struct err_info *info)
 {
-    struct snapshot_manifest offered = {.n_files = 0};
-    unsigned number = 0;
-    int rv = list_files(b, &offered, info);
-    rv = rv == 0 ? archive_find(b->dir, UINT32_MAX, &number) : rv;
-    number += number == 0;
-    rv = rv == 0 ? back_up_to(b, number, &offered, info) : rv;
-    if (rv == ERR_GAP) {
-        rv = back_up_to(b, number + 1, &offered, info);
-    }
-    snapshot_manifest_clear(&offered);
+    int rv = ask_node(b, info);
+    rv = rv == 0 ? archive_check_cluster(b->dir, b->offered.cluster_id, info)
+                 : rv;
+    rv = rv == 0 ? continue_chain(b, info) : rv;
+    rv = rv == ERR_GAP ? begin_chain(b, info) : rv;
+    snapshot_manifest_clear(&b->offered);
     return rv;
 }
 
@@ -261,34 +271,98 @@ static bool may_retry(int rv)
            rv == ERR_NOTFOUND || rv == ERR_CORRUPT;
 }
 
-static int try_node(struct backup_run *b, const struct endpoint *endpoint,
+static int try_node(struct backup_run *b, const struct cluster_node *node,
                     struct err_info *info)
 {
-    int rv =
-        conn_open(&b->conn, endpoint, clock_now_ms() + CLUSTER_NODE_MS, info);
+    int rv = conn_open(&b->source.conn, &node->endpoint,
+                       clock_now_ms() + CLUSTER_NODE_MS, info);
     if (rv == 0) {
         rv = back_up(b, info);
-        conn_close(&b->conn);
+        conn_close(&b->source.conn);
     }
     return rv;
 }
 
 /* Followers first: the leader has more to do. */
+static int try_method(struct backup_run *b, const struct cluster_view *view,
+                      enum method method, struct err_info *info)
+{
+    int rv = err_set(info, ERR_IO, "no node is reachable");
+    b->method = method;
+    for (int leader = 0; leader < 2; leader++) {
+        for (size_t i = 0; i < view->n_nodes && may_retry(rv); i++) {
+            const struct cluster_node *n = &view->nodes[i];
+            if (n->reachable &&
+                (n->info.role == INFO_ROLE_LEADER) == (leader == 1)) {
+                rv = try_node(b, n, info);
+            }
+        }
+    }
+    return rv;
+}
+
+static int try_last_snapshot(struct backup_run *b,
+                             const struct cluster_view *view,
+                             struct err_info *info)
+{
+    const struct cluster_node *newest = NULL;
+    uint64_t index = 0;
+    for (size_t i = 0; i < view->n_nodes; i++) {
+        if (view->nodes[i].info.snapshot_index > index) {
+            newest = &view->nodes[i];
+            index = newest->info.snapshot_index;
+        }
+    }
+    b->method = LAST_SNAPSHOT;
+    return newest != NULL
+               ? try_node(b, newest, info)
+               : err_set(
+                     info, ERR_VERSION,
+                     "the nodes have no snapshot, cannot take one, and are "
+                     "too old to send their log: free space on one of them");
+}
+
+/* Only nodes that know a leader: others give no backup. */
+static bool has_two_clusters(const struct cluster_view *view,
+                             struct err_info *info)
+{
+    const struct cluster_node *first = NULL;
+    char a[ENDPOINT_TEXT_MAX], b[ENDPOINT_TEXT_MAX];
+    for (size_t i = 0; i < view->n_nodes; i++) {
+        const struct cluster_node *n = &view->nodes[i];
+        if (n->info.leader_id == 0) {
+            continue;
+        }
+        first = first != NULL ? first : n;
+        if (strcmp(first->info.cluster_id, n->info.cluster_id) != 0) {
+            err_set(
+                info, ERR_CLUSTER,
+                "%s and %s belong to different clusters: correct --endpoints",
+                endpoint_format(a, &first->endpoint),
+                endpoint_format(b, &n->endpoint));
+            return true;
+        }
+    }
+    return false;
+}
+
 static int try_nodes(struct backup_run *b, struct err_info *info)
 {
     static struct cluster_view view; /* large */
-    int rv = err_set(info, ERR_IO, "no node is reachable");
+    int rv;
     cluster_view_ask(&view, &b->in->endpoints, CLUSTER_NODE_MS);
     if (cluster_view_refused(&view, info)) {
         return ERR_ACCESS;
     }
-    for (int leader = 0; leader < 2; leader++) {
-        for (size_t i = 0; i < view.n_nodes && may_retry(rv); i++) {
-            const struct cluster_node *n = &view.nodes[i];
-            if (n->reachable &&
-                (n->info.role == INFO_ROLE_LEADER) == (leader == 1)) {
-                rv = try_node(b, &n->endpoint, info);
-            }
+    if (has_two_clusters(&view, info)) {
+        return ERR_CLUSTER;
+    }
+    b->source.cannot_compact = b->source.has_no_log_command = false;
+    rv = try_method(b, &view, NEW_SNAPSHOT, info);
+    if (may_retry(rv) && b->source.cannot_compact) {
+        rv = try_method(b, &view, SNAPSHOT_AND_LOG, info);
+        if (may_retry(rv) && b->source.has_no_log_command) {
+            rv = try_last_snapshot(b, &view, info);
         }
     }
     return rv;
@@ -318,9 +392,10 @@ static int run(struct backup_run *b, struct err_info *info)
     return rv;
 }
 
-static void report(const struct backup_run *b)
+/* Returns an exit code. */
+static int report(const struct backup_run *b)
 {
-    const struct snapshot_file *last = &b->chain.files[b->chain.n_files - 1];
+    const struct snapshot_file *last = last_file(&b->chain);
     char text[TEXT_NUMBER_MAX];
     if (verb_wants_json(b->in)) {
         struct json_writer w = json_writer(stdout);
@@ -329,11 +404,46 @@ static void report(const struct backup_run *b)
         json_uint(&w, "term", last->to_term);
         json_uint(&w, "received_bytes", b->received);
         json_uint(&w, "files", b->chain.n_files);
+        json_bool(&w, "complete", b->method != LAST_SNAPSHOT);
+        json_bool(&w, "from_log", b->method == SNAPSHOT_AND_LOG);
+        json_bool(&w, "history_went_back", b->went_back);
         json_close(&w, '}');
     } else {
         printf("the backup has the state at index %" PRIu64 "; received %s\n",
                last->to, text_bytes(text, b->received));
+        if (b->method == SNAPSHOT_AND_LOG) {
+            printf("no node could take a snapshot, so the last writes came "
+                   "from the log; none is missing\n");
+        }
     }
+    return b->method != LAST_SNAPSHOT
+               ? EXIT_CODE_OK
+               : verb_fail(EXIT_CODE_REFUSED,
+                           "writes after index %" PRIu64 " are missing: the "
+                           "nodes cannot take a snapshot, and are too old to "
+                           "send their log; free space on one and run it again",
+                           last->to);
+}
+
+/* Returns an exit code; the caller closes *lock. */
+static int open_directory(const char *dir, struct file **lock)
+{
+    char path[FILE_PATH_MAX];
+    int rv;
+    if (state_is_node(dir) || archive_is_chain(dir)) {
+        return verb_fail(EXIT_CODE_REFUSED,
+                         "cannot use %s: it is %s; use another directory", dir,
+                         state_is_node(dir) ? "the data directory of a node"
+                                            : "a chain of snapshots");
+    }
+    rv = file_make_dir_durable(dir);
+    rv = rv == 0 ? file_path(path, dir, "LOCK") : rv;
+    rv = rv == 0 ? file_lock(path, lock) : rv;
+    return rv == 0 ? EXIT_CODE_OK
+                   : verb_fail(EXIT_CODE_REFUSED, "cannot use %s: %s", dir,
+                               rv == ERR_LOCKED
+                                   ? "another concordctl uses it; retry"
+                                   : err_text(rv));
 }
 
 int verb_backup(const struct invocation *in)
@@ -341,32 +451,29 @@ int verb_backup(const struct invocation *in)
     static struct backup_run b; /* large */
     struct err_info info = {0, ""};
     struct file *lock = NULL;
-    char path[FILE_PATH_MAX];
-    int rv = file_make_dir_durable(in->args[0]);
+    int code = open_directory(in->args[0], &lock);
+    int rv;
+    if (code != EXIT_CODE_OK) {
+        return code;
+    }
     memset(&b, 0, sizeof b);
     b.in = in;
     b.dir = in->args[0];
-    rv = rv == 0 ? file_path(path, b.dir, "LOCK") : rv;
-    rv = rv == 0 ? file_lock(path, &lock) : rv;
-    if (rv != 0) {
-        return verb_fail(EXIT_CODE_REFUSED, "cannot use %s: %s", b.dir,
-                         rv == ERR_LOCKED ? "another backup is writing to it"
-                                          : err_text(rv));
-    }
+    b.source.timeout_ms = verb_timeout_ms(in);
     progress_init(&b.progress, stderr, "backup", "bytes", clock_now_ms());
     b.progress.quiet = in->options.quiet;
     clock_catch_signals();
     rv = run(&b, &info);
     progress_finish(&b.progress);
     file_close(lock);
-    if (rv == 0) {
-        report(&b);
-        snapshot_manifest_clear(&b.chain);
-        return verb_finish(EXIT_CODE_OK);
-    }
-    return verb_fail(clock_interrupted() ? EXIT_CODE_INTERRUPTED
-                     : may_retry(rv)     ? EXIT_CODE_UNREACHABLE
-                                         : EXIT_CODE_REFUSED,
-                     "backup stopped: %s; run it again to continue",
-                     info.message);
+    code =
+        rv == 0
+            ? verb_finish(report(&b))
+            : verb_fail(clock_interrupted() ? EXIT_CODE_INTERRUPTED
+                        : may_retry(rv)     ? EXIT_CODE_UNREACHABLE
+                                            : EXIT_CODE_REFUSED,
+                        "backup stopped: %s%s", info.message,
+                        rv == ERR_CLUSTER ? "" : "; run it again to continue");
+    snapshot_manifest_clear(&b.chain);
+    return code;
 }

@@ -73,6 +73,12 @@ static void report(const struct invocation *in, const struct state *s)
 {
     const struct options *o = &in->options;
     char time[UTC_TEXT_MAX];
+    if (s->is_ambiguous) {
+        verb_fail(0,
+                  "warning: %s has more than one history, and this state is "
+                  "from %s; to choose, name a chain as the source",
+                  in->args[0], s->chain);
+    }
     if (verb_wants_json(in)) {
         struct json_writer w = json_writer(stdout);
         json_open(&w, NULL, '{');

@@ -1,7 +1,6 @@
 /* The verb verify: read every file of a backup or of a stopped node, and
  * compare the state that they give with its recorded hash. */
 #include <inttypes.h>
-#include <limits.h>
 #include <string.h>
 
 #include "cli/backup/archive.h"
@@ -20,7 +19,7 @@ struct row {
     const char *source;
     uint64_t index, term, clock_ms, bytes;
     struct checksum128 hash;
-    bool valid;
+    const char *state;
 };
 
 static void list_row(struct listing *l, const struct row *row)
@@ -31,7 +30,7 @@ static void list_row(struct listing *l, const struct row *row)
     listing_number(l, row->term);
     listing_text(l, utc_format(text, row->clock_ms));
     listing_number(l, row->bytes);
-    listing_text(l, row->valid ? "valid" : "damaged");
+    listing_text(l, row->state);
     (void)snprintf(text, sizeof text, "%016" PRIx64 "%016" PRIx64,
                    row->hash.high, row->hash.low);
     listing_text(l, text);
@@ -58,13 +57,15 @@ static void find_damage(const char *path, struct err_info *info)
     }
 }
 
-static bool verify_file(struct inspect *inspect, struct listing *l,
-                        const char *dir, const char *name,
-                        const struct snapshot_manifest *m,
-                        const struct snapshot_file *file)
+/* Check file i, and add it to *store, which has the state of the file before.
+ * After damage *store is NULL: the later states cannot be restored. */
+static void verify_file(struct inspect *inspect, struct listing *l,
+                        const char *dir, const struct snapshot_manifest *m,
+                        unsigned i, struct store **store)
 {
-    struct row row = {name,       file->to,         file->to_term, 0,
-                      file->size, file->state_hash, false};
+    const struct snapshot_file *file = &m->files[i];
+    struct row row = {inspect_name(dir), file->to,         file->to_term, 0,
+                      file->size,        file->state_hash, "unusable"};
     struct snapshot_reader *reader = NULL;
     struct err_info info = {0, ""};
     char path[FILE_PATH_MAX];
@@ -73,49 +74,39 @@ static bool verify_file(struct inspect *inspect, struct listing *l,
     rv = rv == 0 ? snapshot_reader_open(path, &reader, &info) : rv;
     if (rv == 0) {
         row.clock_ms = snapshot_reader_meta(reader)->clock_ms;
-        row.valid = true;
     } else {
         find_damage(path, &info);
-        inspect_problem_report(&inspect->problems, path, &info);
     }
     snapshot_reader_close(reader);
-    list_row(l, &row);
-    return row.valid;
-}
-
-/* Each state can be restored, so each hash is compared. */
-static int load_each(const char *dir, const struct snapshot_manifest *m,
-                     struct err_info *info)
-{
-    struct store *store;
-    int rv = store_new(&store);
+    if (rv == 0 && *store != NULL) {
+        rv = restore_files(dir, m, i, i + 1, *store, NULL, &info);
+        row.state = "valid";
+    }
     if (rv != 0) {
-        return err_set(info, rv, "no memory for a store");
+        row.state = "damaged";
+        inspect_problem_report(&inspect->problems, path, &info);
     }
-    for (unsigned i = 0; i < m->n_files && rv == 0; i++) {
-        rv = restore_files(dir, m, i, i + 1, store, NULL, info);
+    if (rv != 0 && *store != NULL) {
+        store_free(*store);
+        *store = NULL;
     }
-    store_free(store);
-    return rv;
+    list_row(l, &row);
 }
 
 static void verify_chain(struct inspect *inspect, struct listing *l,
                          const char *dir)
 {
-    struct snapshot_manifest m;
-    struct err_info info = {0, ""};
-    bool valid = true;
-    memset(&m, 0, sizeof m);
-    if (archive_read_manifest(dir, &m, &info) != 0) {
+    struct snapshot_manifest m = {.n_files = 0};
+    struct err_info info = {ERR_NOMEM, "no memory for a store"};
+    struct store *store = NULL;
+    if (store_new(&store) != 0 || archive_read_manifest(dir, &m, &info) != 0) {
         inspect_problem_report(&inspect->problems, dir, &info);
-        return;
     }
     for (unsigned i = 0; i < m.n_files; i++) {
-        valid &=
-            verify_file(inspect, l, dir, inspect_name(dir), &m, &m.files[i]);
+        verify_file(inspect, l, dir, &m, i, &store);
     }
-    if (valid && load_each(dir, &m, &info) != 0) {
-        inspect_problem_report(&inspect->problems, dir, &info);
+    if (store != NULL) {
+        store_free(store);
     }
     snapshot_manifest_clear(&m);
 }
@@ -125,33 +116,29 @@ static void verify_chain(struct inspect *inspect, struct listing *l,
 static int verify_backup(struct inspect *inspect, struct listing *l,
                          const char *source)
 {
-    unsigned number = UINT_MAX;
-    char dir[FILE_PATH_MAX];
-    unsigned n = 0;
-    int rv;
-    while ((rv = archive_find(source, number, &number)) == 0 && number > 0) {
-        if (archive_path(dir, source, number) == 0 &&
-            !archive_is_unfinished(dir)) {
-            verify_chain(inspect, l, dir);
-            n++;
-        }
+    struct archive_walk w;
+    int rv = ERR_NOTFOUND;
+    if (archive_is_chain(source)) {
+        verify_chain(inspect, l, source);
+        return 0;
     }
-    return rv == 0 && n == 0 ? ERR_NOTFOUND : rv;
+    archive_walk_init(&w, source);
+    while (archive_walk_next(&w)) {
+        verify_chain(inspect, l, w.path);
+        rv = 0;
+    }
+    return w.status != 0 ? w.status : rv;
 }
 
 static void verify_node(struct inspect *inspect, struct listing *l,
                         const char *source)
 {
-    struct row row = {"log", 0, 0, 0, 0, {0, 0}, true};
+    struct row row = {"log", 0, 0, 0, 0, {0, 0}, "valid"};
     struct err_info info = {0, ""};
     char dir[FILE_PATH_MAX];
     struct state s;
-    if (file_path(dir, source, "snapshots/MANIFEST") == 0) {
-        bool exists = false;
-        (void)file_exists(dir, &exists);
-        if (exists && file_path(dir, source, "snapshots") == 0) {
-            verify_chain(inspect, l, dir);
-        }
+    if (file_path(dir, source, "snapshots") == 0 && archive_is_chain(dir)) {
+        verify_chain(inspect, l, dir);
     }
     inspect_check_hardstate(&inspect->problems, source);
     if (state_load(source, UINT64_MAX, &s, &info) != 0) {
@@ -188,9 +175,10 @@ int verb_verify(const struct invocation *in)
     listing_close(&l);
     file_close(lock);
     if (rv == ERR_NOTFOUND) {
-        inspect_problem_add(&inspect.problems, source, 0,
-                            "neither a backup nor the data directory of a "
-                            "node");
+        inspect_problem_add(
+            &inspect.problems, source, 0,
+            "neither a complete backup nor the data directory of a "
+            "node");
     } else if (rv != 0) {
         inspect_problem_add(&inspect.problems, source, 0, "%s", err_text(rv));
     }

@@ -1,5 +1,5 @@
-/* CONCORDKV BACKUP: copies the snapshot files of this node to a client. A poll
- * starts the job, and later ones wait for its result. */
+/* CONCORDKV BACKUP: copies the snapshot files and the log of this node to a
+ * client. A poll starts the job, and later ones wait for its result. */
 #include "node/admin/backup.h"
 
 #include <stdio.h>
@@ -11,10 +11,22 @@
 
 enum { POLL_MS = 1, BUSY_MS = 5 };
 
+struct backup_request {
+    enum { BACKUP_LIST, BACKUP_READ, BACKUP_LOG } kind;
+    struct snapshot_range range; /* READ */
+    uint64_t first;              /* LOG */
+};
+
+static const char *const not_found[] = {
+    [BACKUP_LIST] = "NOTFOUND no snapshot; use CONCORDKV COMPACT",
+    [BACKUP_READ] = "NOTFOUND no such file; use CONCORDKV BACKUP LIST again",
+    [BACKUP_LOG] = "NOTFOUND a snapshot has replaced these entries; use "
+                   "CONCORDKV BACKUP LIST again"};
+
 struct backup {
     struct operation operation;
-    struct snapshot_range range; /* size 0: list the files */
-    struct backup_job *job;      /* NULL: not started */
+    struct backup_request asked;
+    struct backup_job *job; /* NULL: not started */
 };
 
 static struct backup *backup_of(struct operation *o)
@@ -34,8 +46,14 @@ static int start_job(struct operation *o)
 {
     struct snapshots *s = replica_snapshots(o->request->core->replica);
     struct backup *b = backup_of(o);
-    return b->range.size == 0 ? snapshots_backup_list(s, &b->job)
-                              : snapshots_backup_read(s, &b->range, &b->job);
+    switch (b->asked.kind) {
+    case BACKUP_LIST:
+        return snapshots_backup_list(s, &b->job);
+    case BACKUP_READ:
+        return snapshots_backup_read(s, &b->asked.range, &b->job);
+    default:
+        return snapshots_backup_log(s, b->asked.first, &b->job);
+    }
 }
 
 static void backup_poll(struct operation *o)
@@ -58,10 +76,7 @@ static void backup_poll(struct operation *o)
     if (rv == 0) {
         resp_bulk(reply, data.data, data.size);
     } else if (rv == ERR_NOTFOUND) {
-        resp_error(reply, b->range.size == 0
-                              ? "NOTFOUND no snapshot; use CONCORDKV COMPACT"
-                              : "NOTFOUND no such file; use CONCORDKV BACKUP "
-                                "LIST again");
+        resp_error(reply, not_found[b->asked.kind]);
     } else {
         char text[128];
         (void)snprintf(text, sizeof text, "ERR cannot read a snapshot: %s",
@@ -71,43 +86,57 @@ static void backup_poll(struct operation *o)
     operation_done(o);
 }
 
-static void begin(struct request *r, const struct snapshot_range *range)
+static void begin(struct request *r, const struct backup_request *asked)
 {
     struct operation *o;
     o = operation_new(r, sizeof(struct backup), backup_poll, backup_cleanup);
     if (o == NULL) {
         return;
     }
-    backup_of(o)->range = *range;
+    backup_of(o)->asked = *asked;
     backup_poll(o);
 }
 
 void backup_list_begin(struct request *r, uint32_t argc,
                        const struct bytes *argv)
 {
-    struct snapshot_range range = {{0}, 0, 0};
+    struct backup_request asked = {.kind = BACKUP_LIST};
     (void)argc;
     (void)argv;
-    begin(r, &range);
+    begin(r, &asked);
 }
 
 void backup_read_begin(struct request *r, uint32_t argc,
                        const struct bytes *argv)
 {
-    struct snapshot_range range;
+    struct backup_request asked = {.kind = BACKUP_READ};
     int64_t offset, size;
     (void)argc;
-    if (argv[3].size != sizeof range.id || !number_parse(argv[4], &offset) ||
-        !number_parse(argv[5], &size) || offset < 0 || size < 1 ||
-        size > SNAPSHOTS_BACKUP_READ_MAX) {
+    if (argv[3].size != sizeof asked.range.id ||
+        !number_parse(argv[4], &offset) || !number_parse(argv[5], &size) ||
+        offset < 0 || size < 1 || size > SNAPSHOTS_BACKUP_READ_MAX) {
         request_error(r,
                       "ERR not the id of a file and a range of at most %d "
                       "bytes",
                       (int)SNAPSHOTS_BACKUP_READ_MAX);
         return;
     }
-    memcpy(range.id, argv[3].data, sizeof range.id);
-    range.offset = (uint64_t)offset;
-    range.size = (uint32_t)size;
-    begin(r, &range);
+    memcpy(asked.range.id, argv[3].data, sizeof asked.range.id);
+    asked.range.offset = (uint64_t)offset;
+    asked.range.size = (uint32_t)size;
+    begin(r, &asked);
+}
+
+void backup_log_begin(struct request *r, uint32_t argc,
+                      const struct bytes *argv)
+{
+    struct backup_request asked = {.kind = BACKUP_LOG};
+    int64_t first;
+    (void)argc;
+    if (!number_parse(argv[3], &first) || first < 0) {
+        request_error(r, "ERR not the index of an entry");
+        return;
+    }
+    asked.first = (uint64_t)first;
+    begin(r, &asked);
 }

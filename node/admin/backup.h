@@ -10,5 +10,7 @@ void backup_list_begin(struct request *r, uint32_t argc,
                        const struct bytes *argv);
 void backup_read_begin(struct request *r, uint32_t argc,
                        const struct bytes *argv);
+void backup_log_begin(struct request *r, uint32_t argc,
+                      const struct bytes *argv);
 
 #endif

@@ -171,6 +171,9 @@ static const struct subcommand {
      "BACKUP READ <id> <offset> "
      "<size>",
      "A range of a listed file."},
+    {"BACKUP", "LOG", 4, 4, backup_log_begin, "BACKUP LOG <index>",
+     "The applied index and state hash, and entries from this index on; 0: "
+     "none."},
     {"HELP", NULL, 2, 2, help, "HELP", "Print this help."},
 };
 

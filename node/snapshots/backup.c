@@ -1,11 +1,12 @@
 /* Lets clients copy the chain for a backup: lists it, and reads ranges of its
- * files.
+ * files. If the node cannot take a snapshot, they read the log after it too.
  *
  * The files of a listed chain are kept open. So they stay readable when
  * snapshots and merges delete them, and nothing remains on the disk if the node
- * ends. They are closed IDLE_MS after the last read, when the disk is full, or
- * when other chains were listed since. The client then lists the chain again
- * and continues, as it does after a restart of the node.
+ * ends. They are closed IDLE_MS after the last read, when other chains were
+ * listed since, or when a full disk needs the space of a deleted one. The
+ * client then lists the chain again and continues, as after a restart of the
+ * node.
  *
  * The rate of all clients together is that of one follower. */
 #include "node/snapshots/private.h"
@@ -13,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/snapshots/backup_log.h"
 #include "util/block.h"
 #include "util/file.h"
 
@@ -31,6 +33,7 @@ struct backup_job {
     struct backup_chain *chain;
     char *dir;                   /* to open the files in; NULL: they are open */
     struct snapshot_range range; /* to read, unless the chain is listed */
+    struct backup_log_head head; /* of a job that reads the log */
     void *data;                  /* a block */
     size_t size;
     bool working; /* a pool thread has it */
@@ -240,6 +243,60 @@ int snapshots_backup_read(struct snapshots *s,
     return start(s, job, out);
 }
 
+/* raftlog_read_cb */
+static void log_read(void *ctx, int status, uint64_t first,
+                     const struct raftlog_entry *entries, size_t n)
+{
+    struct backup_job *job = ctx;
+    (void)first;
+    if (status == 0) {
+        job->data = backup_log_encode(&job->head, entries, n, &job->size);
+        status = job->data == NULL ? ERR_NOMEM : 0;
+    }
+    job->status = status;
+    done(job);
+}
+
+int snapshots_backup_log(struct snapshots *s, uint64_t first,
+                         struct backup_job **out)
+{
+    struct snapshots_view v = snapshots_view(s);
+    bool has_entries = first > 0 && first <= v.applied_index;
+    struct backup_job *job;
+    int rv = 0;
+
+    if (snapshots_is_receiving(s)) {
+        return ERR_NOTFOUND;
+    }
+    if (v.is_applying ||
+        (has_entries &&
+         !credit_take(s, &s->backups.credit, SNAPSHOTS_BACKUP_READ_MAX))) {
+        return ERR_AGAIN;
+    }
+    job = calloc(1, sizeof *job);
+    if (job == NULL) {
+        return ERR_NOMEM;
+    }
+    memcpy(job->head.cluster_id, s->chain.cluster_id,
+           sizeof job->head.cluster_id);
+    job->head.index = v.applied_index;
+    job->head.term = v.applied_term;
+    job->head.state_hash = store_hash(v.store);
+    job->working = true;
+    if (has_entries) {
+        rv = raftlog_read(s->log, first, v.applied_index,
+                          SNAPSHOTS_BACKUP_READ_MAX, log_read, job);
+    } else {
+        log_read(job, 0, first, NULL, 0);
+    }
+    if (rv != 0) {
+        job_free(job);
+        return rv == ERR_BUSY ? ERR_AGAIN : rv;
+    }
+    *out = job;
+    return 0;
+}
+
 int snapshots_backup_result(const struct backup_job *job, struct bytes *out)
 {
     if (job->working) {
@@ -260,27 +317,42 @@ void snapshots_backup_free(struct backup_job *job)
     }
 }
 
-static void release(struct snapshots *s, uint64_t unused_ms)
+static bool has_deleted_file(const struct snapshots *s,
+                             const struct backup_chain *c)
 {
-    for (unsigned i = 0; i < BACKUP_CHAINS_MAX; i++) {
-        struct backup_chain *c = s->backups.chains[i];
-        if (c != NULL && snapshots_now_ms(s) - c->used_ms >= unused_ms) {
-            s->backups.chains[i] = NULL;
-            chain_release(s, c);
+    for (unsigned i = 0; i < c->manifest.n_files; i++) {
+        if (snapshot_manifest_find(&s->chain, c->manifest.files[i].id) ==
+            NULL) {
+            return true;
         }
     }
+    return false;
+}
+
+static void release(struct snapshots *s, unsigned i)
+{
+    chain_release(s, s->backups.chains[i]);
+    s->backups.chains[i] = NULL;
 }
 
 void backups_tick(struct snapshots *s)
 {
     struct raftlog_stats log;
     raftlog_get_stats(s->log, &log);
-    release(s, log.no_space ? 0 : IDLE_MS);
+    for (unsigned i = 0; i < BACKUP_CHAINS_MAX; i++) {
+        const struct backup_chain *c = s->backups.chains[i];
+        if (c != NULL && (snapshots_now_ms(s) - c->used_ms >= IDLE_MS ||
+                          (log.no_space && has_deleted_file(s, c)))) {
+            release(s, i);
+        }
+    }
 }
 
 void backups_close(struct snapshots *s)
 {
-    release(s, 0);
+    for (unsigned i = 0; i < BACKUP_CHAINS_MAX; i++) {
+        release(s, i);
+    }
     if (s->backups.listing != NULL) {
         s->backups.listing->owner = NULL;
         s->backups.listing = NULL;

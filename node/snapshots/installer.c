@@ -51,7 +51,8 @@ static void adopt_work(void *arg)
     struct installer *t = arg;
     t->status = restore_meta(t->dir, &t->chain, &t->meta, &t->info);
     if (t->status == 0) {
-        t->status = snapshot_chain_adopt(t->dir, &t->previous, &t->chain, &t->info);
+        t->status =
+            snapshot_chain_adopt(t->dir, &t->previous, &t->chain, &t->info);
     }
 }
 

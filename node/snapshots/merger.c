@@ -179,7 +179,8 @@ static void work(void *arg)
     } else if (m->phase == MERGE_CHECK) {
         m->status = check_step(m);
     } else {
-        m->status = snapshot_chain_adopt(m->dir, &m->previous, &m->chain, &m->info);
+        m->status =
+            snapshot_chain_adopt(m->dir, &m->previous, &m->chain, &m->info);
     }
 }
 

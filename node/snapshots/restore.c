@@ -11,6 +11,22 @@ enum {
     LARGE_BYTES = 4096
 };
 
+struct snapshot_record restore_record_of(unsigned db,
+                                         const struct store_item *item)
+{
+    struct snapshot_record record = {0};
+    record.kind = SNAPSHOT_TOMBSTONE;
+    record.db = (uint8_t)db;
+    record.key = store_item_key(item);
+    if (store_item_type(item) != STORE_DELETED) {
+        record.kind = SNAPSHOT_KEY;
+        record.type = store_item_type(item);
+        record.expire_ms = store_item_expire_ms(item);
+        record.value = store_item_value(item);
+    }
+    return record;
+}
+
 /* A base goes into an empty store, and the reader returns no key twice. */
 static int load_file(struct snapshot_reader *reader, bool is_base,
                      struct store *store, const bool *canceled,

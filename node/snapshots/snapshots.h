@@ -142,8 +142,14 @@ int snapshots_backup_list(struct snapshots *s, struct backup_job **out);
 int snapshots_backup_read(struct snapshots *s,
                           const struct snapshot_range *range,
                           struct backup_job **out);
-/* The encoded manifest, or the range; borrowed until free. Errors: ERR_BUSY not
- * ready; ERR_AGAIN list again; ERR_IO, ERR_CORRUPT. */
+/* Read applied entries from `first` on, as in backup_log.h: at least one, and
+ * about SNAPSHOTS_BACKUP_READ_MAX bytes. first 0: none. ERR_NOTFOUND: a
+ * snapshot has replaced them. */
+int snapshots_backup_log(struct snapshots *s, uint64_t first,
+                         struct backup_job **out);
+/* The encoded manifest, the range or the entries; borrowed until free. Errors:
+ * ERR_BUSY not ready; ERR_AGAIN list again; ERR_NOTFOUND, ERR_IO, ERR_CORRUPT.
+ */
 int snapshots_backup_result(const struct backup_job *job, struct bytes *out);
 /* At any time, also after snapshots_close. */
 void snapshots_backup_free(struct backup_job *job);

@@ -69,17 +69,7 @@ static void snapshotter_free(struct snapshotter *t)
 static void write_slice(struct snapshotter *t)
 {
     for (size_t i = 0; i < t->n_items; i++) {
-        const struct store_item *item = t->items[i];
-        struct snapshot_record record = {0};
-        record.kind = SNAPSHOT_TOMBSTONE;
-        record.db = (uint8_t)t->db;
-        record.key = store_item_key(item);
-        if (store_item_type(item) != STORE_DELETED) {
-            record.kind = SNAPSHOT_KEY;
-            record.type = store_item_type(item);
-            record.expire_ms = store_item_expire_ms(item);
-            record.value = store_item_value(item);
-        }
+        struct snapshot_record record = restore_record_of(t->db, t->items[i]);
         if (t->status == 0) {
             t->status = snapshot_writer_add(t->writer, &record);
             if (t->status != 0) {
@@ -122,7 +112,8 @@ static void finish(struct snapshotter *t)
         t->status = make_next(t, &file);
     }
     if (t->status == 0) {
-        t->status = snapshot_chain_adopt(t->dir, &t->previous, &t->next, &t->info);
+        t->status =
+            snapshot_chain_adopt(t->dir, &t->previous, &t->next, &t->info);
     }
 }
 

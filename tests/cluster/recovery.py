@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Backups, members and data directories when something goes wrong, and the memory
 of a node that catches up. Arguments: concordctl, concordkv, names of tests."""
+import contextlib
 import json
 import pathlib
 import random
@@ -45,6 +46,12 @@ def flip(path):
     path.write_bytes(data)
 
 
+def fill(path):
+    with contextlib.suppress(OSError), open(path, 'wb', buffering=0) as f:
+        for _ in range(64):
+            f.write(bytes(MIB))
+
+
 class Node:
     def __init__(self, root, number, port, peer_port):
         self.number, self.port = number, port
@@ -75,6 +82,14 @@ class Node:
 
     def info(self, name):
         return re.search(rf'^{name}:(.*)\r$', self.call('INFO everything'), re.M)[1]
+
+    def add_data(self, n):
+        """Keys of 32 KiB that do not compress well."""
+        self.call(*(f'SET data{i} {random.randbytes(16384).hex()}' for i in range(n)))
+
+    def prevent_snapshots(self):
+        shutil.rmtree(self.dir / 'snapshots/incoming')
+        (self.dir / 'snapshots/incoming').touch()
 
     def has_logged(self, text):
         return text in self.log.read_text()
@@ -108,15 +123,54 @@ class Recovery(unittest.TestCase):
                  at=nodes)
 
     def back_up(self, node):
-        self.ctl('backup', self.backup, '--quiet', at=[node])
+        """Returns the result, with the lines of stderr as 'notes'."""
+        result, _, notes = self.ctl('backup', self.backup, '--quiet', '-o', 'json',
+                                    at=[node]).partition('\n')
+        return {**json.loads(result), 'notes': notes}
 
-    def restore(self, code=0):
+    def restore(self, *words, source='', code=0):
         shutil.rmtree(self.root / 'new', ignore_errors=True)
-        return self.ctl('restore', self.backup, '--data-dir', self.root / 'new', '-o', 'json',
-                        '--cluster-name', 'new', '--initial-cluster', '1=a:1', code=code)
+        return self.ctl('restore', self.backup / source, '--data-dir', self.root / 'new',
+                        '-o', 'json', '--cluster-name', 'new', '--initial-cluster', '1=a:1',
+                        *words, code=code)
+
+    def restored(self, *words, source=''):
+        return json.loads(self.restore(*words, source=source).partition('\n')[0])
 
     def restored_keys(self):
-        return json.loads(self.restore())['keys']
+        return self.restored()['keys']
+
+    def states(self, code=0):
+        output = self.ctl('verify', self.backup, '-o', 'json', code=code)
+        return json.JSONDecoder().raw_decode(output)[0]['states']
+
+    def expect_backup_of(self, node):
+        last = max(self.states(), key=lambda s: (s['source'], s['index']))
+        self.assertEqual(last['state_hash'], node.info('state_hash'))
+        self.assertEqual(self.restored_keys(), int(node.info('keys')))
+
+    def small_disk(self, size):
+        """A tmpfs in a namespace of its own, which ends with the test."""
+        path = self.enterContext(tempfile.TemporaryDirectory())
+        holder = self.enterContext(subprocess.Popen(
+            ['unshare', '-rm', 'sh', '-c', f'mount -t tmpfs -o size={size} none {path} && '
+             'echo mounted && exec cat'], stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+        if not holder.stdout.readline():
+            self.skipTest('cannot mount a tmpfs')
+        return pathlib.Path(f'/proc/{holder.pid}/root{path}')
+
+    def interrupt_backup(self, node):
+        """While it receives a base, which must have more than 1 MiB."""
+        node.call('CONFIG SET snapshot-rate-bytes 64k')
+        with subprocess.Popen([CTL, 'backup', self.backup, '--quiet', '--endpoints',
+                               f'127.0.0.1:{node.port}'], stderr=subprocess.DEVNULL) as first:
+            try:
+                wait(lambda: any(p.stat().st_size for p in self.backup.glob('unf*/*/*.part')))
+                self.assertIn('another concordctl', self.ctl('backup', self.backup, at=[node],
+                                                             code=3))
+            finally:
+                first.kill()
+        node.call('CONFIG SET snapshot-rate-bytes 1g')
 
     def test_backup_continued_from_another_node_has_its_deletions(self):
         for node in self.cluster(3):
@@ -130,17 +184,147 @@ class Recovery(unittest.TestCase):
         self.assertEqual(self.restored_keys(), 1)
         self.assertFalse((self.backup / 'chain-0002').exists())
 
-    def test_backup_of_a_cluster_that_began_again_has_its_data(self):
+    def test_backup_warns_when_the_history_has_gone_back(self):
         node, = self.cluster(1)
-        node.call('SET a 1', 'SET b 1', 'SET c 1')
+        node.add_data(4)
         self.back_up(node)
         node.kill()
-        shutil.rmtree(node.dir)
+        shutil.copytree(node.dir, self.root / 'copy')
+        indexes = []
+        for n_writes in (3, 3, 9, 1):  # then the same index, a higher and a lower one
+            node.kill()
+            shutil.rmtree(node.dir)
+            shutil.copytree(self.root / 'copy', node.dir)
+            node.start()
+            self.agree(node)
+            node.call(*(f'SET try{len(indexes)}-{i} 1' for i in range(n_writes)))
+            result = self.back_up(node)
+            self.assertEqual(result['history_went_back'], indexes != [])
+            self.assertEqual('has gone back' in result['notes'], indexes != [])
+            self.expect_backup_of(node)
+            self.assertEqual(self.back_up(node)['notes'], '')
+            indexes.append(result['index'])
+        self.assertIn('more than one history', self.restore('--at', indexes[0]))
+        for state in self.states():
+            restored = self.restored('--at', state['index'], source=state['source'])
+            self.assertEqual(restored['index'], state['index'])
+
+    def test_restore_at_finds_each_valid_state_despite_damage(self):
+        node, = self.cluster(1)
+        node.add_data(4)
+        for i in range(3):
+            node.call(f'SET k{i} 1', f'SET k{i} 2')
+            last = self.back_up(node)['index']
+        first = self.backup / 'chain-0001'
+        shutil.copytree(first, self.backup / 'chain-0002')
+        base = min(s['index'] for s in self.states())
+        flip(next(self.backup.glob(f'chain-0002/delta-{base}-*')))
+        states = self.states(code=3)
+        self.assertEqual([s['state'] for s in states],
+                         ['valid', 'damaged', 'unusable'] + ['valid'] * 3)
+        for at in range(base, last + 2):
+            self.assertEqual(self.restored('--at', at)['index'],
+                             max(s['index'] for s in states if s['index'] <= at))
+        flip(self.backup / 'chain-0002/MANIFEST')
+        self.assertEqual(self.restored('--at', last)['index'], last)
+        self.assertIn('may have the state', self.restore('--at', last + 1, code=3))
+
+    def test_restore_at_passes_over_a_later_chain_with_an_older_base(self):
+        node, = self.cluster(1)
+        node.call('SET a 1')
+        self.back_up(node)
+        shutil.copytree(self.backup / 'chain-0001', self.root / 'old')
+        node.call('SET b 1')
+        index = self.back_up(node)['index']
+        (self.root / 'old').rename(self.backup / 'chain-0002')
+        self.assertEqual(self.restored('--at', index)['keys'], 2)
+
+    def test_interrupted_backup_refuses_another_cluster_and_continues(self):
+        other, = self.cluster(1)
+        node, = self.cluster(1)
+        for n_chains in (1, 2):
+            node.call('FLUSHALL')
+            node.add_data(70)
+            node.call('SWAPDB 0 1', 'CONCORDKV COMPACT')  # one base, so that none is merged
+            self.interrupt_backup(node)
+            self.assertIn('another cluster', self.ctl('backup', self.backup, at=[other], code=3))
+            self.assertLess(self.back_up(node)['received_bytes'], int(node.info('snapshot_bytes')))
+            self.assertEqual(len({s['source'] for s in self.states()}), n_chains)
+        for path in self.backup.glob('*/MANIFEST'):
+            flip(path)
+        self.assertIn('another cluster', self.ctl('backup', self.backup, at=[other], code=3))
+        self.assertIn('different clusters', self.ctl('backup', self.root / 'both',
+                                                     at=[node, other], code=3))
+
+    def test_backup_that_ended_before_its_last_step_is_no_damage(self):
+        node, = self.cluster(1)
+        for _ in range(2):
+            node.call('SET k 1', 'FLUSHALL', 'SET k 2')
+            self.back_up(node)
+        (self.backup / 'chain-0002').rename(self.backup / 'unfinished')
+        self.assertEqual(len(self.states()), 1)
+        node.call('FLUSHALL')
+        self.back_up(node)
+        self.expect_backup_of(node)
+
+    def test_backup_keeps_the_files_of_a_chain_without_manifest(self):
+        node, = self.cluster(1)
+        self.back_up(node)
+        (self.backup / 'chain-0001/MANIFEST').unlink()
+        self.assertIn('MANIFEST is missing', self.back_up(node)['notes'])
+        self.assertEqual(len(list(self.backup.glob('chain-*/base-*'))), 2)
+        self.assertIn('data directory', self.ctl('backup', node.dir, at=[node], code=3))
+
+    def test_backup_without_a_new_snapshot_has_all_writes(self):
+        node, = self.cluster(1)
+        node.prevent_snapshots()
+        for commands, n_chains in (
+                (['SET a 1', 'SET gone 1', 'SET brief 1 PX 1', 'ACL SETUSER u on'], 1),
+                (['GET brief'], 1),
+                (['DEL gone', 'MULTI', 'INCR a', 'SELECT 3', 'SET b 1', 'EXEC'], 1),
+                (['FLUSHALL', *['INCR n'] * 3000], 2),
+                (['SET c 1'], 2)):
+            node.call(*commands)
+            wait(lambda: 'expires=1' not in node.call('INFO keyspace'))
+            result = self.back_up(node)
+            self.assertEqual((result['from_log'], result['complete'], result['notes']),
+                             (True, True, ''))
+            self.expect_backup_of(node)
+            self.assertEqual(len(list(self.backup.glob('chain-*'))), n_chains)
+
+    def test_backup_with_a_full_disk_has_all_writes(self):
+        node, = self.cluster(1)
+        node.kill()
+        disk = self.small_disk('16m')
+        node.dir = shutil.copytree(node.dir, disk / 'data')
         node.start()
         self.agree(node)
-        node.call('SET d 1')
+        node.add_data(8)
         self.back_up(node)
-        self.assertEqual(self.restored_keys(), 1)
+        fill(disk / 'filler')
+        wait(lambda: node.add_data(20) or '-NOSPACE' in node.call(f'SET b {"x" * 30000}'))
+        self.assertTrue(self.back_up(node)['from_log'])
+        self.expect_backup_of(node)
+        (disk / 'filler').unlink()
+        wait(lambda: '+OK' in node.call('DEL data1', 'SET later 1'))
+        result = self.back_up(node)
+        self.assertEqual((result['from_log'], result['notes']), (False, ''))
+        self.expect_backup_of(node)
+
+    def test_backup_to_a_full_disk_keeps_the_earlier_states(self):
+        node, = self.cluster(1)
+        disk = self.small_disk('4m')
+        self.backup = disk / 'backup'
+        self.back_up(node)
+        for command in ('SET a 1', 'FLUSHALL'):
+            before = self.states()
+            node.call(command)
+            fill(disk / 'filler')
+            self.assertIn('free', self.ctl('backup', self.backup, at=[node], code=3))
+            self.assertEqual(self.states(), before)
+            (disk / 'filler').unlink()
+            self.back_up(node)
+            self.expect_backup_of(node)
 
     def test_backup_after_damage_begins_a_new_chain(self):
         node, = self.cluster(1)
@@ -168,6 +352,9 @@ class Recovery(unittest.TestCase):
         (self.backup / 'chain-0002/incoming').mkdir(parents=True)
         self.ctl('verify', self.backup)
         self.assertEqual(self.restored_keys(), 0)
+        node.call('SET k 1', 'FLUSHALL')
+        self.back_up(node)
+        self.assertEqual([s['source'] for s in self.states()], ['chain-0002', 'chain-0001'])
 
     def test_backup_of_a_damaged_file_ends(self):
         node, = self.cluster(1)

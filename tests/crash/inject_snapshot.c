@@ -248,8 +248,7 @@ static int receive(const char *from, const struct snapshot_manifest *wanted,
     }
     rv = rv == 0 ? snapshot_receiver_verify(r, info) : rv;
     snapshot_receiver_close(r);
-    return rv == 0 ? snapshot_chain_adopt(to, present, wanted, info)
-                   : rv;
+    return rv == 0 ? snapshot_chain_adopt(to, present, wanted, info) : rv;
 }
 
 static int work_receive(const char *root, struct inject_result *result)

@@ -148,8 +148,7 @@ static bool take_snapshot(struct writer *w, uint64_t to)
     }
     next.n_files = base ? 0 : next.n_files;
     next.files[next.n_files++] = file;
-    if (snapshot_chain_adopt(w->snapshots, &w->chain, &next, &info) !=
-        0) {
+    if (snapshot_chain_adopt(w->snapshots, &w->chain, &next, &info) != 0) {
         return false;
     }
     w->chain = next;

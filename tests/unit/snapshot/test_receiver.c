@@ -89,8 +89,7 @@ static void verify_and_adopt(struct pair *p)
     }
     assert_int_equal(rv, 0);
     assert_int_equal(snapshot_chain_adopt(p->to->dir, &p->to->chain,
-                                          &p->from->chain,
-                                          &p->to->info),
+                                          &p->from->chain, &p->to->info),
                      0);
     fixture_restart(p->to);
     assert_int_equal(p->to->chain.n_files, p->from->chain.n_files);

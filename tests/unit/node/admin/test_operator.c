@@ -64,6 +64,7 @@ static void test_operator_backup_read_checks_its_arguments(void **state)
     say(n->a, "CONCORDKV BACKUP READ 1234567890123456 -1 1", error);
     say(n->a, "CONCORDKV BACKUP READ 1234567890123456 0 0", error);
     say(n->a, "CONCORDKV BACKUP READ 1234567890123456 0 524289", error);
+    say(n->a, "CONCORDKV BACKUP LOG -1", "-ERR not the index of an entry\r\n");
 }
 
 static void test_operator_log_list_names_each_file(void **state)

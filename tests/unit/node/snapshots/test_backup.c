@@ -1,4 +1,5 @@
 /* What a client that copies the chain can rely on. */
+#include "node/snapshots/backup_log.h"
 #include "tests/unit/node/snapshots/fake_node.h"
 
 static struct fake_node n;
@@ -133,6 +134,62 @@ static void test_backup_job_outlives_the_node(void **state)
     teardown();
 }
 
+static void test_backup_on_a_full_disk_keeps_only_present_files(void **state)
+{
+    struct snapshot_manifest old, present;
+    (void)state;
+    setup();
+    list(&old);
+    take_base();
+    list(&present);
+    n.log->no_space = true;
+    backups_tick(n.s);
+    n.log->no_space = false;
+    assert_int_equal(read_file(&old.files[0]), ERR_NOTFOUND);
+    assert_int_equal(read_file(&present.files[0]), 0);
+    snapshot_manifest_clear(&old);
+    snapshot_manifest_clear(&present);
+    teardown();
+}
+
+static void test_backup_log_has_only_applied_entries(void **state)
+{
+    struct backup_log_head head;
+    struct checksum128 hash;
+    struct raftlog_entry e;
+    struct backup_job *job;
+    struct byte_reader r;
+    struct bytes data;
+    (void)state;
+    setup();
+    fake_set(&n, "k", "22");
+    fake_set(&n, "k", "333");
+    n.view.applied_index = 2;
+    hash = store_hash(n.view.store);
+    n.view.is_applying = true;
+    assert_int_equal(snapshots_backup_log(n.s, 2, &job), ERR_AGAIN);
+    n.view.is_applying = false;
+    assert_int_equal(snapshots_backup_log(n.s, 2, &job), 0);
+    fake_settle(&n);
+    assert_int_equal(snapshots_backup_result(job, &data), 0);
+    r = byte_reader(data.data, data.size);
+    assert_int_equal(backup_log_get_head(&r, &head), 0);
+    assert_int_equal(head.index, 2);
+    assert_memory_equal(&head.state_hash, &hash, sizeof hash);
+    assert_int_equal(backup_log_get_entry(&r, &e), 0);
+    assert_int_equal(e.size, 2);
+    assert_int_equal(byte_left(&r), 0);
+    for (size_t size = 0; size < data.size; size++) {
+        r = byte_reader(data.data, size);
+        assert_true(backup_log_get_head(&r, &head) == ERR_PROTOCOL ||
+                    backup_log_get_entry(&r, &e) == ERR_PROTOCOL);
+    }
+    snapshots_backup_free(job);
+    raftlog_release(n.log, 2);
+    assert_int_equal(snapshots_backup_log(n.s, 2, &job), ERR_NOTFOUND);
+    teardown();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -140,6 +197,8 @@ int main(void)
         cmocka_unit_test(test_backup_of_an_unlisted_file_is_refused),
         cmocka_unit_test(test_backup_keeps_to_the_rate),
         cmocka_unit_test(test_backup_job_outlives_the_node),
+        cmocka_unit_test(test_backup_on_a_full_disk_keeps_only_present_files),
+        cmocka_unit_test(test_backup_log_has_only_applied_entries),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,156 @@
+/* Turns the end of a node's log into a snapshot file; see log_tail.h. */
+#include "cli/backup/log_tail.h"
+
+#include <inttypes.h>
+#include <raft.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/backup/replay.h"
+#include "cli/output/clock.h"
+#include "node/snapshots/restore.h"
+
+enum { SLICE_ITEMS = 256 };
+
+/* ---- applying ---- */
+
+static int set_configuration(struct snapshot_manifest *chain, uint64_t index,
+                             const struct raftlog_entry *e,
+                             struct err_info *info)
+{
+    void *copy = malloc((size_t)e->size + 1);
+    if (copy == NULL) {
+        return err_set(info, ERR_NOMEM, "no memory for a configuration");
+    }
+    memcpy(copy, e->data, e->size);
+    free(chain->configuration);
+    chain->configuration = copy;
+    chain->configuration_size = e->size;
+    chain->configuration_index = index;
+    return 0;
+}
+
+/* Apply those through `last`; there must be at least one. */
+static int apply_entries(struct byte_reader *entries, uint64_t last,
+                         struct state *s, struct snapshot_manifest *chain,
+                         struct err_info *info)
+{
+    struct raftlog_entry e;
+    struct buffer reply;
+    int rv;
+    buffer_init(&reply);
+    do {
+        rv =
+            backup_log_get_entry(entries, &e) == 0
+                ? replay_entry(s, &e, &reply, info)
+                : err_set(info, ERR_PROTOCOL,
+                          "the node did not send entry %" PRIu64, s->index + 1);
+        if (rv == 0 && e.kind == RAFT_CHANGE) {
+            rv = set_configuration(chain, s->index, &e, info);
+        }
+    } while (rv == 0 && s->index < last && byte_left(entries) > 0);
+    buffer_close(&reply);
+    return rv;
+}
+
+static int apply_log(struct source *source, const struct backup_log_head *to,
+                     struct state *s, struct snapshot_manifest *chain,
+                     uint64_t *received, struct err_info *info)
+{
+    struct checksum128 hash;
+    while (s->index < to->index) {
+        struct source_log log;
+        int rv = clock_interrupted()
+                     ? err_set(info, ERR_STOPPED, "interrupted")
+                     : source_read_log(source, s->index + 1, &log, info);
+        if (rv != 0) {
+            return rv;
+        }
+        *received += log.reply->len;
+        rv = apply_entries(&log.entries, to->index, s, chain, info);
+        freeReplyObject(log.reply);
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    hash = store_hash(s->store);
+    return memcmp(&hash, &to->state_hash, sizeof hash) == 0
+               ? 0
+               : err_set(info, ERR_CORRUPT,
+                         "the log gives another state at index %" PRIu64
+                         " than the node has",
+                         to->index);
+}
+
+/* ---- writing ---- */
+
+/* The writer keeps its first error for snapshot_writer_finish. */
+static void write_view(struct store_view *view, struct snapshot_writer *writer)
+{
+    struct store_item *items[SLICE_ITEMS];
+    bool more = true;
+    while (more) {
+        unsigned db = 0;
+        size_t n = 0;
+        more = store_view_next(view, &db, items, SLICE_ITEMS, SIZE_MAX, &n);
+        for (size_t i = 0; i < n; i++) {
+            struct snapshot_record record = restore_record_of(db, items[i]);
+            (void)snapshot_writer_add(writer, &record);
+            store_item_unref(items[i]);
+        }
+    }
+}
+
+/* from 0: a base. */
+static int write_file(const char *dir, const struct state *s, uint64_t from,
+                      struct snapshot_manifest *chain, struct err_info *info)
+{
+    struct snapshot_meta meta = {
+        .from = from,
+        .to = s->index,
+        .to_term = s->term,
+        .clock_ms = s->clock_ms,
+        .state_hash = store_hash(s->store),
+        .configuration_index = chain->configuration_index,
+        .configuration = chain->configuration,
+        .configuration_size = chain->configuration_size};
+    struct snapshot_writer *writer;
+    struct store_view *view;
+    int rv = store_view_open(s->store, from != 0, &view);
+    if (rv != 0) {
+        return err_set(info, rv, "cannot read the state: %s", err_text(rv));
+    }
+    memcpy(meta.cluster_id, chain->cluster_id, sizeof meta.cluster_id);
+    rv = snapshot_writer_new(dir, &meta, &writer, info);
+    if (rv == 0) {
+        write_view(view, writer);
+        chain->n_files = from == 0 ? 1 : chain->n_files + 1;
+        rv = snapshot_writer_finish(writer, &chain->files[chain->n_files - 1],
+                                    info);
+    }
+    store_view_close(view, false);
+    return rv;
+}
+
+int log_tail_append(struct source *source, const struct backup_log_head *to,
+                    const char *dir, bool may_replace,
+                    struct snapshot_manifest *chain, uint64_t *received,
+                    struct err_info *info)
+{
+    struct snapshot_meta meta = {.to = 0};
+    struct state s = {.store = NULL};
+    int rv = restore_chain(dir, chain, &s.store, &meta, info);
+    s.index = meta.to;
+    s.term = meta.to_term;
+    s.clock_ms = meta.clock_ms;
+    rv = rv == 0 ? apply_log(source, to, &s, chain, received, info) : rv;
+    if (rv == 0 && s.index > meta.to) {
+        bool is_delta =
+            chain->n_files < SNAPSHOT_FILES_MAX && store_knows_changes(s.store);
+        rv = is_delta || may_replace
+                 ? write_file(dir, &s, is_delta ? meta.to : 0, chain, info)
+                 : ERR_GAP;
+    }
+    state_close(&s);
+    return rv;
+}

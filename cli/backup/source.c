@@ -1,0 +1,123 @@
+/* Reads a node for a backup; see source.h. */
+#include "cli/backup/source.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/output/clock.h"
+
+enum { COMPACT_MS = 3600 * 1000, NUMBER_TEXT_MAX = 24 };
+
+static const char failure[] = "no backup from";
+
+static bool is_error(const redisReply *reply, const char *prefix)
+{
+    return reply->type == REDIS_REPLY_ERROR &&
+           strncmp(reply->str, prefix, strlen(prefix)) == 0;
+}
+
+/* The reply must have this type. out NULL: it is not needed. */
+static int call(struct source *s, const struct request *request, int type,
+                int64_t timeout_ms, redisReply **out, struct err_info *info)
+{
+    redisReply *reply;
+    bool sent;
+    int rv = conn_call(&s->conn, request, clock_now_ms() + timeout_ms, &reply,
+                       &sent, info);
+    if (rv != 0) {
+        return rv;
+    }
+    if (reply->type != type) {
+        s->cannot_compact |= is_error(reply, "NOSPACE ") ||
+                             is_error(reply, "ERR the snapshot failed");
+        s->has_no_log_command |= is_error(reply, "ERR unknown subcommand");
+        rv = is_error(reply, "NOTFOUND ") ? ERR_NOTFOUND : ERR_PROTOCOL;
+        rv = conn_fail_reply(&s->conn, rv, failure, reply, info);
+    }
+    if (rv == 0 && out != NULL) {
+        *out = reply;
+    } else {
+        freeReplyObject(reply);
+    }
+    return rv;
+}
+
+int source_catch_up(struct source *s, struct err_info *info)
+{
+    const char *words[] = {"EXISTS", ""}; /* any linearizable read */
+    struct request request = {2, words, NULL};
+    return call(s, &request, REDIS_REPLY_INTEGER, s->timeout_ms, NULL, info);
+}
+
+int source_compact(struct source *s, struct err_info *info)
+{
+    const char *words[] = {"CONCORDKV", "COMPACT"};
+    struct request request = {2, words, NULL};
+    return call(s, &request, REDIS_REPLY_INTEGER, COMPACT_MS, NULL, info);
+}
+
+int source_list(struct source *s, struct snapshot_manifest *out,
+                struct err_info *info)
+{
+    const char *words[] = {"CONCORDKV", "BACKUP", "LIST"};
+    struct request request = {3, words, NULL};
+    redisReply *reply = NULL;
+    int rv = call(s, &request, REDIS_REPLY_STRING, s->timeout_ms, &reply, info);
+    if (reply != NULL) {
+        rv = snapshot_manifest_decode(reply->str, reply->len, out, info);
+        freeReplyObject(reply);
+    }
+    return rv == 0 && out->n_files == 0
+               ? conn_fail(&s->conn, ERR_PROTOCOL, failure, "no files", info)
+               : rv;
+}
+
+int source_read(struct source *s, const struct snapshot_range *range,
+                redisReply **out, struct err_info *info)
+{
+    char offset[NUMBER_TEXT_MAX], size[NUMBER_TEXT_MAX];
+    const char *words[] = {
+        "CONCORDKV", "BACKUP", "READ", (const char *)range->id, offset, size};
+    size_t sizes[] = {9, 6, 4, sizeof range->id, 0, 0};
+    struct request request = {6, words, sizes};
+    redisReply *reply = NULL;
+    int rv;
+    sizes[4] =
+        (size_t)snprintf(offset, sizeof offset, "%" PRIu64, range->offset);
+    sizes[5] = (size_t)snprintf(size, sizeof size, "%" PRIu32, range->size);
+    rv = call(s, &request, REDIS_REPLY_STRING, s->timeout_ms, &reply, info);
+    if (reply == NULL) {
+        return rv;
+    }
+    if (reply->len != range->size) {
+        freeReplyObject(reply);
+        return conn_fail(&s->conn, ERR_PROTOCOL, failure,
+                         "a reply of another size", info);
+    }
+    *out = reply;
+    return 0;
+}
+
+int source_read_log(struct source *s, uint64_t first, struct source_log *out,
+                    struct err_info *info)
+{
+    char index[NUMBER_TEXT_MAX];
+    const char *words[] = {"CONCORDKV", "BACKUP", "LOG", index};
+    struct request request = {4, words, NULL};
+    redisReply *reply = NULL;
+    int rv;
+    (void)snprintf(index, sizeof index, "%" PRIu64, first);
+    rv = call(s, &request, REDIS_REPLY_STRING, s->timeout_ms, &reply, info);
+    if (reply == NULL) {
+        return rv;
+    }
+    out->entries = byte_reader(reply->str, reply->len);
+    rv = backup_log_get_head(&out->entries, &out->head);
+    if (rv != 0) {
+        freeReplyObject(reply);
+        return conn_fail(&s->conn, rv, failure, err_text(rv), info);
+    }
+    out->reply = reply;
+    return 0;
+}

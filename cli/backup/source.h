@@ -1,0 +1,40 @@
+/* The commands with which a backup reads a node.
+ *
+ * Errors of all functions: those of conn_call; ERR_ACCESS; ERR_PROTOCOL an
+ * error reply, or a malformed one; ERR_NOTFOUND the node has replaced its files
+ * and must list them again. */
+#ifndef CLI_BACKUP_SOURCE_H
+#define CLI_BACKUP_SOURCE_H
+
+#include "cli/cluster/conn.h"
+#include "node/snapshots/backup_log.h"
+
+struct source {
+    struct conn conn;   /* the caller opens and closes it */
+    int64_t timeout_ms; /* of a command */
+    /* Set by an error reply with this cause; the caller resets them. */
+    bool cannot_compact, has_no_log_command;
+};
+
+/* Wait until the node has applied every write that was acknowledged. */
+int source_catch_up(struct source *s, struct err_info *info);
+/* Let the node take a snapshot of what it has applied. */
+int source_compact(struct source *s, struct err_info *info);
+/* List its snapshot files, which then stay readable. The caller clears *out.
+ * ERR_NOTFOUND: it has none. */
+int source_list(struct source *s, struct snapshot_manifest *out,
+                struct err_info *info);
+/* Read a range of a listed file. The caller frees *out. */
+int source_read(struct source *s, const struct snapshot_range *range,
+                redisReply **out, struct err_info *info);
+
+struct source_log {
+    redisReply *reply; /* the caller frees it */
+    struct backup_log_head head;
+    struct byte_reader entries; /* for backup_log_get_entry */
+};
+/* Read entries from `first` on; 0: only the head. Also ERR_VERSION. */
+int source_read_log(struct source *s, uint64_t first, struct source_log *out,
+                    struct err_info *info);
+
+#endif

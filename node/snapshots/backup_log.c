@@ -1,0 +1,71 @@
+/* Encodes and decodes entries for a backup; see backup_log.h. */
+#include "node/snapshots/backup_log.h"
+
+#include <string.h>
+
+#include "node/wire/wire.h"
+#include "util/block.h"
+
+enum { VERSION = 1, HEAD_SIZE = 1 + SNAPSHOT_CLUSTER_ID_SIZE + 4 * 8 };
+
+void *backup_log_encode(const struct backup_log_head *head,
+                        const struct raftlog_entry *entries, size_t n,
+                        size_t *size)
+{
+    size_t total = HEAD_SIZE;
+    struct byte_writer w;
+    void *block;
+    for (size_t i = 0; i < n; i++) {
+        total += wire_entry_size(entries[i].term, entries[i].size);
+    }
+    block = block_new(total);
+    if (block == NULL) {
+        return NULL;
+    }
+    w = byte_writer(block, total);
+    byte_put_u8(&w, VERSION);
+    byte_put(&w, head->cluster_id, sizeof head->cluster_id);
+    byte_put_u64(&w, head->index);
+    byte_put_u64(&w, head->term);
+    byte_put_u64(&w, head->state_hash.low);
+    byte_put_u64(&w, head->state_hash.high);
+    for (size_t i = 0; i < n; i++) {
+        const struct raftlog_entry *e = &entries[i];
+        wire_entry_put(&w, e->kind, e->term, e->data, e->size);
+    }
+    *size = total;
+    return block;
+}
+
+int backup_log_get_head(struct byte_reader *r, struct backup_log_head *out)
+{
+    if (byte_get_u8(r) > VERSION) {
+        return ERR_VERSION;
+    }
+    if (byte_left(r) < HEAD_SIZE - 1) {
+        return ERR_PROTOCOL;
+    }
+    memcpy(out->cluster_id, byte_get(r, sizeof out->cluster_id),
+           sizeof out->cluster_id);
+    out->index = byte_get_u64(r);
+    out->term = byte_get_u64(r);
+    out->state_hash.low = byte_get_u64(r);
+    out->state_hash.high = byte_get_u64(r);
+    return 0;
+}
+
+int backup_log_get_entry(struct byte_reader *r, struct raftlog_entry *out)
+{
+    struct raftlog_entry e = {0};
+    uint64_t size;
+    e.kind = byte_get_u8(r);
+    e.term = byte_get_varint(r);
+    size = byte_get_varint(r);
+    if (r->failed || size > RAFTLOG_ENTRY_BYTES_MAX || size > byte_left(r)) {
+        return ERR_PROTOCOL;
+    }
+    e.size = (uint32_t)size;
+    e.data = byte_get(r, e.size);
+    *out = e;
+    return 0;
+}
