@@ -50,7 +50,7 @@ int core_init(struct core *s, const struct node_io *io, service_local_cb local,
               void *local_ctx)
 {
     unsigned n_commands;
-    (void)command_table(&n_commands);
+    s->commands = command_table(&n_commands);
     s->calls = calloc(n_commands, sizeof *s->calls);
     if (s->calls == NULL) {
         return ERR_NOMEM;
@@ -113,11 +113,6 @@ void core_set_stopping(struct core *s)
     s->stopping = true;
 }
 
-uint64_t core_now_ms(const struct core *s)
-{
-    return s->io.now_ms(s->io.ctx);
-}
-
 void core_arm_retry(struct core *s)
 {
     if (s->retry_ms == UINT64_MAX) {
@@ -151,11 +146,6 @@ bool core_may_hold(uint64_t held, uint64_t more, uint64_t used, uint64_t total)
            (used < total && held <= total - used);
 }
 
-bool core_budget_spent(const struct core *s)
-{
-    return s->steps_used >= SERVICE_STEP_BUDGET;
-}
-
 void core_new_budget(struct core *s)
 {
     s->steps_used = 0;
@@ -181,12 +171,6 @@ uint64_t core_count_command(struct core *s)
     s->stats.n_commands++;
     measure_rate(s, now_ms);
     return now_ms;
-}
-
-struct service_calls *core_calls(struct core *s, const struct command *command)
-{
-    unsigned n;
-    return &s->calls[command - command_table(&n)];
 }
 
 void core_reset_stats(struct core *s)

@@ -48,6 +48,7 @@ struct core {
     service_local_cb local;
     void *local_ctx;
     void (*advance)(struct core *s); /* advance_all, for the files below it */
+    const struct command *commands;  /* command_table */
     struct clients *clients;         /* the state of node/client */
     struct admin *admin;             /* the state of node/admin */
     bool drained, stopping;
@@ -96,7 +97,11 @@ void core_set_drained(struct core *s);
 /* Begin no more requests, because the replica has stopped. */
 void core_set_stopping(struct core *s);
 
-uint64_t core_now_ms(const struct core *s);
+static inline uint64_t core_now_ms(const struct core *s)
+{
+    return s->io.now_ms(s->io.ctx);
+}
+
 /* Let service_timer retry refused work within SERVICE_RETRY_MS. */
 void core_arm_retry(struct core *s);
 /* Whether that time has come; true only once. */
@@ -118,11 +123,20 @@ static inline void core_spend(struct core *s, uint64_t n_steps)
 
 /* Whether this loop iteration has used SERVICE_STEP_BUDGET. Active sessions
  * then wait for service_timer, which is due at once. */
-bool core_budget_spent(const struct core *s);
+static inline bool core_budget_spent(const struct core *s)
+{
+    return s->steps_used >= SERVICE_STEP_BUDGET;
+}
+
 void core_new_budget(struct core *s);
 
 /* Count a command that has arrived. Returns core_now_ms. */
 uint64_t core_count_command(struct core *s);
-struct service_calls *core_calls(struct core *s, const struct command *command);
+
+static inline struct service_calls *core_calls(struct core *s,
+                                               const struct command *command)
+{
+    return &s->calls[command - s->commands];
+}
 
 #endif
