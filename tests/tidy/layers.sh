@@ -93,3 +93,10 @@ if ! echo "$pairs" | tsort >/dev/null; then
 fi
 echo "$n_pairs uses between the files of the service checked, no circle"
 [ "$n_pairs" -ge 100 ] # too little work is no pass
+
+# The code that orders requests reaches a command with a handler only through it.
+handled=$(grep -o '\[COMMAND_CODE_[A-Z_]*\]' node/service/submit.c | tr -d '[]')
+if grep -n -w -F "$handled" node/session/reply.c node/session/advance.c; then
+    echo "these commands have a handler: use a callback of node/session/handler.h"
+    exit 1
+fi
