@@ -79,8 +79,14 @@ static int fail(struct conn *c, int status, struct err_info *info)
     return ERR_ACCESS;
 }
 
-static bool expect_host(SSL *ssl, char *host)
+/* Certificates and SNI have names without the final dot (RFC 6066, 3). */
+static bool expect_host(SSL *ssl, struct endpoint peer)
 {
+    char *host = peer.host;
+    size_t size = strlen(host);
+    if (size > 1 && host[size - 1] == '.') {
+        host[size - 1] = '\0';
+    }
     return X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host) == 1 ||
            (SSL_set1_host(ssl, host) == 1 &&
             SSL_set_tlsext_host_name(ssl, host) == 1);
@@ -91,7 +97,7 @@ int conn_tls_start(struct conn *c, SSL_CTX *context, int64_t deadline_ms,
 {
     c->ssl = SSL_new(context);
     if (c->ssl == NULL || SSL_set_fd(c->ssl, c->redis->fd) != 1 ||
-        !expect_host(c->ssl, c->peer.host)) {
+        !expect_host(c->ssl, c->peer)) {
         return conn_fail(c, ERR_NOMEM, "cannot connect to", "out of memory",
                          info);
     }

@@ -57,6 +57,11 @@ static int load_tls(const struct options *o, struct err_info *info)
     if (ca != NULL && SSL_CTX_load_verify_file(own.tls, ca) != 1) {
         return unusable("cacert", ca, info);
     }
+    /* So that an intermediate CA can be trusted without its root. */
+    if (ca != NULL) {
+        X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(own.tls),
+                                    X509_V_FLAG_PARTIAL_CHAIN);
+    }
     if (cert != NULL &&
         SSL_CTX_use_certificate_chain_file(own.tls, cert) != 1) {
         return unusable("cert", cert, info);

@@ -366,19 +366,67 @@ void tls_close(struct tls *t)
     }
 }
 
+/* When all of some certificates are valid. */
+struct validity {
+    time_t from, until;
+};
+
+static void narrow(struct validity *v, const X509 *certificate)
+{
+    struct tm tm;
+
+    if (ASN1_TIME_to_tm(X509_get0_notBefore(certificate), &tm) &&
+        timegm(&tm) > v->from) {
+        v->from = timegm(&tm);
+    }
+    if (ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &tm) &&
+        (v->until == 0 || timegm(&tm) < v->until)) {
+        v->until = timegm(&tm);
+    }
+}
+
+/* Of the node's certificate, and of those that follow it in its file if
+ * with_issuers. Zero if there is none. */
+static struct validity validity_of(SSL_CTX *context, bool with_issuers)
+{
+    const X509 *own = SSL_CTX_get0_certificate(context);
+    STACK_OF(X509) *issuers = NULL;
+    struct validity v = {0, 0};
+
+    if (own != NULL) {
+        narrow(&v, own);
+        (void)SSL_CTX_get0_chain_certs(context, &issuers);
+    }
+    for (int i = 0; with_issuers && i < sk_X509_num(issuers); i++) {
+        narrow(&v, sk_X509_value(issuers, i));
+    }
+    return v;
+}
+
+static bool is_valid_now(SSL_CTX *context, bool with_issuers)
+{
+    struct validity v = validity_of(context, with_issuers);
+    time_t now = time(NULL);
+
+    return v.from <= now && now <= v.until;
+}
+
 /* Only a replacement must be valid now. A node that starts with an expired
- * certificate is still useful to its peers. */
+ * certificate is still useful to its peers. An expired issuer is accepted if
+ * the old chain is no better: clients may know another path to their root. */
 static int replace(struct tls *t, struct err_info *info)
 {
     struct credentials next = {0};
     int rc = load(t, &next, info);
-    const X509 *own = rc == 0 ? SSL_CTX_get0_certificate(next.context) : NULL;
 
-    if (own != NULL && X509_cmp_timeframe(NULL, X509_get0_notBefore(own),
-                                          X509_get0_notAfter(own)) != 0) {
-        rc = err_set(info, ERR_INVALID,
-                     "--tls-cert-file: %.300s has expired or is not yet valid",
-                     t->files.cert);
+    if (rc == 0 && is_set(t->files.cert) &&
+        !is_valid_now(next.context, is_valid_now(t->current.context, true))) {
+        rc = err_set(
+            info, ERR_INVALID,
+            "--tls-cert-file: %s %.300s has expired or is not yet valid",
+            is_valid_now(next.context, false) ? "a CA certificate in"
+                                              : "the certificate in",
+            t->files.cert);
     }
     if (rc == 0) {
         SSL_CTX *old = t->current.context;
@@ -395,17 +443,12 @@ static int replace(struct tls *t, struct err_info *info)
 struct tls_stats tls_get_stats(struct tls *t)
 {
     struct tls_stats stats = {0, 0};
-    const X509 *own;
-    struct tm end;
 
     if (t == NULL) {
         return stats;
     }
     pthread_mutex_lock(&t->lock);
-    own = SSL_CTX_get0_certificate(t->current.context);
-    if (own != NULL && ASN1_TIME_to_tm(X509_get0_notAfter(own), &end)) {
-        stats.expiry_s = (uint64_t)timegm(&end);
-    }
+    stats.expiry_s = (uint64_t)validity_of(t->current.context, true).until;
     pthread_mutex_unlock(&t->lock);
     stats.n_refused = __atomic_load_n(&t->n_refused, __ATOMIC_RELAXED);
     return stats;
@@ -438,6 +481,7 @@ void tls_reload(struct tls *t)
 
     if (rc == 0 && sum != t->loaded && (rc = replace(t, &info)) == 0) {
         t->loaded = sum;
+        t->warned = 0;
         server_log_event(EVENT_INFO, "tls_reloaded port=%s", port);
     }
     if (rc != 0 && sum != t->tried) {

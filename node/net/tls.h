@@ -43,7 +43,7 @@ void tls_reload(struct tls *t);
 
 struct tls_stats {
     uint64_t n_refused; /* handshakes */
-    uint64_t expiry_s;  /* Unix time at which the certificate ends; 0: none */
+    uint64_t expiry_s;  /* earliest in the chain, as Unix time; 0: none */
 };
 /* Zeros if t is NULL. */
 struct tls_stats tls_get_stats(struct tls *t);

@@ -201,6 +201,15 @@ class Clients(Case):
             self.assertIn('leader', ctl.stdout.read())
         self.assertEqual(ctl.returncode, 0)
 
+    def test_name_with_final_dot_matches_the_certificate(self):
+        subprocess.run([CERTIFICATES, self.dir / 'tls', 'kv1'], check=True, capture_output=True)
+        self.stop(1)
+        self.start(1, 1, f'--tls-cert-file {self.dir}/tls/node.crt '
+                   f'--tls-key-file {self.dir}/tls/node.key')
+        for host, code in ('kv1.', 0), ('kv2.', 3):
+            self.name(host, '127.0.0.1')
+            self.ctl(f'{host}:{self.port}', f'put k v --cacert {self.dir}/tls/ca.crt', code)
+
     def test_all_addresses_of_an_endpoint_are_tried(self):
         self.name('many', '127.0.0.9 127.0.0.1')
         self.ctl(f'many:{self.port}', 'put k v')

@@ -41,6 +41,25 @@ def expire(name):
         f'-out {name}.crt'.split(), check=True)
 
 
+def issue(name, issuer, days, extension):
+    """A key and a certificate that expires in so many days, even negative."""
+    Path('index').write_text('')
+    ends = time.strftime('%y%m%d%H%M%SZ', time.gmtime(time.time() + days * 86400))
+    run(*'openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes '
+        f'-keyout {name}.key -subj /CN={name} -out new.csr -addext {extension}'.split(),
+        check=True)
+    run(*'openssl ca -batch -config ca.conf -name c -md sha256 -rand_serial -notext '
+        f'-outdir . -cert {issuer}.crt -keyfile {issuer}.key -in new.csr '
+        f'-startdate 200101000000Z -enddate {ends} -out {name}.crt'.split(), check=True)
+
+
+def chain(name, ca_days, days=300):
+    """The files of a node whose certificate is issued by the intermediate name-ca."""
+    issue(f'{name}-ca', 'good/ca', ca_days, 'basicConstraints=CA:TRUE')
+    issue(name, f'{name}-ca', days, 'subjectAltName=IP:127.0.0.1')
+    return f'{name}.crt', f'{name}-ca.crt', f'{name}.key'
+
+
 def setUpModule():
     folder = tempfile.TemporaryDirectory()
     unittest.addModuleCleanup(folder.cleanup)
@@ -242,6 +261,31 @@ class Clients(Case):
             node.wait('tls_reloaded' if valid else 'tls_reload_failed')
             for s in earlier, tls(node.port, 'other' if valid else 'good'):
                 self.assertEqual(ask(s, 'PING'), '+PONG')
+
+    def test_expiry_of_an_intermediate_counts(self):
+        replace('chain', *chain('soon', ca_days=3))
+        node = self.node('--tls-cert-file chain --tls-key-file chain')
+        node.wait('tls_certificate_expiring')
+        client = tls(node.port)
+        client.sendall(b'INFO stats\r\n')
+        expiry = int(client.recv(65536).split(b'tls_certificate_expiry_time:')[1][:10])
+        self.assertAlmostEqual((expiry - time.time()) / 86400, 3, delta=0.1)
+        replace('chain', *chain('late', ca_days=-1))
+        node.wait('a CA certificate in chain has expired')
+        self.ctl(node, '--cacert good/ca.crt put k v')
+
+    def test_expired_intermediate_does_not_block_a_renewal(self):
+        replace('crossed', *chain('first', ca_days=-1, days=1))
+        node = self.node('--tls-cert-file crossed --tls-key-file crossed')
+        replace('crossed', *chain('second', ca_days=-1))
+        node.wait('tls_reloaded')
+
+    def test_intermediate_is_trusted_without_its_root(self):
+        replace('partial', *chain('one', ca_days=100))
+        chain('another', ca_days=100)
+        node = self.node('--tls-cert-file partial --tls-key-file partial')
+        self.ctl(node, '--cacert one-ca.crt put k v')
+        self.ctl(node, '--cacert another-ca.crt put k v', 3, 'check --cacert')
 
     def test_unfinished_handshakes_are_bounded(self):
         node = self.node(TLS + ' --max-clients 1')
