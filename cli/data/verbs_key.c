@@ -167,7 +167,7 @@ int verb_exec(const struct invocation *in)
 {
     struct request command = {in->n_args, (const char **)in->args, NULL};
     redisReply *reply;
-    if (verb_refuses(in->args[0])) {
+    if (verb_refuses(in->args[0], in->n_args > 1 ? in->args[1] : NULL)) {
         return EXIT_CODE_USAGE;
     }
     int code = call(in, &command, 0, &reply);

@@ -18,6 +18,7 @@
 #include "cli/output/clock.h"
 #include "cli/shell/shell.h"
 #include "cli/shell/complete.h"
+#include "cli/shell/keyboard.h"
 
 enum { HISTORY_LINES = 1000, HISTORY_PATH_MAX = 1024 };
 
@@ -203,6 +204,7 @@ static int open_editor(struct editor *e)
     (void)el_set(e->edit, EL_PROMPT, get_prompt);
     (void)el_set(e->edit, EL_EDITOR, "emacs");
     (void)el_set(e->edit, EL_SIGNAL, 1);
+    keyboard_attach(e->edit);
     (void)el_set(e->edit, EL_HIST, history, e->history);
     /* The narrow variant copies its strings and never frees them. */
     (void)el_wset(e->edit, EL_ADDFN, L"complete", L"complete the word", on_tab);
@@ -234,7 +236,7 @@ int shell_edit(struct shell *p)
          * that follows it at once. */
         (void)el_set(e.edit, EL_PREP_TERM, 1);
         shell_prompt(p, e.prompt);
-        const char *line = el_gets(e.edit, &n);
+        const char *line = keyboard_read_line(e.edit, &n);
         int number = clock_take_interrupt();
         if (number == SIGTERM) {
             code = EXIT_CODE_INTERRUPTED;
@@ -243,6 +245,10 @@ int shell_edit(struct shell *p)
         } else if (line == NULL || n <= 0) {
             putchar('\n');
             break;
+        } else if (keyboard_is_damaged(line)) {
+            (void)verb_fail(
+                EXIT_CODE_USAGE,
+                "the line is not UTF-8; write such a byte as \"\\xe9\"");
         } else {
             save_line(&e, line);
             (void)shell_run(p, line);

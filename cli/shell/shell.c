@@ -175,12 +175,7 @@ static int run_command(struct shell *p, const struct words *w)
 {
     struct err_info info = {0, ""};
     redisReply *reply = NULL;
-    if (strcasecmp(w->words[0], "HELLO") == 0 && w->n_words > 1 &&
-        strcmp(w->words[1], "2") != 0) {
-        return verb_fail(EXIT_CODE_USAGE,
-                         "the shell supports RESP2 only; use redis-cli -3");
-    }
-    if (verb_refuses(w->words[0])) {
+    if (verb_refuses(w->words[0], w->n_words > 1 ? w->words[1] : NULL)) {
         return EXIT_CODE_USAGE;
     }
     bool pinned = p->multi || p->watching;

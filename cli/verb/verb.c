@@ -30,8 +30,14 @@ int verb_fail(int code, const char *format, ...)
     return code;
 }
 
-bool verb_refuses(const char *command_name)
+bool verb_refuses(const char *command_name, const char *argument)
 {
+    if (strcasecmp(command_name, "HELLO") == 0 && argument != NULL &&
+        strcmp(argument, "2") != 0) {
+        (void)verb_fail(EXIT_CODE_USAGE,
+                        "this program supports RESP2 only; use redis-cli -3");
+        return true;
+    }
     if (strcasecmp(command_name, "SHUTDOWN") != 0) {
         return false;
     }

@@ -51,8 +51,9 @@ const struct verb *verb_find(const struct verb_table *table, const char *name);
 int verb_fail(int code, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 /* Report a command that the user must not send with this program, which chooses
- * the node. Returns whether it is one. */
-bool verb_refuses(const char *command_name);
+ * the node and reads only RESP2. argument: its first, or NULL. Returns whether
+ * it is one. */
+bool verb_refuses(const char *command_name, const char *argument);
 /* Report a failed call to the cluster, with a remedy. Returns code. */
 int verb_fail_call(const struct invocation *in, int code,
                    const struct err_info *info);

@@ -110,6 +110,8 @@ expect 0 '"name":"request-timeout-ms","value":"4000"' config get 'request-t*' \
 expect 3 'nope' config set nope 1
 expect 2 'must be a number' leader transfer x
 expect 2 'wrong node' exec shutdown
+expect 2 'RESP2 only' exec hello 3
+expect 0 'proto' exec hello 2
 expect 3 'not a member' leader transfer 99
 expect 0 '^ID +ADDRESS +TERM' leader transfer
 expect 0 '"node_id":2' leader transfer 2 --output json

@@ -1,6 +1,7 @@
 /* The interactive shell and the progress bar on a pseudo terminal of 80 and 40
  * columns, also while the leader is killed. */
 #include <setjmp.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -89,6 +90,39 @@ static void test_shell_replies_are_shown_as_by_redis_cli(void **unused)
     screen_expect_line(&s, prompt_with(""));
     screen_type(&s, "exit\r");
     assert_int_equal(screen_wait(&s), 0);
+}
+
+static void test_shell_line_that_is_not_utf8_is_rejected(void **unused)
+{
+    (void)unused;
+    start(80, NULL, NULL);
+    screen_expect_line(&s, prompt_with(""));
+    screen_type(&s, "set latin a\351b\r");
+    screen_expect(&s, "the line is not UTF-8");
+    screen_type(&s, "set latin a\351\r"); /* Enter is not part of it */
+    screen_type(&s, "exists latin\r");
+    screen_expect(&s, "(integer) 0");
+    screen_type(&s, "append latin \"a\\xe9b\"\377\177\r"); /* deleted again */
+    screen_expect(&s, "(integer) 3");
+    leave();
+}
+
+static void test_shell_line_survives_signals_of_the_terminal(void **unused)
+{
+    char typed[] = "echo ....";
+    (void)unused;
+    start(80, NULL, NULL);
+    screen_expect_line(&s, prompt_with(""));
+    screen_type(&s, "echo ");
+    for (int i = 0; i < 4; i++) {
+        assert_int_equal(kill(s.pid, i % 2 == 0 ? SIGWINCH : SIGCONT), 0);
+        screen_type(&s, "x");
+        memcpy(typed + 5 + i, "x", 2);
+        screen_expect_line(&s, prompt_with(typed));
+    }
+    screen_type(&s, "\r");
+    screen_expect(&s, "\"xxxx\"");
+    leave();
 }
 
 static void test_shell_editing_completion_and_history_succeed(void **unused)
@@ -257,6 +291,8 @@ int main(void)
 #define TEST(name) cmocka_unit_test(name)
     const struct CMUnitTest tests[] = {
         TEST(test_shell_replies_are_shown_as_by_redis_cli),
+        TEST(test_shell_line_that_is_not_utf8_is_rejected),
+        TEST(test_shell_line_survives_signals_of_the_terminal),
         TEST(test_shell_editing_completion_and_history_succeed),
         TEST(test_shell_command_after_failover_succeeds),
         TEST(test_shell_transaction_after_failover_is_rejected),
