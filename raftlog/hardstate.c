@@ -191,7 +191,7 @@ int hardstate_create(const char *data_dir, const struct hardstate *h,
             continue;
         }
         (void)slot_path(path, data_dir, i);
-        rv = file_replace(path, block, block_bytes);
+        rv = file_replace_with(path, FILE_IN_PLACE, block, block_bytes);
         if (rv != 0) {
             (void)err_set(info, rv, "cannot write %s: %s", path, err_text(rv));
         }

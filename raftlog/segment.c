@@ -129,7 +129,7 @@ int segment_fill(const char *pool_dir, uint64_t id, uint64_t bytes,
     (void)file_path(path, pool_dir, name);
     (void)snprintf(name, sizeof name, "%010" PRIu64 ".tmp", id);
     (void)file_path(temporary, pool_dir, name);
-    rv = file_open(temporary, FILE_WRITE | FILE_CREATE, &file);
+    rv = file_open(temporary, FILE_WRITE | FILE_CREATE | FILE_IN_PLACE, &file);
     if (rv != 0) {
         return fail(info, retriable(rv), "cannot create", temporary);
     }

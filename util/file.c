@@ -5,10 +5,12 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/fs.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -85,6 +87,19 @@ static int wrap_fd(int fd, struct file **out)
     return 0;
 }
 
+/* btrfs takes the flag only while the file is empty. Most other file systems
+ * refuse it, and do not need it. */
+static void disable_copy_on_write(int fd)
+{
+    int flags = 0;
+
+    if (ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0) {
+        /* A compressed file is always copied. */
+        flags = (flags & ~(FS_COMPR_FL | FS_NOCOMP_FL)) | FS_NOCOW_FL;
+        (void)ioctl(fd, FS_IOC_SETFLAGS, &flags);
+    }
+}
+
 int file_open(const char *path, unsigned flags, struct file **out)
 {
     int system_flags = (flags & FILE_WRITE) ? O_RDWR : O_RDONLY;
@@ -111,6 +126,9 @@ int file_open(const char *path, unsigned flags, struct file **out)
 opened:
     if (fd < 0) {
         return last_error();
+    }
+    if (flags & FILE_IN_PLACE) {
+        disable_copy_on_write(fd);
     }
     return wrap_fd(fd, out);
 }
@@ -153,10 +171,19 @@ int file_private_write_all(int fd, const void *buf, size_t size,
                            uint64_t offset, int flags)
 {
     struct iovec left = {(void *)(uintptr_t)buf, size};
+    bool must_sync = false;
 
     while (left.iov_len > 0) {
         ssize_t n = pwritev2(fd, &left, 1, (off_t)offset, flags);
         if (n < 0 && errno == EINTR) {
+            continue;
+        }
+        if (n < 0 && flags == RWF_DSYNC &&
+            (errno == ENOSYS || errno == EOPNOTSUPP)) {
+            /* An emulator or sandbox lacks the call. Without flags, the C
+             * library falls back to pwritev. */
+            flags = 0;
+            must_sync = true;
             continue;
         }
         if (n < 0) {
@@ -169,7 +196,7 @@ int file_private_write_all(int fd, const void *buf, size_t size,
         left.iov_len -= (size_t)n;
         offset += (uint64_t)n;
     }
-    return 0;
+    return must_sync && fdatasync(fd) != 0 ? errno : 0;
 }
 
 int file_write_at(struct file *f, const void *buf, size_t size, uint64_t offset)

@@ -21,7 +21,10 @@ enum {
     FILE_WRITE = 2,     /* open for writing (and reading) */
     FILE_CREATE = 4,    /* create if missing */
     FILE_EXCLUSIVE = 8, /* with FILE_CREATE: ERR_EXISTS if it exists */
-    FILE_DIRECT = 16    /* bypass the page cache if the file system can */
+    FILE_DIRECT = 16,   /* bypass the page cache if the file system can */
+    /* With FILE_CREATE: turn off copy-on-write for a new file if the file
+     * system can, so that overwriting it needs no free space. */
+    FILE_IN_PLACE = 32
 };
 
 /* The caller closes *out. */
@@ -81,6 +84,9 @@ int file_pin_dir(const char *dir, struct file **pin, char out[FILE_PATH_MAX]);
 /* Replace a small file atomically and durably: write path.tmp, sync it, rename
  * it, sync the directory. */
 int file_replace(const char *path, const void *data, size_t size);
+/* The same with further flags of file_open. */
+int file_replace_with(const char *path, unsigned flags, const void *data,
+                      size_t size);
 /* Create a directory if it is missing, and sync its parent in any case: an
  * earlier process may have been killed between the two steps. An existing
  * directory whose parent is not readable is accepted without the sync. */

@@ -9,7 +9,7 @@ struct file {
     int fd;
 };
 
-/* Write all of buf; flags are those of pwritev2. Returns 0 or an errno value.
+/* Write all of buf; flags: 0 or RWF_DSYNC. Returns 0 or an errno value.
  */
 int file_private_write_all(int fd, const void *buf, size_t size,
                            uint64_t offset, int flags);

@@ -46,10 +46,11 @@ char *file_path_new(const char *dir, const char *name)
     return path;
 }
 
-static int write_synced(const char *path, const void *data, size_t size)
+static int write_synced(const char *path, unsigned flags, const void *data,
+                        size_t size)
 {
     struct file *f;
-    int rv = file_open(path, FILE_WRITE | FILE_CREATE, &f);
+    int rv = file_open(path, FILE_WRITE | FILE_CREATE | flags, &f);
 
     if (rv != 0) {
         return rv;
@@ -68,6 +69,12 @@ static int write_synced(const char *path, const void *data, size_t size)
 
 int file_replace(const char *path, const void *data, size_t size)
 {
+    return file_replace_with(path, 0, data, size);
+}
+
+int file_replace_with(const char *path, unsigned flags, const void *data,
+                      size_t size)
+{
     char temporary[PATH_MAX];
     char directory[PATH_MAX];
     size_t n = strlen(path);
@@ -82,7 +89,7 @@ int file_replace(const char *path, const void *data, size_t size)
     memcpy(temporary + n, temporary_suffix, sizeof temporary_suffix);
     directory_of(path, directory);
 
-    rv = write_synced(temporary, data, size);
+    rv = write_synced(temporary, flags, data, size);
     if (rv == 0) {
         rv = file_rename(temporary, path);
     }

@@ -11,6 +11,7 @@
 
 #include "node/daemon/private.h"
 #include "node/daemon/data_dir.h"
+#include "node/daemon/file_system.h"
 #include "node/daemon/memory_holder.h"
 #include "node/net/server_log.h"
 #include "util/password.h"
@@ -443,6 +444,7 @@ static void log_start(const struct daemon *d)
                      " cluster=%s data_dir=%s listen_client=%s listen_peer=%s",
                      id, c->data_dir, c->listen_client, c->listen_peer);
     daemon_warn_relaxed_sync(c);
+    file_system_check(c->data_dir);
 }
 
 /* Closing waits for the disk, and a thread that waits there cannot be stopped.

@@ -1,0 +1,58 @@
+#include "node/daemon/file_system.h"
+
+#include <fcntl.h>
+#include <linux/fs.h>
+#include <stdint.h>
+#include <sys/ioctl.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#include "node/net/server_log.h"
+#include "util/file.h"
+
+/* File systems that copy on write, by f_type. */
+static const struct {
+    uint32_t magic;
+    const char *name;
+    bool has_flag; /* FS_NOCOW_FL turns that off for a file */
+} copying[] = {
+    {0x9123683e, "btrfs", true},
+    {0xca451a4e, "bcachefs", true},
+    {0x2fc12fc1, "zfs", false},
+};
+
+/* The hard state is as old as the oldest segment file, so it shows whether the
+ * files were created without FILE_IN_PLACE, or copied. */
+static bool is_written_in_place(const char *data_dir)
+{
+    char path[FILE_PATH_MAX];
+    int flags = 0;
+    int fd = file_path(path, data_dir, "hardstate.0") == 0
+                 ? open(path, O_RDONLY | O_CLOEXEC)
+                 : -1;
+
+    if (fd >= 0) {
+        (void)ioctl(fd, FS_IOC_GETFLAGS, &flags);
+        close(fd);
+    }
+    return (flags & FS_NOCOW_FL) != 0;
+}
+
+void file_system_check(const char *data_dir)
+{
+    struct statfs st;
+
+    if (statfs(data_dir, &st) != 0) {
+        return;
+    }
+    for (size_t i = 0; i < sizeof copying / sizeof *copying; i++) {
+        if ((uint32_t)st.f_type == copying[i].magic &&
+            !(copying[i].has_flag && is_written_in_place(data_dir))) {
+            server_log_event(EVENT_WARN,
+                             "file_system_unsuitable type=%s reason=%s",
+                             copying[i].name,
+                             copying[i].has_flag ? "files_copy_on_write"
+                                                 : "always_copies_on_write");
+        }
+    }
+}
