@@ -1,5 +1,6 @@
 #include "node/daemon/memory_limit.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -13,24 +14,41 @@ static uint64_t lower(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
+/* The limit if a file cannot be opened. */
+static uint64_t unopened(void)
+{
+    return errno == EMFILE || errno == ENFILE || errno == ENOMEM ? 0
+                                                                 : UINT64_MAX;
+}
+
 /* UINT64_MAX if the file is missing or contains "max". */
-static uint64_t read_limit(const char *mount, const char *cgroup, bool v1)
+static uint64_t read_limit(const char *mount, const char *controller,
+                           const char *cgroup, const char *name)
 {
     char path[2 * FILENAME_MAX];
-    uint64_t limit = UINT64_MAX;
+    uint64_t limit;
     FILE *f;
 
-    (void)snprintf(path, sizeof path,
-                   v1 ? "%s/memory%s/memory.limit_in_bytes" : "%s%s/memory.max",
-                   mount, cgroup);
+    (void)snprintf(path, sizeof path, "%s%s%s/%s", mount, controller, cgroup,
+                   name);
     f = fopen(path, "r");
-    if (f != NULL) {
-        if (fscanf(f, "%" SCNu64, &limit) != 1) {
-            limit = UINT64_MAX;
-        }
-        (void)fclose(f);
+    if (f == NULL) {
+        return unopened();
     }
+    if (fscanf(f, "%" SCNu64, &limit) != 1) {
+        limit = UINT64_MAX;
+    }
+    (void)fclose(f);
     return limit;
+}
+
+/* Above memory.high the kernel throttles the process, which then misses
+ * heartbeats. */
+static uint64_t own_limit(const char *mount, const char *cgroup, bool v1)
+{
+    return v1 ? read_limit(mount, "/memory", cgroup, "memory.limit_in_bytes")
+              : lower(read_limit(mount, "", cgroup, "memory.max"),
+                      read_limit(mount, "", cgroup, "memory.high"));
 }
 
 uint64_t memory_limit_of_cgroup(const char *file, const char *mount)
@@ -40,7 +58,7 @@ uint64_t memory_limit_of_cgroup(const char *file, const char *mount)
     FILE *f = fopen(file, "r");
 
     if (f == NULL) {
-        return limit;
+        return unopened();
     }
     while (fgets(line, sizeof line, f) != NULL) {
         char *end = line + strcspn(line, "\n");
@@ -51,7 +69,7 @@ uint64_t memory_limit_of_cgroup(const char *file, const char *mount)
         }
         while (end != NULL) {
             *end = '\0';
-            limit = lower(limit, read_limit(mount, cgroup, v1));
+            limit = lower(limit, own_limit(mount, cgroup, v1));
             end = strrchr(cgroup, '/');
         }
     }
@@ -61,6 +79,9 @@ uint64_t memory_limit_of_cgroup(const char *file, const char *mount)
 
 uint64_t memory_limit(void)
 {
+    static uint64_t last_of_cgroup = UINT64_MAX;
+    uint64_t of_cgroup =
+        memory_limit_of_cgroup("/proc/self/cgroup", "/sys/fs/cgroup");
     uint64_t limit = uv_get_total_memory();
     struct rlimit space;
 
@@ -68,6 +89,8 @@ uint64_t memory_limit(void)
     if (getrlimit(RLIMIT_AS, &space) == 0) {
         limit = lower(limit, space.rlim_cur / 2);
     }
-    return lower(limit,
-                 memory_limit_of_cgroup("/proc/self/cgroup", "/sys/fs/cgroup"));
+    if (of_cgroup != 0) {
+        last_of_cgroup = of_cgroup;
+    }
+    return lower(limit, last_of_cgroup);
 }

@@ -5,11 +5,12 @@
 #include <stdint.h>
 
 /* The physical memory, or less in a container or service with a limit, or
- * half of `ulimit -v`. */
+ * half of `ulimit -v`. Reads them at each call. Thread: the loop. */
 uint64_t memory_limit(void);
 
 /* The lowest limit of the cgroup (v1 or v2) that the file of /proc/self/cgroup
- * names, and of its parents. UINT64_MAX: none. */
+ * names, and of its parents. UINT64_MAX: none; 0: unknown, for lack of
+ * descriptors or memory. */
 uint64_t memory_limit_of_cgroup(const char *file, const char *mount);
 
 #endif

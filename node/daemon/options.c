@@ -34,10 +34,33 @@ static uint64_t client_memory(const struct config *c)
     return at_most_share(c->client_memory_bytes, 4);
 }
 
+/* A container or service can be resized while it runs. */
+static void follow_memory_limit(struct daemon *d)
+{
+    enum { INTERVAL_MS = 1000 };
+    uint64_t limit;
+
+    if (daemon_now_ms() < d->memory_limit_due_ms) {
+        return;
+    }
+    d->memory_limit_due_ms = daemon_now_ms() + INTERVAL_MS;
+    limit = memory_limit();
+    if (limit == d->memory_limit) {
+        return;
+    }
+    if (d->memory_limit != 0) {
+        server_log_event(EVENT_INFO, "memory_limit_changed limit_bytes=%llu",
+                         (unsigned long long)limit);
+    }
+    d->memory_limit = limit;
+    daemon_configure(d);
+}
+
 void daemon_check_memory(struct daemon *d)
 {
     size_t resident;
 
+    follow_memory_limit(d);
     if (d->resident_max == 0) {
         d->resident_max = memory_limit() - at_most_share(RESERVE_BYTES, 4);
     }

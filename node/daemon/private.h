@@ -41,6 +41,8 @@ struct daemon {
     uint64_t clients_max;    /* that the limit of open files allows */
     unsigned handshakes_max; /* of TLS clients, likewise */
     uint64_t resident_max;   /* above it, no data is added; 0: not computed */
+    uint64_t memory_limit;   /* as last read; 0: not yet */
+    uint64_t memory_limit_due_ms;
     /* Busy time of loop iterations. */
     struct histogram iteration_us;
     uint64_t iteration_us_max;

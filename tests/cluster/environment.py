@@ -201,6 +201,14 @@ class Environment(unittest.TestCase):
                 self.assertEqual(client.ask('SET', 'k', 'x' * 1040000), '+QUEUED')
             self.assertEqual(client.ask('EXEC'), '*16')
 
+    def test_memory_limit_that_is_lowered_later_counts(self):
+        with Node(stderr=subprocess.DEVNULL) as node:
+            resource.prlimit(node.process.pid, resource.RLIMIT_AS, (1 << 30,) * 2)
+            end = time.monotonic() + STOP_S
+            while node.connect().info('maxmemory') != (512 << 20) // 100 * 60:
+                self.assertLess(time.monotonic(), end)
+                time.sleep(0.05)
+
     def test_mistyped_variable_is_reported(self):
         with tempfile.TemporaryFile() as log:
             env = dict(os.environ, CONCORDKV_INITIAL_CLUSTERS='1=a:1')

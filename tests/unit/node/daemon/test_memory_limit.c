@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -40,6 +41,9 @@ static void test_memory_limit_of_each_parent_counts(void **state)
     assert_int_equal(memory_limit_of_cgroup("self", "."), 2000);
     write_file("a/b/memory.max", "3000\n");
     assert_int_equal(memory_limit_of_cgroup("self", "."), 2000);
+    write_file("a/b/memory.high", "1500\n");
+    assert_int_equal(memory_limit_of_cgroup("self", "."), 1500);
+    assert_int_equal(remove("a/b/memory.high"), 0);
     write_file("memory.max", "1000\n"); /* of a container */
     assert_int_equal(memory_limit_of_cgroup("self", "."), 1000);
     write_file("self", "0::/\n");
@@ -63,11 +67,28 @@ static void test_memory_limit_of_this_process_is_known(void **state)
     assert_in_range(memory_limit(), 1 << 20, UINT64_MAX - 1);
 }
 
+static void test_memory_limit_without_descriptors_is_unchanged(void **state)
+{
+    uint64_t before = memory_limit(), of_cgroup, after;
+    struct rlimit files, none;
+
+    (void)state;
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &files), 0);
+    none = (struct rlimit){0, files.rlim_max};
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &none), 0);
+    of_cgroup = memory_limit_of_cgroup("/dev/null", "/");
+    after = memory_limit();
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &files), 0);
+    assert_int_equal(of_cgroup, 0);
+    assert_int_equal(after, before);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_memory_limit_of_each_parent_counts),
         cmocka_unit_test(test_memory_limit_of_this_process_is_known),
+        cmocka_unit_test(test_memory_limit_without_descriptors_is_unchanged),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
