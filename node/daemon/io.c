@@ -88,6 +88,13 @@ static void work_done(uv_work_t *request, int status)
     free(w);
 }
 
+/* A start replaces damaged data by the leader's, and frees memory and
+ * descriptors. Not ERR_NOTFOUND: the data directory may be unmounted. */
+static bool restart_repairs(int code)
+{
+    return code == ERR_CORRUPT || code == ERR_NOMEM || code == ERR_FILES;
+}
+
 static void io_fatal(void *ctx, const struct err_info *info)
 {
     char text[ERR_MESSAGE_MAX + 8];
@@ -97,7 +104,8 @@ static void io_fatal(void *ctx, const struct err_info *info)
                      err_name(info->code),
                      server_log_quote(text, sizeof text, info->message));
     /* Not exit: nothing may be written any more. */
-    _exit(DAEMON_EXIT_FATAL);
+    _exit(restart_repairs(info->code) ? DAEMON_EXIT_RESTART
+                                      : DAEMON_EXIT_FATAL);
 }
 
 static void io_work(void *ctx, void (*run)(void *arg), void (*done)(void *arg),

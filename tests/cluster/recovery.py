@@ -406,7 +406,7 @@ class Recovery(unittest.TestCase):
     def expect_rebuild(self, node):
         """It ends once, and systemd or Docker would start it again."""
         node.start()
-        self.assertNotEqual(node.process.wait(WAIT_S), 0)
+        self.assertEqual(node.process.wait(WAIT_S), 4)
         self.assertTrue(node.has_logged('contradicts'))
         node.start()
         self.agree(*self.nodes)
