@@ -86,7 +86,7 @@ static void test_shell_replies_are_shown_as_by_redis_cli(void **unused)
     screen_type(&s, "get \"x\r");
     screen_expect(&s, "concordctl: missing closing quote \"");
     screen_type(&s, "help get\r");
-    screen_expect(&s, "Get the value of a key");
+    screen_expect(&s, "GET: Read a string");
     screen_expect_line(&s, prompt_with(""));
     screen_type(&s, "exit\r");
     assert_int_equal(screen_wait(&s), 0);
