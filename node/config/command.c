@@ -253,8 +253,8 @@ static void help(struct buffer *reply)
     static const char *const lines[] = {
         "CONFIG <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
         "GET <pattern>",
-        "    Return parameters matching the glob-like <pattern> and their "
-        "values.",
+        ("    Return parameters matching the glob-like <pattern> and their "
+         "values."),
         "SET <directive> <value>",
         "    Set the configuration <directive> to <value>.",
         "RESETSTAT",

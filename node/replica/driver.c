@@ -164,7 +164,7 @@ static void handle_messages(struct replica *r, const struct raft_update *u)
 static void handle_state(struct replica *r)
 {
     struct driver *d = &r->driver;
-    int state = raft_state(&r->raft);
+    enum raft_state state = raft_state(&r->raft);
     uint64_t term = raft_current_term(&r->raft);
     if (state == d->state_before && term == d->term_before) {
         return;
@@ -345,7 +345,7 @@ static void report_persisted(struct replica *r)
 {
     uint64_t index = raftlog_persisted_index(r->log);
     struct raft_event event;
-    int state = raft_state(&r->raft);
+    enum raft_state state = raft_state(&r->raft);
     if (r->install.active || index <= r->raft.last_stored ||
         index > raft_last_index(&r->raft) ||
         (state != RAFT_LEADER && state != RAFT_FOLLOWER)) {
@@ -502,7 +502,7 @@ void driver_timer(struct replica *r)
 void driver_report_change(struct replica *r)
 {
     struct driver *d = &r->driver;
-    int state = raft_state(&r->raft);
+    enum raft_state state = raft_state(&r->raft);
     uint64_t term = raft_current_term(&r->raft);
     uint64_t leader = replica_leader(r);
     bool accepts = replica_accepts(r);

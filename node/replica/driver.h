@@ -12,7 +12,7 @@ struct replica;
 struct driver {
     bool stepping;
     /* Before the step that is being handled. */
-    int state_before;
+    enum raft_state state_before;
     uint64_t term_before;
     /* As leader: first entry of its own term (0: none yet), and last entry that
      * it has appended. */
@@ -20,7 +20,7 @@ struct driver {
     uint64_t last_submitted;
     bool announced; /* all followers know that own_term_index is committed */
     /* When events.changed was last called. */
-    int reported_state;
+    enum raft_state reported_state;
     uint64_t reported_term, reported_leader;
     bool reported_accepts;
     /* Monotonic time: the latest seen, the last RAFT_TIMEOUT, the last tick. */

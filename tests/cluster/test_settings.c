@@ -7,7 +7,8 @@
 
 static void expect(unsigned i, const char *command, const char *text)
 {
-    cluster_expect(&cluster, cluster_command(&cluster, i, command), text);
+    /* The command is a format; it does not use the argument. */
+    cluster_expect(&cluster, cluster_command(&cluster, i, command, 0), text);
 }
 
 static void test_settings_client_limit_takes_effect_at_once(void **state)

@@ -12,7 +12,8 @@ struct model {
     uint32_t complete;
 };
 
-static const struct new_node node = {.member = {1, "a:1"}, .cluster_id = {7}};
+static const struct new_node node = {.member = {.id = 1, .address = "a:1"},
+                                     .cluster_id = {7}};
 
 static void play(void *model, struct sim_clock *clock)
 {
@@ -35,7 +36,7 @@ static void expect_complete(const char *dir, const char *snapshots)
     struct err_info info = {0};
     struct snapshot_manifest chain;
     struct snapshot_meta meta;
-    struct store *store;
+    struct store *store = NULL;
     crash_check(snapshot_manifest_read(snapshots, node.cluster_id, &chain,
                                        &info) == 0 &&
                     restore_chain(snapshots, &chain, &store, &meta, &info) == 0,

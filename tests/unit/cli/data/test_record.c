@@ -216,8 +216,8 @@ static void test_record_resp_commands_succeed(void **state)
     (void)state;
     static const char *const texts[] = {
         RESP_SET,
-        "*5\r\n$3\r\nSET\r\n$2\r\nk1\r\n$0\r\n\r\n$4\r\nPXAT\r\n$1\r\n9"
-        "\r\n",
+        ("*5\r\n$3\r\nSET\r\n$2\r\nk1\r\n$0\r\n\r\n$4\r\nPXAT\r\n$1\r\n9"
+         "\r\n"),
         "*4\r\n$3\r\nSET\r\n$2\r\nk1\r\n$1\r\nv\r\n$7\r\nKEEPTTL\r\n",
         "*2\r\n$3\r\nDEL\r\n$2\r\nk1\r\n",
         "*3\r\n$9\r\nPEXPIREAT\r\n$2\r\nk1\r\n$1\r\n9\r\n"};

@@ -16,8 +16,8 @@ static void test_text_utf8_wellformed_is_accepted(void **state)
                                        "\xef\xbf\xbf",
                                        "\xf0\x90\x80\x80",
                                        "\xf4\x8f\xbf\xbf",
-                                       "12345678\xc3\xbc"
-                                       "12345678"};
+                                       ("12345678\xc3\xbc"
+                                        "12345678")};
     for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++) {
         assert_true(text_is_utf8(good[i], strlen(good[i])));
     }

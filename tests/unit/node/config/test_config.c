@@ -223,7 +223,7 @@ static void root_path(const char *name, char *out, size_t out_size)
     static const char here[] = "tests/unit/node/config/test_config.c";
     size_t root = strlen(__FILE__) - (sizeof here - 1);
 
-    assert_string_equal(__FILE__ + root, here);
+    assert_string_equal(&__FILE__[root], here);
     snprintf(out, out_size, "%.*s%s", (int)root, __FILE__, name);
 }
 
