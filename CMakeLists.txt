@@ -75,8 +75,8 @@ pkg_check_modules(HIREDIS REQUIRED IMPORTED_TARGET hiredis)
 pkg_check_modules(EDIT REQUIRED IMPORTED_TARGET libedit)
 pkg_check_modules(MHD REQUIRED IMPORTED_TARGET libmicrohttpd)
 pkg_check_modules(JEMALLOC REQUIRED IMPORTED_TARGET jemalloc)
-# raft_step, which the replica needs, came with 0.22.
-pkg_check_modules(RAFT REQUIRED raft>=0.22)
+# node/replica/LIBRAFT.md says which version the replica needs, and why.
+pkg_check_modules(RAFT REQUIRED raft>=0.22.1)
 # Static: libraft is used without its I/O part, whose libraries would
 # otherwise be loaded for nothing.
 find_library(RAFT_LIBRARY libraft.a REQUIRED NO_DEFAULT_PATH
