@@ -10,11 +10,6 @@ export CONCORDKV_SEGMENT_BYTES=1m CONCORDKV_TRAILING_ENTRIES=64
 
 clients() { cat "$BENCH_DIR/clients"; }
 client() { clients | cut -d, -f"$1"; }
-call() { # node, command
-    address=$(client "$1")
-    shift
-    "$BENCH_BIN/concordctl" exec --direct --endpoints "$address" "$@" 2>&1
-}
 is_old() { [ -e "$BENCH_DIR/old$1" ]; }
 any_is_old() { is_old 1 || is_old 2 || is_old 3; }
 drive() { # node, arguments of local.sh
@@ -37,15 +32,18 @@ leave_behind() {
 }
 n_installs() { grep -c snapshot_installed "$BENCH_DIR/node$1/log" || :; }
 
+# Send a node a logged command that the last release lacks.
+new_command() {
+    server=redis://$(client "$1")
+    redis-cli -u "$server" set original 1 >/dev/null
+    redis-cli -u "$server" --raw dump original | head -c -1 |
+        redis-cli -u "$server" -x restore-asking copy 0 2>&1
+}
+
 expect_refusals() {
     for n in 1 2 3; do
-        is_old "$n" && continue
-        for command in 'BITOP NOT to from' 'ACL SETUSER new on' \
-            'CONCORDKV MEMBER DEMOTE 3'; do
-            # shellcheck disable=SC2086 # words
-            call "$n" $command | grep -q 'upgrade all nodes first' ||
-                die "node $n does not refuse $command"
-        done
+        is_old "$n" || new_command "$n" | grep -q 'upgrade all nodes first' ||
+            die "node $n does not refuse a new command"
     done
 }
 
@@ -73,7 +71,7 @@ end)
     ;;
 down)
     trap '"$here/local.sh" down' EXIT
-    call 1 BITOP NOT to from >/dev/null || die "new commands are still refused"
+    [ "$(new_command 1)" = OK ] || die "new commands are still refused"
     ctl wait-healthy --nodes 3 --same-hash --timeout 30
     ;;
 *) exec "$here/local.sh" "$@" ;;
