@@ -2,7 +2,6 @@
 #include "cli/backup/log_tail.h"
 
 #include <inttypes.h>
-#include <raft.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -45,7 +44,7 @@ static int apply_entries(struct byte_reader *entries, uint64_t last,
                 ? replay_entry(s, &e, &reply, info)
                 : err_set(info, ERR_PROTOCOL,
                           "the node did not send entry %" PRIu64, s->index + 1);
-        if (rv == 0 && e.kind == RAFT_CHANGE) {
+        if (rv == 0 && e.kind == REPLAY_CONFIGURATION) {
             rv = set_configuration(chain, s->index, &e, info);
         }
     } while (rv == 0 && s->index < last && byte_left(entries) > 0);

@@ -11,8 +11,6 @@
 #include "node/command/proposal.h"
 #include "util/array.h"
 
-enum { KIND_COMMAND = 1 }; /* of raft.h */
-
 struct log_replay {
     struct state *state;
     uint64_t first; /* the entry after the state */
@@ -105,7 +103,7 @@ static int run_command(struct state *s, const struct raftlog_entry *e,
 int replay_entry(struct state *s, const struct raftlog_entry *e,
                  struct buffer *reply, struct err_info *info)
 {
-    int rv = e->kind == KIND_COMMAND ? run_command(s, e, reply) : 0;
+    int rv = e->kind == REPLAY_COMMAND ? run_command(s, e, reply) : 0;
     if (rv != 0) {
         return err_set(info, rv, "cannot apply entry %" PRIu64 ": %s",
                        s->index + 1, err_text(rv));

@@ -7,6 +7,8 @@
 #include "node/resp/buffer.h"
 #include "raftlog/raftlog.h"
 
+enum { REPLAY_COMMAND = 1, REPLAY_CONFIGURATION = 3 }; /* kinds, of raft.h */
+
 /* Apply the entry after s->index; reply is scratch space. Errors: ERR_CORRUPT;
  * ERR_VERSION; ERR_NOMEM. */
 int replay_entry(struct state *s, const struct raftlog_entry *e,
