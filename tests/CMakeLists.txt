@@ -23,6 +23,7 @@ include(unit/unit.cmake)
 
 # Fuzz targets (tests/fuzz/fuzz.h), here with some thousand mutations of the golden files.
 set(fuzz_libs_access service_fixture)
+set(fuzz_libs_backup_log node_snapshots)
 set(fuzz_libs_snapshot snapshot)
 set(fuzz_libs_resp node_command)
 set(fuzz_libs_proposal node_command)

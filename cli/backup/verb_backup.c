@@ -274,11 +274,18 @@ static bool may_retry(int rv)
 static int try_node(struct backup_run *b, const struct cluster_node *node,
                     struct err_info *info)
 {
+    char name[ENDPOINT_TEXT_MAX];
     int rv = conn_open(&b->source.conn, &node->endpoint,
                        clock_now_ms() + CLUSTER_NODE_MS, info);
     if (rv == 0) {
         rv = back_up(b, info);
         conn_close(&b->source.conn);
+    }
+    if (rv == 0 && node->info.divergence == INFO_UNDECIDED) {
+        progress_note(&b->progress,
+                      "warning: the backup is from %s, whose data differ from "
+                      "those of a voter; no majority decides which are right",
+                      endpoint_format(name, &node->endpoint));
     }
     return rv;
 }

@@ -73,6 +73,10 @@ void info_parse(struct node_info *info, const char *reply)
             info->role = (enum info_role)i;
         }
     }
+    info_text(reply, "state_divergence", value, sizeof(value));
+    info->divergence = strcmp(value, "diverged") == 0    ? INFO_DIVERGED
+                       : strcmp(value, "undecided") == 0 ? INFO_UNDECIDED
+                                                         : INFO_AGREES;
     info_text(reply, "cluster_id", info->cluster_id, INFO_TEXT_MAX);
     info_text(reply, "state_hash", info->state_hash, INFO_TEXT_MAX);
     info_text(reply, "raft_leader_address", info->leader_address,

@@ -43,11 +43,18 @@ enum info_role {
     INFO_ROLE_REMOVED
 };
 
+enum info_divergence {
+    INFO_AGREES,
+    INFO_UNDECIDED, /* a voter has other data, and there is no majority */
+    INFO_DIVERGED   /* a majority has other data */
+};
+
 enum { INFO_TEXT_MAX = 280 };
 
 struct node_info {
     uint32_t present; /* bit (1 << INFO_<field>) for each number found */
     enum info_role role;
+    enum info_divergence divergence;
 #define INFO_FIELD(field, name) uint64_t field;
     INFO_NUMBERS(INFO_FIELD)
 #undef INFO_FIELD

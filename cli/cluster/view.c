@@ -216,10 +216,34 @@ bool cluster_view_agrees(const struct cluster_view *view, struct err_info *why)
     return true;
 }
 
+enum info_divergence cluster_view_divergence(const struct cluster_view *view,
+                                             struct err_info *why)
+{
+    enum info_divergence worst = INFO_AGREES;
+    char name[ENDPOINT_TEXT_MAX];
+    for (size_t i = 0; i < view->n_nodes; i++) {
+        const struct cluster_node *node = &view->nodes[i];
+        if (node->info.divergence <= worst) {
+            continue;
+        }
+        worst = node->info.divergence;
+        err_set(why, ERR_CORRUPT, "%s %s",
+                endpoint_format(name, &node->endpoint),
+                worst == INFO_DIVERGED
+                    ? "has other data than a majority of the voters; replace it"
+                    : "has other data than a voter, and no majority decides; "
+                      "see 'Diverged nodes' in docs/MONITORING.md");
+    }
+    return worst;
+}
+
 bool cluster_view_healthy(const struct cluster_view *view, size_t n_nodes,
                           uint64_t applied_min, struct err_info *why)
 {
     char name[ENDPOINT_TEXT_MAX];
+    if (cluster_view_divergence(view, why) != INFO_AGREES) {
+        return false;
+    }
     for (size_t i = 0; i < view->n_nodes; i++) {
         if (!view->nodes[i].reachable) {
             err_set(why, ERR_AGAIN, "%.500s", view->nodes[i].error.message);

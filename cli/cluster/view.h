@@ -49,9 +49,14 @@ uint64_t cluster_view_lag(const struct cluster_view *view,
  */
 bool cluster_view_agrees(const struct cluster_view *view, struct err_info *why);
 
-/* Whether n_nodes nodes (0: all members) are reachable, all of them follow one
- * leader, and each has applied the entry applied_min. why reports what is
- * missing. */
+/* The worst result that a node reports of comparing its data with the voters.
+ * Unless that is INFO_AGREES, why names the node. */
+enum info_divergence cluster_view_divergence(const struct cluster_view *view,
+                                             struct err_info *why);
+
+/* Whether n_nodes nodes (0: all members) are reachable, none reports other
+ * data, all of them follow one leader, and each has applied the entry
+ * applied_min. why reports what is missing. */
 bool cluster_view_healthy(const struct cluster_view *view, size_t n_nodes,
                           uint64_t applied_min, struct err_info *why);
 

@@ -56,7 +56,8 @@ int cluster_wait_healthy(const struct cluster_wait *wait,
     err_set(info, ERR_AGAIN, "no time for a second check");
     while (code == EXIT_CODE_OK) {
         cluster_view_ask(view, wait->endpoints, CLUSTER_NODE_MS);
-        if (cluster_view_refused(view, info)) {
+        if (cluster_view_refused(view, info) ||
+            cluster_view_divergence(view, info) == INFO_DIVERGED) {
             return EXIT_CODE_REFUSED;
         }
         bool healthy = cluster_view_healthy(

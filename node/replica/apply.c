@@ -83,6 +83,7 @@ static void entry_applied(struct replica *r, uint64_t index,
     }
     a->index = index;
     a->term = entry->term;
+    divergence_applied(r);
     r->events.applied(r->events.ctx, index, entry->term, p,
                       p != NULL ? &a->reply : NULL);
     store_get_counts(r->store, &after);
@@ -187,6 +188,7 @@ static void apply_entry(struct replica *r, uint64_t index,
     configuration_applied(&r->configurations, index);
     a->index = index;
     a->term = entry->term;
+    divergence_applied(r);
     r->events.applied(r->events.ctx, index, entry->term, NULL, NULL);
 }
 

@@ -472,6 +472,7 @@ static void tick(struct replica *r, uint64_t now)
     repair_tick(r);
     install_tick(r);
     proposals_report_space(r);
+    divergence_tick(r);
 }
 
 void driver_timer(struct replica *r)

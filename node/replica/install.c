@@ -42,6 +42,11 @@ static void node_fatal(void *ctx, const struct err_info *info)
     driver_fatal(ctx, info->code, "%s", info->message);
 }
 
+static bool node_is_disputed(void *ctx)
+{
+    return divergence_state(ctx) != REPLICA_AGREES;
+}
+
 static void node_taken(void *ctx, const struct snapshot_meta *meta,
                        uint64_t trailing)
 {
@@ -168,6 +173,7 @@ static void node_installed(void *ctx, struct store *store,
     r->install.loading = false;
     r->store = store;
     apply_snapshot_loaded(r, meta);
+    divergence_installed(r);
     node_io_event(&r->io, EVENT_INFO, "snapshot_installed index=%llu term=%llu",
                   (unsigned long long)meta->to,
                   (unsigned long long)meta->to_term);
@@ -181,9 +187,9 @@ static void node_installed(void *ctx, struct store *store,
 struct snapshots_node install_node(struct replica *r)
 {
     struct snapshots_node node = {
-        r,          node_view,    node_match_index, node_send,
-        node_taken, node_offered, node_adopted,     node_installed,
-        node_fatal};
+        r,          node_view,       node_match_index, node_send,
+        node_taken, node_offered,    node_adopted,     node_installed,
+        node_fatal, node_is_disputed};
     return node;
 }
 

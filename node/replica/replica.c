@@ -217,6 +217,12 @@ void replica_receive(struct replica *r, uint64_t from, void *block, size_t size)
     case WIRE_MEMORY_MAX:
         proposals_peer_limit(r, from, m.as.memory_max);
         break;
+    case WIRE_STATE_HASH:
+        divergence_asked(r, &m);
+        break;
+    case WIRE_STATE_HASH_RESULT:
+        divergence_answered(r, &m);
+        break;
     case WIRE_SNAPSHOT_FETCH:
     case WIRE_SNAPSHOT_CHUNK:
         receive_snapshot(r, &m, block);
@@ -264,6 +270,7 @@ void replica_peer(struct replica *r, uint64_t id, bool connected)
         outbound_peer_lost(r, id);
         replication_reset(peer);
         voting_peer_lost(&peer->log_end);
+        divergence_peer_lost(&peer->hashes);
         leader_loss_peer_lost(r, id);
     }
     r->events.peer(r->events.ctx, id, connected);
@@ -433,6 +440,8 @@ void replica_status(struct replica *r, struct replica_status *out)
     out->voting_suspended = r->voting.suspended;
     out->commit_index = r->apply.commit;
     out->applied_index = r->apply.index;
+    out->verified_index = r->divergence.verified_index;
+    out->divergence = divergence_state(r);
     out->clock_ms = r->apply.clock_ms;
     out->n_expired = r->expiry.n_expired;
     out->snapshot_index = snapshot.index;

@@ -70,6 +70,13 @@ enum replica_role {
 };
 const char *replica_role_name(enum replica_role role);
 
+/* The result of comparing state hashes with the voters (divergence.h). */
+enum replica_divergence {
+    REPLICA_AGREES,    /* no voter differs, or a majority confirms this node */
+    REPLICA_UNDECIDED, /* a voter differs, and there is no majority */
+    REPLICA_DIVERGED   /* a majority contradicts this node */
+};
+
 struct replica_events {
     void *ctx;
     /* A command is about to change the state, whose clock is already that of
@@ -96,6 +103,10 @@ struct replica_events {
     void (*drained)(void *ctx);
     /* The transfer that replica_transfer began has ended. */
     void (*transferred)(void *ctx, bool done);
+    /* A majority of the voters has another state: the owner must take this node
+     * out of service. Called once, from replica_timer; text is borrowed. */
+    void (*diverged)(void *diverged_ctx, const char *text);
+    void *diverged_ctx;
 };
 
 /* io and events are copied. Errors: those of raftlog_open and snapshots_open;
@@ -197,6 +208,8 @@ struct replica_status {
     bool voting_suspended;    /* see voting.h */
     uint64_t commit_index;
     uint64_t applied_index;
+    uint64_t verified_index; /* a majority of the voters had this state */
+    enum replica_divergence divergence;
     uint64_t clock_ms;  /* replicated */
     uint64_t n_expired; /* keys deleted by sweeps since the start */
     /* As in struct snapshots_status. */
@@ -236,6 +249,9 @@ void replica_set_free_memory(struct replica *r, uint64_t free_bytes);
 void replica_share_memory_max(struct replica *r);
 /* Call this instead while a peer runs version 0.1: no node sends updates. */
 void replica_use_own_memory_max(struct replica *r);
+/* Compare the state hash with the voters if that is due. Call it regularly, but
+ * not while a peer runs version 0.2, which does not know the message. */
+void replica_compare_states(struct replica *r);
 /* Whether this node knows of committed entries, and has not applied them within
  * LAG_MS_MAX. Unlike status.lagging, a silent leader does not cause it. */
 bool replica_is_behind(const struct replica *r);

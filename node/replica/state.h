@@ -10,6 +10,7 @@
 
 #include "node/replica/apply.h"
 #include "node/replica/configuration.h"
+#include "node/replica/divergence.h"
 #include "node/replica/driver.h"
 #include "node/replica/expiry.h"
 #include "node/replica/inspect.h"
@@ -42,6 +43,7 @@ struct replica_peer {
     struct leader_loss_report loss;
     struct voting_log_end log_end;
     struct lag_sample lag_sample;
+    struct divergence_peer hashes;
 };
 
 /* Entries first.. that raftlog_open has read, for RAFT_START. */
@@ -89,6 +91,7 @@ struct replica {
     struct install install;
     struct repair_check check;
     struct lag lag;
+    struct divergence divergence;
 };
 
 /* ---- replica.c ---- */

@@ -511,6 +511,23 @@ static void put_cpu(struct report *r, const struct info_facts *f)
     }
 }
 
+static void put_divergence(struct report *r, const struct info_facts *f)
+{
+    bool diverged = f->status->divergence == REPLICA_DIVERGED;
+    bool undecided = f->status->divergence == REPLICA_UNDECIDED;
+    report_number(r, "state_verified_index", f->status->verified_index,
+                  "state_verified_index",
+                  "Last entry after which a majority had this node's state.");
+    put_text(r, "state_divergence",
+             diverged    ? "diverged"
+             : undecided ? "undecided"
+                         : "none");
+    report_number(r, NULL, diverged, "state_diverged",
+                  "1 if a majority of the voters has another state.");
+    report_number(r, NULL, undecided, "state_undecided",
+                  "1 if a voter has another state, and no majority decides.");
+}
+
 static void put_keyspace(struct report *r, const struct info_facts *f)
 {
     uint64_t n_keys = 0;
@@ -526,6 +543,7 @@ static void put_keyspace(struct report *r, const struct info_facts *f)
                       f->state_hash.high, f->state_hash.low);
     }
     put_number(r, "state_index", f->status->applied_index);
+    put_divergence(r, f);
     for (unsigned i = 0; i < STORE_DATABASES; i++) {
         const struct store_keyspace *k = &f->keyspace[i];
         if (k->n_keys > 0) {

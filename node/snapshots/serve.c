@@ -11,7 +11,10 @@
  * (compaction_must_wait), and the leader retains the log that the peer needs
  * after the installation. Otherwise it would never catch up while there are
  * many writes. Both hold until the log since the chain is larger than
- * serve_log_max: then the chain of the next snapshot costs less. */
+ * serve_log_max: then the chain of the next snapshot costs less.
+ *
+ * A node whose state is disputed sends nothing: the receiver would take over
+ * that state, and the two could outvote a node that has the right one. */
 #include "node/snapshots/private.h"
 
 #include <stdlib.h>
@@ -106,6 +109,7 @@ void snapshots_offer(struct snapshots *s, uint64_t to, uint64_t term)
     size_t size;
 
     if (peer == NULL || s->chain.n_files == 0 ||
+        s->node.is_disputed(s->node.ctx) ||
         (peer->offered_ms != 0 && now - peer->offered_ms < OFFER_INTERVAL_MS) ||
         (peer->fetched_ms != 0 &&
          now - peer->fetched_ms < SNAPSHOT_FETCH_TIMEOUT_MS) ||
@@ -301,7 +305,7 @@ void serve_request(struct snapshots *s, const struct wire_message *m)
     struct serve_peer *peer = find_or_add_peer(s, m->from);
     struct chunk_job *job;
 
-    if (peer == NULL) {
+    if (peer == NULL || s->node.is_disputed(s->node.ctx)) {
         return;
     }
     peer->fetched_ms = snapshots_now_ms(s);

@@ -88,6 +88,8 @@ struct snapshots_node {
                       const struct snapshot_meta *meta);
     /* The node cannot go on. */
     void (*fatal)(void *ctx, const struct err_info *info);
+    /* Whether a voter has another state, and no majority confirms this one. */
+    bool (*is_disputed)(void *ctx);
 };
 
 /* Open dir/, create it if missing, and load its chain. io and node are copied;

@@ -20,6 +20,8 @@
  *   TransferResult       request id, term, u8 -status; (body) text
  *   Match                request id, term
  *   MatchResult          request id, term, commit; (body) n * u64
+ *   StateHash, Result    configuration index, applied index,
+ *                        2 * (index, term, hash low, hash high)
  * The candidate of a RequestVote is its sender. */
 #include "node/wire/wire.h"
 
@@ -328,6 +330,19 @@ static void get_range(struct byte_reader *r, struct snapshot_range *range)
     }
 }
 
+static void get_state_hashes(struct byte_reader *r, struct wire_message *m)
+{
+    m->as.state.configuration_index = get_number(r);
+    m->as.state.applied_index = get_number(r);
+    for (unsigned i = 0; i < WIRE_STATE_HASHES; i++) {
+        struct wire_state_hash *h = &m->as.state.hashes[i];
+        h->index = get_number(r);
+        h->term = get_number(r);
+        h->hash.low = byte_get_u64(r);
+        h->hash.high = byte_get_u64(r);
+    }
+}
+
 /* The messages of ConcordKV. */
 static void decode_own(struct byte_reader *r, struct wire_message *m)
 {
@@ -400,6 +415,10 @@ static void decode_own(struct byte_reader *r, struct wire_message *m)
         break;
     case WIRE_MEMORY_MAX:
         m->as.memory_max = byte_get_u64(r);
+        break;
+    case WIRE_STATE_HASH:
+    case WIRE_STATE_HASH_RESULT:
+        get_state_hashes(r, m);
         break;
     case WIRE_MEMBER:
     case WIRE_MEMBER_RESULT:
@@ -518,6 +537,20 @@ static void put_range(struct byte_writer *w, const struct snapshot_range *range)
     byte_put_u32(w, range->size);
 }
 
+static void put_state_hashes(struct byte_writer *w,
+                             const struct wire_message *m)
+{
+    byte_put_u64(w, m->as.state.configuration_index);
+    byte_put_u64(w, m->as.state.applied_index);
+    for (unsigned i = 0; i < WIRE_STATE_HASHES; i++) {
+        const struct wire_state_hash *h = &m->as.state.hashes[i];
+        byte_put_u64(w, h->index);
+        byte_put_u64(w, h->term);
+        byte_put_u64(w, h->hash.low);
+        byte_put_u64(w, h->hash.high);
+    }
+}
+
 static void encode_own(struct byte_writer *w, const struct wire_message *m)
 {
     switch (m->type) {
@@ -581,6 +614,10 @@ static void encode_own(struct byte_writer *w, const struct wire_message *m)
         break;
     case WIRE_MEMORY_MAX:
         byte_put_u64(w, m->as.memory_max);
+        break;
+    case WIRE_STATE_HASH:
+    case WIRE_STATE_HASH_RESULT:
+        put_state_hashes(w, m);
         break;
     case WIRE_MEMBER:
     case WIRE_MEMBER_RESULT:

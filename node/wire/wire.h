@@ -54,7 +54,9 @@ enum wire_type {
     WIRE_MEMBER = 23,       /* to the leader: change a member; body: address */
     WIRE_MEMBER_RESULT = 24, /* body: the reason of a refusal */
     WIRE_MEMORY_MAX = 25,    /* --memory-max of the sender */
-    WIRE_TYPE_MAX = 25
+    WIRE_STATE_HASH = 26,    /* asks for the hashes at these indexes */
+    WIRE_STATE_HASH_RESULT = 27,
+    WIRE_TYPE_MAX = 27
 };
 
 /* Order is kept within a lane. Each has its own connection: no other message
@@ -73,6 +75,13 @@ struct wire_frame {
     void *body;          /* block, NULL: none */
     const void *body_at; /* inside body */
     uint32_t body_size;
+};
+
+/* The state after an entry; index 0: none. */
+enum { WIRE_STATE_HASHES = 2 }; /* of one message */
+struct wire_state_hash {
+    uint64_t index, term;
+    struct checksum128 hash;
 };
 
 /* A decoded message. Pointers borrow from the received block. */
@@ -142,6 +151,10 @@ struct wire_message {
             struct bytes text;
         } member; /* MEMBER, MEMBER_RESULT */
         uint64_t memory_max;
+        struct {
+            uint64_t configuration_index, applied_index; /* of the sender */
+            struct wire_state_hash hashes[WIRE_STATE_HASHES];
+        } state; /* STATE_HASH, STATE_HASH_RESULT */
     } as;
     struct bytes manifest;
 };

@@ -36,7 +36,7 @@ struct harness {
     bool fatal;
     char fatal_message[ERR_MESSAGE_MAX];
     uint64_t n_applied; /* commands */
-    uint64_t n_drained, n_transferred;
+    uint64_t n_drained, n_transferred, n_diverged;
     bool transferred; /* whether the last one succeeded */
     uint64_t installed_index;
 };

@@ -103,7 +103,8 @@ struct sim_node {
     uint64_t errors_before; /* injected ones before this lifetime */
     bool data_was_lost;     /* its disk was wiped */
     struct sim_corruption corruption;
-    bool was_damaged; /* and has not started without a loss since */
+    bool is_corrupted; /* a scenario has changed its state */
+    bool was_damaged;  /* and has not started without a loss since */
     struct raftlog_sync_policy sync; /* of this lifetime and later ones */
     bool unsynced; /* down, with data that a power failure would lose */
     bool lossy;    /* lost data in a power failure and has not recovered it */

@@ -341,6 +341,9 @@ static void check_hash(struct sim_node *n, struct sim_ledger_entry *e,
     struct checksum128 hash = store_hash(replica_store(n->replica));
 
     check_clock(n, e, index);
+    if (n->is_corrupted) {
+        return;
+    }
     if (!e->has_hash) {
         e->has_hash = true;
         e->hash = hash;
@@ -687,6 +690,14 @@ static void check_swept(struct sim *sim)
     }
 }
 
+static bool is_verified(struct replica *r)
+{
+    struct replica_status status;
+
+    replica_status(r, &status);
+    return status.verified_index > 0;
+}
+
 void sim_check_final(struct sim *sim)
 {
     const struct checksum128 *hash = NULL;
@@ -703,6 +714,9 @@ void sim_check_final(struct sim *sim)
             continue; /* Where it was when it was removed. */
         }
         check_complete(n, false);
+        if (replica_n_voters(n->replica) > 1 && is_verified(n->replica)) {
+            COVER(state_verified);
+        }
         hashes[id] = store_hash(replica_store(n->replica));
         if (hash != NULL &&
             (hash->low != hashes[id].low || hash->high != hashes[id].high)) {

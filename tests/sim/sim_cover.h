@@ -98,6 +98,7 @@
     X(member_promoted)                                                         \
     X(member_demoted)                                                          \
     X(member_removed)                                                          \
+    X(state_verified)                                                          \
     X(large_value)                                                             \
     X(one_node)                                                                \
     X(five_nodes)

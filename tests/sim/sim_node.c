@@ -487,6 +487,9 @@ static void fire_timer(struct sim_node *n)
     if (replica_deadline_ms(n->replica) <= now) {
         replica_timer(n->replica);
     }
+    if (!n->dying) {
+        replica_compare_states(n->replica);
+    }
     if (!n->dying && service_deadline_ms(n->service) <= now) {
         service_timer(n->service);
     }

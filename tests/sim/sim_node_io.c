@@ -165,6 +165,10 @@ static void io_event(void *ctx, enum event_level level, const char *line)
         n->lossy = false; /* also if it crashes in this event */
     } else if (strncmp(line, "snapshot_load_started ", 22) == 0) {
         n->loads_next = true;
+    } else if (strncmp(line, "state_diverged peer=", 20) == 0 &&
+               !n->is_corrupted &&
+               !n->sim->nodes[strtoul(line + 20, NULL, 10)].is_corrupted) {
+        sim_fail(n->sim, "node %u gives a false alarm: %s", n->id, line);
     }
     if (!n->dying) {
         cover_line(line);
@@ -277,12 +281,22 @@ static void on_transferred(void *ctx, bool done)
     n->service_events.transferred(n->service_events.ctx, done);
 }
 
+static void on_diverged(void *ctx, const char *text)
+{
+    struct sim_node *n = ctx;
+
+    if (!n->is_corrupted) {
+        sim_fail(n->sim, "node %u stops although it is right: %s", n->id, text);
+    }
+    sim_node_crash(n, false, "diverged");
+}
+
 void sim_node_make_events(struct sim_node *n, struct replica_events *events)
 {
     *events = (struct replica_events){
-        n,          on_applying,   on_applied, on_snapshot_installed,
-        on_changed, on_space,      on_message, on_event_peer,
-        on_drained, on_transferred};
+        n,          on_applying,    on_applied,  on_snapshot_installed,
+        on_changed, on_space,       on_message,  on_event_peer,
+        on_drained, on_transferred, on_diverged, n};
 }
 
 /* ---- hooks of the disk ---- */

@@ -69,6 +69,15 @@ static void test_cluster_view_missing_nodes_are_named(void **state)
         view, 3, "n1:7000 follows node 3 (term 5), but n2:7000 follows node 2");
 
     view = view_make();
+    view->nodes[0].info.divergence = INFO_UNDECIDED;
+    check_unhealthy(view, 3, "n1:7000 has other data than a voter");
+
+    view = view_make();
+    view->nodes[0].info.divergence = INFO_UNDECIDED;
+    view->nodes[2].info.divergence = INFO_DIVERGED;
+    check_unhealthy(view, 3, "n3:7000 has other data than a majority");
+
+    view = view_make();
     view->nodes[0].info.applied_index = 99;
     check_unhealthy(view, 3, "n1:7000 has applied 99 of 100");
 

@@ -40,6 +40,7 @@ struct fake_node {
     bool rejects; /* what Raft answers to offered() */
     uint64_t installed_index;
     bool failed;
+    bool is_disputed;
 };
 
 /* ---- what the snapshots and the log call ---- */
@@ -92,6 +93,11 @@ static inline void fake_fatal(void *ctx, const struct err_info *info)
     struct fake_node *n = ctx;
     print_message("fatal: %s\n", info->message);
     n->failed = true;
+}
+
+static inline bool fake_is_disputed(void *ctx)
+{
+    return ((struct fake_node *)ctx)->is_disputed;
 }
 
 static inline void fake_view(void *ctx, struct snapshots_view *out)
@@ -213,9 +219,9 @@ static inline void fake_start(struct fake_node *n)
                          NULL,       fake_queued, fake_work,  NULL,
                          fake_event, EVENT_DEBUG, NULL};
     struct snapshots_node node = {
-        n,          fake_view,    fake_match_index, fake_send,
-        fake_taken, fake_offered, fake_adopted,     fake_installed,
-        fake_fatal};
+        n,          fake_view,       fake_match_index, fake_send,
+        fake_taken, fake_offered,    fake_adopted,     fake_installed,
+        fake_fatal, fake_is_disputed};
     struct raftlog_io log_io = {n,        fake_work, fake_progress, fake_fatal,
                                 fake_now, NULL,      fake_clock,    NULL};
     struct raftlog_options options = {0};

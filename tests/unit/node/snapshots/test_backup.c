@@ -1,5 +1,6 @@
 /* What a client that copies the chain can rely on. */
 #include "node/snapshots/backup_log.h"
+#include "tests/lib/golden.h"
 #include "tests/unit/node/snapshots/fake_node.h"
 
 static struct fake_node n;
@@ -172,6 +173,7 @@ static void test_backup_log_has_only_applied_entries(void **state)
     assert_int_equal(snapshots_backup_log(n.s, 2, &job), 0);
     fake_settle(&n);
     assert_int_equal(snapshots_backup_result(job, &data), 0);
+    golden_check(__FILE__, "backup_log-v1", data.data, data.size);
     r = byte_reader(data.data, data.size);
     assert_int_equal(backup_log_get_head(&r, &head), 0);
     assert_int_equal(head.index, 2);

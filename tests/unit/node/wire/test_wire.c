@@ -443,6 +443,22 @@ static void test_wire_memory_max_round_trips(void **state)
     assert_int_equal(round_trip(&m).as.memory_max, 1234567);
 }
 
+static void test_wire_state_hashes_round_trip(void **state)
+{
+    struct wire_message m = harness_message(WIRE_STATE_HASH);
+    struct wire_message out;
+    (void)state;
+    m.as.state.configuration_index = 1;
+    m.as.state.applied_index = 1030;
+    m.as.state.hashes[0] = (struct wire_state_hash){1024, 2, {3, UINT64_MAX}};
+    m.as.state.hashes[1] = (struct wire_state_hash){1030, 4, {5, 6}};
+    out = round_trip(&m);
+    assert_memory_equal(&out.as.state, &m.as.state, sizeof m.as.state);
+    m.type = WIRE_STATE_HASH_RESULT;
+    out = round_trip(&m);
+    assert_memory_equal(&out.as.state, &m.as.state, sizeof m.as.state);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -458,6 +474,7 @@ int main(void)
         cmocka_unit_test(test_wire_snapshot_offer_is_checked),
         cmocka_unit_test(test_wire_unknown_type_and_flags_are_rejected),
         cmocka_unit_test(test_wire_memory_max_round_trips),
+        cmocka_unit_test(test_wire_state_hashes_round_trip),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,21 @@
+/* Fuzzes the reply to CONCORDKV BACKUP LOG: each entry must lie within it. */
+#include <stdlib.h>
+
+#include "node/snapshots/backup_log.h"
+#include "tests/fuzz/fuzz.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct byte_reader r = byte_reader(data, size);
+    struct backup_log_head head;
+    struct raftlog_entry e;
+    if (backup_log_get_head(&r, &head) != 0) {
+        return 0;
+    }
+    while (byte_left(&r) > 0 && backup_log_get_entry(&r, &e) == 0) {
+        if (e.size > 0 && (const uint8_t *)e.data + e.size > data + size) {
+            abort();
+        }
+    }
+    return 0;
+}
