@@ -62,8 +62,36 @@ void forward_send_result(struct core *s, uint64_t index, uint64_t term,
     block_unref(body);
 }
 
-/* Return the record of a node, reset if the term or the epoch is new. NULL: all
- * records are in use. */
+static bool is_member(const struct replica_status *status, uint64_t id)
+{
+    for (unsigned i = 0; i < status->n_servers; i++) {
+        if (status->servers[i].id == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* When all records are in use, find one of a removed node for a member. No
+ * record becomes free within a term, so the removed node gets none again, and
+ * its repetitions are refused instead of being executed twice. */
+static struct origin *take_from_removed(struct core *s, uint64_t node)
+{
+    struct replica_status status;
+    replica_status(s->replica, &status);
+    if (!is_member(&status, node)) {
+        return NULL;
+    }
+    for (unsigned i = 0; i < FORWARD_ORIGINS_MAX; i++) {
+        if (!is_member(&status, s->forwarded.origins[i].id)) {
+            return &s->forwarded.origins[i];
+        }
+    }
+    return NULL;
+}
+
+/* Return the record of a node, reset if the term or the epoch is new. NULL: it
+ * is not a member, and all records are in use. */
 static struct origin *origin_of(struct core *s, uint64_t node, uint64_t term,
                                 uint64_t epoch)
 {
@@ -78,6 +106,9 @@ static struct origin *origin_of(struct core *s, uint64_t node, uint64_t term,
             s->forwarded.origins[i].term != term) {
             o = &s->forwarded.origins[i];
         }
+    }
+    if (o == NULL) {
+        o = take_from_removed(s, node);
     }
     if (o != NULL && (o->id != node || o->term != term || o->epoch != epoch)) {
         memset(o, 0, sizeof *o);

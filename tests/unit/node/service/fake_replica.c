@@ -151,6 +151,9 @@ void replica_status(struct replica *r, struct replica_status *out)
     out->clock_ms = r->clock_ms;
     out->applied_index = r->index;
     out->snapshot_index = r->compacted;
+    for (; out->n_servers < r->n_members; out->n_servers++) {
+        out->servers[out->n_servers].id = r->members[out->n_servers];
+    }
 }
 
 bool replica_is_leader(const struct replica *r)

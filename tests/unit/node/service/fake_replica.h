@@ -67,6 +67,8 @@ struct replica {
     size_t n_log_files;
     uint64_t match[4]; /* of the others, as leader */
     unsigned n_match;
+    uint64_t members[4]; /* ids */
+    unsigned n_members;
 };
 
 enum { FAKE_MAX = 4096 };
