@@ -164,11 +164,30 @@ static void end_if_idle(struct conn *c)
     }
 }
 
+/* Answer the requests that were begun, discard the others, and close. As at
+ * shutdown, the last reply and the end share a packet. */
+static void end_stranded(struct conn *c)
+{
+    int on = session_is_idle(c->session);
+    uv_os_fd_t fd;
+
+    if (uv_fileno((const uv_handle_t *)&c->stream.tcp, &fd) == 0) {
+        setsockopt(fd, IPPROTO_TCP, TCP_CORK, &on, sizeof on);
+    }
+    c->state = CONN_FINISHING;
+    session_end(c->session);
+    conn_update_reading(c);
+}
+
 void conn_flush(struct conn *c)
 {
     struct buffer *out;
     size_t done = 0;
 
+    if (c->session != NULL && c->state == CONN_OPEN &&
+        session_is_stranded(c->session)) {
+        end_stranded(c);
+    }
     if (c->session == NULL || c->state >= CONN_LINGER) {
         return;
     }

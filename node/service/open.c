@@ -84,6 +84,11 @@ bool session_is_idle(const struct session *session)
     return session_first(session) == NULL;
 }
 
+bool session_is_stranded(const struct session *session)
+{
+    return session->stranded;
+}
+
 bool session_finished(const struct session *session)
 {
     return session->failed ||

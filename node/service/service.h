@@ -99,6 +99,10 @@ void session_end(struct session *session);
 bool session_ready(const struct session *session);    /* accepts requests */
 bool session_is_idle(const struct session *session);  /* has none */
 bool session_finished(const struct session *session); /* close when sent */
+/* Whether a request has failed because this node has no leader, loads a
+ * snapshot or refuses clients. End the session then: clients of Sentinel and of
+ * load balancers look for another node only after a disconnection. */
+bool session_is_stranded(const struct session *session);
 /* Whether the session was killed or is out of memory: close it at once. */
 bool session_failed(const struct session *session);
 struct buffer *session_output(struct session *session);

@@ -119,6 +119,11 @@ void session_set_ending(struct session *session)
     session->ending = true;
 }
 
+void session_set_stranded(struct session *session)
+{
+    session->stranded = true;
+}
+
 void session_kill(struct session *session)
 {
     session->failed = true;

@@ -30,6 +30,7 @@ struct session {
     /* Work lists; a session is in each at most once. */
     struct list_link active_link, dirty_link;
     bool active, dirty, stalled, ending, failed;
+    bool stranded; /* see session_set_stranded */
     session_output_cb output_cb;
     void *ctx;
     struct buffer output; /* any file may append to it */
@@ -90,6 +91,9 @@ void session_output_added(struct session *session);
 
 /* Accept no more requests, and close after the last reply. */
 void session_set_ending(struct session *session);
+/* Note that a request has failed because this node cannot serve any, while
+ * another node may. The owner should then end the session. */
+void session_set_stranded(struct session *session);
 /* Let the owner close the session at once. */
 void session_kill(struct session *session);
 

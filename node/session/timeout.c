@@ -4,9 +4,18 @@
 #include "node/session/core.h"
 #include "node/session/reads.h"
 
+static bool can_serve(const struct core *s)
+{
+    return s->replica != NULL && !replica_is_loading(s->replica) &&
+           (replica_is_leader(s->replica) || replica_leader(s->replica) != 0);
+}
+
 static void expire(struct request *r)
 {
     struct core *s = r->core;
+    if (r->session != NULL && !can_serve(s)) {
+        session_set_stranded(r->session);
+    }
     if (r->state != REQUEST_WRITING || !forward_remove(s, r->write_id)) {
         request_expire(r);
         return;

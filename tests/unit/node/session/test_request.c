@@ -13,8 +13,11 @@ static void test_request_never_sent_write_times_out(void **state)
     n->now_ms += TIMEOUT_MS - 1;
     service_timer(n->service);
     expect(n->a, "");
+    assert_false(session_is_stranded(n->a->session));
     pass(n, 1);
     expect(n->a, "-CLUSTERDOWN no leader known for 1000 ms; retry\r\n");
+    assert_true(session_is_stranded(n->a->session));
+    assert_false(session_is_stranded(n->b->session));
     changed(n, 6, 1);
     assert_int_equal(n->replica.n_frames, 0); /* and it is not sent later */
 }
@@ -288,9 +291,30 @@ static void test_request_latency_of_reads_and_writes_is_reported(void **state)
     assert_shows(n->a, "latency_percentiles_usec_read:p50=2000,");
 }
 
+static void test_request_that_another_node_may_serve_strands(void **state)
+{
+    struct node *n = open_follower(state);
+    submit(n->a, "SET k v");
+    pass(n, TIMEOUT_MS);
+    expect_prefix(n->a, "-UNKNOWN");
+    assert_false(session_is_stranded(n->a->session)); /* it has a leader */
+    submit(n->a, "SET k v");
+    changed(n, 6, 0);
+    pass(n, TIMEOUT_MS);
+    expect_prefix(n->a, "-UNKNOWN");
+    assert_true(session_is_stranded(n->a->session));
+
+    service_refuse_clients(n->service, "removed");
+    say(n->b, "PING", PONG);
+    assert_false(session_is_stranded(n->b->session));
+    say(n->b, "GET k", "-CLUSTERDOWN removed\r\n");
+    assert_true(session_is_stranded(n->b->session));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(test_request_that_another_node_may_serve_strands),
         TEST(test_request_never_sent_write_times_out),
         TEST(test_request_lower_time_limit_holds_behind_older_ones),
         TEST(test_request_sent_write_times_out_unknown),
