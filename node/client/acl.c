@@ -104,7 +104,7 @@ static const char *put_rule(struct buffer *out, struct bytes rule)
                                "hexadecimal characters";
     case '+':
     case '-':
-        if (!rights_know(rest)) {
+        if (!rights_is_rule(rule)) {
             return "Unknown command or category name in ACL";
         }
         for (size_t i = 0; i < rule.size; i++) {

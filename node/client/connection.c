@@ -298,8 +298,8 @@ static void client_help(struct buffer *reply)
         "KILL <ip:port>",
         "    Kill connection made from <ip:port>.",
         "KILL <option> <value> [<option> <value> [...]]",
-        "    Kill connections. Options are: ADDR, LADDR, TYPE, USER, ID, "
-        "SKIPME (YES|NO).",
+        ("    Kill connections. Options are: ADDR, LADDR, TYPE, USER, ID, "
+         "SKIPME (YES|NO)."),
         "LIST [TYPE <type> | ID <id> ...]",
         "    Return information about client connections.",
         "NO-EVICT (ON|OFF)",

@@ -91,7 +91,7 @@ static const char *queue_add(struct session *session,
     bool is_local = (command->flags & COMMAND_AFTER_EXEC) != 0;
     uint64_t size = is_local ? queued_local_size(argc, argv)
                              : command_encoded_size(argc, argv);
-    uint32_t n_keys = command_n_keys(command, argc);
+    uint32_t n_keys = command_effects(command, argc, argv).keys.n;
     unsigned db = q->db;
     /* A follower leaves this to the leader, which decides at EXEC. So does the
      * leader while earlier requests wait, because they may delete data. */

@@ -182,25 +182,20 @@ bool command_arity_fits(int arity, uint32_t argc)
     return arity >= 0 ? argc == (uint32_t)arity : argc >= (uint32_t)-arity;
 }
 
-uint32_t command_last_key(const struct command *c, uint32_t argc)
+static uint32_t count_keys(const struct command *c, uint32_t argc)
 {
-    return c->last_key >= 0 ? (uint32_t)c->last_key
-                            : argc - (uint32_t)-c->last_key;
-}
+    int32_t last = c->last_key >= 0 ? c->last_key : (int32_t)argc + c->last_key;
 
-uint32_t command_n_keys(const struct command *c, uint32_t argc)
-{
-    uint32_t first = (uint32_t)c->first_key;
-    uint32_t step = (uint32_t)c->key_step;
-
-    return first == 0 ? 0 : (command_last_key(c, argc) - first) / step + 1u;
+    return c->first_key == 0
+               ? 0
+               : (uint32_t)((last - c->first_key) / c->key_step + 1);
 }
 
 struct command_effects command_effects(const struct command *c, uint32_t argc,
                                        const struct bytes *argv)
 {
     struct command_effects e = {
-        .keys = {command_n_keys(c, argc), (uint32_t)c->first_key,
+        .keys = {count_keys(c, argc), (uint32_t)c->first_key,
                  (uint32_t)(c->first_key + c->key_step), (uint32_t)c->key_step,
                  c->first_access, c->other_access},
         .reply = c->reply,

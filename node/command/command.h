@@ -211,9 +211,6 @@ static inline uint32_t command_key_at(const struct command_keys *keys,
 {
     return i == 0 ? keys->first : keys->second + (i - 1) * keys->step;
 }
-/* The index of the last key; 0 without keys. */
-uint32_t command_last_key(const struct command *c, uint32_t argc);
-uint32_t command_n_keys(const struct command *c, uint32_t argc);
 /* False after writing an error reply: the pattern is too long. */
 bool command_pattern_fits(struct bytes pattern, struct buffer *reply);
 /* Parse the number of a database. False after writing an error reply; reply

@@ -27,8 +27,7 @@
  */
 #define COMMAND(code, name, ...) COMMAND_ROW(code, name, #name, __VA_ARGS__)
 
-COMMAND(69, ACL, -2,
-        COMMAND_NEW | COMMAND_LOCAL | COMMAND_USERS | COMMAND_SECRET, 0,
+COMMAND(69, ACL, -2, COMMAND_LOCAL | COMMAND_USERS | COMMAND_SECRET, 0,
         NO_KEYS, SMALL, NOTHING, acl, acl, "server", "6.0.0",
         "Create, change, delete and show users",
         .subcommands = command_subcommands_acl)
@@ -42,15 +41,15 @@ COMMAND(223, AUTH, -2, COMMAND_LOCAL | COMMAND_NO_AUTH | COMMAND_SECRET,
 COMMAND(61, BITCOUNT, -2, COMMAND_READ, CATEGORY_BITMAP,
         KEY(R), SMALL, NOTHING, none, bitcount, "bitmap", "2.6.0",
         "Count the 1 bits in a string or in a range of it")
-COMMAND(66, BITFIELD, -2, COMMAND_NEW | COMMAND_WRITE, CATEGORY_BITMAP,
+COMMAND(66, BITFIELD, -2, COMMAND_WRITE, CATEGORY_BITMAP,
         KEY(RW), SMALL, ARGS, bitfield, bitfield, "bitmap", "3.2.0",
         "Read, write and increment integers at bit offsets of a string",
         .effects = command_effects_bitfield)
-COMMAND(67, BITFIELD_RO, -2, COMMAND_NEW | COMMAND_READ,
+COMMAND(67, BITFIELD_RO, -2, COMMAND_READ,
         CATEGORY_BITMAP | CATEGORY_FAST,
         KEY(R), SMALL, NOTHING, bitfield, bitfield, "bitmap", "6.0.0",
         "Read integers at bit offsets of a string")
-COMMAND(65, BITOP, -4, COMMAND_NEW | COMMAND_WRITE, CATEGORY_BITMAP,
+COMMAND(65, BITOP, -4, COMMAND_WRITE, CATEGORY_BITMAP,
         KEYS(2, -1, 1, W, R), SMALL, COPY, bitop, bitop, "bitmap", "2.6.0",
         "Store the AND, OR, XOR or NOT of strings")
 COMMAND(62, BITPOS, -3, COMMAND_READ, CATEGORY_BITMAP,
@@ -178,7 +177,7 @@ COMMAND(220, LATENCY, -2, COMMAND_LOCAL, 0,
         NO_KEYS, SMALL, NOTHING, subcommand, latency, "server", "2.8.13",
         "Answer monitoring tools; no latency events are recorded",
         .subcommands = command_subcommands_latency)
-COMMAND(68, LCS, -3, COMMAND_NEW | COMMAND_READ, CATEGORY_STRING,
+COMMAND(68, LCS, -3, COMMAND_READ, CATEGORY_STRING,
         KEYS(1, 2, 1, R, R), VALUES, NOTHING, lcs, lcs, "string", "7.0.0",
         "Compute the longest common subsequence of two strings")
 COMMAND(72, MEMORY, -3, COMMAND_READ, 0,

@@ -159,17 +159,6 @@ bool rights_is_rule(struct bytes text)
            (is_argument_rule(&rule) && is_argument(rule.part));
 }
 
-bool rights_know(struct bytes name)
-{
-    uint8_t text[COMMAND_FULL_NAME_MAX] = "-";
-
-    if (name.size >= sizeof text) {
-        return false;
-    }
-    memcpy(text + 1, name.data, name.size);
-    return rights_is_rule((struct bytes){text, name.size + 1});
-}
-
 static bool includes_arguments(const struct rights *r,
                                const struct rights *other)
 {

@@ -28,8 +28,6 @@ void rights_init(struct rights *r, struct bytes rules);
 /* Whether a text that begins with + or - is a valid rule. It may name a command
  * that only Redis has (absent.h). */
 bool rights_is_rule(struct bytes text);
-/* Whether "-name" is a valid rule. */
-bool rights_know(struct bytes name);
 /* Check a command that has passed command_check_form. *key: the key that is
  * denied, borrowed. Adds its work to *n_steps. */
 enum rights_result rights_check(const struct rights *r, const struct command *c,

@@ -347,14 +347,13 @@ static void put_redis_role(struct report *r, const struct info_facts *f)
     const struct replica_status *st = f->status;
     const char *leader =
         f->process != NULL ? f->process->leader_client_address : NULL;
-    const char *port = leader != NULL ? strrchr(leader, ':') : NULL;
+    struct address address;
     unsigned n_online = 0;
     put_text(r, "role", st->role == REPLICA_LEADER ? "master" : "slave");
     if (st->role != REPLICA_LEADER) {
-        if (port != NULL) {
-            report_printf(r, "master_host:%.*s\r\n", (int)(port - leader),
-                          leader);
-            put_text(r, "master_port", port + 1);
+        if (leader != NULL && address_parse(leader, &address, NULL) == 0) {
+            put_text(r, "master_host", address.host);
+            put_text(r, "master_port", address.port);
         }
         put_text(r, "master_link_status", st->leader_id != 0 ? "up" : "down");
     }

@@ -65,42 +65,50 @@ static void submit_to_handler(struct session *session,
  * must handle the command. Commands without a key have no slot and are
  * forwarded instead. */
 static bool redirect(struct session *session, const struct command *command,
-                     const struct bytes *argv)
+                     uint32_t argc, const struct bytes *argv)
 {
     struct core *s = session->core;
     uint64_t leader = s->replica != NULL ? replica_leader(s->replica) : 0;
-    const char *address = "";
-    if (!s->options.redirect || command->first_key == 0 ||
+    struct command_keys keys;
+    struct address address;
+    if (!s->options.redirect ||
         (s->replica != NULL && replica_is_leader(s->replica)) ||
         (session->readonly && (command->flags & COMMAND_READ) != 0)) {
         return false;
     }
-    if (leader != 0 && leader != s->self_id &&
-        s->options.client_address != NULL) {
-        address = s->options.client_address(s->local_ctx, leader);
+    keys = command_effects(command, argc, argv).keys;
+    if (keys.n == 0) {
+        return false;
     }
-    if (address[0] == '\0') {
+    if (leader == 0 || leader == s->self_id ||
+        s->options.client_address == NULL ||
+        address_parse(s->options.client_address(s->local_ctx, leader), &address,
+                      NULL) != 0) {
         s->stats.n_clusterdown++;
         resp_error(&s->scratch, "CLUSTERDOWN Hash slot not served: no leader "
                                 "is known; retry");
     } else {
         s->stats.n_moved++;
-        resp_errorf(&s->scratch, "MOVED %u %s",
-                    key_slot(argv[command->first_key]), address);
+        /* Redis writes an IPv6 address without brackets. */
+        resp_errorf(&s->scratch, "MOVED %u %s:%s", key_slot(argv[keys.first]),
+                    address.host, address.port);
     }
     return true;
 }
 
 /* Write an error into scratch if this node does not belong to the cluster and
  * the command needs it. */
-static bool refuse_outside(struct core *s, const struct command *command)
+static bool refuse_outside(struct session *session,
+                           const struct command *command)
 {
+    struct core *s = session->core;
     if (s->refusal[0] == '\0' ||
         (command->flags & (COMMAND_READ | COMMAND_WRITE)) == 0) {
         return false;
     }
     s->stats.n_clusterdown++;
     resp_errorf(&s->scratch, "CLUSTERDOWN %s", s->refusal);
+    session_set_stranded(session);
     return true;
 }
 
@@ -190,7 +198,8 @@ bool session_submit(struct session *session, uint32_t argc,
                               "protocol, not HTTP");
     } else if (command == NULL) {
         session_refused(session, argv[0]);
-    } else if (refuse_outside(s, command) || redirect(session, command, argv)) {
+    } else if (refuse_outside(session, command) ||
+               redirect(session, command, argc, argv)) {
         session_refused(session, argv[0]);
     } else if (session_subscribed(session, command, argc, argv, &s->scratch)) {
         session_reply_scratch(session);

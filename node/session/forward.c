@@ -228,7 +228,8 @@ static void refuse_finally(struct core *s, uint64_t id, int status)
     struct request *request = take(s, id);
     s->stats.n_refused++;
     if (status == ERR_NOSPACE) {
-        request_error(request, "NOSPACE the disk of the leader is full; free "
+        request_error(request, "NOSPACE the disk of the leader is full, or "
+                               "those of too many followers; free "
                                "space there (reads continue)");
     } else if (status == ERR_MEMORY) {
         bool exec = request->command->code == COMMAND_CODE_EXEC;

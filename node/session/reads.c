@@ -34,37 +34,31 @@ static bool is_unanswered_read(const struct request *r)
 bool session_returns_value(const struct command *command, uint32_t argc,
                            const struct bytes *argv)
 {
-    bool get = (command->flags & COMMAND_WRITE) == 0 ||
-               command->code == COMMAND_CODE_GETEX ||
-               command->code == COMMAND_CODE_GETDEL ||
-               command->code == COMMAND_CODE_GETSET;
-    for (uint32_t i = 3; command->code == COMMAND_CODE_SET && i < argc; i++) {
-        get |= command_is(argv[i], "GET");
-    }
-    return get;
+    return (command->flags & COMMAND_WRITE) == 0 ||
+           command_effects(command, argc, argv).reply != COMMAND_REPLY_SMALL;
 }
 
 uint64_t session_command_cost(struct core *s, const struct command *command,
                               uint32_t argc, const struct bytes *argv,
                               unsigned db, uint64_t written)
 {
-    uint64_t cost = 0;
-    uint32_t last = command_last_key(command, argc);
-    uint32_t step = (uint32_t)command->key_step;
-    bool copies = session_returns_value(command, argc, argv);
-    if ((command->flags & COMMAND_NO_MULTI) != 0) {
-        return SESSION_COST_MAX; /* KEYS and SCAN */
+    struct command_effects e = command_effects(command, argc, argv);
+    uint64_t cost = (uint64_t)SESSION_COST_MIN * (e.keys.n > 0 ? e.keys.n : 1);
+    switch (e.reply) {
+    case COMMAND_REPLY_SMALL:
+        return cost;
+    case COMMAND_REPLY_KEY:
+        return cost + STORE_KEY_MAX;
+    case COMMAND_REPLY_UNBOUNDED:
+        return SESSION_COST_MAX;
+    case COMMAND_REPLY_VALUES:
+        break;
     }
-    if (command->first_key == 0) {
-        return command->code == COMMAND_CODE_RANDOMKEY
-                   ? SESSION_COST_MIN + STORE_KEY_MAX
-                   : SESSION_COST_MIN;
-    }
-    for (uint32_t i = (uint32_t)command->first_key; i <= last; i += step) {
-        const struct store_item *item =
-            copies ? store_get(replica_store(s->replica), db, argv[i]) : NULL;
+    for (uint32_t i = 0; i < e.keys.n; i++) {
+        const struct store_item *item = store_get(
+            replica_store(s->replica), db, argv[command_key_at(&e.keys, i)]);
         uint64_t size = item != NULL ? store_item_value(item).size : 0;
-        cost += SESSION_COST_MIN + (size > written ? size : written);
+        cost += size > written ? size : written;
     }
     return cost;
 }

@@ -45,7 +45,7 @@ bool session_run_command(struct core *s, const struct command *command,
         env.now_ms = s->io.clock_ms(s->io.ctx);
     }
     env.resp3 = resp3;
-    if (command->code == COMMAND_CODE_RANDOMKEY) {
+    if ((command->flags & COMMAND_RANDOM) != 0) {
         env.random = s->io.random(s->io.ctx);
     }
     command_run(command, &env, argc, argv, reply);

@@ -58,18 +58,11 @@ static void put_arguments(struct buffer *b, uint32_t argc,
     }
 }
 
-/* CONFIG: users of Redis try to set requirepass. */
-static bool may_have_password(const struct command *c)
-{
-    return c->code == COMMAND_CODE_ACL || c->code == COMMAND_CODE_AUTH ||
-           c->code == COMMAND_CODE_HELLO || c->code == COMMAND_CODE_CONFIG;
-}
-
 static void put_command(struct buffer *b, const struct request *r)
 {
     struct proposal p;
 
-    if (may_have_password(r->command)) {
+    if ((r->command->flags & COMMAND_SECRET) != 0) {
         resp_array(b, 2);
         resp_text(b, r->command->name);
         resp_text(b, "(redacted)");

@@ -316,9 +316,20 @@ static void test_info_hash_while_loading_is_left_out(void **state)
 
 #define TEST(name) cmocka_unit_test_setup(test_info_##name, setup)
 
+static void test_info_master_host_has_no_brackets(void **state)
+{
+    (void)state;
+    status.role = REPLICA_FOLLOWER;
+    process.leader_client_address = "[::1]:6380";
+    info("replication");
+    assert_true(has_line("master_host:::1"));
+    assert_true(has_line("master_port:6380"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup(test_info_master_host_has_no_brackets, setup),
         TEST(all_has_every_promised_field),
         TEST(lines_have_the_form_of_redis),
         TEST(section_gives_that_alone),

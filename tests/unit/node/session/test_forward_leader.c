@@ -131,8 +131,9 @@ static void test_forward_no_space_is_said(void **state)
     apply(l, 1);
     deliver(l, 0, f);
     deliver(l, 1, f);
-    expect(f->a, "-NOSPACE the disk of the leader is full; free space there "
-                 "(reads continue)\r\n+OK\r\n");
+    expect(f->a,
+           "-NOSPACE the disk of the leader is full, or those of too many "
+           "followers; free space there (reads continue)\r\n+OK\r\n");
     submit(l->a, "GET k");
     confirm(l, 0);
     expect(l->a, "$1\r\nw\r\n");
@@ -272,24 +273,51 @@ static void test_forward_new_command_with_an_old_node_is_rejected(void **state)
     static const char refused[] = "-ERR " SERVICE_OLD_NODE "\r\n";
     struct node *l = open_leader(state), *f = open_follower(state);
     service_set_old_node(l->service, 3);
-    submit(f->a, "BITOP NOT a b");
+    submit(f->a, "RESTORE-ASKING a 0 x");
     deliver(f, 0, l);
     deliver(l, 0, f);
     expect(f->a, refused);
-    run(l->a, "BITOP NOT a b", refused);
+    run(l->a, "RESTORE-ASKING a 0 x", refused);
     multi(l->a, "SET a 1");
-    say(l->a, "LCS a b", QUEUED);
+    say(l->a, "RESTORE-ASKING a 0 x", QUEUED);
     run(l->a, "EXEC", refused);
     assert_int_equal(l->replica.n_entries, 0);
     run(l->a, "SET a 1", OK);
-    run(l->a, "LCS a a LEN", ":1\r\n");
+    run(l->a, "BITOP NOT b a", ":1\r\n"); /* released in 0.2 */
     service_set_old_node(l->service, 0);
-    run(l->a, "BITOP NOT b a", ":1\r\n");
+    run(l->a, "RESTORE-ASKING a 0 x",
+        "-BUSYKEY Target key name already exists.\r\n");
+}
+
+static void test_forward_leader_removed_nodes_free_their_places(void **state)
+{
+    struct node *l = open_leader(state), *f = open_follower(state);
+    struct node *first = NULL;
+    unsigned n = 0;
+    l->replica.members[0] = 2;
+    l->replica.n_members = 2;
+    submit(f->a, "INCR n");
+    deliver(f, 0, l);
+    for (; n < FORWARD_ORIGINS_MAX + 2; n++) {
+        struct node *next =
+            open_node(state, 10 + n, (struct service_options){0});
+        first = n == 0 ? next : first;
+        l->replica.members[1] = 10 + n;
+        submit(next->a, "INCR n");
+        deliver(next, 0, l);
+        assert_int_equal(l->replica.n_entries, n + 2);
+    }
+    /* Repetitions: of a member, and of a node that has lost its record. */
+    deliver(f, 0, l);
+    deliver(first, 0, l);
+    assert_int_equal(l->replica.n_entries, n + 1);
+    assert_answered(l, 0, 10, ERR_BUSY);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(test_forward_leader_removed_nodes_free_their_places),
         TEST(test_forward_leader_exec_above_the_memory_limit_is_aborted),
         TEST(test_forward_reconnect_leader_drops_repetitions),
         TEST(test_forward_refused_write_is_not_overtaken),

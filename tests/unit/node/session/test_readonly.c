@@ -2,11 +2,11 @@
  * the leader (--redirect moved), or to read what is here (READONLY). */
 #include "tests/unit/node/service/service_fixture.h"
 
-/* Where clients reach node 2; nobody knows of the others. */
+/* Where clients reach nodes 2 and 4; nobody knows of the others. */
 static const char *client_address(void *ctx, uint64_t id)
 {
     (void)ctx;
-    return id == 2 ? "10.0.0.2:6379" : "";
+    return id == 2 ? "10.0.0.2:6379" : id == 4 ? "[::1]:6380" : "";
 }
 
 /* A leader of now; what it reads later may be a second old. */
@@ -43,6 +43,8 @@ static void test_readonly_moved_names_slot_and_leader(void **state)
     say(n->a, "GET foo", "-MOVED 12182 10.0.0.2:6379\r\n");
     say(n->a, "SET foo{bar} 1", "-MOVED 5061 10.0.0.2:6379\r\n");
     say(n->a, "MGET foo bar", "-MOVED 12182 10.0.0.2:6379\r\n");
+    elect(n, 4);
+    say(n->a, "GET foo", "-MOVED 12182 ::1:6380\r\n");
     assert_int_equal(n->replica.n_frames, 0);
     assert_int_equal(n->replica.n_reads, 0);
 }
