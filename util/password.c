@@ -5,11 +5,28 @@
 #include <stdlib.h>
 #include <string.h>
 
-static int read_file(const char *path, char *out, struct err_info *info)
+/* Copy the line at the start of a text. Returns its size with its end; 0: it is
+ * empty or too long. */
+static size_t take_line(const char *text, char out[PASSWORD_MAX + 1])
 {
-    char text[PASSWORD_MAX + 4]; /* CR, LF, one byte too many, zero */
+    size_t size = strcspn(text, "\r\n");
+
+    if (size == 0 || size > PASSWORD_MAX) {
+        return 0;
+    }
+    memcpy(out, text, size);
+    out[size] = '\0';
+    size += text[size] == '\r';
+    return size + (text[size] == '\n');
+}
+
+static int read_file(const char *path, struct passwords *out,
+                     struct err_info *info)
+{
+    /* Two lines with CR and LF, one byte too many, zero. */
+    char text[2 * (PASSWORD_MAX + 2) + 2];
     FILE *file = fopen(path, "re");
-    size_t size;
+    size_t size, used;
 
     if (file == NULL) {
         return err_set(info, ERR_INVALID,
@@ -19,32 +36,48 @@ static int read_file(const char *path, char *out, struct err_info *info)
     size = fread(text, 1, sizeof text - 1, file);
     size = ferror(file) ? 0 : size;
     (void)fclose(file);
-    size -= size > 0 && text[size - 1] == '\n';
-    size -= size > 0 && text[size - 1] == '\r';
     text[size] = '\0';
-    if (size == 0 || size > PASSWORD_MAX || strcspn(text, "\r\n") != size) {
+    used = take_line(text, out->first);
+    if (used > 0 && text[used - 1] == '\n') {
+        used += take_line(text + used, out->second);
+    }
+    explicit_bzero(text, sizeof text);
+    if (size == 0 || used != size) {
         return err_set(info, ERR_INVALID,
                        "--password-file %.300s must have one line of text, of "
-                       "1 to %d bytes",
+                       "1 to %d bytes, or two such lines",
                        path, PASSWORD_MAX);
     }
-    memcpy(out, text, size + 1);
+    return 0;
+}
+
+int password_read_all(const char *path, struct passwords *out,
+                      struct err_info *info)
+{
+    const char *text;
+
+    out->second[0] = '\0';
+    if (path != NULL && path[0] != '\0') {
+        return read_file(path, out, info);
+    }
+    text = getenv("CONCORDKV_PASSWORD");
+    if (snprintf(out->first, sizeof out->first, "%s",
+                 text != NULL ? text : "") > PASSWORD_MAX) {
+        return err_set(info, ERR_INVALID,
+                       "CONCORDKV_PASSWORD has more than %d bytes",
+                       PASSWORD_MAX);
+    }
     return 0;
 }
 
 int password_read(const char *path, char out[PASSWORD_MAX + 1],
                   struct err_info *info)
 {
-    const char *text = getenv("CONCORDKV_PASSWORD");
+    struct passwords all;
+    int rc = password_read_all(path, &all, info);
 
-    if (path != NULL && path[0] != '\0') {
-        return read_file(path, out, info);
+    if (rc == 0) {
+        memcpy(out, all.first, strlen(all.first) + 1);
     }
-    if (snprintf(out, PASSWORD_MAX + 1, "%s", text != NULL ? text : "") >
-        PASSWORD_MAX) {
-        return err_set(info, ERR_INVALID,
-                       "CONCORDKV_PASSWORD has more than %d bytes",
-                       PASSWORD_MAX);
-    }
-    return 0;
+    return rc;
 }

@@ -24,17 +24,25 @@ void access_hash(struct bytes password, char out[ACCESS_HASH_SIZE + 1])
     }
 }
 
-void access_init(struct core *s)
+bool access_set_passwords(struct core *s, struct bytes first,
+                          struct bytes second)
 {
-    char password[1 + ACCESS_HASH_SIZE + 1] = "nopass";
-    s->clients->access.has_password = s->options.password.size > 0;
-    if (s->clients->access.has_password) {
-        password[0] = '#';
-        access_hash(s->options.password, password + 1);
+    struct access *a = &s->clients->access;
+    char hashes[2][2 + ACCESS_HASH_SIZE + 1] = {" nopass", ""};
+    const struct bytes passwords[] = {first, second};
+    char rules[sizeof a->default_rules];
+    bool changed;
+    for (unsigned i = 0; i < 2 && passwords[i].size > 0; i++) {
+        hashes[i][0] = ' ';
+        hashes[i][1] = '#';
+        access_hash(passwords[i], hashes[i] + 2);
     }
-    (void)snprintf(s->clients->access.default_rules,
-                   sizeof s->clients->access.default_rules, "on %s ~* +@all",
-                   password);
+    (void)snprintf(rules, sizeof rules, "on%s%s ~* +@all", hashes[0],
+                   hashes[1]);
+    changed = strcmp(rules, a->default_rules) != 0;
+    memcpy(a->default_rules, rules, strlen(rules) + 1);
+    a->has_password = first.size > 0;
+    return changed;
 }
 
 static struct store_item *find_item(struct core *s, struct bytes name)

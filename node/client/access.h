@@ -1,6 +1,6 @@
 /* Users, the login of each session, and the check of each command.
  *
- * The default user has all rights and the password of this node's options. It
+ * The default user has all rights and the passwords of this node's options. It
  * is not replicated, so a node without data or without a leader is neither open
  * nor locked. All other users are in the store (node/command/user.h).
  *
@@ -39,7 +39,7 @@ struct access_user {
 
 /* Of all sessions. */
 struct access {
-    char default_rules[ACCESS_HASH_SIZE + 16];
+    char default_rules[2 * ACCESS_HASH_SIZE + 16];
     bool has_password;
     struct list users;
     uint64_t logged_until_s; /* each line about a refused login adds 1 s */
@@ -56,7 +56,9 @@ struct access_login {
     uint64_t budget, n_steps; /* of the last check; used in that budget */
 };
 
-void access_init(struct core *s);
+/* As service_set_passwords. */
+bool access_set_passwords(struct core *s, struct bytes first,
+                          struct bytes second);
 void access_hash(struct bytes password, char out[ACCESS_HASH_SIZE + 1]);
 /* The rules of any user, borrowed until the store changes. False: unknown. */
 bool access_find_rules(struct core *s, struct bytes name, struct bytes *rules);

@@ -77,8 +77,8 @@ const struct config_option config_options[] = {
     {.section = "Security",
      TEXT(START, "password-file", password_file, "path", "", 0,
           "Require a login, and read the password of the default user from "
-          "this file. Empty takes the password from CONCORDKV_PASSWORD, if "
-          "that is set.")},
+          "this file each second. A second line is accepted too. Empty takes "
+          "the password from CONCORDKV_PASSWORD, if that is set.")},
     {CHOICE(START, "protected-mode", protected_mode, "yes|no", "yes",
             "Refuse other machines as clients without a password, and as peers "
             "without authentication. Set no only on a private network.")},

@@ -14,7 +14,6 @@
 #include "node/daemon/file_system.h"
 #include "node/daemon/memory_holder.h"
 #include "node/net/server_log.h"
-#include "util/password.h"
 
 /* ---- loop iteration ---- */
 
@@ -208,6 +207,7 @@ static void tick(uv_timer_t *timer)
         begin_drain(d, 0);
     } else if (d->phase == DAEMON_RUNNING) {
         daemon_check_memory(d);
+        daemon_password_reload(d);
         daemon_peers_sync(d);
     } else {
         end_waiting(d);
@@ -284,23 +284,12 @@ static void init_handles(struct daemon *d)
 static int open_service(struct daemon *d, struct err_info *info)
 {
     struct service_options so;
-    char password[PASSWORD_MAX + 1];
-    int rc = password_read(d->config->password_file, password, info);
 
-    if (rc != 0) {
-        return rc;
-    }
-    if (password[0] == '\0' && d->config->tls_client_ca_file[0] != '\0') {
-        return err_set(info, ERR_INVALID,
-                       "--tls-client-ca-file needs --password-file: without a "
-                       "password, every certificate has all rights");
-    }
     daemon_service_options(d->config, &so);
-    so.password = bytes_of(password);
     if (service_new(&so, &d->io, daemon_local, d, &d->service) != 0) {
         return err_set(info, ERR_NOMEM, "no memory for the service");
     }
-    return 0;
+    return daemon_password_load(d, info);
 }
 
 static int open_replica(struct daemon *d, struct err_info *info)

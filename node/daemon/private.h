@@ -65,8 +65,10 @@ struct daemon {
     uv_signal_t signals[2];
     struct peer_book book;
     bool book_changed, book_saving;
-    const char *standing; /* as last logged */
-    uint64_t next_id;     /* start again with this id; 0: no */
+    uint64_t password_due_ms; /* of the next reload; UINT64_MAX: none */
+    bool password_failed;     /* the last reload */
+    const char *standing;     /* as last logged */
+    uint64_t next_id;         /* start again with this id; 0: no */
 };
 
 /* io.c */
@@ -102,6 +104,12 @@ void daemon_describe(struct daemon *d, struct info_process *out);
 int daemon_open_http(struct daemon *d, struct err_info *info);
 /* Why clients should use another node, as "token: text"; NULL: it is ready. */
 const char *daemon_unready(struct daemon *d);
+
+/* password.c */
+/* Read the passwords and pass them to the service. Errors: ERR_INVALID. */
+int daemon_password_load(struct daemon *d, struct err_info *info);
+/* Begin to read them again if that is due. Call it regularly. */
+void daemon_password_reload(struct daemon *d);
 
 /* peers.c */
 void daemon_peers_load(struct daemon *d);

@@ -45,6 +45,12 @@ void service_refuse_clients(struct service *service, const char *reason)
     core_refuse_clients(&service->core, reason);
 }
 
+bool service_set_passwords(struct service *service, struct bytes first,
+                           struct bytes second)
+{
+    return access_set_passwords(&service->core, first, second);
+}
+
 int service_new(const struct service_options *options, const struct node_io *io,
                 service_local_cb local, void *local_ctx, struct service **out)
 {
@@ -58,7 +64,7 @@ int service_new(const struct service_options *options, const struct node_io *io,
     s = &service->core;
     core_bind(s, advance_all, &service->clients, &service->admin);
     service_configure(service, options);
-    access_init(s);
+    (void)access_set_passwords(s, bytes_of(""), bytes_of(""));
     operation_init(s);
     transfer_init(s);
     wait_init(s);

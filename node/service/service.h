@@ -55,6 +55,11 @@ void service_configure(struct service *s, const struct service_options *o);
  * because the node does not belong to it. "": accept them. */
 void service_refuse_clients(struct service *s, const char *reason);
 
+/* Set the passwords that the default user may log in with, borrowed; empty:
+ * none, as at first. Open sessions keep their logins. Returns whether anything
+ * has changed. */
+bool service_set_passwords(struct service *s, struct bytes first,
+                           struct bytes second);
 /* Name a node that runs the previous release; 0: none does. While there is one,
  * writes with COMMAND_NEW and changes of the members are refused. */
 void service_set_old_node(struct service *s, uint64_t id);

@@ -13,8 +13,6 @@ enum { SESSION_OUTPUT_BYTES = 1024 * 1024 };
 enum { SERVICE_SLOWLOG_MAX = 1024 }; /* entries of at most 8 KiB */
 
 struct service_options {
-    /* Of the default user; empty: none. Only service_new reads it. */
-    struct bytes password;
     bool protected_mode; /* without a password, accept only loopback clients */
     unsigned request_timeout_ms;  /* to find a leader and commit; 0: 5000 */
     uint64_t session_pending_max; /* requests per session; 0: 16384 */

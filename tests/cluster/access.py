@@ -162,7 +162,7 @@ class Access(unittest.TestCase):
         self.assertTrue(known.set('large', 'x' * 400000))
 
     def test_invalid_password_file_is_rejected(self):
-        texts = {'empty': '\n', 'two': 'a\nb\n', 'zero': 'a\0b', 'long': 'a' * 4097}
+        texts = {'empty': '\n', 'three': 'a\nb\nc', 'zero': 'a\0b', 'long': 'a' * 4097}
         for name, text in texts.items():
             Path(name).write_text(text)
         for name in *texts, 'missing':

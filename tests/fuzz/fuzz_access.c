@@ -30,8 +30,7 @@ static void send_all(struct client *c, const uint8_t *data, size_t size)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     void *nodes = NULL;
-    struct node *n = open_node(
-        &nodes, 1, (struct service_options){.password = bytes_of(PASSWORD)});
+    struct node *n = open_with_password(&nodes, 1, PASSWORD);
 
     send_all(n->b, data, size);
     assert(!session_is_authenticated(n->b->session));

@@ -17,10 +17,7 @@
 /* Client a is the default user, b has not logged in. */
 static struct node *open_secured(void **state, uint64_t id)
 {
-    struct node *n =
-        open_node(state, id,
-                  (struct service_options){.request_timeout_ms = TIMEOUT_MS,
-                                           .password = bytes_of("secret")});
+    struct node *n = open_with_password(state, id, "secret");
     say(n->a, "AUTH secret", OK);
     return n;
 }
@@ -352,9 +349,36 @@ static void test_access_login_while_loading_succeeds(void **state)
     expect_prefix(n->b, "%7\r\n");
 }
 
+static void test_access_rules_of_redis_are_accepted(void **state)
+{
+    struct node *n = open_secured(state, 1);
+    assert_rules(n, "ACL SETUSER u on nopass -DEBUG +publish +select|0",
+                 "on nopass -@all -debug +publish +select|0");
+    refused(n->a, "ACL SETUSER u -select|1", "-ERR Error in ACL SETUSER");
+    run(n->b, "AUTH u any", OK);
+    say(n->b, "SELECT 0", OK);
+    say(n->b, "SELECT 1", NO_COMMAND("select"));
+}
+
+static void test_access_changed_password_keeps_logins(void **state)
+{
+    struct node *n = open_secured(state, 1);
+    struct bytes old = bytes_of("secret"), new = bytes_of("new");
+    assert_false(service_set_passwords(n->service, old, bytes_of("")));
+    run(n->b, "AUTH \"\"", WRONGPASS);
+    assert_true(service_set_passwords(n->service, old, new));
+    run(n->b, "AUTH new", OK);
+    run(n->b, "AUTH secret", OK);
+    assert_true(service_set_passwords(n->service, new, bytes_of("")));
+    run(n->b, "AUTH secret", WRONGPASS);
+    run(n->a, "SET k v", OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(test_access_changed_password_keeps_logins),
+        TEST(test_access_rules_of_redis_are_accepted),
         TEST(test_access_every_command_without_login_is_rejected),
         TEST(test_access_every_command_without_rights_is_rejected),
         TEST(test_access_hello_with_password_succeeds),

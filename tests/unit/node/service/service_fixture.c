@@ -113,6 +113,19 @@ struct node *open_node(void **state, uint64_t id,
     return n;
 }
 
+struct node *open_with_password(void **state, uint64_t id, const char *password)
+{
+    struct node *n = open_node(
+        state, id, (struct service_options){.request_timeout_ms = TIMEOUT_MS});
+    assert_true(
+        service_set_passwords(n->service, bytes_of(password), bytes_of("")));
+    for (unsigned i = 0; i < 2; i++) {
+        hang_up(&n->clients[i]);
+        connect_client(n, &n->clients[i]);
+    }
+    return n;
+}
+
 struct node *open_leader(void **state)
 {
     return open_node(

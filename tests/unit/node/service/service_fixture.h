@@ -55,6 +55,9 @@ struct node *open_follower(void **state);
 /* Node `id`, with these options; node 1 leads in term 5. */
 struct node *open_node(void **state, uint64_t id,
                        struct service_options options);
+/* Node `id` with a password, and two clients that have not logged in. */
+struct node *open_with_password(void **state, uint64_t id,
+                                const char *password);
 /* Node `id` whose service has no replica before `attach`; its random sequence
  * begins at `random`. */
 struct node *open_detached(void **state, uint64_t id, uint64_t random,

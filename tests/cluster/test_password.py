@@ -1,0 +1,101 @@
+#!/usr/bin/python3
+"""Changing the password of a running node. Arguments: concordctl concordkv."""
+import contextlib
+import os
+import random
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+from pathlib import Path
+
+CTL, PROGRAM = (os.path.abspath(sys.argv.pop(1)) for _ in range(2))
+WAIT_S = 30
+
+
+def free_ports():
+    for port in random.sample(range(20000, 32000), 1000):
+        with contextlib.suppress(OSError):
+            socket.create_server(('127.0.0.1', port)).close()
+            yield port
+
+
+class Password(unittest.TestCase):
+    def setUp(self):
+        self.dir = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.file = self.dir / 'password'
+        self.seen = 0
+
+    def start(self, path, stdin=None):
+        ports = free_ports()
+        self.port, peer = next(ports), next(ports)
+        with open(self.dir / 'log', 'w') as log:
+            node = subprocess.Popen([PROGRAM, *(
+                f'--data-dir {self.dir}/data --id 1 --segment-bytes 1m '
+                f'--initial-cluster 1=127.0.0.1:{peer} --listen-peer 127.0.0.1:{peer} '
+                f'--listen-client 127.0.0.1:{self.port} --password-file {path}').split()],
+                stdin=stdin, stderr=log)
+        self.addCleanup(node.wait)
+        self.addCleanup(node.kill)
+        self.wait('node_started')
+
+    def wait(self, event):
+        end = time.monotonic() + WAIT_S
+        while (at := (log := (self.dir / 'log').read_text()).find(event, self.seen)) < 0:
+            self.assertLess(time.monotonic(), end, f'no {event} in:\n{log}')
+            time.sleep(0.02)
+        self.seen = at + len(event)
+
+    def write(self, text):
+        (self.dir / 'new').write_text(text)
+        (self.dir / 'new').replace(self.file)
+
+    def connect(self):
+        link = self.enterContext(socket.create_connection(('127.0.0.1', self.port), WAIT_S))
+        replies = self.enterContext(link.makefile('r'))
+
+        def ask(line):
+            link.sendall(line.encode() + b'\r\n')
+            return replies.readline().split()[0]
+        return ask
+
+    def assert_accepts(self, *passwords):
+        self.assertEqual(self.connect()('GET a'), '-NOAUTH')
+        for password in 'old', 'new', '""':
+            self.assertEqual(self.connect()(f'AUTH {password}'),
+                             '+OK' if password in passwords else '-WRONGPASS', password)
+
+    def test_change_in_steps_refuses_no_client(self):
+        self.write('old\n')
+        self.start(self.file)
+        early = self.connect()
+        self.assertEqual(early('AUTH old'), '+OK')
+        self.assert_accepts('old')
+        for text in 'old\nnew\n', 'new\r\nold\r\n', 'new':
+            self.write(text)
+            ctl = [CTL, '-e', f'127.0.0.1:{self.port}', '--password-file', self.file]
+            subprocess.run([*ctl, 'put', 'a', '1'], check=True, timeout=WAIT_S)
+            self.wait(f'password_reloaded passwords={len(text.split())}')
+            self.assert_accepts(*text.split())
+        self.assertEqual(early('SET a 2'), '+OK')
+
+    def test_invalid_file_changes_nothing(self):
+        self.write('old\n')
+        self.start(self.file)
+        for damage in lambda: self.write(''), self.file.unlink:
+            damage()
+            self.wait('password_reload_failed')
+            self.assert_accepts('old')
+            self.write('old\n')
+            self.wait('password_reloaded')
+
+    def test_pipe_has_two_passwords(self):
+        with subprocess.Popen(['printf', r'new\nold\n'], stdout=subprocess.PIPE) as source:
+            self.start('/dev/stdin', source.stdout)
+        self.assert_accepts('old', 'new')
+
+
+if __name__ == '__main__':
+    unittest.main()
