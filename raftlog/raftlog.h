@@ -244,6 +244,9 @@ int raftlog_check(struct raftlog *log, uint64_t first, size_t bytes_max,
  * space. If not, refuse client writes and drop incoming entries. Some space
  * remains reserved for control records and Raft's own entries. */
 bool raftlog_has_space(const struct raftlog *log, size_t bytes);
+/* On a full disk, the bytes that still fit into existing files, without the
+ * reserve. Otherwise UINT64_MAX. */
+uint64_t raftlog_space(const struct raftlog *log);
 /* Create no segment if less than this would remain free on the disk. The owner
  * needs that space for the snapshot that will release segments. */
 void raftlog_set_reserve(struct raftlog *log, uint64_t bytes);

@@ -499,20 +499,13 @@ uint64_t space_left(const struct raftlog *log)
     return s->end + reserved >= s->bytes ? 0 : s->bytes - s->end - reserved;
 }
 
-/* Unless the disk is full, the limit protects memory: entries are in the cache
- * until they are written. On a full disk it is the free space of existing
- * files, without the reserve. */
-bool space_suffices(const struct raftlog *log, size_t bytes)
+uint64_t raftlog_space(const struct raftlog *log)
 {
     uint64_t reserve = log->options.segment_bytes / RESERVE_PART;
     uint64_t space = space_left(log);
-    uint64_t need = log->commit.unframed_bytes + bytes + 4 * log->align;
-    if (log->stopped) {
-        return false;
-    }
+    uint64_t need = log->commit.unframed_bytes + 4 * log->align;
     if (!log->no_space) {
-        return log->commit.unframed_bytes == 0 ||
-               log->commit.unframed_bytes + bytes <= log->options.segment_bytes;
+        return UINT64_MAX;
     }
     if (reserve > RESERVE_BYTES_MAX) {
         reserve = RESERVE_BYTES_MAX;
@@ -520,5 +513,19 @@ bool space_suffices(const struct raftlog *log, size_t bytes)
     for (size_t i = 0; i < log->n_pool; i++) {
         space += log->pool[i].bytes - (1 + SPACE_RESERVED_BLOCKS) * log->align;
     }
-    return need + reserve <= space;
+    return need + reserve <= space ? space - need - reserve : 0;
+}
+
+/* Unless the disk is full, the limit protects memory: entries are in the cache
+ * until they are written. */
+bool space_suffices(const struct raftlog *log, size_t bytes)
+{
+    if (log->stopped) {
+        return false;
+    }
+    if (!log->no_space) {
+        return log->commit.unframed_bytes == 0 ||
+               log->commit.unframed_bytes + bytes <= log->options.segment_bytes;
+    }
+    return raftlog_space(log) >= (bytes > 0 ? bytes : 1);
 }

@@ -37,12 +37,23 @@ static uint64_t n_outstanding(const struct replica *r)
            (last > r->apply.commit ? last - r->apply.commit : 0);
 }
 
+static bool others_lack_space(const struct replica *r, const void *payload,
+                              uint32_t size, uint64_t bytes)
+{
+    bytes += r->proposals.uncommitted_bytes;
+    return health_lacks_space(r, bytes + USERS_RESERVE_BYTES) &&
+           (health_lacks_space(r, bytes) || !changes_users(payload, size));
+}
+
 /* Errors: ERR_BUSY, ERR_NOSPACE. */
 static int check_limits(struct replica *r, const void *payload, uint32_t size)
 {
     const struct proposals *p = &r->proposals;
     size_t bytes = p->pending_bytes + size + 64;
     struct raftlog_stats log;
+    if (others_lack_space(r, payload, size, bytes)) {
+        return refuse(r, ERR_NOSPACE);
+    }
     /* While a snapshot is loaded, the size of the data is not known. */
     if (replica_is_loading(r) ||
         n_outstanding(r) >= r->options.uncommitted_entries_max ||

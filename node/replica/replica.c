@@ -223,6 +223,9 @@ void replica_receive(struct replica *r, uint64_t from, void *block, size_t size)
     case WIRE_STATE_HASH_RESULT:
         divergence_answered(r, &m);
         break;
+    case WIRE_HEALTH:
+        health_received(r, &m);
+        break;
     case WIRE_SNAPSHOT_FETCH:
     case WIRE_SNAPSHOT_CHUNK:
         receive_snapshot(r, &m, block);
@@ -257,6 +260,7 @@ void replica_peer(struct replica *r, uint64_t id, bool connected)
         return;
     }
     peer->connected = connected;
+    peer->health = (struct health){0};
     peer->match_before = 0;
     peer->match_term = raft_current_term(&r->raft);
     if (connected && raft_state(&r->raft) == RAFT_LEADER) {

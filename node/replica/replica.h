@@ -144,7 +144,8 @@ void replica_flush(struct replica *r);
  * The outcome comes by events.applied: it was applied, or it never will be if
  * an entry of a higher term is applied first. Errors: ERR_NOTLEADER not the
  * leader of that term; ERR_AGAIN leadership is being transferred; ERR_BUSY too
- * much is uncommitted; ERR_MEMORY; ERR_NOSPACE the disk is full; ERR_NOMEM. */
+ * much is uncommitted; ERR_MEMORY; ERR_NOSPACE this disk is full, or so many
+ * others that no majority could store it; ERR_NOMEM. */
 int replica_propose(struct replica *r, uint64_t term, void *payload,
                     uint32_t size);
 
@@ -252,6 +253,11 @@ void replica_use_own_memory_max(struct replica *r);
 /* Compare the state hash with the voters if that is due. Call it regularly, but
  * not while a peer runs version 0.2, which does not know the message. */
 void replica_compare_states(struct replica *r);
+/* Report to a connected peer whether clients should use this node, and its free
+ * space (health.h). Call it regularly, but not for a peer of version 0.2. */
+void replica_send_health(struct replica *r, uint64_t id, bool ready);
+/* Whether a peer is connected and has reported that it is ready. */
+bool replica_peer_is_ready(struct replica *r, uint64_t id);
 /* Whether this node knows of committed entries, and has not applied them within
  * LAG_MS_MAX. Unlike status.lagging, a silent leader does not cause it. */
 bool replica_is_behind(const struct replica *r);

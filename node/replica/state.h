@@ -14,6 +14,7 @@
 #include "node/replica/driver.h"
 #include "node/replica/expiry.h"
 #include "node/replica/inspect.h"
+#include "node/replica/health.h"
 #include "node/replica/install.h"
 #include "node/replica/lag.h"
 #include "node/replica/leader_loss.h"
@@ -44,6 +45,7 @@ struct replica_peer {
     struct voting_log_end log_end;
     struct lag_sample lag_sample;
     struct divergence_peer hashes;
+    struct health health;
 };
 
 /* Entries first.. that raftlog_open has read, for RAFT_START. */
@@ -92,6 +94,7 @@ struct replica {
     struct repair_check check;
     struct lag lag;
     struct divergence divergence;
+    bool has_seen_full_peer; /* else health.c has nothing to check */
 };
 
 /* ---- replica.c ---- */

@@ -22,6 +22,7 @@
  *   MatchResult          request id, term, commit; (body) n * u64
  *   StateHash, Result    configuration index, applied index,
  *                        2 * (index, term, hash low, hash high)
+ *   Health               u8 ready, bytes of space
  * The candidate of a RequestVote is its sender. */
 #include "node/wire/wire.h"
 
@@ -420,6 +421,10 @@ static void decode_own(struct byte_reader *r, struct wire_message *m)
     case WIRE_STATE_HASH_RESULT:
         get_state_hashes(r, m);
         break;
+    case WIRE_HEALTH:
+        m->as.health.ready = get_bool(r);
+        m->as.health.space_bytes = byte_get_u64(r);
+        break;
     case WIRE_MEMBER:
     case WIRE_MEMBER_RESULT:
         m->as.member.request_id = byte_get_u64(r);
@@ -618,6 +623,10 @@ static void encode_own(struct byte_writer *w, const struct wire_message *m)
     case WIRE_STATE_HASH:
     case WIRE_STATE_HASH_RESULT:
         put_state_hashes(w, m);
+        break;
+    case WIRE_HEALTH:
+        byte_put_u8(w, m->as.health.ready);
+        byte_put_u64(w, m->as.health.space_bytes);
         break;
     case WIRE_MEMBER:
     case WIRE_MEMBER_RESULT:

@@ -56,7 +56,8 @@ enum wire_type {
     WIRE_MEMORY_MAX = 25,    /* --memory-max of the sender */
     WIRE_STATE_HASH = 26,    /* asks for the hashes at these indexes */
     WIRE_STATE_HASH_RESULT = 27,
-    WIRE_TYPE_MAX = 27
+    WIRE_HEALTH = 28, /* node/replica/health.h; since version 3 */
+    WIRE_TYPE_MAX = 28
 };
 
 /* Order is kept within a lane. Each has its own connection: no other message
@@ -155,6 +156,10 @@ struct wire_message {
             uint64_t configuration_index, applied_index; /* of the sender */
             struct wire_state_hash hashes[WIRE_STATE_HASHES];
         } state; /* STATE_HASH, STATE_HASH_RESULT */
+        struct {
+            bool ready;
+            uint64_t space_bytes; /* as raftlog_space */
+        } health;
     } as;
     struct bytes manifest;
 };

@@ -459,6 +459,16 @@ static void test_wire_state_hashes_round_trip(void **state)
     assert_memory_equal(&out.as.state, &m.as.state, sizeof m.as.state);
 }
 
+static void test_wire_health_round_trips(void **state)
+{
+    struct wire_message m = harness_message(WIRE_HEALTH);
+    (void)state;
+    m.as.health.ready = true;
+    m.as.health.space_bytes = 1234567;
+    assert_true(round_trip(&m).as.health.ready);
+    assert_int_equal(round_trip(&m).as.health.space_bytes, 1234567);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -474,6 +484,7 @@ int main(void)
         cmocka_unit_test(test_wire_snapshot_offer_is_checked),
         cmocka_unit_test(test_wire_unknown_type_and_flags_are_rejected),
         cmocka_unit_test(test_wire_memory_max_round_trips),
+        cmocka_unit_test(test_wire_health_round_trips),
         cmocka_unit_test(test_wire_state_hashes_round_trip),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,149 @@
+/* Reports of peers about their readiness and their disks. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "tests/lib/harness.h"
+#include "util/block.h"
+
+enum { SPACE = 100 * 1024 }; /* with 64 KiB for changes of users */
+
+static const uint64_t NOT_FULL = UINT64_MAX;
+static struct harness s;
+
+static void report(uint64_t from, bool ready, uint64_t space_bytes)
+{
+    struct wire_message m = harness_message(WIRE_HEALTH);
+
+    m.as.health.ready = ready;
+    m.as.health.space_bytes = space_bytes;
+    harness_receive(&s, from, &m);
+}
+
+/* Propose a command whose second argument has this size. */
+static int propose(uint16_t code, const char *first, size_t size)
+{
+    static const uint8_t value[SPACE];
+    struct bytes argv[] = {bytes_of(""), bytes_of(first), {value, size}};
+    struct proposal p = {
+        .kind = PROPOSAL_COMMAND, .code = code, .argc = 3, .argv = argv};
+    uint32_t n_bytes;
+    void *payload = proposal_encode(&p, &n_bytes);
+    int rv = replica_propose(s.r, replica_term(s.r), payload, n_bytes);
+
+    block_unref(payload);
+    harness_settle(&s);
+    return rv;
+}
+
+static int set(size_t size)
+{
+    return propose(COMMAND_CODE_SET, "k", size);
+}
+
+static int setup(void **state)
+{
+    (void)state;
+    harness_open(&s, 1, 3);
+    harness_lead(&s);
+    for (uint64_t id = 2; id <= 3; id++) {
+        harness_ack(&s, id, replica_term(s.r), raftlog_last_index(s.r->log));
+    }
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    harness_close(&s);
+    return 0;
+}
+
+static void test_health_of_this_node_is_reported(void **state)
+{
+    (void)state;
+    replica_send_health(s.r, 2, true);
+    harness_settle(&s);
+    assert_true(harness_last(&s, 2, WIRE_HEALTH)->as.health.ready);
+    assert_int_equal(harness_last(&s, 2, WIRE_HEALTH)->as.health.space_bytes,
+                     NOT_FULL);
+    assert_null(harness_last(&s, 3, WIRE_HEALTH));
+}
+
+static void test_health_report_ends_with_the_connection(void **state)
+{
+    (void)state;
+    assert_false(replica_peer_is_ready(s.r, 2));
+    report(2, true, 0);
+    report(3, false, 0);
+    assert_true(replica_peer_is_ready(s.r, 2));
+    assert_false(replica_peer_is_ready(s.r, 3));
+    replica_peer(s.r, 2, false);
+    replica_peer(s.r, 2, true);
+    assert_false(replica_peer_is_ready(s.r, 2));
+    assert_int_equal(set(1), 0);
+}
+
+static void test_health_write_for_full_followers_is_rejected(void **state)
+{
+    uint64_t last;
+
+    (void)state;
+    report(2, true, 0);
+    assert_int_equal(set(1), 0);
+    report(3, true, 0);
+    last = raftlog_last_index(s.r->log);
+    assert_int_equal(set(1), ERR_NOSPACE);
+    assert_int_equal(raftlog_last_index(s.r->log), last);
+    report(2, true, NOT_FULL);
+    assert_int_equal(set(1), 0);
+}
+
+static void test_health_uncommitted_writes_take_the_space(void **state)
+{
+    (void)state;
+    report(2, true, SPACE);
+    report(3, true, SPACE);
+    assert_int_equal(set(SPACE / 4), 0);
+    assert_int_equal(set(SPACE / 4), ERR_NOSPACE);
+    assert_int_equal(propose(COMMAND_CODE_ACL, "DELUSER", SPACE / 4), 0);
+}
+
+static void test_health_full_follower_that_lags_has_no_space(void **state)
+{
+    (void)state;
+    assert_int_equal(set(1), 0);
+    harness_ack(&s, 2, replica_term(s.r), raftlog_last_index(s.r->log));
+    report(2, true, 0);
+    report(3, true, SPACE);
+    assert_int_equal(set(1), ERR_NOSPACE);
+}
+
+static void test_health_disconnected_voter_stores_nothing(void **state)
+{
+    (void)state;
+    report(2, true, 0);
+    replica_peer(s.r, 3, false);
+    assert_int_equal(set(1), ERR_NOSPACE);
+    replica_peer(s.r, 2, false); /* now no disk is the cause */
+    assert_int_equal(set(1), 0);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_health_of_this_node_is_reported),
+        TEST(test_health_report_ends_with_the_connection),
+        TEST(test_health_write_for_full_followers_is_rejected),
+        TEST(test_health_uncommitted_writes_take_the_space),
+        TEST(test_health_full_follower_that_lags_has_no_space),
+        TEST(test_health_disconnected_voter_stores_nothing),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
