@@ -154,8 +154,7 @@ static void test_record_reader_incomplete_command_is_an_error(void **state)
     close(fd);
 }
 
-/* Found by fuzz_record: the last line, without a newline, is put back
- * completely. */
+/* The last line, without a newline, is put back completely. */
 static void
 test_record_reader_end_after_the_first_asterisk_is_an_error(void **state)
 {
