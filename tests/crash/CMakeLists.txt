@@ -90,6 +90,5 @@ add_executable(test_persist_full_disk test_persist_full_disk.c
                ${CMAKE_SOURCE_DIR}/tests/lib/small_disk.c)
 target_link_libraries(test_persist_full_disk PRIVATE persist PkgConfig::CMOCKA)
 add_test(NAME crash/persist_full_disk COMMAND test_persist_full_disk)
-# In a container, its small disk and that of cluster/test_disk are both /dev/shm.
 set_tests_properties(crash/persist_full_disk PROPERTIES LABELS crash TIMEOUT 300
-                     RESOURCE_LOCK cluster SKIP_RETURN_CODE 77)
+                     SKIP_RETURN_CODE 77)

@@ -104,7 +104,7 @@ static unsigned count_descriptors(void)
 static bool try_point(const struct inject_case *c, const struct fault *f,
                       unsigned long nth)
 {
-    const char *parent = temp_dir_memory();
+    const char *parent = temp_dir_memory(2);
     struct temp_dir dir;
     struct inject_result result;
     unsigned n_descriptors;

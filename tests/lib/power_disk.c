@@ -112,7 +112,7 @@ static bool mount_it(struct power_disk *d)
 bool power_disk_open(struct power_disk *d, const char *filesystem,
                      unsigned megabytes, char *why, size_t why_size)
 {
-    const char *parent = temp_dir_memory();
+    const char *parent = temp_dir_memory(megabytes);
     memset(d, 0, sizeof *d);
     d->loop = -1;
     d->filesystem = filesystem;

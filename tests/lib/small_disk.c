@@ -7,10 +7,7 @@
 #include <sys/mount.h>
 #include <sys/statvfs.h>
 
-enum { SHM_MEGABYTES_MAX = 256, EXIT_SKIPPED = 77 };
-
-/* A fixed name, so that what a failed test left can be deleted. */
-static const struct temp_dir shm_dir = {"/dev/shm/concordkv-small-disk"};
+enum { EXIT_SKIPPED = 77 };
 
 static bool write_text(const char *path, const char *text)
 {
@@ -54,12 +51,32 @@ static bool mount_tmpfs(struct small_disk *d, unsigned megabytes)
     return mount("concordkv-test", d->dir.path, "tmpfs", 0, options) == 0;
 }
 
-/* Write a file until at most `bytes` are free. */
-static void fill(const struct small_disk *d, const char *name, uint64_t bytes)
+void small_disk_open(struct small_disk *d, unsigned megabytes)
+{
+    static bool was_opened; /* a skip must not hide earlier failures */
+
+    temp_dir_make(&d->dir);
+    if (!(enter_mounts() && mount_tmpfs(d, megabytes)) &&
+        !(enter_namespace() && mount_tmpfs(d, megabytes))) {
+        perror("cannot mount a tmpfs, also not in a user namespace");
+        temp_dir_remove(&d->dir);
+        exit(was_opened ? 1 : EXIT_SKIPPED);
+    }
+    was_opened = true;
+}
+
+void small_disk_close(struct small_disk *d)
+{
+    small_disk_relieve(d);
+    umount2(d->dir.path, MNT_DETACH);
+    temp_dir_remove(&d->dir);
+}
+
+void small_disk_leave(struct small_disk *d, uint64_t bytes)
 {
     char block[4096];
-    int fd =
-        open(temp_dir_path(&d->dir, name), O_WRONLY | O_CREAT | O_APPEND, 0644);
+    int fd = open(temp_dir_path(&d->dir, "filler"),
+                  O_WRONLY | O_CREAT | O_APPEND, 0644);
     struct statvfs now;
 
     memset(block, 'x', sizeof block);
@@ -70,62 +87,6 @@ static void fill(const struct small_disk *d, const char *name, uint64_t bytes)
     if (fd >= 0) {
         close(fd);
     }
-}
-
-static bool use_shm(struct small_disk *d, unsigned megabytes)
-{
-    struct statvfs shm;
-
-    d->dir = shm_dir;
-    if (statvfs("/dev/shm", &shm) != 0 ||
-        shm.f_blocks * shm.f_frsize > (uint64_t)SHM_MEGABYTES_MAX << 20) {
-        return false;
-    }
-    temp_dir_remove(&d->dir);
-    if (statvfs("/dev/shm", &shm) != 0 ||
-        shm.f_bavail * shm.f_frsize < (uint64_t)megabytes << 20 ||
-        mkdir(d->dir.path, 0700) != 0) {
-        return false;
-    }
-    fill(d, "ballast", (uint64_t)megabytes << 20);
-    return true;
-}
-
-void small_disk_open(struct small_disk *d, unsigned megabytes)
-{
-    static unsigned n_calls;
-    bool was_opened = n_calls++ > 0; /* a skip must not hide earlier failures */
-    int error;
-
-    temp_dir_make(&d->dir);
-    d->is_mounted = (enter_mounts() && mount_tmpfs(d, megabytes)) ||
-                    (enter_namespace() && mount_tmpfs(d, megabytes));
-    if (d->is_mounted) {
-        return;
-    }
-    error = errno;
-    temp_dir_remove(&d->dir);
-    if (!use_shm(d, megabytes)) {
-        fprintf(stderr,
-                "cannot mount a tmpfs: %s; /dev/shm is larger than %d MiB, "
-                "or has less than %u MiB free\n",
-                strerror(error), SHM_MEGABYTES_MAX, megabytes);
-        exit(was_opened ? 1 : EXIT_SKIPPED);
-    }
-}
-
-void small_disk_close(struct small_disk *d)
-{
-    small_disk_relieve(d);
-    if (d->is_mounted) {
-        umount2(d->dir.path, MNT_DETACH);
-    }
-    temp_dir_remove(&d->dir);
-}
-
-void small_disk_leave(struct small_disk *d, uint64_t bytes)
-{
-    fill(d, "filler", bytes);
 }
 
 void small_disk_relieve(struct small_disk *d)

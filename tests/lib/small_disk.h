@@ -1,7 +1,6 @@
 /* A small file system that a test can fill: a tmpfs, mounted as root or in a
- * user namespace that the calling program enters. Without mounts, it is a small
- * /dev/shm as in containers, filled up to the wanted size; other programs must
- * not use it during the test. A filler file takes space and frees it. */
+ * user namespace that the calling program enters. A filler file takes space and
+ * frees it. */
 #ifndef TESTS_LIB_SMALL_DISK_H
 #define TESTS_LIB_SMALL_DISK_H
 
@@ -12,7 +11,6 @@
 
 struct small_disk {
     struct temp_dir dir;
-    bool is_mounted;
 };
 
 /* Call while the program has one thread. If it is not possible, the

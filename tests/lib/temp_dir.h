@@ -33,13 +33,14 @@ static inline void temp_dir_make_in(struct temp_dir *t, const char *parent)
 }
 
 /* The parent for a test that needs fast syncs and no real disk: /dev/shm, if
- * $TMPDIR is not set and it has 1 GiB free. Containers have only 64 MiB. */
-static inline const char *temp_dir_memory(void)
+ * $TMPDIR is not set and it has space for the test's files, and for several
+ * other tests of that size. Containers have only 64 MiB there. */
+static inline const char *temp_dir_memory(unsigned megabytes)
 {
     struct statvfs shm;
     if (getenv("TMPDIR") != NULL || access("/dev/shm", W_OK) != 0 ||
         statvfs("/dev/shm", &shm) != 0 ||
-        shm.f_bavail * shm.f_frsize < 1u << 30) {
+        (shm.f_bavail * shm.f_frsize >> 20) / 4 < megabytes) {
         return NULL;
     }
     return "/dev/shm";

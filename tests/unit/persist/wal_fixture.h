@@ -49,7 +49,7 @@ static inline int fixture_setup(void **state)
     static struct fixture x;
     const char *parent = NULL;
 #ifdef FIXTURE_IN_MEMORY /* for tests with many directories */
-    parent = temp_dir_memory();
+    parent = temp_dir_memory(32);
 #endif
     memset(&x, 0, sizeof x);
     temp_dir_make_in(&x.dir, parent);

@@ -33,7 +33,7 @@ static inline void fixture_make_dir(struct log_owner *x)
 {
     const char *parent = NULL;
 #ifdef FIXTURE_IN_MEMORY
-    parent = temp_dir_memory();
+    parent = temp_dir_memory(8);
 #endif
     temp_dir_make_in(&x->dir, parent);
 }

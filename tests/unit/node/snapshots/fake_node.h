@@ -278,7 +278,7 @@ static inline void fake_open(struct fake_node *n, uint64_t id,
     n->view.is_leader = true;
     n->view.configuration = fake_configuration(&n->view.configuration_size);
     n->view.configuration_index = 1;
-    temp_dir_make_in(&n->dir, temp_dir_memory());
+    temp_dir_make_in(&n->dir, temp_dir_memory(32));
     fake_start(n);
 }
 
