@@ -42,6 +42,8 @@ add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wconversion
                     # Asserts stay on in every build type: a violated invariant
                     # must stop the process.
                     -UNDEBUG)
+# Constants are enums, also in floating-point arithmetic.
+add_compile_options($<$<C_COMPILER_ID:Clang>:-Wno-enum-float-conversion>)
 add_compile_definitions(_GNU_SOURCE CONCORDKV_VERSION="${PROJECT_VERSION}")
 if(CONCORDKV_SANITIZE STREQUAL "address")
   add_compile_options(-fsanitize=address,undefined
