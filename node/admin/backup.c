@@ -20,8 +20,7 @@ struct backup_request {
 static const char *const not_found[] = {
     [BACKUP_LIST] = "NOTFOUND no snapshot; use CONCORDKV COMPACT",
     [BACKUP_READ] = "NOTFOUND no such file; use CONCORDKV BACKUP LIST again",
-    [BACKUP_LOG] = "NOTFOUND a snapshot has replaced these entries; use "
-                   "CONCORDKV BACKUP LIST again"};
+    [BACKUP_LOG] = "NOTFOUND no such entry; use CONCORDKV BACKUP LIST again"};
 
 struct backup {
     struct operation operation;
