@@ -142,7 +142,8 @@ static const struct verb verbs[] = {
     {.name = "member list",
      .group = "cluster",
      .summary = "list the members, and nodes that wait to be added",
-     .details = "LAG is the number of committed entries that a member lacks.",
+     .details = "LAG is the number of committed entries that a member lacks. "
+                "DISK tells its\ndata directory from any other.",
      .example = "member list",
      .options = OPTION_BIT(ENDPOINTS),
      .timeout_ms = 5000,
@@ -151,8 +152,9 @@ static const struct verb verbs[] = {
      .group = "cluster",
      .usage = "[ADDRESS]",
      .summary = "add a node that waits, as a learner",
-     .details = "ADDRESS is its peer address; it is needed if several nodes "
-                "wait. Start the node\nwith an empty data directory first.",
+     .details =
+         "ADDRESS is its peer address; it is needed if several nodes "
+         "wait. Start the node\nwith an empty data directory and --join first.",
      .example = "member add kv4:7379",
      .options = OPTION_BIT(ENDPOINTS),
      .timeout_ms = 10000,
@@ -177,7 +179,8 @@ static const struct verb verbs[] = {
      .group = "cluster",
      .usage = "NODE",
      .summary = "remove a node from the cluster",
-     .details = "Refused if the voters that remain have no connected majority.",
+     .details =
+         "Refused unless a majority of the voters that remain can append.",
      .example = "member remove 4",
      .options = OPTION_BIT(ENDPOINTS),
      .timeout_ms = 10000,
@@ -188,7 +191,7 @@ static const struct verb verbs[] = {
      .summary = "replace a node that has lost its data",
      .details = "First start the new node with an empty data directory. "
                 "ADDRESS is its peer\naddress, by default that of NODE. It "
-                "gets a new id, copies the data and becomes a\nvoter. Repeat "
+                "copies the data and becomes a voter.\nRepeat "
                 "the command if it was interrupted.",
      .example = "member replace 2",
      .options = OPTION_BIT(ENDPOINTS),
@@ -310,7 +313,7 @@ static const struct verb verbs[] = {
                 "is lost. Nothing is changed there. Nodes of\nthe old cluster "
                 "cannot join the new one.",
      .example = "restore /var/backups/concordkv --data-dir /var/lib/concordkv "
-                "--cluster-name kv-2 --initial-cluster 1=10.0.0.1:7100",
+                "--cluster-name concordkv --initial-cluster 1=10.0.0.1:7379",
      .options = OPTION_BIT(DATA_DIR) | OPTION_BIT(CLUSTER_NAME) |
                 OPTION_BIT(INITIAL_CLUSTER) | OPTION_BIT(AT),
      .run = verb_restore},

@@ -8,7 +8,7 @@ groups:
         for: 30s
         labels: {severity: warning}
         annotations:
-          summary: The node does not answer. Start it, or replace it (docs/REPLACING.md).
+          summary: The node does not answer. Start it, or replace it (docs/RECOVERY.md).
       - alert: ConcordKVNoLeader
         expr: >
           count by (job) (up{job=~"concordkv.*"})

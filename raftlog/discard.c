@@ -8,7 +8,9 @@
  *
  * Term and vote must be intact, or the node could vote twice in a term (Raft
  * paper, figure 2). So they are compared with all frames that can still be
- * read, also those after the damage. */
+ * read, also those after the damage.
+ *
+ * raftlog_erase deletes a log that holds nothing. */
 #include "raftlog/raftlog.h"
 
 #include <inttypes.h>
@@ -145,6 +147,33 @@ static int move_segments(const struct discard *d, const char *to_dir,
     rv = rv == 0 ? file_sync_dir(to_dir) : rv;
     rv = rv == 0 && d->n_names > 0 ? file_sync_dir(d->log_dir) : rv;
     return rv == 0 ? 0 : failed(info, rv, "move the log to", to_dir);
+}
+
+static int delete_file(const char *dir, const char *name)
+{
+    char path[FILE_PATH_MAX];
+    int rv = file_path(path, dir, name);
+
+    rv = rv == 0 ? file_unlink(path) : rv;
+    return rv == ERR_NOTFOUND ? 0 : rv;
+}
+
+int raftlog_erase(const char *data_dir, struct err_info *info)
+{
+    struct discard d = {.options = NULL};
+    int rv = file_path(d.log_dir, data_dir, "log");
+
+    rv = rv == 0 ? file_list(d.log_dir, add_name, &d) : rv;
+    for (size_t i = 0; rv == 0 && i < d.n_names; i++) {
+        rv = delete_file(d.log_dir, d.names[i]);
+    }
+    free(d.names);
+    rv = rv == 0 ? file_sync_dir(d.log_dir) : rv;
+    rv = rv == 0 || rv == ERR_NOTFOUND ? delete_file(data_dir, "hardstate.0")
+                                       : rv;
+    rv = rv == 0 ? delete_file(data_dir, "hardstate.1") : rv;
+    rv = rv == 0 ? file_sync_dir(data_dir) : rv;
+    return rv == 0 ? 0 : failed(info, rv, "delete the log in", data_dir);
 }
 
 int raftlog_discard(const char *data_dir, const struct raftlog_options *options,

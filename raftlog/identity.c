@@ -14,21 +14,47 @@
 static const uint8_t identity_magic[8] = {'C', 'K', 'V', 'I',
                                           'D', 'E', 'N', '\n'};
 
+static void put_history(struct byte_writer *w, const struct identity_history *h)
+{
+    byte_put_u64(w, h->name);
+    byte_put_u64(w, h->restored_ms);
+    byte_put_u32(w, h->flags);
+    byte_put_u32(w, h->n_founders);
+    for (uint32_t i = 0; i < h->n_founders; i++) {
+        byte_put_u64(w, h->founders[i]);
+    }
+}
+
+static void get_history(struct byte_reader *r, struct identity_history *h)
+{
+    h->name = byte_get_u64(r);
+    h->restored_ms = byte_get_u64(r);
+    h->flags = byte_get_u32(r);
+    h->n_founders = byte_get_u32(r);
+    r->failed |= h->name == 0 || h->n_founders > IDENTITY_FOUNDERS_MAX;
+    for (uint32_t i = 0; i < h->n_founders && !r->failed; i++) {
+        h->founders[i] = byte_get_u64(r);
+    }
+}
+
 void identity_encode(const struct identity *id, uint8_t *out, size_t *size)
 {
     struct byte_writer w = byte_writer(out, IDENTITY_SIZE_MAX);
     size_t n = strnlen(id->membership, IDENTITY_MEMBERSHIP_MAX - 1);
     memset(out, 0, IDENTITY_FIXED_SIZE);
     byte_put(&w, identity_magic, sizeof identity_magic);
-    byte_put_u32(&w, IDENTITY_VERSION);
+    byte_put_u32(&w, id->history.name != 0 ? IDENTITY_VERSION : 1);
     byte_put_u32(&w, (uint32_t)n);
     byte_put(&w, id->cluster_id, sizeof id->cluster_id);
     byte_put_u64(&w, id->node_id);
     byte_put(&w, id->instance_id, sizeof id->instance_id);
     byte_put(&w, id->membership, n);
-    byte_put_u64(&w, checksum(out, IDENTITY_FIXED_SIZE + n, 0));
+    if (id->history.name != 0) {
+        put_history(&w, &id->history);
+    }
+    byte_put_u64(&w, checksum(out, (size_t)(w.at - out), 0));
     assert(!w.failed);
-    *size = IDENTITY_FIXED_SIZE + n + 8;
+    *size = (size_t)(w.at - out);
 }
 
 int identity_decode(const void *data, size_t size, struct identity *out)
@@ -39,7 +65,12 @@ int identity_decode(const void *data, size_t size, struct identity *out)
     const uint8_t *membership;
     uint64_t node_id;
     uint32_t n;
-    int rv = checksum_open(data, size, identity_magic, IDENTITY_VERSION, 0, &r);
+    struct identity_history history = {0};
+    int rv = checksum_open(data, size, identity_magic, 1, 0, &r);
+    bool has_history = rv == ERR_VERSION;
+    if (has_history) {
+        rv = checksum_open(data, size, identity_magic, IDENTITY_VERSION, 0, &r);
+    }
     if (rv != 0) {
         return rv;
     }
@@ -48,6 +79,9 @@ int identity_decode(const void *data, size_t size, struct identity *out)
     node_id = byte_get_u64(&r);
     instance_id = byte_get(&r, IDENTITY_INSTANCE_ID_SIZE);
     membership = byte_get(&r, n);
+    if (has_history) {
+        get_history(&r, &history);
+    }
     if (r.failed || byte_left(&r) != 0 || n >= IDENTITY_MEMBERSHIP_MAX ||
         node_id == 0 || memchr(membership, 0, n) != NULL) {
         return ERR_CORRUPT;
@@ -57,6 +91,7 @@ int identity_decode(const void *data, size_t size, struct identity *out)
     out->node_id = node_id;
     memcpy(out->instance_id, instance_id, sizeof out->instance_id);
     memcpy(out->membership, membership, n);
+    out->history = history;
     return 0;
 }
 
@@ -102,31 +137,38 @@ static int check_unused(const char *data_dir, struct err_info *info)
     return 0;
 }
 
-static int create(const char *data_dir, const char *path,
-                  const struct identity *wanted, struct err_info *info)
+int identity_write(const char *data_dir, const struct identity *id,
+                   struct err_info *info)
 {
-    uint8_t *data;
+    char path[FILE_PATH_MAX];
+    uint8_t *data = malloc(IDENTITY_SIZE_MAX);
     size_t size;
+    int rv = data == NULL ? ERR_NOMEM : file_path(path, data_dir, "identity");
+    if (rv == 0) {
+        identity_encode(id, data, &size);
+        rv = file_replace(path, data, size);
+    }
+    free(data);
+    return rv == 0 ? 0
+                   : err_set(info, rv, "cannot write %s/identity: %s", data_dir,
+                             err_text(rv));
+}
+
+static int create(const char *data_dir, const struct identity *wanted,
+                  struct err_info *info)
+{
     int rv = check_unused(data_dir, info);
     if (rv != 0) {
         return rv;
     }
-    if (wanted->node_id == 0 || is_zero(wanted->cluster_id)) {
+    if (wanted->node_id == 0 ||
+        (is_zero(wanted->cluster_id) && wanted->history.name == 0)) {
         return err_set(info, ERR_INVALID,
                        "%s is new: its first start needs --id and "
                        "--initial-cluster",
                        data_dir);
     }
-    data = malloc(IDENTITY_SIZE_MAX);
-    if (data == NULL) {
-        return err_set(info, ERR_NOMEM, "out of memory");
-    }
-    identity_encode(wanted, data, &size);
-    rv = file_replace(path, data, size);
-    free(data);
-    return rv == 0
-               ? 0
-               : err_set(info, rv, "cannot write %s: %s", path, err_text(rv));
+    return identity_write(data_dir, wanted, info);
 }
 
 static int load(const char *path, const struct identity *wanted,
@@ -169,7 +211,7 @@ int identity_open(const char *data_dir, const struct identity *wanted,
     }
     rv = file_read_all(path, IDENTITY_SIZE_MAX, &data, &size);
     if (rv == ERR_NOTFOUND) {
-        rv = create(data_dir, path, wanted, info);
+        rv = create(data_dir, wanted, info);
         if (rv == 0) {
             memmove(found, wanted, sizeof *found);
             *created = true;

@@ -1,9 +1,13 @@
 /* Identity and lock of a data directory: data_dir/identity and data_dir/LOCK.
  *
- * The first start writes the identity before any other file; it never changes.
- * Later starts read it, and options that contradict it are refused. The
- * instance id is random: a node that lost its disk, and with it its votes, gets
- * another one, which its peers notice. */
+ * The first start writes the identity before any other file. Later starts read
+ * it, and options that contradict it are refused.
+ *
+ * Layout (little-endian): "CKVIDEN\n" | u32 version | u32 size of membership |
+ * cluster id 16 | u64 node id | instance id 16 | membership | history |
+ * u64 XXH3-64 of everything before
+ * history: u64 name | u64 restored_ms | u32 flags | u32 n | n * u64 founder
+ * An identity without a name has no history, and is written as version 1. */
 #ifndef RAFTLOG_IDENTITY_H
 #define RAFTLOG_IDENTITY_H
 
@@ -15,12 +19,31 @@
 #include "util/file.h"
 
 enum {
-    IDENTITY_VERSION = 1,
+    IDENTITY_VERSION = 2,
     IDENTITY_CLUSTER_ID_SIZE = 16,
     IDENTITY_INSTANCE_ID_SIZE = 16,
     IDENTITY_MEMBERSHIP_MAX = 64 * 1024,
     IDENTITY_FIXED_SIZE = 8 + 4 + 4 + 16 + 8 + 16,
-    IDENTITY_SIZE_MAX = IDENTITY_FIXED_SIZE + IDENTITY_MEMBERSHIP_MAX + 8
+    IDENTITY_FOUNDERS_MAX = 16,
+    IDENTITY_SIZE_MAX = IDENTITY_FIXED_SIZE + IDENTITY_MEMBERSHIP_MAX + 24 +
+                        8 * IDENTITY_FOUNDERS_MAX + 8
+};
+
+enum {
+    /* The log is being replaced by a new one; it contains nothing. */
+    IDENTITY_NEW_LOG = 1,
+    IDENTITY_MET_CLUSTER = 2, /* while it was empty: it founds none */
+    IDENTITY_REPLACEMENT = 4, /* its number had another directory before */
+    IDENTITY_RESTORED = 8     /* and has not served yet */
+};
+
+/* How a node came into its cluster. */
+struct identity_history {
+    uint64_t name;        /* hash of the cluster's name; 0: no history */
+    uint64_t restored_ms; /* when the cluster was restored; 0: never */
+    uint32_t flags;
+    uint32_t n_founders; /* 0: this node is none of them */
+    uint64_t founders[IDENTITY_FOUNDERS_MAX];
 };
 
 struct identity {
@@ -29,6 +52,7 @@ struct identity {
     uint8_t instance_id[IDENTITY_INSTANCE_ID_SIZE];
     /* The members at the first start, in the caller's format. */
     char membership[IDENTITY_MEMBERSHIP_MAX];
+    struct identity_history history; /* with it, cluster_id may be zeros */
 };
 
 /* out has IDENTITY_SIZE_MAX bytes, of which *size are used. */
@@ -44,6 +68,10 @@ int identity_decode(const void *data, size_t size, struct identity *out);
  * ERR_NOSPACE; ERR_ACCESS; ERR_IO. */
 int identity_open(const char *data_dir, const struct identity *wanted,
                   struct identity *found, bool *created, struct err_info *info);
+
+/* Write or replace the identity. Errors: ERR_NOMEM; those of file_replace. */
+int identity_write(const char *data_dir, const struct identity *id,
+                   struct err_info *info);
 
 /* Lock data_dir until the caller closes *out. Errors: ERR_LOCKED, ERR_ACCESS,
  * ERR_IO. */

@@ -154,6 +154,9 @@ void raftlog_abandon(struct raftlog *log);
  * ERR_CLUSTER; ERR_VERSION; ERR_NOSPACE; ERR_IO; ERR_NOMEM. */
 int raftlog_discard(const char *data_dir, const struct raftlog_options *options,
                     const char *to_dir, struct err_info *info);
+/* Delete a closed log with its term and vote; free segments stay. Repeat it
+ * after a crash. Blocks. Errors: those of util/file.h. */
+int raftlog_erase(const char *data_dir, struct err_info *info);
 
 /* Append n >= 1 entries from index first on. If first <= last index, the log is
  * truncated from first on; the truncation is durable no later than the new

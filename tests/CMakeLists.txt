@@ -38,7 +38,7 @@ set(fuzz_libs_data_dir node_daemon)
 set(fuzz_libs_persist persist raftlog snapshot sim_disk)
 # Further seeds: golden files whose names do not begin with the target.
 set(fuzz_more_data_dir golden/raftlog-*-hardstate golden/raftlog-*-identity
-    golden/peers-*)
+    golden/peers-* golden/members-*)
 set(fuzz_more_log_walk golden/raftlog-*-segment)
 set(fuzz_more_persist golden/stream-*-note-*)
 set(fuzz_more_snapshot golden/stream-*-MANIFEST golden/stream-*.lz4)

@@ -174,28 +174,25 @@ static int write_identity(const char *dir, const struct new_node *node,
                           struct err_info *info)
 {
     struct identity *id = calloc(1, sizeof *id);
-    uint8_t *data = malloc(IDENTITY_SIZE_MAX);
-    char path[FILE_PATH_MAX];
-    size_t size = 0;
-    int rv = id == NULL || data == NULL ? ERR_NOMEM
-                                        : file_path(path, dir, "identity");
-    if (rv == 0 && getrandom(id->instance_id, sizeof id->instance_id, 0) !=
-                       (ssize_t)sizeof id->instance_id) {
-        rv = ERR_IO;
+    struct cluster_member listed = node->member;
+    int rv;
+    if (id == NULL ||
+        getentropy(id->instance_id, sizeof id->instance_id) != 0) {
+        free(id);
+        return err_set(info, ERR_NOMEM, "cannot make an identity");
     }
-    if (rv == 0) {
-        id->node_id = node->member.id;
-        memcpy(id->cluster_id, node->cluster_id, sizeof id->cluster_id);
-        address_print_cluster(&node->member, 1, id->membership,
-                              sizeof id->membership);
-        identity_encode(id, data, &size);
-        rv = file_replace(path, data, size);
-    }
+    id->node_id = node->member.id;
+    memcpy(id->cluster_id, node->cluster_id, sizeof id->cluster_id);
+    listed.id = member_number(listed.id);
+    address_print_cluster(&listed, 1, id->membership, sizeof id->membership);
+    id->history.name = cluster_name_hash(node->name);
+    id->history.restored_ms = node->restored_ms;
+    id->history.flags = IDENTITY_RESTORED;
+    id->history.n_founders = 1;
+    id->history.founders[0] = id->node_id;
+    rv = identity_write(dir, id, info);
     free(id);
-    free(data);
-    return rv == 0 ? 0
-                   : err_set(info, rv, "cannot write %s/identity: %s", dir,
-                             err_text(rv));
+    return rv;
 }
 
 static int is_used(void *ctx, const char *name)

@@ -7,7 +7,9 @@
 
 struct new_node {
     uint8_t cluster_id[RAFTLOG_CLUSTER_ID_SIZE];
-    struct cluster_member member;
+    const char *name;             /* of the cluster */
+    uint64_t restored_ms;         /* now, by the wall clock */
+    struct cluster_member member; /* with its id, not its number */
 };
 
 /* dir is created; if it exists, it must be empty. Each file is synced, and the

@@ -2,6 +2,8 @@
  * the others. */
 #include <inttypes.h>
 #include <string.h>
+#include <sys/random.h>
+#include <time.h>
 
 #include "cli/backup/new_node.h"
 #include "cli/backup/utc.h"
@@ -43,7 +45,25 @@ static int parse_node(const struct invocation *in, struct new_node *out,
                        "--cluster-name has more than %d bytes",
                        CLUSTER_NAME_MAX - 1);
     }
+    out->name = o->cluster_name;
     return parse_member(o->initial_cluster, &out->member, info);
+}
+
+/* No node of the old cluster can join, whatever its name and addresses are. */
+static int make_ids(struct new_node *node, struct err_info *info)
+{
+    struct timespec now;
+    uint32_t tag;
+    if (getentropy(node->cluster_id, sizeof node->cluster_id) != 0 ||
+        getentropy(&tag, sizeof tag) != 0) {
+        return err_set(info, ERR_IO,
+                       "cannot get random numbers from the kernel");
+    }
+    node->member.id = member_id_new(node->member.id, tag);
+    clock_gettime(CLOCK_REALTIME, &now);
+    node->restored_ms =
+        (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    return 0;
 }
 
 static int restore(const struct invocation *in, struct new_node *node,
@@ -60,13 +80,8 @@ static int restore(const struct invocation *in, struct new_node *node,
     if (rv != 0) {
         return rv;
     }
-    cluster_id_compute(o->cluster_name, &node->member, 1, node->cluster_id);
-    if (memcmp(node->cluster_id, s->cluster_id, sizeof s->cluster_id) == 0) {
-        return err_set(info, ERR_INVALID,
-                       "the old cluster has the same name: choose another "
-                       "--cluster-name, so that its nodes cannot join");
-    }
-    return new_node_write(o->data_dir, node, s, info);
+    rv = make_ids(node, info);
+    return rv == 0 ? new_node_write(o->data_dir, node, s, info) : rv;
 }
 
 static void report(const struct invocation *in, const struct state *s)

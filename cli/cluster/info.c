@@ -14,8 +14,9 @@ static const struct {
 #undef INFO_ROW
 };
 
-static const char *const roles[] = {
-    "-", "leader", "follower", "candidate", "learner", "waiting", "removed"};
+static const char *const roles[] = {"-",         "leader",  "follower",
+                                    "candidate", "learner", "waiting",
+                                    "removed",   "halted"};
 
 const char *info_role_name(enum info_role role)
 {
@@ -82,5 +83,5 @@ void info_parse(struct node_info *info, const char *reply)
     info_text(reply, "raft_leader_address", info->leader_address,
               INFO_TEXT_MAX);
     info_text(reply, "version", info->version, INFO_TEXT_MAX);
-    info_text(reply, "raft_refusal", info->refusal, INFO_TEXT_MAX);
+    info_text(reply, "raft_refusal", info->refusal, sizeof info->refusal);
 }

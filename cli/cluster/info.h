@@ -16,6 +16,8 @@
     X(term, "raft_term")                                                       \
     X(commit_index, "raft_commit_index")                                       \
     X(applied_index, "raft_applied_index")                                     \
+    X(has_joined, "raft_joined")                                               \
+    X(is_replacement, "raft_replacement")                                      \
     X(n_members, "raft_servers")                                               \
     X(log_size_bytes, "log_size_bytes")                                        \
     X(log_used_bytes, "log_used_bytes")                                        \
@@ -40,7 +42,8 @@ enum info_role {
     INFO_ROLE_CANDIDATE,
     INFO_ROLE_LEARNER,
     INFO_ROLE_WAITING, /* has no data and is no member yet */
-    INFO_ROLE_REMOVED
+    INFO_ROLE_REMOVED,
+    INFO_ROLE_HALTED
 };
 
 enum info_divergence {
@@ -62,7 +65,7 @@ struct node_info {
     char state_hash[INFO_TEXT_MAX];
     char leader_address[INFO_TEXT_MAX]; /* for clients */
     char version[INFO_TEXT_MAX];
-    char refusal[INFO_TEXT_MAX]; /* why it waits or was removed; or "" */
+    char refusal[2 * INFO_TEXT_MAX]; /* why it does not take part; or "" */
 };
 
 /* Copy the value of a field of the reply; "" if it is missing or too long.

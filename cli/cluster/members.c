@@ -7,6 +7,7 @@
 #include "cli/cluster/wait.h"
 #include "cli/output/clock.h"
 #include "cli/verb/exit_code.h"
+#include "node/wire/member_id.h"
 
 /* Copy the value after "name=" in "id=2,address=..,role=..". */
 static void read_field(const char *line, const char *name, char *out,
@@ -31,6 +32,59 @@ bool member_is_waiting(const struct member *m)
     return strcmp(m->role, "waiting") == 0;
 }
 
+bool member_is_learner(const struct member *m)
+{
+    return strcmp(m->role, "learner") == 0;
+}
+
+bool member_is_unreached(const struct member *m)
+{
+    return strcmp(m->disk, "none") == 0;
+}
+
+static bool is_same_disk(const struct member *a, const struct member *b)
+{
+    return a->id == b->id && a->disk[0] != '\0' &&
+           strcmp(a->disk, b->disk) == 0;
+}
+
+const struct member *members_only_waiting(const struct members *m, uint64_t id)
+{
+    const struct member *only = NULL;
+    for (size_t i = 0; i < m->n_items; i++) {
+        const struct member *at = &m->items[i];
+        if (!member_is_waiting(at) || (id != 0 && at->id != id)) {
+            continue;
+        }
+        if (only != NULL && !is_same_disk(only, at)) {
+            return NULL;
+        }
+        only = only != NULL ? only : at;
+    }
+    return only;
+}
+
+const struct member *members_successor(const struct members *m, uint64_t id)
+{
+    for (size_t i = 0; i < m->n_items; i++) {
+        const struct member *at = &m->items[i];
+        if (!member_is_waiting(at) && at->disk[0] == '\0' &&
+            member_succeeds(at->id, id)) {
+            return at;
+        }
+    }
+    return NULL;
+}
+
+const struct member *members_last(const struct members *m)
+{
+    size_t n = m->n_items;
+    while (n > 1 && member_is_waiting(&m->items[n - 1])) {
+        n--;
+    }
+    return &m->items[n - 1];
+}
+
 const struct member *members_find(const struct members *m, uint64_t id)
 {
     for (size_t i = 0; i < m->n_items; i++) {
@@ -53,13 +107,18 @@ const struct member *members_at(const struct members *m, const char *address,
     return NULL;
 }
 
-/* Each node proposes an id by the nodes that it knows: the highest is free. */
+/* A node that lags still lists one that is a member by now. Nodes of release
+ * 0.2 each propose an id: the highest is free. */
 static void add_waiting(struct members *m, const struct member *one)
 {
     for (size_t i = 0; i < m->n_items; i++) {
         struct member *at = &m->items[i];
+        if (!member_is_waiting(at) && is_same_disk(at, one)) {
+            return;
+        }
         if (member_is_waiting(at) && strcmp(at->address, one->address) == 0) {
-            at->id = one->id > at->id ? one->id : at->id;
+            at->id =
+                one->id > at->id && one->disk[0] == '\0' ? one->id : at->id;
             return;
         }
     }
@@ -81,6 +140,7 @@ static bool parse_line(const char *reply, const char *prefix, unsigned i,
     out->id = strtoull(number, NULL, 10);
     read_field(line, "address", out->address, sizeof(out->address));
     read_field(line, "role", out->role, sizeof(out->role));
+    read_field(line, "disk", out->disk, sizeof(out->disk));
     read_field(line, "match", number, sizeof(number));
     out->match = strtoull(number, NULL, 10);
     return true;
@@ -136,7 +196,9 @@ int members_ask(const struct endpoint_list *endpoints, int64_t deadline_ms,
         return EXIT_CODE_UNREACHABLE;
     }
     for (size_t i = 0; i < view->n_nodes; i++) {
-        if (view->nodes[i].reachable && (int)i != view->leader) {
+        if (view->nodes[i].reachable && (int)i != view->leader &&
+            strcmp(view->nodes[i].info.cluster_id, leader->info.cluster_id) ==
+                0) {
             (void)ask_node(&view->nodes[i], false, out, NULL);
         }
     }

@@ -5,12 +5,17 @@
 
 #include "cli/cluster/view.h"
 
-enum { MEMBERS_MAX = 32, MEMBER_ROLE_MAX = 16 };
+enum {
+    MEMBERS_MAX = 32,
+    MEMBER_ROLE_MAX = 16,
+    MEMBERS_FIND_MS = 3000 /* until a node that has just started is listed */
+};
 
 struct member {
-    uint64_t id;                 /* of a waiting node: the one that it gets */
+    uint64_t id;
     char address[INFO_TEXT_MAX]; /* for other nodes */
     char role[MEMBER_ROLE_MAX];  /* "voter", "learner", "waiting" */
+    char disk[MEMBER_ROLE_MAX];  /* its tag; "none": a seat; "": a plain id */
     uint64_t match; /* last entry that it has, as far as the leader knows */
 };
 
@@ -27,7 +32,17 @@ const struct member *members_find(const struct members *m, uint64_t id);
 /* Find by address; waiting selects nodes that wait, or members. */
 const struct member *members_at(const struct members *m, const char *address,
                                 bool waiting);
+/* The only waiting node with this id, or with any (0); NULL: none or several.
+ */
+const struct member *members_only_waiting(const struct members *m, uint64_t id);
+/* The member that release 0.2 may have put in the place of this one. */
+const struct member *members_successor(const struct members *m, uint64_t id);
+/* The member that was added last. There must be one. */
+const struct member *members_last(const struct members *m);
 bool member_is_waiting(const struct member *m);
+bool member_is_learner(const struct member *m);
+/* Whether it was added, but the leader has not found a node at its address. */
+bool member_is_unreached(const struct member *m);
 
 /* Ask all nodes, until a leader answers or the deadline. Returns an exit code.
  */

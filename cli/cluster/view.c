@@ -188,7 +188,8 @@ bool cluster_view_agrees(const struct cluster_view *view, struct err_info *why)
     for (size_t i = 0; i < view->n_nodes; i++) {
         const struct cluster_node *node = &view->nodes[i];
         endpoint_format(b, &node->endpoint);
-        if (!node->reachable || node->info.role == INFO_ROLE_NONE) {
+        if (!node->reachable || node->info.role == INFO_ROLE_NONE ||
+            node->info.role == INFO_ROLE_WAITING) {
             continue;
         }
         if (member != NULL &&
@@ -250,6 +251,14 @@ bool cluster_view_healthy(const struct cluster_view *view, size_t n_nodes,
             return false;
         }
     }
+    for (size_t i = 0; i < view->n_nodes; i++) {
+        const struct cluster_node *node = &view->nodes[i];
+        if (node->info.refusal[0] != '\0') {
+            err_set(why, ERR_AGAIN, "%s: %.400s",
+                    endpoint_format(name, &node->endpoint), node->info.refusal);
+            return false;
+        }
+    }
     if (n_nodes == 0 && view->leader >= 0) {
         n_nodes = view->nodes[view->leader].info.n_members;
     }
@@ -269,10 +278,6 @@ bool cluster_view_healthy(const struct cluster_view *view, size_t n_nodes,
     for (size_t i = 0; i < view->n_nodes; i++) {
         const struct node_info *info = &view->nodes[i].info;
         endpoint_format(name, &view->nodes[i].endpoint);
-        if (info->refusal[0] != '\0') {
-            err_set(why, ERR_AGAIN, "%s: %s", name, info->refusal);
-            return false;
-        }
         if (info->leader_id != leader->node_id || info->term != leader->term) {
             err_set(why, ERR_AGAIN,
                     "%s does not follow node %" PRIu64

@@ -5,6 +5,7 @@
 
 #include "cli/inspect/inspect.h"
 #include "node/command/proposal.h"
+#include "node/wire/member_id.h"
 #include "persist/entry.h"
 
 enum {
@@ -167,7 +168,7 @@ static void json_proposal(struct json_writer *w, const struct proposal *p)
     if (p->kind != PROPOSAL_SWEEP) {
         json_uint(w, "db", p->db);
     }
-    json_uint(w, "origin", p->origin);
+    json_uint(w, "origin", member_number(p->origin));
     json_uint(w, "request_id", p->request_id);
     json_uint(w, "clock_ms", p->clock_ms);
 }

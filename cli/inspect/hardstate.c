@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cli/inspect/inspect.h"
+#include "node/wire/member_id.h"
 #include "raftlog/hardstate.h"
 #include "util/file.h"
 
@@ -80,8 +81,9 @@ static const struct slot *find_current(const struct slot *slots, size_t n)
 static void list_slot(struct listing *l, const struct slot *slot, bool current)
 {
     const struct hardstate *h = &slot->hard;
-    const uint64_t numbers[] = {h->sequence, h->term, h->voted_for,
-                                h->log_sequence, h->node_id};
+    const uint64_t numbers[] = {h->sequence, h->term,
+                                member_number(h->voted_for), h->log_sequence,
+                                member_number(h->node_id)};
     char hex[2 * RAFTLOG_CLUSTER_ID_SIZE + 1];
     bool valid = strcmp(slot->state, "valid") == 0;
     listing_text(l, inspect_name(slot->path));

@@ -56,7 +56,7 @@ void inspect_open(struct inspect *i, const struct invocation *in)
 {
     memset(i, 0, sizeof(*i));
     i->in = in;
-    i->advice = "see 'Lost node' in docs/OPERATIONS.md";
+    i->advice = "see 'Lost node' in docs/RECOVERY.md";
     i->writer = json_writer(stdout);
     inspect_problems_init(&i->problems);
 }

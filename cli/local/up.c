@@ -6,6 +6,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cli/output/clock.h"
@@ -193,6 +194,10 @@ static int bring_up(const struct invocation *in, struct local *l,
 {
     struct err_info info;
     int code = configure(in, l);
+    /* All members are started here, and an empty node needs all the others. */
+    if (l->config.n_nodes > 1) {
+        (void)setenv("CONCORDKV_BOOTSTRAP_WAIT_MS", "0", 0);
+    }
     if (code == EXIT_CODE_OK && local_create(l, &info) != 0) {
         code = verb_fail(EXIT_CODE_REFUSED, "%s", info.message);
     }

@@ -36,11 +36,19 @@ static struct member_request *member_of(struct operation *o)
     return (struct member_request *)o;
 }
 
+/* A node of release 0.2 cannot admit an empty one of a later release. */
+static bool needs_upgrade(const struct core *s,
+                          const struct member_change *change)
+{
+    return s->old_node != 0 && change->operation == MEMBER_ADD;
+}
+
 static int change_member(struct core *s, const struct member_change *change,
                          struct err_info *info)
 {
-    return s->old_node != 0 ? err_set(info, ERR_VERSION, SERVICE_OLD_NODE)
-                            : replica_change_member(s->replica, change, info);
+    return needs_upgrade(s, change)
+               ? err_set(info, ERR_VERSION, SERVICE_OLD_NODE)
+               : replica_change_member(s->replica, change, info);
 }
 
 /* ---- the node that was asked by a client ---- */
@@ -115,8 +123,7 @@ static void member_poll(struct operation *o)
         expire(o);
         return;
     }
-    /* An old leader would not answer. */
-    if (leader == s->self_id || s->old_node != 0) {
+    if (leader == s->self_id || needs_upgrade(s, &m->change)) {
         struct err_info info = {0, ""};
         int rv = change_member(s, &m->change, &info);
         struct bytes text = {(const uint8_t *)info.message,
@@ -170,6 +177,13 @@ void member_add(struct request *r, uint32_t argc, const struct bytes *argv)
 {
     (void)argc;
     begin(r, MEMBER_ADD, argv);
+}
+
+void member_find(struct request *r, uint32_t argc, const struct bytes *argv)
+{
+    struct core *s = r->core;
+    s->local(s->local_ctx, r->command, r->resp3, argc, argv, &r->reply);
+    request_done(r);
 }
 
 void member_promote(struct request *r, uint32_t argc, const struct bytes *argv)

@@ -12,6 +12,7 @@ struct member_requests {
 };
 
 void member_add(struct request *r, uint32_t argc, const struct bytes *argv);
+void member_find(struct request *r, uint32_t argc, const struct bytes *argv);
 void member_promote(struct request *r, uint32_t argc, const struct bytes *argv);
 void member_demote(struct request *r, uint32_t argc, const struct bytes *argv);
 void member_remove(struct request *r, uint32_t argc, const struct bytes *argv);

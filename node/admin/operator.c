@@ -155,6 +155,8 @@ static const struct subcommand {
      "Returns the id of the new leader."},
     {"MEMBER", "ADD", 5, 5, member_add, "MEMBER ADD <id> <host:port>",
      "Add a node as a learner, with its peer address. OK when committed."},
+    {"MEMBER", "FIND", 4, 4, member_find, "MEMBER FIND <host:port>",
+     "Look for an empty node at this peer address; INFO then lists it."},
     {"MEMBER", "PROMOTE", 4, 4, member_promote, "MEMBER PROMOTE <id>",
      "Make a learner a voter, once it has caught up."},
     {"MEMBER", "DEMOTE", 4, 4, member_demote, "MEMBER DEMOTE <id>",

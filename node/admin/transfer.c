@@ -24,7 +24,7 @@
 struct transfer {
     struct operation operation;
     uint64_t id;          /* request id in its messages */
-    uint64_t target;      /* 0: any node */
+    uint64_t target;      /* its number; 0: any node */
     uint64_t asked, term; /* leader and term it was sent to; 0: none */
     uint64_t deadline_ms;
 };
@@ -44,12 +44,13 @@ static void refuse(struct operation *o, const char *text)
 static void conclude(struct operation *o, uint64_t leader)
 {
     const struct transfer *t = transfer_of(o);
-    if (t->target == 0 ? leader != t->asked : leader == t->target) {
-        resp_integer(&o->request->reply, (int64_t)leader);
+    if (t->target == 0 ? leader != t->asked
+                       : member_has_number(leader, t->target)) {
+        resp_integer(&o->request->reply, (int64_t)member_number(leader));
     } else {
         resp_errorf(&o->request->reply,
                     "ERR node %llu became leader instead of the requested node",
-                    (unsigned long long)leader);
+                    member_number(leader));
     }
     operation_done(o);
 }
@@ -70,7 +71,7 @@ static void expire(struct operation *o)
         resp_errorf(&o->request->reply,
                     "UNKNOWN outcome of the leadership transfer from node "
                     "%llu after %u ms; see INFO replication",
-                    (unsigned long long)t->asked, ms);
+                    member_number(t->asked), ms);
     }
     operation_done(o);
 }
@@ -228,7 +229,7 @@ void transfer_ended(struct core *s, bool done)
     if (!done && s->admin->transfers.from != 0) {
         err_set(&info, ERR_AGAIN,
                 "the leadership transfer timed out; node %llu still leads",
-                (unsigned long long)s->self_id);
+                member_number(s->self_id));
         if (s->admin->transfers.from == s->self_id) {
             struct bytes text = {(const uint8_t *)info.message,
                                  strlen(info.message)};

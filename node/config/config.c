@@ -195,6 +195,34 @@ static int check_given(const struct config *c, struct err_info *info)
     return 0;
 }
 
+/* An item may begin with "id=", so that --initial-cluster can be copied. */
+static int parse_contacts(struct config *c, struct err_info *info)
+{
+    char list[CONFIG_TEXT_MAX];
+    struct err_info detail;
+    struct address parsed;
+    char *rest;
+
+    memcpy(list, c->join, sizeof list);
+    for (char *item = strtok_r(list, ", ", &rest); item != NULL;
+         item = strtok_r(NULL, ", ", &rest)) {
+        size_t digits = strspn(item, "0123456789");
+
+        item += item[digits] == '=' ? digits + 1 : 0;
+        if (c->n_contacts == CLUSTER_MEMBERS_MAX) {
+            return err_set(info, ERR_INVALID, "--join: more than %d addresses",
+                           (int)CLUSTER_MEMBERS_MAX);
+        }
+        if (address_parse(item, &parsed, &detail) != 0) {
+            return err_set(info, ERR_INVALID, "--join: %.300s", detail.message);
+        }
+        memcpy(c->contacts[c->n_contacts++].address, item, strlen(item) + 1);
+    }
+    return c->join[0] == '\0' || c->n_contacts > 0
+               ? 0
+               : err_set(info, ERR_INVALID, "--join: names no address");
+}
+
 /* Parse the members, and check the options that depend on each other. */
 static int check_together(struct config *c, struct err_info *info)
 {
@@ -215,7 +243,7 @@ static int check_together(struct config *c, struct err_info *info)
         return err_set(info, ERR_INVALID,
                        "TLS needs both --tls-cert-file and --tls-key-file");
     }
-    return 0;
+    return parse_contacts(c, info);
 }
 
 /* If the node listens on all addresses, clients get the host that peers use. */
@@ -235,13 +263,32 @@ static void advertise_listen_client(struct config *c)
              (int)(end - c->advertise_peer), c->advertise_peer, port);
 }
 
-/* A node that got a later id keeps the address of the one that it replaces. */
+static bool replace_wildcard(char text[ADDRESS_TEXT_MAX + 1], const char *host)
+{
+    struct address parsed;
+
+    if (address_parse(text, &parsed, NULL) != 0 ||
+        !address_is_wildcard(&parsed)) {
+        return false;
+    }
+    snprintf(text, ADDRESS_TEXT_MAX + 1, "%.240s:%s", host, parsed.port);
+    return true;
+}
+
+bool config_advertise_host(struct config *c, const char *host)
+{
+    (void)replace_wildcard(c->advertise_client, host);
+    return replace_wildcard(c->advertise_peer, host);
+}
+
+/* A node that release 0.2 gave a later id keeps the address of the one that it
+ * replaced. */
 void config_advertise_peer(struct config *c)
 {
     for (unsigned i = 0; i < c->n_initial && c->advertise_peer[0] == '\0';
          i++) {
         if (c->initial[i].id == c->id ||
-            cluster_id_follows(c->id, c->initial[i].id)) {
+            member_succeeds(c->id, c->initial[i].id)) {
             memcpy(c->advertise_peer, c->initial[i].address,
                    sizeof c->advertise_peer);
         }

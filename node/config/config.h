@@ -25,6 +25,8 @@ struct config {
     char data_dir[CONFIG_PATH_MAX];
     char cluster_name[CONFIG_NAME_MAX];
     char initial_cluster[CONFIG_TEXT_MAX];
+    char join[CONFIG_TEXT_MAX];
+    uint64_t bootstrap_wait_ms;
     char listen_client[ADDRESS_TEXT_MAX + 1];
     char listen_peer[ADDRESS_TEXT_MAX + 1];
     char listen_http[ADDRESS_TEXT_MAX + 1];
@@ -68,6 +70,9 @@ struct config {
     /* The list of this start, if it differs from that of the first one. */
     struct cluster_member moved[CLUSTER_MEMBERS_MAX];
     unsigned n_moved;
+    /* From join; their ids are 0. */
+    struct cluster_member contacts[CLUSTER_MEMBERS_MAX];
+    unsigned n_contacts;
 };
 
 enum config_result { CONFIG_RUN = 0, CONFIG_HELP = 1, CONFIG_VERSION = 2 };
@@ -90,7 +95,11 @@ int config_check_variable(const char *entry, struct err_info *info);
 int config_complete(struct config *c, uint64_t id, const char *members,
                     struct err_info *info);
 
-/* The part of it that takes advertise_peer from `initial`. */
+/* Replace a wildcard in the advertised addresses by this host name. Returns
+ * whether that of the peers had one. */
+bool config_advertise_host(struct config *c, const char *host);
+
+/* The part of config_complete that takes advertise_peer from `initial`. */
 void config_advertise_peer(struct config *c);
 
 /* Write the text of --help, truncated to out_size with its NUL; returns its

@@ -37,21 +37,29 @@
 const struct config_option config_options[] = {
     {.section = "Node",
      COUNT(START, "id", id, "number", "0", 0, UINT64_C(1) << 62,
-           "Set the id of this node in the cluster, from 1; required for the "
-           "first start. 0 takes it from the data directory. A node that has "
-           "lost its data gets another id from the cluster.")},
+           "Set the number of this node in the cluster, from 1; required for "
+           "the first start. 0 takes it from the data directory. A node keeps "
+           "its number when its disk is replaced.")},
     {TEXT(START, "data-dir", data_dir, "path", NULL, 1,
           "Set the directory of the log, the snapshots and the identity of "
           "the node. It is created if it is missing.")},
     {TEXT(
         START, "initial-cluster", initial_cluster, "list", "", 0,
         "List the first members with their peer addresses, the same on every "
-        "node: 1=host:port,2=host:port,3=host:port. Later starts use "
-        "it only to find nodes that have moved. Empty starts a cluster of one "
-        "node.")},
+        "node: 1=host:port,2=host:port,3=host:port. They begin a cluster when "
+        "all are up and empty. Later starts use it only to find nodes that "
+        "have moved. Empty means this node alone.")},
+    {TEXT(START, "join", join, "list", "", 0,
+          "Never begin a cluster: if the data directory is empty, contact "
+          "these members, host:port,host:port, and wait to be added. Give "
+          "their peer addresses; one live member suffices.")},
+    {COUNT(START, "bootstrap-wait-ms", bootstrap_wait_ms, "ms", "1500", 0,
+           600000,
+           "Before a new or restored cluster serves, wait this "
+           "long for members of an existing cluster to contact it.")},
     {TEXT(START, "cluster-name", cluster_name, "name", "concordkv", 1,
-          "Set the name that, with the initial cluster, makes the cluster id. "
-          "Nodes of different clusters reject each other.")},
+          "Set the name of the cluster, which is its service name for Sentinel "
+          "clients. An empty node joins only a cluster of its name.")},
     {ADDRESS(START, "listen-client", listen_client, "127.0.0.1:6379",
              "Accept clients (Redis protocol) on this address.")},
     {ADDRESS(START, "listen-peer", listen_peer, "127.0.0.1:7379",
@@ -65,7 +73,8 @@ const struct config_option config_options[] = {
              "host of advertise-peer.")},
     {ADDRESS(START, "advertise-peer", advertise_peer, "",
              "Set the address at which the other nodes reach this node. Empty "
-             "takes the one in initial-cluster, else listen-peer.")},
+             "takes the one in initial-cluster, else listen-peer; the host "
+             "name replaces 0.0.0.0 and [::].")},
     {CHOICE(LIVE, "log-level", log_level, "error|warn|info|debug",
             DEFAULT_LOG_LEVEL,
             "Write events of this level and above to the server log, which is "

@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include "node/daemon/private.h"
-#include "node/daemon/data_dir.h"
 #include "node/daemon/file_system.h"
 #include "node/daemon/memory_holder.h"
 #include "node/net/server_log.h"
@@ -102,6 +101,11 @@ static void flush(uv_prepare_t *prepare)
         return;
     }
     for (int i = 0; again && i < DAEMON_FLUSHES_MAX; i++) {
+        if (d->phase == DAEMON_RUNNING &&
+            (d->peers_changed ||
+             d->peers_version != replica_members_version(d->replica))) {
+            daemon_peers_update(d);
+        }
         replica_flush(d->replica);
         transport_flush(d->transport);
         again = server_flush(d->server);
@@ -148,8 +152,8 @@ static void close_handles(struct daemon *d)
     uv_close((uv_handle_t *)&d->prepare, NULL);
     uv_close((uv_handle_t *)&d->signals[0], NULL);
     uv_close((uv_handle_t *)&d->signals[1], NULL);
-    if (d->log_poll.data != NULL) {
-        uv_close((uv_handle_t *)&d->log_poll, NULL);
+    if (d->n_log_polls > 0) {
+        uv_close((uv_handle_t *)&d->log_polls[d->n_log_polls - 1], NULL);
     }
     if (d->http != NULL) {
         http_close(d->http);
@@ -200,10 +204,7 @@ static void tick(uv_timer_t *timer)
 {
     struct daemon *d = timer->data;
 
-    if (d->next_id != 0) {
-        close_handles(d);
-        uv_stop(&d->loop);
-    } else if (d->phase == DAEMON_RUNNING && d->shutdown_requested) {
+    if (d->phase == DAEMON_RUNNING && d->shutdown_requested) {
         begin_drain(d, 0);
     } else if (d->phase == DAEMON_RUNNING) {
         daemon_check_memory(d);
@@ -292,27 +293,101 @@ static int open_service(struct daemon *d, struct err_info *info)
     return daemon_password_load(d, info);
 }
 
-static int open_replica(struct daemon *d, struct err_info *info)
+/* founders: retained by out. */
+static void fill_replica_options(const struct daemon *d,
+                                 struct cluster_member *founders,
+                                 struct replica_options *out)
 {
-    const struct config *c = d->config;
+    bool is_empty = handshake_is_empty(&d->self);
+
+    daemon_replica_options(d->config, out);
+    out->id = d->self.id;
+    memcpy(out->cluster_id, d->self.cluster_id, sizeof out->cluster_id);
+    out->initial = founders;
+    out->n_initial = data_dir_founders(&d->dir, d->config, founders);
+    out->must_exist =
+        !is_empty && (d->dir.identity.history.flags & IDENTITY_NEW_LOG) == 0;
+    if (is_empty && out->segment_bytes > DAEMON_EMPTY_SEGMENT_BYTES) {
+        out->segment_bytes = DAEMON_EMPTY_SEGMENT_BYTES;
+    }
+}
+
+static int confirm_log(struct daemon *d, struct err_info *info)
+{
+    return (d->dir.identity.history.flags & IDENTITY_NEW_LOG) != 0
+               ? data_dir_change_flags(&d->dir, d->config, 0, IDENTITY_NEW_LOG,
+                                       info)
+               : 0;
+}
+
+static int open_log(struct daemon *d, struct err_info *info)
+{
+    struct cluster_member founders[CLUSTER_MEMBERS_MAX];
     struct replica_options ro;
     struct replica_events events;
-    bool member = false;
-    int rc;
+    int rc = daemon_joining_open(d, info);
 
-    for (unsigned i = 0; i < c->n_initial; i++) {
-        member |= c->initial[i].id == c->id;
-    }
-    daemon_replica_options(c, &ro);
-    memcpy(ro.cluster_id, d->self.cluster_id, sizeof ro.cluster_id);
-    ro.initial = c->initial;
-    ro.n_initial = member ? c->n_initial : 0;
+    fill_replica_options(d, founders, &ro);
     service_events(d->service, &events);
-    rc = replica_open(&ro, &d->io, &events, &d->replica, info);
+    rc = rc == 0 ? replica_open(&ro, &d->io, &events, &d->replica, info) : rc;
+    return rc == 0 ? confirm_log(d, info) : rc;
+}
+
+/* Releases 0.1 and 0.2 gave a directory its cluster and the id of a voter at
+ * the first start. If it has neither voted nor acknowledged anything since, it
+ * may stand for a lost one, so it becomes an empty directory. */
+static bool is_unused_plain(struct daemon *d)
+{
+    struct replica_status s;
+
+    replica_status(d->replica, &s);
+    return member_id_is_plain(s.id) && s.term <= 1 && s.last_index <= 1 &&
+           s.snapshot_index == 0;
+}
+
+static int open_replica(struct daemon *d, struct err_info *info)
+{
+    int rc = open_log(d, info);
+
+    if (rc == 0 && is_unused_plain(d)) {
+        replica_close(d->replica);
+        d->replica = NULL;
+        rc = data_dir_format(&d->dir, d->config, info);
+        rc = rc == 0 ? open_log(d, info) : rc;
+    }
     if (rc == 0) {
         service_attach(d->service, d->replica);
     }
     return rc;
+}
+
+static int poll_log(struct daemon *d, struct err_info *info)
+{
+    uv_poll_t *poll = &d->log_polls[d->n_log_polls];
+    int rc = uv_poll_init(&d->loop, poll, replica_fd(d->replica));
+
+    if (rc != 0) {
+        return err_set(info, ERR_IO, "cannot poll the log: %s",
+                       uv_strerror(rc));
+    }
+    d->n_log_polls++;
+    poll->data = d;
+    uv_poll_start(poll, UV_READABLE, log_readable);
+    return 0;
+}
+
+int daemon_enter_cluster(struct daemon *d, struct err_info *info)
+{
+    struct cluster_member founders[CLUSTER_MEMBERS_MAX];
+    struct replica_options ro;
+    int rc;
+
+    assert(d->n_log_polls == 1);
+    uv_close((uv_handle_t *)&d->log_polls[0], NULL);
+    fill_replica_options(d, founders, &ro);
+    rc = replica_enter_cluster(d->replica, &ro, info);
+    rc = rc == 0 ? confirm_log(d, info) : rc;
+    return rc == 0 ? poll_log(d, info) : rc;
 }
 
 static int open_tls(struct daemon *d, struct err_info *info)
@@ -352,8 +427,7 @@ static int open_transport(struct daemon *d, struct err_info *info)
     te.ctx = d;
     te.receive = frame_received;
     te.peer = peer_changed;
-    te.learned = daemon_peer_learned;
-    te.renumbered = daemon_renumbered;
+    te.refused = daemon_refused;
     return transport_open(&d->loop, &to, &te, &d->transport, info);
 }
 
@@ -384,17 +458,22 @@ static int open_all(struct daemon *d, struct config *config,
         rc = daemon_open_http(d, info);
     }
     if (rc == 0) {
-        rc = data_dir_open(config, &d->self, &d->lock, info);
+        rc = data_dir_open(&d->dir, config, info);
     }
     if (rc != 0) {
         return rc;
     }
-    server_log_init(config->id, event_level_named(config->log_level));
-    transport_set_self(d->transport, &d->self);
-    rc = open_replica(d, info);
+    server_log_init(member_number(d->dir.identity.node_id),
+                    event_level_named(config->log_level));
+    d->self.run = d->io.random(d) | 1;
+    rc = daemon_standing_open(d, info);
+    rc = rc == 0 ? open_replica(d, info) : rc;
+    rc = rc == 0 ? poll_log(d, info) : rc;
     if (rc == 0) {
         daemon_peers_load(d);
         daemon_peers_sync(d);
+        d->listening_ms = daemon_now_ms();
+        d->peers_changed = true;
     }
     return rc;
 }
@@ -406,13 +485,6 @@ static int start(struct daemon *d, struct config *config, struct err_info *info)
     if (rc != 0) {
         return rc;
     }
-    rc = uv_poll_init(&d->loop, &d->log_poll, replica_fd(d->replica));
-    if (rc != 0) {
-        return err_set(info, ERR_IO, "cannot poll the log: %s",
-                       uv_strerror(rc));
-    }
-    d->log_poll.data = d;
-    uv_poll_start(&d->log_poll, UV_READABLE, log_readable);
     uv_prepare_start(&d->prepare, flush);
     uv_timer_start(&d->tick, tick, DAEMON_TICK_MS, DAEMON_TICK_MS);
     uv_signal_start(&d->signals[0], signalled, SIGTERM);
@@ -498,11 +570,6 @@ int daemon_run(struct config *config, struct err_info *info)
     }
     close_replica(d);
     assert(d->n_jobs == 0);
-    if (d->next_id != 0) {
-        status = data_dir_renumber(config->data_dir, d->next_id, info) == 0
-                     ? DAEMON_AGAIN
-                     : DAEMON_EXIT_START;
-    }
     if (d->service != NULL) {
         service_free(d->service);
     }
@@ -511,7 +578,7 @@ int daemon_run(struct config *config, struct err_info *info)
     }
     tls_close(d->peer_tls);
     tls_close(d->client_tls);
-    file_close(d->lock);
+    data_dir_close(&d->dir);
     free(d);
     if (status == DAEMON_EXIT_OK) {
         server_log_event(EVENT_INFO, "node_stopped");

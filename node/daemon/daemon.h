@@ -18,15 +18,13 @@
 
 enum {
     DAEMON_EXIT_OK = 0,
-    DAEMON_EXIT_START = 1,   /* could not start */
-    DAEMON_EXIT_USAGE = 2,   /* bad options */
-    DAEMON_EXIT_FATAL = 3,   /* an operator must act, as after a failed write */
-    DAEMON_EXIT_RESTART = 4, /* the next start repairs it, as a damaged log */
-    DAEMON_AGAIN = 256 /* no exit status: load the options and run again */
+    DAEMON_EXIT_START = 1,  /* could not start */
+    DAEMON_EXIT_USAGE = 2,  /* bad options */
+    DAEMON_EXIT_FATAL = 3,  /* an operator must act, as after a failed write */
+    DAEMON_EXIT_RESTART = 4 /* the next start repairs it, as a damaged log */
 };
 
-/* Start, run until a signal, stop. The node also stops to take the id that the
- * cluster has given it: DAEMON_AGAIN. Completes the config from the data
+/* Start, run until a signal, stop. Completes the config from the data
  * directory. Returns the exit status; DAEMON_EXIT_START fills info. */
 int daemon_run(struct config *config, struct err_info *info);
 

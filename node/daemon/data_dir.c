@@ -1,177 +1,325 @@
 #include "node/daemon/data_dir.h"
 
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
+#include <unistd.h>
 
 #include "node/net/server_log.h"
 #include "node/wire/cluster.h"
-#include "raftlog/identity.h"
-#include "util/byte.h"
-#include "util/checksum.h"
-#include "util/file.h"
+#include "raftlog/hardstate.h"
 
-void cluster_id_make(const struct config *c,
-                     uint8_t out[RAFTLOG_CLUSTER_ID_SIZE])
+_Static_assert((int)IDENTITY_FOUNDERS_MAX == (int)CLUSTER_MEMBERS_MAX,
+               "the identity holds all founders");
+
+/* Release 0.2 left it in a directory without data that was to get another id.
+ */
+static const char next_identity[] = "identity.next";
+
+static bool is_empty(const struct identity *id)
 {
-    cluster_id_compute(c->cluster_name, c->initial, c->n_initial, out);
+    static const uint8_t zeros[IDENTITY_CLUSTER_ID_SIZE];
+
+    return memcmp(id->cluster_id, zeros, sizeof zeros) == 0;
 }
 
-static int find_identity(const char *data_dir, bool *is_new)
+static int find(const struct config *c, const char *name, bool *exists,
+                struct err_info *info)
 {
     char path[FILE_PATH_MAX];
-    bool exists;
-    int rc = file_path(path, data_dir, "identity");
+    int rc = file_path(path, c->data_dir, name);
 
-    rc = rc == 0 ? file_exists(path, &exists) : rc;
-    if (rc == 0) {
-        *is_new = !exists;
+    rc = rc == 0 ? file_exists(path, exists) : rc;
+    return rc == 0 ? 0
+                   : err_set(info, rc, "cannot read %s: %s", c->data_dir,
+                             err_text(rc));
+}
+
+/* ---- an empty directory ---- */
+
+/* Make the identity from the config, which is complete. */
+static int make_identity(const struct config *c, struct identity *id,
+                         struct err_info *info)
+{
+    uint32_t flags = id->history.flags, tag;
+
+    memset(id, 0, sizeof *id);
+    if (getrandom(id->instance_id, sizeof id->instance_id, 0) !=
+            (ssize_t)sizeof id->instance_id ||
+        getrandom(&tag, sizeof tag, 0) != (ssize_t)sizeof tag) {
+        return err_set(info, ERR_IO,
+                       "cannot get random numbers from the kernel");
+    }
+    id->node_id = c->id != 0 ? member_id_new(c->id, tag) : 0;
+    id->history.name = cluster_name_hash(c->cluster_name);
+    id->history.flags = flags;
+    address_print_cluster(c->initial, c->n_initial, id->membership,
+                          sizeof id->membership);
+    return 0;
+}
+
+static int erase(const struct config *c, struct err_info *info)
+{
+    static const char *const names[] = {"peers", "members", next_identity};
+    char path[FILE_PATH_MAX];
+
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        int rc = file_path(path, c->data_dir, names[i]);
+
+        rc = rc == 0 ? file_unlink(path) : rc;
+        if (rc != 0 && rc != ERR_NOTFOUND) {
+            return err_set(info, rc, "cannot delete %s/%s: %s", c->data_dir,
+                           names[i], err_text(rc));
+        }
+    }
+    return raftlog_erase(c->data_dir, info);
+}
+
+/* Delete the log of an empty node, in which a crash may have left marks, or an
+ * unfinished one. A log that has been used means that the identity is an older
+ * copy; it stays. */
+static int erase_unused(const struct config *c, const struct identity *id,
+                        struct err_info *info)
+{
+    enum { FIRST_LEADER_TERM = 2 };
+    struct raftlog_options options = {.node_id = id->node_id};
+    bool is_unfinished = (id->history.flags & IDENTITY_NEW_LOG) != 0;
+    struct hardstate_loaded hard;
+    int rc;
+
+    memcpy(options.cluster_id, id->cluster_id, sizeof options.cluster_id);
+    rc = hardstate_load(c->data_dir, &options, &hard, info);
+    if (rc == 0 && !hard.missing && hard.state.term > FIRST_LEADER_TERM) {
+        return 0;
+    }
+    return rc == 0 || rc == ERR_CORRUPT || (rc == ERR_CLUSTER && is_unfinished)
+               ? erase(c, info)
+               : rc;
+}
+
+int data_dir_format(struct data_dir *dir, struct config *config,
+                    struct err_info *info)
+{
+    int rc = make_identity(config, &dir->identity, info);
+
+    dir->identity.history.flags |= IDENTITY_NEW_LOG;
+    rc = rc == 0 ? identity_write(config->data_dir, &dir->identity, info) : rc;
+    return rc == 0 ? erase(config, info) : rc;
+}
+
+int data_dir_enter(struct data_dir *dir, const struct config *config,
+                   const struct founding_cluster *cluster,
+                   struct err_info *info)
+{
+    struct identity *id = &dir->identity;
+
+    memcpy(id->cluster_id, cluster->id, sizeof id->cluster_id);
+    address_print_cluster(config->initial, config->n_initial, id->membership,
+                          sizeof id->membership);
+    id->history.restored_ms = cluster->restored_ms;
+    id->history.n_founders = cluster->founders.n;
+    memcpy(id->history.founders, cluster->founders.ids,
+           sizeof id->history.founders);
+    return data_dir_change_flags(dir, config, IDENTITY_NEW_LOG, 0, info);
+}
+
+int data_dir_change_flags(struct data_dir *dir, const struct config *config,
+                          uint32_t set, uint32_t clear, struct err_info *info)
+{
+    struct identity_history *history = &dir->identity.history;
+
+    history->flags = (history->flags | set) & ~clear;
+    return identity_write(config->data_dir, &dir->identity, info);
+}
+
+/* ---- options and identity ---- */
+
+/* Other machines cannot connect to a wildcard. */
+static int complete(struct config *c, const struct identity *id,
+                    struct err_info *info)
+{
+    char host[ADDRESS_TEXT_MAX] = "localhost";
+    int rc =
+        config_complete(c, member_number(id->node_id), id->membership, info);
+
+    (void)gethostname(host, sizeof host - 1);
+    if (rc == 0 && config_advertise_host(c, host)) {
+        server_log_event(EVENT_WARN,
+                         "address_guessed address=%s error=\"set "
+                         "--advertise-peer if other nodes cannot reach it\"",
+                         c->advertise_peer);
     }
     return rc;
 }
 
-/* --initial-cluster or --cluster-name differ from those of the first start.
- * Another name means the directory of another cluster. Another list may name
- * the new addresses of nodes that have moved: it is kept in c->moved. */
+static int check_id(const struct config *c, const struct identity *id,
+                    struct err_info *info)
+{
+    unsigned long long given = c->id;
+
+    if (given == 0 || member_has_number(id->node_id, given) ||
+        member_succeeds(id->node_id, given)) {
+        return 0;
+    }
+    return err_set(info, ERR_CLUSTER,
+                   "%s/identity belongs to node %llu, but --id says %llu: give "
+                   "--data-dir the directory of node %llu or an empty one",
+                   c->data_dir, member_number(id->node_id), given, given);
+}
+
+/* An identity without a history has the name only in its cluster id. */
+static bool has_name(const struct config *c, const struct identity *id)
+{
+    uint8_t cluster_id[RAFTLOG_CLUSTER_ID_SIZE];
+
+    if (id->history.name != 0) {
+        return id->history.name == cluster_name_hash(c->cluster_name);
+    }
+    cluster_id_compute(c->cluster_name, c->initial, c->n_initial, cluster_id);
+    return memcmp(cluster_id, id->cluster_id, sizeof cluster_id) == 0;
+}
+
+/* A list that differs from that of the first start may name the new addresses
+ * of nodes that have moved: it is kept in c->moved. */
 static int use_saved_members(struct config *c, const struct identity *id,
                              struct err_info *info)
 {
-    uint8_t cluster_id[RAFTLOG_CLUSTER_ID_SIZE];
-    int rc;
+    char given[ADDRESS_CLUSTER_MAX];
 
+    address_print_cluster(c->initial, c->n_initial, given, sizeof given);
+    if (c->n_initial == 0 || strcmp(given, id->membership) == 0) {
+        return 0;
+    }
     memcpy(c->moved, c->initial, sizeof c->moved);
     c->n_moved = c->n_initial;
     config_advertise_peer(c);
-    rc = address_parse_cluster(id->membership, c->initial, CLUSTER_MEMBERS_MAX,
-                               &c->n_initial, info);
+    server_log_event(EVENT_INFO, "initial_cluster_changed first=%s",
+                     id->membership);
+    return address_parse_cluster(id->membership, c->initial,
+                                 CLUSTER_MEMBERS_MAX, &c->n_initial, info);
+}
 
-    if (rc != 0) {
-        return rc;
-    }
-    cluster_id_make(c, cluster_id);
-    if (memcmp(cluster_id, id->cluster_id, sizeof cluster_id) != 0) {
+static int open_member(struct config *c, const struct identity *id,
+                       struct err_info *info)
+{
+    bool names_cluster = c->n_initial > 0 || c->n_contacts > 0;
+    int rc = check_id(c, id, info);
+
+    c->id = c->id != 0 ? c->id : member_number(id->node_id);
+    rc = rc == 0 ? use_saved_members(c, id, info) : rc;
+    rc = rc == 0 ? complete(c, id, info) : rc;
+    if (rc == 0 && names_cluster && !has_name(c, id)) {
         return err_set(info, ERR_CLUSTER,
                        "%s belongs to a cluster whose --cluster-name is not "
                        "%s: give that name, or the data directory of this "
                        "cluster",
                        c->data_dir, c->cluster_name);
     }
-    server_log_event(EVENT_INFO, "initial_cluster_changed first=%s",
-                     id->membership);
-    return 0;
-}
-
-/* Make the identity of a new directory from the config. */
-static int create(struct config *c, struct identity *id, struct err_info *info)
-{
-    int rc = config_complete(c, 0, "", info);
-
-    if (rc != 0) {
-        return rc;
-    }
-    if (getrandom(id->instance_id, sizeof id->instance_id, 0) !=
-        (ssize_t)sizeof id->instance_id) {
-        return err_set(info, ERR_IO,
-                       "cannot get random numbers from the kernel");
-    }
-    cluster_id_make(c, id->cluster_id);
-    address_print_cluster(c->initial, c->n_initial, id->membership,
-                          sizeof id->membership);
-    return 0;
-}
-
-/* Open the identity of a directory that has one. */
-static int open_identity(const struct config *c, struct identity *id,
-                         struct err_info *info)
-{
-    bool created;
-    int rc;
-
-    id->node_id = 0;
-    rc = identity_open(c->data_dir, id, id, &created, info);
-    if (rc == 0 && c->id != 0 && c->id != id->node_id &&
-        !cluster_id_follows(id->node_id, c->id)) {
-        id->node_id = c->id;
-        rc = identity_open(c->data_dir, id, id, &created, info); /* refuses */
+    if (rc == 0 && (id->history.flags & IDENTITY_NEW_LOG) != 0) {
+        rc = erase_unused(c, id, info);
     }
     return rc;
 }
 
-/* Read or write the identity, and complete the config from it. */
-static int identify(struct config *c, struct identity *id,
+/* Nothing depends on its options yet, so they may be corrected. */
+static int open_empty(struct data_dir *dir, struct config *c,
+                      struct err_info *info)
+{
+    const struct identity *id = &dir->identity;
+    int rc = erase_unused(c, id, info);
+
+    rc = rc == 0 ? complete(c, id, info) : rc;
+    if (rc == 0 &&
+        !(member_has_number(id->node_id, c->id) && has_name(c, id))) {
+        rc = data_dir_format(dir, c, info);
+    }
+    return rc;
+}
+
+static int identify(struct data_dir *dir, struct config *c,
                     struct err_info *info)
 {
-    uint8_t given[RAFTLOG_CLUSTER_ID_SIZE];
-    bool created;
-    bool is_new;
-    int rc = find_identity(c->data_dir, &is_new);
+    struct identity *id = &dir->identity;
+    bool exists, has_next, created;
+    int rc = find(c, "identity", &exists, info);
 
-    if (rc != 0) {
-        return err_set(info, rc, "cannot read %s: %s", c->data_dir,
-                       err_text(rc));
+    rc = rc == 0 ? find(c, next_identity, &has_next, info) : rc;
+    if (rc == 0 && !exists) {
+        rc = complete(c, id, info);
+        rc = rc == 0 ? make_identity(c, id, info) : rc;
     }
-    memset(id, 0, sizeof *id);
-    rc = is_new ? create(c, id, info) : 0;
-    if (rc != 0) {
+    rc = rc == 0 ? identity_open(c->data_dir, id, id, &created, info) : rc;
+    if (rc != 0 || created) {
         return rc;
     }
-    if (is_new) {
-        id->node_id = c->id;
-        return identity_open(c->data_dir, id, id, &created, info);
+    if (is_empty(id)) {
+        return open_empty(dir, c, info);
     }
-    rc = open_identity(c, id, info);
+    rc = open_member(c, id, info);
+    return rc == 0 && has_next && id->history.name == 0
+               ? data_dir_format(dir, c, info)
+               : rc;
+}
+
+int data_dir_open(struct data_dir *dir, struct config *config,
+                  struct err_info *info)
+{
+    int rc = file_make_dir_durable(config->data_dir);
+
+    memset(dir, 0, sizeof *dir);
     if (rc != 0) {
-        return rc;
+        return err_set(
+            info, rc, "--data-dir: cannot create %s: %s; its parent must exist",
+            config->data_dir, err_text(rc));
     }
-    if (c->id == 0) {
-        c->id = id->node_id;
+    rc = identity_lock(config->data_dir, &dir->lock, info);
+    rc = rc == 0 ? identify(dir, config, info) : rc;
+    if (rc != 0) {
+        data_dir_close(dir);
     }
-    cluster_id_make(c, given);
-    if (c->n_initial > 0 && memcmp(given, id->cluster_id, sizeof given) != 0) {
-        rc = use_saved_members(c, id, info);
-    }
-    rc = rc == 0 ? config_complete(c, id->node_id, id->membership, info) : rc;
-    c->id = id->node_id;
     return rc;
 }
 
-int data_dir_open(struct config *config, struct handshake_node *self,
-                  struct file **lock, struct err_info *info)
+void data_dir_close(struct data_dir *dir)
 {
-    struct identity *id = malloc(sizeof *id);
-    int rc;
+    file_close(dir->lock);
+    dir->lock = NULL;
+}
 
-    if (id == NULL) {
-        return err_set(info, ERR_NOMEM, "cannot start: out of memory");
-    }
-    rc = file_make_dir(config->data_dir);
-    if (rc != 0) {
-        err_set(info, rc,
-                "--data-dir: cannot create %s: %s; its parent must exist",
-                config->data_dir, err_text(rc));
-        goto out;
-    }
-    rc = identity_lock(config->data_dir, lock, info);
-    if (rc != 0) {
-        goto out;
-    }
-    rc = data_dir_finish_renumbering(config->data_dir, info);
-    rc = rc == 0 ? identify(config, id, info) : rc;
-    if (rc != 0) {
-        file_close(*lock);
-        *lock = NULL;
-        goto out;
-    }
-    memset(self, 0, sizeof *self);
-    self->id = config->id;
+void data_dir_describe(const struct data_dir *dir, const struct config *config,
+                       struct handshake_node *self)
+{
+    const struct identity *id = &dir->identity;
+
+    self->id = id->node_id;
     memcpy(self->cluster_id, id->cluster_id, sizeof self->cluster_id);
     memcpy(self->instance, id->instance_id, sizeof self->instance);
     memcpy(self->client_address, config->advertise_client,
            sizeof self->client_address);
     memcpy(self->peer_address, config->advertise_peer,
            sizeof self->peer_address);
-out:
-    free(id);
-    return rc;
+    self->name = id->history.name != 0
+                     ? id->history.name
+                     : cluster_name_hash(config->cluster_name);
+    self->restored_ms = id->history.restored_ms;
+    self->founders.plan =
+        founding_plan(self->name, config->initial, config->n_initial);
+    self->founders.n = id->history.n_founders;
+    memcpy(self->founders.ids, id->history.founders, sizeof self->founders.ids);
+}
+
+unsigned data_dir_founders(const struct data_dir *dir,
+                           const struct config *config,
+                           struct cluster_member out[CLUSTER_MEMBERS_MAX])
+{
+    const struct identity *id = &dir->identity;
+    bool is_founder = false;
+
+    for (unsigned i = 0; i < config->n_initial; i++) {
+        out[i] = config->initial[i];
+        if (id->history.name != 0) {
+            out[i].id = id->history.founders[i];
+        }
+        is_founder |= out[i].id == id->node_id;
+    }
+    return is_founder ? config->n_initial : 0;
 }

@@ -1,34 +1,56 @@
 /* The data directory: creation, lock and identity of the node.
  *
- * The first start writes id, cluster id and first members to data_dir/identity
- * (raftlog/identity.h). Later starts take them from there. --id must agree if
- * it is given, but a node keeps its --id when the cluster has given it a later
- * one (cluster_id_follows). Of another --initial-cluster, only the addresses
- * are used, to find nodes that have moved. */
+ * The first start gives the directory an id (node/wire/member_id.h) and no
+ * cluster: it is empty. data_dir_enter records the cluster, once. Later starts
+ * take id and first members from data_dir/identity (raftlog/identity.h). --id
+ * and --cluster-name must agree with it, unless the directory is empty. Of
+ * another --initial-cluster, only the addresses are used, to find nodes that
+ * have moved.
+ *
+ * Crash safety: a log names its cluster and node, so it is replaced when either
+ * changes. The identity has IDENTITY_NEW_LOG from before the old log is deleted
+ * until the new one is durable, and a start that finds the flag begins again.
+ * Without it, a missing log is an error.
+ *
+ * All functions block. */
 #ifndef NODE_DAEMON_DATA_DIR_H
 #define NODE_DAEMON_DATA_DIR_H
 
 #include "node/config/config.h"
-#include "node/wire/handshake.h"
+#include "node/wire/founding.h"
+#include "raftlog/identity.h"
 #include "util/err.h"
 #include "util/file.h"
 
-/* Open config->data_dir, complete the config from it, and fill self. Blocking.
- * The caller closes *lock with file_close, which unlocks the directory.
- * Errors: those of identity_lock and identity_open; ERR_INVALID; ERR_NOMEM. */
-int data_dir_open(struct config *config, struct handshake_node *self,
-                  struct file **lock, struct err_info *info);
+struct data_dir {
+    struct file *lock; /* NULL: not open */
+    struct identity identity;
+};
 
-/* Make the next start use this id. The node must have no data. Blocking.
- * Errors: those of util/file.h; ERR_NOMEM. */
-int data_dir_renumber(const char *data_dir, uint64_t id, struct err_info *info);
-/* Part of data_dir_open: complete that, if it was begun. */
-int data_dir_finish_renumbering(const char *data_dir, struct err_info *info);
+/* Open config->data_dir, and complete the config from it. Errors: those of
+ * identity_lock and identity_open; ERR_CLUSTER; ERR_INVALID. */
+int data_dir_open(struct data_dir *dir, struct config *config,
+                  struct err_info *info);
+void data_dir_close(struct data_dir *dir);
 
-/* Compute the id that all nodes of a cluster share: XXH3-128 of the cluster
- * name, a zero byte and the first members in order of their ids; low half
- * first, little-endian. */
-void cluster_id_make(const struct config *c,
-                     uint8_t out[RAFTLOG_CLUSTER_ID_SIZE]);
+/* Fill in the parts of a handshake that the directory and the config decide. */
+void data_dir_describe(const struct data_dir *dir, const struct config *config,
+                       struct handshake_node *self);
+/* The first configuration; returns its size. 0: this node is not in it. */
+unsigned data_dir_founders(const struct data_dir *dir,
+                           const struct config *config,
+                           struct cluster_member out[CLUSTER_MEMBERS_MAX]);
+
+/* Make a directory without data an empty one with a new id. Its log must be
+ * closed. Errors of these three: those of identity_write and raftlog_erase. */
+int data_dir_format(struct data_dir *dir, struct config *config,
+                    struct err_info *info);
+/* Record the cluster of an empty directory. The caller replaces the log, then
+ * clears IDENTITY_NEW_LOG. */
+int data_dir_enter(struct data_dir *dir, const struct config *config,
+                   const struct founding_cluster *cluster,
+                   struct err_info *info);
+int data_dir_change_flags(struct data_dir *dir, const struct config *config,
+                          uint32_t set, uint32_t clear, struct err_info *info);
 
 #endif

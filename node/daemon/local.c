@@ -1,5 +1,5 @@
 /* Commands about the process: INFO, CONFIG, CLUSTER, ROLE, SENTINEL,
- * LASTSAVE and SHUTDOWN. */
+ * LASTSAVE, SHUTDOWN and CONCORDKV MEMBER FIND. */
 #include "node/daemon/private.h"
 
 #include <stdlib.h>
@@ -85,6 +85,7 @@ static void fill_process(struct daemon *d, uint64_t leader,
 
 static void fill_membership(struct daemon *d, struct info_process *p)
 {
+    struct cluster_member founders[CLUSTER_MEMBERS_MAX];
     struct replica_status status;
     struct transport_peer peer;
 
@@ -95,13 +96,14 @@ static void fill_membership(struct daemon *d, struct info_process *p)
                 status.servers[k].id == peer.id && peer.connected;
         }
     }
-    p->standing = daemon_standing(d, &status);
-    p->refusal = p->standing != NULL ? transport_refusal(d->transport) : NULL;
-    while (p->n_waiting < CLUSTER_MEMBERS_MAX &&
-           daemon_get_waiting(d, &status, p->n_waiting,
-                              &p->waiting[p->n_waiting])) {
-        p->n_waiting++;
-    }
+    daemon_standing_sync(d, &status);
+    p->standing = d->standing.name;
+    p->refusal = p->standing != NULL ? d->standing.text : NULL;
+    p->has_joined = !handshake_is_empty(&d->self) &&
+                    data_dir_founders(&d->dir, d->config, founders) == 0;
+    p->is_replacement =
+        (d->dir.identity.history.flags & IDENTITY_REPLACEMENT) != 0;
+    p->n_waiting = daemon_waiting_list(d, &status, p->waiting);
 }
 
 void daemon_describe(struct daemon *d, struct info_process *out)
@@ -138,6 +140,19 @@ static void last_save(struct daemon *d, struct buffer *reply)
 
     replica_status(d->replica, &status);
     resp_integer(reply, (int64_t)(status.snapshot_ms / 1000));
+}
+
+/* CONCORDKV MEMBER FIND. */
+static void find_member(struct daemon *d, struct bytes address,
+                        struct buffer *reply)
+{
+    struct err_info info;
+
+    if (daemon_waiting_search(d, address, &info) == 0) {
+        resp_simple(reply, "OK");
+    } else {
+        resp_errorf(reply, "ERR %s", info.message);
+    }
 }
 
 static void cluster_nodes(struct daemon *d, const struct replica_status *st,
@@ -222,6 +237,9 @@ void daemon_local(void *ctx, const struct command *command, bool resp3,
     case COMMAND_CODE_ROLE:
     case COMMAND_CODE_SENTINEL:
         cluster(d, command, resp3, argc, argv, reply);
+        break;
+    case COMMAND_CODE_CONCORDKV:
+        find_member(d, argv[3], reply);
         break;
     case COMMAND_CODE_LASTSAVE:
         last_save(d, reply);

@@ -82,13 +82,8 @@ static int run(int argc, char **argv)
 
 int main(int argc, char **argv)
 {
-    int status;
-
     server_log_open();
     signal(SIGPIPE, SIG_IGN);
     signal(SIGHUP, SIG_IGN); /* a node outlives the terminal that started it */
-    do {
-        status = run(argc, argv);
-    } while (status == DAEMON_AGAIN);
-    return status;
+    return run(argc, argv);
 }

@@ -18,13 +18,18 @@ const char *daemon_unready(struct daemon *d)
 {
     struct replica_status status;
     struct raftlog_stats log;
+    struct standing standing;
 
     replica_status(d->replica, &status);
     replica_log_stats(d->replica, &log);
     if (d->phase != DAEMON_RUNNING) {
         return "stopping: the node has received a signal to stop";
     }
-    if (daemon_standing(d, &status) != NULL) {
+    daemon_standing(d, &status, &standing);
+    if (d->halt[0] != '\0') {
+        return "halted: the node must not serve; see its server log";
+    }
+    if (standing.refuses) {
         return "not_member: the cluster refuses this node; see its server log";
     }
     if (log.oldest_write_ms >= DISK_STALL_MS) {

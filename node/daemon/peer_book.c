@@ -19,40 +19,6 @@ const uint8_t *peer_book_find(const struct peer_book *b, uint64_t id)
     return NULL;
 }
 
-int peer_book_set(struct peer_book *b, uint64_t id, const uint8_t *instance)
-{
-    unsigned i = 0;
-
-    while (i < b->n && b->peers[i].id != id) {
-        i++;
-    }
-    if (i == PEER_BOOK_MAX) {
-        return ERR_TOOBIG;
-    }
-    b->peers[i].id = id;
-    memcpy(b->peers[i].instance, instance, HANDSHAKE_INSTANCE_SIZE);
-    if (i == b->n) {
-        b->n++;
-    }
-    return 0;
-}
-
-size_t peer_book_encode(const struct peer_book *b,
-                        uint8_t out[PEER_BOOK_SIZE_MAX])
-{
-    struct byte_writer w = byte_writer(out + 8, PEER_BOOK_SIZE_MAX - 8);
-
-    memcpy(out, magic, 8);
-    byte_put_u32(&w, PEER_BOOK_VERSION);
-    byte_put_u32(&w, b->n);
-    for (unsigned i = 0; i < b->n; i++) {
-        byte_put_u64(&w, b->peers[i].id);
-        byte_put(&w, b->peers[i].instance, HANDSHAKE_INSTANCE_SIZE);
-    }
-    byte_put_u64(&w, checksum(out, (size_t)(w.at - out), PEER_BOOK_VERSION));
-    return (size_t)(w.at - out);
-}
-
 int peer_book_decode(const void *data, size_t size, struct peer_book *out)
 {
     struct byte_reader r;
@@ -70,11 +36,10 @@ int peer_book_decode(const void *data, size_t size, struct peer_book *out)
         return ERR_CORRUPT;
     }
     memset(&b, 0, sizeof b);
-    for (uint32_t i = 0; i < n; i++) {
-        uint64_t id = byte_get_u64(&r);
-        const uint8_t *instance = byte_get(&r, HANDSHAKE_INSTANCE_SIZE);
-
-        peer_book_set(&b, id, instance);
+    for (b.n = 0; b.n < n; b.n++) {
+        b.peers[b.n].id = byte_get_u64(&r);
+        memcpy(b.peers[b.n].instance, byte_get(&r, HANDSHAKE_INSTANCE_SIZE),
+               HANDSHAKE_INSTANCE_SIZE);
     }
     *out = b;
     return 0;
@@ -98,14 +63,4 @@ int peer_book_load(const char *data_dir, struct peer_book *out)
     rc = peer_book_decode(data, size, out);
     free(data);
     return rc;
-}
-
-int peer_book_save(const char *data_dir, const struct peer_book *b)
-{
-    char path[FILE_PATH_MAX];
-    uint8_t data[PEER_BOOK_SIZE_MAX];
-    size_t size = peer_book_encode(b, data);
-    int rc = file_path(path, data_dir, "peers");
-
-    return rc == 0 ? file_replace(path, data, size) : rc;
 }

@@ -1,10 +1,8 @@
 /* The peers of the transport: the members in the replica's configuration; the
- * first members while there is none; and nodes with a newer configuration,
- * which this one lacks. Their instance ids are saved (node/daemon/peer_book.h).
- */
+ * founders while there is none; nodes that a change may have added which this
+ * one lacks; and seats, at which it looks for empty nodes. */
 #include "node/daemon/private.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "node/net/server_log.h"
@@ -31,7 +29,7 @@ static void set_peer(struct daemon *d, const struct cluster_member *server)
     if (rc != 0) {
         server_log_event(
             EVENT_ERROR, "peer_address_rejected peer=%llu address=%s reason=%s",
-            (unsigned long long)server->id, server->address, err_name(rc));
+            member_number(server->id), server->address, err_name(rc));
         return;
     }
     instance = peer_book_find(&d->book, server->id);
@@ -40,7 +38,7 @@ static void set_peer(struct daemon *d, const struct cluster_member *server)
     }
 }
 
-static bool is_listed(const struct cluster_member *members, unsigned n,
+bool daemon_is_listed(const struct cluster_member *members, unsigned n,
                       uint64_t id)
 {
     for (unsigned i = 0; i < n; i++) {
@@ -54,114 +52,109 @@ static bool is_listed(const struct cluster_member *members, unsigned n,
 /* As leader, record the new address of a member that has moved. Refusals are
  * fine: it is tried again. */
 static void record_move(struct daemon *d, const struct replica_status *s,
-                        const struct transport_peer *peer)
+                        uint64_t id, const char *address)
 {
     struct err_info info;
 
     for (unsigned i = 0; i < s->n_servers; i++) {
-        if (s->role == REPLICA_LEADER && peer->connected &&
-            s->servers[i].id == peer->id &&
-            strcmp(s->servers[i].address, peer->address) != 0 &&
-            replica_member_move(d->replica, peer->id, peer->address, &info) ==
-                0) {
+        if (s->role == REPLICA_LEADER && s->servers[i].id == id &&
+            strcmp(s->servers[i].address, address) != 0 &&
+            replica_member_move(d->replica, id, address, &info) == 0) {
             server_log_event(EVENT_INFO, "member_moved peer=%llu address=%s",
-                             (unsigned long long)peer->id, peer->address);
+                             member_number(id), address);
         }
     }
 }
 
-void daemon_peers_sync(struct daemon *d)
+static unsigned list_wanted(const struct daemon *d,
+                            const struct replica_status *s,
+                            struct cluster_member *out)
 {
-    const struct cluster_member *members;
+    const struct cluster_member *searched = daemon_waiting_searched(d);
+    const struct cluster_member *former = daemon_former_self(d, s);
+    unsigned n = s->n_servers;
+
+    if (d->halt[0] != '\0') {
+        return 0;
+    }
+    if (handshake_is_empty(&d->self)) {
+        return daemon_joining_contacts(d, out);
+    }
+    memcpy(out, s->servers, n * sizeof *out);
+    if (n == 0) {
+        n = data_dir_founders(&d->dir, d->config, out);
+    }
+    if (searched != NULL) {
+        out[n++] = *searched;
+    }
+    if (former != NULL) {
+        out[n] = *former;
+        out[n++].id = member_seat(member_number(former->id));
+    }
+    return n;
+}
+
+static void set_hint(struct daemon *d, uint64_t id)
+{
+    for (unsigned i = 0; i < d->config->n_moved; i++) {
+        if (member_has_number(id, d->config->moved[i].id) &&
+            !member_is_seat(id)) {
+            transport_set_hint(d->transport, id, d->config->moved[i].address);
+        }
+    }
+}
+
+/* Until a removal is committed it may be rolled back, and the removed node may
+ * lead; see admission.c. */
+static bool may_be_member(const struct daemon *d, uint64_t settled,
+                          const struct transport_peer *peer)
+{
+    return d->halt[0] == '\0' && !member_is_seat(peer->id) &&
+           (settled == 0 || peer->configuration > settled);
+}
+
+void daemon_peers_update(struct daemon *d)
+{
+    struct cluster_member wanted[CLUSTER_MEMBERS_MAX + 2];
     struct transport_peer peer;
     struct replica_status s;
     unsigned n;
 
+    d->peers_changed = false;
+    daemon_joining_sync(d);
+    d->peers_version = replica_members_version(d->replica);
     replica_status(d->replica, &s);
-    daemon_standing_sync(d, &s);
-    members = s.n_servers > 0 ? s.servers : d->config->initial;
-    n = s.n_servers > 0 ? s.n_servers : d->config->n_initial;
-    for (unsigned i = 0; i < n; i++) {
-        set_peer(d, &members[i]);
-    }
-    for (unsigned i = 0; i < d->config->n_moved; i++) {
-        transport_set_hint(d->transport, d->config->moved[i].id,
-                           d->config->moved[i].address);
-    }
+    n = list_wanted(d, &s, wanted);
     for (unsigned i = 0; transport_get_peer(d->transport, i, &peer);) {
-        if (is_listed(members, n, peer.id) ||
-            peer.configuration > s.configuration_index) {
-            record_move(d, &s, &peer);
+        if (daemon_is_listed(wanted, n, peer.id) ||
+            may_be_member(d, daemon_settled(&s), &peer)) {
+            if (peer.connected) {
+                record_move(d, &s, peer.id, peer.address);
+            }
             i++;
         } else {
             transport_remove_peer(d->transport, peer.id);
         }
     }
+    daemon_standing_sync(d, &s);
+    for (unsigned i = 0; i < n; i++) {
+        set_peer(d, &wanted[i]);
+        set_hint(d, wanted[i].id);
+    }
+    if (d->has_moved && !d->has_alias && d->standing.name == NULL &&
+        daemon_has_waited(d)) {
+        record_move(d, &s, s.id, d->self.peer_address);
+    }
+    daemon_waiting_bind(d, &s);
+}
+
+void daemon_peers_sync(struct daemon *d)
+{
+    daemon_peers_update(d);
     service_set_old_node(d->service, transport_old_peer(d->transport));
     if (transport_old_peer(d->transport) == 0) {
         replica_share_memory_max(d->replica);
     } else {
         replica_use_own_memory_max(d->replica);
-    }
-}
-
-/* ---- saving the peer book ---- */
-
-struct save {
-    struct daemon *daemon;
-    struct peer_book book;
-    int status;
-};
-
-static void save_start(struct daemon *d);
-
-static void save_run(void *arg)
-{
-    struct save *save = arg;
-
-    save->status = peer_book_save(save->daemon->config->data_dir, &save->book);
-}
-
-static void save_done(void *arg)
-{
-    struct save *save = arg;
-    struct daemon *d = save->daemon;
-
-    if (save->status != 0) {
-        server_log_event(EVENT_WARN, "peer_book_not_saved reason=%s",
-                         err_name(save->status));
-    }
-    free(save);
-    d->book_saving = false;
-    if (d->book_changed) {
-        save_start(d);
-    }
-}
-
-static void save_start(struct daemon *d)
-{
-    struct save *save;
-
-    if (d->book_saving) {
-        return;
-    }
-    save = malloc(sizeof *save);
-    if (save == NULL) {
-        return; /* the next change saves it */
-    }
-    save->daemon = d;
-    save->book = d->book;
-    d->book_changed = false;
-    d->book_saving = true;
-    d->io.work(d->io.ctx, save_run, save_done, save);
-}
-
-void daemon_peer_learned(void *ctx, uint64_t id, const uint8_t *instance)
-{
-    struct daemon *d = ctx;
-
-    if (peer_book_set(&d->book, id, instance) == 0) {
-        d->book_changed = true;
-        save_start(d);
     }
 }

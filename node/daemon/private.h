@@ -5,6 +5,7 @@
 #include <uv.h>
 
 #include "node/daemon/daemon.h"
+#include "node/daemon/data_dir.h"
 #include "node/daemon/peer_book.h"
 #include "node/replica/replica.h"
 #include "node/net/http.h"
@@ -17,7 +18,8 @@ enum {
     /* With the default of --drain-timeout-ms, a node ends within the 10 s that
      * containers get. */
     DAEMON_CLOSE_MAX_S = 4,
-    DAEMON_FLUSHES_MAX = 4 /* in one loop iteration */
+    DAEMON_EMPTY_SEGMENT_BYTES = 1024 * 1024, /* it is replaced unused */
+    DAEMON_FLUSHES_MAX = 4                    /* in one loop iteration */
 };
 
 enum daemon_phase {
@@ -27,10 +29,31 @@ enum daemon_phase {
     DAEMON_STOPPED
 };
 
+/* Why a node does not take part in a cluster; see standing.c. */
+struct standing {
+    const char *name; /* NULL: it does */
+    bool refuses;     /* its clients; else their requests wait */
+    char text[ERR_MESSAGE_MAX];
+};
+
+enum { WAITING_MAX = CLUSTER_MEMBERS_MAX };
+
+/* See waiting.c. */
+struct waiting {
+    struct waiting_node {
+        uint64_t id, seen_ms;
+        uint64_t answered_ms; /* at the address; 0: it only advertises it */
+        bool at_seat;         /* that is the address of the seat for it */
+        char address[ADDRESS_TEXT_MAX + 1];
+    } nodes[WAITING_MAX];
+    struct cluster_member search;
+    uint64_t search_until_ms;
+};
+
 struct daemon {
     uv_loop_t loop;
     struct config *config;
-    struct file *lock; /* of the data directory */
+    struct data_dir dir;
     enum daemon_phase phase;
     bool shutdown_requested; /* by a client; the next tick begins it */
     bool was_signalled;
@@ -38,6 +61,7 @@ struct daemon {
     struct node_io io;
     uint64_t random;
     uint64_t start_ms;
+    uint64_t listening_ms;   /* since when peers get an answer; 0: not yet */
     uint64_t clients_max;    /* that the limit of open files allows */
     unsigned handshakes_max; /* of TLS clients, likewise */
     uint64_t resident_max;   /* above it, no data is added; 0: not computed */
@@ -61,14 +85,21 @@ struct daemon {
     uint64_t deadline_ms;
     uv_timer_t tick;
     uv_prepare_t prepare;
-    uv_poll_t log_poll;
+    /* An empty node gets another log when it enters a cluster. */
+    uv_poll_t log_polls[2];
+    unsigned n_log_polls;
     uv_signal_t signals[2];
     struct peer_book book;
-    bool book_changed, book_saving;
     uint64_t password_due_ms; /* of the next reload; UINT64_MAX: none */
     bool password_failed;     /* the last reload */
-    const char *standing;     /* as last logged */
-    uint64_t next_id;         /* start again with this id; 0: no */
+    struct founding founding; /* of an empty node */
+    struct waiting waiting;
+    struct standing standing;   /* as last logged */
+    char halt[ERR_MESSAGE_MAX]; /* "reason: text"; "": it has not halted */
+    bool has_moved;     /* its address was not the recorded one at the start */
+    bool has_alias;     /* but it has reached itself there */
+    bool peers_changed; /* daemon_peers_update is due */
+    uint64_t peers_version; /* replica_members_version at the last one */
 };
 
 /* io.c */
@@ -111,21 +142,65 @@ int daemon_password_load(struct daemon *d, struct err_info *info);
 /* Begin to read them again if that is due. Call it regularly. */
 void daemon_password_reload(struct daemon *d);
 
+/* daemon.c: give the replica of an empty node the log for its cluster. */
+int daemon_enter_cluster(struct daemon *d, struct err_info *info);
+
 /* peers.c */
 void daemon_peers_load(struct daemon *d);
+/* Make the standing and the peers of the transport follow the replica. */
+void daemon_peers_update(struct daemon *d);
+/* The same, and send the periodic messages. */
 void daemon_peers_sync(struct daemon *d);
-void daemon_peer_learned(void *ctx, uint64_t id, const uint8_t *instance);
+bool daemon_is_listed(const struct cluster_member *members, unsigned n,
+                      uint64_t id);
 
 /* standing.c */
-/* Why this node does not take part: "waiting" for data, or "removed"; NULL: it
- * does. */
-const char *daemon_standing(const struct daemon *d,
-                            const struct replica_status *s);
+/* Read whether the node has halted. Errors: those of file_read_all. */
+int daemon_standing_open(struct daemon *d, struct err_info *info);
+void daemon_standing(const struct daemon *d, const struct replica_status *s,
+                     struct standing *out);
+/* Pass it on to service and transport. */
 void daemon_standing_sync(struct daemon *d, const struct replica_status *s);
+/* Until daemon_has_waited: this node's entry in the configuration, if it has
+ * another address. The node has moved, or is a copy of one that runs there. */
+const struct cluster_member *daemon_former_self(const struct daemon *d,
+                                                const struct replica_status *s);
+/* As in struct handshake_node. */
+uint64_t daemon_settled(const struct replica_status *s);
+/* Stop serving and voting, permanently. May be called from any event. */
+void daemon_halt(struct daemon *d, const char *reason, const char *text);
 /* Event of the transport; ctx is the daemon. */
-bool daemon_renumbered(void *ctx, uint64_t id);
-/* The i-th node that waits to be added, with the id that it gets. */
-bool daemon_get_waiting(const struct daemon *d, const struct replica_status *s,
-                        unsigned i, struct cluster_member *out);
+void daemon_refused(void *ctx, const struct transport_refused *r);
+
+/* joining.c */
+/* After the directory was opened or formatted: fill d->self. An empty node that
+ * need not wait founds its cluster. Errors: those of data_dir_enter. */
+int daemon_joining_open(struct daemon *d, struct err_info *info);
+/* Whether --bootstrap-wait-ms has passed since the start. */
+bool daemon_has_waited(const struct daemon *d);
+void daemon_joining_refused(struct daemon *d,
+                            const struct transport_refused *r);
+struct founders daemon_joining_announce(const struct daemon *d);
+/* Enter the cluster, if this node is empty and has found one. */
+void daemon_joining_sync(struct daemon *d);
+/* The addresses that an empty node greets, as seats. */
+unsigned
+daemon_joining_contacts(const struct daemon *d,
+                        struct cluster_member out[CLUSTER_MEMBERS_MAX]);
+void daemon_joining_describe(const struct daemon *d, struct standing *out);
+
+/* waiting.c */
+void daemon_waiting_refused(struct daemon *d,
+                            const struct transport_refused *r);
+/* As leader, give a seat to the node that has answered there. */
+void daemon_waiting_bind(struct daemon *d, const struct replica_status *s);
+unsigned daemon_waiting_list(const struct daemon *d,
+                             const struct replica_status *s,
+                             struct cluster_member out[CLUSTER_MEMBERS_MAX]);
+/* Greet this address for some seconds. Errors: ERR_INVALID. */
+int daemon_waiting_search(struct daemon *d, struct bytes address,
+                          struct err_info *info);
+/* That address as a seat, borrowed; NULL: none. */
+const struct cluster_member *daemon_waiting_searched(const struct daemon *d);
 
 #endif

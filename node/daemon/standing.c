@@ -1,18 +1,106 @@
-/* Whether this node belongs to the cluster. A node without data, or one that
- * was removed, is refused by the members; then it refuses its clients and
- * waits. */
+/* Whether this node takes part in its cluster, and what it tells its clients
+ * and peers if not.
+ *
+ *   waiting  it is empty (joining.c); or it is the only voter, was restored or
+ *            has moved, and waits for other nodes to object
+ *   removed  the members refuse it, and it has no leader
+ *   halted   it has another history than the cluster, or is a copy. Its data
+ *            stay as they are. data_dir/halted, one line "reason: text", keeps
+ *            it from serving and voting after a restart too */
 #include "node/daemon/private.h"
 
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "node/net/server_log.h"
 
-/* Whether the node has nothing but the first configuration, so that it has
- * neither voted nor acknowledged anything. */
-static bool is_empty(const struct replica_status *s)
+static const char halted_name[] = "halted";
+
+/* ---- halting ---- */
+
+static void log_halt(const struct daemon *d)
 {
-    return s->term <= 1 && s->last_index <= 1 && s->snapshot_index == 0;
+    char quoted[ERR_MESSAGE_MAX + 8];
+
+    server_log_event(EVENT_ERROR, "node_halted reason=%.*s error=%s",
+                     (int)strcspn(d->halt, ": "), d->halt,
+                     server_log_quote(quoted, sizeof quoted, d->halt));
 }
+
+void daemon_halt(struct daemon *d, const char *reason, const char *text)
+{
+    char path[FILE_PATH_MAX], line[sizeof d->halt + 1];
+    int rc;
+
+    if (d->halt[0] != '\0') {
+        return;
+    }
+    snprintf(d->halt, sizeof d->halt,
+             "%s: %.300s; see 'A node has halted' in docs/RECOVERY.md", reason,
+             text);
+    service_refuse_clients(d->service, d->halt);
+    d->peers_changed = true;
+    log_halt(d);
+    snprintf(line, sizeof line, "%s\n", d->halt);
+    rc = file_path(path, d->config->data_dir, halted_name);
+    rc = rc == 0 ? file_replace(path, line, strlen(line)) : rc;
+    if (rc != 0) {
+        server_log_event(EVENT_WARN, "halt_not_saved reason=%s", err_name(rc));
+    }
+}
+
+int daemon_standing_open(struct daemon *d, struct err_info *info)
+{
+    char path[FILE_PATH_MAX];
+    const char *end;
+    size_t size;
+    void *data;
+    int rc = file_path(path, d->config->data_dir, halted_name);
+
+    rc = rc == 0 ? file_read_all(path, sizeof d->halt, &data, &size) : rc;
+    if (rc != 0) {
+        return rc == ERR_NOTFOUND ? 0
+                                  : err_set(info, rc, "cannot read %s: %s",
+                                            path, err_text(rc));
+    }
+    end = size > 0 ? memchr(data, '\n', size) : NULL;
+    err_escape(d->halt, sizeof d->halt, data,
+               end != NULL ? (size_t)(end - (char *)data) : size);
+    free(data);
+    if (d->halt[0] == '\0') {
+        snprintf(d->halt, sizeof d->halt, "unknown: the file halted is empty");
+    }
+    log_halt(d);
+    return 0;
+}
+
+void daemon_refused(void *ctx, const struct transport_refused *r)
+{
+    struct daemon *d = ctx;
+    bool by_peer = r->dialed != NULL;
+    struct replica_status s;
+
+    if (d->phase != DAEMON_RUNNING) {
+        return;
+    }
+    if (handshake_is_empty(&d->self)) {
+        daemon_joining_refused(d, r);
+        replica_status(d->replica, &s);
+        daemon_standing_sync(d, &s); /* for the answer to this hello */
+        d->peers_changed = true;
+    } else if (r->reason ==
+                   (by_peer ? HANDSHAKE_SUPERSEDED : HANDSHAKE_HISTORY) ||
+               (by_peer && r->reason == HANDSHAKE_CLONE)) {
+        daemon_halt(d, handshake_reason_name(r->reason), r->text);
+    } else if (!by_peer && r->other->run == d->self.run) {
+        d->has_alias = true;
+    } else {
+        daemon_waiting_refused(d, r);
+    }
+}
+
+/* ---- standing ---- */
 
 /* A learner that was removed still names the last leader. */
 static bool has_leader(const struct daemon *d, const struct replica_status *s)
@@ -27,101 +115,122 @@ static bool has_leader(const struct daemon *d, const struct replica_status *s)
     return s->leader_id == s->id;
 }
 
-const char *daemon_standing(const struct daemon *d,
-                            const struct replica_status *s)
+static bool leads_alone(const struct replica_status *s)
 {
-    if (has_leader(d, s) || transport_refusal(d->transport)[0] == '\0') {
-        return NULL;
+    unsigned n_voters = 0;
+
+    for (unsigned i = 0; i < s->n_servers; i++) {
+        n_voters += s->servers[i].role == RAFT_VOTER;
     }
-    return is_empty(s) ? "waiting" : "removed";
+    return s->role == REPLICA_LEADER && n_voters == 1;
 }
 
-/* Close the connections to others without data; see would_begin_again in
- * node/net/peer_in.c. */
-static void leave_empty_peers(struct daemon *d)
+const struct cluster_member *daemon_former_self(const struct daemon *d,
+                                                const struct replica_status *s)
 {
-    struct transport_peer peer;
+    bool is_early = d->listening_ms == 0 || !daemon_has_waited(d);
+    struct address parsed;
 
-    for (unsigned i = 0; transport_get_peer(d->transport, i, &peer);) {
-        if (peer.connected && peer.configuration == 0) {
-            transport_remove_peer(d->transport, peer.id);
-        } else {
-            i++;
+    for (unsigned i = 0; i < s->n_servers && is_early; i++) {
+        const struct cluster_member *m = &s->servers[i];
+
+        if (m->id == s->id && strcmp(m->address, d->self.peer_address) != 0 &&
+            address_parse(m->address, &parsed, NULL) == 0 &&
+            !address_is_wildcard(&parsed)) {
+            return m;
         }
     }
+    return NULL;
+}
+
+void daemon_standing(const struct daemon *d, const struct replica_status *s,
+                     struct standing *out)
+{
+    const char *refusal = transport_refusal(d->transport);
+
+    memset(out, 0, sizeof *out);
+    if (d->halt[0] != '\0') {
+        out->name = "halted";
+        refusal = d->halt;
+    } else if (handshake_is_empty(&d->self)) {
+        daemon_joining_describe(d, out);
+        return;
+    } else if ((d->dir.identity.history.flags & IDENTITY_RESTORED) != 0) {
+        out->name = "waiting";
+        refusal = "the restored cluster begins after --bootstrap-wait-ms, "
+                  "unless members of a working one call; retry";
+    } else if (leads_alone(s) && daemon_former_self(d, s) != NULL) {
+        out->name = "waiting";
+        refusal = "this node has another address, and serves after "
+                  "--bootstrap-wait-ms unless it still runs there; retry";
+    } else if (!has_leader(d, s) && refusal[0] != '\0') {
+        out->name = "removed";
+    } else {
+        return;
+    }
+    out->refuses = true;
+    snprintf(out->text, sizeof out->text, "%s", refusal);
+}
+
+static void end_restore_wait(struct daemon *d)
+{
+    struct err_info info;
+
+    /* If the write fails, the next start waits again. */
+    if ((d->dir.identity.history.flags & IDENTITY_RESTORED) != 0 &&
+        d->halt[0] == '\0' && daemon_has_waited(d)) {
+        (void)data_dir_change_flags(&d->dir, d->config, 0, IDENTITY_RESTORED,
+                                    &info);
+    }
+}
+
+static void log_change(struct daemon *d, const struct standing *now)
+{
+    char quoted[ERR_MESSAGE_MAX + 8];
+    bool is_new =
+        now->name != d->standing.name || now->refuses != d->standing.refuses;
+
+    if (is_new && now->name != NULL && d->halt[0] == '\0') {
+        server_log_event(now->refuses ? EVENT_WARN : EVENT_INFO,
+                         strcmp(now->name, "waiting") == 0
+                             ? "node_waiting error=%s"
+                             : "node_removed error=%s",
+                         server_log_quote(quoted, sizeof quoted, now->text));
+    }
+    d->standing = *now;
+}
+
+uint64_t daemon_settled(const struct replica_status *s)
+{
+    if (!s->configuration_committed || s->n_servers == 0) {
+        return 0;
+    }
+    return s->applied_index > s->configuration_index ? s->applied_index
+                                                     : s->configuration_index;
 }
 
 void daemon_standing_sync(struct daemon *d, const struct replica_status *s)
 {
-    const char *standing = daemon_standing(d, s);
-    const char *refusal =
-        standing != NULL ? transport_refusal(d->transport) : "";
-    char quoted[HANDSHAKE_TEXT_MAX + 8];
+    struct admission_self self = {.node = d->self};
+    uint64_t admitted = d->founding.cluster.configuration;
+    struct standing now;
 
-    transport_set_configuration(d->transport,
-                                is_empty(s) ? 0 : s->configuration_index);
-    if (standing != d->standing) {
-        d->standing = standing;
-        server_log_quote(quoted, sizeof quoted, refusal);
-        if (standing != NULL && is_empty(s)) {
-            server_log_event(EVENT_WARN, "node_waiting error=%s", quoted);
-            leave_empty_peers(d);
-        } else if (standing != NULL) {
-            server_log_event(EVENT_WARN, "node_removed error=%s", quoted);
-        }
+    end_restore_wait(d);
+    d->has_moved |= daemon_former_self(d, s) != NULL;
+    daemon_standing(d, s, &now);
+    log_change(d, &now);
+    service_refuse_clients(d->service, now.refuses ? now.text : "");
+    if (handshake_is_empty(&d->self)) {
+        self.node.founders = daemon_joining_announce(d);
     }
-    service_refuse_clients(d->service, refusal);
-}
-
-bool daemon_renumbered(void *ctx, uint64_t id)
-{
-    struct daemon *d = ctx;
-    struct replica_status s;
-
-    replica_status(d->replica, &s);
-    if (d->phase != DAEMON_RUNNING || !is_empty(&s)) {
-        return false;
-    }
-    if (d->next_id == 0) {
-        server_log_event(EVENT_INFO, "node_renumbered id=%llu",
-                         (unsigned long long)id);
-        d->next_id = id;
-    }
-    return true; /* daemon.c ends the run at the next tick */
-}
-
-/* Whether a node that waits cannot have this id, because another had it. */
-static bool is_taken(const struct daemon *d, const struct replica_status *s,
-                     uint64_t id, const uint8_t *instance)
-{
-    const uint8_t *known = peer_book_find(&d->book, id);
-
-    for (unsigned i = 0; i < s->n_servers; i++) {
-        if (s->servers[i].id == id) {
-            return true;
-        }
-    }
-    for (unsigned i = 0; i < d->config->n_initial; i++) {
-        if (d->config->initial[i].id == id) {
-            return true;
-        }
-    }
-    return known != NULL &&
-           memcmp(known, instance, HANDSHAKE_INSTANCE_SIZE) != 0;
-}
-
-bool daemon_get_waiting(const struct daemon *d, const struct replica_status *s,
-                        unsigned i, struct cluster_member *out)
-{
-    const struct waiting_node *w = transport_get_waiting(d->transport, i);
-
-    if (w == NULL) {
-        return false;
-    }
-    out->id = w->id;
-    while (is_taken(d, s, out->id, w->instance)) {
-        out->id += CLUSTER_ID_STEP;
-    }
-    memcpy(out->address, w->address, sizeof out->address);
-    return true;
+    /* A new member first copies configurations that lack it. */
+    self.node.configuration =
+        s->configuration_index > admitted ? s->configuration_index : admitted;
+    self.node.settled = daemon_settled(s);
+    self.node.term = s->term;
+    self.node.leads = s->role == REPLICA_LEADER && now.name == NULL;
+    self.serves = now.name == NULL && has_leader(d, s);
+    self.leads_alone = leads_alone(s);
+    self.halted = d->halt[0] != '\0';
+    transport_set_self(d->transport, &self);
 }

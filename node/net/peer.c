@@ -79,7 +79,7 @@ static void report(struct peer *p, bool connected)
     }
     server_log_event(EVENT_INFO, "%s peer=%llu address=%s client_address=%s",
                      connected ? "peer_connected" : "peer_disconnected",
-                     (unsigned long long)p->id, peer_address(p)->text,
+                     member_number(p->id), peer_address(p)->text,
                      p->client_address);
     t->events.peer(t->events.ctx, p->id, connected);
 }
@@ -139,39 +139,40 @@ static void learn_address(struct peer *p, const char *text)
 
 void peer_learn(struct peer *p, const struct handshake_node *node)
 {
-    struct transport *t = p->transport;
-
     p->configuration = node->configuration;
     p->is_old = node->is_old;
     learn_address(p, node->peer_address);
 
     memcpy(p->client_address, node->client_address, sizeof p->client_address);
-    if (!p->has_instance) {
-        p->has_instance = true;
-        memcpy(p->instance, node->instance, sizeof p->instance);
-        t->events.learned(t->events.ctx, p->id, p->instance);
-    }
 }
 
-struct handshake_known peer_known(const struct transport *t,
+struct admission_known peer_known(const struct transport *t,
                                   const struct peer *p,
                                   const struct handshake_node *node)
 {
-    struct handshake_known known;
+    struct admission_known known = {.member = p != NULL};
 
-    memset(&known, 0, sizeof known);
-    if (p != NULL) {
-        known.member = true;
-        known.has_instance = p->has_instance;
-        memcpy(known.instance, p->instance, sizeof known.instance);
+    if (p != NULL && p->has_instance) {
+        known.instance = p->instance;
     }
     for (unsigned i = 0; i < t->n_peers; i++) {
-        if (t->peers[i]->has_instance &&
-            strcmp(t->peers[i]->address.text, node->peer_address) == 0) {
-            known.at_address = t->peers[i]->id;
+        uint64_t id = t->peers[i]->id;
+        bool is_there =
+            strcmp(t->peers[i]->address.text, node->peer_address) == 0;
+
+        if (member_has_number(id, member_number(node->id)) ||
+            (is_there && admission_means(node, id))) {
+            known.with_number = id;
+        } else if (is_there && !member_is_seat(id)) {
+            known.at_address = id;
         }
     }
     return known;
+}
+
+bool peer_refusal_is_normal(unsigned reason)
+{
+    return reason == HANDSHAKE_EMPTY || reason == HANDSHAKE_AGAIN;
 }
 
 bool peer_may_log(struct peer_log_limit *limit, uint64_t now_ms,

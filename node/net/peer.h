@@ -11,6 +11,11 @@
  * peer_in is a connection that was accepted: receive hello, send welcome,
  * receive frames. It belongs to no peer until its hello is accepted.
  *
+ * A hello from a second process with the id of a connected peer is a rival: the
+ * peer has restarted or moved, or its data directory was copied. The urgent
+ * lane dials the configured address again. If the first process still answers
+ * there, the rival is refused as a clone; else it takes over.
+ *
  * With a cluster secret, a TLS handshake precedes the hello.
  *
  * Objects with libuv handles are freed in the close callback of the last. */
@@ -87,6 +92,7 @@ struct peer_in {
     size_t n_buffer;
     struct frame_reader reader;
     uint64_t since_ms; /* when it was accepted */
+    uint64_t run;      /* of the process that has opened it */
     bool is_old;       /* the hello has WIRE_VERSION_OLD */
     bool refused;      /* close when the welcome is sent */
     bool closing;
@@ -109,6 +115,9 @@ struct peer {
     char client_address[ADDRESS_TEXT_MAX + 1];
     bool has_instance;
     uint8_t instance[HANDSHAKE_INSTANCE_SIZE];
+    uint64_t run;   /* of the process that the main lane leads to */
+    uint64_t rival; /* run of another one with this id; 0: none */
+    bool rival_is_clone;
     struct peer_out out[WIRE_N_LANES];
     struct peer_in *in[WIRE_N_LANES];
     bool connected; /* as last reported by events.peer */
@@ -123,7 +132,7 @@ struct peer {
 
 struct transport {
     uv_loop_t *loop;
-    struct handshake_node self;
+    struct admission_self self;
     struct transport_events events;
     unsigned silence_ms;
     uint64_t random;
@@ -139,7 +148,6 @@ struct transport {
     unsigned n_pending;
     struct peer_out *dirty;
     struct peer_log_limit refused_unknown;
-    struct waiting_node waiting[TRANSPORT_WAITING_MAX];
     bool closing;
     unsigned n_handles; /* own handles, peers and incoming connections */
     uint8_t scratch[PEER_SCRATCH_BYTES];
@@ -155,18 +163,16 @@ void peer_close(struct peer *p);
 /* Report a change of the main lane: up, down or replaced. */
 void peer_update(struct peer *p);
 void peer_broken(struct peer *p, enum wire_lane lane);
-/* Take client address and instance id from an accepted handshake. */
+/* Take the addresses from an accepted handshake. */
 void peer_learn(struct peer *p, const struct handshake_node *node);
 /* The address that is in use, or that was tried last. */
 const struct peer_address *peer_address(const struct peer *p);
 /* What is known of a node, p or NULL, that names itself like this. */
-struct handshake_known peer_known(const struct transport *t,
+struct admission_known peer_known(const struct transport *t,
                                   const struct peer *p,
                                   const struct handshake_node *node);
-/* Record a node that waits to be added. */
-void transport_saw_waiting(struct transport *t,
-                           const struct handshake_node *node);
-void transport_drop_waiting(struct transport *t, const char *address);
+/* Whether a refusal is a normal step of founding or joining a cluster. */
+bool peer_refusal_is_normal(unsigned reason);
 bool peer_may_log(struct peer_log_limit *limit, uint64_t now_ms,
                   uint64_t interval_ms, unsigned reason);
 void peer_handle_closed(struct peer *p);
@@ -176,6 +182,8 @@ int peer_out_init(struct peer_out *o, struct peer *p, enum wire_lane lane);
 void peer_out_close(struct peer_out *o);
 void peer_out_dial(struct peer_out *o);   /* now, if it is waiting */
 void peer_out_redial(struct peer_out *o); /* close and connect again */
+/* The same, to the configured address. */
+void peer_out_dial_home(struct peer_out *o);
 /* The peer is running: connect without delay. */
 void peer_out_expedite(struct peer_out *o);
 bool peer_out_send(struct peer_out *o, const struct wire_frame *frame);

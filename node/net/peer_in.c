@@ -71,8 +71,8 @@ static void send_welcome(struct peer_in *in, struct welcome *w)
 {
     uv_buf_t buf;
 
-    if (w->reason == HANDSHAKE_ACCEPTED) {
-        w->from = in->transport->self; /* an unknown peer learns nothing */
+    if (w->reason == HANDSHAKE_ACCEPTED || w->reason == HANDSHAKE_EMPTY) {
+        w->from = in->transport->self.node; /* else the peer learns nothing */
     }
     w->from.is_old = in->is_old;
     buf = uv_buf_init((char *)in->buffer,
@@ -94,12 +94,13 @@ static void refuse(struct peer_in *in, struct peer *p, uint64_t from,
     char quoted[HANDSHAKE_TEXT_MAX + 8];
     char name[LISTEN_NAME_MAX];
 
-    if (peer_may_log(limit, uv_now(t->loop), PEER_REFUSAL_LOG_MS, w->reason)) {
+    if (!peer_refusal_is_normal(w->reason) &&
+        peer_may_log(limit, uv_now(t->loop), PEER_REFUSAL_LOG_MS, w->reason)) {
         listen_peer_name(&in->stream.tcp, name);
         server_log_event(EVENT_WARN,
                          "peer_refused peer=%llu address=%s by=self reason=%s "
                          "error=%s",
-                         (unsigned long long)from, name,
+                         member_number(from), name,
                          handshake_reason_name(w->reason),
                          server_log_quote(quoted, sizeof quoted, w->text));
     }
@@ -136,25 +137,23 @@ static void take_place(struct peer_in *in, struct peer *p, enum wire_lane lane)
     p->refused_them.last_ms = 0;
 }
 
-/* A member of the cluster has this node, which has no data, in its
- * configuration under another id. */
-static bool renumbered(struct transport *t, const struct hello *hello)
+/* Refuse a second process with the id of a connected peer; see peer.h. */
+static void check_rival(struct peer *p, const struct handshake_node *node,
+                        struct welcome *w)
 {
-    return t->self.configuration == 0 && hello->from.configuration != 0 &&
-           cluster_id_follows(hello->to, t->self.id) &&
-           memcmp(hello->from.cluster_id, t->self.cluster_id,
-                  sizeof t->self.cluster_id) == 0 &&
-           t->events.renumbered != NULL &&
-           t->events.renumbered(t->events.ctx, hello->to);
-}
-
-/* Whether neither node has data although the cluster exists. Together they
- * could be a majority, and begin again without any data. */
-static bool would_begin_again(const struct transport *t,
-                              const struct handshake_node *other)
-{
-    return t->self.configuration == 0 && other->configuration == 0 &&
-           transport_refusal(t)[0] != '\0';
+    if (p->out[WIRE_LANE_MAIN].state != OUT_UP || node->run == p->run ||
+        node->is_old || p->run == 0) {
+        return;
+    }
+    if (node->run != p->rival) {
+        p->rival = node->run;
+        p->rival_is_clone = false;
+        peer_out_dial_home(&p->out[WIRE_LANE_URGENT]);
+    }
+    w->reason = p->rival_is_clone ? HANDSHAKE_CLONE : HANDSHAKE_AGAIN;
+    snprintf(w->text, sizeof w->text,
+             "node %llu runs at %.100s; this is a copy of its data directory",
+             member_number(p->id), peer_address(p)->text);
 }
 
 /* The peer was added by a change that this node lacks. */
@@ -167,7 +166,7 @@ static struct peer *add_unknown(struct transport *t,
         snprintf(w->text, sizeof w->text,
                  "node %llu advertises no usable address: set "
                  "--advertise-peer",
-                 (unsigned long long)node->id);
+                 member_number(node->id));
     }
     return transport_find(t, node->id);
 }
@@ -176,41 +175,32 @@ static void greeted(struct peer_in *in, const struct hello *hello)
 {
     struct transport *t = in->transport;
     struct peer *p = transport_find(t, hello->from.id);
-    struct handshake_known known = peer_known(t, p, &hello->from);
+    struct admission_known known = peer_known(t, p, &hello->from);
     struct welcome w;
 
-    if (renumbered(t, hello)) {
-        peer_in_close(in);
-        return;
-    }
     memset(&w, 0, sizeof w);
-    w.reason = handshake_check(&t->self, &hello->from, 0, &known, w.text);
-    if (w.reason == HANDSHAKE_ACCEPTED && hello->to != t->self.id) {
-        w.reason = HANDSHAKE_TARGET;
-        snprintf(w.text, sizeof w.text,
-                 "this is node %llu, not node %llu: compare the addresses "
-                 "of --initial-cluster",
-                 (unsigned long long)t->self.id, (unsigned long long)hello->to);
-    }
-    if (w.reason == HANDSHAKE_ACCEPTED && would_begin_again(t, &hello->from)) {
-        w.reason = HANDSHAKE_UNKNOWN;
-        snprintf(w.text, sizeof w.text,
-                 "nodes %llu and %llu have no data, but their cluster exists; "
-                 "see 'concordctl member list'",
-                 (unsigned long long)t->self.id,
-                 (unsigned long long)hello->from.id);
-    }
+    w.reason =
+        admission_check(&t->self, &hello->from, hello->to, &known, w.text);
     if (w.reason == HANDSHAKE_ACCEPTED && p == NULL) {
         p = add_unknown(t, &hello->from, &w);
-    }
-    if (w.reason == HANDSHAKE_UNKNOWN || w.reason == HANDSHAKE_INSTANCE) {
-        transport_saw_waiting(t, &hello->from);
+    } else if (w.reason == HANDSHAKE_ACCEPTED) {
+        check_rival(p, &hello->from, &w);
+    } else if (w.reason == HANDSHAKE_AGAIN && known.with_number != 0 &&
+               handshake_is_empty(&hello->from)) {
+        /* It is being added, which needs a hello of this node. */
+        peer_out_expedite(
+            &transport_find(t, known.with_number)->out[WIRE_LANE_MAIN]);
     }
     if (w.reason != HANDSHAKE_ACCEPTED) {
+        const struct transport_refused refused = {
+            (enum handshake_reason)w.reason, w.text, &hello->from, hello->to,
+            NULL};
+
+        t->events.refused(t->events.ctx, &refused);
         refuse(in, p, hello->from.id, &w);
         return;
     }
-    transport_drop_waiting(t, hello->from.peer_address);
+    in->run = hello->from.run;
     take_place(in, p, hello->lane);
     send_welcome(in, &w);
     peer_learn(p, &hello->from);
@@ -224,7 +214,7 @@ static void close_malformed(struct peer_in *in, const struct err_info *info)
 
     server_log_event(EVENT_WARN,
                      "peer_frame_malformed peer=%llu lane=%d error=%s",
-                     (unsigned long long)in->peer->id, (int)in->lane,
+                     member_number(in->peer->id), (int)in->lane,
                      server_log_quote(quoted, sizeof quoted, info->message));
     peer_in_close(in);
 }

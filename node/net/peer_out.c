@@ -172,6 +172,17 @@ static void lost(struct peer_out *o, bool longest_delay)
     }
 }
 
+/* The process that the main lane leads to no longer answers at its address. */
+static void yield_to_rival(struct peer_out *o)
+{
+    struct peer *p = o->peer;
+
+    if (o->lane == WIRE_LANE_URGENT && p->rival != 0) {
+        p->rival = 0;
+        peer_out_dial_home(&p->out[WIRE_LANE_MAIN]);
+    }
+}
+
 static void failed(struct peer_out *o, const char *what, int uv_code)
 {
     struct peer *p = o->peer;
@@ -184,10 +195,11 @@ static void failed(struct peer_out *o, const char *what, int uv_code)
             o->lane == WIRE_LANE_MAIN ? EVENT_INFO : EVENT_DEBUG,
             "%s peer=%llu lane=%d address=%s at=%s error=%s",
             was_up ? "peer_connection_lost" : "peer_unreachable",
-            (unsigned long long)p->id, (int)o->lane, dialed(o)->text, what,
+            member_number(p->id), (int)o->lane, dialed(o)->text, what,
             server_log_quote(text, sizeof text, uv_strerror(uv_code)));
     }
     lost(o, false);
+    yield_to_rival(o);
 }
 
 /* ---- sending ---- */
@@ -293,13 +305,17 @@ static void refused(struct peer_out *o, enum handshake_reason reason,
     struct peer *p = o->peer;
     char quoted[HANDSHAKE_TEXT_MAX + 8];
 
+    if (peer_refusal_is_normal(reason)) {
+        lost(o, false);
+        return;
+    }
     if (peer_may_log(&p->refused_us, uv_now(p->transport->loop),
                      PEER_REFUSAL_LOG_MS, reason)) {
         server_log_event(
             EVENT_WARN,
             "peer_refused peer=%llu lane=%d address=%s by=%s reason=%s "
             "error=%s",
-            (unsigned long long)p->id, (int)o->lane, dialed(o)->text, by,
+            member_number(p->id), (int)o->lane, dialed(o)->text, by,
             handshake_reason_name(reason),
             server_log_quote(quoted, sizeof quoted, text));
     }
@@ -318,31 +334,81 @@ static void repeat_attempt(struct peer_out *o, bool is_old)
     peer_out_dial(o);
 }
 
+static void refused_by_peer(struct peer_out *o, const struct welcome *w)
+{
+    struct peer *p = o->peer;
+    struct transport *t = p->transport;
+    const struct transport_refused event = {
+        (enum handshake_reason)w->reason, w->text,
+        w->reason == HANDSHAKE_EMPTY ? &w->from : NULL, p->id, dialed(o)->text};
+
+    if (w->reason == HANDSHAKE_UNKNOWN || w->reason == HANDSHAKE_INSTANCE) {
+        memcpy(p->refusal, w->text, sizeof p->refusal);
+    } else if (w->reason == HANDSHAKE_AGAIN) {
+        p->refusal[0] = '\0';
+    }
+    refused(o, event.reason, "peer", w->text);
+    yield_to_rival(o);
+    t->events.refused(t->events.ctx, &event);
+}
+
+/* All connections of a peer lead to one process: that of the main lane. */
+static void check_run(struct peer_out *o, uint64_t run)
+{
+    struct peer *p = o->peer;
+
+    if (o->lane == WIRE_LANE_MAIN) {
+        p->run = run;
+        p->rival = 0;
+        for (int lane = 0; lane < WIRE_N_LANES; lane++) {
+            if (p->in[lane] != NULL && p->in[lane]->run != run) {
+                peer_in_close(p->in[lane]);
+            }
+        }
+    } else if (run != p->run) {
+        yield_to_rival(o);
+    } else if (o->lane == WIRE_LANE_URGENT && p->rival != 0) {
+        p->rival_is_clone = true;
+    }
+}
+
 /* The welcome is complete: both nodes must accept each other. */
 static void welcomed(struct peer_out *o, const struct welcome *w)
 {
     struct peer *p = o->peer;
-    struct handshake_known known = peer_known(p->transport, p, &w->from);
+    const struct admission_self *self = &p->transport->self;
+    struct admission_known known = peer_known(p->transport, p, &w->from);
     enum handshake_reason reason;
     char text[HANDSHAKE_TEXT_MAX + 1];
 
     if (w->reason == HANDSHAKE_VERSION && w->from.is_old && !o->is_old) {
-        repeat_attempt(o, true);
+        if (handshake_is_empty(&self->node)) {
+            refused(o, HANDSHAKE_VERSION, "peer",
+                    "it runs release 0.2, which cannot admit this node: "
+                    "upgrade it first");
+        } else {
+            repeat_attempt(o, true);
+        }
         return;
-    }
-    if (w->reason == HANDSHAKE_UNKNOWN || w->reason == HANDSHAKE_INSTANCE) {
-        memcpy(p->refusal, w->text, sizeof p->refusal);
     }
     if (w->reason != HANDSHAKE_ACCEPTED) {
-        refused(o, (enum handshake_reason)w->reason, "peer", w->text);
+        refused_by_peer(o, w);
         return;
     }
-    reason =
-        handshake_check(&p->transport->self, &w->from, p->id, &known, text);
+    if (w->from.id != p->id) {
+        refused(o, HANDSHAKE_TARGET, "self", "another node has answered");
+        return;
+    }
+    reason = admission_check(self, &w->from, self->node.id, &known, text);
     if (reason != HANDSHAKE_ACCEPTED) {
+        const struct transport_refused event = {reason, text, &w->from, p->id,
+                                                NULL};
+
         refused(o, reason, "self", text);
+        p->transport->events.refused(p->transport->events.ctx, &event);
         return;
     }
+    check_run(o, w->from.run);
     uv_timer_stop(&o->timer);
     p->refused_us.reason = HANDSHAKE_ACCEPTED;
     p->refused_us.last_ms = 0;
@@ -423,7 +489,7 @@ static int send_hello(struct peer_dial *d)
     uv_buf_t buf;
 
     memset(&hello, 0, sizeof hello);
-    hello.from = o->peer->transport->self;
+    hello.from = o->peer->transport->self.node;
     hello.from.is_old = o->is_old;
     hello.to = o->peer->id;
     hello.lane = o->lane;
@@ -504,7 +570,8 @@ void peer_out_dial(struct peer_out *o)
     struct peer_dial *d;
     int rc;
 
-    if (o->state != OUT_WAITING || o->peer->closing) {
+    if (o->state != OUT_WAITING || o->peer->closing ||
+        (member_is_seat(o->peer->id) && o->lane != WIRE_LANE_MAIN)) {
         return;
     }
     uv_update_time(t->loop); /* stale while the node opens its log */
@@ -539,6 +606,13 @@ void peer_out_redial(struct peer_out *o)
     if (o->state != OUT_WAITING) {
         lost(o, false);
     }
+    peer_out_dial(o);
+}
+
+void peer_out_dial_home(struct peer_out *o)
+{
+    lost(o, false);
+    o->elsewhere = false;
     peer_out_dial(o);
 }
 

@@ -131,9 +131,18 @@ int transport_open(uv_loop_t *loop, const struct transport_options *options,
     return 0;
 }
 
-void transport_set_self(struct transport *t, const struct handshake_node *self)
+void transport_set_self(struct transport *t, const struct admission_self *self)
 {
+    const struct founders *now = &self->node.founders;
+    const struct founders *before = &t->self.node.founders;
+    bool has_news =
+        now->n != before->n ||
+        memcmp(now->ids, before->ids, now->n * sizeof *now->ids) != 0;
+
     t->self = *self;
+    for (unsigned i = 0; has_news && i < t->n_peers; i++) {
+        peer_out_expedite(&t->peers[i]->out[WIRE_LANE_MAIN]);
+    }
 }
 
 void transport_close(struct transport *t)
@@ -162,20 +171,28 @@ static void insert_peer(struct transport *t, struct peer *p)
     t->peers[i] = p;
 }
 
-/* Set the configured address. Returns whether the peer must be dialed again. */
+/* Set the configured address. Returns whether the peer must be dialed again. A
+ * connection stays: the address may be that of an old configuration. */
 static bool move_peer(struct peer *p, const struct address *parsed,
                       const char *text)
 {
-    bool reached = strcmp(peer_address(p)->text, text) == 0;
+    const struct peer_address reached = *peer_address(p);
+    bool is_other = strcmp(reached.text, text) != 0;
+    bool stays = is_other && p->out[WIRE_LANE_MAIN].state == OUT_UP;
 
     p->address.parsed = *parsed;
     memset(p->address.text, 0, sizeof p->address.text);
     memcpy(p->address.text, text, strlen(text));
     for (int lane = 0; lane < WIRE_N_LANES; lane++) {
-        p->out[lane].elsewhere = false;
+        p->out[lane].elsewhere = stays;
     }
     memset(&p->advertised, 0, sizeof p->advertised);
-    return !reached;
+    if (stays) {
+        p->advertised = reached;
+    } else if (is_other && p->in[WIRE_LANE_MAIN] != NULL) {
+        peer_in_close(p->in[WIRE_LANE_MAIN]); /* a new hello has its address */
+    }
+    return is_other && !stays;
 }
 
 int transport_set_peer(struct transport *t, uint64_t id, const char *address)
@@ -184,7 +201,7 @@ int transport_set_peer(struct transport *t, uint64_t id, const char *address)
     struct address parsed;
     int rc;
 
-    if (id == t->self.id ||
+    if (id == t->self.node.id ||
         (p != NULL && strcmp(p->address.text, address) == 0)) {
         return 0;
     }
@@ -221,11 +238,6 @@ void transport_set_hint(struct transport *t, uint64_t id, const char *address)
     }
 }
 
-void transport_set_configuration(struct transport *t, uint64_t index)
-{
-    t->self.configuration = index;
-}
-
 const char *transport_refusal(const struct transport *t)
 {
     for (unsigned i = 0; i < t->n_peers; i++) {
@@ -244,62 +256,6 @@ uint64_t transport_old_peer(const struct transport *t)
         }
     }
     return 0;
-}
-
-/* ---- nodes that wait to be added ---- */
-
-enum { WAITING_MS = 3000 }; /* they connect again at least every 500 ms */
-
-static bool is_waiting(const struct transport *t, const struct waiting_node *w)
-{
-    return w->id != 0 && uv_now(t->loop) - w->seen_ms < WAITING_MS;
-}
-
-void transport_saw_waiting(struct transport *t,
-                           const struct handshake_node *node)
-{
-    struct waiting_node *place = NULL;
-
-    if (node->configuration != 0) {
-        return; /* it was removed */
-    }
-    for (unsigned i = 0; i < TRANSPORT_WAITING_MAX; i++) {
-        struct waiting_node *w = &t->waiting[i];
-
-        if (strcmp(w->address, node->peer_address) == 0) {
-            place = w;
-            break;
-        }
-        if (place == NULL && !is_waiting(t, w)) {
-            place = w;
-        }
-    }
-    if (place != NULL) {
-        place->id = node->id;
-        place->seen_ms = uv_now(t->loop);
-        memcpy(place->address, node->peer_address, sizeof place->address);
-        memcpy(place->instance, node->instance, sizeof place->instance);
-    }
-}
-
-void transport_drop_waiting(struct transport *t, const char *address)
-{
-    for (unsigned i = 0; i < TRANSPORT_WAITING_MAX; i++) {
-        if (strcmp(t->waiting[i].address, address) == 0) {
-            t->waiting[i].id = 0;
-        }
-    }
-}
-
-const struct waiting_node *transport_get_waiting(const struct transport *t,
-                                                 unsigned i)
-{
-    for (unsigned k = 0; k < TRANSPORT_WAITING_MAX; k++) {
-        if (is_waiting(t, &t->waiting[k]) && i-- == 0) {
-            return &t->waiting[k];
-        }
-    }
-    return NULL;
 }
 
 void transport_remove_peer(struct transport *t, uint64_t id)
@@ -399,8 +355,8 @@ const char *transport_client_address(const struct transport *t, uint64_t id)
 {
     const struct peer *p = transport_find(t, id);
 
-    if (id == t->self.id) {
-        return t->self.client_address;
+    if (id == t->self.node.id) {
+        return t->self.node.client_address;
     }
     return p != NULL ? p->client_address : "";
 }

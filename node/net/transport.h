@@ -12,7 +12,7 @@
  * undelivered bytes, and it is reported as disconnected and then as connected.
  * Messages keep their order while a peer is connected.
  *
- * node/wire/handshake.h decides which peers are accepted, and
+ * node/wire/admission.h decides which peers are accepted, and
  * node/wire/transport_frame.h defines the bytes. Thread: the loop. */
 #ifndef NODE_NET_TRANSPORT_H
 #define NODE_NET_TRANSPORT_H
@@ -22,7 +22,7 @@
 #include <uv.h>
 
 #include "node/net/tls.h"
-#include "node/wire/handshake.h"
+#include "node/wire/admission.h"
 #include "node/wire/wire.h"
 #include "util/err.h"
 
@@ -36,17 +36,23 @@ struct transport_options {
     bool protected_mode; /* without tls, listen only on loopback */
 };
 
+/* A handshake that ended in a refusal. All pointers are borrowed. */
+struct transport_refused {
+    enum handshake_reason reason;
+    const char *text;
+    const struct handshake_node *other; /* NULL: it has not identified itself */
+    uint64_t to;        /* the id that the connecting node asked for */
+    const char *dialed; /* the other node refused, at this address; or NULL */
+};
+
 struct transport_events {
     void *ctx;
     /* A frame has arrived; block: its payload, borrowed. */
     void (*receive)(void *ctx, uint64_t from, void *block, uint32_t size);
     void (*peer)(void *ctx, uint64_t id, bool connected);
-    /* A peer has connected for the first time, with this instance id
-     * (HANDSHAKE_INSTANCE_SIZE bytes), which must survive a restart. */
-    void (*learned)(void *ctx, uint64_t id, const uint8_t *instance);
-    /* This node has no data, and the cluster has given it another id. Returns
-     * whether it will start again with that. NULL: never. */
-    bool (*renumbered)(void *ctx, uint64_t id);
+    /* May call transport_set_self, which a pending answer then uses, but must
+     * not add or remove peers. */
+    void (*refused)(void *ctx, const struct transport_refused *refused);
 };
 
 /* Listen, without connecting to any peer yet. Errors: those of listen_start and
@@ -57,36 +63,25 @@ int transport_open(uv_loop_t *loop, const struct transport_options *options,
 /* Close all connections without events. The loop then runs the close callbacks,
  * which free the memory. */
 void transport_close(struct transport *t);
-/* Set the identity of this node, before the loop runs and before any peer is
- * set. transport_open comes first, so that a port in use is found before a data
- * directory is created. */
-void transport_set_self(struct transport *t, const struct handshake_node *self);
+/* Set the identity and state of this node: before the loop runs, before any
+ * peer is set, and when they change. transport_open comes first, so that a port
+ * in use is found before a data directory is created. */
+void transport_set_self(struct transport *t, const struct admission_self *self);
 
 /* Add a peer or change its address, and connect to it. The id of this node is
- * ignored. Errors: ERR_NOMEM; ERR_INVALID malformed address; ERR_TOOBIG. */
+ * ignored. A seat (member_id.h) is only greeted, again and again.
+ * Errors: ERR_NOMEM; ERR_INVALID malformed address; ERR_TOOBIG. */
 enum { TRANSPORT_PEERS_MAX = 64 };
 int transport_set_peer(struct transport *t, uint64_t id, const char *address);
 /* Set another address to try, unless the peer has named one. */
 void transport_set_hint(struct transport *t, uint64_t id, const char *address);
-/* Set the configuration index of this node, see struct handshake_node. */
-void transport_set_configuration(struct transport *t, uint64_t index);
 /* Why a member refuses this node as no member or without its data; "": none
  * does. Borrowed. */
 const char *transport_refusal(const struct transport *t);
 /* A peer that ran the previous release when it was last connected; 0: none. */
 uint64_t transport_old_peer(const struct transport *t);
-/* The i-th node without data that has tried to connect lately, borrowed; NULL:
- * there are no more. */
-enum { TRANSPORT_WAITING_MAX = 8 };
-struct waiting_node {
-    uint64_t id, seen_ms;
-    char address[ADDRESS_TEXT_MAX + 1];
-    uint8_t instance[HANDSHAKE_INSTANCE_SIZE];
-};
-const struct waiting_node *transport_get_waiting(const struct transport *t,
-                                                 unsigned i);
 void transport_remove_peer(struct transport *t, uint64_t id);
-/* Set the instance id that a peer had before this start. */
+/* Set the instance id that a peer with a plain id must have. */
 void transport_set_instance(struct transport *t, uint64_t id,
                             const uint8_t *instance);
 

@@ -101,6 +101,7 @@ static void deliver(struct replica *r, const struct configuration *c)
                   "configuration_committed index=%llu servers=%u",
                   (unsigned long long)c->index, event.configuration.conf.n);
     driver_step(r, &event);
+    last_members_save(r);
 }
 
 void configuration_deliver(struct replica *r, uint64_t commit)

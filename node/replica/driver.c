@@ -189,18 +189,12 @@ static void handle_state(struct replica *r)
     }
 }
 
-/* B6: libraft appends a barrier only if something is uncommitted. Without an
- * entry of its own term a leader cannot know the commit index (Raft paper,
- * 5.4.2), and no configuration may change. */
-static void begin_leadership(struct replica *r)
+void driver_submit_barrier(struct replica *r)
 {
     struct raft_event event;
     struct raft_entry entry;
     int rv;
 
-    if (r->driver.own_term_index != 0) {
-        return; /* libraft has appended one */
-    }
     memset(&event, 0, sizeof event);
     memset(&entry, 0, sizeof entry);
     entry.term = raft_current_term(&r->raft);
@@ -221,6 +215,16 @@ static void begin_leadership(struct replica *r)
     if (rv != 0) {
         driver_fatal(r, ERR_INVALID, "libraft refused a barrier: %s",
                      raft_errmsg(&r->raft));
+    }
+}
+
+/* B6: libraft appends a barrier only if something is uncommitted. Without an
+ * entry of its own term a leader cannot know the commit index (Raft paper,
+ * 5.4.2), and no configuration may change. */
+static void begin_leadership(struct replica *r)
+{
+    if (r->driver.own_term_index == 0) {
+        driver_submit_barrier(r);
     }
 }
 
@@ -470,6 +474,7 @@ static void tick(struct replica *r, uint64_t now)
     expiry_tick(r);
     snapshots_tick(r->snapshots);
     repair_tick(r);
+    last_members_save(r);
     install_tick(r);
     proposals_report_space(r);
     divergence_tick(r);
@@ -518,7 +523,7 @@ void driver_report_change(struct replica *r)
                       state == RAFT_LEADER      ? "leader"
                       : state == RAFT_CANDIDATE ? "candidate"
                                                 : "follower",
-                      (unsigned long long)term, (unsigned long long)leader);
+                      (unsigned long long)term, member_number(leader));
     }
     d->reported_state = state;
     d->reported_term = term;

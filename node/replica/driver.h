@@ -34,6 +34,8 @@ void driver_init(struct replica *r);
  * SUBMIT or TRANSFER was refused; any other error is fatal. */
 int driver_step(struct replica *r, struct raft_event *event);
 void driver_receive(struct replica *r, struct raft_message *message);
+/* As leader that accepts proposals: append an entry without effect. */
+void driver_submit_barrier(struct replica *r);
 /* raftlog_io.progress: pass on what the log has completed. */
 void driver_log_progress(void *replica);
 uint64_t driver_deadline_ms(const struct replica *r);

@@ -182,7 +182,7 @@ static bool term_is_plausible(struct replica *r, const struct raft_message *m)
         return true;
     }
     node_io_event(&r->io, EVENT_WARN, "term_rejected peer=%llu term=%llu",
-                  (unsigned long long)m->server_id, (unsigned long long)term);
+                  member_number(m->server_id), (unsigned long long)term);
     return false;
 }
 

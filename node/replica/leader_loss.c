@@ -163,7 +163,7 @@ static void consider_campaign(struct replica *r)
     }
     node_io_event(
         &r->io, EVENT_INFO, "leader_%s_confirmed leader=%llu term=%llu",
-        r->loss.silent ? "silence" : "loss", (unsigned long long)r->loss.leader,
+        r->loss.silent ? "silence" : "loss", member_number(r->loss.leader),
         (unsigned long long)r->loss.term);
     r->loss.campaigning = true;
     r->loss.deadline_ms = now + r->options.election_timeout_ms;

@@ -42,8 +42,7 @@ static void end(struct replica *r, bool done)
     struct leader_transfer old = r->transfer;
     stop_refusing(r);
     node_io_event(&r->io, EVENT_INFO, "leader_transfer_%s leader=%llu",
-                  done ? "done" : "failed",
-                  (unsigned long long)replica_leader(r));
+                  done ? "done" : "failed", member_number(replica_leader(r)));
     memset(&r->transfer, 0, sizeof r->transfer);
     r->transfer.reason = old.reason;
     r->transfer.stall_retry_ms =
@@ -105,13 +104,13 @@ static int check_target(struct replica *r, uint64_t id, struct err_info *info)
         lag_of(r, id, raft_last_index(&r->raft) + r->proposals.n_pending);
     if (peer == NULL || !peer->connected) {
         return err_set(info, ERR_AGAIN, "node %llu is not connected",
-                       (unsigned long long)id);
+                       member_number(id));
     }
     if (lag > 2 * r->options.uncommitted_entries_max) {
         return err_set(info, ERR_AGAIN,
                        "node %llu is %llu entries behind; retry when it has "
                        "caught up",
-                       (unsigned long long)id, (unsigned long long)lag);
+                       member_number(id), (unsigned long long)lag);
     }
     return 0;
 }
@@ -136,33 +135,34 @@ static int check_member(struct replica *r, uint64_t id, struct err_info *info)
     if (server == NULL) {
         return err_set(info, ERR_NOTFOUND,
                        "node %llu is not a member of this cluster",
-                       (unsigned long long)id);
+                       member_number(id));
     }
     if (server->role != RAFT_VOTER) {
         return err_set(info, ERR_INVALID,
                        "node %llu is not a voter and cannot lead",
-                       (unsigned long long)id);
+                       member_number(id));
     }
     return check_target(r, id, info);
 }
 
 /* ---- requests ---- */
 
-int replica_transfer(struct replica *r, uint64_t target, struct err_info *info)
+int replica_transfer(struct replica *r, uint64_t number, struct err_info *info)
 {
+    uint64_t target = replica_member_id(r, number);
     int rv;
     if (r->failed || raft_state(&r->raft) != RAFT_LEADER) {
         return err_set(info, ERR_NOTLEADER, "node %llu is not the leader",
-                       (unsigned long long)r->options.id);
+                       member_number(r->options.id));
     }
     if (target == r->options.id) {
         return err_set(info, ERR_EXISTS, "node %llu is already the leader",
-                       (unsigned long long)target);
+                       member_number(target));
     }
     if (replica_n_voters(r) < 2) {
         return err_set(info, ERR_INVALID,
                        "node %llu is the only voter: no other node can lead",
-                       (unsigned long long)r->options.id);
+                       member_number(r->options.id));
     }
     rv =
         target == 0 ? check_any_target(r, info) : check_member(r, target, info);
@@ -210,7 +210,7 @@ static void start_election(struct replica *r)
     if (driver_step(r, &event) == 0) {
         node_io_event(&r->io, EVENT_INFO,
                       "leader_transfer_started to=%llu reason=%s",
-                      (unsigned long long)target,
+                      member_number(target),
                       leader_transfer_reason_name(r->transfer.reason));
     }
 }

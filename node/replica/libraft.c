@@ -95,6 +95,11 @@ void libraft_cancel_transfer(struct raft *raft)
     raft->leader_state.transferring = false;
 }
 
+void libraft_set_id(struct raft *raft, raft_id id)
+{
+    raft->id = id;
+}
+
 bool libraft_change_own_role(struct raft *raft, int from, int to)
 {
     for (unsigned i = 0; i < raft->configuration.n; i++) {

@@ -28,6 +28,9 @@ void libraft_clear_leader(struct raft *raft);
 /* Make a leader accept entries again after RAFT_TRANSFER. */
 void libraft_cancel_transfer(struct raft *raft);
 
+/* Set the id by which this server finds itself in a configuration. */
+void libraft_set_id(struct raft *raft, raft_id id);
+
 /* If this server has the role from, give it the role to, without a log entry.
  * Returns whether it had. */
 bool libraft_change_own_role(struct raft *raft, int from, int to);

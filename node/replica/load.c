@@ -13,7 +13,7 @@
 
 #include "util/block.h"
 
-static const char see_damaged[] = "; see 'Damaged files' in docs/OPERATIONS.md";
+static const char see_damaged[] = "; see 'Damaged files' in docs/RECOVERY.md";
 
 /* ---- struct raftlog_io ---- */
 
@@ -139,7 +139,7 @@ static int open_log(struct replica *r, struct raftlog_report *report,
     /* Which nodes vote must be durable (README.md, voting rule 5). */
     o.sync_kinds = UINT64_C(1) << RAFT_CHANGE;
     /* Without it, votes and acknowledged entries are missing too. */
-    o.must_exist = r->apply.index > 0;
+    o.must_exist = r->options.must_exist || r->apply.index > 0;
     return raftlog_open(r->data_dir, &o, &io, &r->log, report, info);
 }
 
@@ -268,7 +268,8 @@ static int load_log(struct replica *r, const struct replica_options *o,
 {
     int rv = open_log(r, report, info);
     if (rv == 0 && report->last_index == 0 && report->current_term <= 1 &&
-        !report->discarded && r->apply.index == 0 && o->n_initial > 0) {
+        !report->discarded && r->apply.index == 0 && o->n_initial > 0 &&
+        !o->must_exist) {
         rv = bootstrap(r, o, info);
         if (rv == 0) {
             rv = open_log(r, report, info);
@@ -284,8 +285,7 @@ static int load_log(struct replica *r, const struct replica_options *o,
         (unsigned long long)report->first_index,
         (unsigned long long)report->last_index,
         (unsigned long long)report->current_term,
-        (unsigned long long)report->voted_for,
-        (unsigned long long)r->apply.index,
+        member_number(report->voted_for), (unsigned long long)r->apply.index,
         (unsigned long long)report->torn_bytes, (int)report->clean);
     return reconcile(r, report, info);
 }
@@ -323,6 +323,17 @@ int replica_load(struct replica *r, const struct replica_options *o,
         err_add(info, see_damaged);
     }
     return rv;
+}
+
+int replica_load_new_log(struct replica *r, const struct replica_options *o,
+                         struct raftlog_report *report, struct err_info *info)
+{
+    int rv;
+    raftlog_close(r->log);
+    r->log = NULL;
+    snapshots_set_cluster(r->snapshots, o->cluster_id);
+    rv = raftlog_erase(r->data_dir, info);
+    return rv == 0 ? load_log(r, o, report, info) : rv;
 }
 
 /* ---- RAFT_START ---- */
@@ -395,6 +406,17 @@ static int raise_term_of_single_voter(struct replica *r,
                                   report->voted_for);
 }
 
+/* libraft lets the only voter of its configuration lead at once. A suspended
+ * node must not, so it is no member during this step. */
+static int step_start(struct replica *r, struct raft_event *event)
+{
+    int rv;
+    libraft_set_id(&r->raft, r->voting.suspended ? UINT64_MAX : r->options.id);
+    rv = driver_step(r, event);
+    libraft_set_id(&r->raft, r->options.id);
+    return rv;
+}
+
 void replica_unload(struct replica *r)
 {
     unload(&r->loaded, 0);
@@ -436,7 +458,9 @@ int replica_start(struct replica *r, struct raftlog_report *report,
         }
     }
     if (rv == 0) {
-        bool only_voter = is_only_voter(r);
+        /* A discarded log may have held the changes that added others. */
+        bool only_voter =
+            is_only_voter(r) && !(report->data_loss && report->discarded);
         rv = voting_open(r, report, only_voter);
         rv = rv == 0 && only_voter ? raise_term_of_single_voter(r, report) : rv;
         rv = rv == 0 ? 0 : err_set(info, rv, "cannot write the next term");
@@ -458,7 +482,7 @@ int replica_start(struct replica *r, struct raftlog_report *report,
         event.start.start_index = l->first;
         event.start.entries = l->entries;
         event.start.n_entries = (unsigned)l->n;
-        if (driver_step(r, &event) != 0) {
+        if (step_start(r, &event) != 0) {
             memset(l, 0, sizeof *l); /* libraft has freed them */
             return err_set(info, ERR_INVALID,
                            "libraft refused the loaded state");

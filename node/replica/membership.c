@@ -1,17 +1,24 @@
 /* Changes of the configuration, one server at a time (Raft thesis, 4.1), with
  * the rules that libraft leaves to its driver (LIBRAFT.md, B6, B7):
  *   - an entry of the leader's own term is committed first;
- *   - no change while another is open, and every connected voter must have the
- *     last one. Not the others: of two lost voters, neither could be removed;
+ *   - no change while another is open;
  *   - a server becomes a voter only when its log is as long as the leader's was
  *     an election timeout ago (thesis, 4.2.1);
  *   - a leader does not remove itself;
- *   - a majority of the voters that remain is connected. */
+ *   - a majority of the voters that remain has just appended an entry, the
+ *     probe. A connection is not enough: the node may hang or have a full disk.
+ *     Nor are all needed: of two lost voters, neither could be removed. */
 #include "node/replica/state.h"
 
 #include <string.h>
 
 #include "util/block.h"
+
+/* Both in addition to an election timeout. */
+enum {
+    PROBE_ANSWER_MS = 300, /* voters must append the probe within it */
+    PROBE_VALID_MS = 1000
+};
 
 /* What a change does to one server. */
 struct edit {
@@ -21,22 +28,25 @@ struct edit {
     const char *address; /* NULL: as it is */
 };
 
-static bool is_connected(struct replica *r, uint64_t id)
+static bool can_append(struct replica *r, uint64_t id)
 {
     const struct replica_peer *peer = replica_find_peer(r, id);
-    return id == r->options.id || (peer != NULL && peer->connected);
+    raft_index match = 0;
+    if (id == r->options.id) {
+        return raftlog_persisted_index(r->log) >= r->membership.probe_index;
+    }
+    raft_match_index(&r->raft, id, &match);
+    return peer != NULL && peer->connected &&
+           match >= r->membership.probe_index;
 }
 
-/* Whether a change may start now. `leaving` is the server that it removes, or
- * 0: that one may be dead and need not have the last change. */
-static int check_quiet(struct replica *r, uint64_t leaving,
-                       struct err_info *info)
+/* Whether a change may start now. */
+static int check_quiet(struct replica *r, struct err_info *info)
 {
-    const struct raft_configuration *conf = &r->raft.configuration;
     if (raft_state(&r->raft) != RAFT_LEADER) {
         return err_set(info, ERR_NOTLEADER,
                        "this node is not the leader; node %llu is",
-                       (unsigned long long)replica_leader(r));
+                       member_number(replica_leader(r)));
     }
     if (!replica_accepts(r)) {
         return err_set(info, ERR_BUSY,
@@ -46,22 +56,6 @@ static int check_quiet(struct replica *r, uint64_t leaving,
         return err_set(info, ERR_BUSY,
                        "the change at index %llu is not committed yet; retry",
                        r->raft.configuration_uncommitted_index);
-    }
-    for (unsigned i = 0; i < conf->n; i++) {
-        raft_index match = 0;
-        const struct raft_server *s = &conf->servers[i];
-        if (s->role != RAFT_VOTER || s->id == r->options.id ||
-            s->id == leaving || !is_connected(r, s->id)) {
-            continue;
-        }
-        raft_match_index(&r->raft, s->id, &match);
-        if (match < r->raft.configuration_committed_index) {
-            return err_set(
-                info, ERR_BUSY,
-                "voter %llu lacks the last change (index %llu); retry "
-                "when it has caught up",
-                s->id, r->raft.configuration_committed_index);
-        }
     }
     return 0;
 }
@@ -91,6 +85,7 @@ static int submit_change(struct replica *r, struct raft_configuration *conf,
         return err_set(info, ERR_BUSY, "libraft refused the change: %s",
                        raft_strerror(rv));
     }
+    r->membership.probe_index = 0;
     driver_report_change(r);
     return 0;
 }
@@ -124,40 +119,60 @@ static int copy_configuration(const struct replica *r, const struct edit *edit,
     return 0;
 }
 
-/* Whether a majority of the voters in conf is connected. Else the change could
+/* Then a refusal is final, so that the change is not made later, when its
+ * operator has done something else. */
+static bool is_probe_overdue(struct replica *r)
+{
+    return r->membership.probe_index != 0 &&
+           replica_now(r) - r->membership.probe_ms >
+               PROBE_ANSWER_MS + r->options.election_timeout_ms;
+}
+
+/* Whether a majority of the voters in conf can append. Else the change could
  * not be committed, and nothing after it. */
 static int check_majority(struct replica *r,
                           const struct raft_configuration *conf,
                           struct err_info *info)
 {
-    unsigned n_voters = 0, n_connected = 0;
+    unsigned n_voters = 0, n_able = 0;
+    uint64_t unable = 0;
     for (unsigned i = 0; i < conf->n; i++) {
-        if (conf->servers[i].role == RAFT_VOTER) {
-            n_voters++;
-            n_connected += is_connected(r, conf->servers[i].id);
+        if (conf->servers[i].role != RAFT_VOTER) {
+            continue;
+        }
+        n_voters++;
+        if (can_append(r, conf->servers[i].id)) {
+            n_able++;
+        } else {
+            unable = conf->servers[i].id;
         }
     }
-    if (n_connected >= n_voters / 2 + 1) {
+    if (n_able >= n_voters / 2 + 1) {
         return 0;
     }
-    return err_set(info, ERR_AGAIN,
-                   "only %u of the %u voters that would remain are connected; "
-                   "start the others first, or remove one that is down",
-                   n_connected, n_voters);
+    return err_set(info, is_probe_overdue(r) ? ERR_INVALID : ERR_AGAIN,
+                   "only %u of the %u voters that would remain can append: "
+                   "node %llu is down, hangs, lags or has a full disk; repair "
+                   "or remove it first",
+                   n_able, n_voters, member_number(unable));
 }
 
+/* learner: appended after the edit; NULL: none. */
 static int submit_edit(struct replica *r, const struct edit *edit,
-                       struct err_info *info)
+                       const struct edit *learner, struct err_info *info)
 {
     struct raft_configuration conf;
     int rv = copy_configuration(r, edit, &conf, info);
     if (rv != 0) {
         return rv;
     }
-    rv = check_majority(r, &conf, info);
-    if (rv == 0) {
-        rv = submit_change(r, &conf, info);
+    if (learner != NULL &&
+        raft_configuration_add(&conf, learner->id, learner->address,
+                               RAFT_STANDBY) != 0) {
+        rv = err_set(info, ERR_NOMEM, "cannot add %s", learner->address);
     }
+    rv = rv == 0 ? check_majority(r, &conf, info) : rv;
+    rv = rv == 0 ? submit_change(r, &conf, info) : rv;
     raft_configuration_close(&conf);
     return rv;
 }
@@ -173,13 +188,17 @@ static int check_address(const struct replica *r, uint64_t id,
     if (address_parse(address, &parsed, info) != 0) {
         return ERR_INVALID;
     }
+    if (address_is_wildcard(&parsed)) {
+        return err_set(info, ERR_INVALID,
+                       "no node can connect to %s; name the machine", address);
+    }
     for (unsigned i = 0; i < r->raft.configuration.n; i++) {
         const struct raft_server *s = &r->raft.configuration.servers[i];
         if (s->id != id && strcmp(s->address, address) == 0) {
             return err_set(info, ERR_EXISTS,
                            "node %llu has the address %s; if its data are "
                            "lost, run 'concordctl member replace %llu'",
-                           s->id, address, s->id);
+                           member_number(s->id), address, member_number(s->id));
         }
     }
     return 0;
@@ -189,42 +208,33 @@ int replica_member_add(struct replica *r, uint64_t id, const char *address,
                        struct err_info *info)
 {
     const struct edit none = {0, false, -1, NULL};
-    struct raft_configuration conf;
-    int rv = check_quiet(r, 0, info);
+    const struct edit learner = {id, false, RAFT_STANDBY, address};
+    uint64_t namesake = replica_member_id(r, member_number(id));
+    int rv = check_quiet(r, info);
     if (rv == 0) {
         rv = check_address(r, id, address, info);
     }
     if (rv != 0) {
         return rv;
     }
-    if (replica_find_server(r, id) != NULL) {
-        return err_set(info, ERR_EXISTS, "node %llu is already a member",
-                       (unsigned long long)id);
+    if (replica_find_server(r, namesake) != NULL) {
+        return err_set(info, ERR_EXISTS,
+                       "node %llu is already a member; give the new node "
+                       "another --id, or run 'concordctl member replace'",
+                       member_number(id));
     }
     if (r->raft.configuration.n >= CLUSTER_MEMBERS_MAX) {
         return err_set(info, ERR_TOOBIG, "a cluster has at most %d members",
                        (int)CLUSTER_MEMBERS_MAX);
     }
-    rv = copy_configuration(r, &none, &conf, info);
-    if (rv != 0) {
-        return rv;
-    }
-    rv = raft_configuration_add(&conf, id, address, RAFT_STANDBY);
-    if (rv != 0) {
-        rv = err_set(info, ERR_NOMEM, "cannot add %s: %s", address,
-                     raft_strerror(rv));
-    } else {
-        rv = submit_change(r, &conf, info);
-    }
-    raft_configuration_close(&conf);
-    return rv;
+    return submit_edit(r, &none, &learner, info);
 }
 
 /* Find the member `id` for a change that may start now. */
-static int find_member(struct replica *r, uint64_t id, uint64_t leaving,
+static int find_member(struct replica *r, uint64_t id,
                        const struct raft_server **out, struct err_info *info)
 {
-    int rv = check_quiet(r, leaving, info);
+    int rv = check_quiet(r, info);
     if (rv != 0) {
         return rv;
     }
@@ -233,7 +243,20 @@ static int find_member(struct replica *r, uint64_t id, uint64_t leaving,
                         : err_set(info, ERR_NOTFOUND,
                                   "node %llu is not a member; see 'concordctl "
                                   "member list'",
-                                  (unsigned long long)id);
+                                  member_number(id));
+}
+
+int replica_member_bind(struct replica *r, uint64_t id, struct err_info *info)
+{
+    const struct edit seat = {member_seat(member_number(id)), true, -1, NULL};
+    struct edit learner = {id, false, RAFT_STANDBY, NULL};
+    const struct raft_server *server;
+    int rv = find_member(r, seat.id, &server, info);
+    if (rv != 0) {
+        return rv;
+    }
+    learner.address = server->address;
+    return submit_edit(r, &seat, &learner, info);
 }
 
 /* Whether the learner has every entry that was committed an election timeout
@@ -261,23 +284,29 @@ int replica_member_promote(struct replica *r, uint64_t id,
     const struct edit edit = {id, false, RAFT_VOTER, NULL};
     const struct raft_server *server;
     raft_index match = 0;
-    int rv = find_member(r, id, 0, &server, info);
+    int rv = find_member(r, id, &server, info);
     if (rv != 0) {
         return rv;
     }
     if (server->role == RAFT_VOTER) {
         return err_set(info, ERR_EXISTS, "node %llu is already a voter",
-                       (unsigned long long)id);
+                       member_number(id));
+    }
+    if (member_is_seat(id)) {
+        return err_set(info, ERR_AGAIN,
+                       "no empty node %llu of this cluster's name answers at "
+                       "%s; start it",
+                       member_number(id), server->address);
     }
     raft_match_index(&r->raft, id, &match);
     if (!has_caught_up(r, id, match)) {
         return err_set(info, ERR_AGAIN,
                        "node %llu has %llu of %llu entries; retry when it has "
                        "caught up",
-                       (unsigned long long)id, match,
+                       member_number(id), match,
                        (unsigned long long)r->apply.commit);
     }
-    return submit_edit(r, &edit, info);
+    return submit_edit(r, &edit, NULL, info);
 }
 
 static int refuse_leader(const struct replica *r, uint64_t id,
@@ -288,33 +317,33 @@ static int refuse_leader(const struct replica *r, uint64_t id,
                : err_set(info, ERR_INVALID,
                          "node %llu leads; run 'concordctl leader transfer' "
                          "first",
-                         (unsigned long long)id);
+                         member_number(id));
 }
 
 int replica_member_demote(struct replica *r, uint64_t id, struct err_info *info)
 {
     const struct edit edit = {id, false, RAFT_STANDBY, NULL};
     const struct raft_server *server;
-    int rv = find_member(r, id, id, &server, info);
+    int rv = find_member(r, id, &server, info);
     if (rv == 0) {
         rv = refuse_leader(r, id, info);
     }
     if (rv == 0 && server->role != RAFT_VOTER) {
         rv = err_set(info, ERR_EXISTS, "node %llu is already a learner",
-                     (unsigned long long)id);
+                     member_number(id));
     }
-    return rv != 0 ? rv : submit_edit(r, &edit, info);
+    return rv != 0 ? rv : submit_edit(r, &edit, NULL, info);
 }
 
 int replica_member_remove(struct replica *r, uint64_t id, struct err_info *info)
 {
     const struct edit edit = {id, true, -1, NULL};
     const struct raft_server *server;
-    int rv = find_member(r, id, id, &server, info);
+    int rv = find_member(r, id, &server, info);
     if (rv == 0) {
         rv = refuse_leader(r, id, info);
     }
-    return rv != 0 ? rv : submit_edit(r, &edit, info);
+    return rv != 0 ? rv : submit_edit(r, &edit, NULL, info);
 }
 
 int replica_member_move(struct replica *r, uint64_t id, const char *address,
@@ -322,17 +351,18 @@ int replica_member_move(struct replica *r, uint64_t id, const char *address,
 {
     const struct edit edit = {id, false, -1, address};
     const struct raft_server *server;
-    int rv = find_member(r, id, 0, &server, info);
+    int rv = find_member(r, id, &server, info);
     if (rv == 0) {
         rv = check_address(r, id, address, info);
     }
-    return rv != 0 ? rv : submit_edit(r, &edit, info);
+    return rv != 0 ? rv : submit_edit(r, &edit, NULL, info);
 }
 
 /* Whether the configuration is already as the change would leave it. */
 static bool is_done(const struct replica *r, const struct member_change *c)
 {
-    const struct raft_server *s = replica_find_server(r, c->id);
+    const struct raft_server *s =
+        replica_find_server(r, replica_member_id(r, c->id));
     switch (c->operation) {
     case MEMBER_ADD:
         return s != NULL && strcmp(s->address, c->address) == 0;
@@ -346,18 +376,46 @@ static bool is_done(const struct replica *r, const struct member_change *c)
     return false;
 }
 
+/* Append a probe, unless there is a recent one. */
+static int probe(struct replica *r, struct err_info *info)
+{
+    struct membership *m = &r->membership;
+    uint64_t valid_ms = PROBE_VALID_MS + r->options.election_timeout_ms;
+    if (m->probe_index != 0 && m->probe_term == replica_term(r) &&
+        replica_now(r) - m->probe_ms <= valid_ms) {
+        return 0;
+    }
+    if (!raftlog_has_space(r->log, ADDRESS_CLUSTER_MAX)) {
+        return err_set(info, ERR_AGAIN,
+                       "the leader, node %llu, cannot append; if its disk is "
+                       "full, run 'concordctl leader transfer'",
+                       member_number(r->options.id));
+    }
+    driver_submit_barrier(r);
+    m->probe_index = raftlog_last_index(r->log);
+    m->probe_term = replica_term(r);
+    m->probe_ms = replica_now(r);
+    return 0;
+}
+
 static int begin_change(struct replica *r, const struct member_change *c,
                         struct err_info *info)
 {
+    uint64_t id = replica_member_id(r, c->id);
+    int rv = check_quiet(r, info);
+    rv = rv == 0 ? probe(r, info) : rv;
+    if (rv != 0) {
+        return rv;
+    }
     switch (c->operation) {
     case MEMBER_ADD:
-        return replica_member_add(r, c->id, c->address, info);
+        return replica_member_add(r, member_seat(c->id), c->address, info);
     case MEMBER_PROMOTE:
-        return replica_member_promote(r, c->id, info);
+        return replica_member_promote(r, id, info);
     case MEMBER_DEMOTE:
-        return replica_member_demote(r, c->id, info);
+        return replica_member_demote(r, id, info);
     case MEMBER_REMOVE:
-        return replica_member_remove(r, c->id, info);
+        return replica_member_remove(r, id, info);
     }
     return err_set(info, ERR_INVALID, "unknown change of a member");
 }

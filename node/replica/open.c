@@ -1,6 +1,7 @@
 /* Opens, configures and closes a replica. */
 #include "node/replica/state.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -113,9 +114,21 @@ static int open_parts(struct replica *r, const struct replica_options *o,
     return replica_start(r, &report, info);
 }
 
+static void end_opening(struct replica *r, const struct replica_options *o)
+{
+    for (unsigned i = 0; i < o->n_initial; i++) {
+        replica_add_peer(r, o->initial[i].id, o->initial[i].address);
+    }
+    replica_sync_peers(r);
+    r->opening = false;
+    apply_start(r);
+    last_members_save(r);
+}
+
 static void release(struct replica *r)
 {
     outbound_close(r);
+    last_members_close(&r->last_members);
     replica_unload(r);
     proposals_close(r);
     configuration_close(&r->configurations);
@@ -172,18 +185,38 @@ int replica_open(const struct replica_options *options,
     if (rv != 0) {
         goto err;
     }
-    for (unsigned i = 0; i < options->n_initial; i++) {
-        replica_add_peer(r, options->initial[i].id,
-                         options->initial[i].address);
-    }
-    replica_sync_peers(r);
-    r->opening = false;
-    apply_start(r);
+    end_opening(r, options);
     *out = r;
     return 0;
 
 err:
     replica_abandon(r);
+    return rv;
+}
+
+int replica_enter_cluster(struct replica *r,
+                          const struct replica_options *options,
+                          struct err_info *info)
+{
+    struct replica_options o = *options;
+    struct raftlog_report report;
+    int rv;
+
+    assert(raftlog_last_index(r->log) == 0 && replica_term(r) == 0);
+    fill_options(&o);
+    memcpy(r->options.cluster_id, o.cluster_id, sizeof o.cluster_id);
+    r->options.segment_bytes = o.segment_bytes;
+    r->options.snapshots = o.snapshots;
+    r->options.must_exist = false;
+    r->opening = true;
+    raft_close(&r->raft, NULL);
+    memset(&r->raft, 0, sizeof r->raft);
+    rv = replica_load_new_log(r, &o, &report, info);
+    rv = rv == 0 ? open_libraft(r, &o, info) : rv;
+    rv = rv == 0 ? replica_start(r, &report, info) : rv;
+    if (rv == 0) {
+        end_opening(r, &o);
+    }
     return rv;
 }
 

@@ -32,6 +32,22 @@ const struct raft_server *replica_find_server(const struct replica *r,
     return NULL;
 }
 
+uint64_t replica_member_id(const struct replica *r, uint64_t number)
+{
+    for (unsigned i = 0; i < r->raft.configuration.n; i++) {
+        if (member_has_number(r->raft.configuration.servers[i].id, number)) {
+            return r->raft.configuration.servers[i].id;
+        }
+    }
+    return number;
+}
+
+uint64_t replica_members_version(const struct replica *r)
+{
+    return 2 * configuration_latest(&r->configurations)->index +
+           (r->raft.configuration_uncommitted_index == 0);
+}
+
 bool replica_is_voter(const struct replica *r, uint64_t id)
 {
     const struct raft_server *s = replica_find_server(r, id);

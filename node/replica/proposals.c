@@ -104,11 +104,11 @@ static void report_memory(struct replica *r, uint64_t smallest_voter)
     uint64_t max = proposals_memory_max(r);
     if (replica_now(r) >= r->proposals.report_ms && replica_is_over_memory(r)) {
         r->proposals.report_ms = replica_now(r) + REPORT_MS;
-        node_io_event(
-            &r->io, EVENT_WARN, "memory_full limited_by=%llu max_bytes=%llu",
-            (unsigned long long)(max == own_memory_max(r) ? r->options.id
-                                                          : smallest_voter),
-            (unsigned long long)max);
+        node_io_event(&r->io, EVENT_WARN,
+                      "memory_full limited_by=%llu max_bytes=%llu",
+                      member_number(max == own_memory_max(r) ? r->options.id
+                                                             : smallest_voter),
+                      (unsigned long long)max);
     }
 }
 

@@ -29,43 +29,67 @@ static const char damaged[] = "damaged";
 static const char contradicted[] = "contradicted";
 static const char rebuild_mark[] = "REBUILD";
 
-/* Whether the others can elect a leader without this node, by the latest
- * configuration that can be read. */
-static bool can_repair(const struct replica *r, const struct replica_options *o)
+/* Decode the latest configuration of the log and the snapshots that can be
+ * read. False: there is none. */
+static bool find_readable(const struct replica *r, uint64_t *index,
+                          struct raft_configuration *conf)
 {
     const struct loaded_entries *l = &r->loaded;
     const void *data = r->configurations.applied.block;
     size_t size = r->configurations.applied.size;
     struct snapshot_manifest chain = {.n_files = 0};
-    struct raft_configuration conf;
     char dir[FILE_PATH_MAX];
-    unsigned n_voters = 0, n_others = 0;
     bool is_known;
 
+    *index = r->configurations.applied.index;
     for (size_t i = 0; i < l->n; i++) {
-        if (l->entries[i].type == RAFT_CHANGE) {
+        if (l->entries[i].type == RAFT_CHANGE && l->first + i > *index) {
             data = l->entries[i].buf.base;
             size = l->entries[i].buf.len;
+            *index = l->first + i;
         }
     }
     if (data == NULL && file_path(dir, r->data_dir, "snapshots") == 0 &&
         snapshot_manifest_read(dir, r->options.cluster_id, &chain, NULL) == 0) {
         data = chain.configuration;
         size = chain.configuration_size;
+        *index = chain.configuration_index;
     }
-    is_known =
-        data != NULL && wire_configuration_decode(data, size, &conf) == 0;
+    is_known = data != NULL && wire_configuration_decode(data, size, conf) == 0;
     snapshot_manifest_clear(&chain);
-    if (!is_known) {
-        return o->n_initial == 0 || o->n_initial > 2;
-    }
-    for (unsigned i = 0; i < conf.n; i++) {
-        bool is_voter = conf.servers[i].role == RAFT_VOTER;
+    return is_known;
+}
+
+/* Closes conf. */
+static bool others_suffice(struct raft_configuration *conf, uint64_t self)
+{
+    unsigned n_voters = 0, n_others = 0;
+
+    for (unsigned i = 0; i < conf->n; i++) {
+        bool is_voter = conf->servers[i].role == RAFT_VOTER;
         n_voters += is_voter;
-        n_others += is_voter && conf.servers[i].id != o->id;
+        n_others += is_voter && conf->servers[i].id != self;
     }
-    raft_configuration_close(&conf);
+    raft_configuration_close(conf);
     return 2 * n_others > n_voters;
+}
+
+/* Whether the others can elect a leader without this node. The damage may hide
+ * the last configuration, so its copy counts too (last_members.h). */
+static bool can_repair(const struct replica *r, const struct replica_options *o)
+{
+    struct raft_configuration conf;
+    uint64_t readable, copied;
+    bool can = o->n_initial == 0 || o->n_initial > 2;
+
+    if (find_readable(r, &readable, &conf)) {
+        can = others_suffice(&conf, o->id);
+    }
+    if (last_members_load(r->data_dir, &copied, &conf) == 0) {
+        bool by_copy = others_suffice(&conf, o->id);
+        can = copied > readable ? by_copy : can;
+    }
+    return can;
 }
 
 static int cut_snapshots(struct replica *r, unsigned n_max, const char *folder,

@@ -178,7 +178,7 @@ void replica_receive(struct replica *r, uint64_t from, void *block, size_t size)
         r->n_dropped_frames++;
         node_io_event(&r->io, EVENT_WARN,
                       "frame_dropped from=%llu error=\"%s\"",
-                      (unsigned long long)from, info.message);
+                      member_number(from), info.message);
         return;
     }
     if (m.type == WIRE_READ_INDEX || m.type == WIRE_FORWARD) {
@@ -465,6 +465,7 @@ void replica_status(struct replica *r, struct replica_status *out)
     out->transfer_reason = leader_transfer_reason_name(r->transfer.reason);
     out->n_dropped_frames = r->n_dropped_frames;
     out->configuration_index = configuration_latest(&r->configurations)->index;
+    out->configuration_committed = r->raft.configuration_uncommitted_index == 0;
     for (unsigned i = 0;
          i < r->raft.configuration.n && out->n_servers < CLUSTER_MEMBERS_MAX;
          i++) {

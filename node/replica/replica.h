@@ -42,6 +42,7 @@ struct replica_options {
      * until a leader adds it. */
     const struct cluster_member *initial;
     unsigned n_initial;
+    bool must_exist; /* the directory has had a log: do not create one */
     unsigned election_timeout_ms; /* 0: 300 */
     uint64_t segment_bytes;       /* of the log; 0: 64 MiB */
     uint64_t cache_bytes;         /* log entries in memory; 0: 64 MiB */
@@ -93,8 +94,8 @@ struct replica_events {
     void (*changed)(void *ctx);
     /* Proposals refused with ERR_BUSY or ERR_NOSPACE may be accepted now. */
     void (*room)(void *ctx);
-    /* FORWARD, TRANSFER, MATCH and their results. m is borrowed; its pointers
-     * are in payload_block. */
+    /* FORWARD, TRANSFER, MATCH, MEMBER and their results. m is borrowed; its
+     * pointers are in payload_block. */
     void (*message)(void *ctx, const struct wire_message *m,
                     void *payload_block);
     /* A connection to a peer was opened or has closed. */
@@ -114,7 +115,13 @@ struct replica_events {
 int replica_open(const struct replica_options *options,
                  const struct node_io *io, const struct replica_events *events,
                  struct replica **out, struct err_info *info);
-/* Change options while it runs: memory_max, batch_, uncommitted_, sync and
+/* Make a replica that has no configuration, no entries and no peers a node of
+ * the cluster in options. Blocking. Pending reads stay; replica_fd changes.
+ * After an error, it must not be used any more. Errors: as replica_open. */
+int replica_enter_cluster(struct replica *r,
+                          const struct replica_options *options,
+                          struct err_info *info);
+/* Change options while it runs: memory_max, uncommitted_, sync and
  * snapshots; others are ignored. level_max: least important level of events to
  * log.
  */
@@ -169,12 +176,13 @@ bool replica_send(struct replica *r, uint64_t to, const struct wire_frame *f);
  * term is committed yet, so the commit index may be too low. */
 int replica_match(struct replica *r, uint64_t *commit,
                   uint64_t match[CLUSTER_MEMBERS_MAX], unsigned *n);
-/* Start to transfer leadership to a voter (0: the best); events.transferred
- * follows. Proposals are refused while the target takes over.
- * Errors: ERR_NOTLEADER; ERR_NOTFOUND the target is not a member; ERR_INVALID
- * it is not a voter, or this node is the only one; ERR_EXISTS it is the leader;
- * ERR_AGAIN it is not connected or lags; ERR_BUSY a transfer is in progress. */
-int replica_transfer(struct replica *r, uint64_t target, struct err_info *info);
+/* Start to transfer leadership to the voter with this number (0: the best);
+ * events.transferred follows. Proposals are refused while the target takes
+ * over. Errors: ERR_NOTLEADER; ERR_NOTFOUND the target is not a member;
+ * ERR_INVALID it is not a voter, or this node is the only one; ERR_EXISTS it is
+ * the leader; ERR_AGAIN it is not connected or lags; ERR_BUSY a transfer is in
+ * progress. */
+int replica_transfer(struct replica *r, uint64_t number, struct err_info *info);
 /* The same without errors, before the process ends: events.drained follows. */
 void replica_drain(struct replica *r, uint64_t target);
 
@@ -229,6 +237,7 @@ struct replica_status {
     const char *transfer_reason;
     uint64_t n_dropped_frames;    /* invalid */
     uint64_t configuration_index; /* of the entry with these servers; 0: none */
+    bool configuration_committed;
     unsigned n_servers;
     struct cluster_member servers[CLUSTER_MEMBERS_MAX];
     uint64_t match[CLUSTER_MEMBERS_MAX]; /* as leader */
@@ -239,6 +248,8 @@ bool replica_is_leader(const struct replica *r);
 uint64_t replica_leader(const struct replica *r);
 uint64_t replica_term(const struct replica *r);
 uint64_t replica_applied(const struct replica *r);
+/* Changes when a configuration is appended, committed or rolled back. */
+uint64_t replica_members_version(const struct replica *r);
 /* Whether the data, with what uncommitted entries may add, exceed memory_max.
  */
 bool replica_is_over_memory(const struct replica *r);
@@ -276,7 +287,7 @@ size_t replica_log_files(const struct replica *r, struct raftlog_file *files,
 /* ---- membership ---- */
 
 enum member_operation {
-    MEMBER_ADD = 1, /* as a learner */
+    MEMBER_ADD = 1, /* as a seat, which replica_member_bind makes a learner */
     MEMBER_PROMOTE, /* to a voter */
     MEMBER_DEMOTE,  /* to a learner */
     MEMBER_REMOVE
@@ -284,19 +295,20 @@ enum member_operation {
 
 struct member_change {
     enum member_operation operation;
-    uint64_t id;
+    uint64_t id;         /* the number of the member */
     const char *address; /* ADD: host:port for other nodes; borrowed */
 };
 
 /* As leader, carry out a change. Call it again until it returns 0: the change
  * is committed, or was not needed. info gives the reason of a refusal. Errors:
- * ERR_BUSY this or another change is in progress, or a voter lacks the last
- * one; ERR_AGAIN the node has not caught up, or too few voters are connected;
- * ERR_NOTLEADER; ERR_INVALID; ERR_EXISTS; ERR_NOTFOUND; ERR_TOOBIG. */
+ * ERR_BUSY this or another change is in progress; ERR_AGAIN the node has not
+ * caught up, or too few voters have appended yet; ERR_NOTLEADER; ERR_INVALID;
+ * ERR_EXISTS; ERR_NOTFOUND; ERR_TOOBIG. */
 int replica_change_member(struct replica *r, const struct member_change *change,
                           struct err_info *info);
 
-/* Its steps, without waiting for the commit. ERR_EXISTS: nothing to do. */
+/* Its steps, by id and without waiting for the commit. ERR_EXISTS: nothing to
+ * do. */
 int replica_member_add(struct replica *r, uint64_t id, const char *address,
                        struct err_info *info);
 int replica_member_promote(struct replica *r, uint64_t id,
@@ -305,6 +317,8 @@ int replica_member_demote(struct replica *r, uint64_t id,
                           struct err_info *info);
 int replica_member_remove(struct replica *r, uint64_t id,
                           struct err_info *info);
+/* Give the seat with the number of id to that empty node. */
+int replica_member_bind(struct replica *r, uint64_t id, struct err_info *info);
 /* The member is reached at this address now. */
 int replica_member_move(struct replica *r, uint64_t id, const char *address,
                         struct err_info *info);

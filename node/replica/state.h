@@ -17,6 +17,7 @@
 #include "node/replica/health.h"
 #include "node/replica/install.h"
 #include "node/replica/lag.h"
+#include "node/replica/last_members.h"
 #include "node/replica/leader_loss.h"
 #include "node/replica/leader_transfer.h"
 #include "node/replica/libraft.h"
@@ -88,6 +89,7 @@ struct replica {
     struct outbound outbound;
     struct leader_transfer transfer;
     struct membership membership;
+    struct last_members last_members;
     struct leader_loss loss;
     struct voting voting;
     struct install install;
@@ -105,6 +107,10 @@ int replica_open_barrier(struct replica *r);
  * those of raftlog_open and snapshots_open, ERR_CORRUPT. */
 int replica_load(struct replica *r, const struct replica_options *o,
                  struct raftlog_report *report, struct err_info *info);
+/* Replace the log of an empty replica by one for the cluster in o. Errors:
+ * those of raftlog_erase and raftlog_open. */
+int replica_load_new_log(struct replica *r, const struct replica_options *o,
+                         struct raftlog_report *report, struct err_info *info);
 /* Step RAFT_START with what was loaded. May raise the term in report. */
 int replica_start(struct replica *r, struct raftlog_report *report,
                   struct err_info *info);
@@ -142,6 +148,8 @@ void replica_sync_peers(struct replica *r);
 /* In the current configuration; NULL: not a member. */
 const struct raft_server *replica_find_server(const struct replica *r,
                                               uint64_t id);
+/* The id of the member with this number; the number if there is none. */
+uint64_t replica_member_id(const struct replica *r, uint64_t number);
 /* Voters that are connected, including this node. */
 unsigned replica_n_voters_connected(const struct replica *r);
 

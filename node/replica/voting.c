@@ -11,6 +11,7 @@ static void resume(struct replica *r, const char *reason)
         return;
     }
     r->voting.suspended = false;
+    r->voting.members_unknown = false;
     repair_done(r);
     node_io_event(&r->io, EVENT_INFO,
                   "voting_resumed term=%llu last_index=%llu reason=%s",

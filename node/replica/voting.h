@@ -17,7 +17,7 @@
  * voter for the end of its log. With an answer of a later term than `term` from
  * ALL other voters, it may vote for, and be, a candidate whose log is at least
  * as good as each of them. If one voter stays away there is no leader. The only
- * voter of a cluster resumes at once. */
+ * voter of a cluster resumes at once, unless it has discarded its log. */
 #ifndef NODE_REPLICA_VOTING_H
 #define NODE_REPLICA_VOTING_H
 

@@ -16,7 +16,7 @@ void cluster_node_id(const struct cluster_facts *f, uint64_t id,
     for (unsigned i = 0; i < 12; i++) {
         snprintf(out + 2 * (size_t)i, 3, "%02x", f->cluster_id[i]);
     }
-    snprintf(out + 24, CLUSTER_NODE_ID_SIZE - 24, "%016" PRIx64, id);
+    snprintf(out + 24, CLUSTER_NODE_ID_SIZE - 24, "%016llx", member_number(id));
 }
 
 void cluster_split_address(const char *text, struct address *out,

@@ -290,18 +290,30 @@ static const char *server_role(int role)
     }
 }
 
+/* End the line of a node with the tag of its data directory, if it has one. */
+static void put_disk(struct report *r, uint64_t id)
+{
+    if (member_is_seat(id)) {
+        report_printf(r, ",disk=none");
+    } else if (!member_id_is_plain(id)) {
+        report_printf(r, ",disk=%08" PRIx32, member_tag(id));
+    }
+    report_printf(r, "\r\n");
+}
+
 static void put_raft_servers(struct report *r, const struct replica_status *st)
 {
     report_number(r, "raft_servers", st->n_servers, "raft_members",
                   "Voters and learners.");
     for (unsigned i = 0; i < st->n_servers && i < CLUSTER_MEMBERS_MAX; i++) {
         const struct cluster_member *server = &st->servers[i];
-        report_printf(r, "raft_server%u:id=%" PRIu64 ",address=%s,role=%s", i,
-                      server->id, server->address, server_role(server->role));
+        report_printf(r, "raft_server%u:id=%llu,address=%s,role=%s", i,
+                      member_number(server->id), server->address,
+                      server_role(server->role));
         if (st->role == REPLICA_LEADER) {
             report_printf(r, ",match=%" PRIu64, st->match[i]);
         }
-        report_printf(r, "\r\n");
+        put_disk(r, server->id);
     }
 }
 
@@ -309,7 +321,8 @@ static void put_peer(struct report *r, uint64_t id, uint64_t value,
                      const char *name, const char *help)
 {
     char metric[REPORT_METRIC_MAX];
-    snprintf(metric, sizeof metric, "%s{peer=\"%" PRIu64 "\"}", name, id);
+    snprintf(metric, sizeof metric, "%s{peer=\"%llu\"}", name,
+             member_number(id));
     report_number(r, NULL, value, metric, help);
 }
 
@@ -336,8 +349,9 @@ static void put_peers(struct report *r, const struct info_facts *f)
 static void put_waiting(struct report *r, const struct info_process *p)
 {
     for (unsigned i = 0; i < p->n_waiting; i++) {
-        report_printf(r, "raft_waiting%u:id=%" PRIu64 ",address=%s\r\n", i,
-                      p->waiting[i].id, p->waiting[i].address);
+        report_printf(r, "raft_waiting%u:id=%llu,address=%s", i,
+                      member_number(p->waiting[i].id), p->waiting[i].address);
+        put_disk(r, p->waiting[i].id);
     }
 }
 
@@ -376,15 +390,16 @@ static void put_replication(struct report *r, const struct info_facts *f)
         return;
     }
     put_redis_role(r, f);
-    report_number(r, "node_id", st->id, "node_id", "Id of this node.");
+    report_number(r, "node_id", member_number(st->id), "node_id",
+                  "Id of this node.");
     put_text(r, "raft_role",
              f->process != NULL && f->process->standing != NULL
                  ? f->process->standing
                  : replica_role_name(st->role));
     report_number(r, NULL, st->role == REPLICA_LEADER, "raft_is_leader",
                   "1 if this node leads.");
-    report_number(r, "raft_leader_id", st->leader_id, "raft_leader_id",
-                  "Id of the leader; 0: none is known.");
+    report_number(r, "raft_leader_id", member_number(st->leader_id),
+                  "raft_leader_id", "Id of the leader; 0: none is known.");
     if (f->process != NULL) {
         put_text(r, "raft_leader_address", f->process->leader_client_address);
     }
@@ -410,6 +425,8 @@ static void put_replication(struct report *r, const struct info_facts *f)
     put_raft_servers(r, st);
     if (f->process != NULL) {
         put_text(r, "raft_refusal", f->process->refusal);
+        put_number(r, "raft_joined", f->process->has_joined);
+        put_number(r, "raft_replacement", f->process->is_replacement);
         put_waiting(r, f->process);
         put_peers(r, f);
     }

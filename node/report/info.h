@@ -49,7 +49,9 @@ struct info_process {
     const struct histogram *loop_us; /* all iterations; borrowed */
     /* Why the node does not take part, see daemon_standing; NULL: it does. */
     const char *standing, *refusal;
-    unsigned n_waiting; /* nodes that wait to be added */
+    bool has_joined;     /* it was added to an existing cluster */
+    bool is_replacement; /* its number had another data directory before */
+    unsigned n_waiting;  /* nodes that wait to be added */
     struct cluster_member waiting[CLUSTER_MEMBERS_MAX];
     bool connected[CLUSTER_MEMBERS_MAX]; /* of replica_status.servers */
     bool ready;                          /* see daemon_unready */

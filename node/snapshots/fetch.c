@@ -474,7 +474,7 @@ static void fetch_start(struct snapshots *s, const struct wire_message *m,
     }
     node_io_event(
         &s->io, EVENT_INFO, "snapshot_fetch_started from=%llu index=%llu",
-        (unsigned long long)m->from, (unsigned long long)last_wanted(f)->to);
+        member_number(m->from), (unsigned long long)last_wanted(f)->to);
     s->fetch = f;
     write_start(s);
 }
@@ -499,7 +499,7 @@ bool fetch_offered(struct snapshots *s, const struct wire_message *m)
         !offer_is_consistent(s, offer, &manifest)) {
         is_valid = false;
         node_io_event(&s->io, EVENT_WARN, "snapshot_offer_rejected from=%llu",
-                      (unsigned long long)m->from);
+                      member_number(m->from));
     } else if (is_known) {
         answer_offer(s, m, &manifest);
     } else {

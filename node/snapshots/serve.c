@@ -96,7 +96,7 @@ static void send_offer(struct snapshots *s, uint64_t to, uint64_t term,
         frame.body_at = frame.body;
         frame.body_size = (uint32_t)size;
         node_io_event(&s->io, EVENT_INFO, "snapshot_offered to=%llu index=%llu",
-                      (unsigned long long)to, (unsigned long long)last->to);
+                      member_number(to), (unsigned long long)last->to);
         s->node.send(s->node.ctx, to, &frame);
     }
 }

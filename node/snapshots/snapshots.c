@@ -74,6 +74,11 @@ int snapshots_open(const char *dir, const uint8_t *cluster_id,
     return 0;
 }
 
+void snapshots_set_cluster(struct snapshots *s, const uint8_t *cluster_id)
+{
+    memcpy(s->chain.cluster_id, cluster_id, sizeof s->chain.cluster_id);
+}
+
 void snapshots_start(struct snapshots *s, struct raftlog *log,
                      uint64_t uncovered_bytes)
 {

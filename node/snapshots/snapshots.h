@@ -103,6 +103,8 @@ int snapshots_open(const char *dir, const uint8_t *cluster_id,
                    const struct node_io *io, const struct snapshots_node *node,
                    struct snapshots **out, struct store **store,
                    struct snapshot_meta *meta, struct err_info *info);
+/* Change the cluster id, before there is any snapshot. */
+void snapshots_set_cluster(struct snapshots *s, const uint8_t *cluster_id);
 /* log is borrowed until close. uncovered_bytes: payload of the entries in it
  * that no snapshot covers; they count towards the next one. */
 void snapshots_start(struct snapshots *s, struct raftlog *log,

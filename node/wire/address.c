@@ -7,11 +7,6 @@
 
 #include <raft.h>
 
-bool cluster_id_follows(uint64_t id, uint64_t earlier)
-{
-    return id > earlier && (id - earlier) % CLUSTER_ID_STEP == 0;
-}
-
 bool address_is_wildcard(const struct address *a)
 {
     return strcmp(a->host, "0.0.0.0") == 0 || strcmp(a->host, "::") == 0;

@@ -8,6 +8,7 @@
 #include <stdint.h>
 
 #include "node/resp/buffer.h"
+#include "node/wire/member_id.h"
 #include "util/err.h"
 
 enum { ADDRESS_TEXT_MAX = 255, CLUSTER_MEMBERS_MAX = 16 };
@@ -23,11 +24,6 @@ struct cluster_member {
     char address[ADDRESS_TEXT_MAX + 1]; /* peer address, host:port */
     int role;                           /* RAFT_VOTER, ... */
 };
-
-/* Ids are never reused, because a node that lost its data has also lost its
- * votes. The node that takes the place of node 2 is 102, the next one 202. */
-enum { CLUSTER_ID_STEP = 100 };
-bool cluster_id_follows(uint64_t id, uint64_t earlier);
 
 /* Errors: ERR_INVALID. */
 int address_parse(const char *text, struct address *out, struct err_info *info);

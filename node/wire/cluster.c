@@ -8,6 +8,11 @@
 #include "util/byte.h"
 #include "util/checksum.h"
 
+uint64_t cluster_name_hash(const char *name)
+{
+    return checksum(name, strlen(name), 0) | 1;
+}
+
 void cluster_id_compute(const char *name, const struct cluster_member *members,
                         unsigned n, uint8_t out[RAFTLOG_CLUSTER_ID_SIZE])
 {

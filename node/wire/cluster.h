@@ -7,8 +7,12 @@
 
 enum { CLUSTER_NAME_MAX = 64 }; /* with NUL */
 
-/* XXH3-128 of the cluster name, a zero byte and the first members in order of
- * their ids; low half first, little-endian. */
+/* Stands for the name in the handshake and the identity; never 0. */
+uint64_t cluster_name_hash(const char *name);
+
+/* The id of a cluster that release 0.1 or 0.2 began: XXH3-128 of the cluster
+ * name, a zero byte and the first members in order of their ids; low half
+ * first, little-endian. */
 void cluster_id_compute(const char *name, const struct cluster_member *members,
                         unsigned n, uint8_t out[RAFTLOG_CLUSTER_ID_SIZE]);
 

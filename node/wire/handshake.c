@@ -1,7 +1,5 @@
 #include "node/wire/handshake.h"
 
-#include <stdarg.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "util/byte.h"
@@ -22,6 +20,13 @@ const char *handshake_reason_name(unsigned reason)
     default:
         return "other";
     }
+}
+
+bool handshake_is_empty(const struct handshake_node *node)
+{
+    static const uint8_t zeros[RAFTLOG_CLUSTER_ID_SIZE];
+
+    return memcmp(node->cluster_id, zeros, sizeof zeros) == 0;
 }
 
 static void put_text(struct byte_writer *w, const char *text)
@@ -79,14 +84,25 @@ static void put_id(struct byte_writer *w, const struct handshake_node *node)
     byte_put_u64(w, node->id);
 }
 
-static void put_addresses(struct byte_writer *w,
-                          const struct handshake_node *node)
+static void put_node(struct byte_writer *w, const struct handshake_node *node)
 {
-    if (!node->is_old) {
-        byte_put_u64(w, node->configuration);
-    }
+    byte_put_u64(w, node->configuration);
     put_text(w, node->client_address);
     put_text(w, node->peer_address);
+    if (node->is_old) {
+        return;
+    }
+    byte_put_u64(w, node->run);
+    byte_put_u64(w, node->name);
+    byte_put_u64(w, node->restored_ms);
+    byte_put_u64(w, node->term);
+    byte_put_u8(w, node->leads);
+    byte_put_u64(w, node->settled);
+    byte_put_u64(w, node->founders.plan);
+    byte_put_u8(w, (uint8_t)node->founders.n);
+    for (unsigned i = 0; i < node->founders.n; i++) {
+        byte_put_u64(w, node->founders.ids[i]);
+    }
 }
 
 static void get_array(struct byte_reader *r, uint8_t *out, size_t size)
@@ -104,11 +120,26 @@ static void get_id(struct byte_reader *r, struct handshake_node *node)
     node->id = byte_get_u64(r);
 }
 
-static void get_addresses(struct byte_reader *r, struct handshake_node *node)
+static void get_node(struct byte_reader *r, struct handshake_node *node)
 {
-    node->configuration = node->is_old ? 1 : byte_get_u64(r);
+    node->configuration = byte_get_u64(r);
     get_text(r, node->client_address, ADDRESS_TEXT_MAX);
     get_text(r, node->peer_address, ADDRESS_TEXT_MAX);
+    if (node->is_old) {
+        return;
+    }
+    node->run = byte_get_u64(r);
+    node->name = byte_get_u64(r);
+    node->restored_ms = byte_get_u64(r);
+    node->term = byte_get_u64(r);
+    node->leads = byte_get_u8(r) != 0;
+    node->settled = byte_get_u64(r);
+    node->founders.plan = byte_get_u64(r);
+    node->founders.n = byte_get_u8(r);
+    r->failed |= node->founders.n > CLUSTER_MEMBERS_MAX;
+    for (unsigned i = 0; i < node->founders.n && !r->failed; i++) {
+        node->founders.ids[i] = byte_get_u64(r);
+    }
 }
 
 size_t hello_encode(const struct hello *h, uint8_t out[HANDSHAKE_MAX])
@@ -120,7 +151,7 @@ size_t hello_encode(const struct hello *h, uint8_t out[HANDSHAKE_MAX])
     byte_put_u64(&w, h->to);
     byte_put(&w, h->from.instance, sizeof h->from.instance);
     byte_put_u8(&w, (uint8_t)h->lane);
-    put_addresses(&w, &h->from);
+    put_node(&w, &h->from);
     return seal(out, hello_magic, h->from.is_old, &w);
 }
 
@@ -132,7 +163,7 @@ size_t welcome_encode(const struct welcome *m, uint8_t out[HANDSHAKE_MAX])
     put_id(&w, &m->from);
     byte_put(&w, m->from.instance, sizeof m->from.instance);
     byte_put_u16(&w, (uint16_t)m->reason);
-    put_addresses(&w, &m->from);
+    put_node(&w, &m->from);
     put_text(&w, m->text);
     return seal(out, welcome_magic, m->from.is_old, &w);
 }
@@ -196,7 +227,7 @@ int hello_decode(const uint8_t *data, size_t size, struct hello *out,
     h.to = byte_get_u64(&r);
     get_array(&r, h.from.instance, sizeof h.from.instance);
     lane = byte_get_u8(&r);
-    get_addresses(&r, &h.from);
+    get_node(&r, &h.from);
     if (r.failed || byte_left(&r) != 0 || lane >= WIRE_N_LANES ||
         h.from.id == 0) {
         return err_set(info, ERR_PROTOCOL, "malformed hello");
@@ -220,104 +251,11 @@ int welcome_decode(const uint8_t *data, size_t size, struct welcome *out,
     get_id(&r, &w.from);
     get_array(&r, w.from.instance, sizeof w.from.instance);
     w.reason = byte_get_u16(&r);
-    get_addresses(&r, &w.from);
+    get_node(&r, &w.from);
     get_text(&r, w.text, HANDSHAKE_TEXT_MAX);
     if (r.failed || byte_left(&r) != 0) {
         return err_set(info, ERR_PROTOCOL, "malformed welcome");
     }
     *out = w;
     return 0;
-}
-
-static enum handshake_reason reject(char *text, enum handshake_reason reason,
-                                    const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
-
-static enum handshake_reason reject(char *text, enum handshake_reason reason,
-                                    const char *format, ...)
-{
-    va_list args;
-
-    va_start(args, format);
-    vsnprintf(text, HANDSHAKE_TEXT_MAX + 1, format, args);
-    va_end(args);
-    return reason;
-}
-
-/* Explain how a node that is no member can join. */
-static void advise(const struct handshake_node *self,
-                   const struct handshake_node *other, uint64_t at_address,
-                   char *text)
-{
-    unsigned long long mine = self->id;
-    unsigned long long theirs = other->id;
-
-    if (other->configuration != 0) {
-        reject(text, HANDSHAKE_UNKNOWN,
-               "node %llu was removed from the cluster; to use it again, "
-               "start it with an empty data directory",
-               theirs);
-    } else if (at_address != 0) {
-        reject(text, HANDSHAKE_UNKNOWN,
-               "node %llu has no data; to let it take the place of node %llu, "
-               "run 'concordctl member replace %llu'",
-               theirs, (unsigned long long)at_address,
-               (unsigned long long)at_address);
-    } else {
-        reject(text, HANDSHAKE_UNKNOWN,
-               "rejected by node %llu: node %llu is not a member; run "
-               "'concordctl member add %s'",
-               mine, theirs, other->peer_address);
-    }
-}
-
-enum handshake_reason handshake_check(const struct handshake_node *self,
-                                      const struct handshake_node *other,
-                                      uint64_t expected,
-                                      const struct handshake_known *known,
-                                      char *text)
-{
-    unsigned long long mine = self->id;
-    unsigned long long theirs = other->id;
-
-    text[0] = '\0';
-    if (memcmp(self->cluster_id, other->cluster_id, sizeof self->cluster_id) !=
-        0) {
-        return reject(text, HANDSHAKE_CLUSTER,
-                      "rejected by node %llu: node %llu belongs to another "
-                      "cluster (compare --cluster-name and "
-                      "--initial-cluster)",
-                      mine, theirs);
-    }
-    if (other->id == self->id) {
-        return reject(text, HANDSHAKE_SELF,
-                      "rejected by node %llu: both nodes have the same id (two "
-                      "nodes with one --id, or an address listed for the wrong "
-                      "node)",
-                      mine);
-    }
-    if (expected != 0 && other->id != expected) {
-        return reject(text, HANDSHAKE_TARGET,
-                      "node %llu answers where node %llu was expected (compare "
-                      "the addresses of --initial-cluster)",
-                      theirs, (unsigned long long)expected);
-    }
-    if (!known->member && other->configuration <= self->configuration) {
-        advise(self, other, known->at_address, text);
-        return HANDSHAKE_UNKNOWN;
-    }
-    if (known->has_instance &&
-        memcmp(known->instance, other->instance, sizeof known->instance) != 0) {
-        return other->configuration == 0
-                   ? reject(text, HANDSHAKE_INSTANCE,
-                            "node %llu has lost its data; to let it join "
-                            "again, run 'concordctl member replace %llu'",
-                            theirs, theirs)
-                   : reject(text, HANDSHAKE_INSTANCE,
-                            "rejected by node %llu: node %llu has another "
-                            "data directory than before; start it with that "
-                            "one, or with an empty one",
-                            mine, theirs);
-    }
-    return HANDSHAKE_ACCEPTED;
 }

@@ -1,33 +1,27 @@
 /* The two messages that open a connection between nodes.
  *
  * The connecting node sends a hello and, once accepted, its frames of one lane.
- * The other node sends only a welcome. Each checks the other's identity. A
- * refusal contains nothing but the reason, because the peer may be unknown.
+ * The other node sends only a welcome. Each checks the other's identity
+ * (admission.h). A refusal contains nothing but the reason, because the peer
+ * may be unknown; only an empty node identifies itself in one.
  *
  * Layout of both (integers little-endian):
  *   8 bytes magic | u16 WIRE_VERSION | u16 body size | u32 zero |
  *   u64 XXH3-64 of the body, seeded with the version | body
  * hello body:   cluster id 16 | u64 from | u64 to | instance id 16 | u8 lane |
- *               u64 configuration |
- *               u8 size, client address | u8 size, peer address
- * welcome body: cluster id 16 | u64 id | instance id 16 | u16 reason |
- *               u64 configuration |
- *               u8 size, client address | u8 size, peer address |
+ *               node
+ * welcome body: cluster id 16 | u64 id | instance id 16 | u16 reason | node |
  *               u8 size, text
+ * node:         u64 configuration | u8 size, client address |
+ *               u8 size, peer address | history
+ * history:      u64 each: run, name, restored_ms, term | u8 leads |
+ *               u64 settled | u64 plan | u8 n | n * u64 founder
  * The first 24 bytes are the same in all versions, so that nodes can report a
  * version that differs. Pure: no I/O.
  *
  * For rolling upgrades, a hello of WIRE_VERSION_OLD is answered in that
- * version, and a hello that is refused in it is repeated in it. It lacks the
- * configuration, which is 1: that release cannot change the members.
- *
- * The instance id is created with the data directory. A node that returns with
- * another one has lost its data, votes and acknowledged entries included, so it
- * is refused (node/replica/LIBRAFT.md, B16).
- *
- * A node that is not in the other's configuration is accepted if its own is
- * newer: the other lacks the change that added it. If it is older, the node was
- * removed. A node without data has none (0) and waits to be added. */
+ * version, and a hello that is refused in it is repeated in it. It has no
+ * history. */
 #ifndef NODE_WIRE_HANDSHAKE_H
 #define NODE_WIRE_HANDSHAKE_H
 
@@ -42,7 +36,7 @@
 
 enum {
     HANDSHAKE_HEADER_SIZE = 24,
-    HANDSHAKE_MAX = 1024, /* either message */
+    HANDSHAKE_MAX = 2048, /* either message */
     HANDSHAKE_INSTANCE_SIZE = 16,
     HANDSHAKE_TEXT_MAX = 200
 };
@@ -57,7 +51,13 @@ enum {
     X(TARGET, 5, "wrong_target")                                               \
     X(INSTANCE, 6, "instance_changed")                                         \
     X(MALFORMED, 8, "malformed")                                               \
-    X(SECRET, 9, "wrong_secret")
+    X(SECRET, 9, "wrong_secret")                                               \
+    X(EMPTY, 10, "empty")                                                      \
+    X(AGAIN, 11, "not_yet")                                                    \
+    X(HISTORY, 12, "other_history")                                            \
+    X(SUPERSEDED, 13, "superseded")                                            \
+    X(CLONE, 14, "clone")                                                      \
+    X(HALTED, 15, "halted")
 
 enum handshake_reason {
 #define HANDSHAKE_ENUM(name, number, text) HANDSHAKE_##name = (number),
@@ -66,17 +66,35 @@ enum handshake_reason {
 };
 const char *handshake_reason_name(unsigned reason);
 
-/* Identity of a node. */
+/* The disks that found a cluster (founding.h). */
+struct founders {
+    uint64_t plan; /* hash of the cluster's name and --initial-cluster */
+    unsigned n;    /* 0: not known */
+    uint64_t ids[CLUSTER_MEMBERS_MAX]; /* in order of their numbers */
+};
+
+/* Identity and state of a node. */
 struct handshake_node {
-    uint8_t cluster_id[RAFTLOG_CLUSTER_ID_SIZE];
+    uint8_t cluster_id[RAFTLOG_CLUSTER_ID_SIZE]; /* zeros: the node is empty */
     uint64_t id;
     uint8_t instance[HANDSHAKE_INSTANCE_SIZE];
-    /* Index of its last configuration; 0: it has no data. */
-    uint64_t configuration;
+    uint64_t configuration; /* index of its last one; 0: none */
     char client_address[ADDRESS_TEXT_MAX + 1];
     char peer_address[ADDRESS_TEXT_MAX + 1];
-    bool is_old; /* its message has WIRE_VERSION_OLD */
+    bool is_old;          /* its message has WIRE_VERSION_OLD; the rest is 0 */
+    uint64_t run;         /* random; another one at each start */
+    uint64_t name;        /* cluster_name_hash */
+    uint64_t restored_ms; /* when its cluster was restored; 0: never */
+    uint64_t term;
+    bool leads;
+    /* Its last configuration is committed, and holds through this index; 0: it
+     * may still be rolled back. */
+    uint64_t settled;
+    struct founders founders;
 };
+
+/* Whether the node belongs to no cluster yet. */
+bool handshake_is_empty(const struct handshake_node *node);
 
 struct hello {
     struct handshake_node from;
@@ -85,7 +103,7 @@ struct hello {
 };
 
 struct welcome {
-    struct handshake_node from; /* a refusal has only is_old */
+    struct handshake_node from; /* of a refusal other than EMPTY: is_old */
     unsigned reason; /* enum handshake_reason; later versions may add some */
     char text[HANDSHAKE_TEXT_MAX + 1];
 };
@@ -100,23 +118,5 @@ int hello_decode(const uint8_t *data, size_t size, struct hello *out,
                  size_t *used, struct err_info *info);
 int welcome_decode(const uint8_t *data, size_t size, struct welcome *out,
                    size_t *used, struct err_info *info);
-
-/* What a node has recorded about another one. */
-struct handshake_known {
-    bool member;       /* of the cluster */
-    bool has_instance; /* connected before, as: */
-    uint8_t instance[HANDSHAKE_INSTANCE_SIZE];
-    uint64_t at_address; /* the member with its peer address; 0: none */
-};
-
-/* Whether to accept the other node. expected: id of the node that was connected
- * to; 0 if the other node connected. A refusal fills text, of
- * HANDSHAKE_TEXT_MAX
- * + 1 bytes. */
-enum handshake_reason handshake_check(const struct handshake_node *self,
-                                      const struct handshake_node *other,
-                                      uint64_t expected,
-                                      const struct handshake_known *known,
-                                      char *text);
 
 #endif

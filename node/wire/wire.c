@@ -439,7 +439,7 @@ static void decode_own(struct byte_reader *r, struct wire_message *m)
         break;
     default:
         m->as.leader_lost.term = get_number(r);
-        m->as.leader_lost.leader_id = get_number(r);
+        m->as.leader_lost.leader_id = byte_get_u64(r);
         m->as.leader_lost.last_index = get_number(r);
         m->as.leader_lost.last_term = get_number(r);
         break;

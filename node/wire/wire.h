@@ -16,12 +16,13 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "node/wire/member_id.h"
 #include "util/byte.h"
 #include "snapshot/snapshot.h"
 
 enum {
-    WIRE_VERSION = 2,     /* of this format; part of the handshake */
-    WIRE_VERSION_OLD = 1, /* of the previous release; still accepted */
+    WIRE_VERSION = 3,     /* of this format; part of the handshake */
+    WIRE_VERSION_OLD = 2, /* of the previous release; still accepted */
     WIRE_HEAD_MAX = 128,
     WIRE_FRAME_MAX = 32 * 1024 * 1024, /* one message, in bytes */
     WIRE_ENTRIES_MAX = 65536,          /* entries of one AppendEntries */

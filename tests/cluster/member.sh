@@ -67,15 +67,15 @@ writer=$!
 "$ctl" local kill 2 --dir "$dir/cluster" >/dev/null
 rm -rf "$dir/cluster/node-2/data"
 "$ctl" local up --no-wait --dir "$dir/cluster" >/dev/null
-expect '^node 102 has replaced node 2' member replace 2 --timeout 60
+expect '^node 2 has replaced node 2' member replace 2 --timeout 60
 : >"$dir/enough"
 wait "$writer" || fail "a write failed: $(cat "$dir/import.log")"
 expect '^healthy' wait-healthy --nodes 3 --same-hash --timeout 60
-expect '^102 .* voter' member list
-
-# The node finds its data again although --id is still 2.
+expect '^ *2 .* voter' member list
+expect '^node 2 was replaced already' member replace 2
+refuse 'no new node waits' member replace 3 --timeout 2
 "$ctl" local restart 2 --dir "$dir/cluster" >/dev/null
-expect '^102 .* follower' status
+expect '^ *2 .* follower' status
 
 # ---- one node more, and one that has moved
 start_four() { # peer port
@@ -93,13 +93,13 @@ added() {
     "$ctl" member add "127.0.0.1:$((port + 160))" >"$dir/out" 2>"$dir/err"
 }
 await added
-expect '^  4 .* learner' member list
+expect '^ *4 .* learner' member list
 expect '' member promote 4
 kill "$extra"
 wait "$extra" || fail 'node 4 failed'
 start_four $((port + 161))
 moved() {
-    "$ctl" member list | grep -q "^  4 *127.0.0.1:$((port + 161)) "
+    "$ctl" member list | grep -q "^ *4 *127.0.0.1:$((port + 161)) "
 }
 await moved
 
@@ -111,10 +111,10 @@ refuses_clients() {
         GET key1 2>&1 | grep -q 'CLUSTERDOWN node 4 was removed from the cluster'
 }
 await refuses_clients
-expect '^  4 .* removed' status --endpoints "127.0.0.1:$((port + 60))"
+expect '^ *4 .* removed' status --endpoints "127.0.0.1:$((port + 60))"
 expect '' leader transfer 1
 "$ctl" local kill 3 --dir "$dir/cluster" >/dev/null
-refuse 'only 1 of the 2 voters' member remove 102
+refuse 'only 1 of the 2 voters' member remove 2
 expect '' member remove 3
 expect '^healthy' wait-healthy --nodes 2 --timeout 60 --endpoints \
     "127.0.0.1:$port,127.0.0.1:$((port + 1))"

@@ -372,7 +372,7 @@ class Recovery(unittest.TestCase):
         self.ctl('member', 'remove', 2, at=[a, c])
         self.ctl('member', 'add', at=[a, c])
         wait(lambda: 'waiting' not in self.ctl('member', 'list', at=[a, c]))
-        self.assertIn('102 has replaced', self.ctl('member', 'replace', 2, at=[a, c]))
+        self.assertIn('node 2 has replaced', self.ctl('member', 'replace', 2, at=[a, c]))
 
     def test_cluster_that_began_with_one_node_repairs_it(self):
         a, b, c = self.cluster(3, n_initial=1)

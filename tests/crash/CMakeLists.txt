@@ -11,9 +11,8 @@ set_tests_properties(crash/raftlog PROPERTIES LABELS crash TIMEOUT 300)
 add_executable(crash_enumerate enumerate.c crash_states.c log_model.c
                chain_model.c crash_log.c crash_snapshot.c crash_receive.c
                crash_install.c crash_data_dir.c crash_persist.c persist_model.c
-               crash_restore.c
-               ${CMAKE_SOURCE_DIR}/node/daemon/peer_book.c)
-target_link_libraries(crash_enumerate PRIVATE cli_backup sim_disk)
+               crash_restore.c)
+target_link_libraries(crash_enumerate PRIVATE cli_backup node_daemon sim_disk)
 set(crash_bounds --whole 7 --random 12 --second 128)
 if(CONCORDKV_SANITIZE OR CMAKE_BUILD_TYPE STREQUAL "Coverage")
   list(APPEND crash_bounds --every 9)
@@ -44,7 +43,7 @@ set_tests_properties(crash/inject crash/inject/persist PROPERTIES LABELS crash
 
 # Damage at each offset (inject_offsets.c), here at every n-th.
 add_executable(inject_offsets inject_offsets.c crash_states.c log_model.c
-               chain_model.c ${CMAKE_SOURCE_DIR}/node/daemon/peer_book.c)
+               chain_model.c)
 target_link_libraries(inject_offsets PRIVATE raftlog snapshot sim_disk)
 if(CONCORDKV_SANITIZE OR CMAKE_BUILD_TYPE STREQUAL "Coverage")
   set(offset_step 4001)

@@ -1,99 +1,90 @@
-/* Workload: the atomic files of the data directory: identity and peer book. */
-#include <stdio.h>
-#include <stdlib.h>
+/* Workload: a data directory is created empty, and enters a cluster. */
 #include <string.h>
 
-#include "node/daemon/peer_book.h"
-#include "raftlog/identity.h"
+#include "node/daemon/data_dir.h"
 #include "tests/crash/enumerate.h"
 
 struct model {
-    uint32_t identity; /* 1: durable */
-    uint32_t book;     /* peers in the book that was saved */
-    uint32_t adopting; /* and in the one being saved */
+    uint64_t id;      /* 0: none is durable */
+    uint32_t entered; /* 1: the cluster is durable */
+    uint32_t has_log; /* 1: so is its log */
 };
 
-static struct identity *make_wanted(void)
+static struct config config;
+static struct data_dir dir;
+
+static const char *no_environment(const char *name)
 {
-    struct identity *id = calloc(1, sizeof *id);
-    crash_check(id != NULL, NULL);
-    memset(id->cluster_id, 7, sizeof id->cluster_id);
-    memset(id->instance_id, 9, sizeof id->instance_id);
-    id->node_id = 2;
-    snprintf(id->membership, sizeof id->membership, "1=a:1,2=b:2,3=c:3");
-    return id;
+    (void)name;
+    return NULL;
 }
 
-static struct peer_book make_book(uint32_t n)
+static void open_dir(const char *disk)
 {
-    struct peer_book b = {0};
-    uint8_t instance[HANDSHAKE_INSTANCE_SIZE];
-    for (uint32_t i = 0; i < n; i++) {
-        memset(instance, (int)(i + 1), sizeof instance);
-        crash_check(peer_book_set(&b, i + 1, instance) == 0, NULL);
-    }
-    return b;
-}
-
-/* Open the identity of dir; true when there was none. */
-static bool open_identity(const char *dir)
-{
-    struct identity *wanted = make_wanted();
-    struct identity *found = calloc(1, sizeof *found);
+    char path[FILE_PATH_MAX];
+    char *argv[] = {"concordkv", "--data-dir", path, "--id", "2"};
     struct err_info info = {0};
-    bool created = false;
-    crash_check(found != NULL, NULL);
-    crash_check(identity_open(dir, wanted, found, &created, &info) == 0,
+    crash_check(file_path(path, disk, "data") == 0, NULL);
+    crash_check(config_load(&config, 5, argv, no_environment, &info) == 0 &&
+                    data_dir_open(&dir, &config, &info) == 0,
                 info.message);
-    crash_check(memcmp(wanted, found, sizeof *wanted) == 0,
-                "the identity differs");
-    free(wanted);
-    free(found);
-    return created;
+}
+
+/* The file stands for the log. */
+static void enter(struct model *m, const char *log)
+{
+    const struct founding_cluster cluster = {.id = {7}};
+    struct err_info info = {0};
+    if (dir.identity.cluster_id[0] == 0) {
+        crash_check(data_dir_enter(&dir, &config, &cluster, &info) == 0,
+                    info.message);
+    }
+    m->entered = 1;
+    if ((dir.identity.history.flags & IDENTITY_NEW_LOG) != 0) {
+        crash_check(file_replace(log, "log", 3) == 0, NULL);
+        crash_check(data_dir_change_flags(&dir, &config, 0, IDENTITY_NEW_LOG,
+                                          &info) == 0,
+                    info.message);
+    }
+    m->has_log = 1;
 }
 
 static void play(void *model, struct sim_clock *clock)
 {
     struct model *m = model;
     (void)clock;
-    (void)open_identity("/n1");
-    m->identity = 1;
-    for (uint32_t n = 1; n <= 3; n++) {
-        struct peer_book b = make_book(n);
-        m->adopting = n;
-        crash_check(peer_book_save("/n1", &b) == 0, "save the book");
-        m->book = n;
-    }
-    crash_check(!open_identity("/n1"), NULL);
+    open_dir("/n1");
+    m->id = dir.identity.node_id;
+    enter(m, "/n1/data/hardstate.0");
+    data_dir_close(&dir);
 }
 
-static void recover(const void *model, const char *dir, struct sim_clock *clock,
-                    void *after, bool go_on)
+static void recover(const void *model, const char *path,
+                    struct sim_clock *clock, void *after, bool go_on)
 {
     const struct model *m = model;
     struct model *back = after;
-    struct peer_book found;
-    struct peer_book expected;
-    bool created = open_identity(dir);
+    char log[FILE_PATH_MAX];
+    bool exists = false, is_complete;
     (void)clock;
-    crash_check(!(created && m->identity), "the identity is lost");
-    crash_check(peer_book_load(dir, &found) == 0, "load the book");
-    crash_check(found.n == m->book || found.n == m->adopting,
-                "recovered a peer book that was not saved");
-    expected = make_book(found.n);
-    crash_check(memcmp(&found, &expected, sizeof found) == 0,
-                "the peer book differs");
-    /* Reading the peer book does not make it durable. */
+    open_dir(path);
+    crash_check(file_path(log, path, "data/hardstate.0") == 0 &&
+                    file_exists(log, &exists) == 0,
+                NULL);
+    is_complete = dir.identity.cluster_id[0] == 7 &&
+                  (dir.identity.history.flags & IDENTITY_NEW_LOG) == 0;
+    crash_check(m->id == 0 || m->id == dir.identity.node_id, "the id is lost");
+    crash_check(!m->entered || dir.identity.cluster_id[0] == 7,
+                "the cluster is lost");
+    crash_check(!m->has_log || is_complete, "the log will be deleted");
+    crash_check(exists == is_complete, "the log does not fit the identity");
     *back = *m;
-    back->identity = 1;
+    back->id = dir.identity.node_id;
     crash_guarantee(back);
     if (go_on) {
-        expected = make_book(5);
-        back->book = found.n;
-        back->adopting = 5;
-        crash_check(peer_book_save(dir, &expected) == 0, "save the book");
-        back->book = 5;
+        enter(back, log);
     }
+    data_dir_close(&dir);
 }
 
 const struct crash_workload crash_data_dir = {"data_dir", sizeof(struct model),

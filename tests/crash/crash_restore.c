@@ -12,8 +12,8 @@ struct model {
     uint32_t complete;
 };
 
-static const struct new_node node = {.member = {.id = 1, .address = "a:1"},
-                                     .cluster_id = {7}};
+static const struct new_node node = {
+    .member = {.id = 1, .address = "a:1"}, .name = "new", .cluster_id = {7}};
 
 static void play(void *model, struct sim_clock *clock)
 {

@@ -1,10 +1,9 @@
-/* Fault injection into identity, lock and peer book of the data directory. */
+/* Fault injection into identity and lock of the data directory. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/daemon/data_dir.h"
-#include "node/daemon/peer_book.h"
 #include "tests/crash/inject.h"
 
 enum { PATH_BYTES = 300 };
@@ -41,36 +40,23 @@ static void prepare(const char *root)
     wanted = configure(root, true);
 }
 
-static struct peer_book make_book(void)
-{
-    struct peer_book book = {0};
-    uint8_t instance[HANDSHAKE_INSTANCE_SIZE] = {4, 5};
-    inject_check(peer_book_set(&book, 1, instance) == 0, NULL);
-    return book;
-}
+static struct data_dir dir;
 
 static int work(const char *root, struct inject_result *result)
 {
-    struct peer_book book = make_book();
-    struct handshake_node self;
-    struct file *lock = NULL;
+    const struct founding_cluster cluster = {.id = {7}};
     int rv;
     (void)root;
-    rv = data_dir_open(wanted, &self, &lock, &result->info);
+    rv = data_dir_open(&dir, wanted, &result->info);
     if (rv != 0) {
         return rv;
     }
     result->durable = 1;
-    rv = peer_book_save(wanted->data_dir, &book);
+    rv = data_dir_enter(&dir, wanted, &cluster, &result->info);
     result->durable = rv == 0 ? 2 : result->durable;
-    if (rv == 0) {
-        rv = peer_book_load(wanted->data_dir, &book);
-    }
-    if (rv != 0) {
-        (void)err_set(&result->info, rv, "peer book: %s", err_text(rv));
-    }
-    inject_check(rv != 0 || book.n == 1, "the peer book differs");
-    file_close(lock);
+    data_dir_close(&dir);
+    rv = rv == 0 ? data_dir_open(&dir, wanted, &result->info) : rv;
+    data_dir_close(&dir);
     result->completed = rv == 0;
     return rv;
 }
@@ -78,16 +64,13 @@ static int work(const char *root, struct inject_result *result)
 static void check(const char *root, const struct inject_result *result)
 {
     struct config *c = configure(root, result->durable == 0);
-    struct handshake_node self;
-    struct peer_book book;
-    struct file *lock = NULL;
     struct err_info info = {0};
     /* A node with an identity needs no flags. */
-    inject_check(data_dir_open(c, &self, &lock, &info) == 0, info.message);
-    inject_check(self.id == 2 && c->n_initial == 2, "the identity is lost");
-    file_close(lock);
-    inject_check(peer_book_load(c->data_dir, &book) == 0, "load the book");
-    inject_check(book.n == 1 || result->durable < 2, "the peer book is lost");
+    inject_check(data_dir_open(&dir, c, &info) == 0, info.message);
+    inject_check(c->id == 2 && c->n_initial == 2, "the identity is lost");
+    inject_check(dir.identity.cluster_id[0] == 7 || result->durable < 2,
+                 "the cluster is lost");
+    data_dir_close(&dir);
 }
 
 const struct inject_case inject_data_dir = {"data_dir", prepare, work, check};

@@ -16,7 +16,6 @@
 #include <string.h>
 #include <time.h>
 
-#include "node/daemon/peer_book.h"
 #include "util/file.h"
 #include "raftlog/identity.h"
 #include "tests/crash/chain_model.h"
@@ -215,23 +214,18 @@ static void make_identity(struct identity *id)
     memset(id->instance_id, 9, sizeof id->instance_id);
     id->node_id = 2;
     snprintf(id->membership, sizeof id->membership, "1=a:1,2=b:2,3=c:3");
+    id->history = (struct identity_history){5, 6, 0, 3, {1, 2, 3}};
 }
 
 static void make_data_dir(struct sim_clock *clock)
 {
     static struct identity id;
-    uint8_t instance[HANDSHAKE_INSTANCE_SIZE] = {3, 1, 4};
-    struct peer_book book = {0};
     struct err_info info = {0};
     bool created;
     (void)clock;
     make_identity(&id);
     crash_check(identity_open("/n1", &id, &id, &created, &info) == 0,
                 info.message);
-    crash_check(peer_book_set(&book, 1, instance) == 0 &&
-                    peer_book_set(&book, 3, instance) == 0 &&
-                    peer_book_save("/n1", &book) == 0,
-                NULL);
 }
 
 static enum outcome check_data_dir_state(struct sim_clock *clock,
@@ -240,7 +234,6 @@ static enum outcome check_data_dir_state(struct sim_clock *clock,
     static struct identity made;
     static struct identity any;
     static struct identity found;
-    struct peer_book book;
     bool created = true;
     int rv;
     (void)clock;
@@ -251,15 +244,6 @@ static enum outcome check_data_dir_state(struct sim_clock *clock,
     }
     crash_check(!created && memcmp(&made, &found, sizeof made) == 0,
                 "the identity differs");
-    rv = peer_book_load("/n2", &book);
-    if (rv != 0) {
-        crash_check(book.n == 0, "a damaged peer book is not empty");
-        (void)err_set(info, rv, "peers: %s", err_text(rv));
-        return OUTCOME_REFUSED;
-    }
-    crash_check(book.n == 2 && book.peers[1].id == 3 &&
-                    book.peers[1].instance[1] == 1,
-                "the peer book differs");
     return OUTCOME_SAME;
 }
 

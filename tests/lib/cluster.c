@@ -279,6 +279,7 @@ static void exec_node(const struct cluster_node *n, char *const *argv)
     dup2(null, 0);
     dup2(log, 1);
     dup2(log, 2);
+    setenv("CONCORDKV_BOOTSTRAP_WAIT_MS", "0", 0);
     execvp(argv[0], argv);
     fprintf(stderr, "cannot run %s: %s\n", argv[0], strerror(errno));
     _exit(127);

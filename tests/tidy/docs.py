@@ -81,7 +81,7 @@ def main():
         if str(page) in GUIDES and str(page) not in NOT_NAMES:
             check_names(page, text, source, problems)
             check_places(page, text, problems)
-    # Messages lead to headings: see 'Lost node' in docs/OPERATIONS.md.
+    # Messages lead to headings: see 'Lost node' in docs/RECOVERY.md.
     joined = re.sub(r'"\s*"', '', source)
     for heading, name in set(re.findall(r"'([\w ]+)' in (docs/\w+\.md)", joined)):
         path = pathlib.Path(name)

@@ -17,6 +17,7 @@ enum { INDEX = 100, TERM = 7 };
 
 static struct temp_dir dir;
 static struct new_node node = {.cluster_id = "a new cluster",
+                               .name = "new",
                                .member = {3, "host:7100", 1}};
 
 static int write_node(void **state)

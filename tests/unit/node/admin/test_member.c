@@ -92,12 +92,12 @@ static void test_member_leader_serves_other_nodes(void **state)
                      ERR_NOTLEADER);
 }
 
-static void test_member_change_with_an_old_node_is_rejected(void **state)
+static void test_member_addition_with_an_old_node_is_rejected(void **state)
 {
     struct node *l = open_leader(state), *f = open_follower(state);
     service_set_old_node(l->service, 3);
-    say(l->a, "CONCORDKV MEMBER REMOVE 3", "-ERR " SERVICE_OLD_NODE "\r\n");
-    submit(f->a, "CONCORDKV MEMBER REMOVE 3");
+    say(l->a, "CONCORDKV MEMBER ADD 4 a:1", "-ERR " SERVICE_OLD_NODE "\r\n");
+    submit(f->a, "CONCORDKV MEMBER ADD 4 a:1");
     deliver(f, 0, l);
     deliver(l, 0, f);
     expect(f->a, "-ERR " SERVICE_OLD_NODE "\r\n");
@@ -112,7 +112,7 @@ int main(void)
         TEST(test_member_follower_asks_each_leader),
         TEST(test_member_without_leader_reaches_the_time_limit),
         TEST(test_member_leader_serves_other_nodes),
-        TEST(test_member_change_with_an_old_node_is_rejected),
+        TEST(test_member_addition_with_an_old_node_is_rejected),
     };
     return cmocka_run_group_tests_name("member", tests, NULL, NULL);
 }

@@ -6,84 +6,63 @@
 
 #include <cmocka.h>
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/daemon/data_dir.h"
 #include "node/daemon/peer_book.h"
+#include "node/wire/cluster.h"
 #include "tests/lib/golden.h"
+#include "tests/lib/temp_dir.h"
+
+static struct temp_dir root;
+static struct config c;
+static struct data_dir dir;
+static struct handshake_node self;
+static struct err_info info;
 
 static int make_dir(void **state)
 {
-    static char path[64];
-
-    strcpy(path, "/tmp/test_home.XXXXXX");
-    *state = mkdtemp(path);
-    return *state == NULL;
+    (void)state;
+    temp_dir_make(&root);
+    return 0;
 }
 
 static int remove_dir(void **state)
 {
-    static const char *const names[] = {"peers", "identity", "LOCK"};
-    char path[128];
-
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        snprintf(path, sizeof path, "%s/%s", (char *)*state, names[i]);
-        remove(path);
-    }
-    return remove(*state);
+    (void)state;
+    data_dir_close(&dir);
+    temp_dir_remove(&root);
+    return 0;
 }
 
-static void test_peer_book_survives_restart(void **state)
+static void test_peer_book_of_release_0_2_is_read(void **state)
 {
-    struct peer_book book, found;
-    uint8_t instance[HANDSHAKE_INSTANCE_SIZE] = {1, 2, 3};
+    struct peer_book found;
+    size_t size;
+    const uint8_t *data = golden_read(__FILE__, "peers-v1-book", &size);
 
-    assert_int_equal(peer_book_load(*state, &found), 0);
+    (void)state;
+    assert_int_equal(peer_book_load(root.path, &found), 0);
     assert_int_equal(found.n, 0);
-    memset(&book, 0, sizeof book);
-    assert_int_equal(peer_book_set(&book, 2, instance), 0);
-    instance[0] = 7;
-    assert_int_equal(peer_book_set(&book, 3, instance), 0);
-    assert_int_equal(peer_book_set(&book, 3, instance), 0);
-    assert_int_equal(peer_book_save(*state, &book), 0);
-    assert_int_equal(peer_book_load(*state, &found), 0);
+    assert_int_equal(file_replace(temp_dir_path(&root, "peers"), data, size),
+                     0);
+    assert_int_equal(peer_book_load(root.path, &found), 0);
     assert_int_equal(found.n, 2);
     assert_int_equal(peer_book_find(&found, 2)[0], 1);
     assert_int_equal(peer_book_find(&found, 3)[0], 7);
     assert_null(peer_book_find(&found, 4));
 }
 
-static void test_peer_book_entry_over_the_limit_is_rejected(void **state)
-{
-    uint8_t instance[HANDSHAKE_INSTANCE_SIZE] = {0};
-    struct peer_book book, out;
-    uint8_t data[PEER_BOOK_SIZE_MAX];
-
-    (void)state;
-    memset(&book, 0, sizeof book);
-    for (unsigned i = 0; i < PEER_BOOK_MAX; i++) {
-        assert_int_equal(peer_book_set(&book, i + 1, instance), 0);
-    }
-    assert_int_equal(peer_book_set(&book, PEER_BOOK_MAX + 1, instance),
-                     ERR_TOOBIG);
-    assert_int_equal(
-        peer_book_decode(data, peer_book_encode(&book, data), &out), 0);
-    assert_int_equal(out.n, PEER_BOOK_MAX);
-}
-
 static void test_peer_book_with_any_damage_is_rejected(void **state)
 {
-    uint8_t instance[HANDSHAKE_INSTANCE_SIZE] = {5};
-    struct peer_book book, out;
+    struct peer_book out;
     uint8_t data[PEER_BOOK_SIZE_MAX];
     size_t size;
+    const uint8_t *golden = golden_read(__FILE__, "peers-v1-book", &size);
 
     (void)state;
-    memset(&book, 0, sizeof book);
-    peer_book_set(&book, 1, instance);
-    size = peer_book_encode(&book, data);
+    memcpy(data, golden, size);
     for (size_t n = 0; n < size; n++) {
         assert_int_equal(peer_book_decode(data, n, &out), ERR_CORRUPT);
     }
@@ -97,194 +76,201 @@ static void test_peer_book_with_any_damage_is_rejected(void **state)
     }
 }
 
-static void test_peer_book_format_matches_golden_file(void **state)
-{
-    uint8_t instance[HANDSHAKE_INSTANCE_SIZE] = {1, 2, 3};
-    struct peer_book book;
-    uint8_t data[PEER_BOOK_SIZE_MAX];
-
-    (void)state;
-    memset(&book, 0, sizeof book);
-    assert_int_equal(peer_book_set(&book, 2, instance), 0);
-    instance[0] = 7;
-    assert_int_equal(peer_book_set(&book, 3, instance), 0);
-    golden_check(__FILE__, "peers-v1-book", data,
-                 peer_book_encode(&book, data));
-}
-
 static const char *no_environment(const char *name)
 {
     (void)name;
     return NULL;
 }
 
-static void configure(struct config *c, const char *dir, const char *id,
-                      const char *cluster)
+static void configure(const char *id, const char *cluster)
 {
     char *argv[] = {"concordkv",
                     "--data-dir",
-                    (char *)(uintptr_t)dir,
+                    root.path,
                     "--id",
                     (char *)(uintptr_t)id,
                     "--initial-cluster",
                     (char *)(uintptr_t)cluster};
-    struct err_info info;
 
-    assert_int_equal(config_load(c, 7, argv, no_environment, &info), 0);
+    data_dir_close(&dir);
+    assert_int_equal(config_load(&c, 7, argv, no_environment, &info), 0);
+}
+
+static int start(const char *id, const char *cluster)
+{
+    int rc;
+
+    configure(id, cluster);
+    rc = data_dir_open(&dir, &c, &info);
+    memset(&self, 0, sizeof self);
+    data_dir_describe(&dir, &c, &self);
+    return rc;
+}
+
+/* Node 2 founds a cluster with node 1. */
+static void found(bool completely)
+{
+    struct founding_cluster cluster = {.id = {7}, .founders = {.n = 2}};
+
+    assert_int_equal(start("2", "1=a:1,2=b:2"), 0);
+    cluster.founders.ids[0] = member_id_new(1, 1);
+    cluster.founders.ids[1] = self.id;
+    assert_int_equal(data_dir_enter(&dir, &c, &cluster, &info), 0);
+    if (completely) {
+        assert_int_equal(
+            data_dir_change_flags(&dir, &c, 0, IDENTITY_NEW_LOG, &info), 0);
+    }
+    data_dir_describe(&dir, &c, &self);
+}
+
+static void write_identity_of_0_2(uint64_t id)
+{
+    static struct identity old = {.membership = "1=a:1,2=b:2"};
+
+    configure("2", old.membership);
+    old.node_id = id;
+    cluster_id_compute("concordkv", c.initial, 2, old.cluster_id);
+    assert_int_equal(identity_write(root.path, &old, &info), 0);
+}
+
+static bool has_file(const char *name)
+{
+    bool exists;
+
+    assert_int_equal(file_exists(temp_dir_path(&root, name), &exists), 0);
+    return exists;
+}
+
+static void add_file(const char *name)
+{
+    assert_int_equal(file_replace(temp_dir_path(&root, name), "old", 3), 0);
 }
 
 static void test_data_dir_identity_survives_restart(void **state)
 {
-    struct handshake_node first, second;
-    struct config *c = malloc(sizeof *c);
-    struct file *lock;
-    struct err_info info;
+    struct cluster_member founders[CLUSTER_MEMBERS_MAX];
+    struct handshake_node first;
 
-    configure(c, *state, "2", "1=a:1,2=b:2");
-    assert_int_equal(data_dir_open(c, &first, &lock, &info), 0);
+    (void)state;
+    found(true);
+    memcpy(&first, &self, sizeof first);
     assert_string_equal(first.peer_address, "b:2");
-    file_close(lock);
-    configure(c, *state, "0", "");
-    assert_int_equal(data_dir_open(c, &second, &lock, &info), 0);
-    file_close(lock);
-    assert_int_equal(second.id, 2);
-    assert_memory_equal(&first, &second, sizeof first);
-    assert_int_equal(c->n_initial, 2);
-    free(c);
+    assert_int_equal(start("0", ""), 0);
+    assert_int_equal(c.id, 2);
+    assert_memory_equal(&first, &self, sizeof first);
+    assert_int_equal(data_dir_founders(&dir, &c, founders), 2);
+    assert_int_equal(founders[1].id, self.id);
+    assert_string_equal(founders[0].address, "a:1");
 }
 
 static void test_data_dir_other_initial_cluster_names_moved_nodes(void **state)
 {
-    struct handshake_node first, second;
-    struct config *c = malloc(sizeof *c);
-    struct file *lock;
-    struct err_info info;
-
-    configure(c, *state, "2", "1=a:1,2=b:2");
-    assert_int_equal(data_dir_open(c, &first, &lock, &info), 0);
-    file_close(lock);
-    configure(c, *state, "2", "1=a:1,2=b:3,3=c:3");
-    assert_int_equal(data_dir_open(c, &second, &lock, &info), 0);
-    file_close(lock);
-    assert_memory_equal(first.cluster_id, second.cluster_id, 16);
-    assert_string_equal(second.peer_address, "b:3");
-    assert_int_equal(c->n_initial, 2);
-    assert_string_equal(c->initial[1].address, "b:2");
-    assert_int_equal(c->n_moved, 3);
-    free(c);
+    (void)state;
+    found(true);
+    assert_int_equal(start("2", "1=a:1,2=b:3,3=c:3"), 0);
+    assert_int_equal(self.cluster_id[0], 7);
+    assert_string_equal(self.peer_address, "b:3");
+    assert_int_equal(c.n_initial, 2);
+    assert_string_equal(c.initial[1].address, "b:2");
+    assert_int_equal(c.n_moved, 3);
 }
 
-/* A directory as a node without data leaves it. */
-static void write_files(const char *dir, bool create)
+static void test_data_dir_options_of_an_empty_one_may_change(void **state)
 {
-    static const char *const names[] = {"hardstate.0", "peers", "log/1.seg"};
-    char path[128];
+    struct cluster_member founders[CLUSTER_MEMBERS_MAX];
+    uint64_t id;
 
-    snprintf(path, sizeof path, "%s/log", dir);
-    assert_int_equal(file_make_dir(path), 0);
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        bool exists;
-
-        snprintf(path, sizeof path, "%s/%s", dir, names[i]);
-        if (create) {
-            assert_int_equal(file_replace(path, "old", 3), 0);
-        }
-        assert_int_equal(file_exists(path, &exists), 0);
-        assert_int_equal(exists, create);
-    }
-    if (!create) {
-        snprintf(path, sizeof path, "%s/log", dir);
-        remove(path);
-    }
+    (void)state;
+    assert_int_equal(start("2", "1=a:1,2=b:2"), 0);
+    assert_true(handshake_is_empty(&self));
+    assert_int_equal(data_dir_founders(&dir, &c, founders), 0);
+    id = self.id;
+    assert_int_equal(start("2", "2=b:2,3=c:3"), 0);
+    assert_int_equal(self.id, id);
+    assert_int_equal(c.initial[1].id, 3);
+    assert_int_equal(start("3", "2=b:2,3=c:3"), 0);
+    assert_int_equal(member_number(self.id), 3);
 }
 
-static void test_data_dir_takes_a_later_id(void **state)
+static void test_data_dir_unfinished_log_is_deleted(void **state)
 {
-    struct handshake_node self;
-    struct config *c = malloc(sizeof *c);
-    struct file *lock;
-    struct err_info info;
+    (void)state;
+    found(false);
+    add_file("hardstate.0");
+    assert_int_equal(start("2", ""), 0);
+    assert_false(has_file("hardstate.0"));
+    assert_int_equal(
+        data_dir_change_flags(&dir, &c, 0, IDENTITY_NEW_LOG, &info), 0);
+    add_file("hardstate.0");
+    assert_int_equal(start("2", ""), 0);
+    assert_true(has_file("hardstate.0"));
+}
 
-    configure(c, *state, "2", "1=a:1,2=b:2");
-    assert_int_equal(data_dir_open(c, &self, &lock, &info), 0);
-    file_close(lock);
-    write_files(*state, true);
-    assert_int_equal(data_dir_renumber(*state, 102, &info), 0);
-    for (int i = 0; i < 2; i++) { /* --id stays as it was */
-        configure(c, *state, i == 0 ? "2" : "0", "1=a:1,2=b:2");
-        assert_int_equal(data_dir_open(c, &self, &lock, &info), 0);
-        file_close(lock);
+static void test_data_dir_later_id_of_release_0_2_is_kept(void **state)
+{
+    (void)state;
+    write_identity_of_0_2(102);
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(start(i == 0 ? "2" : "0", "1=a:1,2=b:2"), 0);
         assert_int_equal(self.id, 102);
-        assert_int_equal(c->id, 102);
         assert_string_equal(self.peer_address, "b:2");
     }
-    write_files(*state, false);
-    configure(c, *state, "1", "1=a:1,2=b:2");
-    assert_int_equal(data_dir_open(c, &self, &lock, &info), ERR_CLUSTER);
-    free(c);
+    assert_int_equal(start("1", "1=a:1,2=b:2"), ERR_CLUSTER);
+    configure("2", "1=a:1,2=b:2");
+    strcpy(c.cluster_name, "other");
+    assert_int_equal(data_dir_open(&dir, &c, &info), ERR_CLUSTER);
+}
+
+static void test_data_dir_unfinished_change_of_id_makes_it_empty(void **state)
+{
+    (void)state;
+    write_identity_of_0_2(2);
+    add_file("identity.next");
+    assert_int_equal(start("2", "1=a:1,2=b:2"), 0);
+    assert_true(handshake_is_empty(&self));
+    assert_false(has_file("identity.next"));
 }
 
 static void test_data_dir_of_other_cluster_or_id_is_rejected(void **state)
 {
-    struct handshake_node self;
-    struct config *c = malloc(sizeof *c);
-    struct file *lock;
-    struct err_info info;
-
-    configure(c, *state, "0", "");
-    assert_int_equal(data_dir_open(c, &self, &lock, &info), ERR_INVALID);
-    configure(c, *state, "2", "1=a:1,2=b:2");
-    assert_int_equal(data_dir_open(c, &self, &lock, &info), 0);
-    file_close(lock);
-    configure(c, *state, "1", "1=a:1,2=b:2");
-    assert_int_equal(data_dir_open(c, &self, &lock, &info), ERR_CLUSTER);
-    configure(c, *state, "2", "1=a:1,2=b:2");
-    strcpy(c->cluster_name, "other");
-    assert_int_equal(data_dir_open(c, &self, &lock, &info), ERR_CLUSTER);
-    configure(c, "/nowhere/at/all", "1", "1=a:1");
-    assert_true(data_dir_open(c, &self, &lock, &info) < 0);
+    (void)state;
+    assert_int_equal(start("0", ""), ERR_INVALID);
+    found(true);
+    assert_int_equal(start("1", "1=a:1,2=b:2"), ERR_CLUSTER);
+    configure("2", "1=a:1,2=b:2");
+    strcpy(c.cluster_name, "other");
+    assert_int_equal(data_dir_open(&dir, &c, &info), ERR_CLUSTER);
+    strcpy(c.data_dir, "/nowhere/at/all");
+    assert_true(data_dir_open(&dir, &c, &info) < 0);
     assert_non_null(strstr(info.message, "--data-dir: cannot create"));
-    free(c);
 }
 
-static void test_cluster_id_depends_only_on_name_and_members(void **state)
+static void test_data_dir_wildcard_is_not_advertised(void **state)
 {
-    static const struct cluster_member members[] = {
-        {.id = 1, .address = "a:1"}, {.id = 2, .address = "b:2"}};
-    static struct config config;
-    uint8_t a[16], b[16];
-
     (void)state;
-    strcpy(config.cluster_name, "concordkv");
-    memcpy(config.initial, members, sizeof members);
-    config.n_initial = 2;
-    config.id = 1;
-    cluster_id_make(&config, a);
-    config.id = 2;
-    cluster_id_make(&config, b);
-    assert_memory_equal(a, b, sizeof a);
-    strcpy(config.initial[1].address, "b:3");
-    cluster_id_make(&config, b);
-    assert_memory_not_equal(a, b, sizeof a);
-    memcpy(config.initial, members, sizeof members);
-    strcpy(config.cluster_name, "x");
-    cluster_id_make(&config, b);
-    assert_memory_not_equal(a, b, sizeof a);
+    configure("4", "1=a:1");
+    strcpy(c.listen_peer, "0.0.0.0:7");
+    strcpy(c.listen_client, "[::]:8");
+    assert_int_equal(data_dir_open(&dir, &c, &info), 0);
+    assert_null(strstr(c.advertise_peer, "0.0.0.0"));
+    assert_null(strstr(c.advertise_client, "0.0.0.0"));
+    assert_string_equal(strrchr(c.advertise_client, ':'), ":8");
 }
 
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, make_dir, remove_dir)
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_cluster_id_depends_only_on_name_and_members),
-        T(test_peer_book_survives_restart),
-        T(test_peer_book_entry_over_the_limit_is_rejected),
+        T(test_peer_book_of_release_0_2_is_read),
         T(test_peer_book_with_any_damage_is_rejected),
-        T(test_peer_book_format_matches_golden_file),
         T(test_data_dir_identity_survives_restart),
         T(test_data_dir_other_initial_cluster_names_moved_nodes),
-        T(test_data_dir_takes_a_later_id),
+        T(test_data_dir_options_of_an_empty_one_may_change),
+        T(test_data_dir_unfinished_log_is_deleted),
+        T(test_data_dir_later_id_of_release_0_2_is_kept),
+        T(test_data_dir_unfinished_change_of_id_makes_it_empty),
         T(test_data_dir_of_other_cluster_or_id_is_rejected),
+        T(test_data_dir_wildcard_is_not_advertised),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

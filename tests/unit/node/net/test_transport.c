@@ -88,7 +88,8 @@ struct side {
     struct transport_events events;
     char address[32];
     bool connected;
-    uint64_t new_id;
+    enum handshake_reason refusal; /* the last one */
+    uint64_t refused_id;
 };
 
 static void received(void *ctx, uint64_t from, void *block, uint32_t size)
@@ -107,26 +108,20 @@ static void peer_changed(void *ctx, uint64_t id, bool connected)
     s->connected = connected;
 }
 
-static void learned(void *ctx, uint64_t id, const uint8_t *instance)
-{
-    (void)ctx;
-    (void)id;
-    (void)instance;
-}
-
-static bool renumbered(void *ctx, uint64_t id)
+static void refused(void *ctx, const struct transport_refused *r)
 {
     struct side *s = ctx;
 
-    s->new_id = id;
-    return true;
+    s->refusal = r->reason;
+    s->refused_id = r->other != NULL ? r->other->id : 0;
 }
 
 /* configuration 0: a node without data. */
 static void open_side(uv_loop_t *loop, struct side *s, uint64_t id,
                       uint64_t configuration)
 {
-    struct handshake_node self;
+    static uint64_t n_runs;
+    struct admission_self self;
     struct sockaddr_in in;
     int size = sizeof in;
 
@@ -134,8 +129,7 @@ static void open_side(uv_loop_t *loop, struct side *s, uint64_t id,
     s->events.ctx = s;
     s->events.receive = received;
     s->events.peer = peer_changed;
-    s->events.learned = learned;
-    s->events.renumbered = renumbered;
+    s->events.refused = refused;
     s->t = calloc(1, sizeof *s->t);
     assert_non_null(s->t);
     s->t->loop = loop;
@@ -156,10 +150,11 @@ static void open_side(uv_loop_t *loop, struct side *s, uint64_t id,
                      0);
     snprintf(s->address, sizeof s->address, "127.0.0.1:%u", ntohs(in.sin_port));
     memset(&self, 0, sizeof self);
-    self.id = id;
-    self.instance[0] = (uint8_t)id;
-    self.configuration = configuration;
-    strcpy(self.peer_address, s->address);
+    self.node.id = id;
+    self.node.cluster_id[0] = configuration != 0;
+    self.node.configuration = self.node.settled = configuration;
+    self.node.run = ++n_runs;
+    strcpy(self.node.peer_address, s->address);
     transport_set_self(s->t, &self);
 }
 
@@ -249,34 +244,74 @@ static void test_transport_node_without_data_waits(void **state)
         uv_run(&loop, UV_RUN_ONCE);
     }
     assert_non_null(strstr(transport_refusal(b.t), "concordctl member add"));
-    assert_string_equal(transport_get_waiting(a.t, 0)->address, b.address);
-    assert_null(transport_get_waiting(a.t, 1));
-    /* It was added under another id. */
-    assert_int_equal(transport_set_peer(a.t, 102, b.address), 0);
-    while (b.new_id == 0) {
-        uv_run(&loop, UV_RUN_ONCE);
-    }
-    assert_int_equal(b.new_id, 102);
+    assert_int_equal(a.refused_id, 2);
+    assert_false(a.connected);
     close_sides(&loop, &a, &b);
 }
 
-/* They could be a majority, and begin again although node 3 has data. */
-static void test_transport_two_nodes_without_data_stay_apart(void **state)
+static void test_transport_seat_reports_the_empty_node(void **state)
 {
     struct side a, b;
     uv_loop_t loop;
 
     (void)state;
     assert_int_equal(uv_loop_init(&loop), 0);
-    open_side(&loop, &a, 1, 0);
+    open_side(&loop, &a, 1, 5);
     open_side(&loop, &b, 2, 0);
-    assert_int_equal(transport_set_peer(a.t, 2, b.address), 0);
-    strcpy(a.t->peers[0]->refusal, "by node 3");
-    assert_int_equal(transport_set_peer(b.t, 1, a.address), 0);
-    while (strstr(transport_refusal(b.t), "have no data") == NULL) {
-        assert_false(a.connected);
+    assert_int_equal(transport_set_peer(a.t, member_seat(0), b.address), 0);
+    while (a.refusal != HANDSHAKE_EMPTY) {
         uv_run(&loop, UV_RUN_ONCE);
     }
+    assert_int_equal(a.refused_id, 2);
+    assert_int_equal(b.refused_id, 1);
+    close_sides(&loop, &a, &b);
+}
+
+/* Nodes 1 and 2 are connected when a second node 2 calls. */
+static void start_rival(uv_loop_t *loop, struct side *a, struct side *b,
+                        struct side *rival)
+{
+    assert_int_equal(uv_loop_init(loop), 0);
+    open_side(loop, a, 1, 5);
+    open_side(loop, b, 2, 5);
+    open_side(loop, rival, 2, 5);
+    assert_int_equal(transport_set_peer(a->t, 2, b->address), 0);
+    assert_int_equal(transport_set_peer(b->t, 1, a->address), 0);
+    while (!a->connected || !b->connected) {
+        uv_run(loop, UV_RUN_ONCE);
+    }
+    assert_int_equal(transport_set_peer(rival->t, 1, a->address), 0);
+}
+
+static void test_transport_clone_is_rejected(void **state)
+{
+    struct side a, b, clone;
+    uv_loop_t loop;
+
+    (void)state;
+    start_rival(&loop, &a, &b, &clone);
+    while (clone.refusal != HANDSHAKE_CLONE) {
+        uv_run(&loop, UV_RUN_ONCE);
+        assert_true(a.connected && b.connected && !clone.connected);
+    }
+    transport_close(clone.t);
+    close_sides(&loop, &a, &b);
+}
+
+/* The connection to the old process is still open, as after a power failure. */
+static void test_transport_rival_of_a_silent_peer_is_accepted(void **state)
+{
+    struct side a, b, moved;
+    uv_loop_t loop;
+
+    (void)state;
+    start_rival(&loop, &a, &b, &moved);
+    b.t->self.halted = true;
+    while (!moved.connected) {
+        uv_run(&loop, UV_RUN_ONCE);
+        assert_int_not_equal(moved.refusal, HANDSHAKE_CLONE);
+    }
+    transport_close(moved.t);
     close_sides(&loop, &a, &b);
 }
 
@@ -284,7 +319,9 @@ static void test_transport_two_nodes_without_data_stay_apart(void **state)
  * Returns the socket. */
 static int answer_as_old(uv_loop_t *loop, int listener)
 {
-    struct welcome w = {.from = {.id = 2, .is_old = true}};
+    struct welcome w = {
+        .from = {
+            .id = 2, .cluster_id = {1}, .configuration = 1, .is_old = true}};
     uint8_t data[HANDSHAKE_MAX];
     struct hello h;
     size_t size;
@@ -318,7 +355,6 @@ static void test_transport_old_peer_is_reported_until_upgraded(void **state)
     assert_int_equal(uv_fileno((uv_handle_t *)b.t->listener.sockets, &listener),
                      0);
     assert_int_equal(transport_set_peer(a.t, 2, b.address), 0);
-    b.t->self.instance[0] = 0;
     for (int i = 0; i < 2 * WIRE_N_LANES; i++) {
         fds[i] = answer_as_old(&loop, listener);
     }
@@ -348,7 +384,9 @@ int main(void)
         cmocka_unit_test(test_transport_moved_peer_is_found),
         cmocka_unit_test(test_transport_node_with_newer_configuration_is_added),
         cmocka_unit_test(test_transport_node_without_data_waits),
-        cmocka_unit_test(test_transport_two_nodes_without_data_stay_apart),
+        cmocka_unit_test(test_transport_seat_reports_the_empty_node),
+        cmocka_unit_test(test_transport_clone_is_rejected),
+        cmocka_unit_test(test_transport_rival_of_a_silent_peer_is_accepted),
         cmocka_unit_test(test_transport_old_peer_is_reported_until_upgraded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -111,8 +111,6 @@ static void test_membership_removal_of_a_dead_voter_succeeds(void **state)
     harness_settle(&s);
     harness_ack(&s, 2, replica_term(s.r), raftlog_last_index(s.r->log));
     harness_settle(&s);
-    /* No other change, but this one. */
-    assert_int_equal(replica_member_remove(s.r, 4, &info), ERR_BUSY);
     assert_int_equal(replica_member_remove(s.r, 3, &info), 0);
     harness_settle(&s);
     assert_int_equal(replica_n_voters(s.r), 2);
@@ -230,22 +228,85 @@ static void test_membership_change_is_done_when_committed(void **state)
     harness_open(&s, 1, 3);
     harness_lead(&s);
     harness_ack(&s, 3, replica_term(s.r), raftlog_last_index(s.r->log));
+    assert_int_equal(replica_change_member(s.r, &add, &info), ERR_AGAIN);
+    ack_all(); /* the probe */
     assert_int_equal(replica_change_member(s.r, &add, &info), ERR_BUSY);
     harness_settle(&s);
     assert_int_equal(replica_change_member(s.r, &add, &info), ERR_BUSY);
-    harness_ack(&s, 2, replica_term(s.r), raftlog_last_index(s.r->log));
-    harness_settle(&s);
+    ack_all();
     assert_int_equal(replica_change_member(s.r, &add, &info), 0);
     add.id = 5; /* the address of node 4 */
-    harness_ack(&s, 3, replica_term(s.r), raftlog_last_index(s.r->log));
     assert_int_equal(replica_change_member(s.r, &add, &info), ERR_EXISTS);
     assert_non_null(strstr(info.message, "member replace 4"));
-    assert_int_equal(replica_member_move(s.r, 4, "node4:2", &info), 0);
+    add.address = "0.0.0.0:1";
+    assert_int_equal(replica_change_member(s.r, &add, &info), ERR_INVALID);
+    ack_all();
+    assert_int_equal(replica_member_move(s.r, member_seat(4), "node4:2", &info),
+                     0);
     harness_settle(&s);
     assert_string_equal(harness_status(&s).servers[3].address, "node4:2");
-    harness_ack(&s, 2, replica_term(s.r), raftlog_last_index(s.r->log));
-    harness_ack(&s, 3, replica_term(s.r), raftlog_last_index(s.r->log));
-    harness_settle(&s);
+    assert_int_equal(replica_change_member(s.r, &remove, &info), ERR_BUSY);
+    harness_close(&s);
+}
+
+static void test_membership_seat_is_bound_to_one_disk(void **state)
+{
+    const uint64_t first = member_id_new(4, 1), second = member_id_new(4, 2);
+    struct err_info info;
+    (void)state;
+    lead();
+    assert_int_equal(replica_member_add(s.r, member_seat(4), "a:1", &info), 0);
+    ack_all();
+    assert_int_equal(replica_member_promote(s.r, member_seat(4), &info),
+                     ERR_AGAIN);
+    assert_int_equal(replica_member_bind(s.r, first, &info), 0);
+    ack_all();
+    assert_int_equal(harness_status(&s).n_servers, 4);
+    assert_int_equal(harness_status(&s).servers[3].id, first);
+    assert_string_equal(harness_status(&s).servers[3].address, "a:1");
+    assert_int_equal(replica_member_bind(s.r, second, &info), ERR_NOTFOUND);
+    assert_int_equal(replica_member_add(s.r, second, "b:1", &info), ERR_EXISTS);
+    harness_close(&s);
+}
+
+/* Node 3 is connected and has all earlier entries, but hangs now. */
+static void test_membership_removal_with_a_hung_voter_is_rejected(void **state)
+{
+    struct member_change remove = {MEMBER_REMOVE, 2, NULL};
+    struct err_info info;
+    (void)state;
+    lead();
+    for (int i = 0; i < 3; i++) {
+        assert_int_equal(replica_change_member(s.r, &remove, &info), ERR_AGAIN);
+        harness_settle(&s);
+        harness_ack(&s, 2, replica_term(s.r), raftlog_last_index(s.r->log));
+    }
+    for (int i = 0; i < 7; i++) {
+        harness_advance(&s, 100);
+        harness_ack(&s, 2, replica_term(s.r), raftlog_last_index(s.r->log));
+    }
+    assert_int_equal(replica_change_member(s.r, &remove, &info), ERR_INVALID);
+    assert_non_null(strstr(info.message, "node 3 is down, hangs"));
+    assert_int_equal(replica_n_voters(s.r), 3);
+    remove.id = 3;
+    assert_int_equal(replica_change_member(s.r, &remove, &info), ERR_BUSY);
+    assert_int_equal(replica_n_voters(s.r), 2);
+    harness_close(&s);
+}
+
+static void test_membership_old_probe_is_repeated(void **state)
+{
+    struct member_change remove = {MEMBER_REMOVE, 2, NULL};
+    struct err_info info;
+    (void)state;
+    lead();
+    assert_int_equal(replica_change_member(s.r, &remove, &info), ERR_AGAIN);
+    for (int i = 0; i < 20; i++) {
+        ack_all();
+        harness_advance(&s, 100);
+    }
+    assert_int_equal(replica_change_member(s.r, &remove, &info), ERR_AGAIN);
+    ack_all();
     assert_int_equal(replica_change_member(s.r, &remove, &info), ERR_BUSY);
     harness_close(&s);
 }
@@ -361,6 +422,9 @@ int main(void)
         cmocka_unit_test(test_membership_removed_follower_does_not_campaign),
         cmocka_unit_test(test_membership_only_voter_adds_and_promotes),
         cmocka_unit_test(test_membership_change_is_done_when_committed),
+        cmocka_unit_test(test_membership_seat_is_bound_to_one_disk),
+        cmocka_unit_test(test_membership_removal_with_a_hung_voter_is_rejected),
+        cmocka_unit_test(test_membership_old_probe_is_repeated),
         cmocka_unit_test(test_membership_change_needs_a_connected_majority),
         cmocka_unit_test(test_membership_learner_is_promoted_under_writes),
         cmocka_unit_test(test_membership_two_lost_voters_of_five_are_removed),

@@ -11,6 +11,7 @@
 
 #include "raftlog/internal.h"
 #include "util/file.h"
+#include "tests/lib/golden.h"
 #include "tests/lib/harness.h"
 
 static struct harness s;
@@ -305,6 +306,79 @@ static void test_repair_contradiction_without_entries_is_found(void **state)
     harness_close(&s);
 }
 
+/* The only voter, with a snapshot from before it promoted nodes 2 and 3. */
+static void grow_and_damage(void)
+{
+    struct err_info info;
+    harness_open(&s, 1, 1);
+    harness_settle(&s);
+    harness_propose(&s, "k", "v");
+    harness_settle(&s);
+    harness_snapshot(&s);
+    for (unsigned step = 0; step < 4; step++) {
+        uint64_t id = 2 + step / 2;
+        replica_peer(s.r, id, true);
+        assert_int_equal(step % 2 != 0 ? replica_member_promote(s.r, id, &info)
+                         : id == 2 ? replica_member_add(s.r, 2, "b:1", &info)
+                                   : replica_member_add(s.r, 3, "c:1", &info),
+                         0);
+        harness_settle(&s);
+        for (uint64_t from = 2; from <= id; from++) {
+            harness_ack(&s, from, replica_term(s.r),
+                        raftlog_last_index(s.r->log));
+        }
+        harness_settle(&s);
+    }
+    stop();
+    flip(path_of("log", "0"), 4096 + 20);
+}
+
+static void test_repair_after_growth_does_not_lead(void **state)
+{
+    (void)state;
+    grow_and_damage();
+    for (int i = 0; i < 2; i++) {
+        start();
+        assert_int_equal(replica_n_voters(s.r), 1);
+        harness_advance(&s, 1000);
+        assert_true(harness_status(&s).voting_suspended);
+        assert_int_equal(harness_status(&s).n_elections_started, 0);
+        assert_false(replica_is_leader(s.r));
+        stop();
+    }
+    start();
+    harness_close(&s);
+}
+
+static void test_repair_after_shrinking_is_refused(void **state)
+{
+    (void)state;
+    harness_follow(&s, 9);
+    harness_snapshot(&s);
+    harness_append(&s, LEADER, 2, 9, 2, 10, "C", 2, 2);
+    harness_settle(&s);
+    stop();
+    flip(path_of("log", "0"), 4096 + 20);
+    expect_refused("Damaged files");
+}
+
+static void test_last_members_golden_file_is_version_1(void **state)
+{
+    uint8_t data[512];
+    struct raft_configuration conf;
+    uint64_t index;
+    size_t size;
+    const uint8_t *members = golden_read(__FILE__, "configuration-v1", &size);
+    (void)state;
+    assert_in_range(size, 1, sizeof data - LAST_MEMBERS_OVERHEAD);
+    last_members_encode(7, members, size, data);
+    size += LAST_MEMBERS_OVERHEAD;
+    golden_check(__FILE__, "members-v1", data, size);
+    assert_int_equal(last_members_decode(data, size, &index, &conf), 0);
+    assert_int_equal(index, 7);
+    raft_configuration_close(&conf);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -317,6 +391,9 @@ int main(void)
         cmocka_unit_test(test_repair_log_without_its_snapshot_is_discarded),
         cmocka_unit_test(test_repair_damaged_votes_are_refused),
         cmocka_unit_test(test_repair_of_the_only_voter_is_refused),
+        cmocka_unit_test(test_repair_after_growth_does_not_lead),
+        cmocka_unit_test(test_repair_after_shrinking_is_refused),
+        cmocka_unit_test(test_last_members_golden_file_is_version_1),
         cmocka_unit_test(test_repair_contradicted_node_takes_the_leaders_data),
         cmocka_unit_test(test_repair_background_check_waits_for_the_others),
         cmocka_unit_test(test_repair_contradiction_without_entries_is_found),

@@ -1,5 +1,4 @@
-/* Hello and welcome: round trip, damage, versions, and which nodes are
- * accepted. */
+/* Hello and welcome: round trip, damage and versions. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -21,6 +20,13 @@ static struct handshake_node node(uint64_t id)
     memset(n.instance, (int)id, sizeof n.instance);
     n.id = id;
     n.configuration = 7;
+    n.run = 8;
+    n.name = 9;
+    n.restored_ms = 10;
+    n.term = 11;
+    n.leads = true;
+    n.settled = 12;
+    n.founders = (struct founders){13, 2, {14, 15}};
     strcpy(n.client_address, "host:1");
     strcpy(n.peer_address, "host:2");
     return n;
@@ -55,6 +61,9 @@ static void test_handshake_hello_round_trips(void **state)
     assert_int_equal(out.from.configuration, 7);
     assert_string_equal(out.from.client_address, "host:1");
     assert_string_equal(out.from.peer_address, "host:2");
+    assert_int_equal(out.from.settled, 12);
+    assert_int_equal(out.from.founders.ids[1], 15);
+    assert_true(out.from.leads);
 }
 
 static void test_handshake_longest_texts_fit(void **state)
@@ -69,6 +78,7 @@ static void test_handshake_longest_texts_fit(void **state)
     memset(w.from.client_address, 'a', ADDRESS_TEXT_MAX);
     memset(w.from.peer_address, 'b', ADDRESS_TEXT_MAX);
     memset(w.text, 'c', HANDSHAKE_TEXT_MAX);
+    w.from.founders.n = CLUSTER_MEMBERS_MAX;
     w.reason = HANDSHAKE_INSTANCE;
     assert_int_equal(
         welcome_decode(data, welcome_encode(&w, data), &out, &used, NULL), 0);
@@ -140,109 +150,38 @@ static void test_handshake_redis_client_is_rejected(void **state)
         ERR_PROTOCOL);
 }
 
-static void test_handshake_golden_messages_are_version_2(void **state)
+static void test_handshake_golden_messages_are_version_3(void **state)
 {
     struct hello h = sample_hello();
     struct welcome w;
     uint8_t data[HANDSHAKE_MAX];
 
     (void)state;
-    golden_check(__FILE__, "frame-v2-hello", data, hello_encode(&h, data));
+    golden_check(__FILE__, "frame-v3-hello", data, hello_encode(&h, data));
     memset(&w, 0, sizeof w);
     w.from = node(1);
     w.reason = HANDSHAKE_UNKNOWN;
     strcpy(w.text, "no member");
-    golden_check(__FILE__, "frame-v2-welcome", data, welcome_encode(&w, data));
+    golden_check(__FILE__, "frame-v3-welcome", data, welcome_encode(&w, data));
 }
 
-/* ---- which nodes are accepted
- * ---------------------------------------------------------*/
-
-static enum handshake_reason classify(const struct handshake_node *other,
-                                      uint64_t expected,
-                                      const struct handshake_known *known,
-                                      const char *words)
-{
-    struct handshake_node self = node(1);
-    char text[HANDSHAKE_TEXT_MAX + 1];
-    enum handshake_reason reason =
-        handshake_check(&self, other, expected, known, text);
-
-    assert_non_null(strstr(text, words));
-    return reason;
-}
-
-static void test_handshake_check_member_is_accepted(void **state)
-{
-    struct handshake_node other = node(2);
-    struct handshake_known known = {true, false, {0}, 0};
-
-    (void)state;
-    assert_int_equal(classify(&other, 2, &known, ""), HANDSHAKE_ACCEPTED);
-    known.has_instance = true;
-    memcpy(known.instance, other.instance, sizeof known.instance);
-    assert_int_equal(classify(&other, 0, &known, ""), HANDSHAKE_ACCEPTED);
-}
-
-static void test_handshake_refusal_reports_the_reason(void **state)
-{
-    struct handshake_node other = node(2), self = node(1);
-    struct handshake_known known = {true, true, {9}, 0};
-    struct handshake_known unknown = {false, false, {0}, 0};
-
-    (void)state;
-    assert_int_equal(classify(&other, 2, &known, "another data directory"),
-                     HANDSHAKE_INSTANCE);
-    assert_int_equal(classify(&other, 0, &unknown, "was removed"),
-                     HANDSHAKE_UNKNOWN);
-    assert_int_equal(classify(&other, 3, &known, "node 3 was expected"),
-                     HANDSHAKE_TARGET);
-    assert_int_equal(classify(&self, 2, &known, "the same id"), HANDSHAKE_SELF);
-    other.cluster_id[0] ^= 1;
-    assert_int_equal(classify(&other, 3, &unknown, "another cluster"),
-                     HANDSHAKE_CLUSTER);
-}
-
-static void test_handshake_check_newer_configuration_is_accepted(void **state)
-{
-    struct handshake_node other = node(4);
-    struct handshake_known unknown = {false, false, {0}, 0};
-
-    (void)state;
-    other.configuration = 8; /* node 1 lacks the change that added node 4 */
-    assert_int_equal(classify(&other, 0, &unknown, ""), HANDSHAKE_ACCEPTED);
-}
-
-static void test_handshake_check_names_the_command_for_a_new_node(void **state)
-{
-    struct handshake_node other = node(2);
-    struct handshake_known unknown = {false, false, {0}, 0};
-    struct handshake_known lost = {true, true, {9}, 2};
-
-    (void)state;
-    other.configuration = 0;
-    classify(&other, 0, &unknown, "'concordctl member add host:2'");
-    unknown.at_address = 102;
-    classify(&other, 0, &unknown, "'concordctl member replace 102'");
-    classify(&other, 0, &lost, "'concordctl member replace 2'");
-}
-
-static void test_handshake_version_1_round_trips(void **state)
+static void test_handshake_version_2_round_trips(void **state)
 {
     uint8_t data[HANDSHAKE_MAX];
     struct welcome w;
     struct hello h;
     size_t size, used;
-    const uint8_t *old = golden_read(__FILE__, "frame-v1-hello", &size);
+    const uint8_t *old = golden_read(__FILE__, "frame-v2-hello", &size);
 
     (void)state;
     assert_int_equal(hello_decode(old, size, &h, &used, NULL), 0);
-    assert_int_equal(h.from.configuration, 1);
+    assert_int_equal(h.from.configuration, 7);
+    assert_true(h.from.is_old);
     assert_string_equal(h.from.peer_address, "host:2");
-    golden_check(__FILE__, "frame-v1-hello", data, hello_encode(&h, data));
-    old = golden_read(__FILE__, "frame-v1-welcome", &size);
+    golden_check(__FILE__, "frame-v2-hello", data, hello_encode(&h, data));
+    old = golden_read(__FILE__, "frame-v2-welcome", &size);
     assert_int_equal(welcome_decode(old, size, &w, &used, NULL), 0);
-    golden_check(__FILE__, "frame-v1-welcome", data, welcome_encode(&w, data));
+    golden_check(__FILE__, "frame-v2-welcome", data, welcome_encode(&w, data));
 }
 
 int main(void)
@@ -254,12 +193,8 @@ int main(void)
         cmocka_unit_test(test_handshake_with_a_flipped_bit_is_rejected),
         cmocka_unit_test(test_handshake_other_version_is_reported),
         cmocka_unit_test(test_handshake_redis_client_is_rejected),
-        cmocka_unit_test(test_handshake_golden_messages_are_version_2),
-        cmocka_unit_test(test_handshake_check_member_is_accepted),
-        cmocka_unit_test(test_handshake_refusal_reports_the_reason),
-        cmocka_unit_test(test_handshake_check_newer_configuration_is_accepted),
-        cmocka_unit_test(test_handshake_check_names_the_command_for_a_new_node),
-        cmocka_unit_test(test_handshake_version_1_round_trips),
+        cmocka_unit_test(test_handshake_golden_messages_are_version_3),
+        cmocka_unit_test(test_handshake_version_2_round_trips),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,203 @@
+#include "cli/cluster/member_change.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "cli/cluster/client.h"
+#include "cli/cluster/wait.h"
+#include "cli/output/clock.h"
+#include "cli/output/progress.h"
+#include "cli/output/text.h"
+#include "node/wire/address.h"
+
+enum { REACH_MS = 10000, REACH_POLL_MS = 20, APPEND_MS = 2500 };
+
+void member_call_init(struct member_call *c, const struct invocation *in)
+{
+    memset(c, 0, sizeof *c);
+    c->in = in;
+    c->deadline_ms = verb_deadline_ms(in);
+}
+
+int member_call_finish(const struct member_call *c, int code)
+{
+    return code == EXIT_CODE_OK ? verb_finish(code)
+                                : verb_fail_call(c->in, code, &c->info);
+}
+
+int member_parse_id(const char *text, uint64_t *id)
+{
+    return text_parse_count(text, 1, INT64_MAX, id) == 0
+               ? EXIT_CODE_OK
+               : verb_fail(EXIT_CODE_USAGE,
+                           "%s is no node id; see 'concordctl member list'",
+                           text);
+}
+
+int member_check_address(const char *address)
+{
+    struct address parsed;
+    struct err_info info;
+    if (address != NULL && address_parse(address, &parsed, &info) != 0) {
+        return verb_fail(EXIT_CODE_USAGE, "%s", info.message);
+    }
+    return address != NULL && address_is_wildcard(&parsed)
+               ? verb_fail(EXIT_CODE_USAGE,
+                           "no node can connect to %s; name the machine",
+                           address)
+               : EXIT_CODE_OK;
+}
+
+static int call(struct member_call *c, enum client_kind kind, const char **args,
+                int n_args)
+{
+    struct request command = {n_args, args, NULL};
+    redisReply *reply = NULL;
+    struct client client;
+    client_init(&client, &c->in->endpoints, false);
+    int code =
+        client_call(&client, kind, &command, c->deadline_ms, &reply, &c->info);
+    client_close(&client);
+    freeReplyObject(reply);
+    return code;
+}
+
+int member_call_ask(struct member_call *c, const char *address)
+{
+    const char *args[] = {"CONCORDKV", "MEMBER", "FIND", address};
+    if (address != NULL) {
+        (void)call(c, CLIENT_READ, args, 4); /* release 0.2 lacks it */
+    }
+    return members_ask(&c->in->endpoints, c->deadline_ms, &c->view, &c->members,
+                       &c->info);
+}
+
+const struct node_info *member_call_node(const struct member_call *c,
+                                         uint64_t id)
+{
+    for (size_t i = 0; i < c->view.n_nodes; i++) {
+        const struct cluster_node *node = &c->view.nodes[i];
+        if (node->reachable && node->info.node_id == id &&
+            node->info.refusal[0] == '\0' &&
+            node->info.leader_id == c->members.leader_id) {
+            return &node->info;
+        }
+    }
+    return NULL;
+}
+
+int member_call_change(struct member_call *c, const char *verb, uint64_t id,
+                       const char *address)
+{
+    char number[TEXT_NUMBER_MAX];
+    const char *args[] = {"CONCORDKV", "MEMBER", verb, number, address};
+    (void)snprintf(number, sizeof(number), "%" PRIu64, id);
+    int64_t limit = clock_now_ms() + APPEND_MS;
+    int code;
+    /* A voter that has just started needs a moment. */
+    while ((code = call(c, CLIENT_READ, args, address != NULL ? 5 : 4)) ==
+               EXIT_CODE_REFUSED &&
+           strstr(c->info.message, "can append") != NULL &&
+           clock_now_ms() < limit && !clock_interrupted() &&
+           clock_now_ms() + CLUSTER_NODE_MS < c->deadline_ms) {
+        clock_pause(CLUSTER_POLL_MS, limit);
+    }
+    return code;
+}
+
+int member_call_add(struct member_call *c, const struct member *node)
+{
+    const struct member added = *node; /* asking replaces the list */
+    int64_t limit = clock_now_ms() + REACH_MS;
+    int code = member_call_change(c, "ADD", added.id, added.address);
+    while (code == EXIT_CODE_OK &&
+           (code = member_call_ask(c, NULL)) == EXIT_CODE_OK) {
+        const struct member *now = members_find(&c->members, added.id);
+        if (now != NULL && !member_is_unreached(now)) {
+            break;
+        }
+        if (clock_now_ms() >= limit || clock_now_ms() >= c->deadline_ms ||
+            clock_interrupted()) {
+            err_set(&c->info, ERR_AGAIN,
+                    "the leader does not reach node %" PRIu64 " at %s; remove "
+                    "it, and add it with an address that works",
+                    added.id, added.address);
+            return clock_interrupted() ? EXIT_CODE_INTERRUPTED
+                                       : EXIT_CODE_REFUSED;
+        }
+        clock_pause(REACH_POLL_MS, limit);
+    }
+    return code;
+}
+
+/* The node, if it fetched or loaded a snapshot when it was last asked. */
+static const struct node_info *find_installing(const struct member_call *c,
+                                               uint64_t id)
+{
+    const struct node_info *n = member_call_node(c, id);
+    return n != NULL && n->install_total > 0 ? n : NULL;
+}
+
+/* A part of a snapshot counts as the same part of the entries. */
+static uint64_t copied_entries(const struct member_call *c, uint64_t id)
+{
+    const struct node_info *n = find_installing(c, id);
+    return n == NULL ? members_find(&c->members, id)->match
+                     : n->install_done * 100 / n->install_total *
+                           c->members.commit_index / 100;
+}
+
+static bool has_time(const struct member_call *c)
+{
+    return clock_now_ms() < c->deadline_ms && !clock_interrupted();
+}
+
+int member_call_promote(struct member_call *c, uint64_t id)
+{
+    struct err_info refusal = {0, ""};
+    bool has_reported = false;
+    struct progress p;
+    int code;
+    progress_init(&p, stderr, "copying", "entries", clock_now_ms());
+    while ((code = member_call_change(c, "PROMOTE", id, NULL)) ==
+               EXIT_CODE_REFUSED &&
+           has_time(c)) {
+        uint64_t before = p.done;
+        bool is_first = refusal.message[0] == '\0';
+        refusal = c->info;
+        if (member_call_ask(c, NULL) != EXIT_CODE_OK ||
+            members_find(&c->members, id) == NULL) {
+            c->info = refusal;
+            break;
+        }
+        p.total = c->members.commit_index;
+        p.done = p.n_items = copied_entries(c, id);
+        if (!has_reported && !is_first &&
+            (p.done == before || p.done >= p.total)) {
+            has_reported = true;
+            verb_fail(0, "waiting: %s", refusal.message);
+        }
+        progress_update(&p, clock_now_ms());
+        clock_pause(CLUSTER_POLL_MS, c->deadline_ms);
+    }
+    if (code != EXIT_CODE_OK && refusal.message[0] != '\0' &&
+        clock_now_ms() >= c->deadline_ms) {
+        c->info = refusal; /* the cause, not the timeout */
+        code = EXIT_CODE_REFUSED;
+    }
+    /* A node votes while it loads the snapshot, but serves no client yet. */
+    while (code == EXIT_CODE_OK && has_time(c) &&
+           member_call_ask(c, NULL) == EXIT_CODE_OK &&
+           find_installing(c, id) != NULL) {
+        progress_update(&p, clock_now_ms());
+        clock_pause(CLUSTER_POLL_MS, c->deadline_ms);
+    }
+    progress_finish(&p);
+    return code;
+}
+
+void member_call_transfer(struct member_call *c)
+{
+    const char *args[] = {"CONCORDKV", "LEADER", "TRANSFER"};
+    (void)call(c, CLIENT_WRITE, args, 3);
+}

@@ -1,0 +1,42 @@
+/* The steps of the verbs that change the members. All can be repeated: the
+ * leader accepts a change that was already made. Each returns an exit code. */
+#ifndef CLI_CLUSTER_MEMBER_CHANGE_H
+#define CLI_CLUSTER_MEMBER_CHANGE_H
+
+#include "cli/cluster/members.h"
+#include "cli/verb/verb.h"
+
+/* Large: do not put it on the stack. */
+struct member_call {
+    const struct invocation *in;
+    int64_t deadline_ms;
+    struct cluster_view view; /* as last seen */
+    struct members members;   /* likewise */
+    struct err_info info;     /* why a step has failed */
+};
+
+void member_call_init(struct member_call *c, const struct invocation *in);
+/* Report a failure, or finish the output. */
+int member_call_finish(const struct member_call *c, int code);
+/* These two print the error themselves. address may be NULL. */
+int member_parse_id(const char *text, uint64_t *id);
+int member_check_address(const char *address);
+
+/* Update view and members. address, unless NULL: make the leader look for an
+ * empty node there, which a later call then lists. */
+int member_call_ask(struct member_call *c, const char *address);
+/* The node of a member in the view, if it follows the leader; else NULL. */
+const struct node_info *member_call_node(const struct member_call *c,
+                                         uint64_t id);
+
+/* Send CONCORDKV MEMBER <verb> <id> [<address>]. */
+int member_call_change(struct member_call *c, const char *verb, uint64_t id,
+                       const char *address);
+/* Add an empty node, and wait until the leader has reached it. */
+int member_call_add(struct member_call *c, const struct member *node);
+/* Promote a learner when it has caught up, and show how far it is. */
+int member_call_promote(struct member_call *c, uint64_t id);
+/* Ask the leader to hand over; a failure shows in the next step. */
+void member_call_transfer(struct member_call *c);
+
+#endif

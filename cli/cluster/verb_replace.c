@@ -1,0 +1,246 @@
+/* The verb member replace: remove a member, add an empty node, promote it.
+ *
+ * It keeps no state. A repeated call finds from the members how far the last
+ * one came:
+ *
+ *   an empty node waits            remove the old member if it is still there
+ *   the new node is a learner      promote it
+ *   the new node is a voter        remove the old member if it is still there
+ */
+#include <inttypes.h>
+#include <string.h>
+
+#include "cli/cluster/member_change.h"
+#include "cli/cluster/wait.h"
+#include "cli/output/clock.h"
+
+enum { START_MS = 60000 /* how long it waits for the new node */ };
+
+struct replacement {
+    struct member_call call;
+    uint64_t number;
+    const char *address; /* of the new node; NULL: not given */
+    struct member old;   /* id 0: it is removed */
+    struct member new;
+    bool was_complete; /* before this call */
+};
+
+/* Release 0.2 gave the machine a higher number when it replaced it. Another
+ * machine can have such a number too, so its address must match or it must not
+ * work. */
+static const struct member *find_old(const struct replacement *r)
+{
+    const struct members *m = &r->call.members;
+    const struct member *old = members_find(m, r->number);
+    const struct member *later = members_successor(m, r->number);
+    if (old != NULL || later == NULL) {
+        return old;
+    }
+    return members_at(m, later->address, true) != NULL ||
+                   member_call_node(&r->call, later->id) == NULL
+               ? later
+               : NULL;
+}
+
+static const struct member *find_waiting(const struct replacement *r,
+                                         const struct member *old)
+{
+    const struct members *m = &r->call.members;
+    const struct member *new = NULL;
+    if (r->address != NULL) {
+        return members_at(m, r->address, true);
+    }
+    if (old != NULL) {
+        new = members_at(m, old->address, true);
+    }
+    if (new != NULL || (old != NULL && old->id != r->number)) {
+        return new;
+    }
+    new = members_only_waiting(m, r->number);
+    if (new == NULL && old != NULL && !member_is_learner(old)) {
+        new = members_only_waiting(m, 0);
+        /* One with the number of another member has lost that one's disk. */
+        new = new != NULL &&members_find(m, new->id) == NULL ? new : NULL;
+    }
+    return new;
+}
+
+/* The member that an earlier call has added. */
+static const struct member *find_added(const struct replacement *r,
+                                       const struct member *old)
+{
+    const struct members *m = &r->call.members;
+    const struct member *new = r->address != NULL
+                                   ? members_at(m, r->address, false)
+                               : old != NULL ? old
+                                             : members_successor(m, r->number);
+    const struct node_info *node =
+        new != NULL ? member_call_node(&r->call, new->id) : NULL;
+    if (node == NULL) {
+        return NULL;
+    }
+    bool is_new = r->address != NULL ? node->has_joined : node->is_replacement;
+    return new != old || is_new || member_is_learner(new) ? new : NULL;
+}
+
+static int refuse_missing(struct replacement *r, const struct member *old)
+{
+    if (old == NULL && r->address == NULL) {
+        err_set(&r->call.info, ERR_NOTFOUND,
+                "node %" PRIu64 " is not a member, and no empty node has this "
+                "id; see 'concordctl member list'",
+                r->number);
+    } else {
+        err_set(&r->call.info, ERR_NOTFOUND,
+                "no new node waits%s%s; start one with an empty data directory "
+                "and --join, then retry",
+                r->address != NULL ? " at " : "",
+                r->address != NULL ? r->address : "");
+    }
+    return clock_interrupted() ? EXIT_CODE_INTERRUPTED : EXIT_CODE_NOT_FOUND;
+}
+
+static int find_nodes(struct replacement *r)
+{
+    struct member_call *c = &r->call;
+    int64_t begin = clock_now_ms();
+    bool reported = false;
+    for (;;) {
+        int code = member_call_ask(c, r->address);
+        if (code != EXIT_CODE_OK) {
+            return code;
+        }
+        const struct member *old = find_old(r);
+        const struct member *new = find_waiting(r, old);
+        int64_t waited = clock_now_ms() - begin;
+        new = new != NULL ? new : find_added(r, old);
+        if (new != NULL) {
+            r->new = *new;
+            r->old = old != NULL && old != new ? *old : (struct member){0};
+            return code;
+        }
+        if (waited >= (old != NULL || r->address != NULL ? START_MS
+                                                         : MEMBERS_FIND_MS) ||
+            clock_now_ms() + CLUSTER_NODE_MS >= c->deadline_ms ||
+            clock_interrupted()) {
+            return refuse_missing(r, old);
+        }
+        if (!reported && waited >= CLUSTER_NODE_MS) {
+            reported = true;
+            verb_fail(0, "waiting for the new node; start it with an empty "
+                         "data directory");
+        }
+        clock_pause(CLUSTER_POLL_MS, c->deadline_ms);
+    }
+}
+
+/* Refuse before the old member is removed what would fail after that. */
+static int check_nodes(struct replacement *r)
+{
+    const struct members *m = &r->call.members;
+    const struct member *namesake = members_find(m, r->new.id);
+    const struct member *there = members_at(m, r->new.address, false);
+    const struct member *other =
+        namesake != NULL && namesake->id != r->old.id ? namesake
+        : there != NULL && there->id != r->old.id     ? there
+                                                      : NULL;
+    if (r->old.id != 0 && r->old.id != r->number &&
+        strcmp(r->old.address, r->new.address) != 0) {
+        err_set(&r->call.info, ERR_NOTFOUND,
+                "node %" PRIu64 " is not a member; if node %" PRIu64
+                " took its place, name that one",
+                r->number, r->old.id);
+        return EXIT_CODE_NOT_FOUND;
+    }
+    if (member_is_waiting(&r->new) && other != NULL &&
+        !member_is_unreached(other)) {
+        err_set(&r->call.info, ERR_EXISTS,
+                "the empty node at %s has the id or address of node %" PRIu64
+                "; replace that one, or start it with others",
+                r->new.address, other->id);
+        return EXIT_CODE_REFUSED;
+    }
+    /* An interrupted call leaves its voter at the end of the list. */
+    if (!member_is_waiting(&r->new) && !member_is_learner(&r->new) &&
+        r->old.id != 0 &&
+        (members_last(m)->id != r->new.id ||
+         !member_call_node(&r->call, r->new.id)->has_joined)) {
+        err_set(&r->call.info, ERR_EXISTS,
+                "%s is node %" PRIu64 ", not a new one; name the address of an "
+                "empty node",
+                r->new.address, r->new.id);
+        return EXIT_CODE_REFUSED;
+    }
+    return EXIT_CODE_OK;
+}
+
+static int remove_old(struct replacement *r)
+{
+    struct member_call *c = &r->call;
+    int code = member_call_ask(c, NULL);
+    if (code == EXIT_CODE_OK && c->members.leader_id == r->old.id) {
+        member_call_transfer(c);
+    }
+    return code == EXIT_CODE_OK
+               ? member_call_change(c, "REMOVE", r->old.id, NULL)
+               : code;
+}
+
+static int replace(struct replacement *r)
+{
+    struct member_call *c = &r->call;
+    int code = find_nodes(r);
+    code = code == EXIT_CODE_OK ? check_nodes(r) : code;
+    if (code != EXIT_CODE_OK) {
+        return code;
+    }
+    r->was_complete = r->old.id == 0 && strcmp(r->new.role, "voter") == 0;
+    /* A voter that works stays until the new node has caught up, unless its
+     * number or address is needed. A dead one would delay the promotion. */
+    bool keep_old =
+        r->old.id != r->new.id &&strcmp(r->old.address, r->new.address) != 0 &&
+        member_call_node(c, r->old.id) != NULL;
+    if (r->old.id != 0 && !keep_old) {
+        code = remove_old(r);
+    } else if (keep_old && c->members.leader_id == r->old.id) {
+        member_call_transfer(c); /* its disk may be full */
+    }
+    if (code == EXIT_CODE_OK && member_is_waiting(&r->new)) {
+        code = member_call_add(c, &r->new);
+    }
+    code = code == EXIT_CODE_OK ? member_call_promote(c, r->new.id) : code;
+    return code == EXIT_CODE_OK && keep_old ? remove_old(r) : code;
+}
+
+int verb_member_replace(const struct invocation *in)
+{
+    static struct replacement r; /* large */
+    int64_t begin = clock_now_ms();
+    memset(&r, 0, sizeof(r));
+    member_call_init(&r.call, in);
+    r.address = in->n_args > 1 ? in->args[1] : NULL;
+    int code = member_parse_id(in->args[0], &r.number);
+    code = code == EXIT_CODE_OK ? member_check_address(r.address) : code;
+    if (code != EXIT_CODE_OK) {
+        return code;
+    }
+    code = replace(&r);
+    uint64_t removed = r.old.id != 0 ? r.old.id : r.number;
+    if (code == EXIT_CODE_OK && verb_wants_json(in)) {
+        struct json_writer w = json_writer(stdout);
+        json_open(&w, NULL, '{');
+        json_uint(&w, "removed", removed);
+        json_uint(&w, "added", r.new.id);
+        json_int(&w, "waited_ms", clock_now_ms() - begin);
+        json_close(&w, '}');
+    } else if (code == EXIT_CODE_OK && r.was_complete) {
+        printf("node %" PRIu64 " was replaced already: node %" PRIu64
+               " is a working voter\n",
+               r.number, r.new.id);
+    } else if (code == EXIT_CODE_OK) {
+        printf("node %" PRIu64 " has replaced node %" PRIu64 " after %" PRId64
+               " ms\n",
+               r.new.id, removed, clock_now_ms() - begin);
+    }
+    return member_call_finish(&r.call, code);
+}

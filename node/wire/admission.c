@@ -1,0 +1,196 @@
+#include "node/wire/admission.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+static enum handshake_reason reject(char *text, enum handshake_reason reason,
+                                    const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+static enum handshake_reason reject(char *text, enum handshake_reason reason,
+                                    const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(text, HANDSHAKE_TEXT_MAX + 1, format, args);
+    va_end(args);
+    return reason;
+}
+
+bool admission_means(const struct handshake_node *self, uint64_t to)
+{
+    uint64_t number = member_number(self->id);
+
+    return member_has_number(to, number) || member_succeeds(to, number) ||
+           member_succeeds(self->id, member_number(to));
+}
+
+static enum handshake_reason reject_name(const struct handshake_node *self,
+                                         const struct handshake_node *other,
+                                         char *text)
+{
+    return reject(text, HANDSHAKE_CLUSTER,
+                  "rejected by node %llu: node %llu belongs to another cluster "
+                  "(compare --cluster-name)",
+                  member_number(self->id), member_number(other->id));
+}
+
+/* Explain how an empty node can join. */
+static enum handshake_reason advise(const struct handshake_node *other,
+                                    const struct admission_known *known,
+                                    char *text)
+{
+    unsigned long long theirs = member_number(other->id);
+
+    if (known->member || member_is_seat(known->with_number)) {
+        return reject(text, HANDSHAKE_AGAIN, "node %llu is being added",
+                      theirs);
+    }
+    if (known->with_number != 0) {
+        return reject(text, HANDSHAKE_INSTANCE,
+                      "node %llu has lost its data; to let it join again, run "
+                      "'concordctl member replace %llu'",
+                      theirs, theirs);
+    }
+    if (known->at_address != 0) {
+        return reject(text, HANDSHAKE_UNKNOWN,
+                      "node %llu has no data; to let it take the place of node "
+                      "%llu, run 'concordctl member replace %llu'",
+                      theirs, member_number(known->at_address),
+                      member_number(known->at_address));
+    }
+    return reject(text, HANDSHAKE_UNKNOWN,
+                  "node %llu is not a member; run 'concordctl member add %s'",
+                  theirs, other->peer_address);
+}
+
+/* Two clusters claim one machine. A later restore that serves already was meant
+ * to replace the other cluster. Else the one that counts this machine as a
+ * member and has a leader was there first. Only that leader can tell: a
+ * follower may have an old configuration. */
+static enum handshake_reason
+check_other_cluster(const struct admission_self *self,
+                    const struct handshake_node *other, uint64_t to, char *text)
+{
+    const struct handshake_node *node = &self->node;
+    bool is_claimed = (other->is_old || other->name == node->name) &&
+                      !member_is_seat(to) && admission_means(node, to);
+    unsigned long long mine = member_number(node->id);
+
+    if (is_claimed && self->serves && node->restored_ms > other->restored_ms) {
+        return reject(text, HANDSHAKE_SUPERSEDED,
+                      "node %llu runs a cluster that was restored to replace "
+                      "the one of node %llu",
+                      mine, member_number(other->id));
+    }
+    if (is_claimed && other->leads) {
+        return reject(text, HANDSHAKE_HISTORY,
+                      "node %llu has other data than the working cluster of "
+                      "node %llu, which counts it as a member",
+                      mine, member_number(other->id));
+    }
+    return reject(text, HANDSHAKE_CLUSTER,
+                  "rejected by node %llu: node %llu belongs to another cluster",
+                  mine, member_number(other->id));
+}
+
+/* Release 0.2 gives an empty directory the plain id of the one that was lost.
+ * Only the instance id tells them apart. */
+static enum handshake_reason check_instance(const struct handshake_node *other,
+                                            const struct admission_known *known,
+                                            char *text)
+{
+    if (known->instance != NULL ? memcmp(known->instance, other->instance,
+                                         sizeof other->instance) == 0
+                                : !other->is_old || other->configuration != 0) {
+        return HANDSHAKE_ACCEPTED;
+    }
+    return reject(text, HANDSHAKE_INSTANCE,
+                  "node %llu lacks the data directory of that member; start it "
+                  "with that one, or with an empty one and this release",
+                  member_number(other->id));
+}
+
+static enum handshake_reason check_member(const struct admission_self *self,
+                                          const struct handshake_node *other,
+                                          uint64_t to,
+                                          const struct admission_known *known,
+                                          char *text)
+{
+    const struct handshake_node *node = &self->node;
+    unsigned long long mine = member_number(node->id);
+    unsigned long long theirs = member_number(other->id);
+
+    if (other->id == node->id && to == member_seat(mine)) {
+        return reject(
+            text, other->run == node->run ? HANDSHAKE_AGAIN : HANDSHAKE_CLONE,
+            "node %llu runs at %.100s; this is a copy of its data "
+            "directory",
+            mine, node->peer_address);
+    }
+    if (other->id == node->id) {
+        return reject(text, HANDSHAKE_SELF,
+                      "rejected by node %llu: both nodes have the same id (a "
+                      "copied data directory, or an address listed for the "
+                      "wrong node)",
+                      mine);
+    }
+    /* In one history, no other node leads in the term of the only voter or
+     * later. */
+    if (self->leads_alone && to == node->id && other->leads &&
+        other->term >= node->term) {
+        return reject(text, HANDSHAKE_HISTORY,
+                      "node %llu runs on an older copy of its data directory, "
+                      "from before node %llu was added",
+                      mine, theirs);
+    }
+    if (!known->member && node->settled != 0 &&
+        other->configuration <= node->settled) {
+        return reject(text, HANDSHAKE_UNKNOWN,
+                      "node %llu was removed from the cluster; to use it "
+                      "again, start it with an empty data directory",
+                      theirs);
+    }
+    if (to != node->id) {
+        return reject(text, HANDSHAKE_TARGET,
+                      "this is node %llu with a data directory of the cluster, "
+                      "not the expected node %llu: compare the addresses",
+                      mine, member_number(to));
+    }
+    return check_instance(other, known, text);
+}
+
+enum handshake_reason admission_check(const struct admission_self *self,
+                                      const struct handshake_node *other,
+                                      uint64_t to,
+                                      const struct admission_known *known,
+                                      char *text)
+{
+    const struct handshake_node *node = &self->node;
+    bool is_empty = handshake_is_empty(node);
+
+    text[0] = '\0';
+    if (self->halted) {
+        return reject(text, HANDSHAKE_HALTED,
+                      "node %llu has halted; see its server log",
+                      member_number(node->id));
+    }
+    if ((is_empty || handshake_is_empty(other)) && !other->is_old &&
+        other->name != node->name) {
+        return reject_name(node, other, text);
+    }
+    if (is_empty) {
+        return reject(text, HANDSHAKE_EMPTY, "node %llu has no data",
+                      member_number(node->id));
+    }
+    if (handshake_is_empty(other)) {
+        return advise(other, known, text);
+    }
+    if (memcmp(node->cluster_id, other->cluster_id, sizeof node->cluster_id) !=
+        0) {
+        return check_other_cluster(self, other, to, text);
+    }
+    return check_member(self, other, to, known, text);
+}
