@@ -196,6 +196,7 @@ static void begin_drain(struct daemon *d, int signal_number)
     d->phase = DAEMON_DRAINING;
     d->end_ms = daemon_now_ms() + d->config->drain_timeout_ms;
     server_stop_accepting(d->server);
+    daemon_peers_send_health(d);
     replica_drain(d->replica, 0);
     uv_timer_start(&d->tick, tick, 5, 5); /* calls end_waiting */
 }

@@ -155,6 +155,17 @@ static void find_member(struct daemon *d, struct bytes address,
     }
 }
 
+/* A new leader lags until it has applied its first entry. Requests wait for
+ * that, and no other node could answer them sooner. */
+static bool is_ready(struct daemon *d, const struct replica_status *st)
+{
+    const char *reason = daemon_unready(d);
+
+    return reason == NULL ||
+           (st->role == REPLICA_LEADER &&
+            strncmp(reason, "lagging", strlen("lagging")) == 0);
+}
+
 static void cluster_nodes(struct daemon *d, const struct replica_status *st,
                           struct cluster_facts *f)
 {
@@ -169,6 +180,7 @@ static void cluster_nodes(struct daemon *d, const struct replica_status *st,
                 ? d->self.client_address
                 : transport_client_address(d->transport, node->id);
         node->connected = node->id == st->id;
+        node->ready = node->connected && is_ready(d, st);
         node->voter = st->servers[i].role == RAFT_VOTER;
         if (st->role == REPLICA_LEADER && node->id != st->id) {
             node->match = st->match[i];
@@ -180,6 +192,9 @@ static void cluster_nodes(struct daemon *d, const struct replica_status *st,
         for (unsigned k = 0; k < f->n; k++) {
             if (f->nodes[k].id == peer.id) {
                 f->nodes[k].connected = peer.connected;
+                /* Version 0.2 sends no reports. */
+                f->nodes[k].ready =
+                    peer.is_old || replica_peer_is_ready(d->replica, peer.id);
             }
         }
     }

@@ -148,9 +148,22 @@ void daemon_peers_update(struct daemon *d)
     daemon_waiting_bind(d, &s);
 }
 
+void daemon_peers_send_health(struct daemon *d)
+{
+    bool ready = daemon_unready(d) == NULL;
+    struct transport_peer peer;
+
+    for (unsigned i = 0; transport_get_peer(d->transport, i, &peer); i++) {
+        if (peer.connected && !peer.is_old) {
+            replica_send_health(d->replica, peer.id, ready);
+        }
+    }
+}
+
 void daemon_peers_sync(struct daemon *d)
 {
     daemon_peers_update(d);
+    daemon_peers_send_health(d);
     service_set_old_node(d->service, transport_old_peer(d->transport));
     if (transport_old_peer(d->transport) == 0) {
         replica_share_memory_max(d->replica);

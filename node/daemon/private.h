@@ -151,6 +151,8 @@ void daemon_peers_load(struct daemon *d);
 void daemon_peers_update(struct daemon *d);
 /* The same, and send the periodic messages. */
 void daemon_peers_sync(struct daemon *d);
+/* Report readiness and space to the peers that know that message. */
+void daemon_peers_send_health(struct daemon *d);
 bool daemon_is_listed(const struct cluster_member *members, unsigned n,
                       uint64_t id);
 

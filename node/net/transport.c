@@ -339,6 +339,7 @@ bool transport_get_peer(const struct transport *t, unsigned i,
     out->configuration = p->configuration;
     memcpy(out->client_address, p->client_address, sizeof out->client_address);
     out->connected = p->connected;
+    out->is_old = p->is_old;
     for (int lane = 0; lane < WIRE_N_LANES; lane++) {
         out->queued_bytes += p->out[lane].queued_bytes;
     }

@@ -99,6 +99,7 @@ struct transport_peer {
     uint64_t configuration;                    /* as in struct handshake_node */
     char client_address[ADDRESS_TEXT_MAX + 1]; /* "": unknown */
     bool connected;
+    bool is_old;                            /* it speaks WIRE_VERSION_OLD */
     uint64_t queued_bytes;                  /* all lanes */
     uint64_t n_sent, n_received, n_dropped; /* frames */
     uint64_t sent_bytes, received_bytes;

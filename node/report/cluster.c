@@ -30,6 +30,14 @@ void cluster_split_address(const char *text, struct address *out,
     }
 }
 
+/* The last report of a new leader may be from the time of its election. */
+bool cluster_node_serves(const struct cluster_facts *f,
+                         const struct cluster_node *node)
+{
+    return node->connected && (node->ready || (node->id == f->leader_id &&
+                                               node->id != f->self_id));
+}
+
 static bool has_leader(const struct cluster_facts *f)
 {
     for (unsigned i = 0; i < f->n; i++) {
@@ -92,7 +100,8 @@ static void put_node(const struct cluster_facts *f,
     buffer_printf(b, "%s %s:%" PRIu64 "@%" PRIu64 " %s%s%s%s %s 0 0 %" PRIu64,
                   id, client.host, client_port, peer_port,
                   node->id == f->self_id ? "myself," : "",
-                  leads ? "master" : "slave", node->connected ? "" : ",fail?",
+                  leads ? "master" : "slave",
+                  cluster_node_serves(f, node) ? "" : ",fail?",
                   client_port == 0 ? ",noaddr" : "", master, f->term);
     buffer_printf(b, " %s%s\n", node->connected ? "connected" : "disconnected",
                   leads ? " 0-16383" : "");
@@ -117,6 +126,12 @@ static bool is_reachable(const struct cluster_node *node)
     return node->connected && node->client_address[0] != '\0';
 }
 
+static bool is_offered(const struct cluster_facts *f,
+                       const struct cluster_node *node)
+{
+    return is_reachable(node) && cluster_node_serves(f, node);
+}
+
 static void slots_node(const struct cluster_facts *f,
                        const struct cluster_node *node, struct buffer *reply)
 {
@@ -133,15 +148,15 @@ static void slots_node(const struct cluster_facts *f,
     resp_pairs(reply, f->resp3, 0);
 }
 
-/* Reply with one slot range: first the master, then the reachable replicas.
- * Without a reachable master, the list is empty. */
+/* Reply with one slot range: first the master, then the replicas that serve.
+ * Without such a master, the list is empty. */
 static void slots(const struct cluster_facts *f, struct buffer *reply)
 {
     const struct cluster_node *leader = NULL;
     size_t n_replicas = 0;
 
     for (unsigned i = 0; i < f->n; i++) {
-        if (!is_reachable(&f->nodes[i])) {
+        if (!is_offered(f, &f->nodes[i])) {
             continue;
         }
         if (f->nodes[i].id == f->leader_id) {
@@ -160,7 +175,7 @@ static void slots(const struct cluster_facts *f, struct buffer *reply)
     resp_integer(reply, KEY_SLOTS - 1);
     slots_node(f, leader, reply);
     for (unsigned i = 0; i < f->n; i++) {
-        if (is_reachable(&f->nodes[i]) && &f->nodes[i] != leader) {
+        if (is_offered(f, &f->nodes[i]) && &f->nodes[i] != leader) {
             slots_node(f, &f->nodes[i], reply);
         }
     }
@@ -189,7 +204,9 @@ static void shards_node(const struct cluster_facts *f,
     resp_text(reply, "replication-offset");
     resp_integer(reply, (int64_t)f->applied_index);
     resp_text(reply, "health");
-    resp_text(reply, is_reachable(node) ? "online" : "failed");
+    resp_text(reply, is_offered(f, node)  ? "online"
+                     : is_reachable(node) ? "loading"
+                                          : "failed");
 }
 
 static void shards(const struct cluster_facts *f, struct buffer *reply)

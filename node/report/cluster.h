@@ -17,6 +17,7 @@ struct cluster_node {
     bool connected; /* also true for this node itself */
     bool voter;
     uint64_t match; /* last index on its disk; 0: unknown, or this node */
+    bool ready;     /* as its /readyz, when it last reported */
 };
 
 struct cluster_facts {
@@ -36,6 +37,9 @@ struct cluster_facts {
 enum { CLUSTER_NODE_ID_SIZE = 41 }; /* 40 hexadecimal digits and NUL */
 void cluster_node_id(const struct cluster_facts *f, uint64_t id,
                      char out[CLUSTER_NODE_ID_SIZE]);
+/* Whether clients should send commands to a node. */
+bool cluster_node_serves(const struct cluster_facts *f,
+                         const struct cluster_node *node);
 /* Parse an address. An empty or invalid one has an empty host and port 0. */
 void cluster_split_address(const char *text, struct address *out,
                            uint64_t *port);

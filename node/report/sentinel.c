@@ -100,7 +100,7 @@ static void put_count(const char *name, uint64_t value, struct buffer *reply)
  * "s_down" or "disconnected". name NULL: its address. */
 static void put_instance(const struct cluster_facts *f,
                          const struct cluster_node *node, const char *name,
-                         const char *role, struct buffer *reply)
+                         const char *role, bool is_up, struct buffer *reply)
 {
     char flags[40], id[CLUSTER_NODE_ID_SIZE];
     struct address address;
@@ -108,8 +108,8 @@ static void put_instance(const struct cluster_facts *f,
 
     cluster_node_id(f, node->id, id);
     cluster_split_address(node->client_address, &address, &port);
-    (void)snprintf(flags, sizeof flags, "%s%s", role,
-                   node->connected ? "" : ",s_down,disconnected");
+    (void)snprintf(flags, sizeof flags, "%s%s%s", role, is_up ? "" : ",s_down",
+                   node->connected ? "" : ",disconnected");
     put_pair("name", name != NULL ? name : node->client_address, reply);
     put_pair("ip", address.host, reply);
     put_pair("port", address.port, reply);
@@ -124,7 +124,7 @@ static void master(const struct cluster_facts *f, struct buffer *reply)
 
     resp_pairs(reply, f->resp3, 9);
     put_instance(f, leader != NULL ? leader : &unknown, f->name, "master",
-                 reply);
+                 leader != NULL && cluster_node_serves(f, leader), reply);
     put_count("config-epoch", f->term, reply);
     put_count("num-slaves", f->n - 1, reply);
     put_count("num-other-sentinels", f->n - 1, reply);
@@ -145,14 +145,15 @@ static void others(const struct cluster_facts *f, bool replicas,
     resp_array(reply, n);
     for (unsigned i = 0; i < f->n; i++) {
         const struct cluster_node *node = &f->nodes[i];
+        bool is_up = replicas ? cluster_node_serves(f, node) : node->connected;
         if (node->id == without || node->client_address[0] == '\0') {
             continue;
         }
         resp_pairs(reply, f->resp3, replicas ? 6 : 5);
-        put_instance(f, node, NULL, replicas ? "slave" : "sentinel", reply);
-        if (replicas) {
-            put_pair("master-link-status", node->connected ? "ok" : "err",
+        put_instance(f, node, NULL, replicas ? "slave" : "sentinel", is_up,
                      reply);
+        if (replicas) {
+            put_pair("master-link-status", is_up ? "ok" : "err", reply);
         }
     }
 }

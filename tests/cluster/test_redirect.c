@@ -50,12 +50,26 @@ static void test_redirect_moved_leads_to_the_leader(void **state)
     }
 }
 
+/* A replica is offered once it has reported that it is ready. */
+static redisReply *slots_with_both_replicas(unsigned i)
+{
+    for (unsigned ms = 0;; ms += 20) {
+        redisReply *reply = cluster_command(&cluster, i, "CLUSTER SLOTS");
+        if (ms > CLUSTER_WAIT_MS ||
+            (reply->elements == 1 && reply->element[0]->elements == 5)) {
+            return reply;
+        }
+        freeReplyObject(reply);
+        cluster_sleep_ms(20);
+    }
+}
+
 static void test_redirect_slots_name_the_leader_first(void **state)
 {
     unsigned leader = cluster_wait_leader(&cluster);
     (void)state;
     for (unsigned i = 0; i < 3; i++) {
-        redisReply *reply = cluster_command(&cluster, i, "CLUSTER SLOTS");
+        redisReply *reply = slots_with_both_replicas(i);
         redisReply *nodes;
         assert_int_equal(reply->type, REDIS_REPLY_ARRAY);
         assert_int_equal(reply->elements, 1);

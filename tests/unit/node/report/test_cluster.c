@@ -37,10 +37,11 @@ static int setup(void **state)
     facts.n_received = 6;
     facts.n = 3;
     facts.nodes[0] = (struct cluster_node){
-        1, "127.0.0.1:6379", "127.0.0.1:7379", true, true, 0};
-    facts.nodes[1] =
-        (struct cluster_node){2, "[::1]:6380", "[::1]:7380", true, true, 0};
-    facts.nodes[2] = (struct cluster_node){3, "", "c:7381", false, true, 0};
+        1, "127.0.0.1:6379", "127.0.0.1:7379", true, true, 0, true};
+    facts.nodes[1] = (struct cluster_node){
+        2, "[::1]:6380", "[::1]:7380", true, true, 0, true};
+    facts.nodes[2] =
+        (struct cluster_node){3, "", "c:7381", false, true, 0, false};
     return 0;
 }
 
@@ -249,6 +250,48 @@ static void test_cluster_command_sentinel_counts_voters(void **state)
               "reach the majority and authorize a failover\r\n");
 }
 
+static bool shows(const char *command, const char *subcommand, const char *text)
+{
+    struct bytes argv[] = {bytes_of(command), bytes_of(subcommand),
+                           bytes_of("main")};
+    struct buffer reply;
+    bool found;
+    buffer_init(&reply);
+    if (command[0] == 'S') {
+        sentinel_command(&facts, argv, &reply);
+    } else {
+        cluster_command(&facts, 2, argv, &reply);
+    }
+    found = memmem(buffer_data(&reply), buffer_size(&reply), text,
+                   strlen(text)) != NULL;
+    buffer_close(&reply);
+    return found;
+}
+
+static void test_cluster_command_unready_node_is_not_offered(void **state)
+{
+    (void)state;
+    facts.self_id = 3;
+    facts.nodes[0].ready = false;
+    assert_true(shows("SENTINEL", "REPLICAS", "\nslave,s_down\r"));
+    assert_true(shows("SENTINEL", "REPLICAS", "\nerr\r"));
+    assert_false(shows("SENTINEL", "SENTINELS", "s_down"));
+    assert_false(shows("CLUSTER", "SLOTS", ID1));
+    assert_true(shows("CLUSTER", "SHARDS", "loading"));
+    assert_true(shows("CLUSTER", "NODES", "7379 slave,fail? "));
+}
+
+static void test_cluster_command_new_leader_is_offered_at_once(void **state)
+{
+    (void)state;
+    facts.nodes[1].ready = false;
+    assert_false(shows("SENTINEL", "MASTER", "s_down"));
+    assert_true(shows("CLUSTER", "SLOTS", ID2));
+    facts.self_id = 2; /* which knows its present state */
+    assert_true(shows("SENTINEL", "MASTER", "s_down"));
+    assert_false(shows("CLUSTER", "SLOTS", ID2));
+}
+
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, NULL)
@@ -258,6 +301,8 @@ int main(void)
         T(test_cluster_command_slots),
         T(test_cluster_command_shards),
         T(test_cluster_command_keys),
+        T(test_cluster_command_unready_node_is_not_offered),
+        T(test_cluster_command_new_leader_is_offered_at_once),
         T(test_cluster_command_refusals),
         T(test_cluster_command_role),
         T(test_cluster_command_sentinel_names_the_leader),
