@@ -26,6 +26,7 @@ struct edit {
     bool drop;
     int role;            /* -1: as it is */
     const char *address; /* NULL: as it is */
+    uint64_t new_id;     /* 0: as it is */
 };
 
 static bool can_append(struct replica *r, uint64_t id)
@@ -106,9 +107,9 @@ static int copy_configuration(const struct replica *r, const struct edit *edit,
         if (edited && edit->drop) {
             continue;
         }
-        rv = raft_configuration_add(out, s->id, address,
-                                    edited && edit->role >= 0 ? edit->role
-                                                              : s->role);
+        rv = raft_configuration_add(
+            out, edited && edit->new_id != 0 ? edit->new_id : s->id, address,
+            edited && edit->role >= 0 ? edit->role : s->role);
         if (rv != 0) {
             raft_configuration_close(out);
             return err_set(info, rv == RAFT_NOMEM ? ERR_NOMEM : ERR_EXISTS,
@@ -207,8 +208,8 @@ static int check_address(const struct replica *r, uint64_t id,
 int replica_member_add(struct replica *r, uint64_t id, const char *address,
                        struct err_info *info)
 {
-    const struct edit none = {0, false, -1, NULL};
-    const struct edit learner = {id, false, RAFT_STANDBY, address};
+    const struct edit none = {0, false, -1, NULL, 0};
+    const struct edit learner = {id, false, RAFT_STANDBY, address, 0};
     uint64_t namesake = replica_member_id(r, member_number(id));
     int rv = check_quiet(r, info);
     if (rv == 0) {
@@ -246,17 +247,15 @@ static int find_member(struct replica *r, uint64_t id,
                                   member_number(id));
 }
 
+/* The node takes over the place and the progress of the seat, which has
+ * acknowledged nothing. */
 int replica_member_bind(struct replica *r, uint64_t id, struct err_info *info)
 {
-    const struct edit seat = {member_seat(member_number(id)), true, -1, NULL};
-    struct edit learner = {id, false, RAFT_STANDBY, NULL};
+    const struct edit edit = {member_seat(member_number(id)), false, -1, NULL,
+                              id};
     const struct raft_server *server;
-    int rv = find_member(r, seat.id, &server, info);
-    if (rv != 0) {
-        return rv;
-    }
-    learner.address = server->address;
-    return submit_edit(r, &seat, &learner, info);
+    int rv = find_member(r, edit.id, &server, info);
+    return rv != 0 ? rv : submit_edit(r, &edit, NULL, info);
 }
 
 /* Whether the learner has every entry that was committed an election timeout
@@ -281,7 +280,7 @@ static bool has_caught_up(struct replica *r, uint64_t id, uint64_t match)
 int replica_member_promote(struct replica *r, uint64_t id,
                            struct err_info *info)
 {
-    const struct edit edit = {id, false, RAFT_VOTER, NULL};
+    const struct edit edit = {id, false, RAFT_VOTER, NULL, 0};
     const struct raft_server *server;
     raft_index match = 0;
     int rv = find_member(r, id, &server, info);
@@ -322,7 +321,7 @@ static int refuse_leader(const struct replica *r, uint64_t id,
 
 int replica_member_demote(struct replica *r, uint64_t id, struct err_info *info)
 {
-    const struct edit edit = {id, false, RAFT_STANDBY, NULL};
+    const struct edit edit = {id, false, RAFT_STANDBY, NULL, 0};
     const struct raft_server *server;
     int rv = find_member(r, id, &server, info);
     if (rv == 0) {
@@ -337,7 +336,7 @@ int replica_member_demote(struct replica *r, uint64_t id, struct err_info *info)
 
 int replica_member_remove(struct replica *r, uint64_t id, struct err_info *info)
 {
-    const struct edit edit = {id, true, -1, NULL};
+    const struct edit edit = {id, true, -1, NULL, 0};
     const struct raft_server *server;
     int rv = find_member(r, id, &server, info);
     if (rv == 0) {
@@ -349,7 +348,7 @@ int replica_member_remove(struct replica *r, uint64_t id, struct err_info *info)
 int replica_member_move(struct replica *r, uint64_t id, const char *address,
                         struct err_info *info)
 {
-    const struct edit edit = {id, false, -1, address};
+    const struct edit edit = {id, false, -1, address, 0};
     const struct raft_server *server;
     int rv = find_member(r, id, &server, info);
     if (rv == 0) {

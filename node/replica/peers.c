@@ -82,18 +82,24 @@ bool replica_is_disconnected(struct replica *r, uint64_t id)
 }
 
 /* A free place, or that of a node that is no longer a member and for which no
- * log read is in progress. */
+ * log read is in progress. A connected one is taken last: it may be the leader,
+ * while this node copies old configurations. */
 static struct replica_peer *free_peer(struct replica *r)
 {
     struct replica_peer *peer = replica_find_peer(r, 0);
-    for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX && peer == NULL; i++) {
+    if (peer != NULL) {
+        return peer;
+    }
+    for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
         struct replica_peer *old = &r->peers[i];
         if (replica_find_server(r, old->id) == NULL &&
-            !old->replication.reading) {
-            memset(old, 0, sizeof *old);
-            old->replica = r;
+            !old->replication.reading && (peer == NULL || peer->connected)) {
             peer = old;
         }
+    }
+    if (peer != NULL) {
+        memset(peer, 0, sizeof *peer);
+        peer->replica = r;
     }
     return peer;
 }

@@ -153,6 +153,12 @@ static enum handshake_reason check_member(const struct admission_self *self,
                       "again, start it with an empty data directory",
                       theirs);
     }
+    if (member_is_seat(to)) {
+        return reject(text, HANDSHAKE_AGAIN,
+                      "node %llu is not empty; node %llu may lack the change "
+                      "that added it",
+                      mine, theirs);
+    }
     if (to != node->id) {
         return reject(text, HANDSHAKE_TARGET,
                       "this is node %llu with a data directory of the cluster, "

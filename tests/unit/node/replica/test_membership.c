@@ -78,6 +78,7 @@ static void test_membership_places_of_removed_peers_are_reused(void **state)
     struct err_info info;
     (void)state;
     lead();
+    replica_peer(s.r, 99, true); /* added by a change that this node lacks */
     for (uint64_t id = 4; id < 4 + 2 * CLUSTER_MEMBERS_MAX; id++) {
         assert_int_equal(replica_member_add(s.r, id, "elsewhere:1", &info), 0);
         ack_all();
@@ -87,6 +88,7 @@ static void test_membership_places_of_removed_peers_are_reused(void **state)
     }
     assert_true(replica_find_peer(s.r, 2)->connected);
     assert_true(replica_find_peer(s.r, 3)->connected);
+    assert_non_null(replica_find_peer(s.r, 99));
     harness_close(&s);
 }
 
@@ -269,6 +271,27 @@ static void test_membership_seat_is_bound_to_one_disk(void **state)
     harness_close(&s);
 }
 
+/* libraft keeps its progress by position if the number of members stays. */
+static void test_membership_binding_keeps_the_progress_of_others(void **state)
+{
+    const uint64_t id = member_id_new(4, 1);
+    struct err_info info;
+    raft_index match;
+    (void)state;
+    lead();
+    assert_int_equal(replica_member_add(s.r, member_seat(4), "a:1", &info), 0);
+    ack_all();
+    assert_int_equal(replica_member_add(s.r, 5, "b:1", &info), 0);
+    ack_all();
+    harness_ack(&s, 5, replica_term(s.r), raftlog_last_index(s.r->log));
+    assert_int_equal(replica_member_bind(s.r, id, &info), 0);
+    raft_match_index(&s.r->raft, id, &match);
+    assert_int_equal(match, 0);
+    raft_match_index(&s.r->raft, 5, &match);
+    assert_int_equal(match, raftlog_last_index(s.r->log) - 1);
+    harness_close(&s);
+}
+
 /* Node 3 is connected and has all earlier entries, but hangs now. */
 static void test_membership_removal_with_a_hung_voter_is_rejected(void **state)
 {
@@ -424,6 +447,7 @@ int main(void)
         cmocka_unit_test(test_membership_change_is_done_when_committed),
         cmocka_unit_test(test_membership_seat_is_bound_to_one_disk),
         cmocka_unit_test(test_membership_removal_with_a_hung_voter_is_rejected),
+        cmocka_unit_test(test_membership_binding_keeps_the_progress_of_others),
         cmocka_unit_test(test_membership_old_probe_is_repeated),
         cmocka_unit_test(test_membership_change_needs_a_connected_majority),
         cmocka_unit_test(test_membership_learner_is_promoted_under_writes),
