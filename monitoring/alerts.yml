@@ -23,6 +23,17 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The node lags or is cut off. Its /readyz gives the reason.
+      - alert: ConcordKVStateDiverged
+        expr: concordkv_state_diverged == 1
+        labels: {severity: critical}
+        annotations:
+          summary: The node has other data than a majority, and has stopped serving. Replace it.
+      - alert: ConcordKVStateUndecided
+        expr: concordkv_state_undecided == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Nodes serve different data. See 'Diverged nodes' in docs/MONITORING.md.
       - alert: ConcordKVPeerDisconnected
         expr: min without (peer) (concordkv_peer_connected) == 0
         for: 5m

@@ -129,3 +129,19 @@ tests:
       - expr: sum by (job) (ALERTS{alertname="ConcordKVHandshakesFailing",alertstate="firing"})
         eval_time: 20m
         exp_samples: [{labels: '{job="concordkv-bad"}', value: 1}]
+  - interval: 15s
+    input_series:
+      - {series: 'concordkv_state_diverged{job="concordkv-bad"}', values: 1+0x80}
+      - {series: 'concordkv_state_diverged{job="concordkv-good"}', values: 0+0x80}
+    promql_expr_test:
+      - expr: sum by (job) (ALERTS{alertname="ConcordKVStateDiverged",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="concordkv-bad"}', value: 1}]
+  - interval: 15s
+    input_series:
+      - {series: 'concordkv_state_undecided{job="concordkv-bad"}', values: 1+0x80}
+      - {series: 'concordkv_state_undecided{job="concordkv-good"}', values: 0+0x78 1+0x1}
+    promql_expr_test:
+      - expr: sum by (job) (ALERTS{alertname="ConcordKVStateUndecided",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="concordkv-bad"}', value: 1}]

@@ -10,6 +10,8 @@
 #include "node/snapshots/restore.h"
 #include "raftlog/identity.h"
 
+enum { HALTED_SIZE_MAX = 64 * 1024 };
+
 void state_close(struct state *s)
 {
     if (s->store != NULL) {
@@ -205,6 +207,28 @@ static int load_first(const char *source, struct state *out,
     return rv;
 }
 
+/* A node that a majority has contradicted records that in the file `halted`. */
+static int check_not_diverged(const char *source, struct err_info *info)
+{
+    static const char reason[] = "diverged";
+    char path[FILE_PATH_MAX];
+    void *text = NULL;
+    size_t size = 0;
+    int rv = file_path(path, source, "halted");
+    rv = rv == 0 ? file_read_all(path, HALTED_SIZE_MAX, &text, &size) : rv;
+    if (rv == 0 && strncmp(text, reason, strlen(reason)) == 0) {
+        rv = err_set(info, ERR_CORRUPT,
+                     "%s has other data than a majority of its cluster had: "
+                     "use another node or a backup; to use it anyway, delete "
+                     "its file 'halted'",
+                     source);
+    } else if (rv != 0 && rv != ERR_NOTFOUND) {
+        err_set(info, rv, "cannot read %s/halted: %s", source, err_text(rv));
+    }
+    free(text);
+    return rv == ERR_NOTFOUND ? 0 : rv;
+}
+
 static int load_node(const char *source, uint64_t at, struct state *out,
                      struct err_info *info)
 {
@@ -218,6 +242,10 @@ static int load_node(const char *source, uint64_t at, struct state *out,
         return err_set(info, rv, "cannot read %s: %s", source, err_text(rv));
     }
     out->is_node = true;
+    rv = check_not_diverged(source, info);
+    if (rv != 0) {
+        return rv;
+    }
     rv =
         exists ? load_chain(dir, at, out, info) : load_first(source, out, info);
     return rv == 0 ? replay_log(source, at, out, info) : rv;

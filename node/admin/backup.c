@@ -88,6 +88,10 @@ static void backup_poll(struct operation *o)
 static void begin(struct request *r, const struct backup_request *asked)
 {
     struct operation *o;
+    if (r->core->refusal[0] != '\0') {
+        request_error(r, "CLUSTERDOWN %s", r->core->refusal);
+        return;
+    }
     o = operation_new(r, sizeof(struct backup), backup_poll, backup_cleanup);
     if (o == NULL) {
         return;

@@ -330,6 +330,8 @@ static int open_log(struct daemon *d, struct err_info *info)
 
     fill_replica_options(d, founders, &ro);
     service_events(d->service, &events);
+    events.diverged = daemon_diverged;
+    events.diverged_ctx = d;
     rc = rc == 0 ? replica_open(&ro, &d->io, &events, &d->replica, info) : rc;
     return rc == 0 ? confirm_log(d, info) : rc;
 }

@@ -98,6 +98,7 @@ static void fill_membership(struct daemon *d, struct info_process *p)
     }
     daemon_standing_sync(d, &status);
     p->standing = d->standing.name;
+    p->has_diverged = daemon_has_diverged(d);
     p->refusal = p->standing != NULL ? d->standing.text : NULL;
     p->has_joined = !handshake_is_empty(&d->self) &&
                     data_dir_founders(&d->dir, d->config, founders) == 0;

@@ -167,6 +167,7 @@ void daemon_peers_sync(struct daemon *d)
     service_set_old_node(d->service, transport_old_peer(d->transport));
     if (transport_old_peer(d->transport) == 0) {
         replica_share_memory_max(d->replica);
+        replica_compare_states(d->replica);
     } else {
         replica_use_own_memory_max(d->replica);
     }

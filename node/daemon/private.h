@@ -171,6 +171,10 @@ const struct cluster_member *daemon_former_self(const struct daemon *d,
 uint64_t daemon_settled(const struct replica_status *s);
 /* Stop serving and voting, permanently. May be called from any event. */
 void daemon_halt(struct daemon *d, const char *reason, const char *text);
+/* replica_events.diverged */
+void daemon_diverged(void *daemon, const char *text);
+/* Whether it has halted for that reason, also in an earlier run. */
+bool daemon_has_diverged(const struct daemon *d);
 /* Event of the transport; ctx is the daemon. */
 void daemon_refused(void *ctx, const struct transport_refused *r);
 

@@ -50,6 +50,18 @@ void daemon_halt(struct daemon *d, const char *reason, const char *text)
     }
 }
 
+void daemon_diverged(void *daemon, const char *text)
+{
+    daemon_halt(daemon, "diverged", text);
+}
+
+bool daemon_has_diverged(const struct daemon *d)
+{
+    static const char prefix[] = "diverged:";
+
+    return strncmp(d->halt, prefix, strlen(prefix)) == 0;
+}
+
 int daemon_standing_open(struct daemon *d, struct err_info *info)
 {
     char path[FILE_PATH_MAX];

@@ -101,6 +101,19 @@ static void check_verified(struct replica *r, const struct wire_state_hash *own)
     }
 }
 
+static void report(struct replica *r, uint64_t index)
+{
+    char text[ERR_MESSAGE_MAX];
+    if (r->divergence.has_diverged) {
+        return;
+    }
+    r->divergence.has_diverged = true;
+    (void)snprintf(text, sizeof text,
+                   "a majority of the voters has other data at index %" PRIu64,
+                   index);
+    r->events.diverged(r->events.diverged_ctx, text);
+}
+
 static void compare(struct replica *r, struct replica_peer *peer,
                     const struct wire_state_hash *answer)
 {
@@ -121,13 +134,13 @@ static void compare(struct replica *r, struct replica_peer *peer,
     if (!differs) {
         check_verified(r, &own);
     } else if (n_peers_with(r, answer) >= majority(r)) {
-        r->divergence.diverged_index = own.index;
+        report(r, own.index);
     }
 }
 
 enum replica_divergence divergence_state(const struct replica *r)
 {
-    if (r->divergence.diverged_index != 0) {
+    if (r->divergence.has_diverged) {
         return REPLICA_DIVERGED;
     }
     for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
@@ -139,21 +152,6 @@ enum replica_divergence divergence_state(const struct replica *r)
         }
     }
     return REPLICA_AGREES;
-}
-
-void divergence_tick(struct replica *r)
-{
-    struct divergence *d = &r->divergence;
-    char text[ERR_MESSAGE_MAX];
-    if (d->diverged_index == 0 || d->is_reported || r->failed) {
-        return;
-    }
-    d->is_reported = true;
-    (void)snprintf(text, sizeof text,
-                   "a majority of the voters has other data at index %" PRIu64
-                   "; replace this node like one that has lost its disk",
-                   d->diverged_index);
-    r->events.diverged(r->events.diverged_ctx, text);
 }
 
 /* ---- messages ---- */

@@ -40,8 +40,7 @@ struct divergence {
     uint64_t installed_index;     /* earlier hashes are of a replaced state */
     uint64_t ask_ms;              /* when the next question is due */
     uint64_t verified_index;      /* a majority has the same hash */
-    uint64_t diverged_index;      /* a majority has another; 0: none */
-    bool is_reported;
+    bool has_diverged;
 };
 
 /* An entry was applied completely. */
@@ -49,10 +48,9 @@ void divergence_applied(struct replica *r);
 /* A snapshot has replaced the state. */
 void divergence_installed(struct replica *r);
 void divergence_asked(struct replica *r, const struct wire_message *m);
+/* May call events.diverged. */
 void divergence_answered(struct replica *r, const struct wire_message *m);
 void divergence_peer_lost(struct divergence_peer *peer);
-/* Calls events.diverged if that is due. */
-void divergence_tick(struct replica *r);
 enum replica_divergence divergence_state(const struct replica *r);
 
 #endif

@@ -477,7 +477,6 @@ static void tick(struct replica *r, uint64_t now)
     last_members_save(r);
     install_tick(r);
     proposals_report_space(r);
-    divergence_tick(r);
 }
 
 void driver_timer(struct replica *r)

@@ -105,7 +105,7 @@ struct replica_events {
     /* The transfer that replica_transfer began has ended. */
     void (*transferred)(void *ctx, bool done);
     /* A majority of the voters has another state: the owner must take this node
-     * out of service. Called once, from replica_timer; text is borrowed. */
+     * out of service. Called once, from replica_receive; text is borrowed. */
     void (*diverged)(void *diverged_ctx, const char *text);
     void *diverged_ctx;
 };

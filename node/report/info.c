@@ -529,7 +529,8 @@ static void put_cpu(struct report *r, const struct info_facts *f)
 
 static void put_divergence(struct report *r, const struct info_facts *f)
 {
-    bool diverged = f->status->divergence == REPLICA_DIVERGED;
+    bool diverged = f->status->divergence == REPLICA_DIVERGED ||
+                    (f->process != NULL && f->process->has_diverged);
     bool undecided = f->status->divergence == REPLICA_UNDECIDED;
     report_number(r, "state_verified_index", f->status->verified_index,
                   "state_verified_index",

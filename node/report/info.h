@@ -49,6 +49,7 @@ struct info_process {
     const struct histogram *loop_us; /* all iterations; borrowed */
     /* Why the node does not take part, see daemon_standing; NULL: it does. */
     const char *standing, *refusal;
+    bool has_diverged;   /* it has halted for this reason */
     bool has_joined;     /* it was added to an existing cluster */
     bool is_replacement; /* its number had another data directory before */
     unsigned n_waiting;  /* nodes that wait to be added */

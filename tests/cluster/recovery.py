@@ -2,7 +2,9 @@
 """Backups, members and data directories when something goes wrong, and the memory
 of a node that catches up. Arguments: concordctl, concordkv, names of tests."""
 import contextlib
+import http.client
 import json
+import os
 import pathlib
 import random
 import re
@@ -91,6 +93,21 @@ class Node:
         shutil.rmtree(self.dir / 'snapshots/incoming')
         (self.dir / 'snapshots/incoming').touch()
 
+    def change_memory(self, old, new):
+        """As faulty memory would."""
+        proc = pathlib.Path(f'/proc/{self.process.pid}')
+        maps = re.findall(r'^(\w+)-(\w+) rw-p \S+ 00:00', (proc / 'maps').read_text(), re.M)
+        with open(proc / 'mem', 'r+b', buffering=0) as memory:
+            for start, end in ((int(a, 16), int(b, 16)) for a, b in maps):
+                if end - start <= 128 * MIB:  # not the shadow memory of a sanitizer
+                    for found in re.finditer(old, os.pread(memory.fileno(), end - start, start)):
+                        os.pwrite(memory.fileno(), new, start + found.start())
+
+    def page(self, path):
+        with contextlib.closing(http.client.HTTPConnection('127.0.0.1', self.http_port)) as c:
+            c.request('GET', path)
+            return c.getresponse().read().decode()
+
     def has_logged(self, text):
         return text in self.log.read_text()
 
@@ -160,12 +177,13 @@ class Recovery(unittest.TestCase):
         return pathlib.Path(f'/proc/{holder.pid}/root{path}')
 
     def interrupt_backup(self, node):
-        """While it receives a base, which must have more than 1 MiB."""
-        node.call('CONFIG SET snapshot-rate-bytes 64k')
+        """While it receives a base, which must have several MiB."""
+        node.call('CONFIG SET snapshot-rate-bytes 512k')
         with subprocess.Popen([CTL, 'backup', self.backup, '--quiet', '--endpoints',
                                f'127.0.0.1:{node.port}'], stderr=subprocess.DEVNULL) as first:
             try:
                 wait(lambda: any(p.stat().st_size for p in self.backup.glob('unf*/*/*.part')))
+                node.call('CONFIG SET snapshot-rate-bytes 64k')
                 self.assertIn('another concordctl', self.ctl('backup', self.backup, at=[node],
                                                              code=3))
             finally:
@@ -244,7 +262,7 @@ class Recovery(unittest.TestCase):
         node, = self.cluster(1)
         for n_chains in (1, 2):
             node.call('FLUSHALL')
-            node.add_data(70)
+            node.add_data(200)
             node.call('SWAPDB 0 1', 'CONCORDKV COMPACT')  # one base, so that none is merged
             self.interrupt_backup(node)
             self.assertIn('another cluster', self.ctl('backup', self.backup, at=[other], code=3))
@@ -361,6 +379,41 @@ class Recovery(unittest.TestCase):
         node.call('SET k 1', 'CONCORDKV COMPACT')
         flip(next(node.dir.glob('snapshots/base-*')))
         self.ctl('backup', self.backup, '--timeout', '300ms', at=[node], code=5)
+
+    def test_diverged_leader_stops_serving_when_a_majority_decides(self):
+        bad, good, away = sorted(self.cluster(3), key=lambda n: n.info('role'))
+        bad.call('SET k first-half', 'APPEND k -second-half')  # not in the log as one text
+        index = int(bad.info('raft_applied_index'))
+        for node in self.nodes:
+            wait(lambda: int(node.info('state_verified_index')) >= index)
+        away.kill()
+        bad.change_memory(b'first-half-second-half', b'FIRST')
+        bad.call('COPY k other')
+        wait(lambda: bad.info('state_divergence') == good.info('state_divergence') == 'undecided')
+        self.assertIn('no majority decides',
+                      self.ctl('wait-healthy', '--timeout', '100ms', at=[bad], code=5))
+        self.assertIn('no majority decides', self.back_up(good)['notes'])
+        away.start()
+        wait(lambda: bad.info('state_divergence') == 'diverged')
+        wait(lambda: 'first-half' in away.call('GET other'))
+        bad.kill()
+        self.backup, backup = bad.dir, self.backup
+        self.assertIn('other data than a majority', self.restore(code=3))
+        self.backup = backup
+        bad.http_port, = free_ports(1)
+        bad.options += ['--listen-http', f'127.0.0.1:{bad.http_port}']
+        bad.start()
+        wait(lambda: 'than a majority' in subprocess.run(
+            [CTL, 'wait-healthy', '--timeout', '1s', '--endpoints', f'127.0.0.1:{bad.port}'],
+            text=True, capture_output=True).stderr)
+        self.ctl('wait-healthy', at=self.nodes, code=3)
+        self.assertTrue(bad.page('/readyz').startswith('halted'))
+        self.assertIn('concordkv_state_diverged 1', bad.page('/metrics'))
+        for command in ('GET k', 'SET k 1', 'CONCORDKV BACKUP LIST', 'CONCORDKV BACKUP LOG 1'):
+            self.assertRegex(bad.call(command), '^-.*other data')
+        self.ctl('backup', self.backup, at=self.nodes)
+        self.expect_backup_of(good)
+        self.assertEqual(good.info('state_divergence'), 'none')
 
     def test_interrupted_replace_continues(self):
         a, b, c = self.cluster(3)

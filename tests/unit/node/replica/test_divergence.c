@@ -47,8 +47,6 @@ static void answer(uint64_t from, struct wire_message m, uint64_t difference)
 
 static void expect(enum replica_divergence state, uint64_t verified_index)
 {
-    divergence_tick(s.r);
-    divergence_tick(s.r);
     assert_int_equal(harness_status(&s).divergence, state);
     assert_int_equal(harness_status(&s).verified_index, verified_index);
     assert_int_equal(s.n_diverged, state == REPLICA_DIVERGED);
@@ -61,6 +59,7 @@ static void test_divergence_from_a_majority_is_reported_once(void **state)
     answer(2, ask(), 1);
     answer(2, ask(), 1);
     expect(REPLICA_UNDECIDED, 0);
+    answer(3, ask(), 1);
     answer(3, ask(), 1);
     expect(REPLICA_DIVERGED, 0);
     harness_close(&s);
