@@ -21,6 +21,7 @@ import unittest
 CTL, SERVER = sys.argv.pop(1), sys.argv.pop(1)
 WAIT_S = 60
 MIB = 1 << 20
+os.environ['CONCORDKV_BOOTSTRAP_WAIT_MS'] = '0'
 
 
 def free_ports(n):
