@@ -55,7 +55,8 @@ def issue(name, issuer, days, extension):
 
 def chain(name, ca_days, days=300):
     """The files of a node whose certificate is issued by the intermediate name-ca."""
-    issue(f'{name}-ca', 'good/ca', ca_days, 'basicConstraints=CA:TRUE')
+    issue(f'{name}-ca', 'good/ca', ca_days,
+          'basicConstraints=critical,CA:TRUE -addext keyUsage=critical,keyCertSign')
     issue(name, f'{name}-ca', days, 'subjectAltName=IP:127.0.0.1')
     return f'{name}.crt', f'{name}-ca.crt', f'{name}.key'
 

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <linux/filter.h>
+#include <netinet/in.h>
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
@@ -168,8 +168,7 @@ static void close_sides(uv_loop_t *loop, struct side *a, struct side *b)
 
 static void test_transport_hello_repeats_a_lost_syn(void **state)
 {
-    struct sock_filter drop = BPF_STMT(BPF_RET | BPF_K, 0);
-    struct sock_fprog filter = {1, &drop};
+    int ttl_min = 255; /* the listener drops packets with the usual TTL */
     struct side a, b;
     uv_loop_t loop;
     uv_os_fd_t fd;
@@ -180,8 +179,7 @@ static void test_transport_hello_repeats_a_lost_syn(void **state)
     open_side(&loop, &b, 2, 5);
     assert_int_equal(uv_fileno((uv_handle_t *)b.t->listener.sockets, &fd), 0);
     assert_int_equal(
-        setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter),
-        0);
+        setsockopt(fd, IPPROTO_IP, IP_MINTTL, &ttl_min, sizeof ttl_min), 0);
     assert_int_equal(transport_set_peer(a.t, 2, b.address), 0);
     uv_timer_stop(&a.t->peers[0]->out[0].timer); /* a new attempt starts it */
     assert_int_equal(transport_set_peer(b.t, 1, a.address), 0);
