@@ -19,9 +19,12 @@ sim_unit(test_linear bench_check sim_disk)
 add_library(sim STATIC sim.c sim_node.c sim_node_io.c sim_node_pause.c sim_net.c
             sim_client.c sim_history.c sim_ttl.c sim_timestamp.c
             sim_transaction.c sim_admin.c sim_check.c sim_data_loss.c
-            sim_failpoint.c sim_fault.c sim_cover.c sim_plan.c)
+            sim_failpoint.c sim_fault.c sim_cover.c sim_plan.c sim_lives.c
+            sim_daemon.c sim_transport.c)
 # sim_disk after the layers and before util: it implements util/file.h.
-target_link_libraries(sim PUBLIC bench_check node_service sim_disk)
+target_link_libraries(sim PUBLIC bench_check node_daemon sim_disk)
+target_link_options(sim PUBLIC LINKER:--wrap=getrandom
+                    LINKER:--defsym=__wrap_getrandom=sim_getrandom)
 add_executable(sim_run sim_run.c)
 target_link_libraries(sim_run PRIVATE sim)
 add_executable(sim_scenario sim_scenario.c sim_scenario_ops.c
@@ -41,13 +44,19 @@ set_tests_properties(sim/replay PROPERTIES LABELS sim TIMEOUT 300)
 # A sanitizer is several times slower: fewer seeds, and no demand on coverage.
 if(CONCORDKV_SANITIZE)
   set(sim_runs 100)
+  set(sim_lives 20)
   set(sim_cover --no-cover)
 else()
   set(sim_runs 2000)
+  set(sim_lives 300)
   set(sim_cover)
 endif()
 set(SIM_RUNS ${sim_runs} CACHE STRING "Seeds that the test sim/random runs")
 add_test(NAME sim/random
          COMMAND sim_run --runs ${SIM_RUNS} --from-seed 1 ${sim_cover})
+add_test(NAME sim/lives
+         COMMAND sim_run --lives --runs ${sim_lives} --from-seed 1 ${sim_cover})
+add_test(NAME sim/lives_replay COMMAND sim_run --lives --twice --runs 4)
+set_tests_properties(sim/lives sim/lives_replay PROPERTIES LABELS sim TIMEOUT 300)
 # COST: the longest test starts first.
 set_tests_properties(sim/random PROPERTIES LABELS sim TIMEOUT 900 COST 900)

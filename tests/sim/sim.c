@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tests/sim/sim_daemon.h"
+
 void sim_options_init(struct sim_options *o, uint64_t seed)
 {
     *o = (struct sim_options){
@@ -52,6 +54,7 @@ void sim_open(struct sim *sim, const struct sim_options *options)
     sim_clock_init(&sim->clock);
     sim_net_init(&sim->net, options->n_nodes, &sim->random, &sim->clock,
                  &hooks);
+    sim->net.needs_admission = options->lives;
     for (unsigned id = 1; id <= options->n_nodes; id++) {
         sim_node_init(&sim->nodes[id], sim, id);
     }
@@ -63,6 +66,7 @@ void sim_close(struct sim *sim)
         sim_node_close(&sim->nodes[id]);
     }
     sim_clients_close(sim);
+    sim_greetings_close(sim);
     sim_timestamps_close(sim);
     free(sim->written.at);
     sim_net_close(&sim->net);
@@ -111,13 +115,36 @@ void sim_trace(struct sim *sim, const char *format, ...)
     fputc('\n', sim->options.out);
 }
 
+void sim_describe_nodes(struct sim *sim, char *out, size_t size)
+{
+    size_t n = 0;
+
+    out[0] = '\0';
+    for (unsigned id = 1; id <= sim->options.n_nodes && n < size; id++) {
+        struct sim_node *node = &sim->nodes[id];
+        struct replica_status s;
+        if (!node->up) {
+            n += (size_t)snprintf(out + n, size - n, " n%u down;", id);
+            continue;
+        }
+        replica_status(node->replica, &s);
+        n += (size_t)snprintf(
+            out + n, size - n,
+            " n%u %s term=%" PRIu64 " last=%" PRIu64 " durable=%" PRIu64
+            " commit=%" PRIu64 " applied=%" PRIu64 "%s;",
+            id, replica_role_name(s.role), s.term, s.last_index,
+            s.durable_index, s.commit_index, s.applied_index,
+            s.installing ? " installing" : "");
+    }
+}
+
 struct sim_node *sim_leader(struct sim *sim)
 {
     struct sim_node *leader = NULL;
 
     for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
         struct sim_node *n = &sim->nodes[id];
-        if (n->up && replica_is_leader(n->replica) &&
+        if (n->up && !n->life.is_stray && replica_is_leader(n->replica) &&
             (leader == NULL ||
              replica_term(n->replica) > replica_term(leader->replica))) {
             leader = n;

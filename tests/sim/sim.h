@@ -19,6 +19,7 @@
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/sim_fault.h"
 #include "tests/sim/sim_data_loss.h"
+#include "tests/sim/sim_lives.h"
 #include "tests/sim/sim_net.h"
 #include "tests/sim/sim_random.h"
 
@@ -32,6 +33,7 @@ struct sim_options {
     uint64_t seed;
     unsigned n_nodes;
     unsigned n_members; /* of the first configuration; the others join */
+    bool lives;         /* see sim_lives.h */
     bool trace;         /* print what happens to `out` */
     FILE *out;
     unsigned election_timeout_ms;
@@ -88,6 +90,9 @@ struct sim_node {
     struct replica *replica;
     struct service *service;
     struct replica_events service_events;
+    struct sim_daemon *daemon;   /* in a life (sim_daemon.h); else NULL */
+    struct transport *transport; /* likewise */
+    struct sim_life life;
     bool up;
     bool paused;
     bool busy;             /* its processor works until SIM_NODE_READY */
@@ -187,7 +192,8 @@ struct sim_ledger_entry {
 
 struct sim_vote {
     uint64_t term;
-    unsigned node, candidate;
+    uint64_t voter; /* its id in Raft */
+    unsigned candidate;
 };
 
 struct sim_check {
@@ -476,6 +482,8 @@ struct sim {
     } written; /* sim_admin.c */
     struct sim_data_loss loss;
     struct sim_faults faults;
+    struct sim_lives lives;
+    struct sim_greeting *greetings; /* sim_transport.c */
     uint64_t n_acknowledged;
     uint64_t n_crashes;
     bool failed;
@@ -492,6 +500,8 @@ void sim_fail(struct sim *sim, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 void sim_trace(struct sim *sim, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+/* One line on the state of all nodes. */
+void sim_describe_nodes(struct sim *sim, char *out, size_t size);
 struct sim_node *sim_leader(struct sim *sim); /* of the highest term; NULL */
 
 #endif

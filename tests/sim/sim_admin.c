@@ -33,8 +33,8 @@ bool sim_takes_writes(struct sim *sim)
 {
     for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
         const struct sim_node *n = &sim->nodes[id];
-        if (n->up && !n->paused && replica_is_leader(n->replica) &&
-            replica_accepts(n->replica)) {
+        if (n->up && !n->paused && !n->life.is_stray &&
+            replica_is_leader(n->replica) && replica_accepts(n->replica)) {
             return true;
         }
     }

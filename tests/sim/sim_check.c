@@ -65,12 +65,13 @@ static uint64_t *leader_at(struct sim_check *c, uint64_t term)
 }
 
 /* Whether the node has this entry on disk, in the log or in a snapshot, or had
- * it when it reported so, before a power failure took unsynced data. */
+ * it when it reported so, before a power failure took unsynced data or the disk
+ * was lost. */
 static bool has_on_disk(const struct sim_node *n, uint64_t index, uint64_t term)
 {
     const struct raftlog *log;
 
-    if (sim_data_loss_took(n, index)) {
+    if (sim_data_loss_took(n, index) || index <= n->life.wiped_index) {
         return true;
     }
     if (!n->up) {
@@ -95,7 +96,8 @@ static bool majority_has(struct sim *sim, const struct raft_configuration *conf,
         const struct raft_server *s = &conf->servers[i];
         if (s->role == RAFT_VOTER) {
             n_voters++;
-            *n_has += has_on_disk(&sim->nodes[s->id], index, term);
+            *n_has +=
+                has_on_disk(&sim->nodes[member_number(s->id)], index, term);
         }
     }
     return 2 * *n_has > n_voters;
@@ -227,6 +229,7 @@ bool sim_check_led(const struct sim *sim, unsigned id, uint64_t above)
 static void record_vote(struct sim_node *n, uint64_t term, unsigned candidate)
 {
     struct sim_check *c = &n->sim->check;
+    uint64_t voter = n->daemon != NULL ? n->life.id : n->id;
     size_t n_kept = c->n_votes < VOTES_MAX ? c->n_votes : VOTES_MAX;
 
     if (c->votes == NULL) {
@@ -235,7 +238,7 @@ static void record_vote(struct sim_node *n, uint64_t term, unsigned candidate)
     }
     for (size_t i = 0; i < n_kept; i++) {
         const struct sim_vote *v = &c->votes[i];
-        if (v->node != n->id || v->term != term) {
+        if (v->voter != voter || v->term != term) {
             continue;
         }
         if (v->candidate != candidate) {
@@ -246,7 +249,7 @@ static void record_vote(struct sim_node *n, uint64_t term, unsigned candidate)
         return;
     }
     c->votes[c->n_votes++ % VOTES_MAX] =
-        (struct sim_vote){term, n->id, candidate};
+        (struct sim_vote){term, voter, candidate};
 }
 
 /* ---- what leaves a node ---- */
@@ -519,7 +522,7 @@ static void check_durable(struct sim_node *n)
  * leader stays. */
 void sim_check_elected(struct sim_node *n)
 {
-    if (n->replica != NULL && !n->was_leader) {
+    if (n->replica != NULL && !n->was_leader && !n->life.is_stray) {
         check_leader(n, replica_term(n->replica));
         check_complete(n, true);
         n->was_leader = true;
@@ -624,6 +627,9 @@ void sim_check_started(struct sim_node *n)
 
 void sim_check_crashed(struct sim_node *n)
 {
+    if (n->life.is_stray || replica_inspect(n->replica).log == NULL) {
+        return; /* without a log, it was entering a cluster */
+    }
     n->durable_index = raftlog_durable_index(replica_inspect(n->replica).log);
     n->persisted_index =
         raftlog_persisted_index(replica_inspect(n->replica).log);
@@ -641,9 +647,9 @@ bool sim_check_is_member(struct sim *sim, unsigned id)
     }
     for (unsigned i = 0;
          i < replica_inspect(leader->replica).raft->configuration.n; i++) {
-        if (replica_inspect(leader->replica)
-                .raft->configuration.servers[i]
-                .id == id) {
+        if (member_number(replica_inspect(leader->replica)
+                              .raft->configuration.servers[i]
+                              .id) == id) {
             return true;
         }
     }
@@ -705,7 +711,7 @@ void sim_check_final(struct sim *sim)
 
     for (unsigned id = 1; id <= sim->options.n_nodes && !sim->failed; id++) {
         struct sim_node *n = &sim->nodes[id];
-        if (!n->up) {
+        if (!n->up || n->life.is_stray) {
             continue;
         }
         n->commit_checked = 0;

@@ -16,17 +16,19 @@ const char *sim_cover_name(enum sim_cover_point point)
     return names[point];
 }
 
-unsigned sim_cover_report(FILE *out, FILE *err)
+unsigned sim_cover_report(bool lives, FILE *out, FILE *err)
 {
+    unsigned first = lives ? SIM_COVER_life_grown : 0;
+    unsigned end = lives ? SIM_COVER_N : SIM_COVER_life_grown;
     unsigned n_missed = 0;
 
-    for (unsigned i = 0; i < SIM_COVER_N; i++) {
-        fprintf(out, "%s%s=%" PRIu64, i % 4 == 0 ? "\n  " : " ",
+    for (unsigned i = first; i < end; i++) {
+        fprintf(out, "%s%s=%" PRIu64, (i - first) % 4 == 0 ? "\n  " : " ",
                 sim_cover_name(i), sim_cover_counts[i]);
         n_missed += sim_cover_counts[i] == 0;
     }
     fprintf(out, "\n");
-    for (unsigned i = 0; i < SIM_COVER_N && n_missed > 0; i++) {
+    for (unsigned i = first; i < end && n_missed > 0; i++) {
         if (sim_cover_counts[i] == 0) {
             fprintf(err, "coverage point missed: %s\n", sim_cover_name(i));
         }

@@ -101,7 +101,22 @@
     X(state_verified)                                                          \
     X(large_value)                                                             \
     X(one_node)                                                                \
-    X(five_nodes)
+    X(five_nodes)                                                              \
+    X(life_grown)                                                              \
+    X(life_shrunk)                                                             \
+    X(life_shrunk_to_one)                                                      \
+    X(life_number_reused)                                                      \
+    X(life_replaced)                                                           \
+    X(life_replaced_twice)                                                     \
+    X(life_two_disks_lost)                                                     \
+    X(life_majority_lost)                                                      \
+    X(life_founder_lost)                                                       \
+    X(life_repair)                                                             \
+    X(life_repair_of_first_node)                                               \
+    X(life_stray)                                                              \
+    X(life_stray_halted)                                                       \
+    X(life_crash_in_entering)                                                  \
+    X(life_unknown_peer_accepted)
 
 enum sim_cover_point {
 #define SIM_COVER_ENUM(name) SIM_COVER_##name,
@@ -116,7 +131,8 @@ enum sim_cover_point {
 extern uint64_t sim_cover_counts[SIM_COVER_N];
 
 const char *sim_cover_name(enum sim_cover_point point);
-/* Print the table, and on err the points that were missed; returns how many. */
-unsigned sim_cover_report(FILE *out, FILE *err);
+/* Print the table, and on err the points that were missed; returns how many.
+ * Lives need only the points named life_, other runs only the others. */
+unsigned sim_cover_report(bool lives, FILE *out, FILE *err);
 
 #endif

@@ -214,7 +214,8 @@ static bool may_be_lost(struct sim_node *leader, uint64_t index)
     unsigned n_voters = 0, n_lost = 0;
 
     for (unsigned i = 0; i < conf->n; i++) {
-        const struct sim_node *n = &sim->nodes[conf->servers[i].id];
+        const struct sim_node *n =
+            &sim->nodes[member_number(conf->servers[i].id)];
         if (conf->servers[i].role != RAFT_VOTER) {
             continue;
         }

@@ -40,12 +40,17 @@ static struct sim_node *any_node(struct sim *sim)
 {
     struct sim_random *random = &sim->faults.random;
     struct sim_node *leader = sim_leader(sim);
+    unsigned id;
 
     /* The leader is the interesting one. */
     if (leader != NULL && sim_random_chance(random, 400)) {
         return leader;
     }
-    return &sim->nodes[1 + sim_random_below(random, sim->options.n_nodes)];
+    id = 1 + (unsigned)sim_random_below(random, sim->options.n_nodes);
+    while (id > 1 && sim->nodes[id].life.is_off) {
+        id--;
+    }
+    return &sim->nodes[id];
 }
 
 static bool is_leader(const struct sim_node *n)
@@ -103,12 +108,11 @@ static void restart_due(void *ctx, uint64_t unused_a, uint64_t unused_b)
 
 /* Restart every node that is down after a while. This chain of events is
  * separate, because nodes also go down at failpoints and by errors. */
-static void watch_due(void *ctx, uint64_t unused_a, uint64_t unused_b)
+static void watch_due(void *ctx, uint64_t round, uint64_t unused_b)
 {
     struct sim *sim = ctx;
     struct sim_random *random = &sim->faults.random;
 
-    (void)unused_a;
     (void)unused_b;
     for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
         struct sim_node *n = &sim->nodes[id];
@@ -117,9 +121,9 @@ static void watch_due(void *ctx, uint64_t unused_a, uint64_t unused_b)
                             restart_due, n, 0, 0);
         }
     }
-    if (sim->faults.active) {
+    if (sim->faults.active && round == sim->faults.round) {
         sim_clock_after(&sim->clock, sim_random_range(random, 20000, 200000),
-                        watch_due, sim, 0, 0);
+                        watch_due, sim, round, 0);
     }
 }
 
@@ -364,16 +368,31 @@ static bool others_are_intact(const struct sim *sim, const struct sim_node *n)
     return true;
 }
 
+static const char *draw_file(struct sim_node *n, const char *part,
+                             uint64_t *size)
+{
+    size_t n_files = sim_disk_n_files(&n->disk);
+    size_t first = sim_random_below(&n->sim->faults.random, n_files);
+
+    for (size_t i = 0; i < n_files; i++) {
+        const char *path = sim_disk_file(&n->disk, (first + i) % n_files, size);
+        if (path != NULL && strstr(path, part) != NULL) {
+            return path;
+        }
+    }
+    return NULL;
+}
+
 /* Corruption of a bit in a node that was stopped cleanly: the log then knows
  * its durable end, so damage cannot look like a torn tail. The node must get
  * the data from the others, or refuse to start, or the damage must not matter.
  */
-static void fault_rot(struct sim *sim, struct sim_node *n)
+void sim_fault_rot(struct sim_node *n, const char *part)
 {
+    struct sim *sim = n->sim;
     struct sim_random *random = &sim->faults.random;
-    size_t n_files;
     const char *path;
-    uint64_t size;
+    uint64_t size = 0;
 
     if (!n->up || n->paused || !others_are_intact(sim, n)) {
         return;
@@ -381,8 +400,7 @@ static void fault_rot(struct sim *sim, struct sim_node *n)
     n->failpoint.kind = SIM_AIM_NONE; /* The stop must be clean. */
     sim_node_stop(n);
     sim_node_unrot(n);
-    n_files = sim_disk_n_files(&n->disk);
-    path = sim_disk_file(&n->disk, sim_random_below(random, n_files), &size);
+    path = draw_file(n, part, &size);
     if (path == NULL || size == 0 ||
         !sim_node_rot(n, path,
                       sim_random_chance(random, 500)
@@ -541,7 +559,7 @@ static void inject(struct sim *sim, enum fault_kind kind)
         fault_member(sim);
         break;
     case FAULT_CORRUPTION:
-        fault_rot(sim, n);
+        sim_fault_rot(n, "/");
         break;
     case FAULT_SYNC:
         if (sim->options.relaxed_syncs) {
@@ -560,23 +578,21 @@ static void inject(struct sim *sim, enum fault_kind kind)
     }
 }
 
-static void fault_due(void *ctx, uint64_t unused_a, uint64_t unused_b)
+static void fault_due(void *ctx, uint64_t round, uint64_t unused_b)
 {
     struct sim *sim = ctx;
     struct sim_random *random = &sim->faults.random;
     unsigned kind = (unsigned)sim_random_below(random, FAULT_N);
 
-    (void)unused_a;
     (void)unused_b;
-    if (!sim->faults.active || sim->failed) {
+    if (!sim->faults.active || round != sim->faults.round || sim->failed) {
         return;
     }
     while (!(sim->faults.weights >> kind & 1)) {
         kind = (kind + 1) % FAULT_N;
     }
     /* Joining takes three successful steps and leaving a fourth. */
-    if (sim->options.n_members < sim->options.n_nodes &&
-        sim_random_chance(random, 250)) {
+    if (sim->faults.changes_members && sim_random_chance(random, 250)) {
         kind = FAULT_MEMBER;
     }
     /* Faults that must coincide have to occur often enough. */
@@ -591,7 +607,7 @@ static void fault_due(void *ctx, uint64_t unused_a, uint64_t unused_b)
     sim_clock_after(&sim->clock,
                     sim_random_delay(random, sim->faults.mean_gap_us / 4,
                                      sim->faults.mean_gap_us * 4),
-                    fault_due, sim, 0, 0);
+                    fault_due, sim, round, 0);
 }
 
 void sim_faults_start(struct sim *sim)
@@ -599,18 +615,24 @@ void sim_faults_start(struct sim *sim)
     struct sim_faults *f = &sim->faults;
 
     f->active = true;
+    f->round++;
     f->weights = (unsigned)sim_random_below(&f->random, 1u << FAULT_N);
     if (sim_random_chance(&f->random, 300)) {
         f->weights = (1u << FAULT_N) - 1;
     }
-    if (sim->options.n_members < sim->options.n_nodes) {
+    f->changes_members =
+        !sim->options.lives && sim->options.n_members < sim->options.n_nodes;
+    if (f->changes_members) {
         f->weights |= 1u << FAULT_MEMBER;
+    }
+    if (sim->options.lives) { /* the operator decides when these are safe */
+        f->weights &= ~(1u << FAULT_MEMBER | 1u << FAULT_CORRUPTION);
     }
     f->weights |=
         1u << (sim_random_chance(&f->random, 500) ? FAULT_CRASH : FAULT_AIM);
     f->mean_gap_us = sim_random_delay(&f->random, 100000, 2000000);
-    sim_clock_after(&sim->clock, f->mean_gap_us, fault_due, sim, 0, 0);
-    sim_clock_after(&sim->clock, 100000, watch_due, sim, 0, 0);
+    sim_clock_after(&sim->clock, f->mean_gap_us, fault_due, sim, f->round, 0);
+    sim_clock_after(&sim->clock, 100000, watch_due, sim, f->round, 0);
 }
 
 void sim_faults_stop(struct sim *sim)

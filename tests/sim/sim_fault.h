@@ -38,6 +38,8 @@ struct sim_failpoint {
 struct sim_faults {
     struct sim_random random;
     bool active;
+    uint64_t round; /* counts the starts; events of earlier ones end */
+    bool changes_members;
     unsigned weights; /* mask of the kinds this run uses */
     uint64_t mean_gap_us;
     uint64_t n_faults;
@@ -47,6 +49,9 @@ struct sim_faults {
 void sim_faults_start(struct sim *sim);
 /* No more faults; heal, resume, restart, free disk space. */
 void sim_faults_stop(struct sim *sim);
+/* Stop a node, flip a bit in a file whose path contains `part`, and start it.
+ * Does nothing while another node lacks data. */
+void sim_fault_rot(struct sim_node *n, const char *part);
 /* A drain has ended: the process stops soon. */
 void sim_node_drained(struct sim_node *n);
 /* Arm the failpoint of this name ("vote", "manifest", ...); false: unknown. */

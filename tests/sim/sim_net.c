@@ -185,6 +185,9 @@ static void dial_due(void *ctx, uint64_t name, uint64_t epoch)
     if (link->epoch != epoch || link->connected || !net->up[a] || !net->up[b]) {
         return;
     }
+    if (net->needs_admission && !(net->admitted[a][b] && net->admitted[b][a])) {
+        return;
+    }
     /* The old connection must have been seen to end on both sides. */
     if (!reachable(net, a, b) || net->paused[a] || net->paused[b] ||
         link->notified[0] || link->notified[1]) {
@@ -207,6 +210,18 @@ static void dial_due(void *ctx, uint64_t name, uint64_t epoch)
             stream_name(link->node[side], link->node[1 - side], 0),
             link->epoch);
     }
+}
+
+void sim_net_admit(struct sim_net *net, unsigned from, unsigned to)
+{
+    net->admitted[from][to] = true;
+    dial_later(net, link_of(net, from, to));
+}
+
+static void end_admission(struct sim_net *net, const struct sim_net_link *link)
+{
+    net->admitted[link->node[0]][link->node[1]] = false;
+    net->admitted[link->node[1]][link->node[0]] = false;
 }
 
 /* ---- sending ---- */
@@ -440,6 +455,7 @@ static void end_stream(struct sim_net *net, unsigned from, unsigned to,
 static void end_link(struct sim_net *net, struct sim_net_link *link, bool all,
                      uint64_t delay_us)
 {
+    end_admission(net, link);
     if (!link->connected) {
         return;
     }
@@ -521,6 +537,7 @@ void sim_net_start(struct sim_net *net, unsigned node)
             continue;
         }
         link = link_of(net, node, peer);
+        end_admission(net, link);
         /* A peer that still uses the old connection gets a reset. */
         if (link->connected) {
             end_link(net, link, true, net->options.latency_us_min);

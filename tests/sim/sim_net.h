@@ -92,6 +92,10 @@ struct sim_net {
     bool up[SIM_NODES_MAX + 1];
     bool paused[SIM_NODES_MAX + 1];
     bool cut[SIM_NODES_MAX + 1][SIM_NODES_MAX + 1]; /* [from][to] */
+    /* A link connects only after sim_net_admit in both directions. That lasts
+     * until the link breaks or one of the nodes starts. */
+    bool needs_admission;
+    bool admitted[SIM_NODES_MAX + 1][SIM_NODES_MAX + 1]; /* [from][to] */
     struct sim_net_link link[SIM_NODES_MAX + 1][SIM_NODES_MAX + 1];
 };
 
@@ -107,6 +111,7 @@ bool sim_net_send(struct sim_net *net, unsigned from, unsigned to,
 uint64_t sim_net_queued(const struct sim_net *net, unsigned from, unsigned to,
                         enum wire_lane lane);
 
+void sim_net_admit(struct sim_net *net, unsigned from, unsigned to);
 void sim_net_start(struct sim_net *net, unsigned node);
 /* The node's process has ended. silent: power failure, no peer is notified. */
 void sim_net_stop(struct sim_net *net, unsigned node, bool silent);

@@ -11,6 +11,7 @@
  * can hit between any two operations of a blocking function. Events of an
  * earlier lifetime are recognized by its number. */
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_daemon.h"
 #include "tests/sim/sim_node_private.h"
 
 #include <assert.h>
@@ -129,7 +130,7 @@ bool sim_node_start(struct sim_node *n)
     char dir[32];
     int rv;
 
-    if (n->up || n->sim->failed) {
+    if (n->up || n->life.is_off || n->sim->failed) {
         return n->up;
     }
     if (n->sim->options.relaxed_syncs &&
@@ -146,7 +147,9 @@ bool sim_node_start(struct sim_node *n)
     rv = service_new(&service_options, &io, NULL, NULL, &n->service);
     assert(rv == 0);
     service_events(n->service, &n->service_events);
-    rv = replica_open(&options, &io, &events, &n->replica, &info);
+    rv = n->sim->options.lives
+             ? sim_daemon_open(n, &options, &io, &events, &info)
+             : replica_open(&options, &io, &events, &n->replica, &info);
     n->opening = false;
     n->inside = false;
     if (rv != 0 || n->dying) {
@@ -159,9 +162,14 @@ bool sim_node_start(struct sim_node *n)
     n->paused = false;
     sim_trace(n->sim, "n%u started lifetime=%llu", n->id,
               (unsigned long long)n->lifetime);
-    sim_check_started(n);
+    if (!n->life.is_stray) {
+        sim_check_started(n);
+    }
     sim_net_start(&n->sim->net, n->id);
     if (sim_node_enter(n)) {
+        if (n->daemon != NULL) {
+            sim_daemon_tick(n);
+        }
         sim_node_leave(n);
     }
     return n->up;
@@ -191,6 +199,7 @@ static void end_service(struct sim_node *n)
     sim_cover_counts[SIM_COVER_write_retried] += stats.n_retried;
     service_free(n->service);
     n->service = NULL;
+    sim_daemon_close(n);
 }
 
 /* The power failure has taken unsynced data, or may have. */
@@ -447,13 +456,17 @@ static void greet_members(struct sim_node *n)
 
 void sim_node_leave(struct sim_node *n)
 {
+    if (!n->dying && n->daemon != NULL) {
+        sim_daemon_flush(n);
+    }
     if (!n->dying) {
         flush(n);
     }
-    if (!n->dying && n->sim->options.n_members < n->sim->options.n_nodes) {
+    if (!n->dying && n->daemon == NULL &&
+        n->sim->options.n_members < n->sim->options.n_nodes) {
         greet_members(n);
     }
-    if (!n->dying) {
+    if (!n->dying && !n->life.is_stray) {
         sim_check_node(n);
     }
     n->inside = false;
@@ -573,6 +586,9 @@ void sim_node_due(void *ctx, uint64_t kind_and_lifetime, uint64_t arg)
     case SIM_NODE_CLIENT:
         sim_client_due(&n->sim->clients[arg], n);
         break;
+    case SIM_NODE_TICK:
+        sim_daemon_tick(n);
+        break;
     case SIM_NODE_READY:
         break;
     }
@@ -592,9 +608,12 @@ void sim_node_call_client(struct sim_node *n, uint64_t delay_us,
 void sim_node_receive(struct sim_node *n, unsigned from, void *block,
                       size_t size)
 {
-    if (sim_node_enter(n)) {
+    uint64_t id =
+        n->transport != NULL ? sim_transport_peer(n->transport, from) : from;
+
+    if (id != 0 && sim_node_enter(n)) {
         service_hold(n->service);
-        replica_receive(n->replica, from, block, size);
+        replica_receive(n->replica, id, block, size);
         service_release(n->service);
         sim_node_leave(n);
     }
@@ -605,7 +624,11 @@ void sim_node_peer(struct sim_node *n, unsigned peer, bool connected)
     /* Also during a pause: sim_net.c does not notify paused nodes, so the node
      * learns of it late. */
     if (sim_node_enter(n)) {
-        replica_peer(n->replica, peer, connected);
+        if (n->transport != NULL) {
+            sim_transport_link(n->transport, peer, connected);
+        } else {
+            replica_peer(n->replica, peer, connected);
+        }
         sim_node_leave(n);
     }
 }

@@ -2,6 +2,7 @@
  * on their way to the service, and the hooks of its disk. sim_node.c starts and
  * ends the process. */
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_daemon.h"
 #include "tests/sim/sim_node_private.h"
 
 #include <assert.h>
@@ -51,25 +52,31 @@ static uint64_t io_random(void *ctx)
     return sim_random_next(&((struct sim_node *)ctx)->random);
 }
 
-static bool io_send(void *ctx, uint64_t to, const struct wire_frame *frame)
+static bool io_send(void *ctx, uint64_t id, const struct wire_frame *frame)
 {
     struct sim_node *n = ctx;
+    unsigned to = (unsigned)member_number(id);
     bool sent;
 
     if (n->dying || n->stopping || !n->up) {
         return false;
     }
-    sim_check_sent(n, (unsigned)to, frame);
-    sent = sim_net_send(&n->sim->net, n->id, (unsigned)to, frame);
+    if (!n->life.is_stray) {
+        sim_check_sent(n, to, frame);
+    }
+    sent = (n->transport == NULL ||
+            sim_transport_is_connected(n->transport, id)) &&
+           sim_net_send(&n->sim->net, n->id, to, frame);
     if (sent) {
         sim_failpoint_sent(n, frame);
     }
     return sent;
 }
 
-static uint64_t io_queued_bytes(void *ctx, uint64_t to, enum wire_lane lane)
+static uint64_t io_queued_bytes(void *ctx, uint64_t id, enum wire_lane lane)
 {
     struct sim_node *n = ctx;
+    uint64_t to = member_number(id);
 
     if (to == 0 || to > n->sim->options.n_nodes || to == n->id) {
         return 0;
@@ -167,7 +174,8 @@ static void io_event(void *ctx, enum event_level level, const char *line)
         n->loads_next = true;
     } else if (strncmp(line, "state_diverged peer=", 20) == 0 &&
                !n->is_corrupted &&
-               !n->sim->nodes[strtoul(line + 20, NULL, 10)].is_corrupted) {
+               !n->sim->nodes[member_number(strtoull(line + 20, NULL, 10))]
+                    .is_corrupted) {
         sim_fail(n->sim, "node %u gives a false alarm: %s", n->id, line);
     }
     if (!n->dying) {
@@ -226,7 +234,9 @@ static void on_applied(void *ctx, uint64_t index, uint64_t term,
 {
     struct sim_node *n = ctx;
 
-    sim_check_applied(n, index, term, p);
+    if (!n->life.is_stray) {
+        sim_check_applied(n, index, term, p);
+    }
     n->service_events.applied(n->service_events.ctx, index, term, p, reply);
 }
 
@@ -235,7 +245,9 @@ static void on_snapshot_installed(void *ctx, uint64_t index, uint64_t term)
     struct sim_node *n = ctx;
 
     COVER(snapshot_installed);
-    sim_check_snapshot_installed(n, index, term);
+    if (!n->life.is_stray) {
+        sim_check_snapshot_installed(n, index, term);
+    }
     n->service_events.snapshot_installed(n->service_events.ctx, index, term);
 }
 

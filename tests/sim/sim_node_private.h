@@ -11,6 +11,7 @@ enum sim_node_event {
     SIM_NODE_DONE,
     SIM_NODE_FLUSH,
     SIM_NODE_CLIENT,
+    SIM_NODE_TICK, /* of the daemon */
     SIM_NODE_READY /* no longer busy */
 };
 

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "node/replica/inspect.h"
+#include "node/replica/state.h"
 
 enum {
     COMMITS_MIN = 40,
@@ -72,6 +73,17 @@ static void draw_options(struct sim_options *o)
     if (sim_random_chance(&r, 333)) {
         o->load_ms = (unsigned)sim_random_range(&r, 1, 2000);
     }
+}
+
+/* Relaxed sync policies are left out: their model of loss needs fixed members.
+ */
+static void draw_life_options(struct sim_options *o)
+{
+    o->lives = true;
+    o->n_nodes = 6;
+    o->n_members = o->seed % 2 == 0 ? 1 : 3;
+    o->relaxed_syncs = o->majority_cuts = o->large_values = false;
+    o->work_ns_per_byte = 0;
 }
 
 static void run_until(struct sim *sim, uint64_t limit_us)
@@ -141,29 +153,6 @@ static bool clients_quiet(const struct sim *sim)
     return true;
 }
 
-static void describe_nodes(struct sim *sim, char *out, size_t size)
-{
-    size_t n = 0;
-
-    out[0] = '\0';
-    for (unsigned id = 1; id <= sim->options.n_nodes && n < size; id++) {
-        struct sim_node *node = &sim->nodes[id];
-        struct replica_status s;
-        if (!node->up) {
-            n += (size_t)snprintf(out + n, size - n, " n%u down;", id);
-            continue;
-        }
-        replica_status(node->replica, &s);
-        n += (size_t)snprintf(
-            out + n, size - n,
-            " n%u %s term=%" PRIu64 " last=%" PRIu64 " durable=%" PRIu64
-            " commit=%" PRIu64 " applied=%" PRIu64 "%s;",
-            id, replica_role_name(s.role), s.term, s.last_index,
-            s.durable_index, s.commit_index, s.applied_index,
-            s.installing ? " installing" : "");
-    }
-}
-
 /* An error that came before the end of the faults may be seen only now. */
 static void restart_all(struct sim *sim)
 {
@@ -196,7 +185,7 @@ static void settle(struct sim *sim)
         sim_advance(sim, 50 * 1000);
     }
     if (!sim->failed) {
-        describe_nodes(sim, text, sizeof text);
+        sim_describe_nodes(sim, text, sizeof text);
         sim_fail(sim, "not settled %d s after the last fault:%s clients %s",
                  SETTLE_US_MAX / 1000000, text,
                  clients_quiet(sim) ? "quiet" : "waiting");
@@ -301,7 +290,9 @@ static void prove_leader_transfer(struct sim *sim, uint64_t limit_us)
         } while (!sim_check_is_member(sim, via));
         while (i == 0 &&
                (op.argument == 0 || op.argument == leader->id ||
-                !replica_is_voter(leader->replica, (uint64_t)op.argument))) {
+                !replica_is_voter(leader->replica,
+                                  replica_member_id(leader->replica,
+                                                    (uint64_t)op.argument)))) {
             op.argument =
                 1 + (int64_t)sim_random_below(random, sim->options.n_nodes);
         }
@@ -389,30 +380,37 @@ static void cover_disks(const struct sim *sim)
     sim_cover_counts[SIM_COVER_hostile_reorder] += sim->net.stats.n_reordered;
 }
 
-bool sim_plan_run(uint64_t seed, FILE *trace, FILE *history,
+bool sim_plan_run(uint64_t seed, bool lives, FILE *trace, FILE *history,
                   struct sim_totals *totals, char *failure)
 {
     struct sim *sim = malloc(sizeof *sim);
     struct sim_options options;
-    bool fine;
+    bool fine, has_majority = true;
 
     sim_options_init(&options, seed);
     draw_options(&options);
+    if (lives) {
+        draw_life_options(&options);
+    }
     options.trace = trace != NULL;
     options.out = trace;
     sim_open(sim, &options);
-    work_under_faults(sim);
-    if (!sim->failed) {
+    if (lives) {
+        has_majority = sim_lives_run(sim);
+    } else {
+        work_under_faults(sim);
+    }
+    if (!sim->failed && has_majority) {
         settle(sim);
     }
-    if (!sim->failed) {
+    if (!sim->failed && has_majority) {
         prove_life(sim);
     }
-    if (!sim->failed) {
+    if (!sim->failed && has_majority) {
         sim_check_final(sim);
-    }
-    if (!sim->failed) {
         (void)sim_history_check(sim);
+    } else if (!sim->failed) {
+        sim_history_cut(sim, 0); /* checks them without the final reads */
     }
     if (history != NULL) {
         sim_history_write(sim, history);

@@ -19,19 +19,21 @@ struct arguments {
     bool keep_going;
     bool no_cover;
     bool twice;
+    bool lives;
     const char *history;
 };
 
 /* For the crash handler. */
 static volatile uint64_t running_seed;
+static const char *volatile running_mode = "";
 
 static void on_crash(int number)
 {
     char line[128];
     int n = snprintf(line, sizeof line,
                      "\nsignal %d in seed %" PRIu64
-                     "\nreplay: sim_run --seed %" PRIu64 " --trace\n",
-                     number, running_seed, running_seed);
+                     "\nreplay: sim_run%s --seed %" PRIu64 " --trace\n",
+                     number, running_seed, running_mode, running_seed);
 
     if (n > 0 && write(STDERR_FILENO, line, (size_t)n) < 0) {
         _exit(3);
@@ -46,6 +48,7 @@ static int usage(FILE *out, int code)
           "       sim_run --runs N [--from-seed S] [--keep-going] "
           "[--no-cover]\n"
           "Simulates clusters of real nodes. A seed replays exactly.\n"
+          "  --lives       found, grow, shrink and repair the clusters\n"
           "  --trace       print every event of the run\n"
           "  --history F   write operations and results as JSON lines\n"
           "  --keep-going  continue after a failure\n"
@@ -75,6 +78,9 @@ static bool parse(int argc, char **argv, struct arguments *a)
             a->keep_going = true;
         } else if (strcmp(argv[i], "--no-cover") == 0) {
             a->no_cover = true;
+        } else if (strcmp(argv[i], "--lives") == 0) {
+            a->lives = true;
+            running_mode = " --lives";
         } else if (strcmp(argv[i], "--twice") == 0) {
             a->twice = true;
         } else if (strcmp(argv[i], "--seed") == 0) {
@@ -129,21 +135,22 @@ static void print_totals(const struct sim_totals *t, double started)
 }
 
 /* The trace of one seed; the caller frees it. */
-static char *trace_of(uint64_t seed, struct sim_totals *totals, size_t *size)
+static char *trace_of(uint64_t seed, bool lives, struct sim_totals *totals,
+                      size_t *size)
 {
     char failure[SIM_FAILURE_MAX];
     char *text = NULL;
     FILE *out = open_memstream(&text, size);
 
     if (out != NULL) {
-        (void)sim_plan_run(seed, out, NULL, totals, failure);
+        (void)sim_plan_run(seed, lives, out, NULL, totals, failure);
         fclose(out);
     }
     return text;
 }
 
 /* Run a seed twice and compare both traces. */
-static bool same_twice(uint64_t seed, struct sim_totals *totals)
+static bool same_twice(uint64_t seed, bool lives, struct sim_totals *totals)
 {
     size_t sizes[2];
     char *texts[2];
@@ -151,7 +158,7 @@ static bool same_twice(uint64_t seed, struct sim_totals *totals)
 
     running_seed = seed;
     for (unsigned i = 0; i < 2; i++) {
-        texts[i] = trace_of(seed, totals, &sizes[i]);
+        texts[i] = trace_of(seed, lives, totals, &sizes[i]);
     }
     same = texts[0] != NULL && texts[1] != NULL && sizes[0] > 1000 &&
            sizes[0] == sizes[1] && memcmp(texts[0], texts[1], sizes[0]) == 0;
@@ -172,8 +179,8 @@ static bool run_seed(uint64_t seed, const struct arguments *a,
     bool fine;
 
     running_seed = seed;
-    fine =
-        sim_plan_run(seed, a->trace ? stdout : NULL, history, totals, failure);
+    fine = sim_plan_run(seed, a->lives, a->trace ? stdout : NULL, history,
+                        totals, failure);
     if (history != NULL) {
         fclose(history);
     }
@@ -186,8 +193,8 @@ static bool run_seed(uint64_t seed, const struct arguments *a,
         fflush(stdout);
         fprintf(stderr,
                 "seed %" PRIu64 " FAILED: %s\n"
-                "replay: sim_run --seed %" PRIu64 " --trace\n",
-                seed, failure, seed);
+                "replay: sim_run%s --seed %" PRIu64 " --trace\n",
+                seed, failure, running_mode, seed);
     }
     return fine;
 }
@@ -209,7 +216,7 @@ int main(int argc, char **argv)
     signal(SIGFPE, on_crash);
     n = a.one_seed ? 1 : a.n_runs;
     for (uint64_t i = 0; i < n; i++) {
-        bool fine = a.twice ? same_twice(a.seed + i, &totals)
+        bool fine = a.twice ? same_twice(a.seed + i, a.lives, &totals)
                             : run_seed(a.seed + i, &a, &totals);
         if (!fine) {
             n_failed++;
@@ -225,7 +232,7 @@ int main(int argc, char **argv)
     print_totals(&totals, started);
     if (!a.one_seed && !a.twice) {
         unsigned n_missed =
-            sim_cover_report(stdout, a.no_cover ? stdout : stderr);
+            sim_cover_report(a.lives, stdout, a.no_cover ? stdout : stderr);
         n_failed += n_missed > 0 && !a.no_cover;
     }
     return n_failed > 0;
