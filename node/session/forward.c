@@ -317,7 +317,8 @@ void forward_dispatch(struct core *s)
         s->forward.next_id == s->forward.end_id) {
         return;
     }
-    if (core_now_ms(s) < s->forward.write_hold_ms) {
+    /* A transaction may have been queued before the node refused clients. */
+    if (core_now_ms(s) < s->forward.write_hold_ms || s->refusal[0] != '\0') {
         core_arm_retry(s);
         return;
     }

@@ -568,7 +568,8 @@ void request_ask(struct request *r)
 {
     struct core *s = r->core;
     r->asked_ms = core_now_ms(s);
-    if ((s->requests.n_orphan_logins < REQUEST_ORPHAN_LOGINS_MAX ||
+    if (s->refusal[0] == '\0' &&
+        (s->requests.n_orphan_logins < REQUEST_ORPHAN_LOGINS_MAX ||
          !is_login(r)) &&
         replica_read(s->replica, r->advance_clock, read_confirmed, r) == 0) {
         set_state(r, REQUEST_ASKED);

@@ -311,10 +311,27 @@ static void test_request_that_another_node_may_serve_strands(void **state)
     assert_true(session_is_stranded(n->b->session));
 }
 
+static void test_request_queued_before_a_refusal_is_not_executed(void **state)
+{
+    struct node *n = open_leader(state);
+    say(n->a, "MULTI", OK);
+    say(n->a, "SET k v", "+QUEUED\r\n");
+    say(n->b, "MULTI", OK);
+    say(n->b, "GET k", "+QUEUED\r\n");
+    service_refuse_clients(n->service, "halted");
+    submit(n->a, "EXEC");
+    submit(n->b, "EXEC");
+    assert_int_equal(n->replica.n_reads, 0);
+    pass(n, TIMEOUT_MS);
+    expect_prefix(n->a, "-CLUSTERDOWN");
+    expect_prefix(n->b, "-CLUSTERDOWN");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_request_that_another_node_may_serve_strands),
+        TEST(test_request_queued_before_a_refusal_is_not_executed),
         TEST(test_request_never_sent_write_times_out),
         TEST(test_request_lower_time_limit_holds_behind_older_ones),
         TEST(test_request_sent_write_times_out_unknown),
