@@ -13,6 +13,7 @@
 #include "cli/cluster/member_change.h"
 #include "cli/cluster/wait.h"
 #include "cli/output/clock.h"
+#include "node/wire/member_id.h"
 
 enum { START_MS = 60000 /* how long it waits for the new node */ };
 
@@ -65,6 +66,26 @@ static const struct member *find_waiting(const struct replacement *r,
     return new;
 }
 
+/* An earlier call has removed a member with a number of release 0.2, such as
+ * 102. The new node has the number of the machine, 2: continue with that. */
+static void follow_machine(struct replacement *r)
+{
+    const struct members *m = &r->call.members;
+    bool is_gone = members_find(m, r->number) == NULL &&
+                   members_only_waiting(m, r->number) == NULL;
+    for (size_t i = 0; i < m->n_items && is_gone; i++) {
+        const struct member *at = &m->items[i];
+        const struct member *member = members_find(m, at->id);
+        bool is_lost = member != NULL && !member_is_unreached(member) &&
+                       members_only_waiting(m, at->id) != NULL;
+        if (at->disk[0] != '\0' && !is_lost &&
+            member_succeeds(r->number, at->id)) {
+            r->number = at->id;
+            return;
+        }
+    }
+}
+
 /* The member that an earlier call has added. */
 static const struct member *find_added(const struct replacement *r,
                                        const struct member *old)
@@ -110,6 +131,7 @@ static int find_nodes(struct replacement *r)
         if (code != EXIT_CODE_OK) {
             return code;
         }
+        follow_machine(r);
         const struct member *old = find_old(r);
         const struct member *new = find_waiting(r, old);
         int64_t waited = clock_now_ms() - begin;
