@@ -144,7 +144,8 @@ static int open_log(struct replica *r, struct raftlog_report *report,
 }
 
 /* Write entry 1 of an initial member: the first configuration, in term 1, with
- * the servers in ascending order, so that it is identical on all of them. */
+ * the servers in order of their numbers, so that it is identical on all of
+ * them. */
 static int bootstrap(struct replica *r, const struct replica_options *o,
                      struct err_info *info)
 {
@@ -159,7 +160,9 @@ static int bootstrap(struct replica *r, const struct replica_options *o,
         const struct cluster_member *next = NULL;
         for (unsigned j = 0; j < o->n_initial; j++) {
             const struct cluster_member *s = &o->initial[j];
-            if (s->id > previous && (next == NULL || s->id < next->id)) {
+            if (member_number(s->id) > previous &&
+                (next == NULL ||
+                 member_number(s->id) < member_number(next->id))) {
                 next = s;
             }
         }
@@ -170,7 +173,7 @@ static int bootstrap(struct replica *r, const struct replica_options *o,
             return err_set(info, ERR_INVALID,
                            "two initial members have the same id or address");
         }
-        previous = next->id;
+        previous = member_number(next->id);
     }
     rv = raft_configuration_encode(&conf, &buf);
     raft_configuration_close(&conf);

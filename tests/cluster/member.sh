@@ -72,6 +72,7 @@ expect '^node 2 has replaced node 2' member replace 2 --timeout 60
 wait "$writer" || fail "a write failed: $(cat "$dir/import.log")"
 expect '^healthy' wait-healthy --nodes 3 --same-hash --timeout 60
 expect '^ *2 .* voter' member list
+[ "$(awk 'NR > 1 { printf "%s", $1 }' "$dir/out")" = 132 ] || fail 'wrong order'
 expect '^node 2 was replaced already' member replace 2
 refuse 'no new node waits' member replace 3 --timeout 2
 "$ctl" local restart 2 --dir "$dir/cluster" >/dev/null
