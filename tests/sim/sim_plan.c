@@ -194,6 +194,17 @@ static void settle(struct sim *sim)
 
 /* ---- recovery ---- */
 
+/* Advance by 1 ms, and note for how long no node has taken writes. */
+static void watch_writes(struct sim *sim, uint64_t *since_us, uint64_t *gap_us)
+{
+    sim_advance(sim, 1000);
+    if (sim_takes_writes(sim)) {
+        *since_us = sim->clock.now_us;
+    } else if (sim->clock.now_us - *since_us > *gap_us) {
+        *gap_us = sim->clock.now_us - *since_us;
+    }
+}
+
 /* One operation through one node, tried until it succeeds. Returns the longest
  * time that nobody took writes. */
 static uint64_t do_surely(struct sim *sim, unsigned node, struct sim_op op,
@@ -218,12 +229,7 @@ static uint64_t do_surely(struct sim *sim, unsigned node, struct sim_op op,
         if (sim_client_submit(c, op)) {
             while (!sim->failed && c->n_pending > 0 &&
                    sim->clock.now_us < limit_us) {
-                sim_advance(sim, 1000);
-                if (sim_takes_writes(sim)) {
-                    since_us = sim->clock.now_us;
-                } else if (sim->clock.now_us - since_us > gap_us) {
-                    gap_us = sim->clock.now_us - since_us;
-                }
+                watch_writes(sim, &since_us, &gap_us);
             }
             /* An earlier transfer may have had the same target. */
             if (c->n_pending == 0 &&
@@ -233,7 +239,9 @@ static uint64_t do_surely(struct sim *sim, unsigned node, struct sim_op op,
                 return gap_us;
             }
         }
-        sim_advance(sim, 50 * 1000);
+        for (int ms = 0; ms < 50; ms++) {
+            watch_writes(sim, &since_us, &gap_us);
+        }
     }
     if (!sim->failed) {
         sim_fail(sim, "operation %d through node %u does not succeed (%s)",
