@@ -117,7 +117,8 @@ set_tests_properties(cluster/member PROPERTIES LABELS cluster TIMEOUT 300
 add_test(NAME cluster/recovery
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/cluster/recovery.py
                  $<TARGET_FILE:concordctl> $<TARGET_FILE:concordkv>)
-set_tests_properties(cluster/recovery PROPERTIES LABELS cluster TIMEOUT 300)
+set_tests_properties(cluster/recovery PROPERTIES LABELS cluster TIMEOUT 300
+                     SKIP_RETURN_CODE 77)
 add_test(NAME cluster/environment
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/cluster/environment.py
                  $<TARGET_FILE:concordkv>)
@@ -180,3 +181,10 @@ set_tests_properties(porcupine PROPERTIES LABELS check TIMEOUT 300)
 add_subdirectory(sim)
 add_subdirectory(crash)
 add_subdirectory(clients)
+
+# No other cluster can call the nodes of these tests, so they need not wait.
+get_property(all_tests DIRECTORY PROPERTY TESTS)
+list(FILTER all_tests INCLUDE REGEX "^cluster/")
+list(FILTER all_tests EXCLUDE REGEX "lives|members")
+set_property(TEST ${all_tests} APPEND PROPERTY ENVIRONMENT
+             CONCORDKV_BOOTSTRAP_WAIT_MS=0)

@@ -518,4 +518,6 @@ class Recovery(unittest.TestCase):
             self.assertLess(int(c.info('used_memory_peak')) // MIB, 128)
 
 
-unittest.main()
+# A test that lacks a privilege has not passed: exit with 77.
+result = unittest.main(exit=False).result
+sys.exit(1 if not result.wasSuccessful() else 77 if result.skipped else 0)

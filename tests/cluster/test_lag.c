@@ -88,8 +88,9 @@ static void test_lag_empty_follower_installs_a_snapshot(void **state)
     (void)state;
 
     cluster_open(&c, &small_logs);
-    cluster_node_start(&c, 0);
-    cluster_node_start(&c, 1);
+    cluster_start(&c);
+    cluster_wait_equal(&c, NULL);
+    cluster_node_kill(&c, 2);
     cluster_wait_leader(&c);
     fill(&c, "first");
     fill(&c, "second");

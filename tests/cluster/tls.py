@@ -401,7 +401,7 @@ class Peers(Case):
         self.assertEqual(flood[200].recv(1), b'')
         self.assertLess(node.n_files(), before + 64 + 16)
         onward.sendall(finished)
-        node.wait('reason=wrong_cluster')  # so it has passed TLS
+        node.wait('peer_refused peer=2')  # so it has passed TLS
 
     def test_second_secret_is_accepted_after_reload(self):
         old, new = 'good/cluster-secret', 'other/cluster-secret'
