@@ -1,0 +1,336 @@
+"""A cluster as its operator sees it: machines, the commands for them, and what must hold."""
+import collections
+import contextlib
+import json
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import tempfile
+import time
+
+from checks import Client, History
+from machines import WAIT_S, Connection, Failure, Machine, Refusal, expect, timestamp
+
+POLL_S = 0.05
+
+Backup = collections.namedtuple('Backup', 'dir index origin programs')
+
+
+def member_list(machines):
+    return ','.join(f'{m.number}={m.peer}' for m in machines)
+
+
+def peer_list(machines):
+    return ','.join(m.peer for m in machines)
+
+
+class Cluster(contextlib.AbstractContextManager):
+    """Owns a directory and all processes. The directory is kept after an exception."""
+
+    def __init__(self, programs, **options):
+        self.programs = programs
+        self.root = pathlib.Path(tempfile.mkdtemp(prefix='concordkv-life-'))
+        self.name = 'kv-' + os.urandom(4).hex()
+        self.options = {k.replace('_', '-'): v for k, v in options.items()}  # of every node
+        self.history = History()
+        self.histories = [self.history]
+        self.machines = []  # all that ever existed
+        self.members = []  # the voters
+        self.strays = []  # no members, but with the data of one
+        self.backups = []
+        self.clients = {}
+        self.commands = []  # running concordctl processes
+        self.failures = []  # found by the clients
+        self.journal = open(self.root / 'operator.log', 'a', buffering=1)
+
+    def __exit__(self, kind, error, trace):
+        if isinstance(error, Failure):
+            self.note(f'FAILED: {error}')
+            for machine in self.running():
+                machine.process.send_signal(signal.SIGCONT)
+                (self.root / f'{machine.label}.info').write_text(
+                    ''.join(f'{k}:{v}\n' for k, v in machine.info().items()))
+        for command in self.commands:
+            command.kill()
+            command.communicate()
+        for machine in self.machines:
+            machine.close()
+        for client in self.clients.values():
+            client.stop()
+        self.journal.close()
+        if kind is None and self.failures:
+            raise self.failures[0]
+        if kind in (None, KeyboardInterrupt):
+            shutil.rmtree(self.root)
+
+    def note(self, text):
+        self.journal.write(f'{timestamp()} {text}\n')
+
+    # Waiting
+
+    def running(self):
+        return [m for m in self.machines if m.process is not None]
+
+    def check(self):
+        """Raise what the clients have found, or that a node has exited."""
+        if self.failures:
+            raise self.failures[0]
+        for m in self.running():
+            if m.process.poll() is not None:
+                raise Failure(f'{m} exited with {m.process.returncode}: {m.last_line()}')
+
+    def until(self, condition, what):
+        """Wait for a true result, and return it. Error replies and lost connections are false."""
+        end, reason = time.monotonic() + WAIT_S, ''
+        while time.monotonic() < end:
+            self.check()
+            try:
+                if result := condition():
+                    return result
+            except (Refusal, OSError) as error:
+                reason = f': {error}'
+            time.sleep(POLL_S)
+        raise Failure(f'waited {WAIT_S} s until {what}{reason}')
+
+    def idle(self, seconds):
+        """Let the clients work."""
+        end = time.monotonic() + seconds
+        self.until(lambda: time.monotonic() >= end, 'the pause ends')
+
+    def until_role(self, machine, role):
+        self.until(lambda: machine.role() == role, f'{machine} is {role}')
+
+    def leader(self):
+        return self.until(lambda: next((m for m in self.members if m.process is not None
+                                        and m.role() == 'leader'), None), 'a member leads')
+
+    def id_of(self, machine):
+        """Return the id in the cluster, which differs from --id after a replacement by 0.2."""
+        return int(self.until(machine.info, f'{machine} answers')['node_id'])
+
+    # Machines
+
+    def new_machine(self, number, **options):
+        machine = Machine(self.root, f'm{len(self.machines) + 1}', number)
+        self.machines.append(machine)
+        self.configure(machine, **options)
+        return machine
+
+    def configure(self, machine, **options):
+        """Replace the options of a stopped machine by those for the current cluster."""
+        machine.history = self.history
+        machine.options = {'cluster-name': self.name, **self.options,
+                           **{k.replace('_', '-'): v for k, v in options.items()}}
+
+    def joining(self, *through):
+        """Return the options that the manual gives a new node."""
+        if self.programs.is_old:
+            return {'initial_cluster': self.initial_cluster}
+        return {'join': peer_list(through or self.members)}
+
+    def start(self, *machines, client=True):
+        for machine in machines:
+            self.note(f'start {machine.label}: {" ".join(machine.command(self.programs))}')
+            machine.start(self.programs)
+            if client:
+                self.clients[machine] = Client(machine, self.failures)
+
+    def stop(self, *machines, how=signal.SIGKILL):
+        self.check()
+        for machine in machines:
+            self.note(f'{how.name} {machine.label}')
+            machine.stop(how)
+        self.stop_clients(*machines)
+
+    def stop_clients(self, *machines):
+        clients = [self.clients.pop(m) for m in machines if m in self.clients]
+        for client in clients:
+            client.stopping.set()
+        for client in clients:
+            client.stop()
+
+    def signal(self, machine, how):
+        self.note(f'{how.name} {machine.label}')
+        machine.process.send_signal(how)
+
+    def lose_disk(self, *machines):
+        self.stop(*machines)
+        for machine in machines:
+            self.note(f'wipe {machine.label}')
+            machine.wipe()
+
+    # concordctl
+
+    def begin_ctl(self, *words, at=None, timeout=WAIT_S):
+        """Start concordctl for the machines `at`: by default the members, and none for files."""
+        at = self.members if at is None else at
+        words = [*map(str, words)]
+        if at:
+            words += ['--timeout', str(timeout), '--endpoints', ','.join(m.address for m in at)]
+        self.note('concordctl ' + ' '.join(words))
+        self.commands.append(subprocess.Popen(
+            [self.programs.ctl, *words], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE, text=True))
+        return self.commands[-1]
+
+    def end_ctl(self, command, must_succeed=True):
+        """Wait for concordctl, and return its CompletedProcess."""
+        name = 'concordctl ' + ' '.join(command.args[1:]).partition(' --timeout')[0]
+        for _ in range(2 * WAIT_S * 4):
+            self.check()
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                out, err = command.communicate(timeout=0.25)
+                break
+        else:
+            raise Failure(f'{name} does not end')
+        self.commands.remove(command)
+        self.note(f'  exit code {command.returncode}: {(out + err).strip()[:2000]}')
+        expect(command.returncode == 0 or not must_succeed,
+               f'{name} ended with {command.returncode}: {(err or out).strip()}')
+        return subprocess.CompletedProcess(command.args, command.returncode, out, err)
+
+    def ctl(self, *words, **how):
+        return self.end_ctl(self.begin_ctl(*words, **how)).stdout
+
+    def try_ctl(self, *words, **how):
+        return self.end_ctl(self.begin_ctl(*words, **how), must_succeed=False)
+
+    def ask(self, *words, **how):
+        return json.loads(self.ctl(*words, '-o', 'json', **how))
+
+    # Procedures
+
+    def plan(self, n):
+        """Make the first members, without starting them."""
+        self.members = [self.new_machine(i + 1) for i in range(n)]
+        self.initial_cluster = member_list(self.members)
+        for machine in self.members:
+            self.configure(machine, initial_cluster=self.initial_cluster)
+        return list(self.members)
+
+    def found(self, n):
+        machines = self.plan(n)
+        for machine in [] if self.programs.is_old else machines:
+            machine.options['bootstrap-wait-ms'] = 0
+        self.start(*machines)
+        self.settle()
+        return machines
+
+    def until_listed(self, machine):
+        self.until(lambda: any(row['address'] == machine.peer and row['role'] == 'waiting'
+                               for row in self.ask('member', 'list')),
+                   f'{machine} is listed as waiting')
+
+    def add(self, machine):
+        """Make a running, empty node a voter."""
+        if self.programs.is_old:
+            self.until_listed(machine)
+        self.until(machine.info, f'{machine} answers')
+        self.ctl('member', 'add', machine.peer)
+        self.ctl('member', 'promote', machine.number)
+        self.members.append(machine)
+
+    def grow(self, *numbers):
+        machines = [self.new_machine(number, **self.joining()) for number in numbers]
+        self.start(*machines)
+        for machine in machines:
+            self.add(machine)
+        return machines
+
+    def take_out(self, verb, machine, number):
+        """Demote or remove a member. If it leads, do what the refusal says."""
+        done = self.try_ctl('member', verb, number)
+        if 'leader transfer' in done.stderr:
+            self.lead(next(m for m in self.members if m is not machine))
+            done = self.try_ctl('member', verb, number)
+        expect(done.returncode == 0, f'member {verb} {number} failed: {done.stderr.strip()}')
+
+    def lead(self, machine):
+        def leads():
+            return machine.role() == 'leader' or self.try_ctl(
+                'leader', 'transfer', self.id_of(machine)).returncode == 0
+        self.until(leads, f'{machine} leads')
+
+    def request(self, machine, action, **how):
+        """Repeat a method of History until the machine serves it."""
+        def served():
+            with Connection(machine.port) as connection:
+                action(connection, machine, **how)
+            return True
+        self.until(served, f'{machine} serves a client')
+
+    def write(self, machine, n=1, bulk=False):
+        for _ in range(n):
+            self.request(machine, machine.history.write, bulk=bulk)
+
+    def back_up(self):
+        directory = self.root / f'backup{self.histories.index(self.history) + 1}'
+        n_writes = self.history.n_writes
+        index = self.ask('backup', directory, '--quiet')['index']
+        self.backups.append(Backup(directory, index, self.history.as_origin(n_writes),
+                                   self.programs))
+        return self.backups[-1]
+
+    def restore(self, source, origin, machine, *words):
+        """Make a stopped machine the only member of a new cluster. `source` may be its disk."""
+        if source == machine.dir:
+            source = source.rename(self.root / f'{machine.label}.before{len(self.histories)}')
+        self.history = History(origin)
+        self.histories.append(self.history)
+        self.members, self.initial_cluster = [machine], member_list([machine])
+        self.configure(machine, initial_cluster=self.initial_cluster)
+        return self.ask('restore', source, '--data-dir', machine.dir, '--cluster-name', self.name,
+                        '--initial-cluster', self.initial_cluster, *words, at=[])
+
+    # Checks
+
+    def settle(self):
+        """Check that exactly the members are voters, that each serves, and has all writes."""
+        n = len(self.members)
+        self.ctl('wait-healthy', '--nodes', n)
+        for machine in self.members:
+            machine.options.pop('bootstrap-wait-ms', None)  # it was chosen for one procedure
+            self.write(machine)
+        for machine in self.members:
+            self.request(machine, self.history.audit)
+        self.ctl('wait-healthy', '--nodes', n, '--same-hash')
+        voters = sorted((self.id_of(m), 'voter', m.peer) for m in self.members)
+
+        def are_listed():
+            return voters == sorted((row['node_id'], row['role'], row['address'])
+                                    for row in self.ask('member', 'list')
+                                    if row['role'] != 'waiting')
+        self.until(are_listed, f'the members are {voters}')
+        for machine in self.running():
+            if machine not in self.members:
+                self.serves(machine)
+        self.check()
+
+    def serves(self, machine):
+        """Try one write, which is checked like any other."""
+        try:
+            with Connection(machine.port) as connection:
+                machine.history.write(connection, machine)
+        except (Refusal, OSError):
+            return False
+        return True
+
+    def expect_no_start(self, machine):
+        self.start(machine, client=False)
+        try:
+            code = machine.process.wait(WAIT_S)
+        except subprocess.TimeoutExpired:
+            raise Failure(f'{machine} has started') from None
+        machine.process = None
+        expect(code > 0, f'{machine} exited with {code}: {machine.last_line()}')
+
+    def expect_out_of_service(self, machine, role):
+        """Check that a node becomes `waiting`, `removed` or `halted`, and shows it everywhere."""
+        self.until_role(machine, role)
+        expect(not self.serves(machine), f'{machine} is {role}, but acknowledges a write')
+        expect(not machine.is_ready(), f'{machine} is {role}, but ready')
+        expect(machine.info().get('raft_refusal'), f'{machine} is {role}, but gives no reason')
+        expect((machine.dir / 'halted').exists() == (role == 'halted'),
+               f'{machine} is {role}, but the file halted says otherwise')
