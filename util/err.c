@@ -110,11 +110,34 @@ static size_t escape_byte(char out[5], uint8_t c)
     return 4;
 }
 
+size_t err_find_password(const void *text, size_t size, size_t *offset)
+{
+    const char *begin = size > 0 ? memmem(text, size, "://", 3) : NULL;
+    const char *end;
+    size_t n;
+
+    *offset = size;
+    if (begin == NULL) {
+        return 0;
+    }
+    begin += 3;
+    n = size - (size_t)(begin - (const char *)text);
+    end = memmem(begin, n, "password=", 9) != NULL ? begin + n
+                                                   : memrchr(begin, '@', n);
+    if (end == NULL || end == begin) {
+        return 0;
+    }
+    *offset = size - n;
+    return (size_t)(end - begin);
+}
+
 char *err_escape(char *out, size_t out_size, const void *raw, size_t size)
 {
     const uint8_t *p = raw;
     size_t used = 0;
     size_t fits = 0; /* longest prefix that leaves space for "..." */
+    size_t password;
+    size_t n_hidden = err_find_password(raw, size, &password);
     char one[5];
 
     if (out_size == 0) {
@@ -122,6 +145,10 @@ char *err_escape(char *out, size_t out_size, const void *raw, size_t size)
     }
     for (size_t i = 0; i < size; i++) {
         size_t n = escape_byte(one, p[i]);
+        if (i == password) {
+            n = (size_t)snprintf(one, sizeof one, "***");
+            i += n_hidden - 1;
+        }
         if (used + n + 1 > out_size) {
             size_t space = out_size - 1 - fits;
             memcpy(out + fits, "...", space < 3 ? space : 3);

@@ -59,9 +59,14 @@ int err_set(struct err_info *info, int code, const char *format, ...)
 /* The code for an errno value. */
 int err_from_errno(int errno_value);
 
+/* Find what may be the password of a URL in a text: the bytes from the first
+ * "://" to the last '@', or to the end if "password=" follows. Returns their
+ * number, and sets *offset; 0: there are none, and *offset is size. */
+size_t err_find_password(const void *text, size_t size, size_t *offset);
+
 /* Write size bytes of raw input to out as printable text; returns out. Bytes
- * that are not printable ASCII become \xNN; a text that is cut ends in "...".
- */
+ * that are not printable ASCII become \xNN, and the password of a URL becomes
+ * "***". A text that is cut ends in "...". */
 char *err_escape(char *out, size_t out_size, const void *raw, size_t size);
 
 #endif

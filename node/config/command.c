@@ -7,8 +7,8 @@
 
 #include "node/command/command.h"
 #include "node/command/glob.h"
-#include "node/resp/number.h"
 #include "node/resp/resp.h"
+#include "util/value.h"
 
 /* Parameters that redis-benchmark and client libraries read. */
 static const struct {
@@ -147,17 +147,15 @@ static void refuse(struct bytes name, const char *why, struct buffer *reply)
 static int set_alias(struct config *c, const struct alias *alias,
                      struct bytes value, struct err_info *info)
 {
-    char text[32];
-    int64_t n;
+    char text[VALUE_TEXT_MAX];
+    uint64_t n;
 
     if (alias->unit > 1) {
-        if (!number_parse(value, &n) || n < 0 ||
-            n > INT64_MAX / (int64_t)alias->unit) {
+        if (value_parse(value, VALUE_S, 0, UINT64_MAX, &n, NULL) != 0) {
             return err_set(info, ERR_INVALID,
                            "argument couldn't be parsed into an integer");
         }
-        snprintf(text, sizeof text, "%llu",
-                 (unsigned long long)n * alias->unit);
+        value_print(text, VALUE_S, n);
         value = bytes_of(text);
     }
     return config_set(c, bytes_of(alias->option), value, info);

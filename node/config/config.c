@@ -198,25 +198,29 @@ static int check_given(const struct config *c, struct err_info *info)
 /* An item may begin with "id=", so that --initial-cluster can be copied. */
 static int parse_contacts(struct config *c, struct err_info *info)
 {
-    char list[CONFIG_TEXT_MAX];
+    struct bytes rest = bytes_of(c->join), item;
     struct err_info detail;
     struct address parsed;
-    char *rest;
 
-    memcpy(list, c->join, sizeof list);
-    for (char *item = strtok_r(list, ", ", &rest); item != NULL;
-         item = strtok_r(NULL, ", ", &rest)) {
-        size_t digits = strspn(item, "0123456789");
+    if (address_refuse_url(c->join, &detail) != 0) {
+        return err_set(info, ERR_INVALID, "--join: %.300s", detail.message);
+    }
+    while (value_next(&rest, ',', &item)) {
+        char text[ADDRESS_TEXT_MAX + 2]; /* one too many is refused */
+        size_t digits = strspn((const char *)item.data, "0123456789 ");
 
-        item += item[digits] == '=' ? digits + 1 : 0;
+        if (digits < item.size && item.data[digits] == '=') {
+            item = value_trim(bytes_after(item, digits + 1));
+        }
         if (c->n_contacts == CLUSTER_MEMBERS_MAX) {
             return err_set(info, ERR_INVALID, "--join: more than %d addresses",
                            (int)CLUSTER_MEMBERS_MAX);
         }
-        if (address_parse(item, &parsed, &detail) != 0) {
+        snprintf(text, sizeof text, "%.*s", (int)item.size, item.data);
+        if (address_parse(text, &parsed, &detail) != 0) {
             return err_set(info, ERR_INVALID, "--join: %.300s", detail.message);
         }
-        memcpy(c->contacts[c->n_contacts++].address, item, strlen(item) + 1);
+        memcpy(c->contacts[c->n_contacts++].address, text, item.size + 1);
     }
     return c->join[0] == '\0' || c->n_contacts > 0
                ? 0

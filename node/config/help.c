@@ -17,11 +17,11 @@ static const char introduction[] =
     "    --listen-client 0.0.0.0:6379 --listen-peer 0.0.0.0:7379\n"
     "\n"
     "An option can also be set by an environment variable: --data-dir is\n"
-    "CONCORDKV_DATA_DIR. The command line takes precedence. Bytes take the "
-    "suffixes\n"
-    "k, m and g (powers of 1024). CONFIG SET changes the options marked "
-    "\"live\" until\n"
-    "the node stops.\n";
+    "CONCORDKV_DATA_DIR. The command line takes precedence. Sizes and times "
+    "take\n"
+    "units: 64m or 1GiB (powers of 1024), 300ms, 5s, 10m, 1h, 7d. CONFIG SET "
+    "changes\n"
+    "the options marked \"live\" until the node stops.\n";
 
 struct text {
     char *out;
@@ -69,7 +69,7 @@ static void text_wrap(struct text *t, const char *s)
 static void help_option(struct text *t, const struct config_option *o)
 {
     char line[256];
-    char low[32], high[32];
+    char low[VALUE_TEXT_MAX], high[VALUE_TEXT_MAX];
 
     snprintf(line, sizeof line, "  --%s <%s>", o->name, o->unit);
     text_puts(t, line);
@@ -80,10 +80,10 @@ static void help_option(struct text *t, const struct config_option *o)
                  o->value[0] != '\0' ? o->value : "empty");
         text_puts(t, line);
     }
-    if (config_is_number(o)) {
-        config_print_number(o, low, sizeof low, o->min);
-        config_print_number(o, high, sizeof high, o->max);
-        snprintf(line, sizeof line, "; %s to %s", low, high);
+    if (o->kind == OPTION_NUMBER) {
+        snprintf(line, sizeof line, "; %s to %s",
+                 value_print(low, o->number, o->min),
+                 value_print(high, o->number, o->max));
         text_puts(t, line);
     }
     text_puts(t, o->live ? "; live)\n" : ")\n");

@@ -21,12 +21,19 @@
     .value = (value_), .min = (min_), .max = (max_), .help = (help_),          \
     FIELD(field_)
 #define COUNT(when_, name_, field_, unit_, value_, min_, max_, help_)          \
-    ROW(OPTION_COUNT, when_, name_, field_, unit_, value_, min_, max_, help_)
+    ROW(OPTION_NUMBER, when_, name_, field_, unit_, value_, min_, max_, help_)
+#define TIME(when_, name_, field_, unit_, value_, min_, max_, help_)           \
+    .number = VALUE_##unit_,                                                   \
+    COUNT(when_, name_, field_, UNIT_##unit_, value_, min_, max_, help_)
+#define UNIT_US "microseconds"
+#define UNIT_MS "ms"
+#define UNIT_S "s"
 #define BYTES(when_, name_, field_, value_, min_, max_, help_)                 \
-    ROW(OPTION_BYTES, when_, name_, field_, "bytes", value_, min_, max_, help_)
+    .number = VALUE_SIZE,                                                      \
+    COUNT(when_, name_, field_, "bytes", value_, min_, max_, help_)
 #define RATE(when_, name_, field_, value_, min_, max_, help_)                  \
-    ROW(OPTION_BYTES, when_, name_, field_, "bytes/s", value_, min_, max_,     \
-        help_)
+    .number = VALUE_RATE,                                                      \
+    COUNT(when_, name_, field_, "bytes/s", value_, min_, max_, help_)
 #define TEXT(when_, name_, field_, unit_, value_, min_, help_)                 \
     ROW(OPTION_TEXT, when_, name_, field_, unit_, value_, min_, 0, help_)
 #define ADDRESS(when_, name_, field_, value_, help_)                           \
@@ -53,10 +60,9 @@ const struct config_option config_options[] = {
           "Never begin a cluster: if the data directory is empty, contact "
           "these members, host:port,host:port, and wait to be added. Give "
           "their peer addresses; one live member suffices.")},
-    {COUNT(START, "bootstrap-wait-ms", bootstrap_wait_ms, "ms", "1500", 0,
-           600000,
-           "Before a new or restored cluster serves, wait this "
-           "long for members of an existing cluster to contact it.")},
+    {TIME(START, "bootstrap-wait-ms", bootstrap_wait_ms, MS, "1500", 0, 600000,
+          "Before a new or restored cluster serves, wait this "
+          "long for members of an existing cluster to contact it.")},
     {TEXT(START, "cluster-name", cluster_name, "name", "concordkv", 1,
           "Set the name of the cluster, which is its service name for Sentinel "
           "clients. An empty node joins only a cluster of its name.")},
@@ -79,9 +85,9 @@ const struct config_option config_options[] = {
             DEFAULT_LOG_LEVEL,
             "Write events of this level and above to the server log, which is "
             "stderr.")},
-    {COUNT(LIVE, "drain-timeout-ms", drain_timeout_ms, "ms", "5000", 0, 600000,
-           "After SIGTERM, wait at most this long for the leadership transfer "
-           "and for replies in progress.")},
+    {TIME(LIVE, "drain-timeout-ms", drain_timeout_ms, MS, "5000", 0, 600000,
+          "After SIGTERM, wait at most this long for the leadership transfer "
+          "and for replies in progress.")},
 
     {.section = "Security",
      TEXT(START, "password-file", password_file, "path", "", 0,
@@ -106,18 +112,18 @@ const struct config_option config_options[] = {
         "its common name is a user, the client is logged in. Empty disables.")},
 
     {.section = "Replication",
-     COUNT(START, "election-timeout-ms", election_timeout_ms, "ms", "300", 50,
-           60000,
-           "Start an election when the leader has been silent for this long, "
-           "or up to twice as long, at random. The leader sends heartbeats "
-           "at one sixth of this time, limited to 10 to 100 ms.")},
+     TIME(START, "election-timeout-ms", election_timeout_ms, MS, "300", 50,
+          60000,
+          "Start an election when the leader has been silent for this long, "
+          "or up to twice as long, at random. The leader sends heartbeats "
+          "at one sixth of this time, limited to 10 to 100 ms.")},
     {CHOICE(LIVE, "sync", sync, "always|batch|interval", "always",
             "Set when a write counts as persisted on this node: always, after "
             "it is synced; batch and interval, before. Then a power failure "
             "can lose acknowledged writes.")},
-    {COUNT(LIVE, "sync-interval-ms", sync_interval_ms, "ms", "5000", 1, 3600000,
-           "Sync at least this often under the policies batch and interval; "
-           "batch also syncs after 100 entries.")},
+    {TIME(LIVE, "sync-interval-ms", sync_interval_ms, MS, "5000", 1, 3600000,
+          "Sync at least this often under the policies batch and interval; "
+          "batch also syncs after 100 entries.")},
     {RATE(LIVE, "snapshot-rate-bytes", snapshot_rate_bytes, "128m", 64 * KIB,
           64 * GIB,
           "Limit the speed at which a snapshot is sent to a peer, and to "
@@ -136,10 +142,10 @@ const struct config_option config_options[] = {
            "Keep this many log entries before a snapshot, so that a follower "
            "that lags by less needs no snapshot. At most 256 MiB are kept, and "
            "less on a full disk.")},
-    {COUNT(LIVE, "log-retention-s", log_retention_s, "s", "0", 0, 31536000,
-           "Keep log segments for at least this long, even if a snapshot "
-           "covers them. If the disk is full, the oldest are released early. 0 "
-           "disables.")},
+    {TIME(LIVE, "log-retention-s", log_retention_s, S, "0", 0, 31536000,
+          "Keep log segments for at least this long, even if a snapshot "
+          "covers them. If the disk is full, the oldest are released early. 0 "
+          "disables.")},
     {BYTES(LIVE, "log-retention-bytes", log_retention_bytes, "0", 0, 1024 * GIB,
            "Limit the log that is kept although a snapshot covers it. 0 "
            "disables.")},
@@ -158,29 +164,29 @@ const struct config_option config_options[] = {
             "Set what a follower does with a command that names keys: forward "
             "it to the leader, or reply -MOVED with the address of the leader, "
             "for clients that know Redis Cluster.")},
-    {COUNT(LIVE, "stale-read-max-ms", stale_read_max_ms, "ms", "10000", 0,
-           86400000,
-           "After READONLY, let a follower answer reads from data that is at "
-           "most this old, without asking the leader. 0 always asks.")},
-    {COUNT(LIVE, "request-timeout-ms", request_timeout_ms, "ms", "5000", 100,
-           3600000,
-           "Reply -CLUSTERDOWN or -UNKNOWN if a request has waited this long "
-           "for a leader or a majority.")},
-    {COUNT(LIVE, "slowlog-log-slower-than", slowlog_us, "microseconds", "10000",
-           0, UINT64_C(3600000000),
-           "Record a request in SLOWLOG if its reply takes this long, "
-           "including the wait for a majority.")},
+    {TIME(LIVE, "stale-read-max-ms", stale_read_max_ms, MS, "10000", 0,
+          86400000,
+          "After READONLY, let a follower answer reads from data that is at "
+          "most this old, without asking the leader. 0 always asks.")},
+    {TIME(LIVE, "request-timeout-ms", request_timeout_ms, MS, "5000", 100,
+          3600000,
+          "Reply -CLUSTERDOWN or -UNKNOWN if a request has waited this long "
+          "for a leader or a majority.")},
+    {TIME(LIVE, "slowlog-log-slower-than", slowlog_us, US, "10000", 0,
+          UINT64_C(3600000000),
+          "Record a request in SLOWLOG if its reply takes this long, "
+          "including the wait for a majority.")},
     {COUNT(LIVE, "slowlog-max-len", slowlog_max, "entries", "128", 0, 1024,
            "Limit the entries of SLOWLOG. 0 disables.")},
     {COUNT(LIVE, "max-clients", max_clients, "connections", "10000", 1, 1000000,
            "Limit the client connections; further ones get an error.")},
-    {COUNT(LIVE, "client-idle-timeout-ms", client_idle_timeout_ms, "ms", "0", 0,
-           UINT64_C(86400000) * 365,
-           "Close a client that has sent nothing for this long. 0 disables.")},
-    {COUNT(LIVE, "client-stall-timeout-ms", client_stall_timeout_ms, "ms",
-           "60000", 100, 86400000,
-           "Close a client that has stopped in the middle of a command, or has "
-           "read none of its replies, for this long.")},
+    {TIME(LIVE, "client-idle-timeout-ms", client_idle_timeout_ms, MS, "0", 0,
+          UINT64_C(86400000) * 365,
+          "Close a client that has sent nothing for this long. 0 disables.")},
+    {TIME(LIVE, "client-stall-timeout-ms", client_stall_timeout_ms, MS, "60000",
+          100, 86400000,
+          "Close a client that has stopped in the middle of a command, or has "
+          "read none of its replies, for this long.")},
     {BYTES(LIVE, "client-memory-bytes", client_memory_bytes, "2g", MIB,
            1024 * GIB,
            "Limit the memory of all clients: this much for unread replies, "

@@ -3,14 +3,14 @@
 #define NODE_CONFIG_PRIVATE_H
 
 #include "node/config/config.h"
+#include "util/value.h"
 
 #define KIB (UINT64_C(1) << 10)
 #define MIB (UINT64_C(1) << 20)
 #define GIB (UINT64_C(1) << 30)
 
 enum config_kind {
-    OPTION_COUNT, /* a number */
-    OPTION_BYTES, /* a number with an optional k, m or g */
+    OPTION_NUMBER,
     OPTION_TEXT,
     OPTION_ADDRESS,
     OPTION_CHOICE /* one of the words of its unit, "this|that" */
@@ -23,19 +23,14 @@ struct config_option {
     const char *value; /* default; NULL: required */
     const char *help;
     enum config_kind kind;
-    bool live;         /* CONFIG SET can change it */
-    uint64_t min, max; /* of numbers; of a text: min is its least length */
+    enum value_kind number; /* the unit of OPTION_NUMBER */
+    bool live;              /* CONFIG SET can change it */
+    uint64_t min, max;      /* of numbers; of a text: min is its least length */
     size_t offset, size;
 };
 
 extern const struct config_option config_options[];
 extern const unsigned config_n_options;
-
-bool config_is_number(const struct config_option *o);
-
-/* Print v in the form that the option accepts: "64m" for bytes. */
-void config_print_number(const struct config_option *o, char *out,
-                         size_t out_size, uint64_t v);
 
 /* Find an option by name; NULL: none. compare: strncmp or strncasecmp. */
 const struct config_option *

@@ -1,8 +1,6 @@
 #include "node/config/private.h"
 
-#include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -14,11 +12,6 @@ static void *field_of(struct config *c, const struct config_option *o)
 const void *config_field(const struct config *c, const struct config_option *o)
 {
     return (const char *)c + o->offset;
-}
-
-bool config_is_number(const struct config_option *o)
-{
-    return o->kind == OPTION_COUNT || o->kind == OPTION_BYTES;
 }
 
 const struct config_option *config_find(const char *name, size_t size,
@@ -34,123 +27,41 @@ const struct config_option *config_find(const char *name, size_t size,
     return NULL;
 }
 
-/* Print bytes with the largest suffix that divides them. */
-static void print_bytes(char *out, size_t out_size, uint64_t v)
-{
-    const char *suffix = "";
-
-    if (v != 0 && v % GIB == 0) {
-        v /= GIB;
-        suffix = "g";
-    } else if (v != 0 && v % MIB == 0) {
-        v /= MIB;
-        suffix = "m";
-    } else if (v != 0 && v % KIB == 0) {
-        v /= KIB;
-        suffix = "k";
-    }
-    snprintf(out, out_size, "%llu%s", (unsigned long long)v, suffix);
-}
-
-void config_print_number(const struct config_option *o, char *out,
-                         size_t out_size, uint64_t v)
-{
-    if (o->kind == OPTION_BYTES) {
-        print_bytes(out, out_size, v);
-    } else {
-        snprintf(out, out_size, "%llu", (unsigned long long)v);
-    }
-}
-
-static bool parse_number(const char *text, bool suffixes, uint64_t *out)
-{
-    unsigned long long v;
-    uint64_t unit = 1;
-    char *end;
-
-    if (text[0] < '0' || text[0] > '9') {
-        return false; /* strtoull accepts signs and spaces */
-    }
-    errno = 0;
-    v = strtoull(text, &end, 10);
-    if (errno != 0) {
-        return false;
-    }
-    if (suffixes && *end != '\0') {
-        switch (*end | 0x20) {
-        case 'k':
-            unit = KIB;
-            break;
-        case 'm':
-            unit = MIB;
-            break;
-        case 'g':
-            unit = GIB;
-            break;
-        default:
-            return false;
-        }
-        end++;
-        end += (*end | 0x20) == 'b'; /* 100mb, as in Redis */
-    }
-    if (*end != '\0' || v > UINT64_MAX / unit) {
-        return false;
-    }
-    *out = v * unit;
-    return true;
-}
-
-static int set_number(struct config *c, const struct config_option *o,
-                      const char *label, const char *text,
-                      struct err_info *info)
-{
-    char low[32], high[32], shown[64];
-    uint64_t v;
-
-    if (parse_number(text, o->kind == OPTION_BYTES, &v) && v >= o->min &&
-        v <= o->max) {
-        memcpy(field_of(c, o), &v, sizeof v);
-        return 0;
-    }
-    config_print_number(o, low, sizeof low, o->min);
-    config_print_number(o, high, sizeof high, o->max);
-    return err_set(
-        info, ERR_INVALID, "%s: \"%s\" is not a number from %s to %s", label,
-        err_escape(shown, sizeof shown, text, strlen(text)), low, high);
-}
-
-static bool is_choice(const char *choices, const char *text)
-{
-    size_t size = strlen(text);
-
-    for (;;) {
-        size_t word = strcspn(choices, "|");
-        if (word == size && strncmp(choices, text, size) == 0) {
-            return true;
-        }
-        if (choices[word] == '\0') {
-            return false;
-        }
-        choices += word + 1;
-    }
-}
-
 static int set_text(struct config *c, const struct config_option *o,
-                    const char *label, const char *text, struct err_info *info)
+                    struct bytes text, struct err_info *info)
 {
-    size_t size = strlen(text);
-    char *field = field_of(c, o);
-
-    if (size < o->min) {
-        return err_set(info, ERR_INVALID, "%s: must not be empty", label);
+    if (text.size < o->min) {
+        return err_set(info, ERR_INVALID, "must not be empty");
     }
-    if (size >= o->size) {
-        return err_set(info, ERR_INVALID, "%s: longer than %zu bytes", label,
-                       o->size - 1);
+    if (text.size >= o->size) {
+        return err_set(info, ERR_INVALID, "longer than %zu bytes", o->size - 1);
     }
-    memset(field, 0, o->size);
-    memcpy(field, text, size);
+    memset(field_of(c, o), 0, o->size);
+    memcpy(field_of(c, o), text.data, text.size);
     return 0;
+}
+
+static int set_value(struct config *c, const struct config_option *o,
+                     struct bytes text, struct err_info *info)
+{
+    struct address address;
+    const char *field = field_of(c, o);
+    int rc;
+
+    switch (o->kind) {
+    case OPTION_NUMBER:
+        return value_parse(text, o->number, o->min, o->max, field_of(c, o),
+                           info);
+    case OPTION_ADDRESS:
+        rc = set_text(c, o, value_trim(text), info);
+        return rc == 0 && text.size > 0 ? address_parse(field, &address, info)
+                                        : rc;
+    case OPTION_CHOICE:
+        rc = value_choose(text, o->unit, &text, info);
+        return rc < 0 ? rc : set_text(c, o, text, info);
+    default:
+        return set_text(c, o, text, info);
+    }
 }
 
 int config_set_option(struct config *c, const struct config_option *o,
@@ -158,30 +69,11 @@ int config_set_option(struct config *c, const struct config_option *o,
                       struct err_info *info)
 {
     struct err_info detail;
-    struct address address;
-    char shown[64];
 
-    switch (o->kind) {
-    case OPTION_COUNT:
-    case OPTION_BYTES:
-        return set_number(c, o, label, text, info);
-    case OPTION_ADDRESS:
-        if (text[0] != '\0' && address_parse(text, &address, &detail) != 0) {
-            return err_set(info, ERR_INVALID, "%s: %.300s", label,
-                           detail.message);
-        }
-        break;
-    case OPTION_CHOICE:
-        if (!is_choice(o->unit, text)) {
-            return err_set(
-                info, ERR_INVALID, "%s: \"%s\" is not one of %s", label,
-                err_escape(shown, sizeof shown, text, strlen(text)), o->unit);
-        }
-        break;
-    case OPTION_TEXT:
-        break;
-    }
-    return set_text(c, o, label, text, info);
+    return set_value(c, o, bytes_of(text), &detail) == 0
+               ? 0
+               : err_set(info, ERR_INVALID, "%s: %.300s", label,
+                         detail.message);
 }
 
 int config_set(struct config *c, struct bytes name, struct bytes value,
@@ -218,7 +110,7 @@ bool config_show(const struct config *c, unsigned i, const char **name,
         return false;
     }
     *name = o->name;
-    if (config_is_number(o)) {
+    if (o->kind == OPTION_NUMBER) {
         memcpy(&v, config_field(c, o), sizeof v);
         snprintf(value, CONFIG_VALUE_MAX, "%llu", (unsigned long long)v);
     } else {

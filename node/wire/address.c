@@ -1,11 +1,12 @@
 #include "node/wire/address.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include <raft.h>
+
+#include "util/value.h"
 
 bool address_is_wildcard(const struct address *a)
 {
@@ -38,6 +39,14 @@ static int refuse(struct err_info *info, const char *text, const char *why)
                    err_escape(shown, sizeof shown, text, strlen(text)), why);
 }
 
+int address_refuse_url(const char *text, struct err_info *info)
+{
+    return strchr(text, '@') == NULL && strstr(text, "://") == NULL
+               ? 0
+               : err_set(info, ERR_INVALID,
+                         "a URL or a login is not an address: write host:port");
+}
+
 int address_parse(const char *text, struct address *out, struct err_info *info)
 {
     const char *host = text;
@@ -48,6 +57,9 @@ int address_parse(const char *text, struct address *out, struct err_info *info)
     char *end;
     unsigned long port;
 
+    if (address_refuse_url(text, info) != 0) {
+        return ERR_INVALID;
+    }
     if (strlen(text) > ADDRESS_TEXT_MAX) {
         return refuse(info, text, "is too long for an address");
     }
@@ -81,38 +93,32 @@ int address_parse(const char *text, struct address *out, struct err_info *info)
     return 0;
 }
 
-/* One "id=host:port" of size bytes. */
-static int parse_member(const char *text, size_t size,
-                        struct cluster_member *out, struct err_info *info)
+/* One "id=host:port". */
+static int parse_member(struct bytes text, struct cluster_member *out,
+                        struct err_info *info)
 {
-    char copy[ADDRESS_TEXT_MAX + 32];
+    char copy[ADDRESS_TEXT_MAX + 2]; /* one too many is refused */
     struct address address;
-    char *equals;
-    char *end;
+    struct bytes id;
     int rc;
 
-    if (size >= sizeof copy) {
-        return err_set(info, ERR_INVALID, "a member is longer than %u bytes",
-                       (unsigned)sizeof copy - 1);
-    }
-    memcpy(copy, text, size);
-    copy[size] = '\0';
-    equals = strchr(copy, '=');
-    if (equals == NULL || copy[0] < '0' || copy[0] > '9') {
+    snprintf(copy, sizeof copy, "%.*s", (int)text.size, text.data);
+    if (memchr(text.data, '=', text.size) == NULL) {
         return refuse(info, copy, "is not of the form id=host:port");
     }
-    *equals = '\0';
-    errno = 0;
-    out->id = strtoull(copy, &end, 10);
-    if (errno != 0 || *end != '\0' || out->id == 0) {
+    (void)value_next(&text, '=', &id);
+    if (value_parse(id, VALUE_NUMBER, 1, UINT64_MAX, &out->id, NULL) != 0) {
+        copy[strcspn(copy, "=")] = '\0';
         return refuse(info, copy, "is not a node id (a number from 1 up)");
     }
-    rc = address_parse(equals + 1, &address, info);
+    text = value_trim(text);
+    snprintf(copy, sizeof copy, "%.*s", (int)text.size, text.data);
+    rc = address_parse(copy, &address, info);
     if (rc != 0) {
         return rc;
     }
     memset(out->address, 0, sizeof out->address);
-    memcpy(out->address, equals + 1, strlen(equals + 1));
+    memcpy(out->address, copy, text.size);
     out->role = RAFT_VOTER;
     return 0;
 }
@@ -147,25 +153,20 @@ static int check_unique(const struct cluster_member *s, unsigned n,
 int address_parse_cluster(const char *text, struct cluster_member *out,
                           unsigned n_max, unsigned *n, struct err_info *info)
 {
-    const char *at = text;
+    struct bytes rest = bytes_of(text), item;
     unsigned count = 0;
-    int rc;
+    int rc = address_refuse_url(text, info);
 
-    while (*at != '\0') {
-        size_t size = strcspn(at, ",");
-
-        if (count == n_max) {
-            return err_set(info, ERR_INVALID, "more than %u nodes", n_max);
-        }
-        rc = parse_member(at, size, &out[count], info);
-        if (rc != 0) {
-            return rc;
-        }
-        count++;
-        at += size;
-        if (*at == ',') {
-            at++;
-        }
+    while (rc == 0 && value_next(&rest, ',', &item)) {
+        rc = count < n_max
+                 ? parse_member(item, &out[count++], info)
+                 : err_set(info, ERR_INVALID, "more than %u nodes", n_max);
+    }
+    if (rc != 0) {
+        return rc;
+    }
+    if (count == 0 && text[0] != '\0') {
+        return refuse(info, text, "names no node");
     }
     qsort(out, count, sizeof *out, compare_servers);
     rc = check_unique(out, count, info);

@@ -28,13 +28,17 @@ struct cluster_member {
 /* Errors: ERR_INVALID. */
 int address_parse(const char *text, struct address *out, struct err_info *info);
 
+/* Check that an address or a list has no URL and no login. The message does not
+ * repeat the text, which may have a password. Errors: ERR_INVALID. */
+int address_refuse_url(const char *text, struct err_info *info);
+
 /* Whether it represents all addresses of a machine, so that no other machine
  * can connect to it. */
 bool address_is_wildcard(const struct address *a);
 
-/* Parse "1=host:port,2=host:port" into at most n_max voters, sorted by id. An
- * empty text has none. Errors: ERR_INVALID syntax, a duplicate id or address,
- * too many. */
+/* Parse "1=host:port,2=host:port" into at most n_max voters, sorted by id and
+ * without spaces. An empty text has none. Errors: ERR_INVALID syntax, a
+ * duplicate id or address, too many. */
 int address_parse_cluster(const char *text, struct cluster_member *out,
                           unsigned n_max, unsigned *n, struct err_info *info);
 

@@ -94,6 +94,24 @@ static void test_err_escape_stays_within_any_buffer_size(void **state)
                         "abc\\x01def\\xffghi");
 }
 
+static void test_err_escape_hides_password_of_url(void **state)
+{
+    static const char *const cases[][2] = {
+        {"redis://u:p@w@h:1", "redis://***@h:1"},
+        {"r://:longer-than-the-output@h", "r://***@h"},
+        {"r://h?password=p", "r://***"},
+        {"r://@h", "r://@h"},
+        {"a@b r://h", "a@b r://h"}};
+    char out[20];
+
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        assert_string_equal(
+            err_escape(out, sizeof out, cases[i][0], strlen(cases[i][0])),
+            cases[i][1]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -103,6 +121,7 @@ int main(void)
         cmocka_unit_test(test_err_from_errno_returns_matching_code),
         cmocka_unit_test(test_err_escape_of_binary_data_is_printable),
         cmocka_unit_test(test_err_escape_stays_within_any_buffer_size),
+        cmocka_unit_test(test_err_escape_hides_password_of_url),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -85,16 +85,15 @@ static void test_config_bytes_with_suffix_succeeds(void **state)
 static void test_config_malformed_number_is_rejected(void **state)
 {
     static const char *const bad[] = {
-        "",    "-1",  "x",    "49",  "60001",
-        " 60", "60 ", "60ms", "6e1", "99999999999999999999"};
+        "",    "-1",   "x",  "49",  "60001",
+        "6 0", "60.5", "2m", "6e1", "99999999999999999999"};
 
     (void)state;
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
         assert_int_equal(load("--election-timeout-ms", bad[i], NULL),
                          ERR_INVALID);
         assert_non_null(strstr(info.message, "--election-timeout-ms: "));
-        assert_non_null(
-            strstr(info.message, "is not a number from 50 to 60000"));
+        assert_non_null(strstr(info.message, "is not a time from 50ms to 1m"));
     }
     env_name = "CONCORDKV_MAX_CLIENTS";
     env_value = "many\n";
@@ -389,10 +388,11 @@ static void test_config_set_with_one_bad_pair_changes_nothing(void **state)
     expect_config("SET max-clients 8 MAX-CLIENTS 9",
                   "-ERR CONFIG SET failed (possibly related to argument "
                   "'MAX-CLIENTS') - duplicate parameter\r\n");
-    expect_config("SET max-clients 8 sync-interval-ms soon",
-                  "-ERR CONFIG SET failed (possibly related to argument "
-                  "'sync-interval-ms') - sync-interval-ms: \"soon\" is "
-                  "not a number from 1 to 3600000\r\n");
+    expect_config(
+        "SET max-clients 8 sync-interval-ms soon",
+        "-ERR CONFIG SET failed (possibly related to argument "
+        "'sync-interval-ms') - sync-interval-ms: \"soon\" is "
+        "not a time from 1ms to 1h in whole ms; units: ms, s, m, h, d\r\n");
     expect_config("SET max-clients _",
                   "-ERR CONFIG SET failed (possibly related to argument "
                   "'max-clients') - max-clients: \"\" is not a number "
@@ -493,6 +493,51 @@ static void test_config_other_subcommands_succeed(void **state)
                          "HELP.\r\n");
 }
 
+static void test_config_values_as_people_type_them_succeed(void **state)
+{
+    (void)state;
+    env_name = "CONCORDKV_LOG_RETENTION_S";
+    env_value = "7d\r";
+    assert_int_equal(
+        load("--memory-max=1GiB", "--protected-mode=False", "--sync=BATCH",
+             "--election-timeout-ms=1.5s", "--snapshot-rate-bytes=1MiB/s",
+             "--initial-cluster=1=a:1, 2=b:1,", "--join= a:1 , 2 = b:1,",
+             "--listen-http= a:2 ", NULL),
+        CONFIG_RUN);
+    assert_int_equal(config.log_retention_s, 604800);
+    assert_int_equal(config.memory_max, 1 << 30);
+    assert_string_equal(config.protected_mode, "no");
+    assert_string_equal(config.sync, "batch");
+    assert_int_equal(config.election_timeout_ms, 1500);
+    assert_int_equal(config.snapshot_rate_bytes, 1 << 20);
+    assert_int_equal(config.n_initial, 2);
+    assert_int_equal(config.n_contacts, 2);
+    assert_string_equal(config.contacts[1].address, "b:1");
+    assert_string_equal(config.listen_http, "a:2");
+    expect_config("SET slowlog-log-slower-than 5ms timeout 2m maxmemory 2MiB",
+                  "+OK\r\n");
+    assert_int_equal(config.slowlog_us, 5000);
+    assert_int_equal(config.client_idle_timeout_ms, 120000);
+    assert_int_equal(config.memory_max, 2 << 20);
+    assert_int_equal(load("--protected-mode", "true", NULL), CONFIG_RUN);
+    assert_string_equal(config.protected_mode, "yes");
+    assert_int_equal(load("--log-retention-s", "1500ms", NULL), ERR_INVALID);
+}
+
+static void test_config_url_is_rejected_without_its_password(void **state)
+{
+    static const char *const options[] = {
+        "--join", "--initial-cluster", "--listen-client", "--id",
+        "--sync", "redis://:sesame@a"};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof options / sizeof *options; i++) {
+        assert_int_equal(load(options[i], "1=redis://u:1,sesame,x@a:1", NULL),
+                         ERR_INVALID);
+        assert_null(strstr(info.message, "sesame"));
+    }
+}
+
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup(name, clear_env)
@@ -520,6 +565,8 @@ int main(void)
         T(test_config_get_with_too_many_patterns_is_rejected),
         T(test_config_set_to_the_present_value_succeeds),
         T(test_config_other_subcommands_succeed),
+        T(test_config_values_as_people_type_them_succeed),
+        T(test_config_url_is_rejected_without_its_password),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

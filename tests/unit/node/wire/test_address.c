@@ -92,6 +92,11 @@ static void test_address_cluster_is_sorted_by_id(void **state)
     assert_int_equal(s[2].role, RAFT_VOTER);
     address_print_cluster(s, n, text, sizeof text);
     assert_string_equal(text, "1=a:1,3=c:3,20=b:2");
+    /* The printed list is hashed, so host names keep their case. */
+    assert_int_equal(
+        address_parse_cluster(" 2 = B:1 ,\n1=a:1, ", s, 4, &n, NULL), 0);
+    address_print_cluster(s, n, text, sizeof text);
+    assert_string_equal(text, "1=a:1,2=B:1");
     assert_int_equal(address_parse_cluster("", s, 4, &n, NULL), 0);
     assert_int_equal(n, 0);
 }
@@ -105,7 +110,10 @@ static void test_address_malformed_cluster_is_rejected(void **state)
         {"1=a:1,2=a:1", "address a:1 is given to two nodes"},
         {"a:1", "id=host:port"},
         {"0=a:1", "not a node id"},
-        {"x=a:1", "id=host:port"},
+        {"x=a:1", "not a node id"},
+        {"1=a:1,,2=b:1", "id=host:port"},
+        {" ", "names no node"},
+        {"1=u:p,w@a:1", "a URL or a login"},
         {"1x=a:1", "not a node id"},
         {"99999999999999999999=a:1", "not a node id"},
         {"1=a", "has no port"},
