@@ -86,10 +86,11 @@ static int check_unique(const struct history *h, const struct key *k,
         if (k->writes[i].value == k->writes[i - 1].value) {
             size_t a = k->ops[k->writes[i - 1].op].line;
             size_t b = k->ops[k->writes[i].op].line;
+            char key[HISTORY_SHOWN_MAX];
             return err_set(info, ERR_INVALID,
                            "line %zu: the value was also written to key %s by "
                            "line %zu; give each write a value of its own",
-                           a > b ? a : b, history_name(h, k->ops[0].key),
+                           a > b ? a : b, history_show(h, k->ops[0].key, key),
                            a > b ? b : a);
         }
     }

@@ -1,18 +1,20 @@
 /* Reading of histories; see history.h. */
 #include "bench/check/history.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "bench/check/names.h"
 #include "util/array.h"
+#include "util/value.h"
 
 /* ---- one line of JSON: an object of strings, numbers, true, false, null ----
  */
 
 struct token {
-    const char *at; /* without the quotes of a string */
+    const char *at; /* a string is decoded */
     size_t size;
     bool string;
 };
@@ -33,30 +35,88 @@ static int fail(const struct reader *r, const char *problem)
     return err_set(r->info, ERR_INVALID, "line %zu: %s", r->number, problem);
 }
 
-static const char *skip_spaces(const char *at)
+static char *skip_spaces(char *at)
 {
     return at + strspn(at, " \t\r\n");
 }
 
-/* Take a string or a bare word; NULL: there is none. */
-static const char *take_token(const char *at, struct token *out)
+/* The number of "\\uXXXX"; -1: the text is not of this form. */
+static long code_unit(const char *at)
 {
+    char digits[5] = "";
+
+    if (at[0] != '\\' || at[1] != 'u') {
+        return -1;
+    }
+    for (int i = 0; i < 4; i++) {
+        digits[i] = at[2 + i];
+        if (!isxdigit((unsigned char)digits[i])) {
+            return -1;
+        }
+    }
+    return strtol(digits, NULL, 16);
+}
+
+/* Write UTF-8. Zero gets two bytes, since a zero byte ends a name. */
+static char *put_code(char *to, long code)
+{
+    static const unsigned char leads[] = {0, 0xc0, 0xe0, 0xf0};
+    int n = code > 0xffff ? 3 : code > 0x7ff ? 2 : code > 0x7f || code == 0;
+
+    *to++ = (char)(leads[n] | code >> 6 * n);
+    while (n-- > 0) {
+        *to++ = (char)(0x80 | (code >> 6 * n & 0x3f));
+    }
+    return to;
+}
+
+/* Decode an escape (RFC 8259, section 7), and return its end. NULL: invalid. */
+static char *take_escape(char *at, char **to)
+{
+    static const char letters[] = "\"\\/bfnrt", meanings[] = "\"\\/\b\f\n\r\t";
+    const char *letter = memchr(letters, at[1], sizeof letters - 1);
+    long code = code_unit(at), low;
+
+    if (letter != NULL) {
+        *(*to)++ = meanings[letter - letters];
+        return at + 2;
+    }
+    if (code < 0) {
+        return NULL;
+    }
+    at += 6;
+    low = code_unit(at);
+    if (code >= 0xd800 && code < 0xdc00 && low >= 0xdc00 && low < 0xe000) {
+        code = 0x10000 + (code - 0xd800) * 0x400 + (low - 0xdc00);
+        at += 6;
+    }
+    *to = put_code(*to, code);
+    return at;
+}
+
+/* Take a bare word, or decode a string in place; NULL: there is none. */
+static char *take_token(char *at, struct token *out)
+{
+    char *to;
+
     at = skip_spaces(at);
     out->string = *at == '"';
-    out->at = at + out->string;
+    out->at = to = at + out->string;
     if (!out->string) {
         out->size = strspn(at, "-+.0123456789abcdefghijklmnopqrstuvwxyzE");
         return out->size == 0 ? NULL : at + out->size;
     }
-    for (at++; *at != '"'; at++) {
+    for (at++; *at != '"';) {
         if (*at == '\\') {
-            at++;
+            at = take_escape(at, &to);
+        } else if (*at != '\0') {
+            *to++ = *at++;
         }
-        if (*at == '\0') {
+        if (at == NULL || *at == '\0') {
             return NULL;
         }
     }
-    out->size = (size_t)(at - out->at);
+    out->size = (size_t)(to - out->at);
     return at + 1;
 }
 
@@ -65,7 +125,7 @@ static bool is(const struct token *t, const char *text)
     return t->size == strlen(text) && memcmp(t->at, text, t->size) == 0;
 }
 
-static int parse(const struct reader *r, const char *at, struct line *out)
+static int parse(const struct reader *r, char *at, struct line *out)
 {
     const struct {
         const char *name;
@@ -337,7 +397,7 @@ bool history_is_counter(const struct history_op *ops, size_t n)
 /* Replace the number of a name by the number that it says. */
 static bool to_counter(const struct history *h, int64_t *value)
 {
-    const char *text = history_name(h, *value);
+    const char *text = names_text(h->names, *value);
     const struct token t = {.at = text, .size = strlen(text)};
 
     return take_number(&t, INT64_MIN + 1, value);
@@ -353,10 +413,11 @@ static int use_numbers(const struct history *h, struct history_op *ops,
         if ((sees && !to_counter(h, &op->result)) ||
             (writes && !to_counter(h, &op->argument)) ||
             (op->kind == LINEAR_CAS && !to_counter(h, &op->expected))) {
+            char key[HISTORY_SHOWN_MAX];
             return err_set(info, ERR_INVALID,
                            "line %zu: key %s has incr operations, so its "
                            "values must be numbers",
-                           ops[i].line, history_name(h, ops[i].key));
+                           ops[i].line, history_show(h, ops[i].key, key));
         }
     }
     return 0;
@@ -395,6 +456,28 @@ static int arrange(struct history *h, struct err_info *info)
     return rc;
 }
 
+/* Read the next line, with its end. Returns its size, 0 at the end of the file,
+ * or an error. */
+static int read_line(struct reader *r, FILE *in, char text[HISTORY_LINE_MAX])
+{
+    int size = 0, c = 0;
+
+    r->number++;
+    while (c != '\n' && (c = getc_unlocked(in)) != EOF) {
+        if (c == 0) {
+            return fail(r, "has a zero byte; a history is JSON lines in UTF-8");
+        }
+        if (size == HISTORY_LINE_MAX - 1) {
+            return err_set(r->info, ERR_TOOBIG, "line %zu is longer than 1 MiB",
+                           r->number);
+        }
+        text[size++] = (char)c;
+    }
+    text[size] = '\0';
+    return ferror(in) ? err_set(r->info, ERR_IO, "cannot read the history")
+                      : size;
+}
+
 int history_read(struct history *h, FILE *in, struct err_info *info)
 {
     struct reader r = {h, info, 0};
@@ -403,23 +486,22 @@ int history_read(struct history *h, FILE *in, struct err_info *info)
 
     *h = (struct history){.names = names_new()};
     if (text == NULL || h->names == NULL) {
-        rc = err_set(info, ERR_NOMEM, "out of memory");
+        free(text);
+        return err_set(info, ERR_NOMEM, "out of memory");
     }
-    while (rc == 0 && fgets(text, HISTORY_LINE_MAX, in) != NULL) {
+    while (rc == 0 && (rc = read_line(&r, in, text)) > 0) {
+        char *at = skip_spaces(text + value_bom_size(text, (size_t)rc));
         struct line line;
-        r.number++;
-        if (strlen(text) == HISTORY_LINE_MAX - 1) {
-            rc = err_set(info, ERR_TOOBIG, "line %zu is longer than 1 MiB",
-                         r.number);
-        } else if (*skip_spaces(text) != '\0') {
-            rc = parse(&r, text, &line);
+        rc = 0;
+        if (*at != '\0') {
+            rc = parse(&r, at, &line);
             rc = rc != 0                 ? rc
                  : line.fault.at != NULL ? add_fault(&r, &line)
                                          : add_op(&r, &line);
         }
     }
-    if (rc == 0 && ferror(in)) {
-        rc = err_set(info, ERR_IO, "cannot read the history");
+    if (rc == 0 && h->n_ok + h->n_error + h->n_unknown == 0) {
+        rc = err_set(info, ERR_INVALID, "the history has no operations");
     }
     free(text);
     return rc != 0 ? rc : arrange(h, info);
@@ -432,7 +514,10 @@ void history_free(struct history *h)
     names_free(h->names);
 }
 
-const char *history_name(const struct history *h, int64_t name)
+char *history_show(const struct history *h, int64_t name,
+                   char out[HISTORY_SHOWN_MAX])
 {
-    return names_text(h->names, name);
+    const char *text = names_text(h->names, name);
+
+    return err_escape(out, HISTORY_SHOWN_MAX, text, strlen(text));
 }

@@ -16,8 +16,9 @@
  * result    get: the value, null without one; incr: the new number; cas: true
  * or false; del: true or false, if known
  *
- * Keys begin absent. Other members are ignored. Strings are compared as they
- * are written, with their escapes. */
+ * Keys begin absent. Other members are ignored. Strings are compared by
+ * value, after their escapes are decoded. A file without an operation is not a
+ * history. */
 #ifndef BENCH_CHECK_HISTORY_H
 #define BENCH_CHECK_HISTORY_H
 
@@ -32,7 +33,8 @@
 enum {
     HISTORY_LINE_MAX = 1024 * 1024,
     HISTORY_OPS_MAX = 50 * 1000 * 1000,
-    HISTORY_FAULTS_MAX = 10000
+    HISTORY_FAULTS_MAX = 10000,
+    HISTORY_SHOWN_MAX = 60
 };
 
 struct history_op {
@@ -70,6 +72,8 @@ size_t history_key_size(const struct history *h, size_t first);
 /* Whether an operation of this key is an incr: its values are numbers. */
 bool history_is_counter(const struct history_op *ops, size_t n);
 
-const char *history_name(const struct history *h, int64_t name);
+/* Write a name as printable text; returns out. */
+char *history_show(const struct history *h, int64_t name,
+                   char out[HISTORY_SHOWN_MAX]);
 
 #endif

@@ -1,20 +1,18 @@
 /* The report of a check as text and as JSON; see check.h. */
 #include <inttypes.h>
-#include <string.h>
 
 #include "bench/check/check.h"
 
-enum { PRINTED_OPS_MAX = 20, NAME_BYTES_MAX = 60 };
+enum { PRINTED_OPS_MAX = 20 };
 
 /* The text of a value: for counters, the number itself. */
 static const char *value_text(const struct history *h, bool counter,
-                              int64_t value, char *out, size_t size)
+                              int64_t value, char out[HISTORY_SHOWN_MAX])
 {
     if (counter) {
-        snprintf(out, size, "%" PRId64, value);
+        snprintf(out, HISTORY_SHOWN_MAX, "%" PRId64, value);
     } else {
-        err_escape(out, size, history_name(h, value),
-                   strlen(history_name(h, value)));
+        history_show(h, value, out);
     }
     return out;
 }
@@ -22,7 +20,7 @@ static const char *value_text(const struct history *h, bool counter,
 static void print_op(const struct history *h, const struct history_op *op,
                      bool counter, uint64_t begin, FILE *out)
 {
-    char a[NAME_BYTES_MAX], b[NAME_BYTES_MAX];
+    char a[HISTORY_SHOWN_MAX], b[HISTORY_SHOWN_MAX];
 
     fprintf(out, "  %12.6f  %12.6f  %6" PRIu32 "  %8zu  ",
             (double)(op->start - begin) / 1e6, (double)(op->end - begin) / 1e6,
@@ -30,18 +28,16 @@ static void print_op(const struct history *h, const struct history_op *op,
     switch (op->op.kind) {
     case LINEAR_GET:
         fprintf(out, "get -> %s\n",
-                op->op.absent
-                    ? "no key"
-                    : value_text(h, counter, op->op.result, a, sizeof a));
+                op->op.absent ? "no key"
+                              : value_text(h, counter, op->op.result, a));
         break;
     case LINEAR_SET:
-        fprintf(out, "set %s\n",
-                value_text(h, counter, op->op.argument, a, sizeof a));
+        fprintf(out, "set %s\n", value_text(h, counter, op->op.argument, a));
         break;
     case LINEAR_CAS:
         fprintf(out, "cas %s to %s -> %s\n",
-                value_text(h, counter, op->op.expected, a, sizeof a),
-                value_text(h, counter, op->op.argument, b, sizeof b),
+                value_text(h, counter, op->op.expected, a),
+                value_text(h, counter, op->op.argument, b),
                 op->op.result == 1 ? "true" : "false");
         break;
     case LINEAR_ADD:
@@ -61,7 +57,7 @@ static void print_violation(const struct history *h,
 {
     const struct history_op *first = report->violation[0];
     uint64_t begin = first->start, end = 0;
-    char key[NAME_BYTES_MAX];
+    char key[HISTORY_SHOWN_MAX];
     bool counter = false;
 
     for (size_t i = 0; i < report->n_violation; i++) {
@@ -74,8 +70,7 @@ static void print_violation(const struct history *h,
             break;
         }
     }
-    err_escape(key, sizeof key, history_name(h, first->key),
-               strlen(history_name(h, first->key)));
+    history_show(h, first->key, key);
     fprintf(out,
             "\nThe first violation: no order of the operations on key %s gives "
             "these results.\n\n  %12s  %12s  %6s  %8s\n",
@@ -92,7 +87,7 @@ static void print_violation(const struct history *h,
             fprintf(out, "  %12.6f  %12.6f  fault: %s",
                     ((double)f->start - (double)begin) / 1e6,
                     ((double)f->end - (double)begin) / 1e6,
-                    history_name(h, f->name));
+                    history_show(h, f->name, key));
             fprintf(out, f->node < 0 ? "\n" : " of node %" PRId64 "\n",
                     f->node);
         }

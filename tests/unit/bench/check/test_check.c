@@ -216,12 +216,63 @@ static void test_check_invalid_lines_are_rejected(void **state)
     refuse(twice, "line 2: the value was also written to key k by line 1");
     snprintf(twice, sizeof twice, "%s%.40s", good, good);
     refuse(twice, "line 2: expected");
+    refuse("", "no operations");
+    refuse("\n{\"fault\":\"kill\",\"start\":1,\"end\":2}\n", "no operations");
+    refuse("{\"key\":\"\\x\"}\n", "expected a string");
+    refuse("{\"key\":\"\\u12\"}\n", "expected a string");
+    refuse("{\"key\":\"\\", "expected a string");
     refuse("[]\n", "line 1: expected a JSON object");
     refuse("{\"op\":\"lpush\"}\n", "op must be");
     refuse("{\"op\":\"get\",\"key\":\"k\",\"start\":3,\"end\":2}\n",
            "start and end");
     refuse("{\"op\":\"get\",\"key\":\"k\",\"start\":1,\"end\":2}\n",
            "outcome must be");
+}
+
+static void test_check_zero_bytes_are_rejected(void **state)
+{
+    struct err_info info = {0};
+    struct history h;
+    FILE *file = fmemopen((char[4096]){0}, 4096, "r");
+
+    (void)state;
+    assert_int_equal(history_read(&h, file, &info), ERR_INVALID);
+    assert_non_null(strstr(info.message, "line 1: has a zero byte"));
+    history_free(&h);
+    fclose(file);
+}
+
+static void test_check_strings_are_compared_by_value(void **state)
+{
+    enum { N_EQUAL = 4 };
+    static const char *const pairs[][2] = {
+        {"caf\xc3\xa9/1", "caf\\u00e9\\/1"},
+        {"\xf0\x9f\x98\x80\xe2\x82\xac", "\\uD83D\\ude00\\u20ac"},
+        {"\\n\\\"\\\\", "\\u000a\\u0022\\u005C"},
+        {"a\\u0000b", "\\u0061\\u0000b"},
+        {"a\\u0000b", "a\\u0000c"},
+        {"\\ud83d", "\\ud83e"},
+        {"\\\\n", "\\n"}};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof pairs / sizeof *pairs; i++) {
+        struct check_report r;
+        struct history h;
+        FILE *file = tmpfile();
+        fprintf(file,
+                "\xef\xbb\xbf{\"op\":\"set\",\"key\":\"k\",\"value\":\"%s\","
+                "\"start\":1,\"end\":2,\"outcome\":\"ok\"}\r\n"
+                "{\"\\u006fp\":\"get\",\"key\":\"\\u006b\",\"result\":\"%s\","
+                "\"start\":3,\"end\":4,\"outcome\":\"ok\"}",
+                pairs[i][0], pairs[i][1]);
+        rewind(file);
+        assert_int_equal(history_read(&h, file, NULL), 0);
+        assert_int_equal(check_history(&h, &r, NULL), 0);
+        assert_int_equal(r.n_wrong, i >= N_EQUAL);
+        check_report_free(&r);
+        history_free(&h);
+        fclose(file);
+    }
 }
 
 int main(void)
@@ -235,6 +286,8 @@ int main(void)
         cmocka_unit_test(test_check_correct_histories_pass),
         cmocka_unit_test(test_check_one_key_of_many_clients_succeeds),
         cmocka_unit_test(test_check_invalid_lines_are_rejected),
+        cmocka_unit_test(test_check_zero_bytes_are_rejected),
+        cmocka_unit_test(test_check_strings_are_compared_by_value),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
