@@ -14,6 +14,7 @@
 #include "node/net/server_log.h"
 #include "util/checksum.h"
 #include "util/file.h"
+#include "util/value.h"
 
 enum {
     FILE_BYTES_MAX = 1024 * 1024,
@@ -30,7 +31,7 @@ struct shared_key {
 
 struct credentials {
     SSL_CTX *context;
-    struct shared_key keys[TLS_SECRETS_MAX];
+    struct shared_key keys[2 * TLS_SECRETS_MAX]; /* the first is offered */
     unsigned n_keys;
 };
 
@@ -141,24 +142,51 @@ static bool derive(const uint8_t *secret, size_t size, const char *label,
                 strlen(label), out, NULL) != NULL;
 }
 
-/* Derive a key from each word. The labels are part of the peer protocol. */
+/* The labels are part of the peer protocol. */
+static bool add_key(struct credentials *c, const uint8_t *secret, size_t size)
+{
+    struct shared_key *k = &c->keys[c->n_keys++];
+
+    return derive(secret, size, "concordkv peer identity", k->identity) &&
+           derive(secret, size, "concordkv peer key", k->key);
+}
+
+/* Add the key of a word as it is written, which is the only one that release
+ * 0.2 knows. Then add that of the same word in a file without, or with, a byte
+ * order mark. */
+static bool add_secret(struct credentials *c, const uint8_t *word, size_t size)
+{
+    size_t mark = value_bom_size(word, size),
+           other = sizeof VALUE_BOM - 1 - mark;
+    size_t n = other + size - mark;
+    uint8_t *twin = malloc(n);
+    bool added = twin != NULL && add_key(c, word, size);
+
+    if (added) {
+        memcpy(twin, VALUE_BOM, other);
+        memcpy(twin + other, word + mark, size - mark);
+        added = add_key(c, twin, n);
+    }
+    if (twin != NULL) {
+        OPENSSL_cleanse(twin, n);
+    }
+    free(twin);
+    return added;
+}
+
 static bool parse_secrets(const uint8_t *text, size_t size,
                           struct credentials *c)
 {
     for (size_t at = 0, n; at < size; at += n + 1) {
-        struct shared_key *k = c->keys + c->n_keys;
-
         for (n = 0; at + n < size && !isspace(text[at + n]); n++) {
         }
-        if (n == 0) {
+        if (n == value_bom_size(text + at, n)) {
             continue;
         }
-        if (n < TLS_SECRET_MIN || c->n_keys == TLS_SECRETS_MAX ||
-            !derive(text + at, n, "concordkv peer identity", k->identity) ||
-            !derive(text + at, n, "concordkv peer key", k->key)) {
+        if (n < TLS_SECRET_MIN || c->n_keys == 2 * TLS_SECRETS_MAX ||
+            !add_secret(c, text + at, n)) {
             return false;
         }
-        c->n_keys++;
     }
     return c->n_keys > 0;
 }
