@@ -13,7 +13,7 @@
 
 /* Set the endpoints from the option, else the environment, else the local
  * cluster in the default directory, else its default ports. */
-static int find_endpoints(struct invocation *in)
+static int find_endpoints(struct invocation *in, struct endpoint_login *url)
 {
     static struct local local; /* large */
     struct err_info info;
@@ -32,8 +32,13 @@ static int find_endpoints(struct invocation *in)
         }
         text = DEFAULT_ENDPOINTS;
     }
-    if (endpoint_list_parse(&in->endpoints, text, &info) != 0) {
+    if (endpoint_list_parse_urls(&in->endpoints, url, text, &info) != 0) {
         return verb_fail(EXIT_CODE_USAGE, "%s: %s", source, info.message);
+    }
+    /* Many URLs end with /0, which must not limit an import to database 0. */
+    if (url->db != 0 && (in->options.seen & OPTION_BIT(DB)) == 0) {
+        in->options.db = url->db;
+        in->options.seen |= OPTION_BIT(DB);
     }
     return EXIT_CODE_OK;
 }
@@ -41,6 +46,7 @@ static int find_endpoints(struct invocation *in)
 int main(int argc, char **argv)
 {
     static struct invocation in;
+    static struct endpoint_login url;
     struct err_info info = {0, ""};
     in.table = verb_table;
     int rc = command_line_parse(&in, argc, argv, &info);
@@ -56,13 +62,13 @@ int main(int argc, char **argv)
         return verb_fail(EXIT_CODE_USAGE, "%s", info.message);
     }
     if ((in.verb->options & OPTION_BIT(ENDPOINTS)) != 0) {
-        rc = find_endpoints(&in);
+        rc = find_endpoints(&in, &url);
         if (rc != EXIT_CODE_OK) {
             return rc;
         }
     }
     if ((command_line_options(in.verb) & OPTION_CREDENTIALS) != 0 &&
-        credentials_load(&in.options, &info) != 0) {
+        credentials_load(&in.options, &url, &info) != 0) {
         return verb_fail(EXIT_CODE_USAGE, "%s", info.message);
     }
     if (conn_names_prepare(&in.endpoints, verb_deadline_ms(&in), &info) != 0) {

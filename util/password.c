@@ -5,6 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "util/value.h"
+
+/* Two lines, their ends and blank lines. */
+enum { TEXT_MAX = 3 * PASSWORD_MAX };
+
 /* Copy the line at the start of a text. Returns its size with its end; 0: it is
  * empty or too long. */
 static size_t take_line(const char *text, char out[PASSWORD_MAX + 1])
@@ -20,13 +25,33 @@ static size_t take_line(const char *text, char out[PASSWORD_MAX + 1])
     return size + (text[size] == '\n');
 }
 
+static bool is_blank(const char *text)
+{
+    return value_trim(bytes_of(text)).size == 0;
+}
+
+static bool parse(const char *text, struct passwords *out)
+{
+    size_t used;
+
+    text += value_bom_size(text, strlen(text));
+    used = take_line(text, out->first);
+    if (used > 0 && text[used - 1] == '\n' && !is_blank(text + used)) {
+        used += take_line(text + used, out->second);
+        if (is_blank(out->second)) {
+            return false;
+        }
+    }
+    return used > 0 && is_blank(text + used);
+}
+
 static int read_file(const char *path, struct passwords *out,
                      struct err_info *info)
 {
-    /* Two lines with CR and LF, one byte too many, zero. */
-    char text[2 * (PASSWORD_MAX + 2) + 2];
+    char text[TEXT_MAX + 2]; /* one byte too many, zero */
     FILE *file = fopen(path, "re");
-    size_t size, used;
+    bool has_zero, valid;
+    size_t size;
 
     if (file == NULL) {
         return err_set(info, ERR_INVALID,
@@ -37,47 +62,47 @@ static int read_file(const char *path, struct passwords *out,
     size = ferror(file) ? 0 : size;
     (void)fclose(file);
     text[size] = '\0';
-    used = take_line(text, out->first);
-    if (used > 0 && text[used - 1] == '\n') {
-        used += take_line(text + used, out->second);
+    has_zero = strlen(text) != size;
+    valid = !has_zero && size <= TEXT_MAX && parse(text, out);
+    if (valid && value_bom_size(text, size) > 0) {
+        (void)take_line(text, out->verbatim);
     }
     explicit_bzero(text, sizeof text);
-    if (size == 0 || used != size) {
+    if (!valid) {
         return err_set(info, ERR_INVALID,
                        "--password-file %.300s must have one line of text, of "
-                       "1 to %d bytes, or two such lines",
-                       path, PASSWORD_MAX);
+                       "1 to %d bytes, or two such lines%s",
+                       path, PASSWORD_MAX,
+                       has_zero ? "; save it as UTF-8, not UTF-16" : "");
     }
     return 0;
 }
 
-int password_read_all(const char *path, struct passwords *out,
-                      struct err_info *info)
+int password_read(const char *path, struct passwords *out,
+                  struct err_info *info)
 {
-    const char *text;
+    const char *text = getenv("CONCORDKV_PASSWORD");
+    size_t size = text != NULL ? strlen(text) : 0;
 
-    out->second[0] = '\0';
+    memset(out, 0, sizeof *out);
     if (path != NULL && path[0] != '\0') {
         return read_file(path, out, info);
     }
-    text = getenv("CONCORDKV_PASSWORD");
-    if (snprintf(out->first, sizeof out->first, "%s",
-                 text != NULL ? text : "") > PASSWORD_MAX) {
+    if (size == 0) {
+        return 0;
+    }
+    if (parse(text, out)) {
+        if (size <= PASSWORD_MAX && strcmp(text, out->first) != 0) {
+            memcpy(out->verbatim, text, size);
+        }
+        return 0;
+    }
+    memset(out, 0, sizeof *out);
+    if (size > PASSWORD_MAX) {
         return err_set(info, ERR_INVALID,
                        "CONCORDKV_PASSWORD has more than %d bytes",
                        PASSWORD_MAX);
     }
+    memcpy(out->first, text, size);
     return 0;
-}
-
-int password_read(const char *path, char out[PASSWORD_MAX + 1],
-                  struct err_info *info)
-{
-    struct passwords all;
-    int rc = password_read_all(path, &all, info);
-
-    if (rc == 0) {
-        memcpy(out, all.first, strlen(all.first) + 1);
-    }
-    return rc;
 }

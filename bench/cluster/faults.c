@@ -1,6 +1,7 @@
 /* See faults.h. */
 #include "bench/cluster/faults.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,6 +9,8 @@
 #include "bench/cluster/driver.h"
 #include "bench/cluster/load.h"
 #include "bench/cluster/monitor.h"
+#include "cli/output/text.h"
+#include "util/value.h"
 
 static const uint64_t recovery_ns = 60 * NS_PER_S; /* limit */
 static const uint64_t poll_ns = 10 * NS_PER_MS;
@@ -36,18 +39,37 @@ static struct fault *add(const char *name, size_t size)
     return f;
 }
 
+/* The name is written to JSON and XML as it is. */
+static bool is_plain(const char *name, size_t size)
+{
+    for (size_t i = 0; i < size; i++) {
+        if (iscntrl((uint8_t)name[i]) || strchr("<>&\"\\", name[i]) != NULL) {
+            return false;
+        }
+    }
+    return text_is_utf8(name, size);
+}
+
 void faults_add(const char *text)
 {
     size_t size = strcspn(text, ":@");
-    char *end = (char *)(uintptr_t)text + size;
-    unsigned long count = *end == ':' ? strtoul(end + 1, &end, 10) : 1;
-    double at = *end == '@' ? strtod(end + 1, &end) : 0;
-    if (*end != '\0' || count == 0 || at < 0 || (at > 0 && count > 1)) {
-        die("--fault %s is invalid; use NAME, NAME:COUNT or NAME@SECONDS",
-            text);
+    const char *when = text + strcspn(text, "@");
+    struct bytes times = {(const uint8_t *)text + size,
+                          (size_t)(when - text) - size};
+    uint64_t count = 1, at_ms = 0;
+    char shown[80];
+    if (!is_plain(text, size) ||
+        (times.size > 0 && value_parse(bytes_after(times, 1), VALUE_NUMBER, 1,
+                                       UINT64_MAX, &count, NULL) != 0) ||
+        (*when == '@' && value_parse(bytes_of(when + 1), VALUE_TIME, 0,
+                                     VALUE_TIME_MAX, &at_ms, NULL) != 0) ||
+        (at_ms > 0 && count > 1)) {
+        die("--fault %s is invalid; use NAME, NAME:COUNT or NAME@TIME, with a "
+            "name such as slow-sync",
+            err_escape(shown, sizeof shown, text, strlen(text)));
     }
     while (count-- > 0) {
-        add(text, size)->at = (uint64_t)(at * (double)NS_PER_S);
+        add(text, size)->at = at_ms * NS_PER_MS;
     }
 }
 

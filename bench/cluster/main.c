@@ -110,9 +110,8 @@ static void write_history(char path[4096])
 }
 
 /* Run concordkv-check, which was built with this program. */
-static void check_history(const char *path)
+static void check_history(void)
 {
-    char command[8300];
     size_t n;
     int status;
     FILE *f;
@@ -121,10 +120,8 @@ static void check_history(const char *path)
         (void)fprintf(stderr, "not checked: %s is missing\n", BENCH_CHECKER);
         return;
     }
-    (void)snprintf(command, sizeof command, "%s '%s' 2>&1", BENCH_CHECKER,
-                   path);
     fflush(stdout);
-    f = popen(command, "r");
+    f = popen("'" BENCH_CHECKER "' \"$BENCH_DIR/history.jsonl\" 2>&1", "r");
     if (f == NULL) {
         die("cannot run %s: %s", BENCH_CHECKER, strerror(errno));
     }
@@ -136,15 +133,12 @@ static void check_history(const char *path)
 
 static void draw_chart(void)
 {
-    char path[4096], command[8300];
+    char path[4096];
     FILE *f = create("chart.svg", path);
     report_draw(&report, &history, f);
     finish(f, path);
-    (void)snprintf(
-        command, sizeof command,
-        "rsvg-convert -z 2 -b white '%s/chart.svg' -o '%s/chart.png'",
-        options.out, options.out);
-    if (system(command) != 0) {
+    if (system("rsvg-convert -z 2 -b white \"$BENCH_DIR/chart.svg\" "
+               "-o \"$BENCH_DIR/chart.png\"") != 0) {
         (void)fputs("chart.png needs rsvg-convert (package librsvg2-bin)\n",
                     stderr);
     }
@@ -154,8 +148,9 @@ static void write_results(void)
 {
     char path[4096];
     FILE *f;
+    setenv("BENCH_DIR", options.out, 1); /* so that no path needs quoting */
     write_history(path);
-    check_history(path);
+    check_history();
     draw_chart();
     f = create("report.json", path);
     report_print_json(&report, f);
@@ -174,7 +169,7 @@ static void start_cluster(void)
     setenv("BENCH_FAULTS", options.fault_names, 1);
     addresses = driver_up();
     if (endpoint_list_parse(&options.nodes, addresses, &info) != 0) {
-        die("the driver printed '%s': %s", addresses, info.message);
+        die("the driver printed invalid endpoints: %s", info.message);
     }
 }
 

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "cli/output/text.h"
+#include "util/value.h"
 
 static const char help[] =
     "Measure a key/value cluster that speaks the Redis protocol, also while "
@@ -41,7 +41,7 @@ static const char help[] =
     "  --skew S               0: all keys equally often (default); up to "
     "0.99:\n"
     "                         exponent of a Zipf distribution\n"
-    "  --value-bytes N        default 100\n"
+    "  --value-bytes SIZE     default 100\n"
     "  --timeout TIME         give up a request after this; default 5s\n"
     "  --warm-up TIME         default 1s\n"
     "  --duration TIME        default 10s, or until the last fault has ended\n"
@@ -49,7 +49,7 @@ static const char help[] =
     "faults:\n"
     "  --fault NAME[:COUNT]   cause it COUNT times, all faults in random "
     "order\n"
-    "  --fault NAME@SECONDS   cause it at this time\n"
+    "  --fault NAME@TIME      cause it at this time\n"
     "                         kill, terminate, pause, partition, "
     "partition-in,\n"
     "                         partition-out, transfer, slow-sync, stall-sync,\n"
@@ -114,44 +114,46 @@ static const struct option table[] = {
     {"json", no_argument, NULL, JSON},
     {NULL, 0, NULL, 0}};
 
-static uint64_t count(const char *text, uint64_t min, uint64_t max)
+static const char *current = ""; /* the name of the option being parsed */
+
+static uint64_t quantity(struct bytes text, enum value_kind kind, uint64_t min,
+                         uint64_t max)
 {
+    struct err_info info;
     uint64_t n = 0;
-    if (text_parse_count(text, min, max, &n) != 0) {
-        die("'%s' is not a number from %llu to %llu", text,
-            (unsigned long long)min, (unsigned long long)max);
+    if (value_parse(text, kind, min, max, &n, &info) != 0) {
+        die("--%s: %s", current, info.message);
     }
     return n;
 }
 
+static uint64_t count(const char *text, uint64_t min, uint64_t max)
+{
+    return quantity(bytes_of(text), VALUE_NUMBER, min, max);
+}
+
 static uint64_t duration(const char *text)
 {
-    int64_t ms = 0;
-    if (strcmp(text, "0") != 0 && text_parse_duration(text, &ms) != 0) {
-        die("'%s' is not a time such as 5s or 300ms", text);
-    }
-    return (uint64_t)ms * NS_PER_MS;
+    return quantity(bytes_of(text), VALUE_TIME, 0, VALUE_TIME_MAX) * NS_PER_MS;
 }
 
 static void parse_mix(unsigned *mix, const char *value)
 {
-    char text[256]; /* argv is used again by driver_enter */
-    (void)snprintf(text, sizeof text, "%s", value);
+    struct bytes rest = bytes_of(value), share, name;
     memset(mix, 0, OP_KINDS * sizeof *mix);
-    for (char *item = strtok(text, ","); item != NULL;
-         item = strtok(NULL, ",")) {
-        char *share = strchr(item, '=');
+    while (value_next(&rest, ',', &share)) {
         int kind = 0;
-        if (share != NULL) {
-            *share++ = '\0';
+        if (!value_next(&share, '=', &name)) {
+            continue;
         }
-        while (kind < OP_KINDS && strcmp(item, op_names[kind]) != 0) {
+        while (kind < OP_KINDS &&
+               value_choose(name, op_names[kind], NULL, NULL) < 0) {
             kind++;
         }
-        if (share == NULL || kind == OP_KINDS) {
+        if (share.size == 0 || kind == OP_KINDS) {
             die("--mix takes a list such as get=80,set=10,cas=5,incr=5");
         }
-        mix[kind] = (unsigned)count(share, 0, 1000);
+        mix[kind] = (unsigned)quantity(share, VALUE_NUMBER, 0, 1000);
     }
 }
 
@@ -165,6 +167,7 @@ static void add_fault(struct options *o, const char *text)
 
 static void parse_load_option(struct load_options *l, int option, char *value)
 {
+    char *end;
     switch (option) {
     case LEADER_ONLY:
         l->leader_only = true;
@@ -185,10 +188,14 @@ static void parse_load_option(struct load_options *l, int option, char *value)
         l->n_keys = (uint32_t)count(value, 1, 5000000);
         break;
     case SKEW:
-        l->skew = strtod(value, NULL);
+        l->skew = strtod(value, &end);
+        if (end == value || value_trim(bytes_of(end)).size > 0) {
+            die("--skew takes a number such as 0.9");
+        }
         break;
     case VALUE_BYTES:
-        l->value_bytes = count(value, 0, LOAD_VALUE_MAX);
+        l->value_bytes =
+            quantity(bytes_of(value), VALUE_SIZE, 0, LOAD_VALUE_MAX);
         break;
     case TIMEOUT:
         l->timeout_ns = duration(value);
@@ -207,7 +214,7 @@ static void parse_option(struct options *o, int option, char *value)
         exit(0);
     case 'e':
         if (endpoint_list_parse(&o->nodes, value, &info) != 0) {
-            die("%s", info.message);
+            die("--endpoints: %s", info.message);
         }
         break;
     case CLUSTER:
@@ -267,7 +274,8 @@ static void check(const struct options *o)
 
 void options_parse(struct options *o, int argc, char **argv)
 {
-    int option;
+    int option, row = 0;
+    char shown[80];
     memset(o, 0, sizeof *o);
     o->load.n_connections = 16;
     o->load.pipeline = 1;
@@ -277,11 +285,23 @@ void options_parse(struct options *o, int argc, char **argv)
     o->load.timeout_ns = 5 * NS_PER_S;
     o->load.seed = (uint64_t)time(NULL);
     o->faults.hold_ns = o->faults.gap_ns = o->warm_up_ns = NS_PER_S;
-    while ((option = getopt_long(argc, argv, "e:h", table, NULL)) != -1) {
+    opterr = 0; /* its messages would repeat a password */
+    while ((option = getopt_long(argc, argv, "e:h", table, &row)) != -1) {
+        if (option == '?') {
+            const char *word = argv[optind - 1];
+            char letter[] = {'-', (char)optopt, '\0'};
+            word = optopt > 0 && optopt < CLUSTER ? letter : word;
+            die("option '%s' is unknown, or its value is missing or "
+                "unexpected; see --help",
+                err_escape(shown, sizeof shown, word, strcspn(word, "=")));
+        }
+        current = table[row].name;
         parse_option(o, option, optarg);
     }
     if (optind < argc) {
-        die("'%s' is no option; see --help", argv[optind]);
+        die("'%s' is no option; see --help",
+            err_escape(shown, sizeof shown, argv[optind],
+                       strlen(argv[optind])));
     }
     check(o);
     o->faults.seed = o->load.seed;

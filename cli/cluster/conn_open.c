@@ -25,6 +25,12 @@ static int log_in(struct conn *c, const struct credentials *own,
         command.n_args = 1;
     }
     int rc = conn_call(c, &command, deadline_ms, &reply, &sent, info);
+    if (rc == 0 && own->verbatim != NULL && reply->type == REDIS_REPLY_ERROR &&
+        strncmp(reply->str, "WRONGPASS ", strlen("WRONGPASS ")) == 0) {
+        freeReplyObject(reply);
+        args[2] = own->verbatim;
+        rc = conn_call(c, &command, deadline_ms, &reply, &sent, info);
+    }
     if (rc == 0 && own->password != NULL && reply->type == REDIS_REPLY_ERROR) {
         rc = conn_fail_reply(c, ERR_AGAIN, "cannot log in to", reply, info);
     }

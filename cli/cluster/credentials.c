@@ -32,7 +32,7 @@ static int unusable(const char *option, const char *path, struct err_info *info)
                    path, why != NULL ? why : "not in PEM format");
 }
 
-static int load_tls(const struct options *o, struct err_info *info)
+static int load_tls(const struct options *o, bool wanted, struct err_info *info)
 {
     const char *ca = setting(o->cacert, "CONCORDKV_CACERT");
     const char *cert = setting(o->cert, "CONCORDKV_CERT");
@@ -41,7 +41,7 @@ static int load_tls(const struct options *o, struct err_info *info)
         return err_set(info, ERR_INVALID,
                        "a client certificate needs both --cert and --key");
     }
-    if (!o->tls && ca == NULL && cert == NULL) {
+    if (!wanted && ca == NULL && cert == NULL) {
         return 0;
     }
     own.tls = SSL_CTX_new(TLS_client_method());
@@ -74,17 +74,26 @@ static int load_tls(const struct options *o, struct err_info *info)
     return 0;
 }
 
-int credentials_load(const struct options *o, struct err_info *info)
+int credentials_load(const struct options *o, const struct endpoint_login *url,
+                     struct err_info *info)
 {
-    static char password[PASSWORD_MAX + 1];
+    static struct passwords given;
     const char *path = setting(o->password_file, "CONCORDKV_PASSWORD_FILE");
-    const char *user = setting(o->user, "CONCORDKV_USER");
+    const char *user = o->user == NULL && url->user[0] != '\0'
+                           ? url->user
+                           : setting(o->user, "CONCORDKV_USER");
+    int rc = 0;
     own.user = user != NULL ? user : "default";
-    int rc = password_read(path, password, info);
-    own.password = password[0] != '\0' ? password : NULL;
+    if (o->password_file == NULL && url->password[0] != '\0') {
+        own.password = url->password;
+    } else {
+        rc = password_read(path, &given, info);
+        own.password = given.first[0] != '\0' ? given.first : NULL;
+        own.verbatim = given.verbatim[0] != '\0' ? given.verbatim : NULL;
+    }
     if (rc == 0 && user != NULL && own.password == NULL) {
         rc = err_set(info, ERR_INVALID,
                      "--user needs --password-file or CONCORDKV_PASSWORD");
     }
-    return rc == 0 ? load_tls(o, info) : rc;
+    return rc == 0 ? load_tls(o, o->tls || url->tls, info) : rc;
 }

@@ -4,17 +4,20 @@
 
 #include <openssl/types.h>
 
+#include "cli/verb/endpoint.h"
 #include "cli/verb/option.h"
 
 struct credentials {
     const char *user;
     const char *password; /* NULL: no login */
+    const char *verbatim; /* to try next, as in struct passwords; or NULL */
     SSL_CTX *tls;         /* NULL: no TLS */
 };
 
-/* Take them from the options (retained), else from the environment. Call it
- * once. Errors: ERR_INVALID. */
-int credentials_load(const struct options *o, struct err_info *info);
+/* Take each from the options, else from the URLs (both retained), else from the
+ * environment. Call it once. Errors: ERR_INVALID. */
+int credentials_load(const struct options *o, const struct endpoint_login *url,
+                     struct err_info *info);
 /* Borrowed; empty before credentials_load. */
 const struct credentials *credentials_get(void);
 

@@ -311,27 +311,3 @@ int text_parse_count(const char *text, uint64_t min, uint64_t max,
     *out = v;
     return 0;
 }
-
-int text_parse_duration(const char *text, int64_t *out_ms)
-{
-    enum { DAY_MS = 24 * 3600 * 1000 };
-    char *end = NULL;
-    double scale = 1000;
-    if (!isdigit((unsigned char)text[0])) {
-        return ERR_INVALID;
-    }
-    double v = strtod(text, &end);
-    if (strcmp(end, "ms") == 0) {
-        scale = 1;
-    } else if (strcmp(end, "m") == 0) {
-        scale = 60000;
-    } else if (*end != '\0' && strcmp(end, "s") != 0) {
-        return ERR_INVALID;
-    }
-    v *= scale;
-    if (!(v >= 1 && v <= DAY_MS)) {
-        return ERR_RANGE;
-    }
-    *out_ms = (int64_t)v;
-    return 0;
-}

@@ -41,8 +41,5 @@ char *text_duration(char *out, int64_t ms);
 /* Parse a decimal integer in min..max. Errors: ERR_INVALID, ERR_RANGE. */
 int text_parse_count(const char *text, uint64_t min, uint64_t max,
                      uint64_t *out);
-/* Parse "5", "2.5s", "300ms" or "1m", from 1 ms to 24 hours; the default unit
- * is the second. Errors: ERR_INVALID, ERR_RANGE. */
-int text_parse_duration(const char *text, int64_t *out_ms);
 
 #endif

@@ -1,8 +1,8 @@
 /* Line editing, history and completion on a terminal, using libedit.
  *
  * The history is concordkv/history in $XDG_STATE_HOME or ~/.local/state,
- * readable by this user only. Lines that begin with a space, and AUTH, are not
- * saved. */
+ * readable by this user only. Lines that begin with a space or have a password
+ * are not saved. */
 #include <errno.h>
 #include <histedit.h>
 #include <langinfo.h>
@@ -153,7 +153,9 @@ static void find_history(struct editor *e)
 
 static bool is_saved(const char *line)
 {
+    size_t offset;
     return line[0] != ' ' && line[0] != '\n' &&
+           err_find_password(line, strlen(line), &offset) == 0 &&
            strcasestr(line, "auth ") == NULL &&
            strcasestr(line, "setuser ") == NULL;
 }

@@ -1,5 +1,5 @@
-/* Addresses host:port and lists of them. Pure: host names are resolved at every
- * connect, because the addresses of containers change. */
+/* Addresses host:port, redis:// URLs and lists of them. Pure: host names are
+ * resolved at every connect, because the addresses of containers change. */
 #ifndef CLI_VERB_ENDPOINT_H
 #define CLI_VERB_ENDPOINT_H
 
@@ -8,6 +8,7 @@
 #include <stdint.h>
 
 #include "util/err.h"
+#include "util/password.h"
 
 enum {
     ENDPOINT_HOST_MAX = 255, /* the longest DNS name */
@@ -31,8 +32,22 @@ int endpoint_parse(struct endpoint *e, const char *text, size_t size,
 /* out has ENDPOINT_TEXT_MAX bytes; returns out. */
 char *endpoint_format(char *out, const struct endpoint *e);
 
-/* Parse "a:1,b:2"; spaces around commas are allowed and duplicates are dropped.
+/* What URLs give besides the address; zero if they give nothing. */
+struct endpoint_login {
+    char user[PASSWORD_MAX + 1];
+    char password[PASSWORD_MAX + 1];
+    uint64_t db;
+    bool tls;
+};
+
+/* Parse a list of "host:port" and
+ * "redis[s]://[[user:]password@]host[:port][/db]". Duplicates are dropped. The
+ * URLs must not contradict each other. No message has a part of a password.
  * Errors: ERR_INVALID, ERR_TOOBIG. */
+int endpoint_list_parse_urls(struct endpoint_list *list,
+                             struct endpoint_login *login, const char *text,
+                             struct err_info *info);
+/* The same, but a URL with a login, TLS or a database is ERR_INVALID. */
 int endpoint_list_parse(struct endpoint_list *list, const char *text,
                         struct err_info *info);
 bool endpoint_list_has(const struct endpoint_list *list,

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "cli/verb/suggest.h"
-#include "cli/output/text.h"
+#include "util/value.h"
 
 enum option_type { FLAG, TEXT, COUNT, TIME, CHOICE };
 
@@ -70,66 +70,34 @@ int option_find(const char *word)
     return -1;
 }
 
-/* The position of a word in "a|b|c"; -1 if it is not one of them. */
-static int choice_find(const char *choices, const char *word)
-{
-    size_t size = strlen(word);
-    for (int i = 0;; i++) {
-        size_t n = strcspn(choices, "|");
-        if (n == size && memcmp(choices, word, size) == 0) {
-            return i;
-        }
-        if (choices[n] == '\0') {
-            return -1;
-        }
-        choices += n + 1;
-    }
-}
-
 static int option_set_value(struct options *o, const struct option_spec *spec,
                             const char *value, struct err_info *info)
 {
-    char *field = (char *)o + spec->offset;
-    char shown[80];
-    uint64_t count = 0;
-    int64_t ms = 0;
-    int choice = 0;
+    void *field = (char *)o + spec->offset;
+    struct bytes text = bytes_of(value);
+    struct err_info why;
     int rc = 0;
-    err_escape(shown, sizeof(shown), value, strlen(value));
     switch (spec->type) {
     case FLAG:
+        rc = value_choose(text, "no|yes", NULL, &why);
+        *(bool *)field = rc == 1;
         break;
     case TEXT:
-        memcpy(field, &value, sizeof(value));
+        *(const char **)field = value;
         break;
     case COUNT:
-        if (text_parse_count(value, spec->min, spec->max, &count) != 0) {
-            rc = err_set(info, ERR_INVALID,
-                         "--%s needs a number from %llu to %llu, not '%s'",
-                         spec->name, (unsigned long long)spec->min,
-                         (unsigned long long)spec->max, shown);
-        }
-        memcpy(field, &count, sizeof(count));
+        rc = value_parse(text, VALUE_NUMBER, spec->min, spec->max, field, &why);
         break;
     case TIME:
-        if (text_parse_duration(value, &ms) != 0) {
-            rc = err_set(info, ERR_INVALID,
-                         "--%s needs a time from 1ms to 24 hours, such as "
-                         "300ms or 1m, not '%s'",
-                         spec->name, shown);
-        }
-        memcpy(field, &ms, sizeof(ms));
+        rc = value_parse(text, VALUE_TIME, 1, VALUE_TIME_MAX, field, &why);
         break;
     case CHOICE:
-        choice = choice_find(spec->value, value);
-        if (choice < 0) {
-            rc = err_set(info, ERR_INVALID, "--%s must be one of %s, not '%s'",
-                         spec->name, spec->value, shown);
-        }
-        memcpy(field, &choice, sizeof(choice));
+        rc = value_choose(text, spec->value, NULL, &why);
+        *(int *)field = rc;
         break;
     }
-    return rc;
+    return rc < 0 ? err_set(info, rc, "--%s: %.300s", spec->name, why.message)
+                  : 0;
 }
 
 static int option_fail_unknown(const char *arg, size_t size,
@@ -165,16 +133,10 @@ int option_take(struct options *o, char **args, int n_args, int at,
     }
     const struct option_spec *spec = &specs[id];
     o->seen |= UINT64_C(1) << id;
-    if (spec->type == FLAG) {
-        if (value != NULL) {
-            return err_set(info, ERR_INVALID, "--%s takes no value",
-                           spec->name);
-        }
-        *((bool *)((char *)o + spec->offset)) = true;
-        return used;
-    }
     if (value != NULL) {
         value++;
+    } else if (spec->type == FLAG) {
+        value = "yes";
     } else if (at + 1 < n_args) {
         value = args[at + 1];
         used = 2;

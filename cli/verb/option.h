@@ -20,8 +20,9 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
 #define OPTION_LIST(X)                                                         \
     X(HELP, "help", FLAG, help, NULL, 0, 0, "show help")                       \
     X(ENDPOINTS, "endpoints", TEXT, endpoints, "HOST:PORT,...", 0, 0,          \
-      "client addresses of nodes; default: CONCORDKV_ENDPOINTS, else the "     \
-      "local cluster, else 127.0.0.1:7001 to 7003")                            \
+      "client addresses or redis:// URLs of nodes; default: "                  \
+      "CONCORDKV_ENDPOINTS, else the local cluster, else 127.0.0.1:7001 to "   \
+      "7003")                                                                  \
     X(OUTPUT, "output", CHOICE, output, "table|json", 0, 0,                    \
       "format of the result; default table")                                   \
     X(VERSION, "version", FLAG, version, NULL, 0, 0, "show the version")       \
@@ -35,7 +36,7 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
     X(VALUE_FILE, "value-file", TEXT, value_file, "FILE", 0, 0,                \
       "read the value from a file, at most 8 MiB; - is stdin")                 \
     X(TTL, "ttl", TIME, ttl_ms, "TIME", 0, 0,                                  \
-      "delete the key after this time: 30, 500ms, 10m")                        \
+      "delete the key after this time: 30, 500ms, 10m, 1h, 7d")                \
     X(MATCH, "match", TEXT, match, "PATTERN", 0, 0,                            \
       "only keys that match a glob pattern: * ? [a-z]")                        \
     X(INTERVAL, "interval", TIME, interval_ms, "TIME", 0, 0,                   \

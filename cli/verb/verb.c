@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <stdarg.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -21,12 +22,21 @@ const struct verb *verb_find(const struct verb_table *table, const char *name)
 int verb_fail(int code, const char *format, ...)
 {
     va_list args;
-    fflush(stdout);
-    fputs("concordctl: ", stderr);
+    char *text;
+    size_t password;
     va_start(args, format);
-    vfprintf(stderr, format, args);
+    int size = vasprintf(&text, format, args);
     va_end(args);
-    putc('\n', stderr);
+    fflush(stdout);
+    if (size < 0) {
+        fputs("concordctl: out of memory\n", stderr);
+        return code;
+    }
+    /* A URL may have been given in place of any argument. */
+    size_t n_hidden = err_find_password(text, (size_t)size, &password);
+    fprintf(stderr, "concordctl: %.*s%s%s\n", (int)password, text,
+            n_hidden > 0 ? "***" : "", text + password + n_hidden);
+    free(text);
     return code;
 }
 

@@ -17,6 +17,7 @@
 #include "node/command/user.h"
 #include "node/session/request.h"
 #include "util/list.h"
+#include "util/password.h"
 
 #define ACCESS_DEFAULT_USER "default"
 
@@ -39,7 +40,7 @@ struct access_user {
 
 /* Of all sessions. */
 struct access {
-    char default_rules[2 * ACCESS_HASH_SIZE + 16];
+    char default_rules[3 * (2 + ACCESS_HASH_SIZE) + 16];
     bool has_password;
     struct list users;
     uint64_t logged_until_s; /* each line about a refused login adds 1 s */
@@ -57,8 +58,7 @@ struct access_login {
 };
 
 /* As service_set_passwords. */
-bool access_set_passwords(struct core *s, struct bytes first,
-                          struct bytes second);
+bool access_set_passwords(struct core *s, const struct passwords *p);
 void access_hash(struct bytes password, char out[ACCESS_HASH_SIZE + 1]);
 /* The rules of any user, borrowed until the store changes. False: unknown. */
 bool access_find_rules(struct core *s, struct bytes name, struct bytes *rules);

@@ -28,15 +28,14 @@ static bool is_regular(const char *path)
 
 static bool use(struct daemon *d, const struct passwords *p)
 {
-    return service_set_passwords(d->service, bytes_of(p->first),
-                                 bytes_of(p->second));
+    return service_set_passwords(d->service, p);
 }
 
 int daemon_password_load(struct daemon *d, struct err_info *info)
 {
     const struct config *c = d->config;
     struct passwords passwords;
-    int rc = password_read_all(c->password_file, &passwords, info);
+    int rc = password_read(c->password_file, &passwords, info);
 
     if (rc != 0) {
         return rc;
@@ -59,7 +58,7 @@ static void reload_run(void *arg)
     const char *path = r->daemon->config->password_file;
 
     r->status = is_regular(path)
-                    ? password_read_all(path, &r->passwords, &r->info)
+                    ? password_read(path, &r->passwords, &r->info)
                     : err_set(&r->info, ERR_INVALID,
                               "--password-file %.300s is missing or not a "
                               "regular file",

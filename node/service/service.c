@@ -45,10 +45,9 @@ void service_refuse_clients(struct service *service, const char *reason)
     core_refuse_clients(&service->core, reason);
 }
 
-bool service_set_passwords(struct service *service, struct bytes first,
-                           struct bytes second)
+bool service_set_passwords(struct service *service, const struct passwords *p)
 {
-    return access_set_passwords(&service->core, first, second);
+    return access_set_passwords(&service->core, p);
 }
 
 int service_new(const struct service_options *options, const struct node_io *io,
@@ -64,7 +63,7 @@ int service_new(const struct service_options *options, const struct node_io *io,
     s = &service->core;
     core_bind(s, advance_all, &service->clients, &service->admin);
     service_configure(service, options);
-    (void)access_set_passwords(s, bytes_of(""), bytes_of(""));
+    (void)access_set_passwords(s, &(const struct passwords){.first = ""});
     operation_init(s);
     transfer_init(s);
     wait_init(s);

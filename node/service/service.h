@@ -34,6 +34,7 @@
 #include "node/session/stats.h"
 
 struct core; /* node/session/core.h */
+struct passwords;
 struct service;
 struct session;
 struct info_process; /* node/report/info.h */
@@ -58,8 +59,7 @@ void service_refuse_clients(struct service *s, const char *reason);
 /* Set the passwords that the default user may log in with, borrowed; empty:
  * none, as at first. Open sessions keep their logins. Returns whether anything
  * has changed. */
-bool service_set_passwords(struct service *s, struct bytes first,
-                           struct bytes second);
+bool service_set_passwords(struct service *s, const struct passwords *p);
 /* Name a node that runs the previous release; 0: none does. While there is one,
  * writes with COMMAND_NEW and changes of the members are refused. */
 void service_set_old_node(struct service *s, uint64_t id);

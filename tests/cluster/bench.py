@@ -8,12 +8,23 @@ import sys
 import tempfile
 
 program, = sys.argv[1:]
+for options, cause in ((['--fault', 'a<b&"c:1'], 'is invalid'),
+                       (['--skew', '0,5'], 'such as 0.9'),
+                       (['--duration', '5x'], '--duration: "5x" is not a time'),
+                       (['-e', 'redis://:sesame@127.0.0.1'], 'cannot set a login'),
+                       (['--url=redis://:sesame@127.0.0.1'], "'--url' is unknown"),
+                       (['redis://:sesame@127.0.0.1'], 'is no option')):
+    done = subprocess.run([program, *options], check=False, text=True, timeout=60,
+                          capture_output=True)
+    assert done.returncode == 2 and cause in done.stderr, done.stderr
+    assert 'sesame' not in done.stderr
+
 with tempfile.TemporaryDirectory() as folder:
     out = pathlib.Path(folder)
     command = [program, '--cluster', 'local', '--fault', 'kill', '--rate', '500',
-               '--mix', 'get=40,set=40,cas=10,incr=10', '--keys', '50',
+               '--mix', 'GET=40, set=40,cas=10,incr=10,', '--keys', '50',
                '--warm-up', '100ms', '--hold', '200ms', '--gap', '200ms',
-               '--out', folder]
+               '--value-bytes', '0.1KiB', '--out', folder]
     done = subprocess.run(command, check=False, text=True, timeout=120,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     print(done.stdout)

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Changing the password of a running node. Arguments: concordctl concordkv."""
+"""The password of a node: its files, URLs and changes. Arguments: concordctl concordkv."""
 import contextlib
 import os
 import random
@@ -95,6 +95,41 @@ class Password(unittest.TestCase):
         with subprocess.Popen(['printf', r'new\nold\n'], stdout=subprocess.PIPE) as source:
             self.start('/dev/stdin', source.stdout)
         self.assert_accepts('old', 'new')
+
+    def ctl(self, words, code=0, **variables):
+        done = subprocess.run([CTL, *words.split()], capture_output=True, text=True,
+                              timeout=WAIT_S, env={**os.environ, **variables})
+        self.assertEqual(done.returncode == 0, code == 0, done.stderr)
+        self.assertNotIn('sesame', done.stdout + done.stderr)
+        return done.stdout
+
+    def test_byte_order_mark_and_empty_lines_are_ignored(self):
+        self.file.write_bytes('\ufeffsesame\r\n\r\n'.encode())
+        self.start(self.file)
+        ping = f'-e 127.0.0.1:{self.port} exec ping'
+        self.ctl(f'--password-file {self.file} {ping}')
+        self.ctl(ping, CONCORDKV_PASSWORD='sesame\n')
+        # Release 0.2 includes the mark: as a client, and in the password of a user.
+        self.assertEqual(self.connect()('AUTH \ufeffsesame')[:3], '+OK')
+        self.ctl(f'-e 127.0.0.1:{self.port} exec acl setuser old on >\ufeffsesame +@all ~*',
+                 CONCORDKV_PASSWORD='sesame')
+        self.ctl(f'--user old --password-file {self.file} {ping}')
+
+    def test_url_logs_in_and_is_not_printed(self):
+        self.write('sesame,@\n')
+        self.start(self.file)
+        url = f'redis://default:sesame%2C@@127.0.0.1:{self.port}'
+        for ttl, seconds in ('1h', 3600), ('604800', 604800), ('7D', 604800):
+            self.ctl(f'-e {url}/2 put k v --ttl {ttl}', CONCORDKV_PASSWORD='other')
+            left = int(self.ctl(f'-e {url} --db 2 exec ttl k').split()[-1])
+            self.assertTrue(seconds - 2 * WAIT_S <= left <= seconds, left)
+        self.ctl(f'-e {url}/2 --db 0 get k', 1)
+        for words in 'status', 'status -o json', 'stats --interval 1ms', '--help':
+            self.ctl(words, CONCORDKV_ENDPOINTS=url)
+        for words in (f'-e {url.replace("%2C", "")} get k', f'-e {url}/x get k', f'{url} get k',
+                      f'status {url}', f'-u {url} get k', f'-e {url} import {url}'):
+            self.ctl(words, 1)
+        self.assertNotIn('sesame', (self.dir / 'log').read_text())
 
 
 if __name__ == '__main__':

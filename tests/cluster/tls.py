@@ -2,6 +2,7 @@
 """TLS on the client port, the secret on the peer port, and concordctl with both.
 Arguments: concordctl concordkv."""
 import contextlib
+import hmac
 import os
 import random
 import shutil
@@ -195,6 +196,12 @@ class Start(Case):
 
 
 class Clients(Case):
+    def test_rediss_url_uses_tls(self):
+        url = f'-e rediss://127.0.0.1:{self.node(TLS).port}'.split()
+        self.assertIn('check --cacert', run(CTL, *url, 'status').stderr)
+        trusting = {**os.environ, 'SSL_CERT_FILE': 'good/ca.crt'}
+        self.assertEqual(run(CTL, *url, 'put', 'k', 'v', env=trusting).returncode, 0)
+
     def test_client_without_current_tls_is_rejected(self):
         node = self.node(TLS)
         self.assertIn('-DENIED', ask(tcp(node.port), 'PING'))
@@ -413,6 +420,24 @@ class Peers(Case):
         nodes[1].wait('reason=wrong_secret')
         replace('secret-1', old, new)
         nodes[0].wait('peer_connected')
+
+    def test_secret_with_byte_order_mark_is_accepted(self):
+        """Each node offers its key as release 0.2 derives it, with the mark."""
+        secret, mark = Path('good/cluster-secret').read_bytes().strip(), b'\xef\xbb\xbf'
+        Path('marked').write_bytes(mark + secret + b'\r\n\r\n')
+        files = {'marked': mark + secret, 'good/cluster-secret': secret}
+        for name, word in files.items():
+            peer = self.enterContext(socket.create_server(('127.0.0.1', 0)))
+            peer.settimeout(WAIT_S)
+            self.node(f'--cluster-secret-file {name}', 1,
+                      [free_port(), peer.getsockname()[1]])
+            self.assertIn(hmac.digest(word, b'concordkv peer identity', 'sha256'),
+                          peer.accept()[0].recv(65536))
+        peers = [free_port(), free_port()]
+        for node in [self.node(f'--cluster-secret-file {name}', n, peers)
+                     for n, name in enumerate(files, 1)]:
+            node.wait('peer_connected')
+            self.assertNotIn('wrong_secret', node.log())
 
     def test_large_values_survive_loss_of_a_node(self):
         peers = [free_port() for _ in range(3)]

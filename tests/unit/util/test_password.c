@@ -4,6 +4,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -11,6 +12,7 @@
 #include <cmocka.h>
 
 #include "util/password.h"
+#include "util/value.h"
 
 static struct passwords passwords;
 
@@ -23,31 +25,36 @@ static int read_bytes(const char *text, size_t size)
 
     assert_int_equal(write(fd, text, size), size);
     snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
-    rc = password_read_all(path, &passwords, &info);
+    rc = password_read(path, &passwords, &info);
     close(fd);
     return rc;
 }
 
 static void test_password_one_or_two_lines_succeed(void **state)
 {
-    static const char *const cases[][3] = {{"a b", "a b", ""},
-                                           {"a\nb", "a", "b"},
-                                           {"a\n", "a", ""},
-                                           {"a\r", "a", ""},
-                                           {"a\r\nb\r\n", "a", "b"}};
+    static const char *const cases[][3] = {
+        {"a b", "a b", ""},        {"a\nb", "a", "b"},
+        {"a\n", "a", ""},          {"a\r", "a", ""},
+        {"a \n\n \t\n", "a ", ""}, {VALUE_BOM "a\r\nb\r\n\r\n", "a", "b"},
+        {"a\r\nb\r\n", "a", "b"}};
 
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         assert_int_equal(read_bytes(cases[i][0], strlen(cases[i][0])), 0);
         assert_string_equal(passwords.first, cases[i][1]);
         assert_string_equal(passwords.second, cases[i][2]);
+        setenv("CONCORDKV_PASSWORD", cases[i][0], 1);
+        assert_int_equal(password_read(NULL, &passwords, NULL), 0);
+        assert_string_equal(passwords.first, cases[i][1]);
+        assert_string_equal(passwords.second, cases[i][2]);
+        assert_string_equal(passwords.verbatim, i == 0 ? "" : cases[i][0]);
     }
 }
 
 static void test_password_empty_or_third_line_is_rejected(void **state)
 {
-    static const char *const texts[] = {"",      "\n",      "\na",
-                                        "a\n\n", "a\nb\nc", "a\rb"};
+    static const char *const texts[] = {
+        "", "\n", "\na", "a\n\nb", "a\n \nb", VALUE_BOM, "a\nb\nc", "a\rb"};
 
     (void)state;
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
@@ -71,12 +78,31 @@ static void test_password_above_limit_is_rejected(void **state)
     assert_int_equal(read_bytes(text, BOTH + 1), ERR_INVALID);
 }
 
+static void test_password_of_release_0_2_is_kept(void **state)
+{
+    static const char marked[] = VALUE_BOM "a\r\n";
+
+    (void)state;
+    assert_int_equal(read_bytes(marked, strlen(marked)), 0);
+    assert_string_equal(passwords.verbatim, VALUE_BOM "a");
+    assert_int_equal(read_bytes("a\r\n", 3), 0);
+    assert_string_equal(passwords.verbatim, "");
+    setenv("CONCORDKV_PASSWORD", "a\nb\nc", 1);
+    assert_int_equal(password_read(NULL, &passwords, NULL), 0);
+    assert_string_equal(passwords.first, "a\nb\nc");
+    assert_string_equal(passwords.second, "");
+    setenv("CONCORDKV_PASSWORD", "\n", 1);
+    assert_int_equal(password_read(NULL, &passwords, NULL), 0);
+    assert_string_equal(passwords.first, "\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_password_one_or_two_lines_succeed),
         cmocka_unit_test(test_password_empty_or_third_line_is_rejected),
         cmocka_unit_test(test_password_above_limit_is_rejected),
+        cmocka_unit_test(test_password_of_release_0_2_is_kept),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -162,29 +162,6 @@ static void test_text_parse_count_keeps_its_bounds(void **state)
     assert_true(v == UINT64_MAX);
 }
 
-static void test_text_parse_duration_knows_its_units(void **state)
-{
-    (void)state;
-    int64_t ms = 0;
-    assert_int_equal(text_parse_duration("5", &ms), 0);
-    assert_int_equal(ms, 5000);
-    assert_int_equal(text_parse_duration("2.5", &ms), 0);
-    assert_int_equal(ms, 2500);
-    assert_int_equal(text_parse_duration("300ms", &ms), 0);
-    assert_int_equal(ms, 300);
-    assert_int_equal(text_parse_duration("1m", &ms), 0);
-    assert_int_equal(ms, 60000);
-    assert_int_equal(text_parse_duration("3s", &ms), 0);
-    assert_int_equal(ms, 3000);
-    assert_int_equal(text_parse_duration("0", &ms), ERR_RANGE);
-    assert_int_equal(text_parse_duration("1e300", &ms), ERR_RANGE);
-    assert_int_equal(text_parse_duration("25000m", &ms), ERR_RANGE);
-    assert_int_equal(text_parse_duration("-1", &ms), ERR_INVALID);
-    assert_int_equal(text_parse_duration("5h", &ms), ERR_INVALID);
-    assert_int_equal(text_parse_duration("nan", &ms), ERR_INVALID);
-    assert_int_equal(text_parse_duration("", &ms), ERR_INVALID);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -196,7 +173,6 @@ int main(void)
         cmocka_unit_test(test_text_base64_malformed_is_refused),
         cmocka_unit_test(test_text_numbers_are_readable),
         cmocka_unit_test(test_text_parse_count_keeps_its_bounds),
-        cmocka_unit_test(test_text_parse_duration_knows_its_units),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

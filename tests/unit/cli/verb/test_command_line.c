@@ -70,7 +70,7 @@ static void test_command_line_option_at_any_place_succeeds(void **state)
     static const char *const lines[] = {
         "--output json get k --raw --timeout 2",
         "get -o json --raw --timeout=2s k", "-o=json get k --raw --timeout 2",
-        "get --raw --timeout 2000ms -o json -- k"};
+        "get --raw=True --timeout 2000MS -o JSON -- k"};
     for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
         if (parse(lines[i]) != 0) {
             fail_msg("%s: %s", lines[i], info.message);
@@ -158,9 +158,10 @@ static void test_command_line_invalid_value_is_rejected(void **state)
 {
     (void)state;
     check_rejected("get k --output yaml", "table|json");
-    check_rejected("get k --timeout never", "'never'");
+    check_rejected("get k --timeout never",
+                   "--timeout: \"never\" is not a time");
     check_rejected("get k --timeout", "needs a value");
-    check_rejected("get k --raw=1", "takes no value");
+    check_rejected("get k --raw=2", "is not one of no|yes");
     check_rejected("local up --nodes 0", "from 1 to 64");
     check_rejected("local up --nodes 65", "from 1 to 64");
 }

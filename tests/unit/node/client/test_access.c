@@ -2,6 +2,7 @@
 #include "tests/unit/node/service/service_fixture.h"
 
 #include "node/client/access.h"
+#include "util/password.h"
 
 #define NOAUTH "-NOAUTH Authentication required.\r\n"
 #define WRONGPASS                                                              \
@@ -363,13 +364,16 @@ static void test_access_rules_of_redis_are_accepted(void **state)
 static void test_access_changed_password_keeps_logins(void **state)
 {
     struct node *n = open_secured(state, 1);
-    struct bytes old = bytes_of("secret"), new = bytes_of("new");
-    assert_false(service_set_passwords(n->service, old, bytes_of("")));
+    static const struct passwords old = {"secret", "", ""},
+                                  both = {"secret", "new", "marked"},
+                                  new = {"new", "", ""};
+    assert_false(service_set_passwords(n->service, &old));
     run(n->b, "AUTH \"\"", WRONGPASS);
-    assert_true(service_set_passwords(n->service, old, new));
+    assert_true(service_set_passwords(n->service, &both));
     run(n->b, "AUTH new", OK);
+    run(n->b, "AUTH marked", OK);
     run(n->b, "AUTH secret", OK);
-    assert_true(service_set_passwords(n->service, new, bytes_of("")));
+    assert_true(service_set_passwords(n->service, &new));
     run(n->b, "AUTH secret", WRONGPASS);
     run(n->a, "SET k v", OK);
 }

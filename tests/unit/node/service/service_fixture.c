@@ -5,6 +5,8 @@
 #include "node/resp/resp.h"
 #include "tests/lib/line.h"
 
+#include "util/password.h"
+
 /* ---- what the service is given ---- */
 
 static uint64_t io_now_ms(void *ctx)
@@ -117,8 +119,9 @@ struct node *open_with_password(void **state, uint64_t id, const char *password)
 {
     struct node *n = open_node(
         state, id, (struct service_options){.request_timeout_ms = TIMEOUT_MS});
-    assert_true(
-        service_set_passwords(n->service, bytes_of(password), bytes_of("")));
+    struct passwords p = {.first = ""};
+    snprintf(p.first, sizeof p.first, "%s", password);
+    assert_true(service_set_passwords(n->service, &p));
     for (unsigned i = 0; i < 2; i++) {
         hang_up(&n->clients[i]);
         connect_client(n, &n->clients[i]);
