@@ -129,6 +129,9 @@ class Password(unittest.TestCase):
         for words in (f'-e {url.replace("%2C", "")} get k', f'-e {url}/x get k', f'{url} get k',
                       f'status {url}', f'-u {url} get k', f'-e {url} import {url}'):
             self.ctl(words, 1)
+        for words in '--password sesame', f'--join {url}':
+            self.ctl(f'local up --dir {self.dir}/local -- {words}', 1)
+            self.assertFalse((self.dir / 'local').exists())
         self.assertNotIn('sesame', (self.dir / 'log').read_text())
 
 
