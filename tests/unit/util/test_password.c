@@ -33,9 +33,13 @@ static int read_bytes(const char *text, size_t size)
 static void test_password_one_or_two_lines_succeed(void **state)
 {
     static const char *const cases[][3] = {
-        {"a b", "a b", ""},        {"a\nb", "a", "b"},
-        {"a\n", "a", ""},          {"a\r", "a", ""},
-        {"a \n\n \t\n", "a ", ""}, {VALUE_BOM "a\r\nb\r\n\r\n", "a", "b"},
+        {"a b", "a b", ""},
+        {"a\nb", "a", "b"},
+        {"a\n", "a", ""},
+        {"a\r", "a", ""},
+        {"a\n \n", "a", ""},
+        {"a \n\n \t\n", "a ", ""},
+        {VALUE_BOM "a\r\nb\r\n\r\n", "a", "b"},
         {"a\r\nb\r\n", "a", "b"}};
 
     (void)state;
