@@ -58,7 +58,11 @@ static const struct member *find_waiting(const struct replacement *r,
         return new;
     }
     new = members_only_waiting(m, r->number);
-    if (new == NULL && old != NULL && !member_is_learner(old)) {
+    /* Unless this call repeats one that has succeeded, any node will do. */
+    const struct node_info *works =
+        old != NULL ? member_call_node(&r->call, old->id) : NULL;
+    if (new == NULL && old != NULL && !member_is_learner(old) &&
+        (works == NULL || !works->is_replacement)) {
         new = members_only_waiting(m, 0);
         /* One with the number of another member has lost that one's disk. */
         new = new != NULL &&members_find(m, new->id) == NULL ? new : NULL;
