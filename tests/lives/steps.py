@@ -84,7 +84,8 @@ def prepare_empty(c, rng, lost, is_reached=True):
         named = {int(item.partition('=')[0])
                  for item in machine.options.get('initial-cluster', '0').split(',')}
         may_found = machine.number in named and named <= {m.number for m in lost}
-        if either(rng) or 'join' in machine.options or (may_found and not is_reached):
+        is_default = 'initial-cluster' not in machine.options  # on loopback, that does not wait
+        if either(rng) or 'join' in machine.options or is_default or (may_found and not is_reached):
             machine.options['join'] = peer_list(others(c, machine))
             may_found = False
         machine.options['bootstrap-wait-ms'] = LONG_WAIT_MS if may_found else 0
