@@ -110,6 +110,9 @@
     X(life_replaced_twice)                                                     \
     X(life_two_disks_lost)                                                     \
     X(life_majority_lost)                                                      \
+    X(life_restored)                                                           \
+    X(life_removal_refused)                                                    \
+    X(life_loss_in_change)                                                     \
     X(life_founder_lost)                                                       \
     X(life_repair)                                                             \
     X(life_repair_of_first_node)                                               \

@@ -5,7 +5,6 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/types.h>
 
 #include "node/daemon/private.h"
 #include "node/net/server_log.h"
@@ -20,12 +19,17 @@ struct sim_daemon {
     jmp_buf exit;      /* for a fatal error of the daemon */
 };
 
-/* The daemon's clock, random numbers and log take no context. */
 static struct sim_node *running;
+
+void sim_daemon_select(struct sim_node *n)
+{
+    running = n;
+    sim_disk_select(&n->disk);
+}
 
 static struct daemon *select_daemon(struct sim_node *n)
 {
-    running = n;
+    sim_daemon_select(n);
     return &n->daemon->daemon;
 }
 
@@ -36,15 +40,17 @@ uint64_t daemon_now_ms(void)
     return sim_node_now_ms(running);
 }
 
-/* The linker puts it in the place of getrandom. */
-ssize_t sim_getrandom(void *out, size_t size, unsigned flags);
 ssize_t sim_getrandom(void *out, size_t size, unsigned flags)
 {
     (void)flags;
-    for (size_t i = 0; i < size; i++) {
-        ((uint8_t *)out)[i] = (uint8_t)sim_random_next(&running->random);
-    }
+    sim_random_fill(&running->random, out, size);
     return (ssize_t)size;
+}
+
+int sim_getentropy(void *out, size_t size)
+{
+    sim_random_fill(&running->random, out, size);
+    return 0;
 }
 
 void server_log_event(enum event_level level, const char *format, ...)
@@ -93,19 +99,18 @@ static const char *no_environment(const char *name)
     return NULL;
 }
 
-static void list_machines(unsigned n, char *out, size_t size)
+static void list_machines(unsigned first, unsigned last, char *out, size_t size)
 {
     size_t used = 0;
 
-    for (unsigned id = 1; id <= n; id++) {
+    for (unsigned id = first; id <= last; id++) {
         used += (size_t)snprintf(out + used, size - used, "%s%u=n%u:1",
-                                 id > 1 ? "," : "", id, id);
+                                 id > first ? "," : "", id, id);
     }
 }
 
 static void load_config(struct sim_node *n, const char *data_dir)
 {
-    const struct sim_options *o = &n->sim->options;
     char id[16], address[16], initial[128], all[128], dir[32];
     char *argv[] = {"concordkv", "--id",
                     id,          "--data-dir",
@@ -119,8 +124,9 @@ static void load_config(struct sim_node *n, const char *data_dir)
     snprintf(id, sizeof id, "%u", n->id);
     snprintf(address, sizeof address, "n%u:1", n->id);
     snprintf(dir, sizeof dir, "%s", data_dir);
-    list_machines(o->n_members, initial, sizeof initial);
-    list_machines(o->n_nodes, all, sizeof all);
+    list_machines(n->life.founders.first, n->life.founders.last, initial,
+                  sizeof initial);
+    list_machines(1, n->sim->options.n_nodes, all, sizeof all);
     if (config_load(&n->daemon->config, argc, argv, no_environment, &info) !=
         CONFIG_RUN) {
         sim_fail(n->sim, "node %u refuses its options: %s", n->id,

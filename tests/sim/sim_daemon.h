@@ -7,10 +7,19 @@
 #ifndef TESTS_SIM_SIM_DAEMON_H
 #define TESTS_SIM_SIM_DAEMON_H
 
+#include <sys/types.h>
+
 #include "node/net/transport.h"
 #include "tests/sim/sim.h"
 
-/* ---- sim_daemon.c; all but sim_daemon_close inside the node ---- */
+/* ---- sim_daemon.c ---- */
+
+/* Code that takes no context now uses the clock, the random numbers and the
+ * disk of this node. The functions below call it themselves. */
+void sim_daemon_select(struct sim_node *n);
+/* The linker puts these in the place of getrandom and getentropy. */
+ssize_t sim_getrandom(void *out, size_t size, unsigned flags);
+int sim_getentropy(void *out, size_t size);
 
 /* Open the data directory and the replica; completes options. Errors: those of
  * data_dir_open and replica_open. */

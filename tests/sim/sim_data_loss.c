@@ -340,6 +340,34 @@ static void restart_key(struct sim *sim, struct sim_key *key,
     key->added_max = s->value + open;
 }
 
+/* Its last entries may never have been applied, so their expiry is not known.
+ */
+static void adopt_ttl(struct sim_key *key, struct store *store)
+{
+    const struct store_item *item = store_get(store, 0, bytes_of(key->name));
+
+    if (item != NULL && store_item_expire_ms(item) != 0) {
+        size_t number = sim_ttl_new(key, SIM_OP_PEXPIRE, -1);
+        key->ttl_facts[number - 1].end_ms = store_item_expire_ms(item);
+    }
+}
+
+void sim_data_loss_restored(struct sim *sim, struct store *store)
+{
+    struct sim_check *c = &sim->check;
+
+    for (unsigned i = 0; i < sim->n_keys; i++) {
+        struct sim_key *key = &sim->keys[i];
+        key->n_ops = 0;
+        key->added_min = key->added_max = 0;
+        adopt_ttl(key, store);
+        restart_key(sim, key, store);
+    }
+    sim_accounts_restart(sim, store);
+    cut_ledger(sim, 0);
+    memset(c->leaders, 0, c->n_leaders * sizeof *c->leaders);
+}
+
 void sim_data_loss_applied(struct sim_node *n, uint64_t index)
 {
     struct sim *sim = n->sim;

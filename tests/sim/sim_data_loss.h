@@ -11,6 +11,7 @@
 
 struct sim;
 struct sim_node;
+struct store;
 
 /* When the log of a node first called an index persisted, by its clock. */
 struct sim_written_until {
@@ -56,6 +57,8 @@ void sim_data_loss_cut(struct sim_node *n, uint64_t durable,
 bool sim_data_loss_found(struct sim_node *leader, uint64_t index);
 /* A node has applied this index: the state that is left may be there now. */
 void sim_data_loss_applied(struct sim_node *n, uint64_t index);
+/* A restore has replaced the cluster: histories and ledger begin again. */
+void sim_data_loss_restored(struct sim *sim, struct store *store);
 /* Whether the node may exit with this message: its voting is suspended, and the
  * lost data is still missing. */
 bool sim_data_loss_explains(const struct sim_node *n, const char *words);

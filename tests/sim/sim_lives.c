@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "node/replica/inspect.h"
+#include "tests/sim/sim_restore.h"
 
 enum {
     STEPS_MAX = 8,
@@ -41,7 +42,8 @@ static bool may_stray(const struct sim_node *n)
     const struct sim *sim = n->sim;
     bool follows = false;
 
-    for (unsigned id = 1; id <= sim->options.n_members; id++) {
+    for (unsigned id = n->life.founders.first; id <= n->life.founders.last;
+         id++) {
         if (!sim->nodes[id].life.was_wiped) {
             return false;
         }
@@ -107,6 +109,7 @@ static void wipe(struct sim_node *n, bool joins)
     }
     sim_node_wipe(n);
     life->joins = joins;
+    life->founders = n->sim->lives.founders;
     life->id = 0;
     life->has_entered = life->is_stray = life->was_called = false;
     life->was_wiped = true;
@@ -166,14 +169,15 @@ static unsigned count(const struct sim *sim,
     return n;
 }
 
-/* Most often the first machine, which knows the oldest configurations. NULL:
+/* Most often the first founder, which knows the oldest configurations. NULL:
  * there is none. */
 static struct sim_node *pick(struct sim *sim,
                              bool (*is)(const struct sim_node *n))
 {
     unsigned n_nodes = sim->options.n_nodes;
-    uint64_t first =
-        chance(sim, 400) ? 0 : sim_random_below(&sim->lives.random, n_nodes);
+    uint64_t first = chance(sim, 400)
+                         ? sim->lives.founders.first - 1
+                         : sim_random_below(&sim->lives.random, n_nodes);
 
     for (unsigned i = 0; i < n_nodes; i++) {
         struct sim_node *n = &sim->nodes[1 + (first + i) % n_nodes];
@@ -183,6 +187,32 @@ static struct sim_node *pick(struct sim *sim,
         }
     }
     return NULL;
+}
+
+static void lose(struct sim_node *n)
+{
+    wipe(n, chance(n->sim, 300));
+    n->life.is_lost = true;
+}
+
+/* It may stay off for now, or start where no member reaches it at first. */
+static void start_empty(struct sim_node *n)
+{
+    struct sim *sim = n->sim;
+
+    if (chance(sim, 200)) {
+        return;
+    }
+    switch_on(n);
+    if (chance(sim, 400)) {
+        for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
+            if (id != n->id && !sim->nodes[id].life.is_lost) {
+                sim_net_cut(&sim->net, id, n->id, true);
+            }
+        }
+        sim_advance(sim, sim_random_below(&sim->lives.random, PATIENCE_US));
+        sim_net_heal(&sim->net);
+    }
 }
 
 /* ---- waiting ---- */
@@ -249,6 +279,26 @@ static bool ask_leader(struct sim *sim, const struct member_change *c,
     return rv == 0;
 }
 
+/* Lose or damage another voter, if the configurations before and after the
+ * change of n both allow it. */
+static void interfere(const struct sim_node *n)
+{
+    struct sim *sim = n->sim;
+    struct sim_node *other = pick(sim, is_voter);
+
+    if (other == n || count(sim, is_voter) - is_voter(n) < 3 ||
+        count(sim, is_lost) + count(sim, is_damaged) > 0) {
+        return;
+    }
+    COVER(life_loss_in_change);
+    if (chance(sim, 500)) {
+        sim_fault_rot(other, "/log/");
+    } else {
+        lose(other);
+        start_empty(other);
+    }
+}
+
 static void change(struct sim_node *n, enum member_operation operation)
 {
     static const char *const names[] = {"", "add", "promote", "demote",
@@ -263,6 +313,9 @@ static void change(struct sim_node *n, enum member_operation operation)
     while (!ask_leader(sim, &c, &w.reason) && wait_more(&w)) {
         if (chance(sim, 20)) {
             clear_strays(sim);
+        }
+        if (chance(sim, 30)) {
+            interfere(n);
         }
     }
     n->life.is_member = operation != MEMBER_REMOVE;
@@ -319,28 +372,6 @@ static void shrink(struct sim *sim)
 
 /* ---- lost disks ---- */
 
-/* The empty node may start where no member reaches it at first. */
-static void lose(struct sim_node *n)
-{
-    struct sim *sim = n->sim;
-
-    wipe(n, chance(sim, 300));
-    n->life.is_lost = true;
-    if (chance(sim, 200)) {
-        return;
-    }
-    switch_on(n);
-    if (chance(sim, 400)) {
-        for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
-            if (id != n->id && !sim->nodes[id].life.is_lost) {
-                sim_net_cut(&sim->net, id, n->id, true);
-            }
-        }
-        sim_advance(sim, sim_random_below(&sim->lives.random, PATIENCE_US));
-        sim_net_heal(&sim->net);
-    }
-}
-
 /* The leader must stop a stray that it counts as a member. */
 static void await_halt(struct sim_node *n)
 {
@@ -394,19 +425,45 @@ static void await_repairs(struct sim *sim)
     }
 }
 
+/* The removal of a voter that the majority needs must be refused, also before
+ * the leader has noticed the loss. */
+static void try_removal(struct sim *sim)
+{
+    const struct member_change c = {MEMBER_REMOVE, pick(sim, is_kept_voter)->id,
+                                    NULL};
+    struct err_info info;
+
+    if (2 * (count(sim, is_kept_voter) - 1) >= count(sim, is_voter)) {
+        return;
+    }
+    sim_trace(sim, "operator: member remove %u, in error", (unsigned)c.id);
+    for (unsigned i = 0; i < 20; i++) {
+        if (ask_leader(sim, &c, &info)) {
+            sim_fail(sim, "a removal succeeds that leaves no majority");
+        }
+        sim_advance(sim, POLL_US);
+    }
+    COVER(life_removal_refused);
+}
+
 static void lose_minority(struct sim *sim)
 {
     unsigned n_max = (count(sim, is_voter) - 1) / 2;
 
     await_repairs(sim);
     for (unsigned i = 0; i < n_max && (i == 0 || chance(sim, 700)); i++) {
-        lose(pick(sim, is_kept_voter));
+        struct sim_node *n = pick(sim, is_kept_voter);
+
+        lose(n);
+        if (chance(sim, 300)) {
+            try_removal(sim);
+        }
+        start_empty(n);
         linger(sim, 5000);
     }
     if (count(sim, is_lost) == 2) {
         COVER(life_two_disks_lost);
     }
-    replace_all(sim);
 }
 
 /* Nothing may be committed any more, whatever the empty nodes do. The old
@@ -416,7 +473,10 @@ static void lose_majority(struct sim *sim)
     uint64_t last = 0;
 
     while (2 * count(sim, is_kept_voter) > count(sim, is_voter)) {
-        lose(pick(sim, is_kept_voter));
+        struct sim_node *n = pick(sim, is_kept_voter);
+
+        lose(n);
+        start_empty(n);
     }
     for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
         if (sim->nodes[id].life.wiped_index > last) {
@@ -433,6 +493,48 @@ static void lose_majority(struct sim *sim)
     COVER(life_majority_lost);
 }
 
+/* The other directories become strays, which may run again. */
+static void leave_cluster(struct sim_node *n)
+{
+    struct sim_life *life = &n->life;
+
+    if (!life->has_entered) {
+        wipe(n, chance(n->sim, 700));
+    }
+    life->is_stray = life->has_entered;
+    life->is_off = !life->is_stray || chance(n->sim, 500);
+    life->is_member = life->is_voter = life->is_lost = false;
+    life->wiped_index = n->persisted_index = 0;
+}
+
+/* Continue from the best survivor. False: there is none. */
+static bool restore(struct sim *sim)
+{
+    struct sim_node *n;
+    struct state state;
+
+    for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
+        switch_off(&sim->nodes[id]);
+    }
+    sim_history_cut(sim, 0); /* checks them without final reads */
+    n = sim_restore_load(sim, &state);
+    if (n != NULL) {
+        sim->lives.founders = (struct sim_founders){n->id, n->id};
+        sim->lives.has_cluster = false;
+        wipe(n, false);
+        for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
+            leave_cluster(&sim->nodes[id]);
+        }
+        sim_restore_write(n, &state);
+        sim_data_loss_restored(sim, state.store);
+        n->life.is_member = n->life.is_voter = true;
+        switch_on(n);
+        COVER(life_restored);
+    }
+    state_close(&state);
+    return n != NULL;
+}
+
 /* ---- damage ---- */
 
 static void damage(struct sim *sim)
@@ -444,7 +546,8 @@ static void damage(struct sim *sim)
     if (n->lossy) {
         COVER(life_repair);
     }
-    if (n->lossy && n->id == 1 && sim->options.n_members == 1) {
+    if (n->lossy && n->id == sim->lives.founders.first &&
+        n->id == sim->lives.founders.last) {
         COVER(life_repair_of_first_node);
     }
 }
@@ -474,9 +577,11 @@ static void begin(struct sim *sim)
     const struct sim_node *leader;
     struct wait w;
 
+    sim->lives.founders = (struct sim_founders){1, n_founders};
     for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
         struct sim_life *life = &sim->nodes[id].life;
 
+        life->founders = sim->lives.founders;
         life->is_off = true;
         life->is_member = life->is_voter = id <= n_founders;
         life->joins = id > n_founders && chance(sim, 700);
@@ -517,7 +622,7 @@ static void step(struct sim *sim)
         grow(sim);
     } else if (draw < 45) {
         lose_minority(sim);
-    } else if (draw < 70 || draw >= 95) {
+    } else if (draw < 75) {
         damage(sim);
     } else {
         shrink(sim);
@@ -537,11 +642,15 @@ bool sim_lives_run(struct sim *sim)
             sim_faults_start(sim);
         }
         linger(sim, 2000);
-        step(sim);
-    }
-    if (!sim->failed && chance(sim, 150)) {
-        lose_majority(sim);
-        return false;
+        if (i == 0 || chance(sim, 920)) {
+            step(sim);
+            replace_all(sim);
+        } else {
+            lose_majority(sim);
+            if (!restore(sim)) {
+                return false;
+            }
+        }
     }
     return !sim->failed;
 }

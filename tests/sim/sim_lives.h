@@ -1,9 +1,9 @@
 /* Lives: an operator composes the procedures of docs/RECOVERY.md at random,
  * while the usual faults and checks run. Part of sim.h.
  *
- * The checks follow one cluster, the first that is founded. A node that begins
- * another one fails the run, unless RECOVERY.md#limits allows that. It is then
- * a stray: it has no clients and no checks, and must halt if it is a member. */
+ * The checks follow one cluster: the first that is founded, or the last that
+ * was restored. A node of another one is a stray, which has no clients and no
+ * checks. To begin one fails the run, unless RECOVERY.md#limits allows it. */
 #ifndef TESTS_SIM_SIM_LIVES_H
 #define TESTS_SIM_SIM_LIVES_H
 
@@ -16,10 +16,16 @@
 struct sim;
 struct sim_node;
 
+/* The machines in --initial-cluster. */
+struct sim_founders {
+    unsigned first, last;
+};
+
 /* Of a machine. */
 struct sim_life {
     bool is_off; /* nothing starts its node */
     bool joins;  /* it is started with --join */
+    struct sim_founders founders;
     /* Its place in the cluster, as the operator has left it. */
     bool is_member, is_voter;
     bool is_lost; /* the disk of that member */
@@ -34,12 +40,13 @@ struct sim_life {
 
 struct sim_lives {
     struct sim_random random;
+    struct sim_founders founders;
     bool has_cluster;
     uint8_t cluster_id[RAFTLOG_CLUSTER_ID_SIZE];
 };
 
 /* Begin a cluster and take it through random steps. Returns whether it is left
- * complete; false: it has lost a majority, or the run has failed. */
+ * complete; false: no node has data any more, or the run has failed. */
 bool sim_lives_run(struct sim *sim);
 /* A node has opened its directory, or has entered a cluster. */
 void sim_lives_identified(struct sim_node *n,

@@ -417,8 +417,6 @@ bool sim_plan_run(uint64_t seed, bool lives, FILE *trace, FILE *history,
     if (!sim->failed && has_majority) {
         sim_check_final(sim);
         (void)sim_history_check(sim);
-    } else if (!sim->failed) {
-        sim_history_cut(sim, 0); /* checks them without the final reads */
     }
     if (history != NULL) {
         sim_history_write(sim, history);

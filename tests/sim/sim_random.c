@@ -29,6 +29,13 @@ uint64_t sim_random_next(struct sim_random *r)
     return z ^ (z >> 31);
 }
 
+void sim_random_fill(struct sim_random *r, void *out, size_t size)
+{
+    for (size_t i = 0; i < size; i++) {
+        ((uint8_t *)out)[i] = (uint8_t)sim_random_next(r);
+    }
+}
+
 uint64_t sim_random_below(struct sim_random *r, uint64_t n)
 {
     /* The bias of the remainder is far below what a test could notice. */

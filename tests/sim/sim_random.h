@@ -7,6 +7,7 @@
 #define TESTS_SIM_SIM_RANDOM_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 struct sim_random {
@@ -19,6 +20,7 @@ void sim_random_fork(const struct sim_random *from, const char *purpose,
                      uint64_t number, struct sim_random *out);
 
 uint64_t sim_random_next(struct sim_random *r);
+void sim_random_fill(struct sim_random *r, void *out, size_t size);
 /* 0 .. n - 1; 0 when n is 0. */
 uint64_t sim_random_below(struct sim_random *r, uint64_t n);
 /* low .. high, inclusive. */
