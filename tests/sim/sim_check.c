@@ -564,6 +564,7 @@ void sim_check_node(struct sim_node *n)
     }
     n->commit_seen = commit;
     n->lossy = n->lossy && replica_inspect(r).voting_suspended;
+    n->life.lost_power &= replica_inspect(r).voting_suspended;
     sim_data_loss_watch(n);
     check_durable(n);
     cover_log(n);

@@ -628,6 +628,9 @@ void sim_faults_start(struct sim *sim)
     if (sim->options.lives) { /* the operator decides when these are safe */
         f->weights &= ~(1u << FAULT_MEMBER | 1u << FAULT_CORRUPTION);
     }
+    if (sim->options.lives && sim->options.relaxed_syncs) {
+        f->weights &= ~(unsigned)DISK_ERRORS; /* they too suspend voting */
+    }
     f->weights |=
         1u << (sim_random_chance(&f->random, 500) ? FAULT_CRASH : FAULT_AIM);
     f->mean_gap_us = sim_random_delay(&f->random, 100000, 2000000);

@@ -100,21 +100,24 @@ static void switch_on(struct sim_node *n)
 static void wipe(struct sim_node *n, bool joins)
 {
     struct sim_life *life = &n->life;
+    uint64_t had;
 
     switch_off(n);
     sim_trace(n->sim, "operator: n%u gets an empty disk%s", n->id,
               joins ? " and --join" : "");
-    if (n->persisted_index > life->wiped_index) {
-        life->wiped_index = n->persisted_index;
-    }
+    had = n->lossy && n->at_risk.lost_last > n->persisted_index
+              ? n->at_risk.lost_last
+              : n->persisted_index;
+    life->wiped_index = had > life->wiped_index ? had : life->wiped_index;
     sim_node_wipe(n);
     life->joins = joins;
     life->founders = n->sim->lives.founders;
     life->id = 0;
     life->has_entered = life->is_stray = life->was_called = false;
+    life->lost_power = false;
     life->was_wiped = true;
     n->sent_term = n->durable_index = n->persisted_index = 0;
-    n->lossy = n->was_damaged = false;
+    n->lossy = n->unsynced = n->was_damaged = false;
     n->corruption.path[0] = '\0';
 }
 
@@ -155,7 +158,8 @@ static bool is_kept_voter(const struct sim_node *n)
 
 static bool is_damaged(const struct sim_node *n)
 {
-    return n->life.is_member && (n->lossy || n->was_damaged);
+    return n->life.is_member &&
+           (n->lossy || n->was_damaged || n->life.lost_power);
 }
 
 static unsigned count(const struct sim *sim,
@@ -167,6 +171,12 @@ static unsigned count(const struct sim *sim,
         n += is(&sim->nodes[id]);
     }
     return n;
+}
+
+bool sim_lives_can_spare_voter(const struct sim *sim)
+{
+    return count(sim, is_voter) - sim->lives.is_shrinking >= 3 &&
+           count(sim, is_lost) + count(sim, is_damaged) == 0;
 }
 
 /* Most often the first founder, which knows the oldest configurations. NULL:
@@ -279,15 +289,13 @@ static bool ask_leader(struct sim *sim, const struct member_change *c,
     return rv == 0;
 }
 
-/* Lose or damage another voter, if the configurations before and after the
- * change of n both allow it. */
+/* Lose or damage another voter during the change of n. */
 static void interfere(const struct sim_node *n)
 {
     struct sim *sim = n->sim;
     struct sim_node *other = pick(sim, is_voter);
 
-    if (other == n || count(sim, is_voter) - is_voter(n) < 3 ||
-        count(sim, is_lost) + count(sim, is_damaged) > 0) {
+    if (other == n || !sim_lives_can_spare_voter(sim)) {
         return;
     }
     COVER(life_loss_in_change);
@@ -310,6 +318,7 @@ static void change(struct sim_node *n, enum member_operation operation)
 
     snprintf(address, sizeof address, "n%u:1", n->id);
     sim_trace(sim, "operator: member %s %u", names[operation], n->id);
+    sim->lives.is_shrinking = is_voter(n);
     while (!ask_leader(sim, &c, &w.reason) && wait_more(&w)) {
         if (chance(sim, 20)) {
             clear_strays(sim);
@@ -318,6 +327,7 @@ static void change(struct sim_node *n, enum member_operation operation)
             interfere(n);
         }
     }
+    sim->lives.is_shrinking = false;
     n->life.is_member = operation != MEMBER_REMOVE;
     n->life.is_voter = operation == MEMBER_PROMOTE;
     n->life.is_lost = false;
@@ -505,6 +515,7 @@ static void leave_cluster(struct sim_node *n)
     life->is_off = !life->is_stray || chance(n->sim, 500);
     life->is_member = life->is_voter = life->is_lost = false;
     life->wiped_index = n->persisted_index = 0;
+    n->lossy = n->unsynced = false;
 }
 
 /* Continue from the best survivor. False: there is none. */
@@ -560,7 +571,9 @@ static void lose_founder(struct sim *sim)
     bool has_entered = false;
 
     linger(sim, 3000);
+    await_repairs(sim);
     wipe(n, false);
+    n->life.is_lost = true;
     for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
         has_entered |= sim->nodes[id].life.has_entered;
     }

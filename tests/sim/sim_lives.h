@@ -33,6 +33,7 @@ struct sim_life {
     uint64_t id; /* 0: none yet */
     bool has_entered, is_stray;
     bool was_called; /* by a member, while it was empty */
+    bool lost_power; /* under a relaxed sync policy, and does not vote yet */
     /* Its earlier disks. */
     bool was_wiped;
     uint64_t wiped_index; /* the highest that one had persisted */
@@ -41,6 +42,7 @@ struct sim_life {
 struct sim_lives {
     struct sim_random random;
     struct sim_founders founders;
+    bool is_shrinking; /* a voter is being removed or demoted */
     bool has_cluster;
     uint8_t cluster_id[RAFTLOG_CLUSTER_ID_SIZE];
 };
@@ -48,6 +50,8 @@ struct sim_lives {
 /* Begin a cluster and take it through random steps. Returns whether it is left
  * complete; false: no node has data any more, or the run has failed. */
 bool sim_lives_run(struct sim *sim);
+/* Whether any one voter may lose its data now. */
+bool sim_lives_can_spare_voter(const struct sim *sim);
 /* A node has opened its directory, or has entered a cluster. */
 void sim_lives_identified(struct sim_node *n,
                           const struct handshake_node *self);

@@ -257,6 +257,9 @@ static bool may_lose_power(const struct sim_node *n)
     const struct sim *sim = n->sim;
     unsigned n_lossy = 0;
 
+    if (sim->options.lives) {
+        return !sim->options.relaxed_syncs || sim_lives_can_spare_voter(sim);
+    }
     for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
         n_lossy += sim->nodes[id].lossy && id != n->id;
     }
@@ -275,6 +278,7 @@ void sim_node_crash(struct sim_node *n, bool power_failure, const char *why)
         sim_check_crashed(n); /* a clean stop has synced since it began */
     }
     power_failure = power_failure && may_lose_power(n);
+    n->life.lost_power |= power_failure && n->sim->options.relaxed_syncs;
     sim_trace(n->sim, "n%u %s: %s", n->id,
               power_failure ? "loses power" : "is killed", why);
     if (n->up && replica_is_leader(n->replica)) {

@@ -75,14 +75,12 @@ static void draw_options(struct sim_options *o)
     }
 }
 
-/* Relaxed sync policies are left out: their model of loss needs fixed members.
- */
 static void draw_life_options(struct sim_options *o)
 {
     o->lives = true;
     o->n_nodes = 6;
     o->n_members = o->seed % 2 == 0 ? 1 : 3;
-    o->relaxed_syncs = o->majority_cuts = o->large_values = false;
+    o->majority_cuts = o->large_values = false;
     o->work_ns_per_byte = 0;
 }
 
