@@ -46,6 +46,7 @@ struct waiting {
         bool at_seat;         /* that is the address of the seat for it */
         char address[ADDRESS_TEXT_MAX + 1];
     } nodes[WAITING_MAX];
+    uint64_t configuration; /* index of the one with those seats */
     struct cluster_member search;
     uint64_t search_until_ms;
 };

@@ -65,10 +65,20 @@ void daemon_waiting_refused(struct daemon *d, const struct transport_refused *r)
     }
 }
 
+/* A later seat with the same number may be meant for another disk. */
+static void expire_seats(struct waiting *w, uint64_t configuration)
+{
+    for (unsigned i = 0; i < WAITING_MAX; i++) {
+        w->nodes[i].at_seat &= w->configuration == configuration;
+    }
+    w->configuration = configuration;
+}
+
 void daemon_waiting_bind(struct daemon *d, const struct replica_status *s)
 {
     struct err_info info;
 
+    expire_seats(&d->waiting, s->configuration_index);
     for (unsigned i = 0; i < WAITING_MAX && s->role == REPLICA_LEADER; i++) {
         const struct waiting_node *w = &d->waiting.nodes[i];
 

@@ -22,6 +22,7 @@ set(fixtures_node_session service_fixture)
 set(fixtures_node_client service_fixture)
 set(fixtures_node_admin service_fixture)
 set(fixtures_node_service service_fixture)
+set(fixtures_node_daemon harness)
 
 file(GLOB_RECURSE unit_sources CONFIGURE_DEPENDS unit/test_*.c)
 foreach(source ${unit_sources})
