@@ -631,6 +631,9 @@ static void step(struct sim *sim)
         }
         grow(sim);
         grow(sim);
+        if (count(sim, is_lost) == 0 && chance(sim, 400)) {
+            damage(sim);
+        }
     } else if (draw < 15) {
         grow(sim);
     } else if (draw < 45) {
