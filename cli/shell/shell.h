@@ -7,7 +7,7 @@
 #define CLI_SHELL_SHELL_H
 
 #include "cli/cluster/client.h"
-#include "cli/shell/words.h"
+#include "cli/verb/words.h"
 #include "cli/verb/verb.h"
 
 enum {

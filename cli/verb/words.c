@@ -1,5 +1,5 @@
 /* Splitting a line into words; see words.h. */
-#include "cli/shell/words.h"
+#include "cli/verb/words.h"
 
 #include <ctype.h>
 #include <stdbool.h>

@@ -3,8 +3,8 @@
  * Spaces separate words. "..." may contain the escapes \n \r \t \b \a \\ \"
  * \xNN,
  * '...' only \'. A closing quote ends its word. */
-#ifndef CLI_SHELL_WORDS_H
-#define CLI_SHELL_WORDS_H
+#ifndef CLI_VERB_WORDS_H
+#define CLI_VERB_WORDS_H
 
 #include <stddef.h>
 

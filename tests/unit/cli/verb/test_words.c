@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "cli/shell/words.h"
+#include "cli/verb/words.h"
 
 static void check(const char *line, int n, const char *const *wanted)
 {
