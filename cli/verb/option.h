@@ -46,11 +46,20 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
       "stop after N keys, entries or records")                                 \
     X(VALUES, "values", FLAG, values, NULL, 0, 0,                              \
       "print the values too, as `import` reads them")                          \
-    X(FORMAT, "format", CHOICE, format, "auto|tsv|jsonl|resp", 0, 0,           \
-      "format of the records; auto uses the file name, then the first byte "   \
-      "(import) or jsonl (export)")                                            \
+    X(FORMAT, "format", CHOICE, format, "auto|tsv|jsonl|resp|csv|json|aof", 0, \
+      0,                                                                       \
+      "format of the records; auto: by the content (import), or by the file "  \
+      "name, else jsonl (export)")                                             \
     X(FROM_LINE, "from-line", COUNT, from_line, "N", 1, UINT64_MAX,            \
-      "skip the lines (RESP: commands) before N")                              \
+      "skip the lines (or commands, array elements, keys of Redis) before N")  \
+    X(HEADER, "header", CHOICE, header, "auto|yes|no", 0, 0,                   \
+      "whether CSV or TSV has a header; auto: if it names key and value")      \
+    X(DELIMITER, "delimiter", TEXT, delimiter, "CHARACTER", 0, 0,              \
+      "read CSV with this character, or tab, between the columns")             \
+    X(ENCODING, "encoding", TEXT, encoding, "NAME", 0, 0,                      \
+      "convert the text from this encoding, such as windows-1252, to UTF-8")   \
+    X(PARTIAL, "partial", FLAG, partial, NULL, 0, 0,                           \
+      "import a file of Redis even if some of its strings cannot be imported") \
     X(QUIET, "quiet", FLAG, quiet, NULL, 0, 0, "show no progress")             \
     X(ENTRIES, "entries", FLAG, entries, NULL, 0, 0,                           \
       "list every entry of a log or record of a snapshot")                     \
