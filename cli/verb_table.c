@@ -67,14 +67,18 @@ static const struct verb verbs[] = {
      .usage = "[FILE]",
      .summary = "write many keys from a file or stdin",
      .details =
-         "Formats: TSV (key, tab, value); JSON lines {\"key\":\"..\","
-         "\"value\":\"..\"}; RESP, as\nfor `redis-cli --pipe`; the strings of "
-         "an RDB file, an AOF or an appendonlydir of\nRedis. A failover only "
-         "delays the import: unacknowledged records are sent again.\nIt fails "
-         "after --timeout without any acknowledgement.",
+         "The content decides the format: TSV, CSV, JSON lines or array, "
+         "commands "
+         "as for\n`redis-cli --pipe`, or an RDB file, AOF or appendonlydir of "
+         "Redis; "
+         "also with gzip.\nA file is checked before anything is written. Of a "
+         "file of "
+         "Redis, --db imports\nonly that database. A failover only delays the "
+         "import, which fails after\n--timeout without any acknowledgement.",
      .example = "import packages.tsv",
      .options = CLIENT_OPTIONS | OPTION_BIT(FORMAT) | OPTION_BIT(FROM_LINE) |
-                OPTION_BIT(QUIET),
+                OPTION_BIT(HEADER) | OPTION_BIT(DELIMITER) |
+                OPTION_BIT(ENCODING) | OPTION_BIT(PARTIAL) | OPTION_BIT(QUIET),
      .timeout_ms = 60000,
      .run = verb_import},
     {.name = "export",
@@ -83,8 +87,8 @@ static const struct verb verbs[] = {
      .summary = "write all keys of a database to a file or stdout",
      .details = "FILE is replaced only when the export is complete. A key that "
                 "exists during the\nwhole export is written once. The export "
-                "is not a point-in-time snapshot. The\nformats jsonl and resp "
-                "keep expiry times, tsv does not.",
+                "is not a point-in-time snapshot. All\nformats but tsv "
+                "keep expiry times.",
      .example = "export all.jsonl",
      .options = CLIENT_OPTIONS | OPTION_BIT(FORMAT) | OPTION_BIT(MATCH) |
                 OPTION_BIT(QUIET),

@@ -6,27 +6,38 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/data/aof_command.h"
 #include "node/command/command.h"
-#include "node/command/transaction.h"
 #include "util/array.h"
 
 enum { DIGITS_MAX = 20 };
 
-struct aof {
-    struct store *store;
-    struct command_env env;
-    struct buffer reply;
-    bool no_db;                /* a database above 15 is selected */
-    bool in_transaction;       /* after MULTI */
-    struct buffer transaction; /* its commands so far; EXEC executes them */
-    /* The current command: its arguments, one after the other. */
-    uint8_t *data;
-    size_t data_capacity;
-    struct bytes *argv;
-    size_t argv_capacity;
+struct pending {
+    uint32_t argc;
+    bool too_big; /* an argument is above the limit, and was left empty */
+    uint64_t offset;
 };
 
-struct aof *aof_new(void)
+struct aof {
+    struct store *store;
+    struct skipped *skipped;
+    uint64_t now_ms;
+    struct command_env env;
+    struct buffer reply;
+    bool no_db;          /* a database above 15 is selected */
+    bool in_transaction; /* after MULTI */
+    /* The current command, or those since MULTI, and all their arguments. */
+    struct pending *commands;
+    size_t n_commands, commands_capacity;
+    struct bytes *argv;
+    size_t n_args, argv_capacity;
+    uint8_t *data;
+    size_t data_size, data_capacity;
+    uint64_t offset;     /* after the command that is being executed */
+    struct rdb_key last; /* of aof_next */
+};
+
+struct aof *aof_new(struct skipped *skipped, uint64_t now_ms)
 {
     struct aof *a = calloc(1, sizeof(*a));
     if (a == NULL || store_new(&a->store) != 0) {
@@ -34,8 +45,8 @@ struct aof *aof_new(void)
         return NULL;
     }
     buffer_init(&a->reply);
-    buffer_init(&a->transaction);
-    /* The clock stays at 0: Redis logs when a key expires as a deletion. */
+    a->skipped = skipped;
+    a->now_ms = now_ms;
     a->env.store = a->store;
     return a;
 }
@@ -45,7 +56,7 @@ void aof_free(struct aof *a)
     if (a != NULL) {
         store_free(a->store);
         buffer_close(&a->reply);
-        buffer_close(&a->transaction);
+        free(a->commands);
         free(a->data);
         free(a->argv);
         free(a);
@@ -54,87 +65,186 @@ void aof_free(struct aof *a)
 
 /* ---- commands ---- */
 
-static void count_command(struct skipped *skipped, struct bytes name)
+/* "<adjective><name> commands" */
+static const char *describe(char out[SKIPPED_NAME_SIZE], const char *adjective,
+                            struct bytes name)
 {
-    char shown[SKIPPED_NAME_SIZE - 10];
-    char text[SKIPPED_NAME_SIZE];
+    char shown[SKIPPED_NAME_SIZE - 20];
     err_escape(shown, sizeof(shown), name.data, name.size);
-    snprintf(text, sizeof(text), "%s commands", shown);
-    skipped_count(skipped, text);
+    (void)snprintf(out, SKIPPED_NAME_SIZE, "%s%s commands", adjective, shown);
+    return out;
 }
 
-/* Execute a command of a->argv. */
-static void execute(struct aof *a, const struct command *c, uint32_t argc,
-                    struct skipped *skipped)
+static void delete_key(struct aof *a, unsigned db, struct bytes key)
 {
-    if (c->code == COMMAND_CODE_SELECT) {
-        a->no_db = !command_parse_db(a->argv[1], &a->env.db, NULL);
-    } else if (a->no_db && c->code != COMMAND_CODE_FLUSHALL) {
-        skipped_count(skipped, "commands in databases above 15");
-    } else if ((c->flags & COMMAND_WRITE) != 0) {
-        buffer_clear(&a->reply);
-        a->env.n_processed = 0;
-        command_run(c, &a->env, argc, a->argv, &a->reply);
-        /* Redis logs no command that failed: a limit is lower here, or an
-         * earlier command was skipped. */
-        if (buffer_size(&a->reply) > 0 && *buffer_data(&a->reply) == '-') {
-            count_command(skipped, a->argv[0]);
-        }
+    if (store_get(a->store, db, key) != NULL &&
+        store_delete(a->store, db, key) == ERR_NOMEM) {
+        a->env.error = ERR_NOMEM;
     }
 }
 
-static void execute_transaction(struct aof *a, struct skipped *skipped)
+/* Redis has another value for this key, so the one here must not be imported.
+ */
+static void lose_key(struct aof *a, const char *name, struct bytes key)
 {
-    struct byte_reader r =
-        byte_reader(buffer_data(&a->transaction), buffer_size(&a->transaction));
-    uint32_t argc;
-    while ((argc = transaction_next(&r, a->argv)) > 0) {
-        execute(a, command_find(a->argv[0]), argc, skipped);
-    }
-    buffer_clear(&a->transaction);
+    skipped_lose(a->skipped, name, a->env.db, key, a->offset);
+    delete_key(a, a->env.db, key);
 }
 
-/* Whether a command replaces its first key, which may be a string, by a set. */
-static bool stores_a_set(struct bytes name)
+/* The clock is 0, because Redis expires nothing while it loads, and logs an
+ * expiry as a deletion. Only a relative time needs the present. */
+static void set_clock(struct aof *a, uint32_t argc, const struct bytes *argv)
 {
-    static const char *const names[] = {
-        "SUNIONSTORE", "SINTERSTORE", "SDIFFSTORE",  "ZUNIONSTORE",
-        "ZINTERSTORE", "ZDIFFSTORE",  "ZRANGESTORE", "GEOSEARCHSTORE"};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-        if (command_is(name, names[i])) {
+    a->env.now_ms = aof_command_is_relative(argc, argv) ? a->now_ms : 0;
+    const struct store_item *item =
+        a->env.now_ms != 0 ? store_get(a->store, a->env.db, argv[1]) : NULL;
+    uint64_t at_ms = item != NULL ? store_item_expire_ms(item) : 0;
+    if (at_ms != 0 && at_ms <= a->now_ms &&
+        store_set(a->store, a->env.db, argv[1], store_item_value(item),
+                  STORE_STRING, a->now_ms + 1) != 0) {
+        a->env.error = ERR_NOMEM;
+    }
+}
+
+/* RENAME or COPY of a key of another type. Returns whether it is one. */
+static bool replace_by_other_type(struct aof *a, const struct command *c,
+                                  uint32_t argc, const struct bytes *argv)
+{
+    bool replaces = c->code == COMMAND_CODE_RENAME;
+    unsigned db = a->env.db;
+    if ((!replaces && c->code != COMMAND_CODE_RENAMENX &&
+         c->code != COMMAND_CODE_COPY) ||
+        argc < 3 || store_get(a->store, db, argv[1]) != NULL) {
+        return false;
+    }
+    for (uint32_t i = 3; i < argc; i++) {
+        replaces |= command_is(argv[i], "REPLACE");
+        if (command_is(argv[i - 1], "DB") && i > 3 &&
+            !command_parse_db(argv[i], &db, NULL)) {
             return true;
         }
     }
-    return false;
+    if (replaces) {
+        delete_key(a, db, argv[2]);
+    }
+    return true;
 }
 
-/* Execute a command, or keep it until EXEC. */
-static void execute_or_queue(struct aof *a, uint32_t argc,
-                             struct skipped *skipped)
+static void run(struct aof *a, const struct command *c, uint32_t argc,
+                const struct bytes *argv)
 {
-    const struct command *c;
+    char name[SKIPPED_NAME_SIZE];
+    if (replace_by_other_type(a, c, argc, argv)) {
+        return;
+    }
     buffer_clear(&a->reply);
-    if (argc > 2 && stores_a_set(a->argv[0])) {
-        count_command(skipped, a->argv[0]);
-        a->argv[0] = bytes_of("DEL");
-        argc = 2;
+    if (command_check(argc, argv, &a->reply) != NULL) {
+        set_clock(a, argc, argv);
+        a->env.n_processed = 0;
+        command_run(c, &a->env, argc, argv, &a->reply);
     }
-    /* The number of a database may be above ours. */
-    c = argc == 2 && command_is(a->argv[0], "SELECT")
-            ? command_find(a->argv[0])
-            : command_check(argc, a->argv, &a->reply);
-    if (c == NULL) {
-        count_command(skipped, a->argv[0]);
-    } else if (c->code == COMMAND_CODE_MULTI) {
-        a->in_transaction = true;
-    } else if (c->code == COMMAND_CODE_EXEC) {
-        a->in_transaction = false;
-        execute_transaction(a, skipped);
-    } else if (!a->in_transaction) {
-        execute(a, c, argc, skipped);
-    } else if (command_may_queue(c)) {
-        transaction_put_command(&a->transaction, c, argc, a->argv);
+    if (buffer_size(&a->reply) == 0 || *buffer_data(&a->reply) != '-') {
+        return;
     }
+    /* It succeeded in Redis: a limit is lower here, or an option is new. */
+    describe(name, "failing ", argv[0]);
+    if (c->first_key > 0 && (uint32_t)c->first_key < argc) {
+        lose_key(a, name, argv[c->first_key]);
+    } else {
+        skipped_lose(a->skipped, name, SKIPPED_ANY_DB, (struct bytes){NULL, 0},
+                     a->offset);
+    }
+}
+
+/* Redis has no limit on the keys of a command, so take them one by one. */
+static void run_write(struct aof *a, const struct command *c, uint32_t argc,
+                      const struct bytes *argv)
+{
+    uint32_t step =
+        c->code == COMMAND_CODE_MSET                                    ? 2
+        : c->code == COMMAND_CODE_DEL || c->code == COMMAND_CODE_UNLINK ? 1
+                                                                        : 0;
+    if (step == 0 || (argc - 1) % step != 0) {
+        run(a, c, argc, argv);
+        return;
+    }
+    for (uint32_t i = 1; i < argc; i += step) {
+        struct bytes one[] = {argv[0], argv[i], argv[i + step - 1]};
+        run(a, c, step + 1, one);
+    }
+}
+
+static void execute_unknown(struct aof *a, uint32_t argc,
+                            const struct bytes *argv)
+{
+    char name[SKIPPED_NAME_SIZE];
+    describe(name, "", argv[0]);
+    if (aof_command_is_of_other_type(argv[0])) {
+        skipped_count(a->skipped, name);
+    } else if (argc > 1 && !a->no_db &&
+               (command_is(argv[0], "PFADD") ||
+                command_is(argv[0], "PFMERGE"))) {
+        lose_key(a, name, argv[1]);
+    } else {
+        skipped_lose(a->skipped, name, a->no_db ? STORE_DATABASES : a->env.db,
+                     (struct bytes){NULL, 0}, a->offset);
+    }
+}
+
+static void execute(struct aof *a, const struct pending *p,
+                    const struct bytes *argv)
+{
+    const struct command *c = command_find(argv[0]);
+    uint32_t replaced = aof_command_replaced_key(p->argc, argv);
+    struct bytes key = p->argc > 1 ? argv[1] : (struct bytes){NULL, 0};
+    char name[SKIPPED_NAME_SIZE];
+    a->offset = p->offset;
+    if (replaced != 0) {
+        skipped_count(a->skipped, describe(name, "", argv[0]));
+        if (!a->no_db) {
+            delete_key(a, a->env.db, argv[replaced]);
+        }
+    } else if (c == NULL) {
+        execute_unknown(a, p->argc, argv);
+    } else if (c->code == COMMAND_CODE_SELECT && p->argc == 2) {
+        a->no_db = !command_parse_db(argv[1], &a->env.db, NULL);
+    } else if ((c->flags & COMMAND_WRITE) == 0) {
+        return;
+    } else if (a->no_db && c->code != COMMAND_CODE_FLUSHALL &&
+               c->code != COMMAND_CODE_SWAPDB) {
+        bool leaves =
+            c->code == COMMAND_CODE_MOVE || c->code == COMMAND_CODE_COPY;
+        skipped_lose(a->skipped, "commands in databases above 15",
+                     leaves ? SKIPPED_ANY_DB : STORE_DATABASES, key, a->offset);
+    } else if (p->too_big) {
+        /* Of MSET, all keys. */
+        uint32_t step = c->key_step == 2 ? 2 : p->argc;
+        for (uint32_t i = 1; i < p->argc; i += step) {
+            lose_key(a, "values above 8 MiB", argv[i]);
+        }
+    } else {
+        run_write(a, c, p->argc, argv);
+    }
+}
+
+static void drop_pending(struct aof *a)
+{
+    a->n_commands = a->n_args = a->data_size = 0;
+}
+
+static void execute_pending(struct aof *a)
+{
+    const struct bytes *argv = a->argv;
+    size_t used = 0; /* the data no longer moves */
+    for (size_t i = 0; i < a->n_args; i++) {
+        a->argv[i].data = a->data + used;
+        used += a->argv[i].size;
+    }
+    for (size_t i = 0; i < a->n_commands; i++) {
+        execute(a, &a->commands[i], argv);
+        argv += a->commands[i].argc;
+    }
+    drop_pending(a);
 }
 
 /* Take the line "<sign><number>CRLF". */
@@ -164,70 +274,92 @@ static uint64_t take_count(struct redis_input *in, char sign)
     return 0;
 }
 
-/* Take the next argument, and store it unless the command exceeds the limits.
- * used: the bytes of all arguments so far. */
-static void take_argument(struct aof *a, struct redis_input *in, uint64_t i,
-                          uint64_t *used)
+static void take_argument(struct aof *a, struct redis_input *in,
+                          struct pending *p)
 {
     uint64_t size = take_count(in, '$');
-    uint64_t at = *used;
-    *used = size > COMMAND_BYTES_MAX ? UINT32_MAX : at + size;
-    if (i >= COMMAND_ARGS_MAX || *used > COMMAND_BYTES_MAX) {
+    if (size > STORE_VALUE_MAX) {
         redis_input_skip(in, size);
-        redis_input_skip(in, 2);
-        return;
+        p->too_big = true;
+        size = 0;
     }
     const uint8_t *data = redis_input_take(in, (size_t)size + 2);
     if (data == NULL) {
         return;
     }
-    if (array_reserve(&a->data, &a->data_capacity, (size_t)*used + 1, 1) != 0 ||
-        array_reserve(&a->argv, &a->argv_capacity, (size_t)i + 1,
-                      sizeof(*a->argv)) != 0) {
+    if (memcmp(data + size, "\r\n", 2) != 0) {
+        redis_input_fail(in,
+                         "wrong length of an argument: the file is damaged");
+    } else if (array_reserve(&a->data, &a->data_capacity,
+                             a->data_size + (size_t)size + 1, 1) != 0 ||
+               array_reserve(&a->argv, &a->argv_capacity, a->n_args + 1,
+                             sizeof(*a->argv)) != 0) {
+        redis_input_fail(in, "out of memory");
+    } else {
+        memcpy(a->data + a->data_size, data, (size_t)size);
+        a->data_size += (size_t)size;
+        a->argv[a->n_args++].size = (size_t)size;
+    }
+}
+
+/* Execute the next command, or keep it until EXEC. */
+static void take_command(struct aof *a, struct redis_input *in)
+{
+    uint64_t n = take_count(in, '*');
+    struct pending p = {.argc = (uint32_t)n};
+    size_t first_arg = a->n_args, first_byte = a->data_size;
+    if (n == 0 || n > INT32_MAX) {
+        redis_input_fail(in, "invalid number: the file is damaged");
+    }
+    for (uint64_t i = 0; i < n && !in->failed; i++) {
+        take_argument(a, in, &p);
+    }
+    if (in->failed) {
+        return;
+    }
+    if (array_reserve(&a->commands, &a->commands_capacity, a->n_commands + 1,
+                      sizeof(p)) != 0) {
         redis_input_fail(in, "out of memory");
         return;
     }
-    memcpy(a->data + at, data, (size_t)size);
-    a->argv[i].size = (size_t)size;
-}
-
-static void take_command(struct aof *a, struct redis_input *in,
-                         struct skipped *skipped)
-{
-    uint64_t n = take_count(in, '*');
-    uint64_t used = 0;
-    for (uint64_t i = 0; i < n && !in->failed; i++) {
-        take_argument(a, in, i, &used);
+    struct bytes name = {a->data + first_byte, a->argv[first_arg].size};
+    p.offset = in->offset;
+    a->commands[a->n_commands++] = p;
+    if (command_is(name, "DISCARD")) {
+        drop_pending(a);
     }
-    if (in->failed || n == 0) {
-        return;
+    a->in_transaction = command_is(name, "MULTI") ||
+                        (a->in_transaction && !command_is(name, "EXEC") &&
+                         !command_is(name, "DISCARD"));
+    if (!a->in_transaction) {
+        execute_pending(a);
     }
-    if (n > COMMAND_ARGS_MAX || used > COMMAND_BYTES_MAX) {
-        skipped_count(skipped, "commands above 16 MiB");
-        return;
-    }
-    used = 0; /* the data no longer moves */
-    for (uint64_t i = 0; i < n; i++) {
-        a->argv[i].data = a->data + used;
-        used += a->argv[i].size;
-    }
-    execute_or_queue(a, (uint32_t)n, skipped);
-    if (a->transaction.failed) {
+    if (a->env.error != 0) {
         redis_input_fail(in, "out of memory");
     }
 }
 
 /* ---- files ---- */
 
-static bool store_key(void *ctx, const struct rdb_key *key)
+static void load_preamble(struct aof *a, struct redis_input *in)
 {
-    struct aof *a = ctx;
-    return key->db >= STORE_DATABASES ||
-           store_set(a->store, key->db, key->key, key->value, STORE_STRING,
-                     key->expire_at_ms) == 0;
+    struct rdb_file rdb;
+    struct rdb_key key;
+    rdb_file_open(&rdb, in, a->skipped);
+    while (rdb_file_next(&rdb, &key)) {
+        if (key.excess != NULL) {
+            skipped_lose(a->skipped, key.excess, key.db, key.key, in->offset);
+        } else if (store_set(a->store, (unsigned)key.db, key.key, key.value,
+                             STORE_STRING, key.expire_at_ms) != 0) {
+            redis_input_fail(in, "out of memory");
+        }
+    }
+    rdb_file_close(&rdb);
+    (void)rdb_file_has_more(in);
 }
 
-/* Skip "#TS:<time>CRLF", which Redis writes between commands. */
+/* Skip "#TS:<time>CRLF", which Redis writes between commands, or an empty line.
+ */
 static void skip_annotation(struct redis_input *in)
 {
     const uint8_t *byte;
@@ -236,51 +368,64 @@ static void skip_annotation(struct redis_input *in)
     } while (byte != NULL && *byte != '\n');
 }
 
-void aof_execute(struct aof *a, struct redis_input *in, bool last,
-                 struct skipped *skipped)
+void aof_execute(struct aof *a, struct redis_input *in, bool last)
 {
-    const uint8_t *head = redis_input_peek(in, 5);
-    if (head != NULL && memcmp(head, "REDIS", 5) == 0) {
-        rdb_file_read(in, skipped, store_key, a);
+    const uint8_t *head = redis_input_peek(in, 1);
+    /* Each file begins in database 0. */
+    a->env.db = 0;
+    a->no_db = false;
+    if (head != NULL && (*head == 'R' || *head == 'V')) {
+        load_preamble(a, in);
     }
+    if (in->failed) {
+        return; /* Redis forgives only a command that is cut off */
+    }
+    uint64_t begin = 0; /* of the last command */
     while (!in->failed && (head = redis_input_peek(in, 1)) != NULL) {
-        if (*head == '#') {
+        begin = in->offset;
+        if (*head == '#' || *head == '\r' || *head == '\n') {
             skip_annotation(in);
         } else {
-            take_command(a, in, skipped);
+            take_command(a, in);
         }
     }
     if (in->truncated && last) {
         in->failed = false;
         in->error->code = 0;
         in->error->message[0] = '\0';
-        skipped_count(skipped, "incomplete commands at the end");
+        skipped_count(a->skipped, "incomplete commands at the end");
+        skipped_add(a->skipped, "bytes at the end",
+                    in->offset + (in->end - in->begin) - begin);
     }
     if (a->in_transaction && last) {
-        skipped_count(skipped, "transactions without EXEC");
+        skipped_count(a->skipped, "transactions without EXEC");
     } else if (a->in_transaction) {
         redis_input_fail(in, "the file ends inside a transaction");
     }
 }
 
-struct visit {
-    rdb_key_cb key_cb;
-    void *ctx;
-    unsigned db;
-};
-
-static bool visit_key(void *ctx, struct store_item *item)
+static bool take_first(void *ctx, struct store_item *item)
 {
-    const struct visit *v = ctx;
-    struct rdb_key key = {v->db, store_item_key(item), store_item_value(item),
-                          store_item_expire_ms(item)};
-    return v->key_cb(v->ctx, &key);
+    *(struct store_item **)ctx = item;
+    return false;
 }
 
-void aof_visit(struct aof *a, rdb_key_cb key_cb, void *ctx)
+bool aof_next(struct aof *a, struct rdb_key *key)
 {
-    struct visit v = {key_cb, ctx, 0};
-    for (; v.db < STORE_DATABASES; v.db++) {
-        store_visit(a->store, v.db, (struct bytes){NULL, 0}, visit_key, &v);
+    struct rdb_key *last = &a->last;
+    for (; last->db < STORE_DATABASES; last->db++) {
+        struct store_item *item = NULL;
+        store_visit(a->store, (unsigned)last->db, last->key, take_first,
+                    (void *)&item);
+        if (item != NULL) {
+            last->key = store_item_key(item);
+            last->value = store_item_value(item);
+            last->expire_at_ms = store_item_expire_ms(item);
+            *key = *last;
+            return true;
+        }
+        last->key = (struct bytes){NULL, 0};
     }
+    last->db = 0;
+    return false;
 }

@@ -209,7 +209,7 @@ static void export_write_one(struct export *ex, struct export_page *page,
     record.value_size = value->len;
     record.expire_at_ms = expire_at_ms > 0 ? (uint64_t)expire_at_ms : 0;
     ex->n_expiring += expire_at_ms > 0 ? 1 : 0;
-    record_write(ex->out, ex->format, &record);
+    record_write_next(ex->out, ex->format, &record, ex->transfer.n_records);
     ex->transfer.n_records++;
     ex->transfer.progress.n_items = ex->transfer.n_records;
 }

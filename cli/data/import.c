@@ -53,16 +53,54 @@ static void import_connect(struct import *im)
     }
 }
 
+const char *import_unit(const struct import *im)
+{
+    return im->redis != NULL ? "record" : record_reader_unit(&im->reader);
+}
+
+/* The number of the last record that was read. */
+static uint64_t import_line(const struct import *im)
+{
+    return im->redis != NULL ? im->redis->number : im->reader.line;
+}
+
+uint64_t import_resume_line(const struct import *im)
+{
+    uint64_t line = window_first_line(&im->window);
+    if (line == 0) {
+        /* The last line that was read may be invalid, or not in the window yet.
+         * A line of JSON may have further objects. */
+        bool unused = im->has_record || im->input_code != EXIT_CODE_OK ||
+                      im->reader.format == RECORD_JSONL;
+        line = import_line(im) + (unused && import_line(im) > 0 ? 0 : 1);
+    }
+    return line > im->from_line ? line : im->from_line;
+}
+
 /* Add im->record to the window, unless its key is there already. The record
  * stays valid, because nothing is read in between. */
 static bool import_push(struct import *im)
 {
+    struct client *client = &im->transfer.client;
+    if (im->redis != NULL && im->db != client->db) {
+        /* A connection works on one database. */
+        if (im->window.n_items == 0) {
+            client_disconnect(client);
+            client->db = im->db;
+        }
+        return false;
+    }
     if (window_has_key(&im->window, im->record.key, im->record.key_size)) {
         return false;
     }
     im->has_record = false;
-    int rc = window_push(&im->window, &im->record, im->reader.line,
-                         im->reader.offset);
+    if (im->record.expire_at_ms != 0 && im->record.expire_at_ms <= im->now_ms &&
+        im->n_expired++ == 0) {
+        im->first_expired = import_line(im);
+    }
+    int rc =
+        window_push(&im->window, &im->record, import_line(im),
+                    im->redis != NULL ? import_line(im) : im->reader.offset);
     if (rc != 0) {
         err_set(&im->transfer.info, rc, "out of memory");
         import_end(im, EXIT_CODE_REFUSED);
@@ -71,22 +109,34 @@ static bool import_push(struct import *im)
     return true;
 }
 
+static int import_next(struct import *im)
+{
+    if (im->redis == NULL) {
+        return record_reader_next(&im->reader, &im->record, &im->transfer.info);
+    }
+    int rc = redis_file_next(im->redis, &im->record, &im->db);
+    if (rc < 0) {
+        im->transfer.info = im->redis->error;
+    }
+    return rc;
+}
+
 /* Fill the window. Returns whether the reader needs more data. */
 static bool import_take_records(struct import *im)
 {
-    while (!im->draining && im->input_code == EXIT_CODE_OK &&
+    while (!im->draining && !im->read_all && im->input_code == EXIT_CODE_OK &&
            window_has_space(&im->window)) {
         if (!im->has_record) {
-            int rc = record_reader_next(&im->reader, &im->record,
-                                        &im->transfer.info);
+            int rc = import_next(im);
             if (rc < 0) {
                 import_end_input(im, EXIT_CODE_USAGE);
                 return false;
             }
             if (rc == 0) {
-                return !im->reader.at_end;
+                im->read_all = im->redis != NULL || im->reader.at_end;
+                return !im->read_all;
             }
-            if (im->reader.line < im->from_line) {
+            if (import_line(im) < im->from_line) {
                 continue;
             }
             im->has_record = true;
@@ -102,8 +152,9 @@ static void import_read(struct import *im)
 {
     int rc = record_reader_fill(&im->reader, &im->transfer.info);
     if (rc != 0) {
-        import_end_input(im, rc == ERR_TOOBIG ? EXIT_CODE_USAGE
-                                              : EXIT_CODE_REFUSED);
+        import_end_input(im, rc == ERR_TOOBIG || rc == ERR_INVALID
+                                 ? EXIT_CODE_USAGE
+                                 : EXIT_CODE_REFUSED);
     }
 }
 
@@ -143,8 +194,7 @@ static void import_take_refusal(struct import *im, const redisReply *reply)
     }
     if (!im->ending) {
         err_set(&im->transfer.info, ERR_INVALID, "%s %" PRIu64 ", key '%s': %s",
-                im->reader.format == RECORD_RESP ? "command" : "line",
-                item->line, key, words);
+                import_unit(im), item->line, key, words);
     }
     window_fail(&im->window);
     import_end(im, EXIT_CODE_REFUSED);
@@ -282,21 +332,22 @@ static void import_wait(struct import *im, bool wants_data)
 {
     struct pollfd fds[2];
     nfds_t n = 1;
+    bool ready = wants_data && im->reader.source.pending;
     bool unsent =
         im->draining ? im->window.part_sent > 0 : im->window.unsent.n_items > 0;
     fds[0].fd = im->transfer.client.conn.redis->fd;
     fds[0].events = (short)(POLLIN | (unsent ? POLLOUT : 0));
     fds[0].revents = 0;
     if (wants_data) {
-        fds[1].fd = im->reader.fd;
+        fds[1].fd = im->reader.source.fd;
         fds[1].events = POLLIN;
         fds[1].revents = 0;
         n = 2;
     }
-    if (poll(fds, n, CLOCK_WAIT_MAX_MS) <= 0) {
+    if (poll(fds, n, ready ? 0 : CLOCK_WAIT_MAX_MS) < 0) {
         return;
     }
-    if (n == 2 && fds[1].revents != 0) {
+    if (ready || (n == 2 && fds[1].revents != 0)) {
         import_read(im);
     }
     if ((fds[0].revents & ~POLLOUT) != 0) {
@@ -310,9 +361,7 @@ static bool import_is_done(const struct import *im)
         return im->window.sent.n_items == 0 || clock_now_ms() >= im->end_ms ||
                !conn_is_open(&im->transfer.client.conn);
     }
-    bool read_all = im->reader.at_end && im->reader.begin == im->reader.end &&
-                    !im->has_record;
-    return (read_all || im->input_code != EXIT_CODE_OK) &&
+    return (im->read_all || im->input_code != EXIT_CODE_OK) &&
            im->window.n_items == 0;
 }
 
@@ -326,7 +375,9 @@ int import_run(struct import *im)
             continue;
         }
         bool wants_data = import_take_records(im);
-        import_write(im);
+        if (conn_is_open(&im->transfer.client.conn)) {
+            import_write(im);
+        }
         if (conn_is_open(&im->transfer.client.conn) && !import_is_done(im)) {
             import_wait(im, wants_data);
         }
@@ -337,10 +388,6 @@ int import_run(struct import *im)
             import_check_stall(im);
         }
         import_check_limits(im);
-        if (im->progress != NULL) {
-            im->transfer.progress.done =
-                __atomic_load_n(im->progress, __ATOMIC_RELAXED);
-        }
         progress_update(&im->transfer.progress, clock_now_ms());
     }
     if (im->transfer.code == EXIT_CODE_OK && im->input_code != EXIT_CODE_OK) {

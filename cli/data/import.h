@@ -16,6 +16,7 @@
 #define CLI_DATA_IMPORT_H
 
 #include "cli/data/record_reader.h"
+#include "cli/data/redis_file.h"
 #include "cli/data/transfer.h"
 #include "cli/data/window.h"
 
@@ -25,19 +26,22 @@ enum {
     IMPORT_STALL_MAX_MS = 8000, /* without a reply, then drop the connection */
     IMPORT_RETRY_MS = 100,
     IMPORT_WINDOW_RECORDS = 1024,
-    IMPORT_WINDOW_BYTES = 4 * 1024 * 1024,
-    IMPORT_LINE_BYTES_MAX = 64 * 1024 * 1024
+    IMPORT_WINDOW_BYTES = 4 * 1024 * 1024
 };
 
 struct import {
     struct transfer transfer;
     struct record_reader reader;
-    struct window window; /* what is not acknowledged, also at the end */
-    uint64_t from_line;   /* skip the lines before it */
-    /* Measures the progress instead of the offset in the input; or NULL. */
-    const uint64_t *progress;
+    struct redis_file *redis; /* read instead of reader; retained, or NULL */
+    struct window window;     /* what is not acknowledged, also at the end */
+    uint64_t from_line;       /* skip the lines before it */
+    uint64_t now_ms;          /* Unix time */
+    uint64_t n_expired;       /* records that expire before now_ms */
+    uint64_t first_expired;   /* its line */
 
     struct record record; /* waits until its key is not in the window */
+    uint64_t db;          /* of that record */
+    bool read_all;
     bool has_record;
     int input_code; /* why reading ended early; EXIT_CODE_OK: it did not */
     struct err_info input_info;
@@ -51,5 +55,9 @@ struct import {
 
 /* Run until the end. Returns an exit code. */
 int import_run(struct import *im);
+/* What the numbers of lines count. */
+const char *import_unit(const struct import *im);
+/* After an incomplete import: all lines before this one are acknowledged. */
+uint64_t import_resume_line(const struct import *im);
 
 #endif

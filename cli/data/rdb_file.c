@@ -1,6 +1,7 @@
 /* RDB files; see rdb_file.h. */
 #include "cli/data/rdb_file.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,8 +11,11 @@
 #include "util/rdb.h"
 
 enum {
+    OP_RAM_IDLE = 107, /* of Redis Enterprise */
+    OP_KEY_META = 243, /* Valkey: a slot that is being imported */
     OP_SLOT = 244,
     OP_FUNCTION = 245,
+    OP_OLD_FUNCTION = 246, /* of the release candidates of 7.0 */
     OP_MODULE = 247,
     OP_IDLE = 248,
     OP_FREQUENCY = 249,
@@ -21,23 +25,17 @@ enum {
     OP_EXPIRE_S = 253,
     OP_SELECT = 254,
     OP_END = 255,
-    MODULE_2 = 7
+    MODULE_1 = 6,
+    MODULE_2 = 7,
+    FIRST_OWN_TYPE = 22 /* from here on, Redis and Valkey differ */
 };
 
-void skipped_count(struct skipped *s, const char *name)
-{
-    size_t i = 0;
-    while (i < s->n_rows && strcmp(s->rows[i].name, name) != 0) {
-        i++;
-    }
-    if (i == s->n_rows && i < SKIPPED_NAMES_MAX) {
-        bool last = i == SKIPPED_NAMES_MAX - 1;
-        snprintf(s->rows[i].name, SKIPPED_NAME_SIZE, "%s",
-                 last ? "other" : name);
-        s->n_rows++;
-    }
-    s->rows[i < SKIPPED_NAMES_MAX ? i : SKIPPED_NAMES_MAX - 1].n++;
-}
+enum {
+    REDIS_VERSION_MAX = 15,
+    VALKEY_VERSION_MIN = 80,
+    VALKEY_VERSION_MAX = 81,
+    END_MARK_BYTES = 40
+};
 
 /* ---- lengths and strings ---- */
 
@@ -100,15 +98,9 @@ static void skip_string(struct redis_input *in)
     redis_input_skip(in, take_string_head(in, &encoding, &size));
 }
 
-struct text {
-    uint8_t *data;
-    size_t capacity;
-    struct bytes bytes;
-};
-
 /* Take a string. Returns false if it is longer than size_max: it is skipped. */
 static bool take_string(struct redis_input *in, uint64_t size_max,
-                        struct text *out)
+                        struct rdb_text *out)
 {
     int encoding;
     uint64_t size = 0;
@@ -143,6 +135,7 @@ static bool take_string(struct redis_input *in, uint64_t size_max,
 
 /* The layout of a value, as a list of its parts:
  *   s string   l length   d double as text   4, 8, 6 that many bytes (6: 16)
+ *   m module value
  *   (...) a length, then the parts in parentheses as often
  */
 static const struct {
@@ -154,7 +147,7 @@ static const struct {
     {3, "sorted sets", "(sd)"},
     {4, "hashes", "(ss)"},
     {5, "sorted sets", "(s8)"},
-    {MODULE_2, "module values", "m"},
+    {MODULE_2, "module values", "lm"},
     {9, "hashes", "s"},
     {10, "lists", "s"},
     {11, "sets", "s"},
@@ -172,12 +165,13 @@ static const struct {
     {23, "hashes", "s"},
     {24, "hashes", "8(lss)"},
     {25, "hashes", "8s"},
+    {26, "streams", "(ss)llllllll(slll(68l)(s88(6)))ll(s(sll))ll"},
+    {27, "streams", "(ss)llllllll(slll(68l)(s88(6))(6))ll(s(sll))ll"},
 };
 
-/* A module value: its id, then parts with their kind, up to kind 0. */
+/* A module value, after its id: parts with their kind, up to kind 0. */
 static void skip_module(struct redis_input *in)
 {
-    (void)take_plain_length(in);
     for (;;) {
         uint64_t kind = take_plain_length(in);
         if (kind == 0 || in->failed) {
@@ -236,30 +230,32 @@ static const char *skip_parts(struct redis_input *in, const char *layout)
     return layout;
 }
 
-static void skip_value(struct redis_input *in, uint8_t type,
-                       struct skipped *skipped)
+static void skip_value(struct rdb_file *r, uint8_t type)
 {
+    char text[160];
+    if (r->is_valkey && type == FIRST_OWN_TYPE) {
+        skipped_count(r->skipped, "hashes");
+        (void)skip_parts(r->in, "(ss8)");
+        return;
+    }
     for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++) {
-        if (types[i].type == type) {
-            skipped_count(skipped, types[i].name);
-            (void)skip_parts(in, types[i].layout);
+        if (types[i].type == type && (!r->is_valkey || type < FIRST_OWN_TYPE)) {
+            skipped_count(r->skipped, types[i].name);
+            (void)skip_parts(r->in, types[i].layout);
             return;
         }
     }
-    redis_input_fail(in, "unknown type of a value; this file is damaged, or of "
-                         "a newer Redis");
+    (void)snprintf(text, sizeof(text), "cannot skip a value of type %u: %s",
+                   type,
+                   type == MODULE_1
+                       ? "only its module can read it; save the file without "
+                         "such keys"
+                       : "the file is damaged, or the type is newer than this "
+                         "program; save the file without such keys");
+    redis_input_fail(r->in, text);
 }
 
 /* ---- operations ---- */
-
-struct reading {
-    struct redis_input *in;
-    struct skipped *skipped;
-    rdb_key_cb key_cb;
-    void *ctx;
-    struct rdb_key next; /* database and expiry of the next key */
-    struct text key, value;
-};
 
 static uint64_t take_uint(struct redis_input *in, size_t size)
 {
@@ -268,26 +264,36 @@ static uint64_t take_uint(struct redis_input *in, size_t size)
     return byte_get_uint(&r, size);
 }
 
-/* Returns false if the receiver has enough. */
-static bool take_key(struct reading *r, uint8_t type)
+/* Returns whether it is a string. */
+static bool take_key(struct rdb_file *r, uint8_t type, struct rdb_key *key)
 {
-    struct redis_input *in = r->in;
-    bool fits = take_string(in, STORE_KEY_MAX, &r->key);
-    bool more = true;
-    if (type != RDB_STRING) {
-        skip_value(in, type, r->skipped);
-    } else if (!take_string(in, STORE_VALUE_MAX, &r->value) || !fits) {
-        if (!in->failed) {
-            skipped_count(r->skipped,
-                          fits ? "values above 8 MiB" : "keys above 64 KiB");
-        }
-    } else {
-        r->next.key = r->key.bytes;
-        r->next.value = r->value.bytes;
-        more = r->key_cb(r->ctx, &r->next);
-    }
+    bool fits = take_string(r->in, STORE_KEY_MAX, &r->key);
+    *key = r->next;
     r->next.expire_at_ms = 0;
-    return more;
+    if (type != RDB_STRING) {
+        skip_value(r, type);
+        return false;
+    }
+    if (take_string(r->in, STORE_VALUE_MAX, &r->value)) {
+        key->value = r->value.bytes;
+    } else {
+        key->excess = "values above 8 MiB";
+    }
+    if (fits) {
+        key->key = r->key.bytes;
+    } else {
+        key->excess = "keys above 64 KiB";
+    }
+    if (key->db >= STORE_DATABASES) {
+        key->excess = "keys of databases above 15";
+    }
+    return !r->in->failed;
+}
+
+/* Redis reads the time with a sign, and -1 as none. */
+static uint64_t expiry_of(uint64_t ms)
+{
+    return ms == UINT64_MAX ? 0 : ms == 0 || ms > INT64_MAX ? 1 : ms;
 }
 
 static void check_end(struct redis_input *in)
@@ -299,8 +305,8 @@ static void check_end(struct redis_input *in)
     }
 }
 
-/* Returns false after the last operation. */
-static bool take_operation(struct reading *r, unsigned version)
+/* Returns whether the operation is a string. */
+static bool take_operation(struct rdb_file *r, struct rdb_key *key)
 {
     struct redis_input *in = r->in;
     uint8_t op = (uint8_t)take_uint(in, 1);
@@ -308,6 +314,17 @@ static bool take_operation(struct reading *r, unsigned version)
         return false;
     }
     switch (op) {
+    case OP_KEY_META:
+        if (r->is_valkey) {
+            redis_input_fail(in, "Valkey was importing a slot; save the file "
+                                 "again after the migration");
+        }
+        (void)skip_parts(in, "(4m)");
+        break;
+    case OP_OLD_FUNCTION: /* name, engine, an optional description, code */
+        skipped_count(r->skipped, "functions");
+        (void)skip_parts(in, "ss(s)s");
+        break;
     case OP_SLOT:
         (void)skip_parts(in, "lll");
         break;
@@ -316,8 +333,9 @@ static bool take_operation(struct reading *r, unsigned version)
         skip_string(in);
         break;
     case OP_MODULE:
-        skip_module(in);
+        (void)skip_parts(in, "lm");
         break;
+    case OP_RAM_IDLE:
     case OP_IDLE:
         (void)take_plain_length(in);
         break;
@@ -331,40 +349,101 @@ static bool take_operation(struct reading *r, unsigned version)
         (void)skip_parts(in, "ll");
         break;
     case OP_EXPIRE_MS:
-        r->next.expire_at_ms = take_uint(in, 8);
+        r->next.expire_at_ms = expiry_of(take_uint(in, 8));
         break;
     case OP_EXPIRE_S:
-        r->next.expire_at_ms = take_uint(in, 4) * 1000;
+        r->next.expire_at_ms = expiry_of(take_uint(in, 4) * 1000);
         break;
     case OP_SELECT:
-        r->next.db = (unsigned)take_plain_length(in);
+        r->next.db = take_plain_length(in);
         break;
     case OP_END:
-        if (version >= 5) {
+        if (r->version >= 5) {
             check_end(in);
         }
-        return false;
+        r->at_end = true;
+        break;
     default:
-        return take_key(r, op);
+        return take_key(r, op, key);
     }
-    return true;
+    return false;
 }
 
-void rdb_file_read(struct redis_input *in, struct skipped *skipped,
-                   rdb_key_cb key_cb, void *ctx)
+/* The version in the first bytes; -1 if they are not those of an RDB file. */
+static int version_of(const uint8_t head[RDB_FILE_HEAD_BYTES])
 {
-    struct reading r = {
-        .in = in, .skipped = skipped, .key_cb = key_cb, .ctx = ctx};
-    const uint8_t *head = redis_input_take(in, 9);
-    unsigned version = 0;
-    for (size_t i = 5; head != NULL && i < 9; i++) {
-        version = version * 10 + (unsigned)(head[i] - '0');
+    size_t at = memcmp(head, "REDIS", 5) == 0    ? 5
+                : memcmp(head, "VALKEY", 6) == 0 ? 6
+                                                 : 0;
+    int version = 0;
+    for (; at > 0 && at < RDB_FILE_HEAD_BYTES && isdigit(head[at]); at++) {
+        version = version * 10 + (head[at] - '0');
     }
-    if (head != NULL && memcmp(head, "REDIS", 5) != 0) {
+    return at == RDB_FILE_HEAD_BYTES ? version : -1;
+}
+
+bool rdb_file_is(struct bytes head)
+{
+    if (head.size < RDB_FILE_HEAD_BYTES || version_of(head.data) < 0) {
+        return false;
+    }
+    return head.size == RDB_FILE_HEAD_BYTES ||
+           head.data[RDB_FILE_HEAD_BYTES] == RDB_STRING ||
+           head.data[RDB_FILE_HEAD_BYTES] >= OP_KEY_META;
+}
+
+void rdb_file_open(struct rdb_file *r, struct redis_input *in,
+                   struct skipped *skipped)
+{
+    const uint8_t *head = redis_input_take(in, RDB_FILE_HEAD_BYTES);
+    int version = head != NULL ? version_of(head) : -1;
+    char text[120];
+    *r = (struct rdb_file){.in = in, .skipped = skipped};
+    if (version < 0) {
         redis_input_fail(in, "not an RDB file");
+        return;
     }
-    while (!in->failed && take_operation(&r, version)) {
+    r->version = (unsigned)version;
+    r->is_valkey = *head == 'V';
+    int min = r->is_valkey ? VALKEY_VERSION_MIN : 1;
+    int max = r->is_valkey ? VALKEY_VERSION_MAX : REDIS_VERSION_MAX;
+    if (version < min || version > max) {
+        (void)snprintf(text, sizeof(text),
+                       "RDB version %d is not supported, only %d to %d",
+                       version, min, max);
+        redis_input_fail(in, text);
     }
-    free(r.key.data);
-    free(r.value.data);
+}
+
+bool rdb_file_next(struct rdb_file *r, struct rdb_key *key)
+{
+    while (!r->in->failed && !r->at_end) {
+        if (take_operation(r, key)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void rdb_file_close(struct rdb_file *r)
+{
+    free(r->key.data);
+    free(r->value.data);
+    memset(r, 0, sizeof(*r));
+}
+
+bool rdb_file_has_more(struct redis_input *in)
+{
+    struct bytes rest = redis_input_peek_some(in, END_MARK_BYTES);
+    const uint8_t *byte;
+    size_t n = 0;
+    while (n < rest.size && isxdigit(rest.data[n])) {
+        n++;
+    }
+    redis_input_skip(in, n == END_MARK_BYTES ? n : 0);
+    while ((byte = redis_input_peek(in, 1)) != NULL &&
+           (*byte == 0 || isspace(*byte))) {
+        redis_input_skip(in, 1);
+    }
+    return byte != NULL;
 }

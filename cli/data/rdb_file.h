@@ -1,36 +1,54 @@
-/* Reads the strings of an RDB file, of Redis 2.6 to 8 and Valkey.
+/* Reads the strings of an RDB file: versions 1 to 15 of Redis, and 80 and 81 of
+ * Valkey.
  *
- * "REDIS" and a version of 4 digits; then operations, each a byte: keys with an
- * expiry, a type and a value, and facts about the file; then the byte 0xff and
- * the CRC-64 of everything before it, 0 if the writer has not computed it.
- * Values of other types are skipped without decoding them. */
+ * "REDIS" and a version of 4 digits, or "VALKEY" and 3; then operations, each a
+ * byte: keys with an expiry, a type and a value, and facts about the file; then
+ * the byte 0xff and the CRC-64 of everything before it, 0 if the writer has not
+ * computed it. Values of other types are skipped without decoding them. A type
+ * of unknown layout is an error, because its end cannot be found. */
 #ifndef CLI_DATA_RDB_FILE_H
 #define CLI_DATA_RDB_FILE_H
 
 #include "cli/data/redis_input.h"
+#include "cli/data/skipped.h"
 
-/* What was not imported: names with their number. */
-enum { SKIPPED_NAMES_MAX = 64, SKIPPED_NAME_SIZE = 32 };
-struct skipped {
-    struct {
-        char name[SKIPPED_NAME_SIZE];
-        uint64_t n;
-    } rows[SKIPPED_NAMES_MAX]; /* the last one counts what does not fit */
-    size_t n_rows;
-};
-void skipped_count(struct skipped *s, const char *name);
+enum { RDB_FILE_HEAD_BYTES = 9 };
 
 struct rdb_key {
-    unsigned db;
-    struct bytes key, value; /* borrowed for the call */
+    uint64_t db;
+    struct bytes key, value; /* borrowed until the next key */
     uint64_t expire_at_ms;   /* 0: never */
+    const char *excess;      /* the limit that it exceeds; NULL: none */
 };
-/* Returns false to stop. */
-typedef bool (*rdb_key_cb)(void *ctx, const struct rdb_key *key);
 
-/* Read a file from its first byte to its checksum. Failures are those of the
- * input. */
-void rdb_file_read(struct redis_input *in, struct skipped *skipped,
-                   rdb_key_cb key_cb, void *ctx);
+struct rdb_text {
+    uint8_t *data;
+    size_t capacity;
+    struct bytes bytes;
+};
+
+struct rdb_file {
+    struct redis_input *in;  /* retained */
+    struct skipped *skipped; /* retained */
+    unsigned version;
+    bool is_valkey;
+    bool at_end;
+    struct rdb_key next; /* database and expiry of the next key */
+    struct rdb_text key, value;
+};
+
+/* Whether a file with these first bytes is an RDB file, and no text whose first
+ * key has the same name. */
+bool rdb_file_is(struct bytes head);
+
+/* Failures are those of the input. */
+void rdb_file_open(struct rdb_file *r, struct redis_input *in,
+                   struct skipped *skipped);
+/* The next string. False after the checksum, or a failure. */
+bool rdb_file_next(struct rdb_file *r, struct rdb_key *key);
+void rdb_file_close(struct rdb_file *r);
+/* After the checksum: skip the mark that `redis-cli --rdb -` leaves there, and
+ * padding. Returns whether anything else follows. */
+bool rdb_file_has_more(struct redis_input *in);
 
 #endif

@@ -1,32 +1,82 @@
 /* Reading of records; see record_reader.h. */
 #include "cli/data/record_reader.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "util/array.h"
 
-enum { RECORD_READER_BUFFER_BYTES = 256 * 1024 };
+/* Results of reading one piece of the input, besides errors. */
+enum { NEEDS_DATA = 0, RECORD = 1, SKIPPED = 2 };
 
 int record_reader_init(struct record_reader *r, int fd,
                        enum record_format format, size_t line_bytes_max)
 {
     memset(r, 0, sizeof(*r));
-    r->fd = fd;
-    r->format = format;
+    input_stream_init(&r->source, fd);
+    r->hints.format = format;
     r->line_bytes_max = line_bytes_max;
-    r->buffer_bytes = RECORD_READER_BUFFER_BYTES;
+    r->buffer_bytes = DETECT_BYTES + INPUT_STREAM_READ_MIN;
     r->buffer = malloc(r->buffer_bytes);
     return r->buffer == NULL ? ERR_NOMEM : 0;
 }
 
 void record_reader_close(struct record_reader *r)
 {
+    input_stream_close(&r->source);
     free(r->buffer);
+    free(r->command);
     memset(r, 0, sizeof(*r));
+}
+
+const char *record_reader_unit(const struct record_reader *r)
+{
+    return r->format == RECORD_RESP ? "command"
+           : r->json.has_array      ? "element"
+                                    : "line";
+}
+
+const char *record_reader_note(enum record_note note)
+{
+    static const char *const texts[RECORD_NOTE_N] = {
+        ("is the header; it and any lines before it are not imported (see "
+         "--header)"),
+        "is imported as a record; if it is a header, use --header yes",
+        ("may be a header or a title, but is imported as a record; see "
+         "--header and --from-line"),
+        "repeats the header and is not imported",
+        "names columns besides key, value and expire_at_ms, which are ignored",
+        ("has quotes, which are imported; if a spreadsheet added them, use "
+         "--format csv"),
+        "has spaces around the key or before the value, which are imported",
+        "has an empty key, which is imported"};
+    return texts[note];
+}
+
+static void note(struct record_reader *r, enum record_note which, bool applies)
+{
+    if (applies && r->notes[which] == 0) {
+        r->notes[which] = r->line;
+    }
+}
+
+/* The number of the record at begin. */
+static uint64_t next_number(const struct record_reader *r)
+{
+    return (r->format == RECORD_RESP || r->json.has_array ? r->line
+                                                          : r->n_lines) +
+           1;
+}
+
+static int fail_too_long(const struct record_reader *r, uint64_t number,
+                         struct err_info *info)
+{
+    return err_set(
+        info, ERR_TOOBIG, "%s %" PRIu64 " is longer than %zu bytes%s",
+        record_reader_unit(r), number, r->line_bytes_max,
+        r->scan.state == TABLE_QUOTED ? "; a quote is not closed"
+                                      : "; the limit of a value is 8 MiB");
 }
 
 /* Make space for more data. The buffer doubles if the line fills half of it, so
@@ -34,14 +84,11 @@ void record_reader_close(struct record_reader *r)
 static int record_reader_grow(struct record_reader *r, struct err_info *info)
 {
     size_t line_size = r->end - r->begin;
-    if (r->end < r->buffer_bytes) {
+    if (r->buffer_bytes - r->end >= INPUT_STREAM_READ_MIN) {
         return 0;
     }
     if (line_size > r->line_bytes_max) {
-        return err_set(info, ERR_TOOBIG,
-                       "%s %" PRIu64 " is longer than %zu bytes",
-                       r->format == RECORD_RESP ? "command" : "line",
-                       r->line + 1, r->line_bytes_max);
+        return fail_too_long(r, next_number(r), info);
     }
     if (line_size > r->buffer_bytes / 2 &&
         array_reserve(&r->buffer, &r->buffer_bytes, r->buffer_bytes + 1, 1) !=
@@ -49,7 +96,6 @@ static int record_reader_grow(struct record_reader *r, struct err_info *info)
         return err_set(info, ERR_NOMEM, "out of memory for a line");
     }
     memmove(r->buffer, r->buffer + r->begin, line_size);
-    r->searched -= r->begin;
     r->begin = 0;
     r->end = line_size;
     return 0;
@@ -57,143 +103,333 @@ static int record_reader_grow(struct record_reader *r, struct err_info *info)
 
 int record_reader_fill(struct record_reader *r, struct err_info *info)
 {
+    size_t n = 0;
     int rc = record_reader_grow(r, info);
-    if (rc != 0) {
-        return rc;
+    if (rc == 0) {
+        rc = input_stream_read(&r->source, r->buffer + r->end,
+                               r->buffer_bytes - r->end, &n, info);
     }
-    ssize_t n = read(r->fd, r->buffer + r->end, r->buffer_bytes - r->end);
-    if (n < 0) {
-        if (errno == EINTR || errno == EAGAIN || errno == EWOULDBLOCK) {
-            return 0;
-        }
-        return err_set(info, ERR_IO, "cannot read the input: %s",
-                       strerror(errno));
-    }
-    r->at_end = n == 0;
-    r->end += (size_t)n;
-    return 0;
+    r->end += n;
+    r->at_end = rc == 0 && r->source.at_end;
+    return rc;
 }
 
-/* Take the next line without its newline; false if it is incomplete. */
-static bool record_reader_take_line(struct record_reader *r, char **line,
-                                    size_t *size)
+static void advance(struct record_reader *r, size_t size)
 {
-    char *newline = memchr(r->buffer + r->searched, '\n', r->end - r->searched);
-    if (newline == NULL) {
-        r->searched = r->end;
-        /* The last line may lack its newline. */
-        if (!r->at_end || r->begin == r->end) {
-            return false;
-        }
-        newline = r->buffer + r->end;
-        r->offset--;
-    }
-    *line = r->buffer + r->begin;
-    *size = (size_t)(newline - *line);
-    r->begin += *size + 1;
-    if (r->begin > r->end) {
-        r->begin = r->end;
-    }
-    r->searched = r->begin;
-    r->line++;
-    r->offset += *size + 1;
-    return true;
+    size = size < r->end - r->begin ? size : r->end - r->begin;
+    r->begin += size;
+    r->offset += size;
+    r->n_lines += r->scan.n_newlines;
+    memset(&r->scan, 0, sizeof(r->scan));
+}
+
+/* Take the scanned bytes as the next record, and the newline after them. */
+static char *take(struct record_reader *r, bool with_newline, size_t *size)
+{
+    char *data = r->buffer + r->begin;
+    *size = r->scan.size;
+    r->line = next_number(r);
+    r->scan.n_newlines += with_newline;
+    advance(r, *size + with_newline);
+    return data;
+}
+
+/* Scan to the end of the line; the last one may lack its newline. */
+static bool scan_line(struct record_reader *r)
+{
+    const char *data = r->buffer + r->begin;
+    size_t size = r->end - r->begin;
+    const char *newline = memchr(data + r->scan.size, r->detected.table.newline,
+                                 size - r->scan.size);
+    r->scan.size = newline != NULL ? (size_t)(newline - data) : size;
+    return newline != NULL || (r->at_end && size > 0);
+}
+
+/* ---- TSV and CSV ---- */
+
+static bool is_quoted(const char *data, size_t size)
+{
+    return size >= 2 && data[0] == '"' && data[size - 1] == '"';
 }
 
 static bool is_blank(const char *line, size_t size)
 {
-    return size == 0 || (size == 1 && line[0] == '\r');
-}
-
-/* Undo taking the last line, which begins a command. */
-static void record_reader_untake(struct record_reader *r, const char *line,
-                                 uint64_t offset)
-{
-    r->begin = (size_t)(line - r->buffer);
-    r->searched = r->begin;
-    r->offset = offset;
-    r->line--;
-}
-
-static int record_reader_next_resp(struct record_reader *r,
-                                   struct record *record, struct err_info *info)
-{
-    for (;;) {
-        struct err_info why;
-        size_t used = 0;
-        int rc = record_parse_resp(record, r->buffer + r->begin,
-                                   r->end - r->begin, &used, &why);
-        /* Commands have sizes; there is no search for a newline. */
-        r->searched = r->begin;
-        if (rc == 0 && r->at_end && r->begin < r->end) {
-            rc = err_set(&why, ERR_INVALID, "the input ends inside a command");
-        }
-        if (rc == 0) {
-            return 0;
-        }
-        r->line++;
-        if (rc < 0) {
-            return err_set(info, rc, "command %" PRIu64 ", %.400s", r->line,
-                           why.message);
-        }
-        r->begin += used;
-        r->searched = r->begin;
-        r->offset += used;
-        if (record->key != NULL) {
-            return 1;
-        }
+    while (size > 0 && (line[size - 1] == ' ' || line[size - 1] == '\r')) {
+        size--;
     }
+    return size == 0;
 }
 
-static int record_reader_next_line(struct record_reader *r,
-                                   struct record *record, struct err_info *info)
+/* Whether this is the first row of a table without a header, and no option says
+ * that it is a record. */
+static bool is_first_by_guess(const struct record_reader *r)
 {
-    char *line;
+    return r->n_records == 0 && r->from_line == 0 && !r->detected.has_header &&
+           r->hints.header == DETECT_HEADER_AUTO;
+}
+
+static int next_tsv(struct record_reader *r, struct record *record,
+                    struct err_info *why)
+{
     size_t size;
-    uint64_t offset;
-    do {
-        offset = r->offset;
-        if (!record_reader_take_line(r, &line, &size)) {
-            return 0;
-        }
-        if (r->line == 1 && size >= 3 && memcmp(line, "\xef\xbb\xbf", 3) == 0) {
-            line += 3; /* the byte order mark of UTF-8 */
-            size -= 3;
-        }
-    } while (is_blank(line, size));
-    if (size > r->line_bytes_max) {
-        return err_set(info, ERR_TOOBIG,
-                       "line %" PRIu64 " is longer than %zu bytes", r->line,
-                       r->line_bytes_max);
+    if (!scan_line(r)) {
+        return NEEDS_DATA;
     }
-    if (r->format == RECORD_AUTO && record_is_resp(line, size)) {
-        r->format = RECORD_RESP;
-        record_reader_untake(r, line, offset);
-        return record_reader_next_resp(r, record, info);
+    char *line = take(r, true, &size);
+    if (is_blank(line, size) || r->line < r->from_line) {
+        return SKIPPED;
     }
-    if (r->format == RECORD_AUTO && size > 6 &&
-        memcmp(line, "REDIS0", 6) == 0) {
-        return err_set(
-            info, ERR_INVALID,
-            "the input is an RDB file; save it, and import the file");
-    }
-    if (r->format == RECORD_AUTO) {
-        r->format = line[0] == '{' ? RECORD_JSONL : RECORD_TSV;
-    }
-    struct err_info why;
-    int rc = r->format == RECORD_JSONL
-                 ? record_parse_json(record, line, size, &why)
-                 : record_parse_tsv(record, line, size, &why);
+    int rc = record_parse_tsv(record, line, size, why);
     if (rc != 0) {
-        return err_set(info, rc, "line %" PRIu64 ", %.400s", r->line,
-                       why.message);
+        return rc;
     }
-    return 1;
+    note(r, RECORD_NOTE_AS_RECORD,
+         r->hints.header == DETECT_HEADER_AUTO && table_is_header_pair(record));
+    if (r->hints.format == RECORD_AUTO) {
+        note(r, RECORD_NOTE_AS_RECORD,
+             is_first_by_guess(r) && table_may_be_heading(record));
+        note(r, RECORD_NOTE_EMPTY_KEY, size <= 2 && record->key_size == 0);
+        note(r, RECORD_NOTE_QUOTES,
+             is_quoted(record->key, record->key_size) ||
+                 is_quoted(record->value, record->value_size));
+    }
+    return RECORD;
+}
+
+static size_t n_known_columns(const struct table *t)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < TABLE_N; i++) {
+        n += t->columns[i] != TABLE_CELLS_MAX;
+    }
+    return n;
+}
+
+/* "key", tab, "value" with nothing after it is an example, not a header. */
+static int take_header(struct record_reader *r, const char *line, size_t size,
+                       struct record *record)
+{
+    static char example[] = "key\tvalue";
+    if (r->line == 1 && r->hints.header == DETECT_HEADER_AUTO &&
+        size == strlen(example) && memcmp(line, example, size) == 0 &&
+        r->begin == r->end) {
+        note(r, RECORD_NOTE_AS_RECORD, true);
+        *record = (struct record){.key = example,
+                                  .key_size = 3,
+                                  .value = example + 4,
+                                  .value_size = 5};
+        return RECORD;
+    }
+    note(r, RECORD_NOTE_HEADER, r->hints.header == DETECT_HEADER_AUTO);
+    note(r, RECORD_NOTE_COLUMNS,
+         r->detected.table.n_columns > n_known_columns(&r->detected.table));
+    return SKIPPED;
+}
+
+static int take_row(struct record_reader *r, struct table_row *row,
+                    struct record *record, struct err_info *why)
+{
+    const struct table *t = &r->detected.table;
+    struct table other = *t;
+
+    if (r->hints.header != DETECT_HEADER_NO && table_take_header(&other, row)) {
+        if (!r->detected.has_header) {
+            return err_set(why, ERR_INVALID,
+                           "a header after other rows; use --header yes to "
+                           "skip them, or --header no");
+        }
+        if (other.n_columns == t->n_columns &&
+            memcmp(other.columns, t->columns, sizeof(t->columns)) == 0) {
+            note(r, RECORD_NOTE_REPEATED, true);
+            return SKIPPED;
+        }
+    }
+    int rc = table_get_record(t, row, record, why);
+    if (rc != 0) {
+        return rc;
+    }
+    if (is_first_by_guess(r) && table_may_be_heading(record)) {
+        return err_set(why, ERR_INVALID,
+                       "this may be a header (use --header yes), a title (skip "
+                       "it with --from-line) or a record (use --header no)");
+    }
+    const char *key = record->key;
+    size_t size = record->key_size;
+    note(r, RECORD_NOTE_NO_HEADER, is_first_by_guess(r));
+    note(r, RECORD_NOTE_EMPTY_KEY, size == 0);
+    note(r, RECORD_NOTE_SPACE,
+         (size > 0 && (key[0] == ' ' || key[size - 1] == ' ')) ||
+             (!r->detected.has_header && record->value_size > 0 &&
+              record->value[0] == ' '));
+    return RECORD;
+}
+
+static int next_csv(struct record_reader *r, struct record *record,
+                    struct err_info *why)
+{
+    const struct detected *d = &r->detected;
+    struct table_row row;
+    size_t size = r->end - r->begin;
+    int rc = table_scan_row(&d->table, &r->scan, r->buffer + r->begin, size,
+                            r->at_end, why);
+    if (rc < 0) {
+        r->line = next_number(r);
+        return rc;
+    }
+    /* take_header must know whether anything follows. */
+    if (rc == 0 ||
+        (r->n_lines == 0 && r->scan.size + 1 >= size && !r->at_end)) {
+        return NEEDS_DATA;
+    }
+    char *line = take(r, true, &size);
+    if (d->has_header && r->n_lines == d->n_lines_before) {
+        return take_header(r, line, size, record);
+    }
+    if (r->line <= d->n_lines_before || r->line < r->from_line ||
+        is_blank(line, size)) {
+        return SKIPPED;
+    }
+    rc = table_split(&d->table, line, size, &row, why);
+    if (rc != 0) {
+        return rc;
+    }
+    return row.n_filled == 0 ? SKIPPED : take_row(r, &row, record, why);
+}
+
+/* ---- JSON: objects one after the other, or in an array ---- */
+
+/* Scan to the brace that closes the object, or to a place where it is broken.
+ */
+static bool scan_object(struct record_reader *r)
+{
+    const char *data = r->buffer + r->begin;
+    size_t size = r->end - r->begin, at = r->scan.size;
+    bool in_string = r->json.in_string, done = false;
+    for (; at < size && !done; at++) {
+        char c = data[at];
+        if (c == '"') {
+            in_string = !in_string;
+        } else if (c == '\n') {
+            r->scan.n_newlines++;
+            done = in_string;
+        } else if (in_string) {
+            at += c == '\\'; /* may pass the end, until more data arrives */
+        } else if (c == '{' || c == '}') {
+            /* No record has an object inside. */
+            done = c == '}' || at > 0;
+        }
+    }
+    done = done || r->at_end;
+    r->scan.size = done && at > size ? size : at;
+    r->json.in_string = in_string && !done;
+    return done;
+}
+
+static int next_json(struct record_reader *r, struct record *record,
+                     struct err_info *why)
+{
+    size_t size = r->end - r->begin;
+    char c = size > 0 ? r->buffer[r->begin] : '\0';
+    if (size == 0 && !(r->at_end && r->json.in_array)) {
+        return NEEDS_DATA;
+    }
+    if (c == '{') {
+        if (!scan_object(r)) {
+            return NEEDS_DATA;
+        }
+        char *object = take(r, false, &size);
+        if (r->line < r->from_line) {
+            return SKIPPED;
+        }
+        int rc = record_parse_json(record, object, size, why);
+        return rc != 0 ? rc : RECORD;
+    }
+    if (c == (r->json.in_array ? ']' : '[') &&
+        (r->json.has_array || r->line == 0)) {
+        r->json.in_array = c == '[';
+        r->json.has_array = true;
+    } else if (c == '\0' || strchr(" \t\r\n,", c) == NULL) {
+        r->line = next_number(r);
+        return err_set(why, ERR_INVALID, "%s",
+                       size == 0 ? "the input ends inside the JSON array"
+                                 : "expected a JSON object {\"key\":..., "
+                                   "\"value\":...}");
+    }
+    r->scan.n_newlines = c == '\n';
+    advance(r, 1);
+    return SKIPPED;
+}
+
+/* ---- commands ---- */
+
+static int next_inline(struct record_reader *r, struct record *record,
+                       struct err_info *why)
+{
+    size_t size, used;
+    uint64_t before = r->line;
+    if (!scan_line(r)) {
+        return NEEDS_DATA;
+    }
+    const char *line = take(r, true, &size);
+    int rc = record_encode_inline(line, &size, &r->command,
+                                  &r->command_capacity, why);
+    if (rc == 0 && size == 0) {
+        r->line = before;
+        return SKIPPED;
+    }
+    return rc != 0 ? rc
+                   : record_parse_resp(record, r->command, size, &used, why);
+}
+
+static int next_command(struct record_reader *r, struct record *record,
+                        struct err_info *why)
+{
+    size_t used = 0;
+    int rc;
+    if (r->begin == r->end) {
+        return NEEDS_DATA;
+    }
+    if (r->buffer[r->begin] != '*') {
+        rc = next_inline(r, record, why);
+    } else {
+        rc = record_parse_resp(record, r->buffer + r->begin, r->end - r->begin,
+                               &used, why);
+        if (rc == 0 && r->at_end) {
+            rc = err_set(why, ERR_INVALID, "the input ends inside a command");
+        }
+        r->line += rc != 0;
+        advance(r, rc == RECORD ? used : 0);
+    }
+    return rc == RECORD && record->key == NULL ? SKIPPED : rc;
 }
 
 int record_reader_next(struct record_reader *r, struct record *record,
                        struct err_info *info)
 {
-    return r->format == RECORD_RESP ? record_reader_next_resp(r, record, info)
-                                    : record_reader_next_line(r, record, info);
+    struct err_info why;
+    int rc = SKIPPED;
+    if (r->format == RECORD_AUTO) {
+        r->hints.wide = r->source.converts &&
+                        (strncmp(r->source.encoding, "UTF-16", 6) == 0 ||
+                         strncmp(r->source.encoding, "UTF-32", 6) == 0);
+        int found = detect_format(&r->hints, r->buffer, r->end, r->at_end,
+                                  &r->detected, info);
+        if (found <= 0) {
+            return found;
+        }
+        r->format = r->detected.format;
+    }
+    while (rc == SKIPPED) {
+        rc = r->format == RECORD_TSV    ? next_tsv(r, record, &why)
+             : r->format == RECORD_CSV  ? next_csv(r, record, &why)
+             : r->format == RECORD_RESP ? next_command(r, record, &why)
+                                        : next_json(r, record, &why);
+    }
+    if (rc == RECORD && record_check_limits(record, &why) != 0) {
+        rc = ERR_TOOBIG;
+    }
+    r->n_records += rc == RECORD;
+    return rc >= 0 ? rc
+                   : err_set(info, rc, "%s %" PRIu64 ", %.400s",
+                             record_reader_unit(r), r->line, why.message);
 }

@@ -1,10 +1,12 @@
-/* Reading of records from a file or pipe, in bounded memory.
+/* Reading of records from a file or pipe of text, in bounded memory.
  *
- *   record_reader_init(&r, fd, format, line_max)
- *   loop: record_reader_next -> 1: a record | 0: call record_reader_fill, or
- * end if r.at_end record_reader_close(&r)
+ *   record_reader_init(&r, fd, format, line_max); set hints and from_line
+ *   loop: record_reader_next -> 1: a record
+ *                               0: end if r.at_end, else record_reader_fill
+ *   record_reader_close(&r)
  *
- * The caller waits until the descriptor is readable. */
+ * Before a fill, the caller waits until the descriptor is readable, unless
+ * source.pending is set. */
 #ifndef CLI_DATA_RECORD_READER_H
 #define CLI_DATA_RECORD_READER_H
 
@@ -12,36 +14,65 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "cli/data/record.h"
+#include "cli/data/detect.h"
+#include "cli/data/input_stream.h"
+
+/* What was read in one of two possible ways. */
+enum record_note {
+    RECORD_NOTE_HEADER,    /* skipped */
+    RECORD_NOTE_NO_HEADER, /* the first row of CSV is a record */
+    RECORD_NOTE_AS_RECORD, /* a line of TSV that looks like a heading */
+    RECORD_NOTE_REPEATED,  /* the header again; skipped */
+    RECORD_NOTE_COLUMNS,   /* more than those that are imported */
+    RECORD_NOTE_QUOTES,    /* kept in TSV */
+    RECORD_NOTE_SPACE,     /* kept around a key or after a delimiter */
+    RECORD_NOTE_EMPTY_KEY,
+    RECORD_NOTE_N
+};
 
 struct record_reader {
-    int fd; /* borrowed */
-    enum record_format format;
+    struct input_stream source;
+    struct detect_hints hints;
+    uint64_t from_line;        /* lines before it need not be valid */
+    enum record_format format; /* as detected; RECORD_AUTO: not yet */
+    struct detected detected;
     size_t line_bytes_max;
     char *buffer;
     size_t buffer_bytes;
-    size_t begin;    /* the current line */
-    size_t searched; /* no newline in begin..searched */
+    size_t begin; /* the current record */
     size_t end;
-    bool at_end;     /* the descriptor has no more */
-    uint64_t line;   /* number of the last line (of RESP: command), from 1 */
-    uint64_t offset; /* bytes of all records so far, newlines included */
+    struct table_scan scan; /* how far its end has been searched */
+    struct {
+        bool in_string, in_array, has_array;
+    } json;
+    char *command; /* an inline command, encoded */
+    size_t command_capacity;
+    bool at_end;   /* the source has no more */
+    uint64_t line; /* of the last record, from 1; see record_reader_unit */
+    uint64_t n_records;
+    uint64_t n_lines;              /* complete lines before begin */
+    uint64_t offset;               /* bytes before begin */
+    uint64_t notes[RECORD_NOTE_N]; /* the first line of each; 0: none */
 };
 
-/* Errors: ERR_NOMEM. */
+/* fd is borrowed. Errors: ERR_NOMEM. */
 int record_reader_init(struct record_reader *r, int fd,
                        enum record_format format, size_t line_bytes_max);
 void record_reader_close(struct record_reader *r);
 
-/* One read(2). Errors: ERR_IO, ERR_NOMEM, ERR_TOOBIG (a line exceeds the
- * limit).
- */
+/* At most one read(2). Errors: those of input_stream_read; ERR_TOOBIG (a line
+ * exceeds the limit). */
 int record_reader_fill(struct record_reader *r, struct err_info *info);
 
 /* Returns 1 and a record, which is valid until the next call, or 0 if more data
  * is needed; with at_end there is none. Empty lines are ignored. Errors:
- * ERR_INVALID. */
+ * ERR_INVALID, ERR_TOOBIG (line, key or value), ERR_NOMEM. */
 int record_reader_next(struct record_reader *r, struct record *record,
                        struct err_info *info);
+
+/* What `line` counts: "line", "command", or "element" of a JSON array. */
+const char *record_reader_unit(const struct record_reader *r);
+/* The text that follows "line N" in a note. */
+const char *record_reader_note(enum record_note note);
 
 #endif

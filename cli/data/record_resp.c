@@ -1,9 +1,15 @@
 /* Parsing of commands; see record.h. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
 #include "cli/data/record.h"
 #include "cli/output/text.h"
+#include "cli/verb/words.h"
+#include "node/store/store.h"
+#include "util/array.h"
 
 enum {
     RESP_ARGS_MAX = 8,
@@ -44,10 +50,10 @@ static int take_count(char **at, const char *end, char sign, uint64_t *out)
 
 bool record_is_resp(const char *line, size_t size)
 {
-    if (size < 3 || line[0] != '*' || line[size - 1] != '\r') {
+    if (size < 2 || line[0] != '*') {
         return false;
     }
-    for (size_t i = 1; i < size - 1; i++) {
+    for (size_t i = 1; i < size; i++) {
         if (line[i] < '0' || line[i] > '9') {
             return false;
         }
@@ -67,7 +73,7 @@ static int refuse(const struct argument *name, const char *why,
     return err_set(
         info, ERR_INVALID,
         "command '%s' %s; import needs commands that can be repeated, "
-        "redis-cli --pipe sends any",
+        "--format aof executes them first, redis-cli --pipe sends any",
         err_escape(shown, sizeof(shown), name->data, name->size), why);
 }
 
@@ -86,6 +92,22 @@ static bool set_is_repeatable(const struct argument *args, size_t n)
         i += timed ? 1 : 0;
     }
     return true;
+}
+
+/* The time of a command that ends with an absolute one; 0 otherwise. */
+static uint64_t absolute_expiry(const struct argument *args, size_t n)
+{
+    const struct argument *unit = &args[n > 4 ? n - 2 : 0],
+                          *time = &args[n - 1];
+    bool seconds = is_word(unit, "EXAT") || is_word(unit, "EXPIREAT");
+    char digits[RESP_LINE_MAX] = "";
+    uint64_t at = 0;
+    if ((seconds || is_word(unit, "PXAT") || is_word(unit, "PEXPIREAT")) &&
+        time->size < sizeof(digits)) {
+        memcpy(digits, time->data, time->size);
+        (void)text_parse_count(digits, 0, INT64_MAX / 1000, &at);
+    }
+    return seconds ? at * 1000 : at;
 }
 
 /* Check the command and find its key. */
@@ -120,13 +142,14 @@ static int check(struct record *r, const struct argument *args, size_t n,
     }
     r->key = args[1].data;
     r->key_size = args[1].size;
+    r->expire_at_ms = absolute_expiry(args, n);
     return 0;
 }
 
 static int fail_form(struct err_info *info)
 {
     return err_set(info, ERR_INVALID,
-                   "not an array of bulk strings "
+                   "not an array of bulk strings with CR LF "
                    "(\"*3\\r\\n$3\\r\\nSET\\r\\n...\")");
 }
 
@@ -152,6 +175,12 @@ int record_parse_resp(struct record *r, char *data, size_t size, size_t *used,
         if (rc <= 0) {
             return rc == 0 ? 0 : fail_form(info);
         }
+        if (length > STORE_VALUE_MAX) {
+            return err_set(info, ERR_TOOBIG,
+                           "an argument has %" PRIu64
+                           " bytes; the limit is 8 MiB",
+                           length);
+        }
         if ((size_t)(end - at) < length + 2) {
             return 0;
         }
@@ -168,4 +197,36 @@ int record_parse_resp(struct record *r, char *data, size_t size, size_t *used,
     *used = r->command_size;
     rc = check(r, args, (size_t)n, info);
     return rc != 0 ? rc : 1;
+}
+
+int record_encode_inline(const char *line, size_t *size, char **out,
+                         size_t *capacity, struct err_info *info)
+{
+    struct words w;
+    if (memchr(line, '\0', *size) != NULL) {
+        return err_set(info, ERR_INVALID, "a zero byte; write it as \"\\x00\"");
+    }
+    char *text = strndup(line, *size);
+    if (text == NULL) {
+        return err_set(info, ERR_NOMEM, "out of memory");
+    }
+    int rc = words_split(&w, text, info);
+    free(text);
+    if (rc != 0) {
+        return rc;
+    }
+    size_t size_max = *size + ((size_t)w.n_words + 1) * RESP_LINE_MAX;
+    *size = 0;
+    if (array_reserve(out, capacity, size_max, 1) != 0) {
+        rc = err_set(info, ERR_NOMEM, "out of memory");
+    } else if (w.n_words > 0) {
+        char *at = *out + snprintf(*out, RESP_LINE_MAX, "*%d\r\n", w.n_words);
+        for (int i = 0; i < w.n_words; i++) {
+            at += snprintf(at, RESP_LINE_MAX, "$%zu\r\n", w.sizes[i]);
+            at = mempcpy(mempcpy(at, w.words[i], w.sizes[i]), "\r\n", 2);
+        }
+        *size = (size_t)(at - *out);
+    }
+    words_close(&w);
+    return rc;
 }

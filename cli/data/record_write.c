@@ -2,7 +2,9 @@
 #include "cli/data/record_write.h"
 
 #include <inttypes.h>
+#include <string.h>
 
+#include "cli/data/table.h"
 #include "cli/output/json_write.h"
 #include "cli/output/text.h"
 
@@ -43,6 +45,74 @@ static void write_resp(FILE *out, const struct record *r)
     }
 }
 
+/* Whether a spreadsheet might execute the text from here on, or lose this byte.
+ * Where its delimiter is the semicolon, a cell also starts inside the quotes.
+ */
+static bool is_unsafe(const char *data, size_t at)
+{
+    unsigned char c = (unsigned char)data[at];
+    size_t start = at;
+    if (c == '=' || c == '+' || c == '-' || c == '@') {
+        while (start > 0 &&
+               (data[start - 1] == ' ' || data[start - 1] == '"')) {
+            start--;
+        }
+        return start == 0 || data[start - 1] == ';' || data[start - 1] == '\n';
+    }
+    return (c < ' ' && c != '\n') || c == 0x7f;
+}
+
+static bool needs_escapes(const char *data, size_t size)
+{
+    for (size_t at = 0; at < size; at++) {
+        if (is_unsafe(data, at)) {
+            return true;
+        }
+    }
+    return !text_is_utf8(data, size);
+}
+
+static void write_cell(FILE *out, const char *data, size_t size, bool escaped)
+{
+    bool quoted = size > 0 && (data[0] == ' ' || data[size - 1] == ' ');
+    size_t written = 0;
+    for (const char *c = ",;\"\n"; *c != '\0' && !quoted && size > 0; c++) {
+        quoted = memchr(data, *c, size) != NULL;
+    }
+    fputs(quoted ? "\"" : "", out);
+    for (size_t at = 0, n; at < size; at += n) {
+        n = escaped ? text_utf8_size(data + at, size - at) : 1;
+        bool hex =
+            escaped && (n == 0 || data[at] == '\\' || is_unsafe(data, at));
+        n += n == 0;
+        if (hex || data[at] == '"') {
+            (void)fwrite(data + written, 1, at - written, out);
+            written = at + 1;
+            if (hex) {
+                fprintf(out, "\\x%02x", (unsigned char)data[at]);
+            } else {
+                fputs("\"\"", out);
+            }
+        }
+    }
+    (void)fwrite(data + written, 1, size - written, out);
+    fputs(quoted ? "\"," : ",", out);
+}
+
+static void write_csv(FILE *out, const struct record *r)
+{
+    /* Two empty cells alone would be an empty row. */
+    bool escaped = r->key_size + r->value_size == 0 ||
+                   needs_escapes(r->key, r->key_size) ||
+                   needs_escapes(r->value, r->value_size);
+    write_cell(out, r->key, r->key_size, escaped);
+    write_cell(out, r->value, r->value_size, escaped);
+    if (r->expire_at_ms != 0) {
+        fprintf(out, "%" PRIu64, r->expire_at_ms);
+    }
+    fputs(escaped ? ",yes\r\n" : ",\r\n", out);
+}
+
 void record_write(FILE *out, enum record_format format,
                   const struct record *record)
 {
@@ -53,12 +123,55 @@ void record_write(FILE *out, enum record_format format,
         text_print_escaped(out, record->value, record->value_size);
         putc('\n', out);
         break;
+    case RECORD_CSV:
+        write_csv(out, record);
+        break;
+    case RECORD_AOF:
     case RECORD_RESP:
         write_resp(out, record);
         break;
     case RECORD_AUTO:
+    case RECORD_JSON:
     case RECORD_JSONL:
         write_json(out, record);
         break;
+    }
+}
+
+void record_write_begin(FILE *out, enum record_format format)
+{
+    if (format == RECORD_CSV) {
+        fputs("key,value,expire_at_ms,escaped\r\n", out);
+    } else if (format == RECORD_JSON) {
+        fputs("[\n", out);
+    }
+}
+
+/* Whether import would take this line of TSV for a header, or at the start of a
+ * file for JSON or a byte order mark. */
+static bool is_misleading(const struct record *r, bool first)
+{
+    return table_is_header_pair(r) || (first && r->key_size >= 2 &&
+                                       (memcmp(r->key, "{\"", 2) == 0 ||
+                                        memcmp(r->key, "\xef\xbb", 2) == 0));
+}
+
+void record_write_next(FILE *out, enum record_format format,
+                       const struct record *record, uint64_t n_before)
+{
+    struct record rest = *record;
+    if (format == RECORD_JSON) {
+        putc(n_before > 0 ? ',' : ' ', out);
+    } else if (format == RECORD_TSV && is_misleading(record, n_before == 0)) {
+        fprintf(out, "\\x%02x", (unsigned char)*rest.key++);
+        rest.key_size--;
+    }
+    record_write(out, format, &rest);
+}
+
+void record_write_end(FILE *out, enum record_format format)
+{
+    if (format == RECORD_JSON) {
+        fputs("]\n", out);
     }
 }

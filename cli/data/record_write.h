@@ -13,4 +13,11 @@ bool record_format_has_expiry(enum record_format format);
 void record_write(FILE *out, enum record_format format,
                   const struct record *record);
 
+/* A complete file: begin, each record with the number of those before it, end.
+ * No cell of CSV is a formula for a spreadsheet (table.h: escaped). */
+void record_write_begin(FILE *out, enum record_format format);
+void record_write_next(FILE *out, enum record_format format,
+                       const struct record *record, uint64_t n_before);
+void record_write_end(FILE *out, enum record_format format);
+
 #endif

@@ -4,301 +4,290 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <poll.h>
-#include <signal.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
-#include "cli/data/aof_file.h"
-#include "cli/data/record_write.h"
-#include "node/store/store.h"
+#include "cli/verb/words.h"
 
-enum {
-    PATH_MAX_BYTES = 4096,
-    COPY_BYTES = 256 * 1024,
-    HEAD_BYTES = 5, /* "REDIS" */
-    HEAD_TRIES = 100,
-    HEAD_WAIT_MS = 10
-};
+enum { HEAD_BYTES = 1024 };
 
-static bool ends_with(const char *text, const char *end)
+static bool begins_with(struct bytes head, const char *text)
 {
-    size_t size = strlen(text), end_size = strlen(end);
-    return size >= end_size && strcmp(text + size - end_size, end) == 0;
+    return head.size >= strlen(text) &&
+           strncasecmp((const char *)head.data, text, strlen(text)) == 0;
 }
 
-bool redis_file_is(const char *path, int fd)
+static bool contains(struct bytes b, const char *text)
 {
-    char head[5];
-    struct stat st;
-    return ends_with(path, ".aof") || ends_with(path, ".manifest") ||
-           (fstat(fd, &st) == 0 && S_ISDIR(st.st_mode)) ||
-           (pread(fd, head, 5, 0) == 5 && memcmp(head, "REDIS", 5) == 0);
+    return b.size > 0 && memmem(b.data, b.size, text, strlen(text)) != NULL;
 }
 
-/* ---- pipes ---- */
-
-/* Read the first bytes, which stay in the pipe. False if there are fewer, or fd
- * is no pipe. */
-static bool peek_head(int fd, char head[HEAD_BYTES])
+static bool is_manifest(const char *path, struct bytes head)
 {
-    ssize_t n = 0;
-    for (int i = 0; i < HEAD_TRIES && n != HEAD_BYTES; i++) {
-        int copy[2];
-        if (i > 0) {
-            (void)poll(NULL, 0, HEAD_WAIT_MS);
-        }
-        if (pipe2(copy, O_CLOEXEC) != 0) {
-            return false;
-        }
-        n = tee(fd, copy[1], HEAD_BYTES, 0);
-        if (n > 0) {
-            n = read(copy[0], head, (size_t)n);
-        }
-        close(copy[0]);
-        close(copy[1]);
-        if (n <= 0 || memcmp(head, "REDIS", (size_t)n) != 0) {
-            return false;
-        }
-    }
-    return n == HEAD_BYTES;
+    return !contains(head, "\t") &&
+           (record_path_ends(path, ".manifest") ||
+            (begins_with(head, "file ") && contains(head, " seq ") &&
+             contains(head, " type ")));
 }
 
-static bool copy_all(int from, int to)
+/* Also one whose first bytes are missing or damaged. */
+static bool is_rdb(const char *path, struct bytes head)
 {
-    static char buffer[COPY_BYTES];
-    ssize_t size;
-    while ((size = read(from, buffer, sizeof(buffer))) > 0) {
-        for (ssize_t done = 0, n; done < size; done += n) {
-            n = write(to, buffer + done, (size_t)(size - done));
-            if (n < 0) {
-                return false;
-            }
-        }
-    }
-    return size == 0 && lseek(to, 0, SEEK_SET) == 0;
+    return rdb_file_is(head) ||
+           (record_path_ends(path, ".rdb") &&
+            (head.size == 0 || memchr(head.data, 0, head.size) != NULL ||
+             (head.size < RDB_FILE_HEAD_BYTES && !contains(head, "\t"))));
 }
 
-int redis_file_copy_pipe(int fd, struct err_info *info)
+bool redis_file_is(const char *path, struct bytes head)
 {
-    char head[HEAD_BYTES], path[PATH_MAX_BYTES];
-    const char *folder = getenv("TMPDIR");
-    if (!peek_head(fd, head)) {
-        return 0;
-    }
-    folder = folder != NULL && *folder != '\0' ? folder : "/tmp";
-    (void)snprintf(path, sizeof(path), "%s/concordctl.XXXXXX", folder);
-    int copy = mkostemp(path, O_CLOEXEC);
-    if (copy >= 0) {
-        (void)unlink(path);
-    }
-    if (copy < 0 || !copy_all(fd, copy) || dup3(copy, fd, O_CLOEXEC) < 0) {
-        err_set(info, ERR_IO,
-                "cannot copy the RDB file from the pipe to %s: %s; set TMPDIR "
-                "to another directory, or import the file itself",
-                folder, strerror(errno));
-    }
-    if (copy >= 0) {
-        close(copy);
-    }
-    return info->code;
+    return is_rdb(path, head) || is_manifest(path, head) ||
+           (begins_with(head, "#TS:") && contains(head, "\r\n*")) ||
+           (record_path_ends(path, ".aof") &&
+            (begins_with(head, "*") || begins_with(head, "#")));
 }
 
-/* ---- output ---- */
-
-struct output {
-    struct redis_file *file;
-    FILE *out;
-    uint64_t now_ms;
-};
-
-static bool put_key(void *ctx, const struct rdb_key *key)
+bool redis_file_may_be_aof(struct bytes head)
 {
-    struct output *o = ctx;
-    struct record r = {.key = (char *)(uintptr_t)key->key.data,
-                       .key_size = key->key.size,
-                       .value = (char *)(uintptr_t)key->value.data,
-                       .value_size = key->value.size,
-                       .expire_at_ms = key->expire_at_ms};
-    if (key->db >= STORE_DATABASES) {
-        skipped_count(&o->file->skipped, "keys of databases above 15");
-    } else if (key->expire_at_ms != 0 && key->expire_at_ms <= o->now_ms) {
-        skipped_count(&o->file->skipped, "expired keys");
-    } else {
-        o->file->databases |= UINT32_C(1) << key->db;
-        if (key->db == o->file->db) {
-            record_write(o->out, RECORD_RESP, &r);
-        }
-    }
-    return !ferror(o->out); /* the import has ended */
+    return begins_with(head, "*2\r\n$6\r\nSELECT\r\n");
 }
 
 /* ---- the files of an AOF ---- */
 
-static void execute_file(struct redis_file *f, struct aof *aof, int fd,
-                         const char *path, bool last)
+static void execute_file(struct redis_file *f, const char *path, bool last)
 {
     struct redis_input in;
-    redis_input_init(&in, fd, path, &f->progress, &f->error);
-    aof_execute(aof, &in, last, &f->skipped);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        err_set(&f->error, ERR_IO, "cannot open %s: %s", path, strerror(errno));
+        return;
+    }
+    redis_input_init(&in, fd, path, &f->error);
+    aof_execute(f->aof, &in, last);
     redis_input_close(&in);
+    close(fd);
 }
 
-/* Find the manifest of a directory. */
-static bool find_manifest(const char *directory, char *out, size_t size)
+/* Parse "file NAME seq N type b|i|h", whose pairs may have any order. Returns
+ * the type, '#' for a comment or an empty line, or 0 if it is invalid. */
+static char parse_manifest_line(const char *line, char name[NAME_MAX + 1])
 {
-    DIR *d = opendir(directory);
+    struct words w;
+    char type = '\0';
+    *name = '\0';
+    if (line[0] == '#' || line[strspn(line, " \r\n")] == '\0') {
+        return '#';
+    }
+    if (words_split(&w, line, NULL) != 0) {
+        return '\0';
+    }
+    for (int i = 0; w.n_words % 2 == 0 && i < w.n_words; i += 2) {
+        const char *value = w.words[i + 1];
+        if (strcasecmp(w.words[i], "file") == 0 && w.sizes[i + 1] <= NAME_MAX &&
+            strchr(value, '/') == NULL) {
+            memcpy(name, value, w.sizes[i + 1] + 1);
+        } else if (strcasecmp(w.words[i], "type") == 0 && strlen(value) == 1 &&
+                   strchr("bih", *value) != NULL) {
+            type = *value;
+        }
+    }
+    words_close(&w);
+    return *name != '\0' ? type : '\0';
+}
+
+/* Execute the files of one type, and count those that are left. With the type
+ * 0, count all instead. */
+static void walk_manifest(struct redis_file *f, FILE *manifest,
+                          const char *path, char wanted, unsigned *n_left)
+{
+    char line[HEAD_BYTES * 2], name[NAME_MAX + 1], file[PATH_MAX + NAME_MAX];
+    const char *slash = strrchr(path, '/');
+    int folder = slash != NULL ? (int)(slash - path + 1) : 0;
+    if (fseek(manifest, 0, SEEK_SET) != 0) {
+        err_set(&f->error, ERR_IO, "cannot read %s: %s", path, strerror(errno));
+    }
+    for (unsigned number = 1;
+         f->error.code == 0 && fgets(line, sizeof(line), manifest) != NULL;
+         number++) {
+        char type = parse_manifest_line(line, name);
+        if (type == '\0') {
+            err_set(&f->error, ERR_CORRUPT,
+                    "%s, line %u: expected \"file NAME seq N type b|i|h\"",
+                    path, number);
+        } else if (wanted == '\0') {
+            *n_left += type == 'b' || type == 'i';
+        } else if (type == wanted) {
+            (void)snprintf(file, sizeof(file), "%.*s%s", folder, path, name);
+            execute_file(f, file, --*n_left == 0);
+        }
+    }
+    if (ferror(manifest)) {
+        err_set(&f->error, ERR_IO, "cannot read %s", path);
+    }
+}
+
+/* Execute the base, then the increments. History files are obsolete. */
+static void execute_manifest(struct redis_file *f, const char *path)
+{
+    unsigned n_files = 0;
+    FILE *manifest = fopen(path, "re");
+    if (manifest == NULL) {
+        err_set(&f->error, ERR_IO,
+                "cannot open the manifest %s: %s; import its directory", path,
+                strerror(errno));
+        return;
+    }
+    walk_manifest(f, manifest, path, '\0', &n_files);
+    if (f->error.code == 0 && n_files == 0) {
+        err_set(&f->error, ERR_CORRUPT, "the manifest %s lists no file", path);
+    }
+    walk_manifest(f, manifest, path, 'b', &n_files);
+    walk_manifest(f, manifest, path, 'i', &n_files);
+    (void)fclose(manifest);
+}
+
+static void execute_directory(struct redis_file *f)
+{
+    char manifest[PATH_MAX + NAME_MAX];
     const struct dirent *entry;
-    bool found = false;
-    while (d != NULL && !found && (entry = readdir(d)) != NULL) {
-        if (ends_with(entry->d_name, ".manifest")) {
-            found = snprintf(out, size, "%s/%s", directory, entry->d_name) <
-                    (int)size;
+    unsigned n = 0;
+    DIR *d = opendir(f->path);
+    while (d != NULL && (entry = readdir(d)) != NULL) {
+        /* Redis writes the next manifest under a temporary name. */
+        if (record_path_ends(entry->d_name, ".manifest") &&
+            strncmp(entry->d_name, "temp-", 5) != 0) {
+            (void)snprintf(manifest, sizeof(manifest), "%s/%s", f->path,
+                           entry->d_name);
+            n++;
         }
     }
     if (d != NULL) {
         closedir(d);
     }
-    return found;
+    if (n == 1) {
+        execute_manifest(f, manifest);
+    } else {
+        err_set(&f->error, ERR_NOTFOUND,
+                "%s contains %s .manifest; name the file to import", f->path,
+                n == 0 ? "no" : "more than one");
+    }
 }
 
-/* Execute the files that a manifest lists: "file NAME seq N type b|i|h", the
- * base first. History files (h) are obsolete. */
-static void execute_manifest(struct redis_file *f, struct aof *aof,
-                             const char *path)
+/* ---- keys ---- */
+
+static void read_from_start(struct redis_file *f)
 {
-    char names[2][PATH_MAX_BYTES], line[1200], name[1024], type;
-    const char *slash = strrchr(path, '/');
-    int folder = slash != NULL ? (int)(slash - path + 1) : 0;
-    FILE *manifest = fopen(path, "re");
-    unsigned n = 0;
-    bool more = manifest != NULL;
-    if (manifest == NULL) {
-        err_set(&f->error, ERR_IO, "cannot open %s: %s", path, strerror(errno));
-        return;
+    rdb_file_close(&f->rdb);
+    redis_input_close(&f->in);
+    redis_input_init(&f->in, f->fd, f->path, &f->error);
+    if (lseek(f->fd, f->start, SEEK_SET) < 0) {
+        redis_input_fail(&f->in, strerror(errno));
     }
-    /* The last file may be incomplete, so execute each when the next is known.
-     */
-    while (more && f->error.code == 0) {
-        more = fgets(line, sizeof(line), manifest) != NULL;
-        if (more &&
-            (sscanf(line, "file %1023s seq %*u type %c", name, &type) != 2 ||
-             type == 'h')) {
-            continue;
-        }
-        if (n > 0) {
-            const char *before = names[(n - 1) % 2];
-            int fd = open(before, O_RDONLY | O_CLOEXEC);
-            if (fd < 0) {
-                err_set(&f->error, ERR_IO, "cannot open %s: %s", before,
-                        strerror(errno));
-                break;
-            }
-            execute_file(f, aof, fd, before, !more);
-            close(fd);
-        }
-        snprintf(names[n % 2], PATH_MAX_BYTES, "%.*s%s", folder, path, name);
-        n++;
-    }
-    fclose(manifest);
 }
 
-static void execute_aof(struct redis_file *f)
+/* The next key that is to be imported; the others are counted. */
+static bool next_key(struct redis_file *f, struct skipped *skipped,
+                     struct rdb_key *key)
 {
-    char manifest[PATH_MAX_BYTES];
-    struct stat st;
-    f->aof = aof_new();
-    if (f->aof == NULL) {
-        err_set(&f->error, ERR_NOMEM, "out of memory");
-    } else if (fstat(f->in, &st) == 0 && S_ISDIR(st.st_mode)) {
-        if (find_manifest(f->path, manifest, sizeof(manifest))) {
-            execute_manifest(f, f->aof, manifest);
+    while (f->aof != NULL ? aof_next(f->aof, key)
+                          : rdb_file_next(&f->rdb, key)) {
+        f->number++;
+        if (f->skipped.db != SKIPPED_ANY_DB && key->db != f->skipped.db) {
+            skipped_count(skipped, "keys of other databases");
+        } else if (key->expire_at_ms != 0 && key->expire_at_ms <= f->now_ms) {
+            skipped_count(skipped, "expired keys");
+        } else if (key->excess != NULL) {
+            skipped_lose(skipped, key->excess, key->db, key->key, f->in.offset);
         } else {
-            err_set(&f->error, ERR_NOTFOUND, "%s contains no .manifest",
-                    f->path);
+            return true;
         }
-    } else if (ends_with(f->path, ".manifest")) {
-        execute_manifest(f, f->aof, f->path);
-    } else {
-        execute_file(f, f->aof, f->in, f->path, true);
     }
+    return false;
 }
 
-/* ---- the thread ---- */
-
-static void *convert(void *ctx)
+static void count_keys(struct redis_file *f)
 {
-    struct redis_file *f = ctx;
-    struct output o = {f, fdopen(f->out, "w"), (uint64_t)time(NULL) * 1000};
-    sigset_t pipe_signal;
-    sigemptyset(&pipe_signal);
-    sigaddset(&pipe_signal, SIGPIPE); /* the import may end first */
-    pthread_sigmask(SIG_BLOCK, &pipe_signal, NULL);
-    if (o.out == NULL) {
-        err_set(&f->error, ERR_NOMEM, "out of memory");
-        close(f->out);
-        return NULL;
+    struct rdb_key key;
+    while (f->error.code == 0 && next_key(f, &f->skipped, &key)) {
     }
-    if (f->is_aof) {
-        if (f->aof == NULL) {
-            execute_aof(f);
-        }
-        if (f->error.code == 0) {
-            aof_visit(f->aof, put_key, &o);
-        }
-    } else {
-        struct redis_input in;
-        redis_input_init(&in, f->in, f->path, &f->progress, &f->error);
-        rdb_file_read(&in, &f->skipped, put_key, &o);
-        redis_input_close(&in);
-    }
-    fclose(o.out);
-    return NULL;
+    f->n_keys = f->number;
+    f->number = 0;
 }
 
-int redis_file_open(struct redis_file *f, const char *path, int fd, uint64_t db)
+/* Check an RDB file. Returns false if it is only the preamble of an AOF. */
+static bool check_rdb(struct redis_file *f)
 {
-    int ends[2];
-    char head[5];
+    rdb_file_open(&f->rdb, &f->in, &f->skipped);
+    count_keys(f);
+    bool complete = !rdb_file_has_more(&f->in);
+    read_from_start(f);
+    if (complete && f->error.code == 0) {
+        rdb_file_open(&f->rdb, &f->in, &f->again);
+    }
+    return complete;
+}
+
+int redis_file_open(struct redis_file *f, const char *path, int fd, uint64_t db,
+                    uint64_t now_ms)
+{
     struct stat st;
-    struct aof *aof = f->aof;
+    struct bytes head = {NULL, 0};
+    bool is_directory = fstat(fd, &st) == 0 && S_ISDIR(st.st_mode);
     memset(f, 0, sizeof(*f));
-    f->aof = aof;
     f->path = path;
-    f->in = fd;
-    f->db = db;
-    f->size =
-        fstat(fd, &st) == 0 && S_ISREG(st.st_mode) ? (uint64_t)st.st_size : 0;
-    f->progress = aof != NULL ? f->size : 0;
-    f->is_aof = ends_with(path, ".aof") || ends_with(path, ".manifest") ||
-                pread(fd, head, 5, 0) != 5;
-    if (pipe2(ends, O_CLOEXEC) != 0) {
-        return err_set(&f->error, ERR_IO, "cannot create a pipe: %s",
-                       strerror(errno)),
-               -1;
+    f->fd = fd;
+    f->start = lseek(fd, 0, SEEK_CUR);
+    f->now_ms = now_ms;
+    f->skipped.db = db;
+    redis_input_init(&f->in, fd, path, &f->error);
+    if (!is_directory) {
+        head = redis_input_peek_some(&f->in, HEAD_BYTES);
     }
-    f->out = ends[1];
-    if (pthread_create(&f->thread, NULL, convert, f) != 0) {
-        close(ends[0]);
-        close(ends[1]);
-        return err_set(&f->error, ERR_NOMEM, "cannot start a thread"), -1;
+    bool has_rdb = !is_directory && is_rdb(path, head);
+    bool has_manifest = !is_directory && !has_rdb && is_manifest(path, head);
+    if (f->error.code != 0 || (has_rdb && check_rdb(f))) {
+        return f->error.code;
     }
-    return ends[0];
+    f->skipped = (struct skipped){.db = db};
+    f->aof = aof_new(&f->skipped, now_ms);
+    if (f->aof == NULL) {
+        return err_set(&f->error, ERR_NOMEM, "out of memory");
+    }
+    if (is_directory) {
+        execute_directory(f);
+    } else if (has_manifest) {
+        execute_manifest(f, path);
+    } else {
+        aof_execute(f->aof, &f->in, true);
+    }
+    count_keys(f);
+    return f->error.code;
+}
+
+int redis_file_next(struct redis_file *f, struct record *record, uint64_t *db)
+{
+    struct rdb_key key;
+    if (!next_key(f, &f->again, &key)) {
+        return f->error.code;
+    }
+    *record = (struct record){.key = (char *)(uintptr_t)key.key.data,
+                              .key_size = key.key.size,
+                              .value = (char *)(uintptr_t)key.value.data,
+                              .value_size = key.value.size,
+                              .expire_at_ms = key.expire_at_ms};
+    *db = key.db;
+    return 1;
 }
 
 void redis_file_close(struct redis_file *f)
 {
-    pthread_join(f->thread, NULL);
-}
-
-void redis_file_free(struct redis_file *f)
-{
-    if (f->aof != NULL) {
-        aof_free(f->aof);
-        f->aof = NULL;
-    }
+    rdb_file_close(&f->rdb);
+    redis_input_close(&f->in);
+    aof_free(f->aof);
+    f->aof = NULL;
 }

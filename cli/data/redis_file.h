@@ -1,46 +1,49 @@
-/* Turns an RDB file or an AOF into the commands that import reads: a thread
- * reads the files and writes the commands to a pipe.
+/* The strings of an RDB file or an AOF, as input of import.
  *
- *   redis_file_open -> the descriptor to read from
- *   redis_file_close after reading, or earlier
- *   both again for each other database
- *   redis_file_free
+ *   redis_file_open, redis_file_next until it returns 0, redis_file_close
  *
- * An RDB file is read again for each database, and an AOF is executed once. */
+ * Opening reads the input completely, so damage is found before any key is
+ * imported. An RDB file is then read again; an AOF is kept in memory. The keys
+ * are numbered in that order, including expired ones and those of other
+ * databases, so a number means the same key whenever the import is resumed. */
 #ifndef CLI_DATA_REDIS_FILE_H
 #define CLI_DATA_REDIS_FILE_H
 
-#include <pthread.h>
+#include <sys/types.h>
 
-#include "cli/data/rdb_file.h"
+#include "cli/data/aof_file.h"
+#include "cli/data/record.h"
 
 struct redis_file {
-    pthread_t thread;
     const char *path;
-    int in, out; /* out: the end of the pipe that the thread writes to */
-    bool is_aof;
-    struct aof *aof;    /* the keys of an AOF; NULL: not executed yet */
-    uint64_t db;        /* write only the keys of this database */
-    uint32_t databases; /* valid after redis_file_close: those with keys, the
-                         * lowest bit is database 0 */
-    uint64_t size;      /* of all files; 0: unknown */
-    uint64_t progress;  /* bytes read so far; atomic */
-    struct skipped skipped; /* valid after redis_file_close */
-    struct err_info error;  /* as well; code 0: none */
+    int fd;
+    off_t start;
+    struct redis_input in;
+    struct rdb_file rdb;
+    struct aof *aof; /* NULL: an RDB file */
+    uint64_t now_ms;
+    uint64_t n_keys;        /* all that have a number */
+    uint64_t number;        /* of the last key, from 1 */
+    struct skipped skipped; /* complete after opening */
+    struct skipped again;   /* of the second reading */
+    struct err_info error;
 };
 
-/* Whether path is a file of Redis: a directory or manifest of an AOF, an .aof,
- * or a file that begins as an RDB file does. */
-bool redis_file_is(const char *path, int fd);
-/* If fd is a pipe with an RDB file, replace it with a temporary copy, because
- * the import may need several passes. Errors: ERR_IO. */
-int redis_file_copy_pipe(int fd, struct err_info *info);
-/* Start; f is zeroed before the first call. fd is that of the path, at its
- * start, borrowed until close. Returns the descriptor to read from, which the
- * caller closes before redis_file_close; -1: error is set. */
-int redis_file_open(struct redis_file *f, const char *path, int fd,
-                    uint64_t db);
+/* Whether an input with these first bytes is an RDB file, or a file of an AOF
+ * that is no plain list of commands. */
+bool redis_file_is(const char *path, struct bytes head);
+/* Whether it begins with SELECT, as the commands that Redis logs do. */
+bool redis_file_may_be_aof(struct bytes head);
+
+/* fd is a regular file, read from its present offset, or a directory; it and
+ * path are retained. db is the only database to import, or SKIPPED_ANY_DB.
+ * Close also after a failure. Errors, with f->error: ERR_CORRUPT (also
+ * unsupported, unreadable or interrupted), ERR_IO, ERR_NOTFOUND, ERR_NOMEM. */
+int redis_file_open(struct redis_file *f, const char *path, int fd, uint64_t db,
+                    uint64_t now_ms);
+/* Returns 1 and a record, which is valid until the next call, or once 0 at the
+ * end. Errors: ERR_CORRUPT (the file has changed). */
+int redis_file_next(struct redis_file *f, struct record *record, uint64_t *db);
 void redis_file_close(struct redis_file *f);
-void redis_file_free(struct redis_file *f);
 
 #endif

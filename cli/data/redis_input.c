@@ -1,11 +1,9 @@
 /* Buffered reading of the files of Redis; see redis_input.h. */
 #include "cli/data/redis_input.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "util/array.h"
 #include "util/rdb.h"
@@ -13,17 +11,17 @@
 enum { REDIS_INPUT_READ_BYTES = 256 * 1024 };
 
 void redis_input_init(struct redis_input *in, int fd, const char *path,
-                      uint64_t *progress, struct err_info *error)
+                      struct err_info *error)
 {
     memset(in, 0, sizeof(*in));
-    in->fd = fd;
+    input_stream_init(&in->source, fd);
     in->path = path;
-    in->progress = progress;
     in->error = error;
 }
 
 void redis_input_close(struct redis_input *in)
 {
+    input_stream_close(&in->source);
     free(in->buffer);
     in->buffer = NULL;
 }
@@ -40,7 +38,7 @@ void redis_input_fail(struct redis_input *in, const char *what)
 /* Make n bytes available, unless the file ends before. */
 static bool fill(struct redis_input *in, size_t n)
 {
-    while (!in->failed && !in->at_end && in->end - in->begin < n) {
+    while (!in->failed && !in->source.at_end && in->end - in->begin < n) {
         if (in->begin > 0) {
             memmove(in->buffer, in->buffer + in->begin, in->end - in->begin);
             in->end -= in->begin;
@@ -51,16 +49,13 @@ static bool fill(struct redis_input *in, size_t n)
             redis_input_fail(in, "out of memory");
             return false;
         }
-        ssize_t got =
-            read(in->fd, in->buffer + in->end, in->capacity - in->end);
-        if (got < 0 && errno != EINTR) {
-            redis_input_fail(in, strerror(errno));
+        struct err_info why;
+        size_t got;
+        if (input_stream_read_wait(&in->source, in->buffer + in->end,
+                                   in->capacity - in->end, &got, &why) != 0) {
+            redis_input_fail(in, why.message);
         }
-        in->at_end = got == 0;
-        if (got > 0) {
-            in->end += (size_t)got;
-            __atomic_fetch_add(in->progress, (uint64_t)got, __ATOMIC_RELAXED);
-        }
+        in->end += got;
     }
     return !in->failed && in->end - in->begin >= n;
 }
@@ -70,12 +65,18 @@ const uint8_t *redis_input_peek(struct redis_input *in, size_t n)
     return fill(in, n) ? in->buffer + in->begin : NULL;
 }
 
+struct bytes redis_input_peek_some(struct redis_input *in, size_t n)
+{
+    n = fill(in, n) ? n : in->failed ? 0 : in->end - in->begin;
+    return (struct bytes){n > 0 ? in->buffer + in->begin : NULL, n};
+}
+
 const uint8_t *redis_input_take(struct redis_input *in, size_t n)
 {
     const uint8_t *data = redis_input_peek(in, n);
     if (data == NULL) {
         in->truncated |= !in->failed;
-        redis_input_fail(in, "the file ends here");
+        redis_input_fail(in, "the file is cut off here");
         return NULL;
     }
     in->crc = rdb_checksum(in->crc, data, n);

@@ -47,6 +47,27 @@ void transfer_end_outage(struct transfer *t)
     }
 }
 
+const char *transfer_printable(struct err_info *info)
+{
+    const struct err_info raw = *info;
+    size_t size = strlen(raw.message);
+    info->message[0] = '\0';
+    for (size_t at = 0, n; at < size; at += n) {
+        const unsigned char *c = (const unsigned char *)raw.message + at;
+        char text[8] = "";
+        n = text_utf8_size(c, size - at);
+        if (n == 0 || c[0] < ' ' || c[0] == 0x7f ||
+            (c[0] == 0xc2 && c[1] < 0xa0)) {
+            (void)snprintf(text, sizeof(text), "\\x%02x", c[0]);
+            n = 1;
+        } else {
+            memcpy(text, c, n);
+        }
+        err_add(info, text);
+    }
+    return info->message;
+}
+
 void transfer_print(const struct transfer *t, FILE *out, bool json,
                     uint64_t resume_line)
 {

@@ -31,6 +31,10 @@ void transfer_begin_outage(struct transfer *t, int64_t since_ms,
                            const char *cause);
 void transfer_end_outage(struct transfer *t);
 
+/* Escape the control characters that a file name has brought into a message.
+ * Returns the message. */
+const char *transfer_printable(struct err_info *info);
+
 /* Print the summary. resume_line is set after an incomplete import. */
 void transfer_print(const struct transfer *t, FILE *out, bool json,
                     uint64_t resume_line);

@@ -26,7 +26,7 @@ static int report(const struct invocation *in, struct export *ex,
     if (ex->n_expiring > 0 && !record_format_has_expiry(ex->format)) {
         verb_fail(0,
                   "%" PRIu64 " expiry times are not exported; use --format "
-                  "jsonl or resp",
+                  "jsonl, csv or resp",
                   ex->n_expiring);
     }
     if (ex->n_other_types > 0) {
@@ -35,7 +35,8 @@ static int report(const struct invocation *in, struct export *ex,
     }
     return t->code == EXIT_CODE_OK
                ? verb_finish(t->code)
-               : verb_fail(t->code, "export stopped: %s; %s", t->info.message,
+               : verb_fail(t->code, "export stopped: %s; %s",
+                           transfer_printable(&t->info),
                            out == stderr ? "the output is incomplete"
                                          : "no file was written");
 }
@@ -95,6 +96,21 @@ static void report_elsewhere(struct transfer *t)
     freeReplyObject(reply);
 }
 
+/* The extension of the path, if it names a format that export cannot write. */
+static const char *foreign_extension(const char *path)
+{
+    static const char *const names[] = {
+        ".gz",  ".tgz",    ".zst",  ".xz",   ".bz2",  ".lz4", ".zip",
+        ".tar", ".rdb",    ".xlsx", ".xls",  ".ods",  ".xml", ".parquet",
+        ".sql", ".sqlite", ".yml",  ".yaml", ".toml", ".ini", ".html"};
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        if (record_path_ends(path, names[i])) {
+            return names[i];
+        }
+    }
+    return NULL;
+}
+
 int verb_export(const struct invocation *in)
 {
     const char *path = in->n_args > 0 ? in->args[0] : "-";
@@ -102,8 +118,14 @@ int verb_export(const struct invocation *in)
     struct atomic_file file;
     struct err_info info;
     memset(&ex, 0, sizeof(ex));
+    if (in->options.format == RECORD_AUTO && foreign_extension(path) != NULL) {
+        return verb_fail(EXIT_CODE_USAGE,
+                         "cannot write %s files: use .jsonl, .json, .csv, .tsv "
+                         "or .resp; to compress, pipe `export -`",
+                         foreign_extension(path));
+    }
     if (atomic_file_open(&file, path, &info) != 0) {
-        return verb_fail(EXIT_CODE_REFUSED, "%s", info.message);
+        return verb_fail(EXIT_CODE_REFUSED, "%s", transfer_printable(&info));
     }
     transfer_init(&ex.transfer, "export", in, 0);
     scan_init(&ex.scan, in->options.match);
@@ -117,7 +139,10 @@ int verb_export(const struct invocation *in)
     if (in->options.match == NULL) {
         count_keys(&ex.transfer);
     }
-    export_run(&ex);
+    record_write_begin(ex.out, ex.format);
+    if (export_run(&ex) == EXIT_CODE_OK) {
+        record_write_end(ex.out, ex.format);
+    }
     progress_finish(&ex.transfer.progress);
     int code = report(in, &ex, &file);
     if (code == EXIT_CODE_OK) {

@@ -1,6 +1,6 @@
 /* Fuzzes the input of `concordctl import` in all its formats. A valid record
  * must not change when `export` writes it and `import` reads it again. The
- * first line determines the format, as in `import`. */
+ * content determines the format, as in `import`. */
 #include <assert.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -34,19 +34,25 @@ static void check_round_trip(const struct record *r, enum record_format format)
     struct err_info info;
     FILE *out = open_memstream(&text, &size);
     assert(out != NULL);
-    record_write(out, format, r);
+    record_write_begin(out, format);
+    record_write_next(out, format, r, 0);
+    record_write_end(out, format);
     fclose(out);
     int fd = input_of(text, size);
-    assert(record_reader_init(&reader, fd, format, 1 << 20) == 0);
-    assert(record_reader_fill(&reader, &info) == 0);
-    assert(record_reader_next(&reader, &again, &info) == 1);
+    assert(record_reader_init(&reader, fd, RECORD_AUTO, 1 << 20) == 0);
+    reader.hints.named = format;
+    int rc;
+    while ((rc = record_reader_next(&reader, &again, &info)) == 0) {
+        assert(!reader.at_end && record_reader_fill(&reader, &info) == 0);
+    }
+    assert(rc == 1);
     assert(again.key_size == r->key_size &&
            memcmp(again.key, r->key, r->key_size) == 0);
     if (format != RECORD_RESP) {
         assert(again.value_size == r->value_size &&
                memcmp(again.value, r->value, r->value_size) == 0);
     }
-    if (format == RECORD_JSONL) {
+    if (format != RECORD_TSV && format != RECORD_RESP) {
         assert(again.expire_at_ms == r->expire_at_ms);
     }
     record_reader_close(&reader);
@@ -70,11 +76,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         if (rc == 0) {
             rc = record_reader_fill(&reader, &info);
         } else if (rc > 0) {
-            assert(record.key != NULL && reader.offset <= size + 1);
+            assert(record.key != NULL && reader.source.n_read <= size);
             assert((record.value == NULL) == (record.command != NULL));
             if (record.command == NULL) {
                 check_round_trip(&record, RECORD_TSV);
                 check_round_trip(&record, RECORD_JSONL);
+                check_round_trip(&record, RECORD_JSON);
+                check_round_trip(&record, RECORD_CSV);
                 check_round_trip(&record, RECORD_RESP);
             } else {
                 assert(record.key > record.command &&

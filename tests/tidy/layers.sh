@@ -20,6 +20,8 @@ awk '
         allowed["lz4.h"] = allowed["lz4frame.h"] = "snapshot"
         allowed["uv.h"] = "node/net node/daemon"
         allowed["hiredis/hiredis.h"] = allowed["histedit.h"] = "cli"
+        allowed["zlib.h"] = allowed["csv.h"] = allowed["yajl/yajl_parse.h"] = \
+            "cli"
         allowed["raft.h"] = "node/wire node/replica"
     }
     function folder_of(path) {

@@ -135,6 +135,9 @@ static void test_record_json_objects_succeed(void **state)
             1);
     json_is("{\"key_base64\":\"AP8=\",\"value_base64\":\"\"}", "\0\xff", 2, "",
             0);
+    json_is("{\"Key\":12345678901234567890123,\"value\":1.10}",
+            "12345678901234567890123", 23, "1.10", 4);
+    json_is("{\"key\":\"\\\\ud800\",\"value\":true}", "\\ud800", 6, "true", 4);
     /* A member's name may be escaped like any other string. */
     json_is("{\"\\u006bey\":\"k\",\"value\":\"v\"}", "k", 1, "v", 1);
 }
@@ -142,26 +145,26 @@ static void test_record_json_objects_succeed(void **state)
 static void test_record_json_invalid_syntax_is_rejected(void **state)
 {
     (void)state;
-    json_rejected("", "object");
+    json_rejected("", "invalid JSON");
     json_rejected("[1]", "object");
-    json_rejected("{}", "double quotes");
-    json_rejected("{\"key\":\"k\"", "',' or '}'");
-    json_rejected("{\"key\" \"k\"}", "':'");
-    json_rejected("{\"key\":1,\"value\":\"v\"}", "double quotes");
-    json_rejected("{\"key\":\"k\",}", "double quotes");
-    json_rejected("{\"key\":\"k\",\"value\":\"v\"} x", "unexpected text");
-    json_rejected("{\"key\":\"k", "ends inside");
-    json_rejected("{\"key\":\"k\\", "ends inside");
-    json_rejected("{\"key\":\"a\nb\",\"value\":\"\"}", "control");
-    json_rejected("{\"key\":\"\\a\",\"value\":\"\"}", "escape");
+    json_rejected("1", "object");
+    json_rejected("{}", "no \"key\"");
+    json_rejected("{\"key\":\"k\"", "EOF");
+    json_rejected("{\"key\" \"k\"}", "colon");
+    json_rejected("{\"key\":\"k\",}", "invalid JSON");
+    json_rejected("{\"key\":\"k\",\"value\":\"v\"} x", "trailing");
+    json_rejected("{\"key\":\"k", "EOF");
+    json_rejected("{\"key\":\"k\\", "inside a string");
+    json_rejected("{\"key\":\"a\nb\",\"value\":\"\"}", "invalid character");
+    json_rejected("{\"key\":\"\\a\",\"value\":\"\"}", "inside a string");
 }
 
 static void test_record_json_invalid_unicode_is_rejected(void **state)
 {
     (void)state;
-    json_rejected("{\"key\":\"\\u12\"}", "four");
-    json_rejected("{\"key\":\"\\u12g4\"}", "four");
-    json_rejected("{\"key\":\"\\u1", "four");
+    json_rejected("{\"key\":\"\\u12\"}", "invalid JSON");
+    json_rejected("{\"key\":\"\\u12g4\"}", "invalid JSON");
+    json_rejected("{\"key\":\"\\u1", "invalid JSON");
     json_rejected("{\"key\":\"\\udc00\"}", "surrogate");
     json_rejected("{\"key\":\"\\ud800\"}", "surrogate");
     json_rejected("{\"key\":\"\\ud800\\u0041\"}", "surrogate");
@@ -180,6 +183,9 @@ static void test_record_json_invalid_member_is_rejected(void **state)
                   "twice");
     json_rejected("{\"key\":\"k\",\"ttl\":\"5\"}", "unknown member \"ttl\"");
     json_rejected("{\"key_base64\":\"A\",\"value\":\"v\"}", "base64");
+    json_rejected("{\"key\":\"k\",\"value\":null}", "\"value\" is null");
+    json_rejected("{\"key\":\"k\",\"value\":{}}", "is an object");
+    json_rejected("{\"key\":[],\"value\":1}", "\"key\" is an array");
 }
 
 static void test_record_json_expiry_succeeds(void **state)
@@ -187,11 +193,14 @@ static void test_record_json_expiry_succeeds(void **state)
     (void)state;
     static const char *const wrong[] = {"0",
                                         "-1",
+                                        "4102444800",
+                                        "1e30",
+                                        "true",
                                         "1.5",
                                         "\"1\"",
                                         "",
                                         "99999999999999999999",
-                                        "1,\"expire_at_ms\":2"};
+                                        "null,\"expire_at_ms\":1700000000123"};
     struct parsed p;
     parse(record_parse_json,
           "{\"expire_at_ms\": 1700000000123 ,\"key\":\"k\","

@@ -87,19 +87,175 @@ static void test_record_reader_byte_order_mark_is_ignored(void **state)
     }
 }
 
-static void test_record_reader_rdb_file_is_refused(void **state)
+/* "key=value|" for each record, then any error. The input arrives in pieces. */
+static const char *read_all(struct bytes text, size_t piece,
+                            struct detect_hints hints)
 {
-    (void)state;
-    static const char text[] = "REDIS0010\xfa\tredis-ver\n";
-    int fd = file_of(text, sizeof(text) - 1);
+    static char out[1024];
     struct record_reader r;
     struct record record;
-    struct err_info info;
-    assert_int_equal(record_reader_init(&r, fd, RECORD_AUTO, 100), 0);
-    assert_int_equal(next(&r, &record, &info), ERR_INVALID);
-    assert_non_null(strstr(info.message, "RDB"));
+    struct err_info info = {0, ""};
+    int fds[2], rc = 0, size = 0;
+    assert_int_equal(pipe(fds), 0);
+    assert_int_equal(record_reader_init(&r, fds[0], RECORD_AUTO, 1000), 0);
+    r.hints = hints;
+    while (rc >= 0 &&
+           ((rc = record_reader_next(&r, &record, &info)) != 0 || !r.at_end)) {
+        if (rc > 0) {
+            size += sprintf(out + size, "%.*s=%.*s|", (int)record.key_size,
+                            record.key, (int)record.value_size,
+                            record.value != NULL ? record.value : "");
+        } else if (rc == 0) {
+            size_t n = piece < text.size ? piece : text.size;
+            if (!r.source.pending && fds[1] >= 0 && n == 0) {
+                close(fds[1]);
+                fds[1] = -1;
+            } else if (!r.source.pending && n > 0) {
+                assert_int_equal(write(fds[1], text.data, n), n);
+                text = (struct bytes){text.data + n, text.size - n};
+            }
+            rc = record_reader_fill(&r, &info);
+        }
+    }
+    strcpy(out + size, info.message);
     record_reader_close(&r);
-    close(fd);
+    close(fds[0]);
+    if (fds[1] >= 0) {
+        close(fds[1]);
+    }
+    return out;
+}
+
+struct example {
+    struct bytes text;
+    const char *result; /* an error only up to its cause */
+    struct detect_hints hints;
+};
+#define TEXT(literal) .text = {(const uint8_t *)(literal), sizeof(literal) - 1}
+#define BOTH "a=1|b=2|"
+
+static void check_examples(const struct example *rows, size_t n)
+{
+    static const size_t pieces[] = {1, 3, 1000};
+    for (size_t i = 0; i < n * 3; i++) {
+        const struct example *e = &rows[i / 3];
+        const char *got = read_all(e->text, pieces[i % 3], e->hints);
+        size_t size = strlen(e->result);
+        if (strncmp(got, e->result, size + (e->result[size - 1] == '|')) != 0) {
+            fail_msg("'%s' in pieces of %zu gives '%s'", e->text.data,
+                     pieces[i % 3], got);
+        }
+    }
+}
+
+static void test_record_reader_tables_are_detected(void **state)
+{
+    (void)state;
+    static const struct example rows[] = {
+        {TEXT("a,1\n  \nb,2"), .result = BOTH},
+        {TEXT("a;1\r\n;\r\n\r\nb;2;;\r\n"), .result = BOTH},
+        {TEXT("a,1\rb,2\r"), .result = BOTH},
+        {TEXT("a\t1\rb\t2\r"), .result = BOTH},
+        {TEXT("\"Key\",\"VALUE\"\n\"a\",\"1\"\nb,2\n"), .result = BOTH},
+        {TEXT("Copy of data,\n\nid,value,key\n7,1,a\n8,2,b\n"), .result = BOTH},
+        {TEXT("Date,today\n,\nkey,value\na,1\nkey,value\nb,2\n"),
+         .result = BOTH},
+        {TEXT("Title\t\nkey\tvalue\n\t\na\t\"1\"\nb\t2\n"), .result = BOTH},
+        {TEXT("key, value\na, 1\nb, \"2\"\n"), .result = BOTH},
+        {TEXT("key|value\na|1\nb|2\n"), .result = BOTH},
+        {TEXT("sep=;\na;1,5\n"), .result = "a=1,5|"},
+        {TEXT("a;1,5\nb;2\n"), .result = "a=1,5|b=2|"},
+        {TEXT("a,\"x\t\"\"y\"\"\r\nz\"\r\nb,5\" C:\\n\r\n"),
+         .result = "a=x\t\"y\"\r\nz|b=5\" C:\\n|"},
+        {TEXT("sku,price\na,1\nb,2\n"), .result = BOTH,
+         .hints = {.header = DETECT_HEADER_YES}},
+        {TEXT("key,value\n"), .result = "key=value|",
+         .hints = {.header = DETECT_HEADER_NO}},
+        {TEXT("a:1\nb:2\n"), .result = BOTH, .hints = {.delimiter = ':'}},
+        {TEXT("a\t\"\\n\"\n"), .result = "a=\\n|",
+         .hints = {.format = RECORD_CSV}},
+        {TEXT("key\tvalue\n\"a\t\\x31\n"), .result = "\"a=1|",
+         .hints = {.format = RECORD_TSV, .header = DETECT_HEADER_YES}},
+        {TEXT("\xff\xfe"
+              "a\0\t\0\"\0\xfc\0\"\0\r\0\n\0"),
+         .result = "a=\xc3\xbc|"},
+        {TEXT("\0a\0,\0\\\0\n"), .result = "a=\\|"}};
+    check_examples(rows, sizeof(rows) / sizeof(rows[0]));
+}
+
+/* TSV without a header has no quotes, and any key. */
+static void test_record_reader_tsv_is_not_taken_for_another_format(void **state)
+{
+    (void)state;
+    static const struct example rows[] = {
+        {TEXT("a\t\"1\"\nkey\tvalue\n"), .result = "a=\"1\"|key=value|"},
+        {TEXT("key\tvalue\n"), .result = "key=value|"},
+        {TEXT("key\tvalue\na\t1\n"), .result = "key=value|a=1|",
+         .hints = {.format = RECORD_TSV}},
+        {TEXT("\t\na\t\n"), .result = "=|a=|"},
+        {TEXT("key,value\t1\n"), .result = "key,value=1|"},
+        {TEXT("a,b\t1,2\n"), .result = "a,b=1,2|"},
+        {TEXT("SET a b\t1\n"), .result = "SET a b=1|"},
+        {TEXT("{user}:1\tv\n"), .result = "{user}:1=v|"},
+        {TEXT("[\"a\"]\tv\n"), .result = "[\"a\"]=v|"},
+        {TEXT("{\"a\":1}\tv\n"), .result = "{\"a\":1}=v|",
+         .hints = {.named = RECORD_TSV}}};
+    check_examples(rows, sizeof(rows) / sizeof(rows[0]));
+}
+
+#define JSON_A "{\"key\":\"a\",\"value\":\"1\"}"
+#define JSON_B "{\n\t\"key\": \"b\",\r\n\t\"value\": 2\n}"
+
+static void test_record_reader_json_and_commands_are_detected(void **state)
+{
+    (void)state;
+    static const struct example rows[] = {
+        {TEXT("[" JSON_A "," JSON_B "]"), .result = BOTH},
+        {TEXT(" [\n" JSON_A ",\n" JSON_B "\n]\n"), .result = BOTH},
+        {TEXT(JSON_B JSON_A), .result = "b=2|a=1|"},
+        {TEXT(JSON_A "\n"), .result = "a=1|", .hints = {.named = RECORD_CSV}},
+        {TEXT("{\"key\":\"}\\\"{\\\\\",\"value\":\"\"}"), .result = "}\"{\\=|"},
+        {TEXT("set \"a b\" 1\r\n\r\n" RESP_K "\nDEL c"),
+         .result = "a b=|k=|c=|"}};
+    check_examples(rows, sizeof(rows) / sizeof(rows[0]));
+}
+
+static void test_record_reader_unclear_input_is_rejected(void **state)
+{
+    (void)state;
+    static const struct example rows[] = {
+        {TEXT("a;1,5\nb;2,5\n"), .result = "both comma and semicolon"},
+        {TEXT("name,value\na,1\n"), .result = "line 1, this may be a header"},
+        {TEXT("Title,\na,1\n"), .result = "line 1, this may be a header"},
+        {TEXT("a 1\n"), .result = "line 1, no tab, comma or semicolon"},
+        {TEXT("a,\"1\n\"\nb,\"2\n"),
+         .result = "a=1\n|line 3, a quote is not closed"},
+        {TEXT("a,1\nb,\"2\"x\n"),
+         .result = "a=1|line 2, text after a closing quote"},
+        {TEXT("a,1\nb,2,3\n"), .result = "a=1|line 2, 3 columns instead of 2"},
+        {TEXT("a,1\nb\n"), .result = "a=1|line 2, only 1 of 2 columns"},
+        {TEXT("a,1\nkey,value\n"),
+         .result = "a=1|line 2, a header after other rows"},
+        {TEXT("a,\xfc\n"), .result = "line 1, the text is not UTF-8"},
+        {TEXT("key\tvalue\na\tC:\\new\n"),
+         .result = "line 2, a backslash may be"},
+        {TEXT("key,value,expire_at_ms\na,1,4.10244E+12\n"),
+         .result = "line 2, a spreadsheet has rounded"},
+        {TEXT("[" JSON_A ","),
+         .result = "a=1|element 2, the input ends inside"},
+        {TEXT("[[\"a\",\"1\"]]"),
+         .result = "element 1, expected a JSON object"},
+        {TEXT(JSON_A "\n{\"key\":\"b\"\n" JSON_A),
+         .result = "a=1|line 2, invalid JSON"},
+        {TEXT("SET a 1\nINCR a\n"), .result = "a=|command 2, command 'INCR'"},
+        {TEXT("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$8388609\r\n"),
+         .result =
+             "command 1, an argument has 8388609 bytes; the limit is 8 MiB"},
+        {TEXT("\xff\xfe"
+              "a\0\t\0b"),
+         .result = "the text is not valid UTF-16LE"},
+        {TEXT("PK\3\4\24\0\0\0\0\0"), .result = "the input is a ZIP archive"}};
+    check_examples(rows, sizeof(rows) / sizeof(rows[0]));
 }
 
 static void test_record_reader_first_asterisk_selects_commands(void **state)
@@ -284,7 +440,7 @@ static void test_record_reader_line_over_the_limit_is_refused(void **state)
     assert_int_equal(next(&r, &record, &info), ERR_TOOBIG);
     assert_non_null(strstr(info.message, "line 2"));
     /* Rejected before the complete line was buffered. */
-    assert_true(r.buffer_bytes <= 256 * 1024);
+    assert_true(r.buffer_bytes < MANY / 2);
     record_reader_close(&r);
     close(fd);
     free(text);
@@ -328,7 +484,11 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_record_reader_lines_have_numbers_and_offsets),
         cmocka_unit_test(test_record_reader_byte_order_mark_is_ignored),
-        cmocka_unit_test(test_record_reader_rdb_file_is_refused),
+        cmocka_unit_test(test_record_reader_tables_are_detected),
+        cmocka_unit_test(
+            test_record_reader_tsv_is_not_taken_for_another_format),
+        cmocka_unit_test(test_record_reader_json_and_commands_are_detected),
+        cmocka_unit_test(test_record_reader_unclear_input_is_rejected),
         cmocka_unit_test(test_record_reader_first_asterisk_selects_commands),
         cmocka_unit_test(test_record_reader_asterisk_in_a_key_is_a_line),
         cmocka_unit_test(test_record_reader_incomplete_command_is_an_error),

@@ -13,10 +13,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/data/record_write.h"
 #include "cli/data/redis_file.h"
 #include "tests/lib/golden.h"
 
 enum { TEXT_SIZE = 8192 };
+#define NOW_MS UINT64_C(2000000000000)
 
 static struct redis_file file;
 static char folder[] = "/tmp/redis_file.XXXXXX";
@@ -26,21 +28,25 @@ static char folder[] = "/tmp/redis_file.XXXXXX";
 static const char *read_database(const char *path, uint64_t db)
 {
     static char text[TEXT_SIZE];
+    struct record record;
+    uint64_t key_db;
     size_t size = 0;
-    ssize_t n;
+    FILE *out = fmemopen(text, sizeof(text), "w");
     int fd = open(path, O_RDONLY | O_CLOEXEC);
-    assert_true(fd >= 0 && redis_file_is(path, fd));
-    int commands = redis_file_open(&file, path, fd, db);
-    assert_true(commands >= 0);
-    while ((n = read(commands, text + size, TEXT_SIZE - 1 - size)) > 0) {
-        for (char *at = text + size; n > 0; n--, at++) {
-            if (*at != '\r') {
-                text[size++] = *at == '\n' ? ' ' : *at;
-            }
+    assert_true(fd >= 0);
+    int rc = redis_file_open(&file, path, fd, db, NOW_MS);
+    while (rc == 0 && redis_file_next(&file, &record, &key_db) == 1) {
+        assert_true(db == SKIPPED_ANY_DB || key_db == db);
+        record_write(out, RECORD_RESP, &record);
+    }
+    putc('\0', out);
+    fclose(out);
+    for (const char *at = text; *at != '\0'; at++) {
+        if (*at != '\r') {
+            text[size++] = *at == '\n' ? ' ' : *at;
         }
     }
     text[size] = '\0';
-    close(commands);
     redis_file_close(&file);
     close(fd);
     return text;
@@ -48,9 +54,7 @@ static const char *read_database(const char *path, uint64_t db)
 
 static const char *commands_of(const char *path)
 {
-    const char *text = read_database(path, 0);
-    redis_file_free(&file);
-    return text;
+    return read_database(path, 0);
 }
 
 static uint64_t n_skipped(const char *name)
@@ -122,7 +126,7 @@ static void test_redis_file_strings_become_commands(void **state)
     assert_non_null(strstr(text, "*5 $3 SET $7 expires $1 v $4 PXAT $13 "
                                  "4102444800000 "));
     assert_null(strstr(text, "other")); /* in database 3 */
-    assert_int_equal(file.databases, 1 | 1 << 3);
+    assert_int_equal(n_skipped("keys of other databases"), 1);
     assert_int_equal(n_skipped("lists"), 2);
     assert_int_equal(n_skipped("sets"), 3);
     assert_int_equal(n_skipped("sorted sets"), 2);
@@ -130,42 +134,130 @@ static void test_redis_file_strings_become_commands(void **state)
     assert_int_equal(n_skipped("streams"), 1);
 }
 
-/* A pipe that contains these bytes. */
-static int pipe_of(const void *data, size_t size)
+static const char *commands_of_bytes(const void *data, size_t size)
 {
-    int ends[2];
-    assert_int_equal(pipe(ends), 0);
-    assert_int_equal(write(ends[1], data, size), size);
-    close(ends[1]);
-    return ends[0];
+    write_file("cut", data, size);
+    return read_database(path_of("cut"), SKIPPED_ANY_DB);
+}
+#define COMMANDS_OF(literal) commands_of_bytes(literal, sizeof(literal) - 1)
+
+/* An AOF of commands separated by ";", whose words have no spaces. */
+static const char *commands_of_aof(const char *script)
+{
+    FILE *out = fopen(path_of("cut"), "w");
+    char *copy = strdup(script), *rest = copy, *command, *word;
+    while ((command = strsep(&rest, ";")) != NULL) {
+        int n = 1;
+        for (const char *at = command; *at != '\0'; at++) {
+            n += *at == ' ';
+        }
+        fprintf(out, "*%d\r\n", n);
+        while ((word = strsep(&command, " ")) != NULL) {
+            fprintf(out, "$%zu\r\n%s\r\n", strlen(word), word);
+        }
+    }
+    fclose(out);
+    free(copy);
+    return read_database(path_of("cut"), SKIPPED_ANY_DB);
 }
 
-static void test_redis_file_in_a_pipe_is_copied(void **state)
+#define RDB_KEY "\0\1k\1v"
+#define RDB_END "\xff\0\0\0\0\0\0\0\0"
+#define K_IS_V "*3 $3 SET $1 k $1 v "
+#define ID "0123456789abcdef"
+#define STREAM "\1s\0\0\0\0\0\0\0\0\0\1\1g\0\0\0\0\0"
+#define PRODUCERS "\1\1\1\1p\1\1i\1\1\1\1"
+
+static void test_redis_file_current_versions_succeed(void **state)
 {
-    static uint8_t data[GOLDEN_BYTES_MAX];
-    struct err_info info = {0};
-    char path[32];
     (void)state;
-    int fd = pipe_of(data, read_golden("rdb-v10-types", data));
-    assert_false(redis_file_is("-", fd));
-    assert_int_equal(redis_file_copy_pipe(fd, &info), 0);
-    snprintf(path, sizeof(path), "/dev/fd/%d", fd);
-    assert_non_null(strstr(commands_of(path), "*3 $3 SET $5 plain $5 value "));
-    assert_int_equal(file.error.code, 0);
-    close(fd);
+    assert_string_equal(
+        COMMANDS_OF("VALKEY080\x16\1h\1\1f\1w12345678" RDB_KEY RDB_END),
+        K_IS_V);
+    assert_int_equal(n_skipped("hashes"), 1);
+    assert_string_equal(
+        COMMANDS_OF("REDIS0012\x16\1h\1\0\1f\1w\x6b\7" RDB_KEY RDB_END),
+        K_IS_V);
+    assert_string_equal(COMMANDS_OF("REDIS0014\x1a" STREAM PRODUCERS
+                                    "\x1b" STREAM "\1" ID PRODUCERS
+                                    "\xf3\1name\2\7\0" RDB_KEY RDB_END),
+                        K_IS_V);
+    assert_int_equal(n_skipped("streams"), 2);
+    assert_string_equal(
+        COMMANDS_OF("REDIS0010\xf6\1n\1l\1\1t\1x" RDB_KEY RDB_END ID ID
+                    "01234567"),
+        K_IS_V);
 }
 
-static void test_redis_file_other_pipe_is_unchanged(void **state)
+static void test_redis_file_unknown_content_is_rejected(void **state)
 {
-    static const char text[] = "RED\tv\n";
-    struct err_info info = {0};
-    char got[sizeof(text)] = "";
     (void)state;
-    int fd = pipe_of(text, sizeof(text) - 1);
-    assert_int_equal(redis_file_copy_pipe(fd, &info), 0);
-    assert_int_equal(read(fd, got, sizeof(text)), sizeof(text) - 1);
-    assert_string_equal(got, text);
-    close(fd);
+    assert_string_equal(COMMANDS_OF("REDIS0099" RDB_KEY RDB_END), "");
+    assert_non_null(strstr(file.error.message, "version 99"));
+    assert_string_equal(COMMANDS_OF("VALKEY081" RDB_KEY "\x17\1h\0" RDB_END),
+                        "");
+    assert_non_null(strstr(file.error.message, "type 23"));
+    assert_string_equal(COMMANDS_OF("REDIS0011" RDB_KEY RDB_END "more"), "");
+    assert_non_null(strstr(file.error.message, "not a command"));
+}
+
+static void test_redis_file_expired_keys_keep_their_number(void **state)
+{
+    (void)state;
+    assert_string_equal(COMMANDS_OF("REDIS0011\xfc\0\0\0\0\0\0\0\0\0\1x\1v"
+                                    "\xfd\1\0\0\0\0\1y\1v" RDB_KEY RDB_END),
+                        K_IS_V);
+    assert_int_equal(file.number, 3);
+    assert_int_equal(n_skipped("expired keys"), 2);
+}
+
+static void test_redis_file_replaced_string_is_not_imported(void **state)
+{
+    static const char *const commands[] = {"RENAME l s",
+                                           "COPY l s REPLACE",
+                                           "SELECT 1;COPY l s DB 0 REPLACE",
+                                           "SORT l ALPHA STORE s",
+                                           "GEORADIUS g 0 0 1 km STOREDIST s",
+                                           "RESTORE s 0 \x12list REPLACE",
+                                           "ZRANGESTORE s z 0 1",
+                                           "MULTI;RENAME s t;RENAME l t;EXEC"};
+    (void)state;
+    for (size_t i = 0; i < sizeof(commands) / sizeof(commands[0]); i++) {
+        char script[100];
+        snprintf(script, sizeof(script), "MSET s old k v;COPY l k;%s",
+                 commands[i]);
+        assert_string_equal(commands_of_aof(script), K_IS_V);
+        assert_int_equal(file.skipped.n_losses, 0);
+    }
+}
+
+static void test_redis_file_relative_expiry_counts_from_now(void **state)
+{
+    static const char *const scripts[] = {
+        "SETEX k 9 v",
+        "SET k v PX 9000",
+        "SET k v;GETEX k EX 9",
+        "SET k v PXAT 5;EXPIRE k 9",
+        "SET k v EX 8;PEXPIRE k 9000 GT",
+        "SET k v PXAT 5;SET k v XX PXAT 2000000009000"};
+    (void)state;
+    for (size_t i = 0; i < sizeof(scripts) / sizeof(scripts[0]); i++) {
+        assert_string_equal(commands_of_aof(scripts[i]),
+                            "*5 $3 SET $1 k $1 v $4 PXAT $13 2000000009000 ");
+    }
+}
+
+static void test_redis_file_missing_string_is_a_loss(void **state)
+{
+    static const char *const scripts[] = {
+        "SET k v;EVAL script 0", "SET k v;SET h HYLL;PFADD h x",
+        "SET k v;SET s old;SET s new UNKNOWN", "SET k v;SELECT 16;SET s v",
+        "SET k v;SWAPDB 1 16"};
+    (void)state;
+    for (size_t i = 0; i < sizeof(scripts) / sizeof(scripts[0]); i++) {
+        assert_string_equal(commands_of_aof(scripts[i]), K_IS_V);
+        assert_int_equal(file.skipped.n_losses, 1);
+    }
 }
 
 static void test_redis_file_old_types_are_skipped(void **state)
@@ -184,7 +276,10 @@ static void test_redis_file_damage_is_reported(void **state)
     (void)state;
     for (size_t cut = 9; cut < size; cut += 7) {
         write_file("cut", data, cut);
-        (void)commands_of(path_of("cut"));
+        assert_string_equal(commands_of(path_of("cut")), "");
+        assert_int_equal(file.error.code, ERR_CORRUPT);
+        write_file("a.aof", data, cut);
+        assert_string_equal(commands_of(path_of("a.aof")), "");
         assert_int_equal(file.error.code, ERR_CORRUPT);
         assert_non_null(strstr(file.error.message, "offset"));
     }
@@ -209,6 +304,8 @@ static void test_redis_file_aof_is_executed(void **state)
     assert_int_equal(file.error.code, 0);
     assert_int_equal(n_skipped("LPUSH commands"), 1);
     assert_int_equal(n_skipped("incomplete commands at the end"), 1);
+    assert_memory_equal(data + size - n_skipped("bytes at the end") - 1, "\n*",
+                        2);
 }
 
 #define SELECT(db) "*2\r\n$6\r\nSELECT\r\n$" db "\r\n"
@@ -228,40 +325,14 @@ static void test_redis_file_aof_applies_only_complete_transactions(void **state)
     assert_int_equal(n_skipped("transactions without EXEC"), 1);
 }
 
-static void test_redis_file_aof_is_executed_once(void **state)
-{
-    static const char aof[] = SET("a") SELECT("1\r\n3") SET("b");
-    (void)state;
-    write_file("c.aof", aof, sizeof(aof) - 1);
-    assert_string_equal(read_database(path_of("c.aof"), 0),
-                        "*3 $3 SET $1 a $1 v ");
-    write_file("c.aof", "changed", 7);
-    assert_string_equal(read_database(path_of("c.aof"), 3),
-                        "*3 $3 SET $1 b $1 v ");
-    assert_int_equal(file.error.code, 0);
-    redis_file_free(&file);
-}
-
-static void test_redis_file_aof_databases_above_15_are_skipped(void **state)
-{
-    static const char aof[] =
-        SET("a") SELECT("2\r\n16") SET("b") SELECT("1\r\n0") SET("c");
-    (void)state;
-    write_file("c.aof", aof, sizeof(aof) - 1);
-    assert_string_equal(commands_of(path_of("c.aof")),
-                        "*3 $3 SET $1 a $1 v *3 $3 SET $1 c $1 v ");
-    assert_int_equal(n_skipped("commands in databases above 15"), 1);
-}
-
 /* A single transaction could not create 72 MiB in this way. */
 static void test_redis_file_aof_may_create_any_number_of_bytes(void **state)
 {
     static const char grow[] = "*2\r\n$3\r\nDEL\r\n$1\r\nk\r\n"
                                "*4\r\n$8\r\nSETRANGE\r\n$1\r\nk\r\n"
                                "$7\r\n8388607\r\n$1\r\nx\r\n";
-    static const char end[] = "*3\r\n$6\r\nAPPEND\r\n$1\r\nk\r\n$1\r\ny\r\n"
-                              "*4\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n"
-                              "$2\r\nXX\r\n";
+    static const char end[] =
+        "*3\r\n$6\r\nAPPEND\r\n$1\r\nk\r\n$1\r\ny\r\n" SET("k");
     static char aof[9 * sizeof(grow) + sizeof(end)];
     size_t size = 0;
     (void)state;
@@ -270,16 +341,17 @@ static void test_redis_file_aof_may_create_any_number_of_bytes(void **state)
     }
     size += (size_t)sprintf(aof + size, "%s", end);
     write_file("c.aof", aof, size);
-    assert_string_equal(commands_of(path_of("c.aof")), "*3 $3 SET $1 k $1 v ");
-    assert_int_equal(n_skipped("SETRANGE commands"), 0);
-    assert_int_equal(n_skipped("APPEND commands"), 1); /* above 8 MiB */
+    assert_string_equal(commands_of(path_of("c.aof")), K_IS_V);
+    assert_int_equal(file.skipped.n_losses, 1);
+    assert_int_equal(n_skipped("failing APPEND commands"), 1); /* above 8 MiB */
 }
 
 static void test_redis_file_manifest_lists_the_files(void **state)
 {
-    static const char manifest[] = "file b.aof seq 1 type b\n"
-                                   "file old.aof seq 1 type h\n"
-                                   "file a.aof seq 2 type i\n";
+    static const char manifest[] =
+        "# comment\r\nfile \"\\x61.aof\" seq 2 type i\r\n"
+        "file old.aof seq 1 type h\n"
+        "type b seq 1 file b.aof\n";
     static uint8_t data[GOLDEN_BYTES_MAX];
     size_t size = read_golden("rdb-v9-old-types", data);
     (void)state;
@@ -294,6 +366,12 @@ static void test_redis_file_manifest_lists_the_files(void **state)
     write_file("b.aof", data, size - 9);
     (void)commands_of(folder);
     assert_int_equal(file.error.code, ERR_CORRUPT);
+    write_file("x.manifest", "file a.aof seq 1\n", 17);
+    (void)commands_of(folder);
+    assert_non_null(strstr(file.error.message, "line 1: expected"));
+    write_file("x.manifest", "", 0);
+    (void)commands_of(folder);
+    assert_non_null(strstr(file.error.message, "lists no file"));
 }
 
 static void test_redis_file_string_replaced_by_a_set_is_ignored(void **state)
@@ -311,15 +389,17 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_redis_file_strings_become_commands),
-        cmocka_unit_test(test_redis_file_in_a_pipe_is_copied),
-        cmocka_unit_test(test_redis_file_other_pipe_is_unchanged),
+        cmocka_unit_test(test_redis_file_current_versions_succeed),
+        cmocka_unit_test(test_redis_file_unknown_content_is_rejected),
+        cmocka_unit_test(test_redis_file_expired_keys_keep_their_number),
+        cmocka_unit_test(test_redis_file_replaced_string_is_not_imported),
+        cmocka_unit_test(test_redis_file_relative_expiry_counts_from_now),
+        cmocka_unit_test(test_redis_file_missing_string_is_a_loss),
         cmocka_unit_test(test_redis_file_old_types_are_skipped),
         cmocka_unit_test(test_redis_file_damage_is_reported),
         cmocka_unit_test(test_redis_file_aof_is_executed),
         cmocka_unit_test(
             test_redis_file_aof_applies_only_complete_transactions),
-        cmocka_unit_test(test_redis_file_aof_is_executed_once),
-        cmocka_unit_test(test_redis_file_aof_databases_above_15_are_skipped),
         cmocka_unit_test(test_redis_file_aof_may_create_any_number_of_bytes),
         cmocka_unit_test(test_redis_file_manifest_lists_the_files),
         cmocka_unit_test(test_redis_file_string_replaced_by_a_set_is_ignored),

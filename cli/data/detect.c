@@ -1,0 +1,309 @@
+/* The format of a text input; see detect.h. */
+#include "cli/data/detect.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/command/command.h"
+
+struct sample {
+    const struct detect_hints *hints;
+    const char *data;
+    size_t size;
+    bool at_end;
+    bool complete; /* nothing more will be added */
+    char newline;
+    const char *line; /* the first that is not empty, without its end */
+    size_t line_size;
+};
+
+static size_t count(const char *data, size_t size, char c)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < size; i++) {
+        n += data[i] == c;
+    }
+    return n;
+}
+
+static size_t span(const char *data, size_t size, const char *set)
+{
+    size_t n = 0;
+    while (n < size && data[n] != '\0' && strchr(set, data[n]) != NULL) {
+        n++;
+    }
+    return n;
+}
+
+/* False if the line is incomplete. */
+static bool find_first_line(struct sample *s)
+{
+    size_t skipped = span(s->data, s->size, "\r\n");
+    size_t left = s->size - skipped;
+    s->line = s->data + skipped;
+    s->newline = '\n';
+    if (s->complete && memchr(s->data, '\n', s->size) == NULL &&
+        memchr(s->line, '\r', left) != NULL &&
+        count(s->line, left, '\t') != 1) {
+        s->newline = '\r'; /* as Excel for Mac writes */
+    }
+    const char *end = memchr(s->line, s->newline, left);
+    s->line_size = end != NULL ? (size_t)(end - s->line) : left;
+    s->line_size -= s->line_size > 0 && s->line[s->line_size - 1] == '\r';
+    return end != NULL || s->complete;
+}
+
+/* ---- formats that their first line shows ---- */
+
+static bool is_json(const struct sample *s, bool one_tab)
+{
+    size_t size = s->size - (size_t)(s->line - s->data);
+    size_t at = span(s->line, size, " \t\r\n");
+    if (at == size || (s->line[at] != '{' && s->line[at] != '[')) {
+        return false;
+    }
+    bool is_array = s->line[at++] == '[';
+    if (one_tab && (is_array || at > 1 || s->hints->named == RECORD_TSV) &&
+        s->hints->named != RECORD_JSONL && s->hints->named != RECORD_JSON) {
+        return false;
+    }
+    at += span(s->line + at, size - at, " \t\r\n");
+    return at == size || s->hints->named == RECORD_JSONL ||
+           span(s->line + at, 1, is_array ? "{[]\"" : "\"}'") == 1;
+}
+
+/* The name of a write in one letter case, as a title is not written. */
+static bool is_inline_command(const struct sample *s)
+{
+    size_t size = span(s->line, s->line_size, "ABCDEFGHIJKLMNOPQRSTUVWXYZ");
+    if (size == 0) {
+        size = span(s->line, s->line_size, "abcdefghijklmnopqrstuvwxyz");
+    }
+    const struct command *c =
+        command_find((struct bytes){(const uint8_t *)s->line, size});
+    if (c == NULL || s->hints->named == RECORD_CSV ||
+        (size < s->line_size && s->line[size] != ' ') ||
+        (int)count(s->line, s->line_size, ' ') + 1 < abs(c->arity)) {
+        return false;
+    }
+    return (c->flags & COMMAND_WRITE) != 0 || c->code == COMMAND_CODE_SELECT ||
+           c->code == COMMAND_CODE_MULTI;
+}
+
+/* A tab that is not inside a quoted cell of CSV. */
+static const char *find_tab(const struct sample *s)
+{
+    const char *tab = memchr(s->line, '\t', s->line_size);
+    size_t before = tab != NULL ? (size_t)(tab - s->line) : 0;
+    bool quoted = tab != NULL && s->hints->named != RECORD_TSV &&
+                  count(s->line, before, '"') % 2 == 1 &&
+                  (memmem(s->line, before, ",\"", 2) != NULL ||
+                   memmem(s->line, before, ";\"", 2) != NULL);
+    return quoted ? NULL : tab;
+}
+
+static enum record_format format_of_first_line(const struct sample *s)
+{
+    size_t n_tabs = count(s->line, s->line_size, '\t');
+    if (is_json(s, n_tabs == 1)) {
+        return RECORD_JSONL;
+    }
+    if (record_is_resp(s->line, s->line_size) ||
+        ((n_tabs == 0 || s->hints->named == RECORD_RESP) &&
+         is_inline_command(s))) {
+        return RECORD_RESP;
+    }
+    return RECORD_AUTO;
+}
+
+/* ---- tables ---- */
+
+/* The first rows, read with one delimiter. */
+struct survey {
+    struct table table;
+    uint64_t header_end; /* its last line; 0: there is none */
+    uint64_t first_end;  /* the same of the first row with several cells */
+    bool first_is_data;  /* row 1 has two filled cells, and is no header */
+    unsigned n_rows;
+    unsigned n_pairs; /* rows of two columns */
+    unsigned n_split; /* rows of two or more */
+};
+
+/* A header may follow titles, and also other rows if an empty row or the option
+ * sets it apart. A tab needs the option: any row is a valid record of TSV. */
+static bool may_be_header(const struct sample *s, const struct survey *v,
+                          bool after_empty)
+{
+    return s->hints->header == DETECT_HEADER_YES ||
+           (s->hints->header == DETECT_HEADER_AUTO &&
+            (v->first_end == 0 || (after_empty && v->table.delimiter != '\t')));
+}
+
+static void survey_rows(const struct sample *s, char *copy, struct survey *v)
+{
+    struct table_row row;
+    uint64_t line = 0;
+    bool after_empty = false;
+    memcpy(copy, s->data, s->size);
+    for (size_t at = 0; at < s->size && v->n_rows < DETECT_ROWS; v->n_rows++) {
+        struct table_scan scan = {0};
+        int rc = table_scan_row(&v->table, &scan, copy + at, s->size - at,
+                                s->at_end, NULL);
+        /* A row may be longer than the sample. */
+        if (rc < 0 || (rc == 0 && (!s->complete || v->n_split > 0)) ||
+            table_split(&v->table, copy + at, scan.size, &row, NULL) != 0) {
+            return;
+        }
+        at += scan.size + 1;
+        line += scan.n_newlines + 1;
+        if (may_be_header(s, v, after_empty) &&
+            table_take_header(&v->table, &row)) {
+            v->header_end = line;
+            return;
+        }
+        if (row.n_filled >= 2 && v->first_end == 0) {
+            v->first_end = line;
+            v->first_is_data = v->n_split == 0;
+        }
+        after_empty = row.n_filled == 0;
+        v->n_split += row.n_cells >= 2;
+        v->n_pairs += row.n_cells >= 2 && row.n_used <= 2;
+    }
+}
+
+static enum table_style style_of(const struct detect_hints *h, char delimiter)
+{
+    if (h->format == RECORD_TSV) {
+        return TABLE_ESCAPES;
+    }
+    return delimiter == '\t' && h->format == RECORD_AUTO && !h->wide &&
+                   h->delimiter == '\0'
+               ? TABLE_UNKNOWN
+               : TABLE_QUOTES;
+}
+
+/* Excel reads the delimiter from a first line "sep=;". */
+static char declared_delimiter(const struct sample *s)
+{
+    if (s->line == s->data && s->line_size == 5 &&
+        memcmp(s->line, "sep=", 4) == 0 && s->line[4] != '\t') {
+        return s->line[4];
+    }
+    return '\0';
+}
+
+static int accept(const struct sample *s, const struct survey *v,
+                  struct detected *out)
+{
+    bool forced = s->hints->header == DETECT_HEADER_YES;
+    out->table = v->table;
+    out->has_header = v->header_end != 0 || forced;
+    out->n_lines_before = v->header_end != 0 ? v->header_end
+                          : forced           ? v->first_end
+                                             : declared_delimiter(s) != '\0';
+    out->format = v->table.style != TABLE_QUOTES && !out->has_header
+                      ? RECORD_TSV
+                      : RECORD_CSV;
+    return 1;
+}
+
+static unsigned score(const struct survey *v)
+{
+    return v->n_pairs * (DETECT_ROWS + 1) + v->n_split;
+}
+
+/* Choose among tab, comma and semicolon. */
+static int choose_without_header(const struct sample *s,
+                                 const struct survey v[3], struct detected *out,
+                                 struct err_info *info)
+{
+    const struct survey *best = score(&v[2]) > score(&v[1]) ? &v[2] : &v[1];
+    if (find_tab(s) != NULL || s->line_size == 0 ||
+        (score(&v[0]) > 0 && score(&v[0]) >= score(best))) {
+        return accept(s, &v[0], out);
+    }
+    if (score(best) == 0 && count(s->line, s->line_size, ',') == 0) {
+        char shown[32];
+        return err_set(
+            info, ERR_INVALID,
+            "line %zu, no tab, comma or semicolon in '%s', which is neither "
+            "JSON nor a command; use --delimiter or --format",
+            count(s->data, (size_t)(s->line - s->data), s->newline) + 1,
+            err_escape(shown, sizeof(shown), s->line, s->line_size));
+    }
+    if (best->n_pairs > 0 && v[1].n_pairs == v[2].n_pairs) {
+        return err_set(info, ERR_INVALID,
+                       "both comma and semicolon give two columns; use "
+                       "--delimiter ',' or --delimiter ';'");
+    }
+    return accept(s, best, out);
+}
+
+static int detect_table(const struct sample *s, char *copy,
+                        struct detected *out, struct err_info *info)
+{
+    const struct detect_hints *h = s->hints;
+    char delimiters[] = "\t,;|";
+    struct survey v[sizeof(delimiters) - 1];
+    size_t n = 1;
+    if (h->delimiter != '\0') {
+        delimiters[0] = h->delimiter;
+    } else if (declared_delimiter(s) != '\0') {
+        delimiters[0] = declared_delimiter(s);
+    } else if (h->format != RECORD_TSV) {
+        n = strlen(delimiters);
+    }
+    memset(v, 0, sizeof(v));
+    for (size_t i = 0; i < n; i++) {
+        table_init(&v[i].table, delimiters[i], style_of(h, delimiters[i]));
+        v[i].table.newline = s->newline;
+        survey_rows(s, copy, &v[i]);
+        /* A pipe of TSV need not deliver more than its first record. */
+        bool has_tab = delimiters[i] == '\t' && find_tab(s) != NULL;
+        if (v[i].header_end != 0 ||
+            (has_tab && v[i].first_is_data && h->header != DETECT_HEADER_YES)) {
+            return accept(s, &v[i], out);
+        }
+        n = has_tab ? 1 : n;
+    }
+    if (!s->complete && count(s->data, s->size, '\n') < DETECT_ROWS) {
+        return 0;
+    }
+    return n == 1 ? accept(s, &v[0], out)
+                  : choose_without_header(s, v, out, info);
+}
+
+int detect_format(const struct detect_hints *hints, const char *data,
+                  size_t size, bool at_end, struct detected *out,
+                  struct err_info *info)
+{
+    struct sample s = {.hints = hints,
+                       .data = data,
+                       .size = size < DETECT_BYTES ? size : DETECT_BYTES,
+                       .at_end = at_end && size <= DETECT_BYTES,
+                       .complete = at_end || size >= DETECT_BYTES};
+    memset(out, 0, sizeof(*out));
+    table_init(&out->table, '\t', TABLE_ESCAPES);
+    out->format = hints->format == RECORD_JSON ? RECORD_JSONL : hints->format;
+    if (out->format == RECORD_JSONL || out->format == RECORD_RESP ||
+        (out->format == RECORD_TSV && hints->header != DETECT_HEADER_YES)) {
+        return 1;
+    }
+    if (!find_first_line(&s)) {
+        return 0;
+    }
+    out->table.newline = s.newline;
+    if (out->format == RECORD_AUTO && hints->delimiter == '\0') {
+        out->format = format_of_first_line(&s);
+        if (out->format != RECORD_AUTO) {
+            return 1;
+        }
+    }
+    char *copy = malloc(s.size + 1);
+    if (copy == NULL) {
+        return err_set(info, ERR_NOMEM, "out of memory");
+    }
+    int rc = detect_table(&s, copy, out, info);
+    free(copy);
+    return rc;
+}

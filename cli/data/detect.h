@@ -1,0 +1,43 @@
+/* Finds the format of a text input from its first lines. Pure.
+ *
+ * JSON and commands are known by their first line. Anything else is a table.
+ * Its header may follow title rows, and decides the delimiter. Without a
+ * header, a tab means TSV with escapes, and otherwise the delimiter is the one
+ * that gives two columns. The file name only settles what reads both ways. */
+#ifndef CLI_DATA_DETECT_H
+#define CLI_DATA_DETECT_H
+
+#include "cli/data/table.h"
+
+enum {
+    DETECT_ROWS = 32,
+    DETECT_BYTES = 256 * 1024 /* enough for the longest escaped key */
+};
+
+enum detect_header { DETECT_HEADER_AUTO, DETECT_HEADER_YES, DETECT_HEADER_NO };
+
+/* What is known besides the content. All zero: nothing. */
+struct detect_hints {
+    enum record_format format; /* --format */
+    enum record_format named;  /* by the file name */
+    enum detect_header header;
+    char delimiter;
+    bool wide; /* UTF-16 or UTF-32, which only spreadsheets and shells write */
+};
+
+struct detected {
+    /* RECORD_CSV: any table, whatever its delimiter. RECORD_TSV: lines for
+     * record_parse_tsv, which end with table.newline. */
+    enum record_format format;
+    struct table table;
+    uint64_t n_lines_before; /* titles and header, before the records */
+    bool has_header;
+};
+
+/* Returns 1, or 0 if more data is needed. Errors: ERR_INVALID (no known format,
+ * or an ambiguous one), ERR_NOMEM. */
+int detect_format(const struct detect_hints *hints, const char *data,
+                  size_t size, bool at_end, struct detected *out,
+                  struct err_info *info);
+
+#endif

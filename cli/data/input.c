@@ -1,0 +1,179 @@
+/* The input of an import; see input.h. */
+#include "cli/data/input.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/output/clock.h"
+
+enum { SELECT_BYTES = 16 /* see redis_file_may_be_aof */ };
+
+/* Begin to read, for a regular file at its start. */
+static int start_reader(struct input *in, struct err_info *info)
+{
+    struct record_reader *r = in->reader;
+    record_reader_close(r);
+    if (in->start >= 0 && lseek(in->fd, in->start, SEEK_SET) < 0) {
+        return err_set(info, ERR_IO, "cannot read %s: %s", in->path,
+                       strerror(errno));
+    }
+    if (record_reader_init(r, in->fd, RECORD_AUTO, INPUT_LINE_BYTES_MAX) != 0) {
+        return err_set(info, ERR_NOMEM, "out of memory");
+    }
+    r->hints = in->options.hints;
+    r->hints.named = record_format_choose(RECORD_AUTO, in->path);
+    r->from_line = in->options.from_line;
+    r->source.encoding = in->options.encoding;
+    return 0;
+}
+
+static bool write_all(int fd, const char *data, size_t size)
+{
+    while (size > 0) {
+        ssize_t n = write(fd, data, size);
+        if (n < 0) {
+            return false;
+        }
+        data += n;
+        size -= (size_t)n;
+    }
+    return true;
+}
+
+/* Replace the pipe with a temporary file that has its unpacked bytes. */
+static int copy_pipe(struct input *in, struct err_info *info)
+{
+    struct record_reader *r = in->reader;
+    const char *folder = getenv("TMPDIR");
+    char path[PATH_MAX];
+    int rc = 0;
+    folder = folder != NULL && *folder != '\0' ? folder : "/tmp";
+    (void)snprintf(path, sizeof(path), "%s/concordctl.XXXXXX", folder);
+    int copy = mkostemp(path, O_CLOEXEC);
+    bool written = copy >= 0 && unlink(path) == 0;
+    while (written && rc == 0 && !r->source.at_end) {
+        size_t n;
+        rc = input_stream_read_wait(&r->source, r->buffer, r->buffer_bytes, &n,
+                                    info);
+        written = rc != 0 || write_all(copy, r->buffer, n);
+    }
+    if (!written) {
+        rc = err_set(info, ERR_IO,
+                     "cannot copy the pipe to %s: %s; set TMPDIR to another "
+                     "directory, or import the file itself",
+                     folder, strerror(errno));
+    }
+    if (in->owns_fd) {
+        close(in->fd);
+    }
+    in->fd = copy;
+    in->owns_fd = copy >= 0;
+    in->start = 0;
+    in->options.encoding = NULL;
+    return rc;
+}
+
+static int open_redis(struct input *in, struct err_info *info)
+{
+    record_reader_close(in->reader);
+    in->redis = malloc(sizeof(*in->redis));
+    if (in->redis == NULL) {
+        return err_set(info, ERR_NOMEM, "out of memory");
+    }
+    (void)lseek(in->fd, in->start, SEEK_SET);
+    int rc = redis_file_open(in->redis, in->path, in->fd, in->options.db,
+                             in->options.now_ms);
+    *info = in->redis->error;
+    in->size = in->redis->n_keys;
+    return rc;
+}
+
+/* Read all records of a regular file, and return to its start. */
+static int check_records(struct input *in, struct err_info *info)
+{
+    struct record record;
+    int rc = start_reader(in, info);
+    while (rc >= 0) {
+        rc = record_reader_next(in->reader, &record, info);
+        if (rc == 0 && in->reader->at_end) {
+            in->size = in->reader->offset;
+            return start_reader(in, info);
+        }
+        if (rc == 0) {
+            rc = clock_interrupted() ? err_set(info, ERR_STOPPED, "interrupted")
+                                     : record_reader_fill(in->reader, info);
+        }
+    }
+    return rc;
+}
+
+static int open_content(struct input *in, struct err_info *info)
+{
+    struct input_stream *source = &in->reader->source;
+    enum record_format format = in->options.hints.format;
+    struct bytes head = {NULL, 0};
+    int rc = start_reader(in, info);
+    rc = rc != 0 ? rc : input_stream_peek(source, 0, &head, info);
+    if (rc == 0 && head.size > 0 && (*head.data == '*' || *head.data == '#')) {
+        rc = input_stream_peek(source, SELECT_BYTES + 1, &head, info);
+    }
+    if (rc != 0) {
+        return rc;
+    }
+    bool is_redis = format == RECORD_AOF ||
+                    (format == RECORD_AUTO && redis_file_is(in->path, head));
+    bool may_be_aof = format == RECORD_AUTO && redis_file_may_be_aof(head);
+    if (in->start < 0) {
+        if (!is_redis && !may_be_aof) {
+            return 0;
+        }
+        rc = copy_pipe(in, info);
+    }
+    if (rc != 0 || is_redis) {
+        return rc != 0 ? rc : open_redis(in, info);
+    }
+    /* Commands that can all be repeated are sent as they are: a DEL among them
+     * also deletes a key that the cluster had before. */
+    rc = check_records(in, info);
+    return may_be_aof && (rc == ERR_INVALID || rc == ERR_TOOBIG)
+               ? open_redis(in, info)
+               : rc;
+}
+
+int input_open(struct input *in, const char *path,
+               const struct input_options *options,
+               struct record_reader *reader, struct err_info *info)
+{
+    struct stat st;
+    bool is_stdin = strcmp(path, "-") == 0;
+    *in = (struct input){.path = path, .options = *options, .reader = reader};
+    in->fd = is_stdin ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
+    in->owns_fd = !is_stdin && in->fd >= 0;
+    if (in->fd < 0 || fstat(in->fd, &st) != 0) {
+        return err_set(info, ERR_NOTFOUND, "cannot open %s: %s", path,
+                       strerror(errno));
+    }
+    if (S_ISDIR(st.st_mode)) {
+        return open_redis(in, info);
+    }
+    in->start = S_ISREG(st.st_mode) ? lseek(in->fd, 0, SEEK_CUR) : -1;
+    return open_content(in, info);
+}
+
+void input_close(struct input *in)
+{
+    record_reader_close(in->reader);
+    if (in->redis != NULL) {
+        redis_file_close(in->redis);
+        free(in->redis);
+    }
+    if (in->owns_fd) {
+        close(in->fd);
+    }
+}

@@ -1,0 +1,63 @@
+/* The bytes of an input file or pipe, without compression and as UTF-8.
+ *
+ *   descriptor -> raw -> gunzip -> plain -> iconv -> the caller
+ *
+ * The first bytes decide: gzip is unpacked, UTF-16 and UTF-32 are converted,
+ * and a byte order mark is dropped. All other bytes pass unchanged. Archives
+ * and other compressions are refused by name. Memory is constant. */
+#ifndef CLI_DATA_INPUT_STREAM_H
+#define CLI_DATA_INPUT_STREAM_H
+
+#include <iconv.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "util/byte.h"
+#include "util/err.h"
+
+enum {
+    INPUT_STREAM_BUFFER_BYTES = 64 * 1024,
+    INPUT_STREAM_READ_MIN = 16 /* space for any converted character */
+};
+
+struct input_stream_buffer {
+    uint8_t *data;
+    size_t begin, end;
+    bool at_end; /* no more bytes follow */
+};
+
+struct input_stream {
+    int fd; /* borrowed */
+    /* For iconv; retained. Set it before the first read. NULL: detect it. */
+    const char *encoding;
+    uint64_t n_read; /* bytes from the descriptor */
+    bool pending;    /* input_stream_read can continue without the descriptor */
+    bool at_end;     /* input_stream_read has returned everything */
+
+    struct input_stream_buffer raw, plain;
+    bool knows_packing, knows_encoding;
+    struct z_stream_s *gzip; /* NULL: not compressed */
+    bool in_member;          /* of gzip, whose checksum is still to come */
+    bool converts;
+    iconv_t converter;
+};
+
+void input_stream_init(struct input_stream *s, int fd);
+void input_stream_close(struct input_stream *s);
+
+/* Get up to size bytes, at least INPUT_STREAM_READ_MIN, with at most one
+ * read(2). *n may be 0 before the end. Errors: ERR_IO, ERR_NOMEM, ERR_INVALID.
+ */
+int input_stream_read(struct input_stream *s, void *out, size_t size, size_t *n,
+                      struct err_info *info);
+/* The same, but wait for a byte or the end. Errors: also ERR_STOPPED. */
+int input_stream_read_wait(struct input_stream *s, void *out, size_t size,
+                           size_t *n, struct err_info *info);
+/* Wait for the first line and size_min bytes, or the end, and return them
+ * unconverted and borrowed. They stay unread. Errors: as
+ * input_stream_read_wait. */
+int input_stream_peek(struct input_stream *s, size_t size_min,
+                      struct bytes *head, struct err_info *info);
+
+#endif

@@ -1,0 +1,36 @@
+/* What a file of Redis contains besides the keys that are imported. Pure.
+ *
+ * Other data types and expired keys are only counted. A string that Redis would
+ * load, but that cannot be imported, is a loss: it fails the import. */
+#ifndef CLI_DATA_SKIPPED_H
+#define CLI_DATA_SKIPPED_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "util/byte.h"
+#include "util/err.h"
+
+enum { SKIPPED_NAMES_MAX = 64, SKIPPED_NAME_SIZE = 40 };
+#define SKIPPED_ANY_DB UINT64_MAX
+
+struct skipped {
+    uint64_t db; /* the one that is imported, or SKIPPED_ANY_DB */
+    struct {
+        char name[SKIPPED_NAME_SIZE];
+        uint64_t n;
+    } rows[SKIPPED_NAMES_MAX]; /* the last one counts what does not fit */
+    size_t n_rows;
+    uint64_t n_losses;
+    struct err_info first_loss;
+};
+
+void skipped_add(struct skipped *s, const char *name, uint64_t n);
+void skipped_count(struct skipped *s, const char *name);
+/* Count a loss in a database, which may be SKIPPED_ANY_DB. key.data may be
+ * NULL. */
+void skipped_lose(struct skipped *s, const char *name, uint64_t db,
+                  struct bytes key, uint64_t offset);
+
+#endif

@@ -1,0 +1,78 @@
+/* Rows of CSV (RFC 4180) with any delimiter, and their header. Pure; a row is
+ * decoded in place.
+ *
+ * Without a header a row is a key and a value. A header names the columns key,
+ * value, and optionally expire_at_ms and escaped, in any order and letter
+ * case. In a row whose column `escaped` is "yes", key and value have the
+ * escapes of TSV (record.h). */
+#ifndef CLI_DATA_TABLE_H
+#define CLI_DATA_TABLE_H
+
+#include "cli/data/record.h"
+
+enum { TABLE_CELLS_MAX = 256 };
+
+enum table_column {
+    TABLE_KEY,
+    TABLE_VALUE,
+    TABLE_EXPIRY,
+    TABLE_ESCAPED,
+    TABLE_N
+};
+
+enum table_style {
+    TABLE_QUOTES,  /* as spreadsheets write; a backslash is a character */
+    TABLE_ESCAPES, /* as databases write TSV; a quote is a character */
+    TABLE_UNKNOWN  /* quotes, but a backslash is refused as ambiguous */
+};
+
+struct table {
+    char delimiter;
+    char newline; /* LF, which may follow a CR; or CR */
+    enum table_style style;
+    bool padded;             /* spaces around a cell are not part of it */
+    size_t columns[TABLE_N]; /* positions; TABLE_CELLS_MAX: absent */
+    size_t n_columns;
+};
+
+struct table_row {
+    struct table_cell {
+        char *data; /* borrowed from the row */
+        size_t size;
+    } cells[TABLE_CELLS_MAX];
+    size_t n_cells;
+    size_t n_used;   /* up to the last cell that is not empty */
+    size_t n_filled; /* cells that are not empty */
+};
+
+/* The search for the end of a row; zeroed at its start. */
+struct table_scan {
+    size_t size; /* examined bytes; in the end those before the newline */
+    uint64_t n_newlines; /* inside quotes */
+    enum { TABLE_START, TABLE_PLAIN, TABLE_QUOTED, TABLE_CLOSED } state;
+};
+
+/* Two columns, LF, no header. */
+void table_init(struct table *t, char delimiter, enum table_style style);
+
+/* Continue the search in the row at data. Returns 1 at its end, or 0 if more
+ * data is needed. Errors: ERR_INVALID (misplaced quotes). */
+int table_scan_row(const struct table *t, struct table_scan *scan,
+                   const char *data, size_t size, bool at_end,
+                   struct err_info *info);
+/* Decode a row that was scanned. Errors: ERR_INVALID, ERR_NOMEM. */
+int table_split(const struct table *t, char *data, size_t size,
+                struct table_row *row, struct err_info *info);
+
+/* Whether these cells are the names "key" and "value". */
+bool table_is_header_pair(const struct record *r);
+/* Whether a first row is more likely a title or a header than a record: it has
+ * no value, or one of those names. */
+bool table_may_be_heading(const struct record *r);
+/* If the row is a header, take its columns and return true. */
+bool table_take_header(struct table *t, const struct table_row *row);
+/* Errors: ERR_INVALID. */
+int table_get_record(const struct table *t, struct table_row *row,
+                     struct record *r, struct err_info *info);
+
+#endif

@@ -1,0 +1,249 @@
+#!/usr/bin/python3
+"""Import and export of users' files, from files and pipes, on one node.
+Arguments: concordctl concordkv."""
+import csv
+import gzip
+import json
+import os
+import random
+import re
+import struct
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+from pathlib import Path
+
+import redis
+
+CTL, PROGRAM = (os.path.abspath(sys.argv.pop(1)) for _ in range(2))
+GOLDEN = Path(__file__).resolve().parents[1] / 'golden'
+BOTH = {b'a': b'1', b'b': b'2'}
+NINE_MIB = b'v' * (9 << 20)
+
+
+def commands(*lines):
+    out = b''
+    for line in lines:
+        words = line.split() if isinstance(line, bytes) else line.encode().split()
+        out += b'*%d\r\n' % len(words)
+        out += b''.join(b'$%d\r\n%s\r\n' % (len(w), w) for w in words)
+    return out
+
+
+def string(key, value):
+    return b'\0' + b''.join(b'\x80' + struct.pack('>I', len(s)) + s
+                            for s in (key, value))
+
+
+def select(db):
+    return bytes([0xfe, db])
+
+
+def rdb(*parts, magic=b'REDIS0011'):
+    """A file without a checksum."""
+    return magic + select(0) + b''.join(parts) + b'\xff' + bytes(8)
+
+
+class Import(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        folder = tempfile.TemporaryDirectory()
+        cls.addClassCleanup(folder.cleanup)
+        cls.dir = Path(folder.name)
+        for port in random.sample(range(20000, 32000, 2), 10):
+            cls.port = port
+            local = ['--dir', cls.dir / f'local{port}']
+            up = subprocess.run(
+                [CTL, 'local', 'up', '--nodes', '1', '--binary', PROGRAM, '--port',
+                 str(port), '--peer-port', str(port + 1), *local], capture_output=True)
+            cls.addClassCleanup(subprocess.run, [CTL, 'local', 'down', *local],
+                                capture_output=True)
+            if up.returncode == 0:
+                return
+        raise RuntimeError(up.stderr)
+
+    def setUp(self):
+        self.node = self.client(0)
+        self.node.flushall()
+
+    def client(self, db):
+        client = redis.Redis('127.0.0.1', self.port, db)
+        self.addCleanup(client.connection_pool.disconnect)
+        return client
+
+    def keys(self, db=0):
+        client = self.client(db)
+        keys = list(client.scan_iter(count=1000))
+        return dict(zip(keys, client.mget(keys))) if keys else {}
+
+    def ctl(self, *words, data=b''):
+        """The exit code and stderr."""
+        done = subprocess.run([CTL, '-e', f'127.0.0.1:{self.port}', *words], input=data,
+                              capture_output=True, cwd=self.dir, timeout=120)
+        return done.returncode, done.stderr.decode()
+
+    def load(self, data, *options, name='input'):
+        (self.dir / name).write_bytes(data)
+        return self.ctl('import', name, *options)
+
+    def check(self, data, wanted, *options, name='input', note=''):
+        """The same keys from a file, a pipe, and both with gzip."""
+        packed = gzip.compress(data[:5]) + gzip.compress(data[5:])
+        for content in (data, packed):
+            for piped in (False, True):
+                self.node.flushall()
+                code, text = (self.ctl('import', *options, data=content) if piped
+                              else self.load(content, *options, name=name))
+                self.assertEqual((code, self.keys()), (0, wanted), text)
+                self.assertIn(note, text)
+
+    def check_refused(self, data, cause, *options, name='input', piped=True):
+        results = [self.load(data, *options, name=name)]
+        if piped:
+            results.append(self.ctl('import', *options, data=data))
+        for code, text in results:
+            self.assertEqual((code, self.keys()), (2, {}), text)
+            self.assertRegex(text, cause)
+            self.assertNotIn('resume', text)
+
+    def test_text_formats_give_the_same_keys(self):
+        self.check(b'key\tvalue\na\t1\nb\t2\n', BOTH, note='line 1 is the header')
+        self.check('a\t1\r\nb\t2\r\n'.encode('utf-16'), BOTH, name='text.tsv')
+        self.check(b'a,1\nb,"2"\n', BOTH, name='data.csv', note='--header yes')
+        self.check(b'[{"key": "a", "value": "1"}, {"key": "b", "value": 2}]', BOTH)
+        self.check(b'SET a 1\nSET b "2"\n', BOTH)
+        self.check(commands('SET a 1', 'SET b 2') + b'\n', BOTH, name='a.resp')
+        self.check(b'a;\xfc\n', {b'a': 'ü'.encode()}, '--encoding', 'windows-1252')
+
+    def test_key_named_like_a_file_of_redis_is_text(self):
+        for key in (b'REDIS_URL', b'REDIS0011', b'VALKEY080x'):
+            self.check(key + b'\tv\n', {key: b'v'})
+
+    def test_quotes_in_tsv_are_reported(self):
+        self.check(b'a\t"1"\n', {b'a': b'"1"'}, note='--format csv')
+
+    def test_long_compressed_text_is_complete(self):
+        wanted = {b'%d' % i: ('😀' * 300).encode() for i in range(500)}
+        text = b''.join(k + b'\t' + v + b'\n' for k, v in wanted.items())
+        self.check(text.decode().encode('utf-16'), wanted)
+
+    def test_expiry_as_other_programs_write_it_succeeds(self):
+        line = b'{"key":"a","value":"1","expire_at_ms":%s}\n'
+        at = 4102444800000
+        for text, wanted in ((b'null', -1), (b'4.1024448e12', at), (b'"%d"' % at, at),
+                             (b'%d.0' % at, at)):
+            self.assertEqual(self.load(line % text), (0, ''))
+            self.assertEqual(self.node.execute_command('PEXPIRETIME', 'a'), wanted)
+        self.check(line % b'1000000000000', {}, note='in the past')
+        self.check(b'SET a 1 PXAT 4102444800\n', {}, note='in the past')
+        self.check_refused(line % b'4102444800', 'line 1, .*in the past', piped=False)
+
+    def test_invalid_file_writes_nothing(self):
+        for data, cause in ((b'a\t1\nk\t' + NINE_MIB, 'line 2, .*8 MiB'),
+                            (b'a,1\n' + b'k' * 65537 + b',1', 'line 2, .*64 KiB'),
+                            (b'a\t1\nb\n', 'line 2, no tab'),
+                            (gzip.compress(b'a\t1\n')[:-1], 'gzip data is cut off'),
+                            (gzip.compress(b'a\t1\n')[:-8] + bytes(8), 'damaged')):
+            self.check_refused(data, cause, piped=False)
+
+    def test_invalid_pipe_says_where_to_resume(self):
+        data = b'a\t1\nk\t' + NINE_MIB + b'\nb\t2\n'
+        code, text = self.ctl('import', data=data)
+        self.assertEqual((code, self.keys()), (2, {b'a': b'1'}))
+        self.assertRegex(text, 'line 2, .*8 MiB.*--from-line 2\n')
+        self.assertEqual(self.ctl('import', '--from-line', '3', data=data)[0], 0)
+        self.assertEqual(self.keys(), BOTH)
+
+    def test_files_of_redis_are_known_by_their_content(self):
+        self.check(rdb(string(b'a', b'1'), string(b'b', b'2'), magic=b'VALKEY080'), BOTH)
+        self.check(rdb(string(b'a', b'old')) + commands('SET a 1', 'SET b 2'), BOTH,
+                   name='appendonly.aof.bak')
+        self.check(commands('SELECT 0', 'INCR a', 'MSET b 2 c old', 'RPUSH l 1',
+                            'COPY l c REPLACE'), BOTH, note='RPUSH commands: 1')
+        self.check(commands('INCR a', 'SET b 2'), BOTH, '--format', 'aof')
+
+    def test_relative_expiry_of_an_aof_counts_from_now(self):
+        self.check(commands('SETEX a 1000 1', 'SET b 2', 'EXPIRE b 1000'), BOTH,
+                   name='a.aof')
+        self.assertEqual(self.load(commands('SET a 1 EX 1000'), name='a.aof')[0], 0)
+        self.assertTrue(500 < self.node.ttl('a') <= 1000)
+
+    def test_manifest_with_quoted_names_succeeds(self):
+        (self.dir / 'aof').mkdir()
+        (self.dir / 'aof/my app.1.rdb').write_bytes(rdb(string(b'a', b'1')))
+        (self.dir / 'aof/my app.1.aof').write_bytes(commands('SET b 2'))
+        (self.dir / 'aof/my app.manifest').write_text(
+            'file "my app.1.rdb" seq 1 type b\nfile "my app.1.aof" seq 1 type i\n')
+        self.assertEqual((self.ctl('import', 'aof'), self.keys()), ((0, ''), BOTH))
+
+    def test_damaged_file_of_redis_writes_nothing(self):
+        data = (GOLDEN / 'rdb-v10-types').read_bytes()
+        self.check_refused(data.replace(b'value', b'Value', 1), 'wrong checksum')
+        self.check_refused(data[:-30], 'cut off', name='a.aof')
+        self.check_refused(b'', 'cut off', name='a.rdb', piped=False)
+
+    def test_string_that_cannot_be_imported_fails_unless_partial(self):
+        for data, cause in (
+                (rdb(string(b'a', b'1'), string(b'big', NINE_MIB)), "8 MiB.*'big'"),
+                (rdb(string(b'a', b'1'), select(20), string(b'k', b'')), 'above 15'),
+                (commands('SELECT 0', 'MSET a 1 k old', b'SET k ' + NINE_MIB), '8 MiB'),
+                (commands('SELECT 0', 'SET a 1', 'EVAL x 0'), 'EVAL')):
+            self.node.flushall()
+            self.check_refused(data, cause + '.*--partial')
+            self.assertEqual(self.load(data, '--partial')[0], 0)
+            self.assertEqual(self.keys(), {b'a': b'1'})
+
+    def test_db_0_selects_only_that_database(self):
+        data = rdb(string(b'a', b'0'), select(3), string(b'a', b'3'), select(20),
+                   string(b'a', b'20'))
+        self.check(data, {b'a': b'0'}, '--db', '0', note='other databases: 2')
+        self.assertEqual(self.keys(3), {})
+
+    def test_resuming_as_advised_completes_the_import(self):
+        at = time.time() + 1.5
+        expiry = b'\xfc' + struct.pack('<Q', int(at * 1000))
+        data = rdb(string(b'first', b''), select(1),
+                   *(expiry + string(b's%d' % i, b'') + string(b'%d' % i, bytes(100))
+                     for i in range(5000)),
+                   select(2), string(b'last', b''))
+        limit = self.node.config_get('memory-max')['memory-max']
+        self.node.config_set('memory-max', '300k')
+        code, text = self.load(data)
+        self.node.config_set('memory-max', limit)
+        self.assertEqual(code, 3, text)
+        time.sleep(max(0, at - time.time()))
+        advice = re.search('to resume, use (.*)', text)[1].split()
+        self.assertEqual(self.load(data, *advice)[0], 0)
+        self.assertEqual([len(self.keys(db)) for db in range(3)], [1, 5000, 1])
+
+    def test_export_writes_the_format_of_the_name(self):
+        texts = [b'', b'key', b'=1+1', b' @x', b'-1', b'+a', b'\t=a', b'a;=b', b'a\n=b',
+                 b"'=a", b'"q", r', b'\\x41', b'\xff\0\r\n', 'ü'.encode(), b' ']
+        wanted = {**{t: t for t in texts}, b'key': b'value', b'plain': b'C:\\a,"b"\nc'}
+        self.node.mset(wanted)
+        for name in ('o.csv', 'o.json', 'o.JSONL', 'o.tsv', 'o.resp', 'o.aof'):
+            self.node.pexpireat('plain', 4102444800000)
+            self.assertEqual(self.ctl('export', name)[0], 0)
+            self.node.flushall()
+            self.assertEqual((self.ctl('import', name)[0], self.keys()), (0, wanted))
+            self.assertEqual(self.node.ttl('plain') > 0, name != 'o.tsv')
+        self.assertEqual(len(json.loads((self.dir / 'o.json').read_bytes())), len(wanted))
+        with open(self.dir / 'o.csv', newline='', encoding='utf-8') as file:
+            rows = {row['key']: row['value'] for row in csv.DictReader(file)}
+        self.assertEqual(rows['plain'].encode(), wanted[b'plain'])
+        for cell in [*rows, *rows.values()]:
+            self.assertNotRegex(cell, r'(^|[;\n]) *[-=+@\t\r]')
+
+    def test_export_to_a_foreign_format_is_refused(self):
+        for name in ('o.rdb', 'o.xlsx', 'o.csv.gz'):
+            self.assertEqual(self.ctl('export', name)[0], 2)
+            self.assertFalse((self.dir / name).exists())
+
+    def test_file_names_are_escaped(self):
+        for verb in ('import', 'export'):
+            self.assertIn('x\\x1b[31m', self.ctl(verb, 'x\x1b[31m/y')[1])
+
+
+unittest.main()
