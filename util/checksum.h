@@ -2,6 +2,7 @@
 #ifndef UTIL_CHECKSUM_H
 #define UTIL_CHECKSUM_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -24,6 +25,10 @@ struct checksum128 {
     uint64_t high;
 };
 struct checksum128 checksum128(const void *data, size_t size, uint64_t seed);
+static inline bool checksum128_equal(struct checksum128 a, struct checksum128 b)
+{
+    return a.low == b.low && a.high == b.high;
+}
 
 /* Incremental forms for data that arrives in pieces. */
 struct checksum_stream;

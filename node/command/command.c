@@ -431,6 +431,7 @@ bool command_may_process(struct command_env *env, uint64_t n_bytes,
                          struct buffer *reply)
 {
     if (n_bytes > COMMAND_PROCESSED_MAX - env->n_processed) {
+        env->hit_new_limit = true;
         resp_error(reply, "ERR transaction processes too many bytes; split it");
         return false;
     }

@@ -109,6 +109,9 @@ struct command_env {
      * Its reply is invalid; run it again when now_ms has reached leader_ms.
      * Never cleared. */
     bool due;
+    /* Out: a write was refused for a limit that release 0.1 did not have. Never
+     * cleared. */
+    bool hit_new_limit;
 };
 
 /* Validate the arguments. False after writing an error reply. */

@@ -276,16 +276,19 @@ void command_getrange(struct command_env *env, uint32_t argc,
     command_reply_value(env, range, reply);
 }
 
-bool command_put_part(struct command_env *env, struct bytes key,
-                      const struct store_item *item, uint64_t offset,
-                      struct bytes part, int64_t *size, struct buffer *reply)
+/* command_put_part, for a part that may end at end_max. */
+static bool put_part_within(struct command_env *env, struct bytes key,
+                            const struct store_item *item, uint64_t offset,
+                            struct bytes part, uint64_t end_max, int64_t *size,
+                            struct buffer *reply)
 {
     bool done;
     struct bytes old = {NULL, 0};
     struct bytes value;
     uint8_t *joined;
 
-    if (offset + part.size > STORE_VALUE_MAX) {
+    if (offset + part.size > end_max) {
+        env->hit_new_limit |= offset + part.size <= STORE_OLD_VALUE_MAX;
         resp_error(reply, "ERR string exceeds maximum allowed size "
                           "(proto-max-bulk-len)");
         return false;
@@ -319,14 +322,27 @@ bool command_put_part(struct command_env *env, struct bytes key,
     return done;
 }
 
-/* Write a part, and reply with the new size. */
+bool command_put_part(struct command_env *env, struct bytes key,
+                      const struct store_item *item, uint64_t offset,
+                      struct bytes part, int64_t *size, struct buffer *reply)
+{
+    return put_part_within(env, key, item, offset, part, STORE_VALUE_MAX, size,
+                           reply);
+}
+
+/* Write a part, and reply with the new size. A part or a value above the
+ * present limit comes from release 0.1, and keeps the limit of that. */
 static void put_part(struct command_env *env, struct bytes key,
                      const struct store_item *item, uint64_t offset,
                      struct bytes part, struct buffer *reply)
 {
+    bool is_old =
+        part.size > STORE_VALUE_MAX || size_of(item) > STORE_VALUE_MAX;
     int64_t size;
 
-    if (command_put_part(env, key, item, offset, part, &size, reply)) {
+    if (put_part_within(env, key, item, offset, part,
+                        is_old ? STORE_OLD_VALUE_MAX : STORE_VALUE_MAX, &size,
+                        reply)) {
         resp_integer(reply, size);
     }
 }

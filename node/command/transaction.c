@@ -169,20 +169,41 @@ void transaction_look(struct command_env *env, struct bytes key,
     }
 }
 
+/* A watch of release 0.1 has another hash for a large value. */
+static bool watch_holds(const struct transaction_watch *was,
+                        struct command_env *env)
+{
+    const struct store_item *item = command_lookup(env, was->key);
+    struct checksum128 old;
+
+    if (item == NULL || !was->present) {
+        return item == NULL && !was->present;
+    }
+    if (checksum128_equal(store_item_hash(item), was->hash)) {
+        return true;
+    }
+    if (!store_item_is_large(item)) {
+        return false;
+    }
+    if (store_item_old_hash(item, &old) != 0) {
+        env->error = ERR_NOMEM;
+        return false;
+    }
+    return checksum128_equal(old, was->hash);
+}
+
 /* Are all watched keys in the state that the client saw? */
 static bool watches_hold(const struct transaction *t, struct command_env *env)
 {
     struct byte_reader r = byte_reader(t->watches.data, t->watches.size);
-    struct transaction_watch was, is;
+    struct transaction_watch was;
     unsigned selected = env->db;
     bool hold = true;
 
     for (uint32_t i = 0; i < t->n_watches && hold; i++) {
         (void)get_watch(&r, &was);
         env->db = was.db;
-        transaction_look(env, was.key, &is);
-        hold = is.present == was.present && is.hash.low == was.hash.low &&
-               is.hash.high == was.hash.high;
+        hold = watch_holds(&was, env);
     }
     env->db = selected;
     return hold;

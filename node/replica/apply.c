@@ -48,6 +48,7 @@ void apply_snapshot_loaded(struct replica *r, const struct snapshot_meta *meta)
 
 void apply_start(struct replica *r)
 {
+    r->apply.found_last = raftlog_last_index(r->log);
     r->apply.more = true;
 }
 
@@ -80,6 +81,12 @@ static void entry_applied(struct replica *r, uint64_t index,
     struct store_counts after;
     if (p != NULL) {
         proposals_applied(r, entry->term, p);
+    }
+    /* Releases 0.1 and 0.2 wrote the same entry for such a write, and only the
+     * second refused it. Its client no longer waits for the reply. */
+    if (p != NULL && a->partial.env.hit_new_limit && index <= a->found_last) {
+        node_io_event(&r->io, EVENT_WARN, "stored_write_refused index=%llu",
+                      (unsigned long long)index);
     }
     a->index = index;
     a->term = entry->term;

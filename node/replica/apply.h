@@ -32,6 +32,7 @@ struct apply {
     uint64_t commit;      /* highest commit index seen */
     uint64_t index, term; /* of the last applied entry */
     uint64_t clock_ms;    /* replicated clock at that index */
+    uint64_t found_last;  /* the last index of the log when it was opened */
     bool reading;         /* entries are being read from disk */
     bool more;            /* the next loop iteration continues */
     struct apply_partial partial;

@@ -182,12 +182,13 @@ static uint64_t unapplied_growth(const struct replica *r)
 {
     const struct proposals *p = &r->proposals;
     struct store_counts counts;
-    uint64_t size;
+    uint64_t size, size_max;
     store_get_counts(r->store, &counts);
+    size_max =
+        store_has_old_values(r->store) ? STORE_OLD_VALUE_MAX : STORE_VALUE_MAX;
     size = counts.item_bytes_max + p->uncommitted_bytes + p->pending_bytes +
            p->growth;
-    return p->growth +
-           p->n_copies * (size < STORE_VALUE_MAX ? size : STORE_VALUE_MAX);
+    return p->growth + p->n_copies * (size < size_max ? size : size_max);
 }
 
 /* A few bytes can create a value of 8 MiB. Such a proposal waits while those

@@ -14,7 +14,8 @@ enum {
     FORWARD_REPLY_MAX = 1024 * 1024,
     FORWARD_ORIGINS_MAX = 2 * CLUSTER_MEMBERS_MAX,
     /* A payload must fit into a frame, also alone in an AppendEntries. */
-    FORWARD_PAYLOAD_MAX = WIRE_FRAME_MAX - 1024 * 1024
+    /* A node of release 0.2 accepts messages of 32 MiB. */
+    FORWARD_PAYLOAD_MAX = 31 * 1024 * 1024
 };
 
 /* The leader's record of the writes that one node forwarded in one term. */

@@ -16,13 +16,17 @@ static void make_env(struct core *s, unsigned db, uint64_t clock_ms,
                      struct command_env *env)
 {
     memset(env, 0, sizeof *env);
+    env->reply_max = s->options.reply_bytes_max;
     if (s->replica != NULL) {
         env->store = replica_store(s->replica);
         env->now_ms = replica_clock(s->replica);
     }
+    /* Every value that is held can be read. */
+    if (env->store != NULL && store_has_old_values(env->store)) {
+        env->reply_max += STORE_OLD_VALUE_MAX;
+    }
     env->db = db;
     env->leader_ms = clock_ms;
-    env->reply_max = s->options.reply_bytes_max;
 }
 
 /* Add what a command has counted. */

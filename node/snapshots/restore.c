@@ -71,12 +71,12 @@ static int open_file(const char *dir, const struct snapshot_file *file,
     return snapshot_reader_open(path, out, info);
 }
 
-static int compare(const char *dir, const struct snapshot_file *file,
-                   struct checksum128 hash, struct err_info *info)
+/* rv: the result of the comparison with the hash of the file. */
+static int report_hash(const char *dir, const struct snapshot_file *file,
+                       int rv, struct err_info *info)
 {
-    if (hash.low == file->state_hash.low &&
-        hash.high == file->state_hash.high) {
-        return 0;
+    if (rv != ERR_CORRUPT) {
+        return rv == 0 ? 0 : err_set(info, rv, "no memory to check a snapshot");
     }
     return err_set(
         info, ERR_CORRUPT,
@@ -96,7 +96,9 @@ int restore_files(const char *dir, const struct snapshot_manifest *chain,
         snapshot_reader_close(reader);
     }
     if (rv == 0 && end > 0) {
-        rv = compare(dir, &chain->files[end - 1], store_hash(store), info);
+        const struct snapshot_file *last = &chain->files[end - 1];
+        rv = report_hash(dir, last, store_check_hash(store, last->state_hash),
+                         info);
     }
     store_set_saved(store);
     return rv;
@@ -143,6 +145,7 @@ int restore_check_step(struct restore_progress *p, const char *dir,
                        const struct snapshot_manifest *chain,
                        struct err_info *info)
 {
+    const struct snapshot_file *last = &chain->files[chain->n_files - 1];
     struct snapshot_record r;
     uint64_t bytes = 0;
     int rv = p->source != NULL
@@ -161,9 +164,11 @@ int restore_check_step(struct restore_progress *p, const char *dir,
             return err_set(info, ERR_NOMEM, "no memory to check a snapshot");
         }
     }
-    return rv != 0 ? rv
-                   : compare(dir, &chain->files[chain->n_files - 1],
-                             store_digest_hash(&p->digest), info);
+    return rv != 0
+               ? rv
+               : report_hash(dir, last,
+                             store_digest_check(&p->digest, last->state_hash),
+                             info);
 }
 
 int restore_check(const char *dir, const struct snapshot_manifest *chain,

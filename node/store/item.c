@@ -225,6 +225,21 @@ struct checksum128 store_item_hash(const struct store_item *item)
     return hash;
 }
 
+int store_item_old_hash(const struct store_item *item, struct checksum128 *out)
+{
+    struct bytes value = store_item_value(item);
+    struct checksum_stream *stream = checksum_stream_new(0);
+
+    if (stream == NULL) {
+        return ERR_NOMEM;
+    }
+    checksum_stream_add(stream, item->body, item_key_end(item));
+    checksum_stream_add(stream, value.data, value.size);
+    *out = checksum_stream_128(stream);
+    checksum_stream_free(stream);
+    return 0;
+}
+
 size_t store_item_bytes(const struct store_item *item)
 {
     size_t size = item_value_size(item);

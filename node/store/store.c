@@ -63,17 +63,48 @@ struct checksum128 store_digest_hash(const struct store_digest *d)
     return sum;
 }
 
+/* Release 0.1 had only database 0. */
+static int add_old_hash(struct store_digest *d, unsigned db,
+                        const struct store_item *item)
+{
+    struct checksum128 old;
+
+    if (db != 0 || !store_item_is_large(item)) {
+        return 0;
+    }
+    if (store_item_old_hash(item, &old) != 0) {
+        return ERR_NOMEM;
+    }
+    hash_add(&d->to_old, old);
+    hash_subtract(&d->to_old, store_item_hash(item));
+    return 0;
+}
+
+int store_digest_check(const struct store_digest *d,
+                       struct checksum128 recorded)
+{
+    struct checksum128 hash = store_digest_hash(d);
+    struct checksum128 old = hash;
+
+    hash_add(&old, d->to_old);
+    return checksum128_equal(hash, recorded) || checksum128_equal(old, recorded)
+               ? 0
+               : ERR_CORRUPT;
+}
+
 int store_digest_add(struct store_digest *d, unsigned db, struct bytes key,
                      struct bytes value, uint8_t type, uint64_t expire_ms)
 {
     struct store_item *item = store_item_new(key, value, type, expire_ms, 0);
+    int rc;
 
     if (item == NULL) {
         return ERR_NOMEM;
     }
     hash_add(&d->dbs[db], store_item_hash(item));
+    rc = add_old_hash(d, db, item);
     store_item_unref(item);
-    return 0;
+    return rc;
 }
 
 struct checksum128 store_hash(const struct store *s)
@@ -84,6 +115,24 @@ struct checksum128 store_hash(const struct store *s)
         d.dbs[i] = s->dbs[i].hash;
     }
     return store_digest_hash(&d);
+}
+
+int store_check_hash(struct store *s, struct checksum128 recorded)
+{
+    struct store_digest d = {.dbs = {store_hash(s)}};
+    struct store_item *item;
+    struct tree_iter it;
+
+    if (store_digest_check(&d, recorded) == 0) {
+        return 0;
+    }
+    tree_seek(&it, &s->dbs[0].tree, NULL, false);
+    while ((item = tree_next(&it)) != NULL) {
+        if (add_old_hash(&d, 0, item) != 0) {
+            return ERR_NOMEM;
+        }
+    }
+    return store_digest_check(&d, recorded);
 }
 
 /* ---- items ---- */
@@ -261,7 +310,7 @@ err_item:
 int store_insert(struct store *s, unsigned db, struct bytes key,
                  struct bytes value, uint8_t type, uint64_t expire_ms)
 {
-    if (key.size > STORE_KEY_MAX || value.size > STORE_VALUE_MAX) {
+    if (key.size > STORE_KEY_MAX || value.size > STORE_OLD_VALUE_MAX) {
         return ERR_TOOBIG;
     }
     return store_add(s, &s->dbs[db], key, value, type, expire_ms);
@@ -273,7 +322,7 @@ int store_set(struct store *s, unsigned number, struct bytes key,
     struct store_db *db = &s->dbs[number];
     struct store_item **slot;
 
-    if (key.size > STORE_KEY_MAX || value.size > STORE_VALUE_MAX) {
+    if (key.size > STORE_KEY_MAX || value.size > STORE_OLD_VALUE_MAX) {
         return ERR_TOOBIG;
     }
     slot = tree_find(&db->tree, key, s->epoch);
@@ -312,7 +361,8 @@ int store_write(struct store *s, unsigned number, struct bytes key,
     int rc;
 
     assert(slot != NULL && store_item_is_large(*slot));
-    if (offset > STORE_VALUE_MAX || part.size > STORE_VALUE_MAX - offset) {
+    if (offset > STORE_OLD_VALUE_MAX ||
+        part.size > STORE_OLD_VALUE_MAX - offset) {
         return ERR_TOOBIG;
     }
     if (store_aside(s, db, *slot) != NULL || store_item_shared(*slot)) {
@@ -441,6 +491,11 @@ uint64_t store_count(const struct store *s)
         n += s->dbs[i].tree.n_items;
     }
     return n;
+}
+
+bool store_has_old_values(const struct store *s)
+{
+    return s->counts.item_bytes_max > STORE_KEY_MAX + STORE_VALUE_MAX;
 }
 
 uint64_t store_memory(const struct store *s)

@@ -28,7 +28,10 @@
 
 enum {
     STORE_KEY_MAX = 64 * 1024,
+    /* The largest value that a command may bring or create. */
     STORE_VALUE_MAX = 8 * 1024 * 1024,
+    /* The largest one that the store holds: release 0.1 accepted these. */
+    STORE_OLD_VALUE_MAX = 64 * 1024 * 1024,
     STORE_DATABASES = 16, /* numbered from 0 */
     /* One more database has the users. It is part of the hash and of views, but
      * no client can select it, and it is not among "all databases". */
@@ -51,6 +54,9 @@ bool store_item_is_large(const struct store_item *item);
 uint64_t store_item_expire_ms(const struct store_item *item); /* 0: never */
 /* Of key, value, type and expiry. */
 struct checksum128 store_item_hash(const struct store_item *item);
+/* The hash as release 0.1 wrote it into watches and snapshots; it differs for
+ * large values, and reads all of them. Errors: ERR_NOMEM. */
+int store_item_old_hash(const struct store_item *item, struct checksum128 *out);
 struct store_item *store_item_ref(struct store_item *item);
 void store_item_unref(struct store_item *item); /* any thread */
 
@@ -109,14 +115,21 @@ void store_get_keyspace(const struct store *s, unsigned db, uint64_t now_ms,
 uint64_t store_next_expiry(const struct store *s);
 /* Of all databases and the users; 0 if they are empty. */
 struct checksum128 store_hash(const struct store *s);
+/* Compare with the hash that a snapshot of any release records. Errors:
+ * ERR_CORRUPT it is that of another state; ERR_NOMEM. */
+int store_check_hash(struct store *s, struct checksum128 recorded);
 /* The same for items that are in no store: the sums of their hashes. */
 struct store_digest {
     struct checksum128 dbs[STORE_MAPS];
+    struct checksum128 to_old; /* added, it gives the hash of release 0.1 */
 };
 /* Errors: ERR_NOMEM. */
 int store_digest_add(struct store_digest *d, unsigned db, struct bytes key,
                      struct bytes value, uint8_t type, uint64_t expire_ms);
 struct checksum128 store_digest_hash(const struct store_digest *d);
+/* Errors: ERR_CORRUPT. */
+int store_digest_check(const struct store_digest *d,
+                       struct checksum128 recorded);
 struct store_counts {
     uint64_t n_added;        /* new keys */
     uint64_t n_replaced;     /* items replaced or deleted */
@@ -126,6 +139,8 @@ struct store_counts {
     uint64_t deleted_bytes;  /* of store_memory, for the next view of changes */
 };
 void store_get_counts(const struct store *s, struct store_counts *out);
+/* Whether it has ever held an item that is larger than a command can make. */
+bool store_has_old_values(const struct store *s);
 /* Bytes allocated for items, index and tree nodes. */
 uint64_t store_memory(const struct store *s);
 

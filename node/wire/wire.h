@@ -24,8 +24,9 @@ enum {
     WIRE_VERSION = 3,     /* of this format; part of the handshake */
     WIRE_VERSION_OLD = 2, /* of the previous release; still accepted */
     WIRE_HEAD_MAX = 128,
-    WIRE_FRAME_MAX = 32 * 1024 * 1024, /* one message, in bytes */
-    WIRE_ENTRIES_MAX = 65536,          /* entries of one AppendEntries */
+    /* Bytes of one message; an entry of release 0.1 can have 79 MiB. */
+    WIRE_FRAME_MAX = 80 * 1024 * 1024,
+    WIRE_ENTRIES_MAX = 65536, /* entries of one AppendEntries */
     WIRE_CHUNK_MAX = 1024 * 1024
 };
 
