@@ -176,10 +176,17 @@ enum wal_option {
                                      limits */
     WAL_OPTION_RETAIN_BYTES,      /* keep this size of segment files that a base
                                      covers; default 0 */
-    WAL_OPTION_RETAIN_SECONDS     /* keep segment files for this time after
+    WAL_OPTION_RETAIN_SECONDS,    /* keep segment files for this time after
                                      their last append; default 0. Set it with a
                                      NULL handle to keep files of earlier
                                      processes. A full disk overrides both. */
+    /* Of release 0.1. They keep a value, but have no effect. */
+    WAL_OPTION_UNSYNCED_MAX,
+    WAL_OPTION_PENDING_BYTES_MAX,
+    WAL_OPTION_COMPACT_AGE_S,
+    WAL_OPTION_COMPACT_PAUSE_MS,
+    WAL_OPTION_COMPACT_CPU_PERCENT,
+    WAL_OPTION_COMPACT_MEMORY
 };
 /* wal NULL: the default of handles that this process opens later. errno: EINVAL
  * unknown option or value out of range. */
@@ -279,6 +286,11 @@ typedef struct {
     persist_latency_t compact_gain; /* bytes saved by one: read - written */
     uint64_t compact_saved_bytes;   /* by all */
 } persist_stats_t;
+
+/* The names of three fields in release 0.1. */
+#define compact_in compact_read_bytes
+#define compact_out compact_written_bytes
+#define space_saved compact_saved_bytes
 
 int wal_get_stats(wal_t *wal, persist_stats_t *out);
 void wal_reset_stats(wal_t *wal);

@@ -10,6 +10,7 @@ struct range {
     uint64_t max;
 };
 
+#define KIB (UINT64_C(1) << 10)
 #define MIB (UINT64_C(1) << 20)
 #define COUNT_MAX (UINT64_C(1) << 40)
 
@@ -26,6 +27,13 @@ static const struct range ranges[WAL_OPTION_END] = {
     [WAL_OPTION_COMPACT_RATE] = {32 * MIB, 0, UINT64_MAX},
     [WAL_OPTION_RETAIN_BYTES] = {0, 0, UINT64_MAX / 2},
     [WAL_OPTION_RETAIN_SECONDS] = {0, 0, COUNT_MAX},
+    /* Without effect. */
+    [WAL_OPTION_UNSYNCED_MAX] = {0, 0, COUNT_MAX},
+    [WAL_OPTION_PENDING_BYTES_MAX] = {16 * MIB, 64 * KIB, 1024 * MIB},
+    [WAL_OPTION_COMPACT_AGE_S] = {0, 0, COUNT_MAX},
+    [WAL_OPTION_COMPACT_PAUSE_MS] = {1000, 0, COUNT_MAX},
+    [WAL_OPTION_COMPACT_CPU_PERCENT] = {25, 1, 100},
+    [WAL_OPTION_COMPACT_MEMORY] = {16 * MIB, 256 * KIB, 4096 * MIB},
 };
 
 /* Defaults of the process, as value + 1; 0: not set. Atomic. */

@@ -5,6 +5,7 @@
 #include <limits.h>
 #include <string.h>
 
+#include "cli/verb/former.h"
 #include "cli/verb/suggest.h"
 
 enum { VERBS_MAX = 64 };
@@ -40,9 +41,6 @@ static const char *const synonyms[][2] = {
     {"stepdown", "leader transfer"},
     {"pause", "local pause"},
     {"resume", "local resume"},
-    {"mget", "get"},
-    {"ping", "stats"},
-    {"prompt", "shell"},
 };
 
 uint64_t command_line_options(const struct verb *verb)
@@ -269,6 +267,7 @@ int command_line_parse(struct invocation *in, int argc, char **argv,
         }
         at++;
     }
+    former_translate(in);
     return finish_parse(in, &p, info);
 }
 

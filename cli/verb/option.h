@@ -104,7 +104,19 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
     X(CERT, "cert", TEXT, cert, "FILE", 0, 0,                                  \
       "use TLS with this client certificate; default: CONCORDKV_CERT")         \
     X(KEY, "key", TEXT, key, "FILE", 0, 0,                                     \
-      "key of --cert; default: CONCORDKV_KEY")
+      "key of --cert; default: CONCORDKV_KEY")                                 \
+    /* Of release 0.1 (former.h); in the help of no present verb. */           \
+    X(SERVER, "server", TEXT, server, "FILE", 0, 0, "")                        \
+    X(NODE, "node", TEXT, node, "NODE", 0, 0, "")                              \
+    X(WINDOW, "window", COUNT, window, "N", 1, 100000, "")                     \
+    X(LINE_BYTES, "line-bytes-max", COUNT, line_bytes_max, "N", 1024, 1 << 30, \
+      "")                                                                      \
+    X(COUNT, "count", COUNT, count, "N", 1, 1000000,                           \
+      "number of rounds; default 100")                                         \
+    X(LINES, "lines", COUNT, lines, "N", 1, 1000000,                           \
+      "number of last lines; default 20")                                      \
+    X(FOLLOW, "follow", FLAG, follow, NULL, 0, 0,                              \
+      "print new lines until Ctrl-C")
 
 enum option_id {
 #define OPTION_ENUM(id, name, type, field, value, min, max, help) OPTION_##id,

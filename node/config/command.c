@@ -7,6 +7,7 @@
 
 #include "node/command/command.h"
 #include "node/command/glob.h"
+#include "node/config/former.h"
 #include "node/resp/resp.h"
 #include "util/value.h"
 
@@ -72,6 +73,20 @@ static void offer(struct answer *a, const char *name, const char *value)
     }
 }
 
+/* Only a request by name gets a former name of this option. */
+static void offer_former(struct answer *a, const char *name, const char *value)
+{
+    for (uint32_t i = 0; i < a->n_patterns; i++) {
+        const struct former *f = former_find((const char *)a->patterns[i].data,
+                                             a->patterns[i].size, strncasecmp);
+        if (f != NULL && f->successor != NULL &&
+            strcmp(f->successor, name) == 0) {
+            offer(a, f->name, value);
+            return;
+        }
+    }
+}
+
 static void answer(struct answer *a, const struct config *c)
 {
     char value[CONFIG_VALUE_MAX];
@@ -80,6 +95,7 @@ static void answer(struct answer *a, const struct config *c)
 
     for (unsigned i = 0; config_show(c, i, &name, value); i++) {
         offer(a, name, value);
+        offer_former(a, name, value);
         for (unsigned k = 0; k < N_ALIASES; k++) {
             if (strcmp(name, aliases[k].option) == 0) {
                 snprintf(number, sizeof number, "%llu",
@@ -164,6 +180,14 @@ static int set_alias(struct config *c, const struct alias *alias,
 static int set_one(struct config *c, struct bytes name, struct bytes value,
                    struct err_info *info)
 {
+    const struct former *f =
+        former_find((const char *)name.data, name.size, strncasecmp);
+
+    if (f != NULL) {
+        return f->successor != NULL
+                   ? config_set(c, bytes_of(f->successor), value, info)
+                   : former_set(c, f, f->name, "", info);
+    }
     for (unsigned i = 0; i < N_ALIASES; i++) {
         if (is_name(name, aliases[i].name)) {
             return set_alias(c, &aliases[i], value, info);

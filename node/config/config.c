@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/config/former.h"
+
 /* Print the environment variable of an option. */
 static void env_name_of(const char *name, char *out, size_t out_size)
 {
@@ -84,8 +86,9 @@ static bool is_of_kubernetes(const char *name)
 
 static bool is_of_concordctl(const char *name)
 {
-    static const char *const names[] = {
-        "endpoints", "binary", "user", "password", "cacert", "cert", "key"};
+    static const char *const names[] = {"endpoints", "binary", "user",
+                                        "password",  "cacert", "cert",
+                                        "key",       "server"};
 
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         if (strcmp(name, names[i]) == 0) {
@@ -110,7 +113,8 @@ int config_check_variable(const char *entry, struct err_info *info)
         name[n++] = (char)(entry[i] == '_' ? '-' : tolower((uint8_t)entry[i]));
     }
     name[n] = '\0';
-    if (config_find(name, n, strncmp) != NULL || is_of_kubernetes(name) ||
+    if (config_find(name, n, strncmp) != NULL ||
+        former_find(name, n, strncmp) != NULL || is_of_kubernetes(name) ||
         is_of_concordctl(name)) {
         return 0;
     }
@@ -129,6 +133,16 @@ static int load_environment(struct config *c, config_env_cb env,
 {
     char name[CONFIG_NAME_MAX];
 
+    /* First, so that the variable of a successor overrides them. */
+    for (const struct former *f = former_options; f->name != NULL; f++) {
+        const char *text;
+
+        env_name_of(f->name, name, sizeof name);
+        text = env(name);
+        if (text != NULL && former_set(c, f, name, text, info) != 0) {
+            return ERR_INVALID;
+        }
+    }
     for (unsigned i = 0; i < config_n_options; i++) {
         const char *text;
         int rc;
@@ -153,26 +167,29 @@ static int load_flags(struct config *c, int argc, char *const *argv,
         const char *arg = argv[i];
         size_t size = strcspn(arg, "=");
         const struct config_option *o = NULL;
+        const struct former *former = NULL;
         const char *value;
         char label[CONFIG_NAME_MAX];
         int rc;
 
         if (size > 2 && strncmp(arg, "--", 2) == 0) {
             o = config_find(arg + 2, size - 2, strncmp);
+            former = former_find(arg + 2, size - 2, strncmp);
         }
-        if (o == NULL) {
+        if (o == NULL && former == NULL) {
             return refuse_unknown(arg, size, info);
         }
-        snprintf(label, sizeof label, "--%s", o->name);
+        snprintf(label, sizeof label, "%.*s", (int)size, arg);
         if (arg[size] == '=') {
             value = arg + size + 1;
         } else if (i + 1 < argc) {
             value = argv[++i];
         } else {
             return err_set(info, ERR_INVALID, "%s needs a value: <%s>", label,
-                           o->unit);
+                           o != NULL ? o->unit : "value");
         }
-        rc = config_set_option(c, o, label, value, info);
+        rc = o != NULL ? config_set_option(c, o, label, value, info)
+                       : former_set(c, former, label, value, info);
         if (rc != 0) {
             return rc;
         }

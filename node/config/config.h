@@ -73,6 +73,7 @@ struct config {
     /* From join; their ids are 0. */
     struct cluster_member contacts[CLUSTER_MEMBERS_MAX];
     unsigned n_contacts;
+    uint64_t ignored; /* a bit for each of former_options; see former.h */
 };
 
 enum config_result { CONFIG_RUN = 0, CONFIG_HELP = 1, CONFIG_VERSION = 2 };

@@ -76,6 +76,7 @@ static int run(int argc, char **argv)
     }
     server_log_init(config.id, event_level_named(config.log_level));
     warn_of_unknown_variables();
+    daemon_warn_ignored(&config);
     status = daemon_run(&config, &info);
     return status == DAEMON_EXIT_START ? fail(status, &info) : status;
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/daemon/memory_limit.h"
+#include "node/config/former.h"
 #include "node/net/server_log.h"
 
 /* Shares of --client-memory-bytes, named in its help. */
@@ -143,6 +144,13 @@ void daemon_warn_relaxed_sync(const struct config *c)
     }
 }
 
+void daemon_warn_ignored(struct config *c)
+{
+    for (const char *name; (name = former_take_ignored(c)) != NULL;) {
+        server_log_event(EVENT_WARN, "option_ignored name=%s", name);
+    }
+}
+
 void daemon_configure(void *ctx)
 {
     struct daemon *d = ctx;
@@ -153,6 +161,7 @@ void daemon_configure(void *ctx)
 
     d->resident_max = 0; /* the container may have been resized */
     server_log_init(d->config->id, event_level_named(d->config->log_level));
+    daemon_warn_ignored(d->config);
     daemon_service_options(d->config, &service);
     service_configure(d->service, &service);
     daemon_replica_options(d->config, &replica);

@@ -21,7 +21,9 @@ static void put_text(struct report *r, const char *name, const char *value)
 
 static void put_number(struct report *r, const char *name, uint64_t value)
 {
-    report_printf(r, "%s:%" PRIu64 "\r\n", name, value);
+    if (!r->metrics) {
+        report_number(r, name, value, NULL, NULL);
+    }
 }
 
 /* The form that Redis gives to people. */
@@ -194,6 +196,7 @@ static void put_persistence(struct report *r, const struct info_facts *f)
                   "Age of the log write in progress.");
         report_number(r, "log_no_space", l->no_space ? 1 : 0, "log_no_space",
                       "1 if the disk is full.");
+        put_text(r, "log_sync_method", "thread"); /* 0.1 also had "aio" */
         put_text(r, "sync_policy", l->sync_policy);
         report_number(r, "sync_pending_bytes", l->unsynced_bytes,
                       "log_unsynced_bytes",
@@ -524,6 +527,8 @@ static void put_cpu(struct report *r, const struct info_facts *f)
                        "cpu_seconds_total{mode=\"user\"}", "Processor time.");
         report_seconds(r, "used_cpu_sys", f->process->cpu_system_us,
                        "cpu_seconds_total{mode=\"system\"}", "");
+        put_number(r, "used_cpu_user_ms", f->process->cpu_user_us / 1000);
+        put_number(r, "used_cpu_sys_ms", f->process->cpu_system_us / 1000);
     }
 }
 

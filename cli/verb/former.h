@@ -1,0 +1,12 @@
+/* The options of release 0.1 that have been renamed or have no effect any more.
+ * Its former verbs are the last rows of verb_table.c. */
+#ifndef CLI_VERB_FORMER_H
+#define CLI_VERB_FORMER_H
+
+#include "cli/verb/verb.h"
+
+/* Replace those that the verb once took by their successors, or drop them with
+ * a warning on stderr. Call it after parsing, before command_line_check. */
+void former_translate(struct invocation *in);
+
+#endif
