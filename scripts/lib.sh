@@ -27,6 +27,18 @@ die() {
 
 have() { command -v "$1" >/dev/null 2>&1; }
 
+# build_commit COMMIT DIRECTORY [option of `cmake --build`]...: put the sources of
+# a commit into DIRECTORY, and build them without tests in DIRECTORY/build.
+build_commit() (
+    tree=$2
+    mkdir -p "$tree"
+    git archive "$1" | tar -x -C "$tree"
+    shift 2
+    cmake -S "$tree" -B "$tree/build" -G Ninja --no-warn-unused-cli \
+        -DBUILD_TESTING=OFF -DCONCORDKV_TESTS=OFF >/dev/null
+    cmake --build "$tree/build" -j "${JOBS:-$(nproc)}" "$@" -- --quiet
+)
+
 # Options of programs that are built with sanitizers.
 export ASAN_OPTIONS='detect_stack_use_after_return=1'
 export UBSAN_OPTIONS='print_stacktrace=1:halt_on_error=1'

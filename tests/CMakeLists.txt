@@ -171,6 +171,17 @@ target_compile_definitions(cluster_test_shell PRIVATE
                            CTL_PROGRAM="$<TARGET_FILE:concordctl>")
 add_dependencies(cluster_test_shell concordctl)
 
+# What earlier releases wrote and offered (releases/README.md).
+add_executable(releases_embedded releases/embedded.c)
+target_include_directories(releases_embedded PRIVATE ${CMAKE_SOURCE_DIR}/persist)
+target_link_libraries(releases_embedded PRIVATE concordkv-persist)
+foreach(name data names)
+  add_test(NAME releases/${name}
+           COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/releases/test_${name}.py
+                   ${CMAKE_BINARY_DIR})
+  set_tests_properties(releases/${name} PROPERTIES LABELS cluster TIMEOUT 300)
+endforeach()
+
 # Two checkers of histories must agree.
 add_test(NAME porcupine
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/porcupine/porcupine.sh

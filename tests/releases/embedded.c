@@ -1,0 +1,106 @@
+/* A program with the embedded library, for any release.
+ *
+ *   embedded write DIR   fill a log and a snapshot chain
+ *   embedded read DIR    print what they hold */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "kv_persist.h"
+
+enum { N_KEYS = 300, LARGE_BYTES = 9 * 1024 * 1024 };
+
+static void must(int rc)
+{
+    if (rc != 0) {
+        fprintf(stderr, "embedded: %s\n", persist_errmsg());
+        exit(1);
+    }
+}
+
+static int get_keys(void *engine, char ***keys, int *count)
+{
+    (void)engine;
+    *keys = malloc(sizeof **keys);
+    if (*keys == NULL) {
+        return -1;
+    }
+    **keys = strdup("compacted");
+    *count = 1;
+    return **keys == NULL ? -1 : 0;
+}
+
+static int get_value(void *engine, const char *key, char **value)
+{
+    (void)engine;
+    *value = strdup(key);
+    return *value == NULL ? -1 : 0;
+}
+
+static int save(void *engine, FILE *stream)
+{
+    (void)engine;
+    return fputs("base\n", stream) < 0;
+}
+
+static int save_changes(void *engine, FILE *stream, uint64_t from, uint64_t to)
+{
+    (void)engine;
+    return fprintf(stream, "changes %d to %d\n", (int)from, (int)to) < 0;
+}
+
+static void write_all(persist_state_t *s)
+{
+    static char large[LARGE_BYTES + 1];
+    char key[32];
+
+    must(wal_append(&s->wal, WAL_OP_SET, "compacted", "compacted"));
+    must(wal_compact_logs(&s->wal, NULL, get_keys, get_value));
+    for (int i = 0; i < N_KEYS; i++) {
+        snprintf(key, sizeof key, "key%d", i % 100);
+        must(wal_append(&s->wal, (uint8_t)(WAL_OP_SET + i % 3), key, key));
+    }
+    memset(large, 'x', LARGE_BYTES);
+    must(wal_append(&s->wal, WAL_OP_SET, "large", large));
+    must(wal_force_sync(&s->wal));
+    must(snapshot_create_at(&s->snap, NULL, 1, save));
+    must(snapshot_create_incremental(&s->snap, NULL, 1, 5, save_changes));
+}
+
+static int print_operation(void *engine, uint8_t op, const char *key,
+                           const char *value)
+{
+    (void)engine;
+    value = value != NULL ? value : "";
+    return printf("%d %s %zu %.20s\n", op, key, strlen(value), value) < 0;
+}
+
+static int print_stream(void *engine, FILE *stream)
+{
+    (void)engine;
+    for (int c; (c = getc(stream)) != EOF;) {
+        putchar(c);
+    }
+    return ferror(stream);
+}
+
+int main(int argc, char **argv)
+{
+    persist_state_t s;
+
+    if (argc != 3) {
+        return 2;
+    }
+    must(wal_set_option(NULL, WAL_OPTION_FILE_SIZE, 65536));
+    must(persist_init(&s, argv[2], 0));
+    if (strcmp(argv[1], "write") == 0) {
+        write_all(&s);
+    } else {
+        must(wal_recover(&s.wal, NULL, print_operation));
+        printf("last %d\n", (int)wal_last_seq(&s.wal));
+        must(snapshot_load(&s.snap, NULL, print_stream));
+        must(snapshot_apply_incremental(&s.snap, NULL, print_stream));
+    }
+    persist_destroy(&s);
+    return 0;
+}

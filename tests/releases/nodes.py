@@ -1,0 +1,156 @@
+"""Runs nodes of any release and talks to them."""
+import contextlib
+import hashlib
+import os
+import socket
+import subprocess
+import time
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+RELEASES = sorted(path.parent for path in HERE.glob('*/names.txt'))
+WAIT_S = 60
+CLIENT_PORT, PEER_PORT, HTTP_PORT = 16379, 17379, 18379
+ENV = {k: v for k, v in os.environ.items() if not k.startswith('CONCORDKV_')}
+
+
+class Refused(Exception):
+    """An error reply."""
+
+
+def run(*words, env=None, check=True):
+    done = subprocess.run([str(word) for word in words], capture_output=True, text=True,
+                          stdin=subprocess.DEVNULL, env={**ENV, **(env or {})},
+                          timeout=2 * WAIT_S, check=False)
+    assert not check or done.returncode == 0, f'{done.args}:\n{done.stdout}{done.stderr}'
+    return done
+
+
+def until(attempt):
+    """Repeat until the result is true."""
+    end = time.monotonic() + WAIT_S
+    while True:
+        try:
+            if result := attempt():
+                return result
+            why = 'false'
+        except (OSError, Refused) as error:
+            why = error
+        assert time.monotonic() < end, f'gave up: {why}'
+        time.sleep(0.02)
+
+
+class Client(contextlib.AbstractContextManager):
+    def __init__(self, host, port=CLIENT_PORT):
+        self.link = socket.create_connection((host, port), WAIT_S)
+        self.replies = self.link.makefile('rb')
+
+    def __exit__(self, *_):
+        self.replies.close()
+        self.link.close()
+
+    def __call__(self, *words):
+        words = [word if isinstance(word, bytes) else str(word).encode() for word in words]
+        self.link.sendall(b''.join([b'*%d\r\n' % len(words)] +
+                                   [b'$%d\r\n%b\r\n' % (len(word), word) for word in words]))
+        reply = self.read()
+        if isinstance(reply, Refused):
+            raise reply
+        return reply
+
+    def read(self):
+        line = self.replies.readline()
+        if not line:
+            raise ConnectionError('closed')
+        kind, text = line[:1], line[1:-2].decode()
+        if kind in b'+-':
+            return text if kind == b'+' else Refused(text)
+        if kind == b':':
+            return int(text)
+        if int(text) < 0:
+            return None
+        if kind == b'$':
+            return self.replies.read(int(text) + 2)[:-2]
+        return [self.read() for _ in range(int(text))]
+
+    def info(self):
+        lines = self('INFO', 'everything').decode().splitlines()
+        return dict(line.split(':', 1) for line in lines if ':' in line)
+
+    def contents(self):
+        """Size, hash and expiry of each key, and the users."""
+        found = {}
+        for db in [int(name[2:]) for name in self.info() if name[:2] == 'db']:
+            self('SELECT', db)
+            for key in self('KEYS', '*'):
+                value = self('GET', key)
+                found[f'{db} {key!r}'] = (f'{len(value)} {hashlib.sha256(value).hexdigest()} '
+                                          f'{self("PEXPIRETIME", key)}')
+        self('SELECT', 0)
+        if self('COMMAND', 'INFO', 'ACL') != [None]:
+            found.update({f'user {name!r}': '' for name in self('ACL', 'USERS')
+                          if name != b'default'})
+        return found
+
+
+class Cluster(contextlib.AbstractContextManager):
+    """Node N has the directory N and the host 127.83.<net>.N.
+
+    Frozen directories record their addresses, so these are fixed, and one
+    process at a time uses a net."""
+
+    def __init__(self, programs, directory, net, n_nodes=3):
+        self.programs, self.dir, self.net = programs, directory, net
+        self.numbers = range(1, n_nodes + 1)
+        self.running = {}
+        self.lock = socket.socket(socket.AF_UNIX)
+        until(lambda: self.lock.bind(f'\0concordkv-releases-{net}') is None)
+        directory.mkdir(exist_ok=True)
+
+    def __exit__(self, kind, *_):
+        for process in self.running.values():
+            process.kill()
+            process.wait()
+        self.lock.close()
+        for log in sorted(self.dir.glob('*.log')) if kind else []:
+            print(log, log.read_text()[-3000:], sep='\n')
+
+    def host(self, n):
+        return f'127.83.{self.net}.{n}'
+
+    def members(self):
+        return ','.join(f'{n}={self.host(n)}:{PEER_PORT}' for n in self.numbers)
+
+    def start(self, n, *flags, env=None):
+        host = self.host(n)
+        with open(self.dir / f'{n}.log', 'a') as log:
+            self.running[n] = subprocess.Popen([self.programs / 'concordkv', *flags, *(
+                f'--id {n} --data-dir {self.dir}/{n} --initial-cluster {self.members()} '
+                f'--listen-client {host}:{CLIENT_PORT} --listen-peer {host}:{PEER_PORT} '
+                '--segment-bytes 1m --trailing-entries 1 --request-timeout-ms 60000').split()],
+                stderr=log, env={**ENV, **(env or {})})
+
+    def stop(self, n, kill=False):
+        process = self.running.pop(n)
+        process.kill() if kill else process.terminate()
+        assert process.wait(WAIT_S) == 0 or kill, self.log(n)
+
+    def log(self, n):
+        return (self.dir / f'{n}.log').read_text()
+
+    def client(self, n):
+        def connect():
+            assert self.running[n].poll() is None, f'node {n} has exited'
+            return Client(self.host(n))
+        return until(connect)
+
+    def ctl(self, *words, check=True):
+        endpoints = ','.join(f'{self.host(n)}:{CLIENT_PORT}' for n in sorted(self.running))
+        return run(self.programs / 'concordctl', *words, check=check,
+                   env={'CONCORDKV_ENDPOINTS': endpoints})
+
+    def wait_healthy(self):
+        for n in self.running:
+            with self.client(n):
+                pass
+        self.ctl('wait-healthy', '--same-hash', '--nodes', len(self.running), '--timeout', WAIT_S)

@@ -1,0 +1,104 @@
+#!/usr/bin/python3
+"""Every name of every release still works. Argument: the build directory."""
+import re
+import sys
+import tempfile
+import time
+import unittest
+from pathlib import Path
+
+import names
+from nodes import HERE, HTTP_PORT, RELEASES, WAIT_S, Cluster, run
+
+BUILD = Path(sys.argv.pop(1)).resolve()
+PROGRAMS = BUILD / 'bin'
+CTL = PROGRAMS / 'concordctl'
+
+
+def lines_of(release):
+    lines = set((release / 'names.txt').read_text().splitlines())
+    if release.name != '0.1':
+        return lines
+    # Where 0.2 contradicts 0.1, it stands; docs/UPGRADING.md lists these.
+    return {re.sub(r'^(c WAL_OPTION_\w+) \d+', r'\1', line) for line in lines
+            if not re.match(r'json (?!mget|ping)', line)}
+
+
+def promised(kind, releases=RELEASES):
+    found = {line for release in releases for line in lines_of(release)
+             if re.match(f'({kind}) ', line)}
+    assert found, f'no release has a name of the kind {kind}'
+    return found
+
+
+class Names(unittest.TestCase):
+    maxDiff = None
+
+    def setUp(self):
+        self.dir = Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def assert_offers(self, kind, found):
+        self.assertEqual(sorted(promised(kind) - found), [], 'these are missing')
+
+    def test_library_has_symbols_constants_and_layout(self):
+        self.assert_offers('symbol', names.of_symbols(BUILD))
+        found = names.of_header(HERE.parents[1], {line.split()[1] for line in promised('c')})
+        self.assert_offers('c', found | {line.rsplit(' ', 1)[0] for line in found})
+
+    def test_benchmarks_have_flags(self):
+        self.assert_offers('concordkv-bench|concordkv-check', names.of_benchmarks(PROGRAMS))
+
+    def test_verbs_take_options(self):
+        options = [line.split(' --') for line in promised('option')]
+        for verb in sorted(line[len('verb '):] for line in promised('verb')):
+            # A wrong number of arguments is reported last, and runs nothing.
+            usage = re.search('^usage:.*', run(CTL, *verb.split(), '--help').stdout, re.M)[0]
+            wrong = (['x'] if '[-- ' in usage else
+                     [] if '...' in usage.removesuffix('[OPTION...]') else ['--', 'x', 'x', 'x'])
+            given = [word for name, option in options if name == f'option {verb}'
+                     for word in f'--{option}'.split()]
+            done = run(CTL, *verb.split(), *given, *wrong, check=False)
+            self.assertRegex(done.stderr, '(missing|unexpected) argument', verb)
+
+    def test_node_takes_flags_and_variables(self):
+        for release in RELEASES:
+            pairs = [line[len('flag '):].split('=', 1) for line in promised('flag', [release])]
+            flags = [f'--{name}={value}' for name, value in pairs]
+            env = {'CONCORDKV_' + name.upper().replace('-', '_'): value for name, value in pairs}
+            with Cluster(PROGRAMS, self.dir / release.name, 3, n_nodes=1) as cluster:
+                cluster.start(1, *flags, '--bootstrap-wait-ms=0', env=env)
+                cluster.wait_healthy()
+                cluster.stop(1)
+                self.assertNotIn('unknown_variable', cluster.log(1))
+
+    def test_former_flag_sets_successor_or_is_reported(self):
+        with Cluster(PROGRAMS, self.dir, 3, n_nodes=1) as cluster:
+            cluster.start(1, '--outputs-bytes-max=5m', '--heartbeat-ms=7', '--bootstrap-wait-ms=0',
+                          env={'CONCORDKV_CLIENT_WRITE_TIMEOUT_MS': '7000',
+                               'CONCORDKV_CACHE_BYTES': '1m'})
+            cluster.wait_healthy()
+            with cluster.client(1) as client:
+                self.assertEqual(client('CONFIG', 'GET', 'client-memory-bytes')[1], b'5242880')
+                self.assertEqual(client('CONFIG', 'GET', 'client-stall-timeout-ms')[1], b'7000')
+                client('CONFIG', 'SET', 'outputs-bytes-max', '6m', 'batch-bytes', '1m')
+                self.assertEqual(client('CONFIG', 'GET', 'outputs-bytes-max')[1], b'6291456')
+            cluster.stop(1)
+            self.assertEqual(sorted(re.findall(r'option_ignored name=(\S+)', cluster.log(1))),
+                             ['batch-bytes', 'cache-bytes', 'heartbeat-ms'])
+
+    def test_cluster_has_commands_fields_metrics_and_routes(self):
+        kinds = 'command|info|metric|route'
+        with Cluster(PROGRAMS, self.dir, 3) as cluster:
+            for n in cluster.numbers:
+                cluster.start(n, f'--listen-http={cluster.host(n)}:{HTTP_PORT}',
+                              '--bootstrap-wait-ms=0')
+            cluster.wait_healthy()
+            # Some histograms are sampled.
+            found, end = set(), time.monotonic() + WAIT_S / 4
+            while promised(kinds) - found and time.monotonic() < end:
+                found |= names.of_nodes(cluster, http=True)
+            found |= names.of_json(cluster, names.CALLS)
+        self.assert_offers(f'{kinds}|json', found)
+
+
+unittest.main()
