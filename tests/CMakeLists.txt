@@ -175,12 +175,14 @@ add_dependencies(cluster_test_shell concordctl)
 add_executable(releases_embedded releases/embedded.c)
 target_include_directories(releases_embedded PRIVATE ${CMAKE_SOURCE_DIR}/persist)
 target_link_libraries(releases_embedded PRIVATE concordkv-persist)
-foreach(name data names)
-  add_test(NAME releases/${name}
-           COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/releases/test_${name}.py
-                   ${CMAKE_BINARY_DIR})
-  set_tests_properties(releases/${name} PROPERTIES LABELS cluster TIMEOUT 300)
-endforeach()
+add_test(NAME releases/data
+         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/releases/test_data.py
+                 ${CMAKE_BINARY_DIR} $<TARGET_FILE:releases_embedded>)
+add_test(NAME releases/names
+         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/releases/test_names.py
+                 ${CMAKE_BINARY_DIR})
+set_tests_properties(releases/data releases/names PROPERTIES LABELS cluster
+                     TIMEOUT 300)
 
 # Two checkers of histories must agree.
 add_test(NAME porcupine

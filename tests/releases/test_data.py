@@ -1,7 +1,10 @@
 #!/usr/bin/python3
-"""The files of every release open with their contents. Argument: the build directory."""
+"""The files of every release open with their contents.
+
+Arguments: the build directory, and the program of embedded.c."""
 import json
 import re
+import shutil
 import sys
 import tempfile
 import unittest
@@ -9,7 +12,7 @@ from pathlib import Path
 
 from nodes import PEER_PORT, RELEASES, Client, Cluster, Refused, run
 
-BUILD = Path(sys.argv.pop(1)).resolve()
+BUILD, EMBEDDED = (Path(sys.argv.pop(1)).resolve() for _ in range(2))
 PROGRAMS = BUILD / 'bin'
 CTL = PROGRAMS / 'concordctl'
 LOCAL_PORT = 16001
@@ -22,7 +25,7 @@ class Release:
     @classmethod
     def setUpClass(cls):
         cls.dir = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
-        run('tar', '-C', cls.dir, '-xJf', cls.release / 'data.tar.xz')
+        shutil.unpack_archive(cls.release / 'data.tar.xz', cls.dir)
         cls.expected = json.loads((cls.dir / 'expected.json').read_text())
 
     def assert_holds(self, cluster, n, expected):
@@ -81,7 +84,7 @@ class Release:
             self.assertEqual(cluster.ctl('mget', 'log:a', 'log:c').stdout, 'log:a\t4\nlog:c\t40\n')
 
     def test_embedded_log_and_snapshots_are_read(self):
-        done = run(BUILD / 'tests/releases_embedded', 'read', self.dir / 'embedded')
+        done = run(EMBEDDED, 'read', self.dir / 'embedded')
         self.assertEqual(done.stdout.splitlines(), self.expected['embedded'])
 
 

@@ -20,7 +20,8 @@ static const struct verb verbs[] = {
     {.name = "local restart", .options = OPTION_BIT(DIR)},
     {.name = "local resume"},
     {.name = "completion", .usage = "bash|zsh|fish [WORD...]"}};
-static const struct verb_table table = {verbs, sizeof(verbs) / sizeof(*verbs)};
+static const struct verb_table table = {verbs, sizeof(verbs) / sizeof(*verbs),
+                                        0};
 static struct completion c;
 
 /* Compare the candidates, separated by spaces. */
