@@ -374,7 +374,10 @@ int import_run(struct import *im)
             import_connect(im);
             continue;
         }
+        int64_t before_ms = clock_now_ms();
         bool wants_data = import_take_records(im);
+        /* Skipping most of an RDB file takes long, and is no outage. */
+        im->acknowledged_ms += clock_now_ms() - before_ms;
         if (conn_is_open(&im->transfer.client.conn)) {
             import_write(im);
         }
