@@ -128,10 +128,11 @@ static int check_unused(const char *data_dir, struct err_info *info)
             return err_set(info, rv, "cannot read %s: %s", path, err_text(rv));
         }
         if (exists) {
-            return err_set(info, ERR_CORRUPT,
-                           "%s/identity is missing but %s exists: restore "
-                           "identity from a backup of this node",
-                           data_dir, path);
+            return err_set(
+                info, ERR_CORRUPT,
+                "%s/identity is missing but %s exists: put it back, or "
+                "empty the directory and repeat what created it",
+                data_dir, path);
         }
     }
     return 0;
@@ -164,9 +165,7 @@ static int create(const char *data_dir, const struct identity *wanted,
     if (wanted->node_id == 0 ||
         (is_zero(wanted->cluster_id) && wanted->history.name == 0)) {
         return err_set(info, ERR_INVALID,
-                       "%s is new: its first start needs --id and "
-                       "--initial-cluster",
-                       data_dir);
+                       "%s is new: its first start needs --id", data_dir);
     }
     return identity_write(data_dir, wanted, info);
 }

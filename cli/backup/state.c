@@ -229,6 +229,13 @@ static int check_not_diverged(const char *source, struct err_info *info)
     return rv == ERR_NOTFOUND ? 0 : rv;
 }
 
+static int note_damaged(void *state, const char *name)
+{
+    (void)name;
+    ((struct state *)state)->is_under_repair = true;
+    return 0;
+}
+
 static int load_node(const char *source, uint64_t at, struct state *out,
                      struct err_info *info)
 {
@@ -248,7 +255,17 @@ static int load_node(const char *source, uint64_t at, struct state *out,
     }
     rv =
         exists ? load_chain(dir, at, out, info) : load_first(source, out, info);
-    return rv == 0 ? replay_log(source, at, out, info) : rv;
+    rv = rv == 0 ? replay_log(source, at, out, info) : rv;
+    if (rv == 0 && out->index == 0 && at == UINT64_MAX) {
+        return err_set(info, ERR_NOTFOUND,
+                       "%s has no data: its node waits for a cluster, or has "
+                       "discarded its log",
+                       source);
+    }
+    if (file_path(dir, source, "damaged") == 0) {
+        (void)file_list(dir, note_damaged, out);
+    }
+    return rv;
 }
 
 /* A node holds the lock while it runs. */

@@ -19,6 +19,7 @@ struct state {
     uint64_t clock_ms;         /* of the last entry with a clock */
     bool is_node;              /* the source is a data directory */
     char chain[FILE_PATH_MAX]; /* that was loaded; "": none */
+    bool is_under_repair;      /* it has set damaged files aside */
     bool is_ambiguous; /* another chain has another history or cluster */
 };
 
@@ -32,6 +33,11 @@ int state_lock(const char *source, struct file **out, struct err_info *info);
 int state_load(const char *source, uint64_t at, struct state *out,
                struct err_info *info);
 void state_close(struct state *s);
+
+/* A warning for the user, with the source as its argument. */
+#define STATE_UNDER_REPAIR                                                     \
+    "warning: %s is under repair and may lack many writes, which its folder "  \
+    "'damaged' or another node has"
 
 /* Whether a directory is that of a node, not a backup. */
 bool state_is_node(const char *source);

@@ -337,7 +337,7 @@ static bool has_two_clusters(const struct cluster_view *view,
     char a[ENDPOINT_TEXT_MAX], b[ENDPOINT_TEXT_MAX];
     for (size_t i = 0; i < view->n_nodes; i++) {
         const struct cluster_node *n = &view->nodes[i];
-        if (n->info.leader_id == 0) {
+        if (n->info.leader_id == 0 || n->info.refusal[0] != '\0') {
             continue;
         }
         first = first != NULL ? first : n;

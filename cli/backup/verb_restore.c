@@ -88,6 +88,9 @@ static void report(const struct invocation *in, const struct state *s)
 {
     const struct options *o = &in->options;
     char time[UTC_TEXT_MAX];
+    if (s->is_under_repair) {
+        verb_fail(0, STATE_UNDER_REPAIR, in->args[0]);
+    }
     if (s->is_ambiguous) {
         verb_fail(0,
                   "warning: %s has more than one history, and this state is "

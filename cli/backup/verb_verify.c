@@ -145,6 +145,9 @@ static void verify_node(struct inspect *inspect, struct listing *l,
         inspect_problem_report(&inspect->problems, source, &info);
         return;
     }
+    if (s.is_under_repair) {
+        verb_fail(0, STATE_UNDER_REPAIR, source);
+    }
     row.index = s.index;
     row.term = s.term;
     row.clock_ms = s.clock_ms;

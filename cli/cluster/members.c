@@ -76,15 +76,6 @@ const struct member *members_successor(const struct members *m, uint64_t id)
     return NULL;
 }
 
-const struct member *members_last(const struct members *m)
-{
-    size_t n = m->n_items;
-    while (n > 1 && member_is_waiting(&m->items[n - 1])) {
-        n--;
-    }
-    return &m->items[n - 1];
-}
-
 const struct member *members_find(const struct members *m, uint64_t id)
 {
     for (size_t i = 0; i < m->n_items; i++) {

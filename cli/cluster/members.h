@@ -37,8 +37,6 @@ const struct member *members_at(const struct members *m, const char *address,
 const struct member *members_only_waiting(const struct members *m, uint64_t id);
 /* The member that release 0.2 may have put in the place of this one. */
 const struct member *members_successor(const struct members *m, uint64_t id);
-/* The member that was added last. There must be one. */
-const struct member *members_last(const struct members *m);
 bool member_is_waiting(const struct member *m);
 bool member_is_learner(const struct member *m);
 /* Whether it was added, but the leader has not found a node at its address. */

@@ -5,8 +5,7 @@
  *
  *   an empty node waits            remove the old member if it is still there
  *   the new node is a learner      promote it
- *   the new node is a voter        remove the old member if it is still there
- */
+ *   the new node is a voter        done, if the old member is gone */
 #include <inttypes.h>
 #include <string.h>
 
@@ -113,7 +112,7 @@ static int refuse_missing(struct replacement *r, const struct member *old)
     if (old == NULL && r->address == NULL) {
         err_set(&r->call.info, ERR_NOTFOUND,
                 "node %" PRIu64 " is not a member, and no empty node has this "
-                "id; see 'concordctl member list'",
+                "id; to continue with a new node, name its address",
                 r->number);
     } else {
         err_set(&r->call.info, ERR_NOTFOUND,
@@ -139,16 +138,28 @@ static int find_nodes(struct replacement *r)
         const struct member *old = find_old(r);
         const struct member *new = find_waiting(r, old);
         int64_t waited = clock_now_ms() - begin;
+        bool is_late = clock_now_ms() + CLUSTER_NODE_MS >= c->deadline_ms;
         new = new != NULL ? new : find_added(r, old);
+        /* Its successor may have started a moment ago. */
+        if (new != NULL &&new == old && strcmp(new->role, "voter") == 0 &&
+            r->address == NULL &&waited < MEMBERS_FIND_MS / 2 && !is_late) {
+            clock_pause(CLUSTER_POLL_MS, c->deadline_ms);
+            continue;
+        }
         if (new != NULL) {
+            if (old == NULL && new->id != r->number) {
+                verb_fail(0,
+                          "node %" PRIu64 " is not a member; continuing as "
+                          "if an earlier call had removed it",
+                          r->number);
+            }
             r->new = *new;
             r->old = old != NULL && old != new ? *old : (struct member){0};
             return code;
         }
         if (waited >= (old != NULL || r->address != NULL ? START_MS
                                                          : MEMBERS_FIND_MS) ||
-            clock_now_ms() + CLUSTER_NODE_MS >= c->deadline_ms ||
-            clock_interrupted()) {
+            is_late || clock_interrupted()) {
             return refuse_missing(r, old);
         }
         if (!reported && waited >= CLUSTER_NODE_MS) {
@@ -158,6 +169,20 @@ static int find_nodes(struct replacement *r)
         }
         clock_pause(CLUSTER_POLL_MS, c->deadline_ms);
     }
+}
+
+/* A member of release 0.2, which prevents additions; 0: none. */
+static uint64_t find_outdated(const struct replacement *r)
+{
+    const struct members *m = &r->call.members;
+    for (size_t i = 0; i < m->n_items; i++) {
+        const struct node_info *node =
+            member_call_node(&r->call, m->items[i].id);
+        if (node != NULL && !info_has(node, INFO_has_joined)) {
+            return node->node_id;
+        }
+    }
+    return 0;
 }
 
 /* Refuse before the old member is removed what would fail after that. */
@@ -186,15 +211,21 @@ static int check_nodes(struct replacement *r)
                 r->new.address, other->id);
         return EXIT_CODE_REFUSED;
     }
-    /* An interrupted call leaves its voter at the end of the list. */
-    if (!member_is_waiting(&r->new) && !member_is_learner(&r->new) &&
-        r->old.id != 0 &&
-        (members_last(m)->id != r->new.id ||
-         !member_call_node(&r->call, r->new.id)->has_joined)) {
+    /* An interrupted call looks the same as a mistaken address. */
+    if (strcmp(r->new.role, "voter") == 0 && r->old.id != 0) {
         err_set(&r->call.info, ERR_EXISTS,
-                "%s is node %" PRIu64 ", not a new one; name the address of an "
-                "empty node",
-                r->new.address, r->new.id);
+                "%s is node %" PRIu64
+                ", a voter already; if it is the new node, "
+                "run 'concordctl member remove %" PRIu64 "'",
+                r->new.address, r->new.id, r->old.id);
+        return EXIT_CODE_REFUSED;
+    }
+    if (member_is_waiting(&r->new) && r->new.disk[0] != '\0' &&
+        find_outdated(r) != 0) {
+        err_set(&r->call.info, ERR_VERSION,
+                "node %" PRIu64
+                " runs an older version; upgrade all nodes first",
+                find_outdated(r));
         return EXIT_CODE_REFUSED;
     }
     return EXIT_CODE_OK;

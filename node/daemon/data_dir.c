@@ -36,13 +36,24 @@ static int find(const struct config *c, const char *name, bool *exists,
 
 /* ---- an empty directory ---- */
 
+/* Without --initial-cluster, the config lists this node at its present address.
+ * That is saved only for a founder. */
+static void save_list(const struct config *c, struct identity *id)
+{
+    if (c->initial_cluster[0] != '\0' || id->history.n_founders > 0) {
+        address_print_cluster(c->initial, c->n_initial, id->membership,
+                              sizeof id->membership);
+    }
+}
+
 /* Make the identity from the config, which is complete. */
 static int make_identity(const struct config *c, struct identity *id,
                          struct err_info *info)
 {
     uint32_t flags = id->history.flags, tag;
 
-    memset(id, 0, sizeof *id);
+    memset(id->cluster_id, 0, sizeof id->cluster_id);
+    memset(&id->history, 0, sizeof id->history);
     if (getrandom(id->instance_id, sizeof id->instance_id, 0) !=
             (ssize_t)sizeof id->instance_id ||
         getrandom(&tag, sizeof tag, 0) != (ssize_t)sizeof tag) {
@@ -52,8 +63,7 @@ static int make_identity(const struct config *c, struct identity *id,
     id->node_id = c->id != 0 ? member_id_new(c->id, tag) : 0;
     id->history.name = cluster_name_hash(c->cluster_name);
     id->history.flags = flags;
-    address_print_cluster(c->initial, c->n_initial, id->membership,
-                          sizeof id->membership);
+    save_list(c, id);
     return 0;
 }
 
@@ -113,12 +123,11 @@ int data_dir_enter(struct data_dir *dir, const struct config *config,
     struct identity *id = &dir->identity;
 
     memcpy(id->cluster_id, cluster->id, sizeof id->cluster_id);
-    address_print_cluster(config->initial, config->n_initial, id->membership,
-                          sizeof id->membership);
     id->history.restored_ms = cluster->restored_ms;
     id->history.n_founders = cluster->founders.n;
     memcpy(id->history.founders, cluster->founders.ids,
            sizeof id->history.founders);
+    save_list(config, id);
     return data_dir_change_flags(dir, config, IDENTITY_NEW_LOG, 0, info);
 }
 

@@ -24,6 +24,7 @@ static bool may_found(const struct daemon *d)
 {
     return daemon_has_waited(d) ||
            (d->config->initial_cluster[0] == '\0' &&
+            d->config->n_initial == 1 &&
             address_is_loopback(d->config->listen_peer));
 }
 
@@ -141,6 +142,13 @@ void daemon_joining_describe(const struct daemon *d, struct standing *out)
         snprintf(out->text, sizeof out->text,
                  "a new cluster begins after --bootstrap-wait-ms, unless "
                  "members of an existing one call");
+    } else if (!f->met_cluster) {
+        snprintf(
+            out->text, sizeof out->text,
+            "node %llu has no data, and no member has answered it; compare "
+            "--join, --cluster-name and the cluster secret, and see its "
+            "server log",
+            own);
     } else if (f->is_replacement) {
         snprintf(out->text, sizeof out->text,
                  "node %llu has lost its data; to let it join again, run "

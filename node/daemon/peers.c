@@ -7,6 +7,21 @@
 
 #include "node/net/server_log.h"
 
+/* Its operator may expect it to join the others. */
+static void warn_if_alone(struct daemon *d)
+{
+    const struct config *c = d->config;
+    struct replica_status s;
+
+    replica_status(d->replica, &s);
+    if (s.n_servers == 1 && d->self.restored_ms == 0 &&
+        (c->n_contacts > 0 || c->n_moved > 1)) {
+        server_log_event(EVENT_WARN,
+                         "node_alone error=\"it has the data of a cluster of "
+                         "one; to join another, empty its data directory\"");
+    }
+}
+
 void daemon_peers_load(struct daemon *d)
 {
     int rc = peer_book_load(d->config->data_dir, &d->book);
@@ -15,6 +30,7 @@ void daemon_peers_load(struct daemon *d)
         server_log_event(EVENT_WARN, "peer_book_ignored reason=%s",
                          err_name(rc));
     }
+    warn_if_alone(d);
 }
 
 static void set_peer(struct daemon *d, const struct cluster_member *server)
@@ -22,8 +38,10 @@ static void set_peer(struct daemon *d, const struct cluster_member *server)
     const uint8_t *instance;
     int rc;
 
-    if (strcmp(server->address, d->self.peer_address) == 0) {
-        return; /* this node has taken its place */
+    /* Another member at this address has moved, and is found elsewhere. */
+    if (strcmp(server->address, d->self.peer_address) == 0 &&
+        (member_is_seat(server->id) || admission_means(&d->self, server->id))) {
+        return;
     }
     rc = transport_set_peer(d->transport, server->id, server->address);
     if (rc != 0) {

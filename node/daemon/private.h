@@ -158,7 +158,8 @@ bool daemon_is_listed(const struct cluster_member *members, unsigned n,
                       uint64_t id);
 
 /* standing.c */
-/* Read whether the node has halted. Errors: those of file_read_all. */
+/* Note the start, and read whether the node has halted. Errors: those of
+ * file_read_all. */
 int daemon_standing_open(struct daemon *d, struct err_info *info);
 void daemon_standing(const struct daemon *d, const struct replica_status *s,
                      struct standing *out);

@@ -70,6 +70,7 @@ int daemon_standing_open(struct daemon *d, struct err_info *info)
     void *data;
     int rc = file_path(path, d->config->data_dir, halted_name);
 
+    d->self.started_ms = d->io.clock_ms(d->io.ctx);
     rc = rc == 0 ? file_read_all(path, sizeof d->halt, &data, &size) : rc;
     if (rc != 0) {
         return rc == ERR_NOTFOUND ? 0
@@ -106,7 +107,7 @@ void daemon_refused(void *ctx, const struct transport_refused *r)
                (by_peer && r->reason == HANDSHAKE_CLONE)) {
         daemon_halt(d, handshake_reason_name(r->reason), r->text);
     } else if (!by_peer && r->other->run == d->self.run) {
-        d->has_alias = true;
+        d->has_alias |= r->to == member_seat(member_number(d->self.id));
     } else {
         daemon_waiting_refused(d, r);
     }
@@ -137,18 +138,24 @@ static bool leads_alone(const struct replica_status *s)
     return s->role == REPLICA_LEADER && n_voters == 1;
 }
 
+static bool is_wildcard(const char *address)
+{
+    struct address parsed;
+
+    return address_parse(address, &parsed, NULL) == 0 &&
+           address_is_wildcard(&parsed);
+}
+
 const struct cluster_member *daemon_former_self(const struct daemon *d,
                                                 const struct replica_status *s)
 {
     bool is_early = d->listening_ms == 0 || !daemon_has_waited(d);
-    struct address parsed;
 
     for (unsigned i = 0; i < s->n_servers && is_early; i++) {
         const struct cluster_member *m = &s->servers[i];
 
         if (m->id == s->id && strcmp(m->address, d->self.peer_address) != 0 &&
-            address_parse(m->address, &parsed, NULL) == 0 &&
-            !address_is_wildcard(&parsed)) {
+            !is_wildcard(m->address)) {
             return m;
         }
     }
@@ -228,7 +235,8 @@ void daemon_standing_sync(struct daemon *d, const struct replica_status *s)
     struct standing now;
 
     end_restore_wait(d);
-    d->has_moved |= daemon_former_self(d, s) != NULL;
+    d->has_moved |= daemon_former_self(d, s) != NULL ||
+                    (s->n_servers == 1 && is_wildcard(s->servers[0].address));
     daemon_standing(d, s, &now);
     log_change(d, &now);
     service_refuse_clients(d->service, now.refuses ? now.text : "");
@@ -241,7 +249,7 @@ void daemon_standing_sync(struct daemon *d, const struct replica_status *s)
     self.node.settled = daemon_settled(s);
     self.node.term = s->term;
     self.node.leads = s->role == REPLICA_LEADER && now.name == NULL;
-    self.serves = now.name == NULL && has_leader(d, s);
+    self.serves = now.name == NULL;
     self.leads_alone = leads_alone(s);
     self.halted = d->halt[0] != '\0';
     transport_set_self(d->transport, &self);

@@ -338,6 +338,7 @@ static void refused_by_peer(struct peer_out *o, const struct welcome *w)
 {
     struct peer *p = o->peer;
     struct transport *t = p->transport;
+    bool was_elsewhere = o->elsewhere;
     const struct transport_refused event = {
         (enum handshake_reason)w->reason, w->text,
         w->reason == HANDSHAKE_EMPTY ? &w->from : NULL, p->id, dialed(o)->text};
@@ -349,7 +350,10 @@ static void refused_by_peer(struct peer_out *o, const struct welcome *w)
     }
     refused(o, event.reason, "peer", w->text);
     yield_to_rival(o);
-    t->events.refused(t->events.ctx, &event);
+    /* An address that is not the recorded one may belong to any cluster. */
+    if (!was_elsewhere || event.reason != HANDSHAKE_SUPERSEDED) {
+        t->events.refused(t->events.ctx, &event);
+    }
 }
 
 /* All connections of a peer lead to one process: that of the main lane. */
@@ -491,6 +495,7 @@ static int send_hello(struct peer_dial *d)
     memset(&hello, 0, sizeof hello);
     hello.from = o->peer->transport->self.node;
     hello.from.is_old = o->is_old;
+    hello.from.leads = hello.from.leads && !o->elsewhere;
     hello.to = o->peer->id;
     hello.lane = o->lane;
     buf =

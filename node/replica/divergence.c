@@ -125,8 +125,8 @@ static void compare(struct replica *r, struct replica_peer *peer,
     if (own.index >= peer->hashes.compared_index) {
         if (differs && !peer->hashes.differs) {
             node_io_event(&r->io, EVENT_WARN,
-                          "state_diverged peer=%" PRIu64 " index=%" PRIu64,
-                          peer->id, own.index);
+                          "state_diverged peer=%llu index=%" PRIu64,
+                          member_number(peer->id), own.index);
         }
         peer->hashes.compared_index = own.index;
         peer->hashes.differs = differs;

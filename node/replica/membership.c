@@ -91,6 +91,23 @@ static int submit_change(struct replica *r, struct raft_configuration *conf,
     return 0;
 }
 
+/* A server whose address another one takes has moved too, perhaps by a swap. It
+ * gets the old address of that one, because no two may be equal. */
+static const char *address_after(const struct replica *r,
+                                 const struct edit *edit,
+                                 const struct raft_server *s)
+{
+    if (edit->address == NULL) {
+        return s->address;
+    }
+    if (s->id == edit->id) {
+        return edit->address;
+    }
+    return strcmp(s->address, edit->address) == 0
+               ? replica_find_server(r, edit->id)->address
+               : s->address;
+}
+
 /* Copy the current configuration with the edit. The order must not change:
  * libraft keeps its progress by position. */
 static int copy_configuration(const struct replica *r, const struct edit *edit,
@@ -101,8 +118,7 @@ static int copy_configuration(const struct replica *r, const struct edit *edit,
     for (unsigned i = 0; i < r->raft.configuration.n; i++) {
         const struct raft_server *s = &r->raft.configuration.servers[i];
         bool edited = s->id == edit->id;
-        const char *address =
-            edited && edit->address != NULL ? edit->address : s->address;
+        const char *address = address_after(r, edit, s);
         int rv;
         if (edited && edit->drop) {
             continue;
@@ -178,8 +194,8 @@ static int submit_edit(struct replica *r, const struct edit *edit,
     return rv;
 }
 
-static int check_address(const struct replica *r, uint64_t id,
-                         const char *address, struct err_info *info)
+static int check_address(uint64_t id, const char *address,
+                         struct err_info *info)
 {
     struct address parsed;
     if (id == 0 || address == NULL) {
@@ -193,6 +209,12 @@ static int check_address(const struct replica *r, uint64_t id,
         return err_set(info, ERR_INVALID,
                        "no node can connect to %s; name the machine", address);
     }
+    return 0;
+}
+
+static int check_address_is_free(const struct replica *r, uint64_t id,
+                                 const char *address, struct err_info *info)
+{
     for (unsigned i = 0; i < r->raft.configuration.n; i++) {
         const struct raft_server *s = &r->raft.configuration.servers[i];
         if (s->id != id && strcmp(s->address, address) == 0) {
@@ -213,8 +235,9 @@ int replica_member_add(struct replica *r, uint64_t id, const char *address,
     uint64_t namesake = replica_member_id(r, member_number(id));
     int rv = check_quiet(r, info);
     if (rv == 0) {
-        rv = check_address(r, id, address, info);
+        rv = check_address(id, address, info);
     }
+    rv = rv == 0 ? check_address_is_free(r, id, address, info) : rv;
     if (rv != 0) {
         return rv;
     }
@@ -352,7 +375,7 @@ int replica_member_move(struct replica *r, uint64_t id, const char *address,
     const struct raft_server *server;
     int rv = find_member(r, id, &server, info);
     if (rv == 0) {
-        rv = check_address(r, id, address, info);
+        rv = check_address(id, address, info);
     }
     return rv != 0 ? rv : submit_edit(r, &edit, NULL, info);
 }

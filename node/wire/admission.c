@@ -38,7 +38,8 @@ static enum handshake_reason reject_name(const struct handshake_node *self,
 }
 
 /* Explain how an empty node can join. */
-static enum handshake_reason advise(const struct handshake_node *other,
+static enum handshake_reason advise(const struct handshake_node *self,
+                                    const struct handshake_node *other,
                                     const struct admission_known *known,
                                     char *text)
 {
@@ -47,6 +48,11 @@ static enum handshake_reason advise(const struct handshake_node *other,
     if (known->member || member_is_seat(known->with_number)) {
         return reject(text, HANDSHAKE_AGAIN, "node %llu is being added",
                       theirs);
+    }
+    if (member_has_number(self->id, theirs)) {
+        return reject(text, HANDSHAKE_UNKNOWN,
+                      "node %llu runs at %.100s; give this node another --id",
+                      theirs, self->peer_address);
     }
     if (known->with_number != 0) {
         return reject(text, HANDSHAKE_INSTANCE,
@@ -66,10 +72,21 @@ static enum handshake_reason advise(const struct handshake_node *other,
                   theirs, other->peer_address);
 }
 
-/* Two clusters claim one machine. A later restore that serves already was meant
- * to replace the other cluster. Else the one that counts this machine as a
- * member and has a leader was there first. Only that leader can tell: a
- * follower may have an old configuration. */
+/* Whether this node's cluster was restored to replace the other's: the other
+ * node was down at that time, or an operator has added voters since. Else the
+ * restore may be a mistake, while the other cluster was only unreachable. */
+static bool supersedes(const struct admission_self *self,
+                       const struct handshake_node *other)
+{
+    uint64_t restored_ms = self->node.restored_ms;
+
+    return self->serves && restored_ms > other->restored_ms &&
+           (other->started_ms > restored_ms || !self->leads_alone);
+}
+
+/* Two clusters claim one machine. Unless this one supersedes the other, the one
+ * that counts the machine as a member and has a leader was there first. Only
+ * that leader can tell: a follower may have an old configuration. */
 static enum handshake_reason
 check_other_cluster(const struct admission_self *self,
                     const struct handshake_node *other, uint64_t to, char *text)
@@ -79,7 +96,7 @@ check_other_cluster(const struct admission_self *self,
                       !member_is_seat(to) && admission_means(node, to);
     unsigned long long mine = member_number(node->id);
 
-    if (is_claimed && self->serves && node->restored_ms > other->restored_ms) {
+    if (is_claimed && supersedes(self, other)) {
         return reject(text, HANDSHAKE_SUPERSEDED,
                       "node %llu runs a cluster that was restored to replace "
                       "the one of node %llu",
@@ -123,12 +140,15 @@ static enum handshake_reason check_member(const struct admission_self *self,
     unsigned long long mine = member_number(node->id);
     unsigned long long theirs = member_number(other->id);
 
+    if (other->id == node->id && other->run == node->run) {
+        return reject(text, HANDSHAKE_AGAIN, "node %llu has called itself",
+                      mine);
+    }
     if (other->id == node->id && to == member_seat(mine)) {
-        return reject(
-            text, other->run == node->run ? HANDSHAKE_AGAIN : HANDSHAKE_CLONE,
-            "node %llu runs at %.100s; this is a copy of its data "
-            "directory",
-            mine, node->peer_address);
+        return reject(text, HANDSHAKE_CLONE,
+                      "node %llu runs at %.100s; this is a copy of its data "
+                      "directory",
+                      mine, node->peer_address);
     }
     if (other->id == node->id) {
         return reject(text, HANDSHAKE_SELF,
@@ -192,7 +212,7 @@ enum handshake_reason admission_check(const struct admission_self *self,
                       member_number(node->id));
     }
     if (handshake_is_empty(other)) {
-        return advise(other, known, text);
+        return advise(node, other, known, text);
     }
     if (memcmp(node->cluster_id, other->cluster_id, sizeof node->cluster_id) !=
         0) {

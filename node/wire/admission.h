@@ -22,7 +22,7 @@
 /* The node that decides. */
 struct admission_self {
     struct handshake_node node;
-    bool serves;      /* it has a leader and accepts clients */
+    bool serves;      /* it is not waiting, removed or halted */
     bool leads_alone; /* it is the leader and the only voter */
     bool halted;
 };

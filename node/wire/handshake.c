@@ -96,6 +96,7 @@ static void put_node(struct byte_writer *w, const struct handshake_node *node)
     byte_put_u64(w, node->name);
     byte_put_u64(w, node->restored_ms);
     byte_put_u64(w, node->term);
+    byte_put_u64(w, node->started_ms);
     byte_put_u8(w, node->leads);
     byte_put_u64(w, node->settled);
     byte_put_u64(w, node->founders.plan);
@@ -132,6 +133,7 @@ static void get_node(struct byte_reader *r, struct handshake_node *node)
     node->name = byte_get_u64(r);
     node->restored_ms = byte_get_u64(r);
     node->term = byte_get_u64(r);
+    node->started_ms = byte_get_u64(r);
     node->leads = byte_get_u8(r) != 0;
     node->settled = byte_get_u64(r);
     node->founders.plan = byte_get_u64(r);

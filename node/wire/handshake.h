@@ -14,8 +14,8 @@
  *               u8 size, text
  * node:         u64 configuration | u8 size, client address |
  *               u8 size, peer address | history
- * history:      u64 each: run, name, restored_ms, term | u8 leads |
- *               u64 settled | u64 plan | u8 n | n * u64 founder
+ * history:      u64 each: run, name, restored_ms, term, started_ms |
+ *               u8 leads | u64 settled | u64 plan | u8 n | n * u64 founder
  * The first 24 bytes are the same in all versions, so that nodes can report a
  * version that differs. Pure: no I/O.
  *
@@ -86,7 +86,8 @@ struct handshake_node {
     uint64_t name;        /* cluster_name_hash */
     uint64_t restored_ms; /* when its cluster was restored; 0: never */
     uint64_t term;
-    bool leads;
+    uint64_t started_ms; /* of its process, by the wall clock */
+    bool leads; /* false in a hello to another address than the recorded one */
     /* Its last configuration is committed, and holds through this index; 0: it
      * may still be rolled back. */
     uint64_t settled;

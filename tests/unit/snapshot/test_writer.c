@@ -247,8 +247,7 @@ static void test_writer_lz4_tool_prints_the_records(void **state)
     FILE *p;
 
     if (system("command -v lz4 >/dev/null 2>&1") != 0) {
-        print_message("NOT RUN: the lz4 tool is not installed\n");
-        skip();
+        fail_msg("the lz4 tool is not installed");
     }
     snprintf(command, sizeof command, "lz4 -dc '%s' && lz4 -tq '%s'",
              fixture_incoming(fx, file.name), fixture_incoming(fx, file.name));

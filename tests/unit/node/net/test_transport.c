@@ -265,6 +265,31 @@ static void test_transport_seat_reports_the_empty_node(void **state)
     close_sides(&loop, &a, &b);
 }
 
+/* Node 2 of another cluster runs at an address that is only a hint. */
+static void test_transport_guessed_address_stops_no_node(void **state)
+{
+    struct side a, b;
+    uv_loop_t loop;
+
+    (void)state;
+    assert_int_equal(uv_loop_init(&loop), 0);
+    open_side(&loop, &a, 1, 5);
+    open_side(&loop, &b, 2, 5);
+    a.t->self.node.leads = true;
+    b.t->self.node.cluster_id[0] = 2;
+    assert_int_equal(transport_set_peer(a.t, 2, "127.0.0.1:1"), 0);
+    transport_set_hint(a.t, 2, b.address);
+    while (b.refused_id == 0) {
+        uv_run(&loop, UV_RUN_ONCE);
+    }
+    assert_int_equal(b.refusal, HANDSHAKE_CLUSTER);
+    assert_int_equal(transport_set_peer(a.t, 2, b.address), 0);
+    while (b.refusal != HANDSHAKE_HISTORY) {
+        uv_run(&loop, UV_RUN_ONCE);
+    }
+    close_sides(&loop, &a, &b);
+}
+
 /* Nodes 1 and 2 are connected when a second node 2 calls. */
 static void start_rival(uv_loop_t *loop, struct side *a, struct side *b,
                         struct side *rival)
@@ -383,6 +408,7 @@ int main(void)
         cmocka_unit_test(test_transport_node_with_newer_configuration_is_added),
         cmocka_unit_test(test_transport_node_without_data_waits),
         cmocka_unit_test(test_transport_seat_reports_the_empty_node),
+        cmocka_unit_test(test_transport_guessed_address_stops_no_node),
         cmocka_unit_test(test_transport_clone_is_rejected),
         cmocka_unit_test(test_transport_rival_of_a_silent_peer_is_accepted),
         cmocka_unit_test(test_transport_old_peer_is_reported_until_upgraded),

@@ -271,6 +271,22 @@ static void test_membership_seat_is_bound_to_one_disk(void **state)
     harness_close(&s);
 }
 
+static void test_membership_swap_of_addresses_succeeds(void **state)
+{
+    struct replica_status before;
+    struct err_info info;
+    (void)state;
+    lead();
+    before = harness_status(&s);
+    assert_int_equal(
+        replica_member_move(s.r, 2, before.servers[2].address, &info), 0);
+    assert_string_equal(harness_status(&s).servers[1].address,
+                        before.servers[2].address);
+    assert_string_equal(harness_status(&s).servers[2].address,
+                        before.servers[1].address);
+    harness_close(&s);
+}
+
 /* libraft keeps its progress by position if the number of members stays. */
 static void test_membership_binding_keeps_the_progress_of_others(void **state)
 {
@@ -448,6 +464,7 @@ int main(void)
         cmocka_unit_test(test_membership_seat_is_bound_to_one_disk),
         cmocka_unit_test(test_membership_removal_with_a_hung_voter_is_rejected),
         cmocka_unit_test(test_membership_binding_keeps_the_progress_of_others),
+        cmocka_unit_test(test_membership_swap_of_addresses_succeeds),
         cmocka_unit_test(test_membership_old_probe_is_repeated),
         cmocka_unit_test(test_membership_change_needs_a_connected_majority),
         cmocka_unit_test(test_membership_learner_is_promoted_under_writes),

@@ -164,6 +164,21 @@ static void test_admission_later_restore_wins_once_it_serves(void **state)
     assert_int_equal(check(""), HANDSHAKE_HISTORY);
 }
 
+static void
+test_admission_restore_despite_running_nodes_is_rejected(void **state)
+{
+    (void)state;
+    other.cluster_id[0] = 2;
+    self.leads_alone = true;
+    self.node.restored_ms = 20;
+    other.started_ms = 19;
+    assert_int_equal(check(""), HANDSHAKE_CLUSTER);
+    other.leads = true;
+    assert_int_equal(check(""), HANDSHAKE_HISTORY);
+    other.started_ms = 21;
+    assert_int_equal(check(""), HANDSHAKE_SUPERSEDED);
+}
+
 static void test_admission_second_leader_stops_the_only_voter(void **state)
 {
     (void)state;
@@ -215,6 +230,7 @@ int main(void)
         T(test_admission_working_cluster_stops_another_history),
         T(test_admission_wrong_address_stops_no_node),
         T(test_admission_later_restore_wins_once_it_serves),
+        T(test_admission_restore_despite_running_nodes_is_rejected),
         T(test_admission_second_leader_stops_the_only_voter),
         T(test_admission_own_id_is_rejected),
         T(test_admission_plain_id_needs_its_directory),

@@ -24,6 +24,7 @@ static struct handshake_node node(uint64_t id)
     n.name = 9;
     n.restored_ms = 10;
     n.term = 11;
+    n.started_ms = 16;
     n.leads = true;
     n.settled = 12;
     n.founders = (struct founders){13, 2, {14, 15}};
