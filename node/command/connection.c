@@ -1,5 +1,5 @@
 /* Local commands: PING, ECHO, SELECT, TIME, UNWATCH in a transaction, and the
- * checks of those that node/service executes. */
+ * checks of those that higher layers execute. */
 #include <string.h>
 
 #include "node/command/glob.h"
