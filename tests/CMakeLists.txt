@@ -180,7 +180,8 @@ add_test(NAME releases/data
                  ${CMAKE_BINARY_DIR} $<TARGET_FILE:releases_embedded>)
 add_test(NAME releases/names
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/releases/test_names.py
-                 ${CMAKE_BINARY_DIR})
+                 ${CMAKE_BINARY_DIR} $<TARGET_FILE:concordkv-bench>
+                 $<TARGET_FILE:concordkv-check>)
 set_tests_properties(releases/data releases/names PROPERTIES LABELS cluster
                      TIMEOUT 300)
 

@@ -183,8 +183,8 @@ def freeze_names(scratch, verbs):
     flags = [flag[2:] for flag, _ in names.flags_in_help(PROGRAMS / 'concordkv')]
     http = 'listen-http' in flags
     found = {f'verb {verb}' for verb in verbs}.union(
-        *map(list_options, verbs), names.of_benchmarks(PROGRAMS), names.of_symbols(BUILD),
-        names.of_header(SOURCE, list_c_expressions()))
+        *map(list_options, verbs), names.of_benchmarks(PROGRAMS.glob('concordkv-*')),
+        names.of_symbols(BUILD), names.of_header(SOURCE, list_c_expressions()))
     with Cluster(PROGRAMS, scratch / 'names', 3) as cluster:
         for n in cluster.numbers:
             cluster.start(n, *[f'--listen-http={cluster.host(n)}:{HTTP_PORT}'] * http)

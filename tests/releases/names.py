@@ -31,11 +31,10 @@ def flags_in_help(*words):
 
 def of_benchmarks(programs):
     found = set()
-    for name in 'concordkv-bench', 'concordkv-check':
-        if (programs / name).exists():
-            done = run(programs / name, '--help', check=False)
-            found |= {f'{name} {flag}'
-                      for flag in re.findall('--[a-z-]+', done.stdout + done.stderr)}
+    for program in programs:
+        done = run(program, '--help', check=False)
+        found |= {f'{program.name} {flag}'
+                  for flag in re.findall('--[a-z-]+', done.stdout + done.stderr)}
     return found
 
 

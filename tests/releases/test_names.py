@@ -1,5 +1,7 @@
 #!/usr/bin/python3
-"""Every name of every release still works. Argument: the build directory."""
+"""Every name of every release still works.
+
+Arguments: the build directory, concordkv-bench, concordkv-check."""
 import re
 import sys
 import tempfile
@@ -10,7 +12,7 @@ from pathlib import Path
 import names
 from nodes import HERE, HTTP_PORT, RELEASES, WAIT_S, Cluster, run
 
-BUILD = Path(sys.argv.pop(1)).resolve()
+BUILD, *BENCHMARKS = (Path(sys.argv.pop(1)).resolve() for _ in range(3))
 PROGRAMS = BUILD / 'bin'
 CTL = PROGRAMS / 'concordctl'
 
@@ -46,7 +48,7 @@ class Names(unittest.TestCase):
         self.assert_offers('c', found | {line.rsplit(' ', 1)[0] for line in found})
 
     def test_benchmarks_have_flags(self):
-        self.assert_offers('concordkv-bench|concordkv-check', names.of_benchmarks(PROGRAMS))
+        self.assert_offers('concordkv-bench|concordkv-check', names.of_benchmarks(BENCHMARKS))
 
     def test_verbs_take_options(self):
         options = [line.split(' --') for line in promised('option')]
