@@ -262,7 +262,9 @@ static void source_refused(struct snapshots *s)
     struct fetch *f = s->fetch;
     uint64_t next = serve_next_peer(s, f->source);
     f->refused = false;
-    if (f->refused_by == 0) {
+    /* The round ends at the node that began it, so that one must be there. */
+    if (f->refused_by == 0 ||
+        serve_next_peer(s, f->refused_by - 1) != f->refused_by) {
         f->refused_by = f->source;
     }
     if (next != 0 && next != f->refused_by) {

@@ -412,6 +412,33 @@ static void test_transfer_of_files_that_no_node_has_starts_again(void **state)
 }
 
 /* The sender does not know that its base is damaged. It writes a new one. */
+static void test_transfer_ends_if_the_first_node_to_refuse_is_gone(void **state)
+{
+    static struct fake_node empty;
+    (void)state;
+    change_leader(false);
+    fake_open(&empty, 4, SEGMENT);
+    snapshots_peer(empty.s, 2, true);
+    snapshots_peer(b.s, 4, true);
+    fake_deliver(&c, &b);
+    fake_settle(&b);
+    fake_deliver(&b, &c);
+    fake_settle(&c);
+    fake_deliver(&c, &b);
+    snapshots_peer(b.s, 3, false);
+    assert_true(fake_status(&b).installing);
+    for (int i = 0; i < 100; i++) {
+        fake_deliver(&b, &empty);
+        fake_settle(&empty);
+        fake_deliver(&empty, &b);
+        fake_advance(&b, FAKE_TICK_MS);
+    }
+    assert_false(fake_status(&b).installing);
+    fake_close(&empty);
+    fake_close(&c);
+    teardown();
+}
+
 static void test_transfer_from_a_damaged_sender_repairs_it(void **state)
 {
     (void)state;
@@ -552,6 +579,8 @@ int main(void)
         cmocka_unit_test(test_transfer_continues_after_the_receiver_restarts),
         cmocka_unit_test(test_transfer_continues_after_a_change_of_leader),
         cmocka_unit_test(test_transfer_of_files_that_no_node_has_starts_again),
+        cmocka_unit_test(
+            test_transfer_ends_if_the_first_node_to_refuse_is_gone),
         cmocka_unit_test(test_transfer_from_a_damaged_sender_repairs_it),
         cmocka_unit_test(test_transfer_applies_only_the_deltas_to_the_store),
         cmocka_unit_test(test_transfer_to_a_store_of_another_history_loads_all),
