@@ -582,6 +582,21 @@ static void lose_founder(struct sim *sim)
     COVER(life_founder_lost);
 }
 
+static bool is_late_founder(const struct sim_node *n)
+{
+    return is_kept_voter(n) && !n->life.has_entered;
+}
+
+/* A founder that a later member admits has no first entry, and does not vote
+ * until a leader has sent it one. Until then it counts as lost. */
+static void await_founders(struct sim *sim)
+{
+    struct wait w = wait_begin(sim, "a founder does not enter its cluster");
+
+    while (count(sim, is_late_founder) > 0 && wait_more(&w)) {
+    }
+}
+
 /* The founders start in any order. One may lose its disk while they agree. */
 static void begin(struct sim *sim)
 {
@@ -615,6 +630,7 @@ static void begin(struct sim *sim)
 
         life->is_lost = !replica_is_voter(leader->replica, life->id);
     }
+    await_founders(sim);
     replace_all(sim);
 }
 
