@@ -19,6 +19,21 @@ const struct verb *verb_find(const struct verb_table *table, const char *name)
     return NULL;
 }
 
+/* A message may quote any argument: its control characters must not reach the
+ * terminal. */
+static void print_harmless(const char *text, size_t size)
+{
+    size_t begin = 0;
+    for (size_t i = 0; i < size; i++) {
+        unsigned char c = (unsigned char)text[i];
+        if ((c < 0x20 && c != '\n') || c == 0x7f) {
+            fprintf(stderr, "%.*s\\x%02x", (int)(i - begin), text + begin, c);
+            begin = i + 1;
+        }
+    }
+    fprintf(stderr, "%.*s", (int)(size - begin), text + begin);
+}
+
 int verb_fail(int code, const char *format, ...)
 {
     va_list args;
@@ -34,8 +49,12 @@ int verb_fail(int code, const char *format, ...)
     }
     /* A URL may have been given in place of any argument. */
     size_t n_hidden = err_find_password(text, (size_t)size, &password);
-    fprintf(stderr, "concordctl: %.*s%s%s\n", (int)password, text,
-            n_hidden > 0 ? "***" : "", text + password + n_hidden);
+    fputs("concordctl: ", stderr);
+    print_harmless(text, password);
+    fputs(n_hidden > 0 ? "***" : "", stderr);
+    print_harmless(text + password + n_hidden,
+                   (size_t)size - password - n_hidden);
+    fputc('\n', stderr);
     free(text);
     return code;
 }

@@ -56,6 +56,7 @@ local_ctl() { # code, words, verb of local, more
 
 # ---- keys and exit codes
 expect 0 '^concordctl [0-9]' --version
+expect 2 'x\\x1b.31m is no node id' member remove "$(printf 'x\033[31m')"
 expect 0 '^OK$' put a 1
 expect 0 '^OK$' put tab "x	y"
 expect 0 '^OK$' put short-lived 1 --ttl 30m
