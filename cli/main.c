@@ -45,21 +45,6 @@ static int find_endpoints(struct invocation *in, struct endpoint_login *url)
     return EXIT_CODE_OK;
 }
 
-/* The words after "--" are saved in the files of a local cluster. */
-static bool extra_has_password(const struct invocation *in)
-{
-    for (int i = 0; i < in->n_extra; i++) {
-        const char *word = in->extra[i];
-        struct bytes name = {(const uint8_t *)word, strcspn(word, "=")};
-        size_t offset;
-        if (bytes_is(name, "--password") || bytes_is(name, "--requirepass") ||
-            err_find_password(word, strlen(word), &offset) > 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 int main(int argc, char **argv)
 {
     static struct invocation in;
@@ -77,11 +62,6 @@ int main(int argc, char **argv)
     }
     if (rc != 0) {
         return verb_fail(EXIT_CODE_USAGE, "%s", info.message);
-    }
-    if (extra_has_password(&in)) {
-        return verb_fail(
-            EXIT_CODE_USAGE,
-            "no option of a node takes a password; use --password-file");
     }
     if ((in.verb->options & OPTION_BIT(ENDPOINTS)) != 0) {
         rc = find_endpoints(&in, &url);

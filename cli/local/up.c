@@ -11,6 +11,7 @@
 
 #include "cli/output/clock.h"
 #include "cli/local/nodes.h"
+#include "util/byte.h"
 
 enum {
     UP_NODES_DEFAULT = 3,
@@ -52,11 +53,31 @@ static bool ranges_overlap(const struct local_config *c)
            c->peer_port < c->client_port + c->n_nodes;
 }
 
+/* The words after "--" are saved in the files of a local cluster. */
+static bool extra_has_password(const struct invocation *in)
+{
+    for (int i = 0; i < in->n_extra; i++) {
+        const char *word = in->extra[i];
+        struct bytes name = {(const uint8_t *)word, strcspn(word, "=")};
+        size_t offset;
+        if (bytes_is(name, "--password") || bytes_is(name, "--requirepass") ||
+            err_find_password(word, strlen(word), &offset) > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Take the program and the node options from the command line. */
 static int take_extra(const struct invocation *in, struct local_config *c)
 {
     struct err_info info;
     bool known = c->binary[0] != '\0' && in->options.binary == NULL;
+    if (extra_has_password(in)) {
+        return verb_fail(
+            EXIT_CODE_USAGE,
+            "no option of a node takes a password; use --password-file");
+    }
     if (!known &&
         local_find_binary(in->options.binary, c->binary, &info) != 0) {
         return verb_fail(EXIT_CODE_USAGE, "%s", info.message);
