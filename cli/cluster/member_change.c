@@ -118,10 +118,12 @@ int member_call_add(struct member_call *c, const struct member *node)
         }
         if (clock_now_ms() >= limit || clock_now_ms() >= c->deadline_ms ||
             clock_interrupted()) {
-            err_set(&c->info, ERR_AGAIN,
-                    "the leader does not reach node %" PRIu64 " at %s; remove "
-                    "it, and add it with an address that works",
-                    added.id, added.address);
+            err_set(
+                &c->info, ERR_AGAIN,
+                "the leader finds no empty node %" PRIu64
+                " at %s; empty its data "
+                "directory, or remove it and add it with an address that works",
+                added.id, added.address);
             return clock_interrupted() ? EXIT_CODE_INTERRUPTED
                                        : EXIT_CODE_REFUSED;
         }

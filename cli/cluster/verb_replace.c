@@ -124,6 +124,14 @@ static int refuse_missing(struct replacement *r, const struct member *old)
     return clock_interrupted() ? EXIT_CODE_INTERRUPTED : EXIT_CODE_NOT_FOUND;
 }
 
+/* An earlier call has added it. It must not be removed: the leader may give it
+ * to the new node at any moment. */
+static bool is_seat_of(const struct member *old, const struct member *new)
+{
+    return member_is_unreached(old) &&
+           old->id == new->id &&strcmp(old->address, new->address) == 0;
+}
+
 static int find_nodes(struct replacement *r)
 {
     struct member_call *c = &r->call;
@@ -154,7 +162,9 @@ static int find_nodes(struct replacement *r)
                           r->number);
             }
             r->new = *new;
-            r->old = old != NULL && old != new ? *old : (struct member){0};
+            r->old = old != NULL && old != new && !is_seat_of(old, new)
+                         ? *old
+                         : (struct member){0};
             return code;
         }
         if (waited >= (old != NULL || r->address != NULL ? START_MS
