@@ -401,6 +401,7 @@ static void test_transport_old_peer_is_reported_until_upgraded(void **state)
 
 int main(void)
 {
+    enum { LIMIT_S = 15 }; /* ends the loops that wait for an event */
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_transport_attempt_after_slow_start_has_full_time),
         cmocka_unit_test(test_transport_hello_repeats_a_lost_syn),
@@ -413,5 +414,6 @@ int main(void)
         cmocka_unit_test(test_transport_rival_of_a_silent_peer_is_accepted),
         cmocka_unit_test(test_transport_old_peer_is_reported_until_upgraded),
     };
+    alarm(LIMIT_S);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
