@@ -79,7 +79,9 @@ static void test_host_without_descriptors_appends_fail_for_a_while(void **state)
         close(fds[--n_fds]);
     }
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
-    assert_int_equal(error, EMFILE);
+    if (error != EMFILE) {
+        fail_msg("errno %d after %u appends: %s", error, n, persist_errmsg());
+    }
     assert_non_null(strstr(persist_errmsg(), "data: too many open files"));
     for (unsigned i = 0; i < 3000 && append(&x->wal) != 0; i++) {
         usleep(10000);
