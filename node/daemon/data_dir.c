@@ -229,13 +229,17 @@ static int open_member(struct config *c, const struct identity *id,
     return rc;
 }
 
-/* Nothing depends on its options yet, so they may be corrected. */
+/* Nothing depends on its options yet, so they may be corrected. --join alone
+ * replaces the saved list, which may give this node a wrong address. */
 static int open_empty(struct data_dir *dir, struct config *c,
                       struct err_info *info)
 {
-    const struct identity *id = &dir->identity;
+    struct identity *id = &dir->identity;
     int rc = erase_unused(c, id, info);
 
+    if (c->n_contacts > 0) {
+        id->membership[0] = '\0';
+    }
     rc = rc == 0 ? complete(c, id, info) : rc;
     if (rc == 0 &&
         !(member_has_number(id->node_id, c->id) && has_name(c, id))) {

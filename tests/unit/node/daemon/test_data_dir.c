@@ -192,6 +192,23 @@ static void test_data_dir_options_of_an_empty_one_may_change(void **state)
     assert_int_equal(member_number(self.id), 3);
 }
 
+static void test_data_dir_join_replaces_the_list_of_an_empty_one(void **state)
+{
+    char *argv[] = {"concordkv", "--data-dir",    root.path, "--join",
+                    "a:1",       "--listen-peer", "c:3"};
+    const struct founding_cluster cluster = {.id = {7}};
+
+    (void)state;
+    assert_int_equal(start("2", "1=a:1,2=b:2"), 0);
+    for (int i = 0; i < 2; i++) { /* before and after it has joined */
+        data_dir_close(&dir);
+        assert_int_equal(config_load(&c, 7, argv, no_environment, &info), 0);
+        assert_int_equal(data_dir_open(&dir, &c, &info), 0);
+        assert_string_equal(c.advertise_peer, "c:3");
+        assert_int_equal(data_dir_enter(&dir, &c, &cluster, &info), 0);
+    }
+}
+
 static void test_data_dir_unfinished_log_is_deleted(void **state)
 {
     (void)state;
@@ -266,6 +283,7 @@ int main(void)
         T(test_data_dir_identity_survives_restart),
         T(test_data_dir_other_initial_cluster_names_moved_nodes),
         T(test_data_dir_options_of_an_empty_one_may_change),
+        T(test_data_dir_join_replaces_the_list_of_an_empty_one),
         T(test_data_dir_unfinished_log_is_deleted),
         T(test_data_dir_later_id_of_release_0_2_is_kept),
         T(test_data_dir_unfinished_change_of_id_makes_it_empty),
