@@ -42,8 +42,11 @@ static const struct member *find_old(const struct replacement *r)
                : NULL;
 }
 
+/* A node with the number or address of the old member may have started a moment
+ * ago, so another is taken only if has_waited. */
 static const struct member *find_waiting(const struct replacement *r,
-                                         const struct member *old)
+                                         const struct member *old,
+                                         bool has_waited)
 {
     const struct members *m = &r->call.members;
     const struct member *new = NULL;
@@ -60,7 +63,7 @@ static const struct member *find_waiting(const struct replacement *r,
     /* Unless this call repeats one that has succeeded, any node will do. */
     const struct node_info *works =
         old != NULL ? member_call_node(&r->call, old->id) : NULL;
-    if (new == NULL && old != NULL && !member_is_learner(old) &&
+    if (new == NULL && old != NULL &&has_waited && !member_is_learner(old) &&
         (works == NULL || !works->is_replacement)) {
         new = members_only_waiting(m, 0);
         /* One with the number of another member has lost that one's disk. */
@@ -144,13 +147,14 @@ static int find_nodes(struct replacement *r)
         }
         follow_machine(r);
         const struct member *old = find_old(r);
-        const struct member *new = find_waiting(r, old);
         int64_t waited = clock_now_ms() - begin;
         bool is_late = clock_now_ms() + CLUSTER_NODE_MS >= c->deadline_ms;
+        bool has_waited = waited >= MEMBERS_FIND_MS / 2 || is_late;
+        const struct member *new = find_waiting(r, old, has_waited);
         new = new != NULL ? new : find_added(r, old);
         /* Its successor may have started a moment ago. */
         if (new != NULL &&new == old && strcmp(new->role, "voter") == 0 &&
-            r->address == NULL &&waited < MEMBERS_FIND_MS / 2 && !is_late) {
+            r->address == NULL && !has_waited) {
             clock_pause(CLUSTER_POLL_MS, c->deadline_ms);
             continue;
         }

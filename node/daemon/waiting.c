@@ -74,10 +74,21 @@ static void expire_seats(struct waiting *w, uint64_t configuration)
     w->configuration = configuration;
 }
 
+/* A member no longer waits, also if it is removed before its entry expires. */
+static void expire_members(struct waiting *w, const struct replica_status *s)
+{
+    for (unsigned i = 0; i < WAITING_MAX; i++) {
+        if (daemon_is_listed(s->servers, s->n_servers, w->nodes[i].id)) {
+            w->nodes[i].seen_ms = 0;
+        }
+    }
+}
+
 void daemon_waiting_bind(struct daemon *d, const struct replica_status *s)
 {
     struct err_info info;
 
+    expire_members(&d->waiting, s);
     expire_seats(&d->waiting, s->configuration_index);
     for (unsigned i = 0; i < WAITING_MAX && s->role == REPLICA_LEADER; i++) {
         const struct waiting_node *w = &d->waiting.nodes[i];

@@ -258,6 +258,17 @@ def test_replace_without_a_new_node_fails(c):
     expect_refusal(c, 'replace', 7)
 
 
+def test_node_removed_just_after_it_joined_is_not_listed_as_waiting(c):
+    c.found(3)
+    new = c.new_machine(4, **c.joining())
+    c.start(new)
+    c.ctl('member', 'add', new.peer)
+    c.ctl('member', 'promote', 4)
+    c.ctl('member', 'remove', 4)
+    rows = c.ask('member', 'list')
+    expect([row['role'] for row in rows] == ['voter'] * 3, f'the list is {rows}')
+
+
 def test_replaced_disk_is_refused_when_it_returns(c):
     *rest, old = c.found(3)
     c.stop(old)
