@@ -151,8 +151,8 @@ void replica_flush(struct replica *r);
  * The outcome comes by events.applied: it was applied, or it never will be if
  * an entry of a higher term is applied first. Errors: ERR_NOTLEADER not the
  * leader of that term; ERR_AGAIN leadership is being transferred; ERR_BUSY too
- * much is uncommitted; ERR_MEMORY; ERR_NOSPACE this disk is full, or so many
- * others that no majority could store it; ERR_NOMEM. */
+ * much is uncommitted; ERR_MEMORY; ERR_NOSPACE this disk is full, or no
+ * majority has space; ERR_NOMEM. */
 int replica_propose(struct replica *r, uint64_t term, void *payload,
                     uint32_t size);
 
