@@ -6,6 +6,7 @@
 #ifndef UTIL_BYTE_H
 #define UTIL_BYTE_H
 
+#include <endian.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -52,6 +53,7 @@ static inline const uint8_t *byte_get(struct byte_reader *r, size_t size)
     return p;
 }
 
+/* size is at most 8. */
 static inline uint64_t byte_get_uint(struct byte_reader *r, size_t size)
 {
     const uint8_t *p = byte_get(r, size);
@@ -59,10 +61,8 @@ static inline uint64_t byte_get_uint(struct byte_reader *r, size_t size)
     if (p == NULL) {
         return 0;
     }
-    for (size_t i = 0; i < size; i++) {
-        v |= (uint64_t)p[i] << (8 * i);
-    }
-    return v;
+    memcpy(&v, p, size);
+    return le64toh(v);
 }
 
 static inline uint8_t byte_get_u8(struct byte_reader *r)
@@ -88,14 +88,16 @@ static inline uint64_t byte_get_u64(struct byte_reader *r)
 /* LEB128, at most ten bytes. A value of more than 64 bits is a failure. */
 static inline uint64_t byte_get_varint(struct byte_reader *r)
 {
+    size_t left = byte_left(r);
     uint64_t v = 0;
-    for (unsigned shift = 0; shift < 64; shift += 7) {
-        uint8_t b = byte_get_u8(r);
-        if (r->failed || (shift == 63 && b > 1)) {
+#pragma GCC unroll 10
+    for (size_t i = 0; i < 10; i++) {
+        if (i == left || (i == 9 && r->at[i] > 1)) {
             break;
         }
-        v |= (uint64_t)(b & 0x7f) << shift;
-        if ((b & 0x80) == 0) {
+        v |= (uint64_t)(r->at[i] & 0x7f) << (7 * i);
+        if (r->at[i] < 0x80) {
+            r->at += i + 1;
             return v;
         }
     }
@@ -127,7 +129,11 @@ static inline void byte_put(struct byte_writer *w, const void *data,
 static inline void byte_put_uint(struct byte_writer *w, uint64_t v, size_t size)
 {
     uint8_t *p = byte_put_space(w, size);
-    for (size_t i = 0; p != NULL && i < size; i++) {
+    if (p == NULL) {
+        return;
+    }
+#pragma GCC unroll 8
+    for (size_t i = 0; i < size; i++) {
         p[i] = (uint8_t)(v >> (8 * i));
     }
 }
@@ -154,23 +160,21 @@ static inline void byte_put_u64(struct byte_writer *w, uint64_t v)
 
 enum { BYTE_VARINT_MAX = 10 };
 
-static inline void byte_put_varint(struct byte_writer *w, uint64_t v)
-{
-    while (v >= 0x80) {
-        byte_put_u8(w, (uint8_t)(v | 0x80));
-        v >>= 7;
-    }
-    byte_put_u8(w, (uint8_t)v);
-}
-
 static inline size_t byte_varint_size(uint64_t v)
 {
-    size_t n = 1;
-    while (v >= 0x80) {
-        v >>= 7;
-        n++;
+    return v < 0x80 ? 1 : (size_t)(63 - __builtin_clzll(v)) / 7 + 1;
+}
+
+static inline void byte_put_varint(struct byte_writer *w, uint64_t v)
+{
+    uint8_t *p = byte_put_space(w, byte_varint_size(v));
+    if (p == NULL) {
+        return;
     }
-    return n;
+    for (; v >= 0x80; v >>= 7) {
+        *p++ = (uint8_t)(v | 0x80);
+    }
+    *p = (uint8_t)v;
 }
 
 /* Borrowed bytes, which may contain NUL. */
