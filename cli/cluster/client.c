@@ -207,10 +207,10 @@ static int client_select(struct client *c, int64_t deadline_ms,
 
 int client_connect(struct client *c, int64_t deadline_ms, struct err_info *info)
 {
-    int64_t grace_until_ms = clock_now_ms() + CLIENT_GRACE_MS;
+    int64_t begin_ms = clock_now_ms();
     while (!conn_is_open(&c->conn)) {
         struct err_info why = {0, ""};
-        bool take_follower = clock_now_ms() >= grace_until_ms;
+        bool take_follower = clock_now_ms() >= begin_ms + CLIENT_GRACE_MS;
         if (clock_interrupted()) {
             err_set(info, ERR_STOPPED, "interrupted");
             return EXIT_CODE_INTERRUPTED;
@@ -234,7 +234,7 @@ int client_connect(struct client *c, int64_t deadline_ms, struct err_info *info)
         if (clock_now_ms() >= deadline_ms) {
             return EXIT_CODE_UNREACHABLE;
         }
-        clock_pause(CLIENT_PAUSE_MS, deadline_ms);
+        clock_back_off(begin_ms, CLIENT_PAUSE_MS, deadline_ms);
     }
     return EXIT_CODE_OK;
 }
@@ -282,6 +282,7 @@ int client_call(struct client *c, enum client_kind kind,
                 const struct request *command, int64_t deadline_ms,
                 redisReply **reply, struct err_info *info)
 {
+    int64_t begin_ms = clock_now_ms();
     for (;;) {
         bool sent = false;
         int code = client_connect(c, deadline_ms, info);
@@ -317,6 +318,6 @@ int client_call(struct client *c, enum client_kind kind,
         if (clock_now_ms() >= deadline_ms) {
             return EXIT_CODE_UNREACHABLE;
         }
-        clock_pause(CLIENT_PAUSE_MS, deadline_ms);
+        clock_back_off(begin_ms, CLIENT_PAUSE_MS, deadline_ms);
     }
 }

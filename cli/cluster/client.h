@@ -20,7 +20,7 @@
 enum {
     CLIENT_PROBE_MS = 1000, /* limit for connecting and INFO */
     CLIENT_GRACE_MS = 2000,
-    CLIENT_PAUSE_MS = 50,     /* between two rounds over all endpoints */
+    CLIENT_PAUSE_MS = 50,     /* longest between two rounds over endpoints */
     CLIENT_READ_TRY_MS = 5000 /* then a read is retried on another node */
 };
 

@@ -277,7 +277,8 @@ static void import_retry_failed(struct import *im)
     window_rewind(&im->window);
     im->draining = false;
     client_disconnect(&im->transfer.client);
-    clock_pause(IMPORT_RETRY_MS, im->acknowledged_ms + im->transfer.timeout_ms);
+    clock_back_off(im->acknowledged_ms, IMPORT_RETRY_MS,
+                   im->acknowledged_ms + im->transfer.timeout_ms);
 }
 
 /* Without replies, check whether another node leads. A slow leader is kept:

@@ -45,6 +45,12 @@ void clock_pause(int64_t ms, int64_t deadline_ms)
     }
 }
 
+void clock_back_off(int64_t since_ms, int64_t max_ms, int64_t deadline_ms)
+{
+    int64_t ms = 1 + (clock_now_ms() - since_ms) / 4;
+    clock_pause(ms < max_ms ? ms : max_ms, deadline_ms);
+}
+
 static void on_signal(int number)
 {
     interrupted = number;

@@ -19,6 +19,10 @@ int clock_left_ms(int64_t deadline_ms);
 
 /* Sleep for ms, or until the deadline or a signal. */
 void clock_pause(int64_t ms, int64_t deadline_ms);
+/* Pause before another attempt at what has failed since since_ms: a quarter of
+ * that time, from 1 ms to max_ms. So a short outage is not prolonged much, and
+ * a long one causes little load. */
+void clock_back_off(int64_t since_ms, int64_t max_ms, int64_t deadline_ms);
 
 /* Catch SIGINT and SIGTERM once; a second signal ends the process. */
 void clock_catch_signals(void);
