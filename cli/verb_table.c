@@ -56,7 +56,9 @@ static const struct verb verbs[] = {
      .group = "keys",
      .usage = "COMMAND [ARGUMENT...]",
      .summary = "send any Redis command and print the reply",
-     .details = "Options must precede COMMAND.",
+     .details = "Options must precede COMMAND; one that follows it is refused. "
+                "After 'exec --',\nevery word is sent. MULTI, WATCH and SELECT "
+                "need the shell.",
      .example = "exec SET greeting hello NX",
      .options = CLIENT_OPTIONS,
      .timeout_ms = 10000,
@@ -110,7 +112,8 @@ static const struct verb verbs[] = {
      .summary = "show throughput and latency of each endpoint",
      .details = "Rates and mean times are those of one --interval. Percentiles "
                 "and MAX cover the\ntime since the node started or CONFIG "
-                "RESETSTAT. Times without a unit are in us.",
+                "RESETSTAT. BATCH is the number of entries\nin one log write, "
+                "and WAIT the time until that write begins.",
      .example = "stats --watch",
      .options =
          OPTION_BIT(ENDPOINTS) | OPTION_BIT(WATCH) | OPTION_BIT(INTERVAL),
@@ -205,7 +208,7 @@ static const struct verb verbs[] = {
      .group = "cluster",
      .usage = "[PATTERN]",
      .summary = "show the options of all endpoints",
-     .example = "config get 'compact-*'",
+     .example = "config get '*-timeout-ms'",
      .options = OPTION_BIT(ENDPOINTS),
      .timeout_ms = 5000,
      .run = verb_config_get},

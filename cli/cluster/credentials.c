@@ -1,6 +1,7 @@
 /* Login and TLS settings; see credentials.h. */
 #include "cli/cluster/credentials.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -14,6 +15,21 @@ static struct credentials own;
 const struct credentials *credentials_get(void)
 {
     return &own;
+}
+
+int credentials_set_login(const char *user, const char *password)
+{
+    static char *both;
+    char *copy;
+    if (asprintf(&copy, "%s%c%s", user, '\0', password) < 0) {
+        return ERR_NOMEM;
+    }
+    free(both);
+    both = copy;
+    own.user = both;
+    own.password = both + strlen(both) + 1;
+    own.verbatim = NULL;
+    return 0;
 }
 
 /* NULL if it is missing or empty. */

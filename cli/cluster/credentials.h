@@ -18,6 +18,8 @@ struct credentials {
  * environment. Call it once. Errors: ERR_INVALID. */
 int credentials_load(const struct options *o, const struct endpoint_login *url,
                      struct err_info *info);
+/* Use this login from now on; both are copied. Errors: ERR_NOMEM. */
+int credentials_set_login(const char *user, const char *password);
 /* Borrowed; empty before credentials_load. */
 const struct credentials *credentials_get(void);
 

@@ -35,46 +35,51 @@ struct metric {
 /* Several tables, because one would be wider than 80 columns. */
 static const struct stats_table {
     const char *name;
+    const char *title;
     struct metric metrics[METRICS_MAX];
 } tables[] = {
     {"requests",
+     "Requests, and their time until the reply",
      {{{"raft_role", "ROLE", COLUMN_TEXT}, METRIC_TEXT, "raft_role"},
       {{"writes_per_s", "WRITES/S", COLUMN_NUMBER},
        METRIC_RATE,
        "total_writes"},
-      {{"write_us_mean", "MEAN", COLUMN_NUMBER}, METRIC_MEAN, LATENCY "write"},
-      {{"write_us_p99", "P99", COLUMN_NUMBER}, METRIC_P99, LATENCY "write"},
+      {{"write_us_mean", "MEAN", COLUMN_MICROS}, METRIC_MEAN, LATENCY "write"},
+      {{"write_us_p99", "P99", COLUMN_MICROS}, METRIC_P99, LATENCY "write"},
       {{"reads_per_s", "READS/S", COLUMN_NUMBER}, METRIC_RATE, "total_reads"},
-      {{"read_us_mean", "MEAN", COLUMN_NUMBER}, METRIC_MEAN, LATENCY "read"},
-      {{"read_us_p99", "P99", COLUMN_NUMBER}, METRIC_P99, LATENCY "read"}}},
+      {{"read_us_mean", "MEAN", COLUMN_MICROS}, METRIC_MEAN, LATENCY "read"},
+      {{"read_us_p99", "P99", COLUMN_MICROS}, METRIC_P99, LATENCY "read"}}},
     {"log",
+     "Writes to the log",
      {{{"log_batch_entries", "BATCH", COLUMN_REAL},
        METRIC_MEAN,
        "log_batch_entries"},
-      {{"log_write_us_mean", "SYNC US", COLUMN_NUMBER},
+      {{"log_write_us_mean", "WRITE", COLUMN_MICROS},
        METRIC_MEAN,
        LATENCY "log_write"},
-      {{"log_wait_us_p99", "WAIT P99", COLUMN_NUMBER},
+      {{"log_wait_us_p99", "WAIT P99", COLUMN_MICROS},
        METRIC_P99,
        LATENCY "log_wait"},
-      {{"log_wait_us_max", "MAX", COLUMN_NUMBER},
+      {{"log_wait_us_max", "MAX", COLUMN_MICROS},
        METRIC_MAX,
        LATENCY "log_wait"},
       {{"log_bytes_per_s", "BYTES/S", COLUMN_BYTES},
        METRIC_RATE,
        "log_payload_bytes"},
-      {{"log_size_bytes", "LOG", COLUMN_BYTES}, METRIC_VALUE, "log_size_bytes"},
+      {{"log_used_bytes", "LOG", COLUMN_BYTES}, METRIC_VALUE, "log_used_bytes"},
+      {{"log_size_bytes", NULL, COLUMN_BYTES}, METRIC_VALUE, "log_size_bytes"},
       {{"sync_policy", NULL, COLUMN_TEXT}, METRIC_TEXT, "sync_policy"}}},
     {"stalls",
-     {{{"loop_us_p99", "LOOP P99", COLUMN_NUMBER}, METRIC_P99, LATENCY "loop"},
-      {{"loop_us_max", "MAX", COLUMN_NUMBER}, METRIC_MAX, LATENCY "loop"},
+     "Busy time of the event loop, and compactions",
+     {{{"loop_us_p99", "LOOP P99", COLUMN_MICROS}, METRIC_P99, LATENCY "loop"},
+      {{"loop_us_max", "MAX", COLUMN_MICROS}, METRIC_MAX, LATENCY "loop"},
       {{"compactions", "COMPACTIONS", COLUMN_NUMBER},
        METRIC_VALUE,
        "compactions"},
-      {{"compaction_us_p50", "P50", COLUMN_NUMBER},
+      {{"compaction_us_p50", "P50", COLUMN_MICROS},
        METRIC_P50,
        LATENCY "compaction"},
-      {{"compaction_us_p99", "P99", COLUMN_NUMBER},
+      {{"compaction_us_p99", "P99", COLUMN_MICROS},
        METRIC_P99,
        LATENCY "compaction"},
       {{"compaction_written_bytes", "WRITTEN", COLUMN_BYTES},
@@ -175,7 +180,9 @@ static void print_stats(const struct invocation *in, const struct fanout *now,
         fputs("\033[H\033[J", stdout);
     }
     for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++) {
-        fputs(i > 0 && !json ? "\n" : "", stdout);
+        if (!json) {
+            printf("%s%s:\n", i > 0 ? "\n" : "", tables[i].title);
+        }
         print_table(&tables[i], &w, json, now, old);
     }
     if (json) {

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <unistd.h>
 
 #include "cli/cluster/client.h"
@@ -163,16 +164,38 @@ int verb_incr(const struct invocation *in)
     return code == EXIT_CODE_OK ? print_reply(in, "value", reply, code) : code;
 }
 
+/* Report a command that only prepares later ones of its connection: its OK
+ * would suggest that the next `exec` is affected. */
+static bool refuses_alone(const char *name)
+{
+    bool selects = strcasecmp(name, "SELECT") == 0;
+    if (!selects && strcasecmp(name, "MULTI") != 0 &&
+        strcasecmp(name, "WATCH") != 0) {
+        return false;
+    }
+    (void)verb_fail(EXIT_CODE_USAGE,
+                    "%s has no effect, as each 'exec' has its own connection; "
+                    "use %s",
+                    name, selects ? "--db" : "'concordctl shell'");
+    return true;
+}
+
 int verb_exec(const struct invocation *in)
 {
     struct request command = {in->n_args, (const char **)in->args, NULL};
     redisReply *reply;
-    if (verb_refuses(in->args[0], in->n_args > 1 ? in->args[1] : NULL)) {
+    if (verb_refuses(in->args[0], in->n_args > 1 ? in->args[1] : NULL) ||
+        refuses_alone(in->args[0])) {
         return EXIT_CODE_USAGE;
     }
     int code = call(in, &command, 0, &reply);
     if (code != EXIT_CODE_OK) {
         return code;
+    }
+    if (!verb_wants_json(in) && isatty(STDOUT_FILENO) &&
+        reply_print_report(stdout, in->args, in->n_args, reply, true)) {
+        freeReplyObject(reply);
+        return verb_finish(code);
     }
     code = reply->type == REDIS_REPLY_NIL ? EXIT_CODE_NOT_FOUND : code;
     return print_reply(in, "reply", reply, code);

@@ -68,6 +68,19 @@ void listing_text(struct listing *l, const char *text)
     end_value(l);
 }
 
+static void format_micros(char out[TEXT_NUMBER_MAX], uint64_t us)
+{
+    if (us == 0) {
+        snprintf(out, TEXT_NUMBER_MAX, "-");
+    } else if (us < 1000) {
+        snprintf(out, TEXT_NUMBER_MAX, "%" PRIu64 " us", us);
+    } else if (us < 999950) {
+        snprintf(out, TEXT_NUMBER_MAX, "%.1f ms", (double)us / 1e3);
+    } else {
+        snprintf(out, TEXT_NUMBER_MAX, "%.1f s", (double)us / 1e6);
+    }
+}
+
 void listing_number(struct listing *l, uint64_t v)
 {
     const struct column *column = take_column(l);
@@ -76,7 +89,12 @@ void listing_number(struct listing *l, uint64_t v)
         json_uint(l->writer, column->name, v);
     } else if (column->header != NULL) {
         snprintf(text, sizeof(text), "%" PRIu64, v);
-        add_cell(l, column->unit == COLUMN_BYTES ? text_bytes(text, v) : text);
+        if (column->unit == COLUMN_BYTES) {
+            text_bytes(text, v);
+        } else if (column->unit == COLUMN_MICROS) {
+            format_micros(text, v);
+        }
+        add_cell(l, text);
     }
     end_value(l);
 }

@@ -13,7 +13,13 @@
 
 #include "cli/output/json_write.h"
 
-enum column_unit { COLUMN_TEXT, COLUMN_NUMBER, COLUMN_REAL, COLUMN_BYTES };
+enum column_unit {
+    COLUMN_TEXT,
+    COLUMN_NUMBER,
+    COLUMN_REAL,
+    COLUMN_BYTES,
+    COLUMN_MICROS /* a time; 0 means that nothing was measured */
+};
 
 struct column {
     const char *name;   /* in JSON; a field of INFO keeps its name */

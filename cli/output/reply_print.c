@@ -2,6 +2,7 @@
 #include "cli/output/reply_print.h"
 
 #include <string.h>
+#include <strings.h>
 
 #include "cli/output/text.h"
 
@@ -56,6 +57,37 @@ void reply_print_text(FILE *out, const redisReply *reply, bool terminal)
         return;
     }
     print_text(out, reply, terminal, 0);
+}
+
+static bool is_report(char *const *words, int n_words)
+{
+    static const char *const rows[][2] = {
+        {"INFO", NULL},     {"CLUSTER", "INFO"}, {"CLUSTER", "NODES"},
+        {"CLIENT", "LIST"}, {"CLIENT", "INFO"},  {"CONCORDKV", NULL}};
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        if (strcasecmp(words[0], rows[i][0]) == 0 &&
+            (rows[i][1] == NULL ||
+             (n_words > 1 && strcasecmp(words[1], rows[i][1]) == 0))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool reply_print_report(FILE *out, char *const *words, int n_words,
+                        const redisReply *reply, bool terminal)
+{
+    if (reply->type != REDIS_REPLY_STRING || !is_report(words, n_words)) {
+        return false;
+    }
+    for (size_t at = 0, size; at < reply->len; at += size + 1) {
+        const char *line = reply->str + at;
+        const char *end = memchr(line, '\n', reply->len - at);
+        size = end != NULL ? (size_t)(end - line) : reply->len - at;
+        bool hides_cr = terminal && size > 0 && line[size - 1] == '\r';
+        reply_print_value(out, line, size - hides_cr, terminal);
+    }
+    return true;
 }
 
 static void print_json(struct json_writer *w, const char *name,

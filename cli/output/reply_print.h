@@ -15,6 +15,11 @@ void reply_print_text(FILE *out, const redisReply *reply, bool terminal);
 void reply_print_json(struct json_writer *w, const char *name,
                       const redisReply *reply);
 
+/* If the command with these words replies with text of several lines, as INFO
+ * does, print that text and return true. */
+bool reply_print_report(FILE *out, char *const *words, int n_words,
+                        const redisReply *reply, bool terminal);
+
 /* Print as redis-cli does: quoted strings, numbered elements, types. */
 void reply_print_typed(FILE *out, const redisReply *reply);
 

@@ -4,11 +4,16 @@
 #include <inttypes.h>
 #include <string.h>
 #include <strings.h>
+#include <unistd.h>
 
+#include "cli/cluster/credentials.h"
+#include "cli/output/text.h"
 #include "cli/output/clock.h"
 #include "cli/verb/command_line.h"
 #include "cli/output/reply_print.h"
 #include "node/command/command.h"
+
+#define SHELL_ABORTED "the transaction is aborted; end it with DISCARD"
 
 void shell_init(struct shell *p, const struct invocation *in)
 {
@@ -23,6 +28,63 @@ void shell_close(struct shell *p)
     client_close(&p->client);
 }
 
+/* ---- transactions ---------------------------------------------------------*/
+
+static bool is_named(const struct words *w, const char *name)
+{
+    return strcasecmp(w->words[0], name) == 0;
+}
+
+static bool in_transaction(const struct shell *p)
+{
+    return p->multi || p->watching;
+}
+
+static bool ends_transaction(const struct shell *p, const struct words *w)
+{
+    return is_named(w, "EXEC") || is_named(w, "DISCARD") ||
+           is_named(w, "RESET") || (is_named(w, "UNWATCH") && !p->multi);
+}
+
+static void end_transaction(struct shell *p)
+{
+    p->multi = false;
+    p->watching = false;
+    p->aborted = false;
+}
+
+/* The node drops a transaction with its connection. */
+static void abort_transaction(struct shell *p)
+{
+    client_disconnect(&p->client);
+    p->aborted = true;
+}
+
+/* Report a line that is not sent. */
+static int refuse_line(struct shell *p, const char *why)
+{
+    if (p->multi) {
+        abort_transaction(p);
+    }
+    return verb_fail(EXIT_CODE_USAGE, "%s%s", why,
+                     p->multi ? "; " SHELL_ABORTED : "");
+}
+
+static int run_aborted(struct shell *p, const struct words *w)
+{
+    if (!ends_transaction(p, w)) {
+        return verb_fail(EXIT_CODE_REFUSED, "not sent: " SHELL_ABORTED);
+    }
+    end_transaction(p);
+    if (is_named(w, "EXEC")) {
+        return verb_fail(EXIT_CODE_REFUSED,
+                         "the transaction was not executed; begin it again");
+    }
+    p->client.db = is_named(w, "RESET") ? 0 : p->client.db;
+    puts(p->in->options.output == OUTPUT_JSON ? "\"OK\"" : "OK");
+    return EXIT_CODE_OK;
+}
+
 /* ---- the prompt -----------------------------------------------------------*/
 
 /* Connect to the leader if it has changed; not in a transaction, where even
@@ -32,16 +94,19 @@ static void shell_look(struct shell *p)
     struct err_info info = {0, ""};
     int64_t deadline = clock_now_ms() + SHELL_LOOK_MS;
     struct client *c = &p->client;
-    if (p->multi) {
+    if (p->multi || p->aborted) {
         return;
     }
-    if (conn_is_open(&c->conn) &&
+    if (conn_is_open(&c->conn) && !c->conn.lacks_info &&
         conn_ask_info(&c->conn, deadline, &c->info, &info) != 0) {
         client_disconnect(c);
-        p->watching = false;
+        p->aborted = p->watching;
     }
-    bool led = c->direct || c->info.role != INFO_ROLE_FOLLOWER;
-    if (conn_is_open(&c->conn) && !led && !p->watching) {
+    if (p->watching) {
+        return;
+    }
+    if (conn_is_open(&c->conn) && !c->direct &&
+        c->info.role == INFO_ROLE_FOLLOWER) {
         client_disconnect(c);
     }
     if (!conn_is_open(&c->conn)) {
@@ -52,45 +117,35 @@ static void shell_look(struct shell *p)
 char *shell_prompt(struct shell *p, char *out)
 {
     char peer[ENDPOINT_TEXT_MAX];
+    char node[64];
+    char db[TEXT_NUMBER_MAX] = "";
     const struct node_info *info = &p->client.info;
     shell_look(p);
-    const char *multi = p->multi ? " (multi)" : "";
-    if (!conn_is_open(&p->client.conn)) {
-        snprintf(out, SHELL_PROMPT_MAX, "no leader> ");
+    if (p->aborted) {
+        snprintf(node, sizeof(node), "transaction aborted");
+    } else if (!conn_is_open(&p->client.conn)) {
+        snprintf(node, sizeof(node), "no leader");
     } else if (info->role == INFO_ROLE_NONE) {
-        snprintf(out, SHELL_PROMPT_MAX, "%.60s%s> ",
-                 endpoint_format(peer, &p->client.conn.peer), multi);
+        snprintf(node, sizeof(node), "%.60s",
+                 endpoint_format(peer, &p->client.conn.peer));
     } else if (info->role == INFO_ROLE_LEADER) {
-        snprintf(out, SHELL_PROMPT_MAX, "leader %" PRIu64 "%s> ", info->node_id,
-                 multi);
+        snprintf(node, sizeof(node), "leader %" PRIu64, info->node_id);
     } else if (info->leader_id != 0) {
-        snprintf(out, SHELL_PROMPT_MAX,
-                 "node %" PRIu64 ", leader %" PRIu64 "%s> ", info->node_id,
-                 info->leader_id, multi);
+        snprintf(node, sizeof(node), "node %" PRIu64 ", leader %" PRIu64,
+                 info->node_id, info->leader_id);
     } else {
-        snprintf(out, SHELL_PROMPT_MAX, "node %" PRIu64 ", no leader%s> ",
-                 info->node_id, multi);
+        snprintf(node, sizeof(node), "node %" PRIu64 ", no leader",
+                 info->node_id);
     }
+    if (p->client.db != 0) {
+        snprintf(db, sizeof(db), " [db %" PRIu64 "]", p->client.db);
+    }
+    snprintf(out, SHELL_PROMPT_MAX, "%s%s%s> ", node, db,
+             p->multi && !p->aborted ? " (multi)" : "");
     return out;
 }
 
 /* ---- commands -------------------------------------------------------------*/
-
-/* Whether the reply is text of several lines, which is not quoted. */
-static bool is_text_reply(const struct words *w)
-{
-    static const char *const rows[][2] = {
-        {"INFO", NULL},     {"CLUSTER", "INFO"}, {"CLUSTER", "NODES"},
-        {"CLIENT", "LIST"}, {"CLIENT", "INFO"},  {"CONCORDKV", NULL}};
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        if (strcasecmp(w->words[0], rows[i][0]) == 0 &&
-            (rows[i][1] == NULL ||
-             (w->n_words > 1 && strcasecmp(w->words[1], rows[i][1]) == 0))) {
-            return true;
-        }
-    }
-    return false;
-}
 
 static void print_reply(const struct words *w, const redisReply *reply,
                         bool json)
@@ -98,104 +153,151 @@ static void print_reply(const struct words *w, const redisReply *reply,
     if (json) {
         struct json_writer out = json_writer(stdout);
         reply_print_json(&out, NULL, reply);
-    } else if (reply->type == REDIS_REPLY_STRING && is_text_reply(w)) {
-        (void)fwrite(reply->str, 1, reply->len, stdout);
-        if (reply->len > 0 && reply->str[reply->len - 1] != '\n') {
-            putchar('\n');
-        }
-    } else {
+    } else if (!reply_print_report(stdout, w->words, w->n_words, reply,
+                                   isatty(STDOUT_FILENO) != 0)) {
         reply_print_typed(stdout, reply);
     }
 }
 
+/* After AUTH or HELLO, verbs and later connections use the same login. */
+static void keep_login(struct shell *p, const struct words *w)
+{
+    const char *user = "default";
+    const char *password = NULL;
+    if (is_named(w, "AUTH")) {
+        user = w->n_words > 2 ? w->words[1] : user;
+        password = w->words[w->n_words - 1];
+    }
+    /* HELLO 2 [SETNAME name] AUTH user password */
+    for (int i = 2; password == NULL && i + 2 < w->n_words; i += 2) {
+        if (strcasecmp(w->words[i], "AUTH") == 0) {
+            user = w->words[i + 1];
+            password = w->words[i + 2];
+        }
+    }
+    if (password != NULL && credentials_set_login(user, password) != 0) {
+        p->code = verb_fail(EXIT_CODE_REFUSED, "out of memory");
+        p->quit = true;
+    }
+}
+
 /* Update the state of the connection after a command. */
-static void update_state(struct shell *p, const char *name,
+static void update_state(struct shell *p, const struct words *w,
                          const redisReply *reply)
 {
-    if (reply->type == REDIS_REPLY_ERROR &&
-        strncmp(reply->str, "EXECABORT", 9) != 0) {
-        return;
-    }
-    if (strcasecmp(name, "MULTI") == 0) {
+    if (reply->type == REDIS_REPLY_ERROR) {
+        if (strncmp(reply->str, "EXECABORT", 9) == 0) {
+            end_transaction(p);
+        } else if (p->multi && is_named(w, "EXEC") && w->n_words == 1) {
+            /* Whether or not the node has ended it, this does. */
+            client_disconnect(&p->client);
+            end_transaction(p);
+        }
+    } else if (ends_transaction(p, w)) {
+        if (is_named(w, "EXEC") && reply->type == REDIS_REPLY_ARRAY) {
+            p->client.db = p->db_after_exec;
+        }
+        p->client.db = is_named(w, "RESET") ? 0 : p->client.db;
+        end_transaction(p);
+    } else if (is_named(w, "MULTI")) {
         p->multi = true;
-    } else if (strcasecmp(name, "WATCH") == 0) {
+        p->db_after_exec = p->client.db;
+    } else if (is_named(w, "WATCH")) {
         p->watching = true;
-    } else if (strcasecmp(name, "UNWATCH") == 0) {
-        p->watching = false;
-    } else if (strcasecmp(name, "EXEC") == 0 ||
-               strcasecmp(name, "DISCARD") == 0 ||
-               strcasecmp(name, "RESET") == 0) {
-        p->multi = false;
-        p->watching = false;
+    } else if (is_named(w, "SELECT") && w->n_words == 2) {
+        (void)text_parse_count(w->words[1], 0, STORE_DATABASES - 1,
+                               p->multi ? &p->db_after_exec : &p->client.db);
+    } else if (!p->multi && (is_named(w, "AUTH") || is_named(w, "HELLO"))) {
+        keep_login(p, w);
     }
 }
 
 /* Call without retrying: a transaction belongs to its connection. Error replies
  * are returned, because they show the state of the transaction. */
-static int call_pinned(struct shell *p, const struct request *command,
+static int call_pinned(struct shell *p, const struct words *w,
                        redisReply **reply, struct err_info *info)
 {
+    struct request command = {w->n_words, (const char **)w->words, w->sizes};
     bool sent = false;
-    char why[ERR_MESSAGE_MAX];
     int64_t deadline = clock_now_ms() + verb_timeout_ms(p->in);
     int rc =
         conn_is_open(&p->client.conn)
-            ? conn_call(&p->client.conn, command, deadline, reply, &sent, info)
+            ? conn_call(&p->client.conn, &command, deadline, reply, &sent, info)
             : err_set(info, ERR_IO, "the connection is lost");
     if (rc == 0) {
         return EXIT_CODE_OK;
     }
-    bool exec = strcasecmp(command->args[0], "EXEC") == 0 && sent;
-    memcpy(why, info->message, sizeof(why));
-    client_disconnect(&p->client);
-    p->multi = false;
-    p->watching = false;
-    err_set(info, rc, "%.300s; %s", why,
-            exec ? "EXEC was sent, but its outcome is unknown"
-                 : "the transaction was not executed; begin it again");
-    return exec ? EXIT_CODE_UNKNOWN : EXIT_CODE_UNREACHABLE;
+    /* Between WATCH and MULTI, a write is executed at once. */
+    bool unknown =
+        sent && (p->multi ? is_named(w, "EXEC")
+                          : !ends_transaction(p, w) && !is_named(w, "MULTI") &&
+                                !is_named(w, "WATCH") &&
+                                client_kind_of(w->words[0]) == CLIENT_WRITE);
+    abort_transaction(p);
+    if (ends_transaction(p, w)) {
+        end_transaction(p);
+    }
+    p->multi |= is_named(w, "MULTI");
+    if (unknown) {
+        err_add(info, "; the command was sent, but its outcome is unknown");
+    }
+    if (p->aborted) {
+        err_add(info, "; " SHELL_ABORTED);
+    } else if (!unknown) {
+        err_add(info, "; the transaction was not executed; begin it again");
+    }
+    return unknown ? EXIT_CODE_UNKNOWN : EXIT_CODE_UNREACHABLE;
 }
 
 static int call(struct shell *p, const struct words *w, redisReply **reply,
                 struct err_info *info)
 {
     struct request command = {w->n_words, (const char **)w->words, w->sizes};
-    bool stateful = strcasecmp(w->words[0], "MULTI") == 0 ||
-                    strcasecmp(w->words[0], "WATCH") == 0;
-    int64_t deadline = clock_now_ms() + verb_timeout_ms(p->in);
-    if (p->multi || p->watching) {
-        return call_pinned(p, &command, reply, info);
+    bool begins = is_named(w, "MULTI") || is_named(w, "WATCH");
+    int code = client_call(
+        &p->client, begins ? CLIENT_READ : client_kind_of(w->words[0]),
+        &command, clock_now_ms() + verb_timeout_ms(p->in), reply, info);
+    if (begins && code != EXIT_CODE_OK) {
+        p->multi = is_named(w, "MULTI");
+        p->watching = !p->multi;
+        abort_transaction(p);
+        err_add(info, "; " SHELL_ABORTED);
     }
-    return client_call(&p->client,
-                       stateful ? CLIENT_READ : client_kind_of(w->words[0]),
-                       &command, deadline, reply, info);
+    return code;
 }
 
 static int run_command(struct shell *p, const struct words *w)
 {
     struct err_info info = {0, ""};
     redisReply *reply = NULL;
-    if (verb_refuses(w->words[0], w->n_words > 1 ? w->words[1] : NULL)) {
-        return EXIT_CODE_USAGE;
+    if (p->aborted) {
+        return run_aborted(p, w);
     }
-    bool pinned = p->multi || p->watching;
+    if (verb_refuses(w->words[0], w->n_words > 1 ? w->words[1] : NULL)) {
+        return p->multi ? refuse_line(p, "not queued") : EXIT_CODE_USAGE;
+    }
+    bool pinned = in_transaction(p);
     int64_t begin = clock_now_ms();
-    int code = call(p, w, &reply, &info);
+    int code =
+        pinned ? call_pinned(p, w, &reply, &info) : call(p, w, &reply, &info);
     int64_t took = clock_now_ms() - begin;
     if (code == EXIT_CODE_REFUSED) {
         printf("(error) %s\n", info.message);
         return code;
     }
     if (code != EXIT_CODE_OK) {
-        return pinned ? verb_fail(code, "%s", info.message)
-                      : verb_fail_call(p->in, code, &info);
+        return pinned || p->aborted ? verb_fail(code, "%s", info.message)
+                                    : verb_fail_call(p->in, code, &info);
     }
     print_reply(w, reply, p->in->options.output == OUTPUT_JSON);
-    update_state(p, w->words[0], reply);
+    update_state(p, w, reply);
     if (took >= SHELL_SLOW_MS) {
         printf("(%.2fs)\n", (double)took / 1000);
     }
-    code = reply->type == REDIS_REPLY_ERROR ? EXIT_CODE_REFUSED : code;
+    if (reply->type == REDIS_REPLY_ERROR) {
+        code = client_classify(reply) == REPLY_UNKNOWN ? EXIT_CODE_UNKNOWN
+                                                       : EXIT_CODE_REFUSED;
+    }
     freeReplyObject(reply);
     return code;
 }
@@ -221,29 +323,91 @@ static bool begins_verb(const struct verb_table *table, const char *word)
     return false;
 }
 
-/* Run the words as the arguments of concordctl, with the same endpoints. */
+/* "del k --db 3" is meant for the verb, although DEL is a command. */
+static bool is_verb(const struct verb_table *table, const struct words *w)
+{
+    const struct verb *verb = verb_find(table, w->words[0]);
+    if (find_command(w->words[0]) == NULL) {
+        return begins_verb(table, w->words[0]);
+    }
+    for (int i = 1; verb != NULL && i < w->n_words; i++) {
+        if (command_line_is_option(verb, w->words, w->n_words, i)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Give a verb what the shell uses, unless its line says otherwise. */
+static int inherit(const struct shell *p, struct invocation *in,
+                   struct err_info *info)
+{
+    struct options *o = &in->options;
+    if ((o->seen & OPTION_CREDENTIALS) != 0) {
+        return err_set(
+            info, ERR_INVALID,
+            "login and TLS are options of the shell itself; use AUTH "
+            "to change the user");
+    }
+    if ((o->seen & OPTION_BIT(DB)) == 0 && p->client.db != 0) {
+        o->db = p->client.db;
+        o->seen |= OPTION_BIT(DB);
+    }
+    if ((o->seen & OPTION_BIT(DIRECT)) == 0) {
+        o->direct = p->in->options.direct;
+    }
+    if ((o->seen & OPTION_BIT(OUTPUT)) == 0) {
+        o->output = p->in->options.output;
+    }
+    in->endpoints = p->in->endpoints;
+    in->endpoints_guessed = p->in->endpoints_guessed;
+    return o->endpoints != NULL
+               ? endpoint_list_parse(&in->endpoints, o->endpoints, info)
+               : 0;
+}
+
+static int check_verb(const struct shell *p, const struct invocation *in,
+                      struct err_info *info)
+{
+    if (in->verb->run == verb_shell) {
+        return err_set(info, ERR_INVALID, "this is the shell already");
+    }
+    if ((p->multi || p->aborted) && (in->verb->options & OPTION_BIT(DB)) != 0) {
+        return err_set(info, ERR_INVALID,
+                       "'%s' would run outside the transaction; use Redis "
+                       "commands",
+                       in->verb->name);
+    }
+    if (in->verb->run == verb_import && !isatty(STDIN_FILENO) &&
+        (in->n_args == 0 || strcmp(in->args[0], "-") == 0)) {
+        return err_set(info, ERR_INVALID,
+                       "'import' needs a FILE, as the shell reads stdin");
+    }
+    return 0;
+}
+
+/* Run the words as the arguments of concordctl. */
 static int run_verb(struct shell *p, struct words *w)
 {
     static struct invocation in; /* large */
     char *argv[WORDS_MAX + 2] = {(char *)"concordctl"};
     struct err_info info = {0, ""};
-    memcpy(argv + 1, w->words, (size_t)w->n_words * sizeof(argv[0]));
+    for (int i = 0; i < w->n_words; i++) {
+        if (strlen(w->words[i]) != w->sizes[i]) {
+            return refuse_line(p, "a verb cannot take \\x00; use a Redis "
+                                  "command, such as SET");
+        }
+        argv[i + 1] = w->words[i];
+    }
     in.table = p->in->table;
     int rc = command_line_parse(&in, w->n_words + 1, argv, &info);
     if (rc == ERR_EXISTS) {
         command_line_print_help(stdout, &in);
         return EXIT_CODE_OK;
     }
-    if (rc == 0 && in.verb->run == verb_shell) {
-        rc = err_set(&info, ERR_INVALID, "this is the shell already");
-    }
-    in.endpoints = p->in->endpoints;
-    in.endpoints_guessed = p->in->endpoints_guessed;
-    if (rc == 0 && in.options.endpoints != NULL) {
-        rc = endpoint_list_parse(&in.endpoints, in.options.endpoints, &info);
-    }
-    return rc == 0 ? in.verb->run(&in)
-                   : verb_fail(EXIT_CODE_USAGE, "%s", info.message);
+    rc = rc == 0 ? check_verb(p, &in, &info) : rc;
+    rc = rc == 0 ? inherit(p, &in, &info) : rc;
+    return rc == 0 ? in.verb->run(&in) : refuse_line(p, info.message);
 }
 
 static int run_help(struct shell *p, struct words *w)
@@ -261,7 +425,7 @@ static int run_help(struct shell *p, struct words *w)
     }
     puts("Type a Redis command (set key \"a value\") or a verb of concordctl\n"
          "(status, leader transfer). If a name is both, the Redis command is "
-         "used.\n\n"
+         "used,\nunless the line has an option of the verb.\n\n"
          "help WORD   show help for a command or a verb\n"
          "exit        leave the shell, as Ctrl-D\n"
          "clear       clear the screen\n"
@@ -286,9 +450,12 @@ static int run_words(struct shell *p, struct words *w)
         fputs("\033[H\033[2J", stdout);
         return EXIT_CODE_OK;
     }
-    return find_command(first) == NULL && begins_verb(&p->in->table, first)
-               ? run_verb(p, w)
-               : run_command(p, w);
+    /* A plain `put` is a SET, which can be queued. */
+    if (p->multi && strcmp(first, "put") == 0 && w->n_words == 3 &&
+        w->words[1][0] != '-' && w->words[2][0] != '-') {
+        memcpy(w->words[0], "SET", 3);
+    }
+    return is_verb(&p->in->table, w) ? run_verb(p, w) : run_command(p, w);
 }
 
 int shell_run(struct shell *p, const char *line)
@@ -296,7 +463,7 @@ int shell_run(struct shell *p, const char *line)
     struct words words;
     struct err_info info = {0, ""};
     if (words_split(&words, line, &info) != 0) {
-        p->code = verb_fail(EXIT_CODE_USAGE, "%s", info.message);
+        p->code = refuse_line(p, info.message);
         return p->code;
     }
     int code = words.n_words == 0 ? EXIT_CODE_OK : run_words(p, &words);

@@ -1,8 +1,14 @@
 /* The interactive shell.
  *
  * A line is a Redis command, sent to the leader, or a verb of concordctl. If a
- * name is both, the Redis command is used. Commands are retried as client.h
- * says, except after MULTI and WATCH: their state belongs to one connection. */
+ * name is both, the Redis command is used, unless the line has an option of the
+ * verb. Verbs use the database and the login of the shell. Commands are retried
+ * as client.h says, except after MULTI and WATCH: their state belongs to one
+ * connection.
+ *
+ * A transaction runs completely or not at all. If its connection is lost, or
+ * one of its lines cannot be queued, it is aborted: commands are refused until
+ * EXEC or DISCARD, so that its remaining lines do not run one by one. */
 #ifndef CLI_SHELL_SHELL_H
 #define CLI_SHELL_SHELL_H
 
@@ -21,6 +27,8 @@ struct shell {
     struct client client;
     bool multi;    /* between MULTI and EXEC */
     bool watching; /* after WATCH */
+    bool aborted;  /* the transaction of multi or watching */
+    uint64_t db_after_exec;
     bool quit;
     int code; /* exit code of the last failure */
 };
@@ -29,7 +37,8 @@ void shell_init(struct shell *p, const struct invocation *in);
 void shell_close(struct shell *p);
 
 /* Find the leader, and write the prompt to out, of SHELL_PROMPT_MAX bytes:
- * "leader 2> ", "node 1, leader 2> " or "no leader> ". Returns out. */
+ * "leader 2> ", "node 1, leader 2 [db 3] (multi)> " or "no leader> ". Returns
+ * out. */
 char *shell_prompt(struct shell *p, char *out);
 
 /* Run one line. Returns an exit code. */

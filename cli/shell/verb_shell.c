@@ -15,6 +15,10 @@ static int read_lines(struct shell *p)
         (void)shell_run(p, line);
     }
     free(line);
+    if (p->multi && !p->aborted && !clock_interrupted()) {
+        return verb_fail(EXIT_CODE_USAGE, "the input ends without EXEC; the "
+                                          "transaction was not executed");
+    }
     return clock_interrupted() ? EXIT_CODE_INTERRUPTED : p->code;
 }
 

@@ -215,6 +215,33 @@ static void take_rest(struct invocation *in, char **argv, int argc, int at)
     }
 }
 
+bool command_line_is_option(const struct verb *verb, char *const *words,
+                            int n_words, int at)
+{
+    int id = option_find(words[at]);
+    if (id < 0 || (command_line_options(verb) & (UINT64_C(1) << id)) == 0) {
+        return false;
+    }
+    return option_value((enum option_id)id) == NULL || at + 1 < n_words ||
+           strchr(words[at], '=') != NULL;
+}
+
+/* "exec DEL k --db 3" can mean one key or three, and a wrong guess loses data.
+ * A verb that does not connect changes nothing. */
+static int check_verbatim(const struct verb *verb, char **argv, int argc,
+                          int at, struct err_info *info)
+{
+    if ((verb->options & OPTION_BIT(ENDPOINTS)) == 0 ||
+        !command_line_is_option(verb, argv, argc, at)) {
+        return 0;
+    }
+    return err_set(
+        info, ERR_INVALID,
+        "nothing was sent: put the option '%.*s' before the command, "
+        "or begin with '%s --' to send it as an argument",
+        (int)strcspn(argv[at], "="), argv[at], verb->name);
+}
+
 static int finish_parse(const struct invocation *in, const struct parse *p,
                         struct err_info *info)
 {
@@ -244,6 +271,9 @@ int command_line_parse(struct invocation *in, int argc, char **argv,
         const char *word = argv[at];
         bool verbatim =
             in->verb != NULL && in->verb->verbatim && in->n_args > 0;
+        if (verbatim && check_verbatim(in->verb, argv, argc, at, info) != 0) {
+            return ERR_INVALID;
+        }
         if (strcmp(word, "--") == 0 && !verbatim) {
             take_rest(in, argv, argc, at + 1);
             break;

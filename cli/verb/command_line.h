@@ -17,6 +17,10 @@ int command_line_check(const struct invocation *in, struct err_info *info);
 /* The options that a verb takes, including those of every verb. */
 uint64_t command_line_options(const struct verb *verb);
 
+/* Whether the verb would take words[at] as one of its options. */
+bool command_line_is_option(const struct verb *verb, char *const *words,
+                            int n_words, int at);
+
 /* Print what was requested: the version, help of the verb, or all verbs. */
 void command_line_print_help(FILE *out, const struct invocation *in);
 

@@ -219,6 +219,12 @@ static void test_shell_transaction_after_failover_is_rejected(void **unused)
     cluster_node_kill(&c, leader);
     /* It must not be sent to another node as a single command. */
     screen_type(&s, "append tx thrice\r");
+    screen_expect(&s, "is aborted");
+    screen_expect_line(&s, "transaction aborted>");
+    screen_type(&s, "append tx again\r");
+    screen_expect(&s, "not sent");
+    screen_expect_line(&s, "transaction aborted>");
+    screen_type(&s, "exec\r");
     screen_expect(&s, "the transaction was not executed; begin it again");
     screen_type(&s, "get tx\r");
     screen_expect(&s, "\"once\"");

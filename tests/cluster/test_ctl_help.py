@@ -1,0 +1,140 @@
+#!/usr/bin/python3
+"""Runs the example of each --help, as a shell would, in the order of STORY. Only addresses and
+absolute paths are replaced. Arguments: concordctl concordkv."""
+import os
+import re
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+from pathlib import Path
+
+from ports import free_range
+
+CTL, PROGRAM = (os.path.abspath(sys.argv.pop(1)) for _ in range(2))
+WAIT_S = 120
+PORT = free_range(14)
+UNLISTED = ['mget', 'ping', 'prompt', 'local logs']  # verbs of release 0.1
+# Verbs, with a pattern of their output. A function prepares the next one. Verbs that are missing
+# here run at the place of `...`.
+STORY = [
+    ('local up', '3 nodes'), ('wait-healthy', ''), ('exec', '^OK$'), ('get', '^hello$'),
+    ('put', '^OK$'), ('incr', '^-5$'), ('mget', 'hello'), ('scan', '^session:17\talice$'),
+    ('del', '^2$'), ('import', 'imported 1 '), ('export', 'exported 2 '), ('status', 'leader'),
+    ('stats', 'WRITES/S'), ('leader', r'^127.0.0.1:\d+$'), ('leader transfer', '^ *2 '),
+    ('compact', 'SNAPSHOT'), ('backup', ''), ('verify', ''), ...,
+    'start_fourth', ('member add', ''), ('member promote', ''), ('member demote', ''),
+    ('member remove', ''), ('local pause', ''), ('local resume', ''), ('local restart', ''),
+    'lose_second', ('member replace', ''), 'lead_first', ('local kill', 'killed node 1'),
+    ('local down', 'stopped'), ('restore', ''), 'start_restored', ('inspect log', ''),
+    ('inspect snapshot', ''), ('inspect hardstate', '')]
+
+
+def help_of(*words):
+    return subprocess.run([*words, '--help'], check=True, capture_output=True, text=True).stdout
+
+
+class Examples(unittest.TestCase):
+    def setUp(self):
+        self.dir = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.env = {'PATH': f'{os.path.dirname(CTL)}:{os.path.dirname(PROGRAM)}:/usr/bin:/bin',
+                    'HOME': str(self.dir), 'CONCORDKV_BOOTSTRAP_WAIT_MS': '0',
+                    'CONCORDKV_SEGMENT_BYTES': '1m'}
+        for folder in '.config/fish/completions', 'var/lib', 'var/backups', 'etc/concordkv':
+            (self.dir / folder).mkdir(parents=True)
+
+    def local(self, line):
+        """The line with the addresses and directories of this test."""
+        for old, new in (
+                (r'(?<= )/(var|etc)/', rf'{self.dir}/\1/'),
+                (r'--port 8001', f'--port {PORT} --peer-port {PORT + 10}'),
+                (r'127.0.0.1:700(\d)', lambda m: f'127.0.0.1:{PORT + int(m[1]) - 1}'),
+                (r'(10.0.0.1|0.0.0.0):6379', f'127.0.0.1:{PORT}'),
+                (r'(10.0.0.1|0.0.0.0|\ba):7379', f'127.0.0.1:{PORT + 10}'),
+                (r'\bb:7379', f'127.0.0.1:{PORT + 11}'), (r'\bc:7379', f'127.0.0.1:{PORT + 12}'),
+                (r'kv4:7379', f'127.0.0.1:{PORT + 13}')):
+            line = re.sub(old, new, line)
+        for address in re.findall(r'[\w.]+:\d{4,}', line):
+            self.assertRegex(address, r'^127\.0\.0\.1:\d{5}$', 'add it to the replacements')
+        return line
+
+    def start(self, line):
+        log = self.enterContext(tempfile.NamedTemporaryFile('a'))
+        process = subprocess.Popen(['sh', '-c', 'exec ' + line], env=self.env, cwd=self.dir,
+                                   stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        self.addCleanup(process.wait)
+        self.addCleanup(process.kill)
+        return process, Path(log.name)
+
+    def wait_text(self, log, pattern):
+        end = time.monotonic() + WAIT_S
+        while not re.search(pattern, log.read_text(), re.M):
+            self.assertLess(time.monotonic(), end, f'no {pattern} in {log.read_text()}')
+            time.sleep(0.02)
+
+    def run_line(self, line, pattern=''):
+        process, log = self.start(line)
+        codes = [0]
+        if re.search('--watch|--follow', line):
+            self.wait_text(log, pattern or '.')
+            process.send_signal(signal.SIGINT)
+            codes.append(128 + signal.SIGINT)
+        self.assertIn(process.wait(WAIT_S), codes, f'{line}\n{log.read_text()}')
+        self.assertRegex(log.read_text(), re.compile(pattern or '^', re.M), line)
+
+    def start_node(self, options):
+        process, log = self.start(f'concordkv {options}')
+        self.wait_text(log, 'node_started')
+        return process
+
+    def start_empty(self, node):
+        self.start_node(f'--data-dir new-{node} --id {node} --join 127.0.0.1:{PORT + 10} '
+                        f'--listen-client 127.0.0.1:{PORT + node - 1} '
+                        f'--listen-peer 127.0.0.1:{PORT + node + 9}')
+
+    def start_fourth(self):
+        self.start_empty(4)
+
+    def lose_second(self):
+        self.lead_first()
+        self.run_line('concordctl local kill 2')
+        self.start_empty(2)
+
+    def lead_first(self):
+        self.run_line('concordctl wait-healthy')
+        self.run_line('concordctl leader transfer 1')
+
+    def start_restored(self):
+        node = self.start_node(f'--data-dir var/lib/concordkv --listen-client 127.0.0.1:{PORT + 5} '
+                               f'--listen-peer 127.0.0.1:{PORT + 10}')
+        self.run_line(f'concordctl -e 127.0.0.1:{PORT + 5} get visits', '^-5$')
+        node.terminate()
+        self.assertEqual(node.wait(WAIT_S), 0)
+
+    def test_examples_of_concordctl_succeed(self):
+        listing = help_of(CTL).split('\n\ncommon options:')[0]
+        verbs = re.findall(r'^  ([a-z-]+(?: [a-z]+)?)  ', listing, re.M) + UNLISTED
+        named = [step[0] for step in STORY if isinstance(step, tuple)]
+        self.assertLessEqual(set(named), set(verbs))
+        at = STORY.index(...)
+        others = [(verb, '') for verb in verbs if verb not in named]
+        (self.dir / 'packages.tsv').write_text('curl\t7.88\n')
+        self.addCleanup(subprocess.run, [CTL, 'local', 'down'], env=self.env, capture_output=True)
+        for step in STORY[:at] + others + STORY[at + 1:]:
+            if isinstance(step, str):
+                getattr(self, step)()
+                continue
+            example = re.search(r'^example:\n  (.*)', help_of(CTL, *step[0].split()), re.M)[1]
+            self.assertTrue(example.startswith(f'concordctl {step[0]}'), example)
+            self.run_line(self.local(example), step[1])
+
+    def test_example_of_concordkv_starts(self):
+        example = re.search(r'^  concordkv ((?:.*\\\n)*.*)', help_of(PROGRAM), re.M)[1]
+        (self.dir / 'etc/concordkv/cluster-secret').touch(0o600)
+        (self.dir / 'etc/concordkv/cluster-secret').write_text(os.urandom(32).hex())
+        self.start_node(self.local(example))
+
+
+unittest.main()

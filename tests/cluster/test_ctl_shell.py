@@ -1,0 +1,128 @@
+#!/usr/bin/python3
+"""`exec` and the shell change only what was meant. Arguments: concordctl concordkv."""
+import os
+import pty
+import subprocess
+import sys
+import tempfile
+import unittest
+
+from ports import free_range
+
+CTL, PROGRAM = (os.path.abspath(sys.argv.pop(1)) for _ in range(2))
+WAIT_S = 60
+USAGE, REFUSED = 2, 3
+
+
+class Shell(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.dir = cls.enterClassContext(tempfile.TemporaryDirectory())
+        os.environ['XDG_STATE_HOME'] = cls.dir
+        port = free_range(2)
+        cls.addClassCleanup(subprocess.run, [CTL, 'local', 'down'], capture_output=True)
+        subprocess.run([CTL, *f'local up --nodes 1 --port {port} --peer-port {port + 1} --binary '
+                        f'{PROGRAM} -- --segment-bytes 1m'.split()], check=True)
+
+    def setUp(self):
+        self.ctl('exec FLUSHALL')
+
+    def ctl(self, line, code=0, lines=None):
+        result = subprocess.run([CTL, *line.split()], input=lines, text=True, timeout=WAIT_S,
+                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        self.assertEqual(result.returncode, code, result.stdout)
+        return result.stdout
+
+    def shell(self, lines, code=0):
+        return self.ctl('shell', code, lines.replace('; ', '\n') + '\n')
+
+    def keys(self, db=0):
+        return sorted(self.ctl(f'scan --db {db}').split())
+
+    def interrupted(self, before, after):
+        """The output for the lines `after`, when the node has restarted after those `before`."""
+        with subprocess.Popen([CTL, 'shell'], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT, text=True, bufsize=1) as shell:
+            for line in before.split('; '):
+                shell.stdin.write(line + '\n')
+                shell.stdout.readline()
+            self.ctl('local restart')
+            return shell.communicate(after.replace('; ', '\n') + '\n', WAIT_S)[0]
+
+    def test_exec_option_after_command_is_rejected(self):
+        self.ctl('put k 1')
+        for option in '--db 3', '--db=3', '-e 127.0.0.1:1', '--help', '-o json':
+            self.assertIn('nothing was sent', self.ctl(f'exec DEL k {option}', USAGE))
+        self.assertEqual(self.keys(), ['k'])
+
+    def test_exec_sends_other_words_with_dashes(self):
+        self.ctl('exec -- MSET --db 3')
+        self.ctl('exec MSET --other -1 -x -e')
+        self.assertEqual(self.keys(), ['--db', '--other', '-x'])
+
+    def test_exec_of_command_without_effect_is_rejected(self):
+        for command in 'SELECT 3', 'multi', 'WATCH k':
+            self.assertIn('no effect', self.ctl(f'exec {command}', USAGE))
+
+    def test_exec_info_has_lines_on_a_terminal(self):
+        ours, theirs = pty.openpty()
+        self.addCleanup(os.close, ours)
+        self.addCleanup(os.close, theirs)
+        subprocess.run([CTL, 'exec', 'info', 'cluster'], stdout=theirs, check=True)
+        os.write(theirs, b'$')
+        shown = b''
+        while not shown.endswith(b'$'):
+            shown += os.read(ours, 1000)
+        self.assertEqual(shown, b'# Cluster\r\ncluster_enabled:1\r\n$')
+
+    def test_put_in_transaction_is_queued(self):
+        self.shell('multi; put a 1; discard; multi; put b 1; exec')
+        self.assertEqual(self.keys(), ['b'])
+
+    def test_line_that_cannot_be_queued_aborts_transaction(self):
+        for line in 'put b 1 --ttl 5', 'del a --db 0', 'import x', 'set b "1', 'shutdown':
+            output = self.shell(f'multi; set a 1; {line}; set c 1; put d 1; exec', REFUSED)
+            self.assertIn('was not executed', output)
+            self.assertEqual(self.keys(), [])
+
+    def test_input_that_ends_in_transaction_fails(self):
+        self.assertIn('without EXEC', self.shell('multi; set a 1', USAGE))
+
+    def test_rest_of_lost_transaction_is_not_executed(self):
+        self.interrupted('multi; set a 1', 'set b 1; set c 1; exec; set after 1')
+        self.interrupted('watch a', 'get a; multi; set d 1; exec')
+        self.assertEqual(self.keys(), ['after'])
+
+    def test_verbs_use_the_selected_database(self):
+        self.shell('select 1; put a 1; put b 1 --db 0; multi; select 2; exec; put c 1; '
+                   'watch c; select 3; unwatch; put d 1; multi; select 4; discard; put e 1; '
+                   'reset; put f 1')
+        self.ctl('shell --db 4', lines='put g 1\n')
+        self.assertEqual([self.keys(db) for db in range(5)],
+                         [['b', 'f'], ['a'], ['c'], ['d', 'e'], ['g']])
+
+    def test_command_with_option_of_its_verb_is_the_verb(self):
+        self.shell('put k 1; put k 1 --db 3; del k --db 3')
+        self.assertEqual((self.keys(0), self.keys(3)), (['k'], []))
+
+    def test_verbs_and_new_connections_keep_the_login(self):
+        self.ctl('exec -- ACL SETUSER reader on >word ~* +@all -@write')
+        for login in 'auth reader word', 'hello 2 setname a auth reader word':
+            self.assertIn('NOPERM', self.shell(f'{login}; put a 1', REFUSED))
+        self.assertIn('NOPERM', self.interrupted('auth reader word', 'get a; set a 1'))
+        self.assertEqual(self.keys(), [])
+
+    def test_what_a_verb_would_ignore_is_rejected(self):
+        for line in r'put a "1\x002"', 'put a 1 --user reader', 'import':
+            self.shell(line, USAGE)
+        self.assertEqual(self.keys(), [])
+
+    def test_stats_has_titles_units_and_the_log_of_status(self):
+        self.ctl('put a 1')
+        tables = [table.splitlines() for table in self.ctl('stats --interval 10ms').split('\n\n')]
+        self.assertEqual([table[0][-1] for table in tables], [':'] * 3)
+        self.assertRegex(tables[0][2], r'\d (us|ms|s) ')
+        self.assertEqual(tables[1][2].split()[-2:], self.ctl('status').split()[-2:])
+
+
+unittest.main()
