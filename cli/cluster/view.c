@@ -2,6 +2,7 @@
 #include "cli/cluster/view.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -42,16 +43,31 @@ static void ask_node(struct cluster_view *view, const struct endpoint *endpoint,
     }
 }
 
-/* Take a line "<id> <host>:<port>@<peer port> ..." of CLUSTER NODES. The id
- * ends in the 16 digits of the node id; the port is 0 if the address is
+static void set_id(struct cluster_node *node, const char *cluster_id,
+                   uint64_t id)
+{
+    node->info.node_id = id;
+    node->info.present = 1u << INFO_node_id;
+    (void)snprintf(node->info.cluster_id, sizeof(node->info.cluster_id), "%s",
+                   cluster_id);
+}
+
+static bool is_anonymous(const struct cluster_node *node)
+{
+    return !node->reachable && !info_has(&node->info, INFO_node_id);
+}
+
+/* Take a line "<id> <host>:<port>@<peer port> ... <link> ..." of CLUSTER NODES.
+ * The id ends in the 16 digits of the node id; the port is 0 if the address is
  * unknown. */
 static void ask_member(struct cluster_view *view, const char *cluster_id,
                        const char *line, const struct endpoint_list *endpoints,
                        int64_t timeout_ms)
 {
     enum { ID_AT = 24, ID_END = 40 };
+    static const char up[] = " connected";
     struct cluster_node *node = &view->nodes[view->n_nodes];
-    struct endpoint endpoint;
+    struct endpoint_list own = {.n_items = 1};
     if (strcspn(line, " \n") != ID_END ||
         view->n_nodes == sizeof(view->nodes) / sizeof(view->nodes[0])) {
         return;
@@ -61,20 +77,62 @@ static void ask_member(struct cluster_view *view, const char *cluster_id,
     if (is_known(view, cluster_id, id)) {
         return;
     }
-    if (endpoint_parse(&endpoint, address, strcspn(address, "@ \n"), NULL) !=
+    if (endpoint_parse(own.items, address, strcspn(address, "@ \n"), NULL) !=
         0) {
         memset(node, 0, sizeof(*node));
         err_set(&node->error, ERR_NOTFOUND,
                 "cannot connect to node %" PRIu64 ": address unknown", id);
         view->n_nodes++;
-    } else if (!endpoint_list_has(endpoints, &endpoint)) {
-        ask_node(view, &endpoint, timeout_ms);
+    } else if (!endpoint_list_has(endpoints, own.items)) {
+        ask_node(view, own.items, timeout_ms);
+        node->is_up = !node->reachable &&
+                      memmem(line, strcspn(line, "\n"), up, strlen(up)) != NULL;
     }
     if (node == &view->nodes[view->n_nodes - 1] && !node->reachable) {
-        node->info.node_id = id;
-        node->info.present = 1u << INFO_node_id;
-        strcpy(node->info.cluster_id, cluster_id);
+        set_id(node, cluster_id, id);
+        if (node->is_up) {
+            err_add(&node->error, "; the node runs, so add an address that "
+                                  "reaches it to --endpoints");
+        }
+        return;
     }
+    for (node = view->nodes; node < view->nodes + view->n_nodes; node++) {
+        if (is_anonymous(node) && endpoint_list_has(&own, &node->endpoint)) {
+            set_id(node, cluster_id, id);
+        }
+    }
+}
+
+/* An endpoint that does not answer is usually a missing member under another
+ * name. So of these endpoints and the missing members, which begin at
+ * first_member, keep only the longer list. */
+static void merge_missing(struct cluster_view *view, size_t first_member)
+{
+    struct cluster_node *endpoint = NULL, *member = NULL;
+    size_t n_endpoints = 0, n_members = 0, n_kept = 0;
+    for (size_t i = 0; i < view->n_nodes; i++) {
+        if (is_anonymous(&view->nodes[i])) {
+            endpoint = &view->nodes[i];
+            n_endpoints++;
+        } else if (i >= first_member && !view->nodes[i].reachable) {
+            member = &view->nodes[i];
+            n_members++;
+        }
+    }
+    if (n_endpoints == 1 && n_members == 1) {
+        set_id(endpoint, member->info.cluster_id, member->info.node_id);
+        endpoint->is_up = member->is_up;
+    }
+    for (size_t i = 0; i < view->n_nodes; i++) {
+        bool is_dropped = n_endpoints >= n_members
+                              ? i >= first_member && !view->nodes[i].reachable
+                              : is_anonymous(&view->nodes[i]);
+        if (!is_dropped) {
+            memmove(&view->nodes[n_kept++], &view->nodes[i],
+                    sizeof(view->nodes[i]));
+        }
+    }
+    view->n_nodes = n_kept;
 }
 
 /* Ask the members that this node reports and that are not in the view. */
@@ -132,7 +190,9 @@ void cluster_view_ask(struct cluster_view *view,
     for (size_t i = 0; i < view->n_nodes; i++) {
         const struct cluster_node *node = &view->nodes[i];
         if (node->reachable && node->info.n_members > n_reachable) {
+            size_t first_member = view->n_nodes;
             ask_members(view, node, endpoints, node_timeout_ms);
+            merge_missing(view, first_member);
             break;
         }
     }
@@ -384,7 +444,9 @@ void cluster_view_print(const struct cluster_view *view,
         list_number(&l, info, INFO_node_id);
         endpoint_format(address, &node->endpoint);
         list_text(&l, node->endpoint.port == 0 ? "" : address);
-        listing_text(&l, node->reachable ? info_role_name(info->role) : "down");
+        listing_text(&l, node->reachable ? info_role_name(info->role)
+                         : node->is_up   ? "unreachable"
+                                         : "down");
         list_number(&l, info, INFO_term);
         list_number(&l, info, INFO_applied_index);
         if (info_has(info, INFO_applied_index)) {

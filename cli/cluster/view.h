@@ -13,6 +13,7 @@ enum { CLUSTER_NODE_MS = 1000 }; /* usual limit for one node */
 struct cluster_node {
     struct endpoint endpoint;
     bool reachable;
+    bool is_up; /* unreachable, but another node is connected to it */
     struct node_info info; /* if unreachable, at most its node_id */
     struct err_info error; /* if unreachable */
 };
@@ -24,7 +25,7 @@ struct cluster_view {
 };
 
 /* Ask all endpoints, and the other members that a reachable node reports. Two
- * endpoints of one node are a single entry. */
+ * endpoints of one node are a single entry, also if it is down. */
 void cluster_view_ask(struct cluster_view *view,
                       const struct endpoint_list *endpoints,
                       int64_t node_timeout_ms);

@@ -182,7 +182,7 @@ void member_add(struct request *r, uint32_t argc, const struct bytes *argv)
 void member_find(struct request *r, uint32_t argc, const struct bytes *argv)
 {
     struct core *s = r->core;
-    s->local(s->local_ctx, r->command, r->resp3, argc, argv, &r->reply);
+    s->local(s->local_ctx, r->command, r->resp3, false, argc, argv, &r->reply);
     request_done(r);
 }
 

@@ -30,7 +30,9 @@ static void sentinel_poll(struct operation *o)
         operation_due(o, sentinel_of(o)->deadline_ms);
         return;
     }
-    s->local(s->local_ctx, r->command, r->resp3, r->argc, r->argv, &r->reply);
+    s->local(s->local_ctx, r->command, r->resp3,
+             r->session != NULL && r->session->external, r->argc, r->argv,
+             &r->reply);
     operation_done(o);
 }
 
@@ -47,32 +49,43 @@ static void sentinel_begin(struct request *r)
 
 const struct handler sentinel_handler = {.begin = sentinel_begin};
 
-void sentinel_leader_changed(struct core *s)
+/* Record the address of the leader in *known, and publish the change. False:
+ * the address is not known yet. */
+static bool switch_master(struct core *s, uint64_t leader, bool external,
+                          struct address *known)
 {
-    uint64_t leader = s->replica != NULL ? replica_leader(s->replica) : 0;
-    struct address old, new;
+    struct address old = *known, new;
     struct buffer message;
-    const char *address;
-    if (leader == 0 || leader == s->admin->sentinel.leader_id ||
-        s->options.client_address == NULL) {
-        return;
+    if (address_parse(s->options.client_address(s->local_ctx, leader, external),
+                      &new, NULL) != 0) {
+        return false;
     }
-    address = s->options.client_address(s->local_ctx, leader);
-    if (address_parse(address, &new, NULL) != 0) {
-        return; /* not known yet: the next event tries again */
-    }
-    old = s->admin->sentinel.address;
-    s->admin->sentinel.address = new;
-    s->admin->sentinel.leader_id = leader;
+    *known = new;
     if (old.host[0] == '\0') {
-        return; /* the first leader that this node knows */
+        return true; /* the first leader that this node knows */
     }
     buffer_init(&message);
     buffer_printf(&message, "%s %s %s %s %s", s->options.cluster_name, old.host,
                   old.port, new.host, new.port);
     buffer_append(&message, "", 1);
     if (!message.failed) {
-        pubsub_publish(s, (const char *)buffer_data(&message));
+        pubsub_publish(s, external, (const char *)buffer_data(&message));
     }
     buffer_close(&message);
+    return true;
+}
+
+void sentinel_leader_changed(struct core *s)
+{
+    struct sentinel_state *state = &s->admin->sentinel;
+    uint64_t leader = s->replica != NULL ? replica_leader(s->replica) : 0;
+    if (leader == 0 || leader == state->leader_id ||
+        s->options.client_address == NULL) {
+        return;
+    }
+    /* Otherwise the next event tries again. */
+    if (switch_master(s, leader, false, &state->address)) {
+        state->leader_id = leader;
+        (void)switch_master(s, leader, true, &state->external);
+    }
 }

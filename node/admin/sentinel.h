@@ -12,7 +12,7 @@ enum { SENTINEL_WAIT_MS = 1000 }; /* SENTINEL waits this long for a leader */
 /* The leader that clients were last notified of; 0: none */
 struct sentinel_state {
     uint64_t leader_id;
-    struct address address;
+    struct address address, external;
 };
 
 extern const struct handler sentinel_handler;

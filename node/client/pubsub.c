@@ -227,10 +227,10 @@ static void publish(struct session *session, const char *message)
     }
 }
 
-void pubsub_publish(struct core *s, const char *message)
+void pubsub_publish(struct core *s, bool external, const char *message)
 {
     LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
-        if (!list_is_empty(subscriptions_of(at))) {
+        if (at->external == external && !list_is_empty(subscriptions_of(at))) {
             publish(at, message);
         }
     }

@@ -27,7 +27,8 @@ void session_subscribe_close(struct session *session);
 bool session_subscribed(struct session *session, const struct command *command,
                         uint32_t argc, const struct bytes *argv,
                         struct buffer *reply);
-/* Send a message of +switch-master to all subscribers. It is borrowed. */
-void pubsub_publish(struct core *s, const char *message);
+/* Send a message of +switch-master to all subscribers that are external, or to
+ * the others. It is borrowed. */
+void pubsub_publish(struct core *s, bool external, const char *message);
 
 #endif

@@ -88,7 +88,7 @@ static bool is_of_concordctl(const char *name)
 {
     static const char *const names[] = {"endpoints", "binary", "user",
                                         "password",  "cacert", "cert",
-                                        "key",       "server"};
+                                        "key",       "server", "tls-name"};
 
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         if (strcmp(name, names[i]) == 0) {
@@ -244,6 +244,43 @@ static int parse_contacts(struct config *c, struct err_info *info)
                : err_set(info, ERR_INVALID, "--join: names no address");
 }
 
+/* A connection is recognized as external by its port. */
+static int parse_external(struct config *c, struct err_info *info)
+{
+    struct address client, external;
+    struct bytes rest = bytes_of(c->advertise_external), item;
+    char known[CONFIG_TEXT_MAX + 1] = "";
+    struct err_info detail;
+    size_t used = 0;
+
+    /* Port 0: the container engine chooses one, so the address is unknown. */
+    while (value_next(&rest, ',', &item)) {
+        if (item.size < 2 || memcmp(item.data + item.size - 2, ":0", 2) != 0) {
+            memcpy(known + used, item.data, item.size);
+            known[used + item.size] = ',';
+            used += item.size + 1;
+        }
+    }
+    if (address_parse_cluster(known, c->external, CLUSTER_MEMBERS_MAX,
+                              &c->n_external, &detail) != 0) {
+        return err_set(info, ERR_INVALID, "--advertise-external: %.300s",
+                       detail.message);
+    }
+    if ((c->listen_external[0] == '\0') != (c->advertise_external[0] == '\0')) {
+        return err_set(info, ERR_INVALID,
+                       "external clients need both --listen-external and "
+                       "--advertise-external");
+    }
+    if (address_parse(c->listen_external, &external, NULL) == 0 &&
+        address_parse(c->listen_client, &client, NULL) == 0 &&
+        strcmp(external.port, client.port) == 0) {
+        return err_set(info, ERR_INVALID,
+                       "--listen-external: needs another port than "
+                       "--listen-client");
+    }
+    return 0;
+}
+
 /* Parse the members, and check the options that depend on each other. */
 static int check_together(struct config *c, struct err_info *info)
 {
@@ -264,7 +301,7 @@ static int check_together(struct config *c, struct err_info *info)
         return err_set(info, ERR_INVALID,
                        "TLS needs both --tls-cert-file and --tls-key-file");
     }
-    return parse_contacts(c, info);
+    return parse_external(c, info) == 0 ? parse_contacts(c, info) : ERR_INVALID;
 }
 
 /* If the node listens on all addresses, clients get the host that peers use. */

@@ -30,6 +30,8 @@ struct config {
     char listen_client[ADDRESS_TEXT_MAX + 1];
     char listen_peer[ADDRESS_TEXT_MAX + 1];
     char listen_http[ADDRESS_TEXT_MAX + 1];
+    char listen_external[ADDRESS_TEXT_MAX + 1];
+    char advertise_external[CONFIG_TEXT_MAX];
     char advertise_client[ADDRESS_TEXT_MAX + 1];
     char advertise_peer[ADDRESS_TEXT_MAX + 1];
     char log_level[8];
@@ -73,6 +75,9 @@ struct config {
     /* From join; their ids are 0. */
     struct cluster_member contacts[CLUSTER_MEMBERS_MAX];
     unsigned n_contacts;
+    /* From advertise_external: numbers with client addresses. */
+    struct cluster_member external[CLUSTER_MEMBERS_MAX];
+    unsigned n_external;
     uint64_t ignored; /* a bit for each of former_options; see former.h */
 };
 

@@ -81,6 +81,14 @@ const struct config_option config_options[] = {
              "Set the address at which the other nodes reach this node. Empty "
              "takes the one in initial-cluster, else listen-peer; the host "
              "name replaces 0.0.0.0 and [::].")},
+    {ADDRESS(START, "listen-external", listen_external, "",
+             "Also accept clients on this address, and give these the "
+             "addresses of advertise-external. Use it for a port that a "
+             "container publishes. Empty disables.")},
+    {TEXT(START, "advertise-external", advertise_external, "list", "", 0,
+          "List the addresses at which clients reach listen-external of each "
+          "node: 1=host:port,2=host:port,3=host:port. For a node that is "
+          "missing or has port 0, they get its advertise-client.")},
     {CHOICE(LIVE, "log-level", log_level, "error|warn|info|debug",
             DEFAULT_LOG_LEVEL,
             "Write events of this level and above to the server log, which is "

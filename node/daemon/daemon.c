@@ -171,6 +171,10 @@ static void close_handles(struct daemon *d)
 
 static void end_waiting(struct daemon *d)
 {
+    if (d->is_cut_off != replica_is_cut_off(d->replica)) {
+        d->is_cut_off = !d->is_cut_off;
+        daemon_configure(d);
+    }
     if (d->phase == DAEMON_DRAINING &&
         (service_drained(d->service) || daemon_now_ms() >= d->end_ms)) {
         d->phase = DAEMON_ENDING;

@@ -114,12 +114,17 @@ void daemon_describe(struct daemon *d, struct info_process *out)
     out->ready = daemon_unready(d) == NULL;
 }
 
-static void info_command(struct daemon *d, uint32_t argc,
+static void info_command(struct daemon *d, bool external, uint32_t argc,
                          const struct bytes *argv, struct buffer *reply)
 {
     struct info_process process;
+    uint64_t leader = replica_leader(d->replica);
 
     daemon_describe(d, &process);
+    if (leader != 0) {
+        process.leader_client_address =
+            daemon_client_address(d, leader, external);
+    }
     service_info(d->service, &process, argc, argv, reply);
 }
 
@@ -168,7 +173,7 @@ static bool is_ready(struct daemon *d, const struct replica_status *st)
 }
 
 static void cluster_nodes(struct daemon *d, const struct replica_status *st,
-                          struct cluster_facts *f)
+                          bool external, struct cluster_facts *f)
 {
     struct transport_peer peer;
 
@@ -176,10 +181,7 @@ static void cluster_nodes(struct daemon *d, const struct replica_status *st,
         struct cluster_node *node = &f->nodes[f->n++];
         node->id = st->servers[i].id;
         node->peer_address = st->servers[i].address;
-        node->client_address =
-            node->id == st->id
-                ? d->self.client_address
-                : transport_client_address(d->transport, node->id);
+        node->client_address = daemon_client_address(d, node->id, external);
         node->connected = node->id == st->id;
         node->ready = node->connected && is_ready(d, st);
         node->voter = st->servers[i].role == RAFT_VOTER;
@@ -203,7 +205,7 @@ static void cluster_nodes(struct daemon *d, const struct replica_status *st,
 
 /* Execute CLUSTER, ROLE or SENTINEL. */
 static void cluster(struct daemon *d, const struct command *command, bool resp3,
-                    uint32_t argc, const struct bytes *argv,
+                    bool external, uint32_t argc, const struct bytes *argv,
                     struct buffer *reply)
 {
     struct replica_status status;
@@ -218,7 +220,7 @@ static void cluster(struct daemon *d, const struct command *command, bool resp3,
     facts.term = status.term;
     facts.applied_index = status.applied_index;
     facts.resp3 = resp3;
-    cluster_nodes(d, &status, &facts);
+    cluster_nodes(d, &status, external, &facts);
     if (command->code == COMMAND_CODE_ROLE) {
         role_command(&facts, reply);
     } else if (command->code == COMMAND_CODE_SENTINEL) {
@@ -228,23 +230,33 @@ static void cluster(struct daemon *d, const struct command *command, bool resp3,
     }
 }
 
-const char *daemon_client_address(void *ctx, uint64_t id)
+const char *daemon_client_address(void *ctx, uint64_t id, bool external)
 {
     struct daemon *d = ctx;
+    const struct config *c = d->config;
 
+    for (unsigned i = 0; external && i < c->n_external; i++) {
+        if (member_number(c->external[i].id) == member_number(id)) {
+            return c->external[i].address;
+        }
+    }
+    if (id == d->self.id) {
+        return d->self.client_address;
+    }
     return d->transport != NULL ? transport_client_address(d->transport, id)
                                 : "";
 }
 
 void daemon_local(void *ctx, const struct command *command, bool resp3,
-                  uint32_t argc, const struct bytes *argv, struct buffer *reply)
+                  bool external, uint32_t argc, const struct bytes *argv,
+                  struct buffer *reply)
 {
     struct daemon *d = ctx;
     const struct config_hooks hooks = {d, daemon_configure, reset_stats};
 
     switch (command->code) {
     case COMMAND_CODE_INFO:
-        info_command(d, argc, argv, reply);
+        info_command(d, external, argc, argv, reply);
         break;
     case COMMAND_CODE_CONFIG:
         config_command(d->config, &hooks, argc, argv, reply);
@@ -252,7 +264,7 @@ void daemon_local(void *ctx, const struct command *command, bool resp3,
     case COMMAND_CODE_CLUSTER:
     case COMMAND_CODE_ROLE:
     case COMMAND_CODE_SENTINEL:
-        cluster(d, command, resp3, argc, argv, reply);
+        cluster(d, command, resp3, external, argc, argv, reply);
         break;
     case COMMAND_CODE_CONCORDKV:
         find_member(d, argv[3], reply);

@@ -126,6 +126,7 @@ void daemon_server_options(const struct daemon *d, struct server_options *out)
 
     memset(out, 0, sizeof *out);
     out->listen_address = c->listen_client;
+    out->external_address = c->listen_external;
     out->tls = d->client_tls;
     out->handshakes_max = d->handshakes_max;
     out->max_clients =
@@ -163,6 +164,9 @@ void daemon_configure(void *ctx)
     server_log_init(d->config->id, event_level_named(d->config->log_level));
     daemon_warn_ignored(d->config);
     daemon_service_options(d->config, &service);
+    if (d->is_cut_off && service.request_timeout_ms > DAEMON_CUT_OFF_MS) {
+        service.request_timeout_ms = DAEMON_CUT_OFF_MS;
+    }
     service_configure(d->service, &service);
     daemon_replica_options(d->config, &replica);
     replica_log_stats(d->replica, &log);

@@ -18,6 +18,9 @@ enum {
     /* With the default of --drain-timeout-ms, a node ends within the 10 s that
      * containers get. */
     DAEMON_CLOSE_MAX_S = 4,
+    /* The time limit of requests while a stopping node has no majority, as when
+     * all nodes stop. */
+    DAEMON_CUT_OFF_MS = 300,
     DAEMON_EMPTY_SEGMENT_BYTES = 1024 * 1024, /* it is replaced unused */
     DAEMON_FLUSHES_MAX = 4                    /* in one loop iteration */
 };
@@ -59,6 +62,7 @@ struct daemon {
     bool shutdown_requested; /* by a client; the next tick begins it */
     bool was_signalled;
     uint64_t end_ms; /* limit of DRAINING and ENDING */
+    bool is_cut_off; /* while stopping; see DAEMON_CUT_OFF_MS */
     struct node_io io;
     uint64_t random;
     uint64_t start_ms;
@@ -122,11 +126,11 @@ void daemon_configure(void *ctx);
 
 /* local.c: execute a command about the process; ctx is the daemon. */
 void daemon_local(void *ctx, const struct command *command, bool resp3,
-                  uint32_t argc, const struct bytes *argv,
+                  bool external, uint32_t argc, const struct bytes *argv,
                   struct buffer *reply);
 
 /* The client address of a node, borrowed; "": unknown. ctx is the daemon. */
-const char *daemon_client_address(void *ctx, uint64_t id);
+const char *daemon_client_address(void *ctx, uint64_t id, bool external);
 
 /* Get the facts for INFO and metrics, valid in this loop callback. */
 void daemon_describe(struct daemon *d, struct info_process *out);

@@ -596,6 +596,14 @@ static void refuse(struct conn *c)
     linger(c);
 }
 
+/* own: the local address of a connection. */
+static bool is_external(const struct server *s, const char *own)
+{
+    const char *port = strrchr(own, ':');
+
+    return port != NULL && strcmp(port + 1, s->external.port) == 0;
+}
+
 void conn_accept(struct server *s, SSL *ssl)
 {
     struct conn *c = calloc(1, sizeof *c);
@@ -633,6 +641,9 @@ void conn_accept(struct server *s, SSL *ssl)
     listen_peer_name(&c->stream.tcp, name);
     listen_own_name(&c->stream.tcp, own);
     session_set_address(c->session, name, own);
+    if (is_external(s, own)) {
+        session_set_external(c->session);
+    }
     if (ssl != NULL && tls_client_name(ssl, user)) {
         session_login_certificate(c->session, user);
     }

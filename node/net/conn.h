@@ -15,6 +15,7 @@
 #include "node/resp/buffer.h"
 #include "node/net/acceptor.h"
 #include "node/net/server.h"
+#include "node/wire/address.h"
 #include "node/net/stream.h"
 
 enum {
@@ -73,6 +74,7 @@ struct server {
     struct server_options options;
     struct service *service;
     struct listener listener;
+    struct address external;   /* its port is empty if there is none */
     struct acceptor *acceptor; /* NULL: no TLS */
     uv_timer_t sweep;
     struct conn_list all, dirty, paused;

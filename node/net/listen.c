@@ -109,6 +109,7 @@ int listen_start(struct listener *l, const char *address, const char *label,
     struct lookup_result found;
     struct address parsed;
     struct err_info detail;
+    bool listens = false;
     int rc;
 
     rc = address_parse(address, &parsed, &detail);
@@ -124,13 +125,14 @@ int listen_start(struct listener *l, const char *address, const char *label,
     for (unsigned i = 0; i < found.n_addresses; i++) {
         lookup_set_port(&found.addresses[i], (unsigned)atoi(parsed.port));
         rc = add_socket(l, &found.addresses[i]);
+        listens |= rc == 0;
         /* A link-local address without an interface is UV_EINVAL. */
         if (rc != 0 && rc != UV_EADDRNOTAVAIL && rc != UV_EAFNOSUPPORT &&
             rc != UV_EINVAL) {
             return refuse(info, label, address, rc);
         }
     }
-    return listen_fd(l, 0) >= 0 ? 0 : refuse(info, label, address, rc);
+    return listens ? 0 : refuse(info, label, address, rc);
 }
 
 static void socket_closed(uv_handle_t *socket)

@@ -8,7 +8,7 @@
 #include "util/err.h"
 #include "util/lookup.h"
 
-enum { LISTEN_SOCKETS_MAX = LOOKUP_ADDRESSES_MAX };
+enum { LISTEN_SOCKETS_MAX = 2 * LOOKUP_ADDRESSES_MAX };
 
 /* One socket for each address of a host. Thread: the loop. */
 struct listener {
@@ -24,7 +24,8 @@ struct listener {
 void listen_init(struct listener *l, uv_loop_t *loop, void *ctx);
 /* Resolve address ("host:port") and listen on each of its addresses that this
  * machine has. Blocking. label: the option that the message names. If incoming
- * is NULL, the loop accepts no connections: the caller does.
+ * is NULL, the loop accepts no connections: the caller does. A second call adds
+ * the sockets of another address.
  * Errors: ERR_INVALID malformed; ERR_NOTFOUND unknown host; ERR_BUSY in use by
  * another process; ERR_ACCESS; ERR_IO. */
 int listen_start(struct listener *l, const char *address, const char *label,

@@ -53,6 +53,21 @@ static int start_acceptor(struct server *s, struct err_info *info)
     return acceptor_start(&s->listener, &o, &s->acceptor, info);
 }
 
+static int start_listening(struct server *s, struct err_info *info)
+{
+    const struct server_options *o = &s->options;
+    void (*accept)(void *ctx) = o->tls == NULL ? incoming : NULL;
+    int rc = listen_start(&s->listener, o->listen_address, "listen-client",
+                          accept, info);
+
+    if (rc == 0 && o->external_address != NULL &&
+        address_parse(o->external_address, &s->external, NULL) == 0) {
+        rc = listen_start(&s->listener, o->external_address, "listen-external",
+                          accept, info);
+    }
+    return rc == 0 && o->tls != NULL ? start_acceptor(s, info) : rc;
+}
+
 /* Close the client with the most pending replies until the total is within the
  * limit. */
 static void evict(struct server *s)
@@ -118,12 +133,8 @@ int server_open(uv_loop_t *loop, const struct server_options *options,
     uv_idle_init(loop, &s->grant);
     s->grant.data = s;
     s->n_handles = 3;
-    rc = listen_start(&s->listener, options->listen_address, "listen-client",
-                      options->tls == NULL ? incoming : NULL, info);
-    if (rc == 0 && options->tls != NULL) {
-        rc = start_acceptor(s, info);
-    }
-    s->options.listen_address = NULL;
+    rc = start_listening(s, info);
+    s->options.listen_address = s->options.external_address = NULL;
     if (rc != 0) {
         server_close(s);
         return rc;
@@ -201,7 +212,7 @@ void server_get_stats(const struct server *s, struct server_stats *out)
 void server_configure(struct server *s, const struct server_options *options)
 {
     s->options = *options;
-    s->options.listen_address = NULL;
+    s->options.listen_address = s->options.external_address = NULL;
 }
 
 void server_set_short_of_memory(struct server *s, bool is_short)

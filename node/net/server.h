@@ -31,8 +31,10 @@ struct server;
 
 struct server_options {
     const char *listen_address; /* borrowed */
-    struct tls *tls;            /* retained; NULL: no TLS */
-    unsigned handshakes_max;    /* with TLS; see acceptor.h */
+    /* Of external sessions, with another port; borrowed. NULL or "": none. */
+    const char *external_address;
+    struct tls *tls;         /* retained; NULL: no TLS */
+    unsigned handshakes_max; /* with TLS; see acceptor.h */
     uint64_t max_clients;
     uint64_t idle_timeout_ms; /* 0: never */
     uint64_t stall_timeout_ms;
@@ -65,7 +67,7 @@ struct server_stats {
     uint64_t waiting_bytes; /* pending replies, at the last check */
     uint64_t input_bytes, output_bytes;
 };
-/* Set new limits; listen_address and those of TLS are ignored. */
+/* Set new limits; the addresses and the options of TLS are ignored. */
 void server_configure(struct server *s, const struct server_options *options);
 /* While set, stalled clients are closed sooner: their buffers must not keep the
  * cluster from accepting writes. */

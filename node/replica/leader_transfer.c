@@ -226,7 +226,8 @@ void leader_transfer_poll(struct replica *r)
     now = replica_now(r);
     if (raft_state(&r->raft) != RAFT_LEADER) {
         end(r, true);
-    } else if (now >= t->deadline_ms || replica_n_voters(r) < 2) {
+    } else if (now >= t->deadline_ms || replica_n_voters(r) < 2 ||
+               (t->draining && replica_is_cut_off(r))) {
         end(r, false);
     } else if (t->refuse_until_ms != 0 && now >= t->refuse_until_ms) {
         stop_refusing(r);

@@ -10,7 +10,8 @@
  * and the target ignores it unless the logs end equally).
  *
  * If this node still leads after half an election timeout, it accepts proposals
- * for one timeout and tries again. After four timeouts the transfer fails. */
+ * for one timeout and tries again. After four timeouts the transfer fails;
+ * before the process ends, also as soon as no majority is connected. */
 #ifndef NODE_REPLICA_LEADER_TRANSFER_H
 #define NODE_REPLICA_LEADER_TRANSFER_H
 

@@ -129,3 +129,10 @@ void replica_sync_peers(struct replica *r)
         replica_add_peer(r, s->id, s->address);
     }
 }
+
+bool replica_is_cut_off(struct replica *r)
+{
+    const struct replica_peer *leader = replica_find_peer(r, replica_leader(r));
+    return 2 * replica_n_voters_connected(r) <= replica_n_voters(r) &&
+           (replica_leader(r) == 0 || leader == NULL || !leader->connected);
+}

@@ -185,6 +185,9 @@ int replica_match(struct replica *r, uint64_t *commit,
 int replica_transfer(struct replica *r, uint64_t number, struct err_info *info);
 /* The same without errors, before the process ends: events.drained follows. */
 void replica_drain(struct replica *r, uint64_t target);
+/* Whether this node is connected neither to a majority of the voters nor to a
+ * leader, so that no request can complete. */
+bool replica_is_cut_off(struct replica *r);
 
 /* As snapshots_take, snapshots_compact, snapshots_get_compaction and
  * snapshots_histograms; ERR_STOPPED after a fatal error. */

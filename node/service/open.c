@@ -27,6 +27,11 @@ void session_set_address(struct session *session, const char *address,
     access_reset(session);
 }
 
+void session_set_external(struct session *session)
+{
+    session_mark_external(session);
+}
+
 void session_login_certificate(struct session *session, const char *name)
 {
     access_set_certificate(session, name);

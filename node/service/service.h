@@ -81,6 +81,8 @@ int session_open(struct service *s, session_output_cb output, void *ctx,
 /* Set the addresses of client and node, before the first request. */
 void session_set_address(struct session *session, const char *address,
                          const char *local);
+/* Mark a client of --listen-external, before the first request. */
+void session_set_external(struct session *session);
 /* Report the name in the client's verified certificate, before the first
  * request. The session is logged in as the user of this name if there is one,
  * unless it begins with another login. */

@@ -82,8 +82,9 @@ static bool redirect(struct session *session, const struct command *command,
     }
     if (leader == 0 || leader == s->self_id ||
         s->options.client_address == NULL ||
-        address_parse(s->options.client_address(s->local_ctx, leader), &address,
-                      NULL) != 0) {
+        address_parse(
+            s->options.client_address(s->local_ctx, leader, session->external),
+            &address, NULL) != 0) {
         s->stats.n_clusterdown++;
         resp_error(&s->scratch, "CLUSTERDOWN Hash slot not served: no leader "
                                 "is known; retry");

@@ -24,10 +24,10 @@ struct service_options {
     /* Maximum age of the state that READONLY sessions read on a node that does
      * not lead; 0: no stale reads. */
     uint64_t stale_read_max_ms;
-    /* Return the address at which clients reach a node, or "" if unknown. ctx
-     * is the local_ctx of service_new. The result is borrowed until the next
-     * call. NULL: no address is known. */
-    const char *(*client_address)(void *local_ctx, uint64_t id);
+    /* Return the address at which clients, or external ones, reach a node; ""
+     * if unknown. ctx is the local_ctx of service_new. The result is borrowed
+     * until the next call. NULL: no address is known. */
+    const char *(*client_address)(void *local_ctx, uint64_t id, bool external);
     const char *cluster_name; /* retained; NULL: "" */
     /* Commands queued by a MULTI; 0: COMMAND_BYTES_MAX, TRANSACTION_KEYS_MAX.
      */
@@ -41,9 +41,10 @@ struct service_options {
 };
 
 /* Executes the COMMAND_LOCAL commands that need the process, such as CONFIG and
- * INFO. The arguments have been checked. resp3: protocol of the reply. */
+ * INFO. The arguments have been checked. resp3: protocol of the reply.
+ * external: as for client_address. */
 typedef void (*service_local_cb)(void *ctx, const struct command *command,
-                                 bool resp3, uint32_t argc,
+                                 bool resp3, bool external, uint32_t argc,
                                  const struct bytes *argv,
                                  struct buffer *reply);
 

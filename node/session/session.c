@@ -157,6 +157,11 @@ bool session_set_label(struct session *session, enum session_label label,
     return true;
 }
 
+void session_mark_external(struct session *session)
+{
+    session->external = true;
+}
+
 void session_set_resp3(struct session *session, bool resp3)
 {
     session->resp3 = resp3;

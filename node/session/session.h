@@ -31,6 +31,7 @@ struct session {
     struct list_link active_link, dirty_link;
     bool active, dirty, stalled, ending, failed;
     bool stranded; /* see session_set_stranded */
+    bool external; /* gets the external addresses of the nodes */
     session_output_cb output_cb;
     void *ctx;
     struct buffer output; /* any file may append to it */
@@ -101,6 +102,7 @@ void session_kill(struct session *session);
 
 void session_set_addresses(struct session *session, const char *address,
                            const char *local);
+void session_mark_external(struct session *session);
 /* Store a copy of the text; an empty one unsets it. False: out of memory, the
  * old text is unchanged. */
 bool session_set_label(struct session *session, enum session_label label,

@@ -177,6 +177,38 @@ static void test_stop_all_nodes_and_restart_keeps_the_state(void **state)
     cluster_close(&c);
 }
 
+/* As when all nodes stop at once. Each time limit is longer than STOP_MS. */
+static void test_stop_without_a_majority_answers_and_ends(void **state)
+{
+    struct cluster_options options = {
+        .election_timeout_ms = LONG_TIMEOUT_MS,
+        .args = {"--drain-timeout-ms=60s", "--request-timeout-ms=60s"}};
+    struct cluster c;
+    redisContext *client;
+    redisReply *reply;
+    unsigned leader;
+    (void)state;
+
+    cluster_open(&c, &options);
+    cluster_start(&c);
+    leader = cluster_wait_leader(&c);
+    client = cluster_connect(&c, leader);
+    cluster_expect(&c, cluster_ask(&c, client, "SET k before"), "OK");
+    assert_int_equal(cluster_node_stop(&c, (leader + 1) % 3, STOP_MS), 0);
+    assert_int_equal(cluster_node_stop(&c, (leader + 2) % 3, STOP_MS), 0);
+    redisAppendCommand(client, "SET k after");
+    for (int written = 0; written == 0;) {
+        assert_int_equal(redisBufferWrite(client, &written), REDIS_OK);
+    }
+    assert_int_equal(cluster_node_stop(&c, leader, STOP_MS), 0);
+    assert_true(cluster_log_has(&c, leader, "node_stopping unanswered=0"));
+    reply = cluster_next_reply(&c, client);
+    assert_int_equal(reply->type, REDIS_REPLY_ERROR);
+    freeReplyObject(reply);
+    redisFree(client);
+    cluster_close(&c);
+}
+
 static void test_stop_paused_leader_resumes_without_stale_reads(void **state)
 {
     struct cluster c;
@@ -411,6 +443,7 @@ int main(void)
             test_stop_killed_leader_is_replaced_before_the_timeout),
         cmocka_unit_test(test_stop_sigterm_does_not_wait_for_a_snapshot),
         cmocka_unit_test(test_stop_all_nodes_and_restart_keeps_the_state),
+        cmocka_unit_test(test_stop_without_a_majority_answers_and_ends),
         cmocka_unit_test(test_stop_paused_leader_resumes_without_stale_reads),
         cmocka_unit_test(test_stop_pauses_under_load_lose_nothing),
         cmocka_unit_test(test_stop_with_a_silent_disk_ends_with_code_3),

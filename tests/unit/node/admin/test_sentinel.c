@@ -8,9 +8,12 @@
 #define SWITCH "$14\r\n+switch-master\r\n"
 #define MESSAGE "$32\r\nmain 10.0.0.1 6379 10.0.0.2 6379\r\n"
 
-static const char *client_address(void *ctx, uint64_t id)
+static const char *client_address(void *ctx, uint64_t id, bool external)
 {
     (void)ctx;
+    if (external) {
+        return id == 1 ? "host:7001" : "host:7002";
+    }
     return id == 1 ? "10.0.0.1:6379" : id == 2 ? "10.0.0.2:6379" : "";
 }
 
@@ -63,6 +66,20 @@ static void test_sentinel_new_leader_is_published(void **state)
     expect(n->b, ">4\r\n$8\r\npmessage\r\n$1\r\n*\r\n" SWITCH MESSAGE);
     changed(n, 8, 3); /* its address is not known yet */
     expect(n->a, "");
+}
+
+static void test_sentinel_external_client_gets_external_addresses(void **state)
+{
+    struct node *n = open_known(state);
+    session_set_external(n->b->session);
+    say(n->a, "SUBSCRIBE +switch-master",
+        "*3\r\n$9\r\nsubscribe\r\n" SWITCH ":1\r\n");
+    say(n->b, "SUBSCRIBE +switch-master",
+        "*3\r\n$9\r\nsubscribe\r\n" SWITCH ":1\r\n");
+    changed(n, 7, 2);
+    expect(n->a, "*3\r\n$7\r\nmessage\r\n" SWITCH MESSAGE);
+    expect(n->b, "*3\r\n$7\r\nmessage\r\n" SWITCH
+                 "$24\r\nmain host 7001 host 7002\r\n");
 }
 
 /* A client that speaks RESP2 takes what comes first for the reply. */
@@ -124,6 +141,7 @@ int main(void)
         TEST(test_sentinel_waits_for_a_leader),
         TEST(test_sentinel_waits_for_a_bounded_time),
         TEST(test_sentinel_new_leader_is_published),
+        TEST(test_sentinel_external_client_gets_external_addresses),
         TEST(test_sentinel_message_waits_for_earlier_replies),
         TEST(test_sentinel_subscriber_can_only_ping),
         TEST(test_sentinel_other_channels_are_rejected),

@@ -266,9 +266,10 @@ static void test_transaction_without_a_leader_is_not_executed(void **state)
     run(n->a, "EXEC", EXECUTED);
 }
 
-static const char *leader_address(void *ctx, uint64_t id)
+static const char *leader_address(void *ctx, uint64_t id, bool external)
 {
     (void)ctx;
+    (void)external;
     return id == 1 ? "host:1" : "";
 }
 

@@ -43,10 +43,12 @@ static void io_event(void *ctx, enum event_level level, const char *line)
 
 /* INFO and CONFIG of the shell. */
 static void local(void *ctx, const struct command *command, bool resp3,
-                  uint32_t argc, const struct bytes *argv, struct buffer *reply)
+                  bool external, uint32_t argc, const struct bytes *argv,
+                  struct buffer *reply)
 {
     struct node *n = ctx;
     struct info_process process;
+    (void)external;
     (void)resp3;
     memset(&process, 0, sizeof process);
     if (command->code == COMMAND_CODE_INFO) {

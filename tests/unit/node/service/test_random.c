@@ -103,8 +103,10 @@ static uint64_t io_random(void *ctx)
 }
 
 static void local(void *ctx, const struct command *command, bool resp3,
-                  uint32_t argc, const struct bytes *argv, struct buffer *reply)
+                  bool external, uint32_t argc, const struct bytes *argv,
+                  struct buffer *reply)
 {
+    (void)external;
     (void)ctx;
     (void)resp3;
     (void)command;

@@ -3,9 +3,10 @@
 #include "tests/unit/node/service/service_fixture.h"
 
 /* Where clients reach nodes 2 and 4; nobody knows of the others. */
-static const char *client_address(void *ctx, uint64_t id)
+static const char *client_address(void *ctx, uint64_t id, bool external)
 {
     (void)ctx;
+    (void)external;
     return id == 2 ? "10.0.0.2:6379" : id == 4 ? "[::1]:6380" : "";
 }
 
