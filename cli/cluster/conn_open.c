@@ -44,7 +44,7 @@ static int authenticate(struct conn *c, int64_t deadline_ms,
     const struct credentials *own = credentials_get();
     int rc = 0;
     if (own->tls != NULL) {
-        rc = conn_tls_start(c, own->tls, deadline_ms, info);
+        rc = conn_tls_start(c, own->tls, own->tls_name, deadline_ms, info);
     }
     if (rc == 0 && (own->tls != NULL || own->password != NULL)) {
         rc = log_in(c, own, deadline_ms, info);

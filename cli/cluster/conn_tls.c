@@ -3,6 +3,7 @@
 
 #include <poll.h>
 #include <signal.h>
+#include <stdio.h>
 #include <string.h>
 
 #include <openssl/err.h>
@@ -57,12 +58,14 @@ static int fail(struct conn *c, int status, struct err_info *info)
     if (verified != X509_V_OK) {
         conn_fail(c, ERR_ACCESS, "cannot trust",
                   X509_verify_cert_error_string(verified), info);
-        err_add(info, verified == X509_V_ERR_HOSTNAME_MISMATCH ||
-                              verified == X509_V_ERR_IP_ADDRESS_MISMATCH
-                          ? "; use a name of its certificate in --endpoints"
-                      : verified == X509_V_ERR_CERT_HAS_EXPIRED
-                          ? "; renew the --tls-cert-file of the node"
-                          : "; check --cacert");
+        err_add(
+            info,
+            verified == X509_V_ERR_HOSTNAME_MISMATCH ||
+                    verified == X509_V_ERR_IP_ADDRESS_MISMATCH
+                ? "; use a name of its certificate in --endpoints or --tls-name"
+            : verified == X509_V_ERR_CERT_HAS_EXPIRED
+                ? "; renew the --tls-cert-file of the node"
+                : "; check --cacert");
         return ERR_ACCESS;
     }
     if (status != SSL_ERROR_SSL || why == NULL || c->is_admitted) {
@@ -80,9 +83,10 @@ static int fail(struct conn *c, int status, struct err_info *info)
 }
 
 /* Certificates and SNI have names without the final dot (RFC 6066, 3). */
-static bool expect_host(SSL *ssl, struct endpoint peer)
+static bool expect_host(SSL *ssl, const char *name)
 {
-    char *host = peer.host;
+    char host[ENDPOINT_HOST_MAX + 1];
+    (void)snprintf(host, sizeof(host), "%s", name);
     size_t size = strlen(host);
     if (size > 1 && host[size - 1] == '.') {
         host[size - 1] = '\0';
@@ -92,12 +96,12 @@ static bool expect_host(SSL *ssl, struct endpoint peer)
             SSL_set_tlsext_host_name(ssl, host) == 1);
 }
 
-int conn_tls_start(struct conn *c, SSL_CTX *context, int64_t deadline_ms,
-                   struct err_info *info)
+int conn_tls_start(struct conn *c, SSL_CTX *context, const char *name,
+                   int64_t deadline_ms, struct err_info *info)
 {
     c->ssl = SSL_new(context);
     if (c->ssl == NULL || SSL_set_fd(c->ssl, c->redis->fd) != 1 ||
-        !expect_host(c->ssl, c->peer)) {
+        !expect_host(c->ssl, name != NULL ? name : c->peer.host)) {
         return conn_fail(c, ERR_NOMEM, "cannot connect to", "out of memory",
                          info);
     }

@@ -57,8 +57,13 @@ static int load_tls(const struct options *o, bool wanted, struct err_info *info)
         return err_set(info, ERR_INVALID,
                        "a client certificate needs both --cert and --key");
     }
-    if (!wanted && ca == NULL && cert == NULL) {
+    own.tls_name = setting(o->tls_name, "CONCORDKV_TLS_NAME");
+    if (own.tls_name == NULL && !wanted && ca == NULL && cert == NULL) {
         return 0;
+    }
+    if (own.tls_name != NULL && strlen(own.tls_name) > ENDPOINT_HOST_MAX) {
+        return err_set(info, ERR_INVALID, "--tls-name: longer than %d bytes",
+                       ENDPOINT_HOST_MAX);
     }
     own.tls = SSL_CTX_new(TLS_client_method());
     if (own.tls == NULL ||

@@ -12,6 +12,7 @@ struct credentials {
     const char *password; /* NULL: no login */
     const char *verbatim; /* to try next, as in struct passwords; or NULL */
     SSL_CTX *tls;         /* NULL: no TLS */
+    const char *tls_name; /* in certificates; NULL: the host of each node */
 };
 
 /* Take each from the options, else from the URLs (both retained), else from the

@@ -105,6 +105,10 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
       "use TLS with this client certificate; default: CONCORDKV_CERT")         \
     X(KEY, "key", TEXT, key, "FILE", 0, 0,                                     \
       "key of --cert; default: CONCORDKV_KEY")                                 \
+    X(TLS_NAME, "tls-name", TEXT, tls_name, "NAME", 0, 0,                      \
+      "use TLS and expect this name in the certificates of the nodes, "        \
+      "instead "                                                               \
+      "of their hosts; default: CONCORDKV_TLS_NAME")                           \
     /* Of release 0.1 (former.h); in the help of no present verb. */           \
     X(SERVER, "server", TEXT, server, "FILE", 0, 0, "")                        \
     X(NODE, "node", TEXT, node, "NODE", 0, 0, "")                              \
@@ -129,7 +133,8 @@ enum option_id {
 /* The options of every verb that may connect to a node. */
 #define OPTION_CREDENTIALS                                                     \
     (OPTION_BIT(USER) | OPTION_BIT(PASSWORD_FILE) | OPTION_BIT(TLS) |          \
-     OPTION_BIT(CACERT) | OPTION_BIT(CERT) | OPTION_BIT(KEY))
+     OPTION_BIT(CACERT) | OPTION_BIT(CERT) | OPTION_BIT(KEY) |                 \
+     OPTION_BIT(TLS_NAME))
 
 #define OPTION_TYPE_FLAG bool
 #define OPTION_TYPE_TEXT const char *
