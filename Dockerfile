@@ -27,7 +27,8 @@ LABEL concordkv.image=build
 FROM ${BASE}
 LABEL concordkv.image=node org.opencontainers.image.version=0.2.0
 COPY --from=build /out/packages /tmp/packages
-# The data directory exists with its owner, so that a new volume gets it too.
+# The data directory exists with its owner, so that a new volume gets it too. So
+# do the places where the cli service mounts the volumes.
 RUN apt-get -q update && \
     DEBIAN_FRONTEND=noninteractive xargs apt-get -y -q install \
         --no-install-recommends </tmp/packages && \
@@ -35,7 +36,9 @@ RUN apt-get -q update && \
     groupadd --system --gid 999 concordkv && \
     useradd --system --uid 999 --gid 999 --no-create-home \
         --home-dir /var/lib/concordkv --shell /usr/sbin/nologin concordkv && \
-    install -d -o concordkv -g concordkv -m 0750 /var/lib/concordkv
+    install -d -o concordkv -g concordkv -m 0750 /var/lib/concordkv \
+        /nodes/1 /nodes/2 /nodes/3
+COPY scripts/image-cli scripts/image-health /usr/libexec/concordkv/
 COPY --from=build /out/usr/bin/ /usr/bin/
 COPY LICENSE /usr/share/doc/concordkv/LICENSE
 
@@ -48,8 +51,7 @@ EXPOSE 6379 7379
 # Whether this process answers, not whether the cluster has a leader: a node
 # that is cut off does not get better by being restarted.
 HEALTHCHECK --interval=5s --timeout=4s --start-period=30s --retries=3 \
-    CMD ["concordctl", "exec", "--direct", "--timeout", "3", \
-         "--endpoints", "127.0.0.1:6379", "PING"]
+    CMD ["/usr/libexec/concordkv/image-health"]
 # The node is PID 1, so SIGTERM reaches it: it hands leadership over and ends.
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["concordkv"]

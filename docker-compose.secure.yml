@@ -5,7 +5,7 @@ x-secrets: &secrets
   # A directory, so that the nodes see files that are replaced.
   volumes: ["./secrets/nodes:/etc/concordkv:ro"]
 
-# For concordctl, which also runs the health check of a node.
+# For concordctl, also inside the container of a node.
 x-client: &client
   CONCORDKV_PASSWORD_FILE: /etc/concordkv/password
   CONCORDKV_CACERT: /etc/concordkv/ca.crt

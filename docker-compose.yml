@@ -5,7 +5,7 @@
 #   docker-compose up -d
 #   docker-compose run --rm cli status
 #
-# There is no password, so the client ports are open to this machine only.
+# There is no password, so the ports are open to this machine only.
 
 x-concordkv: &concordkv
   image: ${CONCORDKV_IMAGE:-concordkv:0.2.0}
@@ -28,6 +28,14 @@ x-environment: &environment
   CONCORDKV_INITIAL_CLUSTER: 1=node1:7379,2=node2:7379,3=node3:7379
   CONCORDKV_PROTECTED_MODE: "no"
   CONCORDKV_ENDPOINTS: node1:6379,node2:6379,node3:6379
+  CONCORDKV_LISTEN_HTTP: 0.0.0.0:8379
+  # Containers use port 6379, and learn node1:6379 as the address of a node.
+  # The host arrives at port 6380, and learns the published ports.
+  CONCORDKV_LISTEN_EXTERNAL: 0.0.0.0:6380
+  CONCORDKV_ADVERTISE_EXTERNAL: >-
+    1=${CONCORDKV_HOST:-127.0.0.1}:${CONCORDKV_PORT_1:-7001},
+    2=${CONCORDKV_HOST:-127.0.0.1}:${CONCORDKV_PORT_2:-7002},
+    3=${CONCORDKV_HOST:-127.0.0.1}:${CONCORDKV_PORT_3:-7003}
 
 services:
   node1:
@@ -38,7 +46,9 @@ services:
       CONCORDKV_ADVERTISE_CLIENT: node1:6379
       CONCORDKV_ADVERTISE_PEER: node1:7379
     volumes: ["node1:/var/lib/concordkv"]
-    ports: ["127.0.0.1:${CONCORDKV_PORT_1:-7001}:6379"]
+    ports:
+      - 127.0.0.1:${CONCORDKV_PORT_1:-7001}:6380
+      - 127.0.0.1:${CONCORDKV_HTTP_PORT_1:-8001}:8379
 
   node2:
     <<: *node
@@ -48,7 +58,9 @@ services:
       CONCORDKV_ADVERTISE_CLIENT: node2:6379
       CONCORDKV_ADVERTISE_PEER: node2:7379
     volumes: ["node2:/var/lib/concordkv"]
-    ports: ["127.0.0.1:${CONCORDKV_PORT_2:-7002}:6379"]
+    ports:
+      - 127.0.0.1:${CONCORDKV_PORT_2:-7002}:6380
+      - 127.0.0.1:${CONCORDKV_HTTP_PORT_2:-8002}:8379
 
   node3:
     <<: *node
@@ -58,14 +70,25 @@ services:
       CONCORDKV_ADVERTISE_CLIENT: node3:6379
       CONCORDKV_ADVERTISE_PEER: node3:7379
     volumes: ["node3:/var/lib/concordkv"]
-    ports: ["127.0.0.1:${CONCORDKV_PORT_3:-7003}:6379"]
+    ports:
+      - 127.0.0.1:${CONCORDKV_PORT_3:-7003}:6380
+      - 127.0.0.1:${CONCORDKV_HTTP_PORT_3:-8003}:8379
 
   # Not started by `up`; starts no node either, so it sees the cluster as it is.
   cli:
     <<: *concordkv
     profiles: [cli]
-    entrypoint: [concordctl]
+    # It runs concordctl as the owner of /files; see scripts/image-cli.
+    entrypoint: [/usr/libexec/concordkv/image-cli]
     command: [status]
+    user: root
+    cap_add: [SETUID, SETGID, DAC_OVERRIDE]
+    working_dir: /files
+    volumes:
+      - ${CONCORDKV_FILES:-.}:/files
+      - node1:/nodes/1
+      - node2:/nodes/2
+      - node3:/nodes/3
     environment:
       <<: *environment
     healthcheck: {disable: true}

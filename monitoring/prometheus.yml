@@ -1,4 +1,4 @@
-# Scrapes the nodes of compose.yml. Elsewhere, the targets are the addresses of
+# Scrapes the nodes of docker-compose.yml. Elsewhere, the targets are the addresses of
 # --listen-http.
 global:
   scrape_interval: 5s

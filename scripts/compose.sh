@@ -36,3 +36,25 @@ compose_require() {
         COMPOSE=docker-compose
     fi
 }
+
+# Reduce the output of `compose build`, classic or BuildKit, to a line for each
+# slow step and for each tenth of the compilation.
+build_progress() {
+    begin=$(date +%s) shown=''
+    while IFS= read -r line; do
+        case $line in
+        *'RUN scripts/install-deps'*) now='installing the compiler' ;;
+        *'RUN cmake'*) now='compiling' ;;
+        *'RUN apt-get'*) now='installing the libraries' ;;
+        *'['[0-9]*/[0-9]*'] Building '*)
+            count=${line%%] Building *}
+            count=${count##*[}
+            now="compiling, $((${count%/*} * 10 / ${count#*/} * 10))%"
+            [ "$now" != 'compiling, 0%' ] || continue
+            ;;
+        *) continue ;;
+        esac
+        [ "$now" = "$shown" ] || say "$(($(date +%s) - begin)) s: $now"
+        shown=$now
+    done
+}

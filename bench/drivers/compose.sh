@@ -9,6 +9,7 @@ here=$(dirname -- "$(realpath -- "$0")")
 cd "$here/../.."
 export COMPOSE_PROJECT_NAME=concordkv-bench
 export CONCORDKV_PORT_1=17201 CONCORDKV_PORT_2=17202 CONCORDKV_PORT_3=17203
+export CONCORDKV_HTTP_PORT_1=0 CONCORDKV_HTTP_PORT_2=0 CONCORDKV_HTTP_PORT_3=0
 
 find_compose() {
     have() { command -v "$1" >/dev/null 2>&1; }

@@ -54,11 +54,11 @@ def issue(name, issuer, days, extension):
         f'-startdate 200101000000Z -enddate {ends} -out {name}.crt'.split(), check=True)
 
 
-def chain(name, ca_days, days=300):
+def chain(name, ca_days, days=300, host='IP:127.0.0.1'):
     """The files of a node whose certificate is issued by the intermediate name-ca."""
     issue(f'{name}-ca', 'good/ca', ca_days,
           'basicConstraints=critical,CA:TRUE -addext keyUsage=critical,keyCertSign')
-    issue(name, f'{name}-ca', days, 'subjectAltName=IP:127.0.0.1')
+    issue(name, f'{name}-ca', days, f'subjectAltName={host}')
     return f'{name}.crt', f'{name}-ca.crt', f'{name}.key'
 
 
@@ -294,6 +294,29 @@ class Clients(Case):
         node = self.node('--tls-cert-file partial --tls-key-file partial')
         self.ctl(node, '--cacert one-ca.crt put k v')
         self.ctl(node, '--cacert another-ca.crt put k v', 3, 'check --cacert')
+
+    def test_certificate_with_only_a_dns_name_succeeds(self):
+        replace('dns', *chain('company', ca_days=100, host='DNS:kv1.example'))
+        node = self.node('--tls-cert-file dns --tls-key-file dns')
+        self.ctl(node, '--cacert company-ca.crt put k v', 3, '--tls-name')
+        self.ctl(node, '--cacert company-ca.crt --tls-name kv1.example put k v')
+        self.ctl(node, '--cacert good/ca.crt get k', CONCORDKV_TLS_NAME='kv1.example')
+        self.ctl(node, '--cacert good/ca.crt --tls-name kv2.example get k', 3, 'mismatch')
+
+    def test_health_check_of_the_image_succeeds_until_the_node_stops(self):
+        replace('own', *chain('inner', ca_days=100, host='DNS:kv1.example'))
+        http = f'127.0.0.1:{free_port()}'
+        node = self.node(f'--tls-cert-file own --tls-key-file own --listen-http {http}')
+        common = dict(os.environ, PATH=f'{Path(CTL).parent}:{os.environ["PATH"]}',
+                      CONCORDKV_LISTEN_CLIENT=f'0.0.0.0:{node.port}',
+                      CONCORDKV_ADVERTISE_CLIENT='kv1.example:6379',
+                      CONCORDKV_TLS_CERT_FILE='own')
+        for is_up in True, False:
+            for more in ({}, {'CONCORDKV_CACERT': 'inner-ca.crt'},
+                         {'CONCORDKV_LISTEN_HTTP': http})[0 if is_up else 2:]:
+                done = run(CERTIFICATES.with_name('image-health'), env=common | more)
+                self.assertEqual(done.returncode, 0 if is_up else 1, done.stderr)
+            node.stop()
 
     def test_unfinished_handshakes_are_bounded(self):
         node = self.node(TLS + ' --max-clients 1')

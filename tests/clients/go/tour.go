@@ -227,6 +227,8 @@ func runTour(ctx context.Context, o *options) {
 	if o.cluster {
 		t.client = o.connectCluster()
 		t.other = t.client
+	} else if o.sentinel {
+		t.client, t.other = o.connectSentinel(), o.connectSentinel()
 	} else {
 		t.client = o.connect(o.addresses[0])
 		t.other = o.connect(o.addresses[len(o.addresses)-1])
