@@ -96,17 +96,27 @@ static bool expect_host(SSL *ssl, const char *name)
             SSL_set_tlsext_host_name(ssl, host) == 1);
 }
 
+SSL *conn_tls_new(SSL_CTX *context, int fd, const char *name)
+{
+    SSL *ssl = SSL_new(context);
+    if (ssl == NULL || SSL_set_fd(ssl, fd) != 1 || !expect_host(ssl, name)) {
+        SSL_free(ssl);
+        return NULL;
+    }
+    /* The common name of a client certificate is a user, not a host. */
+    SSL_set_hostflags(ssl, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
+    return ssl;
+}
+
 int conn_tls_start(struct conn *c, SSL_CTX *context, const char *name,
                    int64_t deadline_ms, struct err_info *info)
 {
-    c->ssl = SSL_new(context);
-    if (c->ssl == NULL || SSL_set_fd(c->ssl, c->redis->fd) != 1 ||
-        !expect_host(c->ssl, name != NULL ? name : c->peer.host)) {
+    c->ssl =
+        conn_tls_new(context, c->redis->fd, name != NULL ? name : c->peer.host);
+    if (c->ssl == NULL) {
         return conn_fail(c, ERR_NOMEM, "cannot connect to", "out of memory",
                          info);
     }
-    /* The common name of a client certificate is a user, not a host. */
-    SSL_set_hostflags(c->ssl, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
     int status = complete(c, HANDSHAKE, NULL, 0, deadline_ms);
     if (must_wait(status)) {
         return conn_fail(
