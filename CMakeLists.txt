@@ -136,7 +136,7 @@ set_target_properties(concordkv concordctl PROPERTIES
                       RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 # Everything that `cmake --install` copies.
 add_custom_target(product)
-add_dependencies(product concordkv concordctl concordkv-persist
+add_dependencies(product concordkv concordctl concordkv-bench concordkv-persist
                  concordkv-persist-static pages)
 
 if(BUILD_TESTING)
@@ -145,7 +145,7 @@ if(BUILD_TESTING)
   add_subdirectory(tests)
 endif()
 
-install(TARGETS concordkv concordctl
+install(TARGETS concordkv concordctl concordkv-bench concordkv-check
         RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT programs)
 install(FILES README.md ARCHITECTURE.md LICENSE
         DESTINATION ${CMAKE_INSTALL_DOCDIR})

@@ -1,4 +1,4 @@
-# An image with both programs: the node by default, concordctl for the rest.
+# An image with the programs: the node by default, concordctl and the benchmark.
 # Written for the classic builder; BuildKit takes it too.
 #
 # BASE is any Debian from 12 on. Where no registry is reachable, scripts/cluster
@@ -13,7 +13,7 @@ RUN scripts/install-deps build
 COPY . .
 RUN cmake --preset release -B /build -DBUILD_TESTING=OFF \
         -DCMAKE_COMPILE_WARNING_AS_ERROR=OFF >/dev/null && \
-    cmake --build /build --target concordkv concordctl && \
+    cmake --build /build --target concordkv concordctl concordkv-bench && \
     DESTDIR=/out cmake --install /build --prefix /usr --strip \
         --component programs >/dev/null
 # The packages of the libraries that the programs load: their names differ from
@@ -39,7 +39,7 @@ RUN apt-get -q update && \
     install -d -o concordkv -g concordkv -m 0750 /var/lib/concordkv \
         /nodes/1 /nodes/2 /nodes/3
 COPY scripts/image-cli scripts/image-health /usr/libexec/concordkv/
-COPY --from=build /out/usr/bin/ /usr/bin/
+COPY --from=build /out/usr/ /usr/
 COPY LICENSE /usr/share/doc/concordkv/LICENSE
 
 ENV CONCORDKV_DATA_DIR=/var/lib/concordkv \

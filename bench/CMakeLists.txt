@@ -6,13 +6,8 @@ add_executable(raw_sync storage/raw_sync.c)
 add_executable(delay drivers/delay.c)
 
 # Load and faults on a cluster; the sources are in cluster/.
-layer(bench/cluster cli/verb)
+layer(bench/cluster cli/cluster)
 target_link_libraries(bench_cluster PUBLIC m)
-target_compile_definitions(bench_cluster PUBLIC
-    BENCH_BIN="${CMAKE_BINARY_DIR}/bin"
-    BENCH_CHECKER="${CMAKE_BINARY_DIR}/bin/concordkv-check"
-    BENCH_DRIVERS="${CMAKE_CURRENT_SOURCE_DIR}/drivers"
-    BENCH_RESULTS="${CMAKE_BINARY_DIR}/bench-results")
 add_executable(concordkv-bench cluster/main.c)
 target_link_libraries(concordkv-bench PRIVATE bench_cluster)
 add_library(sync_fault SHARED drivers/sync_fault.c)
@@ -22,6 +17,21 @@ set_target_properties(concordkv-bench sync_fault PROPERTIES
     LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 add_dependencies(concordkv-bench concordkv concordctl concordkv-check
                  sync_fault)
+
+# The drivers are where cluster/paths.h says, in a build and when installed.
+file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/libexec)
+file(CREATE_LINK ${CMAKE_CURRENT_SOURCE_DIR}/drivers
+     ${CMAKE_BINARY_DIR}/libexec/concordkv SYMBOLIC)
+cmake_path(GET CMAKE_INSTALL_BINDIR PARENT_PATH drivers)
+cmake_path(APPEND drivers libexec/concordkv)
+install(PROGRAMS drivers/local.sh DESTINATION ${drivers} COMPONENT programs)
+install(FILES drivers/faults.sh drivers/network.sh DESTINATION ${drivers}
+        COMPONENT programs)
+install(TARGETS sync_fault LIBRARY DESTINATION ${drivers} COMPONENT programs)
+# Not in the image, which cannot start containers.
+install(PROGRAMS drivers/compose.sh DESTINATION ${drivers})
+install(FILES drivers/compose.yml ${CMAKE_SOURCE_DIR}/docker-compose.yml
+        DESTINATION ${drivers})
 
 # The embedding API, with a raw device in the same run; scripts/bench-persist.
 file(GLOB sources CONFIGURE_DEPENDS storage/persist_*.c)

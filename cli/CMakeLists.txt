@@ -16,7 +16,8 @@ endif()
 function(install_output name folder)
   set(file ${CMAKE_CURRENT_BINARY_DIR}/pages/${name})
   add_custom_command(OUTPUT ${file} COMMAND ${run} ${ARGN} > ${file}
-                     DEPENDS concordctl concordkv man.sh VERBATIM)
+                     DEPENDS concordctl concordkv concordkv-bench
+                             concordkv-check man.sh VERBATIM)
   install(FILES ${file} DESTINATION ${folder})
   set(pages ${pages} ${file} PARENT_SCOPE)
 endfunction()
@@ -26,6 +27,12 @@ install_output(concordctl.1 ${CMAKE_INSTALL_MANDIR}/man1
                ${man} $<TARGET_FILE:concordctl> 1 "control a ConcordKV cluster")
 install_output(concordkv.8 ${CMAKE_INSTALL_MANDIR}/man8
                ${man} $<TARGET_FILE:concordkv> 8 "run a node of ConcordKV")
+install_output(concordkv-bench.1 ${CMAKE_INSTALL_MANDIR}/man1
+               ${man} $<TARGET_FILE:concordkv-bench> 1
+               "measure a ConcordKV cluster while its nodes fail")
+install_output(concordkv-check.1 ${CMAKE_INSTALL_MANDIR}/man1
+               ${man} $<TARGET_FILE:concordkv-check> 1
+               "check that a recorded history is linearizable")
 install_output(concordctl ${CMAKE_INSTALL_DATADIR}/bash-completion/completions
                $<TARGET_FILE:concordctl> completion bash)
 install_output(_concordctl ${CMAKE_INSTALL_DATADIR}/zsh/site-functions

@@ -140,8 +140,11 @@ set_tests_properties(cluster/access PROPERTIES LABELS cluster TIMEOUT 300)
 add_test(NAME cluster/bench
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/cluster/bench.py
                  $<TARGET_FILE:concordkv-bench>)
-set_tests_properties(cluster/bench PROPERTIES LABELS cluster TIMEOUT 300
-                     RESOURCE_LOCK cluster)
+add_test(NAME cluster/bench_running
+         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/cluster/bench_running.py
+                 $<TARGET_FILE:concordkv-bench>)
+set_tests_properties(cluster/bench cluster/bench_running PROPERTIES
+                     LABELS cluster TIMEOUT 300 RESOURCE_LOCK cluster)
 # Each cluster/test_<topic>.py takes the paths of concordctl and concordkv. Exit
 # code 77: it lacks a privilege.
 file(GLOB cluster_scripts CONFIGURE_DEPENDS cluster/test_*.py)

@@ -1,13 +1,4 @@
-/* Check a recorded history of a key/value store:
- *
- *   concordkv-check [--json] FILE        "-" reads the standard input
- *
- * Reports whether acknowledged writes were lost, increments applied twice,
- * reads stale, and the history linearizable; and shows the few operations of
- * the first violation. history.h describes the file.
- *
- * Exit codes: 0 linearizable; 1 not; 2 invalid command line or file; 3 the
- * check of a key took too many steps. */
+/* concordkv-check: the command line. history.h describes the file. */
 #include <errno.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -16,6 +7,25 @@
 #include "bench/check/check.h"
 
 enum { EXIT_WRONG = 1, EXIT_USAGE, EXIT_UNDECIDED };
+
+static const char help[] =
+    "Check a recorded history of a key/value store.\n"
+    "\n"
+    "usage: concordkv-check [--json] FILE\n"
+    "\n"
+    "FILE is a history.jsonl of concordkv-bench; - is the standard input. The\n"
+    "report says whether acknowledged writes were lost, increments applied\n"
+    "twice, reads stale, and the history linearizable. It shows the few\n"
+    "operations of the first violation.\n"
+    "\n"
+    "options:\n"
+    "  --json      print the report as JSON\n"
+    "  --version   print the version\n"
+    "\n"
+    "exit codes:\n"
+    "  1  the history is not linearizable\n"
+    "  2  the command line or the file is invalid\n"
+    "  3  the check of a key took too many steps\n";
 
 static int check_file(FILE *in, bool json)
 {
@@ -45,11 +55,17 @@ int main(int argc, char **argv)
     FILE *in;
     int code;
 
+    if (path != NULL && strcmp(path, "--version") == 0) {
+        puts("concordkv-check " CONCORDKV_VERSION);
+        return 0;
+    }
+    if (path != NULL &&
+        (strcmp(path, "--help") == 0 || strcmp(path, "-h") == 0)) {
+        fputs(help, stdout);
+        return 0;
+    }
     if (path == NULL || (path[0] == '-' && path[1] != '\0')) {
-        fputs("usage: concordkv-check [--json] FILE\n"
-              "FILE is a history written by concordkv-bench; - reads it from "
-              "the standard input\n",
-              stderr);
+        fputs(help, stderr);
         return EXIT_USAGE;
     }
     in = strcmp(path, "-") == 0 ? stdin : fopen(path, "r");

@@ -1,25 +1,33 @@
 /* The chart of a run: successful requests per second, their latency, and the
  * faults, over time. See report.h.
  *
- * Each point represents 1/POINTS of the run, at least 10 ms. Colors have
- * enough contrast on white and on black. */
+ * Every fault has a label. Many faults get vertical labels, and the run is cut
+ * into rows of at most ROW_FAULTS_MAX. Each point represents 1/POINTS of its
+ * row, at least 10 ms. Colors have enough contrast on white and on black. */
 #include <math.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "bench/cluster/loop.h"
 #include "bench/cluster/report.h"
 
+/* Positions in a row count from the top of its rate panel. */
 enum {
     POINTS = 180,
     WIDTH = 900,
-    LEFT = 70,
-    RIGHT = 20,
-    RATE_TOP = 74,
-    RATE_BOTTOM = 204,
-    LATENCY_TOP = 250,
-    LATENCY_BOTTOM = 350,
-    HEIGHT = 392,
-    LABEL_WIDTH = 128
+    LEFT = 76,
+    RIGHT = 30,
+    PLOT_WIDTH = WIDTH - LEFT - RIGHT,
+    HEAD_HEIGHT = 44,
+    RATE_BOTTOM = 130,
+    LATENCY_TOP = 176,
+    LATENCY_BOTTOM = 276,
+    ROW_BOTTOM = 312,
+    POINTER_HEIGHT = 18, /* of the line from a label to its fault */
+    LINE_HEIGHT = 15,
+    LETTER_WIDTH = 8, /* more than the mean of a wide font */
+    ROW_FAULTS_MAX = PLOT_WIDTH / LINE_HEIGHT,
+    LABEL_MAX = 64
 };
 
 static const double latency_min_ms = 0.1;
@@ -29,11 +37,20 @@ struct point {
     double p50_ms, p99_ms;
 };
 
-struct chart {
+struct row {
     struct point points[POINTS];
     unsigned n_points;
-    double seconds, point_seconds;
+    double from, seconds, point_seconds; /* from: since the begin of the run */
+    unsigned first_fault, n_faults;
+};
+
+struct chart {
+    const struct report *report;
+    struct row *rows;
+    unsigned n_rows;
     double rate_max, latency_max_ms; /* of the axes */
+    bool is_vertical;                /* the labels */
+    int label_width, label_height;
 };
 
 static const struct {
@@ -45,22 +62,44 @@ static const struct {
              {"partition", "leader cut off"},
              {"partition-in", "leader is deaf"},
              {"partition-out", "leader is mute"},
-             {"transfer", "leader changed"},
+             {"transfer", "transfer"},
              {"rolling-restart", "node restarted"},
              {"slow-sync", "leader's disk slow"},
              {"stall-sync", "leader's disk stalls"},
              {"fail-sync", "leader's disk fails"},
-             {"full-disk", "leader's disk full"}};
+             {"full-disk", "leader's disk full"},
+             {"leader-lost", "leader lost"},
+             {"leader-silent", "leader silent"},
+             {"leader-changed", "leader changed"},
+             {"no-leader", "no leader"}};
 
-static const char *text_of(const struct fault *f, char out[64])
+static const char *text_of(const struct fault *f, char out[LABEL_MAX])
 {
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
         if (strcmp(texts[i].fault, f->name) == 0) {
             return texts[i].text;
         }
     }
-    (void)snprintf(out, 64, "%s, node %u", f->name, f->node + 1);
+    (void)snprintf(out, LABEL_MAX, "%s, node %u", f->name, f->node + 1);
     return out;
+}
+
+static const char *outage_of(const struct chart *c, unsigned fault,
+                             char out[LABEL_MAX])
+{
+    uint64_t writes = c->report->writes.outage[fault];
+    uint64_t ns = writes > 0 ? writes : c->report->reads.outage[fault];
+    (void)snprintf(out, LABEL_MAX, "%s%.*f ms",
+                   c->is_vertical ? ""
+                   : writes > 0   ? "no write for "
+                                  : "no read for ",
+                   ns < 10 * NS_PER_MS, (double)ns / 1e6);
+    return out;
+}
+
+static double seconds_of(const struct chart *c, uint64_t ns)
+{
+    return (double)(ns - c->report->begin) / (double)NS_PER_S;
 }
 
 /* Up to a multiple of the highest power of ten. */
@@ -70,65 +109,116 @@ static double round_up(double value)
     return ceil(value / unit) * unit;
 }
 
-static void close_point(struct chart *c, unsigned i, struct histogram *latency)
+static void close_point(struct chart *c, struct point *p,
+                        struct histogram *latency)
 {
-    struct point *p = &c->points[i];
     p->p50_ms = (double)histogram_quantile(latency, 0.5) / 1e6;
     p->p99_ms = (double)histogram_quantile(latency, 0.99) / 1e6;
-    c->latency_max_ms =
-        p->p99_ms > c->latency_max_ms ? p->p99_ms : c->latency_max_ms;
+    c->latency_max_ms = fmax(p->p99_ms, c->latency_max_ms);
     histogram_reset(latency);
 }
 
-static void collect(struct chart *c, const struct report *r,
-                    const struct history *h)
+/* Count the requests from *next on that ended in the row. */
+static void collect(struct chart *c, struct row *row, const struct history *h,
+                    size_t *next)
 {
     static struct histogram latency;
     unsigned current = 0;
-    memset(c, 0, sizeof *c);
-    c->seconds = (double)(r->end - r->begin) / (double)NS_PER_S;
-    c->n_points =
-        c->seconds > POINTS / 100.0 ? POINTS : (unsigned)(c->seconds * 100) + 1;
-    c->point_seconds = c->seconds / c->n_points;
-    for (size_t i = 0; i < h->n_ops; i++) {
-        const struct op *op = history_at(h, i);
-        if (op->end < r->begin || op->end >= r->end ||
-            op->outcome != OUTCOME_OK) {
+    row->n_points = row->seconds >= POINTS / 100.0
+                        ? POINTS
+                        : (unsigned)(row->seconds * 100) + 1;
+    row->point_seconds = row->seconds / row->n_points;
+    for (; *next < h->n_ops; ++*next) {
+        const struct op *op = history_at(h, *next);
+        if (op->end < c->report->begin || op->outcome != OUTCOME_OK) {
             continue;
         }
-        unsigned at = (unsigned)((double)(op->end - r->begin) /
-                                 (double)NS_PER_S / c->point_seconds);
-        at = at < c->n_points ? at : c->n_points - 1;
-        while (current < at) {
-            close_point(c, current++, &latency);
+        double at =
+            fmax(seconds_of(c, op->end) - row->from, 0) / row->point_seconds;
+        if (at >= row->n_points) {
+            break;
         }
-        c->points[at].n++;
+        while (current < (unsigned)at) {
+            close_point(c, &row->points[current++], &latency);
+        }
+        row->points[current].n++;
         histogram_record(&latency, op_latency_ns(op));
     }
-    close_point(c, current, &latency);
+    close_point(c, &row->points[current], &latency);
+}
+
+/* The rows have equal numbers of faults, and end between two of them. */
+static void make_rows(struct chart *c, const struct history *h)
+{
+    unsigned n = faults_count();
+    size_t next = 0;
+    double from = 0;
+    c->n_rows = n == 0 ? 1 : (n - 1) / ROW_FAULTS_MAX + 1;
+    c->rows = calloc(c->n_rows, sizeof *c->rows);
+    if (c->rows == NULL) {
+        die("no memory for the chart");
+    }
+    for (unsigned i = 0; i < c->n_rows; i++) {
+        struct row *row = &c->rows[i];
+        unsigned end = n * (i + 1) / c->n_rows;
+        uint64_t to = end == n ? c->report->end
+                               : faults_at(end - 1)->ended / 2 +
+                                     faults_at(end)->begin / 2;
+        row->first_fault = n * i / c->n_rows;
+        row->n_faults = end - row->first_fault;
+        row->from = from;
+        row->seconds = fmax(seconds_of(c, to) - from, 0.001);
+        from += row->seconds;
+        collect(c, row, h, &next);
+    }
     /* Requests that waited for the end of an outage may exceed it. */
-    c->rate_max = round_up(1.4 * (double)r->all.latency.n / c->seconds);
-    c->latency_max_ms = c->latency_max_ms > 10 ? c->latency_max_ms : 10;
+    c->rate_max =
+        round_up(fmax(1.4 * (double)c->report->all.latency.n / from, 2));
+}
+
+/* In letters. */
+static int longest_label(const struct chart *c)
+{
+    char text[LABEL_MAX];
+    size_t longest = 0;
+    for (unsigned i = 0; i < faults_count(); i++) {
+        size_t name = strlen(text_of(faults_at(i), text));
+        size_t outage = strlen(outage_of(c, i, text));
+        size_t size = c->is_vertical  ? name + 1 + outage
+                      : name > outage ? name
+                                      : outage;
+        longest = size > longest ? size : longest;
+    }
+    return (int)longest;
+}
+
+static void measure_labels(struct chart *c)
+{
+    c->label_width = longest_label(c) * LETTER_WIDTH + 4;
+    c->label_height = faults_count() > 0 ? 2 * LINE_HEIGHT + POINTER_HEIGHT : 0;
+    if ((int)faults_count() * c->label_width > PLOT_WIDTH) {
+        c->is_vertical = true;
+        c->label_width = LINE_HEIGHT;
+        c->label_height = longest_label(c) * LETTER_WIDTH + POINTER_HEIGHT;
+    }
 }
 
 /* ---- drawing -------------------------------------------------------------*/
 
-static double x_of(const struct chart *c, double seconds)
+static double x_of(const struct row *row, double seconds)
 {
-    return LEFT + (WIDTH - LEFT - RIGHT) * seconds / c->seconds;
+    return LEFT + PLOT_WIDTH * (seconds - row->from) / row->seconds;
 }
 
 static double y_of_rate(const struct chart *c, double rate)
 {
-    double share = rate < c->rate_max ? rate / c->rate_max : 1;
-    return RATE_BOTTOM - (RATE_BOTTOM - RATE_TOP) * share;
+    return RATE_BOTTOM * (1 - fmin(rate / c->rate_max, 1));
 }
 
 static double y_of_latency(const struct chart *c, double ms)
 {
     double decades = log10(c->latency_max_ms / latency_min_ms);
-    double value =
-        log10((ms > latency_min_ms ? ms : latency_min_ms) / latency_min_ms);
+    double value = log10(fmax(ms, latency_min_ms) / latency_min_ms);
     return LATENCY_BOTTOM - (LATENCY_BOTTOM - LATENCY_TOP) * value / decades;
 }
 
@@ -140,74 +230,109 @@ static void draw_line(FILE *out, double y, const char *label)
                   LEFT, y, WIDTH - RIGHT, LEFT - 8, y + 4, label);
 }
 
-static void draw_axes(const struct chart *c, FILE *out)
+static void draw_axes(const struct chart *c, const struct row *row, FILE *out)
 {
     char label[32];
-    double step = round_up(c->seconds / 10);
+    double step = round_up(row->seconds * 10) / 100;
     for (int i = 0; i <= 2; i++) {
         double rate = c->rate_max * i / 2;
         (void)snprintf(label, sizeof label, "%.0f/s", rate);
         draw_line(out, y_of_rate(c, rate), label);
     }
-    for (double ms = latency_min_ms; ms <= c->latency_max_ms * 1.01; ms *= 10) {
+    for (int i = 0; i <= log10(c->latency_max_ms / latency_min_ms) + 0.01;
+         i++) {
+        double ms = latency_min_ms * pow(10, i);
         (void)snprintf(label, sizeof label, "%g ms", ms);
         draw_line(out, y_of_latency(c, ms), label);
     }
-    for (double at = 0; at <= c->seconds; at += step) {
+    for (long i = (long)ceil(row->from / step);
+         (double)i * step <= row->from + row->seconds; i++) {
         (void)fprintf(out,
                       "<text x=\"%.1f\" y=\"%d\" text-anchor=\"middle\">%g "
                       "s</text>\n",
-                      x_of(c, at), LATENCY_BOTTOM + 18, at);
+                      x_of(row, (double)i * step), LATENCY_BOTTOM + 20,
+                      (double)i * step);
     }
+    (void)fprintf(
+        out,
+        "<text x=\"%d\" y=\"%d\">Latency: <tspan font-weight=\"bold\">"
+        "half</tspan> and <tspan fill=\"#2f81f7\" "
+        "font-weight=\"bold\">99%%</tspan> of the requests took no "
+        "longer</text>\n",
+        LEFT, LATENCY_TOP - 14);
 }
 
-/* A band for each fault, and labels as far as they fit. */
-static void draw_faults(const struct chart *c, const struct report *r,
-                        FILE *out)
+static void draw_label(const struct chart *c, unsigned fault, double x,
+                       FILE *out)
 {
-    double free_from = 0;
-    char text[64];
-    for (unsigned i = 0; i < faults_count(); i++) {
-        const struct fault *f = faults_at(i);
-        double from = x_of(c, (double)(f->begin - r->begin) / 1e9);
-        double to = x_of(c, (double)(f->ended - r->begin) / 1e9);
+    char name[LABEL_MAX], outage[LABEL_MAX];
+    const char *text = text_of(faults_at(fault), name);
+    int y = -POINTER_HEIGHT - 4;
+    outage_of(c, fault, outage);
+    if (c->is_vertical) {
         (void)fprintf(
             out,
-            "<rect class=\"fault\" x=\"%.1f\" y=\"%d\" width=\"%.1f\" "
-            "height=\"%d\"/>\n",
-            from, RATE_TOP, to - from + 1, LATENCY_BOTTOM - RATE_TOP);
-        if (from < free_from || from > WIDTH - LABEL_WIDTH) {
-            continue;
-        }
+            "<text transform=\"translate(%.1f %d)rotate(-90)\"><tspan "
+            "class=\"name\">%s</tspan> %s</text>\n",
+            x + 4, y, text, outage);
+    } else {
         (void)fprintf(out,
-                      "<text class=\"name\" x=\"%.1f\" y=\"%d\">%s</text>"
-                      "<text x=\"%.1f\" y=\"%d\">no write for %.0f ms</text>\n",
-                      from, RATE_TOP - 22, text_of(f, text), from, RATE_TOP - 7,
-                      (double)r->writes.outage[i] / 1e6);
-        free_from = from + LABEL_WIDTH;
+                      "<g text-anchor=\"middle\"><text class=\"name\" "
+                      "x=\"%.1f\" y=\"%d\">%s</text><text x=\"%.1f\" "
+                      "y=\"%d\">%s</text></g>\n",
+                      x, y - LINE_HEIGHT, text, x, y, outage);
     }
 }
 
-static void draw_rate(const struct chart *c, FILE *out)
+/* A label is above its fault, unless its neighbors push it aside. */
+static void draw_faults(const struct chart *c, const struct row *row, FILE *out)
+{
+    double centers[ROW_FAULTS_MAX], width = c->label_width;
+    double limit = LEFT + (c->is_vertical ? 0 : width / 2 - 40);
+    for (unsigned i = 0; i < row->n_faults; i++) {
+        uint64_t begin = faults_at(row->first_fault + i)->begin;
+        centers[i] = fmax(x_of(row, seconds_of(c, begin)), limit);
+        limit = centers[i] + width;
+    }
+    limit = WIDTH - RIGHT / 2.0 - width / 2;
+    for (unsigned i = row->n_faults; i-- > 0;) {
+        const struct fault *f = faults_at(row->first_fault + i);
+        double from = x_of(row, seconds_of(c, f->begin));
+        double size = fmax(x_of(row, seconds_of(c, f->ended)) - from, 1);
+        double center = fmin(centers[i], limit);
+        (void)fprintf(out,
+                      "<path class=\"fault\" d=\"M%.1f 0h%.1fV%dH%.1fzM%.1f "
+                      "%dh%.1fV%dH%.1fz\"/><path class=\"pointer\" "
+                      "d=\"M%.1f %dL%.1f -2V%d\"/>\n",
+                      from, size, RATE_BOTTOM, from, from, LATENCY_TOP, size,
+                      LATENCY_BOTTOM, from, center, -POINTER_HEIGHT, from,
+                      RATE_BOTTOM);
+        draw_label(c, row->first_fault + i, center, out);
+        limit = center - width;
+    }
+}
+
+static void draw_rate(const struct chart *c, const struct row *row, FILE *out)
 {
     (void)fprintf(out, "<path class=\"rate\" d=\"M%d %d", LEFT, RATE_BOTTOM);
-    for (unsigned i = 0; i < c->n_points; i++) {
+    for (unsigned i = 0; i < row->n_points; i++) {
         (void)fprintf(out, "V%.1fH%.1f",
-                      y_of_rate(c, c->points[i].n / c->point_seconds),
-                      x_of(c, (i + 1) * c->point_seconds));
+                      y_of_rate(c, row->points[i].n / row->point_seconds),
+                      x_of(row, row->from + (i + 1) * row->point_seconds));
     }
     (void)fprintf(out, "V%dz\"/>\n", RATE_BOTTOM);
 }
 
-static void draw_latency(const struct chart *c, bool is_p99, FILE *out)
+static void draw_latency(const struct chart *c, const struct row *row,
+                         bool is_p99, FILE *out)
 {
     bool is_down = false; /* the pen */
     (void)fprintf(out, "<path class=\"%s\" d=\"", is_p99 ? "p99" : "p50");
-    for (unsigned i = 0; i < c->n_points; i++) {
-        const struct point *p = &c->points[i];
+    for (unsigned i = 0; i < row->n_points; i++) {
+        const struct point *p = &row->points[i];
         if (p->n > 0) { /* a gap if nothing was answered */
             (void)fprintf(out, "%c%.1f %.1f", is_down ? 'L' : 'M',
-                          x_of(c, (i + 0.5) * c->point_seconds),
+                          x_of(row, row->from + (i + 0.5) * row->point_seconds),
                           y_of_latency(c, is_p99 ? p->p99_ms : p->p50_ms));
         }
         is_down = p->n > 0;
@@ -215,10 +340,9 @@ static void draw_latency(const struct chart *c, bool is_p99, FILE *out)
     (void)fputs("\"/>\n", out);
 }
 
-void report_draw(const struct report *r, const struct history *h, FILE *out)
+static void draw_head(const struct chart *c, int height, FILE *out)
 {
-    static struct chart c; /* large */
-    collect(&c, r, h);
+    const struct report *r = c->report;
     (void)fprintf(
         out,
         "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 %d %d\" "
@@ -226,22 +350,40 @@ void report_draw(const struct report *r, const struct history *h, FILE *out)
         "<title>Throughput and latency while nodes fail</title>\n"
         "<style>path{fill:none;stroke-width:1.5}.grid{stroke:#7a7f87;"
         "stroke-width:.4}.fault{fill:#e5534b;fill-opacity:.18}"
+        ".pointer{stroke:#e5534b;stroke-width:.6}"
         ".name{fill:#e5534b;font-weight:bold}.rate{fill:#2f81f7;fill-opacity:"
         ".7}.p99{stroke:#2f81f7}.p50{stroke:#7a7f87}</style>\n",
-        WIDTH, HEIGHT);
+        WIDTH, height);
     (void)fprintf(
         out,
-        "<text x=\"%d\" y=\"16\">Requests answered per second. Red: from a "
-        "fault until the node is back.</text>\n"
-        "<text x=\"%d\" y=\"%d\">Latency: <tspan font-weight=\"bold\">half"
-        "</tspan> and <tspan fill=\"#2f81f7\" "
-        "font-weight=\"bold\">99%%</tspan> "
-        "of the requests took no longer</text>\n",
-        LEFT, LEFT, LATENCY_TOP - 12);
-    draw_faults(&c, r, out);
-    draw_axes(&c, out);
-    draw_rate(&c, out);
-    draw_latency(&c, false, out);
-    draw_latency(&c, true, out);
+        "<text x=\"%d\" y=\"16\" font-weight=\"bold\">%s</text>\n"
+        "<text x=\"%d\" y=\"32\">Requests answered per second.%s%s"
+        "</text>\n",
+        LEFT,
+        r->is_valid ? "Linearizable: no acknowledged write was lost."
+                    : "The history failed its check: see the report.",
+        LEFT,
+        faults_count() > 0 ? " Red: from a fault until the node is back." : "",
+        c->is_vertical ? " Times: the outage of each." : "");
+}
+
+void report_draw(const struct report *r, const struct history *h, FILE *out)
+{
+    struct chart c = {.report = r, .latency_max_ms = 10};
+    make_rows(&c, h);
+    measure_labels(&c);
+    int row_height = c.label_height + 8 + ROW_BOTTOM;
+    draw_head(&c, HEAD_HEIGHT + (int)c.n_rows * row_height, out);
+    for (unsigned i = 0; i < c.n_rows; i++) {
+        (void)fprintf(out, "<g transform=\"translate(0 %d)\">\n",
+                      HEAD_HEIGHT + (int)(i + 1) * row_height - ROW_BOTTOM);
+        draw_faults(&c, &c.rows[i], out);
+        draw_axes(&c, &c.rows[i], out);
+        draw_rate(&c, &c.rows[i], out);
+        draw_latency(&c, &c.rows[i], false, out);
+        draw_latency(&c, &c.rows[i], true, out);
+        (void)fputs("</g>\n", out);
+    }
     (void)fputs("</svg>\n", out);
+    free(c.rows);
 }

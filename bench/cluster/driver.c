@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "bench/cluster/loop.h"
+#include "bench/cluster/paths.h"
 
 #define ENTERED "BENCH_ENTERED"
 
@@ -34,10 +35,11 @@ static struct {
 
 void driver_open(const char *name)
 {
-    const char *format =
-        strchr(name, '/') != NULL ? "%s" : BENCH_DRIVERS "/%s.sh";
-    /* NOLINTNEXTLINE: both formats have one string */
-    (void)snprintf(path, sizeof path, format, name);
+    if (strchr(name, '/') != NULL) {
+        (void)snprintf(path, sizeof path, "%s", name);
+    } else {
+        (void)snprintf(path, sizeof path, "%s/%s.sh", paths_drivers(), name);
+    }
     if (access(path, X_OK) != 0) {
         die("%s: %s; --cluster takes local, compose, or the path of a driver",
             path, strerror(errno));
@@ -54,6 +56,9 @@ void driver_enter(char **argv)
     setenv(ENTERED, "yes", 1);
     while (*argv != NULL && n < 255) {
         args[n++] = *argv++;
+    }
+    if (*argv != NULL) {
+        die("more than 250 arguments; use --fault NAME:COUNT");
     }
     execv(path, args);
     die("cannot run %s: %s", path, strerror(errno));

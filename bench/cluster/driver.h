@@ -6,7 +6,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Find the driver of --cluster: a path, or the name of a script of this folder.
+/* Find the driver of --cluster: a path, or the name of a script in
+ * paths_drivers().
  */
 void driver_open(const char *name);
 /* Continue in the driver's environment: `DRIVER enter PROGRAM ARGUMENT...`.

@@ -1,7 +1,6 @@
 /* See faults.h. */
 #include "bench/cluster/faults.h"
 
-#include <ctype.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,11 +8,9 @@
 #include "bench/cluster/driver.h"
 #include "bench/cluster/load.h"
 #include "bench/cluster/monitor.h"
-#include "cli/output/text.h"
 #include "util/value.h"
 
 static const uint64_t recovery_ns = 60 * NS_PER_S; /* limit */
-static const uint64_t poll_ns = 10 * NS_PER_MS;
 
 static struct {
     struct fault_options options;
@@ -21,6 +18,9 @@ static struct {
     unsigned n_items, current, n_nodes;
     enum { STEP_WAIT, STEP_BEGIN, STEP_HOLD, STEP_END } step;
     uint64_t load_begin, ready_at, healthy_at;
+    struct fault observed[FAULTS_MAX];
+    unsigned n_observed;
+    bool has_failed;
 } faults;
 
 /* Restarts each node in turn: each is a fault of its own. */
@@ -39,17 +39,6 @@ static struct fault *add(const char *name, size_t size)
     return f;
 }
 
-/* The name is written to JSON and XML as it is. */
-static bool is_plain(const char *name, size_t size)
-{
-    for (size_t i = 0; i < size; i++) {
-        if (iscntrl((uint8_t)name[i]) || strchr("<>&\"\\", name[i]) != NULL) {
-            return false;
-        }
-    }
-    return text_is_utf8(name, size);
-}
-
 void faults_add(const char *text)
 {
     size_t size = strcspn(text, ":@");
@@ -58,7 +47,7 @@ void faults_add(const char *text)
                           (size_t)(when - text) - size};
     uint64_t count = 1, at_ms = 0;
     char shown[80];
-    if (!is_plain(text, size) ||
+    if (!name_is_plain(text, size) ||
         (times.size > 0 && value_parse(bytes_after(times, 1), VALUE_NUMBER, 1,
                                        UINT64_MAX, &count, NULL) != 0) ||
         (*when == '@' && value_parse(bytes_of(when + 1), VALUE_TIME, 0,
@@ -95,32 +84,64 @@ void faults_begin(const struct fault_options *options, unsigned n_nodes)
     faults.load_begin = faults.ready_at = faults.healthy_at = now_ns();
 }
 
-/* Begin the next fault if it is due and the cluster is healthy. */
-static void begin_next(struct fault *f, uint64_t now)
+static bool is_own_transfer(const struct fault *f)
 {
-    uint64_t due = faults.ready_at + faults.options.gap_ns;
-    if (monitor_is_healthy(now)) {
-        faults.healthy_at = now;
-    } else {
-        if (now > faults.healthy_at + recovery_ns) {
-            die("%" PRIu64 " s after %s the cluster is not healthy",
-                recovery_ns / NS_PER_S,
-                faults.current > 0 ? faults.items[faults.current - 1].name
-                                   : "its start");
+    return !faults.options.has_driver && strcmp(f->name, "transfer") == 0;
+}
+
+/* Begin the next fault if it is due and the cluster is healthy. Without a
+ * driver a leader is enough, because nothing restarts a node. */
+static const char *begin_next(struct fault *f, uint64_t now)
+{
+    static char failure[FAULT_NAME_MAX + 64];
+    bool has_driver = faults.options.has_driver;
+    if (!(has_driver ? monitor_is_healthy(now) : monitor_has_leader(now))) {
+        if (now <= faults.healthy_at + recovery_ns) {
+            return NULL;
         }
-        return;
+        (void)snprintf(failure, sizeof failure,
+                       "%" PRIu64 " s after %s the cluster is not healthy",
+                       recovery_ns / NS_PER_S,
+                       faults.current > 0 ? f[-1].name : "its start");
+        return failure;
     }
-    if (f->at != 0) {
-        due = faults.load_begin + f->at;
+    faults.healthy_at = now;
+    if (now < (f->at != 0 ? faults.load_begin + f->at
+                          : faults.ready_at + faults.options.gap_ns)) {
+        return NULL;
     }
-    if (now < due) {
-        return;
-    }
-    f->node = f->target < 0 ? (unsigned)monitor_leader() : (unsigned)f->target;
+    f->node = !has_driver     ? monitor_reign()->leader - 1
+              : f->target < 0 ? (unsigned)monitor_leader()
+                              : (unsigned)f->target;
     f->begin = now;
-    driver_start("begin", f->name, f->node + 1);
-    monitor_set_fast(true);
+    if (has_driver) {
+        driver_start("begin", f->name, f->node + 1);
+        monitor_set_fast(true);
+    } else if (is_own_transfer(f)) {
+        monitor_transfer_begin();
+    }
     faults.step = STEP_BEGIN;
+    return NULL;
+}
+
+/* Whether the command that causes or repairs the fault has ended. */
+static bool command_is_done(const struct fault *f)
+{
+    if (is_own_transfer(f)) {
+        faults.has_failed |= monitor_transfer_state() == TRANSFER_FAILED;
+        return monitor_transfer_state() != TRANSFER_PENDING;
+    }
+    if (faults.options.has_driver && driver_is_done()) {
+        driver_wait();
+    }
+    return driver_is_done();
+}
+
+/* The monitor sees the result of a transfer a moment after its reply. */
+static bool awaits_change(const struct fault *f)
+{
+    return is_own_transfer(f) && f->leader_at == 0 &&
+           monitor_transfer_state() != TRANSFER_FAILED;
 }
 
 /* Insert the restart of the next node. */
@@ -144,11 +165,11 @@ static void continue_rolling(const struct fault *done)
 static void watch_leader(struct fault *f)
 {
     int leader = monitor_leader();
-    uint64_t since, lost_at = monitor_lost_at(f->node);
+    uint64_t since, lost_at = monitor_at(f->node)->lost_at;
     if (f->leader_ns != 0 || leader < 0 || (unsigned)leader == f->node) {
         return;
     }
-    since = monitor_leads_since((unsigned)leader);
+    since = monitor_at((unsigned)leader)->leads_since;
     if (since <= f->begin) {
         return;
     }
@@ -159,31 +180,47 @@ static void watch_leader(struct fault *f)
         f->leader_ns =
             since - (f->begun != 0 && f->begun < since ? f->begun : f->begin);
     }
+    f->leader_from = since - f->leader_ns;
+    f->successor = (unsigned)leader + 1;
     monitor_set_fast(false);
 }
 
-uint64_t faults_step(uint64_t now)
+bool faults_claim(unsigned successor, uint64_t at)
+{
+    struct fault *f = &faults.items[faults.current];
+    if (faults.step == STEP_WAIT || !awaits_change(f) || at < f->begin) {
+        return false;
+    }
+    f->leader_from = f->begin;
+    f->leader_at = at;
+    f->successor = successor;
+    return true;
+}
+
+const char *faults_step(uint64_t now)
 {
     struct fault *f = &faults.items[faults.current];
     if (faults_are_done()) {
-        return NEVER;
-    }
-    if (faults.step != STEP_WAIT) {
-        watch_leader(f);
+        return NULL;
     }
     if (faults.step == STEP_WAIT) {
-        begin_next(f, now);
-    } else if (faults.step == STEP_BEGIN && driver_is_done()) {
-        driver_wait();
+        return begin_next(f, now);
+    }
+    if (faults.options.has_driver) {
+        watch_leader(f);
+    }
+    if (faults.step == STEP_BEGIN && command_is_done(f)) {
         f->begun = now;
         faults.step = STEP_HOLD;
     } else if (faults.step == STEP_HOLD &&
-               now >= f->begin + faults.options.hold_ns) {
+               now >= f->begin + faults.options.hold_ns &&
+               (!awaits_change(f) || now > f->begun + NS_PER_S)) {
         f->end = now;
-        driver_start("end", f->name, f->node + 1);
+        if (faults.options.has_driver) {
+            driver_start("end", f->name, f->node + 1);
+        }
         faults.step = STEP_END;
-    } else if (faults.step == STEP_END && driver_is_done()) {
-        driver_wait();
+    } else if (faults.step == STEP_END && command_is_done(f)) {
         f->ended = faults.ready_at = faults.healthy_at = now;
         monitor_set_fast(false);
         load_balance();
@@ -191,7 +228,40 @@ uint64_t faults_step(uint64_t now)
         faults.current++;
         faults.step = STEP_WAIT;
     }
-    return now + poll_ns;
+    return NULL;
+}
+
+void faults_add_observed(const struct fault *f)
+{
+    if (faults.n_items + faults.n_observed < FAULTS_MAX) {
+        faults.observed[faults.n_observed++] = *f;
+    } else {
+        faults.has_failed = true;
+    }
+}
+
+static int compare_begins(const void *a, const void *b)
+{
+    const struct fault *x = a, *y = b;
+    return x->begin < y->begin ? -1 : x->begin > y->begin;
+}
+
+bool faults_end(uint64_t now)
+{
+    if (faults.step != STEP_WAIT) {
+        faults.items[faults.current++].ended = now;
+        faults.step = STEP_WAIT;
+    }
+    memcpy(&faults.items[faults.current], faults.observed,
+           faults.n_observed * sizeof *faults.observed);
+    faults.n_items = faults.current += faults.n_observed;
+    qsort(faults.items, faults.n_items, sizeof *faults.items, compare_begins);
+    for (unsigned i = 1; i < faults.n_items; i++) {
+        if (faults.items[i - 1].ended > faults.items[i].begin) {
+            faults.items[i - 1].ended = faults.items[i].begin;
+        }
+    }
+    return !faults.has_failed;
 }
 
 bool faults_are_done(void)

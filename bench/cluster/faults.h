@@ -1,5 +1,7 @@
 /* The faults of a run: which, when, and when each began, ended, and had a new
- * leader. They begin one after the other, each when the cluster is healthy. */
+ * leader. They begin one after the other, each when the cluster is healthy.
+ * Without a driver, the only faults that can be caused are transfer and none.
+ */
 #ifndef BENCH_CLUSTER_FAULTS_H
 #define BENCH_CLUSTER_FAULTS_H
 
@@ -16,23 +18,34 @@ struct fault {
     unsigned node; /* the one that was affected */
     uint64_t begin, begun; /* the driver's command that causes the fault */
     uint64_t end, ended;   /* the one that repairs it */
-    uint64_t leader_ns;    /* until another node led; 0: none did */
-    uint64_t leader_at;    /* when that was seen */
+    /* The leader changed between these times; 0: it did not. */
+    uint64_t leader_from, leader_at;
+    uint64_t leader_ns; /* their distance, if both are exact; else 0 */
+    unsigned successor; /* number of the new leader */
+    bool is_observed;   /* not caused by the benchmark; see changes.h */
 };
 
 struct fault_options {
     uint64_t hold_ns; /* from the begin of a fault to its end */
     uint64_t gap_ns;  /* from the recovery to the next fault */
     uint64_t seed;
+    bool has_driver;
 };
 
 /* Add "NAME[:COUNT][@SECONDS]". */
 void faults_add(const char *text);
 /* Faults without a time come in random order. */
 void faults_begin(const struct fault_options *options, unsigned n_nodes);
-/* Returns the time of the next step. */
-uint64_t faults_step(uint64_t now);
+/* Returns NULL, or why the run cannot continue. */
+const char *faults_step(uint64_t now);
 bool faults_are_done(void);
+/* Whether a transfer without a driver explains this change of leader. */
+bool faults_claim(unsigned successor, uint64_t at);
+/* Keep a copy for faults_end. */
+void faults_add_observed(const struct fault *f);
+/* Make the list that of the faults that occurred, in order and without overlap.
+ * Returns false if a transfer failed or the list is incomplete. */
+bool faults_end(uint64_t now);
 /* Text for the live view. */
 const char *faults_now(void);
 

@@ -1,17 +1,20 @@
 /* See history.h. */
 #include "bench/cluster/history.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "bench/cluster/loop.h"
+#include "cli/output/text.h"
 
 enum { CHUNK_OPS = 1 << 15 };
 
 const char *const op_names[OP_KINDS] = {"get", "set", "cas", "incr", "del"};
 const char *const outcome_names[OUTCOMES] = {"ok", "error", "unknown"};
 
-static char key_prefix[16];
+static char key_prefix[KEY_PREFIX_MAX + 16];
 
 void history_add(struct history *h, const struct op *op)
 {
@@ -39,6 +42,21 @@ const struct op *history_at(const struct history *h, size_t i)
 void key_set_prefix(const char *prefix)
 {
     (void)snprintf(key_prefix, sizeof key_prefix, "%s", prefix);
+}
+
+const char *key_get_prefix(void)
+{
+    return key_prefix;
+}
+
+bool name_is_plain(const char *name, size_t size)
+{
+    for (size_t i = 0; i < size; i++) {
+        if (iscntrl((uint8_t)name[i]) || strchr("<>&\"\\", name[i]) != NULL) {
+            return false;
+        }
+    }
+    return text_is_utf8(name, size);
 }
 
 size_t key_name(char *out, uint32_t key)

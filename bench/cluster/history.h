@@ -35,6 +35,9 @@ struct history {
     size_t n_ops;
 };
 
+/* The result of a request that got an error reply or timed out. */
+enum { RESULT_REFUSED = 1 };
+
 /* Keys of counters have this bit. */
 #define KEY_COUNTER UINT32_C(0x80000000)
 
@@ -54,10 +57,14 @@ static inline uint64_t op_latency_ns(const struct op *op)
 }
 
 /* The name of a key; returns its size. out has KEY_NAME_MAX bytes. */
-enum { KEY_NAME_MAX = 40 };
+enum { KEY_PREFIX_MAX = 64, KEY_NAME_MAX = KEY_PREFIX_MAX + 32 };
 size_t key_name(char *out, uint32_t key);
 /* Begin all names with this text, so that a run finds no keys of another. */
 void key_set_prefix(const char *prefix);
+const char *key_get_prefix(void);
+
+/* Whether the text can be written to JSON and XML as it is. */
+bool name_is_plain(const char *name, size_t size);
 
 /* One line of JSON; see bench/README.md. */
 void history_print(FILE *out, const struct op *op);

@@ -1,6 +1,7 @@
 /* See live.h. */
 #include "bench/cluster/live.h"
 
+#include <stdarg.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -69,12 +70,25 @@ void live_step(const struct history *h, uint64_t now)
         (unsigned long long)live.outcomes[OUTCOME_UNKNOWN]);
     draw_bars();
     (void)fputs("\n\033[K", stderr);
-    if (faults_count() > 0) {
-        (void)fprintf(stderr, "leader: node %d; fault: %s",
-                      monitor_leader() + 1, faults_now());
+    if (monitor_reign()->term != 0) {
+        (void)fprintf(stderr, "leader: node %u", monitor_reign()->leader);
+    }
+    if (!faults_are_done()) {
+        (void)fprintf(stderr, "; fault: %s", faults_now());
     }
     (void)fputc('\n', stderr);
     live.is_drawn = true;
+}
+
+void live_note(const char *format, ...)
+{
+    va_list args;
+    (void)fputs(live.is_drawn ? "\033[3A\033[J" : "", stderr);
+    live.is_drawn = false;
+    va_start(args, format);
+    (void)vfprintf(stderr, format, args);
+    va_end(args);
+    (void)fputc('\n', stderr);
 }
 
 void live_end(void)
@@ -82,4 +96,5 @@ void live_end(void)
     if (live.is_drawn) {
         (void)fputc('\n', stderr);
     }
+    live.is_drawn = false;
 }

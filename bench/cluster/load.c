@@ -1,14 +1,13 @@
 /* See load.h. */
 #include "bench/cluster/load.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
+#include "bench/cluster/link.h"
+#include "bench/cluster/live.h"
 #include "bench/cluster/pick.h"
 #include "bench/cluster/reply.h"
 
@@ -24,11 +23,10 @@ static const uint64_t error_pause_ns = NS_PER_MS;
 
 struct connection {
     struct watch watch;
-    int fd;          /* -1: none */
-    bool is_open;    /* connected */
+    struct link link;
     bool is_leaving; /* closes when no request is in flight */
     unsigned number, node;
-    unsigned n_failures;    /* of connecting, in a row */
+    unsigned n_failures;    /* connections since the last reply */
     uint64_t pause_until;   /* 0: no pause */
     uint64_t connect_until; /* then the next node is tried */
     struct op *ops;         /* a ring of the requests in flight */
@@ -52,6 +50,10 @@ static struct {
     unsigned n_in_flight;
     unsigned leader;
     uint64_t next_tick;
+    uint64_t succeeded_at;
+    unsigned n_writes; /* in flight */
+    bool has_written;
+    char first_error[4 * REPLY_TEXT_MAX];
 } load;
 
 static char input[INPUT_BYTES];
@@ -111,7 +113,6 @@ static void put_request(struct connection *c, const struct op *op)
 static bool choose(struct op *op)
 {
     const struct load_options *o = &load.options;
-    bool has_counters = o->mix[OP_INCR] > 0;
     memset(op, 0, sizeof *op);
     if (load.phase == LOAD_MIX) {
         op->kind = (uint8_t)pick_kind();
@@ -123,10 +124,9 @@ static bool choose(struct op *op)
         op->kind = OP_SET;
         op->key = load.next_key++;
     } else if (load.phase == LOAD_READ_ALL &&
-               load.next_key < o->n_keys * (has_counters ? 2 : 1)) {
+               load.next_key < load_count_keys(o)) {
         op->kind = OP_GET;
-        op->key = load.next_key % o->n_keys;
-        op->key |= load.next_key++ < o->n_keys ? 0 : KEY_COUNTER;
+        op->key = load_key_at(o, load.next_key++);
     } else {
         return false;
     }
@@ -140,9 +140,19 @@ static bool choose(struct op *op)
     return true;
 }
 
+static bool is_open(const struct connection *c)
+{
+    return c->link.state == LINK_OPEN;
+}
+
+static bool is_closed(const struct connection *c)
+{
+    return c->link.state == LINK_CLOSED;
+}
+
 static bool can_start(const struct connection *c, uint64_t now)
 {
-    return c->is_open && !c->is_leaving && now >= c->pause_until &&
+    return is_open(c) && !c->is_leaving && now >= c->pause_until &&
            c->n_in_flight < load.options.pipeline;
 }
 
@@ -160,6 +170,7 @@ static bool start(struct connection *c, uint64_t intended, uint64_t now)
     put_request(c, op);
     c->n_in_flight++;
     load.n_in_flight++;
+    load.n_writes += op_is_write(op);
     return true;
 }
 
@@ -172,6 +183,9 @@ static void finish(struct connection *c, enum outcome outcome, uint64_t now)
     c->first = (c->first + 1) % load.options.pipeline;
     c->n_in_flight--;
     load.n_in_flight--;
+    load.n_writes -= op_is_write(op);
+    load.has_written |= op_is_write(op) && outcome != OUTCOME_ERROR;
+    load.succeeded_at = outcome == OUTCOME_OK ? now : load.succeeded_at;
 }
 
 /* ---- connections ---------------------------------------------------------*/
@@ -184,11 +198,8 @@ static unsigned home_of(const struct connection *c)
 
 static void open_connection(struct connection *c)
 {
-    c->fd = loop_connect(&load.nodes->items[c->node]);
+    link_open(&c->link, c->node, &c->watch);
     c->connect_until = now_ns() + load.options.timeout_ns;
-    if (c->fd >= 0) {
-        loop_add(c->fd, EPOLLIN | EPOLLOUT | EPOLLRDHUP, &c->watch);
-    }
 }
 
 static void close_connection(struct connection *c, uint64_t now)
@@ -200,11 +211,8 @@ static void close_connection(struct connection *c, uint64_t now)
                                                : OUTCOME_UNKNOWN,
                now);
     }
-    if (c->fd >= 0) {
-        loop_close(c->fd);
-    }
-    c->fd = -1;
-    c->is_open = c->is_leaving = false;
+    link_close(&c->link);
+    c->is_leaving = false;
     c->n_out = 0;
     memset(&c->reply, 0, sizeof c->reply);
 }
@@ -218,7 +226,7 @@ static void reconnect(struct connection *c, uint64_t now)
     if (c->n_failures++ < n_nodes) {
         open_connection(c);
     }
-    if (c->fd < 0) {
+    if (is_closed(c)) {
         c->pause_until = now + retry_ns;
         c->n_failures = 0;
     }
@@ -227,10 +235,8 @@ static void reconnect(struct connection *c, uint64_t now)
 /* Returns false if the connection is lost. */
 static bool flush(struct connection *c)
 {
-    ssize_t n = c->n_out == 0 ? 0
-                              : send(c->fd, c->out, c->n_out,
-                                     MSG_NOSIGNAL | MSG_DONTWAIT);
-    if (n < 0 && errno != EAGAIN) {
+    ssize_t n = c->n_out == 0 ? 0 : link_send(&c->link, c->out, c->n_out);
+    if (n < 0) {
         return false;
     }
     if (n > 0) {
@@ -238,7 +244,7 @@ static bool flush(struct connection *c)
         memmove(c->out, c->out + n, c->n_out);
     }
     if (c->n_out > 0) {
-        loop_change(c->fd, EPOLLIN | EPOLLOUT | EPOLLRDHUP, &c->watch);
+        link_want_send(&c->link, true);
     }
     return true;
 }
@@ -261,7 +267,6 @@ static uint64_t read_value(const struct op *op, const struct reply *r)
 
 static void take_reply(struct connection *c, uint64_t now)
 {
-    static bool is_reported;
     const struct reply *r = &c->reply;
     struct op *op = &c->ops[c->first];
     if (c->n_in_flight == 0) {
@@ -269,11 +274,14 @@ static void take_reply(struct connection *c, uint64_t now)
             load.nodes->items[c->node].host,
             (unsigned)load.nodes->items[c->node].port);
     }
+    c->n_failures = 0;
     if (r->type == '-') {
-        if (!is_reported) {
-            (void)fprintf(stderr, "first error: -%s\n", r->text);
-            is_reported = true;
+        if (load.first_error[0] == '\0') {
+            err_escape(load.first_error, sizeof load.first_error, r->text,
+                       r->n_text);
+            live_note("first error: -%s", load.first_error);
         }
+        op->result = RESULT_REFUSED;
         c->pause_until = now + error_pause_ns;
         finish(c,
                strncmp(r->text, "UNKNOWN", 7) == 0 && op->kind != OP_GET
@@ -299,20 +307,17 @@ static void take_reply(struct connection *c, uint64_t now)
     finish(c, OUTCOME_OK, now);
 }
 
-/* Returns false if the connection is lost. */
-static bool receive(struct connection *c, uint64_t now)
+/* Returns as link_receive does. */
+static ssize_t receive(struct connection *c, uint64_t now)
 {
-    ssize_t n = recv(c->fd, input, sizeof input, MSG_DONTWAIT);
+    ssize_t n = link_receive(&c->link, input, sizeof input);
     const char *at = input;
-    if (n <= 0) {
-        return n < 0 && errno == EAGAIN;
-    }
-    while (at < input + n) {
+    while (n > 0 && at < input + n) {
         if (reply_parse(&c->reply, &at, input + n)) {
             take_reply(c, now);
         }
     }
-    return true;
+    return n;
 }
 
 /* ---- steps ---------------------------------------------------------------*/
@@ -331,28 +336,23 @@ static void connection_ready(struct watch *w, uint32_t events)
 {
     struct connection *c = (struct connection *)w;
     uint64_t now = now_ns();
-    if (!c->is_open) {
-        int error = 0;
-        socklen_t size = sizeof error;
-        getsockopt(c->fd, SOL_SOCKET, SO_ERROR, &error, &size);
-        if (error != 0) {
+    if (!is_open(c)) {
+        if (!link_advance(&c->link) || (is_open(c) && !start_all(c, now))) {
             reconnect(c, now);
-            return;
         }
-        c->is_open = true;
-        c->n_failures = 0;
+        return;
     }
     if ((events & EPOLLOUT) != 0) {
-        loop_change(c->fd, EPOLLIN | EPOLLRDHUP, &c->watch);
+        link_want_send(&c->link, false);
     }
     if ((events & EPOLLRDHUP) != 0) {
         /* The node has ended the connection: no request may follow. */
-        while (receive(c, now)) {
+        while (receive(c, now) > 0) {
         }
         reconnect(c, now);
         return;
     }
-    if (((events & ~(uint32_t)EPOLLOUT) != 0 && !receive(c, now)) ||
+    if (((events & ~(uint32_t)EPOLLOUT) != 0 && receive(c, now) < 0) ||
         !start_all(c, now)) {
         reconnect(c, now);
     }
@@ -365,17 +365,21 @@ static void tick(uint64_t now)
         struct connection *c = &load.connections[i];
         bool is_late = c->n_in_flight > 0 &&
                        now > c->ops[c->first].start + load.options.timeout_ns;
-        if (is_late || (c->fd >= 0 && !c->is_open && now > c->connect_until)) {
+        if (is_late) {
+            c->ops[c->first].result = RESULT_REFUSED;
+        }
+        if (is_late ||
+            (!is_closed(c) && !is_open(c) && now > c->connect_until)) {
             reconnect(c, now);
         } else if (c->is_leaving && c->n_in_flight == 0) {
             close_connection(c, now);
             c->node = home_of(c);
             open_connection(c);
-        } else if (c->fd < 0 && now >= c->pause_until) {
+        } else if (is_closed(c) && now >= c->pause_until) {
             reconnect(c, now);
         } else if (c->pause_until != 0 && now >= c->pause_until) {
             c->pause_until = 0;
-            if (c->is_open && !start_all(c, now)) {
+            if (is_open(c) && !start_all(c, now)) {
                 reconnect(c, now);
             }
         }
@@ -425,7 +429,7 @@ void load_begin(enum load_phase phase)
     load.next_start_ns = (double)now;
     for (unsigned i = 0; i < load.options.n_connections; i++) {
         struct connection *c = &load.connections[i];
-        if (c->is_open && !start_all(c, now)) {
+        if (is_open(c) && !start_all(c, now)) {
             reconnect(c, now);
         }
     }
@@ -433,10 +437,9 @@ void load_begin(enum load_phase phase)
 
 bool load_is_done(void)
 {
-    uint32_t n_keys = load.options.n_keys;
-    if (load.phase == LOAD_READ_ALL && load.options.mix[OP_INCR] > 0) {
-        n_keys *= 2;
-    }
+    uint32_t n_keys = load.phase == LOAD_READ_ALL
+                          ? load_count_keys(&load.options)
+                          : load.options.n_keys;
     return load.phase != LOAD_MIX && load.n_in_flight == 0 &&
            (load.phase == LOAD_STOP || load.next_key >= n_keys);
 }
@@ -453,8 +456,39 @@ void load_balance(void)
 {
     for (unsigned i = 0; i < load.options.n_connections; i++) {
         struct connection *c = &load.connections[i];
-        c->is_leaving = c->is_open && c->node != home_of(c);
+        c->is_leaving = is_open(c) && c->node != home_of(c);
     }
+}
+
+uint64_t load_succeeded_at(void)
+{
+    return load.succeeded_at;
+}
+
+bool load_may_have_written(void)
+{
+    return load.has_written || load.n_writes > 0;
+}
+
+const char *load_first_error(void)
+{
+    return load.first_error[0] != '\0' ? load.first_error : NULL;
+}
+
+bool load_has_writes(const struct load_options *options)
+{
+    const unsigned *mix = options->mix;
+    return mix[OP_SET] + mix[OP_CAS] + mix[OP_INCR] + mix[OP_DEL] > 0;
+}
+
+uint32_t load_count_keys(const struct load_options *options)
+{
+    return options->n_keys * (options->mix[OP_INCR] > 0 ? 2 : 1);
+}
+
+uint32_t load_key_at(const struct load_options *options, uint32_t i)
+{
+    return i < options->n_keys ? i : (i - options->n_keys) | KEY_COUNTER;
 }
 
 void load_open(const struct load_options *options,

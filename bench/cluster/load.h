@@ -41,7 +41,7 @@ enum load_phase {
     LOAD_STOP      /* only wait for replies */
 };
 
-/* All arguments are retained. */
+/* All arguments are retained. Call link_setup before. */
 void load_open(const struct load_options *options,
                const struct endpoint_list *nodes, struct history *history);
 void load_begin(enum load_phase phase);
@@ -52,5 +52,17 @@ bool load_is_done(void);
 /* For leader_only. */
 void load_set_leader(unsigned node);
 void load_balance(void);
+
+/* When a request last succeeded; 0: never. */
+uint64_t load_succeeded_at(void);
+/* Whether a write has succeeded, or may have. */
+bool load_may_have_written(void);
+/* The first error reply, escaped; NULL: none. */
+const char *load_first_error(void);
+
+bool load_has_writes(const struct load_options *options);
+/* All keys that a load can use, counters included. */
+uint32_t load_count_keys(const struct load_options *options);
+uint32_t load_key_at(const struct load_options *options, uint32_t i);
 
 #endif

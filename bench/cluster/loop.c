@@ -2,16 +2,12 @@
 #include "bench/cluster/loop.h"
 
 #include <errno.h>
-#include <netdb.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/prctl.h>
-#include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -82,55 +78,4 @@ void loop_wait(uint64_t until_ns)
         struct watch *w = events[i].data.ptr;
         w->ready(w, events[i].events);
     }
-}
-
-/* Names are resolved once: a lookup would block the loop. */
-static const struct sockaddr_storage *resolve(const struct endpoint *e,
-                                              socklen_t *size)
-{
-    static struct {
-        struct endpoint endpoint;
-        struct sockaddr_storage address;
-        socklen_t size;
-    } known[ENDPOINT_LIST_MAX];
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *found;
-    char port[8];
-    size_t i = 0;
-    while (i < ENDPOINT_LIST_MAX - 1 && known[i].size != 0 &&
-           (known[i].endpoint.port != e->port ||
-            strcmp(known[i].endpoint.host, e->host) != 0)) {
-        i++;
-    }
-    if (known[i].size == 0) {
-        (void)snprintf(port, sizeof port, "%u", (unsigned)e->port);
-        int rc = getaddrinfo(e->host, port, &hints, &found);
-        if (rc != 0) {
-            die("cannot resolve %s: %s", e->host, gai_strerror(rc));
-        }
-        known[i].endpoint = *e;
-        known[i].size = found->ai_addrlen;
-        memcpy(&known[i].address, found->ai_addr, found->ai_addrlen);
-        freeaddrinfo(found);
-    }
-    *size = known[i].size;
-    return &known[i].address;
-}
-
-int loop_connect(const struct endpoint *to)
-{
-    socklen_t size;
-    const struct sockaddr_storage *address = resolve(to, &size);
-    int on = 1;
-    int fd = socket(address->ss_family,
-                    SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd < 0) {
-        die("cannot create a socket: %s", strerror(errno));
-    }
-    setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    if (connect(fd, (const struct sockaddr *)address, size) != 0 &&
-        errno != EINPROGRESS) {
-        close(fd);
-        return -1;
-    }
-    return fd;
 }

@@ -31,8 +31,4 @@ void loop_close(int fd);
 /* Wait for events until the given time, and handle them. */
 void loop_wait(uint64_t until_ns);
 
-/* The address of an endpoint is resolved at the first connection. Returns a
- * socket that is connecting, or -1. */
-int loop_connect(const struct endpoint *to);
-
 #endif

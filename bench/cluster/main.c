@@ -4,230 +4,275 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <sys/wait.h>
-#include <unistd.h>
+#include <sys/random.h>
 
+#include "bench/cluster/changes.h"
 #include "bench/cluster/driver.h"
+#include "bench/cluster/link.h"
 #include "bench/cluster/live.h"
-#include "bench/cluster/monitor.h"
-#include "bench/cluster/options.h"
-#include "bench/cluster/report.h"
+#include "bench/cluster/paths.h"
+#include "bench/cluster/results.h"
+#include "bench/cluster/target.h"
 #include "cli/output/clock.h"
 
-static struct options options;
+enum { EXIT_WRONG = 1, EXIT_FAILED, EXIT_REFUSED };
+
+static struct run_options options;
 static struct history history;
 static struct report report; /* large */
-static bool uses_monitor;
+static const char *failure;  /* of a run that still has a report */
+static bool has_keys;        /* in a cluster that stays */
 
-/* One iteration of the event loop. */
-static void step(void)
+/* One iteration of the event loop. Returns false after a signal. */
+static bool step(void)
 {
-    uint64_t now = now_ns(), next = load_step(now);
-    if (uses_monitor) {
-        uint64_t at = monitor_step(now);
-        next = at < next ? at : next;
-        if (monitor_leader() >= 0) {
-            load_set_leader((unsigned)monitor_leader());
-        }
+    uint64_t now = now_ns(), next = load_step(now), at = monitor_step(now);
+    if (monitor_leader() >= 0) {
+        load_set_leader((unsigned)monitor_leader());
     }
     live_step(&history, now);
     if (clock_interrupted()) {
-        live_end();
-        die("interrupted");
+        return false;
     }
-    loop_wait(next);
+    loop_wait(at < next ? at : next);
+    return true;
 }
 
-/* Write or read all keys. */
-static void run_phase(enum load_phase phase)
+/* Returns false if no request succeeds for a long time, or after a signal. */
+static bool run_phase(enum load_phase phase)
 {
-    uint64_t limit = now_ns() + options.load.timeout_ns + 60 * NS_PER_S;
+    uint64_t begin = now_ns();
     load_begin(phase);
     while (!load_is_done()) {
-        if (now_ns() > limit) {
-            die("the nodes do not answer");
+        uint64_t last = load_succeeded_at();
+        if (!step() || now_ns() > (last > begin ? last : begin) +
+                                      options.load.timeout_ns + 15 * NS_PER_S) {
+            return false;
         }
-        step();
+    }
+    return true;
+}
+
+/* Writes that are in flight must end before their keys are deleted. */
+static void abandon(const char *why)
+{
+    (void)clock_take_interrupt();
+    run_phase(LOAD_STOP);
+    die("%s", why);
+}
+
+static void fill_and_warm_up(void)
+{
+    bool is_filled = run_phase(LOAD_FILL);
+    uint64_t end = now_ns() + options.warm_up_ns;
+    if (load_succeeded_at() == 0 && load_first_error() != NULL &&
+        load_has_writes(&options.load)) {
+        live_note("concordkv-bench: every write was refused: %s",
+                  load_first_error());
+        exit(EXIT_REFUSED);
+    }
+    if (is_filled) {
+        load_begin(LOAD_MIX);
+        while (now_ns() < end && step()) {
+        }
+    }
+    if (!is_filled || clock_interrupted()) {
+        abandon(clock_interrupted() ? "interrupted"
+                                    : "the nodes do not accept the writes");
     }
 }
 
-static void run_load(void)
+static void measure(void)
 {
-    uint64_t end = now_ns() + options.warm_up_ns, quiet_from = 0;
-    load_begin(LOAD_MIX);
-    while (now_ns() < end) {
-        step();
-    }
+    bool is_observing = options.cluster == NULL;
+    bool has_end = options.duration_ns > 0 || options.until_stopped;
     report.begin = now_ns();
-    end = options.duration_ns > 0 ? report.begin + options.duration_ns : NEVER;
+    uint64_t end =
+        options.duration_ns > 0 ? report.begin + options.duration_ns : NEVER;
+    if (is_observing && (!options.is_json || options.until_stopped)) {
+        live_note("measuring%s, with keys under %s",
+                  options.until_stopped ? " until Ctrl-C" : "",
+                  key_get_prefix());
+    }
     faults_begin(&options.faults, (unsigned)options.nodes.n_items);
-    while (now_ns() < end &&
-           history.n_ops < HISTORY_OPS_MAX - LOAD_CLIENTS_MAX) {
-        faults_step(now_ns());
-        step();
-        if (faults_count() > 0 && faults_are_done() && quiet_from == 0) {
-            quiet_from = now_ns();
-            end = end == NEVER ? quiet_from + options.faults.gap_ns : end;
+    changes_begin(report.begin);
+    while (now_ns() < end && failure == NULL && step()) {
+        if (is_observing) {
+            changes_step(now_ns());
+        }
+        failure = faults_step(now_ns());
+        if (!has_end && faults_are_done()) {
+            has_end = true;
+            end = now_ns() + options.faults.gap_ns;
+        }
+        if (history.n_ops + load_count_keys(&options.load) >=
+            HISTORY_OPS_MAX - LOAD_CLIENTS_MAX) {
+            live_note("the history is full, so the run ends; a --rate makes it "
+                      "last longer");
+            break;
         }
     }
     report.end = now_ns();
-    if (!faults_are_done()) {
-        die("the run ended before the last fault; give more --duration");
+    if (clock_take_interrupt() != 0 && !options.until_stopped) {
+        failure = "interrupted";
+        if (!is_observing) {
+            die("%s", failure); /* the signal may have reached the nodes too */
+        }
+    }
+    if (failure == NULL && !faults_are_done()) {
+        failure = "the run ended before the last fault; give more --duration";
+    }
+    if (is_observing) {
+        changes_end(report.end);
+    }
+    if (!faults_end(report.end) && failure == NULL) {
+        failure = "a transfer failed, or the leader changed too often to count";
     }
 }
 
-/* ---- results -------------------------------------------------------------*/
+/* ---- start and end -------------------------------------------------------*/
 
-static FILE *create(const char *name, char path[4096])
+static void set_number(const char *variable, unsigned value)
 {
-    FILE *f;
-    (void)snprintf(path, 4096, "%s/%s", options.out, name);
-    f = fopen(path, "w");
-    if (f == NULL) {
-        die("cannot create %s: %s", path, strerror(errno));
+    char text[16] = "";
+    if (value != 0) {
+        (void)snprintf(text, sizeof text, "%u", value);
     }
-    return f;
+    setenv(variable, text, 1);
 }
 
-static void finish(FILE *f, const char *path)
-{
-    if (ferror(f) != 0 || fclose(f) != 0) {
-        die("cannot write %s: %s", path, strerror(errno));
-    }
-}
-
-static void write_history(char path[4096])
-{
-    FILE *f = create("history.jsonl", path);
-    for (size_t i = 0; i < history.n_ops; i++) {
-        history_print(f, history_at(&history, i));
-    }
-    for (unsigned i = 0; i < faults_count(); i++) {
-        fault_print(f, faults_at(i));
-    }
-    finish(f, path);
-}
-
-/* Run concordkv-check, which was built with this program. */
-static void check_history(void)
-{
-    size_t n;
-    int status;
-    FILE *f;
-    report.is_valid = true;
-    if (access(BENCH_CHECKER, X_OK) != 0) {
-        (void)fprintf(stderr, "not checked: %s is missing\n", BENCH_CHECKER);
-        return;
-    }
-    fflush(stdout);
-    f = popen("'" BENCH_CHECKER "' \"$BENCH_DIR/history.jsonl\" 2>&1", "r");
-    if (f == NULL) {
-        die("cannot run %s: %s", BENCH_CHECKER, strerror(errno));
-    }
-    n = fread(report.verdict, 1, sizeof report.verdict - 1, f);
-    report.verdict[n] = '\0';
-    status = pclose(f);
-    report.is_valid = status == 0;
-}
-
-static void draw_chart(void)
-{
-    char path[4096];
-    FILE *f = create("chart.svg", path);
-    report_draw(&report, &history, f);
-    finish(f, path);
-    if (system("rsvg-convert -z 2 -b white \"$BENCH_DIR/chart.svg\" "
-               "-o \"$BENCH_DIR/chart.png\"") != 0) {
-        (void)fputs("chart.png needs rsvg-convert (package librsvg2-bin)\n",
-                    stderr);
-    }
-}
-
-static void write_results(void)
-{
-    char path[4096];
-    FILE *f;
-    setenv("BENCH_DIR", options.out, 1); /* so that no path needs quoting */
-    write_history(path);
-    check_history();
-    draw_chart();
-    f = create("report.json", path);
-    report_print_json(&report, f);
-    finish(f, path);
-}
-
-/* ---- start ---------------------------------------------------------------*/
-
-/* Start the cluster. */
-static void start_cluster(void)
+static void start_cluster(char **argv)
 {
     struct err_info info;
-    const char *addresses;
-    setenv("BENCH_BIN", BENCH_BIN, 1);
+    setenv("BENCH_BIN", paths_programs(), 1);
     setenv("BENCH_DIR", options.out, 1);
     setenv("BENCH_FAULTS", options.fault_names, 1);
-    addresses = driver_up();
-    if (endpoint_list_parse(&options.nodes, addresses, &info) != 0) {
+    set_number("BENCH_CLIENT_PORT", options.port);
+    set_number("BENCH_PEER_PORT", options.peer_port);
+    driver_open(options.cluster);
+    driver_enter(argv);
+    options_load_credentials(&options);
+    results_open(options.out);
+    if (endpoint_list_parse(&options.nodes, driver_up(), &info) != 0) {
         die("the driver printed invalid endpoints: %s", info.message);
     }
 }
 
-/* Connections need to know the leader. */
-static void find_leader(void)
+/* The random part separates a run from other runs and from the user's keys. */
+static void choose_prefix(void)
+{
+    char prefix[KEY_PREFIX_MAX + 16];
+    uint32_t random;
+    if (getrandom(&random, sizeof random, 0) != sizeof random) {
+        die("cannot get a random number: %s", strerror(errno));
+    }
+    (void)snprintf(prefix, sizeof prefix, "%s%08" PRIx32 ":", options.prefix,
+                   random);
+    key_set_prefix(prefix);
+}
+
+static void start_monitor(enum monitor_question question)
 {
     uint64_t limit = now_ns() + 30 * NS_PER_S;
-    while (monitor_leader() < 0) {
-        if (now_ns() > limit) {
-            die("no node leads: none answers ROLE with \"master\"");
+    bool needs_leader = faults_count() > 0 || options.load.leader_only;
+    bool is_observing = options.cluster == NULL;
+    if (!needs_leader && (!is_observing || options.no_watch)) {
+        return;
+    }
+    if (question == MONITOR_NOTHING && !needs_leader) {
+        live_note("warning: changes of leader are not reported, because the "
+                  "nodes refuse INFO and ROLE");
+        return;
+    }
+    if (question == MONITOR_NOTHING) {
+        die("cannot find the leader: the nodes refuse INFO and ROLE");
+    }
+    report.is_watched = is_observing;
+    monitor_open((unsigned)options.nodes.n_items,
+                 is_observing ? question : MONITOR_ROLE);
+    while (needs_leader &&
+           (options.load.leader_only ? monitor_leader() < 0
+                                     : !monitor_has_leader(now_ns()))) {
+        if (now_ns() > limit || clock_interrupted()) {
+            die("none of the endpoints leads");
         }
         loop_wait(monitor_step(now_ns()));
     }
-    load_set_leader((unsigned)monitor_leader());
+    load_set_leader(monitor_leader() >= 0 ? (unsigned)monitor_leader() : 0);
+}
+
+static void delete_keys(void)
+{
+    if (has_keys && load_may_have_written() && !target_delete_keys(&options)) {
+        failure = failure != NULL ? failure : "the keys of the run are left";
+    }
+    has_keys = false;
+}
+
+static int conclude(void)
+{
+    const char *chart = NULL;
+    report_compute(&report, &history);
+    if (options.out != NULL) {
+        chart = results_write(&report, &history);
+    }
+    (options.is_json ? report_print_json : report_print_table)(&report, stdout);
+    if (chart != NULL && !options.is_json) {
+        printf("\nchart: %s/%s\nreport, history: %s\n", options.out, chart,
+               options.out);
+    }
+    if (fflush(stdout) != 0) {
+        failure = "cannot write the report to the standard output";
+    }
+    if (failure == NULL && report.all.latency.n == 0 && report.n_refused == 0) {
+        failure = "no request succeeded";
+    }
+    if (report.n_refused > 0) {
+        live_note("concordkv-bench: %" PRIu64 " requests were refused or timed "
+                  "out apart from any fault",
+                  report.n_refused);
+    }
+    if (failure != NULL) {
+        live_note("concordkv-bench: %s", failure);
+    }
+    return chart != NULL && !report.is_valid ? EXIT_WRONG
+           : failure != NULL                 ? EXIT_FAILED
+           : report.n_refused > 0            ? EXIT_REFUSED
+                                             : 0;
 }
 
 int main(int argc, char **argv)
 {
     options_parse(&options, argc, argv);
-    if (options.cluster != NULL) {
-        driver_open(options.cluster);
-        driver_enter(argv);
-    }
     clock_catch_signals();
     loop_open();
-    if (options.out != NULL && mkdir(options.out, 0755) != 0 &&
-        errno != EEXIST) {
-        die("cannot create %s: %s", options.out, strerror(errno));
-    }
     if (options.cluster != NULL) {
-        start_cluster();
+        start_cluster(argv);
     } else {
-        char prefix[16];
-        (void)snprintf(prefix, sizeof prefix, "%" PRIx64 ":",
-                       now_ns() / NS_PER_MS % 0x1000000);
-        key_set_prefix(prefix);
+        options_load_credentials(&options);
+        if (options.out != NULL) {
+            results_open(options.out);
+        }
     }
-    uses_monitor = faults_count() > 0 || options.load.leader_only;
-    if (uses_monitor) {
-        monitor_open(&options.nodes);
-        find_leader();
+    if (options.prefix != NULL) {
+        choose_prefix();
     }
+    link_setup(&options.nodes, options.db);
+    start_monitor(target_greet(&options));
+    has_keys = options.cluster == NULL;
+    (void)atexit(delete_keys); /* if the run ends early */
     load_open(&options.load, &options.nodes, &history);
-    run_phase(LOAD_FILL);
-    run_load();
-    run_phase(LOAD_STOP);
-    if (options.out != NULL) {
-        run_phase(LOAD_READ_ALL);
+    fill_and_warm_up();
+    measure();
+    if (!run_phase(LOAD_STOP)) {
+        abandon("interrupted"); /* the history lacks the writes in flight */
+    }
+    if (options.out != NULL && !run_phase(LOAD_READ_ALL) && failure == NULL) {
+        failure = "the keys could not be read at the end, so the verdict may "
+                  "miss lost writes";
     }
     live_end();
+    delete_keys();
     driver_down();
-    report_compute(&report, &history);
-    if (options.out != NULL) {
-        write_results();
-    }
-    (options.is_json ? report_print_json : report_print_table)(&report, stdout);
-    if (options.out != NULL && !options.is_json) {
-        printf("\nchart, report, history: %s\n", options.out);
-    }
-    return options.out != NULL && !report.is_valid;
+    return conclude();
 }

@@ -2,149 +2,308 @@
 #include "bench/cluster/monitor.h"
 
 #include <string.h>
-#include <sys/epoll.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
-static const uint64_t fast_ns = NS_PER_MS, slow_ns = 20 * NS_PER_MS;
+#include "bench/cluster/link.h"
+#include "bench/cluster/live.h"
+#include "cli/cluster/conn.h"
+
+enum { REPLY_BYTES_MAX = 1 << 20 };
+
 static const uint64_t silence_ns = 200 * NS_PER_MS; /* no answer: not healthy */
+/* Then a new connection is tried: a machine that lost power closes none. */
+static const uint64_t patience_ns = 10 * NS_PER_S;
 
 struct probe {
     struct watch watch;
-    int fd;
-    bool is_open, is_asked;
-    uint64_t next, answered_at, leads_since, lost_at;
-    bool is_leader;
+    struct link link;
+    struct monitor_node node;
+    redisReader *reader;
+    size_t n_received; /* of the reply */
+    bool is_asked, is_leader;
+    uint64_t next, waits_since;
 };
 
 static struct {
-    const struct endpoint_list *nodes;
     struct probe probes[ENDPOINT_LIST_MAX];
+    unsigned n_probes;
+    enum monitor_question question;
     uint64_t interval_ns;
-} monitor = {.interval_ns = 20 * NS_PER_MS};
+    struct monitor_reign reign;
+    struct probe *confirmer; /* of the reign, the last time */
+    struct {
+        enum monitor_transfer state;
+        struct probe *probe; /* NULL unless pending */
+        bool is_sent;
+    } transfer;
+} monitor = {.interval_ns = MONITOR_INTERVAL_NS};
+
+static void end_transfer(const char *error)
+{
+    monitor.transfer.state = error == NULL ? TRANSFER_DONE : TRANSFER_FAILED;
+    monitor.transfer.probe = NULL;
+    if (error != NULL) {
+        live_note("the transfer failed: %s", error);
+    }
+}
+
+static void disconnect(struct probe *p)
+{
+    if (monitor.transfer.probe == p) {
+        end_transfer("the node did not answer");
+    }
+    link_close(&p->link);
+    redisReaderFree(p->reader);
+    p->reader = NULL;
+    p->n_received = 0;
+    p->is_asked = false;
+    p->next = now_ns() + monitor.interval_ns;
+}
 
 static void lose(struct probe *p)
 {
+    if (p->link.state == LINK_OPEN) {
+        p->node.lost_at = now_ns();
+    }
+    p->is_leader = false;
+    disconnect(p);
+}
+
+/* ---- answers -------------------------------------------------------------*/
+
+static void report_leader(struct probe *p, uint64_t term, unsigned leader,
+                          uint64_t now)
+{
+    struct monitor_reign *r = &monitor.reign;
+    if (term > r->term) {
+        *r = (struct monitor_reign){term, leader, now, now};
+    }
+    if (term == r->term && leader == r->leader) {
+        r->confirmed_at = now;
+        monitor.confirmer = p;
+    }
+}
+
+/* Both return whether the node leads. */
+static bool take_role(struct probe *p, const redisReply *reply, uint64_t now)
+{
+    if (reply->type != REDIS_REPLY_ARRAY || reply->elements == 0 ||
+        reply->element[0]->type != REDIS_REPLY_STRING ||
+        strcmp(reply->element[0]->str, "master") != 0) {
+        return false;
+    }
+    report_leader(p, monitor.reign.term + !p->is_leader, p->node.number, now);
+    return true;
+}
+
+static bool take_info(struct probe *p, const redisReply *reply, uint64_t now)
+{
+    struct node_info info;
+    if (reply->type != REDIS_REPLY_STRING) {
+        return false;
+    }
+    info_parse(&info, reply->str);
+    p->node.number = (unsigned)info.node_id;
+    if (info.leader_id != 0) {
+        report_leader(p, info.term, (unsigned)info.leader_id, now);
+    }
+    return info.role == INFO_ROLE_LEADER;
+}
+
+static void take_transfer(const redisReply *reply)
+{
+    const char *remedy = conn_access_remedy(reply);
+    char shown[200];
+    if (reply->type != REDIS_REPLY_ERROR) {
+        end_transfer(NULL);
+        return;
+    }
+    err_escape(shown, sizeof shown, reply->str, reply->len);
+    if (remedy != NULL) {
+        die("cannot transfer the leadership: %s%s", shown, remedy);
+    }
+    end_transfer(shown);
+}
+
+static void take_reply(struct probe *p, const redisReply *reply)
+{
     uint64_t now = now_ns();
-    if (p->is_open) {
-        p->lost_at = now;
+    p->node.answered_at = now;
+    p->is_asked = false;
+    p->n_received = 0;
+    if (monitor.transfer.probe == p && monitor.transfer.is_sent) {
+        take_transfer(reply);
+        p->next = now;
+        return;
     }
-    if (p->fd >= 0) {
-        loop_close(p->fd);
+    bool is_leader = monitor.question == MONITOR_INFO
+                         ? take_info(p, reply, now)
+                         : take_role(p, reply, now);
+    if (is_leader) {
+        p->node.leads_since = p->is_leader ? p->node.leads_since : now;
+        p->node.led_at = now;
     }
-    p->fd = -1;
-    p->is_open = p->is_asked = p->is_leader = false;
-    p->next = now + monitor.interval_ns;
+    p->is_leader = is_leader;
 }
 
 static void probe_ready(struct watch *w, uint32_t events)
 {
     struct probe *p = (struct probe *)w;
-    char text[4096];
-    ssize_t n;
-    if (!p->is_open && (events & (EPOLLERR | EPOLLHUP)) == 0) {
-        p->is_open = true;
-        loop_change(p->fd, EPOLLIN, w);
-        return;
-    }
-    n = recv(p->fd, text, sizeof text - 1, MSG_DONTWAIT);
-    if (n <= 0) {
-        lose(p);
-        return;
-    }
-    text[n] = '\0';
-    /* The reply of a small cluster arrives at once. */
-    if (strstr(text, "master\r\n") != NULL) {
-        p->leads_since = p->is_leader ? p->leads_since : now_ns();
-        p->is_leader = true;
-    } else {
-        p->is_leader = false;
-    }
-    p->answered_at = now_ns();
-    p->is_asked = false;
-}
-
-static void ask(struct probe *p, const struct endpoint *e, uint64_t now)
-{
-    static const char request[] = "*1\r\n$4\r\nROLE\r\n";
-    p->next = now + monitor.interval_ns;
-    if (p->fd < 0) {
-        p->fd = loop_connect(e);
-        if (p->fd >= 0) {
-            loop_add(p->fd, EPOLLIN | EPOLLOUT, &p->watch);
-        }
-    } else if (p->is_open && !p->is_asked) {
-        p->is_asked = true;
-        if (send(p->fd, request, sizeof request - 1,
-                 MSG_NOSIGNAL | MSG_DONTWAIT) < 0) {
+    char buffer[LINK_RECEIVE_MIN];
+    void *reply = NULL;
+    (void)events;
+    if (p->link.state != LINK_OPEN) {
+        if (!link_advance(&p->link)) {
             lose(p);
         }
+        return;
+    }
+    ssize_t n = link_receive(&p->link, buffer, sizeof buffer);
+    p->n_received += n > 0 ? (size_t)n : 0;
+    if (n < 0 || p->n_received > REPLY_BYTES_MAX ||
+        redisReaderFeed(p->reader, buffer, (size_t)n) != REDIS_OK ||
+        redisReaderGetReply(p->reader, &reply) != REDIS_OK) {
+        lose(p);
+    } else if (reply != NULL) {
+        take_reply(p, reply);
+        freeReplyObject(reply);
+    }
+}
+
+/* ---- questions -----------------------------------------------------------*/
+
+static void ask(struct probe *p, uint64_t now)
+{
+    const char *request = monitor.question == MONITOR_INFO
+                              ? "*2\r\n$4\r\nINFO\r\n$4\r\nraft\r\n"
+                              : "*1\r\n$4\r\nROLE\r\n";
+    if (monitor.transfer.probe == p) {
+        request = "*3\r\n$9\r\nCONCORDKV\r\n$6\r\nLEADER\r\n$8\r\nTRANSFER\r\n";
+        monitor.transfer.is_sent = true;
+    }
+    p->is_asked = true;
+    p->waits_since = now;
+    if (link_send(&p->link, request, strlen(request)) !=
+        (ssize_t)strlen(request)) {
+        lose(p);
+    }
+}
+
+static void poll_probe(struct probe *p, uint64_t now)
+{
+    p->next = now + monitor.interval_ns;
+    if (p->link.state == LINK_CLOSED) {
+        p->reader = p->reader != NULL ? p->reader : redisReaderCreate();
+        if (p->reader == NULL) {
+            die("no memory for a connection");
+        }
+        p->waits_since = now;
+        link_open(&p->link, (unsigned)(p - monitor.probes), &p->watch);
+    } else if (p->link.state == LINK_OPEN && !p->is_asked) {
+        ask(p, now);
+    } else if (now > p->waits_since + patience_ns) {
+        disconnect(p);
     }
 }
 
 uint64_t monitor_step(uint64_t now)
 {
     uint64_t next = NEVER;
-    for (size_t i = 0; i < monitor.nodes->n_items; i++) {
+    for (unsigned i = 0; i < monitor.n_probes; i++) {
         struct probe *p = &monitor.probes[i];
         if (now >= p->next) {
-            ask(p, &monitor.nodes->items[i], now);
+            poll_probe(p, now);
         }
         next = p->next < next ? p->next : next;
     }
     return next;
 }
 
-void monitor_open(const struct endpoint_list *nodes)
+void monitor_open(unsigned n_nodes, enum monitor_question question)
 {
-    monitor.nodes = nodes;
-    for (size_t i = 0; i < nodes->n_items; i++) {
-        monitor.probes[i].fd = -1;
+    monitor.n_probes = question == MONITOR_NOTHING ? 0 : n_nodes;
+    monitor.question = question;
+    for (unsigned i = 0; i < n_nodes; i++) {
         monitor.probes[i].watch.ready = probe_ready;
+        monitor.probes[i].node.number = question == MONITOR_ROLE ? i + 1 : 0;
     }
 }
 
 void monitor_set_fast(bool is_fast)
 {
-    monitor.interval_ns = is_fast ? fast_ns : slow_ns;
-    for (size_t i = 0; is_fast && i < monitor.nodes->n_items; i++) {
+    monitor.interval_ns = is_fast ? NS_PER_MS : MONITOR_INTERVAL_NS;
+    for (unsigned i = 0; is_fast && i < monitor.n_probes; i++) {
         monitor.probes[i].next = 0;
     }
+}
+
+void monitor_transfer_begin(void)
+{
+    int leader = monitor_leader();
+    struct probe *p = leader >= 0 ? &monitor.probes[leader] : monitor.confirmer;
+    monitor.transfer.state = TRANSFER_PENDING;
+    monitor.transfer.probe = p;
+    monitor.transfer.is_sent = false;
+    p->next = 0;
+}
+
+enum monitor_transfer monitor_transfer_state(void)
+{
+    return monitor.transfer.state;
+}
+
+/* ---- results -------------------------------------------------------------*/
+
+bool monitor_has_leader(uint64_t now)
+{
+    return monitor.reign.term != 0 &&
+           monitor.reign.confirmed_at + silence_ns >= now;
 }
 
 bool monitor_is_healthy(uint64_t now)
 {
     unsigned n_leaders = 0;
-    for (size_t i = 0; i < monitor.nodes->n_items; i++) {
+    for (unsigned i = 0; i < monitor.n_probes; i++) {
         const struct probe *p = &monitor.probes[i];
-        if (!p->is_open || p->answered_at + silence_ns < now) {
+        if (p->link.state != LINK_OPEN ||
+            p->node.answered_at + silence_ns < now) {
             return false;
         }
         n_leaders += p->is_leader;
     }
-    return n_leaders == 1;
+    return monitor.question == MONITOR_INFO ? monitor_has_leader(now)
+                                            : n_leaders == 1;
 }
 
 int monitor_leader(void)
 {
     int leader = -1;
-    for (size_t i = 0; i < monitor.nodes->n_items; i++) {
+    for (unsigned i = 0; i < monitor.n_probes; i++) {
         const struct probe *p = &monitor.probes[i];
         if (p->is_leader &&
             (leader < 0 ||
-             p->leads_since > monitor.probes[leader].leads_since)) {
+             p->node.leads_since > monitor.probes[leader].node.leads_since)) {
             leader = (int)i;
         }
     }
     return leader;
 }
 
-uint64_t monitor_leads_since(unsigned node)
+const struct monitor_reign *monitor_reign(void)
 {
-    return monitor.probes[node].leads_since;
+    return &monitor.reign;
 }
 
-uint64_t monitor_lost_at(unsigned node)
+const struct monitor_node *monitor_at(unsigned position)
 {
-    return monitor.probes[node].lost_at;
+    return &monitor.probes[position].node;
+}
+
+const struct monitor_node *monitor_find(unsigned number)
+{
+    for (unsigned i = 0; i < monitor.n_probes; i++) {
+        if (monitor.probes[i].node.number == number) {
+            return &monitor.probes[i].node;
+        }
+    }
+    return NULL;
 }

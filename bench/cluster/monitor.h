@@ -1,4 +1,4 @@
-/* The leader that the nodes report: ROLE on a connection to each. */
+/* The leader that the nodes report, on a connection to each. */
 #ifndef BENCH_CLUSTER_MONITOR_H
 #define BENCH_CLUSTER_MONITOR_H
 
@@ -6,20 +6,55 @@
 
 #include "bench/cluster/loop.h"
 
-/* nodes is retained. */
-void monitor_open(const struct endpoint_list *nodes);
+#define MONITOR_INTERVAL_NS (20 * NS_PER_MS)
+
+enum monitor_question {
+    MONITOR_NOTHING,
+    /* Any Redis answers it. Nodes are numbered by their position, from 1. */
+    MONITOR_ROLE,
+    /* Has terms and ids, so one node reports the changes among all. */
+    MONITOR_INFO
+};
+
+/* The newest leader that a node has reported. Times are 0 for never. */
+struct monitor_reign {
+    uint64_t term;   /* rises with each change; 0: no leader was seen */
+    unsigned leader; /* its number */
+    uint64_t seen_at, confirmed_at; /* first and last report of any node */
+};
+
+struct monitor_node {
+    unsigned number; /* 0: not known yet */
+    uint64_t answered_at;
+    uint64_t leads_since, led_at; /* first and last answer as leader */
+    uint64_t lost_at;             /* its connection broke */
+};
+
+enum monitor_transfer { TRANSFER_DONE, TRANSFER_PENDING, TRANSFER_FAILED };
+
+/* Call link_setup before. */
+void monitor_open(unsigned n_nodes, enum monitor_question question);
 /* Returns the time of the next step. */
 uint64_t monitor_step(uint64_t now);
-/* Ask each millisecond, otherwise every 20 ms. */
+/* Ask each millisecond instead of MONITOR_INTERVAL_NS. */
 void monitor_set_fast(bool is_fast);
 
-/* Whether all nodes answer and one of them leads. */
+/* Whether all nodes answer and there is one leader. */
 bool monitor_is_healthy(uint64_t now);
-/* The node that was the last to become leader; -1 if there is none. */
+/* Whether a node has just confirmed the leader. */
+bool monitor_has_leader(uint64_t now);
+/* Position of the node that was the last to become leader; -1: none. */
 int monitor_leader(void);
-/* When this node last became leader, and when its connection last broke; 0 if
- * never. */
-uint64_t monitor_leads_since(unsigned node);
-uint64_t monitor_lost_at(unsigned node);
+
+/* The results are borrowed. */
+const struct monitor_reign *monitor_reign(void);
+const struct monitor_node *monitor_at(unsigned position);
+/* NULL if no endpoint has this number. */
+const struct monitor_node *monitor_find(unsigned number);
+
+/* Ask for a transfer of the leadership; monitor_has_leader must be true. A
+ * failure is printed, and a lack of rights ends the process. */
+void monitor_transfer_begin(void);
+enum monitor_transfer monitor_transfer_state(void);
 
 #endif

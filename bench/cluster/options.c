@@ -6,69 +6,91 @@
 #include <string.h>
 #include <time.h>
 
+#include "bench/cluster/paths.h"
+#include "cli/cluster/credentials.h"
 #include "util/value.h"
 
-static const char help[] =
-    "Measure a key/value cluster that speaks the Redis protocol, also while "
-    "its\n"
+/* clang-format off */
+static const char help_target[] =
+    "Measure a key/value cluster that speaks the Redis protocol, also while its\n"
     "nodes fail.\n"
     "\n"
-    "usage: concordkv-bench --endpoints HOST:PORT,... [OPTION...]\n"
-    "       concordkv-bench --cluster NAME [--fault FAULT]... [OPTION...]\n"
+    "usage: concordkv-bench --cluster NAME [--fault FAULT]... [OPTION...]\n"
+    "       concordkv-bench --endpoints HOST:PORT,... [OPTION...]\n"
     "\n"
     "examples:\n"
-    "  concordkv-bench --endpoints 127.0.0.1:7001 --connections 50\n"
     "  concordkv-bench --cluster local --fault kill:10 --rate 4000\n"
     "  concordkv-bench --cluster compose --fault pause@3 --fault partition@8\n"
+    "  concordkv-bench -e 127.0.0.1:7001 --connections 50\n"
+    "  concordkv-bench -e 127.0.0.1:7001 --rate 1000 --fault transfer:5 --out results\n"
+    "  concordkv-bench -e 127.0.0.1:7001 --rate 1000 --until-stopped --out results\n"
     "\n"
-    "target:\n"
-    "  -e, --endpoints LIST   client addresses of running nodes\n"
-    "  --cluster NAME         start a new cluster: local, compose, or the "
-    "path\n"
-    "                         of a fault driver\n"
-    "  --leader-only          connect to the leader, not to all nodes\n"
+    "a new cluster, which is deleted after the run:\n"
+    "  --cluster NAME         local, compose, or the path of a fault driver\n"
+    "  --port N               client port of node 1 on 127.0.0.1; the others follow\n"
+    "  --peer-port N          likewise, for local; default: --port plus 100\n"
     "\n"
+    "a running cluster; each change of its leader is reported:\n"
+    "  -e, --endpoints LIST   client addresses or redis:// URLs of its nodes;\n"
+    "                         default: CONCORDKV_ENDPOINTS\n"
+    "  --prefix TEXT          keys begin with this and a random number, and are\n"
+    "                         deleted after the run; default bench:\n"
+    "  --db N                 database; default 0\n"
+    "  --no-watch             do not ask the nodes for their leader\n"
+    "\n"
+    "login and TLS, with the variables of concordctl as defaults:\n"
+    "  --user NAME            CONCORDKV_USER\n"
+    "  --password-file FILE   CONCORDKV_PASSWORD_FILE, or CONCORDKV_PASSWORD\n"
+    "  --tls                  use TLS; without --cacert, trust the machine's CAs\n"
+    "  --cacert FILE          use TLS and trust these CAs; CONCORDKV_CACERT\n"
+    "  --cert FILE            use TLS with this client certificate; CONCORDKV_CERT\n"
+    "  --key FILE             key of --cert; CONCORDKV_KEY\n"
+    "  --tls-name NAME        use TLS and expect this name in the certificates;\n"
+    "                         CONCORDKV_TLS_NAME\n"
+    "\n";
+static const char help_run[] =
     "load:\n"
-    "  --rate N               start N requests per second; default: each as "
-    "soon\n"
+    "  --rate N               start N requests per second; default: each as soon\n"
     "                         as the previous one is answered\n"
     "  --connections N        default 16\n"
-    "  --pipeline N           requests in flight on each connection; default "
-    "1\n"
+    "  --leader-only          connect to the leader, not to all nodes\n"
+    "  --pipeline N           requests in flight on each connection; default 1\n"
     "  --mix LIST             shares of requests; default get=50,set=50; also\n"
     "                         cas, incr and del\n"
     "  --keys N               default 1000\n"
-    "  --skew S               0: all keys equally often (default); up to "
-    "0.99:\n"
+    "  --skew S               0: all keys equally often (default); up to 0.99:\n"
     "                         exponent of a Zipf distribution\n"
     "  --value-bytes SIZE     default 100\n"
     "  --timeout TIME         give up a request after this; default 5s\n"
     "  --warm-up TIME         default 1s\n"
     "  --duration TIME        default 10s, or until the last fault has ended\n"
+    "  --until-stopped        measure a running cluster until Ctrl-C or SIGTERM\n"
     "\n"
-    "faults:\n"
-    "  --fault NAME[:COUNT]   cause it COUNT times, all faults in random "
-    "order\n"
+    "faults; a running cluster takes only transfer and none:\n"
+    "  --fault NAME[:COUNT]   cause it COUNT times, all faults in random order\n"
     "  --fault NAME@TIME      cause it at this time\n"
-    "                         kill, terminate, pause, partition, "
-    "partition-in,\n"
+    "                         kill, terminate, pause, partition, partition-in,\n"
     "                         partition-out, transfer, slow-sync, stall-sync,\n"
     "                         fail-sync, full-disk (all of the leader), and\n"
     "                         rolling-restart; none shows the stalls of the\n"
     "                         machine itself. stall-sync and full-disk need a\n"
-    "                         longer --hold; see bench/README.md\n"
-    "  --hold TIME            from the start of a fault to its repair; default "
-    "1s\n"
+    "                         longer --hold\n"
+    "  --hold TIME            from the start of a fault to its repair; default 1s\n"
     "  --gap TIME             from the recovery to the next fault; default 1s\n"
     "  --seed N               of the order of faults and of the requests\n"
     "\n"
     "results:\n"
-    "  --out DIR              write report.json, history.jsonl, chart.svg and\n"
-    "                         chart.png; with --cluster, the default is\n"
-    "                         " BENCH_RESULTS "\n"
+    "  --out DIR              check the history, and write it, report.json and\n"
+    "                         chart.svg; also chart.png if rsvg-convert is\n"
+    "                         installed. With --cluster, default bench-results\n"
     "  --json                 print the report as JSON\n"
+    "  --version              print the version\n"
     "\n"
-    "Exit codes: 1 if the history is not linearizable, 2 if the run failed.\n";
+    "exit codes:\n"
+    "  1  the history is not linearizable\n"
+    "  2  the run failed, was interrupted, or left keys behind\n"
+    "  3  requests were refused or timed out apart from any fault\n";
+/* clang-format on */
 
 enum { /* options without a letter */
        CLUSTER = 256,
@@ -88,7 +110,22 @@ enum { /* options without a letter */
        GAP,
        SEED,
        OUT,
-       JSON
+       JSON,
+       VERSION,
+       UNTIL_STOPPED,
+       /* parse_target_option */
+       PORT,
+       PEER_PORT,
+       PREFIX,
+       DB,
+       NO_WATCH,
+       USER,
+       PASSWORD_FILE,
+       TLS,
+       TLS_NAME,
+       CACERT,
+       CERT,
+       KEY
 };
 
 static const struct option table[] = {
@@ -112,6 +149,20 @@ static const struct option table[] = {
     {"seed", required_argument, NULL, SEED},
     {"out", required_argument, NULL, OUT},
     {"json", no_argument, NULL, JSON},
+    {"version", no_argument, NULL, VERSION},
+    {"until-stopped", no_argument, NULL, UNTIL_STOPPED},
+    {"port", required_argument, NULL, PORT},
+    {"peer-port", required_argument, NULL, PEER_PORT},
+    {"prefix", required_argument, NULL, PREFIX},
+    {"db", required_argument, NULL, DB},
+    {"no-watch", no_argument, NULL, NO_WATCH},
+    {"user", required_argument, NULL, USER},
+    {"password-file", required_argument, NULL, PASSWORD_FILE},
+    {"tls", no_argument, NULL, TLS},
+    {"tls-name", required_argument, NULL, TLS_NAME},
+    {"cacert", required_argument, NULL, CACERT},
+    {"cert", required_argument, NULL, CERT},
+    {"key", required_argument, NULL, KEY},
     {NULL, 0, NULL, 0}};
 
 static const char *current = ""; /* the name of the option being parsed */
@@ -157,7 +208,7 @@ static void parse_mix(unsigned *mix, const char *value)
     }
 }
 
-static void add_fault(struct options *o, const char *text)
+static void add_fault(struct run_options *o, const char *text)
 {
     size_t used = strlen(o->fault_names);
     (void)snprintf(o->fault_names + used, sizeof o->fault_names - used, "%.*s ",
@@ -205,17 +256,73 @@ static void parse_load_option(struct load_options *l, int option, char *value)
     }
 }
 
-static void parse_option(struct options *o, int option, char *value)
+static void parse_target_option(struct run_options *o, int option, char *value)
+{
+    switch (option) {
+    case PORT:
+        o->port = (unsigned)count(value, 1, UINT16_MAX - 2);
+        break;
+    case PEER_PORT:
+        o->peer_port = (unsigned)count(value, 1, UINT16_MAX - 2);
+        break;
+    case PREFIX:
+        if (strlen(value) > KEY_PREFIX_MAX ||
+            !name_is_plain(value, strlen(value))) {
+            die("--prefix takes up to %d bytes of text without < > & \" \\",
+                KEY_PREFIX_MAX);
+        }
+        o->prefix = value;
+        break;
+    case DB:
+        o->db = count(value, 0, 15);
+        o->login.seen |= OPTION_BIT(DB);
+        break;
+    case NO_WATCH:
+        o->no_watch = true;
+        break;
+    case USER:
+        o->login.user = value;
+        break;
+    case PASSWORD_FILE:
+        o->login.password_file = value;
+        break;
+    case TLS:
+        o->login.tls = true;
+        break;
+    case TLS_NAME:
+        o->login.tls_name = value;
+        break;
+    case CACERT:
+        o->login.cacert = value;
+        break;
+    case CERT:
+        o->login.cert = value;
+        break;
+    default:
+        o->login.key = value;
+    }
+}
+
+static void parse_endpoints(struct run_options *o, const char *source,
+                            const char *text)
 {
     struct err_info info;
+    if (endpoint_list_parse_urls(&o->nodes, &o->url, text, &info) != 0) {
+        die("%s: %s", source, info.message);
+    }
+}
+
+static void parse_option(struct run_options *o, int option, char *value)
+{
     switch (option) {
     case 'h':
-        fputs(help, stdout);
+        printf("%s%s", help_target, help_run);
+        exit(0);
+    case VERSION:
+        puts("concordkv-bench " CONCORDKV_VERSION);
         exit(0);
     case 'e':
-        if (endpoint_list_parse(&o->nodes, value, &info) != 0) {
-            die("--endpoints: %s", info.message);
-        }
+        parse_endpoints(o, "--endpoints", value);
         break;
     case CLUSTER:
         o->cluster = value;
@@ -244,22 +351,51 @@ static void parse_option(struct options *o, int option, char *value)
     case JSON:
         o->is_json = true;
         break;
+    case UNTIL_STOPPED:
+        o->until_stopped = true;
+        break;
     default:
-        parse_load_option(&o->load, option, value);
+        if (option >= PORT) {
+            parse_target_option(o, option, value);
+        } else {
+            parse_load_option(&o->load, option, value);
+        }
     }
 }
 
-static void check(const struct options *o)
+static void check_target(const struct run_options *o)
+{
+    if ((o->cluster != NULL) == (o->nodes.n_items > 0)) {
+        die("give either --endpoints or --cluster; see --help");
+    }
+    for (unsigned i = 0; o->cluster == NULL && i < faults_count(); i++) {
+        const char *name = faults_at(i)->name;
+        if (strcmp(name, "transfer") != 0 && strcmp(name, "none") != 0) {
+            die("--fault %s needs --cluster; on a running cluster, cause it "
+                "yourself during the run, or use --fault transfer",
+                name);
+        }
+    }
+    if (o->cluster == NULL && o->port != 0) {
+        die("--port needs --cluster; --endpoints has the ports of running "
+            "nodes");
+    }
+    if (o->peer_port != 0 && o->port == 0) {
+        die("--peer-port needs --port");
+    }
+    if (o->until_stopped && (o->cluster != NULL || o->duration_ns > 0)) {
+        die("--until-stopped cannot be used with --cluster or --duration");
+    }
+    if (o->no_watch && (faults_count() > 0 || o->load.leader_only)) {
+        die("--no-watch cannot be used with --fault or --leader-only");
+    }
+}
+
+static void check_load(const struct run_options *o)
 {
     unsigned sum = 0;
     for (int i = 0; i < OP_KINDS; i++) {
         sum += o->load.mix[i];
-    }
-    if ((o->cluster != NULL) == (o->nodes.n_items > 0)) {
-        die("give either --endpoints or --cluster; see --help");
-    }
-    if (o->cluster == NULL && faults_count() > 0) {
-        die("--fault needs --cluster");
     }
     if (sum == 0) {
         die("--mix has no requests");
@@ -272,7 +408,39 @@ static void check(const struct options *o)
     }
 }
 
-void options_parse(struct options *o, int argc, char **argv)
+/* Defaults that depend on other options. */
+static void complete(struct run_options *o)
+{
+    const char *endpoints = getenv("CONCORDKV_ENDPOINTS");
+    if (o->cluster == NULL && o->nodes.n_items == 0 && endpoints != NULL &&
+        endpoints[0] != '\0') {
+        parse_endpoints(o, "CONCORDKV_ENDPOINTS", endpoints);
+    }
+    if ((o->login.seen & OPTION_BIT(DB)) == 0) {
+        o->db = o->url.db;
+    }
+    o->faults.seed = o->load.seed;
+    o->faults.has_driver = o->cluster != NULL;
+    if (o->out == NULL && o->cluster != NULL) {
+        o->out = paths_results();
+    }
+    if (o->prefix == NULL && o->cluster == NULL) {
+        o->prefix = "bench:";
+    }
+    if (o->duration_ns == 0 && faults_count() == 0 && !o->until_stopped) {
+        o->duration_ns = 10 * NS_PER_S;
+    }
+}
+
+void options_load_credentials(const struct run_options *o)
+{
+    struct err_info info;
+    if (credentials_load(&o->login, &o->url, &info) != 0) {
+        die("%s", info.message);
+    }
+}
+
+void options_parse(struct run_options *o, int argc, char **argv)
 {
     int option, row = 0;
     char shown[80];
@@ -303,12 +471,7 @@ void options_parse(struct options *o, int argc, char **argv)
             err_escape(shown, sizeof shown, argv[optind],
                        strlen(argv[optind])));
     }
-    check(o);
-    o->faults.seed = o->load.seed;
-    if (o->out == NULL && o->cluster != NULL) {
-        o->out = BENCH_RESULTS;
-    }
-    if (o->duration_ns == 0 && faults_count() == 0) {
-        o->duration_ns = 10 * NS_PER_S;
-    }
+    complete(o);
+    check_target(o);
+    check_load(o);
 }

@@ -4,8 +4,9 @@
 
 #include "bench/cluster/faults.h"
 #include "bench/cluster/load.h"
+#include "cli/verb/option.h"
 
-struct options {
+struct run_options {
     struct load_options load;
     struct fault_options faults;
     struct endpoint_list nodes;
@@ -14,10 +15,17 @@ struct options {
     char fault_names[1024]; /* for the driver, with spaces */
     uint64_t warm_up_ns;
     uint64_t duration_ns; /* 0: until the last fault has ended */
-    bool is_json;
+    const char *prefix;   /* of the keys; NULL: none */
+    uint64_t db;
+    unsigned port, peer_port; /* for the driver; 0: its choice */
+    struct options login;     /* only those of OPTION_CREDENTIALS */
+    struct endpoint_login url;
+    bool is_json, until_stopped, no_watch;
 };
 
 /* Prints help, or a message about an invalid option, and ends the process. */
-void options_parse(struct options *o, int argc, char **argv);
+void options_parse(struct run_options *o, int argc, char **argv);
+/* Call credentials_load; o is retained. Ends the process if it fails. */
+void options_load_credentials(const struct run_options *o);
 
 #endif

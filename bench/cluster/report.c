@@ -85,8 +85,8 @@ static void add_to_faults(struct report *r, const struct op *op, int current)
 
 static bool is_outage(const struct fault *f, uint64_t from, uint64_t to)
 {
-    return f->leader_ns == 0 || (from <= f->leader_at + margin_ns &&
-                                 to + margin_ns >= f->leader_at - f->leader_ns);
+    return f->leader_at == 0 || (from <= f->leader_at + margin_ns &&
+                                 to + margin_ns >= f->leader_from);
 }
 
 /* Extend the longest time without success by the one that ends now. */
@@ -99,6 +99,13 @@ static void close_gap(struct report_gaps *gaps, uint64_t *last, int current,
                                 : &gaps->other[current];
         if (now - *last > *longest) {
             *longest = now - *last;
+        }
+    }
+    /* One outage can span several changes of leader. */
+    for (int i = current - 1;
+         i >= 0 && faults_at((unsigned)i)->leader_at > *last; i--) {
+        if (now - *last > gaps->outage[i]) {
+            gaps->outage[i] = now - *last;
         }
     }
     *last = now;
@@ -118,6 +125,7 @@ static void summarize_faults(struct report *r)
         add_time(&of->writes, r->writes.outage[i]);
         add_time(&of->writes_other, r->writes.other[i]);
         add_time(&of->reads, r->reads.outage[i]);
+        of->n_changes += f->leader_at != 0;
         if (f->leader_ns != 0) {
             add_time(&of->leader, f->leader_ns);
         }
@@ -130,6 +138,15 @@ static void summarize_faults(struct report *r)
     }
 }
 
+/* current is the last fault that began before the request ended. */
+static bool is_refused(const struct op *op, int current)
+{
+    const struct fault *f = current >= 0 ? faults_at((unsigned)current) : NULL;
+    return op->outcome != OUTCOME_OK && op->result == RESULT_REFUSED &&
+           (f == NULL || op->start > f->ended + around_ns ||
+            strcmp(f->name, "none") == 0);
+}
+
 void report_compute(struct report *r, const struct history *h)
 {
     uint64_t last_write = r->begin, last_read = r->begin;
@@ -138,12 +155,13 @@ void report_compute(struct report *r, const struct history *h)
     r->all.ns = r->end - r->begin;
     for (size_t i = 0; i < h->n_ops; i++) {
         const struct op *op = history_at(h, i);
-        if (op->end < r->begin || op->end >= r->end) {
-            continue;
-        }
         while ((unsigned)(current + 1) < faults_count() &&
                faults_at((unsigned)(current + 1))->begin <= op->end) {
             current++;
+        }
+        r->n_refused += is_refused(op, current);
+        if (op->end < r->begin || op->end >= r->end) {
+            continue;
         }
         r->outcomes[op->outcome]++;
         has_writes |= op_is_write(op);

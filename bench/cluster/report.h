@@ -37,7 +37,8 @@ struct report_fault {
     const char *name;
     struct report_times writes, reads; /* their outages */
     struct report_times writes_other;
-    struct report_times leader; /* time until another node led */
+    struct report_times leader; /* time until another node led, if exact */
+    unsigned n_changes;         /* of leader */
     struct report_part phases[PHASES];
     uint64_t outcomes[OUTCOMES];
 };
@@ -46,6 +47,10 @@ struct report {
     uint64_t begin, end; /* without filling and warm-up */
     struct report_part kinds[OP_KINDS], all;
     uint64_t outcomes[OUTCOMES];
+    /* Error replies and timeouts that no fault explains, from the first request
+     * on. */
+    uint64_t n_refused;
+    bool is_watched; /* each change of leader is a fault; see changes.h */
     struct report_fault faults[REPORT_FAULTS_MAX];
     unsigned n_faults;
     struct report_gaps writes, reads;
@@ -53,7 +58,7 @@ struct report {
     int is_valid;                  /* its result */
 };
 
-/* begin and end are set. */
+/* begin, end and is_watched are set. */
 void report_compute(struct report *r, const struct history *h);
 /* q from 0 to 1; 0 if there is no value. Sorts the values. */
 uint64_t report_quantile(struct report_times *t, double q);

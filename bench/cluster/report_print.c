@@ -59,9 +59,42 @@ static void print_outages(struct report *r, FILE *out)
         print_times(&f->reads, true, out);
         if (f->leader.n > 0) {
             print_times(&f->leader, false, out);
+        } else {
+            (void)fputs(f->n_changes > 0 ? " |      -      -" : " |   same",
+                        out);
+        }
+        if (f->n_changes > 0) {
             print_times(&f->writes_other, false, out);
         }
-        (void)fputs(f->leader.n > 0 ? "\n" : " |   same\n", out);
+        (void)fputc('\n', out);
+    }
+}
+
+static unsigned count_changes(const struct report *r)
+{
+    unsigned n = 0;
+    for (unsigned i = 0; i < r->n_faults; i++) {
+        n += r->faults[i].n_changes;
+    }
+    return n;
+}
+
+static void print_changes(const struct report *r, FILE *out)
+{
+    (void)fprintf(out, "\nchanges of leader: %u\n", count_changes(r));
+    if (faults_count() > 0) {
+        (void)fprintf(out, "%-16s %8s %10s %10s %13s %13s\n", "cause", "at, s",
+                      "from node", "to node", "no write, ms", "no read, ms");
+    }
+    for (unsigned i = 0; i < faults_count(); i++) {
+        const struct fault *f = faults_at(i);
+        char successor[16] = "-";
+        if (f->leader_at != 0) {
+            (void)snprintf(successor, sizeof successor, "%u", f->successor);
+        }
+        (void)fprintf(out, "%-16s %8.2f %10u %10s %13.1f %13.1f\n", f->name,
+                      ms(f->begin - r->begin) / 1000, f->node + 1, successor,
+                      ms(r->writes.outage[i]), ms(r->reads.outage[i]));
     }
 }
 
@@ -102,6 +135,9 @@ void report_print_table(struct report *r, FILE *out)
                   "%" PRIu64 " errors (not executed), %" PRIu64
                   " unknown (maybe executed)\n",
                   r->outcomes[OUTCOME_ERROR], r->outcomes[OUTCOME_UNKNOWN]);
+    if (r->is_watched) {
+        print_changes(r, out);
+    }
     if (r->n_faults > 0) {
         print_outages(r, out);
         print_phases(r, out);
@@ -179,6 +215,12 @@ static void json_occurrence(struct json_writer *w, const struct report *r,
     } else {
         json_null(w, "new_leader_ms");
     }
+    if (f->leader_at != 0) {
+        json_uint(w, "new_leader", f->successor);
+    } else {
+        json_null(w, "new_leader");
+    }
+    json_bool(w, "observed", f->is_observed);
     json_close(w, '}');
 }
 
@@ -193,6 +235,10 @@ void report_print_json(struct report *r, FILE *out)
         json_part(&w, op_names[i], &r->kinds[i]);
     }
     json_outcomes(&w, r->outcomes);
+    json_uint(&w, "refused", r->n_refused);
+    if (r->is_watched) {
+        json_uint(&w, "leader_changes", count_changes(r));
+    }
     json_open(&w, "faults", '[');
     for (unsigned i = 0; i < r->n_faults; i++) {
         json_fault(&w, &r->faults[i]);

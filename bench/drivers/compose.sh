@@ -6,18 +6,27 @@ set -eu
 here=$(dirname -- "$(realpath -- "$0")")
 . "$here/faults.sh"
 [ -z "${BENCH_DIR:-}" ] || BENCH_DIR=$(realpath -- "$BENCH_DIR")
-cd "$here/../.."
-export COMPOSE_PROJECT_NAME=concordkv-bench
-export CONCORDKV_PORT_1=17201 CONCORDKV_PORT_2=17202 CONCORDKV_PORT_3=17203
-export CONCORDKV_HTTP_PORT_1=0 CONCORDKV_HTTP_PORT_2=0 CONCORDKV_HTTP_PORT_3=0
+caller=$PWD
+# An installation has a copy of docker-compose.yml.
+cd "$here"
+[ -e docker-compose.yml ] || cd ../..
+port=${BENCH_CLIENT_PORT:-17201}
+export COMPOSE_PROJECT_NAME=concordkv-bench${BENCH_CLIENT_PORT:+-$port}
+for n in 1 2 3; do
+    export "CONCORDKV_PORT_$n=$((port + n - 1))" "CONCORDKV_HTTP_PORT_$n=0"
+done
+
+compose() { $COMPOSE "$@"; }
 
 find_compose() {
-    have() { command -v "$1" >/dev/null 2>&1; }
-    . scripts/compose.sh
+    COMPOSE='docker compose'
+    compose version >/dev/null 2>&1 || COMPOSE=docker-compose
     COMPOSE="$COMPOSE -f docker-compose.yml"
     case $BENCH_FAULTS in
     *-sync* | *full-disk*)
-        COMPOSE="$COMPOSE -f bench/drivers/compose.yml"
+        COMPOSE="$COMPOSE -f $(realpath --relative-to . -- "$here/compose.yml")"
+        BENCH_SYNC_FAULT=$(sync_fault_library "$here")
+        export BENCH_SYNC_FAULT
         for n in 1 2 3; do export "BENCH_DISK_$n=$(loop_device "$n")"; done
         ;;
     esac
@@ -52,14 +61,21 @@ start() {
 case $1 in
 enter)
     shift
+    [ "$(id -u)" = 0 ] || die 'the faults of containers need root'
+    command -v docker >/dev/null || die 'docker is not installed'
+    docker compose version >/dev/null 2>&1 ||
+        need docker-compose docker-compose '--cluster compose'
+    check_faults
+    unset_credentials
+    cd "$caller"
     exec "$@"
     ;;
 up)
     find_compose
-    compose_require >&2
     remove
     for n in 1 2 3; do
         mkdir -p "$BENCH_DIR/node$n"
+        : >"$BENCH_DIR/node$n/container"
         case $BENCH_FAULTS in
         *-sync* | *full-disk*)
             make_image "$BENCH_DIR/node$n/image" 999
@@ -70,7 +86,7 @@ up)
     find_compose
     compose up -d --no-build >"$BENCH_DIR/containers.log" 2>&1 ||
         die "the containers did not start; see $BENCH_DIR/containers.log," \
-            "and run scripts/cluster build"
+            "and build their image with scripts/cluster build"
     for n in 1 2 3; do
         compose ps -q "node$n" >"$BENCH_DIR/node$n/container"
         # The benchmark decides when a node starts again.

@@ -7,17 +7,17 @@ services:
   node1:
     environment: {<<: *environment, SYNC_FAULT: /run/bench/sync}
     volumes:
-      - ${BENCH_BIN}/libsync_fault.so:/usr/lib/libsync_fault.so:ro
+      - ${BENCH_SYNC_FAULT}:/usr/lib/libsync_fault.so:ro
       - ${BENCH_DIR}/node1:/run/bench:ro
   node2:
     environment: {<<: *environment, SYNC_FAULT: /run/bench/sync}
     volumes:
-      - ${BENCH_BIN}/libsync_fault.so:/usr/lib/libsync_fault.so:ro
+      - ${BENCH_SYNC_FAULT}:/usr/lib/libsync_fault.so:ro
       - ${BENCH_DIR}/node2:/run/bench:ro
   node3:
     environment: {<<: *environment, SYNC_FAULT: /run/bench/sync}
     volumes:
-      - ${BENCH_BIN}/libsync_fault.so:/usr/lib/libsync_fault.so:ro
+      - ${BENCH_SYNC_FAULT}:/usr/lib/libsync_fault.so:ro
       - ${BENCH_DIR}/node3:/run/bench:ro
 
 volumes:

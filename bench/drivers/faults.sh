@@ -11,7 +11,41 @@
 
 pid() { cat "$BENCH_DIR/node$1/pid"; }
 ctl() { "$BENCH_BIN/concordctl" "$@" --endpoints "$(clients)" >/dev/null; }
-die() { echo "${0##*/}: $*" >&2 && exit 1; }
+die() { echo "${0##*/}: $*" >&2 && exit 2; }
+
+need() { # program, package, purpose
+    command -v "$1" >/dev/null || die "$3 needs $1; install the package $2"
+}
+
+# Refuse at the start what would fail in the middle of a run.
+check_faults() {
+    for fault in $BENCH_FAULTS; do
+        case $fault in
+        partition | partition-in | partition-out) need nft nftables "$fault" ;;
+        full-disk) need mkfs.ext4 e2fsprogs "$fault" ;;
+        none | kill | terminate | rolling-restart | pause | transfer) ;;
+        slow-sync | stall-sync | fail-sync) ;;
+        *) die "there is no fault $fault; see concordkv-bench --help" ;;
+        esac
+    done
+    for n in 1 2 3; do
+        [ ! -e "$BENCH_DIR/node$n" ] || [ -e "$BENCH_DIR/node$n/log" ] ||
+            [ -e "$BENCH_DIR/node$n/container" ] ||
+            die "$BENCH_DIR/node$n was not made by a benchmark; choose another --out"
+    done
+}
+
+# A new cluster has no certificates and no users, whatever the shell has set for
+# another cluster.
+unset_credentials() {
+    unset CONCORDKV_USER CONCORDKV_CACERT CONCORDKV_CERT CONCORDKV_KEY CONCORDKV_TLS_NAME
+}
+
+# It is with the programs in a build, and with the drivers when installed.
+sync_fault_library() { # folder of the drivers
+    [ -e "$1/libsync_fault.so" ] || set -- "$BENCH_BIN"
+    echo "$1/libsync_fault.so"
+}
 
 drop() { # node, chains
     for chain in $2; do
@@ -57,11 +91,22 @@ end_fault() { # fault, node
     ctl wait-healthy --nodes 3 --timeout 60
 }
 
-# Start a node when its old process has ended.
-restart() {
-    while kill -0 "$(pid "$1")" 2>/dev/null; do sleep 0.01; done
-    start "$1"
+# In a container, nothing may reap a process that has exited. The last of its
+# threads closes its files.
+is_running() {
+    set -- "/proc/$(pid "$1")"
+    grep -qsE '^State:.[^Z]|^Threads:.([2-9]|1.)' "$1/status"
 }
+
+await_exit() {
+    tries=3000
+    while is_running "$1"; do
+        [ $((tries -= 1)) -gt 0 ] || die "node $1 does not exit"
+        sleep 0.01
+    done
+}
+
+restart() { await_exit "$1" && start "$1"; }
 
 # Make a file system of 400 MiB, owned by a user.
 make_image() { # file, user

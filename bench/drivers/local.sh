@@ -1,22 +1,25 @@
 #!/bin/sh
 # Fault driver for three nodes on this machine; see "Fault drivers" in
 # bench/README.md. Each node has a network namespace, so that its packets can be
-# dropped. All ends with the benchmark. Without the right to create namespaces,
-# the nodes use the loopback interface and cannot be disconnected.
+# dropped. All ends with the benchmark. With --port, or without the right to
+# create namespaces, the nodes use the loopback interface and cannot be
+# disconnected.
 set -eu
 here=$(dirname -- "$(realpath -- "$0")")
 . "$here/faults.sh"
 . "$here/network.sh"
 NODES='1 2 3'
+# await_start needs the events of the level info.
+[ "${CONCORDKV_LOG_LEVEL:-}" = debug ] || export CONCORDKV_LOG_LEVEL=info
 
-client() { [ -n "${BENCH_PORT:-}" ] && echo "127.0.0.1:$((BENCH_PORT + $1))" || echo "10.99.0.$1:6379"; }
-peer() { [ -n "${BENCH_PORT:-}" ] && echo "127.0.0.1:$((BENCH_PORT + 10 + $1))" || echo "10.99.0.$1:7379"; }
+client() { [ -n "${BENCH_PORT:-}" ] && echo "127.0.0.1:$((BENCH_PORT + $1 - 1))" || echo "10.99.0.$1:6379"; }
+peer() { [ -n "${BENCH_PORT:-}" ] && echo "127.0.0.1:$((${BENCH_PEER_PORT:-BENCH_PORT + 100} + $1 - 1))" || echo "10.99.0.$1:7379"; }
 clients() { echo "$(client 1),$(client 2),$(client 3)"; }
 
 start() {
     dir=$BENCH_DIR/node$1 preload='' enter=''
     case $BENCH_FAULTS in
-    *-sync*) preload="LD_PRELOAD=$BENCH_BIN/libsync_fault.so SYNC_FAULT=$dir/sync" ;;
+    *-sync*) preload="LD_PRELOAD=$(sync_fault_library "$here") SYNC_FAULT=$dir/sync" ;;
     esac
     [ -n "${BENCH_PORT:-}" ] || enter="ip netns exec node$1"
     # shellcheck disable=SC2086 # words
@@ -34,6 +37,7 @@ make_disk() {
     dir=$BENCH_DIR/node$1
     rm -rf "$dir"
     mkdir -p "$dir/disk"
+    : >"$dir/log"
     case $BENCH_FAULTS in
     *full-disk*)
         make_image "$dir/image" 0
@@ -42,31 +46,56 @@ make_disk() {
     esac
 }
 
+# Another cluster may answer on the ports, so each node must say that it listens.
+await_start() {
+    tries=1500
+    until grep -q node_started "$BENCH_DIR/node$1/log"; do
+        is_running "$1" && [ $((tries -= 1)) -gt 0 ] ||
+            die "node $1 did not start: $(tail -n 1 "$BENCH_DIR/node$1/log")"
+        sleep 0.02
+    done
+}
+
 case $1 in
 enter)
     shift
+    [ -x "${BENCH_PROGRAM:-$BENCH_BIN/concordkv}" ] ||
+        die "$BENCH_BIN/concordkv is missing; install the package concordkv"
+    check_faults
+    [ -n "${CONCORDKV_TLS_CERT_FILE:-}" ] || unset_credentials
     namespaces='--net --mount --pid --fork --kill-child --mount-proc'
     [ "$(id -u)" = 0 ] || namespaces="--user --map-root-user $namespaces"
     # shellcheck disable=SC2086 # words
-    if unshare $namespaces ip link >/dev/null 2>&1; then
+    if [ -z "${BENCH_CLIENT_PORT:-}" ] && unshare $namespaces ip link >/dev/null 2>&1; then
         # The first process adopts the nodes and must reap them.
         exec unshare $namespaces sh -c '"$@"; exit $?' sh "$@"
     fi
-    BENCH_PORT=$((20000 + $$ % 10000)) exec "$@"
+    case $BENCH_FAULTS in
+    *partition* | *full-disk*)
+        die 'partitions and full-disk need the right to create namespaces,' \
+            'the package iproute2, and no --port'
+        ;;
+    esac
+    BENCH_PORT=${BENCH_CLIENT_PORT:-$((20000 + $$ % 10000))} exec "$@"
     ;;
 up)
+    rm -f "$BENCH_DIR"/node[123]/pid # of a run that was killed
     [ -n "${BENCH_PORT:-}" ] || make_network
     for n in $NODES; do make_disk "$n" && start "$n"; done
+    for n in $NODES; do await_start "$n"; done
     ctl wait-healthy --nodes 3 --timeout 30
     clients
     ;;
 begin) begin_fault "$2" "$3" ;;
 end) end_fault "$2" "$3" ;;
 down)
-    for n in $NODES; do kill -KILL "$(pid "$n")"; done
+    for n in $NODES; do
+        [ -e "$BENCH_DIR/node$n/pid" ] && is_running "$n" || continue
+        kill -KILL "$(pid "$n")" && await_exit "$n"
+    done
     for n in $NODES; do
         umount "$BENCH_DIR/node$n/disk" 2>/dev/null || :
-        rm -rf "$BENCH_DIR/node$n/disk" "$BENCH_DIR/node$n/image"
+        rm -rf "$BENCH_DIR/node$n/disk" "$BENCH_DIR/node$n/image" "$BENCH_DIR/node$n/pid"
     done
     ;;
 esac

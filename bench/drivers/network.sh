@@ -2,7 +2,8 @@
 # of $NODES, with the address 10.99.0.NODE on a common bridge.
 
 make_network() {
-    mkdir -p /run/netns
+    # The root of a user namespace cannot write to /run.
+    mkdir -p /run/netns 2>/dev/null || { mount -t tmpfs tmpfs /run && mkdir /run/netns; }
     mount -t tmpfs tmpfs /run/netns
     ip link set lo up
     ip link add hub type bridge

@@ -114,7 +114,7 @@ def measure_far(trip_ms):
         if c.leader() is not c.nodes[0]:
             c.ctl('leader', 'transfer', 1)
         loads = [subprocess.Popen(
-            f'ip netns exec node{n} {BIN}/concordkv-bench --json --warm-up 2s '
+            f'ip netns exec node{n} {BIN}/concordkv-bench --json --no-watch --warm-up 2s '
             f'--duration 5s --value-bytes 10 --keys 100 --connections 20 '
             f'--endpoints {c.nodes[n - 1].address} {load}'.split(),
             stdout=subprocess.PIPE)

@@ -11,7 +11,12 @@ program, = sys.argv[1:]
 for options, cause in ((['--fault', 'a<b&"c:1'], 'is invalid'),
                        (['--skew', '0,5'], 'such as 0.9'),
                        (['--duration', '5x'], '--duration: "5x" is not a time'),
-                       (['-e', 'redis://:sesame@127.0.0.1'], 'cannot set a login'),
+                       (['-e', 'redis://:sesame@127.0.0.1', '--fault', 'kill'],
+                        'needs --cluster'),
+                       (['--prefix', 'a"b'], '--prefix takes'),
+                       (['--cluster', 'local', '--fault', 'kil'], 'no fault kil'),
+                       (['--cluster', 'local', '--port', '20001', '--fault', 'partition'],
+                        'partition'),
                        (['--url=redis://:sesame@127.0.0.1'], "'--url' is unknown"),
                        (['redis://:sesame@127.0.0.1'], 'is no option')):
     done = subprocess.run([program, *options], check=False, text=True, timeout=60,

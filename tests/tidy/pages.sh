@@ -11,7 +11,8 @@ for tool in mandoc bash zsh fish; do
     command -v "$tool" >/dev/null || { echo "$tool is missing" && exit 1; }
 done
 
-mandoc -T lint -W warning "$pages/concordctl.1" "$pages/concordkv.8"
+mandoc -T lint -W warning "$pages/concordctl.1" "$pages/concordkv.8" \
+    "$pages/concordkv-bench.1" "$pages/concordkv-check.1"
 grep -q '^\.Ss local restart$' "$pages/concordctl.1"
 grep -q 'data\\-dir' "$pages/concordkv.8"
 

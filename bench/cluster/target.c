@@ -1,0 +1,144 @@
+/* See target.h. */
+#include "bench/cluster/target.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "bench/cluster/live.h"
+#include "cli/cluster/client.h"
+#include "cli/cluster/conn_names.h"
+#include "cli/output/clock.h"
+
+enum {
+    GREETING_MS = 3000, /* for one node */
+    DELETE_KEYS = 500,  /* in one command */
+    DELETE_MS = 10000   /* for one command, with its retries */
+};
+
+/* The reply is NULL if the user may not call the command, or the server lacks
+ * it. Errors: as conn_call; ERR_ACCESS. */
+static int try_call(struct conn *c, const char **args, int n_args,
+                    redisReply **reply, struct err_info *info)
+{
+    struct request command = {n_args, args, NULL};
+    bool sent;
+    int rc = conn_call(c, &command, clock_now_ms() + GREETING_MS, reply, &sent,
+                       info);
+    if (rc != 0 || (*reply)->type != REDIS_REPLY_ERROR) {
+        return rc;
+    }
+    rc = conn_fail_reply(c, 0, "refused by", *reply, info);
+    rc = strncmp((*reply)->str, "NOPERM ", 7) == 0 ? 0 : rc;
+    freeReplyObject(*reply);
+    *reply = NULL;
+    return rc;
+}
+
+static int select_db(struct conn *c, uint64_t db, struct err_info *info)
+{
+    char number[24];
+    redisReply *reply;
+    (void)snprintf(number, sizeof number, "%" PRIu64, db);
+    int rc = try_call(c, (const char *[]){"SELECT", number}, 2, &reply, info);
+    if (rc == 0 && reply == NULL) {
+        die("cannot select database %s: %s", number, info->message);
+    }
+    freeReplyObject(reply);
+    return rc;
+}
+
+static int find_question(struct conn *c, enum monitor_question *question,
+                         struct err_info *info)
+{
+    struct node_info node = {0};
+    redisReply *reply;
+    int rc = try_call(c, (const char *[]){"INFO", "raft"}, 2, &reply, info);
+    if (reply != NULL && reply->type == REDIS_REPLY_STRING) {
+        info_parse(&node, reply->str);
+    }
+    freeReplyObject(reply);
+    if (info_has(&node, INFO_term)) {
+        *question = MONITOR_INFO;
+    } else if (rc == 0 && *question == MONITOR_NOTHING) {
+        rc = try_call(c, (const char *[]){"ROLE"}, 1, &reply, info);
+        *question = reply != NULL ? MONITOR_ROLE : MONITOR_NOTHING;
+        freeReplyObject(reply);
+    }
+    return rc;
+}
+
+static bool greet(const struct run_options *o, size_t node,
+                  enum monitor_question *question, struct err_info *info)
+{
+    struct conn c;
+    int rc = conn_open(&c, &o->nodes.items[node], clock_now_ms() + GREETING_MS,
+                       info);
+    if (rc == 0) {
+        rc = find_question(&c, question, info);
+    }
+    if (rc == 0 && o->db != 0) {
+        rc = select_db(&c, o->db, info);
+    }
+    conn_close(&c);
+    if (rc == ERR_ACCESS || clock_interrupted()) {
+        die("%s", clock_interrupted() ? "interrupted" : info->message);
+    }
+    return rc == 0;
+}
+
+enum monitor_question target_greet(const struct run_options *o)
+{
+    static struct err_info errors[ENDPOINT_LIST_MAX]; /* large */
+    int64_t deadline_ms =
+        clock_now_ms() + (int64_t)(o->load.timeout_ns / NS_PER_MS);
+    enum monitor_question question = MONITOR_NOTHING;
+    bool answers[ENDPOINT_LIST_MAX] = {false}, any = false;
+    (void)conn_names_prepare(&o->nodes, deadline_ms, &errors[0]);
+    do {
+        for (size_t i = 0; i < o->nodes.n_items; i++) {
+            answers[i] = greet(o, i, &question, &errors[i]);
+            any |= answers[i];
+        }
+        clock_pause(any ? 0 : CLIENT_PAUSE_MS, deadline_ms);
+    } while (!any && clock_now_ms() < deadline_ms);
+    if (!any) {
+        die("no node answers: %s", errors[0].message);
+    }
+    for (size_t i = 0; i < o->nodes.n_items; i++) {
+        if (!answers[i]) {
+            live_note("warning: %s", errors[i].message);
+        }
+    }
+    return question;
+}
+
+bool target_delete_keys(const struct run_options *o)
+{
+    static struct client client; /* large */
+    static char names[DELETE_KEYS][KEY_NAME_MAX];
+    const char *args[1 + DELETE_KEYS] = {"DEL"};
+    uint32_t n_keys = load_count_keys(&o->load), next = 0;
+    struct err_info info = {0, ""};
+    int code = EXIT_CODE_OK;
+    (void)clock_take_interrupt(); /* only a further one ends this */
+    client_init(&client, &o->nodes, false);
+    client.db = o->db;
+    while (code == EXIT_CODE_OK && next < n_keys) {
+        struct request command = {1, args, NULL};
+        redisReply *reply = NULL;
+        for (int i = 0; i < DELETE_KEYS && next < n_keys; i++) {
+            key_name(names[i], load_key_at(&o->load, next++));
+            args[command.n_args++] = names[i];
+        }
+        /* It can be repeated, as a read can. */
+        code = client_call(&client, CLIENT_READ, &command,
+                           clock_now_ms() + DELETE_MS, &reply, &info);
+        freeReplyObject(reply);
+    }
+    client_close(&client);
+    if (code != EXIT_CODE_OK) {
+        live_note("concordkv-bench: cannot delete the keys under %s: %s",
+                  key_get_prefix(), info.message);
+    }
+    return code == EXIT_CODE_OK;
+}

@@ -1,0 +1,159 @@
+#!/usr/bin/env python3
+"""concordkv-bench measures a running cluster with TLS and a password: it reports
+each change of leader, leaves no key, and fails if requests are refused.
+Argument: the program."""
+import contextlib
+import json
+import os
+import random
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import unittest
+import xml.etree.ElementTree as tree
+from pathlib import Path
+
+BENCH = Path(sys.argv.pop(1)).resolve()
+ROOT = Path(__file__).resolve().parents[2]
+LOAD = ['--rate', '300', '--keys', '20', '--warm-up', '0', '--connections', '6',
+        '--timeout', '20s']
+
+
+def free_ports():
+    for port in random.sample(range(20000, 32000), 1000):
+        with contextlib.suppress(OSError):
+            socket.create_server(('127.0.0.1', port)).close()
+            yield port
+
+
+class Running(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.dir = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        subprocess.run([ROOT / 'scripts/certificates', cls.dir], check=True,
+                       capture_output=True)
+        ports = free_ports()
+        cls.clients, cls.peers = ({n: f'127.0.0.1:{next(ports)}' for n in (1, 2, 3)}
+                                  for _ in range(2))
+        cls.plain = {k: v for k, v in os.environ.items() if not k.startswith('CONCORDKV_')}
+        cls.env = dict(cls.plain, CONCORDKV_CACERT=cls.dir / 'ca.crt',
+                       CONCORDKV_PASSWORD_FILE=cls.dir / 'password',
+                       CONCORDKV_ENDPOINTS=','.join(cls.clients.values()))
+        cls.nodes = {}
+        for n in cls.clients:
+            cls.start(n)
+
+    @classmethod
+    def start(cls, n):
+        members = ','.join(f'{m}={peer}' for m, peer in cls.peers.items())
+        node = cls.nodes[n] = subprocess.Popen(
+            [BENCH.parent / 'concordkv', '--id', str(n), '--segment-bytes', '4m',
+             '--data-dir', cls.dir / f'data{n}', '--initial-cluster', members,
+             '--listen-client', cls.clients[n], '--listen-peer', cls.peers[n],
+             '--tls-cert-file', cls.dir / 'node.crt', '--tls-key-file', cls.dir / 'node.key',
+             '--password-file', cls.dir / 'password'],
+            env=cls.plain, stderr=subprocess.DEVNULL)
+        cls.addClassCleanup(node.wait)
+        cls.addClassCleanup(node.kill)
+
+    def setUp(self):
+        self.ctl('wait-healthy', '--nodes', '3')
+        self.ctl('exec', 'FLUSHALL')
+        self.ctl('put', 'bench:k0', 'mine')
+        self.out = self.dir / self.id()
+
+    def ctl(self, *words):
+        return subprocess.run([BENCH.parent / 'concordctl', '--timeout', '60', *words],
+                              env=self.env, check=True, text=True,
+                              stdout=subprocess.PIPE).stdout.strip()
+
+    def leader(self):
+        address = self.ctl('leader', '--address')
+        return next(n for n, client in self.clients.items() if client == address)
+
+    def begin(self, *options, env=None):
+        bench = self.enterContext(subprocess.Popen(
+            [BENCH, *LOAD, *options], env=env or self.env, text=True,
+            stdout=subprocess.PIPE, stderr=subprocess.PIPE))
+        self.addCleanup(bench.kill)
+        return bench
+
+    def await_line(self, bench, text):
+        self.assertTrue(any(text in line for line in bench.stderr), f'no {text}')
+
+    def finish(self, bench, code, text=''):
+        out, errors = bench.communicate(timeout=120)
+        self.assertEqual(bench.returncode, code, out + errors)
+        self.assertIn(text, out + errors)
+        self.assertEqual(self.ctl('scan'), 'bench:k0')
+        self.assertEqual(self.ctl('get', 'bench:k0'), 'mine')
+
+    def changes(self):
+        report = json.loads((self.out / 'report.json').read_text())
+        self.assertTrue(report['valid'], report['verdict'])
+        changes = [o for o in report['occurrences'] if o['new_leader']]
+        self.assertEqual(report['leader_changes'], len(changes))
+        labels = tree.parse(self.out / 'chart.svg').findall('.//*[@class="name"]')
+        self.assertEqual(len(labels), len(report['occurrences']))
+        return changes
+
+    def test_leader_killed_and_frozen_by_hand_is_reported(self):
+        bench = self.begin('--until-stopped', '--out', self.out, '--mix', 'get=1,set=1,incr=1')
+        self.await_line(bench, 'measuring')
+        killed = self.leader()
+        self.nodes[killed].kill()
+        self.await_line(bench, f'leads after node {killed}')
+        self.nodes[killed].wait()
+        self.start(killed)
+        self.ctl('wait-healthy', '--nodes', '3')
+        frozen = self.leader()
+        self.nodes[frozen].send_signal(signal.SIGSTOP)
+        self.addCleanup(self.nodes[frozen].send_signal, signal.SIGCONT)
+        self.await_line(bench, 'leader-silent')
+        self.nodes[frozen].send_signal(signal.SIGCONT)
+        bench.send_signal(signal.SIGINT)
+        self.finish(bench, 0, 'changes of leader: ')
+        outages = {(c['fault'], c['node']): c['write_outage_ms'] for c in self.changes()}
+        self.assertGreater(outages['leader-lost', killed], 0)
+        self.assertGreater(outages['leader-silent', frozen], 100)
+
+    def test_transfers_through_one_node_are_reported(self):
+        password = (self.dir / 'password').read_text().strip()
+        url = f'rediss://:{password.replace("/", "%2F")}@{self.clients[1]}/3'
+        self.finish(self.begin('-e', url, '--cacert', self.dir / 'ca.crt', '--out', self.out,
+                               '--fault', 'transfer:4', '--hold', '50ms', '--gap', '100ms',
+                               '--value-bytes', '40k', '--rate', '100', env=self.plain), 0)
+        transfers = [c for c in self.changes() if c['fault'] == 'transfer']
+        self.assertEqual(len(transfers), 4)
+        self.assertFalse(any(c['observed'] or c['node'] == c['new_leader'] for c in transfers))
+        self.assertEqual(self.ctl('scan', '--db', '3'), '')
+
+    def test_interrupted_run_deletes_its_keys(self):
+        bench = self.begin('--duration', '1h')
+        self.await_line(bench, 'measuring')
+        self.assertEqual(self.ctl('exec', 'DBSIZE'), '21')
+        bench.terminate()
+        self.finish(bench, 2, 'interrupted')
+
+    def test_refused_requests_fail_the_run(self):
+        self.ctl('exec', 'ACL', 'SETUSER', 'app', 'on', '>sesame', '~app:*', '+get', '+set',
+                 '+del')
+        self.ctl('wait-healthy', '--nodes', '3', '--same-hash')
+        (self.dir / 'app').write_text('sesame')
+        app = ['--user', 'app', '--password-file', self.dir / 'app', '--duration', '300ms']
+        self.finish(self.begin(*app), 3, 'every write was refused: NOPERM')
+        self.finish(self.begin(*app, '--prefix', 'app:', '--mix', 'get=1,incr=1'), 3,
+                    'requests were refused')
+        self.finish(self.begin(*app, '--prefix', 'app:'), 0, 'refuse INFO and ROLE')
+
+    def test_wrong_credentials_are_named(self):
+        for change, cause in (({'CONCORDKV_PASSWORD_FILE': ''}, 'NOAUTH'),
+                              ({'CONCORDKV_PASSWORD_FILE': self.dir / 'cluster-secret'},
+                               'WRONGPASS'),
+                              ({'CONCORDKV_CACERT': ''}, 'cannot trust')):
+            self.finish(self.begin('--tls', env={**self.env, **change}), 2, cause)
+
+
+unittest.main()
