@@ -6,6 +6,7 @@
 #   make conformance compare replies with a real redis-server; docs/COMMANDS.md
 #   make coverage    test coverage of the storage folders
 #   make cluster     start three containers;  make cluster-down: stop them
+#   make failover    measure those containers while their leader is killed
 PRESET = $(if $(filter-out 0,$(DEBUG)),debug,release)
 
 all:
@@ -29,6 +30,9 @@ cluster:
 cluster-down:
 	scripts/cluster down
 
+failover:
+	scripts/failover
+
 format:
 	scripts/format
 
@@ -38,4 +42,4 @@ install: all
 clean:
 	rm -rf build
 
-.PHONY: all check conformance coverage demo cluster cluster-down format install clean
+.PHONY: all check conformance coverage demo cluster cluster-down failover format install clean
