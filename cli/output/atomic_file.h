@@ -2,9 +2,11 @@
  *
  *   atomic_file_open -> write to f->out -> atomic_file_commit or _abandon
  *
- * Data is written to PATH.<pid>.part. Commit syncs that file, renames it to
- * PATH and syncs the directory. Anything but a regular file is written
- * directly. */
+ * Data is written to a file without a name, so that a killed process leaves
+ * nothing, or to PATH.<pid>.part if the file system has no such files. It gets
+ * the owner and permissions of the file that it replaces. Commit names it,
+ * syncs it, renames it to PATH and syncs the directory. Anything but a regular
+ * file is written directly. */
 #ifndef CLI_OUTPUT_ATOMIC_FILE_H
 #define CLI_OUTPUT_ATOMIC_FILE_H
 
@@ -19,9 +21,10 @@ struct atomic_file {
     FILE *out; /* owned, or stdout */
     char path[ATOMIC_FILE_PATH_MAX];
     char part[ATOMIC_FILE_PATH_MAX + 32]; /* empty: written directly */
+    bool has_part;                        /* that name exists */
 };
 
-/* path "-" is stdout. Errors: ERR_IO, ERR_TOOBIG. */
+/* path "-" or "/dev/stdout" is stdout. Errors: ERR_IO, ERR_TOOBIG. */
 int atomic_file_open(struct atomic_file *f, const char *path,
                      struct err_info *info);
 /* Errors: ERR_IO; the file is then unchanged. */

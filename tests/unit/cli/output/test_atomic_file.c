@@ -9,6 +9,8 @@
 #include <cmocka.h>
 
 #include <dirent.h>
+#include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cli/output/atomic_file.h"
@@ -105,6 +107,45 @@ static void test_atomic_file_failed_write_keeps_the_old_file(void **state)
     assert_int_equal(count_files(), 1);
 }
 
+static void test_atomic_file_commit_keeps_the_permissions(void **state)
+{
+    (void)state;
+    struct stat st;
+    write_file("one", true);
+    assert_int_equal(chmod(path, 0640), 0);
+    write_file("two", true);
+    assert_int_equal(stat(path, &st), 0);
+    assert_int_equal(st.st_mode & 0777, 0640);
+}
+
+/* So a process that is killed leaves nothing. */
+static void test_atomic_file_incomplete_file_has_no_name(void **state)
+{
+    (void)state;
+    struct atomic_file f;
+    struct err_info info;
+    int probe = open(dir.path, O_TMPFILE | O_WRONLY, 0600);
+    assert_int_equal(atomic_file_open(&f, path, &info), 0);
+    assert_int_equal(count_files(), probe >= 0 ? 0 : 1);
+    atomic_file_abandon(&f);
+    close(probe);
+}
+
+static void test_atomic_file_descriptor_is_written_directly(void **state)
+{
+    (void)state;
+    struct atomic_file f;
+    struct err_info info;
+    char name[32];
+    int fd = open(path, O_CREAT | O_WRONLY, 0600);
+    snprintf(name, sizeof(name), "/dev/fd/%d", fd);
+    assert_int_equal(atomic_file_open(&f, name, &info), 0);
+    fputs("one", f.out);
+    assert_int_equal(atomic_file_commit(&f, &info), 0);
+    close(fd);
+    check_content("one");
+}
+
 static void test_atomic_file_special_file_is_written_directly(void **state)
 {
     (void)state;
@@ -136,6 +177,9 @@ int main(void)
         TEST(test_atomic_file_commit_replaces_the_old_file),
         TEST(test_atomic_file_abandon_keeps_the_old_file),
         TEST(test_atomic_file_failed_write_keeps_the_old_file),
+        TEST(test_atomic_file_commit_keeps_the_permissions),
+        TEST(test_atomic_file_incomplete_file_has_no_name),
+        TEST(test_atomic_file_descriptor_is_written_directly),
         TEST(test_atomic_file_special_file_is_written_directly),
         TEST(test_atomic_file_missing_directory_is_named),
     };
