@@ -368,11 +368,10 @@ static void skip_annotation(struct redis_input *in)
     } while (byte != NULL && *byte != '\n');
 }
 
-void aof_execute(struct aof *a, struct redis_input *in, bool last)
+void aof_execute(struct aof *a, struct redis_input *in, unsigned db, bool last)
 {
     const uint8_t *head = redis_input_peek(in, 1);
-    /* Each file begins in database 0. */
-    a->env.db = 0;
+    a->env.db = db;
     a->no_db = false;
     if (head != NULL && (*head == 'R' || *head == 'V')) {
         load_preamble(a, in);

@@ -19,9 +19,9 @@ struct aof *aof_new(struct skipped *skipped, uint64_t now_ms);
 void aof_free(struct aof *a);
 
 /* Execute a file. The last file may end inside a command or transaction, as
- * after a crash of Redis: that one is counted as skipped. Failures are those of
- * the input. */
-void aof_execute(struct aof *a, struct redis_input *in, bool last);
+ * after a crash of Redis: that one is counted as skipped. Commands before the
+ * first SELECT use the database db. Failures are those of the input. */
+void aof_execute(struct aof *a, struct redis_input *in, unsigned db, bool last);
 /* After the last file: the keys in order, also expired ones. False: no more;
  * the next call begins again. */
 bool aof_next(struct aof *a, struct rdb_key *key);

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "cli/output/clock.h"
+#include "util/rdb.h"
 
 enum { SELECT_BYTES = 16 /* see redis_file_may_be_aof */ };
 
@@ -94,13 +95,37 @@ static int open_redis(struct input *in, struct err_info *info)
     return rc;
 }
 
-/* Read all records of a regular file, and return to its start. */
-static int check_records(struct input *in, struct err_info *info)
+struct expiries {
+    bool seen;
+    uint64_t fresh_key; /* checksum, if the last command left it no expiry */
+};
+
+/* Whether this command may amend a key that an earlier one gave an expiry time.
+ * A node deletes the key once that time has passed; Redis, while it loads an
+ * AOF, does not. The clock must not decide: --from-line counts commands in one
+ * case and keys in the other, also when the import is resumed later. */
+static bool amends_expiring(struct expiries *e, const struct record *r)
 {
+    uint64_t key = rdb_checksum(1, r->key, r->key_size);
+    bool found = r->amends && e->seen && key != e->fresh_key;
+    e->seen |= r->expire_at_ms != 0;
+    e->fresh_key = r->amends || r->expire_at_ms != 0 ? 0 : key;
+    return found;
+}
+
+/* Read all records of a regular file, and return to its start. Errors: also
+ * ERR_INVALID if it may be an AOF, and only then gives the right keys. */
+static int check_records(struct input *in, bool may_be_aof,
+                         struct err_info *info)
+{
+    struct expiries expiries = {false, 0};
     struct record record;
     int rc = start_reader(in, info);
     while (rc >= 0) {
         rc = record_reader_next(in->reader, &record, info);
+        if (rc > 0 && may_be_aof && amends_expiring(&expiries, &record)) {
+            return ERR_INVALID;
+        }
         if (rc == 0 && in->reader->at_end) {
             in->size = in->reader->offset;
             return start_reader(in, info);
@@ -140,7 +165,7 @@ static int open_content(struct input *in, struct err_info *info)
     }
     /* Commands that can all be repeated are sent as they are: a DEL among them
      * also deletes a key that the cluster had before. */
-    rc = check_records(in, info);
+    rc = check_records(in, may_be_aof, info);
     return may_be_aof && (rc == ERR_INVALID || rc == ERR_TOOBIG)
                ? open_redis(in, info)
                : rc;

@@ -203,6 +203,7 @@ static int choose_encoding(struct input_stream *s, struct err_info *info)
     char shown[64];
     s->knows_encoding = true;
     if (mark != NULL) {
+        s->has_mark = true;
         s->plain.begin = mark->size;
         name = mark->name;
     } else if (s->encoding == NULL && s->plain.end >= 4 &&

@@ -39,6 +39,7 @@ struct input_stream {
     bool knows_packing, knows_encoding;
     struct z_stream_s *gzip; /* NULL: not compressed */
     bool in_member;          /* of gzip, whose checksum is still to come */
+    bool has_mark;           /* a byte order mark was dropped */
     bool converts;
     iconv_t converter;
 };

@@ -39,6 +39,7 @@ struct record {
     uint64_t expire_at_ms; /* 0: never; of a command only for information */
     const char *command;   /* encoded; NULL: SET key value */
     size_t command_size;
+    bool amends; /* the command keeps the value or the expiry of its key */
 };
 
 /* The format, or for RECORD_AUTO that of the file name extension, if it is

@@ -5,10 +5,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/output/text.h"
 #include "util/array.h"
 
 /* Results of reading one piece of the input, besides errors. */
 enum { NEEDS_DATA = 0, RECORD = 1, SKIPPED = 2 };
+
+#define MARK "\xef\xbb\xbf"
+enum { MARK_BYTES = sizeof(MARK) - 1 };
 
 int record_reader_init(struct record_reader *r, int fd,
                        enum record_format format, size_t line_bytes_max)
@@ -50,7 +54,10 @@ const char *record_reader_note(enum record_note note)
         ("has quotes, which are imported; if a spreadsheet added them, use "
          "--format csv"),
         "has spaces around the key or before the value, which are imported",
-        "has an empty key, which is imported"};
+        "has an empty key, which is imported",
+        "has a byte order mark, which is imported as part of the key",
+        ("has bytes that are not text in UTF-8, which are imported; if it is "
+         "other text, use --encoding")};
     return texts[note];
 }
 
@@ -164,7 +171,7 @@ static bool is_blank(const char *line, size_t size)
  * that it is a record. */
 static bool is_first_by_guess(const struct record_reader *r)
 {
-    return r->n_records == 0 && r->from_line == 0 && !r->detected.has_header &&
+    return r->n_records == 0 && r->from_line <= 1 && !r->detected.has_header &&
            r->hints.header == DETECT_HEADER_AUTO;
 }
 
@@ -179,6 +186,9 @@ static int next_tsv(struct record_reader *r, struct record *record,
     if (is_blank(line, size) || r->line < r->from_line) {
         return SKIPPED;
     }
+    note(r, RECORD_NOTE_BYTES,
+         r->hints.format == RECORD_AUTO &&
+             (memchr(line, '\0', size) != NULL || !text_is_utf8(line, size)));
     int rc = record_parse_tsv(record, line, size, why);
     if (rc != 0) {
         return rc;
@@ -187,7 +197,8 @@ static int next_tsv(struct record_reader *r, struct record *record,
          r->hints.header == DETECT_HEADER_AUTO && table_is_header_pair(record));
     if (r->hints.format == RECORD_AUTO) {
         note(r, RECORD_NOTE_AS_RECORD,
-             is_first_by_guess(r) && table_may_be_heading(record));
+             is_first_by_guess(r) && (table_may_be_heading(record) ||
+                                      table_has_column_names(record)));
         note(r, RECORD_NOTE_EMPTY_KEY, size <= 2 && record->key_size == 0);
         note(r, RECORD_NOTE_QUOTES,
              is_quoted(record->key, record->key_size) ||
@@ -242,6 +253,11 @@ static int take_row(struct record_reader *r, struct table_row *row,
             memcmp(other.columns, t->columns, sizeof(t->columns)) == 0) {
             note(r, RECORD_NOTE_REPEATED, true);
             return SKIPPED;
+        }
+        if (other.n_columns == t->n_columns) {
+            return err_set(why, ERR_INVALID,
+                           "a header with other columns; import the tables "
+                           "separately, or use --header no and --from-line");
         }
     }
     int rc = table_get_record(t, row, record, why);
@@ -403,6 +419,28 @@ static int next_command(struct record_reader *r, struct record *record,
     return rc == RECORD && record->key == NULL ? SKIPPED : rc;
 }
 
+static int next_piece(struct record_reader *r, struct record *record,
+                      struct err_info *why)
+{
+    size_t size = r->end - r->begin;
+    size = size < MARK_BYTES ? size : MARK_BYTES;
+    /* After `cat a.csv b.csv`, each part has its byte order mark. */
+    if (r->source.has_mark && size > 0 &&
+        memcmp(r->buffer + r->begin, MARK, size) == 0) {
+        if (size == MARK_BYTES) {
+            advance(r, size);
+            return SKIPPED;
+        }
+        if (!r->at_end) {
+            return NEEDS_DATA;
+        }
+    }
+    return r->format == RECORD_TSV    ? next_tsv(r, record, why)
+           : r->format == RECORD_CSV  ? next_csv(r, record, why)
+           : r->format == RECORD_RESP ? next_command(r, record, why)
+                                      : next_json(r, record, why);
+}
+
 int record_reader_next(struct record_reader *r, struct record *record,
                        struct err_info *info)
 {
@@ -420,11 +458,12 @@ int record_reader_next(struct record_reader *r, struct record *record,
         r->format = r->detected.format;
     }
     while (rc == SKIPPED) {
-        rc = r->format == RECORD_TSV    ? next_tsv(r, record, &why)
-             : r->format == RECORD_CSV  ? next_csv(r, record, &why)
-             : r->format == RECORD_RESP ? next_command(r, record, &why)
-                                        : next_json(r, record, &why);
+        rc = next_piece(r, record, &why);
     }
+    note(r, RECORD_NOTE_MARK,
+         rc == RECORD && (r->format == RECORD_TSV || r->format == RECORD_CSV) &&
+             record->key_size >= MARK_BYTES &&
+             memcmp(record->key, MARK, MARK_BYTES) == 0);
     if (rc == RECORD && record_check_limits(record, &why) != 0) {
         rc = ERR_TOOBIG;
     }

@@ -143,6 +143,9 @@ static int check(struct record *r, const struct argument *args, size_t n,
     r->key = args[1].data;
     r->key_size = args[1].size;
     r->expire_at_ms = absolute_expiry(args, n);
+    r->amends = is_word(&args[0], "SET")
+                    ? n > 3 && is_word(&args[n - 1], "KEEPTTL")
+                    : n == 3 || is_word(&args[0], "PERSIST");
     return 0;
 }
 

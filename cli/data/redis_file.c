@@ -68,7 +68,7 @@ static void execute_file(struct redis_file *f, const char *path, bool last)
         return;
     }
     redis_input_init(&in, fd, path, &f->error);
-    aof_execute(f->aof, &in, last);
+    aof_execute(f->aof, &in, 0, last);
     redis_input_close(&in);
     close(fd);
 }
@@ -263,7 +263,9 @@ int redis_file_open(struct redis_file *f, const char *path, int fd, uint64_t db,
     } else if (has_manifest) {
         execute_manifest(f, path);
     } else {
-        aof_execute(f->aof, &f->in, true);
+        /* Redis begins with SELECT; an export names no database. */
+        aof_execute(f->aof, &f->in,
+                    has_rdb || db == SKIPPED_ANY_DB ? 0 : (unsigned)db, true);
     }
     count_keys(f);
     return f->error.code;

@@ -137,6 +137,24 @@ bool table_may_be_heading(const struct record *r)
     return b.size == 0 || cell_is(a, "key") || cell_is(b, "value");
 }
 
+static bool is_column_name(struct table_cell cell)
+{
+    static const char *const names[] = {"id",   "name",   "val", "keys",
+                                        "data", "values", "text"};
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        if (cell_is(cell, names[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool table_has_column_names(const struct record *r)
+{
+    return is_column_name((struct table_cell){r->key, r->key_size}) &&
+           is_column_name((struct table_cell){r->value, r->value_size});
+}
+
 bool table_take_header(struct table *t, const struct table_row *row)
 {
     static const char *const names[TABLE_N] = {"key", "value", "expire_at_ms",

@@ -69,6 +69,8 @@ bool table_is_header_pair(const struct record *r);
 /* Whether a first row is more likely a title or a header than a record: it has
  * no value, or one of those names. */
 bool table_may_be_heading(const struct record *r);
+/* Whether key and value are both common names of columns, such as "id". */
+bool table_has_column_names(const struct record *r);
 /* If the row is a header, take its columns and return true. */
 bool table_take_header(struct table *t, const struct table_row *row);
 /* Errors: ERR_INVALID. */

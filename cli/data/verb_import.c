@@ -55,6 +55,18 @@ static void report_skipped(const struct skipped *s)
     }
 }
 
+/* Redis 7 splits an AOF into a base and increments, each valid by itself. */
+static void report_part(const char *path)
+{
+    if (record_path_ends(path, ".base.rdb") ||
+        record_path_ends(path, ".base.aof") ||
+        record_path_ends(path, ".incr.aof")) {
+        fputs("import: this file is only a part of an AOF, so keys may be "
+              "missing or outdated; import its directory\n",
+              stderr);
+    }
+}
+
 static void report_notes(const struct import *im)
 {
     for (int i = 0; i < RECORD_NOTE_N; i++) {
@@ -96,6 +108,15 @@ static int report(const struct invocation *in, struct import *im)
     if (code == EXIT_CODE_OK) {
         return verb_finish(code);
     }
+    if (code == EXIT_CODE_USAGE && im->transfer.n_records == 0) {
+        return verb_fail(code, "%s; nothing was imported",
+                         transfer_printable(&im->transfer.info));
+    }
+    if (im->redis != NULL && line > 1) {
+        fputs("import: --from-line fits only these bytes; import a newer copy, "
+              "or a file that Redis still writes, from its start\n",
+              stderr);
+    }
     if (has_db(in)) {
         (void)snprintf(db, sizeof(db), "--db %" PRIu64 " ", in->options.db);
     }
@@ -110,6 +131,7 @@ static int import_input(const struct invocation *in, struct import *im,
     struct transfer *t = &im->transfer;
     if (input->redis != NULL) {
         const struct skipped *s = &input->redis->skipped;
+        report_part(input->path);
         report_skipped(s);
         if (s->n_losses > 0 && !in->options.partial) {
             t->info = s->first_loss;

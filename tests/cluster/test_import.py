@@ -124,6 +124,26 @@ class Import(unittest.TestCase):
     def test_quotes_in_tsv_are_reported(self):
         self.check(b'a\t"1"\n', {b'a': b'"1"'}, note='--format csv')
 
+    def test_doubtful_tsv_is_reported(self):
+        self.check(b'ID\tName\n', {b'ID': b'Name'}, note='line 1 may be a header')
+        self.check(b'a\t1\nb\t\xfc\n', {b'a': b'1', b'b': b'\xfc'}, note='--encoding')
+        self.check(b'a\t1\0\0', {b'a': b'1\0\0'}, note='line 1 has bytes')
+
+    def test_joined_files_give_the_keys_of_each(self):
+        for form in ('key,value\n%s,%s\n', '%s\t%s\n', '{"key":"%s","value":%s}\n',
+                     'SET %s %s\n'):
+            for encoding in ('utf-8-sig', 'utf-16'):
+                self.check((form % ('a', 1)).encode(encoding) +
+                           (form % ('b', 2)).encode(encoding), BOTH)
+        marked = '\ufeffb'.encode()
+        self.check(b'a\t1\n' + marked + b'\t2\n', {b'a': b'1', marked: b'2'},
+                   note='line 2 has a byte order mark')
+        self.node.flushall()
+        self.check_refused(b'key,value\nvalue,key\n2,b\n', 'line 2, a header with other')
+
+    def test_resuming_at_line_1_decides_no_header(self):
+        self.check_refused(b'id,value\na,1\n', 'may be a header', '--from-line', '1')
+
     def test_long_compressed_text_is_complete(self):
         wanted = {b'%d' % i: ('😀' * 300).encode() for i in range(500)}
         text = b''.join(k + b'\t' + v + b'\n' for k, v in wanted.items())
@@ -170,6 +190,23 @@ class Import(unittest.TestCase):
         self.assertEqual(self.load(commands('SET a 1 EX 1000'), name='a.aof')[0], 0)
         self.assertTrue(500 < self.node.ttl('a') <= 1000)
 
+    def test_aof_that_prolongs_an_expiry_keeps_the_key(self):
+        self.check(commands('SELECT 0', 'SET a 1 PXAT 1700000000000', 'SET b 2',
+                            'PEXPIREAT b 1700000000000', 'PEXPIREAT a 4102444800000',
+                            'PERSIST b'), BOTH)
+        self.check(commands('SELECT 0', 'SET a 1 PXAT 1700000000000', 'SET a 2 KEEPTTL'), {})
+
+    def test_commands_that_set_each_expiry_once_are_sent(self):
+        self.node.set('old', 1)
+        data = commands('SELECT 0', 'SET a 1', 'EXPIREAT a 4102444800', 'SET b 2',
+                        'EXPIREAT b 4102444800', 'DEL old')
+        self.assertEqual((self.load(data), self.keys()), ((0, ''), BOTH))
+
+    def test_part_of_an_aof_is_reported(self):
+        self.assertIn('only a part', self.load(rdb(), name='a.aof.1.base.rdb')[1])
+        self.assertIn('only a part',
+                      self.load(commands('SELECT 0'), name='a.aof.1.incr.aof')[1])
+
     def test_manifest_with_quoted_names_succeeds(self):
         (self.dir / 'aof').mkdir()
         (self.dir / 'aof/my app.1.rdb').write_bytes(rdb(string(b'a', b'1')))
@@ -213,6 +250,7 @@ class Import(unittest.TestCase):
         code, text = self.load(data)
         self.node.config_set('memory-max', limit)
         self.assertEqual(code, 3, text)
+        self.assertIn('a newer copy', text)
         time.sleep(max(0, at - time.time()))
         advice = re.search('to resume, use (.*)', text)[1].split()
         self.assertEqual(self.load(data, *advice)[0], 0)
@@ -235,6 +273,20 @@ class Import(unittest.TestCase):
         self.assertEqual(rows['plain'].encode(), wanted[b'plain'])
         for cell in [*rows, *rows.values()]:
             self.assertNotRegex(cell, r'(^|[;\n]) *[-=+@\t\r]')
+
+    def test_export_of_another_database_imports_back(self):
+        self.client(3).mset(BOTH)
+        for name in ('3.aof', '3.resp', '3.csv'):
+            self.assertEqual(self.ctl('export', '--db', '3', name)[0], 0)
+            self.node.flushall()
+            self.assertEqual(self.ctl('import', '--db', '3', name)[0], 0)
+            self.assertEqual((self.keys(), self.keys(3)), ({}, BOTH))
+
+    def test_export_to_dev_stdout_has_only_records(self):
+        self.node.set('a', 1)
+        out = subprocess.check_output([CTL, '-e', f'127.0.0.1:{self.port}', 'export',
+                                       '/dev/stdout'], stderr=subprocess.DEVNULL)
+        self.assertEqual(json.loads(out), {'key': 'a', 'value': '1'})
 
     def test_export_to_a_foreign_format_is_refused(self):
         for name in ('o.rdb', 'o.xlsx', 'o.csv.gz'):
