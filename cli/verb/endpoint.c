@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #include "cli/output/text.h"
 #include "util/value.h"
@@ -231,7 +232,12 @@ int endpoint_list_parse_urls(struct endpoint_list *list,
         const char *word = (const char *)item.data;
         const char *mark = memmem(word, item.size, "://", strlen("://"));
         struct endpoint e;
-        if (mark != NULL) {
+        if (mark == NULL && item.size >= strlen("password=") &&
+            strncasecmp(word, "password=", strlen("password=")) == 0) {
+            /* A connection string of a client library. */
+            rc = url_fail(info, "a password is not an endpoint; use "
+                                "CONCORDKV_PASSWORD or --password-file");
+        } else if (mark != NULL) {
             rc = url_parse(item, mark, &n_urls, &e, login, info);
         } else {
             rc = endpoint_parse(&e, word, item.size, info);

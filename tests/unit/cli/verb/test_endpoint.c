@@ -135,6 +135,8 @@ static void test_endpoint_invalid_url_is_rejected_without_password(void **state)
         {"redis://u:sesame,x@h", "%2C"},
         {"redis://u:1,sesame,x@h", "%2C"},
         {"sesame@h:1", "%2C"},
+        {"h:1, Password=sesame,ssl=true", "--password-file"},
+        {"h:1,password=sesame:1", "--password-file"},
         {"redis://:sesame@a,redis://:x@b", "different logins"},
         {"redis://a/0,redis://b/1", "different databases"},
         {"rediss://a,redis://b", "mixed"}};
