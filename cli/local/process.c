@@ -242,7 +242,12 @@ int process_start(char *const *args, const char *log_path, const char *pid_path,
         }
     }
     close(pipe_fds[0]);
-    return failed == 0 ? 0
-                       : err_set(info, ERR_IO, "cannot start %s: %s", args[0],
-                                 strerror(failed));
+    return failed == 0
+               ? 0
+               : err_set(
+                     info, ERR_IO, "cannot start %s: %s%s", args[0],
+                     strerror(failed),
+                     access(args[0], X_OK) != 0
+                         ? "; name the program with `local up --binary FILE`"
+                         : "");
 }

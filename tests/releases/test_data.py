@@ -5,6 +5,7 @@ Arguments: the build directory, and the program of embedded.c."""
 import json
 import re
 import shutil
+import subprocess
 import sys
 import tempfile
 import unittest
@@ -57,6 +58,11 @@ class Release:
             return run(CTL, 'local', *words, '--dir', self.dir / 'local').stdout
         with Cluster(PROGRAMS, self.dir / 'unused', 0):  # as a lock of its ports
             try:
+                conf = self.dir / 'local/cluster.conf'
+                conf.write_text(conf.read_text().replace('/usr/bin/', '/moved/'))
+                moved = subprocess.run([CTL, 'local', 'up', '--dir', conf.parent],
+                                       capture_output=True, text=True)
+                self.assertRegex(moved.stderr, '/moved/.*--binary')
                 local('up', '--server', PROGRAMS / 'concordkv')
                 with Client('127.0.0.1', LOCAL_PORT) as client:
                     self.assertEqual(client.contents(), self.expected['local'])
