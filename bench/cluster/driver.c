@@ -102,8 +102,11 @@ void driver_start(const char *verb, const char *fault, unsigned node)
     static struct watch watch = {take_output};
     int fds[2], rc;
     (void)snprintf(child.node, sizeof child.node, "%u", node);
-    (void)snprintf(command, sizeof command, "%s %s %s", verb,
-                   fault != NULL ? fault : "", fault != NULL ? child.node : "");
+    if (fault != NULL) {
+        (void)snprintf(command, sizeof command, "%s %s %u", verb, fault, node);
+    } else {
+        (void)snprintf(command, sizeof command, "%s", verb);
+    }
     if (pipe2(fds, O_CLOEXEC) != 0) {
         die("cannot create a pipe: %s", strerror(errno));
     }

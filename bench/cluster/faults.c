@@ -20,7 +20,7 @@ static struct {
     uint64_t load_begin, ready_at, healthy_at;
     struct fault observed[FAULTS_MAX];
     unsigned n_observed;
-    bool has_failed;
+    const char *failure;
 } faults;
 
 /* Restarts each node in turn: each is a fault of its own. */
@@ -128,7 +128,9 @@ static const char *begin_next(struct fault *f, uint64_t now)
 static bool command_is_done(const struct fault *f)
 {
     if (is_own_transfer(f)) {
-        faults.has_failed |= monitor_transfer_state() == TRANSFER_FAILED;
+        if (monitor_transfer_state() == TRANSFER_FAILED) {
+            faults.failure = "a transfer failed";
+        }
         return monitor_transfer_state() != TRANSFER_PENDING;
     }
     if (faults.options.has_driver && driver_is_done()) {
@@ -236,7 +238,7 @@ void faults_add_observed(const struct fault *f)
     if (faults.n_items + faults.n_observed < FAULTS_MAX) {
         faults.observed[faults.n_observed++] = *f;
     } else {
-        faults.has_failed = true;
+        faults.failure = "the leader changed too often to list all changes";
     }
 }
 
@@ -246,7 +248,7 @@ static int compare_begins(const void *a, const void *b)
     return x->begin < y->begin ? -1 : x->begin > y->begin;
 }
 
-bool faults_end(uint64_t now)
+const char *faults_end(uint64_t now)
 {
     if (faults.step != STEP_WAIT) {
         faults.items[faults.current++].ended = now;
@@ -261,7 +263,7 @@ bool faults_end(uint64_t now)
             faults.items[i - 1].ended = faults.items[i].begin;
         }
     }
-    return !faults.has_failed;
+    return faults.failure;
 }
 
 bool faults_are_done(void)

@@ -44,8 +44,8 @@ bool faults_claim(unsigned successor, uint64_t at);
 /* Keep a copy for faults_end. */
 void faults_add_observed(const struct fault *f);
 /* Make the list that of the faults that occurred, in order and without overlap.
- * Returns false if a transfer failed or the list is incomplete. */
-bool faults_end(uint64_t now);
+ * Returns NULL, or why the run has failed. */
+const char *faults_end(uint64_t now);
 /* Text for the live view. */
 const char *faults_now(void);
 

@@ -42,7 +42,9 @@ static struct {
     struct history *history;
     struct connection *connections;
     enum load_phase phase;
-    uint32_t next_key; /* of LOAD_FILL and LOAD_READ_ALL */
+    uint32_t next_key;                 /* of LOAD_FILL and LOAD_READ_ALL */
+    uint32_t unread[LOAD_CLIENTS_MAX]; /* keys whose last read failed */
+    unsigned n_unread;
     uint64_t next_value;
     uint64_t *last_values; /* of each key, as far as known */
     double next_start_ns;  /* intended, with a rate */
@@ -52,7 +54,7 @@ static struct {
     uint64_t next_tick;
     uint64_t succeeded_at;
     unsigned n_writes; /* in flight */
-    bool has_written;
+    bool has_written, has_abandoned;
     char first_error[4 * REPLY_TEXT_MAX];
 } load;
 
@@ -123,6 +125,9 @@ static bool choose(struct op *op)
     } else if (load.phase == LOAD_FILL && load.next_key < o->n_keys) {
         op->kind = OP_SET;
         op->key = load.next_key++;
+    } else if (load.n_unread > 0) {
+        op->kind = OP_GET;
+        op->key = load.unread[--load.n_unread];
     } else if (load.phase == LOAD_READ_ALL &&
                load.next_key < load_count_keys(o)) {
         op->kind = OP_GET;
@@ -180,6 +185,9 @@ static void finish(struct connection *c, enum outcome outcome, uint64_t now)
     op->end = now;
     op->outcome = (uint8_t)outcome;
     history_add(load.history, op);
+    if (load.phase == LOAD_READ_ALL && outcome != OUTCOME_OK) {
+        load.unread[load.n_unread++] = op->key;
+    }
     c->first = (c->first + 1) % load.options.pipeline;
     c->n_in_flight--;
     load.n_in_flight--;
@@ -367,6 +375,7 @@ static void tick(uint64_t now)
                        now > c->ops[c->first].start + load.options.timeout_ns;
         if (is_late) {
             c->ops[c->first].result = RESULT_REFUSED;
+            load.has_abandoned |= load.n_writes > 0;
         }
         if (is_late ||
             (!is_closed(c) && !is_open(c) && now > c->connect_until)) {
@@ -425,7 +434,7 @@ void load_begin(enum load_phase phase)
 {
     uint64_t now = now_ns();
     load.phase = phase;
-    load.next_key = 0;
+    load.next_key = load.n_unread = 0;
     load.next_start_ns = (double)now;
     for (unsigned i = 0; i < load.options.n_connections; i++) {
         struct connection *c = &load.connections[i];
@@ -441,6 +450,7 @@ bool load_is_done(void)
                           ? load_count_keys(&load.options)
                           : load.options.n_keys;
     return load.phase != LOAD_MIX && load.n_in_flight == 0 &&
+           load.n_unread == 0 &&
            (load.phase == LOAD_STOP || load.next_key >= n_keys);
 }
 
@@ -468,6 +478,11 @@ uint64_t load_succeeded_at(void)
 bool load_may_have_written(void)
 {
     return load.has_written || load.n_writes > 0;
+}
+
+bool load_has_abandoned_writes(void)
+{
+    return load.has_abandoned;
 }
 
 const char *load_first_error(void)

@@ -37,7 +37,7 @@ struct load_options {
 enum load_phase {
     LOAD_FILL,     /* write each key once */
     LOAD_MIX,      /* the requests of the options */
-    LOAD_READ_ALL, /* read each key once */
+    LOAD_READ_ALL, /* read each key until that succeeds */
     LOAD_STOP      /* only wait for replies */
 };
 
@@ -57,6 +57,8 @@ void load_balance(void);
 uint64_t load_succeeded_at(void);
 /* Whether a write has succeeded, or may have. */
 bool load_may_have_written(void);
+/* Whether a write has timed out: a frozen node executes it when it resumes. */
+bool load_has_abandoned_writes(void);
 /* The first error reply, escaped; NULL: none. */
 const char *load_first_error(void);
 

@@ -125,9 +125,8 @@ static void measure(void)
     if (is_observing) {
         changes_end(report.end);
     }
-    if (!faults_end(report.end) && failure == NULL) {
-        failure = "a transfer failed, or the leader changed too often to count";
-    }
+    const char *why = faults_end(report.end);
+    failure = failure != NULL ? failure : why;
 }
 
 /* ---- start and end -------------------------------------------------------*/
@@ -145,6 +144,7 @@ static void start_cluster(char **argv)
 {
     struct err_info info;
     setenv("BENCH_BIN", paths_programs(), 1);
+    setenv("BENCH_CLUSTER", options.cluster, 1);
     setenv("BENCH_DIR", options.out, 1);
     setenv("BENCH_FAULTS", options.fault_names, 1);
     set_number("BENCH_CLIENT_PORT", options.port);
@@ -203,6 +203,13 @@ static void start_monitor(enum monitor_question question)
 
 static void delete_keys(void)
 {
+    if (has_keys && load_has_abandoned_writes() &&
+        !monitor_is_healthy(now_ns())) {
+        live_note(
+            "warning: a node that did not answer may still write keys %s*; "
+            "delete them when it is back",
+            key_get_prefix());
+    }
     if (has_keys && load_may_have_written() && !target_delete_keys(&options)) {
         failure = failure != NULL ? failure : "the keys of the run are left";
     }

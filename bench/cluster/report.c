@@ -159,7 +159,7 @@ void report_compute(struct report *r, const struct history *h)
                faults_at((unsigned)(current + 1))->begin <= op->end) {
             current++;
         }
-        r->n_refused += is_refused(op, current);
+        r->n_refused += op->start < r->end && is_refused(op, current);
         if (op->end < r->begin || op->end >= r->end) {
             continue;
         }

@@ -47,8 +47,8 @@ struct report {
     uint64_t begin, end; /* without filling and warm-up */
     struct report_part kinds[OP_KINDS], all;
     uint64_t outcomes[OUTCOMES];
-    /* Error replies and timeouts that no fault explains, from the first request
-     * on. */
+    /* Error replies and timeouts that no fault explains, filling and warm-up
+     * included. */
     uint64_t n_refused;
     bool is_watched; /* each change of leader is a fault; see changes.h */
     struct report_fault faults[REPORT_FAULTS_MAX];

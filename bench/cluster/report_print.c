@@ -60,8 +60,9 @@ static void print_outages(struct report *r, FILE *out)
         if (f->leader.n > 0) {
             print_times(&f->leader, false, out);
         } else {
-            (void)fputs(f->n_changes > 0 ? " |      -      -" : " |   same",
-                        out);
+            bool stayed =
+                f->n_changes == 0 && strcmp(f->name, "no-leader") != 0;
+            (void)fputs(stayed ? " |   same" : " |      -      -", out);
         }
         if (f->n_changes > 0) {
             print_times(&f->writes_other, false, out);

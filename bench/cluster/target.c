@@ -137,7 +137,7 @@ bool target_delete_keys(const struct run_options *o)
     }
     client_close(&client);
     if (code != EXIT_CODE_OK) {
-        live_note("concordkv-bench: cannot delete the keys under %s: %s",
+        live_note("concordkv-bench: cannot delete the keys %s*: %s",
                   key_get_prefix(), info.message);
     }
     return code == EXIT_CODE_OK;

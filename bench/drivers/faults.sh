@@ -25,7 +25,10 @@ check_faults() {
         full-disk) need mkfs.ext4 e2fsprogs "$fault" ;;
         none | kill | terminate | rolling-restart | pause | transfer) ;;
         slow-sync | stall-sync | fail-sync) ;;
-        *) die "there is no fault $fault; see concordkv-bench --help" ;;
+        *) # A driver that calls this one can have faults of its own.
+            [ "${BENCH_CLUSTER:-}.sh" != "${0##*/}" ] ||
+                die "there is no fault $fault; see concordkv-bench --help"
+            ;;
         esac
     done
     for n in 1 2 3; do

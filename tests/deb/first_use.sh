@@ -33,7 +33,10 @@ echo 'benchmark of that cluster: it reports a kill by hand, and leaves no key'
 concordkv-bench --endpoints 127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 \
     --rate 500 --until-stopped --out running >running.log 2>&1 &
 await() {
-    for _ in $(seq 300); do ! grep -qs "$1" running.log && sleep 0.1 || break; done
+    for _ in $(seq 300); do
+        ! grep -qs "$1" running.log || break
+        sleep 0.1
+    done
     expect running.log "$1"
 }
 await '^measuring'
