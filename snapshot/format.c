@@ -14,6 +14,7 @@
 
 enum {
     MAGIC_SIZE = 8,
+    HEADER_VERSION_AT = SNAPSHOT_SKIP_SIZE + MAGIC_SIZE, /* its lowest byte */
     LZ4_SKIP_MAGIC = 0x184d2a50, /* LZ4 frame format: 0x184D2A50..5F */
     BUFFER_KEEP = 1024 * 1024
 };
@@ -97,7 +98,7 @@ static int envelope_head(const uint8_t *data, enum snapshot_part part,
         return ERR_CORRUPT;
     }
     *length = byte_get_u32(&r);
-    return version > SNAPSHOT_VERSION ? ERR_VERSION : 0;
+    return version > SNAPSHOT_VERSION_ELEMENTS ? ERR_VERSION : 0;
 }
 
 int snapshot_envelope_open(const void *data, size_t size,
@@ -108,6 +109,10 @@ int snapshot_envelope_open(const void *data, size_t size,
     int rv =
         checksum_open(data, size, magics[part], SNAPSHOT_VERSION, seed, &r);
 
+    if (rv == ERR_VERSION && part == SNAPSHOT_PART_HEADER) {
+        rv = checksum_open(data, size, magics[part], SNAPSHOT_VERSION_ELEMENTS,
+                           seed, &r);
+    }
     if (rv != 0) {
         return rv;
     }
@@ -160,6 +165,9 @@ size_t snapshot_header_encode(const struct snapshot_meta *meta, uint8_t *out,
     struct byte_writer w = byte_writer(out, SNAPSHOT_HEADER_MAX);
 
     snapshot_envelope_begin(&w, SNAPSHOT_PART_HEADER);
+    if (meta->has_elements) {
+        out[HEADER_VERSION_AT] = SNAPSHOT_VERSION_ELEMENTS;
+    }
     byte_put(&w, meta->cluster_id, SNAPSHOT_CLUSTER_ID_SIZE);
     byte_put_u64(&w, meta->from);
     byte_put_u64(&w, meta->to);
@@ -211,6 +219,7 @@ int snapshot_header_decode(const uint8_t *data, size_t size,
         return rv;
     }
     memset(&m, 0, sizeof m);
+    m.has_elements = data[HEADER_VERSION_AT] == SNAPSHOT_VERSION_ELEMENTS;
     id = byte_get(&r, SNAPSHOT_CLUSTER_ID_SIZE);
     m.from = byte_get_u64(&r);
     m.to = byte_get_u64(&r);
@@ -294,7 +303,7 @@ int snapshot_entry_decode(struct byte_reader *r, struct snapshot_entry *entry)
     entry->separator = byte_get(r, entry->separator_size);
     if (r->failed || entry->stored_size == 0 || entry->raw_size == 0 ||
         entry->raw_size > SNAPSHOT_BLOCK_RAW_MAX || entry->n_records == 0 ||
-        entry->rank < 1 || entry->rank > 2 + SNAPSHOT_DB_MAX ||
+        entry->rank < 1 || entry->rank > 2 + SNAPSHOT_ELEMENTS_LAST ||
         entry->separator_size > SNAPSHOT_SEPARATOR_MAX) {
         return ERR_CORRUPT;
     }

@@ -7,12 +7,13 @@
 
 enum {
     SNAPSHOT_VERSION = 1,
+    SNAPSHOT_VERSION_ELEMENTS = 2, /* only of a header: see has_elements */
     /* A block is closed when it holds this many raw bytes. */
     SNAPSHOT_BLOCK_TARGET = 128 * 1024,
     /* Maximum size of "Kdb type expire key_size value_size\n". */
     SNAPSHOT_LINE_MAX = 64,
     SNAPSHOT_BLOCK_RAW_MAX = SNAPSHOT_BLOCK_TARGET + SNAPSHOT_LINE_MAX +
-                             SNAPSHOT_KEY_MAX + SNAPSHOT_VALUE_MAX + 2,
+                             SNAPSHOT_ELEMENT_KEY_MAX + SNAPSHOT_VALUE_MAX + 2,
     /* Maximum bytes of a block's first key in the index. */
     SNAPSHOT_SEPARATOR_MAX = 256,
     SNAPSHOT_INDEX_MAX = 256 * 1024 * 1024,
@@ -118,9 +119,9 @@ int snapshot_entry_decode(struct byte_reader *r, struct snapshot_entry *entry);
 /* ---- records --------------------------------------------------------------
  */
 
-/* Check a record of a file that starts after index `from`. Errors: ERR_INVALID,
- * ERR_TOOBIG. */
-int snapshot_record_check(const struct snapshot_record *record, uint64_t from);
+/* Check a record of a file. Errors: ERR_INVALID, ERR_TOOBIG. */
+int snapshot_record_check(const struct snapshot_record *record,
+                          const struct snapshot_meta *meta);
 size_t snapshot_record_size(const struct snapshot_record *record);
 void snapshot_record_encode(struct byte_writer *w,
                             const struct snapshot_record *record);

@@ -2,12 +2,14 @@
  *
  * Each step takes the smallest key of all files from the newest file that has
  * it, and skips it in the others. A chain has few files, so a linear search is
- * enough. */
+ * enough. The tombstone of an id sorts before the elements of that id, which
+ * are skipped in all files: an id is never used again. */
 #include "snapshot/snapshot.h"
 
 #include <assert.h>
 #include <limits.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "util/file.h"
 #include "snapshot/format.h"
@@ -22,6 +24,8 @@ struct snapshot_merge {
     unsigned n;
     bool is_base;
     struct source *returned; /* the last record; NULL: none */
+    uint8_t dropped_db;      /* of the last tombstone of an id; 0: none */
+    uint8_t dropped_id[SNAPSHOT_ELEMENT_ID_SIZE];
     struct source sources[];
 };
 
@@ -114,6 +118,26 @@ static int pass(struct snapshot_merge *m, struct source *best,
     return rv == 0 ? advance(best, info) : rv;
 }
 
+/* Whether the stream omits a record. */
+static bool is_omitted(struct snapshot_merge *m,
+                       const struct snapshot_record *r)
+{
+    bool is_tombstone = r->kind == SNAPSHOT_TOMBSTONE;
+
+    if (r->db >= SNAPSHOT_ELEMENTS_FIRST &&
+        r->key.size >= sizeof m->dropped_id) {
+        if (is_tombstone && r->key.size == sizeof m->dropped_id) {
+            m->dropped_db = r->db;
+            memcpy(m->dropped_id, r->key.data, sizeof m->dropped_id);
+        } else if (r->db == m->dropped_db &&
+                   memcmp(m->dropped_id, r->key.data, sizeof m->dropped_id) ==
+                       0) {
+            return true;
+        }
+    }
+    return m->is_base && is_tombstone;
+}
+
 int snapshot_merge_next(struct snapshot_merge *m,
                         struct snapshot_record *record, struct err_info *info)
 {
@@ -126,8 +150,7 @@ int snapshot_merge_next(struct snapshot_merge *m,
         }
         best = smallest(m);
         m->returned = best;
-    } while (best != NULL && m->is_base &&
-             best->record.kind == SNAPSHOT_TOMBSTONE);
+    } while (best != NULL && is_omitted(m, &best->record));
     if (best == NULL) {
         return 0;
     }

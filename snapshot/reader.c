@@ -339,7 +339,7 @@ static int next_record(struct snapshot_reader *r,
     if (rv == 0) {
         rv = snapshot_record_decode(&r->at, record);
     }
-    if (rv == 0 && snapshot_record_check(record, r->meta.from) != 0) {
+    if (rv == 0 && snapshot_record_check(record, &r->meta) != 0) {
         rv = ERR_CORRUPT;
     }
     if (rv == 0 && first && !is_first_of_block(r, record)) {

@@ -23,21 +23,27 @@ static char kind_letter(enum snapshot_record_kind kind)
     return '?';
 }
 
-int snapshot_record_check(const struct snapshot_record *record, uint64_t from)
+int snapshot_record_check(const struct snapshot_record *record,
+                          const struct snapshot_meta *meta)
 {
+    unsigned db_max =
+        meta->has_elements ? SNAPSHOT_ELEMENTS_LAST : SNAPSHOT_DB_MAX;
+    size_t key_max = record->db >= SNAPSHOT_ELEMENTS_FIRST
+                         ? SNAPSHOT_ELEMENT_KEY_MAX
+                         : SNAPSHOT_KEY_MAX;
+
     if (kind_letter(record->kind) == '?') {
         return ERR_INVALID;
     }
-    if (record->db > (record->kind == SNAPSHOT_META ? 0 : SNAPSHOT_DB_MAX)) {
+    if (record->db > (record->kind == SNAPSHOT_META ? 0 : db_max)) {
         return ERR_INVALID;
     }
-    if (record->key.size > SNAPSHOT_KEY_MAX ||
-        record->value.size > SNAPSHOT_VALUE_MAX) {
+    if (record->key.size > key_max || record->value.size > SNAPSHOT_VALUE_MAX) {
         return ERR_TOOBIG;
     }
     /* A base is the complete state, so it needs no tombstones. */
     if (record->kind == SNAPSHOT_TOMBSTONE &&
-        (from == 0 || record->type != 0 || record->expire_ms != 0 ||
+        (meta->from == 0 || record->type != 0 || record->expire_ms != 0 ||
          record->value.size != 0)) {
         return ERR_INVALID;
     }
@@ -162,7 +168,11 @@ int snapshot_record_decode(struct byte_reader *r,
     out.db = get_db(r);
     out.type = (uint8_t)get_number(r, UINT8_MAX, ' ');
     out.expire_ms = get_number(r, UINT64_MAX, ' ');
-    out.key.size = get_number(r, SNAPSHOT_KEY_MAX, ' ');
+    out.key.size =
+        get_number(r,
+                   out.db >= SNAPSHOT_ELEMENTS_FIRST ? SNAPSHOT_ELEMENT_KEY_MAX
+                                                     : SNAPSHOT_KEY_MAX,
+                   ' ');
     out.value.size = get_number(r, SNAPSHOT_VALUE_MAX, '\n');
     out.key.data = byte_get(r, out.key.size);
     get_byte(r, '\n');

@@ -33,6 +33,12 @@ enum {
     SNAPSHOT_KEY_MAX = 64 * 1024,
     SNAPSHOT_VALUE_MAX = 128 * 1024 * 1024,
     SNAPSHOT_DB_MAX = 16,
+    /* With has_elements, there are more databases. In the last 16, a key begins
+     * with an id, and a tombstone that is only an id deletes all its keys. */
+    SNAPSHOT_ELEMENTS_FIRST = 20,
+    SNAPSHOT_ELEMENTS_LAST = 35,
+    SNAPSHOT_ELEMENT_ID_SIZE = 8,
+    SNAPSHOT_ELEMENT_KEY_MAX = 8 * 1024 * 1024 + 1024,
     SNAPSHOT_MANIFEST_MAX = 128 * 1024 /* encoded */
 };
 
@@ -47,6 +53,8 @@ struct snapshot_meta {
     uint64_t configuration_index;  /* log index of the configuration */
     const void *configuration;     /* encoded; owner: see each function */
     size_t configuration_size;
+    /* The file has version 2, else 1. All later files of its chain have it. */
+    bool has_elements;
 };
 
 /* One record. A KEY has a value, a TOMBSTONE none; both belong to a database.

@@ -233,7 +233,7 @@ static int add_record(struct snapshot_writer *w,
     uint8_t rank = snapshot_record_rank(record);
     size_t size = snapshot_record_size(record);
     struct byte_writer raw;
-    int rv = snapshot_record_check(record, w->meta.from);
+    int rv = snapshot_record_check(record, &w->meta);
 
     if (rv != 0) {
         return rv;

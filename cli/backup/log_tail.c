@@ -110,6 +110,7 @@ static int write_file(const char *dir, const struct state *s, uint64_t from,
         .to_term = s->term,
         .clock_ms = s->clock_ms,
         .state_hash = store_hash(s->store),
+        .has_elements = store_has_collections(s->store),
         .configuration_index = chain->configuration_index,
         .configuration = chain->configuration,
         .configuration_size = chain->configuration_size};

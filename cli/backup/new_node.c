@@ -38,6 +38,7 @@ static int write_base(const char *dir, const struct snapshot_meta *meta,
     if (rv != 0) {
         return rv;
     }
+    (void)store_reclaim(store, SIZE_MAX); /* elements of deleted collections */
     for (unsigned db = 0; db < STORE_MAPS && b.status == 0; db++) {
         b.db = (uint8_t)db;
         store_visit(store, db, first, write_item, &b);
@@ -57,6 +58,8 @@ static int write_snapshots(const char *dir, const struct new_node *node,
                                  .to_term = s->term,
                                  .clock_ms = s->clock_ms,
                                  .state_hash = store_hash(s->store),
+                                 .has_elements =
+                                     store_has_collections(s->store),
                                  .configuration_index = s->index};
     struct snapshot_manifest old, next;
     void *configuration = NULL;

@@ -140,6 +140,7 @@ static const char *queue_add(struct session *session,
     q->n++;
     q->argc_max = argc > q->argc_max ? argc : q->argc_max;
     q->writes |= (command->flags & COMMAND_WRITE) != 0;
+    q->is_new |= command_is_new(command, argc, argv);
     q->returns_value |= session_returns_value(command, argc, argv);
     q->n_keys += n_keys;
     q->cost += s->replica != NULL
@@ -253,6 +254,7 @@ static void describe(const struct session *session,
     watch_put(session, t, watches);
     t->n_commands = q->n;
     t->argc_max = q->argc_max;
+    t->is_new = q->is_new;
     t->commands.data = buffer_data(&q->commands);
     t->commands.size = buffer_size(&q->commands);
 }

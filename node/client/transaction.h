@@ -16,6 +16,7 @@ struct command_queue {
     uint32_t n_keys;      /* with one for each command without keys */
     uint64_t cost;        /* sum of session_command_cost */
     bool writes;          /* contains a write */
+    bool is_new;          /* see command_is_new */
     uint8_t db;           /* selected after the last command */
     bool returns_value;   /* see session_returns_value */
     bool aborted;         /* a command was refused: EXEC fails */

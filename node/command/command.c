@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "node/command/category.h"
-#include "node/command/internal.h"
+#include "node/command/elements.h"
 #include "util/err.h"
 #include "util/rdb.h"
 
@@ -26,6 +26,10 @@ enum {
 #define GROWTH_NOTHING 0
 #define GROWTH_ARGS COMMAND_DENYOOM
 #define GROWTH_COPY (COMMAND_DENYOOM | COMMAND_COPIES)
+#define GROWTH_ELEMENTS (COMMAND_DENYOOM | COMMAND_ADDS_ELEMENTS)
+#define GROWTH_COLLECTION (COMMAND_DENYOOM | COMMAND_BUILDS | COMMAND_LONG)
+#define NEW_READ (COMMAND_NEW | COMMAND_READ)
+#define NEW_WRITE (COMMAND_NEW | COMMAND_WRITE)
 #define command_none NULL
 #define command_check_none NULL
 
@@ -65,6 +69,9 @@ static const uint16_t rows_by_code[COMMAND_CODES] = {
 const char command_error_syntax[] = "ERR syntax error";
 const char command_error_integer[] =
     "ERR value is not an integer or out of range";
+const char command_error_float[] = "ERR value is not a valid float";
+const char command_error_type[] =
+    "WRONGTYPE Operation against a key holding the wrong kind of value";
 const char command_error_pattern[] = "ERR pattern is too long";
 const char command_error_slow[] =
     "ERR pattern takes too long to match a key; simplify it";
@@ -199,7 +206,12 @@ struct command_effects command_effects(const struct command *c, uint32_t argc,
                  (uint32_t)(c->first_key + c->key_step), (uint32_t)c->key_step,
                  c->first_access, c->other_access},
         .reply = c->reply,
-        .growth = {0, (c->flags & COMMAND_COPIES) != 0}};
+        .n_elements = argc > 2 ? argc - 2 : 1,
+        .growth = {(c->flags & COMMAND_BUILDS) != 0 ? COMMAND_PROCESSED_MAX : 0,
+                   (c->flags & COMMAND_COPIES) != 0,
+                   (c->flags & COMMAND_ADDS_ELEMENTS) != 0 ? argc - 2 : 0},
+        .is_new = (c->flags & COMMAND_NEW) != 0,
+        .is_long = (c->flags & COMMAND_LONG) != 0};
 
     if (c->effects != NULL) {
         c->effects(argc, argv, &e);
@@ -258,6 +270,14 @@ bool command_writes(const struct command *c, uint32_t argc)
            ((c->flags & COMMAND_BARE_READ) == 0 || argc > (uint32_t)-c->arity);
 }
 
+bool command_is_new(const struct command *c, uint32_t argc,
+                    const struct bytes *argv)
+{
+    return (c->flags & COMMAND_NEW) != 0 ||
+           ((c->flags & COMMAND_DUMPED) != 0 &&
+            command_effects(c, argc, argv).is_new);
+}
+
 bool command_pattern_fits(struct bytes pattern, struct buffer *reply)
 {
     if (pattern.size > COMMAND_PATTERN_MAX) {
@@ -314,8 +334,17 @@ const struct command *command_check(uint32_t argc, const struct bytes *argv,
 void command_run(const struct command *c, struct command_env *env,
                  uint32_t argc, const struct bytes *argv, struct buffer *reply)
 {
-    if (c->check == NULL || c->check(argc, argv, reply)) {
-        c->run(env, argc, argv, reply);
+    size_t start = buffer_size(reply);
+
+    /* An earlier command of the transaction may have exceeded the limit. */
+    if ((c->check != NULL && !c->check(argc, argv, reply)) ||
+        ((c->flags & COMMAND_NEW) != 0 && !command_may_work(env, 0, reply))) {
+        return;
+    }
+    c->run(env, argc, argv, reply);
+    if (env->store != NULL && store_take_failure(env->store)) {
+        buffer_truncate(reply, start);
+        command_out_of_memory(env, reply);
     }
 }
 
@@ -379,8 +408,7 @@ bool command_lookup_string(struct command_env *env, struct bytes key,
 {
     *item = command_lookup(env, key);
     if (*item != NULL && store_item_type(*item) != STORE_STRING) {
-        resp_error(reply, "WRONGTYPE Operation against a key holding the wrong "
-                          "kind of value");
+        resp_error(reply, command_error_type);
         return false;
     }
     return true;
@@ -392,7 +420,7 @@ void command_out_of_memory(struct command_env *env, struct buffer *reply)
     resp_error(reply, "ERR out of memory");
 }
 
-static bool stored(struct command_env *env, int rc, struct buffer *reply)
+bool command_stored(struct command_env *env, int rc, struct buffer *reply)
 {
     if (rc == ERR_TOOBIG) {
         resp_error(reply, "ERR key or value is larger than the limit");
@@ -406,25 +434,25 @@ bool command_store(struct command_env *env, struct bytes key,
                    struct bytes value, uint8_t type, uint64_t expire_ms,
                    struct buffer *reply)
 {
-    return stored(env,
-                  store_set(env->store, env->db, key, value, type, expire_ms),
-                  reply);
+    return command_stored(
+        env, store_set(env->store, env->db, key, value, type, expire_ms),
+        reply);
 }
 
 bool command_copy_item(struct command_env *env, struct bytes key,
                        const struct store_item *item, uint64_t expire_ms,
                        struct buffer *reply)
 {
-    return stored(env, store_copy(env->store, env->db, key, item, expire_ms),
-                  reply);
+    return command_stored(
+        env, store_copy(env->store, env->db, key, item, expire_ms), reply);
 }
 
 bool command_write_part(struct command_env *env, struct bytes key,
                         uint64_t offset, struct bytes part,
                         struct buffer *reply)
 {
-    return stored(env, store_write(env->store, env->db, key, offset, part),
-                  reply);
+    return command_stored(
+        env, store_write(env->store, env->db, key, offset, part), reply);
 }
 
 bool command_may_process(struct command_env *env, uint64_t n_bytes,

@@ -22,7 +22,7 @@ enum command_flags {
      * `growth`, as is COMMAND_COPIES. */
     COMMAND_DENYOOM = 1 << 3,
     COMMAND_COPIES = 1 << 4,
-    /* The previous release cannot apply an entry with this command. */
+    /* The previous release lacks it, so its entries have PROPOSAL_VERSION. */
     COMMAND_NEW = 1 << 5,
     /* A write that only reads if it has no optional argument. */
     COMMAND_BARE_READ = 1 << 6,
@@ -38,7 +38,12 @@ enum command_flags {
     COMMAND_TRANSACTION = 1 << 14, /* MULTI, EXEC, DISCARD, WATCH, UNWATCH */
     COMMAND_NO_MULTI = 1 << 15,    /* a read that cannot be queued */
     COMMAND_MULTI = 1 << 16,       /* a local command that can be queued */
-    COMMAND_AFTER_EXEC = 1 << 17   /* likewise, but it is not logged */
+    COMMAND_AFTER_EXEC = 1 << 17,  /* likewise, but it is not logged */
+    /* A write that may work on many more elements than it has arguments. */
+    COMMAND_LONG = 1 << 18,
+    /* Set by the column `growth`. */
+    COMMAND_ADDS_ELEMENTS = 1 << 19,
+    COMMAND_BUILDS = 1 << 20
 };
 
 /* What a command does with a key. 0: it reads only facts about the value. */
@@ -48,7 +53,8 @@ enum command_access { COMMAND_ACCESS_READ = 1, COMMAND_ACCESS_WRITE = 2 };
 enum command_reply {
     COMMAND_REPLY_SMALL,    /* no key or value */
     COMMAND_REPLY_KEY,      /* one key */
-    COMMAND_REPLY_VALUES,   /* the values of its keys */
+    COMMAND_REPLY_VALUES,   /* the values of its keys, with all elements */
+    COMMAND_REPLY_ELEMENTS, /* command_effects.n_elements of each key */
     COMMAND_REPLY_UNBOUNDED /* unknown until it has run */
 };
 
@@ -71,6 +77,11 @@ enum {
      * RESTORE, and SETRANGE after the end of a value, create them; LCS needs
      * them for its table. Part of the replicated behavior. */
     COMMAND_PROCESSED_MAX = 64 * 1024 * 1024,
+    /* Units of work on elements (elements.h) of an entry, about 2 s. Part of
+     * the replicated behavior. A read outside the log cannot pause, and has
+     * less. */
+    COMMAND_WORK_MAX = 1 << 25,
+    COMMAND_READ_WORK_MAX = 1 << 20,
     COMMAND_NAME_MAX = 32,          /* with NUL */
     COMMAND_FULL_NAME_MAX = 64,     /* "config|get", with NUL */
     COMMAND_CLIENT_NAME_MAX = 1024, /* bytes, also for the values of SETINFO */
@@ -92,13 +103,17 @@ struct command_env {
     /* Reads: the clock of the leader when the read was requested; 0 if unknown.
      * Times to live count from the later of both clocks. */
     uint64_t leader_ms;
-    uint64_t random; /* a new number for each call, with COMMAND_RANDOM */
+    uint64_t random;   /* a new number for each call, with COMMAND_RANDOM */
+    bool is_unlogged;  /* a read outside the log */
+    bool is_old_entry; /* in an entry of version 1, whose meaning must stay */
+    uint64_t n_work;   /* see COMMAND_WORK_MAX. Added to. */
     /* Out: the work done, in steps of matching a byte. Added to. */
     uint64_t n_steps;
     uint64_t n_processed;      /* bytes, see COMMAND_PROCESSED_MAX. Added to. */
     uint64_t n_hits, n_misses; /* out: keys looked up. Added to. */
-    /* The reply may contain RESP3 maps and sets. Never set for writes, whose
-     * replies are converted when they are delivered (resp3_convert). */
+    /* The reply may contain RESP3 maps, sets and doubles. Null is converted
+     * when it is delivered (resp3_convert). Never set in an entry of version 1.
+     */
     bool resp3;
     uint64_t
         reply_max; /* bytes; a longer reply becomes an error; 0: no limit */
@@ -131,14 +146,17 @@ struct command_keys {
 /* What a command can add to the data beyond its arguments, at most. */
 struct command_growth {
     uint64_t bytes;
-    uint64_t n_copies; /* values with the size of an existing one */
+    uint64_t n_copies;   /* values with the size of an existing one */
+    uint64_t n_elements; /* that its arguments name or count */
 };
 
 /* What one call of a command can do, as known before it runs. */
 struct command_effects {
     struct command_keys keys;
     enum command_reply reply;
+    uint64_t n_elements; /* default: one for each argument after the first */
     struct command_growth growth;
+    bool is_new, is_long; /* see COMMAND_NEW, COMMAND_LONG */
 };
 
 /* Correct the effects of the command's row for these arguments. Only their
@@ -221,6 +239,9 @@ bool command_pattern_fits(struct bytes pattern, struct buffer *reply);
 bool command_parse_db(struct bytes text, unsigned *db, struct buffer *reply);
 /* Can it be queued in a transaction? */
 bool command_may_queue(const struct command *c);
+/* command_effects(...).is_new, but faster. */
+bool command_is_new(const struct command *c, uint32_t argc,
+                    const struct bytes *argv);
 /* Does it go through the log with these arguments? */
 bool command_writes(const struct command *c, uint32_t argc);
 

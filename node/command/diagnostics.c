@@ -2,7 +2,7 @@
  * and SHUTDOWN. */
 #include "node/command/internal.h"
 #include "node/resp/number.h"
-#include "node/store/item.h"
+#include "node/store/collection.h"
 
 /* ---- LATENCY ---- */
 
@@ -63,10 +63,16 @@ void command_memory(struct command_env *env, uint32_t argc,
                     const struct bytes *argv, struct buffer *reply)
 {
     const struct store_item *item = command_lookup(env, argv[2]);
+    struct collection c;
 
     (void)argc;
     if (item == NULL) {
         resp_null(reply);
+    } else if (store_type_is_tree(store_item_type(item))) {
+        collection_open(&c, env->store, env->db, argv[2], store_item_kind(item),
+                        item);
+        resp_integer(reply,
+                     (int64_t)(store_item_bytes(item) + collection_memory(&c)));
     } else {
         resp_integer(reply, (int64_t)store_item_bytes(item));
     }

@@ -2,8 +2,6 @@
 #include "node/command/float80.h"
 #include "node/command/internal.h"
 
-static const char error_float[] = "ERR value is not a valid float";
-
 bool command_check_incrbyfloat(uint32_t argc, const struct bytes *argv,
                                struct buffer *reply)
 {
@@ -11,7 +9,7 @@ bool command_check_incrbyfloat(uint32_t argc, const struct bytes *argv,
 
     (void)argc;
     if (!float80_parse(argv[2], &by)) {
-        resp_error(reply, error_float);
+        resp_error(reply, command_error_float);
         return false;
     }
     return true;
@@ -32,7 +30,7 @@ void command_incrbyfloat(struct command_env *env, uint32_t argc,
     }
     (void)float80_parse(argv[2], &by);
     if (item != NULL && !float80_parse(store_item_value(item), &v)) {
-        resp_error(reply, error_float);
+        resp_error(reply, command_error_float);
         return;
     }
     if (!float80_add(v, by, &v)) {

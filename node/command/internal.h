@@ -18,6 +18,16 @@
 /* The optional fields of rows. */
 command_effects_cb command_effects_bitfield, command_effects_restore,
     command_effects_set, command_effects_setbit, command_effects_setrange;
+/* argv[2], if present, is the number of elements in the reply. */
+command_effects_cb command_effects_counted;
+/* Lists */
+
+/* Sets */
+
+/* Sorted sets */
+
+/* Streams */
+
 extern const struct command_subcommand command_subcommands_acl[],
     command_subcommands_client[], command_subcommands_cluster[],
     command_subcommands_command[], command_subcommands_concordkv[],
@@ -39,6 +49,7 @@ bool command_lookup_string(struct command_env *env, struct bytes key,
 
 /* These return false after writing an error reply. Key and value may belong to
  * an item of the store. */
+bool command_stored(struct command_env *env, int rc, struct buffer *reply);
 bool command_store(struct command_env *env, struct bytes key,
                    struct bytes value, uint8_t type, uint64_t expire_ms,
                    struct buffer *reply);
@@ -71,6 +82,9 @@ bool command_delete(struct command_env *env, struct bytes key,
  */
 void command_out_of_memory(struct command_env *env, struct buffer *reply);
 
+/* A number below n; advances env->random (random.c). */
+uint64_t command_random(struct command_env *env, uint64_t n);
+
 /* ---- expiry (expire.c) ---- */
 
 /* EX, PX, EXAT or PXAT with its time. */
@@ -96,6 +110,8 @@ bool command_expire_item(struct command_env *env, const struct store_item *item,
 
 extern const char command_error_syntax[];
 extern const char command_error_integer[];
+extern const char command_error_float[];
+extern const char command_error_type[];
 extern const char command_error_pattern[];
 extern const char command_error_slow[]; /* glob_match gave up */
 enum { COMMAND_PATTERN_MAX = 4096 };

@@ -102,11 +102,13 @@ static bool take_first_live(void *ctx, struct store_item *item)
 static struct store_item *random_live(struct command_env *env)
 {
     struct first_live first = {env, NULL, 0};
-    uint64_t random = env->random;
+    struct store_keyspace keyspace;
 
-    for (unsigned i = 0; i < RANDOM_DRAWS_MAX; i++) {
-        struct store_item *item = store_random(env->store, env->db, &random);
-        if (item == NULL || command_is_live(env, item)) {
+    store_get_keyspace(env->store, env->db, 0, &keyspace);
+    for (unsigned i = 0; i < RANDOM_DRAWS_MAX && keyspace.n_keys > 0; i++) {
+        struct store_item *item =
+            store_at(env->store, env->db, command_random(env, keyspace.n_keys));
+        if (command_is_live(env, item)) {
             return item;
         }
     }

@@ -1,6 +1,6 @@
 /* Commands on keys with values of any type. KEYS and RANDOMKEY are in keys.c,
  * SCAN is in scan.c, expiry in expire.c. */
-#include "node/command/internal.h"
+#include "node/command/elements.h"
 #include "node/resp/number.h"
 
 /* Includes expired keys that have not been deleted yet, as in Redis. */
@@ -36,9 +36,8 @@ void command_type(struct command_env *env, uint32_t argc,
     const struct store_item *item = command_lookup(env, argv[1]);
 
     (void)argc;
-    resp_simple(reply, item == NULL                            ? "none"
-                       : store_item_type(item) == STORE_STRING ? "string"
-                                                               : "unknown");
+    resp_simple(reply,
+                item == NULL ? "none" : store_type_name(store_item_type(item)));
 }
 
 /* Also TOUCH, as there is no time of last access. A key that is named twice
@@ -118,11 +117,28 @@ void command_swapdb(struct command_env *env, uint32_t argc,
 
 /* ---- RENAME, RENAMENX, COPY, MOVE: the expiry belongs to the value ---- */
 
-/* Store the value of an item under another key. */
-static bool copy_to(struct command_env *env, const struct store_item *item,
-                    struct bytes key, struct buffer *reply)
+/* Store the value of an item under another key of the selected database. from:
+ * the database of the item. */
+static bool copy_to(struct command_env *env, unsigned from,
+                    const struct store_item *item, struct bytes key,
+                    struct buffer *reply)
 {
-    return command_copy_item(env, key, item, store_item_expire_ms(item), reply);
+    uint8_t kind = store_item_kind(item);
+    struct collection source, copy;
+
+    if (!store_type_is_tree(store_item_type(item))) {
+        return command_copy_item(env, key, item, store_item_expire_ms(item),
+                                 reply);
+    }
+    collection_open(&source, env->store, from, store_item_key(item), kind,
+                    item);
+    if (!command_may_add(env, source.count, collection_bytes(&source), reply)) {
+        return false;
+    }
+    collection_create(&copy, env->store, env->db, key, kind);
+    collection_copy(&copy, &source);
+    copy.expire_ms = source.expire_ms;
+    return command_save(env, &copy, reply);
 }
 
 /* Returns 1 if the key was renamed; 0 if it was not, because the new name
@@ -142,8 +158,8 @@ static int rename_key(struct command_env *env, const struct bytes *argv,
     if (!replace && command_lookup(env, argv[2]) != NULL) {
         return 0;
     }
-    return copy_to(env, item, argv[2], reply) &&
-                   command_delete(env, argv[1], reply)
+    return command_stored(
+               env, store_rename(env->store, env->db, argv[1], argv[2]), reply)
                ? 1
                : -1;
 }
@@ -216,7 +232,7 @@ static bool copy_to_db(struct command_env *env, struct bytes from, unsigned db,
     } else {
         copied = (moves || command_may_process(env, store_item_value(item).size,
                                                reply)) &&
-                 copy_to(env, item, to, reply);
+                 copy_to(env, selected, item, to, reply);
     }
     env->db = selected;
     return copied;

@@ -7,16 +7,17 @@
  *           summary [, .effects = function] [, .subcommands = array])
  *
  * code    the command in log entries. Never change or reuse a code, even if its
- *         command is removed. Next: 74; 227 for a command that is never logged.
+ *         command is removed. Next: 172; 227 for a command that is never logged.
  * arity   the number of arguments with the name; negative: the minimum
- * flags   enum command_flags
+ * flags   enum command_flags; NEW_READ and NEW_WRITE include COMMAND_NEW
  * categories   enum category, except those that follow from the flags
  * keys    NO_KEYS, KEY(access) for the first argument, or KEYS(first, last,
  *         step, access to the first key, access to the others). last -1 is the
  *         last argument. Access is R, W, RW, or META: only facts about a value.
  * reply   enum command_reply, without COMMAND_REPLY_
  * growth  what it can add to the data: NOTHING; ARGS, about as much as its
- *         arguments; or COPY, a value with the size of an existing one
+ *         arguments; COPY, a value with the size of an existing one; ELEMENTS,
+ *         one for each argument; or COLLECTION, as many as an entry may create
  * check   none, or command_check_<check>, which validates the arguments
  * run     command_<run>; none if a layer above executes the command
  * group, since   as in COMMAND DOCS of Redis
@@ -75,7 +76,7 @@ COMMAND(5, CONFIG, -2, COMMAND_LOCAL | COMMAND_AFTER_EXEC | COMMAND_SECRET, 0,
         NO_KEYS, SMALL, NOTHING, subcommand, none, "server", "2.0.0",
         "Show and change the options of this node",
         .subcommands = command_subcommands_config)
-COMMAND(40, COPY, -3, COMMAND_WRITE, CATEGORY_KEYSPACE,
+COMMAND(40, COPY, -3, COMMAND_WRITE | COMMAND_LONG, CATEGORY_KEYSPACE,
         KEYS(1, 2, 1, R, W), SMALL, COPY, copy, copy, "generic", "6.2.0",
         "Give another key the same value and expiry")
 COMMAND(8, DBSIZE, 1, COMMAND_READ, CATEGORY_KEYSPACE | CATEGORY_FAST,
@@ -148,10 +149,59 @@ COMMAND(29, GETRANGE, 4, COMMAND_READ, CATEGORY_STRING,
 COMMAND(25, GETSET, 3, COMMAND_WRITE, CATEGORY_STRING | CATEGORY_FAST,
         KEY(RW), VALUES, ARGS, none, getset, "string", "1.0.0",
         "Replace a string, and reply with the previous one")
+COMMAND(74, HDEL, -3, NEW_WRITE, CATEGORY_HASH | CATEGORY_FAST,
+        KEY(W), SMALL, NOTHING, none, hdel, "hash", "2.0.0",
+        "Remove fields of a hash, and count those that existed")
 COMMAND(41, HELLO, -1, COMMAND_LOCAL | COMMAND_NO_AUTH | COMMAND_SECRET,
         CATEGORY_CONNECTION | CATEGORY_FAST,
         NO_KEYS, SMALL, NOTHING, hello, none, "connection", "6.0.0",
         "Choose RESP2 or RESP3, and optionally log in")
+COMMAND(75, HEXISTS, 3, NEW_READ, CATEGORY_HASH | CATEGORY_FAST,
+        KEY(META), SMALL, NOTHING, none, hget, "hash", "2.0.0",
+        "Report whether a hash has a field")
+COMMAND(76, HGET, 3, NEW_READ, CATEGORY_HASH | CATEGORY_FAST,
+        KEY(R), ELEMENTS, NOTHING, none, hget, "hash", "2.0.0",
+        "Read one field of a hash")
+COMMAND(77, HGETALL, 2, NEW_READ, CATEGORY_HASH,
+        KEY(R), VALUES, NOTHING, none, hgetall, "hash", "2.0.0",
+        "Read all fields of a hash with their values")
+COMMAND(78, HINCRBY, 4, NEW_WRITE, CATEGORY_HASH | CATEGORY_FAST,
+        KEY(RW), SMALL, ELEMENTS, hincrby, hincrby, "hash", "2.0.0",
+        "Add a number to the integer in a field")
+COMMAND(79, HINCRBYFLOAT, 4, NEW_WRITE, CATEGORY_HASH | CATEGORY_FAST,
+        KEY(RW), SMALL, ELEMENTS, hincrbyfloat, hincrbyfloat, "hash", "2.6.0",
+        "Add a floating-point number to a field, as INCRBYFLOAT does")
+COMMAND(80, HKEYS, 2, NEW_READ, CATEGORY_HASH,
+        KEY(R), VALUES, NOTHING, none, hgetall, "hash", "2.0.0",
+        "List the fields of a hash")
+COMMAND(81, HLEN, 2, NEW_READ, CATEGORY_HASH | CATEGORY_FAST,
+        KEY(META), SMALL, NOTHING, none, hlen, "hash", "2.0.0",
+        "Count the fields of a hash")
+COMMAND(82, HMGET, -3, NEW_READ, CATEGORY_HASH | CATEGORY_FAST,
+        KEY(R), ELEMENTS, NOTHING, none, hmget, "hash", "2.0.0",
+        "Read several fields of a hash")
+COMMAND(83, HMSET, -4, NEW_WRITE, CATEGORY_HASH | CATEGORY_FAST,
+        KEY(W), SMALL, ELEMENTS, hset, hset, "hash", "2.0.0",
+        "HSET with the reply OK")
+COMMAND(84, HRANDFIELD, -2, NEW_READ | COMMAND_RANDOM, CATEGORY_HASH,
+        KEY(R), ELEMENTS, NOTHING, none, hrandfield, "hash", "6.2.0",
+        "Pick fields of a hash at random",
+        .effects = command_effects_counted)
+COMMAND(85, HSCAN, -3, NEW_READ, CATEGORY_HASH,
+        KEY(R), VALUES, NOTHING, none, hscan, "hash", "2.8.0",
+        "Read a hash one page at a time")
+COMMAND(86, HSET, -4, NEW_WRITE, CATEGORY_HASH | CATEGORY_FAST,
+        KEY(W), SMALL, ELEMENTS, hset, hset, "hash", "2.0.0",
+        "Write fields of a hash, and count the new ones")
+COMMAND(87, HSETNX, 4, NEW_WRITE, CATEGORY_HASH | CATEGORY_FAST,
+        KEY(W), SMALL, ELEMENTS, none, hsetnx, "hash", "2.0.0",
+        "Write a field of a hash unless it exists")
+COMMAND(88, HSTRLEN, 3, NEW_READ, CATEGORY_HASH | CATEGORY_FAST,
+        KEY(META), SMALL, NOTHING, none, hget, "hash", "3.2.0",
+        "Return the size of the value of a field in bytes")
+COMMAND(89, HVALS, 2, NEW_READ, CATEGORY_HASH,
+        KEY(R), VALUES, NOTHING, none, hgetall, "hash", "2.0.0",
+        "List the values of a hash")
 COMMAND(14, INCR, 2, COMMAND_WRITE, CATEGORY_STRING | CATEGORY_FAST,
         KEY(RW), SMALL, ARGS, none, incr, "string", "1.0.0",
         "Add 1 to an integer")
@@ -188,7 +238,8 @@ COMMAND(72, MEMORY, -3, COMMAND_READ, 0,
 COMMAND(18, MGET, -2, COMMAND_READ, CATEGORY_STRING | CATEGORY_FAST,
         KEYS(1, -1, 1, R, R), VALUES, NOTHING, none, mget, "string", "1.0.0",
         "Read several strings at once")
-COMMAND(57, MOVE, 3, COMMAND_WRITE, CATEGORY_KEYSPACE | CATEGORY_FAST,
+COMMAND(57, MOVE, 3, COMMAND_WRITE | COMMAND_LONG,
+        CATEGORY_KEYSPACE | CATEGORY_FAST,
         KEY(RW), SMALL, NOTHING, move, move, "generic", "1.0.0",
         "Transfer a key to a database that does not have it")
 COMMAND(19, MSET, -3, COMMAND_WRITE, CATEGORY_STRING,
@@ -333,7 +384,7 @@ COMMAND(55, TTL, 2, COMMAND_READ, CATEGORY_KEYSPACE | CATEGORY_FAST,
         "Return the seconds until a key expires")
 COMMAND(34, TYPE, 2, COMMAND_READ, CATEGORY_KEYSPACE | CATEGORY_FAST,
         KEY(META), SMALL, NOTHING, none, type, "generic", "1.0.0",
-        "Report string for a key that exists, else none")
+        "Report the type of a value, or none")
 COMMAND(33, UNLINK, -2, COMMAND_WRITE, CATEGORY_KEYSPACE | CATEGORY_FAST,
         KEYS(1, -1, 1, W, W), SMALL, NOTHING, none, del, "generic", "4.0.0",
         "Another name for DEL")

@@ -9,13 +9,18 @@
 #include "util/err.h"
 
 enum {
-    N_INLINE = sizeof((struct proposal *)0)->inline_argv / sizeof(struct bytes)
+    N_INLINE = sizeof((struct proposal *)0)->inline_argv / sizeof(struct bytes),
+    FLAG_RESP3 = 1,
+    SHORT_ARGS_MAX = 256 /* elements that take less than a millisecond */
 };
 
 void *proposal_encode(const struct proposal *p, uint32_t *size)
 {
     bool transaction = p->kind == PROPOSAL_TRANSACTION;
-    uint64_t n = 2 + byte_varint_size(p->origin) + 8 + 8;
+    bool is_new = transaction ? p->transaction.is_new
+                              : command_is_new(command_by_code(p->code),
+                                               p->argc, p->argv);
+    uint64_t n = (is_new ? 3 : 2) + byte_varint_size(p->origin) + 8 + 8;
     struct byte_writer w;
     void *block;
 
@@ -29,8 +34,11 @@ void *proposal_encode(const struct proposal *p, uint32_t *size)
         return NULL;
     }
     w = byte_writer(block, (size_t)n);
-    byte_put_u8(&w, PROPOSAL_VERSION);
+    byte_put_u8(&w, is_new ? PROPOSAL_VERSION : PROPOSAL_VERSION_OLD);
     byte_put_u8(&w, (uint8_t)(p->kind | p->db << 4));
+    if (is_new) {
+        byte_put_u8(&w, p->resp3 ? FLAG_RESP3 : 0);
+    }
     byte_put_varint(&w, p->origin);
     byte_put_u64(&w, p->request_id);
     byte_put_u64(&w, p->clock_ms);
@@ -54,7 +62,7 @@ void *proposal_encode_sweep(uint64_t clock_ms, uint64_t sweep_max,
         return NULL;
     }
     w = byte_writer(block, n);
-    byte_put_u8(&w, PROPOSAL_VERSION);
+    byte_put_u8(&w, PROPOSAL_VERSION_OLD);
     byte_put_u8(&w, PROPOSAL_SWEEP);
     byte_put_varint(&w, 0);
     byte_put_u64(&w, 0);
@@ -112,6 +120,7 @@ int proposal_decode(const void *data, size_t size, struct proposal *out)
 {
     struct byte_reader r = byte_reader(data, size);
     uint8_t version = byte_get_u8(&r);
+    uint8_t flags;
     int rc;
 
     memset(out, 0, sizeof *out);
@@ -121,9 +130,13 @@ int proposal_decode(const void *data, size_t size, struct proposal *out)
     if (r.failed || version == 0 || out->kind == 0) {
         return ERR_CORRUPT;
     }
-    if (version != PROPOSAL_VERSION || out->kind > PROPOSAL_TRANSACTION) {
+    flags = version > PROPOSAL_VERSION_OLD ? byte_get_u8(&r) : 0;
+    if (version > PROPOSAL_VERSION || out->kind > PROPOSAL_TRANSACTION ||
+        flags > FLAG_RESP3) {
         return ERR_VERSION;
     }
+    out->version = version;
+    out->resp3 = flags == FLAG_RESP3;
     out->origin = byte_get_varint(&r);
     out->request_id = byte_get_u64(&r);
     out->clock_ms = byte_get_u64(&r);
@@ -165,29 +178,36 @@ bool proposal_has_flag(const void *payload, size_t size, unsigned flag)
     return (flags & flag) != 0;
 }
 
+bool proposal_is_new(const void *payload, size_t size)
+{
+    return size == 0 || *(const uint8_t *)payload > PROPOSAL_VERSION_OLD;
+}
+
 bool proposal_changes_users(const struct proposal *p)
 {
     return p->kind == PROPOSAL_COMMAND &&
            (command_by_code(p->code)->flags & COMMAND_USERS) != 0;
 }
 
-static void add_growth(struct proposal_growth *sum, const struct command *c,
+static void add_growth(struct command_growth *sum, const struct command *c,
                        uint32_t argc, const struct bytes *argv)
 {
     struct command_growth growth = command_effects(c, argc, argv).growth;
 
     sum->n_copies += growth.n_copies;
     sum->bytes += growth.bytes;
+    sum->n_elements += growth.n_elements < COMMAND_ARGS_MAX ? growth.n_elements
+                                                            : COMMAND_ARGS_MAX;
     if (sum->bytes > COMMAND_PROCESSED_MAX) {
         sum->bytes = COMMAND_PROCESSED_MAX;
     }
 }
 
-struct proposal_growth proposal_growth(const struct proposal *p)
+struct command_growth proposal_growth(const struct proposal *p)
 {
     const struct transaction *t = &p->transaction;
     struct byte_reader r;
-    struct proposal_growth sum = {0, 0};
+    struct command_growth sum = {0, 0, 0};
 
     if (p->kind == PROPOSAL_COMMAND) {
         add_growth(&sum, command_by_code(p->code), p->argc, p->argv);
@@ -207,41 +227,43 @@ struct proposal_growth proposal_growth(const struct proposal *p)
     return sum;
 }
 
-bool proposal_start(const struct proposal *p, struct command_env *env,
-                    struct transaction_progress *at, struct buffer *reply)
+bool proposal_is_long(const struct proposal *p)
 {
-    env->db = p->db;
-    if (p->kind == PROPOSAL_COMMAND) {
-        command_run(command_by_code(p->code), env, p->argc, p->argv, reply);
-        return false;
-    }
-    /* Random, but the same on every node. */
-    env->random = (p->request_id ^ p->origin) * 0x9e3779b97f4a7c15u;
-    env->reply_max = TRANSACTION_REPLY_MAX;
-    return transaction_start(&p->transaction, env, at, reply);
-}
+    const struct command *c = command_by_code(p->code);
 
-bool proposal_continue(const struct proposal *p, struct command_env *env,
-                       struct transaction_progress *at, struct buffer *reply)
-{
-    return transaction_continue(&p->transaction, env, at, p->argv, reply);
+    if (p->kind != PROPOSAL_COMMAND) {
+        return p->kind == PROPOSAL_TRANSACTION;
+    }
+    return (c->flags & (COMMAND_NEW | COMMAND_LONG | COMMAND_DUMPED)) != 0 &&
+           (p->argc > SHORT_ARGS_MAX ||
+            command_effects(c, p->argc, p->argv).is_long);
 }
 
 void proposal_run(const struct proposal *p, struct command_env *env,
                   struct buffer *reply)
 {
-    struct transaction_progress at;
-    bool more = proposal_start(p, env, &at, reply);
-
-    while (more) {
-        more = proposal_continue(p, env, &at, reply);
+    env->db = p->db;
+    env->resp3 = p->resp3;
+    env->is_old_entry = p->version == PROPOSAL_VERSION_OLD;
+    /* Random, but the same on every node. Not a multiple of the step of
+     * command_random, or consecutive requests would share their draws. */
+    env->random = (p->request_id ^ p->origin) * 0xd1342543de82ef95U;
+    if (p->kind == PROPOSAL_TRANSACTION || !env->is_old_entry) {
+        env->reply_max = TRANSACTION_REPLY_MAX;
+    }
+    if (p->kind == PROPOSAL_TRANSACTION) {
+        transaction_run(&p->transaction, env, p->argv, reply);
+    } else {
+        command_run(command_by_code(p->code), env, p->argc, p->argv, reply);
     }
 }
 
 /* Skip the fields before the clock. False if the payload is too short. */
 static bool skip_to_clock(struct byte_reader *r)
 {
-    (void)byte_get_u16(r); /* version, kind */
+    bool has_flags = byte_get_u8(r) > PROPOSAL_VERSION_OLD;
+
+    (void)byte_get(r, has_flags ? 2 : 1); /* kind */
     (void)byte_get_varint(r);
     (void)byte_get_u64(r);
     return byte_left(r) >= 8;

@@ -1,11 +1,14 @@
 /* The payload of a command entry in the log.
  *
- * Layout, version 1 (little-endian integers, LEB128 varints):
- *   u8 version = 1 | u8 kind + 16 * database | varint origin node id |
- *   u64 request id | u64 clock, ms | then by kind:
+ * Layout (little-endian integers, LEB128 varints):
+ *   u8 version | u8 kind + 16 * database | from version 2: u8 flags |
+ *   varint origin node id | u64 request id | u64 clock, ms | then by kind:
  *   COMMAND      encoding.h
  *   SWEEP        varint maximum number of keys
  *   TRANSACTION  transaction.h
+ *
+ * An entry has version 1 unless it has a command that the previous release
+ * cannot apply (command_is_new). The only flag, 1, selects RESP3 for the reply.
  *
  * Origin and request id identify the request of a client: the node that
  * received it sends the reply when the entry is applied, whichever node is the
@@ -19,17 +22,21 @@
 
 #include <stdint.h>
 
+#include "node/command/command.h"
 #include "node/command/transaction.h"
 #include "util/byte.h"
 
 enum {
-    PROPOSAL_VERSION = 1,
+    PROPOSAL_VERSION = 2,
+    PROPOSAL_VERSION_OLD = 1,
     PROPOSAL_COMMAND = 1,
     PROPOSAL_SWEEP = 2,
     PROPOSAL_TRANSACTION = 3
 };
 
 struct proposal {
+    uint8_t version; /* set by decode */
+    bool resp3;      /* of the client; lost in version 1 */
     uint8_t kind;
     uint8_t db; /* in which it runs */
     uint64_t origin;
@@ -60,25 +67,19 @@ void proposal_clear(struct proposal *p);
 /* Whether an encoded proposal has a command with this flag, or cannot be
  * decoded. */
 bool proposal_has_flag(const void *payload, size_t size, unsigned flag);
+/* Whether the previous release cannot apply an encoded proposal. */
+bool proposal_is_new(const void *payload, size_t size);
 /* Whether it is ACL SETUSER or DELUSER. */
 bool proposal_changes_users(const struct proposal *p);
-/* What a proposal can add to the data beyond its own size, at most. */
-struct proposal_growth {
-    uint64_t bytes;
-    uint64_t n_copies; /* values with the size of an existing one */
-};
-/* Of a decoded proposal. Changes argv of a transaction. */
-struct proposal_growth proposal_growth(const struct proposal *p);
+/* What a decoded proposal can add to the data beyond its own size, at most.
+ * Changes argv of a transaction. */
+struct command_growth proposal_growth(const struct proposal *p);
 /* Run a decoded command or transaction, as every node does when it applies the
  * entry. The reply is for the client. See env->error. */
 void proposal_run(const struct proposal *p, struct command_env *env,
                   struct buffer *reply);
-/* The same in steps: start, and continue as long as they return true. In
- * between, the store has only a part of the changes. */
-bool proposal_start(const struct proposal *p, struct command_env *env,
-                    struct transaction_progress *at, struct buffer *reply);
-bool proposal_continue(const struct proposal *p, struct command_env *env,
-                       struct transaction_progress *at, struct buffer *reply);
+/* Whether it may run for long, and calls store_pace to allow pauses. */
+bool proposal_is_long(const struct proposal *p);
 /* Set the clock in an encoded proposal. The leader does this for proposals that
  * other nodes forward to it. */
 void proposal_set_clock(void *payload, uint32_t size, uint64_t clock_ms);

@@ -5,9 +5,14 @@
  * exists all the time exactly once. A page has at least COUNT keys, and about
  * 64 more.
  *
- * The option AFTER key, an extension, starts after any key. */
+ * The option AFTER key, an extension, starts after any key.
+ *
+ * HSCAN, SSCAN and ZSCAN share the options; see collection_scan. */
+#include <string.h>
+#include <strings.h>
+
+#include "node/command/elements.h"
 #include "node/command/glob.h"
-#include "node/command/internal.h"
 #include "node/resp/number.h"
 
 enum {
@@ -23,14 +28,15 @@ struct scan {
     uint64_t count;
     struct bytes pattern; /* data NULL: all */
     struct bytes after;   /* start after this key; data NULL: with the first */
-    bool none;            /* a TYPE that no key has */
+    struct bytes type;    /* data NULL: all */
+    const struct element_form *form; /* NULL: a scan of keys */
     /* Progress */
     uint64_t n_visited;
     uint64_t bytes_max;
     struct bytes last; /* visited, borrowed from the store */
     size_t n_keys;
     struct buffer keys; /* the reply's inner array */
-    bool more;
+    bool more, failed;
     /* The last mark visited, and the counts after it. */
     uint64_t mark; /* 0: none */
     uint64_t mark_visited;
@@ -72,13 +78,13 @@ static const char *scan_option(struct scan *s, struct bytes name,
             return command_error_pattern;
         }
         s->pattern = value;
-    } else if (command_is(name, "AFTER")) {
+    } else if (command_is(name, "AFTER") && s->form == NULL) {
         s->after = value;
         if (s->cursor != 0) {
             return "ERR AFTER requires cursor 0";
         }
-    } else if (command_is(name, "TYPE")) {
-        s->none = !command_is(value, "STRING");
+    } else if (command_is(name, "TYPE") && s->form == NULL) {
+        s->type = value.size > 0 ? value : bytes_of("");
     } else {
         return command_error_syntax;
     }
@@ -133,6 +139,14 @@ static void scan_passed(struct scan *s, struct bytes key)
     }
 }
 
+static bool has_type(const struct store_item *item, struct bytes type)
+{
+    const char *name = store_type_name(store_item_type(item));
+
+    return type.size == strlen(name) &&
+           strncasecmp((const char *)type.data, name, type.size) == 0;
+}
+
 static bool scan_visit(void *ctx, struct store_item *item)
 {
     struct scan *s = ctx;
@@ -147,7 +161,7 @@ static bool scan_visit(void *ctx, struct store_item *item)
     }
     s->n_visited++;
     s->env->n_steps += COMMAND_VISIT_STEPS;
-    if (!s->none &&
+    if ((s->type.data == NULL || has_type(item, s->type)) &&
         (s->pattern.data == NULL ||
          glob_match(s->pattern, key, false, &s->env->n_steps)) &&
         command_is_live(s->env, item)) {
@@ -171,10 +185,9 @@ static uint64_t scan_next(struct scan *s)
     return s->mark;
 }
 
-static void scan_reply(struct scan *s, struct buffer *reply)
+static void scan_reply(struct scan *s, uint64_t next, struct buffer *reply)
 {
     char text[NUMBER_TEXT_MAX];
-    uint64_t next = s->more ? scan_next(s) : 0;
 
     if (s->keys.failed || (s->more && next == 0)) {
         resp_error(reply, "ERR out of memory");
@@ -207,7 +220,75 @@ void command_scan(struct command_env *env, uint32_t argc,
     if (env->n_steps >= GLOB_GAVE_UP) {
         resp_error(reply, command_error_slow);
     } else if (!env->due) {
-        scan_reply(&s, reply);
+        scan_reply(&s, s.more ? scan_next(&s) : 0, reply);
+    }
+    buffer_close(&s.keys);
+}
+
+/* ---- elements ---- */
+
+/* After a failure, `keys` has only the error. */
+static bool visit_element(void *ctx, const struct element *e)
+{
+    struct scan *s = ctx;
+    uint64_t steps = 0;
+
+    if (s->pattern.data == NULL ||
+        glob_match(s->pattern, e->name, false, &steps)) {
+        s->n_keys += s->form->n_parts;
+        s->form->write(s->env, e, &s->keys);
+    }
+    store_pace(s->env->store, steps / COMMAND_VISIT_STEPS);
+    s->failed = steps >= GLOB_GAVE_UP ||
+                !command_reply_fits(
+                    s->env, command_visit_work(e) + steps / COMMAND_VISIT_STEPS,
+                    &s->keys, 0);
+    if (steps >= GLOB_GAVE_UP) {
+        command_did_work(s->env, GLOB_STEPS_MAX / COMMAND_VISIT_STEPS);
+        buffer_clear(&s->keys);
+        resp_error(&s->keys, command_error_slow);
+    }
+    return !s->failed;
+}
+
+/* A page of large elements has fewer, so that it fits in a reply. */
+static uint64_t page_count(const struct scan *s, const struct collection *c)
+{
+    enum { PAGE_BYTES = 16 * 1024 * 1024 };
+    uint64_t fitting = PAGE_BYTES / (collection_element_max(c) + 1);
+
+    return s->count < fitting ? s->count : fitting;
+}
+
+/* As in Redis, the options of an absent key are not checked. */
+void command_scan_elements(struct command_env *env, uint8_t type,
+                           const struct element_form *form, uint32_t argc,
+                           const struct bytes *argv, struct buffer *reply)
+{
+    struct scan s = {.env = env, .form = form};
+    const char *error = scan_parse(2, argv + 1, &s);
+    bool resp3 = env->resp3;
+    struct collection c;
+    uint64_t next;
+
+    if (error == NULL && !command_open(env, argv[1], type, &c, reply)) {
+        return;
+    }
+    if (error == NULL && c.count > 0) {
+        error = scan_parse(argc - 1, argv + 1, &s);
+    }
+    if (error != NULL) {
+        resp_error(reply, error);
+        return;
+    }
+    buffer_init(&s.keys);
+    env->resp3 = false; /* scores are strings here */
+    next = collection_scan(&c, s.cursor, page_count(&s, &c), visit_element, &s);
+    env->resp3 = resp3;
+    if (s.failed) {
+        buffer_move(reply, &s.keys);
+    } else {
+        scan_reply(&s, next, reply);
     }
     buffer_close(&s.keys);
 }

@@ -209,50 +209,32 @@ static bool watches_hold(const struct transaction *t, struct command_env *env)
     return hold;
 }
 
-bool transaction_start(const struct transaction *t, struct command_env *env,
-                       struct transaction_progress *at, struct buffer *reply)
-{
-    at->commands = byte_reader(t->commands.data, t->commands.size);
-    at->n_done = 0;
-    at->reply_start = buffer_size(reply);
-    at->reply_max = env->reply_max;
-    at->random = env->random;
-    if (!watches_hold(t, env)) {
-        resp_null_array(reply);
-        return false;
-    }
-    resp_array(reply, t->n_commands);
-    return t->n_commands > 0 && env->error == 0;
-}
-
-bool transaction_continue(const struct transaction *t, struct command_env *env,
-                          struct transaction_progress *at, struct bytes *argv,
-                          struct buffer *reply)
-{
-    uint64_t used = buffer_size(reply) - at->reply_start;
-    const struct command *command;
-    uint32_t argc;
-
-    if (get_command(&at->commands, &command, &argc, argv) != 0) {
-        return false; /* impossible after transaction_decode */
-    }
-    if (at->reply_max > 0) {
-        env->reply_max = used < at->reply_max ? at->reply_max - used : 1;
-    }
-    env->random = at->random + at->n_done;
-    command_run(command, env, argc, argv, reply);
-    return ++at->n_done < t->n_commands && env->error == 0;
-}
-
 void transaction_run(const struct transaction *t, struct command_env *env,
                      struct bytes *argv, struct buffer *reply)
 {
-    struct transaction_progress at;
-    bool more = transaction_start(t, env, &at, reply);
+    struct byte_reader commands =
+        byte_reader(t->commands.data, t->commands.size);
+    uint64_t reply_max = env->reply_max;
+    size_t start = buffer_size(reply);
+    const struct command *command;
+    uint32_t argc;
 
-    while (more) {
-        more = transaction_continue(t, env, &at, argv, reply);
+    if (!watches_hold(t, env)) {
+        resp_null_array(reply);
+        return;
     }
-    env->reply_max = at.reply_max;
-    env->random = at.random;
+    resp_array(reply, t->n_commands);
+    for (uint32_t i = 0; i < t->n_commands && env->error == 0 &&
+                         get_command(&commands, &command, &argc, argv) == 0;
+         i++) {
+        uint64_t used = buffer_size(reply) - start;
+        if (reply_max > 0) {
+            env->reply_max = used < reply_max ? reply_max - used : 1;
+        }
+        command_run(command, env, argc, argv, reply);
+        if (i + 1 < t->n_commands) {
+            store_pace(env->store, STORE_WORK_PACE);
+        }
+    }
+    env->reply_max = reply_max;
 }

@@ -48,6 +48,7 @@ struct transaction {
     struct bytes watches, commands; /* encoded, without the counts; borrowed */
     uint32_t argc_max; /* of the commands, with the name; set by decode */
     uint32_t flags;    /* all flags of the commands; set by decode */
+    bool is_new;       /* for encode: see command_is_new */
 };
 
 /* A watched key and its state: absent, or the hash of its item. */
@@ -81,25 +82,10 @@ int transaction_decode(struct byte_reader *r, struct transaction *out);
  * of arguments with the name, 0 at the end. */
 uint32_t transaction_next(struct byte_reader *r, struct bytes *argv);
 
-/* Where a transaction that runs command by command has arrived. */
-struct transaction_progress {
-    struct byte_reader commands;
-    uint32_t n_done;
-    size_t reply_start;
-    uint64_t reply_max, random; /* of env */
-};
-/* Compare the watches and start the reply. Returns whether a command follows.
- */
-bool transaction_start(const struct transaction *t, struct command_env *env,
-                       struct transaction_progress *at, struct buffer *reply);
-/* Run the next command. Returns whether another follows. */
-bool transaction_continue(const struct transaction *t, struct command_env *env,
-                          struct transaction_progress *at, struct bytes *argv,
-                          struct buffer *reply);
-
 /* Run a decoded transaction. argv has space for argc_max arguments. The reply
  * is an array with the replies of the commands, or a null array if a watched
- * key has changed. env->random must be the same on all nodes. */
+ * key has changed. env->random must be the same on all nodes. Calls store_pace
+ * between commands, and ends early if env->error is set. */
 void transaction_run(const struct transaction *t, struct command_env *env,
                      struct bytes *argv, struct buffer *reply);
 

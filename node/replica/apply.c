@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "node/replica/fiber.h"
 #include "util/block.h"
 
 enum {
@@ -97,33 +98,74 @@ static void entry_applied(struct replica *r, uint64_t index,
     snapshots_applied(r->snapshots, entry->size, before, &after);
 }
 
+/* store_pace_cb, on the second stack. */
+static void pause_if_due(void *ctx)
+{
+    struct replica *r = ctx;
+    struct apply_partial *t = &r->apply.partial;
+    if (t->env.error == 0 && node_io_now_us(&r->io) >= t->pause_us) {
+        store_on_pace(t->env.store, NULL, NULL);
+        fiber_pause(r->apply.fiber);
+        store_on_pace(t->env.store, pause_if_due, r);
+    }
+}
+
+/* fiber_cb. What an entry deletes is freed as fast as it creates elements, also
+ * if the node applies without a break. */
+static void run_entry(void *ctx)
+{
+    struct apply *a = &((struct replica *)ctx)->apply;
+    struct apply_partial *t = &a->partial;
+    struct store_counts after;
+    proposal_run(&t->proposal, &t->env, &a->reply);
+    store_get_counts(t->env.store, &after);
+    if (after.n_elements > t->before.n_elements && t->env.error == 0) {
+        store_reclaim_elements(t->env.store,
+                               2 * (after.n_elements - t->before.n_elements));
+    }
+}
+
+static void end_partial(struct apply_partial *t)
+{
+    proposal_clear(&t->proposal);
+    block_unref(t->entry.block);
+}
+
 void apply_drop_partial(struct replica *r)
 {
     struct apply_partial *t = &r->apply.partial;
     if (t->active) {
         t->active = false;
-        proposal_clear(&t->proposal);
-        block_unref(t->entry.block);
+        t->env.error = ERR_STOPPED; /* no further pause or command */
+        (void)fiber_resume(r->apply.fiber);
+        store_on_pace(t->env.store, NULL, NULL);
+        end_partial(t);
     }
 }
 
-/* Run commands of the partial transaction until its time is used up. */
+void apply_close(struct replica *r)
+{
+    apply_drop_partial(r);
+    fiber_free(r->apply.fiber);
+    r->apply.fiber = NULL;
+}
+
+/* Start or continue a long entry, until its time is used up. */
 static void continue_partial(struct replica *r)
 {
     struct apply *a = &r->apply;
     struct apply_partial *t = &a->partial;
-    uint64_t until_us = node_io_now_us(&r->io) + r->options.transaction_step_us;
-    while (proposal_continue(&t->proposal, &t->env, &t->at, &a->reply)) {
-        if (node_io_now_us(&r->io) >= until_us) {
-            return;
-        }
+    t->pause_us = node_io_now_us(&r->io) + r->options.transaction_step_us;
+    t->active = t->active ? fiber_resume(a->fiber)
+                          : fiber_start(a->fiber, run_entry, r);
+    if (t->active) {
+        return;
     }
-    t->active = false; /* the callback may read the store */
+    store_on_pace(t->env.store, NULL, NULL); /* the callback may read it */
     if (check_applied(r, a->index + 1, &t->proposal, t->env.error) == 0) {
         entry_applied(r, a->index + 1, &t->entry, &t->proposal, &t->before);
     }
-    proposal_clear(&t->proposal);
-    block_unref(t->entry.block);
+    end_partial(t);
 }
 
 /* The reply is in apply.reply. */
@@ -136,13 +178,17 @@ static void run_request(struct replica *r, const struct raftlog_entry *entry,
     memset(&t->env, 0, sizeof t->env);
     t->env.store = r->store;
     t->env.now_ms = a->clock_ms;
+    t->before = *before;
     r->events.applying(r->events.ctx, p);
     buffer_clear(&a->reply);
-    if (proposal_start(p, &t->env, &t->at, &a->reply)) {
-        t->active = true;
+    if (!proposal_is_long(p)) {
+        run_entry(r);
+    } else if (a->fiber == NULL && (a->fiber = fiber_new()) == NULL) {
+        t->env.error = ERR_NOMEM;
+    } else {
         t->entry = *entry;
-        t->before = *before;
         (void)block_ref(entry->block);
+        store_on_pace(r->store, pause_if_due, r);
         continue_partial(r);
         return;
     }

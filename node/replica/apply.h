@@ -2,8 +2,9 @@
  *
  * The commit index kept here only rises; that of libraft may go down (B4).
  * Entries come from the log's cache, or else from disk, one read at a time. A
- * long backlog is applied in bounded steps, and so is a long transaction:
- * heartbeats continue, but nothing may read the store before it is complete. */
+ * long backlog is applied in bounded steps. So is a transaction or a command on
+ * many elements, which runs on a second stack and pauses: heartbeats continue,
+ * but nothing may read or reclaim the store before it is complete. */
 #ifndef NODE_REPLICA_APPLY_H
 #define NODE_REPLICA_APPLY_H
 
@@ -16,15 +17,16 @@
 #include "raftlog/raftlog.h"
 #include "snapshot/snapshot.h"
 
+struct fiber;
 struct replica;
 
-/* The transaction that is being applied. */
+/* The entry that is being applied. */
 struct apply_partial {
-    bool active;
+    bool active;                /* it has paused */
+    uint64_t pause_us;          /* when it pauses next */
     struct raftlog_entry entry; /* holds a reference to its block */
     struct proposal proposal;
     struct command_env env;
-    struct transaction_progress at;
     struct store_counts before; /* it began */
 };
 
@@ -36,6 +38,7 @@ struct apply {
     bool reading;         /* entries are being read from disk */
     bool more;            /* the next loop iteration continues */
     struct apply_partial partial;
+    struct fiber *fiber; /* NULL until it is needed */
     struct buffer reply;
 };
 
@@ -43,8 +46,10 @@ struct apply {
 void apply_committed(struct replica *r);
 /* A new loop iteration: continue if there is more. */
 void apply_continue(struct replica *r);
-/* Drop a transaction that is being applied: its store is replaced or freed. */
+/* Drop an entry that has paused, as its store is replaced or freed. Its current
+ * command runs to its end. */
 void apply_drop_partial(struct replica *r);
+void apply_close(struct replica *r);
 /* A snapshot is on disk, so its entries are committed. Errors: ERR_NOMEM. */
 int apply_snapshot_adopted(struct replica *r, const struct snapshot_meta *meta);
 /* The store has its state. */

@@ -195,7 +195,8 @@ struct snapshots_node install_node(struct replica *r)
 
 void install_tick(struct replica *r)
 {
-    bool more = store_reclaim(r->store, RECLAIM_ITEMS);
+    bool more =
+        r->apply.partial.active || store_reclaim(r->store, RECLAIM_ITEMS);
     r->install.reclaim_ms = more ? replica_now(r) + RECLAIM_INTERVAL_MS : 0;
 }
 

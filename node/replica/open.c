@@ -139,7 +139,7 @@ static void release(struct replica *r)
         store_free(r->store);
     }
     install_close(r);
-    apply_drop_partial(r);
+    apply_close(r);
     buffer_close(&r->apply.reply);
     free(r->data_dir);
     free(r);

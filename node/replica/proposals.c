@@ -11,6 +11,7 @@ enum { SHARE_MS = 500, REPORT_MS = 60000 };
 enum { BATCH_BYTES = 1024 * 1024 }; /* are submitted without a delay */
 /* Log space of a full disk that only changes of users may take. */
 enum { USERS_RESERVE_BYTES = 64 * 1024 };
+enum { ELEMENT_BYTES = 192 }; /* in the store, beyond those in its entry */
 
 static bool changes_users(const void *payload, uint32_t size)
 {
@@ -188,13 +189,23 @@ static uint64_t unapplied_growth(const struct replica *r)
         store_has_old_values(r->store) ? STORE_OLD_VALUE_MAX : STORE_VALUE_MAX;
     size = counts.item_bytes_max + p->uncommitted_bytes + p->pending_bytes +
            p->growth;
+    if (counts.n_elements > 0 || p->growth > 0) { /* a collection, perhaps */
+        size += counts.n_elements > 0 ? store_memory(r->store) : 0;
+        size_max = COMMAND_PROCESSED_MAX;
+    }
     return p->growth + p->n_copies * (size < size_max ? size : size_max);
 }
 
+static uint64_t growth_bytes(const struct command_growth *growth)
+{
+    return growth->bytes + growth->n_elements * ELEMENT_BYTES;
+}
+
 /* A few bytes can create a value of 8 MiB. Such a proposal waits while those
- * before it may reach the limit; what earlier leaders accepted is not known. */
+ * before it may reach the limit; what earlier leaders accepted is not known.
+ * Elements that a proposal names cost too little to delay a failover. */
 static int check_growth(struct replica *r, const void *payload, uint32_t size,
-                        struct proposal_growth *growth)
+                        struct command_growth *growth)
 {
     struct proposal p;
     memset(growth, 0, sizeof *growth);
@@ -202,9 +213,13 @@ static int check_growth(struct replica *r, const void *payload, uint32_t size,
         *growth = proposal_growth(&p);
         proposal_clear(&p);
     }
-    return growth->bytes + growth->n_copies > 0 &&
-                   (r->apply.term != raft_current_term(&r->raft) ||
-                    exceeds_memory(r, unapplied_growth(r)))
+    if (growth->bytes + growth->n_copies > 0 &&
+        r->apply.term != raft_current_term(&r->raft)) {
+        return refuse(r, ERR_BUSY);
+    }
+    return growth_bytes(growth) + growth->n_copies > 0 &&
+                   r->proposals.growth + r->proposals.n_copies > 0 &&
+                   exceeds_memory(r, unapplied_growth(r))
                ? refuse(r, ERR_BUSY)
                : 0;
 }
@@ -213,7 +228,7 @@ int replica_propose(struct replica *r, uint64_t term, void *payload,
                     uint32_t size)
 {
     struct proposals *p = &r->proposals;
-    struct proposal_growth growth;
+    struct command_growth growth;
     int rv;
     if (r->failed || raft_state(&r->raft) != RAFT_LEADER ||
         term != raft_current_term(&r->raft)) {
@@ -245,7 +260,7 @@ int replica_propose(struct replica *r, uint64_t term, void *payload,
     p->pending[p->n_pending].size = size;
     p->n_pending++;
     p->pending_bytes += size;
-    p->growth += growth.bytes;
+    p->growth += growth_bytes(&growth);
     p->n_copies += growth.n_copies;
     return 0;
 }
@@ -335,8 +350,8 @@ void proposals_applied(struct replica *r, uint64_t term,
 {
     uint64_t *sum = &r->proposals.growth, *n = &r->proposals.n_copies;
     if (*sum + *n > 0 && term == raft_current_term(&r->raft)) {
-        struct proposal_growth growth = proposal_growth(p);
-        *sum -= growth.bytes < *sum ? growth.bytes : *sum;
+        struct command_growth growth = proposal_growth(p);
+        *sum -= growth_bytes(&growth) < *sum ? growth_bytes(&growth) : *sum;
         *n -= growth.n_copies < *n ? growth.n_copies : *n;
     }
 }

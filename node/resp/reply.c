@@ -130,6 +130,22 @@ void resp_set(struct buffer *b, size_t n)
     resp_number(b, '~', (int64_t)n);
 }
 
+void resp_double(struct buffer *b, bool resp3, struct bytes text)
+{
+    if (resp3) {
+        buffer_append(b, ",", 1);
+        buffer_append(b, text.data, text.size);
+        buffer_append(b, "\r\n", 2);
+    } else {
+        resp_bulk(b, text.data, text.size);
+    }
+}
+
+static bool is_aggregate(uint8_t mark)
+{
+    return mark == '*' || mark == '%' || mark == '~';
+}
+
 /* The size of the first element: a line, and the bytes of a bulk string. *null:
  * it is null. Malformed bytes count as one element. */
 static size_t element_size(const uint8_t *at, size_t size, bool *null,
@@ -144,7 +160,7 @@ static size_t element_size(const uint8_t *at, size_t size, bool *null,
         return size;
     }
     line = (size_t)(end - at) + 1;
-    if (at[0] != '$' && at[0] != '=' && at[0] != '*') {
+    if (at[0] != '$' && at[0] != '=' && !is_aggregate(at[0])) {
         return line;
     }
     text.size = line - 3;
@@ -155,7 +171,7 @@ static size_t element_size(const uint8_t *at, size_t size, bool *null,
         *null = true;
         return line;
     }
-    if (at[0] == '*') {
+    if (is_aggregate(at[0])) {
         return line;
     }
     if (size - line < 2 || (uint64_t)*number > size - line - 2) {
@@ -169,11 +185,14 @@ size_t resp_skip(struct bytes replies, uint64_t n)
     size_t at = 0;
 
     for (; n > 0 && at < replies.size; n--) {
-        bool null, is_array = replies.data[at] == '*';
+        uint8_t mark = replies.data[at];
+        bool null;
         int64_t number = 0;
         at +=
             element_size(replies.data + at, replies.size - at, &null, &number);
-        n += is_array && !null ? (uint64_t)number : 0;
+        if (is_aggregate(mark) && !null) {
+            n += (uint64_t)number * (mark == '%' ? 2 : 1);
+        }
     }
     return at;
 }

@@ -98,7 +98,9 @@ void resp_map(struct buffer *b, size_t n); /* %n: n pairs follow */
 void resp_set(struct buffer *b, size_t n); /* ~n */
 /* The start of a map of n pairs, in RESP2 an array. */
 void resp_pairs(struct buffer *b, bool resp3, size_t n);
-/* The size of the first n RESP2 replies, with the elements of arrays. */
+/* A formatted number; in RESP2 a bulk string. */
+void resp_double(struct buffer *b, bool resp3, struct bytes text);
+/* The size of the first n replies with their elements, before resp3_convert. */
 size_t resp_skip(struct bytes replies, uint64_t n);
 /* Convert the RESP2 replies from this offset on to RESP3: null replies change.
  * In place; replies never grow. */

@@ -182,6 +182,7 @@ int forward_add(struct core *s, struct request *request, struct proposal *p)
         return rv;
     }
     p->origin = s->self_id;
+    p->resp3 = request->resp3;
     p->request_id = s->forward.end_id;
     payload = proposal_encode(p, &size);
     if (payload == NULL) {

@@ -121,7 +121,7 @@ static struct origin *origin_of(struct core *s, uint64_t node, uint64_t term,
 
 int forward_propose(struct core *s, uint64_t term, void *payload, uint32_t size)
 {
-    if (s->old_node != 0 && proposal_has_flag(payload, size, COMMAND_NEW)) {
+    if (s->old_node != 0 && proposal_is_new(payload, size)) {
         return ERR_VERSION;
     }
     return replica_propose(s->replica, term, payload, size);

@@ -25,6 +25,7 @@
 #include <assert.h>
 
 #include "node/session/reply.h"
+#include "node/store/collection.h"
 
 static bool is_unanswered_read(const struct request *r)
 {
@@ -36,6 +37,23 @@ bool session_returns_value(const struct command *command, uint32_t argc,
 {
     return (command->flags & COMMAND_WRITE) == 0 ||
            command_effects(command, argc, argv).reply != COMMAND_REPLY_SMALL;
+}
+
+/* Of a reply with at most n elements of a collection. */
+static uint64_t elements_cost(struct store *store, unsigned db,
+                              const struct store_item *item, uint64_t n,
+                              bool may_repeat)
+{
+    enum { FRAME_BYTES = 48 }; /* in the reply, with a score */
+    struct collection c;
+    uint64_t each, all;
+
+    collection_open(&c, store, db, store_item_key(item), store_item_kind(item),
+                    item);
+    each = collection_element_max(&c) + FRAME_BYTES;
+    all = collection_bytes(&c) + c.count * FRAME_BYTES;
+    n = n < SESSION_COST_MAX / each ? n * each : SESSION_COST_MAX;
+    return may_repeat || n < all ? n : all;
 }
 
 uint64_t session_command_cost(struct core *s, const struct command *command,
@@ -52,13 +70,24 @@ uint64_t session_command_cost(struct core *s, const struct command *command,
     case COMMAND_REPLY_UNBOUNDED:
         return SESSION_COST_MAX;
     case COMMAND_REPLY_VALUES:
+        e.n_elements = UINT64_MAX;
+        break;
+    case COMMAND_REPLY_ELEMENTS:
         break;
     }
     for (uint32_t i = 0; i < e.keys.n; i++) {
-        const struct store_item *item = store_get(
-            replica_store(s->replica), db, argv[command_key_at(&e.keys, i)]);
-        uint64_t size = item != NULL ? store_item_value(item).size : 0;
-        cost += size > written ? size : written;
+        struct store *store = replica_store(s->replica);
+        const struct store_item *item =
+            store_get(store, db, argv[command_key_at(&e.keys, i)]);
+        if (item != NULL && store_item_type(item) != STORE_STRING) {
+            cost +=
+                written + elements_cost(store, db, item, e.n_elements,
+                                        (command->flags & COMMAND_WRITE) == 0 &&
+                                            e.reply == COMMAND_REPLY_ELEMENTS);
+        } else {
+            uint64_t size = item != NULL ? store_item_value(item).size : 0;
+            cost += size > written ? size : written;
+        }
     }
     return cost;
 }

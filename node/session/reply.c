@@ -26,6 +26,7 @@ static void make_env(struct core *s, unsigned db, uint64_t clock_ms,
         env->reply_max += STORE_OLD_VALUE_MAX;
     }
     env->db = db;
+    env->is_unlogged = true;
     env->leader_ms = clock_ms;
 }
 
@@ -68,6 +69,7 @@ static bool run_read(struct session *session, struct request *r)
                                    r->clock_ms, r->resp3, &session->output);
     }
     make_env(s, r->db, r->clock_ms, &env);
+    env.resp3 = r->resp3;
     r->handler->read(r, &env);
     count_env(s, &env);
     return !env.due;

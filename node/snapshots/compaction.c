@@ -7,6 +7,8 @@
  *              least a segment (the smallest unit of release), or
  *              snapshot_log_bytes
  *   entries    snapshot_entries were logged since the last one
+ *   deleted    the store can record only as many deleted keys again; beyond
+ *              that, the next snapshot would be a base
  *
  * Since a snapshot is usually a delta, which costs what has changed, the log
  * stays small whatever the size of the data.
@@ -125,7 +127,8 @@ static uint64_t next_base_bytes(const struct snapshots *s)
     struct store_counts counts;
     uint64_t raw;
     store_get_counts(store, &counts);
-    raw = counts.data_bytes + store_count(store) * RECORD_OVERHEAD;
+    raw = counts.data_bytes +
+          (store_count(store) + counts.n_elements) * RECORD_OVERHEAD;
     if (c->file_raw_bytes > 0 && c->file_bytes < c->file_raw_bytes) {
         double packed = (double)c->file_bytes / (double)c->file_raw_bytes;
         raw = (uint64_t)((double)raw * packed);
@@ -216,7 +219,7 @@ static const char *find_reason(const struct snapshots *s,
     if (entries >= o->snapshot_entries) {
         return "entries";
     }
-    return NULL;
+    return store_has_many_deleted(v->store) ? "deleted" : NULL;
 }
 
 /* A full disk waits for no rate. */

@@ -131,12 +131,10 @@ static int write_step(struct merger *m)
 
 static int end_checking(struct merger *m)
 {
-    struct checksum128 want = m->file.state_hash;
-    struct checksum128 hash = store_digest_hash(&m->digest);
-
     snapshot_reader_close(m->reader);
     m->reader = NULL;
-    if (m->first == 0 && (hash.low != want.low || hash.high != want.high)) {
+    if (m->first == 0 &&
+        store_digest_check(&m->digest, m->file.state_hash) != 0) {
         return err_set(&m->info, ERR_CORRUPT,
                        "the merged state has another hash than the chain");
     }

@@ -41,16 +41,12 @@ static int load_file(struct snapshot_reader *reader, bool is_base,
         if (record.value.size >= LARGE_BYTES) {
             (void)store_reclaim(store, SIZE_MAX); /* the last one replaced */
         }
-        if (record.kind == SNAPSHOT_KEY) {
-            rv = (is_base ? store_insert : store_set)(
-                store, record.db, record.key, record.value, record.type,
-                record.expire_ms);
-        } else if (record.kind == SNAPSHOT_TOMBSTONE) {
-            rv = store_delete(store, record.db, record.key);
-            rv = rv == ERR_NOTFOUND ? 0 : rv;
-        } else {
-            rv = 0;
-        }
+        rv = record.kind == SNAPSHOT_META
+                 ? 0
+                 : store_load(store, record.db, record.key, record.value,
+                              record.kind == SNAPSHOT_KEY ? record.type
+                                                          : STORE_DELETED,
+                              record.expire_ms, is_base);
         if (rv != 0) {
             return err_set(info, rv, "cannot load a snapshot: %s",
                            err_text(rv));
@@ -94,6 +90,7 @@ int restore_files(const char *dir, const struct snapshot_manifest *chain,
         rv = open_file(dir, &chain->files[i], &reader, info);
         rv = rv == 0 ? load_file(reader, i == 0, store, canceled, info) : rv;
         snapshot_reader_close(reader);
+        (void)store_reclaim(store, SIZE_MAX); /* the collections it deleted */
     }
     if (rv == 0 && end > 0) {
         const struct snapshot_file *last = &chain->files[end - 1];

@@ -246,6 +246,7 @@ static int copy_state(struct snapshotter *t, const struct snapshots *s,
     t->meta.to_term = v->applied_term;
     t->meta.clock_ms = v->clock_ms;
     t->meta.state_hash = store_hash(v->store);
+    t->meta.has_elements = store_has_collections(v->store);
     t->configuration = block_ref(v->configuration);
     t->meta.configuration = v->configuration;
     t->meta.configuration_size = v->configuration_size;

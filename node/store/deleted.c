@@ -16,6 +16,11 @@ bool store_knows_changes(const struct store *s)
     return s->saved_epoch > 0 && s->saved_epoch >= s->known_epoch;
 }
 
+bool store_has_many_deleted(const struct store *s)
+{
+    return s->deleted_bytes >= s->deleted_bytes_max / 2;
+}
+
 static void deleted_discard(struct store *s)
 {
     for (unsigned i = 0; i < STORE_MAPS; i++) {

@@ -148,6 +148,8 @@ static void tree_check_node(const struct tree_node *n, const struct bytes *low,
             assert(i == 0 || bytes_compare(left, right) < 0);
         }
         assert(node_children_const(n)[i]->newest <= n->newest);
+        assert(node_total(node_children_const(n)[i]) ==
+               node_counts_const(n)[i]);
         tree_check_node(node_children_const(n)[i], i > 0 ? &left : low,
                         i + 1u < n->n ? &right : high, depth + 1, sum);
     }

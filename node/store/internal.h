@@ -1,4 +1,4 @@
-/* The structs of the store, for store.c, expiry.c, deleted.c and view.c. */
+/* The structs of the store, for the files of this folder. */
 #ifndef NODE_STORE_INTERNAL_H
 #define NODE_STORE_INTERNAL_H
 
@@ -23,6 +23,13 @@ struct store_db {
     struct tree deleted;
     /* The same of a view that was not saved: deleted.c adds them again. */
     struct tree unsaved;
+    struct checksum128 heads_sum; /* of the sums in the heads of collections */
+    struct tree order, dropped;   /* of a map of elements, see elements.h */
+};
+
+struct store_scratch {
+    uint8_t *data;
+    size_t capacity;
 };
 
 struct store {
@@ -36,6 +43,13 @@ struct store {
     uint64_t deleted_bytes, deleted_bytes_max; /* of the deleted keys */
     /* During store_copy: the item whose value is being set. */
     const struct store_item *source;
+    bool keeps_elements; /* of the heads that are replaced or deleted */
+    bool has_failed;     /* see store_take_failure */
+    uint64_t used_maps;  /* bit n: map n may have memory */
+    struct store_scratch element_key, order_key;
+    uint64_t work; /* since the last call of pace */
+    store_pace_cb pace;
+    void *pace_ctx;
     struct tree_garbage garbage;
     struct old_mark {
         uint64_t number;
@@ -54,6 +68,7 @@ struct view_db {
     struct tree base;    /* its items when it was cleared */
     struct tree aside;   /* items replaced or deleted before they were shown */
     struct tree deleted; /* of the database when the view was opened */
+    struct tree dropped; /* the dropped ids of base */
 };
 
 struct store_view {
@@ -69,6 +84,25 @@ struct store_view {
     struct store_item *ahead;
     bool tree_done; /* no item in the tree is left to show */
 };
+
+/* ---- store.c, for elements.c ---- */
+
+/* Replace the item in a slot, or with slot NULL add one. Errors: ERR_NOMEM. */
+int store_put(struct store *s, struct store_db *db, struct store_item **slot,
+              struct bytes key, struct bytes value, uint8_t type,
+              uint64_t expire_ms);
+/* Delete an item. Errors: ERR_NOMEM. */
+int store_take(struct store *s, struct store_db *db, struct store_item *item);
+/* Subtract an item that has left its tree from the hash and the counts. */
+void store_uncount(struct store *s, struct store_db *db,
+                   const struct store_item *item);
+/* A map is about to get memory. */
+static inline void store_use(struct store *s, const struct store_db *db)
+{
+    s->used_maps |= UINT64_C(1) << (db - s->dbs);
+}
+
+/* ---- view.c ---- */
 
 /* The tree to which an item must be moved before it is replaced or deleted;
  * NULL if the view does not need it. */

@@ -86,13 +86,12 @@ static void item_set_large(struct store_item *item, struct value *v)
     memcpy(item->body + item_key_end(item), &v, sizeof v);
 }
 
-/* The allocator uses steps of 16 bytes, less 8 for its own data. Allocating
- * whole steps costs nothing, and allows small changes of the value's size in
- * place without storing the capacity. */
+/* The allocator uses steps of 16 bytes. Allocating whole steps costs nothing,
+ * and allows small changes of the value's size in place without storing the
+ * capacity. */
 static size_t item_space(size_t body_size)
 {
-    size_t size = sizeof(struct store_item) + body_size;
-    return ((size + 8 + 15) & ~(size_t)15) - 8;
+    return (sizeof(struct store_item) + body_size + 15) & ~(size_t)15;
 }
 
 static void item_fill_head(struct store_item *item, size_t key_size,
@@ -269,6 +268,11 @@ struct bytes store_item_value(const struct store_item *item)
 uint8_t store_item_type(const struct store_item *item)
 {
     return (uint8_t)(item_key_word(item) >> 24);
+}
+
+uint8_t store_item_kind(const struct store_item *item)
+{
+    return store_item_type(item) & (uint8_t)~STORE_TREE;
 }
 
 uint64_t store_item_expire_ms(const struct store_item *item)

@@ -62,6 +62,16 @@ size_t node_bytes(const struct tree_node *n)
     return n->leaf ? sizeof(struct tree_node) : sizeof(struct tree_inner);
 }
 
+uint64_t node_total(const struct tree_node *n)
+{
+    uint64_t total = n->leaf ? n->n : 0;
+
+    for (unsigned i = 0; !n->leaf && i < n->n; i++) {
+        total += node_counts_const(n)[i];
+    }
+    return total;
+}
+
 struct bytes node_key(const struct tree_node *n, unsigned i)
 {
     if (n->leaf) {
@@ -227,6 +237,8 @@ static void node_shift(struct tree_node *n, unsigned from, unsigned to)
     if (!n->leaf) {
         struct tree_node **children = node_children(n);
         memmove(&children[to], &children[from], count * sizeof children[0]);
+        memmove(&node_counts(n)[to], &node_counts(n)[from],
+                count * sizeof(uint64_t));
     }
 }
 
@@ -248,6 +260,7 @@ void node_add(struct tree_node *n, unsigned i, void *key,
         node_mark(n, item->epoch);
     } else {
         node_children(n)[i] = child;
+        node_counts(n)[i] = node_total(child);
     }
     bytes = node_key(n, i);
     if (n->n == first + 1) {
@@ -292,6 +305,8 @@ void node_move_tail(struct tree_node *n, unsigned at, struct tree_node *right)
     if (!n->leaf) {
         memcpy(node_children(right), &node_children(n)[at],
                count * sizeof(struct tree_node *));
+        memcpy(node_counts(right), &node_counts(n)[at],
+               count * sizeof(uint64_t));
         right->keys[0] = NULL;
         right->heads[0] = 0;
     }
@@ -314,6 +329,8 @@ void node_append_all(struct tree_node *n, struct tree_node *right)
     if (!n->leaf) {
         memcpy(&node_children(n)[n->n], node_children(right),
                right->n * sizeof(struct tree_node *));
+        memcpy(&node_counts(n)[n->n], node_counts(right),
+               right->n * sizeof(uint64_t));
     } else if (right->oldest < n->oldest) {
         n->oldest = right->oldest;
     }

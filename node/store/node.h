@@ -35,6 +35,7 @@ struct tree_node {
 struct tree_inner {
     struct tree_node node;
     struct tree_node *children[TREE_WIDTH];
+    uint64_t counts[TREE_WIDTH]; /* items below each child */
 };
 
 static inline struct tree_node **node_children(struct tree_node *n)
@@ -48,8 +49,20 @@ node_children_const(const struct tree_node *n)
     return ((const struct tree_inner *)(const void *)n)->children;
 }
 
+static inline uint64_t *node_counts(struct tree_node *n)
+{
+    return ((struct tree_inner *)(void *)n)->counts;
+}
+
+static inline const uint64_t *node_counts_const(const struct tree_node *n)
+{
+    return ((const struct tree_inner *)(const void *)n)->counts;
+}
+
 /* NULL: out of memory. */
 struct tree_node *node_new(bool leaf);
+/* The number of items below a node. */
+uint64_t node_total(const struct tree_node *n);
 size_t node_bytes(const struct tree_node *n);
 struct bytes node_key(const struct tree_node *n, unsigned i);
 /* The index of the first key that is not less than key, n->n if there is none.

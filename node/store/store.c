@@ -5,13 +5,16 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "node/store/internal.h"
+#include "node/store/elements.h"
+#include "node/store/head.h"
+#include "node/store/place.h"
 #include "util/err.h"
 
 enum {
     DELETED_BYTES_MAX = 64 * 1024 * 1024,
     /* Adding a deleted key again takes longer than freeing an item. */
-    RECLAIM_DELETED_SHARE = 8
+    RECLAIM_DELETED_SHARE = 8,
+    SCRATCH_KEEP_BYTES = 64 * 1024
 };
 
 int store_new(struct store **out)
@@ -36,103 +39,17 @@ void store_free(struct store *s)
     for (unsigned i = 0; i < STORE_MAPS; i++) {
         tree_discard(&s->dbs[i].tree, &s->garbage);
         tree_discard(&s->dbs[i].marks, &s->garbage);
+        tree_discard(&s->dbs[i].order, &s->garbage);
+        tree_discard(&s->dbs[i].dropped, &s->garbage);
         expiry_index_clear(s, &s->dbs[i]);
     }
+    free(s->element_key.data);
+    free(s->order_key.data);
     mark_free_old(s);
     deleted_lose(s);
     while (tree_garbage_free(&s->garbage, SIZE_MAX)) {
     }
     free(s);
-}
-
-/* Except for database 0, the sums are hashed with the number of the database,
- * so that a key in the wrong one changes the result. */
-struct checksum128 store_digest_hash(const struct store_digest *d)
-{
-    struct checksum128 sum = d->dbs[0];
-
-    for (unsigned i = 1; i < STORE_MAPS; i++) {
-        uint8_t encoded[16];
-        struct byte_writer w = byte_writer(encoded, sizeof encoded);
-        byte_put_u64(&w, d->dbs[i].low);
-        byte_put_u64(&w, d->dbs[i].high);
-        if ((d->dbs[i].low | d->dbs[i].high) != 0) { /* else empty */
-            hash_add(&sum, checksum128(encoded, sizeof encoded, i));
-        }
-    }
-    return sum;
-}
-
-/* Release 0.1 had only database 0. */
-static int add_old_hash(struct store_digest *d, unsigned db,
-                        const struct store_item *item)
-{
-    struct checksum128 old;
-
-    if (db != 0 || !store_item_is_large(item)) {
-        return 0;
-    }
-    if (store_item_old_hash(item, &old) != 0) {
-        return ERR_NOMEM;
-    }
-    hash_add(&d->to_old, old);
-    hash_subtract(&d->to_old, store_item_hash(item));
-    return 0;
-}
-
-int store_digest_check(const struct store_digest *d,
-                       struct checksum128 recorded)
-{
-    struct checksum128 hash = store_digest_hash(d);
-    struct checksum128 old = hash;
-
-    hash_add(&old, d->to_old);
-    return checksum128_equal(hash, recorded) || checksum128_equal(old, recorded)
-               ? 0
-               : ERR_CORRUPT;
-}
-
-int store_digest_add(struct store_digest *d, unsigned db, struct bytes key,
-                     struct bytes value, uint8_t type, uint64_t expire_ms)
-{
-    struct store_item *item = store_item_new(key, value, type, expire_ms, 0);
-    int rc;
-
-    if (item == NULL) {
-        return ERR_NOMEM;
-    }
-    hash_add(&d->dbs[db], store_item_hash(item));
-    rc = add_old_hash(d, db, item);
-    store_item_unref(item);
-    return rc;
-}
-
-struct checksum128 store_hash(const struct store *s)
-{
-    struct store_digest d;
-
-    for (unsigned i = 0; i < STORE_MAPS; i++) {
-        d.dbs[i] = s->dbs[i].hash;
-    }
-    return store_digest_hash(&d);
-}
-
-int store_check_hash(struct store *s, struct checksum128 recorded)
-{
-    struct store_digest d = {.dbs = {store_hash(s)}};
-    struct store_item *item;
-    struct tree_iter it;
-
-    if (store_digest_check(&d, recorded) == 0) {
-        return 0;
-    }
-    tree_seek(&it, &s->dbs[0].tree, NULL, false);
-    while ((item = tree_next(&it)) != NULL) {
-        if (add_old_hash(&d, 0, item) != 0) {
-            return ERR_NOMEM;
-        }
-    }
-    return store_digest_check(&d, recorded);
 }
 
 /* ---- items ---- */
@@ -144,9 +61,52 @@ struct store_item *store_get(struct store *s, unsigned db, struct bytes key)
     return slot != NULL ? *slot : NULL;
 }
 
-struct store_item *store_random(struct store *s, unsigned db, uint64_t *random)
+struct store_item *store_at(struct store *s, unsigned db, uint64_t rank)
 {
-    return tree_random(&s->dbs[db].tree, random);
+    struct tree_iter it;
+
+    if (rank >= s->dbs[db].tree.n_items) {
+        return NULL;
+    }
+    tree_seek_rank(&it, &s->dbs[db].tree, rank);
+    return tree_next(&it);
+}
+
+const char *store_type_name(uint8_t type)
+{
+    static const char *const names[] = {"string", "hash", "list",
+                                        "set",    "zset", "stream"};
+
+    type = store_type_is_tree(type) ? type - STORE_TREE : type;
+    return type <= STORE_STREAM ? names[type] : "unknown";
+}
+
+bool store_take_failure(struct store *s)
+{
+    bool failed = s->has_failed;
+
+    s->has_failed = false;
+    return failed;
+}
+
+void store_on_pace(struct store *s, store_pace_cb cb, void *ctx)
+{
+    s->pace = cb;
+    s->pace_ctx = ctx;
+    s->work = 0;
+}
+
+void store_pace(struct store *s, uint64_t work)
+{
+    if (s->pace != NULL && (s->work += work) >= STORE_WORK_PACE) {
+        s->work = 0;
+        s->pace(s->pace_ctx);
+    }
+}
+
+static bool has_keys(const struct store *s, const struct store_db *db)
+{
+    return db < &s->dbs[STORE_ELEMENTS];
 }
 
 void store_on_touch(struct store *s, store_touch_cb cb, void *ctx)
@@ -158,7 +118,7 @@ void store_on_touch(struct store *s, store_touch_cb cb, void *ctx)
 static void store_touched(const struct store *s, const struct store_db *db,
                           struct bytes key, bool present)
 {
-    if (s->touch != NULL) {
+    if (s->touch != NULL && has_keys(s, db)) {
         s->touch(s->touch_ctx, (unsigned)(db - s->dbs), &key, present);
     }
 }
@@ -188,9 +148,32 @@ static void count_item(struct store *s, struct store_db *db,
     uint64_t n_bytes = data_bytes(item);
 
     count_data(s, db, n_bytes - before);
-    if (n_bytes > s->counts.item_bytes_max) {
+    if (n_bytes > s->counts.item_bytes_max && has_keys(s, db)) {
         s->counts.item_bytes_max = n_bytes;
     }
+}
+
+/* A key of a database gets a value, or is deleted; old may be NULL. Drop the
+ * elements that no head will have. */
+static int change_head(struct store *s, struct store_db *db,
+                       const struct store_item *old, struct bytes value,
+                       uint8_t type)
+{
+    struct head from, to;
+
+    if ((!store_type_is_tree(type) &&
+         (old == NULL || !store_type_is_tree(store_item_type(old)))) ||
+        db >= &s->dbs[STORE_DATABASES]) {
+        return 0;
+    }
+    (void)head_decode(old != NULL ? store_item_type(old) : STORE_DELETED,
+                      old != NULL ? store_item_value(old) : value, &from);
+    (void)head_decode(type, value, &to);
+    hash_subtract(&db->heads_sum, from.sum);
+    hash_add(&db->heads_sum, to.sum);
+    return from.id != 0 && from.id != to.id && !s->keeps_elements
+               ? elements_drop(s, db + STORE_ELEMENTS, from.id)
+               : 0;
 }
 
 /* See store_view_aside. */
@@ -284,7 +267,8 @@ static int store_add(struct store *s, struct store_db *db, struct bytes key,
     if (rc != 0) {
         goto err_item;
     }
-    rc = mark_add(s, db, key);
+    store_use(s, db);
+    rc = has_keys(s, db) ? mark_add(s, db, key) : 0;
     if (rc != 0) {
         goto err_expiry;
     }
@@ -294,16 +278,39 @@ static int store_add(struct store *s, struct store_db *db, struct bytes key,
     }
     hash_add(&db->hash, store_item_hash(item));
     s->counts.n_added++;
+    s->counts.n_elements += !has_keys(s, db);
     count_item(s, db, item, 0);
     store_touched(s, db, store_item_key(item), true);
     return 0;
 
 err_mark:
-    mark_remove(s, db, key);
+    if (has_keys(s, db)) {
+        mark_remove(s, db, key);
+    }
 err_expiry:
     expiry_index_remove(s, db, key, expire_ms);
 err_item:
     store_item_unref(item);
+    return rc;
+}
+
+int store_put(struct store *s, struct store_db *db, struct store_item **slot,
+              struct bytes key, struct bytes value, uint8_t type,
+              uint64_t expire_ms)
+{
+    int rc = change_head(s, db, slot != NULL ? *slot : NULL, value, type);
+    uint64_t before;
+
+    if (rc != 0 || slot == NULL) {
+        return rc != 0 ? rc : store_add(s, db, key, value, type, expire_ms);
+    }
+    before = data_bytes(*slot);
+    rc = store_replace(s, db, slot, value, type, expire_ms);
+    if (rc == 0) {
+        s->counts.n_replaced += !store_type_is_tree(type); /* its element is */
+        count_item(s, db, *slot, before);
+        store_touched(s, db, store_item_key(*slot), true);
+    }
     return rc;
 }
 
@@ -313,30 +320,19 @@ int store_insert(struct store *s, unsigned db, struct bytes key,
     if (key.size > STORE_KEY_MAX || value.size > STORE_OLD_VALUE_MAX) {
         return ERR_TOOBIG;
     }
-    return store_add(s, &s->dbs[db], key, value, type, expire_ms);
+    return store_put(s, &s->dbs[db], NULL, key, value, type, expire_ms);
 }
 
 int store_set(struct store *s, unsigned number, struct bytes key,
               struct bytes value, uint8_t type, uint64_t expire_ms)
 {
     struct store_db *db = &s->dbs[number];
-    struct store_item **slot;
 
     if (key.size > STORE_KEY_MAX || value.size > STORE_OLD_VALUE_MAX) {
         return ERR_TOOBIG;
     }
-    slot = tree_find(&db->tree, key, s->epoch);
-    if (slot != NULL) {
-        uint64_t before = data_bytes(*slot);
-        int rc = store_replace(s, db, slot, value, type, expire_ms);
-        if (rc == 0) {
-            s->counts.n_replaced++;
-            count_item(s, db, *slot, before);
-            store_touched(s, db, store_item_key(*slot), true);
-        }
-        return rc;
-    }
-    return store_add(s, db, key, value, type, expire_ms);
+    return store_put(s, db, tree_find(&db->tree, key, s->epoch), key, value,
+                     type, expire_ms);
 }
 
 int store_copy(struct store *s, unsigned db, struct bytes key,
@@ -349,6 +345,53 @@ int store_copy(struct store *s, unsigned db, struct bytes key,
                    expire_ms);
     s->source = NULL;
     return rc;
+}
+
+int store_rename(struct store *s, unsigned db, struct bytes from,
+                 struct bytes to)
+{
+    const struct store_item *item = store_get(s, db, from);
+    int rc = store_copy(s, db, to, item, store_item_expire_ms(item));
+
+    s->keeps_elements = true;
+    rc = rc == 0 ? store_delete(s, db, from) : rc;
+    s->keeps_elements = false;
+    return rc;
+}
+
+static int load_element(struct store *s, struct store_db *map, struct bytes key,
+                        struct bytes value, uint8_t type)
+{
+    if (key.size > STORE_ELEMENT_KEY_MAX || value.size > STORE_OLD_VALUE_MAX) {
+        return ERR_TOOBIG;
+    }
+    if (type != STORE_DELETED) {
+        return elements_set(s, map, key, value, type);
+    }
+    return key.size == ELEMENTS_ID_SIZE
+               ? elements_drop(s, map, place_get_number(key.data))
+               : elements_delete(s, map, key);
+}
+
+/* A view shows RENAME as a deleted head and a new one with the same id. It
+ * names the ids that were dropped. */
+int store_load(struct store *s, unsigned map, struct bytes key,
+               struct bytes value, uint8_t type, uint64_t expire_ms,
+               bool is_new)
+{
+    int rc;
+
+    s->keeps_elements = true;
+    if (map >= STORE_ELEMENTS) {
+        rc = load_element(s, &s->dbs[map], key, value, type);
+    } else if (type == STORE_DELETED) {
+        rc = store_delete(s, map, key);
+    } else {
+        rc = (is_new ? store_insert : store_set)(s, map, key, value, type,
+                                                 expire_ms);
+    }
+    s->keeps_elements = false;
+    return rc == ERR_NOTFOUND ? 0 : rc;
 }
 
 int store_write(struct store *s, unsigned number, struct bytes key,
@@ -388,37 +431,47 @@ int store_write(struct store *s, unsigned number, struct bytes key,
     return 0;
 }
 
-int store_delete(struct store *s, unsigned number, struct bytes key)
+void store_uncount(struct store *s, struct store_db *db,
+                   const struct store_item *item)
 {
-    struct store_db *db = &s->dbs[number];
-    struct store_item **slot = tree_find(&db->tree, key, 0);
-    struct store_item *item;
-    struct tree *aside;
-    int rc;
-
-    if (slot == NULL) {
-        return ERR_NOTFOUND;
-    }
-    aside = store_aside(s, db, *slot);
-    if (aside != NULL) {
-        rc = tree_insert(aside, *slot);
-        if (rc != 0) {
-            return rc;
-        }
-    }
-    mark_remove(s, db, key);
-    expiry_index_remove(s, db, key, store_item_expire_ms(*slot));
-    /* key may belong to the item, so the item is released last. */
-    item = tree_remove(&db->tree, key);
-    deleted_add(s, db, item);
     hash_subtract(&db->hash, store_item_hash(item));
-    s->counts.n_replaced++;
     count_data(s, db, 0 - data_bytes(item));
-    store_touched(s, db, store_item_key(item), false);
+    s->counts.n_elements -= !has_keys(s, db);
+}
+
+int store_take(struct store *s, struct store_db *db, struct store_item *item)
+{
+    struct bytes key = store_item_key(item);
+    struct tree *aside = store_aside(s, db, item);
+    int rc = change_head(s, db, item, key, STORE_DELETED);
+
+    if (rc == 0 && aside != NULL) {
+        rc = tree_insert(aside, item);
+    }
+    if (rc != 0) {
+        return rc;
+    }
+    if (has_keys(s, db)) {
+        mark_remove(s, db, key);
+    }
+    expiry_index_remove(s, db, key, store_item_expire_ms(item));
+    (void)tree_remove(&db->tree, key);
+    deleted_add(s, db, item);
+    store_uncount(s, db, item);
+    s->counts.n_replaced++;
+    store_touched(s, db, key, false);
     if (aside == NULL) {
         tree_release(item, &s->garbage);
     }
     return 0;
+}
+
+int store_delete(struct store *s, unsigned number, struct bytes key)
+{
+    struct store_db *db = &s->dbs[number];
+    struct store_item **slot = tree_find(&db->tree, key, 0);
+
+    return slot != NULL ? store_take(s, db, *slot) : ERR_NOTFOUND;
 }
 
 /* The callback may end the notifications. */
@@ -429,22 +482,28 @@ static void store_all_touched(const struct store *s, unsigned db, bool present)
     }
 }
 
-static void clear_db(struct store *s, unsigned number)
+static void clear_map(struct store *s, struct store_db *db)
 {
-    struct store_db *db = &s->dbs[number];
-
-    store_all_touched(s, number, false);
-    db->hash.low = 0;
-    db->hash.high = 0;
+    db->hash = db->heads_sum = (struct checksum128){0, 0};
     count_data(s, db, 0 - db->data_bytes);
     if (db->tree.n_items > 0) {
         deleted_lose(s);
     }
     expiry_index_clear(s, db);
     tree_discard(&db->marks, &s->garbage);
+    tree_discard(&db->order, &s->garbage);
     if (s->view == NULL || !store_view_detach(s->view, db)) {
         tree_discard(&db->tree, &s->garbage);
+        tree_discard(&db->dropped, &s->garbage);
     }
+}
+
+static void clear_db(struct store *s, unsigned number)
+{
+    store_all_touched(s, number, false);
+    s->counts.n_elements -= elements_of(s, number)->tree.n_items;
+    clear_map(s, &s->dbs[number]);
+    clear_map(s, elements_of(s, number));
 }
 
 void store_clear(struct store *s, unsigned db)
@@ -462,25 +521,54 @@ void store_clear_all(struct store *s)
     s->counts.n_cleared++;
 }
 
+static void swap_maps(struct store *s, struct store_db *a, struct store_db *b)
+{
+    struct store_db db = *a;
+
+    *a = *b;
+    *b = db;
+    store_use(s, a);
+    store_use(s, b);
+}
+
 void store_swap(struct store *s, unsigned a, unsigned b)
 {
-    struct store_db db = s->dbs[a];
-
     if (a == b) {
         return;
     }
-    s->dbs[a] = s->dbs[b];
-    s->dbs[b] = db;
+    swap_maps(s, &s->dbs[a], &s->dbs[b]);
+    swap_maps(s, elements_of(s, a), elements_of(s, b));
     deleted_lose(s);
     store_all_touched(s, a, true);
     store_all_touched(s, b, true);
+}
+
+static void shrink(struct store_scratch *scratch)
+{
+    if (scratch->capacity > SCRATCH_KEEP_BYTES) {
+        free(scratch->data);
+        *scratch = (struct store_scratch){NULL, 0};
+    }
 }
 
 bool store_reclaim(struct store *s, size_t n)
 {
     bool more = deleted_reclaim(s, n / RECLAIM_DELETED_SHARE + 1);
 
+    shrink(&s->element_key);
+    shrink(&s->order_key);
+    more |= elements_reclaim(s, n);
     return tree_garbage_free(&s->garbage, n) || more;
+}
+
+void store_reclaim_elements(struct store *s, size_t n)
+{
+    enum { STEP = 256 };
+
+    for (; n > 0 && elements_reclaim(s, n < STEP ? n : STEP);
+         n -= n < STEP ? n : STEP) {
+        store_pace(s, (uint64_t)STEP * STORE_WORK_SEARCH);
+    }
 }
 
 uint64_t store_count(const struct store *s)
@@ -502,10 +590,12 @@ uint64_t store_memory(const struct store *s)
 {
     uint64_t n = s->garbage.n_bytes;
 
-    for (unsigned i = 0; i < STORE_MAPS; i++) {
+    for (uint64_t left = s->used_maps; left != 0; left &= left - 1) {
+        unsigned i = (unsigned)__builtin_ctzll(left);
         const struct store_db *db = &s->dbs[i];
         n += db->tree.n_bytes + db->expiry.n_bytes + db->deleted.n_bytes +
-             db->unsaved.n_bytes + db->marks.n_bytes;
+             db->unsaved.n_bytes + db->marks.n_bytes + db->order.n_bytes +
+             db->dropped.n_bytes;
         if (s->view != NULL) {
             n += s->view->dbs[i].deleted.n_bytes;
         }
@@ -526,41 +616,6 @@ void store_visit(struct store *s, unsigned db, struct bytes after,
     while ((item = tree_next(&it)) != NULL) {
         if (!cb(ctx, item)) {
             return;
-        }
-    }
-}
-
-static void check_db(const struct store_db *db)
-{
-    struct checksum128 sum = {0, 0};
-    struct tree_iter it;
-    struct store_item *item;
-    uint64_t n_bytes = 0;
-    uint64_t n_marks = 0;
-
-    tree_check(&db->tree);
-    tree_check(&db->marks);
-    tree_check(&db->deleted);
-    tree_check(&db->unsaved);
-    expiry_index_check(db);
-    tree_seek(&it, &db->tree, NULL, false);
-    while ((item = tree_next(&it)) != NULL) {
-        hash_add(&sum, store_item_hash(item));
-        n_bytes += data_bytes(item);
-        n_marks += store_mark_number(store_item_key(item)) != 0;
-    }
-    assert(n_marks == db->marks.n_items);
-    assert(sum.low == db->hash.low && sum.high == db->hash.high);
-    assert(n_bytes == db->data_bytes);
-}
-
-void store_check(const struct store *s)
-{
-    for (unsigned i = 0; i < STORE_MAPS; i++) {
-        check_db(&s->dbs[i]);
-        if (s->view != NULL) {
-            tree_check(&s->view->dbs[i].base);
-            tree_check(&s->view->dbs[i].aside);
         }
     }
 }

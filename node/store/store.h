@@ -3,8 +3,8 @@
  * number, and clearing or exchanging databases takes O(1).
  *
  * Hash: the sum (mod 2^128) of XXH3-128 over all entries of a database. Every
- * change updates it in O(1), and equal contents have equal hashes, whatever
- * their history.
+ * change updates it in O(1). Equal strings have equal hashes, whatever their
+ * history; collections (collection.h) have them after equal histories.
  *
  * Expiry: a second index orders the keys that expire by time. The store has no
  * clock: an expired item stays until store_expire or a write removes it.
@@ -36,12 +36,38 @@ enum {
     /* One more database has the users. It is part of the hash and of views, but
      * no client can select it, and it is not among "all databases". */
     STORE_USERS = STORE_DATABASES,
-    STORE_MAPS
+    STORE_SETTINGS, /* likewise: the last id of a collection */
+    /* The elements of database n are in the map STORE_ELEMENTS + n. */
+    STORE_ELEMENTS = 20,
+    STORE_MAPS = STORE_ELEMENTS + STORE_DATABASES,
+    /* An id, a place, and a name as large as a value. */
+    STORE_ELEMENT_KEY_MAX = STORE_VALUE_MAX + 1024
 };
 
 /* The type of a value: part of the state hash, the log and snapshots.
  * STORE_DELETED: the key was deleted; only in a view of changes. */
-enum store_type { STORE_STRING = 0, STORE_DELETED = 255 };
+enum store_type {
+    STORE_STRING = 0,
+    STORE_HASH = 1,
+    STORE_LIST = 2,
+    STORE_SET = 3,
+    STORE_ZSET = 4,
+    STORE_STREAM = 5,
+    STORE_TREE = 16, /* added to these five: the value is a head (head.h) */
+    /* In maps of elements. The value of the last two begins with a number. */
+    STORE_ELEMENT = 32,
+    STORE_SCORED = 33,
+    STORE_OWNED = 34,
+    STORE_DELETED = 255
+};
+
+static inline bool store_type_is_tree(uint8_t type)
+{
+    return type > STORE_TREE && type <= (STORE_TREE | STORE_STREAM);
+}
+
+/* As TYPE reports it; "unknown" for other types than those of keys. */
+const char *store_type_name(uint8_t type);
 
 /* A key with its value. Reference-counted, and immutable while anyone but the
  * store holds a reference. */
@@ -49,6 +75,7 @@ struct store_item;
 struct bytes store_item_key(const struct store_item *item);
 struct bytes store_item_value(const struct store_item *item);
 uint8_t store_item_type(const struct store_item *item); /* store_type */
+uint8_t store_item_kind(const struct store_item *item); /* without STORE_TREE */
 /* Is the value shared by store_copy, and changed in place by store_write? */
 bool store_item_is_large(const struct store_item *item);
 uint64_t store_item_expire_ms(const struct store_item *item); /* 0: never */
@@ -66,19 +93,29 @@ void store_free(struct store *s);
 
 /* The item of a key, borrowed until the next change; NULL if there is none. */
 struct store_item *store_get(struct store *s, unsigned db, struct bytes key);
-/* A random item, as tree_random. */
-struct store_item *store_random(struct store *s, unsigned db, uint64_t *random);
-/* Set a key. key and value may belong to an item of the store. Errors:
- * ERR_NOMEM, ERR_TOOBIG; the store is then unchanged. */
+/* The item that has `rank` keys before it; NULL if there is none. */
+struct store_item *store_at(struct store *s, unsigned db, uint64_t rank);
+/* Set a key. key and value may belong to an item of the store. The elements of
+ * a collection that is replaced, or deleted by any function below, are deleted
+ * in O(1). Errors: ERR_NOMEM, ERR_TOOBIG; strings are then unchanged. */
 int store_set(struct store *s, unsigned db, struct bytes key,
               struct bytes value, uint8_t type, uint64_t expire_ms);
 /* The same for a key that must not exist, with one search less. */
 int store_insert(struct store *s, unsigned db, struct bytes key,
                  struct bytes value, uint8_t type, uint64_t expire_ms);
 /* Set a key to the value and type of an item, which may be its own. O(1): a
- * large value is shared. Errors as store_set. */
+ * large value is shared. A head can only be its own. Errors as store_set. */
 int store_copy(struct store *s, unsigned db, struct bytes key,
                const struct store_item *from, uint64_t expire_ms);
+/* Give the item of a key another name in its database, in O(1). Errors as
+ * store_set. */
+int store_rename(struct store *s, unsigned db, struct bytes from,
+                 struct bytes to);
+/* Apply an item of a view to any map, also one of the type STORE_DELETED.
+ * is_new: the key does not exist. Errors as store_set; ERR_INVALID. */
+int store_load(struct store *s, unsigned map, struct bytes key,
+               struct bytes value, uint8_t type, uint64_t expire_ms,
+               bool is_new);
 /* Write part into the large value of a key; zero bytes fill the gap before
  * offset. Costs what it writes, except after store_copy or while a view needs
  * the value: the first change then copies it. Errors as store_set. */
@@ -97,9 +134,32 @@ void store_clear(struct store *s, unsigned db);
 void store_clear_all(struct store *s);
 /* Exchange the contents of two databases in O(1). */
 void store_swap(struct store *s, unsigned a, unsigned b);
-/* Continue what store_clear and store_view_close have left: free about n items.
- * True if there are more. */
+/* Continue what store_clear, store_view_close and the deletion of collections
+ * have left: free about n items. True if there are more. No collection may be
+ * open. */
 bool store_reclaim(struct store *s, size_t n);
+/* The same for the elements of deleted collections alone. Calls store_pace. */
+void store_reclaim_elements(struct store *s, size_t n);
+/* Has it ever held a collection? Releases 0.1 and 0.2 cannot load it then. */
+bool store_has_collections(const struct store *s);
+/* Has a function of collection.h lacked memory since the last call? If it was
+ * a change, the store can only be freed. */
+bool store_take_failure(struct store *s);
+
+/* ---- pacing: long work can be interrupted between operations ---- */
+
+enum { /* estimates of time, in units of about 50 ns */
+       STORE_WORK_VISIT = 1,
+       STORE_WORK_SEARCH = 16,
+       STORE_WORK_BYTES = 256, /* are one unit */
+       STORE_WORK_PACE = 512   /* between two calls of the callback */
+};
+/* The callback may read the store and advance a view, but not change or reclaim
+ * anything. cb NULL: none. */
+typedef void (*store_pace_cb)(void *ctx);
+void store_on_pace(struct store *s, store_pace_cb cb, void *ctx);
+/* Report work that was done. */
+void store_pace(struct store *s, uint64_t work);
 
 uint64_t store_count(const struct store *s); /* keys of all databases */
 struct store_keyspace {
@@ -116,11 +176,13 @@ uint64_t store_next_expiry(const struct store *s);
 /* Of all databases and the users; 0 if they are empty. */
 struct checksum128 store_hash(const struct store *s);
 /* Compare with the hash that a snapshot of any release records. Errors:
- * ERR_CORRUPT it is that of another state; ERR_NOMEM. */
+ * ERR_CORRUPT it is that of another state, or the elements are not those of the
+ * heads; ERR_NOMEM. Reclaims everything first. */
 int store_check_hash(struct store *s, struct checksum128 recorded);
 /* The same for items that are in no store: the sums of their hashes. */
 struct store_digest {
     struct checksum128 dbs[STORE_MAPS];
+    struct checksum128 heads_sums[STORE_DATABASES]; /* as their heads record */
     struct checksum128 to_old; /* added, it gives the hash of release 0.1 */
 };
 /* Errors: ERR_NOMEM. */
@@ -134,7 +196,8 @@ struct store_counts {
     uint64_t n_added;        /* new keys */
     uint64_t n_replaced;     /* items replaced or deleted */
     uint64_t n_cleared;      /* times that all keys were cleared */
-    uint64_t data_bytes;     /* of all present keys and values */
+    uint64_t n_elements;     /* present, with those that await store_reclaim */
+    uint64_t data_bytes;     /* of all present keys, values and elements */
     uint64_t item_bytes_max; /* largest key with value that was ever present */
     uint64_t deleted_bytes;  /* of store_memory, for the next view of changes */
 };
@@ -177,9 +240,12 @@ struct store_view;
 /* Whether all changes since the last saved view are known. Not after databases
  * were cleared or swapped, or if too many keys were deleted. */
 bool store_knows_changes(const struct store *s);
+/* Whether half of the memory for deleted keys is used. */
+bool store_has_many_deleted(const struct store *s);
 /* O(1). changes: only the keys that changed since the last saved view, with
- * those that were deleted; store_knows_changes must hold. Errors: ERR_BUSY a
- * view is open, or store_reclaim has not finished with the last one;
+ * those that were deleted; store_knows_changes must hold. In a map of elements,
+ * a deleted key that is only an id stands for all its elements. Errors:
+ * ERR_BUSY a view is open, or store_reclaim has not finished with the last one;
  * ERR_NOMEM. */
 int store_view_open(struct store *s, bool changes, struct store_view **out);
 /* The next items in order, all of one database: at most n_max, and no more

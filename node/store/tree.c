@@ -61,53 +61,20 @@ struct store_item *tree_first(const struct tree *t)
     return n->n > 0 ? n->keys[0] : NULL;
 }
 
-/* splitmix64 */
-static uint64_t random_next(uint64_t *state)
-{
-    uint64_t v = *state += 0x9e3779b97f4a7c15U;
-
-    v = (v ^ (v >> 30)) * 0xbf58476d1ce4e5b9U;
-    v = (v ^ (v >> 27)) * 0x94d049bb133111ebU;
-    return v ^ (v >> 31);
-}
-
-/* Walk down, each time to a random one of TREE_WIDTH places, and start again at
- * an empty place. So each item has the same probability, however full its node
- * is. The root needs no empty places, because all walks pass it. Nodes are at
- * least a third full on average; after RANDOM_WALKS_MAX walks, empty places are
- * no longer drawn. */
-struct store_item *tree_random(const struct tree *t, uint64_t *random)
-{
-    enum { RANDOM_WALKS_MAX = 1000 };
-
-    for (unsigned walk = 1; t->root != NULL && t->root->n > 0; walk++) {
-        const struct tree_node *n = t->root;
-        unsigned at = (unsigned)(random_next(random) % n->n);
-        while (at < n->n && !n->leaf) {
-            n = node_children_const(n)[at];
-            at = (unsigned)(random_next(random) %
-                            (walk < RANDOM_WALKS_MAX ? TREE_WIDTH : n->n));
-        }
-        if (at < n->n) {
-            return n->keys[at];
-        }
-    }
-    return NULL;
-}
-
 /* ---- insertion ---- */
 
 /* Split the full child i of a node that has space. If the key is greater than
  * all keys of the child, it is probably part of an ascending sequence, so the
- * left half stays nearly full. */
+ * left half stays nearly full; likewise the right half if it is less. */
 static int tree_split(struct tree *t, struct tree_node *parent, unsigned i,
                       struct bytes key)
 {
     struct tree_node *left = node_children(parent)[i];
     struct tree_node *right = node_new(left->leaf);
     struct bytes last = node_key(left, left->n - 1u);
-    unsigned at =
-        bytes_compare(key, last) > 0 ? TREE_WIDTH * 7 / 8 : TREE_WIDTH / 2;
+    unsigned at = bytes_compare(key, last) > 0 ? TREE_WIDTH * 7 / 8
+                  : bytes_compare(key, node_key(left, 1)) < 0 ? TREE_WIDTH / 8
+                                                              : TREE_WIDTH / 2;
     struct separator *sep;
 
     if (right == NULL) {
@@ -126,6 +93,7 @@ static int tree_split(struct tree *t, struct tree_node *parent, unsigned i,
     t->n_bytes += node_bytes(right);
     node_move_tail(left, at, right);
     node_add(parent, i + 1, sep, right);
+    node_counts(parent)[i] -= node_counts(parent)[i + 1];
     return 0;
 }
 
@@ -143,6 +111,7 @@ static int tree_prepare_root(struct tree *t)
     }
     if (t->root != NULL) {
         node_children(root)[0] = t->root;
+        node_counts(root)[0] = t->n_items;
         root->n = 1;
         root->newest = t->root->newest;
     }
@@ -154,7 +123,9 @@ static int tree_prepare_root(struct tree *t)
 int tree_insert(struct tree *t, struct store_item *item)
 {
     struct bytes key = store_item_key(item);
+    uint64_t *counts[TREE_DEPTH_MAX];
     struct tree_node *n;
+    unsigned depth = 0;
     unsigned i;
     bool found;
     int rc = tree_prepare_root(t);
@@ -173,11 +144,16 @@ int tree_insert(struct tree *t, struct store_item *item)
             }
             i += bytes_compare(key, node_key(n, i + 1)) >= 0;
         }
+        assert(depth < TREE_DEPTH_MAX);
+        counts[depth++] = &node_counts(n)[i];
         n = node_children(n)[i];
     }
     i = node_lower(n, key, &found);
     assert(!found);
     node_add(n, i, item, NULL);
+    while (depth > 0) {
+        (*counts[--depth])++;
+    }
     t->n_items++;
     t->n_bytes += store_item_bytes(item);
     return 0;
@@ -216,6 +192,7 @@ static bool tree_join(struct tree *t, struct tree_node *parent, unsigned i)
         parent->keys[i + 1] = NULL;
     }
     node_append_all(left, right);
+    node_counts(parent)[i] += node_counts(parent)[i + 1];
     tree_drop_child(t, parent, i + 1);
     t->n_bytes -= node_bytes(right);
     free(right);
@@ -282,6 +259,9 @@ struct store_item *tree_remove(struct tree *t, struct bytes key)
     }
     item = n->keys[i];
     node_remove_key(n, i);
+    for (unsigned level = 0; level < depth; level++) {
+        node_counts(path[level])[at[level]]--;
+    }
     t->n_items--;
     t->n_bytes -= store_item_bytes(item);
     while (depth > 0 && tree_shrink_child(t, path[depth - 1], at[depth - 1])) {

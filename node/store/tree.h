@@ -6,7 +6,7 @@
  *
  * A node holds up to TREE_WIDTH keys. For each key it also stores the 4 bytes
  * after the prefix that all its keys share, so a search reads hardly more than
- * one key for each node.
+ * one key for each node. An inner node counts the items below each child.
  *
  * Insertion splits full nodes on the way down, so a failed allocation leaves a
  * valid tree. Deletion joins siblings that together fill at most three quarters
@@ -56,10 +56,6 @@ int tree_insert(struct tree *t, struct store_item *item);
 struct store_item *tree_remove(struct tree *t, struct bytes key);
 /* The item with the smallest key, borrowed; NULL if the tree is empty. */
 struct store_item *tree_first(const struct tree *t);
-/* A random item, borrowed; NULL if the tree is empty. All are equally likely.
- * *random is the state of the generator; the draw depends on the shape of the
- * tree, which differs between nodes. */
-struct store_item *tree_random(const struct tree *t, uint64_t *random);
 
 /* Start after a key (inclusive: at it), or at the first one if from is NULL.
  * The tree must not change while the iterator is in use. */
@@ -67,6 +63,13 @@ void tree_seek(struct tree_iter *it, const struct tree *t,
                const struct bytes *from, bool inclusive);
 /* The next item, borrowed; NULL at the end. */
 struct store_item *tree_next(struct tree_iter *it);
+/* The item before the one that tree_next would return; the iterator moves
+ * before it. NULL at the start. Not after tree_next has returned NULL. */
+struct store_item *tree_previous(struct tree_iter *it);
+/* The number of items with a smaller key. */
+uint64_t tree_rank(const struct tree *t, struct bytes key);
+/* Start at the item that has `rank` items before it, at most n_items. */
+void tree_seek_rank(struct tree_iter *it, const struct tree *t, uint64_t rank);
 /* The next item of the epochs since..before-1, borrowed; the iterator stays at
  * it. Each item or node that is skipped takes one from *steps. When they are
  * used up, returns the item reached, of any epoch. NULL: the end. */

@@ -13,12 +13,15 @@
  * A view of changes shows only items from the epoch `since` on, and a key in
  * `deleted` unless there is such an item: it was added again.
  *
+ * Elements whose id was dropped before the opening are skipped.
+ *
  * Databases are shown in the order of the numbers that they had at the opening
  * (viewed_as), also after store_swap. */
 #include <assert.h>
 #include <stdlib.h>
 
-#include "node/store/internal.h"
+#include "node/store/elements.h"
+#include "node/store/place.h"
 #include "util/err.h"
 
 /* The items and tree nodes that a slice may skip: less than 1 ms. */
@@ -94,14 +97,14 @@ bool store_view_detach(struct store_view *v, struct store_db *db)
     }
     to->base = db->tree;
     to->detached = true;
-    db->tree.root = NULL;
-    db->tree.n_items = 0;
-    db->tree.n_bytes = 0;
+    to->dropped = db->dropped;
+    db->tree = db->dropped = (struct tree){NULL, 0, 0};
     return true;
 }
 
 /* Merges the sources during one slice. */
 struct view_merge {
+    const struct tree *tree, *dropped;
     struct tree_iter it;
     /* The next item of the tree: one to show, or the one at which the search
      * was paused. NULL: the end. */
@@ -111,23 +114,40 @@ struct view_merge {
     struct store_item *deleted; /* NULL: the end */
 };
 
-static void view_search(struct store_view *v, struct view_merge *m)
+static bool is_dropped(const struct store_view *v, const struct view_merge *m,
+                       const struct store_item *item)
 {
-    m->ahead = tree_peek(&m->it, v->since, v->store->epoch, m->steps);
+    return m->dropped->root != NULL &&
+           elements_were_dropped(m->dropped, item, v->store->epoch);
 }
 
-/* The tree with the remaining items of the database being shown. */
-static const struct tree *view_tree(const struct store_view *v)
+static void view_search(struct store_view *v, struct view_merge *m)
 {
+    enum { SEEK_STEPS = 16 };
+    uint8_t id[ELEMENTS_ID_SIZE];
+    struct bytes next = {id, sizeof id};
+
+    m->ahead = tree_peek(&m->it, v->since, v->store->epoch, m->steps);
+    while (m->ahead != NULL && *m->steps > 0 && is_dropped(v, m, m->ahead)) {
+        *m->steps -= *m->steps < SEEK_STEPS ? *m->steps : SEEK_STEPS;
+        place_put_number(id,
+                         place_get_number(store_item_key(m->ahead).data) + 1);
+        tree_seek(&m->it, m->tree, &next, true);
+        m->ahead = tree_peek(&m->it, v->since, v->store->epoch, m->steps);
+    }
+}
+
+/* Find the trees with the remaining items of the database being shown. */
+static void view_find_trees(const struct store_view *v, struct view_merge *m)
+{
+    const struct view_db *own = &v->dbs[v->db];
     const struct store_db *db = v->store->dbs;
 
-    if (v->dbs[v->db].detached) {
-        return &v->dbs[v->db].base;
-    }
     while (db->viewed_as != v->db) {
         db++;
     }
-    return &db->tree;
+    m->tree = own->detached ? &own->base : &db->tree;
+    m->dropped = own->detached ? &own->dropped : &db->dropped;
 }
 
 static void view_begin(struct store_view *v, struct view_merge *m)
@@ -136,6 +156,7 @@ static void view_begin(struct store_view *v, struct view_merge *m)
 
     m->ahead = NULL;
     m->deleted = NULL;
+    view_find_trees(v, m);
     if (v->since > 0) {
         if (v->last != NULL) {
             from = store_item_key(v->last);
@@ -150,7 +171,7 @@ static void view_begin(struct store_view *v, struct view_merge *m)
     if (v->ahead != NULL) {
         from = store_item_key(v->ahead);
     }
-    tree_seek(&m->it, view_tree(v), v->ahead != NULL ? &from : NULL, true);
+    tree_seek(&m->it, m->tree, v->ahead != NULL ? &from : NULL, true);
     view_search(v, m);
 }
 
@@ -186,7 +207,7 @@ static struct store_item *view_take(struct store_view *v, struct view_merge *m,
     if (is_first(aside, ahead) && is_first(aside, m->deleted)) {
         item = tree_remove(asides, store_item_key(aside));
     } else if (ahead != NULL && view_shows(v, ahead) &&
-               is_first(ahead, m->deleted)) {
+               !is_dropped(v, m, ahead) && is_first(ahead, m->deleted)) {
         item = store_item_ref(ahead);
         (void)tree_next(&m->it);
         view_search(v, m);
@@ -257,8 +278,9 @@ uint64_t store_view_memory(const struct store_view *v)
 {
     uint64_t n = 0;
 
-    for (unsigned i = 0; i < STORE_MAPS; i++) {
-        n += v->dbs[i].aside.n_bytes + v->dbs[i].base.n_bytes;
+    for (uint64_t left = v->store->used_maps; left != 0; left &= left - 1) {
+        const struct view_db *db = &v->dbs[__builtin_ctzll(left)];
+        n += db->aside.n_bytes + db->base.n_bytes + db->dropped.n_bytes;
     }
     return n;
 }
@@ -283,6 +305,7 @@ void store_view_close(struct store_view *v, bool saved)
         tree_discard(&v->dbs[i].aside, &s->garbage);
         tree_discard(&v->dbs[i].base, &s->garbage);
         tree_discard(&v->dbs[i].deleted, &s->garbage);
+        tree_discard(&v->dbs[i].dropped, &s->garbage);
     }
     s->view = NULL;
     free(v);

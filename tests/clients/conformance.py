@@ -6,12 +6,13 @@
 
 compare deletes all keys of both servers, which must run on this machine. It
 sends, in RESP2 and RESP3, the commands of tests/conformance/*.txt, then those
-of differences.txt, then random commands; to the leader also transactions of two
+of differences.txt, then random commands, also those of kinds/; to the leader also transactions of two
 clients. It prints the number of equal replies for each command, and exits with
 1 if a reply differs from that of Redis in a way that differences.txt does not
 state. If the redis-server is not 7.0, replies that Redis has changed since are
 listed and are not failures."""
 import glob
+import importlib
 import os
 import random
 import re
@@ -55,9 +56,10 @@ class Case:
         return self.line.split()[0].upper()
 
     def recorded(self, version):
+        replies = self.reply.split(" => ")
         if version == 3:
-            return self.reply.replace("null-array", "null")
-        return re.sub(r"[~%]\[", "[", self.reply)
+            return replies[-1].replace("null-array", "null")
+        return re.sub(r"[~%]\[", "[", replies[0])
 
 
 def cases():
@@ -196,16 +198,33 @@ KEYS {*|?|[a-c]|n*|[^a]*|x}
 """.splitlines()
 
 
-def random_line(r):
+def random_line(r, forms=FORMS, words=WORDS):
     def word(match):
         if match[1] == "decimal":
             return "%.*g" % (r.randint(1, 20), r.uniform(-1e6, 1e6))
-        return r.choice(WORDS.get(match[1], match[1]).split("|"))
+        return r.choice(words.get(match[1], match[1]).split("|"))
 
-    line, n = r.choice(FORMS), 1
+    line, n = r.choice(forms), 1
     while n > 0:
         line, n = re.subn(r"\{([^{}]*)\}", word, line)
     return line.strip()
+
+
+def kinds():
+    """The modules of random commands on collections; see kinds/README.md."""
+    only = os.environ.get("CONFORMANCE_KIND", "*")
+    return [importlib.import_module("kinds." + os.path.basename(path)[:-3])
+            for path in sorted(glob.glob(os.path.join(HERE, "kinds", only + ".py")))]
+
+
+def random_lines(r, module, n):
+    """Rounds on small collections, which are packed, and on large ones."""
+    for i in range(n):
+        if i % 100 == 0:
+            yield "a", "FLUSHALL"
+            for line in module.prepare(r, i % 200 != 0):
+                yield "a", line
+        yield "a", random_line(r, module.FORMS, {**WORDS, **module.WORDS})
 
 
 def random_transaction(r):
@@ -347,11 +366,11 @@ class Comparison:
         else:
             self.wrong("differences.txt", s["line"], redis, node)
 
-    def random(self, servers, seed, lines):
+    def random(self, servers, seed, lines, comparable=lambda line, reply: reply):
         """Replies to (client, line), which have not been recorded."""
         for client, line in lines:
             redis, node = servers.command(line, client)
-            if agree(line, redis, node):
+            if agree(line, comparable(line, redis), comparable(line, node)):
                 self.same["(random)"] += 1
             elif self.is_recorded:
                 self.wrong("seed %d" % seed, line, redis, node)
@@ -376,6 +395,9 @@ class Comparison:
                 ("a", random_line(r)) for _ in range(n_random)))
             for _ in range(n_random // 8 if transactions else 0):
                 self.random(servers, seed, random_transaction(r))
+            for module in kinds():
+                self.random(servers, seed, random_lines(r, module, n_random // 5),
+                            module.comparable)
         self.report()
         return self.n_wrong != 0 or sum(self.same.values()) < 2000
 

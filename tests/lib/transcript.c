@@ -56,6 +56,9 @@ bool transcript_next(struct transcript *t)
     t->reply = cut((char *)t->command, " -> ");
     if (t->reply == NULL) {
         t->reply = "+OK";
+    } else if (strstr(t->reply, " => ") != NULL) {
+        const char *in_resp3 = cut((char *)t->reply, " => ");
+        t->reply = t->resp3 ? in_resp3 : t->reply;
     }
     t->client = 'a';
     if (strncmp(t->command, "b: ", 3) == 0) {
@@ -137,7 +140,7 @@ static const uint8_t *print_reply(struct buffer *out, const uint8_t *at,
     }
     next = eol + 2;
     text.size = (size_t)(eol - text.data);
-    if (*at == '+' || *at == '-' || *at == ':') {
+    if (*at == '+' || *at == '-' || *at == ':' || (*at == ',' && resp3)) {
         buffer_append(out, at, 1);
         print_line(out, text.data, text.size);
         return next;

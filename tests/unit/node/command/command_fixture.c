@@ -90,7 +90,7 @@ void check_other_type(struct fixture *f, const char *const *lines)
 {
     struct bytes k = {(const uint8_t *)"k", 1};
 
-    assert_int_equal(store_set(f->env.store, 0, k, k, 1, 0), 0);
+    assert_int_equal(store_set(f->env.store, 0, k, k, 15, 0), 0);
     while (*lines != NULL) {
         check(f, *lines++, WRONG_TYPE);
     }

@@ -393,16 +393,42 @@ static void test_command_codes_never_change(void **state)
         {"RESTORE", 71},     {"ACL", 69},
         {"AUTH", 223},       {"RESTORE-ASKING", 73},
     };
-    unsigned n;
+    /* Names with consecutive codes, and the first of these. */
+    static const struct {
+        const char *names;
+        unsigned code;
+    } runs[] = {
+        {"HDEL HEXISTS HGET HGETALL HINCRBY HINCRBYFLOAT HKEYS HLEN HMGET "
+         "HMSET "
+         "HRANDFIELD HSCAN HSET HSETNX HSTRLEN HVALS",
+         74},
+        /* Lists */
+
+        /* Sets */
+
+        /* Sorted sets */
+
+        /* Streams */
+
+        /* Others */
+    };
+    unsigned n, n_found = sizeof codes / sizeof codes[0];
 
     (void)state;
-    (void)command_table(&n);
-    assert_int_equal(n, sizeof codes / sizeof codes[0]);
-    for (unsigned i = 0; i < n; i++) {
-        struct bytes name = {(const uint8_t *)codes[i].name,
-                             strlen(codes[i].name)};
-        assert_int_equal(command_find(name)->code, codes[i].code);
+    for (unsigned i = 0; i < n_found; i++) {
+        assert_int_equal(command_find(bytes_of(codes[i].name))->code,
+                         codes[i].code);
     }
+    for (unsigned i = 0; i < sizeof runs / sizeof runs[0]; i++) {
+        unsigned code = runs[i].code;
+        for (const char *at = runs[i].names; *at != '\0'; n_found++) {
+            struct bytes name = {(const uint8_t *)at, strcspn(at, " ")};
+            assert_int_equal(command_find(name)->code, code++);
+            at += name.size + (at[name.size] == ' ');
+        }
+    }
+    (void)command_table(&n);
+    assert_int_equal(n, n_found);
 }
 
 int main(void)

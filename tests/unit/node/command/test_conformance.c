@@ -6,8 +6,10 @@
 
 static void check_transcripts(struct fixture *f, bool resp3)
 {
-    static const char *const names[] = {"string",    "bits",   "keys",
-                                        "databases", "expiry", "server"};
+    static const char *const names[] = {
+        "string", "bits",   "keys", "databases",
+        "expiry", "server", "hash", /* one line for each type of collection */
+    };
 
     f->resp3 = resp3;
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {

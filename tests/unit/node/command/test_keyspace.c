@@ -181,7 +181,7 @@ static void test_command_memory_includes_key_and_value(void **state)
     struct fixture *f = *state;
 
     check(f, "SET k 0123456789", OK);
-    check(f, "MEMORY USAGE k", ":40\r\n"); /* an allocation of malloc */
+    check(f, "MEMORY USAGE k", ":32\r\n"); /* an allocation of malloc */
 }
 
 /* ---- the limit for replies ---- */

@@ -1,0 +1,254 @@
+#include "node/command/elements.h"
+
+#include "node/resp/number.h"
+
+enum { ELEMENT_OVERHEAD = 96 }; /* bytes, see command_may_add */
+
+bool command_open(struct command_env *env, struct bytes key, uint8_t type,
+                  struct collection *c, struct buffer *reply)
+{
+    const struct store_item *item = command_lookup(env, key);
+
+    if (item != NULL && store_item_kind(item) != type) {
+        resp_error(reply, command_error_type);
+        return false;
+    }
+    collection_open(c, env->store, env->db, key, type, item);
+    return true;
+}
+
+bool command_save(struct command_env *env, struct collection *c,
+                  struct buffer *reply)
+{
+    if (collection_save(c) != 0) {
+        command_out_of_memory(env, reply);
+        return false;
+    }
+    return true;
+}
+
+/* ---- limits ---- */
+
+void command_did_work(struct command_env *env, uint64_t work)
+{
+    work = work <= COMMAND_WORK_MAX ? work : COMMAND_WORK_MAX + 1;
+    env->n_work += work;
+    env->n_steps += work * COMMAND_VISIT_STEPS;
+}
+
+static uint64_t work_max(const struct command_env *env)
+{
+    return env->is_unlogged ? COMMAND_READ_WORK_MAX : COMMAND_WORK_MAX;
+}
+
+/* Work that is refused is not done, so it does not count. */
+static bool take_work(struct command_env *env, uint64_t work)
+{
+    if (env->n_work > work_max(env) || work > work_max(env) - env->n_work) {
+        return false;
+    }
+    command_did_work(env, work);
+    return true;
+}
+
+static void reply_too_much_work(struct buffer *reply)
+{
+    resp_error(reply, "ERR command or transaction visits too many elements; "
+                      "use smaller ranges or a cursor");
+}
+
+bool command_may_work(struct command_env *env, uint64_t work,
+                      struct buffer *reply)
+{
+    if (!take_work(env, work)) {
+        reply_too_much_work(reply);
+        return false;
+    }
+    return true;
+}
+
+bool command_may_add(struct command_env *env, uint64_t n_elements,
+                     uint64_t n_bytes, struct buffer *reply)
+{
+    uint64_t left = COMMAND_PROCESSED_MAX - env->n_processed;
+
+    if (n_bytes > left || n_elements > (left - n_bytes) / ELEMENT_OVERHEAD) {
+        resp_error(reply, "ERR command or transaction creates too many "
+                          "elements; add them in parts");
+        return false;
+    }
+    env->n_processed += n_bytes + n_elements * ELEMENT_OVERHEAD;
+    return true;
+}
+
+bool command_may_add_arguments(struct command_env *env, uint64_t n_elements,
+                               uint32_t first, uint32_t argc,
+                               const struct bytes *argv, struct buffer *reply)
+{
+    uint64_t n_bytes = 0;
+
+    for (uint32_t i = first; i < argc; i++) {
+        n_bytes += argv[i].size;
+    }
+    return command_may_add(env, n_elements, n_bytes, reply);
+}
+
+bool command_reply_fits(struct command_env *env, uint64_t work,
+                        struct buffer *reply, size_t start)
+{
+    if (env->reply_max > 0 && buffer_size(reply) - start > env->reply_max) {
+        buffer_truncate(reply, start);
+        command_reply_too_long(env, reply);
+        return false;
+    }
+    if (!take_work(env, work)) {
+        buffer_truncate(reply, start);
+        reply_too_much_work(reply);
+        return false;
+    }
+    /* Its size is not known, so nodes could decide differently. */
+    if (reply->failed) {
+        command_out_of_memory(env, reply);
+    }
+    return !reply->failed;
+}
+
+/* ---- arguments ---- */
+
+bool command_parse_integer(struct bytes text, int64_t *out,
+                           struct buffer *reply)
+{
+    return command_parse_at_least(text, INT64_MIN, command_error_integer, out,
+                                  reply);
+}
+
+bool command_parse_at_least(struct bytes text, int64_t min, const char *error,
+                            int64_t *out, struct buffer *reply)
+{
+    if (!number_parse(text, out) || *out < min) {
+        resp_error(reply, error);
+        return false;
+    }
+    return true;
+}
+
+uint64_t command_clamp_range(int64_t start, int64_t stop, uint64_t count,
+                             uint64_t *rank)
+{
+    int64_t n = (int64_t)count;
+
+    start = start < 0 ? start + n : start;
+    stop = stop < 0 ? stop + n : stop;
+    start = start < 0 ? 0 : start;
+    stop = stop >= n ? n - 1 : stop;
+    *rank = start <= stop ? (uint64_t)start : 0;
+    return start <= stop ? (uint64_t)(stop - start) + 1 : 0;
+}
+
+void command_counted_keys(uint32_t argc, const struct bytes *argv, uint32_t at,
+                          uint8_t access, struct command_effects *effects)
+{
+    int64_t n;
+
+    if (!number_parse(argv[at], &n) || n < 1 || n > argc - at - 1) {
+        n = 0;
+    }
+    effects->keys =
+        at == 1 ? (struct command_keys){(uint32_t)n, 2, 3, 1, access, access}
+                : (struct command_keys){(uint32_t)n + 1,      1,     3, 1,
+                                        COMMAND_ACCESS_WRITE, access};
+}
+
+void command_counted_reply(uint32_t argc, const struct bytes *argv, uint32_t at,
+                           struct command_effects *effects)
+{
+    int64_t n = 1;
+
+    if (at < argc && !number_parse(argv[at], &n)) {
+        n = 1;
+    }
+    effects->n_elements = n < 0 ? 0 - (uint64_t)n : (uint64_t)n;
+    effects->is_long = effects->n_elements > 1;
+}
+
+/* ---- replies ---- */
+
+static void write_name(const struct command_env *env, const struct element *e,
+                       struct buffer *reply)
+{
+    (void)env;
+    resp_bulk(reply, e->name.data, e->name.size);
+}
+
+static void write_value(const struct command_env *env, const struct element *e,
+                        struct buffer *reply)
+{
+    (void)env;
+    resp_bulk(reply, e->value.data, e->value.size);
+}
+
+const struct element_form element_form_name = {write_name, 1, FORM_ARRAY};
+const struct element_form element_form_member = {write_name, 1, FORM_SET};
+const struct element_form element_form_value = {write_value, 1, FORM_ARRAY};
+
+void command_reply_count(struct command_env *env, struct bytes key,
+                         uint8_t type, struct buffer *reply)
+{
+    struct collection c;
+
+    if (command_open(env, key, type, &c, reply)) {
+        resp_integer(reply, (int64_t)c.count);
+    }
+}
+
+void command_reply_head(const struct command_env *env,
+                        const struct element_form *form, uint64_t n,
+                        struct buffer *reply)
+{
+    if (!env->resp3 || form->resp3 == FORM_ARRAY) {
+        resp_array(reply, n * form->n_parts);
+    } else if (form->resp3 == FORM_MAP) {
+        resp_map(reply, n);
+    } else if (form->resp3 == FORM_SET) {
+        resp_set(reply, n);
+    } else {
+        resp_array(reply, n);
+    }
+}
+
+void command_reply_element(const struct command_env *env,
+                           const struct element_form *form,
+                           const struct element *e, struct buffer *reply)
+{
+    if (env->resp3 && form->resp3 == FORM_NESTED) {
+        resp_array(reply, form->n_parts);
+    }
+    form->write(env, e, reply);
+}
+
+bool command_reply_range(struct command_env *env, const struct collection *c,
+                         uint64_t rank, uint64_t n, bool reverse,
+                         const struct element_form *form, struct buffer *reply,
+                         size_t start)
+{
+    struct collection_iter it;
+    struct element e;
+
+    command_reply_head(env, form, n, reply);
+    /* All visits count first, so that a range that is too long fails at once.
+     */
+    if (!command_reply_fits(env, n * form->n_parts * COMMAND_WORK_VISIT, reply,
+                            start)) {
+        return false;
+    }
+    collection_seek(&it, c, n > 0 ? rank : c->count, reverse);
+    for (uint64_t i = 0; i < n && collection_next(&it, &e); i++) {
+        command_reply_element(env, form, &e, reply);
+        if (!command_reply_fits(env,
+                                command_visit_work(&e) - COMMAND_WORK_VISIT,
+                                reply, start)) {
+            return false;
+        }
+    }
+    return true;
+}

@@ -1,0 +1,168 @@
+/* Random elements. They are chosen by rank, with the generator of the command's
+ * environment, so all nodes choose the same. */
+#include <stdlib.h>
+
+#include "node/command/elements.h"
+
+/* splitmix64. The bias of the remainder is below 2^-24. */
+uint64_t command_random(struct command_env *env, uint64_t n)
+{
+    uint64_t v = env->random += 0x9e3779b97f4a7c15U;
+
+    v = (v ^ (v >> 30)) * 0xbf58476d1ce4e5b9U;
+    v = (v ^ (v >> 27)) * 0x94d049bb133111ebU;
+    return (v ^ (v >> 31)) % n;
+}
+
+/* Add a rank + 1 to a hash table whose free slots are 0. False: it is there. */
+static bool add_rank(uint64_t *table, uint64_t size, uint64_t rank)
+{
+    uint64_t at = (rank * 0x9e3779b97f4a7c15U >> 20) % size;
+
+    while (table[at] != 0 && table[at] != rank + 1) {
+        at = (at + 1) % size;
+    }
+    if (table[at] != 0) {
+        return false;
+    }
+    table[at] = rank + 1;
+    return true;
+}
+
+static int compare_ranks(const void *a, const void *b, void *store)
+{
+    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+
+    store_pace(store, STORE_WORK_VISIT);
+    return x < y ? -1 : x > y;
+}
+
+/* Floyd's algorithm: Bentley, "A Sample of Brilliance", CACM 30(9). */
+uint64_t *command_sample(struct command_env *env, uint64_t count, uint64_t n,
+                         struct buffer *reply)
+{
+    uint64_t size = 2 * n + 1, n_found = 0;
+    uint64_t *table;
+
+    if (!command_may_work(env, n * COMMAND_WORK_SEARCH, reply)) {
+        return NULL;
+    }
+    table = calloc(size, sizeof *table);
+    if (table == NULL) {
+        command_out_of_memory(env, reply);
+        return NULL;
+    }
+    for (uint64_t last = count - n; last < count; last++) {
+        store_pace(env->store, STORE_WORK_VISIT);
+        if (!add_rank(table, size, command_random(env, last + 1))) {
+            (void)add_rank(table, size, last);
+        }
+    }
+    for (uint64_t i = 0; i < size; i++) {
+        if (table[i] != 0) {
+            table[n_found++] = table[i] - 1;
+        }
+    }
+    qsort_r(table, n, sizeof *table, compare_ranks, env->store);
+    return table;
+}
+
+/* ranks NULL: any, also the same one again. */
+static void reply_ranks(struct command_env *env, const struct collection *c,
+                        const uint64_t *ranks, uint64_t n,
+                        const struct element_form *form, struct buffer *reply)
+{
+    size_t start = buffer_size(reply);
+
+    command_reply_head(env, form, n, reply);
+    for (uint64_t i = 0; i < n; i++) {
+        struct element e = collection_at(
+            c, ranks != NULL ? ranks[i] : command_random(env, c->count));
+        command_reply_element(env, form, &e, reply);
+        if (!command_reply_fits(env, command_visit_work(&e), reply, start)) {
+            return;
+        }
+    }
+}
+
+/* A negative count allows repetitions. */
+static void reply_counted(struct command_env *env, const struct collection *c,
+                          int64_t count, const struct element_form *form,
+                          struct buffer *reply)
+{
+    uint64_t n = (uint64_t)(count < 0 ? -count : count);
+    uint64_t *ranks;
+
+    if (c->count == 0 || n == 0) {
+        resp_array(reply, 0);
+    } else if (count < 0) {
+        uint64_t work = n < COMMAND_WORK_MAX ? n : COMMAND_WORK_MAX;
+        if (command_may_work(env, work * COMMAND_WORK_SEARCH, reply)) {
+            reply_ranks(env, c, NULL, n, form, reply);
+        }
+    } else if (n >= c->count) {
+        (void)command_reply_range(env, c, 0, c->count, false, form, reply,
+                                  buffer_size(reply));
+    } else if ((ranks = command_sample(env, c->count, n, reply)) != NULL) {
+        reply_ranks(env, c, ranks, n, form, reply);
+        free(ranks);
+    }
+}
+
+static bool parse_count(const char *option, uint32_t argc,
+                        const struct bytes *argv, int64_t *count,
+                        struct buffer *reply)
+{
+    if (option == NULL && argc > 3) {
+        resp_error(reply, command_error_syntax);
+        return false;
+    }
+    if (!command_parse_integer(argv[2], count, reply)) {
+        return false;
+    }
+    if (*count == INT64_MIN) {
+        resp_errorf(reply,
+                    "ERR value is out of range, value must between %lld and "
+                    "%lld",
+                    -(long long)INT64_MAX, (long long)INT64_MAX);
+        return false;
+    }
+    if (argc > 4 || (argc == 4 && !command_is(argv[3], option))) {
+        resp_error(reply, command_error_syntax);
+        return false;
+    }
+    if (argc == 4 && (*count < -INT64_MAX / 2 || *count > INT64_MAX / 2)) {
+        resp_error(reply, "ERR value is out of range");
+        return false;
+    }
+    return true;
+}
+
+void command_reply_random(struct command_env *env, uint8_t type,
+                          const char *option, const struct element_form *with,
+                          uint32_t argc, const struct bytes *argv,
+                          struct buffer *reply)
+{
+    struct collection c;
+    int64_t count = 0;
+
+    if ((argc > 2 && !parse_count(option, argc, argv, &count, reply)) ||
+        !command_open(env, argv[1], type, &c, reply)) {
+        return;
+    }
+    if (argc > 2) {
+        reply_counted(env, &c, count, argc == 4 ? with : &element_form_name,
+                      reply);
+    } else if (c.count == 0) {
+        resp_null(reply);
+    } else {
+        command_reply_value(
+            env, collection_at(&c, command_random(env, c.count)).name, reply);
+    }
+}
+
+void command_effects_counted(uint32_t argc, const struct bytes *argv,
+                             struct command_effects *effects)
+{
+    command_counted_reply(argc, argv, 2, effects);
+}

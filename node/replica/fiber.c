@@ -1,0 +1,147 @@
+#include "node/replica/fiber.h"
+
+#include <assert.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <ucontext.h>
+
+#ifdef __SANITIZE_ADDRESS__
+#include <sanitizer/asan_interface.h>
+#endif
+#ifdef __SANITIZE_THREAD__
+#include <sanitizer/tsan_interface.h>
+#endif
+
+/* The guard below the stack is a multiple of every page size. */
+enum { STACK_BYTES = 256 * 1024, GUARD_BYTES = 64 * 1024 };
+
+/* One of the two stacks, with what the sanitizers must know of it. */
+struct side {
+    ucontext_t context;
+    const void *bottom;
+    size_t size;
+    void *thread;
+};
+
+struct fiber {
+    struct side inner, outer;
+    uint8_t *memory;
+    fiber_cb *cb; /* NULL: none runs */
+    void *ctx;
+};
+
+/* makecontext passes only integers. */
+static __thread struct fiber *entering;
+
+static void arrived(struct side *from, void *frames)
+{
+#ifdef __SANITIZE_ADDRESS__
+    __sanitizer_finish_switch_fiber(frames, &from->bottom, &from->size);
+#else
+    (void)from;
+    (void)frames;
+#endif
+}
+
+static void change(struct side *from, struct side *to)
+{
+    void *frames = NULL;
+    int rv;
+
+#ifdef __SANITIZE_ADDRESS__
+    __sanitizer_start_switch_fiber(&frames, to->bottom, to->size);
+#endif
+#ifdef __SANITIZE_THREAD__
+    from->thread = __tsan_get_current_fiber();
+    __tsan_switch_to_fiber(to->thread, 0);
+#endif
+    rv = swapcontext(&from->context, &to->context);
+    assert(rv == 0);
+    arrived(to, frames);
+}
+
+/* Never returns: fiber_free removes its stack while it is paused. */
+static void run_functions(void)
+{
+    struct fiber *f = entering;
+
+    arrived(&f->outer, NULL);
+    for (;;) {
+        f->cb(f->ctx);
+        f->cb = NULL;
+        fiber_pause(f);
+    }
+}
+
+/* Apart, as getcontext may return twice for the compiler. */
+static int get_context(ucontext_t *context)
+{
+    return getcontext(context);
+}
+
+struct fiber *fiber_new(void)
+{
+    struct fiber *f = calloc(1, sizeof *f);
+
+    if (f == NULL) {
+        return NULL;
+    }
+    f->memory = mmap(NULL, GUARD_BYTES + STACK_BYTES, PROT_READ | PROT_WRITE,
+                     MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK, -1, 0);
+    if (f->memory == MAP_FAILED) {
+        free(f);
+        return NULL;
+    }
+#ifdef __SANITIZE_THREAD__
+    f->inner.thread = __tsan_create_fiber(0);
+#endif
+    if (mprotect(f->memory, GUARD_BYTES, PROT_NONE) != 0 ||
+        get_context(&f->inner.context) != 0) {
+        fiber_free(f);
+        return NULL;
+    }
+    f->inner.bottom = f->memory + GUARD_BYTES;
+    f->inner.size = STACK_BYTES;
+    f->inner.context.uc_stack.ss_sp = f->memory + GUARD_BYTES;
+    f->inner.context.uc_stack.ss_size = STACK_BYTES;
+    makecontext(&f->inner.context, run_functions, 0);
+    return f;
+}
+
+void fiber_free(struct fiber *f)
+{
+    if (f == NULL) {
+        return;
+    }
+    assert(f->cb == NULL);
+#ifdef __SANITIZE_ADDRESS__
+    __asan_unpoison_memory_region(f->memory + GUARD_BYTES, STACK_BYTES);
+#endif
+#ifdef __SANITIZE_THREAD__
+    __tsan_destroy_fiber(f->inner.thread);
+#endif
+    (void)munmap(f->memory, GUARD_BYTES + STACK_BYTES);
+    free(f);
+}
+
+bool fiber_start(struct fiber *f, fiber_cb *cb, void *ctx)
+{
+    assert(f->cb == NULL);
+    f->cb = cb;
+    f->ctx = ctx;
+    entering = f;
+    return fiber_resume(f);
+}
+
+bool fiber_resume(struct fiber *f)
+{
+    assert(f->cb != NULL);
+    change(&f->outer, &f->inner);
+    return f->cb != NULL;
+}
+
+void fiber_pause(struct fiber *f)
+{
+    change(&f->inner, &f->outer);
+}

@@ -1,0 +1,42 @@
+/* Asserts all invariants of a store, for tests. */
+#include <assert.h>
+
+#include "node/store/elements.h"
+
+static void check_db(const struct store_db *db, bool has_marks)
+{
+    struct checksum128 sum = {0, 0};
+    struct tree_iter it;
+    struct store_item *item;
+    uint64_t n_bytes = 0;
+    uint64_t n_marks = 0;
+
+    tree_check(&db->tree);
+    tree_check(&db->marks);
+    tree_check(&db->deleted);
+    tree_check(&db->unsaved);
+    expiry_index_check(db);
+    tree_seek(&it, &db->tree, NULL, false);
+    while ((item = tree_next(&it)) != NULL) {
+        hash_add(&sum, store_item_hash(item));
+        n_bytes += store_item_key(item).size + store_item_value(item).size;
+        n_marks += has_marks && store_mark_number(store_item_key(item)) != 0;
+    }
+    assert(n_marks == db->marks.n_items);
+    assert(sum.low == db->hash.low && sum.high == db->hash.high);
+    assert(n_bytes == db->data_bytes);
+}
+
+void store_check(const struct store *s)
+{
+    for (unsigned i = 0; i < STORE_MAPS; i++) {
+        check_db(&s->dbs[i], i < STORE_ELEMENTS);
+        if (i < STORE_DATABASES) {
+            elements_check(&s->dbs[i], &s->dbs[STORE_ELEMENTS + i]);
+        }
+        if (s->view != NULL) {
+            tree_check(&s->view->dbs[i].base);
+            tree_check(&s->view->dbs[i].aside);
+        }
+    }
+}

@@ -1,0 +1,455 @@
+/* Chooses between the packed and the tree form, and writes the head. */
+#include "node/store/collection.h"
+
+#include <assert.h>
+#include <string.h>
+
+#include "node/store/elements.h"
+#include "node/store/unpacked.h"
+#include "util/err.h"
+
+static const struct bytes none = {NULL, 0};
+
+static bool is_packed(const struct collection *c)
+{
+    return c->head.id == 0;
+}
+
+/* A search in the packed form reads up to 4 KiB. */
+static void pace(const struct collection *c, size_t n_bytes)
+{
+    store_pace(c->store, STORE_WORK_SEARCH + n_bytes / STORE_WORK_BYTES);
+}
+
+/* ---- the head ---- */
+
+void collection_open(struct collection *c, struct store *s, unsigned db,
+                     struct bytes key, uint8_t type,
+                     const struct store_item *item)
+{
+    memset(c, 0, sizeof *c);
+    c->type = type;
+    c->store = s;
+    c->db = db;
+    c->key = key;
+    c->packed.type = type;
+    if (item == NULL) {
+        return;
+    }
+    assert(store_item_kind(item) == type);
+    c->expire_ms = store_item_expire_ms(item);
+    if (store_type_is_tree(store_item_type(item))) {
+        (void)head_decode(store_item_type(item), store_item_value(item),
+                          &c->head);
+        c->count = c->head.count;
+    } else {
+        c->packed.data = store_item_value(item);
+        c->count = packed_count(&c->packed);
+    }
+}
+
+void collection_create(struct collection *c, struct store *s, unsigned db,
+                       struct bytes key, uint8_t type)
+{
+    collection_open(c, s, db, key, type, NULL);
+    c->changed = true;
+}
+
+static void clear(struct collection *c)
+{
+    unpacked_clear(c);
+    packed_clear(&c->packed);
+}
+
+static int write_head(struct collection *c)
+{
+    uint8_t space[HEAD_SIZE_MAX];
+    uint8_t type = is_packed(c) ? c->type : c->type | STORE_TREE;
+    int rc;
+
+    if (c->count == 0 && c->type != STORE_STREAM) {
+        rc = store_delete(c->store, c->db, c->key);
+        return rc == ERR_NOTFOUND ? 0 : rc;
+    }
+    rc = elements_begin(c->store, NULL);
+    if (rc == 0) {
+        rc = store_set(c->store, c->db, c->key,
+                       is_packed(c) ? c->packed.data
+                                    : head_encode(type, &c->head, space),
+                       type, c->expire_ms);
+    }
+    c->owns_id &= rc != 0;
+    return rc;
+}
+
+int collection_save(struct collection *c)
+{
+    if (c->changed && c->type == STORE_STREAM && is_packed(c)) {
+        unpacked_begin(c);
+    }
+    if (c->changed && !c->store->has_failed && write_head(c) != 0) {
+        c->store->has_failed = true;
+    }
+    collection_discard(c);
+    return c->store->has_failed ? ERR_NOMEM : 0;
+}
+
+void collection_discard(struct collection *c)
+{
+    uint64_t count = c->count;
+
+    clear(c);
+    c->count = count;
+    c->changed = false;
+}
+
+bool collection_exists(const struct collection *c)
+{
+    return c->count > 0 || (c->type == STORE_STREAM && !is_packed(c));
+}
+
+uint64_t collection_bytes(const struct collection *c)
+{
+    return is_packed(c) ? c->packed.data.size : c->head.bytes;
+}
+
+uint64_t collection_element_max(const struct collection *c)
+{
+    return is_packed(c) ? c->packed.data.size : c->head.element_max;
+}
+
+uint64_t collection_memory(const struct collection *c)
+{
+    enum { ITEM_BYTES = 44 }; /* head, rounding, and its share of the tree */
+
+    return (c->head.bytes + c->head.count * ITEM_BYTES) *
+           (c->type == STORE_ZSET ? 2 : 1);
+}
+
+const uint8_t *collection_state(const struct collection *c)
+{
+    return c->head.state;
+}
+
+void collection_set_state(struct collection *c,
+                          const uint8_t state[HEAD_STATE_SIZE])
+{
+    memcpy(c->head.state, state, HEAD_STATE_SIZE);
+    c->changed = true;
+}
+
+/* ---- changing the form ---- */
+
+static uint8_t element_type(const struct collection *c)
+{
+    return c->type == STORE_ZSET ? STORE_SCORED : STORE_ELEMENT;
+}
+
+/* Change to the tree form, which a collection keeps until it is empty. The
+ * packed bytes stay valid for those who have borrowed them. False: out of
+ * memory. */
+static bool unpack(struct collection *c)
+{
+    struct packed_at at;
+
+    if (!is_packed(c)) {
+        return true;
+    }
+    unpacked_begin(c);
+    for (bool more = packed_first(&c->packed, &at);
+         more && !c->store->has_failed;
+         more = packed_advance(&c->packed, &at)) {
+        pace(c, 0);
+        if (c->type == STORE_LIST) {
+            unpacked_insert(c, c->count, at.element.value);
+        } else {
+            unpacked_put(c, &at.element, element_type(c));
+        }
+    }
+    return !c->store->has_failed;
+}
+
+static bool fits(const struct collection *c, const struct packed_at *old,
+                 const struct element *e)
+{
+    return is_packed(c) && c->type != STORE_STREAM &&
+           packed_fits(&c->packed, old, e);
+}
+
+static void splice(struct collection *c, const struct packed_at *at, unsigned n,
+                   const struct element *e)
+{
+    c->store->has_failed |= packed_splice(&c->packed, at, n, e) != 0;
+    c->count = packed_count(&c->packed);
+    c->changed = true;
+}
+
+void collection_copy(struct collection *to, const struct collection *from)
+{
+    assert(to->count == 0 && is_packed(to) && to->type == from->type);
+    to->changed = true;
+    if (is_packed(from)) {
+        to->packed.data = from->packed.data;
+        to->count = from->count;
+    } else if (unpack(to)) {
+        collection_set_state(to, from->head.state);
+        unpacked_copy(to, from);
+    }
+}
+
+/* ---- by name ---- */
+
+bool collection_get(const struct collection *c, struct bytes name,
+                    struct bytes *value)
+{
+    struct packed_at at;
+
+    pace(c, name.size);
+    if (!is_packed(c)) {
+        return unpacked_get(c, name, value);
+    }
+    if (!packed_find(&c->packed, name, &at)) {
+        return false;
+    }
+    if (value != NULL) {
+        *value = at.element.value;
+    }
+    return true;
+}
+
+/* Move an element of a packed sorted set. e may borrow from the old one. */
+static void move_sorted(struct collection *c, const struct packed_at *old,
+                        const struct element *e)
+{
+    uint8_t copy[PACKED_BYTES_MAX];
+    struct element moved = {{copy, e->name.size},
+                            {copy + e->name.size, e->value.size}};
+    struct byte_writer w = byte_writer(copy, sizeof copy);
+    struct packed_at at;
+
+    byte_put(&w, e->name.data, e->name.size);
+    byte_put(&w, e->value.data, e->value.size);
+    splice(c, old, 1, NULL);
+    packed_find_sorted(&c->packed, &moved, &at);
+    splice(c, &at, 0, &moved);
+}
+
+/* False if the packed form has no space for it. */
+static bool put_packed(struct collection *c, const struct element *e)
+{
+    struct packed_at at;
+    bool found = packed_find(&c->packed, e->name, &at);
+
+    if (!fits(c, found ? &at : NULL, e)) {
+        return false;
+    }
+    if (c->type == STORE_ZSET && found) {
+        move_sorted(c, &at, e);
+        return true;
+    }
+    if (c->type == STORE_ZSET) {
+        packed_find_sorted(&c->packed, e, &at);
+    }
+    splice(c, &at, found, e);
+    return true;
+}
+
+static bool put(struct collection *c, const struct element *e, uint8_t type)
+{
+    uint64_t before = c->count;
+
+    assert(c->type != STORE_LIST);
+    assert(c->type != STORE_SET || e->value.size == 0);
+    assert(c->type != STORE_ZSET || e->value.size == COLLECTION_NUMBER_SIZE);
+    pace(c, e->name.size + e->value.size);
+    if (!c->store->has_failed && !(is_packed(c) && put_packed(c, e)) &&
+        unpack(c)) {
+        unpacked_put(c, e, type);
+    }
+    return c->count > before;
+}
+
+bool collection_put(struct collection *c, struct bytes name, struct bytes value)
+{
+    return put(c, &(struct element){name, value}, element_type(c));
+}
+
+bool collection_put_owned(struct collection *c, struct bytes name,
+                          struct bytes value)
+{
+    assert(c->type == STORE_STREAM && value.size >= COLLECTION_NUMBER_SIZE);
+    return put(c, &(struct element){name, value}, STORE_OWNED);
+}
+
+bool collection_remove(struct collection *c, struct bytes name)
+{
+    uint64_t before = c->count;
+    struct packed_at at;
+
+    pace(c, name.size);
+    if (c->store->has_failed) {
+        return false;
+    }
+    if (!is_packed(c)) {
+        unpacked_remove(c, name);
+    } else if (packed_find(&c->packed, name, &at)) {
+        splice(c, &at, 1, NULL);
+    }
+    return c->count < before;
+}
+
+uint64_t collection_scan(const struct collection *c, uint64_t cursor,
+                         uint64_t count, collection_visit_cb *cb, void *ctx)
+{
+    struct packed_at at;
+    bool more;
+
+    pace(c, 0);
+    if (!is_packed(c)) {
+        return unpacked_scan(c, cursor, count, cb, ctx);
+    }
+    more = packed_first(&c->packed, &at);
+    while (more && cb(ctx, &at.element)) {
+        more = packed_advance(&c->packed, &at);
+    }
+    return 0;
+}
+
+/* ---- by rank ---- */
+
+static void seek(struct collection_iter *it, const struct collection *c,
+                 uint64_t rank, uint64_t count)
+{
+    pace(c, 0);
+    it->collection = c;
+    it->n_left = rank >= count ? 0 : it->reverse ? rank + 1 : count - rank;
+    if (it->n_left == 0 || c->store->has_failed) {
+        it->n_left = 0; /* the index may lack elements */
+    } else if (is_packed(c)) {
+        packed_seek(&it->packed, &c->packed, (unsigned)rank);
+    } else {
+        unpacked_seek(it, rank);
+    }
+}
+
+void collection_seek(struct collection_iter *it, const struct collection *c,
+                     uint64_t rank, bool reverse)
+{
+    it->reverse = reverse;
+    it->by_number = c->type == STORE_ZSET;
+    seek(it, c, rank, c->count);
+}
+
+void collection_seek_owned(struct collection_iter *it,
+                           const struct collection *c, uint64_t rank)
+{
+    it->reverse = false;
+    it->by_number = true;
+    seek(it, c, rank, is_packed(c) ? 0 : unpacked_count_ordered(c));
+}
+
+bool collection_next(struct collection_iter *it, struct element *e)
+{
+    const struct collection *c = it->collection;
+
+    if (it->n_left == 0) {
+        return false;
+    }
+    it->n_left--;
+    if (is_packed(c)) {
+        packed_next(&it->packed, &c->packed, it->reverse, e);
+    } else {
+        unpacked_next(it, e);
+    }
+    store_pace(c->store, STORE_WORK_VISIT +
+                             (e->name.size + e->value.size) / STORE_WORK_BYTES);
+    return true;
+}
+
+struct element collection_at(const struct collection *c, uint64_t rank)
+{
+    static const uint8_t zero[COLLECTION_NUMBER_SIZE];
+    struct element e = {none, {zero, c->type == STORE_ZSET ? sizeof zero : 0}};
+    struct collection_iter it;
+
+    assert(rank < c->count || c->store->has_failed);
+    collection_seek(&it, c, rank, rank + 1 == c->count);
+    (void)collection_next(&it, &e);
+    return e;
+}
+
+void collection_remove_range(struct collection *c, uint64_t rank, uint64_t n)
+{
+    struct packed_at at;
+
+    if (n == 0 || c->store->has_failed) {
+        return;
+    }
+    assert(n <= c->count && rank <= c->count - n);
+    pace(c, 0);
+    if (n == c->count && c->type != STORE_STREAM) {
+        clear(c);
+        c->changed = true;
+    } else if (is_packed(c)) {
+        (void)packed_find_rank(&c->packed, rank, &at);
+        splice(c, &at, (unsigned)n, NULL);
+    } else {
+        unpacked_remove_range(c, rank, n);
+    }
+}
+
+/* Put a value at a rank of a list, instead of n_old elements: 0 or 1. */
+static void put_at(struct collection *c, uint64_t rank, unsigned n_old,
+                   struct bytes value)
+{
+    struct element e = {none, value};
+    struct packed_at at;
+
+    pace(c, value.size);
+    if (c->store->has_failed) {
+        return;
+    }
+    assert(c->type == STORE_LIST && rank + n_old <= c->count);
+    if (is_packed(c)) {
+        (void)packed_find_rank(&c->packed, rank, &at);
+        if (fits(c, n_old > 0 ? &at : NULL, &e)) {
+            splice(c, &at, n_old, &e);
+            return;
+        }
+    }
+    if (unpack(c)) {
+        (n_old > 0 ? unpacked_replace : unpacked_insert)(c, rank, value);
+    }
+}
+
+void collection_insert(struct collection *c, uint64_t rank, struct bytes value)
+{
+    put_at(c, rank, 0, value);
+}
+
+void collection_replace(struct collection *c, uint64_t rank, struct bytes value)
+{
+    put_at(c, rank, 1, value);
+}
+
+uint64_t collection_rank_of_number(const struct collection *c,
+                                   const uint8_t number[COLLECTION_NUMBER_SIZE],
+                                   struct bytes name)
+{
+    struct element e = {name, {number, COLLECTION_NUMBER_SIZE}};
+    struct packed_at at;
+
+    pace(c, name.size);
+    if (!is_packed(c)) {
+        return unpacked_rank(c, e.value, name);
+    }
+    packed_find_sorted(&c->packed, &e, &at);
+    return at.rank;
+}
+
+uint64_t collection_rank_of_name(const struct collection *c, struct bytes name)
+{
+    assert(c->type == STORE_STREAM);
+    pace(c, name.size);
+    return is_packed(c) ? 0 : unpacked_rank(c, none, name);
+}

@@ -1,0 +1,149 @@
+/* A collection: the elements of a hash, list, set, sorted set or stream.
+ *
+ * Calling sequence: collection_open or collection_create; any reads and
+ * changes; after a change, collection_save or collection_discard. A collection
+ * that was only read holds nothing, and needs no call at its end. A key may be
+ * open only once while it changes, and nothing else may change that key.
+ *
+ * type        element                    order of the ranks 0..count-1
+ * hash        name and value             fixed, but of no meaning
+ * set         name                       likewise
+ * sorted set  name, a number as value    by number, then by name
+ * list        value                      as inserted
+ * stream      name and value             by name
+ *
+ * A number is COLLECTION_NUMBER_SIZE bytes that compare as memcmp does.
+ * Searches by name and by rank take O(log n). No result depends on the node.
+ *
+ * After a lack of memory, changes do nothing and reads may find nothing, until
+ * store_take_failure; collection_save reports it too. So never loop until
+ * `count` has changed.
+ *
+ * Every function may call store_pace. README.md describes the two forms. */
+#ifndef NODE_STORE_COLLECTION_H
+#define NODE_STORE_COLLECTION_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "node/store/head.h"
+#include "node/store/packed.h"
+#include "node/store/tree.h"
+
+enum { COLLECTION_NUMBER_SIZE = 8 };
+
+struct collection {
+    /* For the caller to read. */
+    uint8_t type; /* enum store_type, without STORE_TREE */
+    uint64_t count;
+    /* For the caller to change, before a change of the elements is saved. */
+    uint64_t expire_ms;
+
+    struct store *store;
+    unsigned db;
+    struct bytes key;
+    struct head head;     /* id 0: the packed form */
+    struct packed packed; /* else unused */
+    bool changed;
+    bool owns_id; /* no head in the store has it yet */
+};
+
+/* item: that of the key, which must have this type; NULL: the key is absent or
+ * has expired. key is retained. */
+void collection_open(struct collection *c, struct store *s, unsigned db,
+                     struct bytes key, uint8_t type,
+                     const struct store_item *item);
+/* An empty collection that replaces the key when it is saved, even if it is
+ * still empty. Until then the key keeps its value, which may be read. */
+void collection_create(struct collection *c, struct store *s, unsigned db,
+                       struct bytes key, uint8_t type);
+/* Write the head if anything has changed. The key is deleted if no element is
+ * left, unless it is a stream. Only `count` is valid afterwards. Errors:
+ * ERR_NOMEM, of any change. */
+int collection_save(struct collection *c);
+/* Abandon a collection from collection_create; its key stays as it was. */
+void collection_discard(struct collection *c);
+
+/* Was it opened with an item, or has it elements? Only a stream can exist
+ * without elements. */
+bool collection_exists(const struct collection *c);
+/* Of all names and values, and of the largest element; both at most. */
+uint64_t collection_bytes(const struct collection *c);
+uint64_t collection_element_max(const struct collection *c);
+/* About the bytes that its elements take, in addition to the head. */
+uint64_t collection_memory(const struct collection *c);
+/* Add all elements and the state of `from` to an empty collection. */
+void collection_copy(struct collection *to, const struct collection *from);
+
+/* ---- by name: all types but lists. Results are borrowed until the next change
+ * of the collection. Arguments may be such results. ---- */
+
+/* value may be NULL. */
+bool collection_get(const struct collection *c, struct bytes name,
+                    struct bytes *value);
+/* Add an element or replace its value. True if it is new. */
+bool collection_put(struct collection *c, struct bytes name,
+                    struct bytes value);
+/* True if it existed. */
+bool collection_remove(struct collection *c, struct bytes name);
+
+/* Hashes, sets and sorted sets: visit at least `count` elements if there are as
+ * many, from a cursor (0: the start). Returns the next cursor, 0 at the end or
+ * when cb has returned false. Cursors are valid on every node and after any
+ * change. An element that exists during the whole scan is visited once. */
+typedef bool collection_visit_cb(void *ctx, const struct element *e);
+uint64_t collection_scan(const struct collection *c, uint64_t cursor,
+                         uint64_t count, collection_visit_cb *cb, void *ctx);
+
+/* ---- by rank ---- */
+
+/* Valid until the next change of any collection of the same database. */
+struct collection_iter {
+    const struct collection *collection;
+    bool reverse, by_number;
+    uint64_t n_left;
+    struct packed_iter packed;
+    struct tree_iter tree;
+};
+/* Start at a rank, towards the end, or with `reverse` towards rank 0. With a
+ * rank of `count` or more there are no elements. */
+void collection_seek(struct collection_iter *it, const struct collection *c,
+                     uint64_t rank, bool reverse);
+/* False at the end. *e is borrowed until the next change of its collection. */
+bool collection_next(struct collection_iter *it, struct element *e);
+/* The element of a rank, which must exist. */
+struct element collection_at(const struct collection *c, uint64_t rank);
+/* Remove n elements from a rank on; they must exist. O(1) if they are all,
+ * except in a stream. */
+void collection_remove_range(struct collection *c, uint64_t rank, uint64_t n);
+
+/* Lists: add an element, which gets this rank, at most `count`. */
+void collection_insert(struct collection *c, uint64_t rank, struct bytes value);
+/* Lists: replace the value of an element. */
+void collection_replace(struct collection *c, uint64_t rank,
+                        struct bytes value);
+
+/* Sorted sets: how many elements are before (number, name), which need not
+ * exist. Streams: likewise among the owned elements. */
+uint64_t collection_rank_of_number(const struct collection *c,
+                                   const uint8_t number[COLLECTION_NUMBER_SIZE],
+                                   struct bytes name);
+
+/* ---- streams. A name has at least one byte. ---- */
+
+/* How many elements have a smaller name. */
+uint64_t collection_rank_of_name(const struct collection *c, struct bytes name);
+/* As collection_put, for an element whose value begins with a number, its
+ * owner. Owned elements have a second order: by owner, then by name. */
+bool collection_put_owned(struct collection *c, struct bytes name,
+                          struct bytes value);
+/* Start at a rank of collection_rank_of_number, and visit owned elements in
+ * their order. The value that collection_next returns is only the owner. */
+void collection_seek_owned(struct collection_iter *it,
+                           const struct collection *c, uint64_t rank);
+/* HEAD_STATE_SIZE bytes for the caller, zero in a new stream. */
+const uint8_t *collection_state(const struct collection *c);
+void collection_set_state(struct collection *c,
+                          const uint8_t state[HEAD_STATE_SIZE]);
+
+#endif

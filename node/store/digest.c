@@ -1,0 +1,117 @@
+/* The state hash: of a store, and of items that are in none. */
+#include "node/store/head.h"
+#include "node/store/internal.h"
+#include "util/err.h"
+
+/* Except for database 0, the sums are hashed with the number of the database,
+ * so that a key in the wrong one changes the result. Elements count through the
+ * sums in their heads. */
+struct checksum128 store_digest_hash(const struct store_digest *d)
+{
+    struct checksum128 sum = d->dbs[0];
+
+    for (unsigned i = 1; i < STORE_ELEMENTS; i++) {
+        uint8_t encoded[16];
+        struct byte_writer w = byte_writer(encoded, sizeof encoded);
+        byte_put_u64(&w, d->dbs[i].low);
+        byte_put_u64(&w, d->dbs[i].high);
+        if ((d->dbs[i].low | d->dbs[i].high) != 0) { /* else empty */
+            hash_add(&sum, checksum128(encoded, sizeof encoded, i));
+        }
+    }
+    return sum;
+}
+
+/* Release 0.1 had only database 0. */
+static int add_old_hash(struct store_digest *d, unsigned db,
+                        const struct store_item *item)
+{
+    struct checksum128 old;
+
+    if (db != 0 || !store_item_is_large(item)) {
+        return 0;
+    }
+    if (store_item_old_hash(item, &old) != 0) {
+        return ERR_NOMEM;
+    }
+    hash_add(&d->to_old, old);
+    hash_subtract(&d->to_old, store_item_hash(item));
+    return 0;
+}
+
+int store_digest_check(const struct store_digest *d,
+                       struct checksum128 recorded)
+{
+    struct checksum128 hash = store_digest_hash(d);
+    struct checksum128 old = hash;
+
+    for (unsigned i = 0; i < STORE_DATABASES; i++) {
+        if (!checksum128_equal(d->heads_sums[i], d->dbs[STORE_ELEMENTS + i])) {
+            return ERR_CORRUPT;
+        }
+    }
+    hash_add(&old, d->to_old);
+    return checksum128_equal(hash, recorded) || checksum128_equal(old, recorded)
+               ? 0
+               : ERR_CORRUPT;
+}
+
+int store_digest_add(struct store_digest *d, unsigned db, struct bytes key,
+                     struct bytes value, uint8_t type, uint64_t expire_ms)
+{
+    struct store_item *item = store_item_new(key, value, type, expire_ms, 0);
+    struct head head;
+    int rc;
+
+    if (item == NULL) {
+        return ERR_NOMEM;
+    }
+    hash_add(&d->dbs[db], store_item_hash(item));
+    if (db < STORE_DATABASES && store_type_is_tree(type) &&
+        head_decode(type, value, &head)) {
+        hash_add(&d->heads_sums[db], head.sum);
+    }
+    rc = add_old_hash(d, db, item);
+    store_item_unref(item);
+    return rc;
+}
+
+static struct store_digest digest_of(const struct store *s)
+{
+    struct store_digest d = {.to_old = {0, 0}};
+
+    for (unsigned i = 0; i < STORE_MAPS; i++) {
+        d.dbs[i] = s->dbs[i].hash;
+    }
+    for (unsigned i = 0; i < STORE_DATABASES; i++) {
+        d.heads_sums[i] = s->dbs[i].heads_sum;
+    }
+    return d;
+}
+
+struct checksum128 store_hash(const struct store *s)
+{
+    struct store_digest d = digest_of(s);
+
+    return store_digest_hash(&d);
+}
+
+int store_check_hash(struct store *s, struct checksum128 recorded)
+{
+    struct store_digest d;
+    struct store_item *item;
+    struct tree_iter it;
+
+    (void)store_reclaim(s, SIZE_MAX); /* the elements of dropped ids */
+    d = digest_of(s);
+    if (store_digest_check(&d, recorded) == 0) {
+        return 0;
+    }
+    tree_seek(&it, &s->dbs[0].tree, NULL, false);
+    while ((item = tree_next(&it)) != NULL) {
+        if (add_old_hash(&d, 0, item) != 0) {
+            return ERR_NOMEM;
+        }
+    }
+    return store_digest_check(&d, recorded);
+}

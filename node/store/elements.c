@@ -1,0 +1,331 @@
+#include "node/store/elements.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "node/store/head.h"
+#include "node/store/place.h"
+#include "util/array.h"
+#include "util/err.h"
+
+enum { RECLAIM_BATCH = 64, PAGE_BYTES = 4096 };
+
+static const struct bytes none = {NULL, 0};
+
+/* ---- ids and keys ---- */
+
+bool store_has_collections(const struct store *s)
+{
+    return s->dbs[STORE_SETTINGS].tree.n_items > 0;
+}
+
+int elements_begin(struct store *s, uint64_t *id)
+{
+    struct bytes name = bytes_of("last_id");
+    const struct store_item *item;
+    uint8_t last[ELEMENTS_ID_SIZE] = {0};
+
+    if (id == NULL && store_has_collections(s)) {
+        return 0;
+    }
+    item = store_get(s, STORE_SETTINGS, name);
+    if (item != NULL && store_item_value(item).size == sizeof last) {
+        memcpy(last, store_item_value(item).data, sizeof last);
+    }
+    if (id != NULL) {
+        *id = place_get_number(last) + 1;
+        place_put_number(last, *id);
+    }
+    return store_set(s, STORE_SETTINGS, name, (struct bytes){last, sizeof last},
+                     STORE_STRING, 0);
+}
+
+int elements_key(struct store_scratch *scratch, uint64_t id, struct bytes a,
+                 struct bytes b, struct bytes *out)
+{
+    size_t size = ELEMENTS_ID_SIZE + a.size + b.size;
+    struct byte_writer w;
+
+    if (size > scratch->capacity &&
+        array_reserve(&scratch->data, &scratch->capacity, size, 1) != 0) {
+        return ERR_NOMEM;
+    }
+    place_put_number(scratch->data, id);
+    w = byte_writer(scratch->data + ELEMENTS_ID_SIZE, a.size + b.size);
+    byte_put(&w, a.data, a.size);
+    byte_put(&w, b.data, b.size);
+    *out = (struct bytes){scratch->data, size};
+    return 0;
+}
+
+static uint64_t id_of(const struct store_item *item)
+{
+    return place_get_number(store_item_key(item).data);
+}
+
+/* ---- the index by number ---- */
+
+static bool is_ordered(uint8_t type)
+{
+    return type == STORE_SCORED || type == STORE_OWNED;
+}
+
+static size_t name_offset(uint8_t type)
+{
+    return ELEMENTS_ID_SIZE + (type == STORE_SCORED ? ELEMENTS_HASH_SIZE : 0);
+}
+
+static int order_key(struct store *s, struct bytes key, struct bytes value,
+                     uint8_t type, struct bytes *out)
+{
+    struct bytes number = {value.data, ELEMENTS_NUMBER_SIZE};
+
+    return elements_key(&s->order_key, place_get_number(key.data), number,
+                        bytes_after(key, name_offset(type)), out);
+}
+
+static int order_add(struct store *s, struct store_db *map, struct bytes key,
+                     struct bytes value, uint8_t type)
+{
+    struct store_item *item;
+
+    if (!is_ordered(type)) {
+        return 0;
+    }
+    if (order_key(s, key, value, type, &key) != 0) {
+        return ERR_NOMEM;
+    }
+    item = store_item_new(key, none, 0, 0, 0);
+    if (item == NULL) {
+        return ERR_NOMEM;
+    }
+    if (tree_insert(&map->order, item) != 0) {
+        store_item_unref(item);
+        return ERR_NOMEM;
+    }
+    return 0;
+}
+
+static int order_remove(struct store *s, struct store_db *map,
+                        const struct store_item *element)
+{
+    uint8_t type = store_item_type(element);
+    struct store_item *item;
+    struct bytes key;
+
+    if (!is_ordered(type)) {
+        return 0;
+    }
+    if (order_key(s, store_item_key(element), store_item_value(element), type,
+                  &key) != 0) {
+        return ERR_NOMEM;
+    }
+    item = tree_remove(&map->order, key);
+    if (item != NULL) { /* else it was reclaimed, or memory was short */
+        store_item_unref(item);
+    }
+    return 0;
+}
+
+/* ---- single elements ---- */
+
+static bool keeps_order(const struct store_item *old, struct bytes value,
+                        uint8_t type)
+{
+    return store_item_type(old) == type &&
+           (!is_ordered(type) || memcmp(store_item_value(old).data, value.data,
+                                        ELEMENTS_NUMBER_SIZE) == 0);
+}
+
+int elements_set(struct store *s, struct store_db *map, struct bytes key,
+                 struct bytes value, uint8_t type)
+{
+    struct store_item **slot;
+    int rc = 0;
+
+    if (key.size <= ELEMENTS_ID_SIZE || key.size < name_offset(type) ||
+        (is_ordered(type) && value.size < ELEMENTS_NUMBER_SIZE)) {
+        return ERR_INVALID;
+    }
+    slot = tree_find(&map->tree, key, s->epoch);
+    if (slot == NULL || !keeps_order(*slot, value, type)) {
+        rc = slot != NULL ? order_remove(s, map, *slot) : 0;
+        rc = rc == 0 ? order_add(s, map, key, value, type) : rc;
+    }
+    return rc == 0 ? store_put(s, map, slot, key, value, type, 0) : rc;
+}
+
+int elements_delete(struct store *s, struct store_db *map, struct bytes key)
+{
+    struct store_item **slot = tree_find(&map->tree, key, 0);
+    int rc = slot != NULL ? order_remove(s, map, *slot) : ERR_NOTFOUND;
+
+    return rc == 0 ? store_take(s, map, *slot) : rc;
+}
+
+/* ---- dropped ids ---- */
+
+int elements_drop(struct store *s, struct store_db *map, uint64_t id)
+{
+    uint8_t encoded[ELEMENTS_ID_SIZE];
+    struct bytes key = {encoded, sizeof encoded};
+    struct store_item *item;
+
+    place_put_number(encoded, id);
+    if (tree_find(&map->dropped, key, 0) != NULL) {
+        return 0; /* again, by a delta */
+    }
+    item = store_item_new(key, none, 0, 0, s->epoch);
+    if (item == NULL) {
+        return ERR_NOMEM;
+    }
+    if (tree_insert(&map->dropped, item) != 0) {
+        store_item_unref(item);
+        return ERR_NOMEM;
+    }
+    store_use(s, map);
+    deleted_add(s, map, item);
+    return 0;
+}
+
+bool elements_were_dropped(const struct tree *dropped,
+                           const struct store_item *element, uint32_t epoch)
+{
+    struct bytes id = {store_item_key(element).data, ELEMENTS_ID_SIZE};
+    struct store_item **slot = tree_find(dropped, id, 0);
+
+    return slot != NULL && (*slot)->epoch < epoch;
+}
+
+/* The first items of a tree whose keys begin with a dropped id. */
+static size_t find_batch(const struct tree *t, const struct store_item *dropped,
+                         struct store_item *items[RECLAIM_BATCH])
+{
+    struct bytes id = store_item_key(dropped);
+    struct tree_iter it;
+    size_t n = 0;
+
+    tree_seek(&it, t, &id, true);
+    while (n < RECLAIM_BATCH && (items[n] = tree_next(&it)) != NULL &&
+           id_of(items[n]) == id_of(dropped)) {
+        n++;
+    }
+    return n;
+}
+
+/* False: out of memory. An open view shows the elements of an id that was
+ * dropped after its opening. */
+static bool reclaim_element(struct store *s, struct store_db *map,
+                            const struct store_item *dropped,
+                            struct store_item *item)
+{
+    struct tree *aside = s->view != NULL && dropped->epoch == s->epoch
+                             ? store_view_aside(s->view, map, item)
+                             : NULL;
+
+    if (aside != NULL && tree_insert(aside, item) != 0) {
+        return false;
+    }
+    (void)tree_remove(&map->tree, store_item_key(item));
+    store_uncount(s, map, item);
+    if (aside == NULL) {
+        store_item_unref(item);
+    }
+    return true;
+}
+
+/* Remove some items of an id, or the id if it has none. Returns the work done,
+ * which ends soon after n_max. */
+static size_t reclaim_batch(struct store *s, struct store_db *map,
+                            const struct store_item *dropped, size_t n_max)
+{
+    struct store_item *items[RECLAIM_BATCH];
+    size_t n = find_batch(&map->order, dropped, items);
+    bool is_index = n > 0;
+    size_t work = 1;
+
+    n = is_index ? n : find_batch(&map->tree, dropped, items);
+    if (n == 0) {
+        store_item_unref(tree_remove(&map->dropped, store_item_key(dropped)));
+    }
+    for (size_t i = 0; i < n && (i == 0 || work < n_max); i++) {
+        work += 1 + store_item_bytes(items[i]) / PAGE_BYTES;
+        if (is_index) {
+            store_item_unref(
+                tree_remove(&map->order, store_item_key(items[i])));
+        } else if (!reclaim_element(s, map, dropped, items[i])) {
+            return n_max;
+        }
+    }
+    return work;
+}
+
+bool elements_reclaim(struct store *s, size_t n)
+{
+    for (unsigned db = 0; db < STORE_DATABASES; db++) {
+        struct store_db *map = elements_of(s, db);
+        while (map->dropped.root != NULL) {
+            size_t work;
+            if (n == 0) {
+                return true;
+            }
+            work = reclaim_batch(s, map, tree_first(&map->dropped), n);
+            n -= work < n ? work : n;
+        }
+    }
+    return false;
+}
+
+/* ---- invariants ---- */
+
+/* Returns the number of its elements. */
+static uint64_t check_head(const struct store_db *map, const struct head *head)
+{
+    uint8_t id[ELEMENTS_ID_SIZE];
+    struct bytes from = {id, sizeof id};
+    struct head found = {0};
+    const struct store_item *item;
+    struct tree_iter it;
+    uint64_t n_ordered = 0, first;
+
+    place_put_number(id, head->id);
+    assert(tree_find(&map->dropped, from, 0) == NULL);
+    tree_seek(&it, &map->tree, &from, true);
+    while ((item = tree_next(&it)) != NULL && id_of(item) == head->id) {
+        found.count++;
+        found.bytes += store_item_key(item).size + store_item_value(item).size;
+        hash_add(&found.sum, store_item_hash(item));
+        n_ordered += is_ordered(store_item_type(item));
+    }
+    assert(found.count == head->count && found.bytes == head->bytes);
+    assert(checksum128_equal(found.sum, head->sum));
+    first = tree_rank(&map->order, from);
+    place_put_number(id, head->id + 1);
+    assert(tree_rank(&map->order, from) - first == n_ordered);
+    return found.count;
+}
+
+void elements_check(const struct store_db *db, const struct store_db *map)
+{
+    struct checksum128 sum = {0, 0};
+    const struct store_item *item;
+    struct tree_iter it;
+    struct head head;
+    uint64_t n = 0;
+
+    tree_check(&map->order);
+    tree_check(&map->dropped);
+    tree_seek(&it, &db->tree, NULL, false);
+    while ((item = tree_next(&it)) != NULL) {
+        if (head_decode(store_item_type(item), store_item_value(item), &head)) {
+            n += check_head(map, &head);
+            hash_add(&sum, head.sum);
+        }
+    }
+    assert(checksum128_equal(sum, db->heads_sum));
+    tree_seek(&it, &map->tree, NULL, false);
+    while ((item = tree_next(&it)) != NULL) {
+        n += elements_were_dropped(&map->dropped, item, UINT32_MAX);
+    }
+    assert(n == map->tree.n_items);
+}

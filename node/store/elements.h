@@ -1,0 +1,51 @@
+/* The maps of elements: one for each database, with the elements of its
+ * collections in the tree form. For the files of this folder.
+ *
+ * key    the id of the collection, big-endian, and the place of the element
+ * order  an index without values, for elements that begin with a number:
+ *        id, number, name. It is derived, so it is in no hash, view or file.
+ *
+ * Dropping an id deletes its elements in O(1). They stay in the map until
+ * elements_reclaim removes them; ids are never used again. */
+#ifndef NODE_STORE_ELEMENTS_H
+#define NODE_STORE_ELEMENTS_H
+
+#include "node/store/internal.h"
+
+enum {
+    ELEMENTS_ID_SIZE = 8,
+    ELEMENTS_HASH_SIZE = 4, /* of a name, before it in the place */
+    ELEMENTS_NUMBER_SIZE = 8
+};
+
+/* Of the database that has this number now. */
+static inline struct store_db *elements_of(struct store *s, unsigned db)
+{
+    return &s->dbs[STORE_ELEMENTS + db];
+}
+
+/* Record that the state has collections, and with `id` take a new one. Errors:
+ * ERR_NOMEM. */
+int elements_begin(struct store *s, uint64_t *id);
+/* Concatenate an id and two parts. *out is borrowed until the next call with
+ * the same scratch, and the parts must not be. Errors: ERR_NOMEM. */
+int elements_key(struct store_scratch *scratch, uint64_t id, struct bytes a,
+                 struct bytes b, struct bytes *out);
+
+/* key and value may belong to an item. Errors: ERR_NOMEM; ERR_INVALID the key
+ * or the value is too short for the type. */
+int elements_set(struct store *s, struct store_db *map, struct bytes key,
+                 struct bytes value, uint8_t type);
+/* Errors: ERR_NOTFOUND, ERR_NOMEM. */
+int elements_delete(struct store *s, struct store_db *map, struct bytes key);
+/* Errors: ERR_NOMEM. */
+int elements_drop(struct store *s, struct store_db *map, uint64_t id);
+/* Remove about n elements of dropped ids. True if there are more. */
+bool elements_reclaim(struct store *s, size_t n);
+/* Was the id of this element dropped before the epoch? */
+bool elements_were_dropped(const struct tree *dropped,
+                           const struct store_item *element, uint32_t epoch);
+/* Assert all invariants, for tests. */
+void elements_check(const struct store_db *db, const struct store_db *map);
+
+#endif

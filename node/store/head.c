@@ -1,0 +1,43 @@
+#include "node/store/head.h"
+
+#include <string.h>
+
+static size_t state_size(uint8_t type)
+{
+    return type == (STORE_STREAM | STORE_TREE) ? HEAD_STATE_SIZE : 0;
+}
+
+bool head_decode(uint8_t type, struct bytes value, struct head *out)
+{
+    struct byte_reader r;
+
+    memset(out, 0, sizeof *out);
+    if (!store_type_is_tree(type) ||
+        value.size != HEAD_SIZE + state_size(type)) {
+        return false;
+    }
+    r = byte_reader(value.data, value.size);
+    out->id = byte_get_u64(&r);
+    out->count = byte_get_u64(&r);
+    out->bytes = byte_get_u64(&r);
+    out->element_max = byte_get_u32(&r);
+    out->sum.low = byte_get_u64(&r);
+    out->sum.high = byte_get_u64(&r);
+    memcpy(out->state, value.data + HEAD_SIZE, state_size(type));
+    return true;
+}
+
+struct bytes head_encode(uint8_t type, const struct head *head,
+                         uint8_t space[HEAD_SIZE_MAX])
+{
+    struct byte_writer w = byte_writer(space, HEAD_SIZE_MAX);
+
+    byte_put_u64(&w, head->id);
+    byte_put_u64(&w, head->count);
+    byte_put_u64(&w, head->bytes);
+    byte_put_u32(&w, head->element_max);
+    byte_put_u64(&w, head->sum.low);
+    byte_put_u64(&w, head->sum.high);
+    byte_put(&w, head->state, state_size(type));
+    return (struct bytes){space, HEAD_SIZE + state_size(type)};
+}

@@ -1,0 +1,36 @@
+/* The head of a collection in the tree form: the value of its key.
+ *
+ *   u64 id | u64 count | u64 bytes | u32 element_max | u64 low, u64 high of sum
+ * | in a stream: HEAD_STATE_SIZE bytes of state                 (little-endian)
+ *
+ * Part of the state hash and of snapshots. Pure. */
+#ifndef NODE_STORE_HEAD_H
+#define NODE_STORE_HEAD_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "node/store/store.h"
+
+enum {
+    HEAD_STATE_SIZE = 64,
+    HEAD_SIZE = 3 * 8 + 4 + 16, /* without the state */
+    HEAD_SIZE_MAX = HEAD_SIZE + HEAD_STATE_SIZE
+};
+
+struct head {
+    uint64_t id;            /* with which the keys of its elements begin */
+    uint64_t count;         /* of elements */
+    uint64_t bytes;         /* of their keys and values */
+    uint32_t element_max;   /* bytes of the largest one that it ever had */
+    struct checksum128 sum; /* of their hashes */
+    uint8_t state[HEAD_STATE_SIZE];
+};
+
+/* type: of the item. False if the value is no head; *out is zero then. */
+bool head_decode(uint8_t type, struct bytes value, struct head *out);
+/* The result borrows from `space`. */
+struct bytes head_encode(uint8_t type, const struct head *head,
+                         uint8_t space[HEAD_SIZE_MAX]);
+
+#endif

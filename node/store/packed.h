@@ -1,0 +1,70 @@
+/* The packed form of a small collection: all elements in the value of its key.
+ *
+ *   u8 count | count * element, in the order of their ranks
+ *   hash: name, value    set: name    list: value    sorted set: name, number
+ *
+ * A name or value is its size as a varint and its bytes; a number is 8 bytes.
+ * Part of the state hash and of snapshots, as are the two limits. */
+#ifndef NODE_STORE_PACKED_H
+#define NODE_STORE_PACKED_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "util/byte.h"
+
+enum { PACKED_COUNT_MAX = 128, PACKED_BYTES_MAX = 4096 };
+
+/* What a type does not have is empty. */
+struct element {
+    struct bytes name, value;
+};
+
+struct packed {
+    uint8_t type;
+    struct bytes data; /* borrowed, or in `copy`; size 0: no elements */
+    uint8_t *copy;     /* made by the first change; NULL: none */
+};
+
+/* The position of an element, or of the end. */
+struct packed_at {
+    unsigned rank;
+    size_t offset, size;
+    struct element element; /* borrowed until the next change */
+};
+
+unsigned packed_count(const struct packed *p);
+/* The first element. False: the end. */
+bool packed_first(const struct packed *p, struct packed_at *at);
+bool packed_advance(const struct packed *p, struct packed_at *at);
+/* False, and the end, if there is no such element. */
+bool packed_find(const struct packed *p, struct bytes name,
+                 struct packed_at *at);
+bool packed_find_rank(const struct packed *p, uint64_t rank,
+                      struct packed_at *at);
+/* The first element that is not before (value, name), or the end. */
+void packed_find_sorted(const struct packed *p, const struct element *e,
+                        struct packed_at *at);
+
+/* Is there space for an element, instead of `old` unless that is NULL? */
+bool packed_fits(const struct packed *p, const struct packed_at *old,
+                 const struct element *e);
+/* Remove n elements at a position, and put e there unless it is NULL. e must
+ * fit, and may borrow from p. Errors: ERR_NOMEM. */
+int packed_splice(struct packed *p, const struct packed_at *at, unsigned n,
+                  const struct element *e);
+/* Free the copy; there are no elements then. */
+void packed_clear(struct packed *p);
+
+/* Visits the elements in either direction. */
+struct packed_iter {
+    unsigned rank;                      /* of the next element */
+    uint16_t offsets[PACKED_COUNT_MAX]; /* through that rank if reverse */
+    size_t offset;                      /* else */
+};
+/* The rank must exist, as must each next element. */
+void packed_seek(struct packed_iter *it, const struct packed *p, unsigned rank);
+void packed_next(struct packed_iter *it, const struct packed *p, bool reverse,
+                 struct element *e);
+
+#endif

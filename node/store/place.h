@@ -1,0 +1,42 @@
+/* Places of the elements of a list: sequences of big-endian u64 whose byte
+ * order is the order of the list. There is a place between any two, so an
+ * insertion moves no other element. No place ends with the number 0.
+ *
+ * Part of the replicated behavior. Pure. */
+#ifndef NODE_STORE_PLACE_H
+#define NODE_STORE_PLACE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "util/byte.h"
+
+enum { PLACE_NUMBER_SIZE = 8, PLACE_SIZE_MAX = 1024 };
+
+struct place {
+    size_t size;
+    uint8_t data[PLACE_SIZE_MAX];
+};
+
+/* A place after a and before b; an empty one is that end of the list. False if
+ * it would be too long, which takes at least 4,000 insertions at one spot. */
+bool place_between(struct bytes a, struct bytes b, struct place *out);
+/* Place i of n that are evenly spaced among those that begin with `first`. */
+void place_spread(uint64_t first, uint64_t i, uint64_t n, struct place *out);
+
+/* Big-endian, as in all keys of elements. */
+static inline uint64_t place_get_number(const uint8_t *at)
+{
+    uint64_t number;
+
+    memcpy(&number, at, sizeof number);
+    return be64toh(number);
+}
+
+static inline void place_put_number(uint8_t *at, uint64_t number)
+{
+    number = htobe64(number);
+    memcpy(at, &number, sizeof number);
+}
+
+#endif

@@ -1,0 +1,438 @@
+#include "node/store/unpacked.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "node/store/elements.h"
+#include "node/store/place.h"
+#include "util/err.h"
+
+enum { BATCH = 64 }; /* items that are collected before the tree changes */
+
+static const struct bytes none = {NULL, 0};
+
+static struct store_db *map_of(const struct collection *c)
+{
+    return elements_of(c->store, c->db);
+}
+
+static bool has_hashes(const struct collection *c)
+{
+    return c->type != STORE_LIST && c->type != STORE_STREAM;
+}
+
+static struct bytes place_of(const struct store_item *item)
+{
+    return bytes_after(store_item_key(item), ELEMENTS_ID_SIZE);
+}
+
+/* The only error is a lack of memory; see store_take_failure. */
+static bool succeeded(const struct collection *c, int rc)
+{
+    if (rc != 0) {
+        c->store->has_failed = true;
+    }
+    return rc == 0;
+}
+
+/* The key of a name, borrowed until the next one. False: out of memory. */
+static bool key_of_name(const struct collection *c, struct bytes name,
+                        struct bytes *key)
+{
+    uint32_t hash = 0;
+    struct bytes prefix = {(const uint8_t *)&hash, 0};
+
+    if (has_hashes(c)) {
+        hash = htobe32((uint32_t)checksum(name.data, name.size, 0));
+        prefix.size = sizeof hash;
+    }
+    return succeeded(
+        c, elements_key(&c->store->element_key, c->head.id, prefix, name, key));
+}
+
+/* ---- changes ---- */
+
+/* What the map had before a change, which therefore costs no second hash. */
+struct totals {
+    uint64_t count, bytes;
+    struct checksum128 sum;
+};
+
+static struct totals totals_of(const struct store_db *map)
+{
+    return (struct totals){map->tree.n_items, map->data_bytes, map->hash};
+}
+
+static void account(struct collection *c, const struct totals *before, int rc)
+{
+    struct totals after = totals_of(map_of(c));
+
+    c->head.count += after.count - before->count;
+    c->head.bytes += after.bytes - before->bytes;
+    hash_add(&c->head.sum, after.sum);
+    hash_subtract(&c->head.sum, before->sum);
+    c->count = c->head.count;
+    c->changed |= rc == 0;
+    (void)succeeded(c, rc == ERR_NOTFOUND ? 0 : rc);
+}
+
+static void set_item(struct collection *c, struct bytes key, struct bytes value,
+                     uint8_t type)
+{
+    struct totals before = totals_of(map_of(c));
+
+    if (key.size + value.size > c->head.element_max) {
+        c->head.element_max = (uint32_t)(key.size + value.size);
+    }
+    account(c, &before, elements_set(c->store, map_of(c), key, value, type));
+}
+
+static void delete_item(struct collection *c, struct bytes key)
+{
+    struct totals before = totals_of(map_of(c));
+
+    account(c, &before, elements_delete(c->store, map_of(c), key));
+}
+
+/* With the value of another element, which is shared if it is large. */
+static void copy_item(struct collection *c, struct bytes place,
+                      const struct store_item *from)
+{
+    struct bytes key;
+
+    store_pace(c->store, STORE_WORK_SEARCH + place.size / STORE_WORK_BYTES);
+    if (succeeded(c, elements_key(&c->store->element_key, c->head.id, place,
+                                  none, &key))) {
+        c->store->source = from;
+        set_item(c, key, store_item_value(from), store_item_type(from));
+        c->store->source = NULL;
+    }
+}
+
+void unpacked_begin(struct collection *c)
+{
+    c->owns_id = succeeded(c, elements_begin(c->store, &c->head.id));
+    c->head.id = c->owns_id ? c->head.id : 0;
+    c->count = 0;
+}
+
+/* The store drops the id of a head when that is replaced. */
+void unpacked_clear(struct collection *c)
+{
+    if (c->owns_id) {
+        (void)succeeded(c, elements_drop(c->store, map_of(c), c->head.id));
+    }
+    memset(&c->head, 0, sizeof c->head);
+    c->owns_id = false;
+    c->count = 0;
+}
+
+/* ---- by name ---- */
+
+bool unpacked_get(const struct collection *c, struct bytes name,
+                  struct bytes *value)
+{
+    struct store_item **slot = NULL;
+    struct bytes key;
+
+    if (key_of_name(c, name, &key)) {
+        slot = tree_find(&map_of(c)->tree, key, 0);
+    }
+    if (slot != NULL && value != NULL) {
+        *value = store_item_value(*slot);
+    }
+    return slot != NULL;
+}
+
+void unpacked_put(struct collection *c, const struct element *e, uint8_t type)
+{
+    struct bytes key;
+
+    if (key_of_name(c, e->name, &key)) {
+        set_item(c, key, e->value, type);
+    }
+}
+
+void unpacked_remove(struct collection *c, struct bytes name)
+{
+    struct bytes key;
+
+    if (key_of_name(c, name, &key)) {
+        delete_item(c, key);
+    }
+}
+
+static void element_of(const struct collection *c,
+                       const struct store_item *item, struct element *e)
+{
+    e->name = c->type == STORE_LIST
+                  ? none
+                  : bytes_after(place_of(item),
+                                has_hashes(c) ? ELEMENTS_HASH_SIZE : 0);
+    e->value = store_item_value(item);
+}
+
+/* A cursor is the hash of the next name. A page never ends between equal
+ * hashes, so the cursor of a later page is not 0. */
+uint64_t unpacked_scan(const struct collection *c, uint64_t cursor,
+                       uint64_t count, collection_visit_cb *cb, void *ctx)
+{
+    uint8_t start[ELEMENTS_ID_SIZE + 8];
+    struct bytes from = {start, ELEMENTS_ID_SIZE + ELEMENTS_HASH_SIZE};
+    const struct store_item *item;
+    struct tree_iter it;
+
+    if (cursor > UINT32_MAX) {
+        return 0;
+    }
+    place_put_number(start, c->head.id);
+    place_put_number(start + ELEMENTS_ID_SIZE, cursor << 32);
+    tree_seek(&it, &map_of(c)->tree, &from, true);
+    for (uint64_t n = 0; (item = tree_next(&it)) != NULL; n++) {
+        const uint8_t *key = store_item_key(item).data;
+        struct element e;
+        uint32_t hash;
+
+        if (place_get_number(key) != c->head.id) {
+            break;
+        }
+        memcpy(&hash, key + ELEMENTS_ID_SIZE, sizeof hash);
+        if (n > 0 && n >= count && be32toh(hash) != cursor) {
+            return be32toh(hash);
+        }
+        cursor = be32toh(hash);
+        element_of(c, item, &e);
+        store_pace(c->store, STORE_WORK_VISIT);
+        if (!cb(ctx, &e)) {
+            break;
+        }
+    }
+    return 0;
+}
+
+/* ---- by rank ---- */
+
+/* The rank in a tree at which the items of an id begin. */
+static uint64_t first_rank(const struct tree *t, uint64_t id)
+{
+    uint8_t encoded[ELEMENTS_ID_SIZE];
+
+    place_put_number(encoded, id);
+    return tree_rank(t, (struct bytes){encoded, sizeof encoded});
+}
+
+/* Move to the gap before the item of a rank. The ends need one search. */
+static void seek_gap(struct tree_iter *it, const struct collection *c,
+                     const struct tree *t, uint64_t rank)
+{
+    bool is_end = rank == c->count && rank > 0;
+    uint8_t encoded[ELEMENTS_ID_SIZE];
+    struct bytes id = {encoded, sizeof encoded};
+
+    if (rank == 0 || is_end) {
+        place_put_number(encoded, c->head.id + is_end);
+        tree_seek(it, t, &id, true);
+    } else {
+        tree_seek_rank(it, t, first_rank(t, c->head.id) + rank);
+    }
+}
+
+void unpacked_seek(struct collection_iter *it, uint64_t rank)
+{
+    const struct store_db *map = map_of(it->collection);
+
+    seek_gap(&it->tree, it->collection,
+             it->by_number ? &map->order : &map->tree, rank + it->reverse);
+}
+
+void unpacked_next(struct collection_iter *it, struct element *e)
+{
+    const struct store_item *item =
+        it->reverse ? tree_previous(&it->tree) : tree_next(&it->tree);
+
+    assert(item != NULL);
+    if (it->by_number) {
+        e->value = (struct bytes){place_of(item).data, ELEMENTS_NUMBER_SIZE};
+        e->name = bytes_after(place_of(item), ELEMENTS_NUMBER_SIZE);
+    } else {
+        element_of(it->collection, item, e);
+    }
+}
+
+/* Get n items from a rank on. They stay valid while others change. */
+static void collect(const struct collection *c, const struct tree *t,
+                    uint64_t rank, struct store_item **items, size_t n)
+{
+    struct tree_iter it;
+
+    if (rank > 0 && rank + n == c->count) {
+        seek_gap(&it, c, t, c->count);
+        for (size_t i = n; i > 0; i--) {
+            items[i - 1] = tree_previous(&it);
+        }
+        return;
+    }
+    seek_gap(&it, c, t, rank);
+    for (size_t i = 0; i < n; i++) {
+        items[i] = tree_next(&it);
+    }
+}
+
+void unpacked_remove_range(struct collection *c, uint64_t rank, uint64_t n)
+{
+    struct store_db *map = map_of(c);
+    bool by_number = c->type == STORE_ZSET;
+
+    while (n > 0 && !c->store->has_failed) {
+        struct store_item *items[BATCH];
+        size_t n_items = n < BATCH ? (size_t)n : BATCH;
+
+        collect(c, by_number ? &map->order : &map->tree, rank, items, n_items);
+        for (size_t i = 0; i < n_items; i++) {
+            store_pace(c->store,
+                       STORE_WORK_SEARCH +
+                           store_item_bytes(items[i]) / STORE_WORK_BYTES);
+            if (by_number) {
+                unpacked_remove(
+                    c, bytes_after(place_of(items[i]), ELEMENTS_NUMBER_SIZE));
+            } else {
+                delete_item(c, store_item_key(items[i]));
+            }
+        }
+        n -= n_items;
+    }
+}
+
+void unpacked_copy(struct collection *to, const struct collection *from)
+{
+    for (uint64_t rank = 0; rank < from->count && !to->store->has_failed;
+         rank += BATCH) {
+        struct store_item *items[BATCH];
+        size_t n = from->count - rank < BATCH ? from->count - rank : BATCH;
+
+        collect(from, &map_of(from)->tree, rank, items, n);
+        for (size_t i = 0; i < n; i++) {
+            copy_item(to, place_of(items[i]), items[i]);
+        }
+    }
+}
+
+static uint64_t rank_in(const struct collection *c, const struct tree *t,
+                        struct bytes a, struct bytes b)
+{
+    struct bytes key;
+
+    return succeeded(
+               c, elements_key(&c->store->element_key, c->head.id, a, b, &key))
+               ? tree_rank(t, key) - first_rank(t, c->head.id)
+               : 0;
+}
+
+uint64_t unpacked_rank(const struct collection *c, struct bytes number,
+                       struct bytes name)
+{
+    const struct store_db *map = map_of(c);
+
+    return rank_in(c, number.size > 0 ? &map->order : &map->tree, number, name);
+}
+
+uint64_t unpacked_count_ordered(const struct collection *c)
+{
+    const struct tree *order = &map_of(c)->order;
+
+    return first_rank(order, c->head.id + 1) - first_rank(order, c->head.id);
+}
+
+/* ---- lists ---- */
+
+/* Give short places to all elements whose place begins with this number: those
+ * that were inserted between two that were pushed. Their ranks stay. */
+static void spread(struct collection *c, uint64_t first)
+{
+    const struct tree *t = &map_of(c)->tree;
+    uint8_t number[PLACE_NUMBER_SIZE];
+    struct bytes prefix = {number, sizeof number};
+    struct store_item **items;
+    struct place place;
+    struct tree_iter it;
+    uint64_t rank, n;
+
+    place_put_number(number, first);
+    rank = rank_in(c, t, prefix, none);
+    place_put_number(number, first + 1);
+    n = rank_in(c, t, prefix, none) - rank;
+    items =
+        c->store->has_failed ? NULL : calloc(n, sizeof(struct store_item *));
+    if (items == NULL) {
+        (void)succeeded(c, ERR_NOMEM);
+        return;
+    }
+    seek_gap(&it, c, t, rank);
+    for (uint64_t i = 0; i < n; i++) {
+        store_pace(c->store, STORE_WORK_VISIT);
+        items[i] = store_item_ref(tree_next(&it));
+    }
+    unpacked_remove_range(c, rank, n);
+    for (uint64_t i = 0; i < n; i++) {
+        place_spread(first, i, n, &place);
+        copy_item(c, (struct bytes){place.data, place.size}, items[i]);
+        store_item_unref(items[i]);
+    }
+    free(items);
+}
+
+/* False after setting *first: the places before the gap are too long. */
+static bool find_place(const struct collection *c, uint64_t rank,
+                       struct place *out, uint64_t *first)
+{
+    struct store_item *items[2];
+    bool has_before = rank > 0, has_after = rank < c->count;
+    struct bytes before = none, after = none;
+
+    collect(c, &map_of(c)->tree, rank - has_before, items,
+            (size_t)has_before + has_after);
+    if (has_before) {
+        before = place_of(items[0]);
+        *first = place_get_number(before.data);
+    }
+    if (has_after) {
+        after = place_of(items[has_before]);
+    }
+    return place_between(before, after, out);
+}
+
+void unpacked_insert(struct collection *c, uint64_t rank, struct bytes value)
+{
+    struct store_item *kept = NULL;
+    struct place place;
+    uint64_t first = 0;
+
+    if (!find_place(c, rank, &place, &first)) {
+        /* value may belong to an element that moves. */
+        kept = store_item_new(none, value, 0, 0, 0);
+        if (kept == NULL) {
+            (void)succeeded(c, ERR_NOMEM);
+            return;
+        }
+        value = store_item_value(kept);
+        spread(c, first);
+        if (!c->store->has_failed) {
+            (void)find_place(c, rank, &place, &first);
+        }
+    }
+    if (!c->store->has_failed) {
+        unpacked_put(c, &(struct element){{place.data, place.size}, value},
+                     STORE_ELEMENT);
+    }
+    if (kept != NULL) {
+        store_item_unref(kept);
+    }
+}
+
+void unpacked_replace(struct collection *c, uint64_t rank, struct bytes value)
+{
+    struct store_item *item;
+
+    collect(c, &map_of(c)->tree, rank, &item, 1);
+    unpacked_put(c, &(struct element){place_of(item), value}, STORE_ELEMENT);
+}
