@@ -45,6 +45,7 @@ services:
       CONCORDKV_ID: 1
       CONCORDKV_ADVERTISE_CLIENT: node1:6379
       CONCORDKV_ADVERTISE_PEER: node1:7379
+      CONCORDKV_ADVERTISE_HTTP: 127.0.0.1:${CONCORDKV_HTTP_PORT_1:-8001}
     volumes: ["node1:/var/lib/concordkv"]
     ports:
       - 127.0.0.1:${CONCORDKV_PORT_1:-7001}:6380
@@ -57,6 +58,7 @@ services:
       CONCORDKV_ID: 2
       CONCORDKV_ADVERTISE_CLIENT: node2:6379
       CONCORDKV_ADVERTISE_PEER: node2:7379
+      CONCORDKV_ADVERTISE_HTTP: 127.0.0.1:${CONCORDKV_HTTP_PORT_2:-8002}
     volumes: ["node2:/var/lib/concordkv"]
     ports:
       - 127.0.0.1:${CONCORDKV_PORT_2:-7002}:6380
@@ -69,6 +71,7 @@ services:
       CONCORDKV_ID: 3
       CONCORDKV_ADVERTISE_CLIENT: node3:6379
       CONCORDKV_ADVERTISE_PEER: node3:7379
+      CONCORDKV_ADVERTISE_HTTP: 127.0.0.1:${CONCORDKV_HTTP_PORT_3:-8003}
     volumes: ["node3:/var/lib/concordkv"]
     ports:
       - 127.0.0.1:${CONCORDKV_PORT_3:-7003}:6380

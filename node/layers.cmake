@@ -17,3 +17,15 @@ layer(node/net node/service)
 target_link_libraries(node_net PUBLIC PkgConfig::UV PkgConfig::MHD
                       PkgConfig::OPENSSL)
 layer(node/daemon node/net node/config)
+
+# The files of the status page, as the C strings page_html, page_css and page_js.
+set(page_source "/* Generated from node/daemon/page/. */\n")
+foreach(kind html css js)
+  set(file ${CMAKE_CURRENT_LIST_DIR}/daemon/page/page.${kind})
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
+  file(READ ${file} hex HEX)
+  string(REGEX REPLACE "(..)" "0x\\1," bytes "${hex}")
+  string(APPEND page_source "const unsigned char page_${kind}[] = {${bytes}0};\n")
+endforeach()
+file(GENERATE OUTPUT ${CMAKE_BINARY_DIR}/page.c CONTENT "${page_source}")
+target_sources(node_daemon PRIVATE ${CMAKE_BINARY_DIR}/page.c)

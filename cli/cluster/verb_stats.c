@@ -76,7 +76,7 @@ static const struct stats_table {
       {{"compactions", "COMPACTIONS", COLUMN_NUMBER},
        METRIC_VALUE,
        "compactions"},
-      {{"compaction_us_p50", "P50", COLUMN_MICROS},
+      {{"compaction_us_p50", NULL, COLUMN_MICROS},
        METRIC_P50,
        LATENCY "compaction"},
       {{"compaction_us_p99", "P99", COLUMN_MICROS},

@@ -33,6 +33,7 @@ struct config {
     char listen_external[ADDRESS_TEXT_MAX + 1];
     char advertise_external[CONFIG_TEXT_MAX];
     char advertise_client[ADDRESS_TEXT_MAX + 1];
+    char advertise_http[ADDRESS_TEXT_MAX + 1];
     char advertise_peer[ADDRESS_TEXT_MAX + 1];
     char log_level[8];
     uint64_t drain_timeout_ms;

@@ -71,8 +71,12 @@ const struct config_option config_options[] = {
     {ADDRESS(START, "listen-peer", listen_peer, "127.0.0.1:7379",
              "Accept the other nodes on this address.")},
     {ADDRESS(START, "listen-http", listen_http, "",
-             "Serve /metrics, /livez and /readyz on this address, without "
-             "authentication or TLS. Empty disables.")},
+             "Serve the status page, /metrics, /livez and /readyz on this "
+             "address, without authentication or TLS. Empty disables.")},
+    {ADDRESS(START, "advertise-http", advertise_http, "",
+             "Set the address at which browsers reach the status page. Empty "
+             "takes listen-http; if that is 0.0.0.0 or [::], its port with the "
+             "host of advertise-client. Port 0 means unknown.")},
     {ADDRESS(START, "advertise-client", advertise_client, "",
              "Set the address at which clients reach this node. Empty takes "
              "listen-client; if that is 0.0.0.0 or [::], its port with the "

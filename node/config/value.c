@@ -54,6 +54,11 @@ static int set_value(struct config *c, const struct config_option *o,
                            info);
     case OPTION_ADDRESS:
         rc = set_text(c, o, value_trim(text), info);
+        /* Port 0: the container engine chooses one, so it is unknown. */
+        if (field == c->advertise_http && strrchr(field, ':') != NULL &&
+            strcmp(strrchr(field, ':'), ":0") == 0) {
+            return rc;
+        }
         return rc == 0 && text.size > 0 ? address_parse(field, &address, info)
                                         : rc;
     case OPTION_CHOICE:

@@ -110,6 +110,8 @@ static void flush(uv_prepare_t *prepare)
         transport_flush(d->transport);
         again = server_flush(d->server);
     }
+    overview_set_leader(&d->overview, replica_leader(d->replica),
+                        replica_term(d->replica), uv_now(&d->loop));
     arm_deadline(d, again);
     measure_iteration(d);
 }
@@ -215,6 +217,9 @@ static void tick(uv_timer_t *timer)
         daemon_check_memory(d);
         daemon_password_reload(d);
         daemon_peers_sync(d);
+        if (daemon_now_ms() >= d->summary_due_ms) {
+            daemon_summary_send(d);
+        }
     } else {
         end_waiting(d);
     }
@@ -336,6 +341,8 @@ static int open_log(struct daemon *d, struct err_info *info)
     service_events(d->service, &events);
     events.diverged = daemon_diverged;
     events.diverged_ctx = d;
+    events.summary = daemon_summary_received;
+    events.summary_ctx = d;
     rc = rc == 0 ? replica_open(&ro, &d->io, &events, &d->replica, info) : rc;
     return rc == 0 ? confirm_log(d, info) : rc;
 }

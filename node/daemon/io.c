@@ -139,7 +139,9 @@ int daemon_io_init(struct daemon *d)
 {
     ssize_t n = getrandom(&d->random, sizeof d->random, 0);
 
-    if (n != (ssize_t)sizeof d->random) {
+    if (n != (ssize_t)sizeof d->random ||
+        getrandom(d->run_id, sizeof d->run_id, 0) !=
+            (ssize_t)sizeof d->run_id) {
         return ERR_IO;
     }
     d->random |= 1; /* xorshift never leaves zero */

@@ -29,6 +29,26 @@ static uint64_t time_us(const struct timeval *t)
     return (uint64_t)t->tv_sec * 1000000 + (uint64_t)t->tv_usec;
 }
 
+/* Of jemalloc(3); NULL under a sanitizer, which has its own allocator. */
+int mallctl(const char *name, void *old, size_t *old_size, void *new,
+            size_t new_size) __attribute__((weak));
+
+/* Renewing the statistics takes the locks of the allocator, and clients may
+ * send INFO often. */
+static uint64_t allocated_bytes(struct daemon *d)
+{
+    uint64_t epoch = 1;
+    size_t bytes = 0, size = sizeof bytes;
+
+    if (mallctl != NULL && daemon_now_ms() >= d->allocated_due_ms &&
+        mallctl("epoch", NULL, NULL, &epoch, sizeof epoch) == 0 &&
+        mallctl("stats.allocated", &bytes, &size, NULL, 0) == 0) {
+        d->allocated_bytes = bytes;
+        d->allocated_due_ms = daemon_now_ms() + DAEMON_TICK_MS;
+    }
+    return d->allocated_bytes;
+}
+
 static void fill_process(struct daemon *d, uint64_t leader,
                          struct info_process *p)
 {
@@ -49,6 +69,7 @@ static void fill_process(struct daemon *d, uint64_t leader,
     p->leader_client_address =
         leader != 0 ? transport_client_address(d->transport, leader) : NULL;
     p->cluster_id = d->self.cluster_id;
+    p->run_id = d->run_id;
     p->pid = (uint64_t)getpid();
     if (address_parse(c->listen_client, &address, NULL) == 0) {
         p->port = strtoull(address.port, NULL, 10);
@@ -56,6 +77,7 @@ static void fill_process(struct daemon *d, uint64_t leader,
     p->uptime_ms = daemon_now_ms() - d->start_ms;
     uv_resident_set_memory(&rss);
     p->rss_bytes = rss;
+    p->allocated_bytes = allocated_bytes(d);
     if (getrusage(RUSAGE_SELF, &usage) == 0) {
         p->rss_peak_bytes = (uint64_t)usage.ru_maxrss * 1024;
         p->cpu_user_us = time_us(&usage.ru_utime);

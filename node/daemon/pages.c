@@ -1,5 +1,5 @@
 /* The pages of --listen-http. They are public, so they contain no keys, values,
- * user names, paths or addresses. */
+ * user names or paths, and only the status page has addresses of members. */
 #include "node/daemon/private.h"
 
 #include <string.h>
@@ -52,9 +52,10 @@ const char *daemon_unready(struct daemon *d)
     return NULL;
 }
 
-static enum http_status page(void *ctx, const char *path, struct buffer *body)
+static enum http_status page(void *ctx, const char *path, struct http_page *out)
 {
     struct daemon *d = ctx;
+    struct buffer *body = &out->body;
     const char *reason = NULL;
 
     if (strcmp(path, "/metrics") == 0) {
@@ -66,7 +67,10 @@ static enum http_status page(void *ctx, const char *path, struct buffer *body)
     if (strcmp(path, "/readyz") == 0) {
         reason = daemon_unready(d);
     } else if (strcmp(path, "/livez") != 0) {
-        buffer_printf(body, "not found: use /metrics, /livez or /readyz\n");
+        if (daemon_status_page(d, path, out)) {
+            return HTTP_OK;
+        }
+        buffer_printf(body, "not found: use /, /metrics, /livez or /readyz\n");
         return HTTP_NOT_FOUND;
     }
     buffer_printf(body, "%s\n", reason != NULL ? reason : "ok");

@@ -139,6 +139,11 @@ void daemon_peers_update(struct daemon *d)
     unsigned n;
 
     d->peers_changed = false;
+    /* A halted node is about to drop its peers: let their pages show why. */
+    if (d->halt[0] != '\0' && transport_get_peer(d->transport, 0, &peer)) {
+        daemon_summary_send(d);
+        transport_flush(d->transport);
+    }
     daemon_joining_sync(d);
     d->peers_version = replica_members_version(d->replica);
     replica_status(d->replica, &s);

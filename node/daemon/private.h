@@ -10,6 +10,7 @@
 #include "node/replica/replica.h"
 #include "node/net/http.h"
 #include "node/net/server.h"
+#include "node/report/overview.h"
 #include "node/service/service.h"
 #include "node/net/transport.h"
 
@@ -65,6 +66,7 @@ struct daemon {
     bool is_cut_off; /* while stopping; see DAEMON_CUT_OFF_MS */
     struct node_io io;
     uint64_t random;
+    uint8_t run_id[INFO_RUN_ID_SIZE];
     uint64_t start_ms;
     uint64_t listening_ms;   /* since when peers get an answer; 0: not yet */
     uint64_t clients_max;    /* that the limit of open files allows */
@@ -72,6 +74,7 @@ struct daemon {
     uint64_t resident_max;   /* above it, no data is added; 0: not computed */
     uint64_t memory_limit;   /* as last read; 0: not yet */
     uint64_t memory_limit_due_ms;
+    uint64_t allocated_bytes, allocated_due_ms; /* as last read */
     /* Busy time of loop iterations. */
     struct histogram iteration_us;
     uint64_t iteration_us_max;
@@ -105,6 +108,8 @@ struct daemon {
     bool has_alias;     /* but it has reached itself there */
     bool peers_changed; /* daemon_peers_update is due */
     uint64_t peers_version; /* replica_members_version at the last one */
+    struct overview overview;
+    uint64_t summary_due_ms;
 };
 
 /* io.c */
@@ -140,6 +145,15 @@ void daemon_describe(struct daemon *d, struct info_process *out);
 int daemon_open_http(struct daemon *d, struct err_info *info);
 /* Why clients should use another node, as "token: text"; NULL: it is ready. */
 const char *daemon_unready(struct daemon *d);
+
+/* pages_status.c */
+/* Write the status page or its data. Returns false for another path. */
+bool daemon_status_page(struct daemon *d, const char *path,
+                        struct http_page *page);
+/* Send the summary of this node to the peers, and set summary_due_ms. */
+void daemon_summary_send(struct daemon *d);
+/* replica_events.summary */
+void daemon_summary_received(void *daemon, uint64_t from, struct bytes body);
 
 /* password.c */
 /* Read the passwords and pass them to the service. Errors: ERR_INVALID. */

@@ -37,20 +37,30 @@ struct http {
 /* ---- requests ---- */
 
 static enum MHD_Result respond(struct MHD_Connection *connection,
-                               unsigned status, const struct buffer *body)
+                               unsigned status, const struct http_page *page)
 {
+    const char *const headers[][2] = {
+        {"Content-Type", page->type},
+        {"Content-Security-Policy", (const char *)buffer_data(&page->policy)},
+        {"X-Content-Type-Options", "nosniff"},
+        {"Cache-Control", "no-store"},
+        {"Allow", "GET, HEAD"},
+        {"Connection", "close"},
+        {"Access-Control-Allow-Origin", page->is_shared ? "*" : NULL}};
     struct MHD_Response *response = MHD_create_response_from_buffer(
-        buffer_size(body), body->base, MHD_RESPMEM_MUST_COPY);
-    enum MHD_Result result = MHD_NO;
+        buffer_size(&page->body), page->body.base, MHD_RESPMEM_MUST_COPY);
+    enum MHD_Result result = MHD_YES;
 
     if (response == NULL) {
         return MHD_NO;
     }
-    /* The version is that of Prometheus' text format. */
-    if (MHD_add_response_header(response, "Content-Type",
-                                "text/plain; version=0.0.4; charset=utf-8") &&
-        MHD_add_response_header(response, "Allow", "GET, HEAD") &&
-        MHD_add_response_header(response, "Connection", "close")) {
+    for (size_t i = 0; i < sizeof headers / sizeof *headers; i++) {
+        if (result == MHD_YES && headers[i][1] != NULL) {
+            result =
+                MHD_add_response_header(response, headers[i][0], headers[i][1]);
+        }
+    }
+    if (result == MHD_YES) {
         result = MHD_queue_response(connection, status, response);
     }
     MHD_destroy_response(response);
@@ -65,20 +75,29 @@ static enum MHD_Result requested(void *ctx, struct MHD_Connection *connection,
     struct http *h = ctx;
     unsigned status = MHD_HTTP_METHOD_NOT_ALLOWED;
     enum MHD_Result result;
-    struct buffer body;
+    /* The version is that of Prometheus' text format. */
+    struct http_page page = {.type =
+                                 "text/plain; version=0.0.4; charset=utf-8"};
 
     (void)version;
     (void)upload;
     (void)upload_size;
     (void)state;
-    buffer_init(&body);
+    buffer_init(&page.body);
+    buffer_init(&page.policy);
+    buffer_printf(&page.policy, "default-src 'none'; base-uri 'none'; "
+                                "form-action 'none'; frame-ancestors 'none'");
     if (strcmp(method, "GET") == 0 || strcmp(method, "HEAD") == 0) {
-        status = h->options.page(h->options.ctx, path, &body);
+        status = h->options.page(h->options.ctx, path, &page);
     } else {
-        buffer_printf(&body, "method not allowed: use GET\n");
+        buffer_printf(&page.body, "method not allowed: use GET\n");
     }
-    result = body.failed ? MHD_NO : respond(connection, status, &body);
-    buffer_close(&body);
+    buffer_append(&page.policy, "", 1);
+    result = page.body.failed || page.policy.failed
+                 ? MHD_NO
+                 : respond(connection, status, &page);
+    buffer_close(&page.body);
+    buffer_close(&page.policy);
     return result;
 }
 

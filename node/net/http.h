@@ -1,4 +1,4 @@
-/* The HTTP port: pages of text for GET and HEAD, by libmicrohttpd.
+/* The HTTP port: pages for GET and HEAD, by libmicrohttpd.
  *
  * Its clients are not authenticated, so all that they can use is limited:
  * - A connection carries one request, whose body is not read, and ends after
@@ -25,9 +25,18 @@ enum http_status {
     HTTP_UNAVAILABLE = 503
 };
 
-/* Append a page to body. path is raw input without the query; borrowed. */
+struct http_page {
+    struct buffer body;
+    const char *type; /* static; initially plain text */
+    /* Content-Security-Policy. It forbids everything until "; directive" is
+     * appended. */
+    struct buffer policy;
+    bool is_shared; /* scripts of any origin may read it */
+};
+
+/* Fill the page. path is raw input without the query; borrowed. */
 typedef enum http_status (*http_page_cb)(void *ctx, const char *path,
-                                         struct buffer *body);
+                                         struct http_page *page);
 
 struct http_options {
     http_page_cb page;

@@ -226,6 +226,11 @@ void replica_receive(struct replica *r, uint64_t from, void *block, size_t size)
     case WIRE_HEALTH:
         health_received(r, &m);
         break;
+    case WIRE_SUMMARY:
+        if (r->events.summary != NULL) {
+            r->events.summary(r->events.summary_ctx, from, m.as.summary);
+        }
+        break;
     case WIRE_SNAPSHOT_FETCH:
     case WIRE_SNAPSHOT_CHUNK:
         receive_snapshot(r, &m, block);

@@ -108,6 +108,9 @@ struct replica_events {
      * out of service. Called once, from replica_receive; text is borrowed. */
     void (*diverged)(void *diverged_ctx, const char *text);
     void *diverged_ctx;
+    /* The body of a peer's WIRE_SUMMARY, borrowed. May be NULL. */
+    void (*summary)(void *summary_ctx, uint64_t from, struct bytes body);
+    void *summary_ctx;
 };
 
 /* io and events are copied. Errors: those of raftlog_open and snapshots_open;

@@ -72,6 +72,7 @@ static void put_server(struct report *r, const struct info_facts *f)
     report_number(r, NULL, 1, metric, "Always 1.");
     report_number(r, NULL, p->ready, "ready", "1 if /readyz succeeds.");
     put_number(r, "process_id", p->pid);
+    put_hex(r, "run_id", p->run_id, INFO_RUN_ID_SIZE);
     put_number(r, "tcp_port", p->port);
     put_text(r, "listen_client", p->listen_client);
     put_text(r, "listen_peer", p->listen_peer);
@@ -115,7 +116,6 @@ static void put_memory(struct report *r, const struct info_facts *f)
     put_text(r, "maxmemory_policy", "noeviction");
     put_text(r, "mem_allocator", "jemalloc");
     if (f->process != NULL) {
-        /* The allocator's own count would take a walk through its lists. */
         put_number(r, "used_memory", f->process->rss_bytes);
         put_human(r, "used_memory_human", f->process->rss_bytes);
         put_number(r, "used_memory_peak", f->process->rss_peak_bytes);
@@ -126,6 +126,14 @@ static void put_memory(struct report *r, const struct info_facts *f)
         report_number(r, "used_memory_rss", f->process->rss_bytes,
                       "memory_resident_bytes",
                       "Resident memory of the process.");
+    }
+    if (f->process != NULL && f->process->allocated_bytes != 0) {
+        report_number(r, "allocator_allocated", f->process->allocated_bytes,
+                      "memory_allocated_bytes",
+                      "Memory that the process has allocated and not freed.");
+        report_printf(r, "mem_fragmentation_ratio:%.2f\r\n",
+                      (double)f->process->rss_bytes /
+                          (double)f->process->allocated_bytes);
     }
     if (f->status != NULL) {
         report_number(r, "used_memory_dataset", f->store_bytes,
@@ -159,6 +167,10 @@ static void put_compaction(struct report *r, const struct compaction_stats *c)
                c->n_done == 0 ? 0 : c->ms_total / c->n_done);
     put_number(r, "compaction_ms_max", c->ms_max);
     put_number(r, "compaction_reserve_bytes", c->reserve_bytes);
+    report_number(r, "snapshot_deltas", c->n_deltas, "snapshot_deltas",
+                  "Deltas in the snapshot chain.");
+    report_number(r, "snapshot_delta_bytes", c->delta_bytes,
+                  "snapshot_delta_size_bytes", "Disk space of these deltas.");
     put_number(r, "log_first_index", c->first_index);
     put_number(r, "log_used_bytes", c->frame_bytes);
     report_number(r, "log_retained_bytes", c->kept_bytes, "log_retained_bytes",
@@ -477,6 +489,8 @@ static void put_stats(struct report *r, const struct info_facts *f)
                   "request_errors_total{reason=\"clusterdown\"}", "");
     report_number(r, "refused_requests", s->n_refused,
                   "request_errors_total{reason=\"refused\"}", "");
+    report_number(r, "total_error_replies", s->n_error_replies,
+                  "error_replies_total", "Replies that are errors.");
     report_number(r, "slow_requests", s->n_slow, "slow_requests_total",
                   "Requests that reached --slowlog-log-slower-than.");
     report_number(r, "stale_reads", s->n_stale, "stale_reads_total",

@@ -18,6 +18,8 @@
 /* The Redis version whose commands are supported, for tools that check it. */
 #define INFO_REDIS_VERSION "7.0.0"
 
+enum { INFO_RUN_ID_SIZE = 20 };
+
 /* Facts that only the process knows. Strings are borrowed; NULL: omitted. */
 struct info_process {
     const char *version;
@@ -28,10 +30,12 @@ struct info_process {
     const char *client_address;        /* advertised */
     const char *leader_client_address; /* NULL: unknown */
     const uint8_t *cluster_id;         /* RAFTLOG_CLUSTER_ID_SIZE bytes */
+    const uint8_t *run_id;             /* INFO_RUN_ID_SIZE bytes */
     uint64_t pid;
     uint64_t port;
     uint64_t uptime_ms;
     uint64_t rss_bytes, rss_peak_bytes;
+    uint64_t allocated_bytes; /* in use, says the allocator; 0: unknown */
     uint64_t cpu_user_us, cpu_system_us;
     uint64_t system_bytes; /* memory of the machine or container */
     bool redirect;         /* --redirect moved */

@@ -276,10 +276,9 @@ void service_reset_stats(struct service *service)
     core_reset_stats(&service->core);
 }
 
-/* Write INFO, or the metrics if argv is NULL. */
-static void describe(struct service *service,
-                     const struct info_process *process, uint32_t argc,
-                     const struct bytes *argv, struct buffer *reply)
+void service_describe(struct service *service,
+                      const struct info_process *process, service_facts_cb use,
+                      void *ctx)
 {
     struct core *s = &service->core;
     struct service_stats stats;
@@ -314,21 +313,35 @@ static void describe(struct service *service,
         facts.loading = replica_is_loading(s->replica);
         facts.store_bytes = store_memory(store);
     }
-    if (argv != NULL) {
-        info_reply(&facts, argc, argv, reply);
-    } else {
-        info_metrics(&facts, reply);
-    }
+    use(ctx, &facts);
+}
+
+struct info_request {
+    uint32_t argc;
+    const struct bytes *argv;
+    struct buffer *reply;
+};
+
+static void put_info(void *ctx, const struct info_facts *facts)
+{
+    const struct info_request *r = ctx;
+    info_reply(facts, r->argc, r->argv, r->reply);
 }
 
 void service_info(struct service *service, const struct info_process *process,
                   uint32_t argc, const struct bytes *argv, struct buffer *reply)
 {
-    describe(service, process, argc, argv, reply);
+    struct info_request request = {argc, argv, reply};
+    service_describe(service, process, put_info, &request);
+}
+
+static void put_metrics(void *text, const struct info_facts *facts)
+{
+    info_metrics(facts, text);
 }
 
 void service_metrics(struct service *service,
                      const struct info_process *process, struct buffer *text)
 {
-    describe(service, process, 0, NULL, text);
+    service_describe(service, process, put_metrics, text);
 }

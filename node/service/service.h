@@ -132,5 +132,10 @@ void service_info(struct service *s, const struct info_process *process,
 /* Append the metrics in Prometheus' text format. */
 void service_metrics(struct service *s, const struct info_process *process,
                      struct buffer *text);
+/* Call `use` with the facts of INFO, which it borrows. */
+struct info_facts;
+typedef void (*service_facts_cb)(void *ctx, const struct info_facts *facts);
+void service_describe(struct service *s, const struct info_process *process,
+                      service_facts_cb use, void *ctx);
 
 #endif

@@ -185,6 +185,8 @@ bool session_emit_first(struct session *session)
     if (r->handler != NULL && r->handler->delivered != NULL) {
         r->handler->delivered(r, from);
     }
+    s->stats.n_error_replies += buffer_size(&session->output) > from &&
+                                buffer_data(&session->output)[from] == '-';
     if (r->resp3) {
         resp3_convert(&session->output, from);
     }

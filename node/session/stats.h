@@ -14,6 +14,7 @@ struct service_stats {
     uint64_t n_sessions, n_sessions_total;
     uint64_t n_commands, n_reads, n_writes, n_forwarded, n_retried;
     uint64_t n_unknown, n_clusterdown, n_refused;
+    uint64_t n_error_replies;
     uint64_t n_denied_auth, n_denied_command, n_denied_key;
     uint64_t n_hits, n_misses; /* keys that reads looked up */
     uint64_t commands_per_s;   /* over the last second or more */

@@ -292,6 +292,8 @@ void snapshots_get_compaction(const struct snapshots *s,
     out->kept_bytes = raftlog_kept_bytes(s->log, s->index, &out->kept_ms);
     out->reserve_bytes = next_base_bytes(s);
     out->n_early_releases = s->retention.n_early_releases;
+    out->n_deltas = s->chain.n_files > 0 ? s->chain.n_files - 1 : 0;
+    out->delta_bytes = snapshot_chain_bytes(&s->chain, 1);
 }
 
 const struct compaction_histograms *

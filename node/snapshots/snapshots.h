@@ -186,6 +186,7 @@ struct compaction_stats {
     uint64_t kept_bytes;       /* of sealed files that the snapshot covers */
     uint64_t kept_ms;          /* since the oldest of them was sealed */
     uint64_t n_early_releases; /* because the disk was full */
+    uint64_t n_deltas, delta_bytes; /* of the chain */
 };
 void snapshots_get_compaction(const struct snapshots *s,
                               struct compaction_stats *out);

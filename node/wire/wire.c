@@ -23,6 +23,7 @@
  *   StateHash, Result    configuration index, applied index,
  *                        2 * (index, term, hash low, hash high)
  *   Health               u8 ready, bytes of space
+ *   Summary              (body)
  * The candidate of a RequestVote is its sender. */
 #include "node/wire/wire.h"
 
@@ -425,6 +426,9 @@ static void decode_own(struct byte_reader *r, struct wire_message *m)
         m->as.health.ready = get_bool(r);
         m->as.health.space_bytes = byte_get_u64(r);
         break;
+    case WIRE_SUMMARY:
+        get_body(r, &m->as.summary);
+        break;
     case WIRE_MEMBER:
     case WIRE_MEMBER_RESULT:
         m->as.member.request_id = byte_get_u64(r);
@@ -627,6 +631,8 @@ static void encode_own(struct byte_writer *w, const struct wire_message *m)
     case WIRE_HEALTH:
         byte_put_u8(w, m->as.health.ready);
         byte_put_u64(w, m->as.health.space_bytes);
+        break;
+    case WIRE_SUMMARY:
         break;
     case WIRE_MEMBER:
     case WIRE_MEMBER_RESULT:

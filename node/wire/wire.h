@@ -58,8 +58,9 @@ enum wire_type {
     WIRE_MEMORY_MAX = 25,    /* --memory-max of the sender */
     WIRE_STATE_HASH = 26,    /* asks for the hashes at these indexes */
     WIRE_STATE_HASH_RESULT = 27,
-    WIRE_HEALTH = 28, /* node/replica/health.h; since version 3 */
-    WIRE_TYPE_MAX = 28
+    WIRE_HEALTH = 28,  /* node/replica/health.h; since version 3 */
+    WIRE_SUMMARY = 29, /* node/report/summary.h; since version 3 */
+    WIRE_TYPE_MAX = 29
 };
 
 /* Order is kept within a lane. Each has its own connection: no other message
@@ -162,6 +163,7 @@ struct wire_message {
             bool ready;
             uint64_t space_bytes; /* as raftlog_space */
         } health;
+        struct bytes summary;
     } as;
     struct bytes manifest;
 };

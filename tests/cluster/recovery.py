@@ -394,8 +394,11 @@ class Recovery(unittest.TestCase):
         self.assertIn('no majority decides',
                       self.ctl('wait-healthy', '--timeout', '100ms', at=[bad], code=5))
         self.assertIn('no majority decides', self.back_up(good)['notes'])
+        away.http_port, = free_ports(1)
+        away.options += ['--listen-http', f'127.0.0.1:{away.http_port}']
         away.start()
         wait(lambda: bad.info('state_divergence') == 'diverged')
+        wait(lambda: '"divergence":2' in away.page('/status.json'))
         wait(lambda: 'first-half' in away.call('GET other'))
         bad.kill()
         self.backup, backup = bad.dir, self.backup

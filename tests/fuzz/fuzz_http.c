@@ -15,11 +15,11 @@ static uv_loop_t loop;
 static struct http *http;
 static unsigned n_pages;
 
-static enum http_status page(void *ctx, const char *path, struct buffer *body)
+static enum http_status page(void *ctx, const char *path, struct http_page *out)
 {
     (void)ctx;
     n_pages++;
-    buffer_printf(body, "%zu\n", strlen(path));
+    buffer_printf(&out->body, "%zu\n", strlen(path));
     return HTTP_OK;
 }
 

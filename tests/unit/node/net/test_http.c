@@ -18,11 +18,11 @@ static struct http *http;
 static unsigned n_pages;
 
 /* Takes PAGE_MS of processor time, and does not fit into a socket. */
-static enum http_status page(void *ctx, const char *path, struct buffer *body)
+static enum http_status page(void *ctx, const char *path, struct http_page *out)
 {
     clock_t end = clock() + PAGE_MS * (CLOCKS_PER_SEC / 1000);
     (void)ctx;
-    buffer_printf(body, "%1000000s", path);
+    buffer_printf(&out->body, "%1000000s", path);
     while (clock() < end) {
     }
     n_pages++;

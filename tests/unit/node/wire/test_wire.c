@@ -469,6 +469,16 @@ static void test_wire_health_round_trips(void **state)
     assert_int_equal(round_trip(&m).as.health.space_bytes, 1234567);
 }
 
+static void test_wire_summary_round_trips(void **state)
+{
+    struct wire_message m = harness_message(WIRE_SUMMARY);
+    (void)state;
+    encode(&m, "abc", 3);
+    check_golden(m.type);
+    assert_int_equal(decode(n_bytes, &m), 0);
+    assert_int_equal(m.as.summary.size, 3);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -485,6 +495,7 @@ int main(void)
         cmocka_unit_test(test_wire_unknown_type_and_flags_are_rejected),
         cmocka_unit_test(test_wire_memory_max_round_trips),
         cmocka_unit_test(test_wire_health_round_trips),
+        cmocka_unit_test(test_wire_summary_round_trips),
         cmocka_unit_test(test_wire_state_hashes_round_trip),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

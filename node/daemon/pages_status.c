@@ -1,0 +1,185 @@
+/* The status page, and the exchange of the summaries that it shows.
+ *
+ * The page is static (page/) and reads /status.json. If its node dies, it reads
+ * from another member, which is another origin. Browsers allow that for one
+ * path, which only a page of this cluster knows: it is derived from the cluster
+ * id. So other web sites cannot read a port on loopback or a private network.
+ */
+#include "node/daemon/private.h"
+
+#include <stdio.h>
+
+#include <openssl/evp.h>
+#include <openssl/sha.h>
+
+#include "util/block.h"
+
+/* The files of page/ as strings; see node/layers.cmake. */
+extern const unsigned char page_html[], page_css[], page_js[];
+
+enum { SHARE_MAX = 64, SHARE_HASH_BYTES = 12 };
+
+/* ---- data ---- */
+
+static void find_share(const struct daemon *d, char out[SHARE_MAX])
+{
+    uint8_t hash[SHA256_DIGEST_LENGTH];
+    int at = 0;
+
+    out[0] = '\0';
+    /* An empty node has no cluster id. */
+    if (handshake_is_empty(&d->self) ||
+        SHA256(d->self.cluster_id, RAFTLOG_CLUSTER_ID_SIZE, hash) == NULL) {
+        return;
+    }
+    at += sprintf(out, "/status-");
+    for (unsigned i = 0; i < SHARE_HASH_BYTES; i++) {
+        at += sprintf(out + at, "%02x", hash[i]);
+    }
+    sprintf(out + at, ".json");
+}
+
+/* If the node listens on all addresses, its host is that of its clients. */
+static void find_page(const struct daemon *d, char out[ADDRESS_TEXT_MAX + 1])
+{
+    const struct config *c = d->config;
+    const char *host = d->self.client_address;
+    const char *end = strrchr(host, ':');
+    struct address listen;
+
+    if (address_parse(c->listen_http, &listen, NULL) != 0) {
+        out[0] = '\0';
+    } else if (c->advertise_http[0] != '\0') {
+        memcpy(out, c->advertise_http, ADDRESS_TEXT_MAX + 1);
+    } else if (address_is_wildcard(&listen) && end != NULL) {
+        snprintf(out, ADDRESS_TEXT_MAX + 1, "%.*s:%s", (int)(end - host), host,
+                 listen.port);
+    } else {
+        memcpy(out, c->listen_http, ADDRESS_TEXT_MAX + 1);
+    }
+}
+
+struct update {
+    struct daemon *d;
+    struct buffer *json; /* NULL: none is wanted */
+};
+
+static void updated(void *ctx, const struct info_facts *f)
+{
+    const struct update *u = ctx;
+    struct daemon *d = u->d;
+    char page[ADDRESS_TEXT_MAX + 1], share[SHARE_MAX];
+    struct overview_self self = {.cluster_name = d->config->cluster_name,
+                                 .page = page,
+                                 .unready = daemon_unready(d),
+                                 .share = share,
+                                 .now_ms = daemon_now_ms()};
+
+    find_page(d, page);
+    overview_update(&d->overview, &self, f);
+    if (u->json == NULL) {
+        return;
+    }
+    find_share(d, share);
+    for (unsigned i = 0; i < f->status->n_servers; i++) {
+        self.addresses[i] = f->status->servers[i].address;
+    }
+    overview_json(&d->overview, &self, f, u->json);
+}
+
+static void update(struct daemon *d, struct buffer *json)
+{
+    struct update u = {d, json};
+    struct info_process process;
+
+    daemon_describe(d, &process);
+    service_describe(d->service, &process, updated, &u);
+}
+
+/* ---- peers ---- */
+
+void daemon_summary_send(struct daemon *d)
+{
+    const struct wire_message m = {.type = WIRE_SUMMARY};
+    struct transport_peer peer;
+    struct wire_frame frame;
+
+    update(d, NULL);
+    d->summary_due_ms = d->overview.sampled_ms + OVERVIEW_SAMPLE_MS;
+    wire_encode(&m, &frame);
+    frame.body_at = frame.body = block_new(SUMMARY_BYTES_MAX);
+    if (frame.body == NULL) {
+        return;
+    }
+    frame.body_size =
+        (uint32_t)summary_encode(&d->overview.own.summary, frame.body);
+    for (unsigned i = 0; transport_get_peer(d->transport, i, &peer); i++) {
+        if (peer.connected && !peer.is_old) {
+            (void)transport_send(d->transport, peer.id, &frame);
+        }
+    }
+    wire_frame_clear(&frame);
+}
+
+void daemon_summary_received(void *daemon, uint64_t from, struct bytes body)
+{
+    struct daemon *d = daemon;
+
+    /* After an invalid one, the page shows the member as silent. */
+    (void)overview_receive(&d->overview, from, body, daemon_now_ms());
+}
+
+/* ---- page ---- */
+
+/* Allow the one inline element with this text. */
+static void allow_inline(struct buffer *policy, const char *directive,
+                         const unsigned char *text)
+{
+    uint8_t hash[SHA256_DIGEST_LENGTH];
+    unsigned char base64[2 * SHA256_DIGEST_LENGTH];
+
+    if (SHA256(text, strlen((const char *)text), hash) != NULL) {
+        (void)EVP_EncodeBlock(base64, hash, sizeof hash);
+        buffer_printf(policy, "; %s 'sha256-%s'", directive, base64);
+    }
+}
+
+static void put_page(const struct daemon *d, struct http_page *page)
+{
+    struct buffer *policy = &page->policy;
+
+    page->type = "text/html; charset=utf-8";
+    buffer_printf(&page->body, "%s<style>%s</style>\n<script>%s</script>\n",
+                  page_html, page_css, page_js);
+    allow_inline(policy, "style-src", page_css);
+    allow_inline(policy, "script-src", page_js);
+    buffer_printf(policy, "; require-trusted-types-for 'script'; img-src data:"
+                          "; connect-src 'self'");
+    for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
+        const char *address = d->overview.peers[i].summary.page;
+
+        /* A policy cannot name an IPv6 address. */
+        if (overview_is_page(address) && address[0] != '[') {
+            buffer_printf(policy, " http://%s", address);
+        }
+    }
+}
+
+bool daemon_status_page(struct daemon *d, const char *path,
+                        struct http_page *page)
+{
+    char share[SHARE_MAX];
+
+    if (strcmp(path, "/") == 0) {
+        put_page(d, page);
+        return true;
+    }
+    find_share(d, share);
+    page->is_shared = share[0] != '\0' && strcmp(path, share) == 0;
+    if (!page->is_shared && strcmp(path, "/status.json") != 0) {
+        return false;
+    }
+    page->type = "application/json";
+    update(d, &page->body);
+    return true;
+}

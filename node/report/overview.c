@@ -1,0 +1,376 @@
+#include "node/report/overview.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+static const char *const number_names[] = {
+#define SUMMARY_NAME(name) #name,
+    SUMMARY_NUMBERS(SUMMARY_NAME)
+#undef SUMMARY_NAME
+};
+
+static uint64_t excess(uint64_t a, uint64_t b)
+{
+    return a > b ? a - b : 0;
+}
+
+static bool is_recent(const struct overview_member *m, uint64_t now_ms)
+{
+    return m != NULL && m->id != 0 && now_ms < m->heard_ms + OVERVIEW_SILENT_MS;
+}
+
+/* ---- samples ---- */
+
+/* A counter that has decreased was reset. */
+static uint64_t take_rate(uint64_t *before, uint64_t now, uint64_t ms)
+{
+    uint64_t n = now >= *before ? now - *before : now;
+
+    *before = now;
+    return (n * 1000 + ms / 2) / ms;
+}
+
+/* Replace `before` by what was recorded since. */
+static void subtract(struct histogram *before, const struct histogram *now)
+{
+    bool was_reset = false;
+
+    for (unsigned i = 0; i < HISTOGRAM_BUCKETS; i++) {
+        was_reset |= now->counts[i] < before->counts[i];
+        before->counts[i] = now->counts[i] - before->counts[i];
+    }
+    before->n = now->n - before->n;
+    before->max = now->max;
+    if (was_reset) {
+        *before = *now;
+    }
+}
+
+static void measure_traffic(struct overview *o, const struct info_facts *f,
+                            uint64_t ms)
+{
+    const struct service_stats *s = f->service;
+    uint64_t *n = o->own.summary.numbers;
+
+    n[SUMMARY_writes_per_s] = take_rate(&o->n_writes, s->n_writes, ms);
+    n[SUMMARY_reads_per_s] = take_rate(&o->n_reads, s->n_reads, ms);
+    n[SUMMARY_failures_per_s] = take_rate(
+        &o->n_failures, s->n_unknown + s->n_clusterdown + s->n_refused, ms);
+    subtract(&o->write_us, f->write_us);
+    subtract(&o->read_us, f->read_us);
+    n[SUMMARY_write_us_p50] = histogram_quantile(&o->write_us, 0.5);
+    n[SUMMARY_write_us_p99] = histogram_quantile(&o->write_us, 0.99);
+    n[SUMMARY_read_us_p99] = histogram_quantile(&o->read_us, 0.99);
+    o->write_us = *f->write_us;
+    o->read_us = *f->read_us;
+}
+
+/* Rates add up. Quantiles do not, so a time is that of the slowest node. */
+static void add_traffic(struct overview_sample *sample, const struct summary *s)
+{
+    for (unsigned i = 0; i < SUMMARY_N_TRAFFIC; i++) {
+        if (i <= SUMMARY_failures_per_s) {
+            sample->numbers[i] += s->numbers[i];
+        } else if (s->numbers[i] > sample->numbers[i]) {
+            sample->numbers[i] = s->numbers[i];
+        }
+    }
+}
+
+static const struct overview_member *find_member(const struct overview *o,
+                                                 uint64_t id)
+{
+    for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX && id != 0; i++) {
+        if (o->peers[i].id == id) {
+            return &o->peers[i];
+        }
+    }
+    return id != 0 && id == o->own.id ? &o->own : NULL;
+}
+
+static void take_sample(struct overview *o, const struct info_facts *f,
+                        uint64_t now_ms)
+{
+    struct overview_sample sample = {.at_ms = now_ms};
+
+    add_traffic(&sample, &o->own.summary);
+    for (unsigned i = 0; i < f->status->n_servers; i++) {
+        const struct overview_member *m =
+            find_member(o, f->status->servers[i].id);
+
+        if (f->process->connected[i] && is_recent(m, now_ms)) {
+            add_traffic(&sample, &m->summary);
+        }
+    }
+    o->samples[o->n_samples++ % OVERVIEW_SAMPLES] = sample;
+}
+
+static void describe_state(struct summary *s, const struct info_facts *f)
+{
+    const struct replica_status *st = f->status;
+    uint64_t *n = s->numbers;
+
+    n[SUMMARY_term] = st->term;
+    n[SUMMARY_commit_index] = st->commit_index;
+    n[SUMMARY_applied_index] = st->applied_index;
+    n[SUMMARY_verified_index] = st->verified_index;
+    n[SUMMARY_divergence] =
+        f->process->has_diverged ? REPLICA_DIVERGED : st->divergence;
+    n[SUMMARY_log_used_bytes] = f->compaction->frame_bytes;
+    n[SUMMARY_log_no_space] = f->log->no_space;
+    n[SUMMARY_base_bytes] = st->snapshot_bytes - f->compaction->delta_bytes;
+    n[SUMMARY_deltas] = f->compaction->n_deltas;
+    n[SUMMARY_delta_bytes] = f->compaction->delta_bytes;
+    n[SUMMARY_keys] = 0;
+    for (unsigned i = 0; i < STORE_DATABASES; i++) {
+        n[SUMMARY_keys] += f->keyspace[i].n_keys;
+    }
+    n[SUMMARY_data_bytes] = f->store_bytes;
+    n[SUMMARY_data_bytes_max] = st->memory_max;
+    n[SUMMARY_resident_bytes] = f->process->rss_bytes;
+    n[SUMMARY_clients] = f->service->n_sessions;
+    n[SUMMARY_uptime_s] = f->process->uptime_ms / 1000;
+    summary_set_lags(s, st);
+}
+
+void overview_update(struct overview *o, const struct overview_self *self,
+                     const struct info_facts *f)
+{
+    struct summary *s = &o->own.summary;
+    const char *state = self->unready != NULL ? self->unready : "ready";
+    uint64_t now_ms = self->now_ms;
+
+    o->own.id = f->status->id;
+    o->own.heard_ms = now_ms;
+    describe_state(s, f);
+    snprintf(s->state, sizeof s->state, "%.*s", (int)strcspn(state, ":"),
+             state);
+    snprintf(s->version, sizeof s->version, "%s", f->process->version);
+    snprintf(s->page, sizeof s->page, "%s", self->page);
+    if (o->sampled_ms == 0) {
+        o->sampled_ms = now_ms;
+    } else if (now_ms >= o->sampled_ms + OVERVIEW_SAMPLE_MS) {
+        measure_traffic(o, f, now_ms - o->sampled_ms);
+        take_sample(o, f, now_ms);
+        o->sampled_ms = now_ms;
+    }
+}
+
+/* ---- events ---- */
+
+int overview_receive(struct overview *o, uint64_t id, struct bytes body,
+                     uint64_t now_ms)
+{
+    /* Its own place, else a free one, else that of a former member. */
+    struct overview_member *place = &o->peers[0];
+
+    for (unsigned i = 1; i < CLUSTER_MEMBERS_MAX && place->id != id; i++) {
+        if (o->peers[i].id == id || o->peers[i].heard_ms < place->heard_ms) {
+            place = &o->peers[i];
+        }
+    }
+    if (summary_decode(body, &place->summary) != 0) {
+        return ERR_PROTOCOL;
+    }
+    place->id = id;
+    place->heard_ms = now_ms;
+    return 0;
+}
+
+void overview_set_leader(struct overview *o, uint64_t leader, uint64_t term,
+                         uint64_t now_ms)
+{
+    const struct overview_change none = {0};
+    const struct overview_change *last =
+        o->n_changes > 0 ? &o->changes[(o->n_changes - 1) % OVERVIEW_CHANGES]
+                         : &none;
+
+    if (leader == 0) {
+        o->lost_ms = o->lost_ms != 0 ? o->lost_ms : now_ms;
+        return;
+    }
+    if (leader != last->leader || term != last->term) {
+        const struct overview_change change = {
+            now_ms, term, leader, last->leader,
+            o->lost_ms != 0 ? now_ms - o->lost_ms : 0};
+
+        o->changes[o->n_changes++ % OVERVIEW_CHANGES] = change;
+    }
+    o->lost_ms = 0;
+}
+
+/* ---- JSON ---- */
+
+bool overview_is_page(const char *address)
+{
+    static const char allowed[] = "abcdefghijklmnopqrstuvwxyz0123456789"
+                                  "ABCDEFGHIJKLMNOPQRSTUVWXYZ.-_:[]";
+    struct address parsed;
+
+    return address[strspn(address, allowed)] == '\0' &&
+           address_parse(address, &parsed, NULL) == 0;
+}
+
+/* The put_ functions end with a comma, which put_end removes. */
+static void put_text(struct buffer *b, const char *name, const char *text)
+{
+    buffer_printf(b, "\"%s\":\"", name);
+    for (; *text != '\0'; text++) {
+        if ((unsigned char)*text < ' ' || strchr("\"\\<>&", *text) != NULL) {
+            buffer_printf(b, "\\u%04x", (unsigned)*text);
+        } else {
+            buffer_append(b, text, 1);
+        }
+    }
+    buffer_printf(b, "\",");
+}
+
+static void put_number(struct buffer *b, const char *name, uint64_t value)
+{
+    buffer_printf(b, "\"%s\":%" PRIu64 ",", name, value);
+}
+
+/* As text: JavaScript would round a large one. */
+static void put_id(struct buffer *b, const char *name, uint64_t id)
+{
+    if (id != 0) {
+        buffer_printf(b, "\"%s\":\"%llu\",", name, member_number(id));
+    }
+}
+
+static void put_end(struct buffer *b, const char *end)
+{
+    if (!b->failed && buffer_data(b)[buffer_size(b) - 1] == ',') {
+        buffer_truncate(b, buffer_size(b) - 1);
+    }
+    buffer_printf(b, "%s", end);
+}
+
+/* Committed entries that a member has not applied. Summaries are of different
+ * moments, so their indexes are compared only for a member that is gone. */
+static void put_lag(struct buffer *b, const struct overview *o,
+                    const struct replica_status *st, uint64_t id, bool present)
+{
+    const struct overview_member *leader = find_member(o, st->leader_id);
+    const struct overview_member *m = find_member(o, id);
+    uint64_t lag = 0;
+    bool known = m != NULL;
+
+    if (m != NULL) {
+        lag = excess(present ? m->summary.numbers[SUMMARY_commit_index]
+                             : st->commit_index,
+                     m->summary.numbers[SUMMARY_applied_index]);
+    }
+    for (unsigned i = 0; leader != NULL && i < leader->summary.n_lags; i++) {
+        uint64_t entries = leader->summary.lags[i].entries;
+
+        if (leader->summary.lags[i].id == id) {
+            lag = present && lag > entries ? lag : entries;
+            known = true;
+        }
+    }
+    if (known) {
+        put_number(b, "lag", lag);
+    }
+}
+
+static void put_member(struct buffer *b, const struct overview *o,
+                       const struct overview_self *self,
+                       const struct info_facts *f, unsigned i)
+{
+    const struct replica_status *st = f->status;
+    uint64_t id = st->servers[i].id;
+    const struct overview_member *m = find_member(o, id);
+    bool connected = id == st->id || f->process->connected[i];
+    bool present = connected && is_recent(m, self->now_ms);
+
+    buffer_printf(b, "{");
+    put_id(b, "id", id);
+    put_text(b, "address", self->addresses[i]);
+    put_text(b, "role",
+             id == st->leader_id                 ? "leader"
+             : st->servers[i].role == RAFT_VOTER ? "follower"
+                                                 : "learner");
+    put_text(b, "state",
+             present      ? m->summary.state
+             : !connected ? "unreachable"
+             : m != NULL  ? "silent"
+                          : "connected");
+    put_lag(b, o, st, id, present);
+    if (m != NULL) {
+        put_number(b, "age_ms", self->now_ms - m->heard_ms);
+        put_text(b, "version", m->summary.version);
+        if (overview_is_page(m->summary.page)) {
+            put_text(b, "page", m->summary.page);
+        }
+        for (unsigned k = 0; k < SUMMARY_N; k++) {
+            put_number(b, number_names[k], m->summary.numbers[k]);
+        }
+    }
+    put_end(b, "},");
+}
+
+static void put_changes(struct buffer *b, const struct overview *o,
+                        uint64_t now_ms)
+{
+    buffer_printf(b, "\"changes\":[");
+    for (uint64_t i = excess(o->n_changes, OVERVIEW_CHANGES); i < o->n_changes;
+         i++) {
+        const struct overview_change *c = &o->changes[i % OVERVIEW_CHANGES];
+
+        buffer_printf(b, "{");
+        put_number(b, "age_ms", now_ms - c->at_ms);
+        put_number(b, "term", c->term);
+        put_id(b, "leader", c->leader);
+        put_id(b, "before", c->before);
+        put_number(b, "gap_ms", c->gap_ms);
+        put_end(b, "},");
+    }
+    put_end(b, "],");
+}
+
+static void put_history(struct buffer *b, const struct overview *o,
+                        uint64_t now_ms)
+{
+    buffer_printf(b, "\"history\":{");
+    /* The column after the last is the age. */
+    for (unsigned k = 0; k <= SUMMARY_N_TRAFFIC; k++) {
+        bool is_age = k == SUMMARY_N_TRAFFIC;
+
+        buffer_printf(b, "\"%s\":[", is_age ? "age_ms" : number_names[k]);
+        for (uint64_t i = excess(o->n_samples, OVERVIEW_SAMPLES);
+             i < o->n_samples; i++) {
+            const struct overview_sample *s = &o->samples[i % OVERVIEW_SAMPLES];
+
+            buffer_printf(b, "%" PRIu64 ",",
+                          is_age ? now_ms - s->at_ms : s->numbers[k]);
+        }
+        put_end(b, "],");
+    }
+    put_end(b, "},");
+}
+
+void overview_json(const struct overview *o, const struct overview_self *self,
+                   const struct info_facts *f, struct buffer *text)
+{
+    const struct replica_status *st = f->status;
+
+    buffer_printf(text, "{");
+    put_text(text, "cluster", self->cluster_name);
+    put_text(text, "share", self->share);
+    put_id(text, "node", st->id);
+    put_text(text, "state", self->unready != NULL ? self->unready : "ready");
+    put_id(text, "leader", st->leader_id);
+    put_number(text, "term", st->term);
+    if (o->lost_ms != 0) {
+        put_number(text, "leaderless_ms", self->now_ms - o->lost_ms);
+    }
+    buffer_printf(text, "\"members\":[");
+    for (unsigned i = 0; i < st->n_servers; i++) {
+        put_member(text, o, self, f, i);
+    }
+    put_end(text, "],");
+    put_changes(text, o, self->now_ms);
+    put_history(text, o, self->now_ms);
+    put_end(text, "}\n");
+}

@@ -1,0 +1,75 @@
+/* What a node reports about itself to the other members once a second, so that
+ * the status page of any node shows the whole cluster. Nothing else depends on
+ * it. Pure.
+ *
+ * Layout of the body of WIRE_SUMMARY:
+ *   u8 n, n * varint                   the numbers of SUMMARY_NUMBERS
+ *   u8 n, n * (varint id, varint lag)  of members; only from a leader
+ *   3 * (u8 size, text)                state, version, page
+ * A later release may append numbers, and bytes at the end. They are ignored,
+ * and missing numbers are 0. */
+#ifndef NODE_REPORT_SUMMARY_H
+#define NODE_REPORT_SUMMARY_H
+
+#include "node/replica/replica.h"
+#include "util/byte.h"
+
+/* X(name in JSON); append only. Rates and times cover the last second. */
+#define SUMMARY_NUMBERS(X)                                                     \
+    X(writes_per_s)                                                            \
+    X(reads_per_s)                                                             \
+    X(failures_per_s)                                                          \
+    X(write_us_p50)                                                            \
+    X(write_us_p99)                                                            \
+    X(read_us_p99)                                                             \
+    X(term)                                                                    \
+    X(commit_index)                                                            \
+    X(applied_index)                                                           \
+    X(verified_index)                                                          \
+    X(divergence) /* enum replica_divergence */                                \
+    X(log_used_bytes)                                                          \
+    X(log_no_space)                                                            \
+    X(base_bytes)                                                              \
+    X(deltas)                                                                  \
+    X(delta_bytes)                                                             \
+    X(keys)                                                                    \
+    X(data_bytes)                                                              \
+    X(data_bytes_max)                                                          \
+    X(resident_bytes)                                                          \
+    X(clients)                                                                 \
+    X(uptime_s)
+
+enum summary_number {
+#define SUMMARY_ENUM(name) SUMMARY_##name,
+    SUMMARY_NUMBERS(SUMMARY_ENUM)
+#undef SUMMARY_ENUM
+        SUMMARY_N
+};
+
+enum {
+    SUMMARY_N_TRAFFIC = SUMMARY_read_us_p99 + 1, /* the first numbers */
+    SUMMARY_WORD_MAX = 32,
+    SUMMARY_BYTES_MAX =
+        5 + (SUMMARY_N + 2 * CLUSTER_MEMBERS_MAX) * BYTE_VARINT_MAX +
+        2 * SUMMARY_WORD_MAX + ADDRESS_TEXT_MAX
+};
+
+struct summary {
+    uint64_t numbers[SUMMARY_N];
+    unsigned n_lags;
+    struct {
+        uint64_t id;
+        uint64_t entries; /* committed, and not acknowledged by it */
+    } lags[CLUSTER_MEMBERS_MAX];
+    char state[SUMMARY_WORD_MAX]; /* "ready", or the reason of /readyz */
+    char version[SUMMARY_WORD_MAX];
+    char page[ADDRESS_TEXT_MAX + 1]; /* host:port; "": it serves none */
+};
+
+void summary_set_lags(struct summary *s, const struct replica_status *st);
+/* Returns the size. */
+size_t summary_encode(const struct summary *s, uint8_t out[SUMMARY_BYTES_MAX]);
+/* Texts that are too long are cut. Errors: ERR_PROTOCOL. */
+int summary_decode(struct bytes body, struct summary *out);
+
+#endif
