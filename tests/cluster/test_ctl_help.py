@@ -42,6 +42,7 @@ class Examples(unittest.TestCase):
         self.env = {'PATH': f'{os.path.dirname(CTL)}:{os.path.dirname(PROGRAM)}:/usr/bin:/bin',
                     'HOME': str(self.dir), 'CONCORDKV_BOOTSTRAP_WAIT_MS': '0',
                     'CONCORDKV_SEGMENT_BYTES': '1m'}
+        self.added = []
         for folder in '.config/fish/completions', 'var/lib', 'var/backups', 'etc/concordkv':
             (self.dir / folder).mkdir(parents=True)
 
@@ -90,9 +91,10 @@ class Examples(unittest.TestCase):
         return process
 
     def start_empty(self, node):
-        self.start_node(f'--data-dir new-{node} --id {node} --join 127.0.0.1:{PORT + 10} '
-                        f'--listen-client 127.0.0.1:{PORT + node - 1} '
-                        f'--listen-peer 127.0.0.1:{PORT + node + 9}')
+        self.added.append(self.start_node(
+            f'--data-dir new-{node} --id {node} --join 127.0.0.1:{PORT + 10} '
+            f'--listen-client 127.0.0.1:{PORT + node - 1} '
+            f'--listen-peer 127.0.0.1:{PORT + node + 9}'))
 
     def start_fourth(self):
         self.start_empty(4)
@@ -107,6 +109,9 @@ class Examples(unittest.TestCase):
         self.run_line('concordctl leader transfer 1')
 
     def start_restored(self):
+        for old in self.added:  # the restored node would halt if one of them called
+            old.kill()
+            old.wait()
         node = self.start_node(f'--data-dir var/lib/concordkv --listen-client 127.0.0.1:{PORT + 5} '
                                f'--listen-peer 127.0.0.1:{PORT + 10}')
         self.run_line(f'concordctl -e 127.0.0.1:{PORT + 5} get visits', '^-5$')
