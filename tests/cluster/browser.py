@@ -23,7 +23,7 @@ NAME = '<img/src=x/onerror=alert(1)>"\'&amp;</script>'
 
 
 class Browser(contextlib.ExitStack):
-    """One tab, controlled by the DevTools protocol: JSON with a final NUL on descriptors 3 and 4."""
+    """One tab, driven by the DevTools protocol: JSON with a final NUL on descriptors 3 and 4."""
 
     def __init__(self):
         super().__init__()
@@ -120,8 +120,9 @@ class Page(unittest.TestCase):
         self.tab.expect(self.row(self.other), 'agrees')
         self.tab.expect('#tiles', 'State hashesagree')
         wait(lambda: self.tab.text(self.row(self.leader, 'storage') + ' :nth-child(3)') != '–')
-        wait(lambda: self.tab.evaluate('document.querySelector("#requests .first").getBBox().height'))
-        wait(lambda: self.tab.evaluate('document.querySelector("#latency .first").getBBox().x'))
+        for chart, size in ('requests', 'height'), ('latency', 'x'):
+            wait(lambda: self.tab.evaluate(
+                f'document.querySelector("#{chart} .first").getBBox().{size}'))
         self.assertNotIn('hidden', self.tab.evaluate('document.body.innerText'))
 
     def test_names_stay_text(self):

@@ -99,8 +99,8 @@ class Page(unittest.TestCase):
         self.cluster.call(self.leader, 'SETRANGE large 4000000 x')
         wait(lambda: int(self.info(self.leader)['allocator_allocated']) >
              int(info['allocator_allocated']) + 3000000)
-        self.assertAlmostEqual(float(info['mem_fragmentation_ratio']), delta=0.006,
-                               second=int(info['used_memory_rss']) / int(info['allocator_allocated']))
+        ratio = int(info['used_memory_rss']) / int(info['allocator_allocated'])
+        self.assertAlmostEqual(float(info['mem_fragmentation_ratio']), ratio, delta=0.006)
         self.cluster.call(self.leader, 'DEL large')
 
 
