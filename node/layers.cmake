@@ -2,6 +2,8 @@
 layer(node/resp util)
 layer(node/store util)
 layer(node/command node/resp node/store)
+# A fused multiply-add would round scores differently on some processors.
+target_compile_options(node_command PRIVATE -ffp-contract=off)
 layer(node/wire node/resp raftlog snapshot)
 target_link_libraries(node_wire PUBLIC ${RAFT_LIBRARY})
 layer(node/snapshots node/store node/wire)
