@@ -3,56 +3,11 @@
 #include "node/store/store.h"
 
 #include <assert.h>
-#include <stdlib.h>
 
 #include "node/store/elements.h"
 #include "node/store/head.h"
 #include "node/store/place.h"
 #include "util/err.h"
-
-enum {
-    DELETED_BYTES_MAX = 64 * 1024 * 1024,
-    /* Adding a deleted key again takes longer than freeing an item. */
-    RECLAIM_DELETED_SHARE = 8,
-    SCRATCH_KEEP_BYTES = 64 * 1024
-};
-
-int store_new(struct store **out)
-{
-    struct store *s = calloc(1, sizeof *s);
-
-    if (s == NULL) {
-        return ERR_NOMEM;
-    }
-    s->known_epoch = 1;
-    s->deleted_bytes_max = DELETED_BYTES_MAX;
-    *out = s;
-    return 0;
-}
-
-void store_free(struct store *s)
-{
-    if (s == NULL) {
-        return;
-    }
-    assert(s->view == NULL);
-    for (unsigned i = 0; i < STORE_MAPS; i++) {
-        tree_discard(&s->dbs[i].tree, &s->garbage);
-        tree_discard(&s->dbs[i].marks, &s->garbage);
-        tree_discard(&s->dbs[i].order, &s->garbage);
-        tree_discard(&s->dbs[i].dropped, &s->garbage);
-        expiry_index_clear(s, &s->dbs[i]);
-    }
-    free(s->element_key.data);
-    free(s->order_key.data);
-    mark_free_old(s);
-    deleted_lose(s);
-    while (tree_garbage_free(&s->garbage, SIZE_MAX)) {
-    }
-    free(s);
-}
-
-/* ---- items ---- */
 
 struct store_item *store_get(struct store *s, unsigned db, struct bytes key)
 {
@@ -115,10 +70,11 @@ void store_on_touch(struct store *s, store_touch_cb cb, void *ctx)
     s->touch_ctx = ctx;
 }
 
-static void store_touched(const struct store *s, const struct store_db *db,
+static void store_touched(struct store *s, const struct store_db *db,
                           struct bytes key, bool present)
 {
-    if (s->touch != NULL && has_keys(s, db)) {
+    s->counts.n_changes += has_keys(s, db);
+    if (s->touch != NULL && has_keys(s, db) && !s->in_trial) {
         s->touch(s->touch_ctx, (unsigned)(db - s->dbs), &key, present);
     }
 }
@@ -181,7 +137,8 @@ static struct tree *store_aside(const struct store *s,
                                 const struct store_db *db,
                                 const struct store_item *item)
 {
-    return s->view != NULL ? store_view_aside(s->view, db, item) : NULL;
+    return s->view != NULL && !s->in_trial ? store_view_aside(s->view, db, item)
+                                           : NULL;
 }
 
 static struct store_item *new_item(const struct store *s, struct bytes key,
@@ -253,16 +210,19 @@ static int store_replace(struct store *s, struct store_db *db,
     return rc;
 }
 
-static int store_add(struct store *s, struct store_db *db, struct bytes key,
-                     struct bytes value, uint8_t type, uint64_t expire_ms)
+/* Takes ownership of the item. NULL: out of memory. */
+static int store_add(struct store *s, struct store_db *db,
+                     struct store_item *item)
 {
-    struct store_item *item =
-        new_item(s, key, value, type, expire_ms, s->epoch);
+    struct bytes key;
+    uint64_t expire_ms;
     int rc;
 
     if (item == NULL) {
         return ERR_NOMEM;
     }
+    key = store_item_key(item);
+    expire_ms = store_item_expire_ms(item);
     rc = expiry_index_add(s, db, key, expire_ms);
     if (rc != 0) {
         goto err_item;
@@ -294,15 +254,28 @@ err_item:
     return rc;
 }
 
+int store_restore(struct store *s, struct store_db *db, struct store_item *item)
+{
+    (void)change_head(s, db, NULL, store_item_value(item),
+                      store_item_type(item));
+    return store_add(s, db, store_item_ref(item));
+}
+
 int store_put(struct store *s, struct store_db *db, struct store_item **slot,
               struct bytes key, struct bytes value, uint8_t type,
               uint64_t expire_ms)
 {
-    int rc = change_head(s, db, slot != NULL ? *slot : NULL, value, type);
+    struct store_item *old = slot != NULL ? *slot : NULL;
+    int rc = s->in_trial ? trial_save(s, db, key, old) : 0;
     uint64_t before;
 
-    if (rc != 0 || slot == NULL) {
-        return rc != 0 ? rc : store_add(s, db, key, value, type, expire_ms);
+    rc = rc == 0 ? change_head(s, db, old, value, type) : rc;
+    if (rc != 0) {
+        return rc;
+    }
+    if (slot == NULL) {
+        return store_add(s, db,
+                         new_item(s, key, value, type, expire_ms, s->epoch));
     }
     before = data_bytes(*slot);
     rc = store_replace(s, db, slot, value, type, expire_ms);
@@ -408,6 +381,9 @@ int store_write(struct store *s, unsigned number, struct bytes key,
         part.size > STORE_OLD_VALUE_MAX - offset) {
         return ERR_TOOBIG;
     }
+    if (s->in_trial && trial_save(s, db, key, *slot) != 0) {
+        return ERR_NOMEM;
+    }
     if (store_aside(s, db, *slot) != NULL || store_item_shared(*slot)) {
         rc = store_copy(s, number, key, *slot, store_item_expire_ms(*slot));
         if (rc != 0) {
@@ -443,8 +419,9 @@ int store_take(struct store *s, struct store_db *db, struct store_item *item)
 {
     struct bytes key = store_item_key(item);
     struct tree *aside = store_aside(s, db, item);
-    int rc = change_head(s, db, item, key, STORE_DELETED);
+    int rc = s->in_trial ? trial_save(s, db, key, item) : 0;
 
+    rc = rc == 0 ? change_head(s, db, item, key, STORE_DELETED) : rc;
     if (rc == 0 && aside != NULL) {
         rc = tree_insert(aside, item);
     }
@@ -472,138 +449,6 @@ int store_delete(struct store *s, unsigned number, struct bytes key)
     struct store_item **slot = tree_find(&db->tree, key, 0);
 
     return slot != NULL ? store_take(s, db, *slot) : ERR_NOTFOUND;
-}
-
-/* The callback may end the notifications. */
-static void store_all_touched(const struct store *s, unsigned db, bool present)
-{
-    if (s->touch != NULL) {
-        s->touch(s->touch_ctx, db, NULL, present);
-    }
-}
-
-static void clear_map(struct store *s, struct store_db *db)
-{
-    db->hash = db->heads_sum = (struct checksum128){0, 0};
-    count_data(s, db, 0 - db->data_bytes);
-    if (db->tree.n_items > 0) {
-        deleted_lose(s);
-    }
-    expiry_index_clear(s, db);
-    tree_discard(&db->marks, &s->garbage);
-    tree_discard(&db->order, &s->garbage);
-    if (s->view == NULL || !store_view_detach(s->view, db)) {
-        tree_discard(&db->tree, &s->garbage);
-        tree_discard(&db->dropped, &s->garbage);
-    }
-}
-
-static void clear_db(struct store *s, unsigned number)
-{
-    store_all_touched(s, number, false);
-    s->counts.n_elements -= elements_of(s, number)->tree.n_items;
-    clear_map(s, &s->dbs[number]);
-    clear_map(s, elements_of(s, number));
-}
-
-void store_clear(struct store *s, unsigned db)
-{
-    s->counts.n_replaced += s->dbs[db].tree.n_items;
-    clear_db(s, db);
-    s->counts.n_cleared += store_count(s) == 0;
-}
-
-void store_clear_all(struct store *s)
-{
-    for (unsigned i = 0; i < STORE_DATABASES; i++) {
-        clear_db(s, i);
-    }
-    s->counts.n_cleared++;
-}
-
-static void swap_maps(struct store *s, struct store_db *a, struct store_db *b)
-{
-    struct store_db db = *a;
-
-    *a = *b;
-    *b = db;
-    store_use(s, a);
-    store_use(s, b);
-}
-
-void store_swap(struct store *s, unsigned a, unsigned b)
-{
-    if (a == b) {
-        return;
-    }
-    swap_maps(s, &s->dbs[a], &s->dbs[b]);
-    swap_maps(s, elements_of(s, a), elements_of(s, b));
-    deleted_lose(s);
-    store_all_touched(s, a, true);
-    store_all_touched(s, b, true);
-}
-
-static void shrink(struct store_scratch *scratch)
-{
-    if (scratch->capacity > SCRATCH_KEEP_BYTES) {
-        free(scratch->data);
-        *scratch = (struct store_scratch){NULL, 0};
-    }
-}
-
-bool store_reclaim(struct store *s, size_t n)
-{
-    bool more = deleted_reclaim(s, n / RECLAIM_DELETED_SHARE + 1);
-
-    shrink(&s->element_key);
-    shrink(&s->order_key);
-    more |= elements_reclaim(s, n);
-    return tree_garbage_free(&s->garbage, n) || more;
-}
-
-void store_reclaim_elements(struct store *s, size_t n)
-{
-    enum { STEP = 256 };
-
-    for (; n > 0 && elements_reclaim(s, n < STEP ? n : STEP);
-         n -= n < STEP ? n : STEP) {
-        store_pace(s, (uint64_t)STEP * STORE_WORK_SEARCH);
-    }
-}
-
-uint64_t store_count(const struct store *s)
-{
-    uint64_t n = 0;
-
-    for (unsigned i = 0; i < STORE_DATABASES; i++) {
-        n += s->dbs[i].tree.n_items;
-    }
-    return n;
-}
-
-bool store_has_old_values(const struct store *s)
-{
-    return s->counts.item_bytes_max > STORE_KEY_MAX + STORE_VALUE_MAX;
-}
-
-uint64_t store_memory(const struct store *s)
-{
-    uint64_t n = s->garbage.n_bytes;
-
-    for (uint64_t left = s->used_maps; left != 0; left &= left - 1) {
-        unsigned i = (unsigned)__builtin_ctzll(left);
-        const struct store_db *db = &s->dbs[i];
-        n += db->tree.n_bytes + db->expiry.n_bytes + db->deleted.n_bytes +
-             db->unsaved.n_bytes + db->marks.n_bytes + db->order.n_bytes +
-             db->dropped.n_bytes;
-        if (s->view != NULL) {
-            n += s->view->dbs[i].deleted.n_bytes;
-        }
-    }
-    if (s->view != NULL) {
-        n += store_view_memory(s->view);
-    }
-    return n;
 }
 
 void store_visit(struct store *s, unsigned db, struct bytes after,
