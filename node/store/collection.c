@@ -103,6 +103,11 @@ void collection_discard(struct collection *c)
     c->changed = false;
 }
 
+void collection_fail(struct collection *c)
+{
+    c->store->has_failed = true;
+}
+
 bool collection_exists(const struct collection *c)
 {
     return c->count > 0 || (c->type == STORE_STREAM && !is_packed(c));

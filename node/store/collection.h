@@ -63,6 +63,8 @@ void collection_create(struct collection *c, struct store *s, unsigned db,
 int collection_save(struct collection *c);
 /* Abandon a collection from collection_create; its key stays as it was. */
 void collection_discard(struct collection *c);
+/* Report that the caller lacked memory for a change. */
+void collection_fail(struct collection *c);
 
 /* Was it opened with an item, or has it elements? Only a stream can exist
  * without elements. */
