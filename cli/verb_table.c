@@ -308,7 +308,7 @@ static const struct verb verbs[] = {
                 "keeps the earlier states. After an\ninterruption, the next "
                 "one continues.",
      .example = "backup /var/backups/concordkv --endpoints 10.0.0.1:6379",
-     .options = OPTION_BIT(ENDPOINTS) | OPTION_BIT(QUIET),
+     .options = OPTION_BIT(ENDPOINTS) | OPTION_BIT(QUIET) | OPTION_BIT(KEEP),
      .timeout_ms = 30000,
      .run = verb_backup},
     {.name = "restore",

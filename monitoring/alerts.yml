@@ -100,3 +100,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The certificate expires within 14 days. Renew it (docs/TLS.md).
+      # A restarted node reports 0, so the earlier samples count too.
+      - alert: ConcordKVBackupTooOld
+        expr: >
+          time() - max by (job) (max_over_time(concordkv_backup_timestamp_seconds[26h])) > 26 * 3600
+          and on (job) last_over_time(concordkv_backup_timestamp_seconds[1h] offset 26h)
+        labels: {severity: warning}
+        annotations:
+          summary: No backup was completed for 26 hours. Read 'journalctl -u concordkv-backup', or schedule one (docs/BACKUP.md).

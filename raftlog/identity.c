@@ -165,7 +165,9 @@ static int create(const char *data_dir, const struct identity *wanted,
     if (wanted->node_id == 0 ||
         (is_zero(wanted->cluster_id) && wanted->history.name == 0)) {
         return err_set(info, ERR_INVALID,
-                       "%s is new: its first start needs --id", data_dir);
+                       "%s is new: its first start needs --id, or its host "
+                       "name once in --initial-cluster",
+                       data_dir);
     }
     return identity_write(data_dir, wanted, info);
 }

@@ -99,6 +99,13 @@ int source_read(struct source *s, const struct snapshot_range *range,
     return 0;
 }
 
+int source_done(struct source *s, struct err_info *info)
+{
+    const char *words[] = {"CONCORDKV", "BACKUP", "DONE"};
+    struct request request = {3, words, NULL};
+    return call(s, &request, REDIS_REPLY_STATUS, s->timeout_ms, NULL, info);
+}
+
 int source_read_log(struct source *s, uint64_t first, struct source_log *out,
                     struct err_info *info)
 {

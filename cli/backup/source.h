@@ -28,6 +28,9 @@ int source_list(struct source *s, struct snapshot_manifest *out,
 int source_read(struct source *s, const struct snapshot_range *range,
                 redisReply **out, struct err_info *info);
 
+/* Report a complete backup, for the node's metrics. */
+int source_done(struct source *s, struct err_info *info);
+
 struct source_log {
     redisReply *reply; /* the caller frees it */
     struct backup_log_head head;

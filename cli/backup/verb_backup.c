@@ -16,6 +16,7 @@
 
 #include "cli/backup/archive.h"
 #include "cli/backup/log_tail.h"
+#include "cli/backup/retention.h"
 #include "cli/backup/state.h"
 #include "cli/cluster/view.h"
 #include "cli/output/clock.h"
@@ -41,7 +42,9 @@ struct backup_run {
     uint64_t received; /* bytes, of all attempts */
     uint64_t reached;  /* most bytes that one had in the directory */
     bool went_back;    /* the directory has a state that the cluster has lost */
+    unsigned n_deleted; /* chains */
     /* Of the present attempt. */
+    struct cluster_view view;
     enum method method;
     struct snapshot_manifest offered; /* the node's files; may be none */
     struct backup_log_head head;      /* the state to reach */
@@ -355,21 +358,21 @@ static bool has_two_clusters(const struct cluster_view *view,
 
 static int try_nodes(struct backup_run *b, struct err_info *info)
 {
-    static struct cluster_view view; /* large */
+    struct cluster_view *view = &b->view;
     int rv;
-    cluster_view_ask(&view, &b->in->endpoints, CLUSTER_NODE_MS);
-    if (cluster_view_refused(&view, info)) {
+    cluster_view_ask(view, &b->in->endpoints, CLUSTER_NODE_MS);
+    if (cluster_view_refused(view, info)) {
         return ERR_ACCESS;
     }
-    if (has_two_clusters(&view, info)) {
+    if (has_two_clusters(view, info)) {
         return ERR_CLUSTER;
     }
     b->source.cannot_compact = b->source.has_no_log_command = false;
-    rv = try_method(b, &view, NEW_SNAPSHOT, info);
+    rv = try_method(b, view, NEW_SNAPSHOT, info);
     if (may_retry(rv) && b->source.cannot_compact) {
-        rv = try_method(b, &view, SNAPSHOT_AND_LOG, info);
+        rv = try_method(b, view, SNAPSHOT_AND_LOG, info);
         if (may_retry(rv) && b->source.has_no_log_command) {
-            rv = try_last_snapshot(b, &view, info);
+            rv = try_last_snapshot(b, view, info);
         }
     }
     return rv;
@@ -399,6 +402,23 @@ static int run(struct backup_run *b, struct err_info *info)
     return rv;
 }
 
+/* Each node then has the time of the backup as a metric. Errors are ignored:
+ * one node suffices, and version 0.2 lacks the command. */
+static void announce(const struct backup_run *b)
+{
+    for (size_t i = 0; i < b->view.n_nodes; i++) {
+        const struct cluster_node *n = &b->view.nodes[i];
+        struct source source = {.timeout_ms = CLUSTER_NODE_MS};
+        struct err_info ignored;
+        if (n->reachable && n->info.leader_id != 0 &&
+            conn_open(&source.conn, &n->endpoint,
+                      clock_now_ms() + CLUSTER_NODE_MS, &ignored) == 0) {
+            (void)source_done(&source, &ignored);
+            conn_close(&source.conn);
+        }
+    }
+}
+
 /* Returns an exit code. */
 static int report(const struct backup_run *b)
 {
@@ -414,10 +434,15 @@ static int report(const struct backup_run *b)
         json_bool(&w, "complete", b->method != LAST_SNAPSHOT);
         json_bool(&w, "from_log", b->method == SNAPSHOT_AND_LOG);
         json_bool(&w, "history_went_back", b->went_back);
+        json_uint(&w, "deleted_chains", b->n_deleted);
         json_close(&w, '}');
     } else {
         printf("the backup has the state at index %" PRIu64 "; received %s\n",
                last->to, text_bytes(text, b->received));
+        if (b->n_deleted > 0) {
+            printf("deleted %u old chain%s\n", b->n_deleted,
+                   b->n_deleted == 1 ? "" : "s");
+        }
         if (b->method == SNAPSHOT_AND_LOG) {
             printf("no node could take a snapshot, so the last writes came "
                    "from the log; none is missing\n");
@@ -430,6 +455,24 @@ static int report(const struct backup_run *b)
                            "nodes cannot take a snapshot, and are too old to "
                            "send their log; free space on one and run it again",
                            last->to);
+}
+
+/* After the files were received. Returns an exit code. */
+static int conclude(struct backup_run *b, const struct retention *keep)
+{
+    struct err_info info = {0, ""};
+    int rv = 0;
+    if (b->method != LAST_SNAPSHOT) {
+        announce(b);
+        /* Earlier chains may have the only copy of the lost writes. */
+        rv = b->went_back ? 0
+                          : retention_apply(keep, b->dir, &b->n_deleted, &info);
+    }
+    int code = verb_finish(report(b));
+    return rv == 0 ? code
+                   : verb_fail(EXIT_CODE_REFUSED,
+                               "the backup is complete, but --keep failed: %s",
+                               info.message);
 }
 
 /* Returns an exit code; the caller closes *lock. */
@@ -458,8 +501,13 @@ int verb_backup(const struct invocation *in)
     static struct backup_run b; /* large */
     struct err_info info = {0, ""};
     struct file *lock = NULL;
-    int code = open_directory(in->args[0], &lock);
-    int rv;
+    struct retention keep = {0, 0};
+    int code, rv;
+    if (in->options.keep != NULL &&
+        retention_parse(in->options.keep, &keep, &info) != 0) {
+        return verb_fail(EXIT_CODE_USAGE, "%s", info.message);
+    }
+    code = open_directory(in->args[0], &lock);
     if (code != EXIT_CODE_OK) {
         return code;
     }
@@ -472,15 +520,15 @@ int verb_backup(const struct invocation *in)
     clock_catch_signals();
     rv = run(&b, &info);
     progress_finish(&b.progress);
-    file_close(lock);
     code =
         rv == 0
-            ? verb_finish(report(&b))
+            ? conclude(&b, &keep)
             : verb_fail(clock_interrupted() ? EXIT_CODE_INTERRUPTED
                         : may_retry(rv)     ? EXIT_CODE_UNREACHABLE
                                             : EXIT_CODE_REFUSED,
                         "backup stopped: %s%s", info.message,
                         rv == ERR_CLUSTER ? "" : "; run it again to continue");
+    file_close(lock);
     snapshot_manifest_clear(&b.chain);
     return code;
 }

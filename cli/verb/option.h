@@ -92,6 +92,9 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
       "ID=HOST:PORT", 0, 0, "id and peer address of the new node")             \
     X(AT, "at", COUNT, at, "INDEX", 1, UINT64_MAX,                             \
       "the newest state at or before this log index")                          \
+    X(KEEP, "keep", TEXT, keep, "TIME|N", 0, 0,                                \
+      "then delete the chains that are not needed to go back this far (7d), "  \
+      "or all but the newest N")                                               \
     X(USER, "user", TEXT, user, "NAME", 0, 0,                                  \
       "log in as this user; default: CONCORDKV_USER")                          \
     X(PASSWORD_FILE, "password-file", TEXT, password_file, "FILE", 0, 0,       \

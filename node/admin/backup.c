@@ -143,3 +143,13 @@ void backup_log_begin(struct request *r, uint32_t argc,
     asked.first = (uint64_t)first;
     begin(r, &asked);
 }
+
+void backup_done(struct request *r, uint32_t argc, const struct bytes *argv)
+{
+    struct core *s = r->core;
+    (void)argc;
+    (void)argv;
+    s->stats.backup_ms = s->io.clock_ms(s->io.ctx);
+    resp_simple(&r->reply, "OK");
+    request_done(r);
+}

@@ -176,6 +176,8 @@ static const struct subcommand {
     {"BACKUP", "LOG", 4, 4, backup_log_begin, "BACKUP LOG <index>",
      "The applied index and state hash, and entries from this index on; 0: "
      "none."},
+    {"BACKUP", "DONE", 3, 3, backup_done, "BACKUP DONE",
+     "Record that a backup was completed now, for INFO and the metrics."},
     {"HELP", NULL, 2, 2, help, "HELP", "Print this help."},
 };
 

@@ -339,6 +339,33 @@ bool config_advertise_host(struct config *c, const char *host)
     return replace_wildcard(c->advertise_peer, host);
 }
 
+/* Whether `full` is `name`, or `name` with a domain. */
+static bool begins_with_name(const char *full, const char *name)
+{
+    size_t size = strlen(name);
+
+    return strncasecmp(full, name, size) == 0 &&
+           (full[size] == '\0' || full[size] == '.');
+}
+
+uint64_t config_number_of_host(const struct config *c, const char *host)
+{
+    uint64_t number = 0;
+    unsigned n_found = 0;
+
+    for (unsigned i = 0; i < c->n_initial; i++) {
+        struct address a;
+
+        if (address_parse(c->initial[i].address, &a, NULL) == 0 &&
+            (begins_with_name(a.host, host) ||
+             begins_with_name(host, a.host))) {
+            number = c->initial[i].id;
+            n_found++;
+        }
+    }
+    return n_found == 1 ? number : 0;
+}
+
 /* A node that release 0.2 gave a later id keeps the address of the one that it
  * replaced. */
 void config_advertise_peer(struct config *c)

@@ -92,6 +92,10 @@ typedef const char *(*config_env_cb)(const char *name);
 int config_load(struct config *c, int argc, char *const *argv,
                 config_env_cb env, struct err_info *info);
 
+/* The number of the only initial member whose host is this one; 0: there is
+ * none, or several. One of the two names may lack its domain. */
+uint64_t config_number_of_host(const struct config *c, const char *host);
+
 /* Check an entry "NAME=value" of the environment. Errors: ERR_INVALID its name
  * begins with CONCORDKV_ but is no option; info names the similar one. */
 int config_check_variable(const char *entry, struct err_info *info);

@@ -44,9 +44,10 @@
 const struct config_option config_options[] = {
     {.section = "Node",
      COUNT(START, "id", id, "number", "0", 0, UINT64_C(1) << 62,
-           "Set the number of this node in the cluster, from 1; required for "
-           "the first start. 0 takes it from the data directory. A node keeps "
-           "its number when its disk is replaced.")},
+           "Set the number of this node in the cluster, from 1. 0 takes it "
+           "from the data directory, or at the first start from the item of "
+           "initial-cluster with this machine's host name. A node keeps its "
+           "number when its disk is replaced.")},
     {TEXT(START, "data-dir", data_dir, "path", NULL, 1,
           "Set the directory of the log, the snapshots and the identity of "
           "the node. It is created if it is missing.")},

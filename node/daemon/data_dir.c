@@ -147,10 +147,12 @@ static int complete(struct config *c, const struct identity *id,
                     struct err_info *info)
 {
     char host[ADDRESS_TEXT_MAX] = "localhost";
-    int rc =
-        config_complete(c, member_number(id->node_id), id->membership, info);
+    uint64_t number = member_number(id->node_id);
+    int rc;
 
     (void)gethostname(host, sizeof host - 1);
+    number = number != 0 ? number : config_number_of_host(c, host);
+    rc = config_complete(c, number, id->membership, info);
     if (rc == 0 && config_advertise_host(c, host)) {
         server_log_event(EVENT_WARN,
                          "address_guessed address=%s error=\"set "

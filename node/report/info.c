@@ -242,6 +242,11 @@ static void put_persistence(struct report *r, const struct info_facts *f)
         put_number(r, "snapshot_install_bytes_done", st->install_bytes_done);
         put_number(r, "snapshot_install_bytes_total", st->install_bytes_total);
     }
+    if (f->service != NULL) {
+        report_number(r, "last_backup_time", f->service->backup_ms / 1000,
+                      "backup_timestamp_seconds",
+                      "Time of the last backup; 0: none since the start.");
+    }
     if (f->compaction != NULL) {
         put_compaction(r, f->compaction);
     }

@@ -187,6 +187,7 @@ void core_reset_stats(struct core *s)
     }
     s->rate_from = 0;
     s->stats.n_sessions = old.n_sessions;
+    s->stats.backup_ms = old.backup_ms;
     s->stats.pending_bytes = old.pending_bytes;
     s->stats.transaction_bytes = old.transaction_bytes;
 }

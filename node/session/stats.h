@@ -25,6 +25,7 @@ struct service_stats {
     uint64_t pending_bytes;
     uint64_t transaction_bytes;     /* queued commands and watched keys */
     uint64_t n_watching, n_watched; /* sessions and keys */
+    uint64_t backup_ms; /* wall clock at the last BACKUP DONE; 0: none */
 };
 
 #endif

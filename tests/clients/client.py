@@ -4,10 +4,12 @@ redis-py 5.0."""
 import argparse
 import logging
 import os
+import signal
 import sys
 import threading
 import time
 from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
 
 import redis
 from redis.backoff import NoBackoff
@@ -452,9 +454,48 @@ class Load:
                   dict(self.errors) or "none"))
 
 
+# ---- frozen leader
+
+def connect_quick(nodes):
+    """With the settings of docs/CLIENTS.md."""
+    login = credentials()
+    options = dict(login, socket_timeout=0.4, socket_connect_timeout=0.4,
+                   retry=Retry(NoBackoff(), 0))
+    sentinel = Sentinel(nodes, sentinel_kwargs=options, **options)
+    client = sentinel.master_for('concordkv')
+    return client
+
+
+def write_until_acked(client):
+    end = time.monotonic() + POLL_S_MAX
+    while time.monotonic() < end:
+        try:
+            return client.set("frozen", "x")
+        except (redis.ConnectionError, redis.TimeoutError):
+            time.sleep(0.01)
+    raise SystemExit("no write is acknowledged")
+
+
+def frozen(args):
+    """Stop the process of the leader, and print the milliseconds until all clients
+    have written again. Each node is the first Sentinel of one, which has two threads."""
+    nodes = [(host, int(port)) for host, port in (a.rsplit(":", 1) for a in args.addresses)]
+    writers = [connect_quick(nodes[i:] + nodes[:i]) for i in range(len(nodes))] * 2
+    with ThreadPoolExecutor(len(writers)) as threads:
+        list(threads.map(write_until_acked, writers))
+        pid = connect_sentinel(args.addresses, 2).info("server")["process_id"]
+        os.kill(pid, signal.SIGSTOP)
+        begin = time.monotonic()
+        try:
+            list(threads.map(write_until_acked, writers))
+            print(round((time.monotonic() - begin) * 1000))
+        finally:
+            os.kill(pid, signal.SIGCONT)
+
+
 def main():
     p = argparse.ArgumentParser()
-    p.add_argument("what", choices=("version", "tour", "load"))
+    p.add_argument("what", choices=("version", "tour", "load", "frozen"))
     p.add_argument("--resp", type=int, choices=(2, 3), default=2)
     p.add_argument("--cluster", action="store_true")
     p.add_argument("--sentinel", action="store_true")
@@ -470,6 +511,8 @@ def main():
         return 3
     if args.what == "tour":
         tour(args)
+    elif args.what == "frozen":
+        frozen(args)
     else:
         Load(args).run()
     return 0

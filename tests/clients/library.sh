@@ -84,6 +84,24 @@ load_with_kills() {
     load_end
 }
 
+# The Sentinel settings of the manual must be those of the program, and take at most
+# 2 s. Other processes can only add time, so one of several attempts suffices.
+leave_frozen_leader() {
+    sed -n '/^## A frozen leader/,/^## N/p' "$here/../../docs/CLIENTS.md" |
+        sed -n "/^\`\`\`$LIBRARY/,/^\`\`\`\$/p" | grep -v '^`\|^$\|^login' >"$DIR/settings"
+    while read -r line; do
+        grep -qF -- "$line" "$here/client.py" "$here/go/frozen.go" ||
+            fail "docs/CLIENTS.md has a line that is not tested: $line"
+    done <"$DIR/settings"
+    for _ in 1 2 3 4 5 6; do
+        "$CTL" wait-healthy --nodes 3 --timeout 60 --endpoints "$ENDPOINTS" >/dev/null
+        ms=$(client frozen "$A" "$B" "$C" 2>"$DIR/out") || fail "$ms$(cat "$DIR/out")"
+        echo "all clients have left a frozen leader after $ms ms"
+        [ "$ms" -gt 2000 ] || return 0
+    done
+    fail 'the clients stay with a frozen leader'
+}
+
 # Set A, B and C to the addresses of the started cluster.
 addresses() {
     A=127.0.0.1:$PORT B=127.0.0.1:$((PORT + 1)) C=127.0.0.1:$((PORT + 2))
@@ -160,6 +178,7 @@ case $LIBRARY in
 python | go)
     echo "RESP$RESP, the client for Sentinel, a kill of the leader:"
     load_with_kills secure --sentinel "$A" "$B" "$C"
+    leave_frozen_leader
     ;;
 esac
 

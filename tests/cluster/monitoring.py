@@ -120,10 +120,12 @@ class Monitoring(unittest.TestCase):
                            input=get(node, '/metrics')[1], text=True)
 
     def test_alerts_pass_promtool(self):
-        for words in 'check config prometheus.yml', 'test rules alerts_test.yml':
+        tests = 'alerts_test.yml alerts_slow_test.yml'
+        for words in 'check config prometheus.yml', f'test rules {tests}':
             subprocess.run(['promtool', *words.split()], check=True, cwd=FILES)
-        self.assertEqual(*(set(re.findall(r'ConcordKV\w+', (FILES / f).read_text()))
-                           for f in ('alerts.yml', 'alerts_test.yml')))
+        self.assertEqual(*({name for f in files.split()
+                            for name in re.findall(r'ConcordKV\w+', (FILES / f).read_text())}
+                           for files in ('alerts.yml', tests)))
 
     def test_dashboard_queries_pass_promtool(self):
         text = (FILES / 'dashboard.json').read_text()

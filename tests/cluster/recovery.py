@@ -140,10 +140,10 @@ class Recovery(unittest.TestCase):
         self.ctl('wait-healthy', '--nodes', len(nodes), '--same-hash', '--timeout', WAIT_S,
                  at=nodes)
 
-    def back_up(self, node):
+    def back_up(self, node, *words):
         """Returns the result, with the lines of stderr as 'notes'."""
         result, _, notes = self.ctl('backup', self.backup, '--quiet', '-o', 'json',
-                                    at=[node]).partition('\n')
+                                    *words, at=[node]).partition('\n')
         return {**json.loads(result), 'notes': notes}
 
     def restore(self, *words, source='', code=0):
@@ -217,8 +217,9 @@ class Recovery(unittest.TestCase):
             node.start()
             self.agree(node)
             node.call(*(f'SET try{len(indexes)}-{i} 1' for i in range(n_writes)))
-            result = self.back_up(node)
+            result = self.back_up(node, '--keep', 1)
             self.assertEqual(result['history_went_back'], indexes != [])
+            self.assertEqual(result['deleted_chains'], 0)
             self.assertEqual('has gone back' in result['notes'], indexes != [])
             self.expect_backup_of(node)
             self.assertEqual(self.back_up(node)['notes'], '')
@@ -353,6 +354,46 @@ class Recovery(unittest.TestCase):
             node.call(f'SET k{i} 1')
             self.back_up(node)
             self.assertEqual(self.restored_keys(), i)
+
+    def test_backup_keep_deletes_only_chains_that_are_not_needed(self):
+        def left(keep):
+            self.back_up(node, '--keep', keep)
+            return sorted(int(p.name[6:]) for p in self.backup.glob('chain-*'))
+
+        node, = self.cluster(1)
+        node.call('SET k 1')
+        self.back_up(node)
+        for number, days in (2, 20), (3, 10), (4, 8), (5, 3), (6, 1), (1, 30):
+            chain = self.backup / f'chain-000{number}'
+            if number > 1:
+                shutil.copytree(self.backup / 'chain-0001', chain)
+            os.utime(next(chain.glob('base-*')), (time.time() - days * 86400,) * 2)
+        next(self.backup.glob('chain-0004/base-*')).unlink()
+        (self.backup / 'expired/incoming').mkdir(parents=True)  # of an interruption
+        (self.backup / 'chain-0001/link').symlink_to(node.dir)
+        (self.backup / 'notes').touch()
+        for keep in '0', '0d', '', 'all', '1.5', '-1', '3m':
+            self.assertIn('--keep', self.ctl('backup', self.backup, '--keep', keep, code=2))
+        self.assertEqual(left('40d'), [1, 2, 3, 4, 5, 6])
+        self.assertEqual(left('7d'), [3, 4, 5, 6])
+        self.assertEqual(left('3'), [3, 4, 5, 6])
+        self.assertEqual(left('2'), [5, 6])
+        node.kill()
+        self.ctl('backup', self.backup, '--keep', 1, '--timeout', '100ms', at=[node], code=5)
+        self.assertTrue((self.backup / 'chain-0005').exists())
+        node.start()
+        self.assertEqual(left('1h'), [6])
+        self.assertEqual(sorted(os.listdir(self.backup)), ['LOCK', 'chain-0006', 'notes'])
+        self.expect_backup_of(node)
+
+    def test_backup_is_reported_to_each_node(self):
+        self.cluster(3)
+        self.assertEqual({n.info('last_backup_time') for n in self.nodes}, {'0'})
+        begin = int(time.time())
+        self.back_up(self.nodes[0])
+        for node in self.nodes:
+            node.call('CONFIG RESETSTAT')
+            self.assertTrue(begin <= int(node.info('last_backup_time')) <= time.time())
 
     def test_restore_with_a_missing_file_takes_no_older_state(self):
         node, = self.cluster(1)

@@ -37,7 +37,8 @@ expect UnitFileState disabled
 (cd /usr/share && ls man/man8/concordkv.8.gz man/man1/concordctl.1.gz \
     bash-completion/completions/concordctl zsh/vendor-completions/_concordctl \
     fish/vendor_completions.d/concordctl.fish >/dev/null)
-systemd-analyze verify --man=no concordkv.service
+systemd-analyze verify --man=no concordkv.service concordkv-backup.timer
+[ "$(systemctl is-enabled concordkv-backup.timer)" = disabled ] || fail 'the timer is on'
 systemd-analyze security --threshold=20 concordkv >/tmp/security
 tail -n 1 /tmp/security
 
@@ -65,6 +66,12 @@ grep -q "^Uid:.$(id -u concordkv)" "/proc/$pid/status" || fail 'wrong user'
 grep -q ' / ro,' "/proc/$pid/mountinfo" || fail 'the node can write to /'
 grep -qs '(concordkv-mem) S' /proc/[0-9]*/stat || fail 'no memory holder'
 
+echo 'backup: the service of the timer works in its sandbox'
+systemctl -q enable --now concordkv-backup.timer
+systemctl start concordkv-backup.service || fail "$(journalctl -u concordkv-backup)"
+concordctl verify /var/backups/concordkv >/dev/null
+concordctl exec INFO persistence | grep -q 'last_backup_time:[1-9]' || fail 'no time of backup'
+
 echo 'kill: the node restarts'
 kill -KILL "$pid"
 await NRestarts 1
@@ -77,6 +84,7 @@ has_key
 [ "$(show MainPID)" != "$pid" ] || fail 'the old process still runs'
 grep -q ^CONCORDKV_ID=1 /etc/default/concordkv || fail 'the options are lost'
 expect UnitFileState enabled
+systemctl -q is-active concordkv-backup.timer || fail 'the timer has stopped'
 
 echo 'upgrade: a stopped node stays stopped'
 systemctl stop concordkv
@@ -89,11 +97,13 @@ echo 'remove: the node stops; options and data stay'
 has_key
 apt remove concordkv
 expect ActiveState inactive
+! systemctl -q is-active concordkv-backup.timer || fail 'the timer still runs'
 ls /etc/default/concordkv >/dev/null
 
 echo 'purge: only the data stays, and a new installation reads it'
 apt purge concordkv concordctl 'libconcordkv-*'
 grep 'is kept' /tmp/apt.log
+ls /var/backups/concordkv/chain-0001/MANIFEST >/dev/null
 left=$(find /etc /usr -name '*concord*')
 [ -z "$left" ] || fail "left after the purge: $left"
 apt install ./concord*.deb

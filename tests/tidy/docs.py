@@ -14,7 +14,7 @@ EXAMPLES = {'thing_verb', 'n_things'}
 NOT_NAMES = {'docs/COMMANDS.md', 'docs/EMBEDDING.md'}
 # Options of other programs, and names that they define.
 FOREIGN = {'--prefix', '--component', '--rm', '--build', '--preset', '--test-dir',
-           '--alias', '--system', '--home-dir', '--now', '--cflags', '--libs',
+           '--alias', '--from-literal', '--system', '--home-dir', '--now', '--cflags', '--libs',
            '--static', '--print-labels', '--recurse-submodules', '--args'}
 
 

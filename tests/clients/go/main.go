@@ -102,7 +102,7 @@ func main() {
 	var o options
 
 	if len(os.Args) < 2 {
-		die("usage: client tour|load [flags] HOST:PORT...")
+		die("usage: client tour|load|frozen [flags] HOST:PORT...")
 	}
 	flags := flag.NewFlagSet("client", flag.ExitOnError)
 	flags.IntVar(&o.resp, "resp", 2, "protocol version, 2 or 3")
@@ -129,7 +129,9 @@ func main() {
 	case "load":
 		o.db = loadDB
 		runLoad(ctx, &o)
+	case "frozen":
+		runFrozen(ctx, &o)
 	default:
-		die("no '%s'; there are version, tour and load", os.Args[1])
+		die("no '%s'; there are version, tour, load and frozen", os.Args[1])
 	}
 }

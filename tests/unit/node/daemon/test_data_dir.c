@@ -6,8 +6,11 @@
 
 #include <cmocka.h>
 
+#include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "node/daemon/data_dir.h"
 #include "node/daemon/peer_book.h"
@@ -274,6 +277,31 @@ static void test_data_dir_wildcard_is_not_advertised(void **state)
     assert_string_equal(strrchr(c.advertise_client, ':'), ":8");
 }
 
+static void test_data_dir_new_one_finds_its_number_by_host(void **state)
+{
+    char host[HOST_NAME_MAX + 1] = "", list[256];
+
+    (void)state;
+    configure("0", "1=kv-1.nodes.svc:1,2=kv-10.nodes.svc:1,3=c:1,4=d:1,5=d:2");
+    assert_int_equal(config_number_of_host(&c, "kv-1"), 1);
+    assert_int_equal(config_number_of_host(&c, "KV-10"), 2);
+    assert_int_equal(config_number_of_host(&c, "c.example"), 3);
+    assert_int_equal(config_number_of_host(&c, "kv-1.other"), 0);
+    assert_int_equal(config_number_of_host(&c, "kv"), 0);
+    assert_int_equal(config_number_of_host(&c, "d"), 0);
+
+    assert_int_equal(gethostname(host, HOST_NAME_MAX), 0);
+    assert_int_not_equal(start("0", "1=_a:1,2=_b:1"), 0);
+    assert_non_null(strstr(info.message, "needs --id"));
+    snprintf(list, sizeof list, "1=_a:1,2=%s.nodes:1", host);
+    assert_int_equal(start("0", list), 0);
+    assert_int_equal(member_number(self.id), 2);
+    /* From now on the directory decides. */
+    snprintf(list, sizeof list, "1=%s.nodes:1,2=_b:1", host);
+    assert_int_equal(start("0", list), 0);
+    assert_int_equal(member_number(self.id), 2);
+}
+
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, make_dir, remove_dir)
@@ -288,6 +316,7 @@ int main(void)
         T(test_data_dir_later_id_of_release_0_2_is_kept),
         T(test_data_dir_unfinished_change_of_id_makes_it_empty),
         T(test_data_dir_of_other_cluster_or_id_is_rejected),
+        T(test_data_dir_new_one_finds_its_number_by_host),
         T(test_data_dir_wildcard_is_not_advertised),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

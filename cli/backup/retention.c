@@ -1,0 +1,115 @@
+#include "cli/backup/retention.h"
+
+#include <errno.h>
+#include <ftw.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+
+#include "cli/backup/archive.h"
+#include "util/value.h"
+
+enum {
+    CHAINS_MAX = 1000000,
+    AGE_MS_MIN = 3600 * 1000, /* "3m" may be meant as months */
+    OPEN_DIRS_MAX = 8
+};
+
+static const char expired_name[] = "expired";
+
+int retention_parse(const char *text, struct retention *out,
+                    struct err_info *info)
+{
+    struct retention r = {0, 0};
+    struct err_info why;
+    /* Without a unit it is never a time: "7" must not keep 7 seconds. */
+    bool has_unit = text[strspn(text, "0123456789.,+- \t")] != '\0';
+    int rv = has_unit ? value_parse(bytes_of(text), VALUE_TIME, AGE_MS_MIN,
+                                    VALUE_TIME_MAX, &r.age_ms, &why)
+                      : value_parse(bytes_of(text), VALUE_NUMBER, 1, CHAINS_MAX,
+                                    &r.n_chains, &why);
+    if (rv != 0) {
+        return err_set(info, rv, "--keep: %.300s", why.message);
+    }
+    *out = r;
+    return 0;
+}
+
+/* Whether a chain has all its files. *begun is when the first was received: the
+ * time in a snapshot is that of its last write, which may be much earlier. */
+static bool is_complete(const char *chain, time_t *begun)
+{
+    struct snapshot_manifest m = {.n_files = 0};
+    char path[FILE_PATH_MAX];
+    struct stat st;
+    bool ok = archive_read_manifest(chain, &m, NULL) == 0 && m.n_files > 0;
+    for (unsigned i = m.n_files; ok && i-- > 0;) {
+        ok = file_path(path, chain, m.files[i].name) == 0 &&
+             stat(path, &st) == 0 && (uint64_t)st.st_size == m.files[i].size;
+        *begun = ok ? st.st_mtime : 0;
+    }
+    snapshot_manifest_clear(&m);
+    return ok;
+}
+
+static int delete_entry(const char *path, const struct stat *st, int type,
+                        struct FTW *place)
+{
+    (void)st;
+    (void)type;
+    (void)place;
+    return remove(path);
+}
+
+/* Follows no links. */
+static int delete_tree(const char *path, struct err_info *info)
+{
+    int flags = FTW_DEPTH | FTW_PHYS | FTW_MOUNT;
+    return nftw(path, delete_entry, OPEN_DIRS_MAX, flags) == 0 ||
+                   errno == ENOENT
+               ? 0
+               : err_set(info, ERR_IO, "cannot delete %.300s: %s", path,
+                         strerror(errno));
+}
+
+/* Walk to the oldest chain that is kept. */
+static void skip_kept(const struct retention *r, struct archive_walk *w)
+{
+    time_t limit = time(NULL) - (time_t)((r->age_ms + 999) / 1000);
+    time_t begun = 0;
+    uint64_t n_kept = 0;
+    while (archive_walk_next(w)) {
+        if (is_complete(w->path, &begun) &&
+            (r->age_ms > 0 ? begun < limit : ++n_kept == r->n_chains)) {
+            return;
+        }
+    }
+}
+
+int retention_apply(const struct retention *r, const char *dir,
+                    unsigned *n_deleted, struct err_info *info)
+{
+    char expired[FILE_PATH_MAX];
+    struct archive_walk w;
+    int rv = file_path(expired, dir, expired_name);
+    *n_deleted = 0;
+    if (r->n_chains == 0 && r->age_ms == 0) {
+        return 0;
+    }
+    rv = rv == 0 ? delete_tree(expired, info) : rv;
+    archive_walk_init(&w, dir);
+    skip_kept(r, &w);
+    while (rv == 0 && w.status == 0 && archive_walk_next(&w)) {
+        rv = file_rename(w.path, expired);
+        rv = rv == 0 ? file_sync_dir(dir) : rv;
+        rv = rv == 0 ? delete_tree(expired, info)
+                     : err_set(info, rv, "cannot delete %.300s: %s", w.path,
+                               err_text(rv));
+        *n_deleted += rv == 0;
+    }
+    return rv != 0 || w.status == 0
+               ? rv
+               : err_set(info, w.status, "cannot read %.300s: %s", dir,
+                         err_text(w.status));
+}

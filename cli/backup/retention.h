@@ -1,0 +1,29 @@
+/* Deletes the old chains of a backup directory (archive.h), for --keep.
+ *
+ * A chain is renamed before its files are deleted, so an interruption never
+ * leaves one that resembles damage. */
+#ifndef CLI_BACKUP_RETENTION_H
+#define CLI_BACKUP_RETENTION_H
+
+#include <stdint.h>
+
+#include "util/err.h"
+
+/* At most one is set; if none, everything is kept. */
+struct retention {
+    uint64_t n_chains; /* keep the newest ones */
+    uint64_t age_ms;   /* keep the chains back to one that is this old */
+};
+
+/* Parse a number of chains, or a time with a unit. Errors: ERR_INVALID. */
+int retention_parse(const char *text, struct retention *out,
+                    struct err_info *info);
+
+/* Delete the chains that are older than those to keep. A chain that lacks a
+ * file or a valid manifest does not count as kept. The caller holds the lock of
+ * dir, and has checked its newest chain. *n_deleted is also set on failure.
+ * Errors: those of the file system. */
+int retention_apply(const struct retention *r, const char *dir,
+                    unsigned *n_deleted, struct err_info *info);
+
+#endif

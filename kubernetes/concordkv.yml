@@ -1,0 +1,143 @@
+# Three nodes for Kubernetes 1.26 or later. It needs the image and the secret
+# `concordkv`; see docs/KUBERNETES.md.
+
+# Gives each pod a name, such as concordkv-0.concordkv-nodes.
+apiVersion: v1
+kind: Service
+metadata:
+  name: concordkv-nodes
+  labels: {app.kubernetes.io/name: concordkv}
+spec:
+  clusterIP: None
+  # A node becomes ready only after it has found the others.
+  publishNotReadyAddresses: true
+  selector: {app.kubernetes.io/name: concordkv}
+  ports:
+    - {name: client, port: 6379, targetPort: client}
+    - {name: peer, port: 7379, targetPort: peer}
+    - {name: http, port: 8379, targetPort: http}
+---
+# One address for plain clients. It leads to any node that is ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: concordkv
+  labels: {app.kubernetes.io/name: concordkv}
+spec:
+  selector: {app.kubernetes.io/name: concordkv}
+  ports:
+    - {name: client, port: 6379, targetPort: client}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: concordkv
+  labels: {app.kubernetes.io/name: concordkv}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app.kubernetes.io/name: concordkv}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: concordkv
+  labels: {app.kubernetes.io/name: concordkv}
+spec:
+  serviceName: concordkv-nodes
+  replicas: 3
+  # One node alone is never ready, so OrderedReady would not start the second.
+  podManagementPolicy: Parallel
+  minReadySeconds: 5
+  selector:
+    matchLabels: {app.kubernetes.io/name: concordkv}
+  template:
+    metadata:
+      labels: {app.kubernetes.io/name: concordkv}
+    spec:
+      # Longer than --drain-timeout-ms and the last write to disk.
+      terminationGracePeriodSeconds: 20
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 999
+        runAsGroup: 999
+        fsGroup: 999
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor
+          labelSelector:
+            matchLabels: {app.kubernetes.io/name: concordkv}
+      containers:
+        - name: concordkv
+          image: concordkv:0.2.0
+          env:
+            - name: POD
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - {name: DOMAIN, value: concordkv-nodes.$(NAMESPACE).svc}
+            # A new node takes the number of the item with its host name.
+            - name: CONCORDKV_INITIAL_CLUSTER
+              value: >-
+                1=concordkv-0.$(DOMAIN):7379,
+                2=concordkv-1.$(DOMAIN):7379,
+                3=concordkv-2.$(DOMAIN):7379
+            - {name: CONCORDKV_ADVERTISE_CLIENT, value: "$(POD).$(DOMAIN):6379"}
+            - {name: CONCORDKV_LISTEN_HTTP, value: "0.0.0.0:8379"}
+            - {name: CONCORDKV_DATA_DIR, value: /var/lib/concordkv/data}
+            - {name: CONCORDKV_PASSWORD_FILE, value: /etc/concordkv/password}
+            - {name: CONCORDKV_CLUSTER_SECRET_FILE, value: /etc/concordkv/cluster-secret}
+            # For concordctl in a pod.
+            - name: CONCORDKV_ENDPOINTS
+              value: >-
+                concordkv-0.$(DOMAIN):6379,
+                concordkv-1.$(DOMAIN):6379,
+                concordkv-2.$(DOMAIN):6379
+          ports:
+            - {name: client, containerPort: 6379}
+            - {name: peer, containerPort: 7379}
+            - {name: http, containerPort: 8379}
+          # A node answers nothing while it loads its data: allow 30 minutes.
+          startupProbe:
+            httpGet: {path: /livez, port: http}
+            periodSeconds: 2
+            failureThreshold: 900
+          # Not /readyz: a restart does not help a node that lacks a leader.
+          livenessProbe:
+            httpGet: {path: /livez, port: http}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 3
+          # An election is shorter than the time to two failures.
+          readinessProbe:
+            httpGet: {path: /readyz, port: http}
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 2
+          # The node derives --memory-max from the limit. A limit of the processor
+          # would pause it, and cause elections.
+          resources:
+            requests: {cpu: 500m, memory: 2Gi}
+            limits: {memory: 2Gi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/concordkv}
+            - {name: secrets, mountPath: /etc/concordkv, readOnly: true}
+      volumes:
+        - name: secrets
+          secret: {secretName: concordkv, defaultMode: 0440}
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 10Gi}
