@@ -1,5 +1,6 @@
 #include "node/command/elements.h"
 
+#include "node/command/score.h"
 #include "node/resp/number.h"
 
 enum { ELEMENT_OVERHEAD = 96 }; /* bytes, see command_may_add */
@@ -25,6 +26,40 @@ bool command_save(struct command_env *env, struct collection *c,
         return false;
     }
     return true;
+}
+
+void command_save_replied(struct command_env *env, struct collection *c,
+                          struct buffer *reply, size_t start)
+{
+    if (collection_save(c) != 0) {
+        buffer_truncate(reply, start);
+        command_out_of_memory(env, reply);
+    }
+}
+
+void command_remove_range(struct command_env *env, struct collection *c,
+                          uint64_t rank, uint64_t n)
+{
+    command_did_work(env,
+                     (n > 0 && n == c->count ? 1 : n) * COMMAND_WORK_SEARCH);
+    collection_remove_range(c, rank, n);
+}
+
+void command_remove_names(struct command_env *env, uint8_t type, uint32_t argc,
+                          const struct bytes *argv, struct buffer *reply)
+{
+    struct collection c;
+    int64_t n = 0;
+
+    if (!command_open(env, argv[1], type, &c, reply)) {
+        return;
+    }
+    for (uint32_t i = 2; i < argc; i++) {
+        n += collection_remove(&c, argv[i]);
+    }
+    if (command_save(env, &c, reply)) {
+        resp_integer(reply, n);
+    }
 }
 
 /* ---- limits ---- */
@@ -115,6 +150,10 @@ bool command_reply_fits(struct command_env *env, uint64_t work,
 
 /* ---- arguments ---- */
 
+const char command_error_positive[] =
+    "ERR value is out of range, must be positive";
+const char command_error_numkeys[] = "ERR numkeys should be greater than 0";
+
 bool command_parse_integer(struct bytes text, int64_t *out,
                            struct buffer *reply)
 {
@@ -191,6 +230,45 @@ const struct element_form element_form_name = {write_name, 1, FORM_ARRAY};
 const struct element_form element_form_member = {write_name, 1, FORM_SET};
 const struct element_form element_form_value = {write_value, 1, FORM_ARRAY};
 
+void command_reply_score(const struct command_env *env, double score,
+                         struct buffer *reply)
+{
+    char text[SCORE_TEXT_MAX];
+
+    store_pace(env->store, score_format_work(score));
+    resp_double(reply, env->resp3, score_format(score, text));
+}
+
+static void write_scored(const struct command_env *env, const struct element *e,
+                         struct buffer *reply)
+{
+    write_name(env, e, reply);
+    command_reply_score(env, score_decode(e->value.data), reply);
+}
+
+static void write_scored_pair(const struct command_env *env,
+                              const struct element *e, struct buffer *reply)
+{
+    resp_array(reply, 2);
+    write_scored(env, e, reply);
+}
+
+const struct element_form element_form_scored = {write_scored, 2, FORM_NESTED};
+const struct element_form element_form_scored_flat = {write_scored, 2,
+                                                      FORM_ARRAY};
+const struct element_form element_form_scored_pair = {write_scored_pair, 1,
+                                                      FORM_ARRAY};
+
+uint64_t command_shown_work(const struct element_form *form,
+                            const struct element *e)
+{
+    bool has_score =
+        form->write == write_scored || form->write == write_scored_pair;
+
+    return command_visit_work(e) +
+           (has_score ? score_format_work(score_decode(e->value.data)) : 0);
+}
+
 void command_reply_count(struct command_env *env, struct bytes key,
                          uint8_t type, struct buffer *reply)
 {
@@ -244,9 +322,9 @@ bool command_reply_range(struct command_env *env, const struct collection *c,
     collection_seek(&it, c, n > 0 ? rank : c->count, reverse);
     for (uint64_t i = 0; i < n && collection_next(&it, &e); i++) {
         command_reply_element(env, form, &e, reply);
-        if (!command_reply_fits(env,
-                                command_visit_work(&e) - COMMAND_WORK_VISIT,
-                                reply, start)) {
+        if (!command_reply_fits(
+                env, command_shown_work(form, &e) - COMMAND_WORK_VISIT, reply,
+                start)) {
             return false;
         }
     }

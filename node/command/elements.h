@@ -15,6 +15,16 @@ bool command_open(struct command_env *env, struct bytes key, uint8_t type,
 bool command_save(struct command_env *env, struct collection *c,
                   struct buffer *reply);
 
+/* The same after the reply was written, from the offset `start` on. */
+void command_save_replied(struct command_env *env, struct collection *c,
+                          struct buffer *reply, size_t start);
+/* collection_remove_range, which counts its work. */
+void command_remove_range(struct command_env *env, struct collection *c,
+                          uint64_t rank, uint64_t n);
+/* HDEL or SREM. */
+void command_remove_names(struct command_env *env, uint8_t type, uint32_t argc,
+                          const struct bytes *argv, struct buffer *reply);
+
 /* ---- limits: part of the replicated behavior ---- */
 
 enum {                           /* units of work, see COMMAND_WORK_MAX */
@@ -27,6 +37,12 @@ static inline uint64_t command_visit_work(const struct element *e)
 {
     return COMMAND_WORK_VISIT +
            (e->name.size + e->value.size) / COMMAND_WORK_BYTES;
+}
+
+/* Values of different sizes are not read. */
+static inline bool command_same_bytes(struct bytes a, struct bytes b)
+{
+    return a.size == b.size && bytes_compare(a, b) == 0;
 }
 
 /* Count work that the size of the arguments does not bound. Call it before the
@@ -50,8 +66,18 @@ bool command_reply_fits(struct command_env *env, uint64_t work,
 
 /* ---- arguments ---- */
 
+extern const char command_error_positive[], command_error_numkeys[];
+
 bool command_parse_integer(struct bytes text, int64_t *out,
                            struct buffer *reply);
+/* error: the reply; NULL: there is none. */
+static inline bool command_accept(const char *error, struct buffer *reply)
+{
+    if (error != NULL) {
+        resp_error(reply, error);
+    }
+    return error == NULL;
+}
 /* An integer of at least `min`; else `error` is the reply. */
 bool command_parse_at_least(struct bytes text, int64_t min, const char *error,
                             int64_t *out, struct buffer *reply);
@@ -79,6 +105,14 @@ struct element_form {
 };
 extern const struct element_form element_form_name, element_form_member,
     element_form_value;
+/* A member with its score. They are an array of two in RESP3; never; always. */
+extern const struct element_form element_form_scored, element_form_scored_flat,
+    element_form_scored_pair;
+/* The work of visiting an element and writing it. */
+uint64_t command_shown_work(const struct element_form *form,
+                            const struct element *e);
+void command_reply_score(const struct command_env *env, double score,
+                         struct buffer *reply);
 
 /* Reply with the number of elements of a key. */
 void command_reply_count(struct command_env *env, struct bytes key,

@@ -25,6 +25,8 @@ command_effects_cb command_effects_counted;
 /* Sets */
 
 /* Sorted sets */
+command_effects_cb command_effects_zmpop, command_effects_zrange,
+    command_effects_zunion, command_effects_zunionstore;
 
 /* Streams */
 

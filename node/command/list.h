@@ -403,5 +403,122 @@ COMMAND(213, WATCH, -2, COMMAND_LOCAL | COMMAND_TRANSACTION, CATEGORY_FAST,
         KEYS(1, -1, 1, META, META), SMALL, NOTHING, none, none, "transactions",
         "2.2.0",
         "Make the next EXEC fail if one of these keys changes")
+COMMAND(124, ZADD, -4, NEW_WRITE, CATEGORY_SORTEDSET | CATEGORY_FAST,
+        KEY(W), SMALL, ELEMENTS, zadd, zadd, "sorted-set", "1.2.0",
+        "Add members to a sorted set, or change their scores")
+COMMAND(125, ZCARD, 2, NEW_READ, CATEGORY_SORTEDSET | CATEGORY_FAST,
+        KEY(META), SMALL, NOTHING, none, zcard, "sorted-set", "1.2.0",
+        "Count the members of a sorted set")
+COMMAND(126, ZCOUNT, 4, NEW_READ, CATEGORY_SORTEDSET | CATEGORY_FAST,
+        KEY(R), SMALL, NOTHING, none, zcount, "sorted-set", "2.0.0",
+        "Count the members in a range of scores")
+COMMAND(127, ZDIFF, -3, NEW_READ, CATEGORY_SORTEDSET,
+        NO_KEYS, VALUES, NOTHING, none, zunion, "sorted-set", "6.2.0",
+        "List the members of a sorted set that other sets lack",
+        .effects = command_effects_zunion)
+COMMAND(128, ZDIFFSTORE, -4, NEW_WRITE, CATEGORY_SORTEDSET,
+        KEY(W), SMALL, COLLECTION, zunionstore, zunionstore, "sorted-set",
+        "6.2.0",
+        "Store the result of ZDIFF in a key",
+        .effects = command_effects_zunionstore)
+COMMAND(129, ZINCRBY, 4, NEW_WRITE, CATEGORY_SORTEDSET | CATEGORY_FAST,
+        KEY(RW), SMALL, ELEMENTS, zadd, zadd, "sorted-set", "1.2.0",
+        "Add a number to the score of a member")
+COMMAND(130, ZINTER, -3, NEW_READ, CATEGORY_SORTEDSET,
+        NO_KEYS, VALUES, NOTHING, none, zunion, "sorted-set", "6.2.0",
+        "List the members that all given sorted sets have",
+        .effects = command_effects_zunion)
+COMMAND(131, ZINTERCARD, -3, NEW_READ, CATEGORY_SORTEDSET,
+        NO_KEYS, SMALL, NOTHING, none, zintercard, "sorted-set", "7.0.0",
+        "Count the members that all given sorted sets have",
+        .effects = command_effects_zunion)
+COMMAND(132, ZINTERSTORE, -4, NEW_WRITE, CATEGORY_SORTEDSET,
+        KEY(W), SMALL, COLLECTION, zunionstore, zunionstore, "sorted-set",
+        "2.0.0",
+        "Store the result of ZINTER in a key",
+        .effects = command_effects_zunionstore)
+COMMAND(133, ZLEXCOUNT, 4, NEW_READ, CATEGORY_SORTEDSET | CATEGORY_FAST,
+        KEY(R), SMALL, NOTHING, none, zcount, "sorted-set", "2.8.9",
+        "Count the members in a range of names; scores must be equal")
+COMMAND(134, ZMPOP, -4, NEW_WRITE, CATEGORY_SORTEDSET,
+        NO_KEYS, ELEMENTS, NOTHING, zmpop, zmpop, "sorted-set", "7.0.0",
+        "ZPOPMIN or ZPOPMAX on the first of several keys that exists",
+        .effects = command_effects_zmpop)
+COMMAND(135, ZMSCORE, -3, NEW_READ, CATEGORY_SORTEDSET | CATEGORY_FAST,
+        KEY(R), ELEMENTS, NOTHING, none, zmscore, "sorted-set", "6.2.0",
+        "Read the scores of several members")
+COMMAND(136, ZPOPMAX, -2, NEW_WRITE, CATEGORY_SORTEDSET | CATEGORY_FAST,
+        KEY(RW), ELEMENTS, NOTHING, zpopmin, zpopmin, "sorted-set", "5.0.0",
+        "Remove and return the members with the highest scores",
+        .effects = command_effects_counted)
+COMMAND(137, ZPOPMIN, -2, NEW_WRITE, CATEGORY_SORTEDSET | CATEGORY_FAST,
+        KEY(RW), ELEMENTS, NOTHING, zpopmin, zpopmin, "sorted-set", "5.0.0",
+        "Remove and return the members with the lowest scores",
+        .effects = command_effects_counted)
+COMMAND(138, ZRANDMEMBER, -2, NEW_READ | COMMAND_RANDOM, CATEGORY_SORTEDSET,
+        KEY(R), ELEMENTS, NOTHING, none, zrandmember, "sorted-set", "6.2.0",
+        "Pick members of a sorted set at random",
+        .effects = command_effects_counted)
+COMMAND(139, ZRANGE, -4, NEW_READ, CATEGORY_SORTEDSET,
+        KEY(R), VALUES, NOTHING, none, zrange, "sorted-set", "1.2.0",
+        "List the members in a range of ranks, scores or names",
+        .effects = command_effects_zrange)
+COMMAND(140, ZRANGEBYLEX, -4, NEW_READ, CATEGORY_SORTEDSET,
+        KEY(R), VALUES, NOTHING, none, zrange, "sorted-set", "2.8.9",
+        "ZRANGE with BYLEX",
+        .effects = command_effects_zrange)
+COMMAND(141, ZRANGEBYSCORE, -4, NEW_READ, CATEGORY_SORTEDSET,
+        KEY(R), VALUES, NOTHING, none, zrange, "sorted-set", "1.0.5",
+        "ZRANGE with BYSCORE",
+        .effects = command_effects_zrange)
+COMMAND(142, ZRANGESTORE, -5, NEW_WRITE, CATEGORY_SORTEDSET,
+        KEYS(1, 2, 1, W, R), SMALL, COLLECTION, zrange, zrangestore,
+        "sorted-set", "6.2.0",
+        "Store the result of ZRANGE in a key")
+COMMAND(143, ZRANK, 3, NEW_READ, CATEGORY_SORTEDSET | CATEGORY_FAST,
+        KEY(R), SMALL, NOTHING, none, zrank, "sorted-set", "2.0.0",
+        "Count the members that precede a member")
+COMMAND(144, ZREM, -3, NEW_WRITE, CATEGORY_SORTEDSET | CATEGORY_FAST,
+        KEY(W), SMALL, NOTHING, none, zrem, "sorted-set", "1.2.0",
+        "Remove members of a sorted set, and count those that existed")
+COMMAND(145, ZREMRANGEBYLEX, 4, NEW_WRITE | COMMAND_LONG, CATEGORY_SORTEDSET,
+        KEY(W), SMALL, NOTHING, zrange, zremrange, "sorted-set", "2.8.9",
+        "Remove the members in a range of names; scores must be equal")
+COMMAND(146, ZREMRANGEBYRANK, 4, NEW_WRITE | COMMAND_LONG, CATEGORY_SORTEDSET,
+        KEY(W), SMALL, NOTHING, zrange, zremrange, "sorted-set", "2.0.0",
+        "Remove the members in a range of ranks")
+COMMAND(147, ZREMRANGEBYSCORE, 4, NEW_WRITE | COMMAND_LONG, CATEGORY_SORTEDSET,
+        KEY(W), SMALL, NOTHING, zrange, zremrange, "sorted-set", "1.2.0",
+        "Remove the members in a range of scores")
+COMMAND(148, ZREVRANGE, -4, NEW_READ, CATEGORY_SORTEDSET,
+        KEY(R), VALUES, NOTHING, none, zrange, "sorted-set", "1.2.0",
+        "ZRANGE with REV",
+        .effects = command_effects_zrange)
+COMMAND(149, ZREVRANGEBYLEX, -4, NEW_READ, CATEGORY_SORTEDSET,
+        KEY(R), VALUES, NOTHING, none, zrange, "sorted-set", "2.8.9",
+        "ZRANGE with BYLEX and REV",
+        .effects = command_effects_zrange)
+COMMAND(150, ZREVRANGEBYSCORE, -4, NEW_READ, CATEGORY_SORTEDSET,
+        KEY(R), VALUES, NOTHING, none, zrange, "sorted-set", "2.2.0",
+        "ZRANGE with BYSCORE and REV",
+        .effects = command_effects_zrange)
+COMMAND(151, ZREVRANK, 3, NEW_READ, CATEGORY_SORTEDSET | CATEGORY_FAST,
+        KEY(R), SMALL, NOTHING, none, zrank, "sorted-set", "2.0.0",
+        "Count the members that follow a member")
+COMMAND(152, ZSCAN, -3, NEW_READ, CATEGORY_SORTEDSET,
+        KEY(R), VALUES, NOTHING, none, zscan, "sorted-set", "2.8.0",
+        "Read a sorted set one page at a time")
+COMMAND(153, ZSCORE, 3, NEW_READ, CATEGORY_SORTEDSET | CATEGORY_FAST,
+        KEY(R), SMALL, NOTHING, none, zscore, "sorted-set", "1.2.0",
+        "Read the score of a member")
+COMMAND(154, ZUNION, -3, NEW_READ, CATEGORY_SORTEDSET,
+        NO_KEYS, VALUES, NOTHING, none, zunion, "sorted-set", "6.2.0",
+        "List the members that any of the given sorted sets has",
+        .effects = command_effects_zunion)
+COMMAND(155, ZUNIONSTORE, -4, NEW_WRITE, CATEGORY_SORTEDSET,
+        KEY(W), SMALL, COLLECTION, zunionstore, zunionstore, "sorted-set",
+        "2.0.0",
+        "Store the result of ZUNION in a key",
+        .effects = command_effects_zunionstore)
 
 #undef COMMAND

@@ -79,7 +79,8 @@ static void reply_ranks(struct command_env *env, const struct collection *c,
         struct element e = collection_at(
             c, ranks != NULL ? ranks[i] : command_random(env, c->count));
         command_reply_element(env, form, &e, reply);
-        if (!command_reply_fits(env, command_visit_work(&e), reply, start)) {
+        if (!command_reply_fits(env, command_shown_work(form, &e), reply,
+                                start)) {
             return;
         }
     }

@@ -240,9 +240,10 @@ static bool visit_element(void *ctx, const struct element *e)
     }
     store_pace(s->env->store, steps / COMMAND_VISIT_STEPS);
     s->failed = steps >= GLOB_GAVE_UP ||
-                !command_reply_fits(
-                    s->env, command_visit_work(e) + steps / COMMAND_VISIT_STEPS,
-                    &s->keys, 0);
+                !command_reply_fits(s->env,
+                                    command_shown_work(s->form, e) +
+                                        steps / COMMAND_VISIT_STEPS,
+                                    &s->keys, 0);
     if (steps >= GLOB_GAVE_UP) {
         command_did_work(s->env, GLOB_STEPS_MAX / COMMAND_VISIT_STEPS);
         buffer_clear(&s->keys);

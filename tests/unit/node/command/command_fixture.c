@@ -39,8 +39,9 @@ void run_args(struct fixture *f, uint32_t argc, const struct bytes *argv)
     } else {
         assert_int_equal(buffer_size(&f->reply), 0);
         assert_non_null(c->run);
-        /* Writes always reply in RESP2. */
-        f->env.resp3 = f->resp3 && (c->flags & COMMAND_WRITE) == 0;
+        /* Entries of version 1 reply in RESP2. */
+        f->env.resp3 = f->resp3 && ((c->flags & COMMAND_WRITE) == 0 ||
+                                    (c->flags & COMMAND_NEW) != 0);
         command_run(c, &f->env, argc, argv, &f->reply);
     }
     assert_int_equal(f->env.error, 0);

@@ -1,0 +1,378 @@
+/* Sorted sets: commands on members that are named, first, last or random. */
+#include "node/command/zsets.h"
+
+#include <math.h>
+
+#include "node/command/elements.h"
+#include "node/command/score.h"
+
+/* ---- ZADD and ZINCRBY ---- */
+
+/* A check cannot pause, so ZADD parses more arguments only when it runs. */
+enum { CHECKED_ARGS_MAX = 256 };
+
+struct addition {
+    bool nx, xx, gt, lt, ch, incr;
+    uint32_t first; /* the position of the first score */
+};
+
+enum outcome { SKIPPED, UNCHANGED, UPDATED, ADDED, NOT_A_NUMBER };
+
+static bool *find_option(struct addition *a, struct bytes word)
+{
+    if (word.size == 2) {
+        return command_is(word, "NX")   ? &a->nx
+               : command_is(word, "XX") ? &a->xx
+               : command_is(word, "GT") ? &a->gt
+               : command_is(word, "LT") ? &a->lt
+               : command_is(word, "CH") ? &a->ch
+                                        : NULL;
+    }
+    return command_is(word, "INCR") ? &a->incr : NULL;
+}
+
+static struct addition parse_options(uint32_t argc, const struct bytes *argv)
+{
+    struct addition a = {.incr = !command_is(argv[0], "ZADD"), .first = 2};
+    bool *option;
+
+    while (a.first < argc &&
+           (option = find_option(&a, argv[a.first])) != NULL) {
+        *option = true;
+        a.first++;
+    }
+    return a;
+}
+
+/* NULL if the arguments are valid. store: for store_pace; may be NULL. */
+static const char *find_error(const struct addition *a, uint32_t argc,
+                              const struct bytes *argv, struct store *store)
+{
+    double score;
+
+    if (a->first == argc || (argc - a->first) % 2 != 0) {
+        return command_error_syntax;
+    }
+    if (a->nx && a->xx) {
+        return "ERR XX and NX options at the same time are not compatible";
+    }
+    if (a->nx + a->gt + a->lt > 1) {
+        return "ERR GT, LT, and/or NX options at the same time are not "
+               "compatible";
+    }
+    if (a->incr && argc - a->first > 2) {
+        return "ERR INCR option supports a single increment-element pair";
+    }
+    for (uint32_t i = a->first; i < argc; i += 2) {
+        if (store != NULL) {
+            store_pace(store, score_parse_work(argv[i]));
+        }
+        if (!score_parse(argv[i], &score)) {
+            return command_error_float;
+        }
+    }
+    return NULL;
+}
+
+bool command_check_zadd(uint32_t argc, const struct bytes *argv,
+                        struct buffer *reply)
+{
+    struct addition a;
+
+    if (argc > CHECKED_ARGS_MAX) {
+        return true;
+    }
+    a = parse_options(argc, argv);
+    return command_accept(find_error(&a, argc, argv, NULL), reply);
+}
+
+/* With INCR, *score becomes the sum. */
+static enum outcome add_member(struct collection *c, const struct addition *a,
+                               struct bytes member, double *score)
+{
+    uint8_t number[SCORE_SIZE];
+    struct bytes value;
+    bool exists = collection_get(c, member, &value);
+
+    if (exists ? a->nx : a->xx) {
+        return SKIPPED;
+    }
+    if (exists) {
+        double old = score_decode(value.data);
+
+        *score = a->incr ? *score + old : *score;
+        if (isnan(*score)) {
+            return NOT_A_NUMBER;
+        }
+        if ((a->gt && *score <= old) || (a->lt && *score >= old)) {
+            return SKIPPED;
+        }
+        if (*score == old) {
+            return UNCHANGED;
+        }
+    }
+    (void)collection_put(c, member, score_encode(*score, number));
+    return exists ? UPDATED : ADDED;
+}
+
+/* Also ZINCRBY. */
+void command_zadd(struct command_env *env, uint32_t argc,
+                  const struct bytes *argv, struct buffer *reply)
+{
+    struct addition a = parse_options(argc, argv);
+    enum outcome outcome = SKIPPED;
+    struct collection c;
+    double score = 0;
+    int64_t n = 0;
+
+    if ((argc > CHECKED_ARGS_MAX &&
+         !command_accept(find_error(&a, argc, argv, env->store), reply)) ||
+        !command_open(env, argv[1], STORE_ZSET, &c, reply) ||
+        !command_may_add_arguments(env, (argc - a.first) / 2, a.first, argc,
+                                   argv, reply)) {
+        return;
+    }
+    for (uint32_t i = a.first; i < argc; i += 2) {
+        store_pace(env->store, score_parse_work(argv[i]));
+        (void)score_parse(argv[i], &score);
+        outcome = add_member(&c, &a, argv[i + 1], &score);
+        n += outcome == ADDED || (outcome == UPDATED && a.ch);
+    }
+    if (!command_save(env, &c, reply)) {
+        return;
+    }
+    if (!a.incr) {
+        resp_integer(reply, n);
+    } else if (outcome == NOT_A_NUMBER) {
+        resp_error(reply, "ERR resulting score is not a number (NaN)");
+    } else if (outcome == SKIPPED) {
+        resp_null(reply);
+    } else {
+        command_reply_score(env, score, reply);
+    }
+}
+
+/* ---- removing ---- */
+
+void command_zrem(struct command_env *env, uint32_t argc,
+                  const struct bytes *argv, struct buffer *reply)
+{
+    command_remove_names(env, STORE_ZSET, argc, argv, reply);
+}
+
+/* Nothing is removed if the reply, which began at `start`, is an error. */
+static void pop_members(struct command_env *env, struct collection *c,
+                        bool highest, uint64_t count,
+                        const struct element_form *form, struct buffer *reply,
+                        size_t start)
+{
+    uint64_t n = count < c->count ? count : c->count;
+
+    if (command_reply_range(env, c, highest ? c->count - 1 : 0, n, highest,
+                            form, reply, start)) {
+        command_remove_range(env, c, highest ? c->count - n : 0, n);
+        command_save_replied(env, c, reply, start);
+    }
+}
+
+static bool parse_count(uint32_t argc, const struct bytes *argv, int64_t *count,
+                        struct buffer *reply)
+{
+    *count = 1;
+    return command_accept(argc > 3 ? command_error_syntax : NULL, reply) &&
+           (argc == 2 || command_parse_at_least(
+                             argv[2], 0, command_error_positive, count, reply));
+}
+
+bool command_check_zpopmin(uint32_t argc, const struct bytes *argv,
+                           struct buffer *reply)
+{
+    int64_t count;
+
+    return parse_count(argc, argv, &count, reply);
+}
+
+/* Also ZPOPMAX. */
+void command_zpopmin(struct command_env *env, uint32_t argc,
+                     const struct bytes *argv, struct buffer *reply)
+{
+    struct collection c;
+    int64_t count;
+
+    if (parse_count(argc, argv, &count, reply) &&
+        command_open(env, argv[1], STORE_ZSET, &c, reply)) {
+        pop_members(env, &c, command_is(argv[0], "ZPOPMAX"), (uint64_t)count,
+                    argc == 2 ? &element_form_scored_flat
+                              : &element_form_scored,
+                    reply, buffer_size(reply));
+    }
+}
+
+bool zsets_parse_pop(uint32_t argc, const struct bytes *argv, uint32_t at,
+                     struct zsets_pop *pop, struct buffer *reply)
+{
+    int64_t n_keys, count = 1;
+    uint32_t end;
+
+    if (!command_parse_at_least(argv[at], 1, command_error_numkeys, &n_keys,
+                                reply)) {
+        return false;
+    }
+    end = n_keys < argc ? at + 1 + (uint32_t)n_keys : argc;
+    if (end >= argc ||
+        !(command_is(argv[end], "MIN") || command_is(argv[end], "MAX"))) {
+        return command_accept(command_error_syntax, reply);
+    }
+    *pop = (struct zsets_pop){argv + at + 1, (uint32_t)n_keys,
+                              command_is(argv[end], "MAX"), 1};
+    if (end + 2 < argc && command_is(argv[end + 1], "COUNT")) {
+        end += 2;
+        if (!command_parse_at_least(argv[end], 1,
+                                    "ERR count should be greater than 0",
+                                    &count, reply)) {
+            return false;
+        }
+    }
+    pop->count = (uint64_t)count;
+    return command_accept(end + 1 < argc ? command_error_syntax : NULL, reply);
+}
+
+bool zsets_pop_first(struct command_env *env, const struct zsets_pop *pop,
+                     struct buffer *reply)
+{
+    size_t start = buffer_size(reply);
+    struct collection c;
+
+    for (uint32_t i = 0; i < pop->n_keys; i++) {
+        store_pace(env->store, STORE_WORK_SEARCH);
+        if (!command_open(env, pop->keys[i], STORE_ZSET, &c, reply)) {
+            return true;
+        }
+        if (c.count > 0) {
+            resp_array(reply, 2);
+            resp_bulk(reply, c.key.data, c.key.size);
+            pop_members(env, &c, pop->highest, pop->count,
+                        &element_form_scored_pair, reply, start);
+            return true;
+        }
+    }
+    return false;
+}
+
+bool command_check_zmpop(uint32_t argc, const struct bytes *argv,
+                         struct buffer *reply)
+{
+    struct zsets_pop pop;
+
+    return zsets_parse_pop(argc, argv, 1, &pop, reply);
+}
+
+void command_effects_zmpop(uint32_t argc, const struct bytes *argv,
+                           struct command_effects *effects)
+{
+    command_counted_keys(argc, argv, 1,
+                         COMMAND_ACCESS_READ | COMMAND_ACCESS_WRITE, effects);
+    command_counted_reply(argc, argv, effects->keys.n + 4, effects);
+}
+
+void command_zmpop(struct command_env *env, uint32_t argc,
+                   const struct bytes *argv, struct buffer *reply)
+{
+    struct zsets_pop pop = {0};
+
+    if (zsets_parse_pop(argc, argv, 1, &pop, reply) &&
+        !zsets_pop_first(env, &pop, reply)) {
+        resp_null_array(reply);
+    }
+}
+
+/* ---- reads ---- */
+
+void command_zcard(struct command_env *env, uint32_t argc,
+                   const struct bytes *argv, struct buffer *reply)
+{
+    (void)argc;
+    command_reply_count(env, argv[1], STORE_ZSET, reply);
+}
+
+/* Returns the work of writing it. */
+static uint64_t reply_score_of(struct command_env *env,
+                               const struct collection *c, struct bytes member,
+                               struct buffer *reply)
+{
+    struct bytes value;
+
+    if (!collection_get(c, member, &value)) {
+        resp_null(reply);
+        return 0;
+    }
+    command_reply_score(env, score_decode(value.data), reply);
+    return score_format_work(score_decode(value.data));
+}
+
+void command_zscore(struct command_env *env, uint32_t argc,
+                    const struct bytes *argv, struct buffer *reply)
+{
+    struct collection c;
+
+    (void)argc;
+    if (command_open(env, argv[1], STORE_ZSET, &c, reply)) {
+        (void)reply_score_of(env, &c, argv[2], reply);
+    }
+}
+
+void command_zmscore(struct command_env *env, uint32_t argc,
+                     const struct bytes *argv, struct buffer *reply)
+{
+    size_t start = buffer_size(reply);
+    struct collection c;
+
+    if (!command_open(env, argv[1], STORE_ZSET, &c, reply) ||
+        !command_may_work(env, (uint64_t)(argc - 2) * COMMAND_WORK_SEARCH,
+                          reply)) {
+        return;
+    }
+    resp_array(reply, argc - 2);
+    for (uint32_t i = 2; i < argc; i++) {
+        if (!command_reply_fits(env, reply_score_of(env, &c, argv[i], reply),
+                                reply, start)) {
+            return;
+        }
+    }
+}
+
+/* Also ZREVRANK. */
+void command_zrank(struct command_env *env, uint32_t argc,
+                   const struct bytes *argv, struct buffer *reply)
+{
+    struct collection c;
+    struct bytes value;
+    uint64_t rank;
+
+    (void)argc;
+    if (!command_open(env, argv[1], STORE_ZSET, &c, reply)) {
+        return;
+    }
+    if (!collection_get(&c, argv[2], &value)) {
+        resp_null(reply);
+        return;
+    }
+    rank = collection_rank_of_number(&c, value.data, argv[2]);
+    resp_integer(
+        reply,
+        (int64_t)(command_is(argv[0], "ZRANK") ? rank : c.count - 1 - rank));
+}
+
+void command_zrandmember(struct command_env *env, uint32_t argc,
+                         const struct bytes *argv, struct buffer *reply)
+{
+    command_reply_random(env, STORE_ZSET, "WITHSCORES", &element_form_scored,
+                         argc, argv, reply);
+}
+
+void command_zscan(struct command_env *env, uint32_t argc,
+                   const struct bytes *argv, struct buffer *reply)
+{
+    command_scan_elements(env, STORE_ZSET, &element_form_scored_flat, argc,
+                          argv, reply);
+}
