@@ -43,7 +43,9 @@ enum command_flags {
     COMMAND_LONG = 1 << 18,
     /* Set by the column `growth`. */
     COMMAND_ADDS_ELEMENTS = 1 << 19,
-    COMMAND_BUILDS = 1 << 20
+    COMMAND_BUILDS = 1 << 20,
+    /* Only command_effects finds its keys, so clients ask COMMAND GETKEYS. */
+    COMMAND_MOVABLE_KEYS = 1 << 21
 };
 
 /* What a command does with a key. 0: it reads only facts about the value. */

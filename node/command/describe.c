@@ -56,6 +56,7 @@ static void reply_flags(const struct command_env *env, struct buffer *reply,
         {(c->flags & COMMAND_DENYOOM) != 0, "denyoom"},
         {(c->categories & CATEGORY_FAST) != 0, "fast"},
         {(c->flags & COMMAND_NO_MULTI) != 0, "no_multi"},
+        {(c->flags & COMMAND_MOVABLE_KEYS) != 0, "movablekeys"},
     };
 
     reply_words(env, reply, words, sizeof words / sizeof words[0]);

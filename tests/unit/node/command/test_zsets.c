@@ -197,6 +197,14 @@ static void test_zsets_effects_follow_the_arguments(void **state)
     }
 }
 
+/* Clients of Redis Cluster route a command by this flag. */
+static void test_zsets_counted_keys_are_reported_as_movable(void **state)
+{
+    run(*state, "COMMAND INFO zunion");
+    assert_reply_prefix(*state, "*1\r\n*10\r\n$6\r\nzunion\r\n:-3\r\n"
+                                "*2\r\n+readonly\r\n+movablekeys\r\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -207,6 +215,7 @@ int main(void)
         TEST(test_zsets_invalid_last_score_changes_nothing),
         TEST(test_zsets_read_counts_the_work_of_scores),
         TEST(test_zsets_result_above_limit_is_rejected),
+        TEST(test_zsets_counted_keys_are_reported_as_movable),
         cmocka_unit_test(test_zsets_effects_follow_the_arguments),
     };
 
