@@ -1,71 +1,87 @@
 #!/bin/sh
-# Run parts of Redis' own test suite against a cluster of three. It is not part of
-# this repository: `apt-get source redis` on Debian 12 gets version 7.0.15. The suite
-# of 7.2 works too.
+# Run units of Redis' own test suite, unmodified, against the leader of a cluster of
+# three. The suite is not part of this repository: `apt-get source redis` on
+# Debian 12 gets version 7.0.15.
 #
 #   redis_suite.sh CONCORDCTL CONCORDKV SOURCE_OF_REDIS [UNIT...]
 #
-# Prints for each unit how many tests passed, those that need something that
-# ConcordKV does not have (other types of values, scripts, DEBUG, replication, ...),
-# and the others that failed; exits with 1 if there are any.
+# A unit is a name such as type/hash or expire. Prints the tests that failed and a
+# table by unit; exits with 1 if any failed. Variables:
+#
+#   SUITE_TARGET=redis   test a redis-server instead, for comparison
+#   SUITE_OPTIONS        more options of the suite, such as "--only /LPOS"
+#   SUITE_STALL_S        disconnect a test that takes longer; default 30
 set -eu
 CTL=$1 SERVER=$2 SOURCE=$3
 shift 3
 [ $# -gt 0 ] ||
-    set -- type/string type/incr keyspace expire multi scan protocol
-. "$(dirname -- "$0")/lib.sh"
+    set -- type/string type/incr type/hash type/list type/list-2 type/list-3 \
+        type/set type/zset type/stream type/stream-cgroups keyspace expire multi \
+        scan protocol scripting pubsub sort hyperloglog geo bitops bitfield dump other
+here=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd)
+. "$here/lib.sh"
 command -v tclsh >/dev/null || fail 'tclsh is missing: apt-get install tcl'
+for unit; do
+    [ -f "$SOURCE/tests/unit/$unit.tcl" ] || fail "$SOURCE has no unit $unit"
+done
 
 mkdir "$DIR/suite" "$DIR/suite/src"
 cp -r "$SOURCE/tests" "$DIR/suite"
 ln -s "$(command -v redis-cli)" "$(command -v redis-benchmark)" "$DIR/suite/src"
-# The suite expects FUNCTION and all options of Redis. A test that fails would leave
-# its keys and MULTI to the next one.
-sed -i -e 's/^ *r function flush$/catch {r function flush}/' \
-    -e 's/^ *r config set \$param \$val$/catch {r config set $param $val}/' \
-    "$DIR/suite/tests/support/server.tcl"
-sed -i 's/set mayfail 0/set mayfail 1/' "$DIR/suite/tests/support/util.tcl"
-sed -i 's/^ *lappend ::tests_failed .*/&\ncatch {r discard}\ncatch {r flushdb}/' \
-    "$DIR/suite/tests/support/test.tcl"
-
-# Errors of tests that use what does not exist here.
-MISSING='unknown command|Unknown option|immutable config'
-
-start_cluster cluster --sync interval
-for port in $PORT $((PORT + 1)) $((PORT + 2)); do
-    ! redis-cli -p "$port" role | grep -q master || leader=$port
-done
 log=$DIR/suite/log
-n_failed=0
+
+if [ "${SUITE_TARGET:-}" = redis ]; then
+    start_redis
+else
+    # A long timeout, so that a busy machine does not cause an election.
+    start_cluster cluster --sync interval --election-timeout-ms 2000
+fi
+
+# run_unit UNIT PORT. A test that waits for a reply fails when its connections are
+# closed. If that does not end it either, the rest of the unit is lost.
+run_unit() {
+    # shellcheck disable=SC2086 # several options
+    (cd "$DIR/suite" && exec tclsh "$here/redis_suite.tcl" "$1" \
+        --host 127.0.0.1 --port "$2" --durable --singledb --ignore-encoding \
+        --ignore-digest ${SUITE_OPTIONS:-} --tags \
+        '-needs:debug -needs:repl -needs:save -needs:config-maxmemory -slow') \
+        >"$log" 2>&1 &
+    LOAD_PID=$!
+    size=0 ticks=0 stall=$((${SUITE_STALL_S:-30} * 4))
+    while sleep 0.25 && kill -0 "$LOAD_PID" 2>/dev/null; do
+        before=$size size=$(wc -c <"$log") ticks=$((ticks + 1))
+        [ "$size" = "$before" ] || ticks=0
+        if [ "$ticks" = "$stall" ]; then
+            for type in normal pubsub; do
+                timeout 5 redis-cli -p "$2" client kill type "$type" >/dev/null || :
+            done
+        elif [ "$ticks" = $((2 * stall)) ]; then
+            kill "$LOAD_PID"
+        fi
+    done
+    wait "$LOAD_PID" || :
+    LOAD_PID=''
+    grep -aq '^@done' "$log" ||
+        echo "@err the unit ended early: $(tail -n 3 "$log" | tr '\n' ' ')" >"$log.end"
+}
+
 for unit; do
-    # "raw protocol" tests need sets, and disturb the tests after them. "very long
-    # nested loops" has a pattern above the limit of 4 KiB, which gets an error.
-    (cd "$DIR/suite" && timeout 300 tclsh tests/test_helper.tcl \
-        --host 127.0.0.1 --port "$leader" --durable --ignore-encoding \
-        --ignore-digest --tags '-needs:repl -needs:debug' \
-        --skiptest '/raw protocol.*' --skiptest '/very long nested loops' \
-        --single "unit/$unit" 2>&1) |
-        sed 's/\x1b\[[0-9;]*m//g' >"$log"
-    grep -q '^\[1/1 done\]' "$log" ||
-        { tail -n 20 "$log" && fail "$unit did not end"; }
-    awk -v unit="$unit" -v missing="$MISSING" '
-        function count_failure() {
-            # An error outside of a test names no file, and ends the unit early.
-            if (name ~ / in tests\// && match(text, "(" missing ")[^,]*")) {
-                n_missing++
-                needs = needs "\n    " substr(text, RSTART, RLENGTH) " (" substr(name, 8, 60) ")"
-            } else if (name != "") others = others "\n    " name
-            name = text = ""
-        }
-        /^\[/ { count_failure() }
-        /^\[1\/1 done\]/ { exit }
-        /^\[ok\]/ { n_ok++ }
-        /^\[err\]/ { name = $0 }
-        { text = text $0 "," }
-        END {
-            printf "%s: %d passed, %d need what does not exist%s%s\n", unit,
-                n_ok, n_missing, needs, others == "" ? "" : "\n  failed:" others
-            exit others != ""
-        }' "$log" || n_failed=$((n_failed + 1))
+    address=${REDIS_PORT:-$("$CTL" leader --address --endpoints "$ENDPOINTS")}
+    : >"$log.end"
+    run_unit "$unit" "${address##*:}"
+    awk -v unit="$unit" -v table="$DIR/table" '
+        { n[$1]++ }
+        $1 == "@err" { print unit ": " substr($0, 6) }
+        END { print unit, n["@ok"] + 0, n["@err"] + 0, n["@skip"] + n["@ignore"] >>table }
+    ' "$log" "$log.end"
 done
-[ "$n_failed" = 0 ]
+
+# A block of tests that its tags exclude counts as one skipped test.
+awk 'function row(a, b, c, d) { printf "%-20s %7s %7s %7s\n", a, b, c, d }
+    BEGIN { print ""; row("unit", "passed", "failed", "skipped") }
+    { row($1, $2, $3, $4); passed += $2; failed += $3; skipped += $4 }
+    END { row("all", passed, failed, skipped); exit failed > 0 || passed == 0 }
+' "$DIR/table" || {
+    rm -f "$DIR"/*/node-*/log # the logs of the nodes would hide the table
+    exit 1
+}
