@@ -8,6 +8,7 @@
 #include "node/command/command.h"
 #include "node/command/glob.h"
 #include "node/config/former.h"
+#include "node/resp/number.h"
 #include "node/resp/resp.h"
 #include "util/value.h"
 
@@ -22,6 +23,21 @@ static const struct {
     {"proto-max-bulk-len", "8388608"}, /* resp_client_limits */
 };
 
+/* Parameters that tune how Redis stores collections, with the values that
+ * describe the fixed forms here. SET accepts them without effect. GET returns
+ * them only by name, because they are no options. */
+static const struct {
+    const char *name, *value;
+} tunings[] = {
+    {"hash-max-listpack-entries", "128"}, {"hash-max-listpack-value", "4096"},
+    {"hash-max-ziplist-entries", "128"},  {"hash-max-ziplist-value", "4096"},
+    {"list-compress-depth", "0"},         {"list-max-listpack-size", "128"},
+    {"list-max-ziplist-size", "128"},     {"set-max-intset-entries", "0"},
+    {"stream-node-max-bytes", "0"},       {"stream-node-max-entries", "1"},
+    {"zset-max-listpack-entries", "128"}, {"zset-max-listpack-value", "4096"},
+    {"zset-max-ziplist-entries", "128"},  {"zset-max-ziplist-value", "4096"},
+};
+
 /* Options that Redis has under another name. */
 static const struct alias {
     const char *name, *option;
@@ -34,6 +50,7 @@ static const struct alias {
 
 enum {
     N_REDIS_NAMES = sizeof redis_names / sizeof *redis_names,
+    N_TUNINGS = sizeof tunings / sizeof *tunings,
     N_ALIASES = sizeof aliases / sizeof *aliases,
     GET_PATTERNS_MAX = 128, /* each is compared with each name */
     SET_PAIRS_MAX = 64      /* each is compared with those before it */
@@ -46,6 +63,12 @@ struct answer {
     size_t n;
     uint64_t n_steps;
 };
+
+static bool is_name(struct bytes given, const char *name)
+{
+    return given.size == strlen(name) &&
+           strncasecmp((const char *)given.data, name, given.size) == 0;
+}
 
 static bool is_glob(struct bytes pattern)
 {
@@ -107,6 +130,14 @@ static void answer(struct answer *a, const struct config *c)
     for (unsigned i = 0; i < N_REDIS_NAMES; i++) {
         offer(a, redis_names[i].name, redis_names[i].value);
     }
+    for (unsigned i = 0; i < N_TUNINGS; i++) {
+        for (uint32_t k = 0; k < a->n_patterns; k++) {
+            if (is_name(a->patterns[k], tunings[i].name)) {
+                offer(a, tunings[i].name, tunings[i].value);
+                break;
+            }
+        }
+    }
     offer(a, "appendfsync",
           strcmp(c->sync, "always") == 0 ? "always" : "everysec");
 }
@@ -144,12 +175,6 @@ static void get(const struct config *c, uint32_t argc, const struct bytes *argv,
 
 /* ---- SET ---- */
 
-static bool is_name(struct bytes given, const char *name)
-{
-    return given.size == strlen(name) &&
-           strncasecmp((const char *)given.data, name, given.size) == 0;
-}
-
 static void refuse(struct bytes name, const char *why, struct buffer *reply)
 {
     struct resp_shown shown = resp_shown(name);
@@ -177,6 +202,20 @@ static int set_alias(struct config *c, const struct alias *alias,
     return config_set(c, bytes_of(alias->option), value, info);
 }
 
+/* An integer, or a size with its unit. */
+static int check_tuning(struct bytes value, struct err_info *info)
+{
+    uint64_t size;
+    int64_t n;
+
+    if (!number_parse(value, &n) &&
+        value_parse(value, VALUE_SIZE, 0, UINT64_MAX, &size, NULL) != 0) {
+        return err_set(info, ERR_INVALID,
+                       "argument couldn't be parsed into an integer");
+    }
+    return 0;
+}
+
 static int set_one(struct config *c, struct bytes name, struct bytes value,
                    struct err_info *info)
 {
@@ -196,6 +235,11 @@ static int set_one(struct config *c, struct bytes name, struct bytes value,
     for (unsigned i = 0; i < N_REDIS_NAMES; i++) {
         if (is_name(name, redis_names[i].name)) {
             return err_set(info, ERR_ACCESS, "can't set immutable config");
+        }
+    }
+    for (unsigned i = 0; i < N_TUNINGS; i++) {
+        if (is_name(name, tunings[i].name)) {
+            return check_tuning(value, info);
         }
     }
     return config_set(c, name, value, info);
