@@ -1,8 +1,37 @@
-/* LATENCY and MEMORY, as far as tools use them, and the arguments of SLOWLOG
- * and SHUTDOWN. */
+/* FUNCTION, LATENCY, MEMORY and OBJECT, as far as tools use them, and the
+ * arguments of SLOWLOG and SHUTDOWN. */
 #include "node/command/internal.h"
 #include "node/resp/number.h"
 #include "node/store/collection.h"
+
+/* ---- FUNCTION ---- */
+
+/* Functions cannot be loaded, so there are none to list or to delete. */
+void command_function(struct command_env *env, uint32_t argc,
+                      const struct bytes *argv, struct buffer *reply)
+{
+    static const char *const lines[] = {
+        "FUNCTION <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
+        "FLUSH [ASYNC|SYNC]",
+        "    Return OK: there are no functions.",
+        "LIST",
+        "    Return an empty list: functions cannot be loaded.",
+        "HELP",
+        "    Prints this help.",
+    };
+
+    (void)env;
+    if (command_is(argv[1], "HELP")) {
+        resp_lines(reply, lines, sizeof lines / sizeof *lines);
+    } else if (command_is(argv[1], "LIST")) {
+        resp_array(reply, 0);
+    } else if (argc == 2 || (argc == 3 && (command_is(argv[2], "SYNC") ||
+                                           command_is(argv[2], "ASYNC")))) {
+        resp_simple(reply, "OK");
+    } else {
+        resp_error(reply, "ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
+    }
+}
 
 /* ---- LATENCY ---- */
 
@@ -75,6 +104,61 @@ void command_memory(struct command_env *env, uint32_t argc,
                      (int64_t)(store_item_bytes(item) + collection_memory(&c)));
     } else {
         resp_integer(reply, (int64_t)store_item_bytes(item));
+    }
+}
+
+/* ---- OBJECT ---- */
+
+/* The name that Redis has for the most similar form. */
+static const char *encoding_of(const struct store_item *item)
+{
+    uint8_t kind = store_item_kind(item);
+
+    if (!store_type_is_tree(store_item_type(item))) {
+        return kind == STORE_STRING ? "raw" : "listpack";
+    }
+    return kind == STORE_LIST     ? "quicklist"
+           : kind == STORE_ZSET   ? "skiplist"
+           : kind == STORE_STREAM ? "stream"
+                                  : "hashtable";
+}
+
+/* HELP has no key. */
+void command_effects_object(uint32_t argc, const struct bytes *argv,
+                            struct command_effects *effects)
+{
+    (void)argv;
+    effects->keys.n = argc > 2;
+}
+
+void command_object(struct command_env *env, uint32_t argc,
+                    const struct bytes *argv, struct buffer *reply)
+{
+    static const char *const lines[] = {
+        "OBJECT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
+        "ENCODING <key>",
+        "    Name the form in which the value is stored.",
+        "FREQ <key>, IDLETIME <key>",
+        "    Fail: accesses to keys are not recorded.",
+        "REFCOUNT <key>",
+        "    Return 1: each key has its own value.",
+        "HELP",
+        "    Prints this help.",
+    };
+    const struct store_item *item =
+        argc > 2 ? command_lookup(env, argv[2]) : NULL;
+
+    if (argc == 2) {
+        resp_lines(reply, lines, sizeof lines / sizeof *lines);
+    } else if (item == NULL) {
+        resp_null(reply);
+    } else if (command_is(argv[1], "ENCODING")) {
+        resp_text(reply, encoding_of(item));
+    } else if (command_is(argv[1], "REFCOUNT")) {
+        resp_integer(reply, 1);
+    } else {
+        resp_error(reply, "ERR accesses to keys are not recorded, because keys "
+                          "are never evicted");
     }
 }
 

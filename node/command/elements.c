@@ -304,6 +304,33 @@ void command_reply_element(const struct command_env *env,
     form->write(env, e, reply);
 }
 
+bool command_reply_at(struct command_env *env, const struct collection *c,
+                      uint64_t rank, struct buffer *reply, size_t start)
+{
+    struct element e = collection_at(c, rank);
+
+    (c->type == STORE_LIST ? write_value : write_name)(env, &e, reply);
+    return command_reply_fits(env, command_visit_work(&e), reply, start);
+}
+
+void command_insert_head(struct command_env *env,
+                         const struct element_form *form, uint64_t n,
+                         struct buffer *reply, size_t start)
+{
+    size_t end = buffer_size(reply);
+
+    command_reply_head(env, form, n, reply);
+    if (command_reply_fits(env, 0, reply, start)) {
+        uint8_t head[NUMBER_TEXT_MAX + 3];
+        uint8_t *data = reply->base + reply->start;
+        size_t size = buffer_size(reply) - end;
+
+        memcpy(head, data + end, size);
+        memmove(data + start + size, data + start, end - start);
+        memcpy(data + start, head, size);
+    }
+}
+
 bool command_reply_range(struct command_env *env, const struct collection *c,
                          uint64_t rank, uint64_t n, bool reverse,
                          const struct element_form *form, struct buffer *reply,

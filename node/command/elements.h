@@ -131,6 +131,15 @@ bool command_reply_range(struct command_env *env, const struct collection *c,
                          const struct element_form *form, struct buffer *reply,
                          size_t start);
 
+/* The same for one element: the value in a list, the name in other types. */
+bool command_reply_at(struct command_env *env, const struct collection *c,
+                      uint64_t rank, struct buffer *reply, size_t start);
+/* Put the start of a reply before the n elements that were written from the
+ * offset `start` on. */
+void command_insert_head(struct command_env *env,
+                         const struct element_form *form, uint64_t n,
+                         struct buffer *reply, size_t start);
+
 /* HSCAN, SSCAN or ZSCAN (scan.c). form: that of FORM_ARRAY. */
 void command_scan_elements(struct command_env *env, uint8_t type,
                            const struct element_form *form, uint32_t argc,
@@ -142,6 +151,11 @@ void command_scan_elements(struct command_env *env, uint8_t type,
  * an error reply. Counts the work of visiting them. */
 uint64_t *command_sample(struct command_env *env, uint64_t count, uint64_t n,
                          struct buffer *reply);
+/* Reply with the elements of n ranks. ranks NULL: random ones, with
+ * repetitions. */
+bool command_reply_ranks(struct command_env *env, const struct collection *c,
+                         const uint64_t *ranks, uint64_t n,
+                         const struct element_form *form, struct buffer *reply);
 /* HRANDFIELD, SRANDMEMBER or ZRANDMEMBER. option: the upper case word that
  * selects the form `with`; NULL: there is none. */
 void command_reply_random(struct command_env *env, uint8_t type,

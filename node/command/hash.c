@@ -82,18 +82,7 @@ void command_hsetnx(struct command_env *env, uint32_t argc,
 void command_hdel(struct command_env *env, uint32_t argc,
                   const struct bytes *argv, struct buffer *reply)
 {
-    struct collection c;
-    int64_t n = 0;
-
-    if (!command_open(env, argv[1], STORE_HASH, &c, reply)) {
-        return;
-    }
-    for (uint32_t i = 2; i < argc; i++) {
-        n += collection_remove(&c, argv[i]);
-    }
-    if (command_save(env, &c, reply)) {
-        resp_integer(reply, n);
-    }
+    command_remove_names(env, STORE_HASH, argc, argv, reply);
 }
 
 bool command_check_hincrby(uint32_t argc, const struct bytes *argv,

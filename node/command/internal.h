@@ -18,11 +18,15 @@
 /* The optional fields of rows. */
 command_effects_cb command_effects_bitfield, command_effects_restore,
     command_effects_set, command_effects_setbit, command_effects_setrange;
+command_effects_cb command_effects_object;
 /* argv[2], if present, is the number of elements in the reply. */
 command_effects_cb command_effects_counted;
 /* Lists */
+command_effects_cb command_effects_lmpop, command_effects_lpos,
+    command_effects_lrange, command_effects_lmove;
 
 /* Sets */
+command_effects_cb command_effects_sintercard;
 
 /* Sorted sets */
 command_effects_cb command_effects_zmpop, command_effects_zrange,
@@ -36,6 +40,9 @@ extern const struct command_subcommand command_subcommands_acl[],
     command_subcommands_config[], command_subcommands_latency[],
     command_subcommands_memory[], command_subcommands_sentinel[],
     command_subcommands_slowlog[];
+
+extern const struct command_subcommand command_subcommands_function[],
+    command_subcommands_object[];
 
 /* ---- the store ---- */
 

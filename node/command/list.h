@@ -7,7 +7,7 @@
  *           summary [, .effects = function] [, .subcommands = array])
  *
  * code    the command in log entries. Never change or reuse a code, even if its
- *         command is removed. Next: 172; 227 for a command that is never logged.
+ *         command is removed. Next: 172; 228 for a command that is never logged.
  * arity   the number of arguments with the name; negative: the minimum
  * flags   enum command_flags; NEW_READ and NEW_WRITE include COMMAND_NEW
  * categories   enum category, except those that follow from the flags
@@ -130,6 +130,10 @@ COMMAND(21, FLUSHALL, -1, COMMAND_WRITE,
 COMMAND(22, FLUSHDB, -1, COMMAND_WRITE, CATEGORY_KEYSPACE | CATEGORY_DANGEROUS,
         NO_KEYS, SMALL, NOTHING, flush, flush, "server", "1.0.0",
         "Delete the keys of the selected database")
+COMMAND(227, FUNCTION, -2, COMMAND_LOCAL, CATEGORY_SCRIPTING,
+        NO_KEYS, SMALL, NOTHING, subcommand, function, "scripting", "7.0.0",
+        "Answer FLUSH and LIST for tools; functions cannot be loaded",
+        .subcommands = command_subcommands_function)
 COMMAND(11, GET, 2, COMMAND_READ, CATEGORY_STRING | CATEGORY_FAST,
         KEY(R), VALUES, NOTHING, none, get, "string", "1.0.0",
         "Read a string")
@@ -230,6 +234,50 @@ COMMAND(220, LATENCY, -2, COMMAND_LOCAL, 0,
 COMMAND(68, LCS, -3, COMMAND_READ, CATEGORY_STRING,
         KEYS(1, 2, 1, R, R), VALUES, NOTHING, lcs, lcs, "string", "7.0.0",
         "Compute the longest common subsequence of two strings")
+COMMAND(90, LINDEX, 3, NEW_READ, CATEGORY_LIST,
+        KEY(R), ELEMENTS, NOTHING, none, lindex, "list", "1.0.0",
+        "Read the element at an index of a list")
+COMMAND(91, LINSERT, 5, NEW_WRITE | COMMAND_LONG, CATEGORY_LIST,
+        KEY(W), SMALL, ELEMENTS, linsert, linsert, "list", "2.2.0",
+        "Add an element before or after the first one with a given value")
+COMMAND(92, LLEN, 2, NEW_READ, CATEGORY_LIST | CATEGORY_FAST,
+        KEY(META), SMALL, NOTHING, none, llen, "list", "1.0.0",
+        "Count the elements of a list")
+COMMAND(93, LMOVE, 5, NEW_WRITE, CATEGORY_LIST,
+        KEYS(1, 2, 1, RW, W), ELEMENTS, ELEMENTS, lmove, lmove, "list", "6.2.0",
+        "Transfer an element from an end of one list to an end of another",
+        .effects = command_effects_lmove)
+COMMAND(94, LMPOP, -4, NEW_WRITE, CATEGORY_LIST,
+        NO_KEYS, ELEMENTS, NOTHING, lmpop, lmpop, "list", "7.0.0",
+        "Take elements from the first of several lists that exists",
+        .effects = command_effects_lmpop)
+COMMAND(95, LPOP, -2, NEW_WRITE, CATEGORY_LIST | CATEGORY_FAST,
+        KEY(RW), ELEMENTS, NOTHING, lpop, lpop, "list", "1.0.0",
+        "Take elements from the start of a list",
+        .effects = command_effects_counted)
+COMMAND(96, LPOS, -3, NEW_READ, CATEGORY_LIST,
+        KEY(R), SMALL, NOTHING, none, lpos, "list", "6.0.6",
+        "Find the indexes of a value in a list",
+        .effects = command_effects_lpos)
+COMMAND(97, LPUSH, -3, NEW_WRITE, CATEGORY_LIST | CATEGORY_FAST,
+        KEY(W), SMALL, ELEMENTS, none, lpush, "list", "1.0.0",
+        "Add elements at the start of a list")
+COMMAND(98, LPUSHX, -3, NEW_WRITE, CATEGORY_LIST | CATEGORY_FAST,
+        KEY(W), SMALL, ELEMENTS, none, lpushx, "list", "2.2.0",
+        "LPUSH, but only if the list exists")
+COMMAND(99, LRANGE, 4, NEW_READ, CATEGORY_LIST,
+        KEY(R), VALUES, NOTHING, lrange, lrange, "list", "1.0.0",
+        "Read the elements between two indexes of a list",
+        .effects = command_effects_lrange)
+COMMAND(100, LREM, 4, NEW_WRITE | COMMAND_LONG, CATEGORY_LIST,
+        KEY(W), SMALL, NOTHING, lrem, lrem, "list", "1.0.0",
+        "Remove elements of a list by their value")
+COMMAND(101, LSET, 4, NEW_WRITE, CATEGORY_LIST,
+        KEY(W), SMALL, ELEMENTS, none, lset, "list", "1.0.0",
+        "Replace the element at an index of a list")
+COMMAND(102, LTRIM, 4, NEW_WRITE | COMMAND_LONG, CATEGORY_LIST,
+        KEY(W), SMALL, NOTHING, lrange, ltrim, "list", "1.0.0",
+        "Keep only the elements between two indexes of a list")
 COMMAND(72, MEMORY, -3, COMMAND_READ, 0,
         KEYS(2, 2, 1, META, META), SMALL, NOTHING, memory, memory, "server",
         "4.0.0",
@@ -251,6 +299,12 @@ COMMAND(28, MSETNX, -3, COMMAND_WRITE, CATEGORY_STRING,
 COMMAND(210, MULTI, 1, COMMAND_LOCAL | COMMAND_TRANSACTION, CATEGORY_FAST,
         NO_KEYS, SMALL, NOTHING, none, none, "transactions", "1.2.0",
         "Begin a transaction: queue commands until EXEC")
+COMMAND(171, OBJECT, -2, NEW_READ, CATEGORY_KEYSPACE,
+        KEYS(2, 2, 1, META, META), SMALL, NOTHING, subcommand, object,
+        "generic", "2.2.3",
+        "Report how a value is stored",
+        .effects = command_effects_object,
+        .subcommands = command_subcommands_object)
 COMMAND(48, PERSIST, 2, COMMAND_WRITE, CATEGORY_KEYSPACE | CATEGORY_FAST,
         KEY(W), SMALL, NOTHING, none, persist, "generic", "2.2.0",
         "Cancel the expiry of a key")
@@ -319,12 +373,39 @@ COMMAND(214, ROLE, 1, COMMAND_LOCAL | COMMAND_AFTER_EXEC,
         CATEGORY_FAST | CATEGORY_DANGEROUS,
         NO_KEYS, SMALL, NOTHING, none, none, "server", "2.8.12",
         "Report the leader as master, and any other node as replica")
+COMMAND(103, RPOP, -2, NEW_WRITE, CATEGORY_LIST | CATEGORY_FAST,
+        KEY(RW), ELEMENTS, NOTHING, lpop, lpop, "list", "1.0.0",
+        "Take elements from the end of a list",
+        .effects = command_effects_counted)
+COMMAND(104, RPOPLPUSH, 3, NEW_WRITE, CATEGORY_LIST,
+        KEYS(1, 2, 1, RW, W), ELEMENTS, ELEMENTS, none, lmove, "list", "1.2.0",
+        "LMOVE with RIGHT LEFT",
+        .effects = command_effects_lmove)
+COMMAND(105, RPUSH, -3, NEW_WRITE, CATEGORY_LIST | CATEGORY_FAST,
+        KEY(W), SMALL, ELEMENTS, none, lpush, "list", "1.0.0",
+        "Add elements at the end of a list")
+COMMAND(106, RPUSHX, -3, NEW_WRITE, CATEGORY_LIST | CATEGORY_FAST,
+        KEY(W), SMALL, ELEMENTS, none, lpushx, "list", "2.2.0",
+        "RPUSH, but only if the list exists")
+COMMAND(107, SADD, -3, NEW_WRITE, CATEGORY_SET | CATEGORY_FAST,
+        KEY(W), SMALL, ELEMENTS, none, sadd, "set", "1.0.0",
+        "Add members to a set, and count the new ones")
 COMMAND(225, SAVE, 1, COMMAND_LOCAL | COMMAND_ADMIN, 0,
         NO_KEYS, SMALL, NOTHING, none, none, "server", "1.0.0",
         "Take a snapshot on this node; durability does not depend on it")
 COMMAND(20, SCAN, -2, COMMAND_READ | COMMAND_NO_MULTI, CATEGORY_KEYSPACE,
         NO_KEYS, UNBOUNDED, NOTHING, scan, scan, "generic", "2.8.0",
         "List keys in byte order, one page at a time")
+COMMAND(108, SCARD, 2, NEW_READ, CATEGORY_SET | CATEGORY_FAST,
+        KEY(META), SMALL, NOTHING, none, scard, "set", "1.0.0",
+        "Count the members of a set")
+COMMAND(109, SDIFF, -2, NEW_READ, CATEGORY_SET,
+        KEYS(1, -1, 1, R, R), VALUES, NOTHING, none, sinter, "set", "1.0.0",
+        "List the members of the first set that no other one has")
+COMMAND(110, SDIFFSTORE, -3, NEW_WRITE, CATEGORY_SET,
+        KEYS(1, -1, 1, W, R), SMALL, COLLECTION, none, sinterstore,
+        "set", "1.0.0",
+        "Replace a key with the result of SDIFF")
 COMMAND(9, SELECT, 2, COMMAND_LOCAL | COMMAND_MULTI,
         CATEGORY_CONNECTION | CATEGORY_FAST,
         NO_KEYS, SMALL, NOTHING, select, select, "connection", "1.0.0",
@@ -355,10 +436,47 @@ COMMAND(226, SHUTDOWN, -1, COMMAND_LOCAL | COMMAND_ADMIN, 0,
         NO_KEYS, SMALL, NOTHING, shutdown, none, "server", "1.0.0",
         "Stop this node without a snapshot; a leader transfers leadership "
         "first")
+COMMAND(111, SINTER, -2, NEW_READ, CATEGORY_SET,
+        KEYS(1, -1, 1, R, R), VALUES, NOTHING, none, sinter, "set", "1.0.0",
+        "List the members that all of these sets have")
+COMMAND(112, SINTERCARD, -3, NEW_READ, CATEGORY_SET,
+        NO_KEYS, SMALL, NOTHING, none, sintercard, "set", "7.0.0",
+        "Count the members that all of these sets have",
+        .effects = command_effects_sintercard)
+COMMAND(113, SINTERSTORE, -3, NEW_WRITE, CATEGORY_SET,
+        KEYS(1, -1, 1, W, R), SMALL, COLLECTION, none, sinterstore,
+        "set", "1.0.0",
+        "Replace a key with the result of SINTER")
+COMMAND(114, SISMEMBER, 3, NEW_READ, CATEGORY_SET | CATEGORY_FAST,
+        KEY(META), SMALL, NOTHING, none, sismember, "set", "1.0.0",
+        "Report whether a set has a member")
 COMMAND(224, SLOWLOG, -2, COMMAND_LOCAL, 0,
         NO_KEYS, SMALL, NOTHING, slowlog, none, "server", "2.2.12",
         "Show or clear the slow requests of this node",
         .subcommands = command_subcommands_slowlog)
+COMMAND(115, SMEMBERS, 2, NEW_READ, CATEGORY_SET,
+        KEY(R), VALUES, NOTHING, none, smembers, "set", "1.0.0",
+        "List the members of a set")
+COMMAND(116, SMISMEMBER, -3, NEW_READ, CATEGORY_SET | CATEGORY_FAST,
+        KEY(R), SMALL, NOTHING, none, sismember, "set", "6.2.0",
+        "SISMEMBER for several members")
+COMMAND(117, SMOVE, 4, NEW_WRITE, CATEGORY_SET | CATEGORY_FAST,
+        KEYS(1, 2, 1, RW, W), SMALL, NOTHING, none, smove, "set", "1.0.0",
+        "Transfer a member from one set to another")
+COMMAND(118, SPOP, -2, NEW_WRITE | COMMAND_RANDOM, CATEGORY_SET | CATEGORY_FAST,
+        KEY(RW), ELEMENTS, NOTHING, spop, spop, "set", "1.0.0",
+        "Take members from a set at random",
+        .effects = command_effects_counted)
+COMMAND(119, SRANDMEMBER, -2, NEW_READ | COMMAND_RANDOM, CATEGORY_SET,
+        KEY(R), ELEMENTS, NOTHING, none, srandmember, "set", "1.0.0",
+        "Pick members of a set at random",
+        .effects = command_effects_counted)
+COMMAND(120, SREM, -3, NEW_WRITE, CATEGORY_SET | CATEGORY_FAST,
+        KEY(W), SMALL, NOTHING, none, srem, "set", "1.0.0",
+        "Remove members of a set, and count those that existed")
+COMMAND(121, SSCAN, -3, NEW_READ, CATEGORY_SET,
+        KEY(R), VALUES, NOTHING, none, sscan, "set", "2.8.0",
+        "Read a set one page at a time")
 COMMAND(23, STRLEN, 2, COMMAND_READ, CATEGORY_STRING | CATEGORY_FAST,
         KEY(META), SMALL, NOTHING, none, strlen, "string", "2.2.0",
         "Return the size of a string in bytes")
@@ -368,6 +486,13 @@ COMMAND(216, SUBSCRIBE, -2, COMMAND_LOCAL, CATEGORY_PUBSUB,
 COMMAND(31, SUBSTR, 4, COMMAND_READ, CATEGORY_STRING,
         KEY(R), VALUES, NOTHING, getrange, getrange, "string", "1.0.0",
         "Another name for GETRANGE")
+COMMAND(122, SUNION, -2, NEW_READ, CATEGORY_SET,
+        KEYS(1, -1, 1, R, R), VALUES, NOTHING, none, sinter, "set", "1.0.0",
+        "List the members that any of these sets has")
+COMMAND(123, SUNIONSTORE, -3, NEW_WRITE, CATEGORY_SET,
+        KEYS(1, -1, 1, W, R), SMALL, COLLECTION, none, sinterstore,
+        "set", "1.0.0",
+        "Replace a key with the result of SUNION")
 COMMAND(58, SWAPDB, 3, COMMAND_WRITE,
         CATEGORY_KEYSPACE | CATEGORY_FAST | CATEGORY_DANGEROUS,
         NO_KEYS, SMALL, NOTHING, swapdb, swapdb, "server", "4.0.0",

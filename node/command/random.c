@@ -67,10 +67,9 @@ uint64_t *command_sample(struct command_env *env, uint64_t count, uint64_t n,
     return table;
 }
 
-/* ranks NULL: any, also the same one again. */
-static void reply_ranks(struct command_env *env, const struct collection *c,
-                        const uint64_t *ranks, uint64_t n,
-                        const struct element_form *form, struct buffer *reply)
+bool command_reply_ranks(struct command_env *env, const struct collection *c,
+                         const uint64_t *ranks, uint64_t n,
+                         const struct element_form *form, struct buffer *reply)
 {
     size_t start = buffer_size(reply);
 
@@ -81,9 +80,10 @@ static void reply_ranks(struct command_env *env, const struct collection *c,
         command_reply_element(env, form, &e, reply);
         if (!command_reply_fits(env, command_shown_work(form, &e), reply,
                                 start)) {
-            return;
+            return false;
         }
     }
+    return true;
 }
 
 /* A negative count allows repetitions. */
@@ -99,13 +99,13 @@ static void reply_counted(struct command_env *env, const struct collection *c,
     } else if (count < 0) {
         uint64_t work = n < COMMAND_WORK_MAX ? n : COMMAND_WORK_MAX;
         if (command_may_work(env, work * COMMAND_WORK_SEARCH, reply)) {
-            reply_ranks(env, c, NULL, n, form, reply);
+            (void)command_reply_ranks(env, c, NULL, n, form, reply);
         }
     } else if (n >= c->count) {
         (void)command_reply_range(env, c, 0, c->count, false, form, reply,
                                   buffer_size(reply));
     } else if ((ranks = command_sample(env, c->count, n, reply)) != NULL) {
-        reply_ranks(env, c, ranks, n, form, reply);
+        (void)command_reply_ranks(env, c, ranks, n, form, reply);
         free(ranks);
     }
 }

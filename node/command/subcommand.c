@@ -27,11 +27,16 @@ const struct command_subcommand command_subcommands_concordkv[] = {
 const struct command_subcommand command_subcommands_config[] = {
     {"GET", -3, ADMIN}, {"HELP", 2, 0}, {"RESETSTAT", 2, ADMIN},
     {"REWRITE", 2, ADMIN}, {"SET", -4, ADMIN}, {0}};
+const struct command_subcommand command_subcommands_function[] = {
+    {"FLUSH", -2, 0}, {"HELP", 2, 0}, {"LIST", -2, 0}, {0}};
 const struct command_subcommand command_subcommands_latency[] = {
     {"HELP", 2, 0}, {"HISTORY", 3, ADMIN}, {"LATEST", 2, ADMIN},
     {"RESET", -2, ADMIN}, {0}};
 const struct command_subcommand command_subcommands_memory[] = {
     {"USAGE", -3, 0}, {0}};
+const struct command_subcommand command_subcommands_object[] = {
+    {"ENCODING", 3, 0}, {"FREQ", 3, 0}, {"HELP", 2, 0}, {"IDLETIME", 3, 0},
+    {"REFCOUNT", 3, 0}, {0}};
 const struct command_subcommand command_subcommands_sentinel[] = {
     {"CKQUORUM", 3, 0}, {"GET-MASTER-ADDR-BY-NAME", 3, 0}, {"HELP", 2, 0},
     {"MASTER", 3, 0}, {"MASTERS", 2, 0}, {"MYID", 2, 0}, {"REPLICAS", 3, 0},

@@ -2,6 +2,7 @@
 #include "tests/unit/node/command/command_fixture.h"
 
 #include "node/resp/resp.h"
+#include "node/store/internal.h"
 #include "tests/lib/line.h"
 
 int setup(void **state)
@@ -119,4 +120,14 @@ uint64_t expire_ms_of(const struct fixture *f, const char *key)
 
     assert_non_null(item);
     return store_item_expire_ms(item);
+}
+
+void check_refused(struct fixture *f, const char *line, const char *want)
+{
+    struct checksum128 before = store_hash(f->env.store);
+
+    run(f, line);
+    assert_reply_prefix(f, want);
+    assert_true(checksum128_equal(before, store_hash(f->env.store)));
+    store_check(f->env.store);
 }

@@ -39,6 +39,8 @@ void assert_reply(const struct fixture *f, const char *line, const char *want);
 void assert_reply_prefix(const struct fixture *f, const char *want);
 /* Run an inline command and check its reply. */
 void check(struct fixture *f, const char *line, const char *want);
+/* Check that the reply starts with `want`, and that nothing has changed. */
+void check_refused(struct fixture *f, const char *line, const char *want);
 /* Set k to a value of an unknown type, and check that each of these commands is
  * rejected. NULL ends the list. */
 void check_other_type(struct fixture *f, const char *const *lines);
@@ -57,6 +59,9 @@ uint64_t expire_ms_of(const struct fixture *f, const char *key);
     "-WRONGTYPE Operation against a key holding the wrong kind of value\r\n"
 #define TOO_LARGE                                                              \
     "-ERR string exceeds maximum allowed size (proto-max-bulk-len)\r\n"
+#define TOO_MUCH_WORK "-ERR command or transaction visits too many elements"
+#define TOO_MANY "-ERR command or transaction creates too many elements"
+#define TOO_LONG "-ERR reply is longer"
 #define ARITY_TEXT(name) "wrong number of arguments for '" name "' command\r\n"
 #define ARITY(name) "-ERR " ARITY_TEXT(name)
 

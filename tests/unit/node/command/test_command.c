@@ -403,8 +403,15 @@ static void test_command_codes_never_change(void **state)
          "HRANDFIELD HSCAN HSET HSETNX HSTRLEN HVALS",
          74},
         /* Lists */
+        {"LINDEX LINSERT LLEN LMOVE LMPOP LPOP LPOS LPUSH LPUSHX LRANGE LREM "
+         "LSET LTRIM RPOP RPOPLPUSH RPUSH RPUSHX",
+         90},
 
         /* Sets */
+        {"SADD SCARD SDIFF SDIFFSTORE SINTER SINTERCARD SINTERSTORE SISMEMBER "
+         "SMEMBERS SMISMEMBER SMOVE SPOP SRANDMEMBER SREM SSCAN SUNION "
+         "SUNIONSTORE",
+         107},
 
         /* Sorted sets */
         {"ZADD ZCARD ZCOUNT ZDIFF ZDIFFSTORE ZINCRBY ZINTER ZINTERCARD "
@@ -418,6 +425,8 @@ static void test_command_codes_never_change(void **state)
         /* Streams */
 
         /* Others */
+        {"OBJECT", 171},
+        {"FUNCTION", 227},
     };
     unsigned n, n_found = sizeof codes / sizeof codes[0];
 

@@ -5,10 +5,6 @@
 #include "tests/lib/line.h"
 #include "tests/unit/node/command/command_fixture.h"
 
-#define TOO_MUCH_WORK "-ERR command or transaction visits too many elements"
-#define TOO_MANY "-ERR command or transaction creates too many elements"
-#define TOO_LONG "-ERR reply is longer"
-
 /* Member i is "m" and 7 digits, with the score i * step. */
 static void fill(struct fixture *f, const char *key, uint8_t type,
                  unsigned first, unsigned n, double step)
@@ -25,16 +21,6 @@ static void fill(struct fixture *f, const char *key, uint8_t type,
                                                 : bytes_of(""));
     }
     assert_int_equal(collection_save(&c), 0);
-}
-
-static void check_refused(struct fixture *f, const char *line, const char *want)
-{
-    struct checksum128 before = store_hash(f->env.store);
-
-    run(f, line);
-    assert_reply_prefix(f, want);
-    assert_true(checksum128_equal(before, store_hash(f->env.store)));
-    store_check(f->env.store);
 }
 
 static void test_zsets_ranges_in_tree_form_succeed(void **state)

@@ -1,0 +1,270 @@
+/* Lists: the commands that work at their ends. lists_inner.c has the others. */
+#include "node/command/lists.h"
+
+#include "node/command/elements.h"
+#include "node/resp/number.h"
+
+/* Of LPUSH, RPOP and so on. */
+static enum lists_end end_of_name(struct bytes name)
+{
+    return (name.data[0] | 0x20) == 'l' ? LISTS_LEFT : LISTS_RIGHT;
+}
+
+bool lists_parse_end(struct bytes text, enum lists_end *end,
+                     struct buffer *reply)
+{
+    if (!command_is(text, "LEFT") && !command_is(text, "RIGHT")) {
+        resp_error(reply, command_error_syntax);
+        return false;
+    }
+    *end = end_of_name(text);
+    return true;
+}
+
+/* The first rank of the n elements at an end. */
+static uint64_t rank_at(const struct collection *c, enum lists_end end,
+                        uint64_t n)
+{
+    return end == LISTS_LEFT ? 0 : c->count - n;
+}
+
+/* ---- pushing ---- */
+
+static void push(struct command_env *env, bool may_create, uint32_t argc,
+                 const struct bytes *argv, struct buffer *reply)
+{
+    enum lists_end end = end_of_name(argv[0]);
+    struct collection c;
+
+    if (!command_open(env, argv[1], STORE_LIST, &c, reply)) {
+        return;
+    }
+    if (c.count == 0 && !may_create) {
+        resp_integer(reply, 0);
+        return;
+    }
+    if (!command_may_add_arguments(env, argc - 2, 2, argc, argv, reply)) {
+        return;
+    }
+    for (uint32_t i = 2; i < argc; i++) {
+        collection_insert(&c, rank_at(&c, end, 0), argv[i]);
+    }
+    if (command_save(env, &c, reply)) {
+        resp_integer(reply, (int64_t)c.count);
+    }
+}
+
+/* Also RPUSH. */
+void command_lpush(struct command_env *env, uint32_t argc,
+                   const struct bytes *argv, struct buffer *reply)
+{
+    push(env, true, argc, argv, reply);
+}
+
+/* Also RPUSHX. */
+void command_lpushx(struct command_env *env, uint32_t argc,
+                    const struct bytes *argv, struct buffer *reply)
+{
+    push(env, false, argc, argv, reply);
+}
+
+/* ---- popping ---- */
+
+/* Complete the reply that began at the offset `start`, and remove its elements
+ * only if it fits. count: as in struct lists_pop. */
+static void pop_from(struct command_env *env, struct collection *c,
+                     enum lists_end end, uint64_t count, struct buffer *reply,
+                     size_t start)
+{
+    uint64_t n = count == 0 ? 1 : count < c->count ? count : c->count;
+    uint64_t rank = rank_at(c, end, 1);
+
+    if (count == 0 ? command_reply_at(env, c, rank, reply, start)
+                   : command_reply_range(env, c, rank, n, end == LISTS_RIGHT,
+                                         &element_form_value, reply, start)) {
+        command_remove_range(env, c, rank_at(c, end, n), n);
+        command_save_replied(env, c, reply, start);
+    }
+}
+
+bool command_check_lpop(uint32_t argc, const struct bytes *argv,
+                        struct buffer *reply)
+{
+    int64_t count;
+
+    if (argc > 3) {
+        command_reply_arity(reply, end_of_name(argv[0]) == LISTS_LEFT ? "LPOP"
+                                                                      : "RPOP");
+        return false;
+    }
+    return argc == 2 || command_parse_at_least(
+                            argv[2], 0, command_error_positive, &count, reply);
+}
+
+/* Also RPOP. */
+void command_lpop(struct command_env *env, uint32_t argc,
+                  const struct bytes *argv, struct buffer *reply)
+{
+    struct collection c;
+    int64_t count = 0;
+
+    if (!command_open(env, argv[1], STORE_LIST, &c, reply)) {
+        return;
+    }
+    if (c.count == 0) {
+        (argc == 3 ? resp_null_array : resp_null)(reply);
+    } else if (argc == 3 && number_parse(argv[2], &count) && count == 0) {
+        resp_array(reply, 0);
+    } else {
+        pop_from(env, &c, end_of_name(argv[0]), (uint64_t)count, reply,
+                 buffer_size(reply));
+    }
+}
+
+bool lists_parse_pop(uint32_t argc, const struct bytes *argv, uint32_t at,
+                     struct lists_pop *pop, struct buffer *reply)
+{
+    int64_t n_keys, count = 1;
+    uint32_t next;
+
+    if (!command_parse_at_least(argv[at], 1, command_error_numkeys, &n_keys,
+                                reply)) {
+        return false;
+    }
+    if (n_keys >= argc - at - 1) {
+        resp_error(reply, command_error_syntax);
+        return false;
+    }
+    next = at + 1 + (uint32_t)n_keys;
+    if (!lists_parse_end(argv[next++], &pop->end, reply)) {
+        return false;
+    }
+    if (next + 1 < argc && command_is(argv[next], "COUNT")) {
+        if (!command_parse_at_least(argv[next + 1], 1,
+                                    "ERR count should be greater than 0",
+                                    &count, reply)) {
+            return false;
+        }
+        next += 2;
+    }
+    if (next < argc) {
+        resp_error(reply, command_error_syntax);
+        return false;
+    }
+    pop->keys = argv + at + 1;
+    pop->n_keys = (uint32_t)n_keys;
+    pop->count = (uint64_t)count;
+    return true;
+}
+
+bool lists_pop_first(struct command_env *env, const struct lists_pop *pop,
+                     struct buffer *reply)
+{
+    size_t start = buffer_size(reply);
+    struct collection c;
+
+    for (uint32_t i = 0; i < pop->n_keys; i++) {
+        store_pace(env->store, STORE_WORK_SEARCH);
+        if (!command_open(env, pop->keys[i], STORE_LIST, &c, reply)) {
+            return true;
+        }
+        if (c.count > 0) {
+            resp_array(reply, 2);
+            resp_bulk(reply, c.key.data, c.key.size);
+            pop_from(env, &c, pop->end, pop->count, reply, start);
+            return true;
+        }
+    }
+    return false;
+}
+
+bool command_check_lmpop(uint32_t argc, const struct bytes *argv,
+                         struct buffer *reply)
+{
+    struct lists_pop pop;
+
+    return lists_parse_pop(argc, argv, 1, &pop, reply);
+}
+
+void command_effects_lmpop(uint32_t argc, const struct bytes *argv,
+                           struct command_effects *effects)
+{
+    command_counted_keys(argc, argv, 1,
+                         COMMAND_ACCESS_READ | COMMAND_ACCESS_WRITE, effects);
+    command_counted_reply(argc, argv, effects->keys.n + 4, effects);
+}
+
+void command_lmpop(struct command_env *env, uint32_t argc,
+                   const struct bytes *argv, struct buffer *reply)
+{
+    struct lists_pop pop;
+
+    if (lists_parse_pop(argc, argv, 1, &pop, reply) &&
+        !lists_pop_first(env, &pop, reply)) {
+        resp_null_array(reply);
+    }
+}
+
+/* ---- moving ---- */
+
+bool lists_move(struct command_env *env, struct bytes source,
+                enum lists_end from, struct bytes destination,
+                enum lists_end to, struct buffer *reply)
+{
+    bool is_same = command_same_bytes(source, destination);
+    size_t start = buffer_size(reply);
+    struct collection c, other;
+    struct collection *target = is_same ? &c : &other;
+    struct bytes value;
+
+    if (!command_open(env, source, STORE_LIST, &c, reply)) {
+        return true;
+    }
+    if (c.count == 0) {
+        return false;
+    }
+    value = collection_at(&c, rank_at(&c, from, 1)).value;
+    if ((!is_same &&
+         !command_open(env, destination, STORE_LIST, &other, reply)) ||
+        !command_may_add(env, 1, value.size, reply) ||
+        !command_reply_at(env, &c, rank_at(&c, from, 1), reply, start)) {
+        return true;
+    }
+    /* In this order, because the value is borrowed from the source. */
+    collection_insert(target, rank_at(target, to, 0), value);
+    command_remove_range(env, &c, rank_at(&c, from, 1), 1);
+    if (!is_same) {
+        command_save_replied(env, &other, reply, start);
+    }
+    command_save_replied(env, &c, reply, start);
+    return true;
+}
+
+bool command_check_lmove(uint32_t argc, const struct bytes *argv,
+                         struct buffer *reply)
+{
+    enum lists_end end;
+
+    (void)argc;
+    return lists_parse_end(argv[3], &end, reply) &&
+           lists_parse_end(argv[4], &end, reply);
+}
+
+void command_effects_lmove(uint32_t argc, const struct bytes *argv,
+                           struct command_effects *effects)
+{
+    (void)argc;
+    (void)argv;
+    effects->n_elements = effects->growth.n_elements = 1;
+}
+
+/* Also RPOPLPUSH. */
+void command_lmove(struct command_env *env, uint32_t argc,
+                   const struct bytes *argv, struct buffer *reply)
+{
+    if (!lists_move(env, argv[1], argc > 3 ? end_of_name(argv[3]) : LISTS_RIGHT,
+                    argv[2], argc > 3 ? end_of_name(argv[4]) : LISTS_LEFT,
+                    reply)) {
+        resp_null(reply);
+    }
+}
