@@ -127,6 +127,7 @@ static void end_opening(struct replica *r, const struct replica_options *o)
 
 static void release(struct replica *r)
 {
+    apply_close(r); /* a paused command still uses the store */
     outbound_close(r);
     last_members_close(&r->last_members);
     replica_unload(r);
@@ -139,7 +140,6 @@ static void release(struct replica *r)
         store_free(r->store);
     }
     install_close(r);
-    apply_close(r);
     buffer_close(&r->apply.reply);
     free(r->data_dir);
     free(r);
