@@ -52,6 +52,7 @@ def prepare(r, large):
                                             r.randint(120, 200) if large else r.randint(1, 5))]
 
     yield "SET text x"
+    yield "SADD set " + " ".join(names())
     yield "ZADD l " + " ".join("5 " + name for name in names())
     for key in "z", "y":
         yield "ZADD %s %s" % (key, " ".join(
