@@ -95,7 +95,7 @@ static const char *queue_add(struct session *session,
     unsigned db = q->db;
     /* A follower leaves this to the leader, which decides at EXEC. So does the
      * leader while earlier requests wait, because they may delete data. */
-    if ((command->flags & COMMAND_DENYOOM) != 0 &&
+    if ((command_called_flags(command, argc, argv) & COMMAND_DENYOOM) != 0 &&
         session_first(session) == NULL && s->replica != NULL &&
         replica_is_leader(s->replica) && replica_is_over_memory(s->replica)) {
         return SERVICE_ERROR_MEMORY;

@@ -202,6 +202,9 @@ const struct command_subcommand *command_subcommands(const struct command *c);
 /* By name in any case; NULL if unknown. */
 const struct command_subcommand *
 command_subcommand_find(const struct command *c, struct bytes name);
+/* Those of the command and of the subcommand in the arguments. */
+uint32_t command_called_flags(const struct command *c, uint32_t argc,
+                              const struct bytes *argv);
 /* Write "config|get", or "config" if sub is NULL. Returns out. */
 const char *command_full_name(const struct command *c,
                               const struct command_subcommand *sub,

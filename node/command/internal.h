@@ -33,6 +33,10 @@ command_effects_cb command_effects_zmpop, command_effects_zrange,
     command_effects_zunion, command_effects_zunionstore;
 
 /* Streams */
+command_effects_cb command_effects_xadd, command_effects_xgroup,
+    command_effects_xrange, command_effects_xread;
+extern const struct command_subcommand command_subcommands_xgroup[],
+    command_subcommands_xinfo[];
 
 extern const struct command_subcommand command_subcommands_acl[],
     command_subcommands_client[], command_subcommands_cluster[],

@@ -528,6 +528,65 @@ COMMAND(213, WATCH, -2, COMMAND_LOCAL | COMMAND_TRANSACTION, CATEGORY_FAST,
         KEYS(1, -1, 1, META, META), SMALL, NOTHING, none, none, "transactions",
         "2.2.0",
         "Make the next EXEC fail if one of these keys changes")
+COMMAND(156, XACK, -4, NEW_WRITE, CATEGORY_STREAM | CATEGORY_FAST,
+        KEY(W), SMALL, NOTHING, none, xack, "stream", "5.0.0",
+        "Confirm that a group has processed entries")
+COMMAND(157, XADD, -5, NEW_WRITE, CATEGORY_STREAM | CATEGORY_FAST,
+        KEY(W), SMALL, ELEMENTS, xadd, xadd, "stream", "5.0.0",
+        "Add an entry to the end of a stream, and optionally trim it",
+        .effects = command_effects_xadd)
+COMMAND(158, XAUTOCLAIM, -6, NEW_WRITE | COMMAND_LONG,
+        CATEGORY_STREAM | CATEGORY_FAST,
+        KEY(RW), VALUES, NOTHING, xautoclaim, xautoclaim, "stream", "6.2.0",
+        "Find idle pending entries and give them to a consumer")
+COMMAND(159, XCLAIM, -6, NEW_WRITE | COMMAND_LONG,
+        CATEGORY_STREAM | CATEGORY_FAST,
+        KEY(RW), ELEMENTS, NOTHING, none, xclaim, "stream", "5.0.0",
+        "Give the named pending entries to a consumer")
+COMMAND(160, XDEL, -3, NEW_WRITE, CATEGORY_STREAM | CATEGORY_FAST,
+        KEY(W), SMALL, NOTHING, none, xdel, "stream", "5.0.0",
+        "Delete entries of a stream by their ids")
+COMMAND(161, XGROUP, -2, NEW_WRITE | COMMAND_LONG, CATEGORY_STREAM,
+        KEYS(2, 2, 1, W, W), SMALL, NOTHING, xgroup, xgroup, "stream", "5.0.0",
+        "Create, move and delete the groups and consumers of a stream",
+        .effects = command_effects_xgroup,
+        .subcommands = command_subcommands_xgroup)
+COMMAND(162, XINFO, -2, NEW_READ, CATEGORY_STREAM,
+        KEYS(2, 2, 1, R, R), VALUES, NOTHING, subcommand, xinfo, "stream",
+        "5.0.0",
+        "Describe a stream, its groups or their consumers",
+        .effects = command_effects_xgroup,
+        .subcommands = command_subcommands_xinfo)
+COMMAND(163, XLEN, 2, NEW_READ, CATEGORY_STREAM | CATEGORY_FAST,
+        KEY(META), SMALL, NOTHING, none, xlen, "stream", "5.0.0",
+        "Count the entries of a stream")
+COMMAND(164, XPENDING, -3, NEW_READ, CATEGORY_STREAM,
+        KEY(R), VALUES, NOTHING, none, xpending, "stream", "5.0.0",
+        "Count or list the entries that a group has not acknowledged")
+COMMAND(165, XRANGE, -4, NEW_READ, CATEGORY_STREAM,
+        KEY(R), VALUES, NOTHING, none, xrange, "stream", "5.0.0",
+        "Read the entries between two ids",
+        .effects = command_effects_xrange)
+COMMAND(166, XREAD, -4, NEW_READ | COMMAND_MOVABLE_KEYS,
+        CATEGORY_STREAM | CATEGORY_BLOCKING,
+        NO_KEYS, VALUES, NOTHING, xread, xread, "stream", "5.0.0",
+        "Read the entries after an id from several streams",
+        .effects = command_effects_xread)
+COMMAND(167, XREADGROUP, -7, NEW_WRITE | COMMAND_MOVABLE_KEYS,
+        CATEGORY_STREAM | CATEGORY_BLOCKING,
+        NO_KEYS, VALUES, NOTHING, xread, xread, "stream", "5.0.0",
+        "Deliver new or pending entries to a consumer of a group",
+        .effects = command_effects_xread)
+COMMAND(168, XREVRANGE, -4, NEW_READ, CATEGORY_STREAM,
+        KEY(R), VALUES, NOTHING, none, xrange, "stream", "5.0.0",
+        "Read the entries between two ids, the newest first",
+        .effects = command_effects_xrange)
+COMMAND(169, XSETID, -3, NEW_WRITE, CATEGORY_STREAM | CATEGORY_FAST,
+        KEY(W), SMALL, ARGS, xsetid, xsetid, "stream", "5.0.0",
+        "Set the last id and the counters of a stream")
+COMMAND(170, XTRIM, -4, NEW_WRITE | COMMAND_LONG, CATEGORY_STREAM,
+        KEY(W), SMALL, NOTHING, xtrim, xtrim, "stream", "5.0.0",
+        "Delete the oldest entries, down to a length or up to an id")
 COMMAND(124, ZADD, -4, NEW_WRITE, CATEGORY_SORTEDSET | CATEGORY_FAST,
         KEY(W), SMALL, ELEMENTS, zadd, zadd, "sorted-set", "1.2.0",
         "Add members to a sorted set, or change their scores")

@@ -164,16 +164,46 @@ void proposal_clear(struct proposal *p)
     p->argc = 0;
 }
 
+typedef void visit_cb(void *ctx, const struct command *c, uint32_t argc,
+                      const struct bytes *argv);
+
+static void visit_commands(const struct proposal *p, visit_cb *cb, void *ctx)
+{
+    const struct transaction *t = &p->transaction;
+    struct byte_reader r;
+
+    if (p->kind == PROPOSAL_COMMAND) {
+        cb(ctx, command_by_code(p->code), p->argc, p->argv);
+    }
+    if (p->kind != PROPOSAL_TRANSACTION) {
+        return;
+    }
+    r = byte_reader(t->commands.data, t->commands.size);
+    for (uint32_t i = 0; i < t->n_commands; i++) {
+        const struct command *c;
+        uint32_t argc;
+        if (command_decode(&r, &c, &argc) == 0 &&
+            command_decode_args(&r, c, argc, p->argv)) {
+            cb(ctx, c, argc, p->argv);
+        }
+    }
+}
+
+static void add_flags(void *ctx, const struct command *c, uint32_t argc,
+                      const struct bytes *argv)
+{
+    *(uint32_t *)ctx |= command_called_flags(c, argc, argv);
+}
+
 bool proposal_has_flag(const void *payload, size_t size, unsigned flag)
 {
     struct proposal p;
-    unsigned flags;
+    uint32_t flags = 0;
 
     if (proposal_decode(payload, size, &p) != 0) {
         return true;
     }
-    flags = p.kind == PROPOSAL_COMMAND ? command_by_code(p.code)->flags
-                                       : p.transaction.flags;
+    visit_commands(&p, add_flags, &flags);
     proposal_clear(&p);
     return (flags & flag) != 0;
 }
@@ -189,10 +219,11 @@ bool proposal_changes_users(const struct proposal *p)
            (command_by_code(p->code)->flags & COMMAND_USERS) != 0;
 }
 
-static void add_growth(struct command_growth *sum, const struct command *c,
-                       uint32_t argc, const struct bytes *argv)
+static void add_growth(void *ctx, const struct command *c, uint32_t argc,
+                       const struct bytes *argv)
 {
     struct command_growth growth = command_effects(c, argc, argv).growth;
+    struct command_growth *sum = ctx;
 
     sum->n_copies += growth.n_copies;
     sum->bytes += growth.bytes;
@@ -205,25 +236,9 @@ static void add_growth(struct command_growth *sum, const struct command *c,
 
 struct command_growth proposal_growth(const struct proposal *p)
 {
-    const struct transaction *t = &p->transaction;
-    struct byte_reader r;
     struct command_growth sum = {0, 0, 0};
 
-    if (p->kind == PROPOSAL_COMMAND) {
-        add_growth(&sum, command_by_code(p->code), p->argc, p->argv);
-    }
-    if (p->kind != PROPOSAL_TRANSACTION) {
-        return sum;
-    }
-    r = byte_reader(t->commands.data, t->commands.size);
-    for (uint32_t i = 0; i < t->n_commands; i++) {
-        const struct command *c;
-        uint32_t argc;
-        if (command_decode(&r, &c, &argc) == 0 &&
-            command_decode_args(&r, c, argc, p->argv)) {
-            add_growth(&sum, c, argc, p->argv);
-        }
-    }
+    visit_commands(p, add_growth, &sum);
     return sum;
 }
 

@@ -584,8 +584,7 @@ void stream_put_consumer(struct stream *s, const struct stream_group *g,
 uint64_t stream_remove_consumer(struct stream *s, const struct stream_group *g,
                                 const struct stream_consumer *consumer)
 {
-    struct stream_range all =
-        stream_pendings(s, g, consumer->number, STREAM_ID_MIN, STREAM_ID_MAX);
+    struct stream_range all = stream_all_pendings(s, g, consumer->number);
     struct name name;
 
     (void)collection_remove(&s->c, name_of_text(&name, g, consumer->name));

@@ -118,6 +118,12 @@ struct stream_range stream_pendings(const struct stream *s,
                                     const struct stream_group *g,
                                     uint64_t consumer, struct stream_id first,
                                     struct stream_id last);
+static inline struct stream_range
+stream_all_pendings(const struct stream *s, const struct stream_group *g,
+                    uint64_t consumer)
+{
+    return stream_pendings(s, g, consumer, STREAM_ID_MIN, STREAM_ID_MAX);
+}
 
 struct stream_iter {
     struct stream *stream;
@@ -177,6 +183,7 @@ void stream_put_consumer(struct stream *s, const struct stream_group *g,
 uint64_t stream_remove_consumer(struct stream *s, const struct stream_group *g,
                                 const struct stream_consumer *consumer);
 
+/* If there is none, *out has the id and zeros. */
 bool stream_get_pending(const struct stream *s, const struct stream_group *g,
                         struct stream_id id, struct stream_pending *out);
 /* True if it is new. */

@@ -44,6 +44,13 @@ const struct command_subcommand command_subcommands_sentinel[] = {
 const struct command_subcommand command_subcommands_slowlog[] = {
     {"GET", -2, ADMIN}, {"HELP", 2, 0}, {"LEN", 2, ADMIN}, {"RESET", 2, ADMIN},
     {0}};
+const struct command_subcommand command_subcommands_xgroup[] = {
+    {"CREATE", -5, COMMAND_DENYOOM}, {"CREATECONSUMER", 5, COMMAND_DENYOOM},
+    {"DELCONSUMER", 5, 0}, {"DESTROY", 4, 0}, {"HELP", 2, 0}, {"SETID", -5, 0},
+    {0}};
+const struct command_subcommand command_subcommands_xinfo[] = {
+    {"CONSUMERS", 4, 0}, {"GROUPS", 3, 0}, {"HELP", 2, 0}, {"STREAM", -3, 0},
+    {0}};
 /* clang-format on */
 
 const struct command_subcommand *command_subcommands(const struct command *c)
@@ -64,6 +71,15 @@ command_subcommand_find(const struct command *c, struct bytes name)
         }
     }
     return NULL;
+}
+
+uint32_t command_called_flags(const struct command *c, uint32_t argc,
+                              const struct bytes *argv)
+{
+    const struct command_subcommand *sub =
+        argc > 1 ? command_subcommand_find(c, argv[1]) : NULL;
+
+    return c->flags | (sub != NULL ? sub->flags : 0);
 }
 
 const char *command_full_name(const struct command *c,

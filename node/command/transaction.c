@@ -138,7 +138,6 @@ static int decode_commands(struct byte_reader *r, struct transaction *out)
             return rc;
         }
         out->argc_max = argc > out->argc_max ? argc : out->argc_max;
-        out->flags |= command->flags;
     }
     out->commands.size = (size_t)(r->at - out->commands.data);
     return byte_left(r) > 0 ? ERR_CORRUPT : 0;

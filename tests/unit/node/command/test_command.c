@@ -423,6 +423,9 @@ static void test_command_codes_never_change(void **state)
          124},
 
         /* Streams */
+        {"XACK XADD XAUTOCLAIM XCLAIM XDEL XGROUP XINFO XLEN XPENDING XRANGE "
+         "XREAD XREADGROUP XREVRANGE XSETID XTRIM",
+         156},
 
         /* Others */
         {"OBJECT", 171},

@@ -1,0 +1,25 @@
+/* XREAD and XREADGROUP in steps, for a caller that waits between attempts. */
+#ifndef NODE_COMMAND_STREAM_READ_H
+#define NODE_COMMAND_STREAM_READ_H
+
+#include "node/command/command.h"
+
+struct stream_read {
+    uint32_t n_keys;
+    const struct bytes *keys, *ids; /* n_keys each; borrowed from argv */
+    uint64_t count;                 /* entries of each stream; 0: all */
+    int64_t block_ms;               /* -1: without BLOCK */
+    bool has_group, no_ack;
+    struct bytes group, consumer;
+};
+
+/* The ids are checked by the attempt, together with their keys. False after
+ * writing an error reply. */
+bool stream_read_parse(uint32_t argc, const struct bytes *argv,
+                       struct stream_read *out, struct buffer *reply);
+/* Reply with entries or an error. False if there is nothing to read; neither
+ * the reply nor the store has changed then. "$" is the last id at this time. */
+bool stream_read_attempt(struct command_env *env, const struct stream_read *r,
+                         struct buffer *reply);
+
+#endif

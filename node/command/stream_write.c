@@ -1,0 +1,337 @@
+/* Changing the entries of a stream: XADD, XTRIM, XDEL and XSETID. */
+#include "node/command/stream_command.h"
+
+/* Entries that `~` removes without LIMIT. So many need no pause. */
+enum { TRIM_DEFAULT_LIMIT = 10000 };
+
+/* The arguments of XADD or XTRIM. */
+struct add_args {
+    enum { TRIM_NONE, TRIM_MAXLEN, TRIM_MINID } trim;
+    int64_t length_max;
+    struct stream_id id_min;
+    int64_t limit; /* of the entries to remove; 0: none */
+    bool has_limit, is_approximate, needs_stream;
+    enum { ID_AUTOMATIC, ID_WITHOUT_SEQ, ID_GIVEN } id_form;
+    struct stream_id id;
+    uint32_t at; /* the argument that is parsed; at the end the id */
+};
+
+static bool fail(struct buffer *reply, const char *error)
+{
+    resp_error(reply, error);
+    return false;
+}
+
+static bool parse_size(struct bytes text, const char *negative, int64_t *out,
+                       struct buffer *reply)
+{
+    return command_parse_integer(text, out, reply) &&
+           (*out >= 0 || fail(reply, negative));
+}
+
+/* MAXLEN or MINID, which has an argument. */
+static bool parse_threshold(uint32_t argc, const struct bytes *argv,
+                            struct add_args *a, struct buffer *reply)
+{
+    if (a->trim != TRIM_NONE) {
+        return fail(reply, "ERR syntax error, MAXLEN and MINID options at the "
+                           "same time are not compatible");
+    }
+    a->trim = command_is(argv[a->at++], "MAXLEN") ? TRIM_MAXLEN : TRIM_MINID;
+    if (a->at + 1 < argc) {
+        a->is_approximate = bytes_is(argv[a->at], "~");
+        a->at += a->is_approximate || bytes_is(argv[a->at], "=");
+    }
+    return a->trim == TRIM_MINID
+               ? stream_parse_id(argv[a->at], &a->id_min, reply)
+               : parse_size(argv[a->at],
+                            "ERR The MAXLEN argument must be >= 0.",
+                            &a->length_max, reply);
+}
+
+static bool parse_new_id(struct bytes text, struct add_args *a,
+                         struct buffer *reply)
+{
+    struct bytes ms = {text.data, text.size > 2 ? text.size - 2 : 0};
+
+    if (bytes_is(bytes_after(text, ms.size), "-*") &&
+        memchr(ms.data, '-', ms.size) == NULL) {
+        a->id_form = ID_WITHOUT_SEQ;
+        return stream_parse_id(ms, &a->id, reply);
+    }
+    a->id_form = ID_GIVEN;
+    return stream_parse_id(text, &a->id, reply);
+}
+
+static bool parse_options(uint32_t argc, const struct bytes *argv, bool adds,
+                          struct add_args *a, struct buffer *reply)
+{
+    bool ok = true;
+
+    for (a->at = 2; ok && a->at < argc; a->at++) {
+        struct bytes word = argv[a->at];
+        bool has_next = a->at + 1 < argc;
+
+        if (adds && bytes_is(word, "*")) {
+            break;
+        }
+        if (has_next &&
+            (command_is(word, "MAXLEN") || command_is(word, "MINID"))) {
+            ok = parse_threshold(argc, argv, a, reply);
+        } else if (has_next && command_is(word, "LIMIT")) {
+            a->has_limit = true;
+            ok = parse_size(argv[++a->at],
+                            "ERR The LIMIT argument must be >= 0.", &a->limit,
+                            reply);
+        } else if (!adds) {
+            ok = fail(reply, command_error_syntax);
+        } else if (command_is(word, "NOMKSTREAM")) {
+            a->needs_stream = true;
+        } else {
+            return parse_new_id(word, a, reply);
+        }
+    }
+    return ok;
+}
+
+static bool parse_add(uint32_t argc, const struct bytes *argv, bool adds,
+                      struct add_args *a, struct buffer *reply)
+{
+    memset(a, 0, sizeof *a);
+    if (!parse_options(argc, argv, adds, a, reply)) {
+        return false;
+    }
+    if (a->trim == TRIM_NONE && a->limit > 0) {
+        return fail(reply, "ERR syntax error, LIMIT cannot be used without "
+                           "specifying a trimming strategy");
+    }
+    if (a->trim == TRIM_NONE && !adds) {
+        return fail(reply, "ERR syntax error, XTRIM must be called with a "
+                           "trimming strategy");
+    }
+    if (a->has_limit && !a->is_approximate) {
+        return fail(reply, "ERR syntax error, LIMIT cannot be used without the "
+                           "special ~ option");
+    }
+    if (a->is_approximate && !a->has_limit) {
+        a->limit = TRIM_DEFAULT_LIMIT;
+    }
+    return true;
+}
+
+/* Returns the number of entries that it has removed. */
+static uint64_t trim(struct command_env *env, struct stream *s,
+                     const struct add_args *a)
+{
+    uint64_t n = 0;
+
+    if (a->trim == TRIM_MINID) {
+        n = stream_entries(s, a->id_min, STREAM_ID_MAX).rank;
+    } else if (a->trim == TRIM_MAXLEN && s->length > (uint64_t)a->length_max) {
+        n = s->length - (uint64_t)a->length_max;
+    }
+    if (a->limit > 0 && n > (uint64_t)a->limit) {
+        n = (uint64_t)a->limit;
+    }
+    command_did_work(env, n * COMMAND_WORK_SEARCH);
+    stream_trim(s, n);
+    return n;
+}
+
+/* ---- XADD ---- */
+
+bool command_check_xadd(uint32_t argc, const struct bytes *argv,
+                        struct buffer *reply)
+{
+    struct add_args a;
+
+    if (!parse_add(argc, argv, true, &a, reply)) {
+        return false;
+    }
+    if (a.at + 3 > argc || (argc - a.at) % 2 == 0) {
+        command_reply_arity(reply, "XADD");
+        return false;
+    }
+    if (a.id_form == ID_GIVEN && stream_id_compare(a.id, STREAM_ID_MIN) == 0) {
+        return fail(reply,
+                    "ERR The ID specified in XADD must be greater than 0-0");
+    }
+    return stream_entry_size((argc - a.at) / 2, argv + a.at + 1) <=
+               STREAM_ENTRY_MAX ||
+           fail(reply, "ERR Elements are too large to be stored");
+}
+
+void command_effects_xadd(uint32_t argc, const struct bytes *argv,
+                          struct command_effects *effects)
+{
+    struct buffer ignored;
+    struct add_args a;
+
+    buffer_init(&ignored);
+    effects->growth.n_elements = 1;
+    effects->is_long = parse_add(argc, argv, true, &a, &ignored) &&
+                       a.trim != TRIM_NONE &&
+                       (a.limit == 0 || a.limit > TRIM_DEFAULT_LIMIT);
+    buffer_close(&ignored);
+}
+
+/* Complete a->id. */
+static bool choose_id(const struct command_env *env, const struct stream *s,
+                      struct add_args *a, struct buffer *reply)
+{
+    struct stream_id next = s->last_id;
+
+    if (!stream_id_advance(&next)) {
+        return fail(reply, "ERR The stream has exhausted the last possible ID, "
+                           "unable to add more items");
+    }
+    if (a->id_form == ID_AUTOMATIC) {
+        a->id = env->now_ms > s->last_id.ms ? (struct stream_id){env->now_ms, 0}
+                                            : next;
+    } else if (a->id_form == ID_WITHOUT_SEQ && a->id.ms == next.ms) {
+        a->id = next;
+    }
+    return stream_id_compare(a->id, next) >= 0 ||
+           fail(reply, "ERR The ID specified in XADD is equal or smaller than "
+                       "the target stream top item");
+}
+
+void command_xadd(struct command_env *env, uint32_t argc,
+                  const struct bytes *argv, struct buffer *reply)
+{
+    struct add_args a;
+    struct stream s;
+
+    if (!parse_add(argc, argv, true, &a, reply) ||
+        !command_open_stream(env, argv[1], &s, reply)) {
+        return;
+    }
+    if (a.needs_stream && !collection_exists(&s.c)) {
+        resp_null(reply);
+        return;
+    }
+    if (!choose_id(env, &s, &a, reply) ||
+        !command_may_add_arguments(env, 1, a.at + 1, argc, argv, reply)) {
+        return;
+    }
+    stream_add(&s, a.id, (argc - a.at) / 2, argv + a.at + 1);
+    (void)trim(env, &s, &a);
+    if (command_save_stream(env, &s, reply)) {
+        stream_reply_id(a.id, reply);
+    }
+}
+
+/* ---- XTRIM, XDEL ---- */
+
+bool command_check_xtrim(uint32_t argc, const struct bytes *argv,
+                         struct buffer *reply)
+{
+    struct add_args a;
+
+    return parse_add(argc, argv, false, &a, reply);
+}
+
+void command_xtrim(struct command_env *env, uint32_t argc,
+                   const struct bytes *argv, struct buffer *reply)
+{
+    struct add_args a;
+    struct stream s;
+    uint64_t n;
+
+    if (!parse_add(argc, argv, false, &a, reply) ||
+        !command_open_stream(env, argv[1], &s, reply)) {
+        return;
+    }
+    n = trim(env, &s, &a);
+    if (command_save_stream(env, &s, reply)) {
+        resp_integer(reply, (int64_t)n);
+    }
+}
+
+void command_xdel(struct command_env *env, uint32_t argc,
+                  const struct bytes *argv, struct buffer *reply)
+{
+    struct stream_id id;
+    struct stream s;
+    int64_t n = 0;
+
+    if (!command_open_stream(env, argv[1], &s, reply) ||
+        (collection_exists(&s.c) &&
+         !stream_check_ids(argc - 2, argv + 2, reply))) {
+        return;
+    }
+    for (uint32_t i = 2; i < argc && s.length > 0; i++) {
+        n += stream_scan_id(argv[i], 0, &id) && stream_delete(&s, id);
+    }
+    if (command_save_stream(env, &s, reply)) {
+        resp_integer(reply, n);
+    }
+}
+
+/* ---- XSETID ---- */
+
+struct setid_args {
+    struct stream_id last_id, max_deleted_id; /* 0-0: keep the latter */
+    int64_t n_added;                          /* -1: keep it */
+};
+
+static bool parse_setid(uint32_t argc, const struct bytes *argv,
+                        struct setid_args *a, struct buffer *reply)
+{
+    bool ok;
+
+    *a = (struct setid_args){.n_added = -1};
+    ok = stream_parse_id(argv[2], &a->last_id, reply);
+    for (uint32_t i = 3; ok && i < argc; i += 2) {
+        if (i + 1 < argc && command_is(argv[i], "ENTRIESADDED")) {
+            ok = parse_size(argv[i + 1], "ERR entries_added must be positive",
+                            &a->n_added, reply);
+        } else if (i + 1 < argc && command_is(argv[i], "MAXDELETEDID")) {
+            ok = stream_parse_id(argv[i + 1], &a->max_deleted_id, reply) &&
+                 (stream_id_compare(a->last_id, a->max_deleted_id) >= 0 ||
+                  fail(reply, "ERR The ID specified in XSETID is smaller than "
+                              "the provided max_deleted_entry_id"));
+        } else {
+            ok = fail(reply, command_error_syntax);
+        }
+    }
+    return ok;
+}
+
+bool command_check_xsetid(uint32_t argc, const struct bytes *argv,
+                          struct buffer *reply)
+{
+    struct setid_args a;
+
+    return parse_setid(argc, argv, &a, reply);
+}
+
+void command_xsetid(struct command_env *env, uint32_t argc,
+                    const struct bytes *argv, struct buffer *reply)
+{
+    struct setid_args a;
+    struct stream s;
+
+    if (!parse_setid(argc, argv, &a, reply) ||
+        !command_open_stream(env, argv[1], &s, reply)) {
+        return;
+    }
+    if (!collection_exists(&s.c)) {
+        resp_error(reply, "ERR no such key");
+    } else if (stream_id_compare(a.last_id, stream_end_id(&s, true)) < 0) {
+        resp_error(reply, "ERR The ID specified in XSETID is smaller than the "
+                          "target stream top item");
+    } else if (a.n_added >= 0 && (uint64_t)a.n_added < s.length) {
+        resp_error(reply, "ERR The entries_added specified in XSETID is "
+                          "smaller than the target stream length");
+    } else {
+        s.last_id = a.last_id;
+        s.n_added = a.n_added >= 0 ? (uint64_t)a.n_added : s.n_added;
+        if (stream_id_compare(a.max_deleted_id, STREAM_ID_MIN) != 0) {
+            s.max_deleted_id = a.max_deleted_id;
+        }
+        if (command_save_stream(env, &s, reply)) {
+            resp_simple(reply, "OK");
+        }
+    }
+}
