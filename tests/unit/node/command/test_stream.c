@@ -7,10 +7,6 @@
 #include "tests/unit/node/command/command_fixture.h"
 #include "util/block.h"
 
-#define TOO_LONG "-ERR reply is longer"
-#define TOO_MANY "-ERR command or transaction creates too many"
-#define TOO_MUCH "-ERR command or transaction visits too many"
-
 static void open_stream(struct fixture *f, struct stream *s)
 {
     collection_open(&s->c, f->env.store, 0, bytes_of("s"), STORE_STREAM,
@@ -134,7 +130,7 @@ static void test_stream_delivery_above_a_limit_is_rejected(void **state)
     check_unchanged(f, "XADD s MAXLEN 1 * f v", TOO_MANY);
     check_unchanged(f, "XGROUP CREATE new g 0 MKSTREAM", TOO_MANY);
     f->env.n_work = COMMAND_WORK_MAX - 100;
-    check_unchanged(f, "XAUTOCLAIM s g a 0 -", TOO_MUCH);
+    check_unchanged(f, "XAUTOCLAIM s g a 0 -", TOO_MUCH_WORK);
     check(f, "XTRIM s MAXLEN 0", ":20\r\n");
 }
 
