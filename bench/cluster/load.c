@@ -54,7 +54,8 @@ static struct {
     uint64_t next_tick;
     uint64_t succeeded_at;
     unsigned n_writes; /* in flight */
-    bool has_written, has_abandoned;
+    bool has_written;
+    bool has_abandoned[ENDPOINT_LIST_MAX]; /* by node */
     char first_error[4 * REPLY_TEXT_MAX];
 } load;
 
@@ -193,7 +194,10 @@ static void finish(struct connection *c, enum outcome outcome, uint64_t now)
     load.n_in_flight--;
     load.n_writes -= op_is_write(op);
     load.has_written |= op_is_write(op) && outcome != OUTCOME_ERROR;
-    load.succeeded_at = outcome == OUTCOME_OK ? now : load.succeeded_at;
+    if (outcome == OUTCOME_OK) {
+        load.succeeded_at = now;
+        load.has_abandoned[c->node] = false;
+    }
 }
 
 /* ---- connections ---------------------------------------------------------*/
@@ -375,7 +379,7 @@ static void tick(uint64_t now)
                        now > c->ops[c->first].start + load.options.timeout_ns;
         if (is_late) {
             c->ops[c->first].result = RESULT_REFUSED;
-            load.has_abandoned |= load.n_writes > 0;
+            load.has_abandoned[c->node] |= load.n_writes > 0;
         }
         if (is_late ||
             (!is_closed(c) && !is_open(c) && now > c->connect_until)) {
@@ -482,7 +486,7 @@ bool load_may_have_written(void)
 
 bool load_has_abandoned_writes(void)
 {
-    return load.has_abandoned;
+    return memchr(load.has_abandoned, true, sizeof load.has_abandoned) != NULL;
 }
 
 const char *load_first_error(void)

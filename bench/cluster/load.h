@@ -57,7 +57,8 @@ void load_balance(void);
 uint64_t load_succeeded_at(void);
 /* Whether a write has succeeded, or may have. */
 bool load_may_have_written(void);
-/* Whether a write has timed out: a frozen node executes it when it resumes. */
+/* Whether a write has timed out on a node that has served no request since: a
+ * frozen node executes it when it resumes. */
 bool load_has_abandoned_writes(void);
 /* The first error reply, escaped; NULL: none. */
 const char *load_first_error(void);

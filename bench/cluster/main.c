@@ -209,6 +209,7 @@ static void delete_keys(void)
             "warning: a node that did not answer may still write keys %s*; "
             "delete them when it is back",
             key_get_prefix());
+        failure = failure != NULL ? failure : "keys of the run may be left";
     }
     if (has_keys && load_may_have_written() && !target_delete_keys(&options)) {
         failure = failure != NULL ? failure : "the keys of the run are left";

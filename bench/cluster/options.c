@@ -88,7 +88,7 @@ static const char help_run[] =
     "\n"
     "exit codes:\n"
     "  1  the history is not linearizable\n"
-    "  2  the run failed, was interrupted, or left keys behind\n"
+    "  2  the run failed, was interrupted, or may have left keys behind\n"
     "  3  requests were refused or timed out apart from any fault\n";
 /* clang-format on */
 

@@ -137,6 +137,18 @@ class Running(unittest.TestCase):
         bench.terminate()
         self.finish(bench, 2, 'interrupted')
 
+    def test_node_that_is_frozen_at_the_end_fails_the_run(self):
+        bench = self.begin('--until-stopped', '--mix', 'set=1', '--timeout', '2s')
+        self.await_line(bench, 'measuring')
+        frozen = self.nodes[self.leader()]
+        frozen.send_signal(signal.SIGSTOP)
+        self.addCleanup(frozen.send_signal, signal.SIGCONT)
+        self.await_line(bench, 'leader-silent')
+        bench.send_signal(signal.SIGINT)
+        errors = bench.communicate(timeout=120)[1]
+        self.assertEqual(bench.returncode, 2, errors)
+        self.assertIn('may still write keys', errors)
+
     def test_refused_requests_fail_the_run(self):
         self.ctl('exec', 'ACL', 'SETUSER', 'app', 'on', '>sesame', '~app:*', '+get', '+set',
                  '+del')
