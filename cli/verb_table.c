@@ -243,9 +243,10 @@ static const struct verb verbs[] = {
      .details = "The first call creates a cluster of --nodes nodes, default 3. "
                 "Later calls need only\n--dir. Options after -- are passed to "
                 "each concordkv, now and at every later start.",
-     .example = "local up --port 8001 -- --election-timeout-ms 500",
+     .example = "local up --http-port 8001 -- --election-timeout-ms 500",
      .options = OPTION_BIT(DIR) | OPTION_BIT(BINARY) | OPTION_BIT(NODES) |
-                OPTION_BIT(PORT) | OPTION_BIT(PEER_PORT) | OPTION_BIT(NO_WAIT),
+                OPTION_BIT(PORT) | OPTION_BIT(PEER_PORT) |
+                OPTION_BIT(HTTP_PORT) | OPTION_BIT(NO_WAIT),
      .timeout_ms = 30000,
      .run = verb_local_up},
     {.name = "local down",

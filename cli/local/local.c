@@ -226,6 +226,10 @@ int local_check_ports(const struct local *l, uint64_t node,
 {
     int rc = check_port(l->config.client_port + node - 1, "client", node,
                         "--port", info);
+    if (rc == 0 && l->config.http_port != 0) {
+        rc = check_port(l->config.http_port + node - 1, "HTTP", node,
+                        "--http-port", info);
+    }
     return rc != 0 ? rc
                    : check_port(l->config.peer_port + node - 1, "peer", node,
                                 "--peer-port", info);
@@ -253,11 +257,12 @@ int local_start(const struct local *l, uint64_t node, struct err_info *info)
     char id[32];
     char client[64];
     char peer[64];
+    char http[64];
     char data[LOCAL_PATH_MAX + 64];
     char log[LOCAL_PATH_MAX + 64];
     char pid[LOCAL_PATH_MAX + 64];
     char *cluster = initial_cluster(l);
-    char *args[16 + LOCAL_EXTRA_MAX];
+    char *args[18 + LOCAL_EXTRA_MAX];
     size_t n = 0;
     if (cluster == NULL) {
         return err_set(info, ERR_NOMEM, "out of memory");
@@ -285,6 +290,12 @@ int local_start(const struct local *l, uint64_t node, struct err_info *info)
                      cluster};
     for (; n < sizeof(words) / sizeof(words[0]); n++) {
         args[n] = words[n];
+    }
+    if (l->config.http_port != 0) {
+        snprintf(http, sizeof(http), LOCAL_HOST ":%" PRIu64,
+                 l->config.http_port + node - 1);
+        args[n++] = "--listen-http";
+        args[n++] = http;
     }
     for (size_t i = 0; i < l->config.n_extra; i++) {
         args[n++] = (char *)l->config.extra[i];

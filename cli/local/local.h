@@ -7,7 +7,7 @@
  *   <dir>/node-<n>/pid    its process (process.h)
  *
  * All nodes listen on LOCAL_HOST only. Node n has client port client_port +
- * n - 1 and peer port peer_port + n - 1. */
+ * n - 1; its peer port and HTTP port are counted likewise. */
 #ifndef CLI_LOCAL_LOCAL_H
 #define CLI_LOCAL_LOCAL_H
 
@@ -32,6 +32,7 @@ struct local_config {
     uint64_t n_nodes;
     uint64_t client_port; /* of node 1 */
     uint64_t peer_port;
+    uint64_t http_port;          /* 0: none */
     char binary[LOCAL_PATH_MAX]; /* the concordkv program */
     char extra[LOCAL_EXTRA_MAX]
               [LOCAL_EXTRA_BYTES_MAX]; /* options of all nodes */
@@ -74,7 +75,7 @@ char *local_path(const struct local *l, uint64_t node, const char *name,
  */
 int local_find(const struct local *l, uint64_t node, struct process *p,
                struct err_info *info);
-/* Check that both ports of a node are free. Errors: ERR_BUSY. */
+/* Check that the ports of a node are free. Errors: ERR_BUSY. */
 int local_check_ports(const struct local *l, uint64_t node,
                       struct err_info *info);
 /* Start the process of a node. Errors: ERR_IO. */

@@ -47,10 +47,47 @@ static int check_new_dir(const struct local *l)
     return code;
 }
 
-static bool ranges_overlap(const struct local_config *c)
+static int check_all_ports(const struct local *l)
 {
-    return c->client_port < c->peer_port + c->n_nodes &&
-           c->peer_port < c->client_port + c->n_nodes;
+    struct err_info info;
+    for (uint64_t node = 1; node <= l->config.n_nodes; node++) {
+        if (local_check_ports(l, node, &info) != 0) {
+            return verb_fail(EXIT_CODE_REFUSED, "%s", info.message);
+        }
+    }
+    return EXIT_CODE_OK;
+}
+
+/* Whether the ports of all nodes from a on overlap those from b on. */
+static bool ranges_overlap(const struct local_config *c, uint64_t a, uint64_t b)
+{
+    return a < b + c->n_nodes && b < a + c->n_nodes;
+}
+
+static int take_http_port(const struct invocation *in, struct local *l)
+{
+    struct local_config *c = &l->config;
+    uint64_t port = in->options.http_port;
+    if (port == 0 || port == c->http_port) {
+        return EXIT_CODE_OK;
+    }
+    if (port + c->n_nodes - 1 > 65535 ||
+        ranges_overlap(c, port, c->client_port) ||
+        ranges_overlap(c, port, c->peer_port)) {
+        return verb_fail(EXIT_CODE_USAGE,
+                         "the ports %" PRIu64 "+ overlap the client or peer "
+                         "ports, or exceed 65535; set another --http-port",
+                         port);
+    }
+    struct node_set running = local_running(l);
+    if (!node_set_is_empty(&running)) {
+        return verb_fail(EXIT_CODE_REFUSED,
+                         "cannot change --http-port while nodes are running; "
+                         "run 'concordctl local down' first");
+    }
+    c->http_port = port;
+    /* A port that is taken must not be saved. */
+    return check_all_ports(l);
 }
 
 /* The words after "--" are saved in the files of a local cluster. */
@@ -114,17 +151,19 @@ static int configure_new(const struct invocation *in, struct local *l)
     c->client_port = o->port > 0 ? o->port : UP_PORT_DEFAULT;
     c->peer_port = o->peer_port > 0 ? o->peer_port : UP_PEER_PORT_DEFAULT;
     if (c->client_port + c->n_nodes - 1 > 65535 ||
-        c->peer_port + c->n_nodes - 1 > 65535 || ranges_overlap(c)) {
+        c->peer_port + c->n_nodes - 1 > 65535 ||
+        ranges_overlap(c, c->client_port, c->peer_port)) {
         return verb_fail(EXIT_CODE_USAGE,
                          "the ports %" PRIu64 "+ and %" PRIu64 "+ of %" PRIu64
                          " nodes overlap or exceed 65535; "
                          "set --port and --peer-port",
                          c->client_port, c->peer_port, c->n_nodes);
     }
-    return take_extra(in, c);
+    code = take_extra(in, c);
+    return code == EXIT_CODE_OK ? check_all_ports(l) : code;
 }
 
-/* The number of nodes and their ports cannot change. */
+/* The number of nodes and their client and peer ports cannot change. */
 static int configure_again(const struct invocation *in, struct local *l)
 {
     const struct options *o = &in->options;
@@ -180,7 +219,12 @@ static void print_up(const struct invocation *in, const struct local *l,
     if (!in->options.no_wait) {
         printf(", node %" PRIu64 " leads", leader_id);
     }
-    printf("; data and logs: %s\nexport CONCORDKV_ENDPOINTS=", l->dir);
+    printf("; data and logs: %s\n", l->dir);
+    if (l->config.http_port != 0) {
+        printf("status page: http://" LOCAL_HOST ":%" PRIu64 "/\n",
+               l->config.http_port);
+    }
+    printf("export CONCORDKV_ENDPOINTS=");
     for (uint64_t node = 1; node <= l->config.n_nodes; node++) {
         struct endpoint e = local_endpoint(l, node);
         printf("%s%s", node > 1 ? "," : "", endpoint_format(text, &e));
@@ -193,20 +237,11 @@ static int configure(const struct invocation *in, struct local *l)
 {
     struct err_info info;
     int rc = local_load(l, &info);
-    if (rc == 0) {
-        return configure_again(in, l);
-    }
-    if (rc != ERR_NOTFOUND) {
+    if (rc != 0 && rc != ERR_NOTFOUND) {
         return verb_fail(EXIT_CODE_REFUSED, "%s", info.message);
     }
-    int code = configure_new(in, l);
-    for (uint64_t node = 1; code == EXIT_CODE_OK && node <= l->config.n_nodes;
-         node++) {
-        if (local_check_ports(l, node, &info) != 0) {
-            code = verb_fail(EXIT_CODE_REFUSED, "%s", info.message);
-        }
-    }
-    return code;
+    int code = rc == 0 ? configure_again(in, l) : configure_new(in, l);
+    return code == EXIT_CODE_OK ? take_http_port(in, l) : code;
 }
 
 /* Under the lock: write the configuration and start the stopped nodes. */

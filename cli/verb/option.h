@@ -82,6 +82,9 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
       "7001")                                                                  \
     X(PEER_PORT, "peer-port", COUNT, peer_port, "N", 1, 65535,                 \
       "peer port of node 1, counted likewise; default 7101")                   \
+    X(HTTP_PORT, "http-port", COUNT, http_port, "N", 1, 65535,                 \
+      "port of the status page and metrics of node 1, counted likewise; "      \
+      "default: none")                                                         \
     X(NO_WAIT, "no-wait", FLAG, no_wait, NULL, 0, 0,                           \
       "do not wait until the cluster is healthy")                              \
     X(DATA_DIR, "data-dir", TEXT, data_dir, "DIRECTORY", 0, 0,                 \

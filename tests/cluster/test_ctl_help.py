@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """Runs the example of each --help, as a shell would, in the order of STORY. Only addresses and
 absolute paths are replaced. Arguments: concordctl concordkv."""
+import contextlib
+import http.client
 import os
 import re
 import signal
@@ -20,13 +22,15 @@ UNLISTED = ['mget', 'ping', 'prompt', 'local logs']  # verbs of release 0.1
 # Verbs, with a pattern of their output. A function prepares the next one. Verbs that are missing
 # here run at the place of `...`.
 STORY = [
-    ('local up', '3 nodes'), ('wait-healthy', ''), ('exec', '^OK$'), ('get', '^hello$'),
+    ('local up', f'^status page: http://127.0.0.1:{PORT + 6}/$'), ('wait-healthy', ''),
+    ('exec', '^OK$'), ('get', '^hello$'),
     ('put', '^OK$'), ('incr', '^-5$'), ('mget', 'hello'), ('scan', '^session:17\talice$'),
     ('del', '^2$'), ('import', 'imported 1 '), ('export', 'exported 2 '), ('status', 'leader'),
     ('stats', 'WRITES/S'), ('leader', r'^127.0.0.1:\d+$'), ('leader transfer', '^ *2 '),
     ('compact', 'SNAPSHOT'), ('backup', ''), ('verify', ''), ...,
     'start_fourth', ('member add', ''), ('member promote', ''), ('member demote', ''),
     ('member remove', ''), ('local pause', ''), ('local resume', ''), ('local restart', ''),
+    'read_pages',
     'lose_second', ('member replace', ''), 'lead_first', ('local kill', 'killed node 1'),
     ('local down', 'stopped'), ('restore', ''), 'start_restored', ('inspect log', ''),
     ('inspect snapshot', ''), ('inspect hardstate', '')]
@@ -50,7 +54,8 @@ class Examples(unittest.TestCase):
         """The line with the addresses and directories of this test."""
         for old, new in (
                 (r'(?<= )/(var|etc)/', rf'{self.dir}/\1/'),
-                (r'--port 8001', f'--port {PORT} --peer-port {PORT + 10}'),
+                (r'--http-port 8001',
+                 f'--port {PORT} --peer-port {PORT + 10} --http-port {PORT + 6}'),
                 (r'127.0.0.1:700(\d)', lambda m: f'127.0.0.1:{PORT + int(m[1]) - 1}'),
                 (r'(10.0.0.1|0.0.0.0):6379', f'127.0.0.1:{PORT}'),
                 (r'(10.0.0.1|0.0.0.0|\ba):7379', f'127.0.0.1:{PORT + 10}'),
@@ -95,6 +100,12 @@ class Examples(unittest.TestCase):
             f'--data-dir new-{node} --id {node} --join 127.0.0.1:{PORT + 10} '
             f'--listen-client 127.0.0.1:{PORT + node - 1} '
             f'--listen-peer 127.0.0.1:{PORT + node + 9}'))
+
+    def read_pages(self):
+        for port in range(PORT + 6, PORT + 9):
+            with contextlib.closing(http.client.HTTPConnection('127.0.0.1', port)) as page:
+                page.request('GET', '/')
+                self.assertEqual(page.getresponse().status, 200)
 
     def start_fourth(self):
         self.start_empty(4)
