@@ -4,9 +4,14 @@
 #include "node/command/elements.h"
 #include "node/resp/number.h"
 
-static const struct bytes no_value = {NULL, 0};
-
 /* ---- writes ---- */
+
+/* True if it is new. Otherwise nothing is written, so WATCH sees no change. */
+static bool add(struct collection *c, struct bytes name)
+{
+    return !collection_get(c, name, NULL) &&
+           collection_put(c, name, (struct bytes){NULL, 0});
+}
 
 void command_sadd(struct command_env *env, uint32_t argc,
                   const struct bytes *argv, struct buffer *reply)
@@ -19,7 +24,7 @@ void command_sadd(struct command_env *env, uint32_t argc,
         return;
     }
     for (uint32_t i = 2; i < argc; i++) {
-        n_new += collection_put(&c, argv[i], no_value);
+        n_new += add(&c, argv[i]);
     }
     if (command_save(env, &c, reply)) {
         resp_integer(reply, n_new);
@@ -51,7 +56,7 @@ void command_smove(struct command_env *env, uint32_t argc,
     } else if (command_may_add(env, 1, argv[3].size, reply)) {
         resp_integer(reply, 1);
         (void)collection_remove(&from, argv[3]);
-        (void)collection_put(&to, argv[3], no_value);
+        (void)add(&to, argv[3]);
         command_save_replied(env, &from, reply, start);
         command_save_replied(env, &to, reply, start);
     }
