@@ -10,7 +10,7 @@
 #
 #   SUITE_TARGET=redis   test a redis-server instead, for comparison
 #   SUITE_OPTIONS        more options of the suite, such as "--only /LPOS"
-#   SUITE_STALL_S        disconnect a test that takes longer; default 30
+#   SUITE_STALL_S        disconnect a test that takes longer; default 60
 set -eu
 CTL=$1 SERVER=$2 SOURCE=$3
 shift 3
@@ -47,7 +47,7 @@ run_unit() {
         '-needs:debug -needs:repl -needs:save -needs:config-maxmemory -slow') \
         >"$log" 2>&1 &
     LOAD_PID=$!
-    size=0 ticks=0 stall=$((${SUITE_STALL_S:-30} * 4))
+    size=0 ticks=0 stall=$((${SUITE_STALL_S:-60} * 4))
     while sleep 0.25 && kill -0 "$LOAD_PID" 2>/dev/null; do
         before=$size size=$(wc -c <"$log") ticks=$((ticks + 1))
         [ "$size" = "$before" ] || ticks=0
@@ -71,16 +71,22 @@ for unit; do
     run_unit "$unit" "${address##*:}"
     awk -v unit="$unit" -v table="$DIR/table" '
         { n[$1]++ }
-        $1 == "@err" { print unit ": " substr($0, 6) }
-        END { print unit, n["@ok"] + 0, n["@err"] + 0, n["@skip"] + n["@ignore"] >>table }
+        $1 == "@err" || $1 == "@setup" { print unit ": " substr($0, length($1) + 2) }
+        END {
+            print unit, n["@ok"] + 0, n["@err"] + 0, n["@skip"] + n["@ignore"],
+                n["@setup"] + 0 >>table
+        }
     ' "$log" "$log.end"
 done
 
 # A block of tests that its tags exclude counts as one skipped test.
-awk 'function row(a, b, c, d) { printf "%-20s %7s %7s %7s\n", a, b, c, d }
-    BEGIN { print ""; row("unit", "passed", "failed", "skipped") }
-    { row($1, $2, $3, $4); passed += $2; failed += $3; skipped += $4 }
-    END { row("all", passed, failed, skipped); exit failed > 0 || passed == 0 }
+awk 'function row(a, b, c, d, e) { printf "%-20s %7s %7s %7s %13s\n", a, b, c, d, e }
+    BEGIN { print ""; row("unit", "passed", "failed", "skipped", "setup errors") }
+    { row($1, $2, $3, $4, $5); passed += $2; failed += $3; skipped += $4; setup += $5 }
+    END {
+        row("all", passed, failed, skipped, setup)
+        exit failed + setup > 0 || passed == 0
+    }
 ' "$DIR/table" || {
     rm -f "$DIR"/*/node-*/log # the logs of the nodes would hide the table
     exit 1

@@ -4,13 +4,14 @@
 #
 #   tclsh redis_suite.tcl UNIT [OPTION OF THE SUITE...]
 #
-# Prints a line "@STATUS TEXT" for each event: testing, ok, err, skip, ignore, done.
+# Prints a line "@STATUS TEXT" for each event: testing, ok, err, skip, ignore, done,
+# or setup for an error outside of a test.
 
 proc report {fd status text {elapsed 0}} {
     puts "@$status [string range [string map {\n { | } \r {}} $text] 0 399]"
     flush stdout
     # A failed test may leave its connection in MULTI, or with unread replies.
-    if {$status eq "err"} {
+    if {$status in {err setup}} {
         catch reconnect
     }
 }
@@ -24,7 +25,7 @@ proc each_statement {script} {
         set tags $::tags
         if {[catch {uplevel 1 $statement} problem] == 1} {
             set ::tags $tags
-            report "" err "outside of a test: $problem"
+            report "" setup "outside of a test: $problem"
         }
         set statement ""
     }
