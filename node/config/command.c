@@ -12,7 +12,8 @@
 #include "node/resp/resp.h"
 #include "util/value.h"
 
-/* Parameters that redis-benchmark and client libraries read. */
+/* Parameters that redis-benchmark and client libraries read. SET accepts only
+ * the value that they have. */
 static const struct {
     const char *name, *value;
 } redis_names[] = {
@@ -234,7 +235,10 @@ static int set_one(struct config *c, struct bytes name, struct bytes value,
     }
     for (unsigned i = 0; i < N_REDIS_NAMES; i++) {
         if (is_name(name, redis_names[i].name)) {
-            return err_set(info, ERR_ACCESS, "can't set immutable config");
+            return is_name(value, redis_names[i].value)
+                       ? 0
+                       : err_set(info, ERR_ACCESS,
+                                 "can't set immutable config");
         }
     }
     for (unsigned i = 0; i < N_TUNINGS; i++) {

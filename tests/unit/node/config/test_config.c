@@ -419,6 +419,22 @@ static void test_config_set_with_name_of_redis_succeeds(void **state)
     assert_int_equal(strcmp(config.log_level, "debug"), 0);
 }
 
+static void test_config_set_of_encoding_has_no_effect(void **state)
+{
+    (void)state;
+    load(NULL);
+    expect_config("SET list-max-ziplist-size -2 stream-node-max-bytes 4kb",
+                  "+OK\r\n");
+    expect_config("GET list-max-ziplist-size",
+                  "*2\r\n$21\r\nlist-max-ziplist-size\r\n$3\r\n128\r\n");
+    expect_config("GET list-*", "*0\r\n");
+    expect_config("SET list-compress-depth x",
+                  "-ERR CONFIG SET failed (possibly related to argument "
+                  "'list-compress-depth') - argument couldn't be parsed into "
+                  "an integer\r\n");
+    expect_config("SET save _ appendonly yes", "+OK\r\n");
+}
+
 static void test_config_get_with_too_many_patterns_is_rejected(void **state)
 {
     static uint8_t long_pattern[4097];
@@ -562,6 +578,7 @@ int main(void)
         T(test_config_get_keeps_case_of_the_request),
         T(test_config_set_with_one_bad_pair_changes_nothing),
         T(test_config_set_with_name_of_redis_succeeds),
+        T(test_config_set_of_encoding_has_no_effect),
         T(test_config_get_with_too_many_patterns_is_rejected),
         T(test_config_set_to_the_present_value_succeeds),
         T(test_config_other_subcommands_succeed),
