@@ -2,6 +2,8 @@
 load from redis-benchmark, and tables. Every failure ends the script."""
 import contextlib
 import csv
+import datetime
+import re
 import signal
 import socket
 import subprocess
@@ -39,6 +41,7 @@ def wait(condition: Callable[[], object], what: str) -> None:
 
 class Server:
     """The client address of a node, `host:port`."""
+    enter: Words = ()
 
     def __init__(self, address: str) -> None:
         self.address = address
@@ -81,6 +84,13 @@ class Node(Server):
     def kill(self) -> None:
         self.process.kill()
         self.process.wait()
+
+
+def events(node: Node, name: str) -> list[dict[str, float]]:
+    """The numbers and the time of each such line in the server log."""
+    return [{'at': datetime.datetime.fromisoformat(line.split()[0]).timestamp(),
+             **{k: int(v) for k, v in re.findall(r'(\w+)=(\d+)', line)}}
+            for line in node.log.read_text().splitlines() if f' {name} ' in line]
 
 
 class Cluster:
@@ -133,7 +143,7 @@ def cluster(port: int, options: Words = (), client_options: Words = (), *,
         yield made
 
 
-def redis_benchmark(node: Node, *options: object) -> dict[str, float]:
+def redis_benchmark(node: Server, *options: object) -> dict[str, float]:
     """Run one test; return its results by name, such as rps and p50_latency_ms."""
     lines = run(*node.enter, 'redis-benchmark', '-h', node.host, '-p', node.port, '--csv',
                 *options).splitlines()

@@ -16,7 +16,6 @@ Other traffic on the loopback interface counts as sent again: run it alone, or
 under `unshare -rn sh -c 'ip link set lo up; bench/measure/snapshot_bench.py'`.
 """
 import argparse
-import datetime
 import json
 import os
 import pathlib
@@ -27,7 +26,7 @@ import subprocess
 import time
 
 import common
-from common import wait
+from common import events, wait
 
 PORT = 17941
 OPTIONS = ('--segment-bytes', '1m', '--snapshot-log-bytes', '1024g',
@@ -69,13 +68,6 @@ def write(node, keys, size):
         node.call(*((b'MSET', *(part for k in keys[j:j + 100]
                                 for part in (b'key:%08d' % k, random.randbytes(size))))
                     for j in range(i, min(i + 10000, len(keys)), 100)))
-
-
-def events(node, name):
-    """The numbers and the time of each such line in the server log."""
-    return [{'at': datetime.datetime.fromisoformat(line.split()[0]).timestamp(),
-             **{k: int(v) for k, v in re.findall(r'(\w+)=(\d+)', line)}}
-            for line in node.log.read_text().splitlines() if f' {name} ' in line]
 
 
 def pin(nodes, leader):

@@ -1,0 +1,280 @@
+#!/usr/bin/env python3
+"""Measure hashes, lists, sets, sorted sets and streams on three local nodes.
+
+  speed   requests per second of 50 clients at the leader, and at one Redis with
+          `appendfsync always`. They take turns; each result is a median.
+  memory  growth of the resident memory of a new follower and of a new Redis, for
+          --elements elements. Names and values have 14 bytes; a small hash has 10 fields.
+  delta   a hash of --elements fields with 100 random bytes each, of which 1% change: the
+          delta at rest and as a lagging follower receives it. Then the hash is deleted.
+  queue   LPUSH and RPOP of 100 bytes for --seconds, on a list of --elements / 5 elements.
+
+Run scripts/build first. Data goes to $TMPDIR. All parts take about 3 minutes.
+"""
+import argparse
+import contextlib
+import itertools
+import random
+import shutil
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+from typing import Callable, Iterable, Iterator, Sequence
+
+import common
+from common import Node, Server, Table, events, wait
+
+KEYS = 100000  # different keys, fields or members in the part `speed`
+RANDOM = '__rand_int__'
+# In this order, each read finds the elements of the writes before it.
+LOADS = (f'SET k:{RANDOM} value', f'HSET h {RANDOM} value', 'LPUSH l value', 'LPOP l',
+         f'SADD s {RANDOM}', f'ZADD z {RANDOM} {RANDOM}', 'XADD x * field value',
+         f'GET k:{RANDOM}', f'HGET h {RANDOM}', 'ZRANGE z 0 9', 'LRANGE l 0 9')
+SMALL_LOG = ('--segment-bytes', '1m', '--trailing-entries', '1')
+
+Command = Sequence[bytes]
+
+
+def mib(n_bytes: float) -> str:
+    return f'{n_bytes / 2**20:.2f}'
+
+
+def number(server: Server, field: str) -> int:
+    return int(server.info()[field])
+
+
+def answers(server: Server) -> bool:
+    with contextlib.suppress(ConnectionError):
+        return 'PONG' in server.call((b'PING',))
+    return False
+
+
+@contextlib.contextmanager
+def redis(port: int) -> Iterator[Server]:
+    # The package redis-tools has the same program under another name.
+    program = shutil.which('redis-server') or shutil.which('redis-check-rdb')
+    if program is None:
+        sys.exit('redis-server is missing: run scripts/install-deps bench')
+    server = Server(f'127.0.0.1:{port}')
+    with tempfile.TemporaryDirectory(prefix='concordkv-bench-') as folder:
+        process = subprocess.Popen(
+            ['redis-server', '--bind', server.host, '--port', server.port, '--dir', folder,
+             '--appendonly', 'yes', '--appendfsync', 'always', '--save', '',
+             '--auto-aof-rewrite-percentage', '0'], executable=program, stdout=subprocess.DEVNULL)
+        try:
+            wait(lambda: process.poll() is not None or answers(server), 'answer of Redis')
+            if process.poll() is not None or number(server, 'process_id') != process.pid:
+                sys.exit(f'redis-server did not start; is port {port} in use?')
+            yield server
+        finally:
+            process.kill()
+            process.wait()
+
+
+def send(server: Server, commands: Iterable[Command], batch: int = 1000) -> None:
+    rest = iter(commands)
+    while part := list(itertools.islice(rest, batch)):
+        server.call(*part)
+
+
+def fill(server: Server, start: Command, numbers: Sequence[int],
+         element: Callable[[int], Command], per_command: int = 100) -> None:
+    """Send the element of each number after `start`, in which %d is the first number."""
+    send(server, ((*(word.replace(b'%d', b'%08d' % numbers[i]) for word in start),
+                   *(word for n in numbers[i:i + per_command] for word in element(n)))
+                  for i in range(0, len(numbers), per_command)), 5000 // per_command)
+
+
+def wait_applied(node: Node, leader: Node) -> None:
+    index = number(leader, 'raft_applied_index')
+    wait(lambda: answers(node) and number(node, 'raft_applied_index') >= index,
+         'follower that has caught up')
+
+
+def snapshot(node: Node) -> None:
+    index = number(node, 'raft_applied_index')
+    node.call((b'CONCORDKV', b'COMPACT'))
+    wait(lambda: any(e['index'] >= index for e in events(node, 'snapshot_taken')), 'snapshot')
+
+
+def a_follower(cluster: common.Cluster, leader: Node) -> Node:
+    return next(node for node in cluster.nodes if node is not leader)
+
+
+def speed(args: argparse.Namespace) -> None:
+    with common.cluster(args.port) as cluster, redis(args.port + 6) as other:
+        servers = (other, cluster.leader())
+        rates: dict[tuple[str, Server], list[float]] = {}
+        for server in servers:
+            fill(server, (b'RPUSH', b'l'), range(1000), lambda _: (b'value',))
+        for _, load, server in itertools.product(range(args.rounds), LOADS, servers):
+            rates.setdefault((load, server), []).append(common.redis_benchmark(
+                server, '-c', 50, '-r', KEYS, '-n', args.requests, *load.split())['rps'])
+    table = Table('requests/s', 'Redis', 'ConcordKV', 'ratio', "of SET's ratio",
+                  'lowest ratio', 'highest ratio')
+    ratios = []
+    for load in LOADS:
+        theirs, ours = (rates[load, server] for server in servers)
+        ratios.append(statistics.median(ours) / statistics.median(theirs))
+        turns = [a / b for a, b in zip(ours, theirs)]
+        table.row(load.split()[0], *(f'{statistics.median(r):,.0f}' for r in (theirs, ours)),
+                  *(f'{r:.2f}' for r in (ratios[-1], ratios[-1] / ratios[0],
+                                         min(turns), max(turns))))
+
+
+def text(n: int) -> bytes:
+    return b'item:%09d' % n
+
+
+SHAPES: dict[str, tuple[Command, Callable[[int], Command], int]] = {
+    'small hashes': ((b'HSET', b'key:%d'), lambda n: (text(n % 10), text(n)), 10),
+    'one hash': ((b'HSET', b'key'), lambda n: (text(n), text(n)), 100),
+    'one set': ((b'SADD', b'key'), lambda n: (text(n),), 100),
+    'one sorted set': ((b'ZADD', b'key'), lambda n: (b'%d' % n, text(n)), 100),
+    'one list': ((b'RPUSH', b'key'), lambda n: (text(n),), 100),
+    'one stream': ((b'XADD', b'key', b'*'), lambda n: (text(0), text(n)), 1)}
+
+
+def memory(args: argparse.Namespace) -> None:
+    """A node that was loaded also holds its log cache; one that restarted does not."""
+    table = Table('resident MiB    ', 'Redis', 'ConcordKV', 'ratio', 'restarted', 'ratio',
+                  'counted for --memory-max')
+    for name, (start, element, per_command) in SHAPES.items():
+        with common.cluster(args.port, SMALL_LOG) as cluster, redis(args.port + 6) as other:
+            leader = cluster.leader()
+            node = a_follower(cluster, leader)
+            empty = {s: number(s, 'used_memory_rss') for s in (other, node)}
+            for server in (other, leader):
+                fill(server, start, range(args.elements), element, per_command)
+            wait_applied(node, leader)
+            time.sleep(0.2)  # Redis samples its resident memory every 100 ms
+            theirs, ours = (max(1, number(s, 'used_memory_rss') - empty[s]) for s in empty)
+            snapshot(node)
+            node.stop()
+            node.start()
+            wait_applied(node, leader)
+            restarted = number(node, 'used_memory_rss') - empty[node]
+            table.row(name, mib(theirs), mib(ours), f'{ours / theirs:.2f}', mib(restarted),
+                      f'{restarted / theirs:.2f}', mib(number(node, 'used_memory_dataset')))
+
+
+def change_while_stopped(follower: Node, leader: Node, fields: Sequence[int],
+                         as_base: bool) -> tuple[float, float]:
+    """Return the bytes of the new snapshot files, and those that the follower fetches."""
+    follower.stop()
+    n_old = len(events(leader, 'snapshot_taken'))
+    fill(leader, (b'HSET', b'h'), fields, lambda n: (text(n), random.randbytes(100)))
+    if as_base:
+        leader.call((b'SWAPDB', b'0', b'1'), (b'SWAPDB', b'1', b'0'))
+    # Only full segments are released; until then the follower would get entries.
+    for _ in range(3):
+        leader.call((b'SET', b'padding', bytes(2**20)), (b'DEL', b'padding'))
+    snapshot(leader)
+    at_rest = 0.0
+    for taken in events(leader, 'snapshot_taken')[n_old:]:  # some are automatic
+        at_rest = taken['bytes'] + (at_rest if taken['from'] > 0 else 0)
+    n_installed = len(events(follower, 'snapshot_installed'))
+    follower.start()
+    wait(lambda: len(events(follower, 'snapshot_installed')) > n_installed, 'installation')
+    wait_applied(follower, leader)
+    return at_rest, events(follower, 'snapshot_loaded')[-1]['fetched_bytes']
+
+
+def delete(cluster: common.Cluster, leader: Node) -> None:
+    before = {node: node.info() for node in cluster.nodes}
+    for node in cluster.nodes:
+        node.call((b'CONFIG', b'RESETSTAT'))
+    start = time.monotonic()
+    leader.call((b'DEL', b'h'))
+    replied = time.monotonic()
+    for node, info in before.items():
+        wait(lambda: number(node, 'used_memory') < int(info['used_memory']) -
+             0.9 * int(info['used_memory_dataset']), 'return of the memory')
+    freed = time.monotonic()
+    time.sleep(2)  # for the rest, and for pages to return to the system
+    table = Table('after DEL', 'longest iteration ms', 'its processor ms',
+                  'resident MiB before', 'after')
+    for node, info in before.items():
+        now = node.info()
+        table.row('leader' if node is leader else 'follower',
+                  *(f'{int(now[f]) / 1000:.2f}' for f in ('loop_stall_us_max', 'loop_cpu_us_max')),
+                  *(mib(int(i['used_memory_rss'])) for i in (info, now)))
+    print(f'\nDEL took {(replied - start) * 1000:.1f} ms; '
+          f'all nodes had freed 90% after {freed - start:.2f} s')
+
+
+def delta(args: argparse.Namespace) -> None:
+    with common.cluster(args.port, (*SMALL_LOG, '--snapshot-log-bytes', '1024g')) as cluster:
+        leader = cluster.leader()
+        follower = a_follower(cluster, leader)
+        fields = range(args.elements)
+        base = change_while_stopped(follower, leader, fields, True)
+        changed = change_while_stopped(follower, leader,
+                                       random.sample(fields, len(fields) // 100), False)
+        table = Table('snapshot MiB', 'base', '1% changed', 'of base')
+        for name, whole, part in zip(('at rest', 'on the wire'), base, changed):
+            table.row(name, mib(whole), mib(part), f'{part / whole:.2%}')
+        print()
+        delete(cluster, leader)
+
+
+def disk_bytes(folder: Path) -> int:
+    total = 0
+    for file in folder.rglob('*'):
+        with contextlib.suppress(FileNotFoundError):  # deleted since it was listed
+            total += file.stat().st_blocks * 512
+    return total
+
+
+def queue(args: argparse.Namespace) -> None:
+    length = args.elements // 5
+    with common.cluster(args.port) as cluster:
+        leader = cluster.leader()
+        fill(leader, (b'LPUSH', b'q'), range(length), lambda _: (random.randbytes(100),))
+        table = Table('seconds', 'jobs done', 'data MiB', 'resident MiB', 'log MiB',
+                      'snapshots MiB', 'deltas', 'bases', 'merges')
+        start, n_jobs, step = time.monotonic(), 0, max(length // 10, 1000) // 1000 * 1000
+        for row in range(1, 11):
+            while time.monotonic() < start + args.seconds * row / 10:
+                for load in (('LPUSH', 'q', RANDOM * 8 + 'work'), ('RPOP', 'q')):
+                    common.redis_benchmark(leader, '-c', 50, '-P', 20, '-r', 10**9,
+                                           '-n', step, *load)
+                n_jobs += step
+            is_delta = [e['from'] > 0 for e in events(leader, 'snapshot_taken')]
+            table.row(f'{time.monotonic() - start:.0f}', f'{n_jobs:,}',
+                      *(mib(number(leader, f)) for f in ('used_memory_dataset', 'used_memory_rss')),
+                      *(mib(disk_bytes(leader.dir / f)) for f in ('log', 'snapshots')),
+                      is_delta.count(True), is_delta.count(False),
+                      len(events(leader, 'snapshots_merged')))
+        print(f'\nthe list began with {length:,} elements and ends with '
+              f'{int(leader.call((b"LLEN", b"q"))[1:]):,}')
+
+
+def main() -> None:
+    parts = {part.__name__: part for part in (speed, memory, delta, queue)}
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument('parts', nargs='*', metavar='PART', help='default: all')
+    for option, default, meaning in (
+            ('elements', 1000000, 'size of the collections'),
+            ('requests', 30000, 'requests of one turn in speed'),
+            ('rounds', 3, 'turns of each server in speed'),
+            ('seconds', 40, 'duration of queue'), ('port', 17961, 'first of seven ports')):
+        parser.add_argument(f'--{option}', type=int, default=default, metavar='N',
+                            help=f'{meaning} (default {default})')
+    args = parser.parse_args()
+    if unknown := set(args.parts) - set(parts):
+        parser.error(f'no part {min(unknown)}; choose from {", ".join(parts)}')
+    if min(args.requests, args.rounds, args.seconds) < 1 or args.elements < 10000:
+        parser.error('--elements must be at least 10000, and other numbers positive')
+    random.seed(1)
+    for name in args.parts or parts:
+        print(f'\n## {name}\n', flush=True)
+        parts[name](args)
+
+
+if __name__ == '__main__':
+    main()
