@@ -6,6 +6,7 @@ import contextlib
 import json
 import os
 import random
+import re
 import signal
 import socket
 import subprocess
@@ -148,6 +149,21 @@ class Running(unittest.TestCase):
         errors = bench.communicate(timeout=120)[1]
         self.assertEqual(bench.returncode, 2, errors)
         self.assertIn('may still write keys', errors)
+
+    def test_examples_of_the_help_succeed(self):
+        examples = re.findall(r'^  concordkv-bench -e 127.0.0.1:7001 (.*)',
+                              subprocess.check_output([BENCH, '--help'], text=True), re.M)
+        self.assertTrue(examples)
+        for example in examples:
+            words = [self.out if word == 'results' else word for word in example.split()]
+            has_end = '--fault' in words or '--until-stopped' in words
+            shorter = ['--hold', '50ms', '--gap', '100ms'] if has_end else ['--duration', '300ms']
+            bench = self.begin('-e', self.clients[1], *words, *shorter)
+            if '--until-stopped' in words:
+                self.await_line(bench, 'measuring')
+                self.ctl('leader', 'transfer')
+                bench.send_signal(signal.SIGINT)
+            self.finish(bench, 0, 'changes of leader: ')
 
     def test_refused_requests_fail_the_run(self):
         self.ctl('exec', 'ACL', 'SETUSER', 'app', 'on', '>sesame', '~app:*', '+get', '+set',
