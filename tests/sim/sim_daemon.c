@@ -70,6 +70,12 @@ char *server_log_quote(char *out, size_t out_size, const char *text)
     return out;
 }
 
+/* There is no status page. */
+void daemon_summary_send(struct daemon *d)
+{
+    (void)d;
+}
+
 const char *daemon_unready(struct daemon *d)
 {
     return d->standing.name;

@@ -306,9 +306,19 @@ static void on_diverged(void *ctx, const char *text)
 void sim_node_make_events(struct sim_node *n, struct replica_events *events)
 {
     *events = (struct replica_events){
-        n,          on_applying,    on_applied,  on_snapshot_installed,
-        on_changed, on_space,       on_message,  on_event_peer,
-        on_drained, on_transferred, on_diverged, n};
+        .ctx = n,
+        .applying = on_applying,
+        .applied = on_applied,
+        .snapshot_installed = on_snapshot_installed,
+        .changed = on_changed,
+        .room = on_space,
+        .message = on_message,
+        .peer = on_event_peer,
+        .drained = on_drained,
+        .transferred = on_transferred,
+        .diverged = on_diverged,
+        .diverged_ctx = n,
+    };
 }
 
 /* ---- hooks of the disk ---- */

@@ -400,6 +400,12 @@ void transport_remove_peer(struct transport *t, uint64_t id)
     }
 }
 
+/* sim_net sends each frame at once. */
+void transport_flush(struct transport *t)
+{
+    (void)t;
+}
+
 bool transport_get_peer(const struct transport *t, unsigned i,
                         struct transport_peer *out)
 {
