@@ -1,7 +1,7 @@
 /* XINFO: describes a stream, its groups and their consumers. */
 #include "node/command/stream_command.h"
 
-enum { FULL_DEFAULT_COUNT = 10 };
+enum { FULL_DEFAULT_COUNT = 10, BLOCK_ENTRIES = 100 };
 
 struct info {
     struct command_env *env;
@@ -164,12 +164,13 @@ static bool put_end(struct info *in, const char *label, bool last)
 static void reply_stream(struct info *in, bool full)
 {
     struct stream *s = &in->s;
+    uint64_t n_blocks = (s->length + BLOCK_ENTRIES - 1) / BLOCK_ENTRIES;
 
     resp_pairs(in->reply, in->env->resp3, full ? 9 : 10);
     put_number(in, "length", s->length);
-    /* There is no such tree, but client libraries require both fields. */
-    put_number(in, "radix-tree-keys", 0);
-    put_number(in, "radix-tree-nodes", 0);
+    /* There is no such tree, but clients expect both to grow with a stream. */
+    put_number(in, "radix-tree-keys", n_blocks);
+    put_number(in, "radix-tree-nodes", n_blocks + 1);
     put_id(in, "last-generated-id", s->last_id);
     put_id(in, "max-deleted-entry-id", s->max_deleted_id);
     put_number(in, "entries-added", s->n_added);
