@@ -152,6 +152,9 @@ static bool client_try_all(struct client *c, int64_t deadline_ms,
         if (!found && said.leader_id == 0) {
             err_set(info, ERR_AGAIN, "%s has no leader (%s, term %llu)", peer,
                     info_role_name(said.role), (unsigned long long)said.term);
+        } else if (!found && said.role == INFO_ROLE_HALTED) {
+            err_set(info, ERR_AGAIN, "%s has halted: %.300s", peer,
+                    said.refusal);
         } else if (!found) {
             if (!asked_leader) {
                 asked_leader = true;
@@ -315,9 +318,10 @@ int client_call(struct client *c, enum client_kind kind,
         if (code >= 0) {
             return code;
         }
+        /* An attempt without time would report that, and not the cause. */
+        clock_back_off(begin_ms, CLIENT_PAUSE_MS, deadline_ms);
         if (clock_now_ms() >= deadline_ms) {
             return EXIT_CODE_UNREACHABLE;
         }
-        clock_back_off(begin_ms, CLIENT_PAUSE_MS, deadline_ms);
     }
 }
