@@ -33,3 +33,25 @@ void memory_unmap(void *data, size_t size)
 {
     (void)munmap(data, size);
 }
+
+enum { GUARD_BYTES = 64 * 1024 }; /* a multiple of every page size */
+
+void *memory_map_stack(size_t size)
+{
+    char *start = mmap(NULL, GUARD_BYTES + size, PROT_READ | PROT_WRITE,
+                       MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK, -1, 0);
+
+    if (start == MAP_FAILED) {
+        return NULL;
+    }
+    if (mprotect(start, GUARD_BYTES, PROT_NONE) != 0) {
+        (void)munmap(start, GUARD_BYTES + size);
+        return NULL;
+    }
+    return start + GUARD_BYTES;
+}
+
+void memory_unmap_stack(void *stack, size_t size)
+{
+    (void)munmap((char *)stack - GUARD_BYTES, GUARD_BYTES + size);
+}

@@ -16,4 +16,9 @@ void memory_prefer_large_pages(void *data, size_t size);
 void *memory_map(void *data, size_t old_size, size_t size);
 void memory_unmap(void *data, size_t size);
 
+/* Allocate a stack, below which any access faults. size is a multiple of 64
+ * KiB. NULL: out of memory. */
+void *memory_map_stack(size_t size);
+void memory_unmap_stack(void *stack, size_t size);
+
 #endif

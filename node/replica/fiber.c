@@ -1,9 +1,7 @@
 #include "node/replica/fiber.h"
 
 #include <assert.h>
-#include <stdint.h>
 #include <stdlib.h>
-#include <sys/mman.h>
 #include <ucontext.h>
 
 #ifdef __SANITIZE_ADDRESS__
@@ -13,8 +11,9 @@
 #include <sanitizer/tsan_interface.h>
 #endif
 
-/* The guard below the stack is a multiple of every page size. */
-enum { STACK_BYTES = 256 * 1024, GUARD_BYTES = 64 * 1024 };
+#include "util/memory.h"
+
+enum { STACK_BYTES = 256 * 1024 };
 
 /* One of the two stacks, with what the sanitizers must know of it. */
 struct side {
@@ -26,7 +25,7 @@ struct side {
 
 struct fiber {
     struct side inner, outer;
-    uint8_t *memory;
+    void *stack;
     fiber_cb *cb; /* NULL: none runs */
     void *ctx;
 };
@@ -87,23 +86,21 @@ struct fiber *fiber_new(void)
     if (f == NULL) {
         return NULL;
     }
-    f->memory = mmap(NULL, GUARD_BYTES + STACK_BYTES, PROT_READ | PROT_WRITE,
-                     MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK, -1, 0);
-    if (f->memory == MAP_FAILED) {
+    f->stack = memory_map_stack(STACK_BYTES);
+    if (f->stack == NULL) {
         free(f);
         return NULL;
     }
 #ifdef __SANITIZE_THREAD__
     f->inner.thread = __tsan_create_fiber(0);
 #endif
-    if (mprotect(f->memory, GUARD_BYTES, PROT_NONE) != 0 ||
-        get_context(&f->inner.context) != 0) {
+    if (get_context(&f->inner.context) != 0) {
         fiber_free(f);
         return NULL;
     }
-    f->inner.bottom = f->memory + GUARD_BYTES;
+    f->inner.bottom = f->stack;
     f->inner.size = STACK_BYTES;
-    f->inner.context.uc_stack.ss_sp = f->memory + GUARD_BYTES;
+    f->inner.context.uc_stack.ss_sp = f->stack;
     f->inner.context.uc_stack.ss_size = STACK_BYTES;
     makecontext(&f->inner.context, run_functions, 0);
     return f;
@@ -116,12 +113,12 @@ void fiber_free(struct fiber *f)
     }
     assert(f->cb == NULL);
 #ifdef __SANITIZE_ADDRESS__
-    __asan_unpoison_memory_region(f->memory + GUARD_BYTES, STACK_BYTES);
+    __asan_unpoison_memory_region(f->stack, STACK_BYTES);
 #endif
 #ifdef __SANITIZE_THREAD__
     __tsan_destroy_fiber(f->inner.thread);
 #endif
-    (void)munmap(f->memory, GUARD_BYTES + STACK_BYTES);
+    memory_unmap_stack(f->stack, STACK_BYTES);
     free(f);
 }
 

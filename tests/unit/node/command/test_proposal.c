@@ -151,7 +151,8 @@ static void test_proposal_invalid_fields_are_rejected(void **state)
 {
     (void)state;
     assert_changed(0, 0, ERR_CORRUPT);
-    assert_changed(0, 2, ERR_VERSION);
+    assert_changed(0, PROPOSAL_VERSION + 1, ERR_VERSION);
+    assert_changed(0, PROPOSAL_VERSION, ERR_VERSION); /* with unknown flags */
     assert_changed(1, 0, ERR_CORRUPT);
     assert_changed(1, PROPOSAL_SWEEP, ERR_CORRUPT);
     assert_changed(1, PROPOSAL_TRANSACTION + 1, ERR_VERSION);
@@ -211,6 +212,7 @@ static void check_golden_command(const char *name, uint16_t code, uint32_t argc,
     struct proposal p = {.kind = PROPOSAL_COMMAND,
                          .origin = 3,
                          .request_id = 7,
+                         .resp3 = true,
                          .clock_ms = golden_clock,
                          .code = code,
                          .argc = argc,
@@ -221,6 +223,7 @@ static void check_golden_command(const char *name, uint16_t code, uint32_t argc,
 
     check_golden(name, block, size, &back);
     assert_int_equal(back.request_id, 7);
+    assert_int_equal(back.resp3, proposal_is_new(block, size));
     assert_true(back.clock_ms == golden_clock);
     assert_int_equal(back.argc, argc);
     for (uint32_t i = 1; i < argc; i++) {
@@ -245,6 +248,8 @@ static void test_proposal_golden_files_are_decoded(void **state)
     check_golden_command("proposal-v1-set", COMMAND_CODE_SET, 3, set);
     check_golden_command("proposal-v1-incr", COMMAND_CODE_INCR, 2, incr);
     check_golden_command("proposal-v1-mset", COMMAND_CODE_MSET, 5, mset);
+    check_golden_command("proposal-v2-hset", COMMAND_CODE_HSET, 4, mset);
+    check_golden_command("proposal-v2-rpush", COMMAND_CODE_RPUSH, 5, mset);
     block = proposal_encode_sweep(golden_sweep_clock, 1000, &size);
     check_golden("proposal-v1-sweep", block, size, &p);
     assert_true(p.clock_ms == golden_sweep_clock);

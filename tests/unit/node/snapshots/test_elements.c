@@ -1,0 +1,203 @@
+/* Snapshots with collections: versions, merging, and the golden files. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "node/snapshots/restore.h"
+#include "node/store/collection.h"
+#include "snapshot/format.h"
+#include "tests/lib/golden.h"
+#include "tests/lib/temp_dir.h"
+
+enum { N_ELEMENTS = 200 };
+
+struct chain {
+    struct temp_dir temp;
+    const char *dir;
+    struct store *store;
+    struct snapshot_manifest manifest;
+    struct err_info info;
+};
+
+static void fill(struct store *s, const char *key, uint8_t type, unsigned first,
+                 unsigned n)
+{
+    struct collection c;
+    char text[16];
+
+    collection_open(&c, s, 3, bytes_of(key), type,
+                    store_get(s, 3, bytes_of(key)));
+    for (unsigned i = first; i < first + n; i++) {
+        struct bytes name = {(const uint8_t *)text, 8};
+        (void)snprintf(text, sizeof text, "%08u", i);
+        if (type == STORE_LIST) {
+            collection_insert(&c, c.count / 2, name);
+        } else {
+            (void)collection_put(&c, name,
+                                 bytes_after(name, type == STORE_SET ? 8 : 0));
+        }
+    }
+    assert_int_equal(collection_save(&c), 0);
+}
+
+/* Add a base, or a delta with what has changed. */
+static void take(struct chain *t)
+{
+    struct snapshot_manifest *m = &t->manifest;
+    struct snapshot_meta meta = {.from = m->n_files,
+                                 .to = m->n_files + 1,
+                                 .to_term = 1,
+                                 .state_hash = store_hash(t->store),
+                                 .has_elements =
+                                     store_has_collections(t->store)};
+    struct snapshot_writer *w;
+    struct store_view *v;
+    bool more = true;
+
+    assert_int_equal(store_view_open(t->store, m->n_files > 0, &v), 0);
+    assert_int_equal(snapshot_writer_new(t->dir, &meta, &w, &t->info), 0);
+    while (more) {
+        struct store_item *item;
+        unsigned map;
+        size_t n;
+        more = store_view_next(v, &map, &item, 1, 1, &n);
+        if (n > 0) {
+            struct snapshot_record record = restore_record_of(map, item);
+            assert_int_equal(snapshot_writer_add(w, &record), 0);
+            store_item_unref(item);
+        }
+    }
+    store_view_close(v, true);
+    assert_int_equal(
+        snapshot_writer_finish(w, &m->files[m->n_files++], &t->info), 0);
+}
+
+/* A base of version 1, and two deltas. */
+static int setup(void **state)
+{
+    static const char *const keys[] = {"hash", "list", "set", "zset", "stream"};
+    static struct chain t;
+
+    memset(&t, 0, sizeof t);
+    temp_dir_make(&t.temp);
+    t.dir = t.temp.path;
+    assert_int_equal(
+        snapshot_chain_open(t.dir, t.manifest.cluster_id, &t.manifest, &t.info),
+        0);
+    assert_int_equal(store_new(&t.store), 0);
+    assert_int_equal(store_set(t.store, 0, bytes_of("k"), bytes_of("v"), 0, 0),
+                     0);
+    take(&t);
+    for (unsigned i = 0; i < 5; i++) {
+        fill(t.store, keys[i], (uint8_t)(STORE_HASH + i), 0, N_ELEMENTS);
+    }
+    fill(t.store, "packed", STORE_ZSET, 0, 3);
+    take(&t);
+    fill(t.store, "set", STORE_SET, N_ELEMENTS, 5);
+    assert_int_equal(store_delete(t.store, 3, bytes_of("set")), 0);
+    assert_int_equal(store_rename(t.store, 3, bytes_of("hash"), bytes_of("a")),
+                     0);
+    fill(t.store, "zset", STORE_ZSET, N_ELEMENTS, 1);
+    take(&t);
+    *state = &t;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    struct chain *t = *state;
+
+    store_free(t->store);
+    temp_dir_remove(&t->temp);
+    return 0;
+}
+
+static void test_elements_chain_of_both_versions_is_loaded(void **state)
+{
+    struct chain *t = *state;
+    struct snapshot_meta meta;
+    struct store *loaded;
+
+    assert_int_equal(
+        restore_chain(t->dir, &t->manifest, &loaded, &meta, &t->info), 0);
+    assert_true(meta.has_elements);
+    assert_true(checksum128_equal(store_hash(loaded), store_hash(t->store)));
+    store_free(loaded);
+    t->manifest.n_files = 1;
+    assert_int_equal(restore_meta(t->dir, &t->manifest, &meta, &t->info), 0);
+    assert_false(meta.has_elements);
+}
+
+static void test_elements_merge_omits_a_deleted_collection(void **state)
+{
+    struct chain *t = *state;
+    struct snapshot_record r;
+    struct snapshot_merge *m;
+    unsigned n_elements = 0, n_ids = 0;
+
+    assert_int_equal(restore_check(t->dir, &t->manifest, &t->info), 0);
+    assert_int_equal(
+        snapshot_merge_open(t->dir, &t->manifest, 1, 3, &m, &t->info), 0);
+    while (snapshot_merge_next(m, &r, &t->info) == 1) {
+        n_elements += r.db >= STORE_ELEMENTS && r.kind == SNAPSHOT_KEY;
+        n_ids += r.db >= STORE_ELEMENTS && r.kind == SNAPSHOT_TOMBSTONE;
+    }
+    snapshot_merge_close(m);
+    assert_int_equal(n_elements, 4 * N_ELEMENTS + 1);
+    assert_int_equal(n_ids, 1); /* an older file may have its elements */
+}
+
+static void test_elements_in_version_1_are_rejected(void **state)
+{
+    struct snapshot_record r = {SNAPSHOT_KEY,          STORE_ELEMENTS,
+                                STORE_ELEMENT,         0,
+                                bytes_of("12345678a"), bytes_of("v")};
+    struct snapshot_meta meta = {.to = 1};
+
+    (void)state;
+    assert_int_equal(snapshot_record_check(&r, &meta), ERR_INVALID);
+    meta.has_elements = true;
+    assert_int_equal(snapshot_record_check(&r, &meta), 0);
+}
+
+/* The bytes of LZ4 may differ between its versions, but not the records. */
+static void test_elements_golden_files_have_the_same_state(void **state)
+{
+    static const char *const names[] = {"snapshot-v2-added.lz4",
+                                        "snapshot-v2-changed.lz4"};
+    struct chain *t = *state;
+    char path[PATH_MAX];
+
+    for (unsigned i = 0; i < 2; i++) {
+        struct snapshot_file *file = &t->manifest.files[1 + i];
+        const uint8_t *data;
+        size_t size;
+        FILE *out;
+        assert_int_equal(snapshot_file_find(t->dir, file, path), 0);
+        data = golden_read(__FILE__, names[i], &size);
+        out = fopen(path, "w");
+        assert_non_null(out);
+        assert_int_equal(fwrite(data, 1, size, out), size);
+        assert_int_equal(fclose(out), 0);
+        file->size = size;
+    }
+    test_elements_chain_of_both_versions_is_loaded(state);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_elements_chain_of_both_versions_is_loaded),
+        TEST(test_elements_merge_omits_a_deleted_collection),
+        TEST(test_elements_in_version_1_are_rejected),
+        TEST(test_elements_golden_files_have_the_same_state),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
