@@ -58,7 +58,7 @@ static void assert_all_refused(struct client *client, const char *error)
         char line[64];
         (void)snprintf(line, sizeof line, " %s ", c->name);
         if (strstr(" AUTH HELLO QUIT RESET ", line) == NULL) {
-            strncat(line, "1 1 1 1 1 ", 2 * (size_t)(abs(c->arity) - 1));
+            strncat(line, "1 1 1 1 1 1 ", 2 * (size_t)(abs(c->arity) - 1));
             refused(client, line, error);
         }
     }
