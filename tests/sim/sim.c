@@ -66,6 +66,7 @@ void sim_close(struct sim *sim)
         sim_node_close(&sim->nodes[id]);
     }
     sim_clients_close(sim);
+    sim_collections_close(sim);
     sim_greetings_close(sim);
     sim_timestamps_close(sim);
     free(sim->written.at);

@@ -15,6 +15,7 @@
 #include "node/service/service.h"
 #include "bench/check/linear.h"
 #include "tests/sim/sim_clock.h"
+#include "tests/sim/sim_collection.h"
 #include "tests/sim/sim_cover.h"
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/sim_fault.h"
@@ -50,6 +51,8 @@ struct sim_options {
     bool large_values;    /* up to the largest that a node accepts */
     unsigned load_ms;     /* to load a snapshot of another node */
     unsigned work_ns_per_byte; /* processor time for what the log writes */
+    unsigned collection_types; /* mask of those that clients use */
+    unsigned step_us;          /* between the steps of a paused entry */
     bool flush_late; /* several events of a node before one replica_flush */
 };
 
@@ -97,6 +100,8 @@ struct sim_node {
     bool paused;
     bool busy;             /* its processor works until SIM_NODE_READY */
     uint64_t written_seen; /* bytes of its log that were charged */
+    uint64_t step_at_us;   /* its paused entry continues no earlier */
+    bool was_in_entry;     /* after its last event */
     bool opening;
     bool inside; /* its code runs right now */
     uint64_t lifetime;
@@ -153,6 +158,8 @@ bool sim_node_start(struct sim_node *n);
 void sim_node_crash(struct sim_node *n, bool power_failure, const char *why);
 void sim_node_stop(struct sim_node *n); /* replica_close: clean */
 void sim_node_pause(struct sim_node *n, bool paused);
+/* Whether it has applied a part of an entry. */
+bool sim_node_is_in_entry(const struct sim_node *n);
 /* Set the sync policy of this lifetime and later ones; draw: a random one. */
 void sim_node_set_sync(struct sim_node *n,
                        const struct raftlog_sync_policy *policy);
@@ -221,7 +228,7 @@ void sim_check_elected(struct sim_node *n);
 void sim_check_started(struct sim_node *n);
 void sim_check_crashed(struct sim_node *n);
 void sim_check_applied(struct sim_node *n, uint64_t index, uint64_t term,
-                       const struct proposal *p);
+                       const struct proposal *p, const struct buffer *reply);
 void sim_check_snapshot_installed(struct sim_node *n, uint64_t index,
                                   uint64_t term);
 void sim_check_sent(struct sim_node *n, unsigned to,
@@ -249,6 +256,9 @@ enum sim_op_kind {
     SIM_OP_PEXPIRE,
     SIM_OP_PERSIST,
     SIM_OP_PTTL,
+    /* Of collections; the argument is a key, or the number of a write. */
+    SIM_OP_CONTENTS,
+    SIM_OP_CHANGE,
     /* Of no key; see sim_admin.c. */
     SIM_OP_WAIT,
     SIM_OP_LEADER,
@@ -294,8 +304,10 @@ struct sim_op {
     unsigned account[2]; /* TRANSFER: from, to */
     uint64_t term;       /* of the node that was asked, and whether it led */
     bool led;
-    bool crossed;       /* entries were lost since it was submitted */
-    unsigned n_replies; /* that have come, of an operation with several */
+    bool crossed;        /* entries were lost since it was submitted */
+    unsigned n_replies;  /* that have come, of an operation with several */
+    unsigned n_commands; /* CHANGE: more than one are a transaction */
+    uint64_t invoked;    /* CONTENTS, CHANGE: timestamp */
     uint64_t started_us;
 };
 
@@ -464,6 +476,7 @@ struct sim {
     struct sim_key keys[SIM_KEYS_MAX];
     unsigned n_keys;
     struct sim_account accounts[SIM_ACCOUNTS];
+    struct sim_collections collections;
     int64_t value_padding; /* bytes added to values; -1: draw */
     struct sim_clock_bound {
         uint64_t ms, at_us;

@@ -23,7 +23,7 @@
 #include "node/replica/inspect.h"
 #include "raftlog/internal.h"
 
-enum { VOTES_MAX = 256, SWEPT_WITHIN_MS = 2000 };
+enum { VOTES_MAX = 256, SWEPT_WITHIN_MS = 2000, STORE_CHECK_ENTRIES = 128 };
 
 /* ---- ledger ---- */
 
@@ -347,6 +347,9 @@ static void check_hash(struct sim_node *n, struct sim_ledger_entry *e,
     if (n->is_corrupted) {
         return;
     }
+    if (index % STORE_CHECK_ENTRIES == 0) {
+        sim_collection_check_store(n);
+    }
     if (!e->has_hash) {
         e->has_hash = true;
         e->hash = hash;
@@ -374,7 +377,7 @@ static uint64_t proposal_sum(const struct proposal *p)
 }
 
 void sim_check_applied(struct sim_node *n, uint64_t index, uint64_t term,
-                       const struct proposal *p)
+                       const struct proposal *p, const struct buffer *reply)
 {
     struct sim_ledger_entry *e = sim_check_entry(&n->sim->check, index);
     uint64_t payload = p != NULL ? proposal_sum(p) : 0;
@@ -422,6 +425,9 @@ void sim_check_applied(struct sim_node *n, uint64_t index, uint64_t term,
     if (!e->has_payload && p != NULL && n->replica != NULL) {
         sim_ttl_applied(n->sim, p, replica_clock(n->replica));
     }
+    if (!e->has_payload && n->replica != NULL) {
+        sim_collection_applied(n, p, reply);
+    }
     e->has_payload = true;
     e->payload = payload;
     /* Not here when replica_open applies: the replica is not known yet. */
@@ -449,6 +455,12 @@ void sim_check_snapshot_installed(struct sim_node *n, uint64_t index,
                  n->id, index, term, e->term);
     }
     if (n->replica != NULL) {
+        struct store_counts counts;
+        store_get_counts(replica_store(n->replica), &counts);
+        if (counts.n_elements > 0) {
+            COVER(elements_installed);
+        }
+        sim_collection_check_store(n);
         check_hash(n, e, index);
         sim_data_loss_applied(n, index);
     }
@@ -618,6 +630,7 @@ void sim_check_started(struct sim_node *n)
                      n->id, replica_term(r), n->sent_term);
         }
     }
+    sim_collection_check_store(n);
     n->applied_seen = replica_applied(r);
     if (n->applied_seen > 0) {
         e = sim_check_entry(&n->sim->check, n->applied_seen);
@@ -721,6 +734,7 @@ void sim_check_final(struct sim *sim)
             continue; /* Where it was when it was removed. */
         }
         check_complete(n, false);
+        sim_collection_check_store(n);
         if (replica_n_voters(n->replica) > 1 && is_verified(n->replica)) {
             COVER(state_verified);
         }

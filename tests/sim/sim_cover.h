@@ -100,6 +100,21 @@
     X(member_removed)                                                          \
     X(state_verified)                                                          \
     X(large_value)                                                             \
+    X(packed_written)                                                          \
+    X(tree_of_hash)                                                            \
+    X(tree_of_list)                                                            \
+    X(tree_of_set)                                                             \
+    X(tree_of_zset)                                                            \
+    X(tree_of_stream)                                                          \
+    X(tree_removed)                                                            \
+    X(tree_expired)                                                            \
+    X(tree_overwritten)                                                        \
+    X(collection_read)                                                         \
+    X(store_checked)                                                           \
+    X(entry_paused)                                                            \
+    X(crash_in_entry)                                                          \
+    X(install_in_entry)                                                        \
+    X(elements_installed)                                                      \
     X(one_node)                                                                \
     X(five_nodes)                                                              \
     X(life_grown)                                                              \

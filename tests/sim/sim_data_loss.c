@@ -364,6 +364,7 @@ void sim_data_loss_restored(struct sim *sim, struct store *store)
         restart_key(sim, key, store);
     }
     sim_accounts_restart(sim, store);
+    sim_collections_restart(sim, store);
     cut_ledger(sim, 0);
     memset(c->leaders, 0, c->n_leaders * sizeof *c->leaders);
 }
@@ -381,4 +382,5 @@ void sim_data_loss_applied(struct sim_node *n, uint64_t index)
         restart_key(sim, &sim->keys[i], replica_store(n->replica));
     }
     sim_accounts_restart(sim, replica_store(n->replica));
+    sim_collections_restart(sim, replica_store(n->replica));
 }

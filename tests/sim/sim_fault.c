@@ -578,6 +578,55 @@ static void inject(struct sim *sim, enum fault_kind kind)
     }
 }
 
+static bool may_hold(const struct sim_node *n)
+{
+    const struct sim *sim = n->sim;
+
+    return sim->options.step_us != 0 && sim->options.n_nodes >= 3 &&
+           sim->faults.held_until_us == 0 && !is_leader(n);
+}
+
+/* A node that is away for long needs a snapshot, which may then arrive before
+ * its entry is complete. */
+static void entry_due(void *ctx, uint64_t unused_a, uint64_t unused_b)
+{
+    struct sim_node *n = ctx;
+    struct sim *sim = n->sim;
+    struct sim_random *random = &sim->faults.random;
+    uint64_t away_us = sim_random_range(random, 1000000, 3000000);
+
+    (void)unused_a;
+    (void)unused_b;
+    if (!sim->faults.active || !sim_node_is_in_entry(n) || n->paused) {
+        return;
+    }
+    sim->faults.n_faults++;
+    if (!may_hold(n)) {
+        sim_node_crash(n, sim_random_chance(random, 500), "in an entry");
+        return;
+    }
+    sim_trace(sim, "n%u is cut off in an entry", n->id);
+    sim_node_pause(n, true);
+    for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
+        if (id != n->id) {
+            sim_net_break(&sim->net, n->id, id);
+        }
+    }
+    sim_clock_after(&sim->clock, away_us, resume_due, n, n->lifetime, 0);
+    n->step_at_us = sim->clock.now_us + away_us + 500000;
+    sim->faults.held_until_us = n->step_at_us;
+}
+
+void sim_fault_in_entry(struct sim_node *n)
+{
+    struct sim *sim = n->sim;
+
+    if (sim->options.collection_types != 0 &&
+        sim_random_chance(&sim->faults.random, may_hold(n) ? 50 : 2)) {
+        sim_clock_after(&sim->clock, 0, entry_due, n, 0, 0);
+    }
+}
+
 static void fault_due(void *ctx, uint64_t round, uint64_t unused_b)
 {
     struct sim *sim = ctx;
@@ -654,6 +703,7 @@ void sim_faults_stop(struct sim *sim)
         n->disk.fail_reads = 0;
         n->disk.write_us_max = 2000;
         n->disk.sync_us = 0;
+        n->step_at_us = 0;
         memory_due(n, 0, 0);
         sim_node_unrot(n);
         sim_node_pause(n, false);

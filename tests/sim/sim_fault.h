@@ -42,6 +42,7 @@ struct sim_faults {
     bool changes_members;
     unsigned weights; /* mask of the kinds this run uses */
     uint64_t mean_gap_us;
+    uint64_t held_until_us; /* a node in an entry; once in a run */
     uint64_t n_faults;
     uint64_t n_partitions;
 };
@@ -52,6 +53,8 @@ void sim_faults_stop(struct sim *sim);
 /* Stop a node, flip a bit in a file whose path contains `part`, and start it.
  * Does nothing while another node lacks data. */
 void sim_fault_rot(struct sim_node *n, const char *part);
+/* A node has paused an entry: at times it crashes or is paused itself. */
+void sim_fault_in_entry(struct sim_node *n);
 /* A drain has ended: the process stops soon. */
 void sim_node_drained(struct sim_node *n);
 /* Arm the failpoint of this name ("vote", "manifest", ...); false: unknown. */

@@ -77,6 +77,8 @@ static enum linear_kind linear_kind_of(enum sim_op_kind kind)
     case SIM_OP_WATCH:
     case SIM_OP_TRANSFER:
     case SIM_OP_AUDIT:
+    case SIM_OP_CONTENTS:
+    case SIM_OP_CHANGE:
     case SIM_OP_WAIT:
     case SIM_OP_LEADER:
         break;
@@ -93,6 +95,7 @@ static bool is_read(enum sim_op_kind kind)
     case SIM_OP_EXISTS:
     case SIM_OP_MGET:
     case SIM_OP_PTTL:
+    case SIM_OP_CONTENTS:
     case SIM_OP_WATCH:
         return true;
     default:
@@ -119,6 +122,9 @@ void sim_history_invoked(struct sim_client *c, struct sim_op *op)
     sim_ttls_update(sim);
     sim_transaction_invoked(sim, op);
     op->started_us = sim->clock.now_us;
+    if (sim_is_collection(op)) {
+        op->invoked = timestamp_of(c, op);
+    }
     op->term = replica_term(sim->nodes[c->node].replica);
     op->led = replica_is_leader(sim->nodes[c->node].replica);
     for (unsigned i = 0; i < op->n_keys; i++) {
@@ -152,6 +158,7 @@ void sim_history_unknown(struct sim_client *c)
 static void note_failed(struct sim_client *c, const struct sim_op *op)
 {
     sim_transaction_failed(c, op);
+    sim_collection_failed(c->sim, op);
     for (unsigned i = 0; i < op->n_keys; i++) {
         struct sim_key *key = &c->sim->keys[op->key[i]];
         if (key->ops[op->at[i]].kind == LINEAR_ADD) {
@@ -195,15 +202,13 @@ bool sim_reply_parse(const uint8_t **at, const uint8_t *end,
 
 static bool skip_one(const uint8_t **at, const uint8_t *end)
 {
-    struct sim_reply head, item;
+    struct sim_reply part;
 
-    if (!sim_reply_parse(at, end, &head)) {
-        return false;
-    }
-    for (int64_t i = 0; head.type == '*' && i < head.integer; i++) {
-        if (!sim_reply_parse(at, end, &item)) {
+    for (int64_t n_open = 1; n_open > 0; n_open--) {
+        if (!sim_reply_parse(at, end, &part)) {
             return false;
         }
+        n_open += part.type == '*' && !part.null ? part.integer : 0;
     }
     return true;
 }
@@ -379,7 +384,12 @@ size_t sim_history_answer(struct sim_client *c, const uint8_t *start,
         sim_transaction_part(c, op, &r);
         return (size_t)(at - start);
     }
-    if (r.type == '-') {
+    if (sim_is_collection(op) &&
+        sim_collection_answer(c, op,
+                              (struct bytes){start, (size_t)(at - start)})) {
+        c->last_ok = true;
+        c->sim->n_acknowledged++;
+    } else if (r.type == '-') {
         note_error(c, op, &r);
     } else if (sim_is_transaction(op->kind) &&
                !sim_transaction_done(c, op, start, end)) {

@@ -75,6 +75,8 @@ static void reset_lifetime(struct sim_node *n)
     n->timer_at_us = UINT64_MAX;
     n->flush_pending = false;
     n->busy = false;
+    n->step_at_us = 0;
+    n->was_in_entry = false;
     n->written_seen = 0;
     n->commit_seen = 0;
     n->applied_seen = 0;
@@ -220,6 +222,9 @@ void sim_node_take_down(struct sim_node *n)
     sim_disk_select(&n->disk);
     sim_disk_freeze(&n->disk);
     n->inside = true;
+    if (was_up && sim_node_is_in_entry(n)) {
+        COVER(crash_in_entry);
+    }
     if (was_up) {
         sim_check_crashed(n);
     }
@@ -428,6 +433,9 @@ static void arm_timer(struct sim_node *n)
         return;
     }
     at_us = wake_us(n, at_ms);
+    if (at_us < n->step_at_us && sim_node_is_in_entry(n)) {
+        at_us = n->step_at_us;
+    }
     if (at_us < n->timer_at_us) {
         n->timer_at_us = at_us;
         sim_node_schedule(n, at_us - n->sim->clock.now_us, SIM_NODE_TIMER,
@@ -472,6 +480,7 @@ void sim_node_leave(struct sim_node *n)
     }
     if (!n->dying && !n->life.is_stray) {
         sim_check_node(n);
+        sim_node_watch_entry(n);
     }
     n->inside = false;
     if (n->dying) {
@@ -503,6 +512,7 @@ static void fire_timer(struct sim_node *n)
     n->timer_at_us = UINT64_MAX;
     if (replica_deadline_ms(n->replica) <= now) {
         replica_timer(n->replica);
+        sim_node_stepped(n);
     }
     if (!n->dying) {
         replica_compare_states(n->replica);

@@ -235,7 +235,7 @@ static void on_applied(void *ctx, uint64_t index, uint64_t term,
     struct sim_node *n = ctx;
 
     if (!n->life.is_stray) {
-        sim_check_applied(n, index, term, p);
+        sim_check_applied(n, index, term, p, reply);
     }
     n->service_events.applied(n->service_events.ctx, index, term, p, reply);
 }

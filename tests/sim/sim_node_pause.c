@@ -1,6 +1,9 @@
 /* A node that handles no events for a while: paused by a fault, or busy. Large
  * entries take processor time: what a node writes to its log has a price for
- * each byte, and until it is paid, events wait. */
+ * each byte, and until it is paid, events wait.
+ *
+ * The timer continues a paused entry. It is delayed, so that an entry of 100
+ * elements meets as many events as one of millions does. */
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_node_private.h"
 
@@ -8,6 +11,7 @@
 #include <stdlib.h>
 
 #include "node/replica/inspect.h"
+#include "node/replica/state.h"
 
 /* Less work than this counts as none, to save events. */
 enum { WORK_US_MIN = 200 };
@@ -73,6 +77,33 @@ void sim_node_pause(struct sim_node *n, bool paused)
     } else if (!n->busy) {
         catch_up(n);
     }
+}
+
+bool sim_node_is_in_entry(const struct sim_node *n)
+{
+    return n->replica != NULL && n->replica->apply.partial.active;
+}
+
+void sim_node_stepped(struct sim_node *n)
+{
+    struct sim *sim = n->sim;
+
+    if (n->dying || !sim_node_is_in_entry(n)) {
+        return;
+    }
+    COVER(entry_paused);
+    if (sim->faults.active && n->step_at_us <= sim->clock.now_us) {
+        n->step_at_us = sim->clock.now_us + sim->options.step_us;
+        sim_fault_in_entry(n);
+    }
+}
+
+void sim_node_watch_entry(struct sim_node *n)
+{
+    if (n->was_in_entry && replica_is_loading(n->replica)) {
+        COVER(install_in_entry);
+    }
+    n->was_in_entry = sim_node_is_in_entry(n);
 }
 
 void sim_node_charge(struct sim_node *n)

@@ -22,6 +22,10 @@ void sim_node_due(void *ctx, uint64_t kind_and_lifetime, uint64_t arg);
 /* Keep an event until the node is neither paused nor busy. */
 void sim_node_defer(struct sim_node *n, uint64_t kind, uint64_t arg);
 void sim_node_drop_deferred(struct sim_node *n);
+/* Its timer has run, and may have continued a paused entry. */
+void sim_node_stepped(struct sim_node *n);
+/* After each event: count an installation that has ended a paused entry. */
+void sim_node_watch_entry(struct sim_node *n);
 /* Make the node busy for the processor time of what it has just written. */
 void sim_node_charge(struct sim_node *n);
 void sim_node_ready(struct sim_node *n);

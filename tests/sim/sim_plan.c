@@ -15,6 +15,7 @@
 enum {
     COMMITS_MIN = 40,
     FAULTS_MIN = 3,
+    COLLECTION_REPLIES_MIN = 20,
     FAULT_PHASE_US_MIN = 2 * 1000 * 1000,
     FAULT_PHASE_US_MAX = 18 * 1000 * 1000,
     PROLONG_US_MAX = 300 * 1000 * 1000,
@@ -73,6 +74,14 @@ static void draw_options(struct sim_options *o)
     if (sim_random_chance(&r, 333)) {
         o->load_ms = (unsigned)sim_random_range(&r, 1, 2000);
     }
+    if (sim_random_chance(&r, 333)) {
+        /* One or two types, so that each key has many writes. */
+        o->collection_types = 1u << sim_random_below(&r, MODEL_TYPES);
+        o->collection_types |= 1u << sim_random_below(&r, MODEL_TYPES);
+        o->step_us = sim_random_chance(&r, 500)
+                         ? 0
+                         : (unsigned)sim_random_range(&r, 1000, 10000);
+    }
 }
 
 static void draw_life_options(struct sim_options *o)
@@ -96,7 +105,9 @@ static bool did_enough(const struct sim *sim)
 {
     return sim->check.n_applied >= COMMITS_MIN &&
            sim->n_acknowledged >= COMMITS_MIN / 2 &&
-           sim->faults.n_faults >= FAULTS_MIN;
+           sim->faults.n_faults >= FAULTS_MIN &&
+           (sim->options.collection_types == 0 ||
+            sim->collections.n_checked >= COLLECTION_REPLIES_MIN);
 }
 
 static void work_under_faults(struct sim *sim)
@@ -124,6 +135,9 @@ static void work_under_faults(struct sim *sim)
     end_us = sim->clock.now_us +
              sim_random_delay(random, FAULT_PHASE_US_MIN, FAULT_PHASE_US_MAX);
     run_until(sim, end_us);
+    if (sim->faults.held_until_us > end_us) {
+        run_until(sim, sim->faults.held_until_us);
+    }
     while (!sim->failed && !did_enough(sim) &&
            sim->clock.now_us < PROLONG_US_MAX) {
         /* So dense that nothing gets done: thin out. */
@@ -133,9 +147,11 @@ static void work_under_faults(struct sim *sim)
     if (!sim->failed && !did_enough(sim)) {
         sim_fail(sim,
                  "invalid run: %" PRIu64 " entries applied, %" PRIu64
-                 " operations acknowledged, %" PRIu64 " faults in %.0f s",
+                 " operations acknowledged (%" PRIu64
+                 " on collections), %" PRIu64 " faults in %.0f s",
                  sim->check.n_applied, sim->n_acknowledged,
-                 sim->faults.n_faults, (double)sim->clock.now_us / 1e6);
+                 sim->collections.n_checked, sim->faults.n_faults,
+                 (double)sim->clock.now_us / 1e6);
     }
 }
 
@@ -339,6 +355,12 @@ static void prove_life(struct sim *sim)
             op.key[0] = key;
             (void)do_surely(sim, node, op, limit_us);
         }
+        for (unsigned key = 0; key < MODEL_KEYS; key++) {
+            op = (struct sim_op){.kind = SIM_OP_CONTENTS, .argument = key};
+            if (sim_collection_is_used(sim, key)) {
+                (void)do_surely(sim, node, op, limit_us);
+            }
+        }
         op = (struct sim_op){.kind = SIM_OP_AUDIT};
         (void)do_surely(sim, node, op, limit_us);
         sim_accounts_check(sim);
@@ -366,6 +388,7 @@ static void add_totals(const struct sim *sim, struct sim_totals *t)
     t->n_partitions += sim->faults.n_partitions;
     t->n_commits += sim->check.n_applied;
     t->n_operations += sim->n_acknowledged;
+    t->n_on_collections += sim->collections.n_checked;
     t->n_elections += sim->check.n_elections;
     for (unsigned i = 0; i < sim->n_clients; i++) {
         t->n_unknown += sim->clients[i].n_unknown;

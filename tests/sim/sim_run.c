@@ -125,12 +125,13 @@ static void print_totals(const struct sim_totals *t, double started)
            " events, %" PRIu64 " crashes, %" PRIu64 " faults, %" PRIu64
            " partitions, %" PRIu64 " elections, %" PRIu64
            " snapshots installed, %" PRIu64 " commits, %" PRIu64
-           " operations (%" PRIu64
+           " operations (%" PRIu64 " on collections, %" PRIu64
            " of unknown outcome); %.1f s, %.1f runs/s\n",
            t->n_runs, (double)t->simulated_us / 3.6e9, t->n_events,
            t->n_crashes, t->n_faults, t->n_partitions, t->n_elections,
            sim_cover_counts[SIM_COVER_snapshot_installed], t->n_commits,
-           t->n_operations, t->n_unknown, took, (double)t->n_runs / took);
+           t->n_operations, t->n_on_collections, t->n_unknown, took,
+           (double)t->n_runs / took);
     fflush(stdout);
 }
 

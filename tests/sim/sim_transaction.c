@@ -147,6 +147,8 @@ unsigned sim_transaction_replies(const struct sim_op *op)
         return 3;
     case SIM_OP_TRANSFER:
         return 4;
+    case SIM_OP_CHANGE:
+        return op->n_commands > 1 ? 2 + op->n_commands : 1;
     case SIM_OP_AUDIT:
         return op->argument != 0 ? 2 + SIM_ACCOUNTS : 1;
     default:

@@ -1,0 +1,332 @@
+/* The check of replies about collections.
+ *
+ * The log is the order of the writes, so no search for one is needed. When an
+ * entry is applied for the first time on any node, the model (sim_model.h) runs
+ * it too, and must agree with its reply. Then:
+ *   - a write is applied at most once, and never if it was refused;
+ *   - a client gets the reply of an entry with its commands that was applied
+ *     after it sent them, and no two clients get that of the same entry;
+ *   - a read returns a version of the key that was the latest at some time
+ *     between its invocation and its reply.
+ * Together, the history of all these keys is linearizable. Equal writes cannot
+ * be told apart, so they are counted. */
+#include "tests/sim/sim.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/store/internal.h"
+
+struct version {
+    uint64_t since; /* timestamp */
+    uint64_t digest;
+    uint64_t expire_ms;
+};
+
+struct write {
+    uint64_t sum;
+    bool is_refused;
+};
+
+struct result {
+    uint64_t timestamp;
+    uint64_t sum, reply_sum;
+    bool is_answered;
+};
+
+/* A buffer of which nothing is consumed, as an array. */
+#define ITEMS(type, b) ((type *)(b)->base)
+#define N_ITEMS(type, b) (buffer_size(b) / sizeof(type))
+
+void sim_collections_close(struct sim *sim)
+{
+    struct sim_collections *s = &sim->collections;
+
+    model_close(&s->model);
+    for (unsigned key = 0; key < MODEL_KEYS; key++) {
+        buffer_close(&s->versions[key]);
+    }
+    buffer_close(&s->writes);
+    buffer_close(&s->results);
+    buffer_close(&s->drawn);
+}
+
+/* ---- writes ---- */
+
+uint64_t sim_collection_sum(uint64_t sum, uint32_t argc,
+                            const struct bytes *argv)
+{
+    for (uint32_t i = 0; i < argc; i++) {
+        sum = checksum(argv[i].data, argv[i].size, sum + 1);
+    }
+    return sum;
+}
+
+int64_t sim_collection_sent(struct sim *sim, uint64_t sum)
+{
+    struct buffer *writes = &sim->collections.writes;
+    struct write w = {sum, false};
+
+    buffer_append(writes, &w, sizeof w);
+    return (int64_t)N_ITEMS(struct write, writes) - 1;
+}
+
+static struct write *write_of(struct sim *sim, const struct sim_op *op)
+{
+    return &ITEMS(struct write, &sim->collections.writes)[op->argument];
+}
+
+static void check_once(struct sim *sim, uint64_t sum)
+{
+    const struct sim_collections *s = &sim->collections;
+    unsigned n_sent = 0, n_applied = 0;
+
+    for (size_t i = 0; i < N_ITEMS(struct write, &s->writes); i++) {
+        const struct write *w = &ITEMS(struct write, &s->writes)[i];
+        n_sent += w->sum == sum && !w->is_refused;
+    }
+    for (size_t i = 0; i < N_ITEMS(struct result, &s->results); i++) {
+        n_applied += ITEMS(struct result, &s->results)[i].sum == sum;
+    }
+    if (n_applied > n_sent && !s->was_reset) {
+        sim_fail(sim,
+                 "a write of a collection is applied %u times; it was sent %u "
+                 "times without being refused",
+                 n_applied, n_sent);
+    }
+}
+
+void sim_collection_failed(struct sim *sim, const struct sim_op *op)
+{
+    if (op->kind == SIM_OP_CHANGE) {
+        write_of(sim, op)->is_refused = true;
+        check_once(sim, write_of(sim, op)->sum);
+    }
+}
+
+static void check_write(struct sim_client *c, const struct sim_op *op,
+                        struct bytes reply)
+{
+    struct buffer *results = &c->sim->collections.results;
+    uint64_t sum = write_of(c->sim, op)->sum;
+    uint64_t reply_sum = checksum(reply.data, reply.size, 0);
+
+    for (size_t i = 0; i < N_ITEMS(struct result, results); i++) {
+        struct result *r = &ITEMS(struct result, results)[i];
+        if (r->sum == sum && r->reply_sum == reply_sum && !r->is_answered &&
+            r->timestamp > op->invoked) {
+            r->is_answered = true;
+            return;
+        }
+    }
+    sim_fail(c->sim,
+             "client %u got a reply to a write of a collection that no applied "
+             "entry gave",
+             c->id);
+}
+
+/* ---- reads ---- */
+
+static void note_versions(struct sim *sim)
+{
+    struct sim_collections *s = &sim->collections;
+
+    for (unsigned key = 0; key < MODEL_KEYS; key++) {
+        const struct model_key *k = &s->model.keys[key];
+        struct buffer *b = &s->versions[key];
+        size_t n = N_ITEMS(struct version, b);
+        struct version v = {0, model_digest(k), k->expire_ms};
+        if (n == 0 || ITEMS(struct version, b)[n - 1].digest != v.digest ||
+            ITEMS(struct version, b)[n - 1].expire_ms != v.expire_ms) {
+            v.since = sim_timestamp_next(sim);
+            buffer_append(b, &v, sizeof v);
+        }
+    }
+}
+
+/* The digest of an empty key is 0. */
+static bool was_current(struct sim *sim, unsigned key, uint64_t digest,
+                        uint64_t invoked)
+{
+    const struct buffer *b = &sim->collections.versions[key];
+
+    for (size_t i = N_ITEMS(struct version, b); i > 0; i--) {
+        const struct version *v = &ITEMS(struct version, b)[i - 1];
+        if (v->digest == digest || (digest == 0 && v->expire_ms != 0 &&
+                                    v->expire_ms <= sim_clock_bound_ms(sim))) {
+            return true;
+        }
+        if (v->since < invoked) {
+            return false;
+        }
+    }
+    return digest == 0;
+}
+
+static void check_read(struct sim_client *c, const struct sim_op *op,
+                       struct bytes reply)
+{
+    unsigned key = (unsigned)op->argument;
+    struct model_key got = {0};
+
+    COVER(collection_read);
+    if (!model_load(&got, key, reply) ||
+        !was_current(c->sim, key, model_digest(&got), op->invoked)) {
+        sim_fail(c->sim,
+                 "client %u read %zu elements of %s, which it never had during "
+                 "the read; it has %zu now",
+                 c->id, got.n, model_key_name(key),
+                 c->sim->collections.model.keys[key].n);
+    }
+    free(got.at);
+}
+
+static bool begins(struct bytes reply, const char *text)
+{
+    return reply.size >= strlen(text) &&
+           memcmp(reply.data, text, strlen(text)) == 0;
+}
+
+bool sim_collection_answer(struct sim_client *c, const struct sim_op *op,
+                           struct bytes reply)
+{
+    if (begins(reply, "-") && !begins(reply, "-WRONGTYPE") &&
+        !begins(reply, "-ERR no such key")) {
+        return false;
+    }
+    if (op->kind == SIM_OP_CONTENTS) {
+        check_read(c, op, reply);
+    } else {
+        check_write(c, op, reply);
+    }
+    c->sim->collections.n_checked++;
+    return true;
+}
+
+/* ---- entries ---- */
+
+/* Count the forms of the keys, and the large ones that have gone. */
+static void cover_forms(struct sim *sim, struct store *store, bool is_sweep)
+{
+    static const enum sim_cover_point trees[MODEL_TYPES] = {
+        SIM_COVER_tree_of_hash, SIM_COVER_tree_of_list, SIM_COVER_tree_of_set,
+        SIM_COVER_tree_of_zset, SIM_COVER_tree_of_stream};
+
+    for (unsigned key = 0; key < MODEL_KEYS; key++) {
+        const struct store_item *item =
+            store_get(store, 0, bytes_of(model_key_name(key)));
+        uint8_t type = item != NULL ? store_item_type(item) : STORE_STRING;
+        bool is_tree = (type & STORE_TREE) != 0;
+        bool *was_tree = &sim->collections.is_tree[key];
+        if (is_tree && !*was_tree) {
+            sim_cover_counts[trees[key / 2]]++;
+        } else if (!is_tree && *was_tree && is_sweep) {
+            COVER(tree_expired);
+        } else if (!is_tree && *was_tree && item != NULL) {
+            COVER(tree_overwritten);
+        } else if (!is_tree && *was_tree) {
+            COVER(tree_removed);
+        }
+        *was_tree = is_tree;
+    }
+}
+
+/* False if the command is not for the model. */
+static bool run_command(struct sim_node *n, uint32_t argc,
+                        const struct bytes *argv, const uint8_t **at,
+                        const uint8_t *end, uint64_t *sum)
+{
+    const uint8_t *reply = *at;
+
+    if (argc < 2 || model_key_find(argv[1]) == MODEL_KEYS) {
+        return false;
+    }
+    *sum = sim_collection_sum(*sum, argc, argv);
+    if (!n->sim->collections.is_tree[model_key_find(argv[1])]) {
+        COVER(packed_written);
+    }
+    if (!model_write(&n->sim->collections.model, replica_clock(n->replica),
+                     argc, argv, at, end)) {
+        sim_fail(n->sim, "node %u gives a wrong reply to %.*s %.*s: %.*s",
+                 n->id, (int)argv[0].size, (const char *)argv[0].data,
+                 (int)argv[1].size, (const char *)argv[1].data,
+                 (int)(end - reply < 100 ? end - reply : 100),
+                 (const char *)reply);
+    }
+    return true;
+}
+
+static bool run_proposal(struct sim_node *n, const struct proposal *p,
+                         const struct buffer *reply, uint64_t *sum)
+{
+    const uint8_t *at = buffer_data(reply), *end = at + buffer_size(reply);
+    struct byte_reader commands =
+        byte_reader(p->transaction.commands.data, p->transaction.commands.size);
+    struct sim_reply head;
+    bool is_ours = true;
+    uint32_t argc;
+
+    if (p->kind == PROPOSAL_COMMAND) {
+        return run_command(n, p->argc, p->argv, &at, end, sum);
+    }
+    (void)sim_reply_parse(&at, end, &head);
+    while (is_ours && (argc = transaction_next(&commands, p->argv)) > 0) {
+        is_ours = run_command(n, argc, p->argv, &at, end, sum);
+    }
+    return is_ours;
+}
+
+void sim_collection_applied(struct sim_node *n, const struct proposal *p,
+                            const struct buffer *reply)
+{
+    struct sim *sim = n->sim;
+    struct result r = {0};
+
+    if (sim->options.collection_types == 0) {
+        return;
+    }
+    model_expire(&sim->collections.model, replica_clock(n->replica));
+    if (p != NULL && run_proposal(n, p, reply, &r.sum)) {
+        r.timestamp = sim_timestamp_next(sim);
+        r.reply_sum = checksum(buffer_data(reply), buffer_size(reply), 0);
+        buffer_append(&sim->collections.results, &r, sizeof r);
+        check_once(sim, r.sum);
+    }
+    note_versions(sim);
+    cover_forms(sim, replica_store(n->replica), p == NULL);
+}
+
+void sim_collection_check_store(struct sim_node *n)
+{
+    if (n->sim->options.collection_types != 0 && !sim_node_is_in_entry(n)) {
+        COVER(store_checked);
+        store_check(replica_store(n->replica));
+    }
+}
+
+void sim_collections_restart(struct sim *sim, struct store *store)
+{
+    struct buffer reply = {0};
+
+    for (unsigned key = 0; key < MODEL_KEYS; key++) {
+        const struct store_item *item =
+            store_get(store, 0, bytes_of(model_key_name(key)));
+        struct model_key *k = &sim->collections.model.keys[key];
+        struct command_env env = {.store = store};
+        struct bytes argv[5];
+        uint32_t argc = model_read_command(key, argv);
+        buffer_truncate(&reply, 0);
+        command_run(command_find(argv[0]), &env, argc, argv, &reply);
+        if (!model_load(
+                k, key,
+                (struct bytes){buffer_data(&reply), buffer_size(&reply)})) {
+            sim_fail(sim, "%s is left malformed", model_key_name(key));
+        }
+        k->expire_ms = item != NULL ? store_item_expire_ms(item) : 0;
+    }
+    buffer_close(&reply);
+    sim->collections.was_reset = true;
+    note_versions(sim);
+}
