@@ -83,7 +83,7 @@ enum {
      * the replicated behavior. A read outside the log cannot pause, and has
      * less. */
     COMMAND_WORK_MAX = 1 << 25,
-    COMMAND_READ_WORK_MAX = 1 << 20,
+    COMMAND_READ_WORK_MAX = 1 << 18,
     COMMAND_NAME_MAX = 32,          /* with NUL */
     COMMAND_FULL_NAME_MAX = 64,     /* "config|get", with NUL */
     COMMAND_CLIENT_NAME_MAX = 1024, /* bytes, also for the values of SETINFO */

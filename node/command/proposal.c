@@ -11,7 +11,9 @@
 enum {
     N_INLINE = sizeof((struct proposal *)0)->inline_argv / sizeof(struct bytes),
     FLAG_RESP3 = 1,
-    SHORT_ARGS_MAX = 256 /* elements that take less than a millisecond */
+    /* Elements and bytes that take about a millisecond. */
+    SHORT_ARGS_MAX = 256,
+    SHORT_BYTES_MAX = 1 << 20
 };
 
 void *proposal_encode(const struct proposal *p, uint32_t *size)
@@ -251,6 +253,7 @@ bool proposal_is_long(const struct proposal *p)
     }
     return (c->flags & (COMMAND_NEW | COMMAND_LONG | COMMAND_DUMPED)) != 0 &&
            (p->argc > SHORT_ARGS_MAX ||
+            command_encoded_size(p->argc, p->argv) > SHORT_BYTES_MAX ||
             command_effects(c, p->argc, p->argv).is_long);
 }
 
