@@ -1,6 +1,7 @@
 /* Every command of the table, with large arguments, on the largest values, in
  * and out of MULTI: no election, bounded processor time and memory. New
- * commands are included automatically.
+ * commands are included automatically. Those on collections also need a case in
+ * collection_costs.h, which runs on large collections and large names.
  *
  * Processor time is measured, not time, because the machine may be busy. The
  * host of a virtual machine can inflate that too, so the best of several tries
@@ -9,16 +10,24 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
+#include "tests/cluster/collection_costs.h"
 #include "tests/cluster/group.h"
 
 enum {
     VALUE_BYTES = 8 * 1024 * 1024,
     N_KEYS = 1 << 14, /* of one command */
     N_REPEATED = 1000,
-    ARGS_MAX = 2 * N_KEYS + 1,
+    ARGS_MAX = 1 << 20,
+    WORDS_MAX = 16, /* of a command in a case */
+    GROWTH_MAX = 4 * 1024 * 1024,
     CPU_MS_MAX = 2000,
     LOOP_CPU_MS_MAX = 50,
+    /* A request is parsed, and an element is stored, without a pause. The
+     * largest fill 24 to 48 MiB of new memory, which takes 3 ms for each MiB on
+     * some virtual machines. The default election timeout is 300 ms. */
+    COPYING_CPU_MS_MAX = 200,
     N_TRIES = 5,
     RESIDENT_MAX = 320 * 1024 * 1024
 };
@@ -32,18 +41,26 @@ struct row {
 static redisContext *client;
 static const char *argv[ARGS_MAX];
 static size_t sizes[ARGS_MAX];
-static char *large;
+static char *range_end, *large; /* the second is the first without its [ */
 static bool is_release;
+static char refusal[128]; /* the last error reply to a command of a case */
 
 static int setup(void **state)
 {
     static const struct cluster_options options = {
-        .election_timeout_ms = 5000, .args = {"--memory-max", "64m", NULL}};
+        .election_timeout_ms = 5000,
+        .args = {"--memory-max", "64m", "--request-timeout-ms", "15000", NULL}};
+    char build[32] = "";
     (void)state;
-    large = malloc(VALUE_BYTES);
-    assert_non_null(large);
+    range_end = malloc(1 + VALUE_BYTES);
+    assert_non_null(range_end);
+    range_end[0] = '[';
+    large = range_end + 1;
     memset(large, '1', VALUE_BYTES);
-    return group_start(&options);
+    (void)group_start(&options);
+    (void)cluster_info(&cluster, 0, "build", build, sizeof build);
+    is_release = strcmp(build, "release") == 0;
+    return 0;
 }
 
 static void set_arg(int i, const char *text, size_t size)
@@ -136,7 +153,7 @@ static void raise_to(uint64_t *max, uint64_t n)
 static void send_large(const struct row *c)
 {
     int least = abs(c->arity), argc = 1 + N_KEYS * c->key_step;
-    static char keys[ARGS_MAX][8];
+    static char keys[2 * N_KEYS + 1][8];
     for (int at = 1; at < least; at++) {
         if (!is_key(c, at, least)) {
             set_args(c, least, at);
@@ -174,12 +191,131 @@ static void send_bitop(const struct row *c)
     ask(N_KEYS, 3);
 }
 
+/* ---- the cases of collection_costs.h ---- */
+
+/* Builds with sanitizers are slow, and have no bound for an iteration. */
+static unsigned repetitions(const char *word)
+{
+    unsigned n = (unsigned)strtoul(word + 1, NULL, 10);
+    return is_release || n <= N_KEYS ? n : n / 16;
+}
+
+static bool is_repetition(const char *word, char sign)
+{
+    return word[0] == sign && word[1] >= '1' && word[1] <= '9';
+}
+
+static void set_word(int i, const char *word, unsigned number)
+{
+    static char texts[ARGS_MAX][16];
+    const char *mark = strpbrk(word, "#$");
+    assert_true(i < ARGS_MAX);
+    if (mark == NULL) {
+        set_arg(i, word, strlen(word));
+    } else if (*mark == '$') {
+        set_arg(i, mark == word ? large : range_end,
+                VALUE_BYTES - strtoul(mark + 1, NULL, 10));
+    } else {
+        set_arg(i, texts[i],
+                (size_t)snprintf(texts[i], sizeof texts[i], "%.*s%u%s",
+                                 (int)(mark - word), word, number, mark + 1));
+    }
+}
+
+/* words ends with NULL. Returns the number of arguments. */
+static int set_words(char **words, unsigned number)
+{
+    int argc = 0;
+    while (*words != NULL) {
+        char **first = words + 1, **end = first;
+        if (!is_repetition(*words, '*')) {
+            set_word(argc++, *words++, number);
+            continue;
+        }
+        while (*end != NULL && strcmp(*end, "|") != 0) {
+            end++;
+        }
+        for (unsigned i = 1, n = repetitions(*words); i <= n; i++) {
+            for (char **word = first; word < end; word++) {
+                set_word(argc++, *word, i);
+            }
+        }
+        words = end + (*end != NULL);
+    }
+    return argc;
+}
+
+static void note_error(const redisReply *reply)
+{
+    if (reply->type == REDIS_REPLY_ERROR) {
+        snprintf(refusal, sizeof refusal, "%s", reply->str);
+    }
+}
+
+static void send_words(char **words)
+{
+    unsigned n = is_repetition(*words, 'x') ? repetitions(*words++) : 1;
+    for (unsigned sent = 0, read = 0; read < n;) {
+        while (sent < n && sent < read + N_REPEATED) {
+            redisAppendCommandArgv(client, set_words(words, ++sent), argv,
+                                   sizes);
+        }
+        for (; read < sent; read++) {
+            redisReply *reply = cluster_next_reply(&cluster, client);
+            note_error(reply);
+            for (size_t i = 0; i < reply->elements; i++) { /* of EXEC */
+                note_error(reply->element[i]);
+            }
+            freeReplyObject(reply);
+        }
+    }
+}
+
+/* Returns whether a reply was an error. */
+static bool send_text(const char *text, size_t size)
+{
+    char copy[128], *words[WORDS_MAX + 1] = {NULL}, *rest;
+    unsigned n = 0;
+    snprintf(copy, sizeof copy, "%.*s", (int)size, text);
+    for (char *word = strtok_r(copy, " !?", &rest); word != NULL;
+         word = strtok_r(NULL, " ", &rest)) {
+        assert_true(n < WORDS_MAX);
+        words[n++] = word;
+    }
+    refusal[0] = '\0';
+    if (n > 0) {
+        send_words(words);
+    }
+    return refusal[0] != '\0';
+}
+
+static void send_case(const struct row *c)
+{
+    for (const char *text = c->name + strspn(c->name, "~ "); *text != '\0';) {
+        size_t size = strcspn(text, ";");
+        bool is_refused = send_text(text, size);
+        bool is_limit = strstr(refusal, "too many") != NULL ||
+                        strstr(refusal, "longer than") != NULL;
+        /* The smaller collections of other builds need not reach a limit. */
+        if (is_refused ? !is_limit || strchr("!?", *text) == NULL
+                       : is_release && *text == '!') {
+            cluster_fail(&cluster, "%.*s: %s", (int)size, text,
+                         is_refused ? refusal : "not refused");
+        }
+        text += size + strspn(text + size, "; ");
+    }
+}
+
+/* ---- measuring ---- */
+
 static struct costs measure(const struct row *c,
                             void (*send)(const struct row *))
 {
     struct costs k = {0, 0, 0};
     uint64_t before[3];
-    restore_values();
+    if (send != send_case) {
+        restore_values();
+    }
     for (unsigned i = 0; i < cluster.n_nodes; i++) {
         before[i] = cpu_ms(i);
     }
@@ -202,11 +338,12 @@ static struct costs measure(const struct row *c,
 static void check(const struct row *c, void (*send)(const struct row *),
                   struct costs *most)
 {
+    uint64_t loop_max =
+        c->name[0] == '~' ? COPYING_CPU_MS_MAX : LOOP_CPU_MS_MAX;
     for (unsigned i = 0; i < N_TRIES; i++) {
         struct costs k = measure(c, send);
-        if (is_release
-                ? k.cpu_ms <= CPU_MS_MAX && k.loop_cpu_ms <= LOOP_CPU_MS_MAX
-                : k.cpu_ms <= 10 * CPU_MS_MAX) {
+        if (is_release ? k.cpu_ms <= CPU_MS_MAX && k.loop_cpu_ms <= loop_max
+                       : k.cpu_ms <= 10 * CPU_MS_MAX) {
             raise_to(&most->cpu_ms, k.cpu_ms);
             raise_to(&most->loop_cpu_ms, k.loop_cpu_ms);
             raise_to(&most->loop_ms, k.loop_ms);
@@ -221,13 +358,10 @@ static void check(const struct row *c, void (*send)(const struct row *),
 
 static void test_command_cost_is_limited(void **state)
 {
-    char build[32] = "";
     uint64_t term, peak = 0;
     struct costs k = {0, 0, 0};
     redisReply *table;
     (void)state;
-    (void)cluster_info(&cluster, 0, "build", build, sizeof build);
-    is_release = strcmp(build, "release") == 0;
     client = cluster_connect(&cluster, 0);
     term = cluster_info_u64(&cluster, 0, "raft_term");
     check(&(struct row){.name = "bitop"}, send_bitop, &k);
@@ -258,9 +392,104 @@ static void test_command_cost_is_limited(void **state)
     freeReplyObject(table);
 }
 
+static const char *const *const all_cases[] = {
+    cases_of_hashes,  cases_of_lists,     cases_of_sets, cases_of_sorted_sets,
+    cases_of_streams, cases_of_arguments, NULL};
+
+static bool has_case(const char *name)
+{
+    size_t size = strlen(name);
+    for (const char *const *const *type = all_cases; *type != NULL; type++) {
+        for (const char *const *text = *type; *text != NULL; text++) {
+            for (const char *at = *text; *at != '\0'; at += *at == ' ') {
+                if (strncasecmp(at, name, size) == 0 && at[size] == ' ') {
+                    return true;
+                }
+                at += strcspn(at, " ");
+            }
+        }
+    }
+    return false;
+}
+
+static void test_command_cost_has_a_case_for_each_command(void **state)
+{
+    static const char *const types[] = {"hash", "list", "set", "sortedset",
+                                        "stream"};
+    (void)state;
+    for (size_t i = 0; i < sizeof types / sizeof *types; i++) {
+        redisReply *names =
+            cluster_command(&cluster, 0, "ACL CAT %s", types[i]);
+        assert_true(names->elements > 10);
+        for (size_t j = 0; j < names->elements; j++) {
+            char *name = names->element[j]->str;
+            name[strcspn(name, "|")] = '\0';
+            if (!has_case(name)) {
+                fail_msg("%s has no case in collection_costs.h", name);
+            }
+        }
+        freeReplyObject(names);
+    }
+}
+
+static void start_empty(uint64_t memory_max)
+{
+    cluster_expect(&cluster, cluster_ask(&cluster, client, "FLUSHALL"), "OK");
+    for (unsigned i = 0; i < cluster.n_nodes; i++) {
+        cluster_wait_info_at_most(&cluster, i, "used_memory_dataset", 1 << 20);
+        cluster_expect(&cluster,
+                       cluster_command(&cluster, i,
+                                       "CONFIG SET memory-max %" PRIu64,
+                                       memory_max),
+                       "OK");
+    }
+}
+
+static void test_command_cost_of_collections_is_limited(void **state)
+{
+    uint64_t term = cluster_info_u64(&cluster, 0, "raft_term");
+    struct costs k = {0, 0, 0};
+    (void)state;
+    client = cluster_connect(&cluster, 0);
+    start_empty(1 << 30);
+    for (const char *const *const *type = all_cases; *type != NULL; type++) {
+        for (const char *const *text = *type; *text != NULL; text++) {
+            check(&(struct row){.name = *text}, send_case, &k);
+        }
+    }
+    redisFree(client);
+    for (unsigned i = 0; i < cluster.n_nodes; i++) {
+        assert_int_equal(cluster_info_u64(&cluster, i, "raft_term"), term);
+    }
+    cluster_wait_equal(&cluster, NULL);
+    print_message("processor time: %" PRIu64 " ms, %" PRIu64
+                  " in one iteration; longest iteration %" PRIu64 " ms\n",
+                  k.cpu_ms, k.loop_cpu_ms, k.loop_ms);
+}
+
+/* The last write that is admitted can exceed the limit by its own size. */
+static void test_command_cost_of_growth_is_limited(void **state)
+{
+    (void)state;
+    client = cluster_connect(&cluster, 0);
+    for (const char *const *text = cases_of_growth; *text != NULL; text++) {
+        start_empty(GROWTH_MAX);
+        send_case(&(struct row){.name = "SADD r *4000 #"});
+        assert_true(send_text(*text, strlen(*text)));
+        assert_memory_equal(refusal, "OOM", 3);
+        cluster_wait_equal(&cluster, NULL);
+        for (unsigned i = 0; i < cluster.n_nodes; i++) {
+            assert_in_range(
+                cluster_info_u64(&cluster, i, "used_memory_dataset"),
+                GROWTH_MAX / 4, GROWTH_MAX + GROWTH_MAX / 4);
+        }
+    }
+    redisFree(client);
+}
+
 static int teardown(void **state)
 {
-    free(large);
+    free(range_end);
     return group_teardown(state);
 }
 
@@ -268,6 +497,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_command_cost_is_limited),
+        cmocka_unit_test(test_command_cost_has_a_case_for_each_command),
+        cmocka_unit_test(test_command_cost_of_collections_is_limited),
+        cmocka_unit_test(test_command_cost_of_growth_is_limited),
     };
     return cmocka_run_group_tests_name("command cost", tests, setup, teardown);
 }
