@@ -217,6 +217,21 @@ static void delete_keys(void)
     has_keys = false;
 }
 
+/* A backlog of over a second at the end dominates the latencies. */
+static void warn_of_backlog(void)
+{
+    double rate = options.load.rate, n_ended = 0;
+    double seconds = (double)(report.end - report.begin) / (double)NS_PER_S;
+    for (int i = 0; i < OUTCOMES; i++) {
+        n_ended += (double)report.outcomes[i];
+    }
+    if (n_ended < rate * (seconds - 1)) {
+        live_note("warning: the run reached %.0f of %.0f requests per second, "
+                  "so the latencies include a backlog; lower --rate",
+                  n_ended / seconds, rate);
+    }
+}
+
 static int conclude(void)
 {
     const char *chart = NULL;
@@ -235,6 +250,7 @@ static int conclude(void)
     if (failure == NULL && report.all.latency.n == 0 && report.n_refused == 0) {
         failure = "no request succeeded";
     }
+    warn_of_backlog();
     if (report.n_refused > 0) {
         live_note("concordkv-bench: %" PRIu64 " requests were refused or timed "
                   "out apart from any fault",

@@ -115,7 +115,11 @@ static void print_phases(struct report *r, FILE *out)
         }
         (void)fprintf(out, " |");
         for (int p = 0; p < PHASES; p++) {
-            (void)fprintf(out, " %8.2f", quantile(&f->phases[p], 0.99));
+            if (f->phases[p].latency.n == 0) {
+                (void)fprintf(out, " %8s", "-");
+            } else {
+                (void)fprintf(out, " %8.2f", quantile(&f->phases[p], 0.99));
+            }
         }
         (void)fprintf(out, " | %8" PRIu64 " %8" PRIu64 " %8" PRIu64 "\n",
                       f->outcomes[OUTCOME_OK], f->outcomes[OUTCOME_ERROR],

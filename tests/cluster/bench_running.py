@@ -165,6 +165,10 @@ class Running(unittest.TestCase):
                 bench.send_signal(signal.SIGINT)
             self.finish(bench, 0, 'changes of leader: ')
 
+    def test_rate_that_is_not_reached_is_named(self):
+        self.finish(self.begin('--rate', '1000000', '--connections', '1', '--mix', 'set=1',
+                               '--duration', '1200ms'), 0, 'of 1000000 requests per second')
+
     def test_refused_requests_fail_the_run(self):
         self.ctl('exec', 'ACL', 'SETUSER', 'app', 'on', '>sesame', '~app:*', '+get', '+set',
                  '+del')
