@@ -95,6 +95,17 @@ uint64_t rdb_get_length(struct byte_reader *r, int *encoding)
     }
 }
 
+size_t rdb_put_length(uint8_t out[RDB_LENGTH_MAX], uint64_t n)
+{
+    size_t size = n < 64 ? 1 : n < 16384 ? 2 : n <= UINT32_MAX ? 5 : 9;
+
+    for (size_t i = size; i-- > 0; n >>= 8) {
+        out[i] = (uint8_t)n;
+    }
+    out[0] |= size == 1 ? 0 : size == 2 ? 0x40 : size == 5 ? 0x80 : 0x81;
+    return size;
+}
+
 size_t rdb_get_number(struct byte_reader *r, int encoding,
                       char text[RDB_NUMBER_MAX])
 {

@@ -19,9 +19,10 @@
 #include "util/byte.h"
 
 enum {
-    RDB_STRING = 0,      /* the type of a value */
-    RDB_LENGTH_MAX = 9,  /* bytes of a length */
-    RDB_NUMBER_MAX = 12, /* bytes of an integer as text, with NUL */
+    RDB_STRING = 0,         /* the type of a value */
+    RDB_LENGTH_MAX = 9,     /* bytes of a length */
+    RDB_NUMBER_MAX = 12,    /* bytes of an integer as text, with NUL */
+    RDB_LZF_RATIO_MAX = 88, /* 3 bytes repeat 264 */
     RDB_DUMP_HEAD_MAX = 1 + RDB_LENGTH_MAX,
     RDB_DUMP_TAIL = 2 + 8 /* version and checksum */
 };
@@ -40,6 +41,8 @@ uint64_t rdb_checksum(uint64_t crc, const void *data, size_t size);
 
 /* Read a length, or the number of an encoding. */
 uint64_t rdb_get_length(struct byte_reader *r, int *encoding);
+/* Write a length in its shortest form. Returns the size. */
+size_t rdb_put_length(uint8_t out[RDB_LENGTH_MAX], uint64_t n);
 /* Read an integer of this encoding, and format it. Returns the size of text. */
 size_t rdb_get_number(struct byte_reader *r, int encoding,
                       char text[RDB_NUMBER_MAX]);

@@ -1,25 +1,74 @@
 /* DUMP and RESTORE, as MIGRATE and tools like RedisShake use them. */
 #include <stdlib.h>
 
-#include "node/command/internal.h"
+#include "node/command/dumped.h"
+#include "node/command/elements.h"
 #include "node/resp/number.h"
 #include "util/err.h"
 #include "util/rdb.h"
+
+enum {
+    CHECKSUM_PART = 256 * 1024, /* bytes between two chances to pause */
+    /* Of a string with packed elements, which is decompressed without a pause.
+     * It holds the largest name and value. */
+    PACKED_MAX = 2 * STORE_VALUE_MAX + 64 * 1024,
+    DECODED_BYTES_PER_WORK = 32
+};
+
+static const char error_format[] = "ERR Bad data format";
+
+/* The payload is built apart, because its size precedes it. */
+static void dump_collection(struct command_env *env, struct bytes key,
+                            const struct store_item *item, struct buffer *reply)
+{
+    uint8_t tail[RDB_DUMP_TAIL];
+    struct byte_writer w = byte_writer(tail, sizeof tail);
+    struct collection c;
+    struct buffer value;
+    uint64_t crc = 0;
+    unsigned version;
+
+    buffer_init(&value);
+    collection_open(&c, env->store, env->db, key, store_item_kind(item), item);
+    version = dumped_write(env, &c, &value, 0);
+    if (version != 0) {
+        size_t size = buffer_size(&value);
+        for (size_t at = 0; at < size; at += CHECKSUM_PART) {
+            size_t n = size - at < CHECKSUM_PART ? size - at : CHECKSUM_PART;
+            crc = rdb_checksum(crc, buffer_data(&value) + at, n);
+            store_pace(env->store, n / DECODED_BYTES_PER_WORK);
+        }
+        byte_put_u16(&w, (uint16_t)version);
+        byte_put_u64(&w, rdb_checksum(crc, tail, 2));
+        buffer_append(&value, tail, sizeof tail);
+    }
+    if (value.failed) {
+        command_out_of_memory(env, reply);
+    } else if (version == 0) {
+        buffer_move(reply, &value);
+    } else {
+        command_reply_value(
+            env, (struct bytes){buffer_data(&value), buffer_size(&value)},
+            reply);
+    }
+    buffer_close(&value);
+}
 
 void command_dump(struct command_env *env, uint32_t argc,
                   const struct bytes *argv, struct buffer *reply)
 {
     uint8_t head[RDB_DUMP_HEAD_MAX], tail[RDB_DUMP_TAIL];
-    struct store_item *item;
+    const struct store_item *item = command_lookup(env, argv[1]);
     struct bytes value;
     size_t head_size;
 
     (void)argc;
-    if (!command_lookup_string(env, argv[1], &item, reply)) {
-        return;
-    }
     if (item == NULL) {
         resp_null(reply);
+        return;
+    }
+    if (store_item_kind(item) != STORE_STRING) {
+        dump_collection(env, argv[1], item, reply);
         return;
     }
     value = store_item_value(item);
@@ -91,6 +140,12 @@ static bool restore_options(uint32_t argc, const struct bytes *argv,
     return true;
 }
 
+static enum rdb_kind kind_of(struct bytes payload)
+{
+    return payload.size > RDB_DUMP_TAIL ? rdb_value_kind(payload.data[0])
+                                        : RDB_NONE;
+}
+
 /* read: rdb_read_dump, or rdb_reread_dump. */
 static bool restore_parse(const struct bytes *argv,
                           int (*read)(struct bytes, struct rdb_dump *),
@@ -107,11 +162,18 @@ static bool restore_parse(const struct bytes *argv,
         return false;
     }
     rv = read(argv[3], &r->dump);
+    if (rv == ERR_CORRUPT) {
+        resp_error(reply, "ERR DUMP payload version or checksum are wrong");
+        return false;
+    }
+    if (kind_of(argv[3]) != RDB_NONE) {
+        return true;
+    }
     if (rv != 0) {
-        resp_error(reply, rv == ERR_CORRUPT
-                              ? "ERR DUMP payload version or checksum are wrong"
-                              : "ERR Bad data format: only strings can be "
-                                "restored");
+        resp_error(reply, argv[3].data[0] == RDB_STRING
+                              ? error_format
+                              : "ERR Bad data format: a value of a module or "
+                                "of an unknown type cannot be restored");
         return false;
     }
     if (r->dump.size > STORE_VALUE_MAX) {
@@ -136,12 +198,129 @@ bool command_check_restore(uint32_t argc, const struct bytes *argv,
 void command_effects_restore(uint32_t argc, const struct bytes *argv,
                              struct command_effects *effects)
 {
-    enum { LZF_RATIO_MAX = 88 }; /* 3 bytes repeat 264 */
-
     (void)argc;
-    effects->growth.bytes = argv[3].size < STORE_VALUE_MAX / LZF_RATIO_MAX
-                                ? argv[3].size * LZF_RATIO_MAX
-                                : STORE_VALUE_MAX;
+    if (kind_of(argv[3]) != RDB_NONE) {
+        effects->is_new = effects->is_long = true;
+        effects->growth.bytes = COMMAND_PROCESSED_MAX;
+    } else {
+        effects->growth.bytes =
+            argv[3].size < STORE_VALUE_MAX / RDB_LZF_RATIO_MAX
+                ? argv[3].size * RDB_LZF_RATIO_MAX
+                : STORE_VALUE_MAX;
+    }
+}
+
+struct restoring {
+    struct byte_reader payload; /* first: the context of rdb_reader_of */
+    struct command_env *env;
+    struct buffer *reply;
+    struct dumped dumped;
+};
+
+static bool may_decode(void *ctx, uint64_t n_bytes)
+{
+    struct restoring *r = ctx;
+    uint64_t work = COMMAND_WORK_VISIT + n_bytes / DECODED_BYTES_PER_WORK;
+
+    store_pace(r->env->store, work);
+    return command_may_work(r->env, work, r->reply);
+}
+
+static void reply_excess(struct buffer *reply, const char *what)
+{
+    resp_errorf(reply, "%s: %s cannot be restored", error_format, what);
+}
+
+static bool restore_part(void *ctx, const struct rdb_part *part)
+{
+    struct restoring *r = ctx;
+    uint64_t size = part->name.size + part->value.size;
+    int rv;
+
+    if (part->kind == RDB_PART_ELEMENT && part->time_ms != 0) {
+        reply_excess(r->reply, "hash fields with an expiry");
+        return false;
+    }
+    if (part->kind == RDB_PART_ENTRY) {
+        size = stream_entry_size(part->n_pairs, part->pairs);
+    } else if (part->kind == RDB_PART_GROUP) {
+        size = part->group.size;
+    } else if (part->kind == RDB_PART_PENDING) {
+        size = 0;
+    }
+    /* A consumer is two elements. */
+    if (!(part->kind == RDB_PART_CONSUMER
+              ? command_may_add(r->env, 2, 2 * size, r->reply)
+              : command_may_add(r->env, 1, size, r->reply))) {
+        return false;
+    }
+    rv = dumped_add(&r->dumped, part);
+    if (rv == ERR_TOOBIG) {
+        reply_excess(r->reply, "elements above the size limit");
+    } else if (rv != 0) {
+        resp_error(r->reply, error_format);
+    }
+    return rv == 0;
+}
+
+/* Build the collection of a payload. False after writing an error reply. */
+static bool decode_collection(struct restoring *r)
+{
+    struct rdb_reader reader = rdb_reader_of(&r->payload);
+    struct rdb_value value = {.reader = &reader,
+                              .element_bytes_max = STORE_VALUE_MAX,
+                              .packed_bytes_max = PACKED_MAX,
+                              .on_part = restore_part,
+                              .ctx = r};
+    const struct collection *c = &r->dumped.stream.c;
+    int rv;
+
+    reader.may_work = may_decode;
+    rv = rdb_value_read(&value, byte_get_u8(&r->payload));
+    if (rv == ERR_NOMEM || store_take_failure(r->env->store)) {
+        command_out_of_memory(r->env, r->reply);
+    } else if (rv == 0 && value.excess != NULL) {
+        reply_excess(r->reply, value.excess);
+    } else if (rv == 0 && byte_left(&r->payload) == 0 &&
+               (c->count > 0 || c->type == STORE_STREAM)) {
+        return true;
+    } else if (rv != ERR_STOPPED) {
+        resp_error(r->reply, error_format);
+    }
+    return false;
+}
+
+/* A payload is checked completely, also if its key has already expired. */
+static void restore_collection(struct command_env *env,
+                               const struct bytes *argv, uint64_t at_ms,
+                               struct buffer *reply)
+{
+    struct restoring r = {
+        .payload = byte_reader(argv[3].data, argv[3].size - RDB_DUMP_TAIL),
+        .env = env,
+        .reply = reply};
+    struct collection *c = &r.dumped.stream.c;
+
+    if (env->is_old_entry) {
+        resp_error(reply, "ERR Bad data format: only strings can be restored");
+        return;
+    }
+    collection_create(c, env->store, env->db, argv[1],
+                      (uint8_t)kind_of(argv[3]));
+    c->expire_ms = at_ms;
+    dumped_open(&r.dumped);
+    if (!decode_collection(&r)) {
+        collection_discard(c);
+    } else if (at_ms > 0 && at_ms <= env->now_ms) {
+        collection_discard(c);
+        if (command_delete(env, argv[1], reply)) {
+            resp_simple(reply, "OK");
+        }
+    } else if (dumped_save(&r.dumped) != 0) {
+        command_out_of_memory(env, reply);
+    } else {
+        resp_simple(reply, "OK");
+    }
 }
 
 static void restore_value(struct command_env *env, struct bytes key,
@@ -162,7 +341,7 @@ static void restore_value(struct command_env *env, struct bytes key,
         }
         if (!rdb_decode_lzf(r->dump.data.data, r->dump.data.size, decoded,
                             r->dump.size)) {
-            resp_error(reply, "ERR Bad data format");
+            resp_error(reply, error_format);
             free(decoded);
             return;
         }
@@ -195,6 +374,10 @@ void command_restore(struct command_env *env, uint32_t argc,
     at_ms = (uint64_t)r.ttl_ms;
     if (at_ms > 0 && !r.absolute) {
         at_ms += env->now_ms;
+    }
+    if (kind_of(argv[3]) != RDB_NONE) {
+        restore_collection(env, argv, at_ms, reply);
+        return;
     }
     if (at_ms > 0 && at_ms <= env->now_ms) { /* it has already expired */
         if (command_delete(env, argv[1], reply)) {

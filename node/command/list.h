@@ -361,7 +361,7 @@ COMMAND(42, RESET, 1, COMMAND_LOCAL | COMMAND_NO_AUTH,
 COMMAND(71, RESTORE, -4, COMMAND_WRITE | COMMAND_DUMPED,
         CATEGORY_KEYSPACE | CATEGORY_DANGEROUS,
         KEY(W), SMALL, ARGS, restore, restore, "generic", "2.6.0",
-        "Write a string that DUMP has encoded",
+        "Write a value that DUMP has encoded",
         .effects = command_effects_restore)
 COMMAND_ROW(73, RESTORE_ASKING, "RESTORE-ASKING", -4,
         COMMAND_NEW | COMMAND_WRITE | COMMAND_DUMPED,
