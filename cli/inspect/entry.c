@@ -75,6 +75,9 @@ static void print_transaction(FILE *out, const struct proposal *p)
 
 static void print_proposal(FILE *out, const struct proposal *p)
 {
+    if (p->version > PROPOSAL_VERSION_OLD) {
+        fprintf(out, "v%u%s ", (unsigned)p->version, p->resp3 ? " resp3" : "");
+    }
     if (p->db > 0) {
         fprintf(out, "db %u: ", p->db);
     }
@@ -167,6 +170,10 @@ static void json_proposal(struct json_writer *w, const struct proposal *p)
     }
     if (p->kind != PROPOSAL_SWEEP) {
         json_uint(w, "db", p->db);
+    }
+    if (p->version > PROPOSAL_VERSION_OLD) {
+        json_uint(w, "version", p->version);
+        json_bool(w, "resp3", p->resp3);
     }
     json_uint(w, "origin", member_number(p->origin));
     json_uint(w, "request_id", p->request_id);

@@ -5,10 +5,12 @@
 #include <string.h>
 
 #include "cli/inspect/inspect.h"
+#include "node/store/head.h"
+#include "node/store/place.h"
 #include "snapshot/snapshot.h"
 #include "util/file.h"
 
-enum { SHOW_VALUE_BYTES = 60, HASH_TEXT_MAX = 33 };
+enum { SHOW_VALUE_BYTES = 60, HASH_TEXT_MAX = 33, ID_SIZE = 8 };
 
 static const struct column columns[] = {{"file", "FILE", COLUMN_TEXT},
                                         {"from", "FROM", COLUMN_NUMBER},
@@ -21,6 +23,78 @@ static const struct column columns[] = {{"file", "FILE", COLUMN_TEXT},
                                         {0}};
 
 /* ---- records --------------------------------------------------------------*/
+
+/* What a record is of a collection. */
+struct role {
+    const char *type; /* of a key that has one; else NULL */
+    bool is_element;  /* or the tombstone of all elements of an id */
+    uint64_t id;      /* 0: a string, or packed */
+    uint64_t count;   /* of the elements of a key */
+    struct bytes place;
+};
+
+static struct role role_of(const struct snapshot_record *r)
+{
+    uint8_t kind = r->type & (uint8_t)~STORE_TREE;
+    struct role role = {.type = NULL};
+    struct head head;
+    if (r->kind != SNAPSHOT_META && r->db >= STORE_ELEMENTS &&
+        r->key.size >= ID_SIZE) {
+        role.is_element = true;
+        role.id = place_get_number(r->key.data);
+        role.place = bytes_after(r->key, ID_SIZE);
+    } else if (r->kind == SNAPSHOT_KEY && r->db < STORE_DATABASES &&
+               kind >= STORE_HASH && kind <= STORE_STREAM) {
+        role.type = store_type_name(kind);
+        if (kind == r->type) {
+            role.count = r->value.size > 0 ? r->value.data[0] : 0;
+        } else if (head_decode(r->type, r->value, &head)) {
+            role.id = head.id;
+            role.count = head.count;
+        }
+    }
+    return role;
+}
+
+static void json_role(struct json_writer *w, const struct snapshot_record *r)
+{
+    struct role role = role_of(r);
+    if (role.type != NULL) {
+        json_text(w, "collection", role.type);
+        json_uint(w, "elements", role.count);
+    }
+    if (role.id != 0) {
+        json_uint(w, "id", role.id);
+    }
+    if (role.is_element) {
+        json_uint(w, "element_of_db", (uint64_t)r->db - STORE_ELEMENTS);
+        json_bytes(w, "place", role.place.data, role.place.size);
+    }
+}
+
+static void print_key(const struct snapshot_record *r)
+{
+    struct role role = role_of(r);
+    unsigned db = role.is_element ? (unsigned)r->db - STORE_ELEMENTS : r->db;
+    if (db > 0) {
+        printf("db %u  ", db);
+    }
+    if (!role.is_element) {
+        inspect_print_bytes(stdout, r->key.data, r->key.size, SHOW_VALUE_BYTES);
+    } else if (role.place.size == 0) {
+        printf("id %" PRIu64 "  all elements", role.id);
+    } else {
+        printf("id %" PRIu64 "  place ", role.id);
+        inspect_print_bytes(stdout, role.place.data, role.place.size,
+                            SHOW_VALUE_BYTES);
+    }
+    if (role.type != NULL) {
+        printf("  %s of %" PRIu64, role.type, role.count);
+        if (role.id != 0) {
+            printf("  id %" PRIu64, role.id);
+        }
+    }
+}
 
 static void print_record(struct inspect *inspect, const char *path,
                          const struct snapshot_record *r)
@@ -43,14 +117,12 @@ static void print_record(struct inspect *inspect, const char *path,
             json_uint(w, "expire_at_ms", r->expire_ms);
             json_bytes(w, "value", r->value.data, r->value.size);
         }
+        json_role(w, r);
         json_close(w, '}');
         return;
     }
     printf("%-9s  ", kinds[r->kind]);
-    if (r->db > 0) {
-        printf("db %u  ", r->db);
-    }
-    inspect_print_bytes(stdout, r->key.data, r->key.size, SHOW_VALUE_BYTES);
+    print_key(r);
     if (has_value) {
         printf("  type %u", r->type);
         if (r->expire_ms != 0) {
