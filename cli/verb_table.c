@@ -90,10 +90,10 @@ static const struct verb verbs[] = {
      .details = "FILE is replaced only when the export is complete. A key that "
                 "exists during the\nwhole export is written once. The export "
                 "is not a point-in-time snapshot. All\nformats but tsv "
-                "keep expiry times.",
+                "keep expiry times. csv and tsv hold only strings.",
      .example = "export all.jsonl",
      .options = CLIENT_OPTIONS | OPTION_BIT(FORMAT) | OPTION_BIT(MATCH) |
-                OPTION_BIT(QUIET),
+                OPTION_BIT(PARTIAL) | OPTION_BIT(QUIET),
      .timeout_ms = 60000,
      .run = verb_export},
 

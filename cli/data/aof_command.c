@@ -5,7 +5,7 @@
 #include <strings.h>
 
 #include "node/command/command.h"
-#include "util/rdb.h"
+#include "util/rdb_value.h"
 
 /* Whether the word is in a list separated by spaces, where "X*" is a prefix. */
 static bool is_one_of(struct bytes word, const char *list)
@@ -33,35 +33,33 @@ static uint32_t find_option(uint32_t argc, const struct bytes *argv,
     return 0;
 }
 
-bool aof_command_is_of_other_type(struct bytes name)
+bool aof_command_is_ignored(struct bytes name)
 {
     return memchr(name.data, '.', name.size) != NULL ||
-           is_one_of(name,
-                     "H* L* X* Z* GEO* RPUSH* RPOP* BL* BRPOP* BZ* AR* "
-                     "PH* VADD VREM VSETATTR SADD* SREM SPOP SMOVE "
-                     "SUNION* SINTER* SDIFF* SORT FUNCTION SCRIPT PUBLISH "
-                     "SPUBLISH PFCOUNT REPLCONF");
+           is_one_of(name, "AR* PH* VADD VREM VSETATTR FUNCTION SCRIPT PUBLISH "
+                           "SPUBLISH PFCOUNT REPLCONF");
 }
 
-uint32_t aof_command_replaced_key(uint32_t argc, const struct bytes *argv)
+uint32_t aof_command_written_key(uint32_t argc, const struct bytes *argv)
 {
-    if (argc < 3) {
+    if (argc < 2) {
         return 0;
-    }
-    if (is_one_of(argv[0],
-                  "SUNIONSTORE SINTERSTORE SDIFFSTORE ZUNIONSTORE "
-                  "ZINTERSTORE ZDIFFSTORE ZRANGESTORE GEOSEARCHSTORE")) {
-        return 1;
     }
     if (is_one_of(argv[0], "SORT GEORADIUS GEORADIUSBYMEMBER")) {
         uint32_t at = find_option(argc - 1, argv, 2, "STORE STOREDIST");
         return at == 0 ? 0 : at + 1;
     }
-    return argc > 3 && is_one_of(argv[0], "RESTORE RESTORE-ASKING") &&
-           argv[3].size > 0 && argv[3].data[0] != RDB_STRING;
+    return is_one_of(argv[0], "H* X* GEOADD GEOSEARCHSTORE PFADD PFMERGE");
 }
 
-bool aof_command_is_relative(uint32_t argc, const struct bytes *argv)
+bool aof_command_restores_module(uint32_t argc, const struct bytes *argv)
+{
+    return argc > 3 && is_one_of(argv[0], "RESTORE RESTORE-ASKING") &&
+           argv[3].size > 0 && argv[3].data[0] != RDB_STRING &&
+           rdb_value_kind(argv[3].data[0]) == RDB_NONE;
+}
+
+bool aof_command_needs_clock(uint32_t argc, const struct bytes *argv)
 {
     if (is_one_of(argv[0], "SET GETEX")) {
         uint32_t first = command_is(argv[0], "SET") ? 3 : 2;
@@ -70,5 +68,5 @@ bool aof_command_is_relative(uint32_t argc, const struct bytes *argv)
     if (is_one_of(argv[0], "RESTORE RESTORE-ASKING")) {
         return find_option(argc, argv, 4, "ABSTTL") == 0;
     }
-    return is_one_of(argv[0], "SETEX PSETEX EXPIRE PEXPIRE");
+    return is_one_of(argv[0], "SETEX PSETEX EXPIRE PEXPIRE X*");
 }

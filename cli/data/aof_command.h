@@ -1,4 +1,4 @@
-/* What commands of an AOF do to strings, as far as the command table of a node
+/* What commands of an AOF do to keys, as far as the command table of a node
  * does not say it. Pure. */
 #ifndef CLI_DATA_AOF_COMMAND_H
 #define CLI_DATA_AOF_COMMAND_H
@@ -8,13 +8,16 @@
 
 #include "util/byte.h"
 
-/* Whether a command that no node knows belongs to another data type or a
- * module, and so writes no string. False for scripts and HyperLogLogs. */
-bool aof_command_is_of_other_type(struct bytes name);
-/* The position of the key that the command replaces with another type, whatever
- * its type was; 0 if there is none. */
-uint32_t aof_command_replaced_key(uint32_t argc, const struct bytes *argv);
-/* Whether the command sets an expiry that counts from the present. */
-bool aof_command_is_relative(uint32_t argc, const struct bytes *argv);
+/* Whether a command that no node knows belongs to a module or to a type that no
+ * node has, or writes no key. False for scripts and HyperLogLogs. */
+bool aof_command_is_ignored(struct bytes name);
+/* The position of the only key that another such command writes; 0 if that is
+ * not known. */
+uint32_t aof_command_written_key(uint32_t argc, const struct bytes *argv);
+/* Whether it is RESTORE of a type that no node has. */
+bool aof_command_restores_module(uint32_t argc, const struct bytes *argv);
+/* Whether the command sets an expiry that counts from the present, or a time in
+ * a stream. */
+bool aof_command_needs_clock(uint32_t argc, const struct bytes *argv);
 
 #endif

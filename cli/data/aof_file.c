@@ -7,10 +7,13 @@
 #include <string.h>
 
 #include "cli/data/aof_command.h"
-#include "node/command/command.h"
+#include "node/command/dumped.h"
 #include "util/array.h"
 
-enum { DIGITS_MAX = 20 };
+enum {
+    DIGITS_MAX = 20,
+    TYPE_LOST = STORE_STREAM + 1 /* of a key whose value is not known */
+};
 
 struct pending {
     uint32_t argc;
@@ -83,30 +86,79 @@ static void delete_key(struct aof *a, unsigned db, struct bytes key)
     }
 }
 
-/* Redis has another value for this key, so the one here must not be imported.
- */
+/* Redis has another value for this key, so the one here must not be imported,
+ * nor what later commands add to it. */
 static void lose_key(struct aof *a, const char *name, struct bytes key)
 {
-    skipped_lose(a->skipped, name, a->env.db, key, a->offset);
-    delete_key(a, a->env.db, key);
-}
-
-/* The clock is 0, because Redis expires nothing while it loads, and logs an
- * expiry as a deletion. Only a relative time needs the present. */
-static void set_clock(struct aof *a, uint32_t argc, const struct bytes *argv)
-{
-    a->env.now_ms = aof_command_is_relative(argc, argv) ? a->now_ms : 0;
-    const struct store_item *item =
-        a->env.now_ms != 0 ? store_get(a->store, a->env.db, argv[1]) : NULL;
-    uint64_t at_ms = item != NULL ? store_item_expire_ms(item) : 0;
-    if (at_ms != 0 && at_ms <= a->now_ms &&
-        store_set(a->store, a->env.db, argv[1], store_item_value(item),
-                  STORE_STRING, a->now_ms + 1) != 0) {
+    const struct store_item *item = store_get(a->store, a->env.db, key);
+    if (item == NULL || store_item_type(item) != TYPE_LOST) {
+        skipped_lose(a->skipped, name, a->env.db, key, a->offset);
+    }
+    if (store_set(a->store, a->env.db, key, bytes_of(""), TYPE_LOST, 0) ==
+        ERR_NOMEM) {
         a->env.error = ERR_NOMEM;
     }
 }
 
-/* RENAME or COPY of a key of another type. Returns whether it is one. */
+/* The same for all keys that a command writes. */
+static void lose_keys(struct aof *a, const char *name, const struct command *c,
+                      uint32_t argc, const struct bytes *argv)
+{
+    struct command_keys keys = {0};
+    bool found = false;
+    if (command_arity_fits(c->arity, argc)) {
+        keys = command_effects(c, argc, argv).keys;
+    }
+    for (uint32_t i = 0; i < keys.n; i++) {
+        uint8_t access = i == 0 ? keys.first_access : keys.other_access;
+        if ((access & COMMAND_ACCESS_WRITE) != 0) {
+            lose_key(a, name, argv[command_key_at(&keys, i)]);
+            found = true;
+        }
+    }
+    if (!found) {
+        skipped_lose(a->skipped, name, SKIPPED_ANY_DB, (struct bytes){NULL, 0},
+                     a->offset);
+    }
+}
+
+/* Change the expiry of a key if it is within first..last. Returns the old one;
+ * 0 if it is not. */
+static uint64_t move_expiry(struct aof *a, struct bytes key, uint64_t first_ms,
+                            uint64_t last_ms, uint64_t to_ms)
+{
+    const struct store_item *item = store_get(a->store, a->env.db, key);
+    uint64_t at_ms = item != NULL ? store_item_expire_ms(item) : 0;
+    if (at_ms < first_ms || at_ms > last_ms) {
+        return 0;
+    }
+    if (store_copy(a->store, a->env.db, key, item, to_ms) != 0) {
+        a->env.error = ERR_NOMEM;
+    }
+    return at_ms;
+}
+
+/* The clock is 0, because Redis expires nothing while it loads, and logs an
+ * expiry as a deletion. For a command that needs the present, an expiry of its
+ * key that has passed is put off while it runs. */
+static void run_with_clock(struct aof *a, const struct command *c,
+                           uint32_t argc, const struct bytes *argv)
+{
+    struct command_keys keys = command_effects(c, argc, argv).keys;
+    uint64_t soon_ms = a->now_ms + 1, at_ms = 0;
+    a->env.now_ms = aof_command_needs_clock(argc, argv) ? a->now_ms : 0;
+    if (a->env.now_ms != 0 && keys.n > 0) {
+        at_ms = move_expiry(a, argv[keys.first], 1, a->now_ms, soon_ms);
+    }
+    a->env.n_processed = a->env.n_work = 0;
+    command_run(c, &a->env, argc, argv, &a->reply);
+    if (at_ms != 0) {
+        (void)move_expiry(a, argv[keys.first], soon_ms, soon_ms, at_ms);
+    }
+    (void)store_reclaim(a->store, SIZE_MAX);
+}
+
+/* RENAME or COPY of the key of a module. Returns whether it is one. */
 static bool replace_by_other_type(struct aof *a, const struct command *c,
                                   uint32_t argc, const struct bytes *argv)
 {
@@ -139,21 +191,13 @@ static void run(struct aof *a, const struct command *c, uint32_t argc,
     }
     buffer_clear(&a->reply);
     if (command_check(argc, argv, &a->reply) != NULL) {
-        set_clock(a, argc, argv);
-        a->env.n_processed = 0;
-        command_run(c, &a->env, argc, argv, &a->reply);
+        run_with_clock(a, c, argc, argv);
     }
     if (buffer_size(&a->reply) == 0 || *buffer_data(&a->reply) != '-') {
         return;
     }
     /* It succeeded in Redis: a limit is lower here, or an option is new. */
-    describe(name, "failing ", argv[0]);
-    if (c->first_key > 0 && (uint32_t)c->first_key < argc) {
-        lose_key(a, name, argv[c->first_key]);
-    } else {
-        skipped_lose(a->skipped, name, SKIPPED_ANY_DB, (struct bytes){NULL, 0},
-                     a->offset);
-    }
+    lose_keys(a, describe(name, "failing ", argv[0]), c, argc, argv);
 }
 
 /* Redis has no limit on the keys of a command, so take them one by one. */
@@ -179,12 +223,11 @@ static void execute_unknown(struct aof *a, uint32_t argc,
 {
     char name[SKIPPED_NAME_SIZE];
     describe(name, "", argv[0]);
-    if (aof_command_is_of_other_type(argv[0])) {
+    uint32_t at = aof_command_written_key(argc, argv);
+    if (aof_command_is_ignored(argv[0])) {
         skipped_count(a->skipped, name);
-    } else if (argc > 1 && !a->no_db &&
-               (command_is(argv[0], "PFADD") ||
-                command_is(argv[0], "PFMERGE"))) {
-        lose_key(a, name, argv[1]);
+    } else if (at != 0 && !a->no_db) {
+        lose_key(a, name, argv[at]);
     } else {
         skipped_lose(a->skipped, name, a->no_db ? STORE_DATABASES : a->env.db,
                      (struct bytes){NULL, 0}, a->offset);
@@ -195,16 +238,15 @@ static void execute(struct aof *a, const struct pending *p,
                     const struct bytes *argv)
 {
     const struct command *c = command_find(argv[0]);
-    uint32_t replaced = aof_command_replaced_key(p->argc, argv);
     struct bytes key = p->argc > 1 ? argv[1] : (struct bytes){NULL, 0};
     char name[SKIPPED_NAME_SIZE];
     a->offset = p->offset;
-    if (replaced != 0) {
+    if (aof_command_restores_module(p->argc, argv)) {
         skipped_count(a->skipped, describe(name, "", argv[0]));
         if (!a->no_db) {
-            delete_key(a, a->env.db, argv[replaced]);
+            delete_key(a, a->env.db, key);
         }
-    } else if (c == NULL) {
+    } else if (c == NULL || aof_command_is_ignored(argv[0])) {
         execute_unknown(a, p->argc, argv);
     } else if (c->code == COMMAND_CODE_SELECT && p->argc == 2) {
         a->no_db = !command_parse_db(argv[1], &a->env.db, NULL);
@@ -217,11 +259,7 @@ static void execute(struct aof *a, const struct pending *p,
         skipped_lose(a->skipped, "commands in databases above 15",
                      leaves ? SKIPPED_ANY_DB : STORE_DATABASES, key, a->offset);
     } else if (p->too_big) {
-        /* Of MSET, all keys. */
-        uint32_t step = c->key_step == 2 ? 2 : p->argc;
-        for (uint32_t i = 1; i < p->argc; i += step) {
-            lose_key(a, "values above 8 MiB", argv[i]);
-        }
+        lose_keys(a, "values above 8 MiB", c, p->argc, argv);
     } else {
         run_write(a, c, p->argc, argv);
     }
@@ -341,19 +379,66 @@ static void take_command(struct aof *a, struct redis_input *in)
 
 /* ---- files ---- */
 
+struct loading {
+    struct dumped dumped;
+    uint64_t n_parts;
+    int status;
+};
+
+static bool load_part(void *ctx, const struct rdb_part *part)
+{
+    struct loading *l = ctx;
+    l->status = l->status != 0 ? l->status : dumped_add(&l->dumped, part);
+    l->n_parts++;
+    return true;
+}
+
+static void load_collection(struct aof *a, struct rdb_file *rdb,
+                            struct rdb_key *key)
+{
+    struct loading l = {.status = 0};
+    struct collection *c = &l.dumped.stream.c;
+    collection_create(c, a->store, (unsigned)key->db, key->key,
+                      (uint8_t)key->kind);
+    c->expire_ms = key->expire_at_ms;
+    dumped_open(&l.dumped);
+    rdb_file_parts(rdb, key, load_part, &l);
+    if (l.status != 0) {
+        redis_input_fail(rdb->in, "a name occurs twice in a collection");
+    }
+    if (rdb->in->failed || key->excess != NULL || l.n_parts == 0) {
+        collection_discard(c);
+    } else if (dumped_save(&l.dumped) != 0) {
+        a->env.error = ERR_NOMEM;
+    }
+}
+
 static void load_preamble(struct aof *a, struct redis_input *in)
 {
     struct rdb_file rdb;
     struct rdb_key key;
-    rdb_file_open(&rdb, in, a->skipped);
+    unsigned db = a->env.db;
+    rdb_file_open(&rdb, in, a->skipped, a->now_ms);
     while (rdb_file_next(&rdb, &key)) {
-        if (key.excess != NULL) {
+        if (key.excess == NULL && key.kind != RDB_NONE) {
+            load_collection(a, &rdb, &key);
+        } else if (key.excess == NULL) {
+            a->env.error = store_set(a->store, (unsigned)key.db, key.key,
+                                     key.value, STORE_STRING, key.expire_at_ms);
+        }
+        if (key.excess != NULL && key.db < STORE_DATABASES &&
+            key.key.data != NULL) {
+            a->env.db = (unsigned)key.db;
+            a->offset = in->offset;
+            lose_key(a, key.excess, key.key);
+        } else if (key.excess != NULL) {
             skipped_lose(a->skipped, key.excess, key.db, key.key, in->offset);
-        } else if (store_set(a->store, (unsigned)key.db, key.key, key.value,
-                             STORE_STRING, key.expire_at_ms) != 0) {
+        }
+        if (a->env.error != 0) {
             redis_input_fail(in, "out of memory");
         }
     }
+    a->env.db = db;
     rdb_file_close(&rdb);
     (void)rdb_file_has_more(in);
 }
@@ -405,6 +490,9 @@ void aof_execute(struct aof *a, struct redis_input *in, unsigned db, bool last)
 
 static bool take_first(void *ctx, struct store_item *item)
 {
+    if (store_item_type(item) == TYPE_LOST) {
+        return true;
+    }
     *(struct store_item **)ctx = item;
     return false;
 }
@@ -420,6 +508,7 @@ bool aof_next(struct aof *a, struct rdb_key *key)
             last->key = store_item_key(item);
             last->value = store_item_value(item);
             last->expire_at_ms = store_item_expire_ms(item);
+            last->kind = (enum rdb_kind)store_item_kind(item);
             *key = *last;
             return true;
         }
@@ -427,4 +516,22 @@ bool aof_next(struct aof *a, struct rdb_key *key)
     }
     last->db = 0;
     return false;
+}
+
+int aof_parts(struct aof *a, rdb_part_cb *cb, void *ctx)
+{
+    unsigned db = (unsigned)a->last.db;
+    struct collection c;
+    collection_open(&c, a->store, db, a->last.key, (uint8_t)a->last.kind,
+                    store_get(a->store, db, a->last.key));
+    buffer_clear(&a->reply);
+    (void)dumped_write(NULL, &c, &a->reply, 0);
+    if (a->reply.failed) {
+        return ERR_NOMEM;
+    }
+    size_t size = buffer_size(&a->reply);
+    struct byte_reader from = byte_reader(buffer_data(&a->reply), size);
+    struct rdb_reader reader = rdb_reader_of(&from);
+    struct rdb_value value = {&reader, UINT32_MAX, UINT32_MAX, cb, ctx, NULL};
+    return rdb_value_read(&value, byte_get_u8(&from));
 }

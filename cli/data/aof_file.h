@@ -4,9 +4,10 @@
  * on a store in memory, because INCR and the like cannot be repeated: an import
  * sends only the resulting keys. So this needs as much memory as the keys.
  *
- * Only strings are stored. Redis logs only commands that succeeded, so a source
- * key that is missing here has another type, and replaces its destination. A
- * command that may change a string, but cannot be executed, is a loss. */
+ * Values of modules are not stored. Redis logs only commands that succeeded, so
+ * a source key that is missing here has such a value, and replaces its
+ * destination. A command that may change another key, but cannot be executed,
+ * is a loss; that key is then left out until it is replaced. */
 #ifndef CLI_DATA_AOF_FILE_H
 #define CLI_DATA_AOF_FILE_H
 
@@ -25,5 +26,7 @@ void aof_execute(struct aof *a, struct redis_input *in, unsigned db, bool last);
 /* After the last file: the keys in order, also expired ones. False: no more;
  * the next call begins again. */
 bool aof_next(struct aof *a, struct rdb_key *key);
+/* Visit the collection of that key. Errors: ERR_NOMEM. */
+int aof_parts(struct aof *a, rdb_part_cb *cb, void *ctx);
 
 #endif

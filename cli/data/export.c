@@ -28,6 +28,8 @@ void export_close(struct export *ex)
     page_clear(&ex->pages[1]);
     free(ex->request);
     scan_close(&ex->scan);
+    value_write_close(&ex->writer);
+    client_close(&ex->second);
     client_close(&ex->transfer.client);
 }
 
@@ -86,10 +88,11 @@ static void export_ask_scan(struct export *ex)
 static void export_ask_page(struct export *ex, struct export_page *page)
 {
     page->with_expiry = !ex->no_expiry;
+    page->dumps = ex->has_collections && ex->transfer.client.info.node_id != 0;
     for (size_t i = page->at; i < page->keys->elements; i++) {
         const redisReply *key = page->keys->element[i];
-        const char *args[] = {"GET", key->str};
-        size_t sizes[] = {3, key->len};
+        const char *args[] = {page->dumps ? "DUMP" : "GET", key->str};
+        size_t sizes[] = {strlen(args[0]), key->len};
         struct request command = {2, args, sizes};
         export_add(ex, &command);
         if (page->with_expiry) {
@@ -191,26 +194,33 @@ static void export_write_one(struct export *ex, struct export_page *page,
                              const redisReply *value, int64_t expire_at_ms)
 {
     const redisReply *key = page->keys->element[page->at];
-    struct record record;
+    struct bytes name = {(const uint8_t *)key->str, key->len};
+    uint64_t at_ms = expire_at_ms > 0 ? (uint64_t)expire_at_ms : 0;
+    bool is_string = value->type == REDIS_REPLY_STRING && !page->dumps;
     page->at++;
     ex->transfer.progress.done++;
-    if (value->type == REDIS_REPLY_ERROR) {
+    /* -2: deleted after GET. */
+    if (value->type == REDIS_REPLY_NIL || expire_at_ms == -2) {
+        return;
+    }
+    if (is_string) {
+        value_write_begin(&ex->writer, name, at_ms);
+        value_write_string(
+            &ex->writer,
+            (struct bytes){(const uint8_t *)value->str, value->len});
+    } else if (!record_format_has_collections(ex->format)) {
         ex->n_other_types++;
         return;
+    } else if (fetch_value(&ex->fetch, name, at_ms,
+                           page->dumps ? value : NULL) != EXIT_CODE_OK) {
+        ex->transfer.info = ex->fetch.info;
+        export_end(ex, ex->fetch.code);
+    } else {
+        ex->has_collections = true;
+        transfer_end_outage(&ex->transfer);
     }
-    /* -2: deleted after GET. */
-    if (value->type != REDIS_REPLY_STRING || expire_at_ms == -2) {
-        return;
-    }
-    memset(&record, 0, sizeof(record));
-    record.key = key->str;
-    record.key_size = key->len;
-    record.value = value->str;
-    record.value_size = value->len;
-    record.expire_at_ms = expire_at_ms > 0 ? (uint64_t)expire_at_ms : 0;
-    ex->n_expiring += expire_at_ms > 0 ? 1 : 0;
-    record_write_next(ex->out, ex->format, &record, ex->transfer.n_records);
-    ex->transfer.n_records++;
+    ex->n_expiring += at_ms > 0 ? 1 : 0;
+    ex->transfer.n_records = ex->writer.n_written;
     ex->transfer.progress.n_items = ex->transfer.n_records;
 }
 
@@ -233,7 +243,9 @@ static bool export_take_value(struct export *ex, redisReply *reply)
     bool is_expiry = page->value != NULL;
     if (is_expiry && is_unknown_command(reply)) {
         ex->no_expiry = true;
-    } else if (reply->type == REDIS_REPLY_ERROR && !is_about_key(reply)) {
+    } else if (reply->type == REDIS_REPLY_ERROR && !is_about_key(reply) &&
+               !(page->dumps && !is_expiry &&
+                 client_classify(reply) == REPLY_REFUSED)) {
         export_take_error(ex, reply);
         return false;
     }
@@ -371,6 +383,13 @@ static void export_check_limits(struct export *ex)
 
 int export_run(struct export *ex)
 {
+    const struct client *first = &ex->transfer.client;
+    client_init(&ex->second, &first->endpoints, first->direct);
+    ex->second.db = first->db;
+    ex->writer = (struct value_writer){.out = ex->out, .format = ex->format};
+    ex->fetch = (struct fetch){.client = &ex->second,
+                               .writer = &ex->writer,
+                               .timeout_ms = ex->transfer.timeout_ms};
     ex->heard_ms = clock_now_ms();
     if (ex->transfer.code == EXIT_CODE_OK) {
         export_connect(ex); /* also if the client is connected already */

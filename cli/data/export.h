@@ -12,14 +12,17 @@
  * -CLUSTERDOWN: connect again and repeat the outstanding reads;
  * - the new node rejects the cursor: continue after the last key (scan.h);
  * - no reply for timeout_ms, any other error reply, or a write error: end.
- * Keys that are deleted before GET, or that are not strings (on a plain Redis),
- * are left out. Value and expiry are two reads: a key that is set in between
- * may be written with the old value and the new expiry. */
+ * Keys that are deleted before GET are left out. Value and expiry are two
+ * reads: a key that is set in between may be written with the old value and the
+ * new expiry.
+ *
+ * A collection is read on a second connection (fetch.h). After the first one, a
+ * node is asked for DUMP instead of GET, so that only large ones need that. */
 #ifndef CLI_DATA_EXPORT_H
 #define CLI_DATA_EXPORT_H
 
 #include "cli/cluster/scan.h"
-#include "cli/data/record_write.h"
+#include "cli/data/fetch.h"
 #include "cli/data/transfer.h"
 
 enum { EXPORT_STALL_MS = 3000, EXPORT_RETRY_MS = 100 };
@@ -30,6 +33,7 @@ struct export_page {
     const redisReply *keys; /* inside it */
     size_t at;              /* the first key that is not written yet */
     bool with_expiry;       /* there are two replies for each key */
+    bool dumps;             /* DUMP was sent instead of GET */
     redisReply *value;      /* of that key, while its expiry is outstanding */
 };
 
@@ -44,8 +48,13 @@ struct export
     FILE *out; /* borrowed */
     enum record_format format;
 
-    uint64_t n_other_types; /* keys that are not strings */
+    uint64_t n_other_types; /* collections that the format cannot hold */
     uint64_t n_expiring;    /* records with an expiry */
+
+    struct fetch fetch; /* with further counts */
+    struct client second;
+    struct value_writer writer;
+    bool has_collections;
 
     struct export_page pages[2]; /* the older one first */
     enum export_due due[EXPORT_DUE_MAX];

@@ -27,11 +27,20 @@ static void import_end_input(struct import *im, int code)
     im->input_info = im->transfer.info;
 }
 
+static void import_forget_queued(struct import *im)
+{
+    freeReplyObject(im->queue_error);
+    im->queue_error = NULL;
+    im->n_queued = 0;
+}
+
 /* Drop the connection; all commands in the window will be sent again. */
 static void import_lose_connection(struct import *im, const char *why)
 {
     transfer_begin_outage(&im->transfer, im->acknowledged_ms, why);
     client_disconnect(&im->transfer.client);
+    im->upload.is_doubtful |= im->window.sent.n_items > 0;
+    import_forget_queued(im);
     window_rewind(&im->window);
     im->draining = im->ending;
 }
@@ -58,21 +67,26 @@ const char *import_unit(const struct import *im)
     return im->redis != NULL ? "record" : record_reader_unit(&im->reader);
 }
 
-/* The number of the last record that was read. */
+/* The number at which the last record that was read begins. */
 static uint64_t import_line(const struct import *im)
 {
-    return im->redis != NULL ? im->redis->number : im->reader.line;
+    return im->redis != NULL ? im->redis->number : im->reader.first_line;
 }
 
 uint64_t import_resume_line(const struct import *im)
 {
     uint64_t line = window_first_line(&im->window);
-    if (line == 0) {
+    if (line == 0 && im->has_record) {
+        line = import_line(im);
+    } else if (line == 0 && im->reader.gather.is_open) {
+        line = im->reader.gather.first_line;
+    } else if (line == 0) {
         /* The last line that was read may be invalid, or not in the window yet.
          * A line of JSON may have further objects. */
-        bool unused = im->has_record || im->input_code != EXIT_CODE_OK ||
+        bool unused = im->reader.has_held || im->input_code != EXIT_CODE_OK ||
                       im->reader.format == RECORD_JSONL;
-        line = import_line(im) + (unused && import_line(im) > 0 ? 0 : 1);
+        line = im->redis != NULL ? im->redis->number : im->reader.line;
+        line += unused && line > 0 ? 0 : 1;
     }
     return line > im->from_line ? line : im->from_line;
 }
@@ -90,23 +104,31 @@ static bool import_push(struct import *im)
         }
         return false;
     }
-    if (window_has_key(&im->window, im->record.key, im->record.key_size)) {
+    struct record record = im->record;
+    bool has_pieces = record.parcel != NULL && upload_has_pieces(&record);
+    int rc = 0;
+    if (has_pieces ? im->window.n_items > 0
+                   : window_has_key(&im->window, record.key, record.key_size)) {
         return false;
     }
-    im->has_record = false;
-    if (im->record.expire_at_ms != 0 && im->record.expire_at_ms <= im->now_ms &&
-        im->n_expired++ == 0) {
+    if (record.expire_at_ms != 0 && record.expire_at_ms <= im->now_ms &&
+        !im->upload.is_active && im->n_expired++ == 0) {
         im->first_expired = import_line(im);
     }
-    int rc =
-        window_push(&im->window, &im->record, import_line(im),
-                    im->redis != NULL ? import_line(im) : im->reader.offset);
+    if (record.parcel != NULL) {
+        rc = upload_next(&im->upload, &im->record, &record, &im->transfer.info);
+    }
+    if (rc == 0 && window_push(&im->window, &record, import_line(im),
+                               im->redis != NULL ? import_line(im)
+                                                 : im->reader.offset) != 0) {
+        rc = err_set(&im->transfer.info, ERR_NOMEM, "out of memory");
+    }
     if (rc != 0) {
-        err_set(&im->transfer.info, rc, "out of memory");
         import_end(im, EXIT_CODE_REFUSED);
         return false;
     }
-    return true;
+    im->has_record = has_pieces;
+    return !has_pieces;
 }
 
 static int import_next(struct import *im)
@@ -129,14 +151,17 @@ static bool import_take_records(struct import *im)
         if (!im->has_record) {
             int rc = import_next(im);
             if (rc < 0) {
-                import_end_input(im, EXIT_CODE_USAGE);
+                import_end_input(im, rc == ERR_IO || rc == ERR_NOMEM
+                                         ? EXIT_CODE_REFUSED
+                                         : EXIT_CODE_USAGE);
                 return false;
             }
             if (rc == 0) {
                 im->read_all = im->redis != NULL || im->reader.at_end;
                 return !im->read_all;
             }
-            if (import_line(im) < im->from_line) {
+            if ((im->redis != NULL ? import_line(im) : im->reader.last_line) <
+                im->from_line) {
                 continue;
             }
             im->has_record = true;
@@ -200,22 +225,49 @@ static void import_take_refusal(struct import *im, const redisReply *reply)
     import_end(im, EXIT_CODE_REFUSED);
 }
 
-static void import_take_one(struct import *im, const redisReply *reply)
+/* Take a reply that is no error. Returns the part of it that refuses the
+ * record; NULL if there is none. */
+static const redisReply *import_take_success(struct import *im,
+                                             const redisReply *reply)
 {
-    char words[200];
-    uint64_t offset;
-    switch (client_classify(reply)) {
-    case REPLY_FINE:
-        /* DEL and EXPIRE reply with a number. */
-        if (reply->type != REDIS_REPLY_STATUS &&
-            reply->type != REDIS_REPLY_INTEGER) {
-            import_take_refusal(im, reply);
-            return;
+    bool is_transaction = window_oldest_sent(&im->window)->n_replies > 1;
+    bool is_piece = im->upload.is_active;
+    /* DEL and EXPIRE reply with a number. */
+    if (is_transaction ? reply->type != REDIS_REPLY_ARRAY
+                       : reply->type != REDIS_REPLY_STATUS &&
+                             reply->type != REDIS_REPLY_INTEGER) {
+        return reply;
+    }
+    if (is_transaction &&
+        (!is_piece || upload_take_reply(&im->upload, reply))) {
+        for (size_t i = 0; i < reply->elements; i++) {
+            if (reply->element[i]->type == REDIS_REPLY_ERROR) {
+                im->upload.is_active = is_piece;
+                return reply->element[i];
+            }
         }
-        offset = window_acknowledge(&im->window);
+    }
+    uint64_t offset = window_acknowledge(&im->window);
+    if (!im->upload.is_active) {
+        im->has_record &= !is_piece;
         im->transfer.n_records++;
         if (offset > im->transfer.progress.done) {
             im->transfer.progress.done = offset;
+        }
+    }
+    return NULL;
+}
+
+static void import_take_one(struct import *im, const redisReply *reply)
+{
+    char words[200];
+    const redisReply *refusal;
+    switch (client_classify(reply)) {
+    case REPLY_FINE:
+        refusal = import_take_success(im, reply);
+        if (refusal != NULL) {
+            import_take_refusal(im, refusal);
+            return;
         }
         im->transfer.progress.n_items = im->transfer.n_records;
         im->acknowledged_ms = clock_now_ms();
@@ -232,6 +284,7 @@ static void import_take_one(struct import *im, const redisReply *reply)
                                                          : ERR_AGAIN,
                 "%s", words);
         transfer_begin_outage(&im->transfer, im->acknowledged_ms, words);
+        im->upload.is_doubtful |= client_classify(reply) == REPLY_UNKNOWN;
         window_fail(&im->window);
         im->draining = true;
         return;
@@ -239,6 +292,32 @@ static void import_take_one(struct import *im, const redisReply *reply)
         import_take_refusal(im, reply);
         return;
     }
+}
+
+/* Whether the next reply precedes that of EXEC. It can arrive before all of its
+ * transaction is sent. */
+static bool import_is_queuing(const struct import *im)
+{
+    const struct window_item *item = window_oldest_sent(&im->window);
+    if (item == NULL && im->window.part_sent > 0) {
+        item = im->window.unsent.first;
+    }
+    return item != NULL && im->n_queued + 1 < item->n_replies;
+}
+
+/* Takes ownership of the reply. */
+static void import_take_reply(struct import *im, redisReply *reply)
+{
+    bool is_queuing = import_is_queuing(im);
+    im->n_queued++;
+    if (!is_queuing) {
+        import_take_one(im, im->queue_error != NULL ? im->queue_error : reply);
+        import_forget_queued(im);
+    } else if (reply->type == REDIS_REPLY_ERROR && im->queue_error == NULL) {
+        im->queue_error = reply;
+        return;
+    }
+    freeReplyObject(reply);
 }
 
 static void import_take_replies(struct import *im)
@@ -249,7 +328,8 @@ static void import_take_replies(struct import *im)
     /* Replies that arrived before a close are valid. */
     for (;;) {
         int bad = conn_take_reply(&im->transfer.client.conn, &reply, &info);
-        if (bad == 0 && reply != NULL && im->window.sent.n_items == 0) {
+        if (bad == 0 && reply != NULL && im->window.sent.n_items == 0 &&
+            !import_is_queuing(im)) {
             bad = err_set(&info, ERR_PROTOCOL, "unexpected reply");
             freeReplyObject(reply);
         }
@@ -258,8 +338,7 @@ static void import_take_replies(struct import *im)
             break;
         }
         im->heard_ms = clock_now_ms();
-        import_take_one(im, reply);
-        freeReplyObject(reply);
+        import_take_reply(im, reply);
     }
     if (rc != 0) {
         import_lose_connection(im, info.message);
@@ -366,6 +445,29 @@ static bool import_is_done(const struct import *im)
            im->window.n_items == 0;
 }
 
+/* Delete the temporary key of an incomplete collection, if a node answers. */
+static void import_abandon_upload(struct import *im)
+{
+    const struct buffer *key = &im->upload.temporary;
+    const char *args[] = {"DEL", (const char *)buffer_data(key)};
+    size_t sizes[] = {3, buffer_size(key)};
+    struct request command = {2, args, sizes};
+    struct err_info info;
+    redisReply *reply = NULL;
+    char shown[120];
+    client_disconnect(&im->transfer.client);
+    (void)clock_take_interrupt();
+    if (client_call(&im->transfer.client, CLIENT_READ, &command,
+                    clock_now_ms() + IMPORT_DRAIN_MS, &reply,
+                    &info) != EXIT_CODE_OK) {
+        progress_note(&im->transfer.progress,
+                      "import: the temporary key '%s' may exist until the "
+                      "import is resumed",
+                      err_escape(shown, sizeof(shown), args[1], sizes[1]));
+    }
+    freeReplyObject(reply);
+}
+
 int import_run(struct import *im)
 {
     im->acknowledged_ms = clock_now_ms();
@@ -394,6 +496,11 @@ int import_run(struct import *im)
         import_check_limits(im);
         progress_update(&im->transfer.progress, clock_now_ms());
     }
+    if (im->upload.is_active) {
+        import_abandon_upload(im);
+    }
+    upload_close(&im->upload);
+    import_forget_queued(im);
     if (im->transfer.code == EXIT_CODE_OK && im->input_code != EXIT_CODE_OK) {
         im->transfer.code = im->input_code;
         im->transfer.info = im->input_info;

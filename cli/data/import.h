@@ -11,13 +11,15 @@
  * - any other error reply: take the outstanding replies, end and name the line;
  * - Ctrl-C: take the outstanding replies within IMPORT_DRAIN_MS.
  * Sending a command twice is safe: it is idempotent, and the window never has
- * two commands on one key (window.h). */
+ * two commands on one key (window.h). A collection is sent as upload.h says;
+ * its pieces are alone in the window. */
 #ifndef CLI_DATA_IMPORT_H
 #define CLI_DATA_IMPORT_H
 
 #include "cli/data/record_reader.h"
 #include "cli/data/redis_file.h"
 #include "cli/data/transfer.h"
+#include "cli/data/upload.h"
 #include "cli/data/window.h"
 
 enum {
@@ -41,6 +43,10 @@ struct import {
 
     struct record record; /* waits until its key is not in the window */
     uint64_t db;          /* of that record */
+    struct upload upload; /* likewise */
+    /* Of the oldest transaction: its replies so far, and the first error. */
+    uint32_t n_queued;
+    redisReply *queue_error;
     bool read_all;
     bool has_record;
     int input_code; /* why reading ended early; EXIT_CODE_OK: it did not */

@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -51,13 +50,10 @@ static bool write_all(int fd, const char *data, size_t size)
 static int copy_pipe(struct input *in, struct err_info *info)
 {
     struct record_reader *r = in->reader;
-    const char *folder = getenv("TMPDIR");
-    char path[PATH_MAX];
+    const char *folder;
     int rc = 0;
-    folder = folder != NULL && *folder != '\0' ? folder : "/tmp";
-    (void)snprintf(path, sizeof(path), "%s/concordctl.XXXXXX", folder);
-    int copy = mkostemp(path, O_CLOEXEC);
-    bool written = copy >= 0 && unlink(path) == 0;
+    int copy = parcel_temporary_file(&folder);
+    bool written = copy >= 0;
     while (written && rc == 0 && !r->source.at_end) {
         size_t n;
         rc = input_stream_read_wait(&r->source, r->buffer, r->buffer_bytes, &n,
@@ -121,9 +117,11 @@ static int check_records(struct input *in, bool may_be_aof,
     struct expiries expiries = {false, 0};
     struct record record;
     int rc = start_reader(in, info);
+    in->reader->gather.parcel.discards = true;
     while (rc >= 0) {
         rc = record_reader_next(in->reader, &record, info);
-        if (rc > 0 && may_be_aof && amends_expiring(&expiries, &record)) {
+        if (rc > 0 && may_be_aof &&
+            (record.kind != RDB_NONE || amends_expiring(&expiries, &record))) {
             return ERR_INVALID;
         }
         if (rc == 0 && in->reader->at_end) {

@@ -1,16 +1,17 @@
-/* Reads the strings of an RDB file: versions 1 to 15 of Redis, and 80 and 81 of
+/* Reads the keys of an RDB file: versions 1 to 15 of Redis, and 80 and 81 of
  * Valkey.
  *
  * "REDIS" and a version of 4 digits, or "VALKEY" and 3; then operations, each a
  * byte: keys with an expiry, a type and a value, and facts about the file; then
  * the byte 0xff and the CRC-64 of everything before it, 0 if the writer has not
- * computed it. Values of other types are skipped without decoding them. A type
+ * computed it. Values of modules are skipped without decoding them. A type
  * of unknown layout is an error, because its end cannot be found. */
 #ifndef CLI_DATA_RDB_FILE_H
 #define CLI_DATA_RDB_FILE_H
 
 #include "cli/data/redis_input.h"
 #include "cli/data/skipped.h"
+#include "util/rdb_value.h"
 
 enum { RDB_FILE_HEAD_BYTES = 9 };
 
@@ -18,19 +19,17 @@ struct rdb_key {
     uint64_t db;
     struct bytes key, value; /* borrowed until the next key */
     uint64_t expire_at_ms;   /* 0: never */
+    enum rdb_kind kind;      /* RDB_NONE: a string */
     const char *excess;      /* the limit that it exceeds; NULL: none */
-};
-
-struct rdb_text {
-    uint8_t *data;
-    size_t capacity;
-    struct bytes bytes;
 };
 
 struct rdb_file {
     struct redis_input *in;  /* retained */
     struct skipped *skipped; /* retained */
+    struct rdb_reader reader;
+    uint64_t now_ms; /* fields of hashes that expire until then are left out */
     unsigned version;
+    unsigned unread_type; /* of the last key, if its parts follow; else 0 */
     bool is_valkey;
     bool at_end;
     struct rdb_key next; /* database and expiry of the next key */
@@ -43,9 +42,13 @@ bool rdb_file_is(struct bytes head);
 
 /* Failures are those of the input. */
 void rdb_file_open(struct rdb_file *r, struct redis_input *in,
-                   struct skipped *skipped);
-/* The next string. False after the checksum, or a failure. */
+                   struct skipped *skipped, uint64_t now_ms);
+/* The next key. False after the checksum, or a failure. */
 bool rdb_file_next(struct rdb_file *r, struct rdb_key *key);
+/* Read the collection of that key, or else it is skipped. If it sets
+ * key->excess, the parts were incomplete. cb must return true; NULL: none. */
+void rdb_file_parts(struct rdb_file *r, struct rdb_key *key, rdb_part_cb *cb,
+                    void *ctx);
 void rdb_file_close(struct rdb_file *r);
 /* After the checksum: skip the mark that `redis-cli --rdb -` leaves there, and
  * padding. Returns whether anything else follows. */

@@ -9,8 +9,11 @@
  *        unknown or repeated member is an error.
  * RESP   commands as for `redis-cli --pipe`. Only idempotent commands on one
  *        key: SET with EX PX EXAT PXAT KEEPTTL, SETEX, PSETEX, DEL, UNLINK,
- *        EXPIRE, PEXPIRE, EXPIREAT, PEXPIREAT, PERSIST. SELECT 0 is ignored.
- * CSV    see table.h */
+ *        EXPIRE, PEXPIRE, EXPIREAT, PEXPIREAT, PERSIST, and those that add to
+ *        or remove from a hash or set. SELECT 0 is ignored.
+ * CSV    see table.h
+ *
+ * gather.h adds collections that replace their key, as JSON and RESP. */
 #ifndef CLI_DATA_RECORD_H
 #define CLI_DATA_RECORD_H
 
@@ -19,6 +22,7 @@
 #include <stdint.h>
 
 #include "util/err.h"
+#include "util/rdb_value.h"
 
 /* In the order of the choices of --format. */
 enum record_format {
@@ -31,6 +35,15 @@ enum record_format {
     RECORD_AOF   /* import executes it (redis_file.h); export writes RESP */
 };
 
+/* What a command can be among those that build a collection. */
+enum record_role {
+    RECORD_OTHER,
+    RECORD_DELETES,
+    RECORD_EXPIRES, /* at expire_at_ms */
+    RECORD_ADDS,
+    RECORD_APPENDS /* likewise, but it cannot be repeated */
+};
+
 struct record {
     char *key; /* borrowed from the line */
     size_t key_size;
@@ -40,6 +53,11 @@ struct record {
     const char *command;   /* encoded; NULL: SET key value */
     size_t command_size;
     bool amends; /* the command keeps the value or the expiry of its key */
+    enum record_role role;
+    size_t head_size;      /* of the command, before the length of its key */
+    uint32_t n_replies;    /* if `command` is a transaction; else 0 */
+    enum rdb_kind kind;    /* of a collection, or a command on one */
+    struct parcel *parcel; /* a complete collection, instead of a value */
 };
 
 /* The format, or for RECORD_AUTO that of the file name extension, if it is

@@ -3,9 +3,8 @@
 #include <string.h>
 #include <strings.h>
 
-#include <yajl/yajl_parse.h>
-
 #include "cli/data/record.h"
+#include "cli/data/record_json.h"
 #include "cli/output/text.h"
 
 enum member { KEY, VALUE, EXPIRY, N_MEMBERS };
@@ -158,6 +157,29 @@ static int fail_syntax(yajl_handle parser, struct err_info *info)
     return ERR_INVALID;
 }
 
+int record_json_run(const yajl_callbacks *callbacks, void *ctx, char *text,
+                    size_t size, struct err_info *info)
+{
+    if (has_lone_surrogate(text, text + size)) {
+        return err_set(info, ERR_INVALID,
+                       "a \\u escape is half of a surrogate pair");
+    }
+    yajl_handle parser = yajl_alloc(callbacks, NULL, ctx);
+    if (parser == NULL) {
+        return err_set(info, ERR_NOMEM, "out of memory");
+    }
+    (void)yajl_config(parser, yajl_dont_validate_strings, 1);
+    yajl_status status = yajl_parse(parser, (unsigned char *)text, size);
+    if (status == yajl_status_ok) {
+        status = yajl_complete_parse(parser);
+    }
+    int rc = status == yajl_status_ok      ? 0
+             : status == yajl_status_error ? fail_syntax(parser, info)
+                                           : ERR_INVALID;
+    yajl_free(parser);
+    return rc;
+}
+
 int record_parse_json(struct record *r, char *line, size_t size,
                       struct err_info *info)
 {
@@ -170,23 +192,7 @@ int record_parse_json(struct record *r, char *line, size_t size,
                                              .yajl_start_array = take_array};
     struct parsing p = {.record = r, .to = line, .info = info};
     memset(r, 0, sizeof(*r));
-    if (has_lone_surrogate(line, line + size)) {
-        return err_set(info, ERR_INVALID,
-                       "a \\u escape is half of a surrogate pair");
-    }
-    yajl_handle parser = yajl_alloc(&callbacks, NULL, &p);
-    if (parser == NULL) {
-        return err_set(info, ERR_NOMEM, "out of memory");
-    }
-    (void)yajl_config(parser, yajl_dont_validate_strings, 1);
-    yajl_status status = yajl_parse(parser, (unsigned char *)line, size);
-    if (status == yajl_status_ok) {
-        status = yajl_complete_parse(parser);
-    }
-    int rc = status == yajl_status_ok      ? 0
-             : status == yajl_status_error ? fail_syntax(parser, info)
-                                           : ERR_INVALID;
-    yajl_free(parser);
+    int rc = record_json_run(&callbacks, &p, line, size, info);
     if (rc == 0 && (r->key == NULL || r->value == NULL)) {
         return err_set(info, ERR_INVALID, "the object has no \"%s\"",
                        r->key == NULL ? "key" : "value");

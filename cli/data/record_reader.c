@@ -9,7 +9,7 @@
 #include "util/array.h"
 
 /* Results of reading one piece of the input, besides errors. */
-enum { NEEDS_DATA = 0, RECORD = 1, SKIPPED = 2 };
+enum { NEEDS_DATA = 0, RECORD = 1, SKIPPED = 2, GATHERED = 3 };
 
 #define MARK "\xef\xbb\xbf"
 enum { MARK_BYTES = sizeof(MARK) - 1 };
@@ -31,6 +31,7 @@ void record_reader_close(struct record_reader *r)
     input_stream_close(&r->source);
     free(r->buffer);
     free(r->command);
+    gather_close(&r->gather);
     memset(r, 0, sizeof(*r));
 }
 
@@ -314,6 +315,20 @@ static int next_csv(struct record_reader *r, struct record *record,
 
 /* ---- JSON: objects one after the other, or in an array ---- */
 
+/* Take a character outside strings. Returns whether the scan ends with it. */
+static bool scan_bracket(struct record_reader *r, char c)
+{
+    /* After a missing brace, the next record must not count as nested. */
+    bool is_misplaced = c == '{' && r->json.depth == 1 && r->json.last != ':';
+    if (c == '{' || c == '[') {
+        r->json.is_nested = r->json.depth++ > 0 && !is_misplaced;
+    } else if (c == '}' || c == ']') {
+        r->json.depth--;
+    }
+    r->json.last = c == ' ' || c == '\t' || c == '\r' ? r->json.last : c;
+    return r->json.depth == 0 || is_misplaced;
+}
+
 /* Scan to the brace that closes the object, or to a place where it is broken.
  */
 static bool scan_object(struct record_reader *r)
@@ -330,14 +345,14 @@ static bool scan_object(struct record_reader *r)
             done = in_string;
         } else if (in_string) {
             at += c == '\\'; /* may pass the end, until more data arrives */
-        } else if (c == '{' || c == '}') {
-            /* No record has an object inside. */
-            done = c == '}' || at > 0;
+        } else {
+            done = scan_bracket(r, c);
         }
     }
     done = done || r->at_end;
     r->scan.size = done && at > size ? size : at;
     r->json.in_string = in_string && !done;
+    r->json.depth = done ? 0 : r->json.depth;
     return done;
 }
 
@@ -356,6 +371,11 @@ static int next_json(struct record_reader *r, struct record *record,
         char *object = take(r, false, &size);
         if (r->line < r->from_line) {
             return SKIPPED;
+        }
+        if (r->json.is_nested) {
+            int rc =
+                gather_json(&r->gather, object, size, r->line, record, why);
+            return rc == GATHER_MORE ? SKIPPED : rc < 0 ? rc : GATHERED;
         }
         int rc = record_parse_json(record, object, size, why);
         return rc != 0 ? rc : RECORD;
@@ -441,6 +461,39 @@ static int next_piece(struct record_reader *r, struct record *record,
                                       : next_json(r, record, why);
 }
 
+/* The next piece, with those that belong to one collection joined. */
+static int next_gathered(struct record_reader *r, struct record *record,
+                         struct err_info *why)
+{
+    struct gather *g = &r->gather;
+    int rc = RECORD;
+    if (r->has_held) {
+        *record = r->held;
+    } else {
+        rc = next_piece(r, record, why);
+    }
+    r->has_held = false;
+    if (rc == RECORD) {
+        r->held = *record;
+        rc = gather_record(g, record, r->line, why);
+        if (rc == GATHER_PASS) {
+            r->first_line = r->last_line = r->line;
+            return RECORD;
+        }
+        r->has_held = rc == GATHER_BEFORE;
+        rc = rc == GATHER_MORE ? SKIPPED : rc < 0 ? rc : GATHERED;
+    } else if (rc == NEEDS_DATA && r->at_end && g->is_open) {
+        rc = gather_end(g, record, why);
+        rc = rc < 0 ? rc : GATHERED;
+    }
+    if (rc != GATHERED) {
+        return rc;
+    }
+    r->first_line = g->first_line;
+    r->last_line = g->last_line;
+    return RECORD;
+}
+
 int record_reader_next(struct record_reader *r, struct record *record,
                        struct err_info *info)
 {
@@ -458,7 +511,7 @@ int record_reader_next(struct record_reader *r, struct record *record,
         r->format = r->detected.format;
     }
     while (rc == SKIPPED) {
-        rc = next_piece(r, record, &why);
+        rc = next_gathered(r, record, &why);
     }
     note(r, RECORD_NOTE_MARK,
          rc == RECORD && (r->format == RECORD_TSV || r->format == RECORD_CSV) &&

@@ -15,6 +15,7 @@
 #include <stdint.h>
 
 #include "cli/data/detect.h"
+#include "cli/data/gather.h"
 #include "cli/data/input_stream.h"
 
 /* What was read in one of two possible ways. */
@@ -46,11 +47,18 @@ struct record_reader {
     struct table_scan scan; /* how far its end has been searched */
     struct {
         bool in_string, in_array, has_array;
+        bool is_nested; /* the object has an array or object inside */
+        size_t depth;
+        char last; /* outside strings, other than space */
     } json;
+    struct gather gather;
+    struct record held; /* has ended a collection, and is returned after it */
+    bool has_held;
     char *command; /* an inline command, encoded */
     size_t command_capacity;
     bool at_end;   /* the source has no more */
-    uint64_t line; /* of the last record, from 1; see record_reader_unit */
+    uint64_t line; /* the last one read, from 1; see record_reader_unit */
+    uint64_t first_line, last_line; /* of the last record */
     uint64_t n_records;
     uint64_t n_lines;              /* complete lines before begin */
     uint64_t offset;               /* bytes before begin */
@@ -68,7 +76,7 @@ int record_reader_fill(struct record_reader *r, struct err_info *info);
 
 /* Returns 1 and a record, which is valid until the next call, or 0 if more data
  * is needed; with at_end there is none. Empty lines are ignored. Errors:
- * ERR_INVALID, ERR_TOOBIG (line, key or value), ERR_NOMEM. */
+ * ERR_INVALID, ERR_TOOBIG (line, key or value), ERR_NOMEM, ERR_IO. */
 int record_reader_next(struct record_reader *r, struct record *record,
                        struct err_info *info);
 

@@ -1,4 +1,5 @@
 /* Parsing of commands; see record.h. */
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,18 +9,38 @@
 #include "cli/data/record.h"
 #include "cli/output/text.h"
 #include "cli/verb/words.h"
-#include "node/store/store.h"
+#include "node/command/command.h"
 #include "util/array.h"
 
 enum {
-    RESP_ARGS_MAX = 8,
+    RESP_ARGS_MAX = 8, /* except in a command on a collection */
     RESP_LINE_MAX = 24 /* "*" or "$", a number, CRLF */
 };
 
 struct argument {
     char *data;
     size_t size;
+    const char *start; /* of its length */
 };
+
+static const struct collection_command {
+    const char *name;
+    enum rdb_kind kind;
+    enum record_role role;
+} collection_commands[] = {{"HSET", RDB_HASH, RECORD_ADDS},
+                           {"HMSET", RDB_HASH, RECORD_ADDS},
+                           {"HDEL", RDB_HASH, RECORD_OTHER},
+                           {"SADD", RDB_SET, RECORD_ADDS},
+                           {"SREM", RDB_SET, RECORD_OTHER},
+                           {"ZADD", RDB_ZSET, RECORD_ADDS},
+                           {"ZREM", RDB_ZSET, RECORD_OTHER},
+                           {"RPUSH", RDB_LIST, RECORD_APPENDS},
+                           {"LPUSH", RDB_LIST, RECORD_APPENDS},
+                           {"XADD", RDB_STREAM, RECORD_APPENDS},
+                           {"XTRIM", RDB_STREAM, RECORD_APPENDS},
+                           {"XSETID", RDB_STREAM, RECORD_APPENDS},
+                           {"XGROUP", RDB_STREAM, RECORD_APPENDS},
+                           {"XCLAIM", RDB_STREAM, RECORD_APPENDS}};
 
 /* Take the line "<sign><number>CRLF". Returns 1, 0 if it is incomplete, or
  * ERR_INVALID. */
@@ -146,6 +167,81 @@ static int check(struct record *r, const struct argument *args, size_t n,
     r->amends = is_word(&args[0], "SET")
                     ? n > 3 && is_word(&args[n - 1], "KEEPTTL")
                     : n == 3 || is_word(&args[0], "PERSIST");
+    if (is_word(&args[0], "DEL") || is_word(&args[0], "UNLINK")) {
+        r->role = RECORD_DELETES;
+    } else if (n == 3 && r->expire_at_ms != 0) {
+        r->role = RECORD_EXPIRES;
+    }
+    return 0;
+}
+
+static const struct collection_command *
+find_collection_command(const struct argument *name)
+{
+    size_t n = sizeof(collection_commands) / sizeof(collection_commands[0]);
+    for (size_t i = 0; i < n; i++) {
+        if (is_word(name, collection_commands[i].name)) {
+            return &collection_commands[i];
+        }
+    }
+    return NULL;
+}
+
+/* Check a complete command of n words as a node does. */
+static int check_words(const struct record *r, char *first, size_t n,
+                       struct err_info *info)
+{
+    struct bytes *argv = malloc(n * sizeof(*argv));
+    struct buffer reply;
+    char shown[160];
+    int rc = 0;
+    if (argv == NULL) {
+        return err_set(info, ERR_NOMEM, "out of memory");
+    }
+    for (size_t i = 0; i < n; i++) {
+        uint64_t size = 0;
+        (void)take_count(&first, r->command + r->command_size, '$', &size);
+        argv[i] = (struct bytes){(const uint8_t *)first, (size_t)size};
+        first += size + 2;
+    }
+    buffer_init(&reply);
+    if (command_check((uint32_t)n, argv, &reply) == NULL) {
+        size_t size = buffer_size(&reply);
+        rc = err_set(info, ERR_INVALID, "%s",
+                     size > 3 ? err_escape(shown, sizeof(shown),
+                                           buffer_data(&reply) + 1, size - 3)
+                              : "out of memory");
+    }
+    buffer_close(&reply);
+    free(argv);
+    return rc;
+}
+
+/* args: the first of the n words. */
+static int check_on_collection(struct record *r,
+                               const struct collection_command *c,
+                               const struct argument *args, size_t n,
+                               struct err_info *info)
+{
+    size_t at = is_word(&args[0], "XGROUP") ? 2 : 1;
+    int rc = check_words(r, (char *)(uintptr_t)args[0].start, n, info);
+    if (rc != 0 || n <= at + 1) {
+        return rc != 0 ? rc
+                       : refuse(&args[0], "has unsupported arguments", info);
+    }
+    r->key = args[at].data;
+    r->key_size = args[at].size;
+    r->head_size = (size_t)(args[at].start - r->command);
+    r->kind = c->kind;
+    r->role = c->role;
+    r->amends = true;
+    /* The options of ZADD precede the first score. */
+    for (size_t i = 2;
+         c->kind == RDB_ZSET && c->role == RECORD_ADDS && i < n &&
+         i < RESP_ARGS_MAX && isalpha((unsigned char)*args[i].data);
+         i++) {
+        r->role = is_word(&args[i], "INCR") ? RECORD_APPENDS : r->role;
+    }
     return 0;
 }
 
@@ -156,10 +252,18 @@ static int fail_form(struct err_info *info)
                    "(\"*3\\r\\n$3\\r\\nSET\\r\\n...\")");
 }
 
+static int fail_words(uint64_t n, int n_max, struct err_info *info)
+{
+    return err_set(info, ERR_INVALID,
+                   "a command has %u words instead of 1 to %d", (unsigned)n,
+                   n_max);
+}
+
 int record_parse_resp(struct record *r, char *data, size_t size, size_t *used,
                       struct err_info *info)
 {
     struct argument args[RESP_ARGS_MAX];
+    const struct collection_command *c = NULL;
     char *at = data;
     const char *end = data + size;
     uint64_t n = 0;
@@ -168,12 +272,11 @@ int record_parse_resp(struct record *r, char *data, size_t size, size_t *used,
     if (rc <= 0) {
         return rc == 0 ? 0 : fail_form(info);
     }
-    if (n == 0 || n > RESP_ARGS_MAX) {
-        return err_set(info, ERR_INVALID,
-                       "a command has %u words instead of 1 to %d", (unsigned)n,
-                       (int)RESP_ARGS_MAX);
+    if (n == 0 || n > COMMAND_ARGS_MAX) {
+        return fail_words(n, COMMAND_ARGS_MAX, info);
     }
     for (uint64_t i = 0; i < n; i++) {
+        const char *start = at;
         rc = take_count(&at, end, '$', &length);
         if (rc <= 0) {
             return rc == 0 ? 0 : fail_form(info);
@@ -190,15 +293,21 @@ int record_parse_resp(struct record *r, char *data, size_t size, size_t *used,
         if (memcmp(at + length, "\r\n", 2) != 0) {
             return fail_form(info);
         }
-        args[i].data = at;
-        args[i].size = (size_t)length;
+        if (i < RESP_ARGS_MAX) {
+            args[i] = (struct argument){at, (size_t)length, start};
+        }
+        c = i == 0 ? find_collection_command(&args[0]) : c;
+        if (c == NULL && n > RESP_ARGS_MAX) {
+            return fail_words(n, RESP_ARGS_MAX, info);
+        }
         at += length + 2;
     }
     memset(r, 0, sizeof(*r));
     r->command = data;
     r->command_size = (size_t)(at - data);
     *used = r->command_size;
-    rc = check(r, args, (size_t)n, info);
+    rc = c != NULL ? check_on_collection(r, c, args, (size_t)n, info)
+                   : check(r, args, (size_t)n, info);
     return rc != 0 ? rc : 1;
 }
 

@@ -13,6 +13,11 @@ bool record_format_has_expiry(enum record_format format)
     return format != RECORD_TSV;
 }
 
+bool record_format_has_collections(enum record_format format)
+{
+    return format != RECORD_TSV && format != RECORD_CSV;
+}
+
 static void write_json(FILE *out, const struct record *r)
 {
     struct json_writer w = json_writer(out);
@@ -25,7 +30,7 @@ static void write_json(FILE *out, const struct record *r)
     json_close(&w, '}');
 }
 
-static void write_bulk(FILE *out, const char *data, size_t size)
+void record_write_bulk(FILE *out, const char *data, size_t size)
 {
     fprintf(out, "$%zu\r\n", size);
     (void)fwrite(data, 1, size, out);
@@ -35,13 +40,13 @@ static void write_bulk(FILE *out, const char *data, size_t size)
 static void write_resp(FILE *out, const struct record *r)
 {
     fprintf(out, "*%d\r\n$3\r\nSET\r\n", r->expire_at_ms != 0 ? 5 : 3);
-    write_bulk(out, r->key, r->key_size);
-    write_bulk(out, r->value, r->value_size);
+    record_write_bulk(out, r->key, r->key_size);
+    record_write_bulk(out, r->value, r->value_size);
     if (r->expire_at_ms != 0) {
         char time[24];
         int size = snprintf(time, sizeof(time), "%" PRIu64, r->expire_at_ms);
-        write_bulk(out, "PXAT", 4);
-        write_bulk(out, time, (size_t)size);
+        record_write_bulk(out, "PXAT", 4);
+        record_write_bulk(out, time, (size_t)size);
     }
 }
 

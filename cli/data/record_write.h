@@ -8,10 +8,15 @@
 
 /* TSV has no expiry times. */
 bool record_format_has_expiry(enum record_format format);
+/* TSV and CSV have only strings. */
+bool record_format_has_collections(enum record_format format);
 
 /* format is not RECORD_AUTO. The caller checks ferror(out). */
 void record_write(FILE *out, enum record_format format,
                   const struct record *record);
+
+/* A bulk string of RESP. */
+void record_write_bulk(FILE *out, const char *data, size_t size);
 
 /* A complete file: begin, each record with the number of those before it, end.
  * No cell of CSV is a formula for a spreadsheet (table.h: escaped). */

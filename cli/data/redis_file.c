@@ -190,21 +190,51 @@ static void read_from_start(struct redis_file *f)
     }
 }
 
+static bool add_part(void *ctx, const struct rdb_part *part)
+{
+    struct parcel *p = ctx;
+    if (p->discards) {
+        p->size++;
+    } else {
+        parcel_add(p, part);
+    }
+    return true;
+}
+
+/* Read a collection into the parcel. Returns whether it has any part. */
+static bool pack(struct redis_file *f, struct rdb_key *key)
+{
+    parcel_begin(&f->parcel, key->key, key->kind);
+    if (f->aof == NULL) {
+        rdb_file_parts(&f->rdb, key, add_part, &f->parcel);
+    } else if (aof_parts(f->aof, add_part, &f->parcel) != 0) {
+        err_set(&f->error, ERR_NOMEM, "out of memory");
+    }
+    if (f->error.code == 0) {
+        (void)parcel_end(&f->parcel, &f->error);
+    }
+    return f->parcel.size > 0;
+}
+
 /* The next key that is to be imported; the others are counted. */
 static bool next_key(struct redis_file *f, struct skipped *skipped,
                      struct rdb_key *key)
 {
-    while (f->aof != NULL ? aof_next(f->aof, key)
-                          : rdb_file_next(&f->rdb, key)) {
+    while (f->error.code == 0 &&
+           (f->aof != NULL ? aof_next(f->aof, key)
+                           : rdb_file_next(&f->rdb, key))) {
         f->number++;
         if (f->skipped.db != SKIPPED_ANY_DB && key->db != f->skipped.db) {
             skipped_count(skipped, "keys of other databases");
         } else if (key->expire_at_ms != 0 && key->expire_at_ms <= f->now_ms) {
             skipped_count(skipped, "expired keys");
+        } else if (key->excess == NULL && key->kind != RDB_NONE &&
+                   !pack(f, key) && key->excess == NULL) {
+            skipped_count(skipped, "empty collections");
         } else if (key->excess != NULL) {
             skipped_lose(skipped, key->excess, key->db, key->key, f->in.offset);
         } else {
-            return true;
+            return f->error.code == 0;
         }
     }
     return false;
@@ -213,8 +243,10 @@ static bool next_key(struct redis_file *f, struct skipped *skipped,
 static void count_keys(struct redis_file *f)
 {
     struct rdb_key key;
-    while (f->error.code == 0 && next_key(f, &f->skipped, &key)) {
+    f->parcel.discards = true;
+    while (next_key(f, &f->skipped, &key)) {
     }
+    f->parcel.discards = false;
     f->n_keys = f->number;
     f->number = 0;
 }
@@ -222,12 +254,12 @@ static void count_keys(struct redis_file *f)
 /* Check an RDB file. Returns false if it is only the preamble of an AOF. */
 static bool check_rdb(struct redis_file *f)
 {
-    rdb_file_open(&f->rdb, &f->in, &f->skipped);
+    rdb_file_open(&f->rdb, &f->in, &f->skipped, f->now_ms);
     count_keys(f);
     bool complete = !rdb_file_has_more(&f->in);
     read_from_start(f);
     if (complete && f->error.code == 0) {
-        rdb_file_open(&f->rdb, &f->in, &f->again);
+        rdb_file_open(&f->rdb, &f->in, &f->again, f->now_ms);
     }
     return complete;
 }
@@ -277,11 +309,14 @@ int redis_file_next(struct redis_file *f, struct record *record, uint64_t *db)
     if (!next_key(f, &f->again, &key)) {
         return f->error.code;
     }
-    *record = (struct record){.key = (char *)(uintptr_t)key.key.data,
-                              .key_size = key.key.size,
-                              .value = (char *)(uintptr_t)key.value.data,
-                              .value_size = key.value.size,
-                              .expire_at_ms = key.expire_at_ms};
+    *record =
+        (struct record){.key = (char *)(uintptr_t)key.key.data,
+                        .key_size = key.key.size,
+                        .value = (char *)(uintptr_t)key.value.data,
+                        .value_size = key.value.size,
+                        .expire_at_ms = key.expire_at_ms,
+                        .kind = key.kind,
+                        .parcel = key.kind != RDB_NONE ? &f->parcel : NULL};
     *db = key.db;
     return 1;
 }
@@ -290,6 +325,7 @@ void redis_file_close(struct redis_file *f)
 {
     rdb_file_close(&f->rdb);
     redis_input_close(&f->in);
+    parcel_close(&f->parcel);
     aof_free(f->aof);
     f->aof = NULL;
 }

@@ -1,4 +1,4 @@
-/* The strings of an RDB file or an AOF, as input of import.
+/* The keys of an RDB file or an AOF, as input of import.
  *
  *   redis_file_open, redis_file_next until it returns 0, redis_file_close
  *
@@ -12,6 +12,7 @@
 #include <sys/types.h>
 
 #include "cli/data/aof_file.h"
+#include "cli/data/parcel.h"
 #include "cli/data/record.h"
 
 struct redis_file {
@@ -20,7 +21,8 @@ struct redis_file {
     off_t start;
     struct redis_input in;
     struct rdb_file rdb;
-    struct aof *aof; /* NULL: an RDB file */
+    struct aof *aof;      /* NULL: an RDB file */
+    struct parcel parcel; /* of the last key */
     uint64_t now_ms;
     uint64_t n_keys;        /* all that have a number */
     uint64_t number;        /* of the last key, from 1 */
@@ -42,7 +44,7 @@ bool redis_file_may_be_aof(struct bytes head);
 int redis_file_open(struct redis_file *f, const char *path, int fd, uint64_t db,
                     uint64_t now_ms);
 /* Returns 1 and a record, which is valid until the next call, or once 0 at the
- * end. Errors: ERR_CORRUPT (the file has changed). */
+ * end. Errors: ERR_CORRUPT (the file has changed); those of parcel_end. */
 int redis_file_next(struct redis_file *f, struct record *record, uint64_t *db);
 void redis_file_close(struct redis_file *f);
 

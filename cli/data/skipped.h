@@ -1,6 +1,6 @@
 /* What a file of Redis contains besides the keys that are imported. Pure.
  *
- * Other data types and expired keys are only counted. A string that Redis would
+ * Values of modules and expired keys are only counted. A key that Redis would
  * load, but that cannot be imported, is a loss: it fails the import. */
 #ifndef CLI_DATA_SKIPPED_H
 #define CLI_DATA_SKIPPED_H

@@ -14,6 +14,20 @@ static int report(const struct invocation *in, struct export *ex,
 {
     struct transfer *t = &ex->transfer;
     FILE *out = atomic_file_is_stdout(file) ? stderr : stdout;
+    char missing[160] = "";
+    if (ex->n_other_types + ex->fetch.n_foreign > 0) {
+        (void)snprintf(missing, sizeof(missing), "%" PRIu64 " keys %s",
+                       ex->n_other_types + ex->fetch.n_foreign,
+                       ex->n_other_types > 0
+                           ? "are not strings, which CSV and TSV cannot hold; "
+                             "use --format jsonl or resp"
+                           : "have the types of modules");
+    }
+    if (t->code == EXIT_CODE_OK && *missing != '\0' && !in->options.partial) {
+        err_set(&t->info, ERR_INVALID, "%s; --partial exports the other keys",
+                missing);
+        t->code = EXIT_CODE_REFUSED;
+    }
     if (t->code != EXIT_CODE_OK) {
         atomic_file_abandon(file);
     } else if (atomic_file_commit(file, &t->info) != 0) {
@@ -29,9 +43,15 @@ static int report(const struct invocation *in, struct export *ex,
                   "jsonl, csv or resp",
                   ex->n_expiring);
     }
-    if (ex->n_other_types > 0) {
-        verb_fail(0, "%" PRIu64 " keys are not strings and not exported",
-                  ex->n_other_types);
+    if (t->code == EXIT_CODE_OK && *missing != '\0') {
+        verb_fail(0, "not exported: %s", missing);
+    }
+    if (ex->fetch.n_changed > 0) {
+        verb_fail(0,
+                  "%" PRIu64 " collections changed between their pages, so "
+                  "elements may be missing or repeated; a backup shows one "
+                  "moment",
+                  ex->fetch.n_changed);
     }
     return t->code == EXIT_CODE_OK
                ? verb_finish(t->code)

@@ -4,7 +4,7 @@
 
 #include "cli/cluster/client.h"
 #include "cli/cluster/scan.h"
-#include "cli/data/record_write.h"
+#include "cli/data/fetch.h"
 #include "cli/output/clock.h"
 #include "cli/output/json_write.h"
 #include "cli/verb/verb.h"
@@ -85,6 +85,23 @@ static int get_values(struct scan_verb *s, const redisReply *keys,
     return code;
 }
 
+/* Print a key for which MGET has no value: a collection, unless it is gone. */
+static int print_collection(struct scan_verb *s, const redisReply *key)
+{
+    struct value_writer writer = {
+        .out = stdout,
+        .format = verb_wants_json(s->in) ? RECORD_JSONL : RECORD_TSV};
+    struct fetch f = {.client = &s->client,
+                      .writer = &writer,
+                      .timeout_ms = verb_timeout_ms(s->in)};
+    int code = fetch_value(
+        &f, (struct bytes){(const uint8_t *)key->str, key->len}, 0, NULL);
+    s->info = f.info;
+    s->n_left -= writer.n_written;
+    value_write_close(&writer);
+    return code;
+}
+
 /* Print the keys of one reply. With --values, a key that was deleted since is
  * left out. */
 static int print_page(struct scan_verb *s, const redisReply *keys)
@@ -99,6 +116,8 @@ static int print_page(struct scan_verb *s, const redisReply *keys)
         if (value == NULL || value->type == REDIS_REPLY_STRING) {
             print_key(s->in, keys->element[i], value);
             s->n_left--;
+        } else {
+            code = print_collection(s, keys->element[i]);
         }
     }
     freeReplyObject(values);

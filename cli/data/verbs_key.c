@@ -6,8 +6,7 @@
 #include <strings.h>
 #include <unistd.h>
 
-#include "cli/cluster/client.h"
-#include "cli/data/record_write.h"
+#include "cli/data/fetch.h"
 #include "cli/output/reply_print.h"
 #include "cli/output/text.h"
 #include "cli/verb/verb.h"
@@ -54,14 +53,58 @@ static int print_reply(const struct invocation *in, const char *name,
     return verb_finish(code);
 }
 
+/* Print a key that GET has refused for its type. */
+static int get_collection(const struct invocation *in, struct client *client)
+{
+    struct value_writer writer = {.out = stdout,
+                                  .format = verb_wants_json(in) ? RECORD_JSONL
+                                                                : RECORD_TSV,
+                                  .is_alone = true};
+    struct fetch f = {
+        .client = client, .writer = &writer, .timeout_ms = verb_timeout_ms(in)};
+    if (in->options.raw) {
+        return verb_fail(EXIT_CODE_REFUSED,
+                         "--raw needs a string, but the key has another type");
+    }
+    int code = fetch_value(&f, bytes_of(in->args[0]), 0, NULL);
+    value_write_close(&writer);
+    if (code != EXIT_CODE_OK) {
+        return verb_fail_call(in, code, &f.info);
+    }
+    if (f.n_foreign > 0) {
+        return verb_fail(EXIT_CODE_REFUSED, "the key has the type of a module");
+    }
+    if (f.n_changed > 0) {
+        verb_fail(0, "the key changed while it was read");
+    }
+    return writer.n_written > 0 ? verb_finish(code)
+                                : verb_fail(EXIT_CODE_NOT_FOUND, "no such key");
+}
+
 int verb_get(const struct invocation *in)
 {
     const char *args[] = {"GET", in->args[0]};
     struct request command = {2, args, NULL};
-    redisReply *reply;
-    int code = call(in, &command, REDIS_REPLY_STRING, &reply);
-    if (code != EXIT_CODE_OK) {
+    struct err_info info = {0, ""};
+    struct client client;
+    redisReply *reply = NULL;
+    client_init(&client, &in->endpoints, in->options.direct);
+    client.db = in->options.db;
+    int code = client_call(&client, CLIENT_READ, &command, verb_deadline_ms(in),
+                           &reply, &info);
+    if (code == EXIT_CODE_REFUSED &&
+        strncmp(info.message, "WRONGTYPE", strlen("WRONGTYPE")) == 0) {
+        code = get_collection(in, &client);
+    } else if (code != EXIT_CODE_OK) {
+        code = verb_fail_call(in, code, &info);
+    }
+    client_close(&client);
+    if (reply == NULL) {
         return code;
+    }
+    if (reply->type != REDIS_REPLY_STRING && reply->type != REDIS_REPLY_NIL) {
+        freeReplyObject(reply);
+        return verb_fail(EXIT_CODE_REFUSED, "unexpected reply to GET");
     }
     if (reply->type == REDIS_REPLY_NIL) {
         code = EXIT_CODE_NOT_FOUND;

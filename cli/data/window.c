@@ -182,6 +182,7 @@ int window_push(struct window *w, const struct record *record, uint64_t line,
         return ERR_NOMEM;
     }
     item->line = line;
+    item->n_replies = record->n_replies > 0 ? record->n_replies : 1;
     item->offset_after = offset_after;
     return 0;
 }

@@ -24,6 +24,7 @@ struct window_item {
     struct window_item *hash_next; /* in its bucket */
     uint64_t line;
     uint64_t offset_after; /* of the input, after this record */
+    uint32_t n_replies;    /* more than 1: a transaction */
     size_t key_offset;     /* in bytes */
     size_t key_size;
     size_t size;

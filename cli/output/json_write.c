@@ -69,18 +69,21 @@ void json_close(struct json_writer *w, char close)
     json_end(w);
 }
 
-void json_null(struct json_writer *w, const char *name)
+void json_number(struct json_writer *w, const char *name, const char *text)
 {
     json_begin(w, name);
-    fputs("null", w->out);
+    fputs(text, w->out);
     json_end(w);
+}
+
+void json_null(struct json_writer *w, const char *name)
+{
+    json_number(w, name, "null");
 }
 
 void json_bool(struct json_writer *w, const char *name, bool v)
 {
-    json_begin(w, name);
-    fputs(v ? "true" : "false", w->out);
-    json_end(w);
+    json_number(w, name, v ? "true" : "false");
 }
 
 void json_uint(struct json_writer *w, const char *name, uint64_t v)

@@ -29,6 +29,8 @@ void json_null(struct json_writer *w, const char *name);
 void json_bool(struct json_writer *w, const char *name, bool v);
 void json_uint(struct json_writer *w, const char *name, uint64_t v);
 void json_int(struct json_writer *w, const char *name, int64_t v);
+/* text is a number in the syntax of JSON. */
+void json_number(struct json_writer *w, const char *name, const char *text);
 /* Three decimals. */
 void json_real(struct json_writer *w, const char *name, double v);
 void json_text(struct json_writer *w, const char *name, const char *text);

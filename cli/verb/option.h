@@ -59,7 +59,7 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
     X(ENCODING, "encoding", TEXT, encoding, "NAME", 0, 0,                      \
       "convert the text from this encoding, such as windows-1252, to UTF-8")   \
     X(PARTIAL, "partial", FLAG, partial, NULL, 0, 0,                           \
-      "import a file of Redis even if some of its strings cannot be imported") \
+      "copy the other keys even if some cannot be imported or exported")       \
     X(QUIET, "quiet", FLAG, quiet, NULL, 0, 0, "show no progress")             \
     X(ENTRIES, "entries", FLAG, entries, NULL, 0, 0,                           \
       "list every entry of a log or record of a snapshot")                     \

@@ -181,7 +181,8 @@ class Import(unittest.TestCase):
         self.check(rdb(string(b'a', b'old')) + commands('SET a 1', 'SET b 2'), BOTH,
                    name='appendonly.aof.bak')
         self.check(commands('SELECT 0', 'INCR a', 'MSET b 2 c old', 'RPUSH l 1',
-                            'COPY l c REPLACE'), BOTH, note='RPUSH commands: 1')
+                            'COPY l c REPLACE', 'DEL l c', 'JSON.SET j . 1'), BOTH,
+                   note='JSON.SET commands: 1')
         self.check(commands('INCR a', 'SET b 2'), BOTH, '--format', 'aof')
 
     def test_relative_expiry_of_an_aof_counts_from_now(self):

@@ -17,11 +17,21 @@
 #include "cli/data/redis_file.h"
 #include "tests/lib/golden.h"
 
-enum { TEXT_SIZE = 8192 };
+enum { TEXT_SIZE = 65536 };
 #define NOW_MS UINT64_C(2000000000000)
 
 static struct redis_file file;
 static char folder[] = "/tmp/redis_file.XXXXXX";
+
+static void write_parcel(FILE *out, struct parcel *p)
+{
+    struct buffer commands;
+    buffer_init(&commands);
+    parcel_rewind(p);
+    assert_true(parcel_take(p, parcel_key(p), &commands, NULL) > 0);
+    fwrite(buffer_data(&commands), 1, buffer_size(&commands), out);
+    buffer_close(&commands);
+}
 
 /* Read a database of a file of Redis to the commands that it becomes, without
  * line ends. */
@@ -37,7 +47,11 @@ static const char *read_database(const char *path, uint64_t db)
     int rc = redis_file_open(&file, path, fd, db, NOW_MS);
     while (rc == 0 && redis_file_next(&file, &record, &key_db) == 1) {
         assert_true(db == SKIPPED_ANY_DB || key_db == db);
-        record_write(out, RECORD_RESP, &record);
+        if (record.parcel == NULL) {
+            record_write(out, RECORD_RESP, &record);
+        } else {
+            write_parcel(out, record.parcel);
+        }
     }
     putc('\0', out);
     fclose(out);
@@ -115,7 +129,16 @@ static int remove_folder(void **state)
     return rmdir(folder);
 }
 
-static void test_redis_file_strings_become_commands(void **state)
+static int count(const char *text, const char *word)
+{
+    int n = 0;
+    for (; (text = strstr(text, word)) != NULL; text++) {
+        n++;
+    }
+    return n;
+}
+
+static void test_redis_file_keys_become_commands(void **state)
 {
     (void)state;
     const char *text = commands_of_golden("rdb-v10-types");
@@ -127,11 +150,12 @@ static void test_redis_file_strings_become_commands(void **state)
                                  "4102444800000 "));
     assert_null(strstr(text, "other")); /* in database 3 */
     assert_int_equal(n_skipped("keys of other databases"), 1);
-    assert_int_equal(n_skipped("lists"), 2);
-    assert_int_equal(n_skipped("sets"), 3);
-    assert_int_equal(n_skipped("sorted sets"), 2);
-    assert_int_equal(n_skipped("hashes"), 2);
-    assert_int_equal(n_skipped("streams"), 1);
+    assert_int_equal(file.skipped.n_rows, 1);
+    assert_int_equal(count(text, " RPUSH "), 2);
+    assert_int_equal(count(text, " SADD "), 3);
+    assert_int_equal(count(text, " ZADD "), 2);
+    assert_int_equal(count(text, " HSET "), 2);
+    assert_int_equal(count(text, " MAXDELETEDID "), 1);
 }
 
 static const char *commands_of_bytes(const void *data, size_t size)
@@ -174,15 +198,17 @@ static void test_redis_file_current_versions_succeed(void **state)
     assert_string_equal(
         COMMANDS_OF("VALKEY080\x16\1h\1\1f\1w12345678" RDB_KEY RDB_END),
         K_IS_V);
-    assert_int_equal(n_skipped("hashes"), 1);
-    assert_string_equal(
-        COMMANDS_OF("REDIS0012\x16\1h\1\0\1f\1w\x6b\7" RDB_KEY RDB_END),
-        K_IS_V);
-    assert_string_equal(COMMANDS_OF("REDIS0014\x1a" STREAM PRODUCERS
+    assert_int_equal(n_skipped("hashes with fields that expire"), 1);
+    assert_int_equal(file.skipped.n_losses, 1);
+    assert_string_equal(COMMANDS_OF("REDIS0012\x16\1h\2\0\1f\1w\5\1g\1x"
+                                    "\x6b\7" RDB_KEY RDB_END),
+                        "*4 $4 HSET $1 h $1 f $1 w " K_IS_V);
+    assert_int_equal(n_skipped("expired fields"), 1);
+    assert_string_equal(COMMANDS_OF("REDIS0014\xfe\0\x1a" STREAM PRODUCERS
                                     "\x1b" STREAM "\1" ID PRODUCERS
                                     "\xf3\1name\2\7\0" RDB_KEY RDB_END),
                         K_IS_V);
-    assert_int_equal(n_skipped("streams"), 2);
+    assert_int_equal(n_skipped("streams with features of Redis 8"), 2);
     assert_string_equal(
         COMMANDS_OF("REDIS0010\xf6\1n\1l\1\1t\1x" RDB_KEY RDB_END ID ID
                     "01234567"),
@@ -216,9 +242,7 @@ static void test_redis_file_replaced_string_is_not_imported(void **state)
     static const char *const commands[] = {"RENAME l s",
                                            "COPY l s REPLACE",
                                            "SELECT 1;COPY l s DB 0 REPLACE",
-                                           "SORT l ALPHA STORE s",
-                                           "GEORADIUS g 0 0 1 km STOREDIST s",
-                                           "RESTORE s 0 \x12list REPLACE",
+                                           "RESTORE s 0 \7module REPLACE",
                                            "ZRANGESTORE s z 0 1",
                                            "MULTI;RENAME s t;RENAME l t;EXEC"};
     (void)state;
@@ -247,12 +271,39 @@ static void test_redis_file_relative_expiry_counts_from_now(void **state)
     }
 }
 
-static void test_redis_file_missing_string_is_a_loss(void **state)
+static void test_redis_file_keepttl_over_a_list_keeps_the_expiry(void **state)
+{
+    (void)state;
+    assert_string_equal(
+        commands_of_aof("RPUSH k a;PEXPIREAT k 2000000009000;SET k v KEEPTTL"),
+        "*5 $3 SET $1 k $1 v $4 PXAT $13 2000000009000 ");
+}
+
+/* The expiry has passed, which must not make the stream start again. */
+static void test_redis_file_aof_keeps_the_times_of_a_stream(void **state)
+{
+    const char *text = commands_of_aof(
+        "XADD s 1-1 f v;XGROUP CREATE s g 0;PEXPIREAT s 5;XCLAIM s g c 0 1-1 "
+        "TIME 1234 RETRYCOUNT 7 FORCE JUSTID LASTID 1-1;PERSIST s;"
+        "XADD gone 1-1 f v;PEXPIREAT gone 5;XADD gone 1-2 f v");
+    (void)state;
+    assert_non_null(strstr(text, "CREATE $1 s $1 g $3 1-1 "));
+    assert_non_null(strstr(text, "TIME $4 1234 $10 RETRYCOUNT $1 7 "));
+    assert_null(strstr(text, "gone"));
+    assert_int_equal(file.skipped.n_losses, 0);
+}
+
+static void test_redis_file_missing_key_is_a_loss(void **state)
 {
     static const char *const scripts[] = {
-        "SET k v;EVAL script 0", "SET k v;SET h HYLL;PFADD h x",
-        "SET k v;SET s old;SET s new UNKNOWN", "SET k v;SELECT 16;SET s v",
-        "SET k v;SWAPDB 1 16"};
+        "SET k v;EVAL script 0",
+        "SET k v;SET h HYLL;PFADD h x",
+        "SET k v;SET s old;SET s new UNKNOWN",
+        "SET k v;SELECT 16;SET s v",
+        "SET k v;SWAPDB 1 16",
+        "MSET k v s old;SORT l ALPHA STORE s",
+        "MSET k v s old;GEORADIUS g 0 0 1 km STOREDIST s",
+        "SET k v;HSET h f v;HPEXPIREAT h 9 FIELDS 1 f;HSET h g w"};
     (void)state;
     for (size_t i = 0; i < sizeof(scripts) / sizeof(scripts[0]); i++) {
         assert_string_equal(commands_of_aof(scripts[i]), K_IS_V);
@@ -260,11 +311,15 @@ static void test_redis_file_missing_string_is_a_loss(void **state)
     }
 }
 
-static void test_redis_file_old_types_are_skipped(void **state)
+#define OLD_HASH "*4 $4 HSET $1 h $1 f $1 v "
+#define OLD_ZSET "*6 $4 ZADD $1 z $3 1.5 $1 a $3 inf $1 b "
+
+static void test_redis_file_old_types_are_read(void **state)
 {
     (void)state;
-    assert_string_equal(commands_of_golden("rdb-v9-old-types"),
-                        "*5 $3 SET $1 k $1 v $4 PXAT $13 4102444800000 ");
+    assert_string_equal(commands_of_golden("rdb-v9-old-types"), OLD_HASH
+                        "*5 $3 SET $1 k $1 v $4 PXAT $13 4102444800000 *4 $5 "
+                        "RPUSH $1 l $1 a $1 b " OLD_ZSET);
     assert_int_equal(file.error.code, 0);
     assert_int_equal(n_skipped("module values"), 1);
 }
@@ -298,11 +353,10 @@ static void test_redis_file_aof_is_executed(void **state)
     size_t size = read_golden("rdb-aof", data);
     (void)state;
     write_file("a.aof", data, size);
-    assert_string_equal(
-        commands_of(path_of("a.aof")),
-        "*5 $3 SET $1 k $2 vw $4 PXAT $13 4102444800000 " COUNTER);
+    assert_string_equal(commands_of(path_of("a.aof")),
+                        "*5 $3 SET $1 k $2 vw $4 PXAT $13 4102444800000 "
+                        "*3 $5 RPUSH $1 l $1 1 " COUNTER);
     assert_int_equal(file.error.code, 0);
-    assert_int_equal(n_skipped("LPUSH commands"), 1);
     assert_int_equal(n_skipped("incomplete commands at the end"), 1);
     assert_memory_equal(data + size - n_skipped("bytes at the end") - 1, "\n*",
                         2);
@@ -357,9 +411,9 @@ static void test_redis_file_manifest_lists_the_files(void **state)
     (void)state;
     write_file("b.aof", data, size);
     write_file("x.manifest", manifest, sizeof(manifest) - 1);
-    assert_string_equal(
-        commands_of(folder),
-        "*5 $3 SET $1 k $2 vw $4 PXAT $13 4102444800000 " COUNTER);
+    assert_string_equal(commands_of(folder), OLD_HASH
+                        "*5 $3 SET $1 k $2 vw $4 PXAT $13 4102444800000 "
+                        "*5 $5 RPUSH $1 l $1 1 $1 a $1 b " COUNTER OLD_ZSET);
     assert_int_equal(file.error.code, 0);
     assert_int_equal(n_skipped("module values"), 1);
     /* Only the last file may be incomplete. */
@@ -388,14 +442,16 @@ static void test_redis_file_string_replaced_by_a_set_is_ignored(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_redis_file_strings_become_commands),
+        cmocka_unit_test(test_redis_file_keys_become_commands),
         cmocka_unit_test(test_redis_file_current_versions_succeed),
         cmocka_unit_test(test_redis_file_unknown_content_is_rejected),
         cmocka_unit_test(test_redis_file_expired_keys_keep_their_number),
         cmocka_unit_test(test_redis_file_replaced_string_is_not_imported),
         cmocka_unit_test(test_redis_file_relative_expiry_counts_from_now),
-        cmocka_unit_test(test_redis_file_missing_string_is_a_loss),
-        cmocka_unit_test(test_redis_file_old_types_are_skipped),
+        cmocka_unit_test(test_redis_file_keepttl_over_a_list_keeps_the_expiry),
+        cmocka_unit_test(test_redis_file_aof_keeps_the_times_of_a_stream),
+        cmocka_unit_test(test_redis_file_missing_key_is_a_loss),
+        cmocka_unit_test(test_redis_file_old_types_are_read),
         cmocka_unit_test(test_redis_file_damage_is_reported),
         cmocka_unit_test(test_redis_file_aof_is_executed),
         cmocka_unit_test(

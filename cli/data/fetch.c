@@ -1,0 +1,465 @@
+#include "cli/data/fetch.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "cli/output/clock.h"
+#include "node/command/score.h"
+#include "node/resp/number.h"
+#include "node/store/store.h"
+#include "util/array.h"
+
+enum { PAGE_MAX = 1000, WORDS_MAX = 8 };
+
+/* The reading of one key. */
+struct reading {
+    struct fetch *fetch;
+    struct value_writer *writer;
+    int64_t page;  /* elements; halved while a reply is too long */
+    int64_t start; /* of a list: the index of the page */
+    struct bytes group;
+    char cursor[PART_ID_TEXT_MAX + 1];
+    uint64_t n_elements;
+    bool has_changed;
+    struct bytes *pairs;
+    size_t pairs_capacity;
+};
+
+static void fail(struct fetch *f, int rc, const char *problem)
+{
+    if (f->code == EXIT_CODE_OK) {
+        err_set(&f->info, rc, "%s", problem);
+        f->code = EXIT_CODE_REFUSED;
+    }
+}
+
+/* ---- DUMP ---- */
+
+struct pass {
+    struct value_writer *writer;
+    bool wants_groups;
+};
+
+static bool write_of_pass(void *ctx, const struct rdb_part *part)
+{
+    const struct pass *pass = ctx;
+
+    if ((part->kind >= RDB_PART_GROUP) == pass->wants_groups) {
+        value_write_part(pass->writer, part);
+    }
+    return true;
+}
+
+/* A stream is decoded twice, to write its groups first. */
+static void write_dump(struct fetch *f, struct bytes dump)
+{
+    struct value_writer *w = f->writer;
+    struct rdb_dump string;
+    int rc = rdb_read_dump(dump, &string);
+
+    if (rc == 0 && string.encoding == RDB_PLAIN) {
+        value_write_string(w, string.data);
+        return;
+    }
+    rc = rc == ERR_INVALID ? 0 : ERR_CORRUPT;
+    w->kind = rc == 0 ? rdb_value_kind(dump.data[0]) : RDB_NONE;
+    for (int i = w->kind == RDB_STREAM; rc == 0 && i >= 0; i--) {
+        struct byte_reader from = byte_reader(dump.data + 1, dump.size - 1);
+        struct rdb_reader reader = rdb_reader_of(&from);
+        struct pass pass = {w, i == 1};
+        struct rdb_value value = {&reader,       dump.size, dump.size,
+                                  write_of_pass, &pass,     NULL};
+        rc = rdb_value_read(&value, dump.data[0]);
+        rc = rc == 0 && value.excess != NULL ? ERR_CORRUPT : rc;
+    }
+    if (rc != 0) {
+        fail(f, rc, "cannot decode the reply to DUMP");
+    }
+}
+
+/* ---- requests and replies ---- */
+
+/* In the pattern of a command, k stands for the key, g the group, c the cursor,
+ * n the size of a page, and s and e its first and last index. */
+static int send_pattern(struct reading *r, const char *pattern,
+                        redisReply **reply)
+{
+    struct fetch *f = r->fetch;
+    char numbers[WORDS_MAX][NUMBER_TEXT_MAX];
+    const char *args[WORDS_MAX];
+    size_t sizes[WORDS_MAX];
+    struct request command = {0, args, sizes};
+
+    for (int i = 0; *pattern != '\0'; command.n_args = ++i) {
+        struct bytes word = {(const uint8_t *)pattern, strcspn(pattern, " ")};
+        char c = *pattern;
+        pattern += word.size + (pattern[word.size] == ' ');
+        if (c == 'n' || c == 's' || c == 'e') {
+            (void)number_format(numbers[i], c == 'n'   ? r->page
+                                            : c == 's' ? r->start
+                                                       : r->start + r->page);
+            word = bytes_of(numbers[i]);
+        }
+        word = c == 'k'   ? r->writer->key
+               : c == 'g' ? r->group
+               : c == 'c' ? bytes_of(r->cursor)
+                          : word;
+        args[i] = (const char *)word.data;
+        sizes[i] = word.size;
+    }
+    /* The name must end with NUL. */
+    (void)snprintf(numbers[0], sizeof numbers[0], "%.*s", (int)sizes[0],
+                   args[0]);
+    args[0] = numbers[0];
+    return client_call(f->client, CLIENT_READ, &command,
+                       clock_now_ms() + f->timeout_ms, reply, &f->info);
+}
+
+static bool says(const struct fetch *f, const char *words)
+{
+    return strstr(f->info.message, words) != NULL;
+}
+
+/* Returns the reply, which the caller frees. NULL after a failure, or if the
+ * key or its group has been deleted or replaced. */
+static redisReply *call(struct reading *r, const char *pattern)
+{
+    struct fetch *f = r->fetch;
+    redisReply *reply = NULL;
+
+    while (f->code == EXIT_CODE_OK && reply == NULL) {
+        int code = clock_interrupted() ? EXIT_CODE_INTERRUPTED
+                                       : send_pattern(r, pattern, &reply);
+        bool refused = code == EXIT_CODE_REFUSED;
+        if (refused && (says(f, "WRONGTYPE") || says(f, "NOGROUP") ||
+                        says(f, "no such key"))) {
+            r->has_changed = true;
+            return NULL;
+        }
+        if (refused && r->page > 1 && strncmp(f->info.message, "ERR", 3) == 0) {
+            r->page /= 2;
+            continue;
+        }
+        if (code == EXIT_CODE_INTERRUPTED) {
+            err_set(&f->info, ERR_STOPPED, "interrupted");
+        }
+        f->code = code;
+    }
+    if (ferror(r->writer->out)) {
+        fail(f, ERR_IO, "cannot write the output");
+    }
+    return reply;
+}
+
+static size_t size_of(const redisReply *array)
+{
+    return array != NULL && array->type == REDIS_REPLY_ARRAY ? array->elements
+                                                             : 0;
+}
+
+/* An element that must exist; else a null, after a failure. */
+static const redisReply *at(struct reading *r, const redisReply *array,
+                            size_t i)
+{
+    static const redisReply null = {.type = REDIS_REPLY_NIL};
+
+    if (i < size_of(array)) {
+        return array->element[i];
+    }
+    fail(r->fetch, ERR_PROTOCOL, "unexpected reply");
+    return &null;
+}
+
+static struct bytes text_of(const redisReply *reply)
+{
+    return reply->str != NULL
+               ? (struct bytes){(const uint8_t *)reply->str, reply->len}
+               : bytes_of("");
+}
+
+/* Of an array of names and values; NULL if it is absent or null. */
+static const redisReply *named(const redisReply *array, const char *name)
+{
+    for (size_t i = 0; i + 1 < size_of(array); i += 2) {
+        if (bytes_is(text_of(array->element[i]), name) &&
+            array->element[i + 1]->type != REDIS_REPLY_NIL) {
+            return array->element[i + 1];
+        }
+    }
+    return NULL;
+}
+
+/* 0-0 for NULL. */
+static struct rdb_id id_of(struct reading *r, const redisReply *reply)
+{
+    struct rdb_id id = {0, 0};
+
+    if (reply != NULL && !part_id_parse(text_of(reply), &id)) {
+        fail(r->fetch, ERR_PROTOCOL, "unexpected id in a reply");
+    }
+    return id;
+}
+
+static void emit(struct reading *r, const struct rdb_part *part)
+{
+    if (r->fetch->code == EXIT_CODE_OK) {
+        r->n_elements += part->kind <= RDB_PART_ENTRY;
+        value_write_part(r->writer, part);
+    }
+}
+
+/* ---- pages ---- */
+
+static void read_scanned(struct reading *r, const char *pattern)
+{
+    enum rdb_kind kind = r->writer->kind;
+    redisReply *reply;
+
+    memcpy(r->cursor, "0", 2);
+    while ((reply = call(r, pattern)) != NULL) {
+        const redisReply *page = at(r, reply, 1);
+        for (size_t i = 0; i < size_of(page); i += kind == RDB_SET ? 1 : 2) {
+            struct rdb_part part = {.name = text_of(at(r, page, i))};
+            if (kind == RDB_HASH) {
+                part.value = text_of(at(r, page, i + 1));
+            } else if (kind == RDB_ZSET &&
+                       !score_parse(text_of(at(r, page, i + 1)), &part.score)) {
+                fail(r->fetch, ERR_PROTOCOL, "unexpected score in a reply");
+            }
+            emit(r, &part);
+        }
+        (void)snprintf(r->cursor, sizeof r->cursor, "%s",
+                       (const char *)text_of(at(r, reply, 0)).data);
+        freeReplyObject(reply);
+        if (strcmp(r->cursor, "0") == 0) {
+            break;
+        }
+    }
+}
+
+/* Pages overlap by one element, which shows if the indexes have moved. Elements
+ * beyond the first length are left out, or a fast writer could keep it going.
+ */
+static void read_list(struct reading *r, uint64_t length)
+{
+    redisReply *reply, *before = NULL;
+
+    while (r->n_elements < length &&
+           (reply = call(r, "LRANGE k s e")) != NULL) {
+        size_t n = size_of(reply), first = before != NULL;
+        r->has_changed |=
+            before != NULL &&
+            (n == 0 ||
+             bytes_compare(text_of(at(r, before, size_of(before) - 1)),
+                           text_of(at(r, reply, 0))) != 0);
+        for (size_t i = first; i < n && r->n_elements < length; i++) {
+            emit(r, &(struct rdb_part){.name = text_of(at(r, reply, i))});
+        }
+        freeReplyObject(before);
+        before = reply;
+        r->start += (int64_t)n - 1;
+        if (n <= first) {
+            break;
+        }
+    }
+    freeReplyObject(before);
+}
+
+/* False if no id follows. */
+static bool continue_after(struct reading *r, struct rdb_id id)
+{
+    r->cursor[0] = '(';
+    (void)part_id_format(id, r->cursor + 1);
+    return id.ms < UINT64_MAX || id.seq < UINT64_MAX;
+}
+
+static uint64_t read_time_ms(struct reading *r)
+{
+    redisReply *reply = call(r, "TIME");
+    int64_t s = 0, us = 0;
+
+    (void)number_parse(text_of(at(r, reply, 0)), &s);
+    (void)number_parse(text_of(at(r, reply, 1)), &us);
+    freeReplyObject(reply);
+    return (uint64_t)s * 1000 + (uint64_t)us / 1000;
+}
+
+static void read_pending(struct reading *r, uint64_t n_max)
+{
+    struct rdb_part part = {.kind = RDB_PART_PENDING, .group = r->group};
+    redisReply *reply;
+    bool more = n_max > 0;
+
+    memcpy(r->cursor, "-", 2);
+    while (more && (reply = call(r, "XPENDING k g c + n")) != NULL) {
+        uint64_t now_ms = read_time_ms(r);
+        size_t n = size_of(reply);
+        for (size_t i = 0; i < n; i++) {
+            const redisReply *row = at(r, reply, i);
+            uint64_t idle_ms = (uint64_t)at(r, row, 2)->integer;
+            part.id = id_of(r, at(r, row, 0));
+            part.name = text_of(at(r, row, 1));
+            part.time_ms = idle_ms < now_ms ? now_ms - idle_ms : 0;
+            part.count = at(r, row, 3)->integer;
+            emit(r, &part);
+        }
+        freeReplyObject(reply);
+        more = n > 0 && n < n_max && continue_after(r, part.id);
+        n_max -= n;
+    }
+}
+
+static void read_group(struct reading *r, const redisReply *info)
+{
+    const redisReply *n_read = named(info, "entries-read");
+    const redisReply *n_pending = named(info, "pending");
+    redisReply *consumers;
+
+    r->group = text_of(at(r, info, 1));
+    emit(r, &(struct rdb_part){.kind = RDB_PART_GROUP,
+                               .group = r->group,
+                               .id = id_of(r, named(info, "last-delivered-id")),
+                               .count = n_read != NULL ? n_read->integer : -1});
+    consumers = call(r, "XINFO CONSUMERS k g");
+    for (size_t i = 0; i < size_of(consumers); i++) {
+        emit(r, &(struct rdb_part){.kind = RDB_PART_CONSUMER,
+                                   .group = r->group,
+                                   .name =
+                                       text_of(at(r, at(r, consumers, i), 1))});
+    }
+    freeReplyObject(consumers);
+    read_pending(r, n_pending != NULL ? (uint64_t)n_pending->integer : 0);
+}
+
+static void emit_entry(struct reading *r, struct rdb_id id,
+                       const redisReply *fields)
+{
+    size_t n = size_of(fields);
+
+    if (array_reserve(&r->pairs, &r->pairs_capacity, n + 1, sizeof *r->pairs) !=
+        0) {
+        fail(r->fetch, ERR_NOMEM, "out of memory");
+        return;
+    }
+    for (size_t i = 0; i < n; i++) {
+        r->pairs[i] = text_of(at(r, fields, i));
+    }
+    emit(r, &(struct rdb_part){.kind = RDB_PART_ENTRY,
+                               .id = id,
+                               .pairs = r->pairs,
+                               .n_pairs = n / 2});
+}
+
+/* The groups are read first, so they have delivered no more than is read. */
+static void read_stream(struct reading *r)
+{
+    struct rdb_part state = {.kind = RDB_PART_STATE};
+    redisReply *reply = call(r, "XINFO GROUPS k");
+    const redisReply *n_added;
+    bool more = true;
+
+    for (size_t i = 0; i < size_of(reply); i++) {
+        read_group(r, at(r, reply, i));
+    }
+    freeReplyObject(reply);
+    reply = call(r, "XINFO STREAM k");
+    state.id = id_of(r, named(reply, "last-generated-id"));
+    state.max_deleted_id = id_of(r, named(reply, "max-deleted-entry-id"));
+    n_added = named(reply, "entries-added");
+    state.count = n_added != NULL ? n_added->integer : 0;
+    freeReplyObject(reply);
+    memcpy(r->cursor, "-", 2);
+    while (more && (reply = call(r, "XRANGE k c + COUNT n")) != NULL) {
+        more = size_of(reply) > 0;
+        for (size_t i = 0; more && i < size_of(reply); i++) {
+            struct rdb_id id = id_of(r, at(r, at(r, reply, i), 0));
+            more = !rdb_id_less(state.id, id);
+            if (more) {
+                emit_entry(r, id, at(r, at(r, reply, i), 1));
+                more = continue_after(r, id);
+            }
+        }
+        freeReplyObject(reply);
+    }
+    if (state.count < (int64_t)r->n_elements) {
+        state.count = (int64_t)r->n_elements;
+    }
+    emit(r, &state);
+}
+
+static void read_collection(struct reading *r, enum rdb_kind kind)
+{
+    static const char *const commands[][2] = {
+        [RDB_HASH] = {"HLEN k", "HSCAN k c COUNT n"},
+        [RDB_LIST] = {"LLEN k", NULL},
+        [RDB_SET] = {"SCARD k", "SSCAN k c COUNT n"},
+        [RDB_ZSET] = {"ZCARD k", "ZSCAN k c COUNT n"},
+        [RDB_STREAM] = {"XLEN k", NULL}};
+    redisReply *reply = call(r, commands[kind][0]);
+    uint64_t length = reply != NULL ? (uint64_t)reply->integer : 0;
+
+    freeReplyObject(reply);
+    r->writer->kind = kind;
+    if (kind == RDB_STREAM) {
+        read_stream(r);
+    } else if (kind == RDB_LIST) {
+        read_list(r, length);
+    } else {
+        read_scanned(r, commands[kind][1]);
+    }
+    r->has_changed |= r->n_elements != length;
+}
+
+static void read_pages(struct reading *r)
+{
+    redisReply *type = call(r, "TYPE k"), *value;
+    struct bytes name = type != NULL ? text_of(type) : bytes_of("none");
+    uint8_t kind = STORE_STRING;
+
+    while (kind <= STORE_STREAM && !bytes_is(name, store_type_name(kind))) {
+        kind++;
+    }
+    if (kind > STORE_STREAM) {
+        r->fetch->n_foreign += !bytes_is(name, "none");
+    } else if (kind != STORE_STRING) {
+        read_collection(r, (enum rdb_kind)kind);
+    } else if ((value = call(r, "GET k")) != NULL) {
+        if (value->type == REDIS_REPLY_STRING) {
+            value_write_string(r->writer, text_of(value));
+        }
+        freeReplyObject(value);
+    }
+    freeReplyObject(type);
+}
+
+int fetch_value(struct fetch *f, struct bytes key, uint64_t expire_at_ms,
+                const redisReply *dump)
+{
+    struct reading r = {.fetch = f, .writer = f->writer, .page = PAGE_MAX};
+    redisReply *own = NULL;
+
+    value_write_begin(f->writer, key, expire_at_ms);
+    if (dump == NULL && f->code == EXIT_CODE_OK) {
+        f->code =
+            client_connect(f->client, clock_now_ms() + f->timeout_ms, &f->info);
+    }
+    if (dump == NULL && f->code == EXIT_CODE_OK &&
+        f->client->info.node_id != 0) {
+        int code = send_pattern(&r, "DUMP k", &own);
+        f->code = code == EXIT_CODE_REFUSED ? EXIT_CODE_OK : code;
+        dump = own;
+    }
+    if (dump == NULL || dump->type == REDIS_REPLY_ERROR) {
+        read_pages(&r);
+    } else if (dump->type == REDIS_REPLY_STRING) {
+        write_dump(f, text_of(dump));
+    }
+    /* After a failure, the output must not look complete. */
+    if (f->code == EXIT_CODE_OK && value_write_end(f->writer) != 0) {
+        fail(f, ERR_NOMEM, "out of memory");
+    }
+    f->n_changed += r.has_changed;
+    freeReplyObject(own);
+    free(r.pairs);
+    return f->code;
+}

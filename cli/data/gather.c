@@ -1,0 +1,100 @@
+#include "cli/data/gather.h"
+
+static struct bytes key_of(const struct record *r)
+{
+    return (struct bytes){(const uint8_t *)r->key, r->key_size};
+}
+
+int gather_end(struct gather *g, struct record *record, struct err_info *info)
+{
+    struct bytes key = parcel_key(&g->parcel);
+    int rc = parcel_end(&g->parcel, info);
+
+    if (g->n_parts > 0) {
+        return err_set(info, ERR_INVALID,
+                       "part %llu of a collection is missing after \"more\"",
+                       (unsigned long long)g->n_parts + 1);
+    }
+    if (rc != 0 || g->deletion.failed) {
+        return rc != 0 ? rc : err_set(info, ERR_NOMEM, "out of memory");
+    }
+    g->is_open = false;
+    *record = (struct record){.key_size = key.size};
+    if (g->parcel.kind == RDB_NONE) {
+        record->command = (const char *)buffer_data(&g->deletion);
+        record->command_size = buffer_size(&g->deletion);
+        record->key = (char *)(uintptr_t)record->command + g->key_offset;
+    } else {
+        record->key = (char *)(uintptr_t)key.data;
+        record->kind = g->parcel.kind;
+        record->parcel = &g->parcel;
+        record->expire_at_ms = g->expire_at_ms;
+    }
+    return GATHER_DONE;
+}
+
+static void add_command(struct gather *g, const struct record *r)
+{
+    const uint8_t *start = (const uint8_t *)r->command;
+    size_t key_end = (size_t)(r->key - r->command) + r->key_size + 2;
+    struct keyless_command command = {
+        .before = {start, r->head_size},
+        .after = {start + key_end, r->command_size - key_end}};
+
+    g->parcel.kind = r->kind;
+    parcel_add_command(&g->parcel, &command);
+}
+
+static int continue_open(struct gather *g, struct record *r, uint64_t line,
+                         struct err_info *info)
+{
+    enum rdb_kind kind = g->parcel.kind;
+    bool is_same = g->n_parts == 0 &&
+                   bytes_compare(key_of(r), parcel_key(&g->parcel)) == 0;
+    int rc;
+
+    if (is_same && r->role >= RECORD_ADDS &&
+        (kind == RDB_NONE || kind == r->kind)) {
+        add_command(g, r);
+        g->last_line = line;
+        return GATHER_MORE;
+    }
+    if (is_same && r->role == RECORD_EXPIRES && kind != RDB_NONE) {
+        g->expire_at_ms = r->expire_at_ms;
+        g->last_line = line;
+        return gather_end(g, r, info);
+    }
+    rc = gather_end(g, r, info);
+    return rc < 0 ? rc : GATHER_BEFORE;
+}
+
+int gather_record(struct gather *g, struct record *record, uint64_t line,
+                  struct err_info *info)
+{
+    if (g->is_open) {
+        return continue_open(g, record, line, info);
+    }
+    if (record->role == RECORD_APPENDS) {
+        return err_set(info, ERR_INVALID,
+                       "the command cannot be repeated, so DEL of its key must "
+                       "precede it; --format aof executes commands first, "
+                       "redis-cli --pipe sends any");
+    }
+    if (record->role != RECORD_DELETES) {
+        return GATHER_PASS;
+    }
+    g->is_open = true;
+    g->first_line = g->last_line = line;
+    g->expire_at_ms = 0;
+    parcel_begin(&g->parcel, key_of(record), RDB_NONE);
+    buffer_clear(&g->deletion);
+    buffer_append(&g->deletion, record->command, record->command_size);
+    g->key_offset = (size_t)(record->key - record->command);
+    return GATHER_MORE;
+}
+
+void gather_close(struct gather *g)
+{
+    parcel_close(&g->parcel);
+    buffer_close(&g->deletion);
+}

@@ -1,0 +1,44 @@
+/* The commands that build a collection from its parts, on a key that does not
+ * exist. They work on a node and on Redis 7.0.
+ *
+ * A pending entry can outlive its entry, but XCLAIM needs one. So the commands
+ * for groups are `early`: they must run before the others, while the stream is
+ * empty. They add a placeholder for each pending entry, and remove it again.
+ * No command sets the idle time of a consumer, so that starts again. */
+#ifndef CLI_DATA_PART_COMMANDS_H
+#define CLI_DATA_PART_COMMANDS_H
+
+#include "node/resp/buffer.h"
+#include "util/rdb_value.h"
+
+enum { PART_ID_TEXT_MAX = 42 };
+
+/* A command in RESP without the bulk string of its key; borrowed. */
+struct keyless_command {
+    struct bytes before, after;
+    bool early;
+};
+typedef void part_command_cb(void *ctx, const struct keyless_command *command);
+
+/* Zeroed before the first part_commands_begin. */
+struct part_commands {
+    part_command_cb *on_command;
+    void *ctx;
+    enum rdb_kind kind;
+    struct buffer args; /* after the key; `failed`: out of memory */
+    size_t n_args;
+    struct rdb_id placeholder_id, entry_id; /* the last ones; 0-0: none */
+};
+
+void part_commands_begin(struct part_commands *c, enum rdb_kind kind,
+                         part_command_cb *on_command, void *ctx);
+void part_commands_add(struct part_commands *c, const struct rdb_part *part);
+/* Errors: ERR_NOMEM, also of an earlier call. */
+int part_commands_end(struct part_commands *c);
+void part_commands_close(struct part_commands *c);
+
+/* Write "ms-seq". The result borrows from `text`. */
+struct bytes part_id_format(struct rdb_id id, char text[PART_ID_TEXT_MAX]);
+bool part_id_parse(struct bytes text, struct rdb_id *out);
+
+#endif

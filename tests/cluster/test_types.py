@@ -1,0 +1,325 @@
+#!/usr/bin/python3
+"""The five types of collections in DUMP, RESTORE and the verbs of concordctl,
+on one node beside a real Redis. Arguments: concordctl concordkv."""
+import json
+import os
+import random
+import shutil
+import socket
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+import unittest
+from pathlib import Path
+
+import redis
+
+CTL, PROGRAM = (os.path.abspath(sys.argv.pop(1)) for _ in range(2))
+LATER = 4102444800000
+BIG = [b'%d' % i + b'x' * 200 for i in range(5000)]  # four pieces of an import
+ODD = [b'', b'\xff\0\r\n', b'-5', b'300', b'-70000', b'%d' % 2**40, b'007', b'y' * 70,
+       b'z' * 5000, 'é"{['.encode(), b'w' * 16378]
+
+
+def connect(port, db=0):
+    client = redis.Redis('127.0.0.1', port, db)
+    client.response_callbacks.clear()
+    return client.execute_command
+
+
+def fill_stream(call, key, values):
+    for i, value in enumerate(values):
+        call('XADD', key, f'{i + 1}-{9 - i % 9}', 'f', value, *(('g', i) if i % 5 == 0 else ()))
+    call('XGROUP', 'CREATE', key, b'g\xff', 0)
+    call('XGROUP', 'CREATE', key, 'idle', '$')
+    call('XGROUP', 'CREATECONSUMER', key, 'idle', 'nobody')
+    for consumer in 'bab':
+        call('XREADGROUP', 'GROUP', b'g\xff', consumer, 'COUNT', len(values) // 4,
+             'STREAMS', key, '>')
+    call('XCLAIM', key, b'g\xff', 'c', 0, '2-8', 'RETRYCOUNT', 7, 'TIME', 1234)
+    call('XDEL', key, '3-7')  # these stay pending
+    call('XTRIM', key, 'MINID', 2)
+
+
+def fill(call):
+    call('SET', 'string', 'v', 'PXAT', LATER)
+    for name, items in (('small', ODD[:7]), ('numbers', ODD[2:6]), ('odd', ODD), ('big', BIG)):
+        call('RPUSH', f'list:{name}', *items, items[0])
+        call('SADD', f'set:{name}', *items)
+        call('HSET', f'hash:{name}', *(x for item in items for x in (item, item[::-1])))
+        scores = ['-inf', 0.1, 1e300, 'inf'] + list(range(len(items)))
+        call('ZADD', f'zset:{name}', *(x for pair in zip(scores, items) for x in pair))
+        call('PEXPIREAT', f'list:{name}', LATER)
+    fill_stream(call, 'stream:odd', ODD)
+    fill_stream(call, 'stream:big', BIG[:1600])
+    call('XGROUP', 'CREATE', 'stream:new', 'g', '$', 'MKSTREAM')
+    call('XADD', b'stream:empty\xff', 'MAXLEN', 0, f'{2**64 - 1}-{2**64 - 1}', 'f', 'v')
+
+
+def pairs(flat):
+    return dict(zip(flat[::2], flat[1::2]))
+
+
+def stream_of(call, key, times):
+    info = pairs(call('XINFO', 'STREAM', key, 'FULL', 'COUNT', 0))
+    groups = [pairs(group) for group in info[b'groups']]
+    return ([info[name] for name in (b'entries', b'last-generated-id', b'entries-added',
+                                     b'max-deleted-entry-id')],
+            [(g[b'name'], g[b'last-delivered-id'], g[b'entries-read'], g[b'lag'],
+              [row if times else (row[:2], row[3]) for row in g[b'pending']],
+              [pairs(c)[b'name'] for c in g[b'consumers']]) for g in groups])
+
+
+def contents(call, times=True):
+    """times: with those at which pending entries were delivered."""
+    readers = {
+        b'string': lambda key: call('GET', key),
+        b'list': lambda key: call('LRANGE', key, 0, -1),
+        b'set': lambda key: set(call('SMEMBERS', key)),
+        b'hash': lambda key: pairs(call('HGETALL', key)),
+        b'zset': lambda key: call('ZRANGE', key, 0, -1, 'WITHSCORES'),
+        b'stream': lambda key: stream_of(call, key, times)}
+    return {key: (readers[call('TYPE', key)](key), call('PEXPIRETIME', key))
+            for key in call('KEYS', '*')}
+
+
+class Cutter:
+    """A proxy that closes the connection instead of passing on the replies to
+    those transactions whose numbers are in `cuts`."""
+
+    def __init__(self, port, cuts):
+        self.target, self.cuts, self.count = port, cuts, 0
+        self.listener = socket.create_server(('127.0.0.1', 0))
+        self.port = self.listener.getsockname()[1]
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def accept(self):
+        while True:
+            client, _ = self.listener.accept()
+            node = socket.create_connection(('127.0.0.1', self.target))
+            for ends in ((client, node, False), (node, client, True)):
+                threading.Thread(target=self.copy, args=ends, daemon=True).start()
+
+    def copy(self, source, sink, replies):
+        with source:
+            try:
+                while data := source.recv(1 << 20):
+                    if replies and data.endswith(b'\r\n') and b'\r\n:' in data:
+                        self.count += 1
+                        if self.count in self.cuts:
+                            break
+                    sink.sendall(data)
+                sink.shutdown(socket.SHUT_RDWR)
+            except OSError:
+                pass
+
+
+class Types(unittest.TestCase):
+    @classmethod
+    def start(cls, command, *options):
+        """Start a server on two free ports; returns the first."""
+        for port in random.sample(range(20000, 32000, 2), 10):
+            words = [str(word).format(port, port + 1) for word in (command, *options)]
+            server = subprocess.Popen(words, stdout=subprocess.DEVNULL,
+                                      stderr=subprocess.DEVNULL, cwd=cls.dir)
+            cls.addClassCleanup(server.wait)
+            cls.addClassCleanup(server.kill)
+            deadline = time.monotonic() + 60
+            while server.poll() is None and time.monotonic() < deadline:
+                try:
+                    if b'process_id:%d\r' % server.pid in connect(port)('INFO'):
+                        connect(port)('DBSIZE')
+                        return port
+                except redis.RedisError:
+                    pass
+                time.sleep(0.05)
+        raise RuntimeError(f'{command} does not start')
+
+    @classmethod
+    def start_node(cls, *options):
+        return cls.start(PROGRAM, '--listen-client', '127.0.0.1:{0}', '--listen-peer',
+                         '127.0.0.1:{1}', '--segment-bytes', '4m', *options)
+
+    @classmethod
+    def start_redis(cls, *options):
+        return cls.start('./redis-server', '--bind', '127.0.0.1', '--port', '{0}', '--save', '',
+                         '--appendonly', 'yes', '--appendfsync', 'no', *options)
+
+    @classmethod
+    def setUpClass(cls):
+        folder = tempfile.TemporaryDirectory()
+        cls.addClassCleanup(folder.cleanup)
+        cls.dir = Path(folder.name)
+        cls.port = cls.start_node('--data-dir', 'node{0}', '--id', 1,
+                                  '--initial-cluster', '1=127.0.0.1:{1}')
+        # The same program, from a package that starts no service.
+        (cls.dir / 'redis-server').symlink_to(shutil.which('redis-check-rdb'))
+        cls.redis_port = cls.start_redis()
+        cls.node, cls.redis = connect(cls.port), connect(cls.redis_port)
+        fill(cls.redis)
+        cls.redis('SAVE')
+        cls.wanted = contents(cls.redis)
+
+    def setUp(self):
+        self.node('FLUSHALL')
+
+    def ctl(self, *words, data=b'', code=0, port=None):
+        """stdout; stderr if the verb is to fail."""
+        done = subprocess.run([CTL, *map(str, words)], input=data, capture_output=True,
+                              cwd=self.dir, timeout=120, env=dict(
+                                  os.environ, CONCORDKV_ENDPOINTS=f'127.0.0.1:{port or self.port}'))
+        self.assertEqual(done.returncode, code, done.stderr)
+        return done.stderr.decode() if code else done.stdout
+
+    def assert_equal(self, found, wanted):
+        self.assertEqual(found.keys(), wanted.keys())
+        self.assertEqual([key for key in wanted if found[key] != wanted[key]], [])
+
+    def test_dumps_restore_in_both_directions(self):
+        back = connect(self.redis_port, 1)
+        self.addCleanup(back, 'FLUSHDB')
+        self.redis('CONFIG', 'SET', 'sanitize-dump-payload', 'yes')
+        for source, target in ((self.redis, self.node), (self.node, back)):
+            for key, (_, expiry) in self.wanted.items():
+                target('RESTORE', key, max(expiry, 0), source('DUMP', key), 'ABSTTL')
+            self.assert_equal(contents(target), self.wanted)
+        self.assertEqual(back('XREVRANGE', 'stream:odd', '+', '-'),
+                         self.redis('XREVRANGE', 'stream:odd', '+', '-'))
+
+    def test_files_of_redis_import_to_its_contents(self):
+        self.node('SET', 'list:big', 'replaced')
+        self.node('RPUSH', 'list:big:concordctl-import', 'of a killed run')
+        for _ in range(2):
+            self.ctl('import', 'dump.rdb')
+            self.assert_equal(contents(self.node), self.wanted)
+        # The log lacks the counts of entries read, so Redis must load it too.
+        shutil.copytree(self.dir / 'appendonlydir', self.dir / 'copy' / 'appendonlydir')
+        port = self.start_redis('--dir', 'copy')
+        self.ctl('import', 'copy/appendonlydir', '--db', 0)
+        self.assert_equal(contents(self.node), contents(connect(port)))
+        self.node('FLUSHALL')
+        self.ctl('import', data=(self.dir / 'dump.rdb').read_bytes() +
+                 b'*2\r\n$3\r\nDEL\r\n$4\r\nnone\r\n')
+        self.assert_equal(contents(self.node), self.wanted)
+
+    def test_export_imports_back(self):
+        self.ctl('import', 'dump.rdb')
+        for name in ('all.jsonl', 'all.json', 'all.resp', 'all.aof'):
+            self.ctl('export', name)
+            self.ctl('import', name, '--db', 1)
+            self.assert_equal(contents(connect(self.port, 1)), self.wanted)
+            connect(self.port, 1)('FLUSHDB')
+        json.loads((self.dir / 'all.json').read_text())
+        back = connect(self.redis_port, 1)
+        self.addCleanup(back, 'FLUSHDB')
+        subprocess.run(['redis-cli', '-p', str(self.redis_port), '-n', '1', '--pipe'], check=True,
+                       input=(self.dir / 'all.resp').read_bytes(), capture_output=True)
+        self.assert_equal(contents(back), self.wanted)
+
+    def test_export_in_pages_imports_back_from_a_pipe(self):
+        for form in ('jsonl', 'resp'):
+            self.ctl('import', data=self.ctl('export', '--format', form, port=self.redis_port))
+            self.assert_equal(contents(self.node, False), contents(self.redis, False))
+
+    def test_collection_too_large_for_dump_is_exported(self):
+        self.node('SADD', 'first', 1)
+        for i in range(5):
+            self.node('RPUSH', 'list', bytes([65 + i]) * (7 << 20))
+        with self.assertRaisesRegex(redis.ResponseError, 'reply is longer'):
+            self.node('DUMP', 'list')
+        lines = [json.loads(line) for line in self.ctl('export').splitlines()]
+        self.assertEqual([(v[0], len(v)) for line in lines[1:] for v in line['value']],
+                         [(c, 7 << 20) for c in 'ABCDE'])
+
+    def test_lost_replies_double_nothing(self):
+        data = self.ctl('export', '--match', 'list:[bs]*', port=self.redis_port)
+        wanted = {key: self.wanted[key] for key in (b'list:big', b'list:small')}
+        for cut in range(1, 7):
+            proxy = Cutter(self.port, {cut, cut + 3})
+            self.ctl('import', '--direct', data=data, port=proxy.port)
+            self.assertGreater(proxy.count, cut)
+            self.assert_equal(contents(self.node), wanted)
+
+    def test_incomplete_collection_is_resumed_at_its_start(self):
+        lines = self.ctl('export', '--match', 'list:big', port=self.redis_port).splitlines(True)
+        lines.insert(0, b'{"key":"a","value":"1"}\n')
+        self.assertIn('--from-line 2', self.ctl('import', data=b''.join(lines[:-1]), code=2))
+        self.assertEqual(self.node('KEYS', '*'), [b'a'])
+        self.assertIn('"part"', self.ctl('import', '--from-line', 3, data=b''.join(lines), code=2))
+        self.ctl('import', '--from-line', 2, data=b''.join(lines))
+        self.assertEqual(contents(self.node)[b'list:big'], self.wanted[b'list:big'])
+        self.assertIn('--from-line 2', self.ctl(
+            'import', data=b'SET a 1\nDEL l\nRPUSH l 1\nINCR a\n', code=2))
+
+    def test_written_by_hand_is_checked(self):
+        self.ctl('import', data=b'{"value":{"f":1},"type":"hash","key":"h"}')
+        self.ctl('import', data=b'HSET h g 2\nDEL l\nRPUSH l a\nLPUSH l b\nSET k v\nDEL k\n')
+        wanted = {b'h': ({b'f': b'1', b'g': b'2'}, -1), b'l': ([b'b', b'a'], -1)}
+        for data, cause in (
+                (b'RPUSH l c\n', 'DEL of its key'),
+                (b'ZADD z INCR 1 m\n', 'DEL of its key'),
+                (b'DEL h\nHSET h f 1 g\n', 'wrong number'),
+                (b'{"key":"l","value":["a"]}', '"type"'),
+                (b'{"key":"l","type":"list","value":[["a"]]}', 'not a string'),
+                (b'{"key":"l","type":"list","value":["a"],"ttl":1}', 'unknown'),
+                (b'{"key":"l","type":"zset","value":[["a","nan"]]}', 'score'),
+                (b'{"key":"l","type":"hash","value":[["a"]]}', 'two elements'),
+                (b'{"key":"l","type":"stream","value":[{"id":"0-0","fields":[1,2]}]}', 'larger')):
+            self.assertIn(cause, self.ctl('import', data=data, code=2))
+        self.assert_equal(contents(self.node), wanted)
+
+    def test_tables_refuse_collections_unless_partial(self):
+        self.node('SET', 'k', 'v')
+        self.node('SADD', 's', 'm')
+        for name in ('some.csv', 'some.tsv'):
+            self.assertIn('1 keys are not strings', self.ctl('export', name, code=3))
+            self.assertFalse((self.dir / name).exists())
+        self.assertEqual(self.ctl('export', '--partial', '--format', 'tsv'), b'k\tv\n')
+
+    def test_get_and_scan_print_elements(self):
+        self.node('HSET', 'h', 'f', 'a\tb')
+        self.node('XADD', 's', '1-1', 'f', 'v')
+        self.node('ZADD', 'z', 0.1, 'm')
+        self.assertEqual(self.ctl('get', 'h'), b'f\ta\\tb\n')
+        self.assertEqual(json.loads(self.ctl('get', 'z', '-o', 'json')),
+                         {'key': 'z', 'type': 'zset', 'value': [['m', 0.1]]})
+        self.assertEqual(self.ctl('scan', '--values'),
+                         b'h\tf\ta\\tb\ns\t1-1\tf\tv\nz\tm\t0.1\n')
+        self.assertIn('needs a string', self.ctl('get', 'h', '--raw', code=3))
+
+    def test_backups_restore_each_state(self):
+        states = []
+
+        def back_up():
+            index = json.loads(self.ctl('backup', 'backup', '-o', 'json'))['index']
+            self.ctl('verify', 'backup')
+            states.append((index, contents(self.node)))
+
+        self.ctl('import', 'dump.rdb')
+        back_up()
+        self.node('DEL', 'hash:big')
+        self.node('RENAME', 'zset:big', 'set:big')
+        self.node('LPOP', 'list:big', 10)
+        self.node('SPOP', 'set:odd', 3)
+        self.node('XACK', 'stream:big', b'g\xff', '4-6')
+        self.node('COPY', 'stream:big', 'copy')
+        back_up()
+        self.node('RESTORE', 'hash:big', 0, self.redis('DUMP', 'hash:big'))
+        self.node('RENAME', 'list:big', 'copy')
+        self.node('XREADGROUP', 'GROUP', b'g\xff', 'd', 'COUNT', 5, 'STREAMS', 'stream:big', '>')
+        back_up()
+        for index, wanted in states:
+            self.ctl('restore', 'backup', '--at', index, '--data-dir', f'at{index}',
+                     '--cluster-name', 'new', '--initial-cluster', '1=127.0.0.1:1')
+            port = self.start_node('--data-dir', f'at{index}')
+            self.assert_equal(contents(connect(port)), wanted)
+        text = self.ctl('inspect', 'snapshot', f'at{states[0][0]}', '--entries').decode()
+        self.assertRegex(text, r'"hash:big"  hash of 5000  id \d+ ')
+        self.assertRegex(text, r'key +id \d+  place "')
+        self.assertIn(b'v2 XREADGROUP', self.ctl('inspect', 'log', f'node{self.port}', '--entries'))
+
+
+if __name__ == '__main__':
+    unittest.main()
