@@ -153,7 +153,8 @@ class Monitoring(unittest.TestCase):
                 self.assertNotIn(text, page)
 
     def test_slowlog_has_no_passwords(self):
-        for line in ('CONFIG SET slowlog-log-slower-than 0 slowlog-max-len 1024',
+        for line in ('SLOWLOG RESET',  # a slow SET of another test may be there
+                     'CONFIG SET slowlog-log-slower-than 0 slowlog-max-len 1024',
                      'AUTH hidden', 'HELLO 2 AUTH default hidden',
                      'ACL SETUSER u >hidden', 'CONFIG SET requirepass hidden',
                      'DEL shown'):

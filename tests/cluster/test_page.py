@@ -27,6 +27,8 @@ class Page(unittest.TestCase):
         return dict(re.findall(r'^(\w+):(.*)\r$', self.cluster.call(node, 'INFO'), re.M))
 
     def test_policy_allows_only_the_page_and_the_members(self):
+        # A node that has just started learns the addresses from the next summaries.
+        wait(lambda: self.cluster.get(1, '/')[0]['Content-Security-Policy'].count('http://') == 2)
         headers, page = self.cluster.get(1, '/')
         policy = dict(rule.split(' ', 1) for rule in headers['Content-Security-Policy'].split('; '))
         self.assertEqual(headers.get_content_type(), 'text/html')
