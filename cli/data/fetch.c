@@ -458,7 +458,7 @@ int fetch_value(struct fetch *f, struct bytes key, uint64_t expire_at_ms,
     if (f->code == EXIT_CODE_OK && value_write_end(f->writer) != 0) {
         fail(f, ERR_NOMEM, "out of memory");
     }
-    f->n_changed += r.has_changed;
+    f->n_changed += r.has_changed && f->code == EXIT_CODE_OK;
     freeReplyObject(own);
     free(r.pairs);
     return f->code;

@@ -233,6 +233,15 @@ class Types(unittest.TestCase):
         self.assertEqual([(v[0], len(v)) for line in lines[1:] for v in line['value']],
                          [(c, 7 << 20) for c in 'ABCDE'])
 
+    def test_refused_page_is_not_reported_as_a_change(self):
+        self.node('RPUSH', 'list', 'a')
+        self.node('ACL', 'SETUSER', 'reader', 'on', '>secret', '~*', '+@all', '-dump', '-lrange')
+        self.addCleanup(self.node, 'ACL', 'DELUSER', 'reader')
+        (self.dir / 'password').write_text('secret')
+        text = self.ctl('export', '--user', 'reader', '--password-file', 'password', code=3)
+        self.assertIn("'lrange'", text)
+        self.assertNotIn('changed', text)
+
     def test_lost_replies_double_nothing(self):
         data = self.ctl('export', '--match', 'list:[bs]*', port=self.redis_port)
         wanted = {key: self.wanted[key] for key in (b'list:big', b'list:small')}
