@@ -34,10 +34,7 @@ n_installs() { grep -c snapshot_installed "$BENCH_DIR/node$1/log" || :; }
 
 # Send a node a logged command that the last release lacks.
 new_command() {
-    server=redis://$(client "$1")
-    redis-cli -u "$server" set original 1 >/dev/null
-    redis-cli -u "$server" --raw dump original | head -c -1 |
-        redis-cli -u "$server" -x restore-asking copy 0 2>&1
+    redis-cli -u "redis://$(client "$1")" hmset hash field value 2>&1
 }
 
 expect_refusals() {
