@@ -25,7 +25,7 @@ enum {
     FAKE_NODES = 3,
     FAKE_PORT = 7001,
     FAKE_KEYS = 20000, /* keys are "k0" .. */
-    FAKE_FAULTS_MAX = 16,
+    FAKE_FAULTS_MAX = 64,
     FAKE_REPLY_MAX = 16384,
     FAKE_CONNS_MAX = 4096
 };
