@@ -72,6 +72,9 @@ void sim_data_loss_watch(struct sim_node *n)
         u->first = u->n = 0;
         u->was_paused = false;
     }
+    /* A node that is held in an entry runs no timers. */
+    u->was_paused |= n->step_at_us > n->sim->clock.now_us &&
+                     n->step_at_us == n->sim->faults.held_until_us;
     loosen(&u->policy, &log->options.sync);
     if (w->active && w->relaxed) {
         u->frame_began_ms = w->started_ms;

@@ -384,9 +384,15 @@ size_t sim_history_answer(struct sim_client *c, const uint8_t *start,
         sim_transaction_part(c, op, &r);
         return (size_t)(at - start);
     }
-    if (sim_is_collection(op) &&
-        sim_collection_answer(c, op,
-                              (struct bytes){start, (size_t)(at - start)})) {
+    if (sim_is_collection(op) && op->n_replies > 1 &&
+        bytes_is((struct bytes){start, (size_t)(at - start)}, "*-1\r\n")) {
+        /* A WATCH whose GET was refused has stayed, and has broken this EXEC.
+         */
+        note_failed(c, op);
+        c->last_ok = false;
+    } else if (sim_is_collection(op) &&
+               sim_collection_answer(
+                   c, op, (struct bytes){start, (size_t)(at - start)})) {
         c->last_ok = true;
         c->sim->n_acknowledged++;
     } else if (r.type == '-') {
