@@ -45,6 +45,8 @@ static void test_redirect_moved_leads_to_the_leader(void **state)
     unsigned leader = cluster_wait_leader(&cluster);
     (void)state;
     for (unsigned i = 0; i < 3; i++) {
+        /* The last founder may open its log after the first election. */
+        cluster_wait_info(&cluster, i, "raft_leader_id", 1);
         assert_int_equal(write_through(i, "v"),
                          cluster.nodes[leader].client_port);
     }
