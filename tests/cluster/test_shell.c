@@ -114,6 +114,7 @@ static void test_shell_line_survives_signals_of_the_terminal(void **unused)
     start(80, NULL, NULL);
     screen_expect_line(&s, prompt_with(""));
     screen_type(&s, "echo ");
+    screen_expect_line(&s, prompt_with("echo")); /* libedit has drawn it */
     for (int i = 0; i < 4; i++) {
         assert_int_equal(kill(s.pid, i % 2 == 0 ? SIGWINCH : SIGCONT), 0);
         screen_type(&s, "x");
