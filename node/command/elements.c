@@ -210,6 +210,14 @@ void command_counted_reply(uint32_t argc, const struct bytes *argv, uint32_t at,
     effects->is_long = effects->n_elements > 1;
 }
 
+void command_effects_mpop(uint32_t argc, const struct bytes *argv,
+                          struct command_effects *effects)
+{
+    command_counted_keys(argc, argv, 1,
+                         COMMAND_ACCESS_READ | COMMAND_ACCESS_WRITE, effects);
+    command_counted_reply(argc, argv, effects->keys.n + 4, effects);
+}
+
 /* ---- replies ---- */
 
 static void write_name(const struct command_env *env, const struct element *e,

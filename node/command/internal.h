@@ -21,16 +21,18 @@ command_effects_cb command_effects_bitfield, command_effects_restore,
 command_effects_cb command_effects_object;
 /* argv[2], if present, is the number of elements in the reply. */
 command_effects_cb command_effects_counted;
+/* LMPOP and ZMPOP: counted keys, a direction, and COUNT. */
+command_effects_cb command_effects_mpop;
 /* Lists */
-command_effects_cb command_effects_lmpop, command_effects_lpos,
-    command_effects_lrange, command_effects_lmove;
+command_effects_cb command_effects_lpos, command_effects_lrange,
+    command_effects_lmove;
 
 /* Sets */
 command_effects_cb command_effects_sintercard;
 
 /* Sorted sets */
-command_effects_cb command_effects_zmpop, command_effects_zrange,
-    command_effects_zunion, command_effects_zunionstore;
+command_effects_cb command_effects_zrange, command_effects_zunion,
+    command_effects_zunionstore;
 
 /* Streams */
 command_effects_cb command_effects_xadd, command_effects_xgroup,

@@ -250,7 +250,7 @@ COMMAND(93, LMOVE, 5, NEW_WRITE, CATEGORY_LIST,
 COMMAND(94, LMPOP, -4, NEW_WRITE, CATEGORY_LIST,
         NO_KEYS, ELEMENTS, NOTHING, lmpop, lmpop, "list", "7.0.0",
         "Take elements from the first of several lists that exists",
-        .effects = command_effects_lmpop)
+        .effects = command_effects_mpop)
 COMMAND(95, LPOP, -2, NEW_WRITE, CATEGORY_LIST | CATEGORY_FAST,
         KEY(RW), ELEMENTS, NOTHING, lpop, lpop, "list", "1.0.0",
         "Take elements from the start of a list",
@@ -633,7 +633,7 @@ COMMAND(134, ZMPOP, -4, NEW_WRITE | COMMAND_MOVABLE_KEYS,
         CATEGORY_SORTEDSET,
         NO_KEYS, ELEMENTS, NOTHING, zmpop, zmpop, "sorted-set", "7.0.0",
         "ZPOPMIN or ZPOPMAX on the first of several keys that exists",
-        .effects = command_effects_zmpop)
+        .effects = command_effects_mpop)
 COMMAND(135, ZMSCORE, -3, NEW_READ, CATEGORY_SORTEDSET | CATEGORY_FAST,
         KEY(R), ELEMENTS, NOTHING, none, zmscore, "sorted-set", "6.2.0",
         "Read the scores of several members")

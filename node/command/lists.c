@@ -186,14 +186,6 @@ bool command_check_lmpop(uint32_t argc, const struct bytes *argv,
     return lists_parse_pop(argc, argv, 1, &pop, reply);
 }
 
-void command_effects_lmpop(uint32_t argc, const struct bytes *argv,
-                           struct command_effects *effects)
-{
-    command_counted_keys(argc, argv, 1,
-                         COMMAND_ACCESS_READ | COMMAND_ACCESS_WRITE, effects);
-    command_counted_reply(argc, argv, effects->keys.n + 4, effects);
-}
-
 void command_lmpop(struct command_env *env, uint32_t argc,
                    const struct bytes *argv, struct buffer *reply)
 {

@@ -1,7 +1,7 @@
 /* Changing the entries of a stream: XADD, XTRIM, XDEL and XSETID. */
 #include "node/command/stream_command.h"
 
-/* Entries that `~` removes without LIMIT. So many need no pause. */
+/* Entries that `~` removes without LIMIT. Removing them needs no pause. */
 enum { TRIM_DEFAULT_LIMIT = 10000 };
 
 /* The arguments of XADD or XTRIM. */

@@ -267,14 +267,6 @@ bool command_check_zmpop(uint32_t argc, const struct bytes *argv,
     return zsets_parse_pop(argc, argv, 1, &pop, reply);
 }
 
-void command_effects_zmpop(uint32_t argc, const struct bytes *argv,
-                           struct command_effects *effects)
-{
-    command_counted_keys(argc, argv, 1,
-                         COMMAND_ACCESS_READ | COMMAND_ACCESS_WRITE, effects);
-    command_counted_reply(argc, argv, effects->keys.n + 4, effects);
-}
-
 void command_zmpop(struct command_env *env, uint32_t argc,
                    const struct bytes *argv, struct buffer *reply)
 {
