@@ -162,6 +162,15 @@ static void receive_raft(struct replica *r, struct wire_message *m, void *block)
     outbound_set_request(r, NULL);
 }
 
+static void receive_read_index(struct replica *r, const struct wire_message *m)
+{
+    if (m->as.read_index.id == WIRE_NOTICE_ID) {
+        notice_requested(r, m->from);
+    } else {
+        read_barrier_message(r->barrier, m);
+    }
+}
+
 void replica_receive(struct replica *r, uint64_t from, void *block, size_t size)
 {
     struct wire_message m;
@@ -193,9 +202,11 @@ void replica_receive(struct replica *r, uint64_t from, void *block, size_t size)
     case WIRE_TIMEOUT_NOW:
         receive_raft(r, &m, block);
         break;
+    case WIRE_READ_INDEX:
+        receive_read_index(r, &m);
+        break;
     case WIRE_BARRIER_PING:
     case WIRE_BARRIER_PONG:
-    case WIRE_READ_INDEX:
     case WIRE_READ_INDEX_RESULT:
         read_barrier_message(r->barrier, &m);
         break;
@@ -321,6 +332,7 @@ void replica_flush(struct replica *r)
     proposals_submit(r, false);
     leader_transfer_poll(r);
     replication_flush(r);
+    notice_flush(r);
     replica_sync_peers(r);
     driver_report_change(r);
 }

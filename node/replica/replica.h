@@ -171,6 +171,10 @@ int replica_propose(struct replica *r, uint64_t term, void *payload,
 typedef void (*replica_read_cb)(void *ctx, int status, uint64_t clock_ms);
 int replica_read(struct replica *r, bool settle, replica_read_cb cb, void *ctx);
 
+/* Set whether clients of this node wait for the writes of others. A follower
+ * then learns of each commit at once (notice.h). */
+void replica_listen(struct replica *r, bool listening);
+
 /* Send a message of the service in the main lane. False: dropped. */
 bool replica_send(struct replica *r, uint64_t to, const struct wire_frame *f);
 

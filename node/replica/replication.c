@@ -188,6 +188,7 @@ static void send_entries(struct replica *r, struct replica_peer *peer,
         range->sent += count;
         range->sent_term = entries[count - 1].term;
         range->sent_ms = replica_now(r);
+        (void)replication_take_commit(r, peer);
         window_add(range, bytes + count * sizeof *entries);
         entries += count;
         n -= count;
@@ -279,7 +280,7 @@ static bool may_delay(struct replica *r, const struct replica_peer *peer)
     const struct replication *p = &peer->replication;
     uint64_t now = replica_now(r);
     return p->range.spare && now < p->range.sent_ms + SPARE_INTERVAL_MS &&
-           now >= p->prompt_until_ms;
+           now >= p->prompt_until_ms && now >= p->notify_until_ms;
 }
 
 void replication_send(struct replica *r, struct replica_peer *peer,
@@ -354,6 +355,25 @@ void replication_expedite(struct replica *r, uint64_t id)
         peer->replication.prompt_until_ms = replica_now(r) + EXPEDITE_MS;
         send_unsent(r, peer);
     }
+}
+
+void replication_notify(struct replica *r, struct replica_peer *peer,
+                        uint64_t until_ms)
+{
+    peer->replication.notify_until_ms = until_ms;
+    send_unsent(r, peer);
+}
+
+uint64_t replication_take_commit(struct replica *r, struct replica_peer *peer)
+{
+    struct replication_range *range = &peer->replication.range;
+    uint64_t commit = r->raft.commit_index;
+    commit = commit < range->sent ? commit : range->sent;
+    if (commit <= range->commit) {
+        return 0;
+    }
+    range->commit = commit;
+    return commit;
 }
 
 /* libraft sends no more to a follower until it has answered the first message

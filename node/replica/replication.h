@@ -33,6 +33,7 @@ struct replication_range {
     uint64_t start; /* the first value of `sent` */
     uint64_t sent, sent_term;
     uint64_t end;
+    uint64_t commit;           /* the highest that was sent with its entry */
     uint64_t sent_ms;          /* when entries were last sent */
     uint64_t delayed_until_ms; /* 0: not delayed */
     uint64_t n_bytes;          /* sent */
@@ -48,6 +49,7 @@ struct replication {
     uint64_t read_term;       /* range.term when the read began */
     uint64_t retry_ms;        /* until then, a rejection is a repeated one */
     uint64_t prompt_until_ms; /* see replication_expedite */
+    uint64_t notify_until_ms; /* see replication_notify */
     uint64_t announced_term;  /* by replication_announce_term */
 };
 
@@ -59,6 +61,12 @@ void replication_answered(struct replica *r, struct replica_peer *peer,
                           const struct raft_append_entries_result *result);
 /* A client waits for this follower: do not delay its entries for a while. */
 void replication_expedite(struct replica *r, uint64_t id);
+/* The follower gets commit notices until this time, and no delayed entries. */
+void replication_notify(struct replica *r, struct replica_peer *peer,
+                        uint64_t until_ms);
+/* The commit index as far as its entries were sent to the follower. 0: that was
+ * sent with entries, or returned before. */
+uint64_t replication_take_commit(struct replica *r, struct replica_peer *peer);
 /* At the end of each loop iteration: send what waits no longer, and evict the
  * entries that all members have from the cache of the log. */
 void replication_flush(struct replica *r);

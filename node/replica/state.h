@@ -22,6 +22,7 @@
 #include "node/replica/leader_transfer.h"
 #include "node/replica/libraft.h"
 #include "node/replica/membership.h"
+#include "node/replica/notice.h"
 #include "node/replica/outbound.h"
 #include "node/replica/proposals.h"
 #include "node/replica/read_barrier.h"
@@ -95,6 +96,7 @@ struct replica {
     struct install install;
     struct repair_check check;
     struct lag lag;
+    struct notice notice;
     struct divergence divergence;
     bool has_seen_full_peer; /* else health.c has nothing to check */
 };

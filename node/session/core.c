@@ -83,6 +83,7 @@ void core_attach(struct core *s, struct replica *r)
     replica_status(r, &status);
     s->replica = r;
     s->self_id = status.id;
+    replica_listen(r, s->n_listeners > 0);
 }
 
 void core_set_old_node(struct core *s, uint64_t id)
@@ -111,6 +112,21 @@ void core_set_drained(struct core *s)
 void core_set_stopping(struct core *s)
 {
     s->stopping = true;
+}
+
+void core_add_listener(struct core *s)
+{
+    if (s->n_listeners++ == 0 && s->replica != NULL) {
+        replica_listen(s->replica, true);
+    }
+}
+
+void core_remove_listener(struct core *s)
+{
+    assert(s->n_listeners > 0);
+    if (--s->n_listeners == 0 && s->replica != NULL) {
+        replica_listen(s->replica, false);
+    }
 }
 
 void core_arm_retry(struct core *s)

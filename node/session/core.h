@@ -54,10 +54,11 @@ struct core {
     bool drained, stopping;
     char refusal[ERR_MESSAGE_MAX]; /* see service_refuse_clients */
     uint64_t old_node;             /* see service_set_old_node */
-    bool held;           /* between service_hold and service_release */
-    uint64_t retry_ms;   /* UINT64_MAX: not armed */
-    uint64_t steps_used; /* since core_new_budget; see SERVICE_STEP_BUDGET */
-    uint64_t n_budgets;  /* how often it was reset */
+    bool held;            /* between service_hold and service_release */
+    uint64_t retry_ms;    /* UINT64_MAX: not armed */
+    uint64_t steps_used;  /* since core_new_budget; see SERVICE_STEP_BUDGET */
+    uint64_t n_listeners; /* see core_add_listener */
+    uint64_t n_budgets;   /* how often it was reset */
 
     struct session_list sessions;
     struct request_list requests;
@@ -101,6 +102,11 @@ static inline uint64_t core_now_ms(const struct core *s)
 {
     return s->io.now_ms(s->io.ctx);
 }
+
+/* Count a client that waits for the writes of others, or does so no longer.
+ * While there is one, this node learns of each commit at once. */
+void core_add_listener(struct core *s);
+void core_remove_listener(struct core *s);
 
 /* Let service_timer retry refused work within SERVICE_RETRY_MS. */
 void core_arm_retry(struct core *s);

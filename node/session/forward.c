@@ -506,12 +506,12 @@ static void receive_refusal(struct core *s, const struct wire_message *m)
     }
 }
 
-/* Whether earlier reads of the session are unanswered. They are answered when
- * this write is applied here, so the leader's result must not complete it
- * first. */
-static bool waits_for_reads(const struct request *r)
+/* Whether the leader's result must not complete a write. Earlier reads of its
+ * session are answered when it is applied here. */
+static bool awaits_apply(const struct request *r)
 {
-    return r->session != NULL && r->session->requests.n_reads > 0;
+    return r->awaits_apply ||
+           (r->session != NULL && r->session->requests.n_reads > 0);
 }
 
 static void receive_result(struct core *s, const struct wire_message *m)
@@ -519,7 +519,7 @@ static void receive_result(struct core *s, const struct wire_message *m)
     uint64_t id = m->as.forward.request_id;
     if (m->as.forward.status != 0) {
         receive_refusal(s, m);
-    } else if (find(s, id) != NULL && !waits_for_reads(find(s, id)->request)) {
+    } else if (find(s, id) != NULL && !awaits_apply(find(s, id)->request)) {
         answer(s, id, m->as.forward.body.data, m->as.forward.body.size, NULL);
     }
 }

@@ -51,12 +51,13 @@ struct request {
     bool reusable;               /* see request_allocate */
     bool timed;
     bool expired;
-    bool asked;       /* the read barrier refers to this request */
-    bool passed;      /* a later write is about to be applied: run now */
-    bool resp3;       /* protocol of the session when it arrived */
-    bool readonly;    /* READONLY was set when it arrived */
-    uint8_t db;       /* selected when it arrived */
-    bool holds_later; /* later requests begin after its reply is delivered */
+    bool asked;        /* the read barrier refers to this request */
+    bool passed;       /* a later write is about to be applied: run now */
+    bool resp3;        /* protocol of the session when it arrived */
+    bool readonly;     /* READONLY was set when it arrived */
+    uint8_t db;        /* selected when it arrived */
+    bool holds_later;  /* later requests begin after its reply is delivered */
+    bool awaits_apply; /* see request_await_apply */
     enum request_kind kind;
     enum request_state state;
     struct core *core;
@@ -207,6 +208,13 @@ struct request *request_first_open(struct session *session);
 /* Record that forward_add has accepted r. cost: see session_reply_cost. */
 void request_begin_write(struct request *r, uint64_t cost);
 void request_begin_operation(struct request *r, struct operation *o);
+
+/* Answer a write only when this node has applied its entry, with the reply of
+ * this node. Call it before the write is sent, as in handler.propose. */
+static inline void request_await_apply(struct request *r)
+{
+    r->awaits_apply = true;
+}
 
 static inline void request_set_write_id(struct request *r, uint64_t id)
 {

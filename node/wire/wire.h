@@ -27,7 +27,8 @@ enum {
     /* Bytes of one message; an entry of release 0.1 can have 79 MiB. */
     WIRE_FRAME_MAX = 80 * 1024 * 1024,
     WIRE_ENTRIES_MAX = 65536, /* entries of one AppendEntries */
-    WIRE_CHUNK_MAX = 1024 * 1024
+    WIRE_CHUNK_MAX = 1024 * 1024,
+    WIRE_NOTICE_ID = 0 /* of no read; see node/replica/notice.h */
 };
 
 enum wire_type {

@@ -71,6 +71,11 @@ int replica_read(struct replica *r, bool settle, replica_read_cb cb, void *ctx)
     return 0;
 }
 
+void replica_listen(struct replica *r, bool listening)
+{
+    r->listening = listening;
+}
+
 bool replica_send(struct replica *r, uint64_t to, const struct wire_frame *f)
 {
     struct fake_frame *frame = &r->frames[r->n_frames];

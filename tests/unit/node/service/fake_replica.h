@@ -42,7 +42,7 @@ struct fake_frame {
 struct replica {
     uint64_t id, term, leader_id;
     uint64_t clock_ms, leader_clock_ms; /* of the state; for proposals */
-    bool leading, over_memory, behind, loading;
+    bool leading, over_memory, behind, loading, listening;
     int propose_rv, read_rv;
     unsigned n_accepted_max; /* proposals taken before propose_rv is given */
     uint64_t cut;            /* bit of each peer to whom no frame can be sent */

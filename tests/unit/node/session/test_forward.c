@@ -39,6 +39,19 @@ static void test_forward_follower_write_answers_when_applied(void **state)
     expect(n->a, "");
 }
 
+static void test_forward_write_that_awaits_apply_ignores_result(void **state)
+{
+    struct node *n = open_follower(state);
+    submit(n->a, "INCR n");
+    request_await_apply(session_first(n->a->session));
+    submit(n->a, "INCR n");
+    answer(n, frame_id(n, 0), 5, 0, ":7\r\n");
+    answer(n, frame_id(n, 1), 5, 0, ":2\r\n");
+    expect(n->a, "");
+    apply_forwarded(n, 0, 5);
+    expect(n->a, ":1\r\n:2\r\n");
+}
+
 static void test_forward_no_leader_writes_wait(void **state)
 {
     struct node *n = open_follower(state);
@@ -251,6 +264,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_forward_follower_write_is_forwarded),
         TEST(test_forward_follower_write_answers_when_applied),
+        TEST(test_forward_write_that_awaits_apply_ignores_result),
         TEST(test_forward_no_leader_writes_wait),
         TEST(test_forward_invalid_write_is_answered),
         TEST(test_forward_new_term_sends_again_in_order),
