@@ -179,6 +179,14 @@ static bool client_try_all(struct client *c, int64_t deadline_ms,
     return found;
 }
 
+static void note_cause(struct err_info *info, const struct err_info *why,
+                       int64_t deadline_ms)
+{
+    if (clock_now_ms() < deadline_ms || info->message[0] == '\0') {
+        *info = *why;
+    }
+}
+
 /* Select the database on a new connection. Returns an exit code. After a lost
  * connection it is OK: the next command notices. */
 static int client_select(struct client *c, int64_t deadline_ms,
@@ -187,6 +195,7 @@ static int client_select(struct client *c, int64_t deadline_ms,
     char number[TEXT_NUMBER_MAX];
     const char *args[] = {"SELECT", number};
     struct request command = {2, args, NULL};
+    struct err_info why = {0, ""};
     redisReply *reply = NULL;
     bool sent;
     int code = EXIT_CODE_OK;
@@ -194,7 +203,8 @@ static int client_select(struct client *c, int64_t deadline_ms,
         return code;
     }
     (void)snprintf(number, sizeof(number), "%" PRIu64, c->db);
-    if (conn_call(&c->conn, &command, deadline_ms, &reply, &sent, info) != 0) {
+    if (conn_call(&c->conn, &command, deadline_ms, &reply, &sent, &why) != 0) {
+        note_cause(info, &why, deadline_ms);
         conn_close(&c->conn);
         return code;
     }
@@ -229,10 +239,7 @@ int client_connect(struct client *c, int64_t deadline_ms, struct err_info *info)
             *info = why;
             return EXIT_CODE_REFUSED;
         }
-        /* A round that the deadline cut short reports no cause. */
-        if (clock_now_ms() < deadline_ms || info->message[0] == '\0') {
-            *info = why;
-        }
+        note_cause(info, &why, deadline_ms);
         c->first = (c->first + 1) % c->endpoints.n_items;
         if (clock_now_ms() >= deadline_ms) {
             return EXIT_CODE_UNREACHABLE;
@@ -287,6 +294,7 @@ int client_call(struct client *c, enum client_kind kind,
 {
     int64_t begin_ms = clock_now_ms();
     for (;;) {
+        struct err_info why = {0, ""};
         bool sent = false;
         int code = client_connect(c, deadline_ms, info);
         if (code != EXIT_CODE_OK) {
@@ -296,9 +304,9 @@ int client_call(struct client *c, enum client_kind kind,
         if (kind == CLIENT_WRITE || limit > deadline_ms) {
             limit = deadline_ms;
         }
-        int rc = conn_call(&c->conn, command, limit, reply, &sent, info);
+        int rc = conn_call(&c->conn, command, limit, reply, &sent, &why);
         if (rc == 0) {
-            code = classify_reply(*reply, kind, info);
+            code = classify_reply(*reply, kind, &why);
             if (code == EXIT_CODE_OK) {
                 if (strcasecmp(command->args[0], "SELECT") == 0 &&
                     strcmp((*reply)->str, "OK") == 0) {
@@ -309,8 +317,9 @@ int client_call(struct client *c, enum client_kind kind,
             freeReplyObject(*reply);
             *reply = NULL;
         } else {
-            code = classify_failure(rc, kind, sent, info);
+            code = classify_failure(rc, kind, sent, &why);
         }
+        note_cause(info, &why, rc == 0 || code >= 0 ? INT64_MAX : deadline_ms);
         /* After a rejection the connection remains usable. */
         if (code != EXIT_CODE_REFUSED) {
             client_disconnect(c);
@@ -318,9 +327,9 @@ int client_call(struct client *c, enum client_kind kind,
         if (code >= 0) {
             return code;
         }
-        /* An attempt without time would report that, and not the cause. */
+        /* A write without time for its reply would have an unknown outcome. */
         clock_back_off(begin_ms, CLIENT_PAUSE_MS, deadline_ms);
-        if (clock_now_ms() >= deadline_ms) {
+        if (clock_now_ms() + CLIENT_PAUSE_MS >= deadline_ms) {
             return EXIT_CODE_UNREACHABLE;
         }
     }

@@ -10,7 +10,10 @@
  * INFO.
  *
  * Retrying: a read always; a write only if it was certainly not executed (no
- * byte was sent, or the reply was -CLUSTERDOWN or alike). */
+ * byte was sent, or the reply was -CLUSTERDOWN or alike).
+ *
+ * Errors: an attempt that the deadline cuts short does not replace the cause of
+ * an earlier one. So info must be initialized: empty, or with such a cause. */
 #ifndef CLI_CLUSTER_CLIENT_H
 #define CLI_CLUSTER_CLIENT_H
 

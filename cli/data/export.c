@@ -108,6 +108,9 @@ static void export_ask_page(struct export *ex, struct export_page *page)
 
 static void export_disconnect(struct export *ex, const char *cause)
 {
+    if (ex->transfer.code == EXIT_CODE_OK) { /* reported if the outage lasts */
+        err_set(&ex->transfer.info, ERR_AGAIN, "%s", cause);
+    }
     transfer_begin_outage(&ex->transfer, ex->heard_ms, cause);
     client_disconnect(&ex->transfer.client);
 }
@@ -116,7 +119,7 @@ static void export_disconnect(struct export *ex, const char *cause)
  * because the scan continues after them. */
 static void export_connect(struct export *ex)
 {
-    struct err_info info = {0, ""};
+    struct err_info info = ex->transfer.info;
     int code = client_connect(&ex->transfer.client,
                               ex->heard_ms + ex->transfer.timeout_ms, &info);
     if (code != EXIT_CODE_OK) {
@@ -368,6 +371,9 @@ static void export_wait(struct export *ex)
 
 static void export_check_limits(struct export *ex)
 {
+    if (ex->transfer.code != EXIT_CODE_OK) {
+        return;
+    }
     if (clock_interrupted()) {
         err_set(&ex->transfer.info, ERR_STOPPED, "interrupted");
         export_end(ex, EXIT_CODE_INTERRUPTED);
@@ -376,7 +382,9 @@ static void export_check_limits(struct export *ex)
                 strerror(errno));
         export_end(ex, EXIT_CODE_REFUSED);
     } else if (clock_now_ms() - ex->heard_ms >= ex->transfer.timeout_ms) {
-        err_set(&ex->transfer.info, ERR_AGAIN, "no reply in time");
+        if (ex->transfer.outage_since == 0) {
+            err_set(&ex->transfer.info, ERR_AGAIN, "no reply in time");
+        }
         export_end(ex, EXIT_CODE_UNREACHABLE);
     }
 }

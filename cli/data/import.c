@@ -34,10 +34,26 @@ static void import_forget_queued(struct import *im)
     im->n_queued = 0;
 }
 
+/* The last cause of an outage decides the message and the exit code. */
+static void import_note_outage(struct import *im, int rc, const char *why)
+{
+    if (!im->ending) {
+        err_set(&im->transfer.info, rc, "%s", why);
+    }
+    transfer_begin_outage(&im->transfer, im->acknowledged_ms, why);
+}
+
+static void import_end_by_timeout(struct import *im)
+{
+    import_end(im, im->transfer.info.code == ERR_NOSPACE
+                       ? EXIT_CODE_REFUSED
+                       : EXIT_CODE_UNREACHABLE);
+}
+
 /* Drop the connection; all commands in the window will be sent again. */
 static void import_lose_connection(struct import *im, const char *why)
 {
-    transfer_begin_outage(&im->transfer, im->acknowledged_ms, why);
+    import_note_outage(im, ERR_AGAIN, why);
     client_disconnect(&im->transfer.client);
     im->upload.is_doubtful |= im->window.sent.n_items > 0;
     import_forget_queued(im);
@@ -48,7 +64,7 @@ static void import_lose_connection(struct import *im, const char *why)
 static void import_connect(struct import *im)
 {
     int64_t deadline = im->acknowledged_ms + im->transfer.timeout_ms;
-    struct err_info info = {0, ""};
+    struct err_info info = im->transfer.info;
     int code = client_connect(&im->transfer.client, deadline, &info);
     im->heard_ms = clock_now_ms();
     im->connected_ms = im->heard_ms;
@@ -57,7 +73,11 @@ static void import_connect(struct import *im)
     }
     if (code != EXIT_CODE_OK) {
         im->transfer.info = info;
-        import_end(im, code);
+        if (code == EXIT_CODE_UNREACHABLE) {
+            import_end_by_timeout(im);
+        } else {
+            import_end(im, code);
+        }
         im->end_ms = 0; /* there are no outstanding replies */
     }
 }
@@ -272,6 +292,8 @@ static void import_take_one(struct import *im, const redisReply *reply)
         im->transfer.progress.n_items = im->transfer.n_records;
         im->acknowledged_ms = clock_now_ms();
         if (!im->draining) {
+            im->transfer.info.code = 0;
+            im->transfer.info.message[0] = '\0';
             transfer_end_outage(&im->transfer);
         }
         return;
@@ -279,11 +301,10 @@ static void import_take_one(struct import *im, const redisReply *reply)
     case REPLY_NO_SPACE:
     case REPLY_UNKNOWN:
         err_escape(words, sizeof(words), reply->str, reply->len);
-        err_set(&im->transfer.info,
-                client_classify(reply) == REPLY_NO_SPACE ? ERR_NOSPACE
-                                                         : ERR_AGAIN,
-                "%s", words);
-        transfer_begin_outage(&im->transfer, im->acknowledged_ms, words);
+        import_note_outage(
+            im,
+            client_classify(reply) == REPLY_NO_SPACE ? ERR_NOSPACE : ERR_AGAIN,
+            words);
         im->upload.is_doubtful |= client_classify(reply) == REPLY_UNKNOWN;
         window_fail(&im->window);
         im->draining = true;
@@ -397,9 +418,7 @@ static void import_check_limits(struct import *im)
         if (im->transfer.info.message[0] == '\0') {
             err_set(&im->transfer.info, ERR_AGAIN, "no acknowledgement");
         }
-        import_end(im, im->transfer.info.code == ERR_NOSPACE
-                           ? EXIT_CODE_REFUSED
-                           : EXIT_CODE_UNREACHABLE);
+        import_end_by_timeout(im);
     }
     if (clock_interrupted() && !im->ending) {
         err_set(&im->transfer.info, ERR_STOPPED, "interrupted");
@@ -452,7 +471,7 @@ static void import_abandon_upload(struct import *im)
     const char *args[] = {"DEL", (const char *)buffer_data(key)};
     size_t sizes[] = {3, buffer_size(key)};
     struct request command = {2, args, sizes};
-    struct err_info info;
+    struct err_info info = {0, ""};
     redisReply *reply = NULL;
     char shown[120];
     client_disconnect(&im->transfer.client);

@@ -96,7 +96,7 @@ static void report_elsewhere(struct transfer *t)
 {
     const char *args[] = {"INFO", "keyspace"};
     struct request request = {2, args, NULL};
-    struct err_info info;
+    struct err_info info = {0, ""};
     redisReply *reply;
     uint64_t n;
     if (client_call(&t->client, CLIENT_READ, &request,

@@ -39,3 +39,9 @@ foreach(source ${unit_sources})
   add_test(NAME ${name} COMMAND ${target} WORKING_DIRECTORY ${CMAKE_BINARY_DIR})
   set_tests_properties(${name} PROPERTIES LABELS unit TIMEOUT 300)
 endforeach()
+
+# The clock of unit/cli/cluster/fake_cluster.h.
+foreach(name cluster_test_client data_test_import data_test_export)
+  target_link_options(unit_cli_${name} PRIVATE
+                      LINKER:--wrap=poll,--wrap=__poll_chk,--wrap=clock_gettime)
+endforeach()

@@ -1,6 +1,9 @@
 /* Three fake nodes inside the test, for the client and the import. conn_open of
  * this file replaces cli/cluster/conn_open.c: it returns one end of a socket
- * pair, and a thread serves the other.
+ * pair. The nodes serve the other end whenever the client calls poll.
+ *
+ * The clock is simulated, so each run is the same: a poll takes FAKE_POLL_US,
+ * and its whole timeout if nothing is ready. unit.cmake wraps both calls.
  *
  * The nodes share one store, as if replication were instant. Commands other
  * than INFO are counted over all nodes; a fault occurs once, at such a count.
@@ -9,17 +12,18 @@
 #define TESTS_UNIT_CLI_CLUSTER_FAKE_CLUSTER_H
 
 #include <assert.h>
-#include <fcntl.h>
-#include <pthread.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "cli/cluster/conn.h"
+#include "util/array.h"
 
 enum {
     FAKE_NODES = 3,
@@ -27,7 +31,8 @@ enum {
     FAKE_KEYS = 20000, /* keys are "k0" .. */
     FAKE_FAULTS_MAX = 64,
     FAKE_REPLY_MAX = 16384,
-    FAKE_CONNS_MAX = 4096
+    FAKE_CONNS_MAX = 4096,
+    FAKE_POLL_US = 1500
 };
 
 enum fake_fault {
@@ -47,21 +52,24 @@ enum fake_fault {
 
 struct fake_conn {
     int node;
-    int fd;
-    pthread_t thread;
+    int fd; /* -1: closed */
+    redisReader *reader;
+    char *out; /* replies that are not sent yet */
+    size_t out_size, out_capacity;
 };
 
 struct fake_cluster {
-    pthread_mutex_t lock;
+    int64_t elapsed_us;
     bool down[FAKE_NODES];
     bool hung[FAKE_NODES];
     int leader;          /* index, -1: none */
     int leaderless_asks; /* number of INFO replies until one is elected */
     uint64_t term;
-    char values[FAKE_KEYS][24]; /* "": no such key */
-    int64_t number;             /* what INCRBY adds to */
-    int selected;               /* by the last SELECT */
-    bool knows_expiry;          /* PEXPIRETIME is known */
+    char values[FAKE_KEYS][24];    /* "": no such key */
+    int64_t number;                /* what INCRBY adds to */
+    int selected;                  /* by the last SELECT */
+    bool knows_expiry;             /* PEXPIRETIME is known */
+    enum fake_fault lasting_fault; /* of each command without another */
     uint64_t n_lost_cursors;
     uint64_t n_commands;
     uint64_t n_infos;
@@ -79,28 +87,25 @@ static struct fake_cluster fake;
 static void fake_init(void)
 {
     memset(&fake, 0, sizeof(fake));
-    pthread_mutex_init(&fake.lock, NULL);
     fake.leader = 1;
     fake.term = 1;
 }
 
-/* All connections of the client must be closed. */
+static void fake_disconnect(struct fake_conn *conn)
+{
+    if (conn->fd >= 0) {
+        close(conn->fd);
+        conn->fd = -1;
+        redisReaderFree(conn->reader);
+        free(conn->out);
+    }
+}
+
 static void fake_close(void)
 {
     for (size_t i = 0; i < fake.n_conns; i++) {
-        pthread_join(fake.conns[i].thread, NULL);
-        close(fake.conns[i].fd);
+        fake_disconnect(&fake.conns[i]);
     }
-    pthread_mutex_destroy(&fake.lock);
-}
-
-/* State that a test reads while threads may still be running. */
-static inline uint64_t fake_count(const uint64_t *field)
-{
-    pthread_mutex_lock(&fake.lock);
-    uint64_t count = *field;
-    pthread_mutex_unlock(&fake.lock);
-    return count;
 }
 
 static void fake_add_fault(uint64_t at, enum fake_fault fault)
@@ -142,11 +147,6 @@ static void fake_elect(void)
 static void fake_kill(int node)
 {
     fake.down[node] = true;
-    for (size_t i = 0; i < fake.n_conns; i++) {
-        if (fake.conns[i].node == node) {
-            (void)shutdown(fake.conns[i].fd, SHUT_RDWR);
-        }
-    }
     fake_depose(node);
 }
 
@@ -265,7 +265,7 @@ static enum fake_fault fake_take_fault(void)
             return fake.faults[i].fault;
         }
     }
-    return FAKE_NO_FAULT;
+    return fake.lasting_fault;
 }
 
 /* The reply's size in out; 0: none. */
@@ -291,8 +291,7 @@ static int fake_command(int node, const redisReply *command, char *out,
     case FAKE_DIE_IN_REPLY:
         fake_apply(node, command, out, size);
         n = snprintf(out, size, "+O");
-        fake_depose(node);
-        fake.down[node] = true;
+        fake_kill(node);
         break;
     case FAKE_HANG:
         fake.hung[node] = true;
@@ -325,51 +324,78 @@ static int fake_command(int node, const redisReply *command, char *out,
     return n;
 }
 
-/* Serve one parsed command. Returns false if the node is down. */
-static bool fake_serve_one(const struct fake_conn *conn,
-                           const redisReply *command)
+static void fake_serve_one(struct fake_conn *conn, const redisReply *command)
 {
-    static __thread char out[FAKE_REPLY_MAX];
-    int n = 0;
-    pthread_mutex_lock(&fake.lock);
+    int rc = array_reserve(&conn->out, &conn->out_capacity,
+                           conn->out_size + FAKE_REPLY_MAX, 1);
+    assert(rc == 0);
+    char *out = conn->out + conn->out_size;
     if (!fake.down[conn->node] && !fake.hung[conn->node]) {
-        n = strcmp(command->element[0]->str, "INFO") == 0
-                ? fake_info(conn->node, out, sizeof(out))
-                : fake_command(conn->node, command, out, sizeof(out));
+        conn->out_size +=
+            (size_t)(strcmp(command->element[0]->str, "INFO") == 0
+                         ? fake_info(conn->node, out, FAKE_REPLY_MAX)
+                         : fake_command(conn->node, command, out,
+                                        FAKE_REPLY_MAX));
     }
-    bool down = fake.down[conn->node];
-    pthread_mutex_unlock(&fake.lock);
-    if (n > 0) {
-        (void)send(conn->fd, out, (size_t)n, MSG_NOSIGNAL);
-    }
-    if (down) {
-        (void)shutdown(conn->fd, SHUT_RDWR);
-    }
-    return !down;
 }
 
-static void *fake_serve(void *data)
+/* Answer the commands that have arrived. */
+static void fake_serve(struct fake_conn *conn)
 {
-    const struct fake_conn *conn = data;
-    redisReader *reader = redisReaderCreate();
     char in[16384];
-    bool up = true;
-    while (up) {
-        ssize_t n = read(conn->fd, in, sizeof(in));
-        if (n <= 0) {
-            break;
-        }
-        redisReaderFeed(reader, in, (size_t)n);
-        void *command = NULL;
-        while (up && redisReaderGetReply(reader, &command) == REDIS_OK &&
-               command != NULL) {
-            up = fake_serve_one(conn, command);
-            freeReplyObject(command);
+    void *command = NULL;
+    ssize_t n_read = read(conn->fd, in, sizeof(in));
+    if (n_read > 0) {
+        redisReaderFeed(conn->reader, in, (size_t)n_read);
+    }
+    while (redisReaderGetReply(conn->reader, &command) == REDIS_OK &&
+           command != NULL) {
+        fake_serve_one(conn, command);
+        freeReplyObject(command);
+    }
+    ssize_t n_sent = conn->out_size == 0 ? 0
+                                         : send(conn->fd, conn->out,
+                                                conn->out_size, MSG_NOSIGNAL);
+    if (n_sent > 0) {
+        conn->out_size -= (size_t)n_sent;
+        memmove(conn->out, conn->out + n_sent, conn->out_size);
+    }
+    if (n_read == 0 || fake.down[conn->node]) {
+        fake_disconnect(conn);
+    }
+}
+
+int __real_poll(struct pollfd *fds, nfds_t n, int timeout_ms);
+int __wrap_poll(struct pollfd *fds, nfds_t n, int timeout_ms);
+int __wrap___poll_chk(struct pollfd *fds, nfds_t n, int timeout_ms,
+                      size_t size);
+int __wrap_clock_gettime(clockid_t id, struct timespec *now);
+
+int __wrap_poll(struct pollfd *fds, nfds_t n, int timeout_ms)
+{
+    for (size_t i = 0; i < fake.n_conns; i++) {
+        if (fake.conns[i].fd >= 0) {
+            fake_serve(&fake.conns[i]);
         }
     }
-    redisReaderFree(reader);
-    (void)shutdown(conn->fd, SHUT_RDWR);
-    return NULL;
+    int n_ready = __real_poll(fds, n, 0);
+    fake.elapsed_us += FAKE_POLL_US + (n_ready == 0 ? timeout_ms * 1000 : 0);
+    return n_ready;
+}
+
+/* What poll becomes with _FORTIFY_SOURCE. */
+int __wrap___poll_chk(struct pollfd *fds, nfds_t n, int timeout_ms, size_t size)
+{
+    (void)size;
+    return __wrap_poll(fds, n, timeout_ms);
+}
+
+int __wrap_clock_gettime(clockid_t id, struct timespec *now)
+{
+    (void)id;
+    now->tv_sec = 1000 + fake.elapsed_us / 1000000;
+    now->tv_nsec = fake.elapsed_us % 1000000 * 1000;
+    return 0;
 }
 
 int conn_open(struct conn *c, const struct endpoint *peer, int64_t deadline_ms,
@@ -380,23 +406,16 @@ int conn_open(struct conn *c, const struct endpoint *peer, int64_t deadline_ms,
     (void)deadline_ms;
     assert(node >= 0 && node < FAKE_NODES);
     *c = (struct conn){.peer = *peer};
-    pthread_mutex_lock(&fake.lock);
     if (fake.down[node]) {
-        pthread_mutex_unlock(&fake.lock);
         return conn_fail(c, ERR_IO, "cannot connect to", "refused", info);
     }
     assert(fake.n_conns < FAKE_CONNS_MAX);
-    int rc = socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds);
+    int rc =
+        socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, fds);
     assert(rc == 0);
-    struct fake_conn *conn = &fake.conns[fake.n_conns++];
-    conn->node = node;
-    conn->fd = fds[1];
-    rc = pthread_create(&conn->thread, NULL, fake_serve, conn);
-    assert(rc == 0);
-    pthread_mutex_unlock(&fake.lock);
+    fake.conns[fake.n_conns++] = (struct fake_conn){
+        .node = node, .fd = fds[1], .reader = redisReaderCreate()};
     c->redis = redisConnectFd(fds[0]);
-    rc = fcntl(fds[0], F_SETFL, O_NONBLOCK);
-    assert(rc == 0);
     c->redis->flags &= ~REDIS_BLOCK;
     return 0;
 }

@@ -61,7 +61,7 @@ static void test_client_connect_uses_the_leader(void **state)
     assert_int_equal(client.conn.peer.port, FAKE_PORT + 2);
     assert_int_equal(client.info.role, INFO_ROLE_LEADER);
     /* One follower was asked and named the leader. */
-    assert_int_equal(fake_count(&fake.n_infos), 2);
+    assert_int_equal(fake.n_infos, 2);
 }
 
 static void test_client_connect_direct_uses_the_first(void **state)
@@ -138,25 +138,15 @@ static void test_client_call_write_of_dead_leader_is_unknown(void **state)
     static const enum fake_fault faults[] = {FAKE_DIE_BEFORE, FAKE_DIE_AFTER,
                                              FAKE_DIE_IN_REPLY};
     for (uint64_t i = 0; i < 3; i++) {
-        int64_t before, after;
-        /* Killed nodes send no reply, so only the lock orders their changes
-         * and these reads. */
-        pthread_mutex_lock(&fake.lock);
-        before = fake.number;
+        int64_t before = fake.number;
         memset(fake.down, 0, sizeof(fake.down));
         fake_add_fault(fake.n_commands + 1, faults[i]);
-        pthread_mutex_unlock(&fake.lock);
         assert_int_equal(incr(5000), EXIT_CODE_UNKNOWN);
         assert_non_null(strstr(info.message, "unknown"));
         /* It was sent only once. */
-        pthread_mutex_lock(&fake.lock);
-        after = fake.number;
-        pthread_mutex_unlock(&fake.lock);
-        assert_int_equal(after, before + (i == 0 ? 0 : 1));
+        assert_int_equal(fake.number, before + (i == 0 ? 0 : 1));
     }
-    pthread_mutex_lock(&fake.lock);
     memset(fake.down, 0, sizeof(fake.down));
-    pthread_mutex_unlock(&fake.lock);
     assert_int_equal(incr(5000), 0);
 }
 
@@ -165,7 +155,7 @@ static void test_client_call_write_without_reply_is_unknown(void **state)
     (void)state;
     fake_add_fault(1, FAKE_HANG);
     assert_int_equal(incr(300), EXIT_CODE_UNKNOWN);
-    assert_int_equal(fake_count(&fake.n_commands), 1);
+    assert_int_equal(fake.n_commands, 1);
 }
 
 static void test_client_call_unknown_error_is_unknown(void **state)
@@ -173,7 +163,7 @@ static void test_client_call_unknown_error_is_unknown(void **state)
     (void)state;
     fake_add_fault(1, FAKE_UNKNOWN_LOST);
     assert_int_equal(incr(5000), EXIT_CODE_UNKNOWN);
-    assert_int_equal(fake_count(&fake.n_commands), 1);
+    assert_int_equal(fake.n_commands, 1);
 }
 
 static void test_client_call_clusterdown_is_retried(void **state)
@@ -183,7 +173,24 @@ static void test_client_call_clusterdown_is_retried(void **state)
     fake_add_fault(2, FAKE_CLUSTERDOWN);
     assert_int_equal(incr(5000), 0);
     assert_int_equal(fake.number, 1);
-    assert_int_equal(fake_count(&fake.n_commands), 3);
+    assert_int_equal(fake.n_commands, 3);
+}
+
+/* The deadline falls on each step of a retry. */
+static void test_client_call_timeout_reports_the_cause(void **state)
+{
+    redisReply *reply;
+    for (int64_t ms = 300; ms < 420; ms++) {
+        teardown(state);
+        setup(state);
+        fake.lasting_fault = FAKE_CLUSTERDOWN;
+        assert_int_equal(call(CLIENT_READ, "GET", "k0", NULL, ms, &reply),
+                         EXIT_CODE_UNREACHABLE);
+        assert_non_null(strstr(info.message, "CLUSTERDOWN"));
+        info.message[0] = '\0';
+        assert_int_equal(incr(ms), EXIT_CODE_UNREACHABLE);
+        assert_non_null(strstr(info.message, "CLUSTERDOWN"));
+    }
 }
 
 static void test_client_call_error_reply_is_final(void **state)
@@ -195,7 +202,7 @@ static void test_client_call_error_reply_is_final(void **state)
     assert_string_equal(info.message, "ERR value too large");
     assert_int_equal(incr(5000), EXIT_CODE_REFUSED);
     assert_non_null(strstr(info.message, "NOSPACE"));
-    assert_int_equal(fake_count(&fake.n_commands), 2);
+    assert_int_equal(fake.n_commands, 2);
     assert_int_equal(fake.n_conns, 2); /* the connection was kept */
 }
 
@@ -213,7 +220,7 @@ static void test_client_call_read_succeeds_after_any_failure(void **state)
     assert_int_equal(call(CLIENT_READ, "GET", "k7", NULL, 10000, &reply), 0);
     assert_string_equal(reply->str, "seven");
     freeReplyObject(reply);
-    assert_int_equal(fake_count(&fake.n_commands), 6);
+    assert_int_equal(fake.n_commands, 6);
 }
 
 static void test_client_classify_uses_the_first_word(void **state)
@@ -266,6 +273,8 @@ int main(void)
             test_client_call_unknown_error_is_unknown, setup, teardown),
         cmocka_unit_test_setup_teardown(test_client_call_clusterdown_is_retried,
                                         setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            test_client_call_timeout_reports_the_cause, setup, teardown),
         cmocka_unit_test_setup_teardown(test_client_call_error_reply_is_final,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(

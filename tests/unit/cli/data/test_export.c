@@ -138,7 +138,7 @@ static void test_export_any_failure_is_retried(void **state)
             export_run(&ex);
             check_complete(N_KEYS);
             assert_int_equal(ex.transfer.n_outages, 1);
-            n_lost_cursors += fake_count(&fake.n_lost_cursors);
+            n_lost_cursors += fake.n_lost_cursors;
             end();
         }
     }
@@ -182,6 +182,21 @@ static void test_export_no_leader_for_too_long_ends(void **state)
     end();
 }
 
+/* The deadline falls on each step of a retry. */
+static void test_export_timeout_reports_the_cause(void **state)
+{
+    (void)state;
+    for (int64_t ms = 300; ms < 420; ms++) {
+        begin(1, RECORD_TSV);
+        fake.lasting_fault = FAKE_CLUSTERDOWN;
+        ex.transfer.timeout_ms = ms;
+        assert_int_equal(export_run(&ex), EXIT_CODE_UNREACHABLE);
+        assert_non_null(strstr(ex.transfer.info.message, "CLUSTERDOWN"));
+        fclose(ex.out);
+        end();
+    }
+}
+
 static void test_export_full_disk_ends(void **state)
 {
     (void)state;
@@ -218,6 +233,7 @@ int main(void)
         cmocka_unit_test(test_export_hung_leader_is_replaced_by_the_next),
         cmocka_unit_test(test_export_error_reply_ends_with_its_text),
         cmocka_unit_test(test_export_no_leader_for_too_long_ends),
+        cmocka_unit_test(test_export_timeout_reports_the_cause),
         cmocka_unit_test(test_export_full_disk_ends),
         cmocka_unit_test(test_export_interrupted_ends),
     };

@@ -81,7 +81,7 @@ static void test_import_without_failures_sends_each_once(void **state)
     begin(5000, 1024);
     import_run(&im);
     check_complete(5000);
-    assert_int_equal(fake_count(&fake.n_commands), n_lines(5000));
+    assert_int_equal(fake.n_commands, n_lines(5000));
     assert_int_equal(im.transfer.n_outages, 0);
     assert_true(im.transfer.progress.done == im.reader.offset);
     end();
@@ -121,7 +121,7 @@ static void test_import_any_failure_is_retried(void **state)
             import_run(&im);
             check_complete(300);
             assert_int_equal(im.transfer.n_outages, 1);
-            assert_true(fake_count(&fake.n_commands) > n_lines(300));
+            assert_true(fake.n_commands > n_lines(300));
             end();
         }
     }
@@ -221,16 +221,40 @@ static void test_import_no_leader_for_too_long_ends(void **state)
     end();
 }
 
+/* The deadline falls on each step of a retry. */
 static void test_import_full_disk_for_too_long_is_an_error(void **state)
 {
     (void)state;
-    begin(1, 64);
-    for (uint64_t i = 1; i <= FAKE_FAULTS_MAX; i++) {
-        fake_add_fault(i, FAKE_NOSPACE);
+    for (int64_t ms = 300; ms < 420; ms++) {
+        begin(1, 64);
+        fake.lasting_fault = FAKE_NOSPACE;
+        im.transfer.timeout_ms = ms;
+        assert_int_equal(import_run(&im), EXIT_CODE_REFUSED);
+        assert_non_null(strstr(im.transfer.info.message, "NOSPACE"));
+        end();
     }
-    im.transfer.timeout_ms = 300;
+}
+
+static void test_import_disk_that_was_full_earlier_is_not_reported(void **state)
+{
+    (void)state;
+    begin(300, 1);
+    fake_add_fault(1, FAKE_NOSPACE);
+    fake_add_fault(100, FAKE_HANG);
+    im.transfer.timeout_ms = IMPORT_STALL_MS / 2;
+    assert_int_equal(import_run(&im), EXIT_CODE_UNREACHABLE);
+    assert_null(strstr(im.transfer.info.message, "NOSPACE"));
+    end();
+}
+
+static void test_import_refusal_before_other_errors_is_reported(void **state)
+{
+    (void)state;
+    begin(9, 64);
+    fake_add_fault(2, FAKE_REFUSE);
+    fake_add_fault(3, FAKE_CLUSTERDOWN);
     assert_int_equal(import_run(&im), EXIT_CODE_REFUSED);
-    assert_non_null(strstr(im.transfer.info.message, "NOSPACE"));
+    assert_non_null(strstr(im.transfer.info.message, "value too large"));
     end();
 }
 
@@ -246,7 +270,7 @@ static void test_import_interrupted_reads_outstanding_replies(void **state)
     assert_true(im.transfer.n_records >= 1000);
     assert_true(im.transfer.n_records < n_lines(10000));
     /* The acknowledged records are those that the nodes executed. */
-    assert_int_equal(im.transfer.n_records, fake_count(&fake.n_commands));
+    assert_int_equal(im.transfer.n_records, fake.n_commands);
     end();
 }
 
@@ -264,6 +288,9 @@ int main(void)
         cmocka_unit_test(test_import_from_line_skips_the_first),
         cmocka_unit_test(test_import_no_leader_for_too_long_ends),
         cmocka_unit_test(test_import_full_disk_for_too_long_is_an_error),
+        cmocka_unit_test(
+            test_import_disk_that_was_full_earlier_is_not_reported),
+        cmocka_unit_test(test_import_refusal_before_other_errors_is_reported),
         cmocka_unit_test(test_import_interrupted_reads_outstanding_replies),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
