@@ -96,8 +96,11 @@ enum {
 /* The event that is published when another node leads. */
 #define COMMAND_EVENT_SWITCH "+switch-master"
 
+struct command_events;
+
 struct command_env {
     struct store *store;
+    const struct command_events *events; /* notify.h; NULL: nobody listens */
     unsigned db; /* selected; SELECT changes it */
     /* The replicated clock, which decides what has expired. For local commands,
      * which do not use the store, the clock of this node. */

@@ -1,0 +1,60 @@
+/* What a write tells subscribers: messages and keyspace notifications. Each
+ * node computes them while it applies the entry, so they are not in the log. */
+#ifndef NODE_COMMAND_NOTIFY_H
+#define NODE_COMMAND_NOTIFY_H
+
+#include "node/command/command.h"
+
+/* The letters of notify-keyspace-events. Stored, so never change a bit. */
+enum notify_flag {
+    NOTIFY_KEYSPACE = 1 << 0, /* K */
+    NOTIFY_KEYEVENT = 1 << 1, /* E */
+    NOTIFY_GENERIC = 1 << 2,  /* g */
+    NOTIFY_STRING = 1 << 3,   /* $ */
+    NOTIFY_LIST = 1 << 4,     /* l */
+    NOTIFY_SET = 1 << 5,      /* s */
+    NOTIFY_HASH = 1 << 6,     /* h */
+    NOTIFY_ZSET = 1 << 7,     /* z */
+    NOTIFY_EXPIRED = 1 << 8,  /* x */
+    NOTIFY_EVICTED = 1 << 9,  /* e; never sent */
+    NOTIFY_STREAM = 1 << 10,  /* t */
+    NOTIFY_MODULE = 1 << 11,  /* d; never sent */
+    NOTIFY_MISS = 1 << 12,    /* m; never sent */
+    NOTIFY_NEW = 1 << 13      /* n */
+};
+
+enum { NOTIFY_TEXT_MAX = 16 }; /* with NUL */
+
+/* The receiver of both. The arguments are borrowed. A callback may pause the
+ * entry with store_pace, but must not change the store. */
+struct command_events {
+    void *ctx;
+    unsigned flags; /* enum notify_flag: the events that are wanted */
+    void (*notify)(void *ctx, unsigned db, const char *event, struct bytes key);
+    /* Returns the number of receivers on this node. */
+    uint64_t (*publish)(void *ctx, struct bytes channel, struct bytes message,
+                        bool is_sharded);
+};
+
+static inline bool notify_is_wanted(const struct command_env *env,
+                                    enum notify_flag flag)
+{
+    return env->events != NULL && (env->events->flags & flag) != 0;
+}
+
+/* Report a change of a key in the selected database. */
+static inline void command_notify(const struct command_env *env,
+                                  enum notify_flag flag, const char *event,
+                                  struct bytes key)
+{
+    if (notify_is_wanted(env, flag)) {
+        env->events->notify(env->events->ctx, env->db, event, key);
+    }
+}
+
+/* False: a letter is unknown. */
+bool notify_parse(struct bytes text, unsigned *flags);
+/* As CONFIG GET of Redis shows them. Returns out. */
+const char *notify_format(unsigned flags, char out[NOTIFY_TEXT_MAX]);
+
+#endif
