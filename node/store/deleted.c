@@ -59,7 +59,7 @@ void deleted_add(struct store *s, struct store_db *db,
     static const struct bytes none = {NULL, 0};
     struct store_item *key;
 
-    if (s->epoch < s->known_epoch) {
+    if (s->epoch < s->known_epoch || s->in_trial) {
         return;
     }
     key =

@@ -163,6 +163,15 @@ int elements_delete(struct store *s, struct store_db *map, struct bytes key)
     return rc == 0 ? store_take(s, map, *slot) : rc;
 }
 
+int elements_restore(struct store *s, struct store_db *map,
+                     struct store_item *item)
+{
+    int rc = order_add(s, map, store_item_key(item), store_item_value(item),
+                       store_item_type(item));
+
+    return rc == 0 ? store_restore(s, map, item) : rc;
+}
+
 /* ---- dropped ids ---- */
 
 int elements_drop(struct store *s, struct store_db *map, uint64_t id)
@@ -175,6 +184,9 @@ int elements_drop(struct store *s, struct store_db *map, uint64_t id)
     if (tree_find(&map->dropped, key, 0) != NULL) {
         return 0; /* again, by a delta */
     }
+    if (s->in_trial && trial_save(s, map, key, NULL) != 0) {
+        return ERR_NOMEM;
+    }
     item = store_item_new(key, none, 0, 0, s->epoch);
     if (item == NULL) {
         return ERR_NOMEM;
@@ -186,6 +198,15 @@ int elements_drop(struct store *s, struct store_db *map, uint64_t id)
     store_use(s, map);
     deleted_add(s, map, item);
     return 0;
+}
+
+void elements_undrop(struct store_db *map, struct bytes id)
+{
+    struct store_item *item = tree_remove(&map->dropped, id);
+
+    if (item != NULL) { /* else memory was short */
+        store_item_unref(item);
+    }
 }
 
 bool elements_were_dropped(const struct tree *dropped,

@@ -40,6 +40,10 @@ int elements_set(struct store *s, struct store_db *map, struct bytes key,
 int elements_delete(struct store *s, struct store_db *map, struct bytes key);
 /* Errors: ERR_NOMEM. */
 int elements_drop(struct store *s, struct store_db *map, uint64_t id);
+/* For the undo of a trial: take back a drop; see store_restore. */
+void elements_undrop(struct store_db *map, struct bytes id);
+int elements_restore(struct store *s, struct store_db *map,
+                     struct store_item *item);
 /* Remove about n elements of dropped ids. True if there are more. */
 bool elements_reclaim(struct store *s, size_t n);
 /* Was the id of this element dropped before the epoch? */

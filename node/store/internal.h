@@ -24,6 +24,7 @@ struct store_db {
     /* The same of a view that was not saved: deleted.c adds them again. */
     struct tree unsaved;
     struct checksum128 heads_sum; /* of the sums in the heads of collections */
+    struct tree saved;            /* see trial.c */
     struct tree order, dropped;   /* of a map of elements, see elements.h */
 };
 
@@ -45,7 +46,9 @@ struct store {
     const struct store_item *source;
     bool keeps_elements; /* of the heads that are replaced or deleted */
     bool has_failed;     /* see store_take_failure */
-    uint64_t used_maps;  /* bit n: map n may have memory */
+    bool in_trial, is_undoing;
+    struct store_counts counts_before_trial;
+    uint64_t used_maps; /* bit n: map n may have memory */
     struct store_scratch element_key, order_key;
     uint64_t work; /* since the last call of pace */
     store_pace_cb pace;
@@ -91,6 +94,9 @@ struct store_view {
 int store_put(struct store *s, struct store_db *db, struct store_item **slot,
               struct bytes key, struct bytes value, uint8_t type,
               uint64_t expire_ms);
+/* Add an item that a trial has replaced or deleted. Errors: ERR_NOMEM. */
+int store_restore(struct store *s, struct store_db *db,
+                  struct store_item *item);
 /* Delete an item. Errors: ERR_NOMEM. */
 int store_take(struct store *s, struct store_db *db, struct store_item *item);
 /* Subtract an item that has left its tree from the hash and the counts. */
@@ -101,6 +107,13 @@ static inline void store_use(struct store *s, const struct store_db *db)
 {
     s->used_maps |= UINT64_C(1) << (db - s->dbs);
 }
+
+/* ---- trial.c ---- */
+
+/* In a trial: a key is about to change. item: its present one, or NULL. Errors:
+ * ERR_NOMEM. */
+int trial_save(struct store *s, struct store_db *db, struct bytes key,
+               struct store_item *item);
 
 /* ---- view.c ---- */
 

@@ -58,6 +58,7 @@ static void store_all_touched(const struct store *s, unsigned db, bool present)
 
 static void clear_map(struct store *s, struct store_db *db)
 {
+    assert(!s->in_trial);
     db->hash = db->heads_sum = (struct checksum128){0, 0};
     s->counts.data_bytes -= db->data_bytes;
     db->data_bytes = 0;

@@ -54,7 +54,9 @@ void mark_remove(struct store *s, struct store_db *db, struct bytes key)
 {
     uint64_t number = store_mark_number(key);
 
-    if (number != 0) {
+    if (number != 0 && s->is_undoing) {
+        store_item_unref(index_take(s, &db->marks, key, number));
+    } else if (number != 0) {
         keep(s, number, index_take(s, &db->marks, key, number));
     }
 }

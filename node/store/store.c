@@ -70,10 +70,11 @@ void store_on_touch(struct store *s, store_touch_cb cb, void *ctx)
     s->touch_ctx = ctx;
 }
 
-static void store_touched(const struct store *s, const struct store_db *db,
+static void store_touched(struct store *s, const struct store_db *db,
                           struct bytes key, bool present)
 {
-    if (s->touch != NULL && has_keys(s, db)) {
+    s->counts.n_changes += has_keys(s, db);
+    if (s->touch != NULL && has_keys(s, db) && !s->in_trial) {
         s->touch(s->touch_ctx, (unsigned)(db - s->dbs), &key, present);
     }
 }
@@ -136,7 +137,8 @@ static struct tree *store_aside(const struct store *s,
                                 const struct store_db *db,
                                 const struct store_item *item)
 {
-    return s->view != NULL ? store_view_aside(s->view, db, item) : NULL;
+    return s->view != NULL && !s->in_trial ? store_view_aside(s->view, db, item)
+                                           : NULL;
 }
 
 static struct store_item *new_item(const struct store *s, struct bytes key,
@@ -252,14 +254,22 @@ err_item:
     return rc;
 }
 
+int store_restore(struct store *s, struct store_db *db, struct store_item *item)
+{
+    (void)change_head(s, db, NULL, store_item_value(item),
+                      store_item_type(item));
+    return store_add(s, db, store_item_ref(item));
+}
+
 int store_put(struct store *s, struct store_db *db, struct store_item **slot,
               struct bytes key, struct bytes value, uint8_t type,
               uint64_t expire_ms)
 {
     struct store_item *old = slot != NULL ? *slot : NULL;
-    int rc = change_head(s, db, old, value, type);
+    int rc = s->in_trial ? trial_save(s, db, key, old) : 0;
     uint64_t before;
 
+    rc = rc == 0 ? change_head(s, db, old, value, type) : rc;
     if (rc != 0) {
         return rc;
     }
@@ -371,6 +381,9 @@ int store_write(struct store *s, unsigned number, struct bytes key,
         part.size > STORE_OLD_VALUE_MAX - offset) {
         return ERR_TOOBIG;
     }
+    if (s->in_trial && trial_save(s, db, key, *slot) != 0) {
+        return ERR_NOMEM;
+    }
     if (store_aside(s, db, *slot) != NULL || store_item_shared(*slot)) {
         rc = store_copy(s, number, key, *slot, store_item_expire_ms(*slot));
         if (rc != 0) {
@@ -406,8 +419,9 @@ int store_take(struct store *s, struct store_db *db, struct store_item *item)
 {
     struct bytes key = store_item_key(item);
     struct tree *aside = store_aside(s, db, item);
-    int rc = change_head(s, db, item, key, STORE_DELETED);
+    int rc = s->in_trial ? trial_save(s, db, key, item) : 0;
 
+    rc = rc == 0 ? change_head(s, db, item, key, STORE_DELETED) : rc;
     if (rc == 0 && aside != NULL) {
         rc = tree_insert(aside, item);
     }

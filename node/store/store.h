@@ -37,6 +37,7 @@ enum {
      * no client can select it, and it is not among "all databases". */
     STORE_USERS = STORE_DATABASES,
     STORE_SETTINGS, /* likewise: the last id of a collection */
+    STORE_SCRIPTS,  /* likewise: sources by their SHA-1 */
     /* The elements of database n are in the map STORE_ELEMENTS + n. */
     STORE_ELEMENTS = 20,
     STORE_MAPS = STORE_ELEMENTS + STORE_DATABASES,
@@ -140,12 +141,21 @@ void store_swap(struct store *s, unsigned a, unsigned b);
 bool store_reclaim(struct store *s, size_t n);
 /* The same for the elements of deleted collections alone. Calls store_pace. */
 void store_reclaim_elements(struct store *s, size_t n);
-/* Has it ever held a collection? Releases 0.1 and 0.2
+/* Has it ever held a collection, a script or a setting? Releases 0.1 and 0.2
  * cannot load it then. */
 bool store_has_collections(const struct store *s);
 /* Has a function of collection.h lacked memory since the last call? If it was
  * a change, the store can only be freed. */
 bool store_take_failure(struct store *s);
+
+/* ---- trial: changes that are undone, and leave no trace ---- */
+
+/* Until the undo, nothing may clear, swap or reclaim, or open or advance a
+ * view. Changes are not reported to store_on_touch. */
+void store_trial_begin(struct store *s);
+bool store_in_trial(const struct store *s);
+/* Calls store_pace. Errors: ERR_NOMEM; the store can only be freed. */
+int store_trial_undo(struct store *s);
 
 /* ---- pacing: long work can be interrupted between operations ---- */
 
@@ -196,6 +206,7 @@ int store_digest_check(const struct store_digest *d,
 struct store_counts {
     uint64_t n_added;        /* new keys */
     uint64_t n_replaced;     /* items replaced or deleted */
+    uint64_t n_changes;      /* of keys, by setting or deleting one */
     uint64_t n_cleared;      /* times that all keys were cleared */
     uint64_t n_elements;     /* present, with those that await store_reclaim */
     uint64_t data_bytes;     /* of all present keys, values and elements */

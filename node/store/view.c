@@ -259,6 +259,7 @@ bool store_view_next(struct store_view *v, unsigned *db,
 {
     size_t steps = VIEW_STEPS_MAX;
 
+    assert(!v->store->in_trial);
     *n = 0;
     while (*n == 0 && v->db < STORE_MAPS && n_max > 0) {
         *db = v->db;

@@ -1,5 +1,5 @@
 /* Collections against a model of plain arrays: random changes in both forms,
- * with drops, and views whose items must rebuild the state. */
+ * with drops, trials, and views whose items must rebuild the state. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -358,6 +358,24 @@ static void clear_or_swap(struct store *s, struct model *m)
     }
 }
 
+static void try_changes(struct store *s, const struct model *m)
+{
+    struct checksum128 hash = store_hash(s);
+    struct store_counts before, after;
+    static struct model tried;
+
+    tried = *m;
+    store_get_counts(s, &before);
+    store_trial_begin(s);
+    for (unsigned n = draw(12); n > 0; n--) {
+        change(s, &tried);
+    }
+    assert_int_equal(store_trial_undo(s), 0);
+    store_get_counts(s, &after);
+    assert_true(checksum128_equal(store_hash(s), hash));
+    assert_memory_equal(&before, &after, sizeof before);
+}
+
 /* ---- views ---- */
 
 /* Apply some items of a view to stores. False: there are no more. */
@@ -398,6 +416,9 @@ static void step(struct world *w)
         seed = start;
         (draw(150) == 0 ? clear_or_swap : change)(
             i == 0 ? w->store : w->twin, i == 0 ? &w->model : &w->twin_model);
+    }
+    if (draw(8) == 0) {
+        try_changes(w->store, &w->model);
     }
     if (draw(3) == 0) {
         (void)store_reclaim(w->store, draw(300));
