@@ -262,7 +262,8 @@ static bool result_of(const struct operation *op, int64_t old, int64_t *n)
     return op->overflow != OVERFLOW_FAIL;
 }
 
-static void execute(struct window *w, const struct operation *op,
+/* True if it has changed its field, or written it in a value that grows. */
+static bool execute(struct window *w, const struct operation *op,
                     struct buffer *reply)
 {
     int64_t old = get_field(w, op);
@@ -273,9 +274,11 @@ static void execute(struct window *w, const struct operation *op,
     } else if (result_of(op, old, &n)) {
         set_field(w, op, n);
         resp_integer(reply, op->kind == OPERATION_SET ? old : n);
+        return n != old || w->to > w->value.size;
     } else {
         resp_null(reply);
     }
+    return false;
 }
 
 /* Find the bytes that the operations write. Returns the number of operations.
@@ -330,6 +333,7 @@ void command_bitfield(struct command_env *env, uint32_t argc,
     struct window w = {.value = {NULL, 0}};
     struct store_item *item;
     struct buffer results;
+    bool changes = false;
     int64_t size;
 
     if (!command_lookup_string(env, argv[1], &item, reply)) {
@@ -345,11 +349,14 @@ void command_bitfield(struct command_env *env, uint32_t argc,
         goto done;
     }
     for (uint32_t i = 2; next_operation(argc, argv, &i, &op, reply) > 0;) {
-        execute(&w, &op, &results);
+        changes |= execute(&w, &op, &results);
     }
     if (w.to == 0 ||
         command_put_part(env, argv[1], item, w.from,
                          (struct bytes){w.data, w.to - w.from}, &size, reply)) {
+        if (changes) {
+            command_notify(env, NOTIFY_STRING, "setbit", argv[1]);
+        }
         buffer_append(reply, buffer_data(&results), buffer_size(&results));
         reply->failed |= results.failed;
     }

@@ -95,6 +95,7 @@ void command_setbit(struct command_env *env, uint32_t argc,
     uint8_t before, mask, after;
     int64_t offset = 0;
     int64_t size;
+    bool changes;
 
     (void)argc;
     if (!command_lookup_string(env, argv[1], &item, reply)) {
@@ -106,8 +107,13 @@ void command_setbit(struct command_env *env, uint32_t argc,
     after = (uint8_t)(argv[3].data[0] == '1' ? before | mask : before & ~mask);
     part.data = &after;
     part.size = 1;
+    changes = after != before || item == NULL ||
+              (uint64_t)offset / 8 >= store_item_value(item).size;
     if (command_put_part(env, argv[1], item, (uint64_t)offset / 8, part, &size,
                          reply)) {
+        if (changes) {
+            command_notify(env, NOTIFY_STRING, "setbit", argv[1]);
+        }
         resp_integer(reply, (before & mask) != 0);
     }
 }
@@ -418,8 +424,8 @@ void command_bitop(struct command_env *env, uint32_t argc,
     }
     result.data = bits;
     if (result.size > 0
-            ? command_store(env, argv[2], result, STORE_STRING, 0, reply)
-            : command_delete(env, argv[2], reply)) {
+            ? command_set_string(env, argv[2], result, 0, "set", reply)
+            : command_remove_key(env, argv[2], reply)) {
         resp_integer(reply, (int64_t)result.size);
     }
 done:

@@ -290,6 +290,12 @@ static bool decode_collection(struct restoring *r)
     return false;
 }
 
+static void notify_restored(struct command_env *env, struct bytes key)
+{
+    command_notify_change(env, key, COMMAND_RECREATES);
+    command_notify(env, NOTIFY_GENERIC, "restore", key);
+}
+
 /* A payload is checked completely, also if its key has already expired. */
 static void restore_collection(struct command_env *env,
                                const struct bytes *argv, uint64_t at_ms,
@@ -313,13 +319,14 @@ static void restore_collection(struct command_env *env,
         collection_discard(c);
     } else if (at_ms > 0 && at_ms <= env->now_ms) {
         collection_discard(c);
-        if (command_delete(env, argv[1], reply)) {
+        if (command_remove_key(env, argv[1], reply)) {
             resp_simple(reply, "OK");
         }
-    } else if (dumped_save(&r.dumped) != 0) {
-        command_out_of_memory(env, reply);
     } else {
-        resp_simple(reply, "OK");
+        notify_restored(env, argv[1]);
+        if (command_stored(env, dumped_save(&r.dumped), reply)) {
+            resp_simple(reply, "OK");
+        }
     }
 }
 
@@ -349,6 +356,7 @@ static void restore_value(struct command_env *env, struct bytes key,
     } else if (r->dump.encoding != RDB_PLAIN) {
         value = (struct bytes){(const uint8_t *)r->dump.text, r->dump.size};
     }
+    notify_restored(env, key);
     if (command_store(env, key, value, STORE_STRING, at_ms, reply)) {
         resp_simple(reply, "OK");
     }
@@ -380,7 +388,7 @@ void command_restore(struct command_env *env, uint32_t argc,
         return;
     }
     if (at_ms > 0 && at_ms <= env->now_ms) { /* it has already expired */
-        if (command_delete(env, argv[1], reply)) {
+        if (command_remove_key(env, argv[1], reply)) {
             resp_simple(reply, "OK");
         }
         return;

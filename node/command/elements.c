@@ -18,22 +18,50 @@ bool command_open(struct command_env *env, struct bytes key, uint8_t type,
     return true;
 }
 
-bool command_save(struct command_env *env, struct collection *c,
-                  struct buffer *reply)
+static void notify_saving(struct command_env *env, const struct collection *c,
+                          const char *event)
 {
-    if (collection_save(c) != 0) {
-        command_out_of_memory(env, reply);
-        return false;
+    static const enum notify_flag classes[] = {[STORE_HASH] = NOTIFY_HASH,
+                                               [STORE_LIST] = NOTIFY_LIST,
+                                               [STORE_SET] = NOTIFY_SET,
+                                               [STORE_ZSET] = NOTIFY_ZSET};
+
+    if (!c->changed) {
+        return;
     }
-    return true;
+    if (c->count > 0) {
+        command_notify_change(env, c->key, COMMAND_SETS);
+    }
+    if (event != NULL) {
+        command_notify(env, classes[c->type], event, c->key);
+    }
+    if (c->count == 0) {
+        command_notify_change(env, c->key, COMMAND_DELETES);
+    }
+}
+
+bool command_save(struct command_env *env, struct collection *c,
+                  const char *event, struct buffer *reply)
+{
+    notify_saving(env, c, event);
+    return command_stored(env, collection_save(c), reply);
 }
 
 void command_save_replied(struct command_env *env, struct collection *c,
-                          struct buffer *reply, size_t start)
+                          const char *event, struct buffer *reply, size_t start)
 {
+    notify_saving(env, c, event);
     if (collection_save(c) != 0) {
         buffer_truncate(reply, start);
         command_out_of_memory(env, reply);
+    }
+}
+
+void command_save_result(struct command_env *env, struct collection *c,
+                         const char *event, struct buffer *reply)
+{
+    if (command_save(env, c, c->count > 0 ? event : NULL, reply)) {
+        resp_integer(reply, (int64_t)c->count);
     }
 }
 
@@ -57,7 +85,11 @@ void command_remove_names(struct command_env *env, uint8_t type, uint32_t argc,
     for (uint32_t i = 2; i < argc; i++) {
         n += collection_remove(&c, argv[i]);
     }
-    if (command_save(env, &c, reply)) {
+    if (command_save(env, &c,
+                     type == STORE_HASH  ? "hdel"
+                     : type == STORE_SET ? "srem"
+                                         : "zrem",
+                     reply)) {
         resp_integer(reply, n);
     }
 }

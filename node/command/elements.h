@@ -11,17 +11,23 @@
 /* Open a key of this type, or an empty collection if it is absent. */
 bool command_open(struct command_env *env, struct bytes key, uint8_t type,
                   struct collection *c, struct buffer *reply);
-/* collection_save, which must follow every change. */
+/* collection_save, which must follow every change. If there was one, it sends
+ * the event in the class of the type, after `new` or before `del`. event NULL:
+ * only those. */
 bool command_save(struct command_env *env, struct collection *c,
-                  struct buffer *reply);
-
+                  const char *event, struct buffer *reply);
 /* The same after the reply was written, from the offset `start` on. */
 void command_save_replied(struct command_env *env, struct collection *c,
-                          struct buffer *reply, size_t start);
+                          const char *event, struct buffer *reply,
+                          size_t start);
+/* The same for a result of collection_create, whose size is the reply. An empty
+ * one has no event of its own. */
+void command_save_result(struct command_env *env, struct collection *c,
+                         const char *event, struct buffer *reply);
 /* collection_remove_range, which counts its work. */
 void command_remove_range(struct command_env *env, struct collection *c,
                           uint64_t rank, uint64_t n);
-/* HDEL or SREM. */
+/* HDEL, SREM or ZREM. */
 void command_remove_names(struct command_env *env, uint8_t type, uint32_t argc,
                           const struct bytes *argv, struct buffer *reply);
 

@@ -68,8 +68,10 @@ bool command_expire_item(struct command_env *env, const struct store_item *item,
                          uint64_t at_ms, struct buffer *reply)
 {
     if (at_ms != 0 && at_ms <= env->now_ms) {
-        return command_delete(env, store_item_key(item), reply);
+        return command_remove_key(env, store_item_key(item), reply);
     }
+    command_notify(env, NOTIFY_GENERIC, at_ms != 0 ? "expire" : "persist",
+                   store_item_key(item));
     return command_copy_item(env, store_item_key(item), item, at_ms, reply);
 }
 

@@ -39,7 +39,9 @@ void command_incrbyfloat(struct command_env *env, uint32_t argc,
     }
     value.size = float80_format(v, text);
     value.data = (const uint8_t *)text;
+    command_notify_change(env, argv[1], COMMAND_SETS);
     if (command_update_string(env, argv[1], item, value, reply)) {
+        command_notify(env, NOTIFY_STRING, "incrbyfloat", argv[1]);
         resp_bulk(reply, value.data, value.size);
     }
 }

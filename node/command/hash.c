@@ -42,7 +42,7 @@ void command_hset(struct command_env *env, uint32_t argc,
     for (uint32_t i = 2; i < argc; i += 2) {
         n_new += collection_put(&c, argv[i], argv[i + 1]);
     }
-    if (!command_save(env, &c, reply)) {
+    if (!command_save(env, &c, "hset", reply)) {
         return;
     }
     if (command_is(argv[0], "HSET")) {
@@ -54,13 +54,13 @@ void command_hset(struct command_env *env, uint32_t argc,
 
 static bool put_and_save(struct command_env *env, struct collection *c,
                          struct bytes name, struct bytes value,
-                         struct buffer *reply)
+                         const char *event, struct buffer *reply)
 {
     if (!command_may_add(env, 1, name.size + value.size, reply)) {
         return false;
     }
     (void)collection_put(c, name, value);
-    return command_save(env, c, reply);
+    return command_save(env, c, event, reply);
 }
 
 void command_hsetnx(struct command_env *env, uint32_t argc,
@@ -74,7 +74,7 @@ void command_hsetnx(struct command_env *env, uint32_t argc,
     }
     if (collection_get(&c, argv[2], NULL)) {
         resp_integer(reply, 0);
-    } else if (put_and_save(env, &c, argv[2], argv[3], reply)) {
+    } else if (put_and_save(env, &c, argv[2], argv[3], "hset", reply)) {
         resp_integer(reply, 1);
     }
 }
@@ -116,7 +116,7 @@ void command_hincrby(struct command_env *env, uint32_t argc,
         return;
     }
     value = (struct bytes){(const uint8_t *)text, number_format(text, v)};
-    if (put_and_save(env, &c, argv[2], value, reply)) {
+    if (put_and_save(env, &c, argv[2], value, "hincrby", reply)) {
         resp_integer(reply, v);
     }
 }
@@ -160,7 +160,7 @@ void command_hincrbyfloat(struct command_env *env, uint32_t argc,
         return;
     }
     value = (struct bytes){(const uint8_t *)text, float80_format(v, text)};
-    if (put_and_save(env, &c, argv[2], value, reply)) {
+    if (put_and_save(env, &c, argv[2], value, "hincrbyfloat", reply)) {
         resp_bulk(reply, value.data, value.size);
     }
 }

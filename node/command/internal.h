@@ -5,6 +5,7 @@
 #include <stdbool.h>
 
 #include "node/command/command.h"
+#include "node/command/notify.h"
 #include "node/resp/resp.h"
 
 /* Declare command_<run> and command_check_<check> for each row of the table. */
@@ -77,7 +78,8 @@ bool command_write_part(struct command_env *env, struct bytes key,
                         uint64_t offset, struct bytes part,
                         struct buffer *reply);
 /* Write a part of any string (item NULL: a new key), and keep its expiry. Zero
- * bytes fill the gap before offset. *size: the new size of the value. */
+ * bytes fill the gap before offset. *size: the new size of the value. Calls
+ * command_notify_change. */
 bool command_put_part(struct command_env *env, struct bytes key,
                       const struct store_item *item, uint64_t offset,
                       struct bytes part, int64_t *size, struct buffer *reply);
@@ -96,6 +98,25 @@ bool command_delete(struct command_env *env, struct bytes key,
 /* A write failed for lack of memory: write an error reply and set env->error.
  */
 void command_out_of_memory(struct command_env *env, struct buffer *reply);
+
+/* ---- notifications (keyspace.c). ---- */
+
+enum command_change {
+    COMMAND_SETS,      /* `new` unless the key exists */
+    COMMAND_RECREATES, /* `new` in any case */
+    COMMAND_DELETES    /* `del` if the key exists */
+};
+/* Call it before each write that may find its key absent or expired, when no
+ * limit can refuse it any more. It sends `expired` for an item that no sweep
+ * will see, and then the event of the change. */
+void command_notify_change(struct command_env *env, struct bytes key,
+                           enum command_change change);
+/* command_store of a string, and command_delete, with their events. */
+bool command_set_string(struct command_env *env, struct bytes key,
+                        struct bytes value, uint64_t expire_ms,
+                        const char *event, struct buffer *reply);
+bool command_remove_key(struct command_env *env, struct bytes key,
+                        struct buffer *reply);
 
 /* A number below n; advances env->random (random.c). */
 uint64_t command_random(struct command_env *env, uint64_t n);
@@ -117,7 +138,7 @@ int command_expiry_option(struct command_expiry *e, uint32_t argc,
 bool command_expiry_at(const struct command_expiry *e, uint64_t now_ms,
                        const char *name, uint64_t *at_ms, struct buffer *reply);
 /* Set the expiry of an item (0: none), or delete it if that time has passed.
- * False after writing an error reply. */
+ * Sends the event. False after writing an error reply. */
 bool command_expire_item(struct command_env *env, const struct store_item *item,
                          uint64_t at_ms, struct buffer *reply);
 

@@ -3,6 +3,50 @@
 #include "node/command/elements.h"
 #include "node/resp/number.h"
 
+/* ---- notifications ---- */
+
+void command_notify_change(struct command_env *env, struct bytes key,
+                           enum command_change change)
+{
+    const struct store_item *item;
+    bool exists;
+
+    if (!notify_is_wanted(env, NOTIFY_EXPIRED) &&
+        !notify_is_wanted(env, change == COMMAND_DELETES ? NOTIFY_GENERIC
+                                                         : NOTIFY_NEW)) {
+        return;
+    }
+    item = store_get(env->store, env->db, key);
+    exists = item != NULL && command_is_live(env, item);
+    if (item != NULL && !exists) {
+        command_notify(env, NOTIFY_EXPIRED, "expired", key);
+    }
+    if (change == COMMAND_DELETES && exists) {
+        command_notify(env, NOTIFY_GENERIC, "del", key);
+    } else if (change == COMMAND_RECREATES ||
+               (change == COMMAND_SETS && !exists)) {
+        command_notify(env, NOTIFY_NEW, "new", key);
+    }
+}
+
+bool command_set_string(struct command_env *env, struct bytes key,
+                        struct bytes value, uint64_t expire_ms,
+                        const char *event, struct buffer *reply)
+{
+    command_notify_change(env, key, COMMAND_SETS);
+    command_notify(env, NOTIFY_STRING, event, key);
+    return command_store(env, key, value, STORE_STRING, expire_ms, reply);
+}
+
+bool command_remove_key(struct command_env *env, struct bytes key,
+                        struct buffer *reply)
+{
+    command_notify_change(env, key, COMMAND_DELETES);
+    return command_delete(env, key, reply);
+}
+
+/* ---- commands ---- */
+
 /* Includes expired keys that have not been deleted yet, as in Redis. */
 void command_dbsize(struct command_env *env, uint32_t argc,
                     const struct bytes *argv, struct buffer *reply)
@@ -23,7 +67,7 @@ void command_del(struct command_env *env, uint32_t argc,
 
     for (uint32_t i = 1; i < argc; i++) {
         n += command_lookup(env, argv[i]) != NULL;
-        if (!command_delete(env, argv[i], reply)) {
+        if (!command_remove_key(env, argv[i], reply)) {
             return;
         }
     }
@@ -127,6 +171,7 @@ static bool copy_to(struct command_env *env, unsigned from,
     struct collection source, copy;
 
     if (!store_type_is_tree(store_item_type(item))) {
+        command_notify_change(env, key, COMMAND_RECREATES);
         return command_copy_item(env, key, item, store_item_expire_ms(item),
                                  reply);
     }
@@ -138,7 +183,8 @@ static bool copy_to(struct command_env *env, unsigned from,
     collection_create(&copy, env->store, env->db, key, kind);
     collection_copy(&copy, &source);
     copy.expire_ms = source.expire_ms;
-    return command_save(env, &copy, reply);
+    command_notify_change(env, key, COMMAND_RECREATES);
+    return command_stored(env, collection_save(&copy), reply);
 }
 
 /* Returns 1 if the key was renamed; 0 if it was not, because the new name
@@ -158,6 +204,9 @@ static int rename_key(struct command_env *env, const struct bytes *argv,
     if (!replace && command_lookup(env, argv[2]) != NULL) {
         return 0;
     }
+    command_notify_change(env, argv[2], COMMAND_RECREATES);
+    command_notify(env, NOTIFY_GENERIC, "rename_from", argv[1]);
+    command_notify(env, NOTIFY_GENERIC, "rename_to", argv[2]);
     return command_stored(
                env, store_rename(env->store, env->db, argv[1], argv[2]), reply)
                ? 1
@@ -233,6 +282,14 @@ static bool copy_to_db(struct command_env *env, struct bytes from, unsigned db,
         copied = (moves || command_may_process(env, store_item_value(item).size,
                                                reply)) &&
                  copy_to(env, selected, item, to, reply);
+    }
+    if (copied && moves) {
+        env->db = selected;
+        command_notify(env, NOTIFY_GENERIC, "move_from", from);
+        env->db = db;
+    }
+    if (copied) {
+        command_notify(env, NOTIFY_GENERIC, moves ? "move_to" : "copy_to", to);
     }
     env->db = selected;
     return copied;

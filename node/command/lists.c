@@ -28,6 +28,11 @@ static uint64_t rank_at(const struct collection *c, enum lists_end end,
     return end == LISTS_LEFT ? 0 : c->count - n;
 }
 
+static const char *const push_events[] = {
+    [LISTS_LEFT] = "lpush", [LISTS_RIGHT] = "rpush"};
+static const char *const pop_events[] = {
+    [LISTS_LEFT] = "lpop", [LISTS_RIGHT] = "rpop"};
+
 /* ---- pushing ---- */
 
 static void push(struct command_env *env, bool may_create, uint32_t argc,
@@ -49,7 +54,7 @@ static void push(struct command_env *env, bool may_create, uint32_t argc,
     for (uint32_t i = 2; i < argc; i++) {
         collection_insert(&c, rank_at(&c, end, 0), argv[i]);
     }
-    if (command_save(env, &c, reply)) {
+    if (command_save(env, &c, push_events[end], reply)) {
         resp_integer(reply, (int64_t)c.count);
     }
 }
@@ -83,7 +88,7 @@ static void pop_from(struct command_env *env, struct collection *c,
                    : command_reply_range(env, c, rank, n, end == LISTS_RIGHT,
                                          &element_form_value, reply, start)) {
         command_remove_range(env, c, rank_at(c, end, n), n);
-        command_save_replied(env, c, reply, start);
+        command_save_replied(env, c, pop_events[end], reply, start);
     }
 }
 
@@ -225,10 +230,12 @@ bool lists_move(struct command_env *env, struct bytes source,
     /* In this order, because the value is borrowed from the source. */
     collection_insert(target, rank_at(target, to, 0), value);
     command_remove_range(env, &c, rank_at(&c, from, 1), 1);
-    if (!is_same) {
-        command_save_replied(env, &other, reply, start);
+    if (is_same) {
+        command_notify(env, NOTIFY_LIST, push_events[to], source);
+    } else {
+        command_save_replied(env, &other, push_events[to], reply, start);
     }
-    command_save_replied(env, &c, reply, start);
+    command_save_replied(env, &c, pop_events[from], reply, start);
     return true;
 }
 

@@ -54,7 +54,7 @@ void command_lset(struct command_env *env, uint32_t argc,
                    c.count == 0 ? "ERR no such key" : "ERR index out of range");
     } else if (command_may_add(env, 1, argv[3].size, reply)) {
         collection_replace(&c, rank, argv[3]);
-        if (command_save(env, &c, reply)) {
+        if (command_save(env, &c, "lset", reply)) {
             resp_simple(reply, "OK");
         }
     }
@@ -131,7 +131,9 @@ void command_ltrim(struct command_env *env, uint32_t argc,
         return;
     }
     n = find_range(&c, argv, &rank);
-    if (is_better_copied(&c, n)) {
+    if (n > 0 && n == c.count) { /* Redis reports it without a change */
+        command_notify(env, NOTIFY_LIST, "ltrim", argv[1]);
+    } else if (is_better_copied(&c, n)) {
         result = &copy;
         collection_create(&copy, env->store, env->db, argv[1], STORE_LIST);
         copy.expire_ms = c.expire_ms;
@@ -144,7 +146,7 @@ void command_ltrim(struct command_env *env, uint32_t argc,
         command_remove_range(env, &c, rank + n, c.count - rank - n);
         command_remove_range(env, &c, 0, rank);
     }
-    if (command_save(env, result, reply)) {
+    if (command_save(env, result, "ltrim", reply)) {
         resp_simple(reply, "OK");
     }
 }
@@ -199,7 +201,7 @@ void command_linsert(struct command_env *env, uint32_t argc,
         resp_integer(reply, c.count == 0 ? 0 : -1);
     } else if (command_may_add(env, 1, argv[4].size, reply)) {
         collection_insert(&c, rank - command_is(argv[2], "BEFORE"), argv[4]);
-        if (command_save(env, &c, reply)) {
+        if (command_save(env, &c, "linsert", reply)) {
             resp_integer(reply, (int64_t)c.count);
         }
     }
@@ -258,7 +260,7 @@ void command_lrem(struct command_env *env, uint32_t argc,
         n = remove_run(env, &c, argv[3], count < 0, n_max - n_removed, &n_kept);
         n_removed += n;
     }
-    if (command_save(env, &c, reply)) {
+    if (command_save(env, &c, "lrem", reply)) {
         resp_integer(reply, (int64_t)n_removed);
     }
 }

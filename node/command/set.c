@@ -107,6 +107,23 @@ static bool set_allowed(const struct set_options *o,
     }
 }
 
+/* A value whose time has passed is set and expires at once, as in Redis. */
+static bool set_value(struct command_env *env, struct bytes key,
+                      struct bytes value, uint64_t expire_ms, bool is_new_time,
+                      struct buffer *reply)
+{
+    command_notify_change(env, key, COMMAND_SETS);
+    command_notify(env, NOTIFY_STRING, "set", key);
+    if (is_new_time) {
+        command_notify(env, NOTIFY_GENERIC, "expire", key);
+    }
+    if (expire_ms == 0 || expire_ms > env->now_ms) {
+        return command_store(env, key, value, STORE_STRING, expire_ms, reply);
+    }
+    command_notify(env, NOTIFY_EXPIRED, "expired", key);
+    return command_delete(env, key, reply);
+}
+
 static void set_key(struct command_env *env, struct bytes key,
                     struct bytes value, const struct set_options *o,
                     uint64_t expire_ms, struct buffer *reply)
@@ -133,9 +150,8 @@ static void set_key(struct command_env *env, struct bytes key,
     if (o->get && item != NULL) {
         store_item_ref(item);
     }
-    done = expire_ms == 0 || expire_ms > env->now_ms
-               ? command_store(env, key, value, STORE_STRING, expire_ms, reply)
-               : command_delete(env, key, reply);
+    done = set_value(env, key, value, expire_ms, expire_ms != 0 && !o->keep_ttl,
+                     reply);
     if (done && o->get) {
         command_reply_item(env, item, reply);
     } else if (done) {

@@ -26,7 +26,7 @@ void command_sadd(struct command_env *env, uint32_t argc,
     for (uint32_t i = 2; i < argc; i++) {
         n_new += add(&c, argv[i]);
     }
-    if (command_save(env, &c, reply)) {
+    if (command_save(env, &c, "sadd", reply)) {
         resp_integer(reply, n_new);
     }
 }
@@ -57,8 +57,8 @@ void command_smove(struct command_env *env, uint32_t argc,
         resp_integer(reply, 1);
         (void)collection_remove(&from, argv[3]);
         (void)add(&to, argv[3]);
-        command_save_replied(env, &from, reply, start);
-        command_save_replied(env, &to, reply, start);
+        command_save_replied(env, &from, "srem", reply, start);
+        command_save_replied(env, &to, "sadd", reply, start);
     }
 }
 
@@ -75,7 +75,7 @@ static void pop_some(struct command_env *env, struct collection *c, uint64_t n,
         for (uint64_t i = n; i > 0; i--) {
             command_remove_range(env, c, ranks[i - 1], 1);
         }
-        command_save_replied(env, c, reply, start);
+        command_save_replied(env, c, "spop", reply, start);
     }
     free(ranks);
 }
@@ -109,14 +109,14 @@ void command_spop(struct command_env *env, uint32_t argc,
         uint64_t rank = command_random(env, c.count);
         if (command_reply_at(env, &c, rank, reply, start)) {
             command_remove_range(env, &c, rank, 1);
-            command_save_replied(env, &c, reply, start);
+            command_save_replied(env, &c, "spop", reply, start);
         }
     } else if (number_parse(argv[2], &count) && (uint64_t)count < c.count) {
         pop_some(env, &c, (uint64_t)count, reply);
     } else if (command_reply_range(env, &c, 0, c.count, false,
                                    &element_form_member, reply, start)) {
         command_remove_range(env, &c, 0, c.count);
-        command_save_replied(env, &c, reply, start);
+        command_save_replied(env, &c, "spop", reply, start);
     }
 }
 

@@ -291,6 +291,9 @@ void command_sinter(struct command_env *env, uint32_t argc,
 void command_sinterstore(struct command_env *env, uint32_t argc,
                          const struct bytes *argv, struct buffer *reply)
 {
+    static const char *const events[] = {[INTERSECTION] = "sinterstore",
+                                         [UNION] = "sunionstore",
+                                         [DIFFERENCE] = "sdiffstore"};
     struct combination k = {.env = env,
                             .operation = operation_of(argv[0]),
                             .output = TO_KEY,
@@ -300,8 +303,8 @@ void command_sinterstore(struct command_env *env, uint32_t argc,
     combine(&k, argv + 2, argc - 2);
     if (k.failed) {
         collection_discard(&k.result);
-    } else if (command_save(env, &k.result, reply)) {
-        resp_integer(reply, (int64_t)k.result.count);
+    } else {
+        command_save_result(env, &k.result, events[k.operation], reply);
     }
 }
 

@@ -179,6 +179,9 @@ void stream_touch_consumer(const struct command_env *env, struct stream *s,
                            const struct stream_group *g,
                            struct stream_consumer *consumer, bool gets_entries)
 {
+    if (consumer->number == 0) {
+        command_notify(env, NOTIFY_STREAM, "xgroup-createconsumer", s->c.key);
+    }
     consumer->seen_ms = env->now_ms;
     if (gets_entries) {
         consumer->active_ms = env->now_ms;

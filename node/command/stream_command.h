@@ -27,7 +27,7 @@ bool stream_id_advance(struct stream_id *id);
 
 /* ---- streams and groups ---- */
 
-/* As command_open and command_save. */
+/* As command_open and command_save, but without events. */
 bool command_open_stream(struct command_env *env, struct bytes key,
                          struct stream *s, struct buffer *reply);
 bool command_save_stream(struct command_env *env, struct stream *s,
@@ -43,7 +43,8 @@ bool stream_require_group(const struct stream *s, struct bytes name,
 /* command_may_add for a group or consumer, whose name may be too long. */
 bool stream_may_add_name(struct command_env *env, struct bytes name,
                          struct buffer *reply);
-/* Store that a consumer, which may be new, reads or claims now. */
+/* Store that a consumer, which may be new, reads or claims now. Sends the
+ * event of a new one. */
 void stream_touch_consumer(const struct command_env *env, struct stream *s,
                            const struct stream_group *g,
                            struct stream_consumer *consumer, bool gets_entries);

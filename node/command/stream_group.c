@@ -76,6 +76,9 @@ static void set_group(struct command_env *env, uint32_t argc,
     if (creates && !stream_may_add_name(env, argv[3], reply)) {
         return;
     }
+    command_notify_change(env, argv[2], COMMAND_SETS);
+    command_notify(env, NOTIFY_STREAM,
+                   creates ? "xgroup-create" : "xgroup-setid", argv[2]);
     g.last_id = id;
     g.n_read = n_read;
     stream_put_group(s, &g);
@@ -92,6 +95,7 @@ static void destroy_group(struct command_env *env, struct stream *s,
     bool found = stream_get_group(s, name, &g);
 
     if (found) {
+        command_notify(env, NOTIFY_STREAM, "xgroup-destroy", s->c.key);
         stream_remove_group(s, &g);
         command_did_work(env, (before - s->c.count) * COMMAND_WORK_SEARCH);
     }
@@ -121,6 +125,7 @@ static void change_consumer(struct command_env *env, const struct bytes *argv,
         stream_touch_consumer(env, s, &g, &consumer, false);
         n = 1;
     } else if (!creates && found) {
+        command_notify(env, NOTIFY_STREAM, "xgroup-delconsumer", argv[2]);
         n = stream_remove_consumer(s, &g, &consumer);
         command_did_work(env, n * COMMAND_WORK_SEARCH);
     }

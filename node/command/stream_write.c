@@ -135,6 +135,9 @@ static uint64_t trim(struct command_env *env, struct stream *s,
     }
     command_did_work(env, n * COMMAND_WORK_SEARCH);
     stream_trim(s, n);
+    if (n > 0) {
+        command_notify(env, NOTIFY_STREAM, "xtrim", s->c.key);
+    }
     return n;
 }
 
@@ -214,6 +217,8 @@ void command_xadd(struct command_env *env, uint32_t argc,
         !command_may_add_arguments(env, 1, a.at + 1, argc, argv, reply)) {
         return;
     }
+    command_notify_change(env, argv[1], COMMAND_SETS);
+    command_notify(env, NOTIFY_STREAM, "xadd", argv[1]);
     stream_add(&s, a.id, (argc - a.at) / 2, argv + a.at + 1);
     (void)trim(env, &s, &a);
     if (command_save_stream(env, &s, reply)) {
@@ -262,6 +267,9 @@ void command_xdel(struct command_env *env, uint32_t argc,
     }
     for (uint32_t i = 2; i < argc && s.length > 0; i++) {
         n += stream_scan_id(argv[i], 0, &id) && stream_delete(&s, id);
+    }
+    if (n > 0) {
+        command_notify(env, NOTIFY_STREAM, "xdel", argv[1]);
     }
     if (command_save_stream(env, &s, reply)) {
         resp_integer(reply, n);
@@ -325,6 +333,7 @@ void command_xsetid(struct command_env *env, uint32_t argc,
         resp_error(reply, "ERR The entries_added specified in XSETID is "
                           "smaller than the target stream length");
     } else {
+        command_notify(env, NOTIFY_STREAM, "xsetid", argv[1]);
         s.last_id = a.last_id;
         s.n_added = a.n_added >= 0 ? (uint64_t)a.n_added : s.n_added;
         if (stream_id_compare(a.max_deleted_id, STREAM_ID_MIN) != 0) {

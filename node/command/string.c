@@ -93,7 +93,7 @@ void command_getdel(struct command_env *env, uint32_t argc,
         return;
     }
     store_item_ref(item);
-    if (command_delete(env, argv[1], reply)) {
+    if (command_remove_key(env, argv[1], reply)) {
         command_reply_item(env, item, reply);
     }
     store_item_unref(item);
@@ -113,7 +113,7 @@ static void delete_if(struct command_env *env, struct bytes key,
     if (item == NULL ||
         (bytes_compare(store_item_value(item), value) == 0) != equal) {
         resp_integer(reply, 0);
-    } else if (command_delete(env, key, reply)) {
+    } else if (command_remove_key(env, key, reply)) {
         resp_integer(reply, 1);
     }
 }
@@ -165,7 +165,7 @@ void command_setnx(struct command_env *env, uint32_t argc,
     (void)argc;
     if (command_lookup(env, argv[1]) != NULL) {
         resp_integer(reply, 0);
-    } else if (command_store(env, argv[1], argv[2], STORE_STRING, 0, reply)) {
+    } else if (command_set_string(env, argv[1], argv[2], 0, "set", reply)) {
         resp_integer(reply, 1);
     }
 }
@@ -185,7 +185,7 @@ static bool set_all(struct command_env *env, uint32_t argc,
                     const struct bytes *argv, struct buffer *reply)
 {
     for (uint32_t i = 1; i < argc; i += 2) {
-        if (!command_store(env, argv[i], argv[i + 1], STORE_STRING, 0, reply)) {
+        if (!command_set_string(env, argv[i], argv[i + 1], 0, "set", reply)) {
             return false;
         }
     }
@@ -301,6 +301,7 @@ static bool put_part_within(struct command_env *env, struct bytes key,
     if (!command_may_process(env, value.size - old.size, reply)) {
         return false;
     }
+    command_notify_change(env, key, COMMAND_SETS);
     if (item != NULL && store_item_is_large(item)) {
         return command_write_part(env, key, offset, part, reply);
     }
@@ -334,7 +335,7 @@ bool command_put_part(struct command_env *env, struct bytes key,
  * present limit comes from release 0.1, and keeps the limit of that. */
 static void put_part(struct command_env *env, struct bytes key,
                      const struct store_item *item, uint64_t offset,
-                     struct bytes part, struct buffer *reply)
+                     struct bytes part, const char *event, struct buffer *reply)
 {
     bool is_old =
         part.size > STORE_VALUE_MAX || size_of(item) > STORE_VALUE_MAX;
@@ -343,6 +344,7 @@ static void put_part(struct command_env *env, struct bytes key,
     if (put_part_within(env, key, item, offset, part,
                         is_old ? STORE_OLD_VALUE_MAX : STORE_VALUE_MAX, &size,
                         reply)) {
+        command_notify(env, NOTIFY_STRING, event, key);
         resp_integer(reply, size);
     }
 }
@@ -391,7 +393,7 @@ void command_setrange(struct command_env *env, uint32_t argc,
         return;
     }
     (void)number_parse(argv[2], &offset);
-    put_part(env, argv[1], item, (uint64_t)offset, argv[3], reply);
+    put_part(env, argv[1], item, (uint64_t)offset, argv[3], "setrange", reply);
 }
 
 void command_append(struct command_env *env, uint32_t argc,
@@ -401,7 +403,8 @@ void command_append(struct command_env *env, uint32_t argc,
 
     (void)argc;
     if (command_lookup_string(env, argv[1], &item, reply)) {
-        put_part(env, argv[1], item, (uint64_t)size_of(item), argv[2], reply);
+        put_part(env, argv[1], item, (uint64_t)size_of(item), argv[2], "append",
+                 reply);
     }
 }
 
@@ -446,7 +449,9 @@ static void increment(struct command_env *env, struct bytes key, int64_t by,
     n += by;
     value.size = number_format(text, n);
     value.data = (const uint8_t *)text;
+    command_notify_change(env, key, COMMAND_SETS);
     if (command_update_string(env, key, item, value, reply)) {
+        command_notify(env, NOTIFY_STRING, "incrby", key);
         resp_integer(reply, n);
     }
 }

@@ -138,7 +138,7 @@ void command_zadd(struct command_env *env, uint32_t argc,
         outcome = add_member(&c, &a, argv[i + 1], &score);
         n += outcome == ADDED || (outcome == UPDATED && a.ch);
     }
-    if (!command_save(env, &c, reply)) {
+    if (!command_save(env, &c, a.incr ? "zincr" : "zadd", reply)) {
         return;
     }
     if (!a.incr) {
@@ -171,7 +171,8 @@ static void pop_members(struct command_env *env, struct collection *c,
     if (command_reply_range(env, c, highest ? c->count - 1 : 0, n, highest,
                             form, reply, start)) {
         command_remove_range(env, c, highest ? c->count - n : 0, n);
-        command_save_replied(env, c, reply, start);
+        command_save_replied(env, c, highest ? "zpopmax" : "zpopmin", reply,
+                             start);
     }
 }
 

@@ -429,6 +429,9 @@ static void reply_members(struct combination *k)
 
 static void store_members(struct combination *k, struct bytes key)
 {
+    static const char *const events[] = {[UNION] = "zunionstore",
+                                         [INTERSECTION] = "zinterstore",
+                                         [DIFFERENCE] = "zdiffstore"};
     struct collection c;
 
     if (!take_work(k, k->n_members * COMMAND_WORK_SEARCH) ||
@@ -443,9 +446,7 @@ static void store_members(struct combination *k, struct bytes key)
         (void)collection_put(&c, k->members[i].name,
                              score_encode(k->members[i].score, number));
     }
-    if (command_save(k->env, &c, k->reply)) {
-        resp_integer(k->reply, (int64_t)k->n_members);
-    }
+    command_save_result(k->env, &c, events[k->operation], k->reply);
 }
 
 /* ---- commands ---- */

@@ -288,6 +288,9 @@ void command_zcount(struct command_env *env, uint32_t argc,
 void command_zremrange(struct command_env *env, uint32_t argc,
                        const struct bytes *argv, struct buffer *reply)
 {
+    static const char *const events[] = {[BY_RANK] = "zremrangebyrank",
+                                         [BY_SCORE] = "zremrangebyscore",
+                                         [BY_NAME] = "zremrangebylex"};
     struct collection c;
     struct range r;
     struct span s;
@@ -297,7 +300,7 @@ void command_zremrange(struct command_env *env, uint32_t argc,
     }
     s = find_span(env, &c, &r);
     command_remove_range(env, &c, s.first, s.n);
-    if (command_save(env, &c, reply)) {
+    if (command_save(env, &c, events[r.by], reply)) {
         resp_integer(reply, (int64_t)s.n);
     }
 }
@@ -357,7 +360,5 @@ void command_zrangestore(struct command_env *env, uint32_t argc,
     }
     collection_create(&to, env->store, env->db, argv[1], STORE_ZSET);
     copy_span(&to, &from, s);
-    if (command_save(env, &to, reply)) {
-        resp_integer(reply, (int64_t)s.n);
-    }
+    command_save_result(env, &to, "zrangestore", reply);
 }

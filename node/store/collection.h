@@ -36,6 +36,7 @@ struct collection {
     /* For the caller to read. */
     uint8_t type; /* enum store_type, without STORE_TREE */
     uint64_t count;
+    bool changed; /* collection_save will write or delete the key */
     /* For the caller to change, before a change of the elements is saved. */
     uint64_t expire_ms;
 
@@ -44,8 +45,7 @@ struct collection {
     struct bytes key;
     struct head head;     /* id 0: the packed form */
     struct packed packed; /* else unused */
-    bool changed;
-    bool owns_id; /* no head in the store has it yet */
+    bool owns_id;         /* no head in the store has it yet */
 };
 
 /* item: that of the key, which must have this type; NULL: the key is absent or

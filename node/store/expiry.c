@@ -54,6 +54,12 @@ static struct store_item *index_first(const struct store *s, unsigned *db)
 
 int store_expire(struct store *s, uint64_t now_ms, size_t n_max, size_t *n)
 {
+    return store_expire_each(s, now_ms, n_max, n, NULL, NULL);
+}
+
+int store_expire_each(struct store *s, uint64_t now_ms, size_t n_max, size_t *n,
+                      store_expired_cb cb, void *ctx)
+{
     struct store_item *first;
     unsigned db = 0;
 
@@ -66,6 +72,9 @@ int store_expire(struct store *s, uint64_t now_ms, size_t n_max, size_t *n)
         }
         /* The key to delete belongs to the item of the index. */
         key = index_item_key(first);
+        if (cb != NULL) {
+            cb(ctx, db, key);
+        }
         store_item_ref(first);
         rc = store_delete(s, db, key);
         store_item_unref(first);

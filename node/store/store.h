@@ -129,6 +129,11 @@ int store_delete(struct store *s, unsigned db, struct bytes key);
  * database and key. *n is the number deleted, also before an error. Errors:
  * ERR_NOMEM as store_delete. */
 int store_expire(struct store *s, uint64_t now_ms, size_t n_max, size_t *n);
+/* The same, with a call before each deletion. key is borrowed. The callback
+ * must not change the store. */
+typedef void (*store_expired_cb)(void *ctx, unsigned db, struct bytes key);
+int store_expire_each(struct store *s, uint64_t now_ms, size_t n_max, size_t *n,
+                      store_expired_cb cb, void *ctx);
 /* Delete all keys of one or of all databases in O(1). store_reclaim frees their
  * memory. */
 void store_clear(struct store *s, unsigned db);
