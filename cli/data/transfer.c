@@ -94,9 +94,9 @@ void transfer_print(const struct transfer *t, FILE *out, bool json,
         json_close(&w, '}');
         return;
     }
-    fprintf(out, "%sed %s records in %s, %s/s", t->name,
-            text_count(count, t->n_records), text_duration(time, elapsed),
-            text_count(per_second, rate));
+    fprintf(out, "%sed %s record%s in %s, %s/s", t->name,
+            text_count(count, t->n_records), t->n_records == 1 ? "" : "s",
+            text_duration(time, elapsed), text_count(per_second, rate));
     if (t->n_outages > 0) {
         fprintf(out, "; %" PRIu64 " outage%s, %s", t->n_outages,
                 t->n_outages == 1 ? "" : "s",

@@ -76,12 +76,29 @@ static void report_notes(const struct import *im)
                     record_reader_note((enum record_note)i));
         }
     }
-    if (im->n_expired > 0) {
+    if (im->n_expired == 1) {
+        fprintf(stderr,
+                "import: 1 record expires in the past, so its key does not "
+                "exist; it is %s %" PRIu64 "\n",
+                import_unit(im), im->first_expired);
+    } else if (im->n_expired > 1) {
         fprintf(stderr,
                 "import: %" PRIu64 " records expire in the past, so their keys "
                 "do not exist; the first is %s %" PRIu64 "\n",
                 im->n_expired, import_unit(im), im->first_expired);
     }
+}
+
+/* The error as the first clause of a message: without the period that some
+ * replies of Redis have. */
+static const char *cause_of(struct transfer *t)
+{
+    const char *text = transfer_printable(&t->info);
+    size_t size = strlen(text);
+    if (size > 1 && text[size - 1] == '.' && text[size - 2] != '.') {
+        t->info.message[size - 1] = '\0';
+    }
+    return text;
 }
 
 /* End before anything is written. */
@@ -94,7 +111,7 @@ static int refuse(const struct invocation *in, struct transfer *t)
     if (verb_wants_json(in)) {
         transfer_print(t, stdout, true, 0);
     }
-    verb_fail(0, "%s; nothing was imported", transfer_printable(&t->info));
+    verb_fail(0, "%s; nothing was imported", cause_of(t));
     return t->code;
 }
 
@@ -110,7 +127,7 @@ static int report(const struct invocation *in, struct import *im)
     }
     if (code == EXIT_CODE_USAGE && im->transfer.n_records == 0) {
         return verb_fail(code, "%s; nothing was imported",
-                         transfer_printable(&im->transfer.info));
+                         cause_of(&im->transfer));
     }
     if (im->redis != NULL && line > 1) {
         fputs("import: --from-line fits only these bytes; import a newer copy, "
@@ -122,7 +139,7 @@ static int report(const struct invocation *in, struct import *im)
     }
     return verb_fail(
         code, "import stopped: %s; to resume, use %s--from-line %" PRIu64,
-        transfer_printable(&im->transfer.info), db, line);
+        cause_of(&im->transfer), db, line);
 }
 
 static int import_input(const struct invocation *in, struct import *im,

@@ -262,6 +262,12 @@ class Types(unittest.TestCase):
         self.assertIn('--from-line 2', self.ctl(
             'import', data=b'SET a 1\nDEL l\nRPUSH l 1\nINCR a\n', code=2))
 
+    def test_import_reports_in_sentences(self):
+        self.assertIn(b'imported 1 record in', self.ctl('import', data=b'SET a 1\n'))
+        self.node('CONFIG', 'SET', 'memory-max', 1)
+        self.addCleanup(self.node, 'CONFIG', 'SET', 'memory-max', 0)
+        self.assertIn("'maxmemory'; to resume", self.ctl('import', data=b'SET b 1\n', code=3))
+
     def test_written_by_hand_is_checked(self):
         self.ctl('import', data=b'{"value":{"f":1},"type":"hash","key":"h"}')
         self.ctl('import', data=b'HSET h g 2\nDEL l\nRPUSH l a\nLPUSH l b\nSET k v\nDEL k\n')
