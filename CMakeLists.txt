@@ -79,6 +79,7 @@ pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
 pkg_check_modules(YAJL REQUIRED IMPORTED_TARGET yajl>=2)
 find_library(CSV_LIBRARY csv REQUIRED)
 pkg_check_modules(MHD REQUIRED IMPORTED_TARGET libmicrohttpd)
+pkg_check_modules(LUA REQUIRED IMPORTED_TARGET lua5.1)
 pkg_check_modules(JEMALLOC REQUIRED IMPORTED_TARGET jemalloc)
 # node/replica/LIBRAFT.md says which version the replica needs, and why.
 pkg_check_modules(RAFT REQUIRED raft>=0.22.1)

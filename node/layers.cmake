@@ -4,6 +4,8 @@ layer(node/store util)
 layer(node/command node/resp node/store)
 # A fused multiply-add would round scores differently on some processors.
 target_compile_options(node_command PRIVATE -ffp-contract=off)
+layer(node/script node/resp)
+target_link_libraries(node_script PUBLIC PkgConfig::LUA PkgConfig::OPENSSL m)
 layer(node/wire node/resp raftlog snapshot)
 target_link_libraries(node_wire PUBLIC ${RAFT_LIBRARY})
 layer(node/snapshots node/store node/wire)

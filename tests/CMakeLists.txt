@@ -38,6 +38,9 @@ set(fuzz_libs_http node_net)
 set(fuzz_libs_log_walk cli_inspect)
 set(fuzz_libs_data_dir node_daemon)
 set(fuzz_libs_persist persist raftlog snapshot sim_disk)
+foreach(name script pattern cjson cmsgpack struct bit)
+  set(fuzz_libs_${name} script_host)
+endforeach()
 # Further seeds: golden files whose names do not begin with the target.
 set(fuzz_more_data_dir golden/raftlog-*-hardstate golden/raftlog-*-identity
     golden/peers-* golden/members-*)

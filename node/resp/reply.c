@@ -156,7 +156,7 @@ static size_t element_size(const uint8_t *at, size_t size, bool *null,
     size_t line;
 
     *null = false;
-    if (end == NULL || end - at < 3) {
+    if (end == NULL || end - at < 2) {
         return size;
     }
     line = (size_t)(end - at) + 1;

@@ -16,6 +16,9 @@ awk '
             allowed[world[i] ".h"] = "util node/net node/daemon cli bench"
         allowed["time.h"] = allowed["pthread.h"] = allowed["unistd.h"] = \
             "util persist node/net node/daemon cli bench"
+        allowed["sys/mman.h"] = allowed["sys/mman.h"] " node/script"
+        allowed["lua.h"] = allowed["lauxlib.h"] = allowed["lualib.h"] = \
+            "node/script"
         allowed["xxhash.h"] = "util"
         allowed["lz4.h"] = allowed["lz4frame.h"] = "snapshot"
         allowed["uv.h"] = "node/net node/daemon"

@@ -1,0 +1,330 @@
+/* The library `cmsgpack`. As in Redis, it knows neither the binary nor the
+ * extension types. Source: MessagePack specification. */
+#include "node/script/libraries.h"
+
+enum {
+    PACK_DEPTH_MAX = 16, /* deeper tables become nil, which ends cycles */
+    MARK_SMALL_MAP = 0x80,
+    MARK_SMALL_ARRAY = 0x90,
+    MARK_SMALL_STRING = 0xa0,
+    MARK_NIL = 0xc0,
+    MARK_FALSE = 0xc2,
+    MARK_TRUE = 0xc3,
+    MARK_FLOAT = 0xca,
+    MARK_DOUBLE = 0xcb,
+    /* Each next mark has a number of twice the size. */
+    MARK_UINT8 = 0xcc,
+    MARK_INT8 = 0xd0,
+    MARK_STRING8 = 0xd9,
+    MARK_ARRAY16 = 0xdc,
+    MARK_MAP16 = 0xde,
+    MARK_SMALL_NEGATIVE = 0xe0
+};
+
+/* ---- packing ---- */
+
+static void put(struct vm_text *out, int mark, uint64_t bits, size_t size)
+{
+    uint8_t *to = vm_text_extend(out, 1 + size);
+
+    to[0] = (uint8_t)mark;
+    for (; size > 0; size--, bits >>= 8) {
+        to[size] = (uint8_t)bits;
+    }
+}
+
+/* Use the first mark from `mark` on whose size holds `magnitude`. */
+static void put_shortest(struct vm_text *out, int mark, size_t size,
+                         uint64_t magnitude, uint64_t bits)
+{
+    for (; size < 8 && magnitude >> 8 * size != 0; size *= 2) {
+        mark++;
+    }
+    put(out, mark, bits, size);
+}
+
+static void pack_number(struct vm_text *out, lua_Number n)
+{
+    int64_t integer = vm_integer(n);
+    uint64_t bits = (uint64_t)integer;
+    float single = (float)n;
+    uint32_t half;
+
+    if ((lua_Number)integer != n && single == n) {
+        memcpy(&half, &single, sizeof half);
+        put(out, MARK_FLOAT, half, sizeof half);
+    } else if ((lua_Number)integer != n) {
+        memcpy(&bits, &n, sizeof bits);
+        put(out, MARK_DOUBLE, bits, sizeof bits);
+    } else if (integer >= -32 && integer < 128) {
+        vm_text_byte(out, (int)integer);
+    } else if (integer > 0) {
+        put_shortest(out, MARK_UINT8, 1, bits, bits);
+    } else {
+        put_shortest(out, MARK_INT8, 1, ~bits << 1, bits);
+    }
+}
+
+static void pack_value(struct vm_text *out, int depth);
+
+/* The number of keys of the table on top. *is_array: they are 1 to n. */
+static size_t count_keys(lua_State *lua, bool *is_array)
+{
+    size_t n = 0;
+    int64_t largest = 0;
+
+    *is_array = true;
+    for (lua_pushnil(lua); lua_next(lua, -2); lua_pop(lua, 1), n++) {
+        lua_Number key =
+            lua_type(lua, -2) == LUA_TNUMBER ? lua_tonumber(lua, -2) : 0;
+        int64_t index = vm_integer(key);
+
+        vm_work(vm_of(lua), 4);
+        *is_array = *is_array && index > 0 && (lua_Number)index == key;
+        largest = index > largest ? index : largest;
+    }
+    *is_array = *is_array && (uint64_t)largest == n;
+    return n;
+}
+
+static void pack_table(struct vm_text *out, int depth)
+{
+    lua_State *lua = out->lua;
+    bool is_array;
+    size_t n;
+
+    luaL_checkstack(lua, 4, "too many arguments");
+    vm_work_call(vm_of(lua));
+    n = count_keys(lua, &is_array);
+    if (n < 16) {
+        vm_text_byte(out,
+                     (is_array ? MARK_SMALL_ARRAY : MARK_SMALL_MAP) | (int)n);
+    } else {
+        put_shortest(out, is_array ? MARK_ARRAY16 : MARK_MAP16, 2, n, n);
+    }
+    if (is_array) {
+        for (int i = 1; i <= (int)n; i++) {
+            lua_rawgeti(lua, -1, i);
+            pack_value(out, depth + 1);
+        }
+        return;
+    }
+    for (lua_pushnil(lua); lua_next(lua, -2);) {
+        lua_pushvalue(lua, -2);
+        pack_value(out, depth + 1);
+        pack_value(out, depth + 1);
+    }
+}
+
+/* Pack the value on top, and pop it. */
+static void pack_value(struct vm_text *out, int depth)
+{
+    lua_State *lua = out->lua;
+    int type = lua_type(lua, -1);
+
+    vm_work(vm_of(lua), 4);
+    if (type == LUA_TSTRING) {
+        struct bytes text = vm_bytes(lua, -1);
+
+        if (text.size < 32) {
+            vm_text_byte(out, MARK_SMALL_STRING | (int)text.size);
+        } else {
+            put_shortest(out, MARK_STRING8, 1, text.size, text.size);
+        }
+        vm_text_add(out, text.data, text.size);
+    } else if (type == LUA_TNUMBER) {
+        pack_number(out, lua_tonumber(lua, -1));
+    } else if (type == LUA_TBOOLEAN) {
+        vm_text_byte(out, lua_toboolean(lua, -1) ? MARK_TRUE : MARK_FALSE);
+    } else if (type == LUA_TTABLE && depth < PACK_DEPTH_MAX) {
+        pack_table(out, depth);
+    } else {
+        vm_text_byte(out, MARK_NIL);
+    }
+    lua_pop(lua, 1);
+}
+
+static int cmsgpack_pack(lua_State *lua)
+{
+    int n = lua_gettop(lua);
+    struct vm_text out;
+
+    luaL_argcheck(lua, n > 0, 0, "MessagePack pack needs input.");
+    vm_text_init(&out, lua);
+    for (int i = 1; i <= n; i++) {
+        lua_pushvalue(lua, i);
+        pack_value(&out, 0);
+    }
+    vm_text_push(&out);
+    return 1;
+}
+
+/* ---- unpacking ---- */
+
+struct input {
+    lua_State *lua;
+    struct vm *vm;
+    struct bytes rest;
+};
+
+static struct bytes take(struct input *in, uint64_t size)
+{
+    struct bytes taken = {in->rest.data, (size_t)size};
+
+    if (size > in->rest.size) {
+        vm_error(in->lua, "Missing bytes in input.");
+    }
+    in->rest = bytes_after(in->rest, taken.size);
+    return taken;
+}
+
+static uint64_t take_number(struct input *in, unsigned size)
+{
+    const uint8_t *data = take(in, size).data;
+    uint64_t n = 0;
+
+    for (unsigned i = 0; i < size; i++) {
+        n = n << 8 | data[i];
+    }
+    return n;
+}
+
+/* A number with a mark from MARK_FLOAT to the last integer. */
+static lua_Number __attribute__((noinline)) unpack_number(struct input *in,
+                                                          int mark)
+{
+    unsigned size = 1u << (mark & 3);
+    uint64_t bits = take_number(in, size);
+    uint32_t half = (uint32_t)bits;
+    float single;
+    double n;
+
+    if (mark == MARK_FLOAT) {
+        memcpy(&single, &half, sizeof single);
+        return single;
+    }
+    if (mark == MARK_DOUBLE) {
+        memcpy(&n, &bits, sizeof n);
+        return n;
+    }
+    if (mark >= MARK_INT8 && size < 8 && bits >> (8 * size - 1) != 0) {
+        bits |= UINT64_MAX << 8 * size;
+    }
+    return (lua_Number)(int64_t)bits; /* as in Redis, also if unsigned */
+}
+
+static void unpack_value(struct input *in);
+
+/* The table grows with its elements, because n is not to be trusted. */
+static void unpack_table(struct input *in, uint64_t n, bool is_map)
+{
+    lua_newtable(in->lua);
+    for (uint64_t i = 1; i <= n; i++) {
+        if (is_map) {
+            unpack_value(in);
+        } else {
+            lua_pushnumber(in->lua, (lua_Number)i);
+        }
+        unpack_value(in);
+        lua_rawset(in->lua, -3);
+    }
+}
+
+static void unpack_value(struct input *in)
+{
+    lua_State *lua = in->lua;
+    int mark = (int)take_number(in, 1);
+
+    vm_work(in->vm, 4);
+    luaL_checkstack(lua, 3,
+                    "too many return values at once; use unpack_one or "
+                    "unpack_limit instead.");
+    if (vm_stack_is_full(in->vm)) {
+        vm_error(lua, "C stack overflow");
+    }
+    if (mark < MARK_SMALL_MAP || mark >= MARK_SMALL_NEGATIVE) {
+        lua_pushnumber(lua, (int8_t)mark);
+    } else if (mark < MARK_SMALL_STRING) {
+        unpack_table(in, mark & 15, mark < MARK_SMALL_ARRAY);
+    } else if (mark < MARK_NIL) {
+        vm_push_bytes(lua, take(in, mark & 31));
+    } else if (mark == MARK_NIL) {
+        lua_pushnil(lua);
+    } else if (mark == MARK_FALSE || mark == MARK_TRUE) {
+        lua_pushboolean(lua, mark == MARK_TRUE);
+    } else if (mark >= MARK_FLOAT && mark < MARK_INT8 + 4) {
+        lua_pushnumber(lua, unpack_number(in, mark));
+    } else if (mark >= MARK_ARRAY16) {
+        unpack_table(in, take_number(in, 2u << (mark & 1)), mark >= MARK_MAP16);
+    } else if (mark >= MARK_STRING8) {
+        vm_push_bytes(lua,
+                      take(in, take_number(in, 1u << (mark - MARK_STRING8))));
+    } else {
+        vm_error(lua, "Bad data format in input.");
+    }
+}
+
+/* With a limit or an offset, the first result is the next offset, or -1. */
+static int unpack_from(lua_State *lua, int limit, int offset)
+{
+    struct bytes data = vm_check_bytes(lua, 1);
+    struct input in = {lua, vm_of(lua), data};
+    bool takes_all = limit == 0 && offset == 0;
+    int n = 0;
+
+    if (offset < 0 || limit < 0) {
+        vm_error(lua,
+                 "Invalid request to unpack with offset of %d and limit of %d.",
+                 offset, (int)data.size);
+    }
+    if ((size_t)offset > data.size) {
+        vm_error(lua, "Start offset %d greater than input length %d.", offset,
+                 (int)data.size);
+    }
+    lua_settop(lua, 1);
+    (void)take(&in, (uint64_t)offset);
+    for (; in.rest.size > 0 && (takes_all || n < limit); n++) {
+        unpack_value(&in);
+    }
+    if (takes_all) {
+        return n;
+    }
+    lua_pushinteger(lua, in.rest.size > 0 ? in.rest.data - data.data : -1);
+    lua_replace(lua, 1);
+    return n + 1;
+}
+
+static int cmsgpack_unpack(lua_State *lua)
+{
+    return unpack_from(lua, 0, 0);
+}
+
+static int cmsgpack_unpack_one(lua_State *lua)
+{
+    return unpack_from(lua, 1, vm_optional_int(lua, 2, 0));
+}
+
+static int cmsgpack_unpack_limit(lua_State *lua)
+{
+    int limit = vm_check_int(lua, 2);
+
+    return unpack_from(lua, limit, vm_optional_int(lua, 3, 0));
+}
+
+int lib_cmsgpack_open(lua_State *lua)
+{
+    static const luaL_Reg functions[] = {
+        {"pack", cmsgpack_pack},
+        {"unpack", cmsgpack_unpack},
+        {"unpack_one", cmsgpack_unpack_one},
+        {"unpack_limit", cmsgpack_unpack_limit},
+        {NULL, NULL}};
+
+    lua_createtable(lua, 0, 6);
+    vm_set_functions(lua, functions);
+    lua_pushliteral(lua, "cmsgpack");
+    lua_setfield(lua, -2, "_NAME");
+    lua_pushliteral(lua, "lua-cmsgpack 0.4.0"); /* whose interface this has */
+    lua_setfield(lua, -2, "_VERSION");
+    return 1;
+}

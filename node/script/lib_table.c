@@ -1,0 +1,133 @@
+/* The functions of `table` whose loops Lua does not bound. The length of a
+ * table with 30 elements can be 2^29, so each step counts as work. */
+#include <limits.h>
+
+#include "node/script/libraries.h"
+
+static int length_of(lua_State *lua)
+{
+    size_t n;
+
+    luaL_checktype(lua, 1, LUA_TTABLE);
+    n = lua_objlen(lua, 1);
+    luaL_argcheck(lua, n < INT_MAX, 1, "array is too long");
+    return (int)n;
+}
+
+static void move(lua_State *lua, int from, int to)
+{
+    vm_work(vm_of(lua), 2);
+    lua_rawgeti(lua, 1, from);
+    lua_rawseti(lua, 1, to);
+}
+
+static int table_insert(lua_State *lua)
+{
+    int end = length_of(lua) + 1;
+    int position = end;
+
+    sandbox_check_writable(lua, 1);
+    if (lua_gettop(lua) == 3) {
+        position = vm_check_int(lua, 2);
+    } else if (lua_gettop(lua) != 2) {
+        vm_error(lua, "wrong number of arguments to 'insert'");
+    }
+    luaL_argcheck(lua, position > INT_MIN, 2, "position out of bounds");
+    for (int i = end; i > position; i--) {
+        move(lua, i - 1, i);
+    }
+    lua_rawseti(lua, 1, position);
+    return 0;
+}
+
+static int table_remove(lua_State *lua)
+{
+    int last = length_of(lua);
+    int position = vm_optional_int(lua, 2, last);
+
+    if (position < 1 || position > last) {
+        return 0;
+    }
+    lua_rawgeti(lua, 1, position);
+    for (int i = position; i < last; i++) {
+        move(lua, i + 1, i);
+    }
+    lua_pushnil(lua);
+    lua_rawseti(lua, 1, last);
+    return 1;
+}
+
+int lib_table_unpack(lua_State *lua)
+{
+    int length = length_of(lua);
+    int64_t first = vm_optional_int(lua, 2, 1);
+    int64_t n = vm_optional_int(lua, 3, length) - first + 1;
+
+    if (n <= 0) {
+        return 0;
+    }
+    if (n > LUAI_MAXCSTACK || !lua_checkstack(lua, (int)n)) {
+        vm_error(lua, "too many results to unpack");
+    }
+    vm_work(vm_of(lua), (size_t)n);
+    for (int64_t i = first; i < first + n; i++) {
+        lua_pushnumber(lua, (lua_Number)i);
+        lua_rawget(lua, 1);
+    }
+    return (int)n;
+}
+
+/* Call the upvalue with two arguments; for nil, compare them. */
+static int paced_callback(lua_State *lua)
+{
+    struct vm *v = vm_of(lua);
+
+    vm_work_call(v);
+    if (vm_stack_is_full(v)) {
+        vm_error(lua, "C stack overflow");
+    }
+    if (lua_isnil(lua, lua_upvalueindex(1))) {
+        lua_pushboolean(lua, lua_lessthan(lua, 1, 2));
+    } else {
+        lua_pushvalue(lua, lua_upvalueindex(1));
+        lua_insert(lua, 1);
+        lua_call(lua, 2, 1);
+    }
+    return 1;
+}
+
+/* Run Lua's function, the upvalue, with a callback that counts work. */
+static int with_callback(lua_State *lua)
+{
+    (void)length_of(lua);
+    lua_settop(lua, 2);
+    lua_pushcclosure(lua, paced_callback, 1);
+    return lua_tocfunction(lua, lua_upvalueindex(1))(lua);
+}
+
+static int table_foreach(lua_State *lua)
+{
+    luaL_checktype(lua, 1, LUA_TTABLE);
+    luaL_checktype(lua, 2, LUA_TFUNCTION);
+    return with_callback(lua);
+}
+
+static int table_sort(lua_State *lua)
+{
+    return lua_isnoneornil(lua, 2) ? with_callback(lua) : table_foreach(lua);
+}
+
+void lib_table_replace(lua_State *lua)
+{
+    static const luaL_Reg replaced[] = {{"insert", table_insert},
+                                        {"remove", table_remove},
+                                        {"sort", table_sort},
+                                        {"foreach", table_foreach},
+                                        {"foreachi", table_foreach}};
+
+    for (size_t i = 0; i < sizeof replaced / sizeof *replaced; i++) {
+        lua_getfield(lua, -1, replaced[i].name);
+        lua_pushcclosure(lua, replaced[i].func, 1);
+        lua_setfield(lua, -2, replaced[i].name);
+    }
+}

@@ -1,0 +1,253 @@
+#include "node/script/vm.h"
+
+#include <assert.h>
+#include <limits.h>
+#include <math.h>
+#include <stdio.h>
+
+#include "node/resp/number.h"
+
+enum {
+    /* Of SCRIPT_STACK_BYTES, a quarter is for the host, and a quarter for the
+     * 200 nested calls that Lua allows without a check of this. */
+    STACK_CHECKED_BYTES = SCRIPT_STACK_BYTES / 2,
+    HEAP_CHECK_BYTES = 1024 * 1024
+};
+
+void vm_leave(struct vm *v, enum script_result limit)
+{
+    v->limit = limit;
+    /* Always to an older frame of the same stack, as _FORTIFY_SOURCE demands:
+     * the callbacks of the host have returned. */
+    longjmp(v->exit, 1);
+}
+
+void vm_pace(struct vm *v)
+{
+    const struct script_host *host = v->host;
+
+    v->next_pace = v->work + VM_PACE_WORK;
+    if ((host->instructions_max != 0 && v->work > host->instructions_max) ||
+        !host->pace(host->ctx)) {
+        vm_leave(v, SCRIPT_LIMIT_TIME);
+    }
+}
+
+static void hook(lua_State *lua, lua_Debug *event)
+{
+    struct vm *v = vm_of(lua);
+    int period = lua_gethookcount(lua);
+
+    (void)event;
+    if (period != v->hook_period) { /* each coroutine has its own */
+        (void)lua_sethook(lua, hook, LUA_MASKCOUNT, v->hook_period);
+    }
+    v->work += (uint64_t)period;
+    vm_pace(v);
+}
+
+/* Runs inside the allocator, so it may only set fields of the state. */
+static void adapt_to_heap(struct vm *v)
+{
+    size_t used = arena_used(&v->arena);
+
+    v->next_check = used + HEAP_CHECK_BYTES;
+    /* One instruction can read the whole heap, as when it compares strings. */
+    if (SCRIPT_HEAP_MAX / used < (size_t)v->hook_period) {
+        v->hook_period = (int)(SCRIPT_HEAP_MAX / used);
+        (void)lua_sethook(v->main, hook, LUA_MASKCOUNT, v->hook_period);
+    }
+    /* Below this size, the next image discards the garbage for free. */
+    if (!v->is_collecting && used > ARENA_KEPT_BYTES - 2 * HEAP_CHECK_BYTES) {
+        v->is_collecting = true;
+        (void)lua_gc(v->main, LUA_GCRESTART, 0);
+    }
+}
+
+static void *allocate(void *ctx, void *block, size_t old_size, size_t size)
+{
+    struct vm *v = ctx;
+    void *moved = arena_resize(&v->arena, block, old_size, size);
+
+    if (moved == NULL && size > 0) {
+        vm_leave(v, SCRIPT_LIMIT_HEAP);
+    }
+    if (arena_used(&v->arena) >= v->next_check) {
+        adapt_to_heap(v);
+    }
+    /* This also paces the collector, and Lua's functions that build strings. */
+    vm_work(v, 1 + size / VM_WORK_BYTES);
+    return moved;
+}
+
+/* An error outside lua_pcall. Lua would end the process. */
+static int panic(lua_State *lua)
+{
+    vm_leave(vm_of(lua), SCRIPT_LIMIT_HEAP);
+}
+
+void vm_begin(struct vm *v, const struct script_host *host)
+{
+    v->host = host;
+    v->stack_start = (uintptr_t)__builtin_frame_address(0);
+    v->work = 0;
+    v->next_pace = VM_PACE_WORK;
+    v->hook_period = VM_PACE_WORK;
+    v->next_check = SIZE_MAX;
+    v->is_collecting = false;
+    v->resp3 = false;
+}
+
+void vm_create(struct vm *v)
+{
+    lua_State *lua;
+
+    if (!arena_reset(&v->arena)) {
+        vm_leave(v, SCRIPT_LIMIT_HEAP);
+    }
+    lua = lua_newstate(allocate, v);
+    assert(lua != NULL && (v->main == NULL || v->main == lua));
+    v->main = lua;
+    (void)lua_gc(lua, LUA_GCSTOP, 0);
+    (void)lua_atpanic(lua, panic);
+    (void)lua_sethook(lua, hook, LUA_MASKCOUNT, VM_PACE_WORK);
+}
+
+void vm_start(struct vm *v)
+{
+    v->next_check = HEAP_CHECK_BYTES;
+}
+
+void vm_work_arguments(lua_State *lua)
+{
+    size_t size = 0;
+
+    for (int i = lua_gettop(lua); i > 0; i--) {
+        size += lua_type(lua, i) == LUA_TSTRING ? lua_objlen(lua, i) : 0;
+        if (size > SCRIPT_HEAP_MAX) {
+            vm_leave(vm_of(lua), SCRIPT_LIMIT_HEAP);
+        }
+    }
+    vm_work(vm_of(lua), size / VM_WORK_BYTES);
+}
+
+bool vm_stack_is_full(const struct vm *v)
+{
+    return (uintptr_t)__builtin_frame_address(0) + STACK_CHECKED_BYTES <
+           v->stack_start;
+}
+
+void vm_error(lua_State *lua, const char *format, ...)
+{
+    va_list args;
+
+    luaL_where(lua, 1);
+    va_start(args, format);
+    (void)lua_pushvfstring(lua, format, args);
+    va_end(args);
+    lua_concat(lua, 2);
+    (void)lua_error(lua);
+    __builtin_unreachable();
+}
+
+void vm_set_functions(lua_State *lua, const luaL_Reg *functions)
+{
+    luaL_register(lua, NULL, functions);
+}
+
+int64_t vm_integer(lua_Number n)
+{
+    return n >= -0x1p63 && n < 0x1p63 ? (int64_t)n : INT64_MIN;
+}
+
+int vm_check_int(lua_State *lua, int arg)
+{
+    lua_Integer n = luaL_checkinteger(lua, arg);
+
+    if (n > INT_MAX) {
+        return INT_MAX;
+    }
+    return n < INT_MIN ? INT_MIN : (int)n;
+}
+
+int vm_optional_int(lua_State *lua, int arg, int otherwise)
+{
+    return lua_isnoneornil(lua, arg) ? otherwise : vm_check_int(lua, arg);
+}
+
+size_t vm_format_number(char text[VM_NUMBER_MAX], lua_Number n, int digits)
+{
+    if (digits >= 14 && fabs(n) < 1e14 && n == (lua_Number)(int64_t)n &&
+        (n != 0 || !signbit(n))) {
+        return number_format(text, (int64_t)n);
+    }
+    return (size_t)snprintf(text, VM_NUMBER_MAX, "%.*g", digits, n);
+}
+
+struct bytes vm_bytes(lua_State *lua, int index)
+{
+    size_t size;
+    const char *data = lua_tolstring(lua, index, &size);
+
+    return data != NULL ? (struct bytes){(const uint8_t *)data, size}
+                        : bytes_of("");
+}
+
+struct bytes vm_check_bytes(lua_State *lua, int arg)
+{
+    size_t size;
+    const char *data = luaL_checklstring(lua, arg, &size);
+
+    return (struct bytes){(const uint8_t *)data, size};
+}
+
+void vm_push_bytes(lua_State *lua, struct bytes b)
+{
+    /* A string that exists already is compared, and not allocated. */
+    vm_work(vm_of(lua), b.size / VM_WORK_BYTES);
+    lua_pushlstring(lua, b.size > 0 ? (const char *)b.data : "", b.size);
+}
+
+void vm_text_init(struct vm_text *t, lua_State *lua)
+{
+    lua_pushnil(lua);
+    t->lua = lua;
+    t->slot = lua_gettop(lua);
+    t->data = t->first;
+    t->size = 0;
+    t->capacity = sizeof t->first;
+}
+
+static void grow(struct vm_text *t, size_t more)
+{
+    uint8_t *data;
+
+    if (more > SCRIPT_HEAP_MAX) {
+        vm_leave(vm_of(t->lua), SCRIPT_LIMIT_HEAP);
+    }
+    t->capacity = t->size + (more > t->size ? more : t->size);
+    luaL_checkstack(t->lua, 1, "string");
+    data = lua_newuserdata(t->lua, t->capacity);
+    memcpy(data, t->data, t->size);
+    lua_replace(t->lua, t->slot);
+    t->data = data;
+}
+
+uint8_t *vm_text_extend(struct vm_text *t, size_t size)
+{
+    if (size > t->capacity - t->size) {
+        grow(t, size);
+    }
+    t->size += size;
+    return t->data + t->size - size;
+}
+
+void vm_text_add(struct vm_text *t, const void *data, size_t size)
+{
+    memcpy(vm_text_extend(t, size), data, size);
+}
+
+void vm_text_push(const struct vm_text *t)
+{
+    vm_push_bytes(t->lua, (struct bytes){t->data, t->size});
+}
