@@ -82,7 +82,7 @@ static int run_command(struct state *s, const struct raftlog_entry *e,
     struct command_env env = {0};
     struct proposal p;
     size_t n;
-    int rv = proposal_decode(e->data, e->size, &p);
+    int rv = proposal_decode_entry(e->data, e->size, &p);
     if (rv == 0) {
         s->clock_ms = p.clock_ms > s->clock_ms ? p.clock_ms : s->clock_ms;
         env.store = s->store;

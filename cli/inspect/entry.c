@@ -73,6 +73,38 @@ static void print_transaction(FILE *out, const struct proposal *p)
     }
 }
 
+static const char *script_change(const struct effect *e)
+{
+    return e->kind == EFFECT_KEEP_SCRIPT ? "keep_script" : "drop_script";
+}
+
+/* script replies ":1\r\n": DEL "lock" */
+static void print_effects(FILE *out, const struct proposal *p)
+{
+    struct byte_reader r =
+        byte_reader(p->effects.list.data, p->effects.list.size);
+    struct effect e;
+    fputs("script replies ", out);
+    inspect_print_bytes(out, p->effects.reply.data, p->effects.reply.size,
+                        SHOW_ARGUMENT_BYTES);
+    for (uint32_t i = 0; effects_next(&r, p->argv, &e); i++) {
+        if (i >= SHOW_COMMANDS_MAX) {
+            fprintf(out, " and %" PRIu32 " more", p->effects.n - i);
+            break;
+        }
+        fputs(i == 0 ? ": " : "; ", out);
+        if (e.db > 0) {
+            fprintf(out, "db %u: ", e.db);
+        }
+        if (e.kind == EFFECT_COMMAND) {
+            print_command(out, e.argc, e.argv);
+        } else {
+            print_command(out, 2,
+                          (struct bytes[]){bytes_of(script_change(&e)), e.sha});
+        }
+    }
+}
+
 static void print_proposal(FILE *out, const struct proposal *p)
 {
     if (p->version > PROPOSAL_VERSION_OLD) {
@@ -88,6 +120,9 @@ static void print_proposal(FILE *out, const struct proposal *p)
         break;
     case PROPOSAL_TRANSACTION:
         print_transaction(out, p);
+        break;
+    case PROPOSAL_EFFECTS:
+        print_effects(out, p);
         break;
     default:
         print_command(out, p->argc, p->argv);
@@ -151,6 +186,25 @@ static void json_command(struct json_writer *w, const char *name, uint32_t argc,
     json_close(w, ']');
 }
 
+static void json_effects(struct json_writer *w, const struct proposal *p)
+{
+    struct byte_reader r =
+        byte_reader(p->effects.list.data, p->effects.list.size);
+    json_bytes(w, "reply", p->effects.reply.data, p->effects.reply.size);
+    json_open(w, "effects", '[');
+    for (struct effect e; effects_next(&r, p->argv, &e);) {
+        json_open(w, NULL, '{');
+        if (e.kind == EFFECT_COMMAND) {
+            json_uint(w, "db", e.db);
+            json_command(w, "command", e.argc, e.argv);
+        } else {
+            json_bytes(w, script_change(&e), e.sha.data, e.sha.size);
+        }
+        json_close(w, '}');
+    }
+    json_close(w, ']');
+}
+
 static void json_proposal(struct json_writer *w, const struct proposal *p)
 {
     const struct transaction *t = &p->transaction;
@@ -165,6 +219,8 @@ static void json_proposal(struct json_writer *w, const struct proposal *p)
             json_command(w, NULL, argc, p->argv);
         }
         json_close(w, ']');
+    } else if (p->kind == PROPOSAL_EFFECTS) {
+        json_effects(w, p);
     } else {
         json_command(w, "command", p->argc, p->argv);
     }

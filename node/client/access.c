@@ -247,6 +247,13 @@ struct bytes access_user_name(const struct session *session)
                : bytes_of(ACCESS_DEFAULT_USER);
 }
 
+struct store_item *access_user_ref(const struct session *session)
+{
+    return client_of(session)->login.as == ACCESS_USER
+               ? store_item_ref(client_of(session)->login.user->item)
+               : NULL;
+}
+
 static bool allows_nobody(struct session *session,
                           const struct command *command, struct buffer *reply)
 {

@@ -49,6 +49,7 @@ static bool queue_open(struct session *session)
     buffer_init(&q->commands);
     q->core = session->core;
     q->db = session->db;
+    q->user = access_user_ref(session);
     client_of(session)->transaction.queue = q;
     return true;
 }
@@ -59,6 +60,9 @@ static void command_queue_free(struct command_queue *q)
         q->core->stats.transaction_bytes -= q->counted;
         buffer_close(&q->commands);
         queued_locals_free(&q->locals);
+        if (q->user != NULL) {
+            store_item_unref(q->user);
+        }
         free(q);
     }
 }
@@ -98,7 +102,12 @@ static const char *queue_add(struct session *session,
     if ((command_called_flags(command, argc, argv) & COMMAND_DENYOOM) != 0 &&
         session_first(session) == NULL && s->replica != NULL &&
         replica_is_leader(s->replica) && replica_is_over_memory(s->replica)) {
-        return SERVICE_ERROR_MEMORY;
+        return COMMAND_ERROR_MEMORY;
+    }
+    if (((q->flags | command->flags) & COMMAND_TRIAL) != 0 &&
+        ((q->flags | command->flags) & COMMAND_NO_TRIAL) != 0) {
+        return "ERR a transaction with a script cannot have FLUSHALL, FLUSHDB "
+               "or SWAPDB";
     }
     n_keys += n_keys == 0;
     if (command->code == COMMAND_CODE_SELECT) {
@@ -139,7 +148,7 @@ static const char *queue_add(struct session *session,
     q->db = (uint8_t)db;
     q->n++;
     q->argc_max = argc > q->argc_max ? argc : q->argc_max;
-    q->writes |= (command->flags & COMMAND_WRITE) != 0;
+    q->flags |= command->flags;
     q->is_new |= command_is_new(command, argc, argv);
     q->returns_value |= session_returns_value(command, argc, argv);
     q->n_keys += n_keys;
@@ -271,6 +280,10 @@ static int exec_propose(struct request *r)
     memset(&p, 0, sizeof p);
     p.kind = PROPOSAL_TRANSACTION;
     p.db = r->db;
+    p.needs_trial = (q->flags & COMMAND_TRIAL) != 0;
+    if (q->user != NULL) {
+        p.user = store_item_key(q->user);
+    }
     describe(session, q, &watches, &p.transaction);
     rv = watches.failed ? ERR_NOMEM : forward_add(session->core, r, &p);
     buffer_close(&watches);
@@ -318,7 +331,7 @@ static void exec_read(const struct request *r, struct command_env *env)
     struct transaction t;
     struct buffer watches;
     struct bytes *argv;
-    assert(!q->writes);
+    assert((q->flags & COMMAND_WRITE) == 0);
     env->random = r->core->io.random(r->core->io.ctx);
     if (client_of(session)->watches.broken) {
         resp_null_array(reply);
@@ -368,7 +381,8 @@ static void submit_exec(struct session *session, const struct command *command)
 {
     struct command_queue *q = client_of(session)->transaction.queue;
     /* A read is not interrupted, but the application of an entry is. */
-    bool logged = q->writes || q->n_keys > COMMAND_KEYS_MAX;
+    bool logged =
+        (q->flags & COMMAND_WRITE) != 0 || q->n_keys > COMMAND_KEYS_MAX;
     bool watching = is_watching(session);
     enum request_kind kind = !logged    ? REQUEST_READ
                              : watching ? REQUEST_LATER

@@ -10,12 +10,13 @@
 /* The commands queued by MULTI; from EXEC on, the ctx of its request. */
 struct command_queue {
     struct core *core;
-    struct buffer commands; /* see transaction_put_command */
-    struct list locals;     /* see local.h */
+    struct buffer commands;  /* see transaction_put_command */
+    struct list locals;      /* see local.h */
+    uint32_t flags;          /* of all commands */
+    struct store_item *user; /* see access_user_ref */
     uint32_t n, argc_max;
     uint32_t n_keys;      /* with one for each command without keys */
     uint64_t cost;        /* sum of session_command_cost */
-    bool writes;          /* contains a write */
     bool is_new;          /* see command_is_new */
     uint8_t db;           /* selected after the last command */
     bool returns_value;   /* see session_returns_value */

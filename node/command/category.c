@@ -29,7 +29,7 @@ uint32_t category_of(const struct command *c,
 
     bits |= (bits & CATEGORY_FAST) == 0 ? CATEGORY_SLOW : 0;
     bits |= (flags & COMMAND_READ) != 0 ? CATEGORY_READ : 0;
-    bits |= (flags & COMMAND_WRITE) != 0 ? CATEGORY_WRITE : 0;
+    bits |= command_changes_keys(c) ? CATEGORY_WRITE : 0;
     bits |=
         (flags & COMMAND_ADMIN) != 0 ? CATEGORY_ADMIN | CATEGORY_DANGEROUS : 0;
     bits |= (flags & COMMAND_TRANSACTION) != 0 ? CATEGORY_TRANSACTION : 0;

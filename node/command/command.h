@@ -45,7 +45,12 @@ enum command_flags {
     COMMAND_ADDS_ELEMENTS = 1 << 19,
     COMMAND_BUILDS = 1 << 20,
     /* Only command_effects finds its keys, so clients ask COMMAND GETKEYS. */
-    COMMAND_MOVABLE_KEYS = 1 << 21
+    COMMAND_MOVABLE_KEYS = 1 << 21,
+    /* Only its effects are logged, which the leader finds in a trial. */
+    COMMAND_TRIAL = 1 << 24,
+    COMMAND_NO_TRIAL = 1 << 25, /* a write that cannot be undone */
+    /* With COMMAND_WRITE: it changes no key itself, and is not in @write. */
+    COMMAND_MAY_REPLICATE = 1 << 26
 };
 
 /* What a command does with a key. 0: it reads only facts about the value. */
@@ -93,14 +98,32 @@ enum {
     COMMAND_STEP_BYTES = 16   /* bytes processed in one step */
 };
 
+/* Spreads seeds of command_env.random. Not a multiple of the step of
+ * command_random, or consecutive seeds would share their draws. */
+#define COMMAND_SEED_FACTOR UINT64_C(0xd1342543de82ef95)
+
+/* As in Redis. */
+#define COMMAND_ERROR_MEMORY                                                   \
+    "OOM command not allowed when used memory > 'maxmemory'."
+
 /* The event that is published when another node leads. */
 #define COMMAND_EVENT_SWITCH "+switch-master"
 
+struct command;
+struct command_env;
 struct command_events;
+
+/* As command_run. */
+typedef void command_runner_cb(const struct command *c, struct command_env *env,
+                               uint32_t argc, const struct bytes *argv,
+                               struct buffer *reply);
 
 struct command_env {
     struct store *store;
     const struct command_events *events; /* notify.h; NULL: nobody listens */
+    /* In a trial, this runs the commands of a request. NULL: command_run. */
+    command_runner_cb *runner;
+    void *runner_ctx;
     unsigned db; /* selected; SELECT changes it */
     /* The replicated clock, which decides what has expired. For local commands,
      * which do not use the store, the clock of this node. */
@@ -252,6 +275,13 @@ bool command_is_new(const struct command *c, uint32_t argc,
                     const struct bytes *argv);
 /* Does it go through the log with these arguments? */
 bool command_writes(const struct command *c, uint32_t argc);
+
+/* Is it a write as Redis sees it? */
+static inline bool command_changes_keys(const struct command *c)
+{
+    return (c->flags & (COMMAND_WRITE | COMMAND_MAY_REPLICATE)) ==
+           COMMAND_WRITE;
+}
 
 /* Write the name in lower case, truncated to COMMAND_NAME_MAX. Returns its
  * length. */

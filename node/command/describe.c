@@ -51,9 +51,10 @@ static void reply_flags(const struct command_env *env, struct buffer *reply,
                         const struct command *c)
 {
     const struct word words[] = {
-        {(c->flags & COMMAND_WRITE) != 0, "write"},
+        {command_changes_keys(c), "write"},
         {(c->flags & COMMAND_READ) != 0, "readonly"},
         {(c->flags & COMMAND_DENYOOM) != 0, "denyoom"},
+        {(c->flags & COMMAND_TRIAL) != 0, "noscript"},
         {(c->categories & CATEGORY_FAST) != 0, "fast"},
         {(c->flags & COMMAND_NO_MULTI) != 0, "no_multi"},
         {(c->flags & COMMAND_MOVABLE_KEYS) != 0, "movablekeys"},

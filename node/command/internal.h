@@ -35,6 +35,10 @@ command_effects_cb command_effects_sintercard;
 command_effects_cb command_effects_zrange, command_effects_zunion,
     command_effects_zunionstore;
 
+/* Scripts */
+command_effects_cb command_effects_eval, command_effects_eval_ro;
+extern const struct command_subcommand command_subcommands_script[];
+
 /* Streams */
 command_effects_cb command_effects_xadd, command_effects_xgroup,
     command_effects_xrange, command_effects_xread;

@@ -9,7 +9,8 @@
  * code    the command in log entries. Never change or reuse a code, even if its
  *         command is removed. Next: 172; 228 for a command that is never logged.
  * arity   the number of arguments with the name; negative: the minimum
- * flags   enum command_flags; NEW_READ and NEW_WRITE include COMMAND_NEW
+ * flags   enum command_flags; NEW_READ, NEW_WRITE and SCRIPTING include
+ *         COMMAND_NEW
  * categories   enum category, except those that follow from the flags
  * keys    NO_KEYS, KEY(access) for the first argument, or KEYS(first, last,
  *         step, access to the first key, access to the others). last -1 is the
@@ -28,7 +29,8 @@
  */
 #define COMMAND(code, name, ...) COMMAND_ROW(code, name, #name, __VA_ARGS__)
 
-COMMAND(69, ACL, -2, COMMAND_LOCAL | COMMAND_USERS | COMMAND_SECRET, 0,
+COMMAND(69, ACL, -2,
+        COMMAND_LOCAL | COMMAND_USERS | COMMAND_SECRET | COMMAND_NO_TRIAL, 0,
         NO_KEYS, SMALL, NOTHING, acl, acl, "server", "6.0.0",
         "Create, change, delete and show users",
         .subcommands = command_subcommands_acl)
@@ -107,6 +109,22 @@ COMMAND(2, ECHO, 2, COMMAND_LOCAL | COMMAND_MULTI,
         CATEGORY_CONNECTION | CATEGORY_FAST,
         NO_KEYS, SMALL, NOTHING, none, echo, "connection", "1.0.0",
         "Reply with the argument")
+COMMAND(184, EVAL, -3, SCRIPTING | COMMAND_MOVABLE_KEYS, CATEGORY_SCRIPTING,
+        NO_KEYS, SMALL, NOTHING, eval, none, "scripting", "2.6.0",
+        "Run a Lua script atomically",
+        .effects = command_effects_eval)
+COMMAND(185, EVALSHA, -3, SCRIPTING | COMMAND_MOVABLE_KEYS, CATEGORY_SCRIPTING,
+        NO_KEYS, SMALL, NOTHING, eval, none, "scripting", "2.6.0",
+        "Run a stored script, named by its SHA-1",
+        .effects = command_effects_eval)
+COMMAND(187, EVALSHA_RO, -3, SCRIPTING | COMMAND_MOVABLE_KEYS, CATEGORY_SCRIPTING,
+        NO_KEYS, SMALL, NOTHING, eval, none, "scripting", "7.0.0",
+        "Run a stored script that may not write",
+        .effects = command_effects_eval_ro)
+COMMAND(186, EVAL_RO, -3, SCRIPTING | COMMAND_MOVABLE_KEYS, CATEGORY_SCRIPTING,
+        NO_KEYS, SMALL, NOTHING, eval, none, "scripting", "7.0.0",
+        "Run a Lua script that may not write",
+        .effects = command_effects_eval_ro)
 COMMAND(211, EXEC, 1, COMMAND_LOCAL | COMMAND_TRANSACTION, 0,
         NO_KEYS, SMALL, NOTHING, none, none, "transactions", "1.2.0",
         "Run the queued commands atomically, unless a watched key has changed")
@@ -123,11 +141,12 @@ COMMAND(45, EXPIREAT, -3, COMMAND_WRITE, CATEGORY_KEYSPACE | CATEGORY_FAST,
 COMMAND(46, EXPIRETIME, 2, COMMAND_READ, CATEGORY_KEYSPACE | CATEGORY_FAST,
         KEY(R), SMALL, NOTHING, none, expiretime, "generic", "7.0.0",
         "Return when a key expires, as a Unix time in seconds")
-COMMAND(21, FLUSHALL, -1, COMMAND_WRITE,
+COMMAND(21, FLUSHALL, -1, COMMAND_WRITE | COMMAND_NO_TRIAL,
         CATEGORY_KEYSPACE | CATEGORY_DANGEROUS,
         NO_KEYS, SMALL, NOTHING, flush, flush, "server", "1.0.0",
         "Delete the keys of all databases")
-COMMAND(22, FLUSHDB, -1, COMMAND_WRITE, CATEGORY_KEYSPACE | CATEGORY_DANGEROUS,
+COMMAND(22, FLUSHDB, -1, COMMAND_WRITE | COMMAND_NO_TRIAL,
+        CATEGORY_KEYSPACE | CATEGORY_DANGEROUS,
         NO_KEYS, SMALL, NOTHING, flush, flush, "server", "1.0.0",
         "Delete the keys of the selected database")
 COMMAND(227, FUNCTION, -2, COMMAND_LOCAL, CATEGORY_SCRIPTING,
@@ -399,6 +418,10 @@ COMMAND(20, SCAN, -2, COMMAND_READ | COMMAND_NO_MULTI, CATEGORY_KEYSPACE,
 COMMAND(108, SCARD, 2, NEW_READ, CATEGORY_SET | CATEGORY_FAST,
         KEY(META), SMALL, NOTHING, none, scard, "set", "1.0.0",
         "Count the members of a set")
+COMMAND(188, SCRIPT, -2, SCRIPTING, CATEGORY_SCRIPTING,
+        NO_KEYS, SMALL, NOTHING, script, none, "scripting", "2.6.0",
+        "Store, find and delete scripts, on all nodes",
+        .subcommands = command_subcommands_script)
 COMMAND(109, SDIFF, -2, NEW_READ, CATEGORY_SET,
         KEYS(1, -1, 1, R, R), VALUES, NOTHING, none, sinter, "set", "1.0.0",
         "List the members of the first set that no other one has")
@@ -493,7 +516,7 @@ COMMAND(123, SUNIONSTORE, -3, NEW_WRITE, CATEGORY_SET,
         KEYS(1, -1, 1, W, R), SMALL, COLLECTION, none, sinterstore,
         "set", "1.0.0",
         "Replace a key with the result of SUNION")
-COMMAND(58, SWAPDB, 3, COMMAND_WRITE,
+COMMAND(58, SWAPDB, 3, COMMAND_WRITE | COMMAND_NO_TRIAL,
         CATEGORY_KEYSPACE | CATEGORY_FAST | CATEGORY_DANGEROUS,
         NO_KEYS, SMALL, NOTHING, swapdb, swapdb, "server", "4.0.0",
         "Exchange the keys of two databases")

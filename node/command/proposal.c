@@ -11,23 +11,36 @@
 enum {
     N_INLINE = sizeof((struct proposal *)0)->inline_argv / sizeof(struct bytes),
     FLAG_RESP3 = 1,
+    FLAG_TRIAL = 2,
+    SHORT_EFFECTS_MAX = 16,
     /* Elements and bytes that take about a millisecond. */
     SHORT_ARGS_MAX = 256,
     SHORT_BYTES_MAX = 1 << 20
 };
 
+static bool has_new_command(const struct proposal *p)
+{
+    return p->kind == PROPOSAL_COMMAND
+               ? command_is_new(command_by_code(p->code), p->argc, p->argv)
+               : p->kind == PROPOSAL_EFFECTS || p->transaction.is_new;
+}
+
+static uint64_t body_size(const struct proposal *p)
+{
+    return p->kind == PROPOSAL_COMMAND ? command_encoded_size(p->argc, p->argv)
+           : p->kind == PROPOSAL_EFFECTS ? effects_size(&p->effects)
+                                         : transaction_size(&p->transaction);
+}
+
 void *proposal_encode(const struct proposal *p, uint32_t *size)
 {
-    bool transaction = p->kind == PROPOSAL_TRANSACTION;
-    bool is_new = transaction ? p->transaction.is_new
-                              : command_is_new(command_by_code(p->code),
-                                               p->argc, p->argv);
+    bool is_new = has_new_command(p);
     uint64_t n = (is_new ? 3 : 2) + byte_varint_size(p->origin) + 8 + 8;
     struct byte_writer w;
     void *block;
 
-    n += transaction ? transaction_size(&p->transaction)
-                     : command_encoded_size(p->argc, p->argv);
+    n += body_size(p);
+    n += p->needs_trial ? byte_varint_size(p->user.size) + p->user.size : 0;
     if (n > UINT32_MAX) {
         return NULL;
     }
@@ -39,13 +52,19 @@ void *proposal_encode(const struct proposal *p, uint32_t *size)
     byte_put_u8(&w, is_new ? PROPOSAL_VERSION : PROPOSAL_VERSION_OLD);
     byte_put_u8(&w, (uint8_t)(p->kind | p->db << 4));
     if (is_new) {
-        byte_put_u8(&w, p->resp3 ? FLAG_RESP3 : 0);
+        byte_put_u8(&w, (p->resp3 ? FLAG_RESP3 : 0) |
+                            (p->needs_trial ? FLAG_TRIAL : 0));
     }
     byte_put_varint(&w, p->origin);
     byte_put_u64(&w, p->request_id);
     byte_put_u64(&w, p->clock_ms);
-    if (transaction) {
+    if (p->needs_trial) {
+        encoding_put_bytes(&w, p->user);
+    }
+    if (p->kind == PROPOSAL_TRANSACTION) {
         transaction_encode(&p->transaction, &w);
+    } else if (p->kind == PROPOSAL_EFFECTS) {
+        effects_encode(&p->effects, &w);
     } else {
         command_encode(p->code, p->argc, p->argv, &w);
     }
@@ -86,6 +105,14 @@ static int proposal_make_argv(struct proposal *p, uint32_t argc)
     return 0;
 }
 
+/* flags: of all its commands. */
+static bool trial_fits(const struct proposal *p, uint32_t flags)
+{
+    return p->needs_trial
+               ? (flags & (COMMAND_TRIAL | COMMAND_NO_TRIAL)) == COMMAND_TRIAL
+               : (flags & COMMAND_TRIAL) == 0;
+}
+
 static int proposal_decode_command(struct byte_reader *r, struct proposal *p)
 {
     const struct command *c;
@@ -94,7 +121,8 @@ static int proposal_decode_command(struct byte_reader *r, struct proposal *p)
     if (rc != 0) {
         return rc;
     }
-    if ((c->flags & (COMMAND_WRITE | COMMAND_USERS)) == 0) {
+    if ((c->flags & (COMMAND_WRITE | COMMAND_USERS)) == 0 ||
+        !trial_fits(p, c->flags)) {
         return ERR_CORRUPT;
     }
     p->code = c->code;
@@ -115,7 +143,18 @@ static int proposal_decode_transaction(struct byte_reader *r,
     if (rc != 0) {
         return rc;
     }
-    return proposal_make_argv(p, p->transaction.argc_max);
+    return trial_fits(p, p->transaction.flags)
+               ? proposal_make_argv(p, p->transaction.argc_max)
+               : ERR_CORRUPT;
+}
+
+static int proposal_decode_effects(struct byte_reader *r, struct proposal *p)
+{
+    int rc = p->needs_trial || p->version == PROPOSAL_VERSION_OLD
+                 ? ERR_CORRUPT
+                 : effects_decode(r, &p->effects);
+
+    return rc != 0 ? rc : proposal_make_argv(p, p->effects.argc_max);
 }
 
 int proposal_decode(const void *data, size_t size, struct proposal *out)
@@ -133,28 +172,41 @@ int proposal_decode(const void *data, size_t size, struct proposal *out)
         return ERR_CORRUPT;
     }
     flags = version > PROPOSAL_VERSION_OLD ? byte_get_u8(&r) : 0;
-    if (version > PROPOSAL_VERSION || out->kind > PROPOSAL_TRANSACTION ||
-        flags > FLAG_RESP3) {
+    if (version > PROPOSAL_VERSION || out->kind > PROPOSAL_EFFECTS ||
+        flags > (FLAG_RESP3 | FLAG_TRIAL)) {
         return ERR_VERSION;
     }
     out->version = version;
-    out->resp3 = flags == FLAG_RESP3;
+    out->resp3 = (flags & FLAG_RESP3) != 0;
+    out->needs_trial = (flags & FLAG_TRIAL) != 0;
     out->origin = byte_get_varint(&r);
     out->request_id = byte_get_u64(&r);
     out->clock_ms = byte_get_u64(&r);
-    if (r.failed) {
+    if (r.failed ||
+        (out->needs_trial && (out->kind == PROPOSAL_SWEEP ||
+                              !encoding_get_bytes(&r, &out->user)))) {
         return ERR_CORRUPT;
     }
     if (out->kind == PROPOSAL_SWEEP) {
         out->sweep_max = byte_get_varint(&r);
         return r.failed || byte_left(&r) > 0 || out->db != 0 ? ERR_CORRUPT : 0;
     }
-    rc = out->kind == PROPOSAL_COMMAND ? proposal_decode_command(&r, out)
-                                       : proposal_decode_transaction(&r, out);
+    rc = out->kind == PROPOSAL_COMMAND   ? proposal_decode_command(&r, out)
+         : out->kind == PROPOSAL_EFFECTS ? proposal_decode_effects(&r, out)
+                                         : proposal_decode_transaction(&r, out);
     if (rc != 0) {
         proposal_clear(out);
     }
     return rc;
+}
+
+int proposal_decode_entry(const void *data, size_t size, struct proposal *out)
+{
+    if (proposal_needs_trial(data, size)) {
+        memset(out, 0, sizeof *out);
+        return ERR_CORRUPT;
+    }
+    return proposal_decode(data, size, out);
 }
 
 void proposal_clear(struct proposal *p)
@@ -177,8 +229,11 @@ static void visit_commands(const struct proposal *p, visit_cb *cb, void *ctx)
     if (p->kind == PROPOSAL_COMMAND) {
         cb(ctx, command_by_code(p->code), p->argc, p->argv);
     }
-    if (p->kind != PROPOSAL_TRANSACTION) {
-        return;
+    r = byte_reader(p->effects.list.data, p->effects.list.size);
+    for (struct effect e; effects_next(&r, p->argv, &e);) {
+        if (e.kind == EFFECT_COMMAND) {
+            cb(ctx, e.command, e.argc, e.argv);
+        }
     }
     r = byte_reader(t->commands.data, t->commands.size);
     for (uint32_t i = 0; i < t->n_commands; i++) {
@@ -197,17 +252,32 @@ static void add_flags(void *ctx, const struct command *c, uint32_t argc,
     *(uint32_t *)ctx |= command_called_flags(c, argc, argv);
 }
 
+bool proposal_calls(const struct proposal *p, unsigned flag)
+{
+    uint32_t flags = 0;
+
+    visit_commands(p, add_flags, &flags);
+    return (flags & flag) != 0;
+}
+
 bool proposal_has_flag(const void *payload, size_t size, unsigned flag)
 {
     struct proposal p;
-    uint32_t flags = 0;
+    bool has_flag = true;
 
-    if (proposal_decode(payload, size, &p) != 0) {
-        return true;
+    if (proposal_decode(payload, size, &p) == 0) {
+        has_flag = proposal_calls(&p, flag);
+        proposal_clear(&p);
     }
-    visit_commands(&p, add_flags, &flags);
-    proposal_clear(&p);
-    return (flags & flag) != 0;
+    return has_flag;
+}
+
+bool proposal_needs_trial(const void *payload, size_t size)
+{
+    const uint8_t *head = payload;
+
+    return size > 2 && head[0] == PROPOSAL_VERSION &&
+           (head[2] & FLAG_TRIAL) != 0;
 }
 
 bool proposal_is_new(const void *payload, size_t size)
@@ -240,21 +310,49 @@ struct command_growth proposal_growth(const struct proposal *p)
 {
     struct command_growth sum = {0, 0, 0};
 
-    visit_commands(p, add_growth, &sum);
+    if (!p->needs_trial && p->kind != PROPOSAL_EFFECTS) {
+        visit_commands(p, add_growth, &sum);
+    }
     return sum;
+}
+
+static bool is_long(const struct command *c, uint32_t argc,
+                    const struct bytes *argv)
+{
+    return (c->flags & (COMMAND_NEW | COMMAND_LONG | COMMAND_DUMPED)) != 0 &&
+           (argc > SHORT_ARGS_MAX ||
+            command_encoded_size(argc, argv) > SHORT_BYTES_MAX ||
+            command_effects(c, argc, argv).is_long);
+}
+
+/* What creates data beyond its arguments may take milliseconds. */
+static void add_long(void *ctx, const struct command *c, uint32_t argc,
+                     const struct bytes *argv)
+{
+    struct command_growth growth = command_effects(c, argc, argv).growth;
+
+    *(bool *)ctx |=
+        is_long(c, argc, argv) || growth.bytes + growth.n_copies > 0;
 }
 
 bool proposal_is_long(const struct proposal *p)
 {
-    const struct command *c = command_by_code(p->code);
+    bool any = p->kind == PROPOSAL_TRANSACTION ||
+               p->effects.n > SHORT_EFFECTS_MAX ||
+               p->effects.list.size > SHORT_BYTES_MAX;
 
-    if (p->kind != PROPOSAL_COMMAND) {
-        return p->kind == PROPOSAL_TRANSACTION;
+    if (p->kind == PROPOSAL_COMMAND) {
+        return is_long(command_by_code(p->code), p->argc, p->argv);
     }
-    return (c->flags & (COMMAND_NEW | COMMAND_LONG | COMMAND_DUMPED)) != 0 &&
-           (p->argc > SHORT_ARGS_MAX ||
-            command_encoded_size(p->argc, p->argv) > SHORT_BYTES_MAX ||
-            command_effects(c, p->argc, p->argv).is_long);
+    if (!any) {
+        visit_commands(p, add_long, &any);
+    }
+    return any;
+}
+
+uint64_t proposal_seed(const struct proposal *p)
+{
+    return (p->request_id ^ p->origin) * COMMAND_SEED_FACTOR;
 }
 
 void proposal_run(const struct proposal *p, struct command_env *env,
@@ -263,16 +361,17 @@ void proposal_run(const struct proposal *p, struct command_env *env,
     env->db = p->db;
     env->resp3 = p->resp3;
     env->is_old_entry = p->version == PROPOSAL_VERSION_OLD;
-    /* Random, but the same on every node. Not a multiple of the step of
-     * command_random, or consecutive requests would share their draws. */
-    env->random = (p->request_id ^ p->origin) * 0xd1342543de82ef95U;
+    env->random = proposal_seed(p);
     if (p->kind == PROPOSAL_TRANSACTION || !env->is_old_entry) {
         env->reply_max = TRANSACTION_REPLY_MAX;
     }
     if (p->kind == PROPOSAL_TRANSACTION) {
         transaction_run(&p->transaction, env, p->argv, reply);
+    } else if (p->kind == PROPOSAL_EFFECTS) {
+        effects_run(&p->effects, env, p->argv, reply);
     } else {
-        command_run(command_by_code(p->code), env, p->argc, p->argv, reply);
+        (env->runner != NULL ? env->runner : command_run)(
+            command_by_code(p->code), env, p->argc, p->argv, reply);
     }
 }
 

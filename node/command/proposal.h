@@ -2,13 +2,17 @@
  *
  * Layout (little-endian integers, LEB128 varints):
  *   u8 version | u8 kind + 16 * database | from version 2: u8 flags |
- *   varint origin node id | u64 request id | u64 clock, ms | then by kind:
+ *   varint origin node id | u64 request id | u64 clock, ms |
+ *   with flag 2: varint size, name of the user | then by kind:
  *   COMMAND      encoding.h
  *   SWEEP        varint maximum number of keys
  *   TRANSACTION  transaction.h
+ *   EFFECTS      effects.h
  *
  * An entry has version 1 unless it has a command that the previous release
- * cannot apply (command_is_new). The only flag, 1, selects RESP3 for the reply.
+ * cannot apply (command_is_new). Flag 1 selects RESP3 for the reply.
+ * Flag 2 marks a request with a script. It is forwarded, but never logged: the
+ * leader replaces it by its effects.
  *
  * Origin and request id identify the request of a client: the node that
  * received it sends the reply when the entry is applied, whichever node is the
@@ -23,6 +27,7 @@
 #include <stdint.h>
 
 #include "node/command/command.h"
+#include "node/command/effects.h"
 #include "node/command/transaction.h"
 #include "util/byte.h"
 
@@ -31,14 +36,17 @@ enum {
     PROPOSAL_VERSION_OLD = 1,
     PROPOSAL_COMMAND = 1,
     PROPOSAL_SWEEP = 2,
-    PROPOSAL_TRANSACTION = 3
+    PROPOSAL_TRANSACTION = 3,
+    PROPOSAL_EFFECTS = 4
 };
 
 struct proposal {
     uint8_t version; /* set by decode */
     bool resp3;      /* of the client; lost in version 1 */
     uint8_t kind;
-    uint8_t db; /* in which it runs */
+    uint8_t db;        /* in which it runs */
+    bool needs_trial;  /* it has a command with COMMAND_TRIAL */
+    struct bytes user; /* with needs_trial; empty: the default user */
     uint64_t origin;
     uint64_t request_id;
     uint64_t clock_ms;
@@ -46,14 +54,16 @@ struct proposal {
     uint16_t code;               /* COMMAND */
     uint32_t argc;               /* COMMAND: with the name; else 0 */
     struct bytes *argv;          /* borrows from the payload. In a decoded
-                                  * transaction: space for its longest command */
+                                  * transaction or effects: space for the
+                                  * longest command */
     struct bytes inline_argv[8]; /* argv of short commands */
     struct transaction transaction;
+    struct effects effects;
 };
 
-/* Encode a command (code, argc, argv[1..]) or a transaction into a new block
- * (util/block.h), which the caller releases. NULL: out of memory, or more than
- * 4 GiB. */
+/* Encode a command (code, argc, argv[1..]), a transaction or effects into a new
+ * block (util/block.h), which the caller releases. NULL: out of memory, or more
+ * than 4 GiB. */
 void *proposal_encode(const struct proposal *p, uint32_t *size);
 /* The same for a sweep. */
 void *proposal_encode_sweep(uint64_t clock_ms, uint64_t sweep_max,
@@ -63,19 +73,27 @@ void *proposal_encode_sweep(uint64_t clock_ms, uint64_t sweep_max,
  * the wrong number of arguments; ERR_VERSION unknown version, kind or command;
  * ERR_NOMEM. */
 int proposal_decode(const void *data, size_t size, struct proposal *out);
+/* The same for an entry of the log, which cannot need a trial. */
+int proposal_decode_entry(const void *data, size_t size, struct proposal *out);
 void proposal_clear(struct proposal *p);
 /* Whether an encoded proposal has a command with this flag, or cannot be
  * decoded. */
 bool proposal_has_flag(const void *payload, size_t size, unsigned flag);
+/* The same for a decoded one. Changes argv unless it is a command. */
+bool proposal_calls(const struct proposal *p, unsigned flag);
+/* needs_trial of an encoded proposal. */
+bool proposal_needs_trial(const void *payload, size_t size);
 /* Whether the previous release cannot apply an encoded proposal. */
 bool proposal_is_new(const void *payload, size_t size);
 /* Whether it is ACL SETUSER or DELUSER. */
 bool proposal_changes_users(const struct proposal *p);
 /* What a decoded proposal can add to the data beyond its own size, at most.
- * Changes argv of a transaction. */
+ * Nothing if a trial has checked or will check it. Changes argv likewise. */
 struct command_growth proposal_growth(const struct proposal *p);
-/* Run a decoded command or transaction, as every node does when it applies the
- * entry. The reply is for the client. See env->error. */
+/* For command_env.random: random, but the same on every node. */
+uint64_t proposal_seed(const struct proposal *p);
+/* Run a decoded proposal that is no sweep, as every node does when it applies
+ * the entry. The reply is for the client. See env->error. */
 void proposal_run(const struct proposal *p, struct command_env *env,
                   struct buffer *reply);
 /* Whether it may run for long, and calls store_pace to allow pauses. */

@@ -138,6 +138,7 @@ static int decode_commands(struct byte_reader *r, struct transaction *out)
             return rc;
         }
         out->argc_max = argc > out->argc_max ? argc : out->argc_max;
+        out->flags |= command->flags;
     }
     out->commands.size = (size_t)(r->at - out->commands.data);
     return byte_left(r) > 0 ? ERR_CORRUPT : 0;
@@ -213,6 +214,7 @@ void transaction_run(const struct transaction *t, struct command_env *env,
 {
     struct byte_reader commands =
         byte_reader(t->commands.data, t->commands.size);
+    command_runner_cb *run = env->runner != NULL ? env->runner : command_run;
     uint64_t reply_max = env->reply_max;
     size_t start = buffer_size(reply);
     const struct command *command;
@@ -230,7 +232,7 @@ void transaction_run(const struct transaction *t, struct command_env *env,
         if (reply_max > 0) {
             env->reply_max = used < reply_max ? reply_max - used : 1;
         }
-        command_run(command, env, argc, argv, reply);
+        run(command, env, argc, argv, reply);
         if (i + 1 < t->n_commands) {
             store_pace(env->store, STORE_WORK_PACE);
         }

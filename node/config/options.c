@@ -185,6 +185,9 @@ const struct config_option config_options[] = {
           3600000,
           "Reply -CLUSTERDOWN or -UNKNOWN if a request has waited this long "
           "for a leader or a majority.")},
+    {TIME(LIVE, "script-timeout-ms", script_timeout_ms, MS, "1000", 1, 60000,
+          "End a script that has run for this long on the leader, and undo its "
+          "writes. Other requests wait while it runs.")},
     {TIME(LIVE, "slowlog-log-slower-than", slowlog_us, US, "10000", 0,
           UINT64_C(3600000000),
           "Record a request in SLOWLOG if its reply takes this long, "

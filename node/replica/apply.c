@@ -11,7 +11,8 @@ enum {
     BYTES_PER_STEP = 4 * 1024 * 1024,
     /* A few bytes can be expensive: SETRANGE may create a value of 8 MiB. */
     STEP_US = 10000,
-    READ_BYTES = 1024 * 1024
+    READ_BYTES = 1024 * 1024,
+    STACK_BYTES = 256 * 1024
 };
 
 static bool step_is_over(const struct replica *r, uint64_t started_us)
@@ -19,9 +20,9 @@ static bool step_is_over(const struct replica *r, uint64_t started_us)
     return node_io_now_us(&r->io) - started_us >= STEP_US;
 }
 
-static bool awaits_snapshot(const struct replica *r)
+static bool must_wait(const struct replica *r)
 {
-    return r->install.active || r->install.loading;
+    return r->install.active || r->install.loading || r->trial.active;
 }
 
 int apply_snapshot_adopted(struct replica *r, const struct snapshot_meta *meta)
@@ -82,6 +83,7 @@ static void entry_applied(struct replica *r, uint64_t index,
     struct store_counts after;
     if (p != NULL) {
         proposals_applied(r, entry->term, p);
+        trial_applied(r, entry->term, p);
     }
     /* Releases 0.1 and 0.2 wrote the same entry for such a write, and only the
      * second refused it. Its client no longer waits for the reply. */
@@ -183,7 +185,8 @@ static void run_request(struct replica *r, const struct raftlog_entry *entry,
     buffer_clear(&a->reply);
     if (!proposal_is_long(p)) {
         run_entry(r);
-    } else if (a->fiber == NULL && (a->fiber = fiber_new()) == NULL) {
+    } else if (a->fiber == NULL &&
+               (a->fiber = fiber_new(STACK_BYTES)) == NULL) {
         t->env.error = ERR_NOMEM;
     } else {
         t->entry = *entry;
@@ -204,7 +207,7 @@ static void apply_command(struct replica *r, uint64_t index,
     struct apply *a = &r->apply;
     struct proposal *p = &a->partial.proposal;
     struct store_counts before;
-    int rv = proposal_decode(entry->data, entry->size, p);
+    int rv = proposal_decode_entry(entry->data, entry->size, p);
 
     if (rv != 0) {
         driver_fatal(r, rv,
@@ -266,7 +269,7 @@ static void read_done(void *ctx, int status, uint64_t first,
     for (size_t i = 0; status == 0 && i < n && !r->failed &&
                        !r->apply.partial.active && !step_is_over(r, started_us);
          i++) {
-        if (first + i == r->apply.index + 1 && !awaits_snapshot(r) &&
+        if (first + i == r->apply.index + 1 && !must_wait(r) &&
             first + i <= r->apply.commit) {
             apply_entry(r, first + i, &entries[i]);
         }
@@ -317,11 +320,10 @@ static void apply_entries(struct replica *r)
     unsigned n = 0;
 
     a->more = false;
-    if (a->partial.active && !awaits_snapshot(r)) {
+    if (a->partial.active && !must_wait(r)) {
         continue_partial(r);
     }
-    while (a->index < a->commit && !r->failed && !awaits_snapshot(r) &&
-           !a->reading) {
+    while (a->index < a->commit && !r->failed && !must_wait(r) && !a->reading) {
         if (n++ == ENTRIES_PER_STEP || bytes >= BYTES_PER_STEP ||
             a->partial.active || step_is_over(r, started_us)) {
             a->more = true;

@@ -172,6 +172,7 @@ static void handle_state(struct replica *r)
     if (state == RAFT_CANDIDATE) {
         d->n_elections_started++;
     }
+    trial_cancel(r);
     proposals_reset(r);
     expiry_reset(r);
     leader_loss_end_campaign(r);
@@ -409,7 +410,7 @@ uint64_t driver_deadline_ms(const struct replica *r)
     if (r->failed) {
         return UINT64_MAX;
     }
-    if (r->apply.more) {
+    if (r->apply.more || r->trial.active) {
         return 0;
     }
     deadline = earlier(deadline, r->driver.tick_ms + REPLICA_TICK_MS);
@@ -486,6 +487,7 @@ void driver_timer(struct replica *r)
         return;
     }
     excuse_silence(r, now);
+    trial_continue(r);
     apply_continue(r);
     if (now >= timeout_deadline_ms(r)) {
         fire_timeout(r, now);

@@ -13,8 +13,6 @@
 
 #include "util/memory.h"
 
-enum { STACK_BYTES = 256 * 1024 };
-
 /* One of the two stacks, with what the sanitizers must know of it. */
 struct side {
     ucontext_t context;
@@ -26,6 +24,7 @@ struct side {
 struct fiber {
     struct side inner, outer;
     void *stack;
+    size_t stack_bytes;
     fiber_cb *cb; /* NULL: none runs */
     void *ctx;
 };
@@ -79,14 +78,15 @@ static int get_context(ucontext_t *context)
     return getcontext(context);
 }
 
-struct fiber *fiber_new(void)
+struct fiber *fiber_new(size_t stack_bytes)
 {
     struct fiber *f = calloc(1, sizeof *f);
 
     if (f == NULL) {
         return NULL;
     }
-    f->stack = memory_map_stack(STACK_BYTES);
+    f->stack_bytes = stack_bytes;
+    f->stack = memory_map_stack(stack_bytes);
     if (f->stack == NULL) {
         free(f);
         return NULL;
@@ -99,9 +99,9 @@ struct fiber *fiber_new(void)
         return NULL;
     }
     f->inner.bottom = f->stack;
-    f->inner.size = STACK_BYTES;
+    f->inner.size = stack_bytes;
     f->inner.context.uc_stack.ss_sp = f->stack;
-    f->inner.context.uc_stack.ss_size = STACK_BYTES;
+    f->inner.context.uc_stack.ss_size = stack_bytes;
     makecontext(&f->inner.context, run_functions, 0);
     return f;
 }
@@ -113,12 +113,12 @@ void fiber_free(struct fiber *f)
     }
     assert(f->cb == NULL);
 #ifdef __SANITIZE_ADDRESS__
-    __asan_unpoison_memory_region(f->stack, STACK_BYTES);
+    __asan_unpoison_memory_region(f->stack, f->stack_bytes);
 #endif
 #ifdef __SANITIZE_THREAD__
     __tsan_destroy_fiber(f->inner.thread);
 #endif
-    memory_unmap_stack(f->stack, STACK_BYTES);
+    memory_unmap_stack(f->stack, f->stack_bytes);
     free(f);
 }
 

@@ -8,11 +8,12 @@
 #define NODE_REPLICA_FIBER_H
 
 #include <stdbool.h>
+#include <stddef.h>
 
 struct fiber;
 
 /* NULL: out of memory. */
-struct fiber *fiber_new(void);
+struct fiber *fiber_new(size_t stack_bytes);
 /* No function may be paused. NULL is allowed. */
 void fiber_free(struct fiber *f);
 

@@ -18,7 +18,7 @@ static void node_view(void *ctx, struct snapshots_view *out)
     out->applied_term = r->apply.term;
     out->clock_ms = r->apply.clock_ms;
     out->store = r->store;
-    out->is_applying = r->apply.partial.active;
+    out->is_applying = r->apply.partial.active || r->trial.active;
     out->configuration = r->configurations.applied.block;
     out->configuration_size = r->configurations.applied.size;
     out->configuration_index = r->configurations.applied.index;
@@ -123,6 +123,7 @@ static bool copy_user(void *ctx, struct store_item *user)
 static int take_store(struct replica *r, struct store **out)
 {
     struct store *users = NULL;
+    trial_drop(r);
     if (store_new(&users) == 0) {
         store_visit(r->store, STORE_USERS, (struct bytes){NULL, 0}, copy_user,
                     &users);
@@ -195,8 +196,8 @@ struct snapshots_node install_node(struct replica *r)
 
 void install_tick(struct replica *r)
 {
-    bool more =
-        r->apply.partial.active || store_reclaim(r->store, RECLAIM_ITEMS);
+    bool more = r->apply.partial.active || r->trial.active ||
+                store_reclaim(r->store, RECLAIM_ITEMS);
     r->install.reclaim_ms = more ? replica_now(r) + RECLAIM_INTERVAL_MS : 0;
 }
 

@@ -34,6 +34,7 @@ static void fill_options(struct replica_options *o)
     default_u64(&o->uncommitted_entries_max, 8192);
     default_u64(&o->uncommitted_bytes_max, (uint64_t)128 << 20);
     default_unsigned(&o->transaction_step_us, 10000);
+    default_unsigned(&o->script_timeout_ms, 1000);
     s->segment_bytes = o->segment_bytes;
     default_u64(&s->snapshot_log_bytes, (uint64_t)256 << 20);
     default_u64(&s->snapshot_entries, 1000000);
@@ -56,6 +57,7 @@ void replica_configure(struct replica *r, const struct replica_options *options,
     r->options.uncommitted_entries_max = o.uncommitted_entries_max;
     r->options.uncommitted_bytes_max = o.uncommitted_bytes_max;
     r->options.memory_max = o.memory_max;
+    r->options.script_timeout_ms = o.script_timeout_ms;
     r->options.sync = o.sync;
     (void)raftlog_set_sync(r->log, &o.sync); /* stopped: nothing to sync */
     r->io.event_level_max = level_max;
@@ -128,6 +130,7 @@ static void end_opening(struct replica *r, const struct replica_options *o)
 static void release(struct replica *r)
 {
     apply_close(r); /* a paused command still uses the store */
+    trial_close(r);
     outbound_close(r);
     last_members_close(&r->last_members);
     replica_unload(r);

@@ -11,6 +11,7 @@ enum { SHARE_MS = 500, REPORT_MS = 60000 };
 enum { BATCH_BYTES = 1024 * 1024 }; /* are submitted without a delay */
 /* Log space of a full disk that only changes of users may take. */
 enum { USERS_RESERVE_BYTES = 64 * 1024 };
+enum { SCRIPT_RESERVE_SHARE = 16, SCRIPT_RESERVE_BYTES = 1024 * 1024 };
 enum { ELEMENT_BYTES = 192 }; /* in the store, beyond those in its entry */
 
 static bool changes_users(const void *payload, uint32_t size)
@@ -72,6 +73,24 @@ static int check_limits(struct replica *r, const void *payload, uint32_t size)
     }
     /* Without a full disk the log has space again in a moment. */
     return refuse(r, log.no_space ? ERR_NOSPACE : ERR_BUSY);
+}
+
+int proposals_space_for(struct replica *r, size_t i, uint64_t size)
+{
+    const struct proposals *p = &r->proposals;
+    uint64_t bytes = p->pending_bytes + size + USERS_RESERVE_BYTES;
+    struct raftlog_stats log;
+    if (size <= p->pending[i].size) {
+        return 0;
+    }
+    if (health_lacks_space(r, p->uncommitted_bytes + bytes)) {
+        return ERR_NOSPACE;
+    }
+    if (raftlog_has_space(r->log, bytes)) {
+        return 0;
+    }
+    raftlog_get_stats(r->log, &log);
+    return log.no_space ? ERR_NOSPACE : ERR_BUSY;
 }
 
 /* 0: no limit. */
@@ -161,15 +180,25 @@ void replica_use_own_memory_max(struct replica *r)
 }
 
 /* Deleted keys have their own limit: no command could free them. */
-static bool exceeds_memory(const struct replica *r, uint64_t more)
+static uint64_t memory_used(const struct replica *r)
 {
-    const struct proposals *p = &r->proposals;
-    uint64_t max = proposals_memory_max(r);
     struct store_counts counts;
     store_get_counts(r->store, &counts);
-    return max > 0 && store_memory(r->store) - counts.deleted_bytes +
-                              p->uncommitted_bytes + p->pending_bytes + more >
-                          max;
+    return store_memory(r->store) - counts.deleted_bytes +
+           r->proposals.uncommitted_bytes + r->proposals.pending_bytes;
+}
+
+static bool exceeds_memory(const struct replica *r, uint64_t more)
+{
+    uint64_t max = proposals_memory_max(r);
+    return max > 0 && memory_used(r) + more > max;
+}
+
+uint64_t proposals_growth_max(const struct replica *r)
+{
+    uint64_t max = proposals_memory_max(r), used = memory_used(r);
+    uint64_t end = max + max / SCRIPT_RESERVE_SHARE + SCRIPT_RESERVE_BYTES;
+    return max == 0 ? UINT64_MAX : end > used ? end - used : 0;
 }
 
 /* Only the leader refuses proposals, so all nodes apply the same. */
@@ -259,10 +288,20 @@ int replica_propose(struct replica *r, uint64_t term, void *payload,
     p->pending[p->n_pending].block = block_ref(payload);
     p->pending[p->n_pending].size = size;
     p->n_pending++;
+    p->n_untried += proposal_needs_trial(payload, size);
     p->pending_bytes += size;
     p->growth += growth_bytes(&growth);
     p->n_copies += growth.n_copies;
     return 0;
+}
+
+void proposals_replace(struct replica *r, size_t i, void *block, uint32_t size)
+{
+    struct proposals *p = &r->proposals;
+    p->pending_bytes = p->pending_bytes - p->pending[i].size + size;
+    block_unref(p->pending[i].block);
+    p->pending[i] = (struct pending_proposal){block, size};
+    p->n_untried--;
 }
 
 static void drop_pending(struct proposals *p)
@@ -270,7 +309,7 @@ static void drop_pending(struct proposals *p)
     for (size_t i = 0; i < p->n_pending; i++) {
         block_unref(p->pending[i].block);
     }
-    p->n_pending = 0;
+    p->n_pending = p->n_untried = 0;
     p->pending_bytes = 0;
 }
 
@@ -288,21 +327,14 @@ static bool should_wait(struct replica *r)
             replica_now(r) - p->pending_since_ms < BATCH_DELAY_MS);
 }
 
-void proposals_submit(struct replica *r, bool force)
+/* Submit the first n pending proposals. They leave the queue first, as the step
+ * may apply entries, which leads to further ones. */
+static void submit(struct replica *r, size_t n)
 {
     struct proposals *p = &r->proposals;
+    struct raft_entry *entries = calloc(n, sizeof *entries);
     struct raft_event event;
-    struct raft_entry *entries;
-    size_t n = p->n_pending;
 
-    if (n == 0 || r->failed) {
-        return;
-    }
-    assert(raft_state(&r->raft) == RAFT_LEADER);
-    if (raft_transferee(&r->raft) != 0 || (!force && should_wait(r))) {
-        return; /* during a transfer libraft refuses submits */
-    }
-    entries = calloc(n, sizeof *entries);
     if (entries == NULL) {
         driver_fatal(r, ERR_NOMEM, "no memory to submit %zu entries", n);
         return;
@@ -313,24 +345,69 @@ void proposals_submit(struct replica *r, bool force)
         entries[i].buf.base = p->pending[i].block;
         entries[i].buf.len = p->pending[i].size;
         entries[i].batch = p->pending[i].block;
+        p->uncommitted_bytes += p->pending[i].size;
+        p->pending_bytes -= p->pending[i].size;
     }
+    p->n_pending -= n;
+    memmove(p->pending, p->pending + n, p->n_pending * sizeof *p->pending);
     memset(&event, 0, sizeof event);
     event.type = RAFT_SUBMIT;
     event.submit.entries = entries;
     event.submit.n = (unsigned)n;
-    p->uncommitted_bytes += p->pending_bytes;
     if (driver_step(r, &event) != 0) {
         driver_fatal(r, ERR_INVALID, "libraft refused a submit: %s",
                      raft_errmsg(&r->raft));
     }
+    for (size_t i = 0; i < n; i++) {
+        block_unref(entries[i].batch);
+    }
     free(entries);
-    drop_pending(p);
     batch_delay_end(&p->delay);
+}
+
+/* The number of proposals before the first that needs a trial. */
+static size_t n_ready(const struct proposals *p)
+{
+    size_t n = p->n_untried == 0 ? p->n_pending : 0;
+    while (n < p->n_pending &&
+           !proposal_needs_trial(p->pending[n].block, p->pending[n].size)) {
+        n++;
+    }
+    return n;
+}
+
+void proposals_submit(struct replica *r, bool force)
+{
+    struct proposals *p = &r->proposals;
+    size_t n;
+
+    if (p->n_pending == 0 || r->failed || r->trial.active) {
+        return;
+    }
+    assert(raft_state(&r->raft) == RAFT_LEADER);
+    if (raft_transferee(&r->raft) != 0) {
+        return; /* during a transfer libraft refuses submits */
+    }
+    if (!force) {
+        if ((p->n_untried > 0 && !trial_is_possible(r)) || should_wait(r)) {
+            return;
+        }
+        if (p->n_untried > 0) {
+            trial_begin(r);
+        }
+    }
+    n = r->trial.active || r->failed ? 0 : n_ready(p);
+    if (n > 0) {
+        submit(r, n);
+    }
 }
 
 uint64_t proposals_deadline_ms(const struct replica *r)
 {
     const struct proposals *p = &r->proposals;
+    if (p->n_untried > 0 && !trial_is_possible(r)) {
+        return r->trial.retry_ms != 0 ? r->trial.retry_ms : UINT64_MAX;
+    }
     if (batch_delay_waits(&p->delay)) {
         return p->delay.check_ms;
     }

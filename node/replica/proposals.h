@@ -23,6 +23,7 @@ struct pending_proposal {
 struct proposals {
     struct pending_proposal *pending; /* not submitted yet */
     size_t n_pending, capacity;
+    size_t n_untried; /* of them, those that need a trial */
     uint64_t pending_bytes;
     uint64_t pending_since_ms; /* of the first one */
     struct batch_delay delay;
@@ -36,8 +37,17 @@ struct proposals {
     bool refused;               /* since events.room */
 };
 
-/* Submit what is pending, if a batch is due or `force`. */
+/* Submit what is pending, if a batch is due or `force`, up to the first request
+ * that still needs a trial. Without `force`, a trial comes first. */
 void proposals_submit(struct replica *r, bool force);
+/* Whether the disks have space if pending proposal i grows to about this size.
+ * Errors: ERR_NOSPACE; ERR_BUSY not now. */
+int proposals_space_for(struct replica *r, size_t i, uint64_t size);
+/* Replace a request that needs a trial. Takes ownership of the block. */
+void proposals_replace(struct replica *r, size_t i, void *block, uint32_t size);
+/* The bytes by which a script may grow the store. It may exceed the memory
+ * limit a little, so that it can take a job from a queue. */
+uint64_t proposals_growth_max(const struct replica *r);
 uint64_t proposals_deadline_ms(const struct replica *r);
 /* An entry of `size` bytes is committed. */
 void proposals_committed(struct replica *r, uint32_t size);

@@ -34,6 +34,10 @@ struct replica;
 
 enum { REPLICA_TICK_MS = 100 }; /* interval of periodic work */
 
+#define REPLICA_ERROR_NOSPACE                                                  \
+    "NOSPACE the disk of the leader is full, or those of too many followers; " \
+    "free space there (reads continue)"
+
 struct replica_options {
     uint64_t id;
     const char *data_dir; /* created if missing; borrowed during open */
@@ -58,6 +62,7 @@ struct replica_options {
     /* Time for a transaction in one loop iteration; the command that exceeds it
      * is completed. 0: 10000 */
     unsigned transaction_step_us;
+    unsigned script_timeout_ms; /* for the scripts of a request; 0: 1000 */
     struct raftlog_sync_policy sync;
     /* 0: as in open.c. segment_bytes is the one above. */
     struct snapshots_options snapshots;
@@ -92,7 +97,8 @@ struct replica_events {
     void (*snapshot_installed)(void *ctx, uint64_t index, uint64_t term);
     /* Role, term, leader, or whether proposals are accepted has changed. */
     void (*changed)(void *ctx);
-    /* Proposals refused with ERR_BUSY or ERR_NOSPACE may be accepted now. */
+    /* Proposals refused with ERR_BUSY or ERR_NOSPACE may be accepted now, or a
+     * trial that had paused has ended. */
     void (*room)(void *ctx);
     /* FORWARD, TRANSFER, MATCH, MEMBER and their results. m is borrowed; its
      * pointers are in payload_block. */
@@ -124,7 +130,7 @@ int replica_open(const struct replica_options *options,
 int replica_enter_cluster(struct replica *r,
                           const struct replica_options *options,
                           struct err_info *info);
-/* Change options while it runs: memory_max, uncommitted_, sync and
+/* Change options while it runs: memory_max, uncommitted_, script_, sync and
  * snapshots; others are ignored. level_max: least important level of events to
  * log.
  */

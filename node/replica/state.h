@@ -28,6 +28,7 @@
 #include "node/replica/read_barrier.h"
 #include "node/replica/replica.h"
 #include "node/replica/replication.h"
+#include "node/replica/trial.h"
 #include "node/replica/voting.h"
 
 /* A node that this one exchanges messages with: a member, or one that has
@@ -84,6 +85,7 @@ struct replica {
     struct loaded_entries loaded; /* only while opening; load.c */
     struct driver driver;
     struct proposals proposals;
+    struct trial trial;
     struct apply apply;
     struct configurations configurations;
     struct expiry expiry;

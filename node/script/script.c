@@ -324,8 +324,7 @@ static void report_limit(const struct vm *v, struct buffer *reply)
     const struct buffer *told = &v->command_reply;
 
     if (v->limit == SCRIPT_LIMIT_TIME) {
-        resp_error(reply,
-                   "ERR script exceeded its time limit and had no effect");
+        resp_error(reply, SCRIPT_ERROR_TIME);
     } else if (v->limit == SCRIPT_LIMIT_HEAP) {
         resp_errorf(reply,
                     "ERR script exceeded its memory limit of %d MiB and had no "

@@ -29,6 +29,8 @@ enum {
     SCRIPT_STACK_BYTES = 1024 * 1024
 };
 
+#define SCRIPT_ERROR_TIME "ERR script exceeded its time limit and had no effect"
+
 /* From a first line such as `#!lua flags=no-writes,allow-oom`. The host
  * enforces them. */
 enum script_flag {

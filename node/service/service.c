@@ -152,9 +152,20 @@ static void on_changed(void *ctx)
     advance_all(s);
 }
 
+static void activate_stalled(struct core *s)
+{
+    for (struct session *at = session_newest(s);
+         at != NULL && s->sessions.n_stalled > 0; at = session_older(at)) {
+        if (at->stalled) {
+            session_activate(at);
+        }
+    }
+}
+
 static void on_space(void *ctx)
 {
     struct core *s = ctx;
+    activate_stalled(s);
     forward_resume(s);
     advance_all(s);
 }
@@ -242,12 +253,7 @@ void service_timer(struct service *service)
     }
     if (core_take_retry(s, now)) {
         request_retry_all(s);
-        for (struct session *at = session_newest(s);
-             at != NULL && s->sessions.n_stalled > 0; at = session_older(at)) {
-            if (at->stalled) {
-                session_activate(at);
-            }
-        }
+        activate_stalled(s);
     }
     advance_all(s);
 }

@@ -13,6 +13,7 @@
 #include "node/client/connection.h"
 #include "node/client/local.h"
 #include "node/client/login.h"
+#include "node/client/script.h"
 #include "node/command/key_slot.h"
 #include "node/resp/resp.h"
 #include "node/session/advance.h"
@@ -206,6 +207,8 @@ bool session_submit(struct session *session, uint32_t argc,
         session_reply_scratch(session);
     } else if (session_takes_for_queue(session, command)) {
         session_queue(session, command, argc, argv);
+    } else if ((command->flags & COMMAND_TRIAL) != 0) {
+        script_handler.submit(session, command, argc, argv);
     } else if ((command->flags & COMMAND_LOCAL) != 0) {
         submit_to_handler(session, command, argc, argv);
     } else {

@@ -17,10 +17,6 @@
 #include "node/replica/replica.h"
 #include "util/histogram.h"
 
-/* As in Redis. */
-#define SERVICE_ERROR_MEMORY                                                   \
-    "OOM command not allowed when used memory > 'maxmemory'."
-
 #define SERVICE_OLD_NODE                                                       \
     "a node runs an older version without this command; upgrade all nodes "    \
     "first"

@@ -229,12 +229,10 @@ static void refuse_finally(struct core *s, uint64_t id, int status)
     struct request *request = take(s, id);
     s->stats.n_refused++;
     if (status == ERR_NOSPACE) {
-        request_error(request, "NOSPACE the disk of the leader is full, or "
-                               "those of too many followers; free "
-                               "space there (reads continue)");
+        request_error(request, REPLICA_ERROR_NOSPACE);
     } else if (status == ERR_MEMORY) {
         bool exec = request->command->code == COMMAND_CODE_EXEC;
-        request_error(request, "%s" SERVICE_ERROR_MEMORY,
+        request_error(request, "%s" COMMAND_ERROR_MEMORY,
                       exec ? "EXECABORT Transaction discarded because of: "
                            : "");
     } else if (status == ERR_VERSION ||

@@ -159,6 +159,10 @@ static void next_slice(struct snapshotter *t)
     struct snapshots *s = t->owner;
     uint64_t start = node_io_now_us(&s->io);
     uint64_t used;
+    t->paused = store_in_trial(snapshots_view(s).store);
+    if (t->paused) {
+        return;
+    }
     t->finishing = !store_view_next(t->view, &t->db, t->items, SLICE_ITEMS,
                                     SLICE_BYTES, &t->n_items);
     for (size_t i = 0; i < t->n_items; i++) {

@@ -40,6 +40,11 @@ int elements_begin(struct store *s, uint64_t *id)
                      STORE_STRING, 0);
 }
 
+int store_leave_old_format(struct store *s)
+{
+    return elements_begin(s, NULL);
+}
+
 int elements_key(struct store_scratch *scratch, uint64_t id, struct bytes a,
                  struct bytes b, struct bytes *out)
 {

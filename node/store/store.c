@@ -73,7 +73,7 @@ void store_on_touch(struct store *s, store_touch_cb cb, void *ctx)
 static void store_touched(struct store *s, const struct store_db *db,
                           struct bytes key, bool present)
 {
-    s->counts.n_changes += has_keys(s, db);
+    s->counts.n_changes++;
     if (s->touch != NULL && has_keys(s, db) && !s->in_trial) {
         s->touch(s->touch_ctx, (unsigned)(db - s->dbs), &key, present);
     }

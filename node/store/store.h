@@ -149,6 +149,8 @@ void store_reclaim_elements(struct store *s, size_t n);
 /* Has it ever held a collection, a script or a setting? Releases 0.1 and 0.2
  * cannot load it then. */
 bool store_has_collections(const struct store *s);
+/* Make that true for ever. Errors: ERR_NOMEM. */
+int store_leave_old_format(struct store *s);
 /* Has a function of collection.h lacked memory since the last call? If it was
  * a change, the store can only be freed. */
 bool store_take_failure(struct store *s);
@@ -211,7 +213,7 @@ int store_digest_check(const struct store_digest *d,
 struct store_counts {
     uint64_t n_added;        /* new keys */
     uint64_t n_replaced;     /* items replaced or deleted */
-    uint64_t n_changes;      /* of keys, by setting or deleting one */
+    uint64_t n_changes;      /* of any item */
     uint64_t n_cleared;      /* times that all keys were cleared */
     uint64_t n_elements;     /* present, with those that await store_reclaim */
     uint64_t data_bytes;     /* of all present keys, values and elements */

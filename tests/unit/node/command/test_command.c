@@ -267,7 +267,8 @@ static void test_command_table_is_consistent(void **state)
                     kinds == COMMAND_LOCAL);
         assert_true(c->arity != 0 && c->code != 0);
         assert_true(c->first_key == 0 || c->key_step > 0);
-        assert_true(c->run != NULL || (c->flags & COMMAND_LOCAL) != 0);
+        assert_true(c->run != NULL ||
+                    (c->flags & (COMMAND_LOCAL | COMMAND_TRIAL)) != 0);
     }
     assert_null(command_by_code(0));
     assert_null(command_by_code(60000));
@@ -328,7 +329,7 @@ static void test_command_rows_bound_replies_and_growth(void **state)
         line_parse(&l, lines[i]);
         for (const struct command *c = command_table(&n); n > 0; c++, n--) {
             for (uint32_t argc = 1; argc <= 5; argc++) {
-                if ((c->flags & COMMAND_LOCAL) == 0 &&
+                if ((c->flags & (COMMAND_LOCAL | COMMAND_TRIAL)) == 0 &&
                     command_arity_fits(c->arity, argc)) {
                     check_effects(*state, c, argc, l.argv);
                 }
@@ -430,6 +431,7 @@ static void test_command_codes_never_change(void **state)
         /* Others */
         {"OBJECT", 171},
         {"FUNCTION", 227},
+        {"EVAL EVALSHA EVAL_RO EVALSHA_RO SCRIPT", 184},
     };
     unsigned n, n_found = sizeof codes / sizeof codes[0];
 

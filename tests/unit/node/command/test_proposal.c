@@ -155,7 +155,8 @@ static void test_proposal_invalid_fields_are_rejected(void **state)
     assert_changed(0, PROPOSAL_VERSION, ERR_VERSION); /* with unknown flags */
     assert_changed(1, 0, ERR_CORRUPT);
     assert_changed(1, PROPOSAL_SWEEP, ERR_CORRUPT);
-    assert_changed(1, PROPOSAL_TRANSACTION + 1, ERR_VERSION);
+    assert_changed(1, PROPOSAL_EFFECTS, ERR_CORRUPT); /* in version 1 */
+    assert_changed(1, PROPOSAL_EFFECTS + 1, ERR_VERSION);
     assert_changed(AT_CODE, 255, ERR_VERSION); /* unknown command */
     assert_changed(AT_CODE, COMMAND_CODE_GET, ERR_CORRUPT);  /* not a write */
     assert_changed(AT_CODE, COMMAND_CODE_INCR, ERR_CORRUPT); /* one too many */

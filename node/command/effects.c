@@ -1,0 +1,173 @@
+#include "node/command/effects.h"
+
+#include <string.h>
+
+#include "node/command/encoding.h"
+#include "node/command/transaction.h"
+#include "util/err.h"
+
+enum { KIND_MASK = 7, FLAG_RESP3 = 8, DB_SHIFT = 4, SHA_SIZE = 40 };
+
+/* ---- encoding ---- */
+
+static size_t bytes_size(struct bytes b)
+{
+    return byte_varint_size(b.size) + b.size;
+}
+
+static void put_bytes(struct buffer *out, struct bytes b)
+{
+    size_t size = bytes_size(b);
+    uint8_t *space = buffer_reserve(out, size);
+    struct byte_writer w;
+
+    if (space == NULL) {
+        out->failed = true;
+        return;
+    }
+    w = byte_writer(space, size);
+    encoding_put_bytes(&w, b);
+    buffer_commit(out, size);
+}
+
+void effect_put(struct buffer *out, const struct effect *e)
+{
+    uint8_t head =
+        (uint8_t)(e->kind | (e->resp3 ? FLAG_RESP3 : 0) | e->db << DB_SHIFT);
+
+    buffer_append(out, &head, 1);
+    if (e->kind == EFFECT_COMMAND) {
+        transaction_put_command(out, e->command, e->argc, e->argv);
+        return;
+    }
+    put_bytes(out, e->sha);
+    if (e->kind == EFFECT_KEEP_SCRIPT) {
+        put_bytes(out, e->value);
+    }
+}
+
+uint64_t effects_size(const struct effects *e)
+{
+    return bytes_size(e->reply) + e->list.size;
+}
+
+void effects_encode(const struct effects *e, struct byte_writer *w)
+{
+    encoding_put_bytes(w, e->reply);
+    byte_put(w, e->list.data, e->list.size);
+}
+
+static int get_command(struct byte_reader *r, struct bytes *argv,
+                       struct effect *out)
+{
+    int rc = command_decode(r, &out->command, &out->argc);
+
+    out->argv = argv;
+    if (rc != 0) {
+        return rc;
+    }
+    return (out->command->flags & (COMMAND_WRITE | COMMAND_TRIAL)) ==
+                       COMMAND_WRITE &&
+                   command_decode_args(r, out->command, out->argc, argv)
+               ? 0
+               : ERR_CORRUPT;
+}
+
+/* argv may be NULL. */
+static int get_effect(struct byte_reader *r, struct bytes *argv,
+                      struct effect *out)
+{
+    uint8_t head = byte_get_u8(r);
+
+    *out = (struct effect){.kind = (enum effect_kind)(head & KIND_MASK),
+                           .db = head >> DB_SHIFT,
+                           .resp3 = (head & FLAG_RESP3) != 0};
+    if (r->failed || (head & KIND_MASK) == 0) {
+        return ERR_CORRUPT;
+    }
+    if (out->kind > EFFECT_DROP_SCRIPT) {
+        return ERR_VERSION;
+    }
+    if (out->kind == EFFECT_COMMAND) {
+        return get_command(r, argv, out);
+    }
+    return encoding_get_bytes(r, &out->sha) && out->sha.size == SHA_SIZE &&
+                   (out->kind == EFFECT_DROP_SCRIPT ||
+                    (encoding_get_bytes(r, &out->value) &&
+                     out->value.size > 0 && out->value.size <= STORE_VALUE_MAX))
+               ? 0
+               : ERR_CORRUPT;
+}
+
+int effects_decode(struct byte_reader *r, struct effects *out)
+{
+    memset(out, 0, sizeof *out);
+    if (!encoding_get_bytes(r, &out->reply)) {
+        return ERR_CORRUPT;
+    }
+    out->list = (struct bytes){r->at, byte_left(r)};
+    for (; byte_left(r) > 0; out->n++) {
+        struct effect e;
+        int rc = get_effect(r, NULL, &e);
+        if (rc != 0) {
+            return rc;
+        }
+        out->argc_max = e.argc > out->argc_max ? e.argc : out->argc_max;
+    }
+    return 0;
+}
+
+bool effects_next(struct byte_reader *r, struct bytes *argv, struct effect *out)
+{
+    return byte_left(r) > 0 && get_effect(r, argv, out) == 0;
+}
+
+/* ---- running ---- */
+
+static int change_script(struct store *store, const struct effect *e)
+{
+    int rc;
+
+    if (e->kind == EFFECT_DROP_SCRIPT) {
+        rc = store_delete(store, STORE_SCRIPTS, e->sha);
+        return rc == ERR_NOTFOUND ? 0 : rc;
+    }
+    rc = store_leave_old_format(store);
+    return rc != 0 ? rc
+                   : store_set(store, STORE_SCRIPTS, e->sha, e->value,
+                               STORE_STRING, 0);
+}
+
+void effect_run(const struct effect *e, uint64_t seed, uint64_t position,
+                struct command_env *env, struct buffer *reply)
+{
+    if (e->kind != EFFECT_COMMAND) {
+        env->error = change_script(env->store, e) != 0 ? ERR_NOMEM : env->error;
+        return;
+    }
+    env->db = e->db;
+    env->resp3 = e->resp3;
+    env->random = (seed + position) * COMMAND_SEED_FACTOR;
+    env->reply_max = TRANSACTION_REPLY_MAX;
+    env->n_work = env->n_steps = env->n_processed = 0;
+    command_run(e->command, env, e->argc, e->argv, reply);
+}
+
+void effects_run(const struct effects *e, struct command_env *env,
+                 struct bytes *argv, struct buffer *reply)
+{
+    struct byte_reader r = byte_reader(e->list.data, e->list.size);
+    size_t start = buffer_size(reply);
+    uint64_t seed = env->random;
+    struct effect effect;
+
+    for (uint32_t i = 0; env->error == 0 && effects_next(&r, argv, &effect);
+         i++) {
+        if (i > 0) {
+            store_pace(env->store, STORE_WORK_PACE);
+        }
+        effect_run(&effect, seed, i, env, reply);
+        buffer_truncate(reply, start);
+    }
+    buffer_append(reply, e->reply.data, e->reply.size);
+}

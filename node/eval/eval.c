@@ -1,0 +1,139 @@
+/* A request from its beginning to its end: its user, and its limits. */
+#include <stdlib.h>
+
+#include "node/eval/state.h"
+#include "node/resp/resp.h"
+#include "util/err.h"
+
+struct eval *eval_new(void)
+{
+    struct eval *e = calloc(1, sizeof *e);
+
+    if (e == NULL || (e->engine = script_engine_new()) == NULL) {
+        free(e);
+        return NULL;
+    }
+    buffer_init(&e->effects);
+    buffer_init(&e->reply);
+    buffer_init(&e->limit);
+    return e;
+}
+
+void eval_free(struct eval *e)
+{
+    if (e == NULL) {
+        return;
+    }
+    script_engine_free(e->engine);
+    buffer_close(&e->effects);
+    buffer_close(&e->reply);
+    buffer_close(&e->limit);
+    if (e->user != NULL) {
+        store_item_unref(e->user);
+    }
+    free(e);
+}
+
+/* The reference keeps the item from being changed in place. */
+static void take_rights(struct eval *e, struct bytes name)
+{
+    struct store_item *user =
+        store_get(e->request.env->store, STORE_USERS, name);
+
+    if (user == NULL) {
+        record_limit(e, "NOPERM the user has been deleted");
+        return;
+    }
+    if (user != e->user) {
+        if (e->user != NULL) {
+            store_item_unref(e->user);
+        }
+        e->user = store_item_ref(user);
+        rights_init(&e->rights, store_item_value(user));
+    }
+    e->request.rights = &e->rights;
+}
+
+/* command_env.runner */
+static void run_command(const struct command *c, struct command_env *env,
+                        uint32_t argc, const struct bytes *argv,
+                        struct buffer *reply)
+{
+    struct eval *e = env->runner_ctx;
+
+    if ((c->flags & COMMAND_TRIAL) != 0) {
+        scripts_run(e, c, argc, argv, reply);
+    } else {
+        record_command(e, c, env->resp3, argc, argv, reply);
+    }
+    if (buffer_size(reply) + buffer_size(&e->effects) > EVAL_ENTRY_MAX) {
+        record_limit(e, "ERR script exceeded the limit of 31 MiB for its "
+                        "writes and its reply, and had no effect");
+    }
+}
+
+static void check_memory(struct eval *e)
+{
+    const struct eval_request *q = &e->request;
+    uint64_t memory = store_memory(q->env->store);
+
+    if (e->effects.failed || e->reply.failed) {
+        record_limit(e, EVAL_ERROR_MEMORY);
+    } else if (q->has_added && memory > q->memory_before &&
+               memory - q->memory_before > q->host->growth_max) {
+        record_limit(e, COMMAND_ERROR_MEMORY " The script had no effect.");
+    }
+}
+
+static struct bytes bytes_in(const struct buffer *b)
+{
+    return (struct bytes){buffer_data(b), buffer_size(b)};
+}
+
+/* The reply of EXEC tells that none of its commands has an effect. */
+static struct bytes limit_reply(struct eval *e, const struct proposal *p)
+{
+    if (p->kind != PROPOSAL_TRANSACTION || e->limit.failed) {
+        return e->limit.failed ? bytes_of("-ERR out of memory\r\n")
+                               : bytes_in(&e->limit);
+    }
+    buffer_clear(&e->reply);
+    buffer_printf(&e->reply, "-EXECABORT Transaction discarded because of: ");
+    buffer_append(&e->reply, buffer_data(&e->limit) + 1,
+                  buffer_size(&e->limit) - 1);
+    return bytes_in(e->reply.failed ? &e->limit : &e->reply);
+}
+
+bool eval_run(struct eval *e, const struct proposal *p, struct command_env *env,
+              const struct eval_host *host, struct effects *out)
+{
+    e->request =
+        (struct eval_request){.host = host,
+                              .env = env,
+                              .seed = proposal_seed(p),
+                              .memory_before = store_memory(env->store)};
+    if (p->user.size > 0) {
+        take_rights(e, p->user);
+    }
+    if (env->error == 0) {
+        env->runner = run_command;
+        env->runner_ctx = e;
+        proposal_run(p, env, &e->reply);
+        check_memory(e);
+    }
+    if (env->error != ERR_STOPPED) {
+        *out = (struct effects){.reply = bytes_in(&e->reply),
+                                .list = bytes_in(&e->effects)};
+        return true;
+    }
+    env->error = 0;
+    *out = (struct effects){.reply = limit_reply(e, p)};
+    return false;
+}
+
+void eval_end(struct eval *e)
+{
+    buffer_clear(&e->effects);
+    buffer_clear(&e->reply);
+    buffer_clear(&e->limit);
+}

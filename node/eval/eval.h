@@ -1,0 +1,44 @@
+/* Runs a request that contains scripts, and records its effects (effects.h) for
+ * the log. The caller has begun a trial of the store, and undoes it.
+ *
+ * Thread: one at a time. eval_run may be paused in `pace` or store_pace, and
+ * needs a stack of EVAL_STACK_BYTES. */
+#ifndef NODE_EVAL_EVAL_H
+#define NODE_EVAL_EVAL_H
+
+#include "node/command/proposal.h"
+#include "node/script/script.h"
+
+enum {
+    EVAL_STACK_BYTES = SCRIPT_STACK_BYTES,
+    /* Of the effects and the reply of a request. */
+    EVAL_ENTRY_MAX = 31 * 1024 * 1024
+};
+
+struct eval_host {
+    void *ctx;
+    /* As in struct script_host. */
+    bool (*pace)(void *ctx);
+    void (*log)(void *ctx, enum script_log_level level, struct bytes text);
+    bool is_over_memory; /* commands that add data are refused */
+    /* A request that adds data is refused if store_memory grows by more. */
+    uint64_t growth_max;
+};
+
+struct eval;
+
+/* NULL: out of memory. */
+struct eval *eval_new(void);
+/* NULL is allowed. */
+void eval_free(struct eval *e);
+
+/* Run a decoded request with needs_trial. env has the store, the clock and the
+ * events. *out is borrowed until eval_end. False: the request has reached a
+ * limit, and *out is an error without effects; the trial must be undone before
+ * anything else runs. See env->error. */
+bool eval_run(struct eval *e, const struct proposal *p, struct command_env *env,
+              const struct eval_host *host, struct effects *out);
+/* Free the memory of the last request. */
+void eval_end(struct eval *e);
+
+#endif

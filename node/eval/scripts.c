@@ -1,0 +1,294 @@
+/* EVAL, its variants and SCRIPT, and the commands that a script calls. */
+#include <ctype.h>
+
+#include "node/eval/state.h"
+#include "node/resp/number.h"
+#include "node/resp/resp.h"
+
+/* A call of a script; the ctx of its host. */
+struct call {
+    struct eval *eval;
+    unsigned flags; /* enum script_flag */
+};
+
+/* ---- the host ---- */
+
+static bool is_callable(const struct command *c)
+{
+    if ((c->flags & (COMMAND_TRIAL | COMMAND_NO_TRIAL | COMMAND_TRANSACTION)) !=
+        0) {
+        return false;
+    }
+    return (c->flags & (COMMAND_READ | COMMAND_WRITE | COMMAND_MULTI)) != 0;
+}
+
+/* NULL: the user may run it. */
+static const char *denial(const struct eval *e, const struct command *c,
+                          uint32_t argc, const struct bytes *argv)
+{
+    uint64_t n_steps = 0;
+    struct bytes key;
+
+    switch (e->request.rights == NULL ? RIGHTS_ALLOWED
+                                      : rights_check(e->request.rights, c, argc,
+                                                     argv, &key, &n_steps)) {
+    case RIGHTS_ALLOWED:
+        return NULL;
+    case RIGHTS_NO_COMMAND:
+        return "ERR The user executing the script can't run this command or "
+               "subcommand";
+    default:
+        return "ERR The user executing the script can't access at least one of "
+               "the keys mentioned in the command arguments";
+    }
+}
+
+/* NULL: the script may run it now. As in Redis, a script that has written may
+ * add data, so that it can finish. */
+static const char *refusal(const struct call *call, const struct command *c,
+                           uint32_t argc, const struct bytes *argv)
+{
+    const struct eval_request *q = &call->eval->request;
+
+    if (!is_callable(c)) {
+        return "ERR This Redis command is not allowed from script";
+    }
+    if ((call->flags & SCRIPT_NO_WRITES) != 0 &&
+        (c->flags & COMMAND_WRITE) != 0) {
+        return "ERR Write commands are not allowed from read-only scripts.";
+    }
+    if (q->host->is_over_memory && !q->has_written &&
+        (call->flags & SCRIPT_ALLOW_OOM) == 0 &&
+        (command_called_flags(c, argc, argv) & COMMAND_DENYOOM) != 0) {
+        return COMMAND_ERROR_MEMORY;
+    }
+    return denial(call->eval, c, argc, argv);
+}
+
+static bool host_pace(void *ctx)
+{
+    const struct eval_host *host = ((struct call *)ctx)->eval->request.host;
+
+    return host->pace(host->ctx);
+}
+
+static bool host_call(void *ctx, uint32_t argc, const struct bytes *argv,
+                      bool resp3, struct buffer *reply)
+{
+    struct eval *e = ((struct call *)ctx)->eval;
+    const struct command *c = command_find(argv[0]);
+    const char *error = NULL;
+
+    if (c == NULL) {
+        error = "ERR Unknown Redis command called from script";
+    } else if (!command_arity_fits(c->arity, argc)) {
+        error = "ERR Wrong number of args calling Redis command from script";
+    } else if (command_check_form(argc, argv, reply) != NULL &&
+               (error = refusal(ctx, c, argc, argv)) == NULL) {
+        record_command(e, c, resp3, argc, argv, reply);
+    }
+    if (error != NULL) {
+        resp_error(reply, error);
+    }
+    /* A command takes far longer than an instruction. */
+    if (!host_pace(ctx)) {
+        record_limit(e, SCRIPT_ERROR_TIME);
+    }
+    return e->request.env->error == 0;
+}
+
+static enum script_permission host_may_call(void *ctx, uint32_t argc,
+                                            const struct bytes *argv)
+{
+    const struct command *c = command_find(argv[0]);
+
+    if (c == NULL) {
+        return SCRIPT_UNKNOWN_COMMAND;
+    }
+    return command_arity_fits(c->arity, argc) &&
+                   denial(((struct call *)ctx)->eval, c, argc, argv) == NULL
+               ? SCRIPT_ALLOWED
+               : SCRIPT_DENIED;
+}
+
+static void host_log(void *ctx, enum script_log_level level, struct bytes text)
+{
+    const struct eval_host *host = ((struct call *)ctx)->eval->request.host;
+
+    host->log(host->ctx, level, text);
+}
+
+static struct script_host host_of(struct call *call)
+{
+    return (struct script_host){.ctx = call,
+                                .call = host_call,
+                                .may_call = host_may_call,
+                                .pace = host_pace,
+                                .log = host_log,
+                                .reply_max = EVAL_ENTRY_MAX,
+                                .random = call->eval->request.seed};
+}
+
+/* Whether the script has run, or was compiled. */
+static bool take_result(struct eval *e, enum script_result result,
+                        struct buffer *reply, size_t start)
+{
+    if (result != SCRIPT_DONE && result != SCRIPT_INVALID) {
+        record_limit_reply(e, reply, start);
+    }
+    return result == SCRIPT_DONE;
+}
+
+/* ---- EVAL ---- */
+
+/* A reference to the script that an argument names; NULL: none. */
+static struct store_item *find(struct eval *e, struct bytes name,
+                               char sha[SCRIPT_SHA_SIZE + 1])
+{
+    if (name.size != SCRIPT_SHA_SIZE) {
+        return NULL;
+    }
+    for (size_t i = 0; i < SCRIPT_SHA_SIZE; i++) {
+        sha[i] = (char)tolower(name.data[i]);
+    }
+    sha[SCRIPT_SHA_SIZE] = '\0';
+    return sources_find(e, sha);
+}
+
+/* Apply the first line of a script. False after writing an error reply. */
+static bool take_flags(struct call *call, struct bytes source,
+                       bool is_read_only, struct buffer *reply)
+{
+    if (!script_flags(source, &call->flags, reply)) {
+        return false;
+    }
+    if ((call->flags & (SCRIPT_SHEBANG | SCRIPT_NO_WRITES)) == SCRIPT_SHEBANG) {
+        if (is_read_only) {
+            resp_error(reply, "ERR Can not execute a script with write flag "
+                              "using *_ro command.");
+            return false;
+        }
+        if (call->eval->request.host->is_over_memory &&
+            (call->flags & SCRIPT_ALLOW_OOM) == 0) {
+            resp_error(reply,
+                       "OOM allow-oom flag is not set on the script, can not "
+                       "run it when used memory > 'maxmemory'");
+            return false;
+        }
+    }
+    call->flags |= is_read_only ? SCRIPT_NO_WRITES : 0;
+    return true;
+}
+
+static void eval(struct eval *e, const struct command *c, uint32_t argc,
+                 const struct bytes *argv, struct buffer *reply)
+{
+    bool has_source =
+        c->code == COMMAND_CODE_EVAL || c->code == COMMAND_CODE_EVAL_RO;
+    bool is_read_only =
+        c->code == COMMAND_CODE_EVAL_RO || c->code == COMMAND_CODE_EVALSHA_RO;
+    struct command_env *env = e->request.env;
+    struct call call = {e, 0};
+    struct script_host host = host_of(&call);
+    struct store_item *item = NULL;
+    struct bytes source = argv[1];
+    size_t start = buffer_size(reply);
+    unsigned db = env->db; /* SELECT lasts for the script only */
+    char sha[SCRIPT_SHA_SIZE + 1];
+    int64_t n_keys = 0;
+
+    if (has_source) {
+        script_sha(source, sha);
+    } else if ((item = find(e, argv[1], sha)) != NULL) {
+        source = sources_text(item);
+    } else {
+        resp_error(reply, "NOSCRIPT No matching script. Please use EVAL.");
+        return;
+    }
+    (void)number_parse(argv[2], &n_keys);
+    if (take_flags(&call, source, is_read_only, reply) &&
+        take_result(e,
+                    script_run(e->engine, sha, source, (uint32_t)n_keys,
+                               argc - 3 - (uint32_t)n_keys, argv + 3, &host,
+                               env->resp3, reply),
+                    reply, start) &&
+        has_source) {
+        sources_keep(e, sha, source, false);
+    }
+    env->db = db;
+    if (item != NULL) {
+        store_item_unref(item);
+    }
+}
+
+/* ---- SCRIPT ---- */
+
+static void load(struct eval *e, struct bytes source, struct buffer *reply)
+{
+    struct call call = {e, 0};
+    struct script_host host = host_of(&call);
+    size_t start = buffer_size(reply);
+    char sha[SCRIPT_SHA_SIZE + 1];
+
+    script_sha(source, sha);
+    if (take_result(e, script_compile(e->engine, sha, source, &host, reply),
+                    reply, start)) {
+        sources_keep(e, sha, source, true);
+        resp_text(reply, sha);
+    }
+}
+
+static void exists(struct eval *e, uint32_t n, const struct bytes *names,
+                   struct buffer *reply)
+{
+    char sha[SCRIPT_SHA_SIZE + 1];
+
+    resp_array(reply, n);
+    for (uint32_t i = 0; i < n; i++) {
+        struct store_item *item = find(e, names[i], sha);
+        resp_integer(reply, item != NULL);
+        if (item != NULL) {
+            store_item_unref(item);
+        }
+        store_pace(e->request.env->store, STORE_WORK_SEARCH);
+    }
+}
+
+static void help(struct buffer *reply)
+{
+    static const char *const lines[] = {
+        "SCRIPT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
+        "EXISTS <sha1> [<sha1> ...]",
+        "    Return 1 for each script that is stored, else 0.",
+        "FLUSH [ASYNC|SYNC]",
+        "    Delete all scripts, on all nodes.",
+        "KILL",
+        "    Return an error: a script ends after --script-timeout-ms.",
+        "LOAD <script>",
+        "    Store a script on all nodes, and return its SHA-1.",
+        "HELP",
+        "    Prints this help.",
+    };
+
+    resp_lines(reply, lines, sizeof lines / sizeof *lines);
+}
+
+void scripts_run(struct eval *e, const struct command *c, uint32_t argc,
+                 const struct bytes *argv, struct buffer *reply)
+{
+    if (!c->check(argc, argv, reply)) {
+        return;
+    }
+    if (c->code != COMMAND_CODE_SCRIPT) {
+        eval(e, c, argc, argv, reply);
+    } else if (command_is(argv[1], "LOAD")) {
+        load(e, argv[2], reply);
+    } else if (command_is(argv[1], "EXISTS")) {
+        exists(e, argc - 2, argv + 2, reply);
+    } else if (command_is(argv[1], "FLUSH")) {
+        sources_flush(e);
+        resp_simple(reply, "OK");
+    } else {
+        help(reply);
+    }
+}

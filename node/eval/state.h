@@ -1,0 +1,66 @@
+/* The state of node/eval, for the files of this folder. */
+#ifndef NODE_EVAL_STATE_H
+#define NODE_EVAL_STATE_H
+
+#include "node/command/rights.h"
+#include "node/eval/eval.h"
+
+#define EVAL_ERROR_MEMORY "ERR script found no free memory and had no effect"
+
+enum { EVAL_USE_SLOTS = 1 << 16 };
+
+/* Of the running request. */
+struct eval_request {
+    const struct eval_host *host;
+    struct command_env *env;
+    uint64_t seed;
+    uint64_t n_calls, n_effects;
+    uint64_t n_work, n_processed; /* of the effects; see struct command_env */
+    uint64_t memory_before;       /* store_memory */
+    bool has_written, has_added;
+    const struct rights *rights; /* NULL: all */
+};
+
+struct eval {
+    struct script_engine *engine;
+    struct eval_request request;
+    struct buffer effects, reply;
+    struct buffer limit;     /* the error of a limit; empty: none is reached */
+    struct store_item *user; /* a reference: the last one; or NULL */
+    struct rights rights;    /* of that user */
+    /* When this node last used a script, by the start of its SHA-1. */
+    uint32_t n_uses, used[EVAL_USE_SLOTS];
+};
+
+/* ---- record.c ---- */
+
+/* End the request with an error, unless it has ended. The first sets the text;
+ * the second takes the reply from this offset on. */
+void record_limit(struct eval *e, const char *error);
+void record_limit_reply(struct eval *e, struct buffer *reply, size_t start);
+/* Run a command that is no script in the selected database, and record it if it
+ * has an effect. */
+void record_command(struct eval *e, const struct command *c, bool resp3,
+                    uint32_t argc, const struct bytes *argv,
+                    struct buffer *reply);
+/* Execute and record a change of the stored scripts. */
+void record_script(struct eval *e, const struct effect *effect);
+
+/* ---- sources.c: the stored scripts. A sha has SCRIPT_SHA_SIZE digits. ---- */
+
+/* A reference to the item of a script, which counts as used; NULL: none. */
+struct store_item *sources_find(struct eval *e, const char *sha);
+struct bytes sources_text(const struct store_item *item);
+/* Store a script unless it is stored, and drop others if there are too many.
+ * is_loaded: by SCRIPT LOAD. */
+void sources_keep(struct eval *e, const char *sha, struct bytes source,
+                  bool is_loaded);
+void sources_flush(struct eval *e);
+
+/* ---- scripts.c ---- */
+
+/* Run a command with COMMAND_TRIAL. */
+void scripts_run(struct eval *e, const struct command *c, uint32_t argc,
+                 const struct bytes *argv, struct buffer *reply);
+
+#endif
