@@ -4,6 +4,7 @@ import contextlib
 import csv
 import datetime
 import re
+import shutil
 import signal
 import socket
 import subprocess
@@ -29,6 +30,17 @@ def run(*words: object) -> str:
                                        timeout=TIMEOUT_S).strip()
     except (OSError, subprocess.SubprocessError) as error:
         sys.exit(str(error))
+
+
+def build_load(name: str) -> Path:
+    """Build a program of bench/loads, and return its path."""
+    if shutil.which('go') is None:
+        sys.exit('go is missing: install the package golang-go')
+    program = ROOT / 'build/loads' / name
+    if subprocess.call(['go', 'build', '-buildvcs=false', '-o', program, f'./{name}'],
+                       cwd=ROOT / 'bench/loads') != 0:
+        sys.exit(f'cannot build bench/loads/{name}')
+    return program
 
 
 def wait(condition: Callable[[], object], what: str) -> None:

@@ -2,6 +2,8 @@
 # Fault driver for a Redis with two replicas and three Sentinels. Settings: those of
 # the Sentinel documentation of Redis, and its default sync policy, once a second. A
 # Redis that was killed returns as a replica. Its Sentinel is not killed with it.
+# BENCH_DOWN_AFTER_MS, BENCH_FAILOVER_TIMEOUT_MS and BENCH_REDIS_OPTIONS change the
+# settings.
 set -eu
 here=$(dirname -- "$(realpath -- "$0")")
 . "$here/peer.sh"
@@ -23,8 +25,8 @@ bind $(address "$1")
 port 26379
 protected-mode no
 sentinel monitor main $(address 1) 6379 2
-sentinel down-after-milliseconds main 5000
-sentinel failover-timeout main 60000
+sentinel down-after-milliseconds main ${BENCH_DOWN_AFTER_MS:-5000}
+sentinel failover-timeout main ${BENCH_FAILOVER_TIMEOUT_MS:-60000}
 sentinel parallel-syncs main 1
 END
     ip netns exec "node$1" redis-server "$(disk "$1")/sentinel.conf" \
@@ -40,7 +42,7 @@ start() {
     shift
     launch "$node" redis-server --bind "$(address "$node")" \
         --protected-mode no --dir "$(disk "$node")/data" --save '' \
-        --appendonly yes --repl-diskless-sync-delay 0 "$@"
+        --appendonly yes --repl-diskless-sync-delay 0 ${BENCH_REDIS_OPTIONS:-} "$@"
     start_sentinel "$node"
 }
 
