@@ -13,6 +13,7 @@
 static int unread = EOF; /* a byte that has ended an incomplete character */
 static bool has_replaced;
 static volatile sig_atomic_t was_resized, was_continued;
+static sigset_t open_mask; /* of the caller; see keyboard_read_line */
 
 static void on_signal(int number)
 {
@@ -36,6 +37,18 @@ static void restore_terminal(EditLine *edit)
     }
 }
 
+/* Wait for input or a signal. ppoll delivers no signal if there is input, and
+ * libedit raises each signal again. */
+static int wait_for_input(void)
+{
+    struct pollfd ready = {STDIN_FILENO, POLLIN, 0};
+    sigset_t closed_mask;
+    int n = ppoll(&ready, 1, NULL, &open_mask);
+    sigprocmask(SIG_SETMASK, &open_mask, &closed_mask);
+    sigprocmask(SIG_SETMASK, &closed_mask, NULL);
+    return n;
+}
+
 /* Returns 1, 0 at the end, or -1 and errno. */
 static int read_byte(EditLine *edit, char *byte)
 {
@@ -45,13 +58,15 @@ static int read_byte(EditLine *edit, char *byte)
         return 1;
     }
     for (;;) {
-        struct pollfd ready = {STDIN_FILENO, POLLIN, 0};
+        int n = clock_interrupted() ? -1 : wait_for_input();
+        int error = errno;
         restore_terminal(edit);
         if (clock_interrupted()) {
             errno = EINTR;
             return -1;
         }
-        int n = poll(&ready, 1, -1) < 0 ? -1 : (int)read(STDIN_FILENO, byte, 1);
+        errno = error;
+        n = n < 0 ? -1 : (int)read(STDIN_FILENO, byte, 1);
         if (n >= 0 || (errno != EINTR && errno != EAGAIN)) {
             return n;
         }
@@ -86,17 +101,27 @@ void keyboard_attach(EditLine *edit)
     (void)el_wset(edit, EL_GETCFN, read_key);
 }
 
+/* The signal handlers of libedit draw with stdio, so they may run only while
+ * nothing else draws: in wait_for_input. */
 const char *keyboard_read_line(EditLine *edit, int *size)
 {
     struct sigaction own = {.sa_handler = on_signal, .sa_flags = SA_RESTART};
     struct sigaction resize, resume;
+    sigset_t handled;
     has_replaced = false;
+    sigemptyset(&handled);
+    sigaddset(&handled, SIGWINCH);
+    sigaddset(&handled, SIGCONT);
+    sigaddset(&handled, SIGINT);
+    sigaddset(&handled, SIGTERM);
+    sigprocmask(SIG_BLOCK, &handled, &open_mask);
     sigaction(SIGWINCH, &own, &resize);
     sigaction(SIGCONT, &own, &resume);
     const char *line = el_gets(edit, size);
     int saved = errno;
     sigaction(SIGWINCH, &resize, NULL);
     sigaction(SIGCONT, &resume, NULL);
+    sigprocmask(SIG_SETMASK, &open_mask, NULL);
     errno = saved;
     return line;
 }

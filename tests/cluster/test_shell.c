@@ -20,7 +20,7 @@ static struct screen s;
 
 static int set_up(void **unused)
 {
-    struct cluster_options options = {.election_timeout_ms = 3000};
+    struct cluster_options options = {.election_timeout_ms = CLUSTER_STEADY_MS};
     char endpoints[CLUSTER_NODES_MAX * 32] = "";
     (void)unused;
     temp_dir_make(&state);
@@ -61,10 +61,22 @@ static const char *prompt_with(const char *typed)
     return line;
 }
 
+/* The shell looks for the leader only briefly, and again after each line. */
+static void expect_prompt(void)
+{
+    for (int i = 0; !screen_expect_either(&s, prompt_with(""), "no leader>");
+         i++) {
+        assert_true(i < 60);
+        screen_type(&s, " ping");
+        screen_expect_line(&s, "no leader>  ping");
+        screen_type(&s, "\r");
+    }
+}
+
 /* Wait for the prompt: before it, the terminal itself handles Ctrl-D. */
 static void leave(void)
 {
-    screen_expect_line(&s, prompt_with(""));
+    expect_prompt();
     screen_type(&s, "\004");
     assert_int_equal(screen_wait(&s), 0);
 }
@@ -74,7 +86,7 @@ static void test_shell_replies_are_shown_as_by_redis_cli(void **unused)
     (void)unused;
     start(80, NULL, NULL);
     screen_expect(&s, "type help, or Ctrl-D to exit");
-    screen_expect_line(&s, prompt_with(""));
+    expect_prompt();
     screen_type(&s, "set greeting \"h\303\251llo w\"\r");
     screen_expect(&s, "OK");
     screen_type(&s, "get greeting\r");
@@ -87,7 +99,7 @@ static void test_shell_replies_are_shown_as_by_redis_cli(void **unused)
     screen_expect(&s, "concordctl: missing closing quote \"");
     screen_type(&s, "help get\r");
     screen_expect(&s, "GET: Read a string");
-    screen_expect_line(&s, prompt_with(""));
+    expect_prompt();
     screen_type(&s, "exit\r");
     assert_int_equal(screen_wait(&s), 0);
 }
@@ -96,7 +108,7 @@ static void test_shell_line_that_is_not_utf8_is_rejected(void **unused)
 {
     (void)unused;
     start(80, NULL, NULL);
-    screen_expect_line(&s, prompt_with(""));
+    expect_prompt();
     screen_type(&s, "set latin a\351b\r");
     screen_expect(&s, "the line is not UTF-8");
     screen_type(&s, "set latin a\351\r"); /* Enter is not part of it */
@@ -112,7 +124,7 @@ static void test_shell_line_survives_signals_of_the_terminal(void **unused)
     char typed[] = "echo ....";
     (void)unused;
     start(80, NULL, NULL);
-    screen_expect_line(&s, prompt_with(""));
+    expect_prompt();
     screen_type(&s, "echo ");
     screen_expect_line(&s, prompt_with("echo")); /* libedit has drawn it */
     for (int i = 0; i < 4; i++) {
@@ -130,12 +142,12 @@ static void test_shell_editing_completion_and_history_succeed(void **unused)
 {
     (void)unused;
     start(80, NULL, NULL);
-    screen_expect_line(&s, prompt_with(""));
+    expect_prompt();
     /* One candidate: completed with a space. */
     screen_type(&s, "strl\tgreeting");
     screen_expect_line(&s, prompt_with("strlen greeting"));
-    screen_interrupt(&s); /* Ctrl-C drops the line */
-    screen_expect_line(&s, prompt_with(""));
+    screen_type(&s, "\003"); /* Ctrl-C drops the line */
+    expect_prompt();
     /* Several: their common part; another Tab lists them. */
     screen_type(&s, "getr\t\t");
     screen_expect_line(&s, prompt_with("getrange"));
@@ -145,21 +157,21 @@ static void test_shell_editing_completion_and_history_succeed(void **unused)
     screen_type(&s, "\025get one\r");
     screen_expect(&s, "(nil)");
     screen_type(&s, " get secret\r");
-    screen_expect_line(&s, prompt_with(""));
+    expect_prompt();
     screen_type(&s, "\020"); /* Ctrl-P: the previous line */
     screen_expect_line(&s, prompt_with("get one"));
     screen_type(&s, "\001\033d\013set one 1\r"); /* begin, word, rest */
     screen_expect(&s, "OK");
-    screen_expect_line(&s, prompt_with(""));
+    expect_prompt();
     leave();
 
     /* The history is saved, without lines that begin with a space. */
     start(80, "shell", NULL);
-    screen_expect_line(&s, prompt_with(""));
+    expect_prompt();
     screen_type(&s, "\020\020");
     screen_expect_line(&s, prompt_with("get one"));
     screen_type(&s, "\025");
-    screen_expect_line(&s, prompt_with(""));
+    expect_prompt();
     leave();
 }
 
@@ -169,14 +181,14 @@ static void test_shell_command_after_failover_succeeds(void **unused)
     unsigned leader = cluster_wait_leader(&c);
     (void)unused;
     start(80, NULL, NULL);
-    screen_expect_line(&s, prompt_with(""));
+    expect_prompt();
     screen_type(&s, "set before 1\r");
     screen_expect(&s, "OK");
-    screen_expect_line(&s, prompt_with(""));
+    expect_prompt();
     cluster_node_kill(&c, leader);
     screen_type(&s, "get before\r");
     screen_expect(&s, "\"1\"");
-    screen_expect_line(&s, prompt_with(""));
+    expect_prompt();
     snprintf(ready, sizeof(ready), "%s", prompt_with("incr n"));
     screen_type(&s, "incr n");
     screen_expect_line(&s, ready);
@@ -200,7 +212,7 @@ static void test_shell_transaction_after_failover_is_rejected(void **unused)
     unsigned leader = cluster_wait_leader(&c);
     (void)unused;
     start(80, NULL, NULL);
-    screen_expect_line(&s, prompt_with(""));
+    expect_prompt();
     screen_type(&s, "multi\r");
     screen_expect_line(&s, multi_prompt(leader));
     screen_type(&s, "append tx once\r");
@@ -208,10 +220,10 @@ static void test_shell_transaction_after_failover_is_rejected(void **unused)
     screen_expect_line(&s, multi_prompt(leader));
     screen_type(&s, "exec\r");
     screen_expect(&s, "1) (integer) 4");
-    screen_expect_line(&s, prompt_with(""));
+    expect_prompt();
 
     screen_type(&s, "clear\r");
-    screen_expect_line(&s, prompt_with(""));
+    expect_prompt();
     screen_type(&s, "multi\r");
     screen_expect_line(&s, multi_prompt(leader));
     screen_type(&s, "append tx twice\r");
@@ -238,19 +250,19 @@ static void test_shell_40_columns_omit_table_columns(void **unused)
 {
     (void)unused;
     start(40, NULL, NULL);
-    screen_expect_line(&s, prompt_with(""));
+    expect_prompt();
     /* 10 columns of prompt and 50 typed need two rows. */
     screen_type(&s, "set key "
                     "abcdefghijklmnopqrstuvwxyzabcdefghijklmnopqr");
     screen_expect_line(&s, "wxyzabcdefghijklmnopqr");
     screen_type(&s, "\025");
-    screen_expect_line(&s, prompt_with(""));
+    expect_prompt();
     screen_type(&s, "leader\r");
     screen_expect(&s, "ID  ADDRESS");
     screen_type(&s, "status\r");
     screen_expect(&s, "ROLE     TERM");
     assert_false(screen_has(&s, "KEYS"));
-    screen_expect_line(&s, prompt_with(""));
+    expect_prompt();
     leave();
 }
 

@@ -24,7 +24,10 @@ enum {
     CLUSTER_NODES_MAX = 5,
     CLUSTER_ARGS_MAX = 24,    /* further flags of a node */
     CLUSTER_REPLY_MS = 15000, /* limit of a reply on a connection */
-    CLUSTER_WAIT_MS = 30000   /* limit of a wait unless it names its own */
+    CLUSTER_WAIT_MS = 30000,  /* limit of a wait unless it names its own */
+    /* The election timeout of a test that an unplanned election would fail. A
+     * killed leader is replaced at once all the same. */
+    CLUSTER_STEADY_MS = 2000
 };
 
 struct cluster_options {
@@ -56,7 +59,7 @@ struct cluster {
 void cluster_open(struct cluster *c, const struct cluster_options *options);
 /* Kill what runs and remove the directory. */
 void cluster_close(struct cluster *c);
-/* Start all and wait for a leader that answers. */
+/* Start all and wait for a leader that answers, and that each node knows. */
 void cluster_start(struct cluster *c);
 
 void cluster_node_start(struct cluster *c, unsigned i);

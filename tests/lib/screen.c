@@ -302,15 +302,22 @@ void screen_expect(struct screen *s, const char *words)
     }
 }
 
-void screen_expect_line(struct screen *s, const char *line)
+bool screen_expect_either(struct screen *s, const char *line, const char *other)
 {
     long until = now_ms() + SCREEN_WAIT_MS;
-    while (strcmp(row_text(s, s->row), line) != 0) {
+    while (strcmp(row_text(s, s->row), line) != 0 &&
+           strcmp(row_text(s, s->row), other) != 0) {
         if (now_ms() >= until) {
             screen_fail(s, "the cursor's row differs from", line);
         }
         (void)screen_read(s, 100);
     }
+    return strcmp(row_text(s, s->row), line) == 0;
+}
+
+void screen_expect_line(struct screen *s, const char *line)
+{
+    (void)screen_expect_either(s, line, line);
 }
 
 int screen_wait(struct screen *s)
@@ -329,26 +336,4 @@ int screen_wait(struct screen *s)
     }
     close(s->fd);
     return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
-}
-
-static bool is_sleeping(int pid)
-{
-    char path[64], state = '?';
-    FILE *f;
-    snprintf(path, sizeof path, "/proc/%d/stat", pid);
-    f = fopen(path, "r");
-    if (f != NULL) {
-        (void)!fscanf(f, "%*d (%*[^)]) %c", &state);
-        fclose(f);
-    }
-    return state == 'S';
-}
-
-void screen_interrupt(struct screen *s)
-{
-    long until = now_ms() + SCREEN_WAIT_MS;
-    while (!is_sleeping((int)s->pid) && now_ms() < until) {
-        (void)screen_read(s, 1);
-    }
-    screen_type(s, "\003");
 }

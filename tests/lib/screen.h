@@ -33,13 +33,12 @@ void screen_type(struct screen *s, const char *keys);
 void screen_expect(struct screen *s, const char *words);
 /* Wait until the row of the cursor is this, without trailing spaces. */
 void screen_expect_line(struct screen *s, const char *line);
+/* The same for one of two lines. Returns whether it is the first. */
+bool screen_expect_either(struct screen *s, const char *line,
+                          const char *other);
 /* Wait for the program's end; its exit status. */
 int screen_wait(struct screen *s);
 
 bool screen_has(const struct screen *s, const char *words);
-
-/* Type Ctrl-C once the program waits for input: an earlier signal could be lost
- * between its last output and its next read. */
-void screen_interrupt(struct screen *s);
 
 #endif
