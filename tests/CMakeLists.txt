@@ -101,64 +101,60 @@ add_test(NAME embed/cmake
 set_tests_properties(embed/programs embed/cmake PROPERTIES LABELS embed
                      TIMEOUT 300)
 
-# Clusters of real processes, one at a time: together they would slow each other
-# down to where elections fail. Other tests run alongside.
+# node_test(<name> [DISK] <command>...): a test that starts real nodes, under
+# lib/isolate.c. Without DISK, their segments are small and in memory. Exit code
+# 77: it lacks a privilege.
+add_executable(isolate lib/isolate.c)
+execute_process(COMMAND sh -c "unshare -n true || unshare -rn true"
+                RESULT_VARIABLE shares_network OUTPUT_QUIET ERROR_QUIET)
+function(node_test name)
+  cmake_parse_arguments(PARSE_ARGV 1 test DISK "" "")
+  # No other cluster can call these nodes, so they need not wait.
+  if(name MATCHES "^cluster/" AND NOT name MATCHES "lives|members")
+    set(variables CONCORDKV_BOOTSTRAP_WAIT_MS=0)
+  endif()
+  if(NOT test_DISK)
+    set(memory --memory)
+    list(APPEND variables CONCORDKV_SEGMENT_BYTES=4m)
+  endif()
+  add_test(NAME ${name}
+           COMMAND $<TARGET_FILE:isolate> ${memory} ${test_UNPARSED_ARGUMENTS})
+  get_filename_component(folder ${name} DIRECTORY)
+  # COST: they mostly wait, so they start first and overlap with the others.
+  set_tests_properties(${name} PROPERTIES LABELS ${folder} TIMEOUT 600 COST 100
+                       SKIP_RETURN_CODE 77 ENVIRONMENT "${variables}")
+  if(shares_network)
+    set_tests_properties(${name} PROPERTIES RESOURCE_LOCK network)
+  endif()
+endfunction()
+set(ctl $<TARGET_FILE:concordctl>)
+set(node $<TARGET_FILE:concordkv>)
+
 add_library(power_disk STATIC lib/power_disk.c)
 add_library(cluster_lib STATIC lib/cluster.c lib/cluster_ask.c lib/load.c
             lib/small_disk.c cluster/torture.c)
 target_link_libraries(cluster_lib PUBLIC PkgConfig::HIREDIS Threads::Threads)
 target_compile_definitions(cluster_lib PRIVATE
                            CLUSTER_PROGRAM="$<TARGET_FILE:concordkv>")
-add_test(NAME cluster/ctl
-         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/cluster/ctl.sh
-                 $<TARGET_FILE:concordctl> $<TARGET_FILE:concordkv>)
-set_tests_properties(cluster/ctl PROPERTIES LABELS cluster TIMEOUT 300
-                     RESOURCE_LOCK cluster)
-add_test(NAME cluster/member
-         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/cluster/member.sh
-                 $<TARGET_FILE:concordctl> $<TARGET_FILE:concordkv>)
-set_tests_properties(cluster/member PROPERTIES LABELS cluster TIMEOUT 300
-                     RESOURCE_LOCK cluster)
-add_test(NAME cluster/recovery
-         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/cluster/recovery.py
-                 $<TARGET_FILE:concordctl> $<TARGET_FILE:concordkv>)
-set_tests_properties(cluster/recovery PROPERTIES LABELS cluster TIMEOUT 300
-                     SKIP_RETURN_CODE 77)
-add_test(NAME cluster/environment
-         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/cluster/environment.py
-                 $<TARGET_FILE:concordkv>)
-set_tests_properties(cluster/environment PROPERTIES LABELS cluster TIMEOUT 300
-                     RESOURCE_LOCK cluster)
-add_test(NAME cluster/monitoring
-         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/cluster/monitoring.py
-                 $<TARGET_FILE:concordkv>)
-set_tests_properties(cluster/monitoring PROPERTIES LABELS cluster TIMEOUT 300
-                     RESOURCE_LOCK cluster)
-add_test(NAME cluster/tls
-         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/cluster/tls.py
-                 $<TARGET_FILE:concordctl> $<TARGET_FILE:concordkv>)
-set_tests_properties(cluster/tls PROPERTIES LABELS cluster TIMEOUT 300)
-add_test(NAME cluster/access
-         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/cluster/access.py
-                 $<TARGET_FILE:concordctl> $<TARGET_FILE:concordkv>)
-set_tests_properties(cluster/access PROPERTIES LABELS cluster TIMEOUT 300)
-add_test(NAME cluster/bench
-         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/cluster/bench.py
-                 $<TARGET_FILE:concordkv-bench>)
-add_test(NAME cluster/bench_running
-         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/cluster/bench_running.py
-                 $<TARGET_FILE:concordkv-bench>)
-set_tests_properties(cluster/bench cluster/bench_running PROPERTIES
-                     LABELS cluster TIMEOUT 300 RESOURCE_LOCK cluster)
-# Each cluster/test_<topic>.py takes the paths of concordctl and concordkv. Exit
-# code 77: it lacks a privilege.
+set(cluster ${CMAKE_CURRENT_SOURCE_DIR}/cluster)
+foreach(script ctl.sh member.sh recovery.py tls.py access.py)
+  get_filename_component(name ${script} NAME_WE)
+  node_test(cluster/${name} ${cluster}/${script} ${ctl} ${node})
+endforeach()
+foreach(name environment monitoring)
+  node_test(cluster/${name} ${cluster}/${name}.py ${node})
+endforeach()
+foreach(name bench bench_running)
+  node_test(cluster/${name} ${cluster}/${name}.py $<TARGET_FILE:concordkv-bench>)
+endforeach()
+foreach(name btrfs command_cost engine kill lives power transactions)
+  set(disk_test_${name} DISK)
+endforeach()
+# Each cluster/test_<topic>.py takes the paths of concordctl and concordkv.
 file(GLOB cluster_scripts CONFIGURE_DEPENDS cluster/test_*.py)
 foreach(script ${cluster_scripts})
   get_filename_component(name ${script} NAME_WE)
-  add_test(NAME cluster/${name}
-           COMMAND ${script} $<TARGET_FILE:concordctl> $<TARGET_FILE:concordkv>)
-  set_tests_properties(cluster/${name} PROPERTIES LABELS cluster TIMEOUT 300
-                       SKIP_RETURN_CODE 77)
+  node_test(cluster/${name} ${disk_${name}} ${script} ${ctl} ${node})
 endforeach()
 file(GLOB cluster_sources CONFIGURE_DEPENDS cluster/test_*.c)
 foreach(source ${cluster_sources})
@@ -166,9 +162,7 @@ foreach(source ${cluster_sources})
   add_executable(cluster_${name} ${source})
   target_link_libraries(cluster_${name} PRIVATE cluster_lib PkgConfig::CMOCKA)
   add_dependencies(cluster_${name} concordkv)
-  add_test(NAME cluster/${name} COMMAND cluster_${name})
-  set_tests_properties(cluster/${name} PROPERTIES LABELS cluster TIMEOUT 300
-                       RESOURCE_LOCK cluster SKIP_RETURN_CODE 77)
+  node_test(cluster/${name} ${disk_${name}} $<TARGET_FILE:cluster_${name}>)
 endforeach()
 target_link_libraries(cluster_test_power PRIVATE power_disk)
 
@@ -183,15 +177,11 @@ add_dependencies(cluster_test_shell concordctl)
 add_executable(releases_embedded releases/embedded.c)
 target_include_directories(releases_embedded PRIVATE ${CMAKE_SOURCE_DIR}/persist)
 target_link_libraries(releases_embedded PRIVATE concordkv-persist)
-add_test(NAME releases/data
-         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/releases/test_data.py
-                 ${CMAKE_BINARY_DIR} $<TARGET_FILE:releases_embedded>)
-add_test(NAME releases/names
-         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/releases/test_names.py
-                 ${CMAKE_BINARY_DIR} $<TARGET_FILE:concordkv-bench>
-                 $<TARGET_FILE:concordkv-check>)
-set_tests_properties(releases/data releases/names PROPERTIES LABELS cluster
-                     TIMEOUT 300)
+node_test(releases/data ${CMAKE_CURRENT_SOURCE_DIR}/releases/test_data.py
+          ${CMAKE_BINARY_DIR} $<TARGET_FILE:releases_embedded>)
+node_test(releases/names ${CMAKE_CURRENT_SOURCE_DIR}/releases/test_names.py
+          ${CMAKE_BINARY_DIR} $<TARGET_FILE:concordkv-bench>
+          $<TARGET_FILE:concordkv-check>)
 
 # Two checkers of histories must agree.
 add_test(NAME porcupine
@@ -203,10 +193,3 @@ set_tests_properties(porcupine PROPERTIES LABELS check TIMEOUT 300)
 add_subdirectory(sim)
 add_subdirectory(crash)
 add_subdirectory(clients)
-
-# No other cluster can call the nodes of these tests, so they need not wait.
-get_property(all_tests DIRECTORY PROPERTY TESTS)
-list(FILTER all_tests INCLUDE REGEX "^cluster/")
-list(FILTER all_tests EXCLUDE REGEX "lives|members")
-set_property(TEST ${all_tests} APPEND PROPERTY ENVIRONMENT
-             CONCORDKV_BOOTSTRAP_WAIT_MS=0)

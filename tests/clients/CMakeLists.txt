@@ -5,27 +5,22 @@ target_link_libraries(client_hiredis PRIVATE PkgConfig::HIREDIS
 if(HIREDIS_VERSION VERSION_GREATER_EQUAL 1)
   target_link_libraries(client_hiredis PRIVATE hiredis_ssl PkgConfig::OPENSSL)
 endif()
+set(here ${CMAKE_CURRENT_SOURCE_DIR})
 foreach(name redis_tools conformance)
-  add_test(NAME clients/${name}
-           COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${name}.sh
-                   $<TARGET_FILE:concordctl> $<TARGET_FILE:concordkv>)
-  set_tests_properties(clients/${name} PROPERTIES LABELS clients TIMEOUT 300
-                       RESOURCE_LOCK clients)
+  node_test(clients/${name} ${here}/${name}.sh ${ctl} ${node})
 endforeach()
 foreach(library hiredis python go node)
-  add_test(NAME clients/${library}
-           COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/library.sh
-                   $<TARGET_FILE:concordctl> $<TARGET_FILE:concordkv>
-                   $<TARGET_FILE:client_hiredis> ${library})
-  set_tests_properties(clients/${library} PROPERTIES LABELS clients TIMEOUT 600
-                       RESOURCE_LOCK clients)
+  node_test(clients/${library} ${here}/library.sh ${ctl} ${node}
+            $<TARGET_FILE:client_hiredis> ${library})
 endforeach()
 
 add_executable(example_c ${CMAKE_SOURCE_DIR}/examples/visits.c)
 target_link_libraries(example_c PRIVATE PkgConfig::HIREDIS)
-add_test(NAME clients/examples
-         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/examples.sh
-                 $<TARGET_FILE:concordctl> $<TARGET_FILE:concordkv>
-                 $<TARGET_FILE:example_c>)
-set_tests_properties(clients/examples PROPERTIES LABELS clients TIMEOUT 600
-                     RESOURCE_LOCK clients)
+node_test(clients/examples ${here}/examples.sh ${ctl} ${node}
+          $<TARGET_FILE:example_c>)
+
+# Only this test can reach the module proxy.
+add_test(NAME clients/go_build COMMAND ${here}/go_build.sh)
+set_tests_properties(clients/go_build PROPERTIES LABELS clients TIMEOUT 600
+                     COST 200 FIXTURES_SETUP go)
+set_tests_properties(clients/go clients/examples PROPERTIES FIXTURES_REQUIRED go)

@@ -3,12 +3,13 @@
 # password or certificate.
 #
 #   examples.sh CONCORDCTL CONCORDKV EXAMPLE_C
+#
+# go_build.sh has built the Go program into the folder of EXAMPLE_C.
 set -eu
 here=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd)
 CTL=$1 SERVER=$2 FOLDER=$(dirname -- "$3") root=$here/../..
 . "$here/lib.sh"
 c=$3 python=$root/examples/visits.py go=$FOLDER/example_go
-build_go "$root/examples/go" "$go"
 
 visit() { "$1" 127.0.0.1:$PORT 127.0.0.1:$((PORT + 1)) 2>"$DIR/errors"; }
 # Each program counts once, and fails with the wrong setting.

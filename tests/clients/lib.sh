@@ -6,6 +6,8 @@
 # start_redis sets REDIS_PORT.
 DIR=$(mktemp -d)
 REDIS_PID='' LOAD_PID=''
+# So that a busy machine causes no election. A killed leader is replaced at once.
+export CONCORDKV_ELECTION_TIMEOUT_MS=2000
 
 finish() {
     code=$?
@@ -28,16 +30,6 @@ trap 'exit 143' TERM
 fail() {
     printf '%s\n' "$*"
     exit 1
-}
-
-# build_go MODULE PROGRAM
-build_go() {
-    command -v go >/dev/null || fail 'go is missing: scripts/install-deps check'
-    # Keep both caches for the next build. HOME may not exist.
-    [ -n "${HOME:-}" ] || export GOCACHE="${2%/*}/go-cache" GOPATH="${2%/*}/go"
-    (cd "$1" && GOTOOLCHAIN=local GOFLAGS=-mod=readonly CGO_ENABLED=0 \
-        go build -o "$2" .) ||
-        fail "cannot build $1 (its modules come from the module proxy)"
 }
 
 # start_cluster NAME [OPTION...]: in $DIR/NAME, with these options of concordkv.

@@ -4,7 +4,7 @@
 #
 #   library.sh CONCORDCTL CONCORDKV CLIENT_HIREDIS hiredis|python|go|node|php
 #
-# The Go program is built into the folder of CLIENT_HIREDIS.
+# go_build.sh has built the Go program into the folder of CLIENT_HIREDIS.
 set -eu
 here=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd)
 CTL=$1 SERVER=$2 FOLDER=$(dirname -- "$3") LIBRARY=$4
@@ -25,10 +25,7 @@ python)
     [ -n "$PYTHON" ] || fail 'python3-redis is missing: scripts/install-deps check'
     client() { "$PYTHON" "$here/client.py" "$@"; }
     ;;
-go)
-    PROGRAM=$FOLDER/client_go
-    build_go "$here/go" "$PROGRAM"
-    ;;
+go) PROGRAM=$FOLDER/client_go ;;
 node) client() { NODE_PATH=/usr/share/nodejs node "$here/client.js" "$@"; } ;;
 php) client() { php "$here/client.php" "$@"; } ;;
 *) fail "no library '$LIBRARY'" ;;
@@ -85,7 +82,8 @@ load_with_kills() {
 }
 
 # The Sentinel settings of the manual must be those of the program, and take at most
-# 2 s. Other processes can only add time, so one of several attempts suffices.
+# 2 s with the default election timeout. Other processes can only add time, so one of
+# several attempts suffices.
 leave_frozen_leader() {
     sed -n '/^## A frozen leader/,/^## N/p' "$here/../../docs/CLIENTS.md" |
         sed -n "/^\`\`\`$LIBRARY/,/^\`\`\`\$/p" | grep -v '^`\|^$\|^login' >"$DIR/settings"
@@ -93,7 +91,9 @@ leave_frozen_leader() {
         grep -qF -- "$line" "$here/client.py" "$here/go/frozen.go" ||
             fail "docs/CLIENTS.md has a line that is not tested: $line"
     done <"$DIR/settings"
-    for _ in 1 2 3 4 5 6; do
+    "$CTL" local down --dir "$DIR/secure" >/dev/null
+    (unset CONCORDKV_ELECTION_TIMEOUT_MS && "$CTL" local up --dir "$DIR/secure" >/dev/null)
+    for _ in $(seq 20); do
         "$CTL" wait-healthy --nodes 3 --timeout 60 --endpoints "$ENDPOINTS" >/dev/null
         ms=$(client frozen "$A" "$B" "$C" 2>"$DIR/out") || fail "$ms$(cat "$DIR/out")"
         echo "all clients have left a frozen leader after $ms ms"

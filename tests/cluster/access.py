@@ -2,8 +2,6 @@
 """Users in a real cluster, and what clients without a login can take from it.
 Arguments: concordctl concordkv."""
 import os
-import random
-import shutil
 import signal
 import socket
 import subprocess
@@ -14,9 +12,12 @@ from pathlib import Path
 
 import redis
 
+from ports import free_range
+
 CTL, PROGRAM = (os.path.abspath(sys.argv.pop(1)) for _ in range(2))
 PASSWORD = os.environ['CONCORDKV_PASSWORD'] = 'password-of-operators'
 USER_PASSWORD = 'password-of-a-user'
+PORT = free_range(6)
 MAX_CLIENTS = 40
 WAIT_S = 30
 
@@ -33,20 +34,13 @@ def ctl(line, **env):
 
 
 def setUpModule():
-    global PORT
     folder = tempfile.TemporaryDirectory()
     unittest.addModuleCleanup(folder.cleanup)
     unittest.addModuleCleanup(run, CTL, 'local down --dir c')
     os.chdir(folder.name)
-    for PORT in random.sample(range(20000, 32000), 5):
-        if run(CTL, f'local up --dir c --binary {PROGRAM} --port {PORT} '
-               f'--peer-port {PORT + 3} -- --segment-bytes 1m --trailing-entries 1 '
-               f'--max-clients {MAX_CLIENTS} '
-               f'--request-timeout-ms {WAIT_S}000'
-               ).returncode == 0:
-            break
-        run(CTL, 'local down --dir c')  # a port is in use
-        shutil.rmtree('c')
+    ctl(f'local up --dir c --binary {PROGRAM} --port {PORT} --peer-port {PORT + 3} '
+        f'-- --segment-bytes 1m --trailing-entries 1 --max-clients {MAX_CLIENTS} '
+        f'--request-timeout-ms {WAIT_S}000 --election-timeout-ms 2000')
     os.environ['CONCORDKV_ENDPOINTS'] = ','.join(
         f'127.0.0.1:{PORT + i}' for i in range(3))
 

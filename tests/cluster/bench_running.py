@@ -2,13 +2,10 @@
 """concordkv-bench measures a running cluster with TLS and a password: it reports
 each change of leader, leaves no key, and fails if requests are refused.
 Argument: the program."""
-import contextlib
 import json
 import os
-import random
 import re
 import signal
-import socket
 import subprocess
 import sys
 import tempfile
@@ -16,17 +13,12 @@ import unittest
 import xml.etree.ElementTree as tree
 from pathlib import Path
 
+from ports import free_port
+
 BENCH = Path(sys.argv.pop(1)).resolve()
 ROOT = Path(__file__).resolve().parents[2]
 LOAD = ['--rate', '300', '--keys', '20', '--warm-up', '0', '--connections', '6',
         '--timeout', '20s']
-
-
-def free_ports():
-    for port in random.sample(range(20000, 32000), 1000):
-        with contextlib.suppress(OSError):
-            socket.create_server(('127.0.0.1', port)).close()
-            yield port
 
 
 class Running(unittest.TestCase):
@@ -35,8 +27,7 @@ class Running(unittest.TestCase):
         cls.dir = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
         subprocess.run([ROOT / 'scripts/certificates', cls.dir], check=True,
                        capture_output=True)
-        ports = free_ports()
-        cls.clients, cls.peers = ({n: f'127.0.0.1:{next(ports)}' for n in (1, 2, 3)}
+        cls.clients, cls.peers = ({n: f'127.0.0.1:{free_port()}' for n in (1, 2, 3)}
                                   for _ in range(2))
         cls.plain = {k: v for k, v in os.environ.items() if not k.startswith('CONCORDKV_')}
         cls.env = dict(cls.plain, CONCORDKV_CACERT=cls.dir / 'ca.crt',
@@ -54,7 +45,7 @@ class Running(unittest.TestCase):
              '--data-dir', cls.dir / f'data{n}', '--initial-cluster', members,
              '--listen-client', cls.clients[n], '--listen-peer', cls.peers[n],
              '--tls-cert-file', cls.dir / 'node.crt', '--tls-key-file', cls.dir / 'node.key',
-             '--password-file', cls.dir / 'password'],
+             '--password-file', cls.dir / 'password', '--election-timeout-ms', '1000'],
             env=cls.plain, stderr=subprocess.DEVNULL)
         cls.addClassCleanup(node.wait)
         cls.addClassCleanup(node.kill)

@@ -6,6 +6,7 @@ ctl=$1 server=$2
 dir=$(mktemp -d)
 port=$((12000 + $$ % 8000))
 cluster=$dir/cluster
+export CONCORDKV_ELECTION_TIMEOUT_MS=2000 # a busy machine causes no election
 finish() {
     code=$?
     trap - EXIT

@@ -13,10 +13,14 @@
 
 static struct cluster cluster;
 
-/* For a group's setup; NULL: three nodes with the program's own settings. */
+/* For a group's setup; NULL: three nodes with the program's own settings,
+ * except for the election timeout. */
 static inline int group_start(const struct cluster_options *options)
 {
     cluster_open(&cluster, options);
+    if (cluster.options.election_timeout_ms == 0) {
+        cluster.options.election_timeout_ms = CLUSTER_STEADY_MS;
+    }
     cluster_start(&cluster);
     return 0;
 }

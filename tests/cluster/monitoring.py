@@ -75,7 +75,7 @@ class Monitoring(unittest.TestCase):
                 '--listen-client', f'{HOST}:{CLIENT + node}',
                 '--listen-peer', f'{HOST}:{PEER + node}',
                 '--listen-http', f'{HOST}:{HTTP + node}',
-                '--segment-bytes', '1m', '--log-level', 'error']
+                '--segment-bytes', '1m', '--log-level', 'error', '--election-timeout-ms', '2000']
 
     @classmethod
     def start(cls, *nodes):

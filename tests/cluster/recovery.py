@@ -18,22 +18,13 @@ import tempfile
 import time
 import unittest
 
+from ports import free_port
+
 CTL, SERVER = sys.argv.pop(1), sys.argv.pop(1)
 WAIT_S = 60
 MIB = 1 << 20
 os.environ['CONCORDKV_BOOTSTRAP_WAIT_MS'] = '0'
-
-
-def free_ports(n):
-    """Below those of outgoing connections, so that they stay free."""
-    ports = []
-    for port in random.sample(range(10000, 17000), 1000):
-        with socket.socket() as s:
-            if s.connect_ex(('127.0.0.1', port)) != 0:
-                ports.append(port)
-        if len(ports) == n:
-            break
-    return ports
+os.environ['CONCORDKV_ELECTION_TIMEOUT_MS'] = '2000'  # a busy machine causes no election
 
 
 def wait(condition):
@@ -117,8 +108,7 @@ class Recovery(unittest.TestCase):
     def cluster(self, n, *options, n_initial=None):
         self.root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.backup = self.root / 'backup'
-        ports = free_ports(2 * n)
-        self.nodes = [Node(self.root, i + 1, ports[i], ports[n + i]) for i in range(n)]
+        self.nodes = [Node(self.root, i + 1, free_port(), free_port()) for i in range(n)]
         initial = self.nodes[:n_initial]
         for node in self.nodes:
             node.options = [*options, '--initial-cluster',
@@ -435,7 +425,7 @@ class Recovery(unittest.TestCase):
         self.assertIn('no majority decides',
                       self.ctl('wait-healthy', '--timeout', '100ms', at=[bad], code=5))
         self.assertIn('no majority decides', self.back_up(good)['notes'])
-        away.http_port, = free_ports(1)
+        away.http_port = free_port()
         away.options += ['--listen-http', f'127.0.0.1:{away.http_port}']
         away.start()
         wait(lambda: bad.info('state_divergence') == 'diverged')
@@ -445,7 +435,7 @@ class Recovery(unittest.TestCase):
         self.backup, backup = bad.dir, self.backup
         self.assertIn('other data than a majority', self.restore(code=3))
         self.backup = backup
-        bad.http_port, = free_ports(1)
+        bad.http_port = free_port()
         bad.options += ['--listen-http', f'127.0.0.1:{bad.http_port}']
         bad.start()
         wait(lambda: 'than a majority' in subprocess.run(
@@ -490,6 +480,7 @@ class Recovery(unittest.TestCase):
         for node in self.nodes:
             node.call(*['INCR n'] * 20, 'CONCORDKV COMPACT')
             node.process.send_signal(signal.SIGSTOP)
+            os.waitid(os.P_PID, node.process.pid, os.WSTOPPED | os.WNOWAIT)
             subprocess.run(['cp', '-r', node.dir, node.dir.with_suffix('.copy')])
             node.process.send_signal(signal.SIGCONT)
         for node in self.nodes:

@@ -4,12 +4,13 @@ Needs root and a loop device. Arguments: concordctl concordkv."""
 import contextlib
 import errno
 import os
-import socket
 import subprocess
 import sys
 import tempfile
 import unittest
 from pathlib import Path
+
+from ports import free_port
 
 CTL, PROGRAM = (os.path.abspath(sys.argv.pop(1)) for _ in range(2))
 WAIT_S = 60
@@ -18,11 +19,6 @@ WARNING = 'file_system_unsuitable type=btrfs'
 
 def shell(line):
     subprocess.run(line, shell=True, check=True, capture_output=True)
-
-
-def free_port():
-    with socket.create_server(('127.0.0.1', 0)) as s:
-        return s.getsockname()[1]
 
 
 def fill():

@@ -13,7 +13,7 @@
 enum {
     N_SILENT = 1000,
     N_SLOW = 100,
-    WINDOW_MS = 5000, /* of CPU time */
+    WINDOW_MS = 1000, /* of CPU time */
     VALUE_BYTES = 100 * 1024,
     /* Of the limits below: what waits for a slow reader, and one reply. */
     OUTPUT_BYTES = 1024 * 1024,
@@ -31,8 +31,7 @@ static int setup(void **state)
         limit.rlim_cur = limit.rlim_max;
         (void)setrlimit(RLIMIT_NOFILE, &limit);
     }
-    cluster_open(&cluster, NULL);
-    cluster_start(&cluster);
+    group_start(NULL);
     leader = cluster_wait_leader(&cluster);
     return 0;
 }

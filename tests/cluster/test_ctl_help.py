@@ -45,7 +45,7 @@ class Examples(unittest.TestCase):
         self.dir = Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.env = {'PATH': f'{os.path.dirname(CTL)}:{os.path.dirname(PROGRAM)}:/usr/bin:/bin',
                     'HOME': str(self.dir), 'CONCORDKV_BOOTSTRAP_WAIT_MS': '0',
-                    'CONCORDKV_SEGMENT_BYTES': '1m'}
+                    'CONCORDKV_SEGMENT_BYTES': '1m', 'CONCORDKV_ELECTION_TIMEOUT_MS': '2000'}
         self.added = []
         for folder in '.config/fish/completions', 'var/lib', 'var/backups', 'etc/concordkv':
             (self.dir / folder).mkdir(parents=True)

@@ -114,7 +114,8 @@ static void wait_writes_accepted(struct cluster *c)
 
 static void test_disk_full_on_the_leader_refuses_only_writes(void **state)
 {
-    struct cluster_options options = {.args = {"--segment-bytes", "1m", NULL}};
+    struct cluster_options options = {.election_timeout_ms = CLUSTER_STEADY_MS,
+                                      .args = {"--segment-bytes", "1m", NULL}};
     struct small_disk disk;
     struct cluster c;
     char error[200];
@@ -150,6 +151,15 @@ static void test_disk_full_on_the_leader_refuses_only_writes(void **state)
     small_disk_close(&disk);
 }
 
+/* Before write n: the writer must not outrun a thread of the node that waits
+ * for a processor. */
+static void wait_for_compaction(struct cluster *c, unsigned n)
+{
+    if (n % ((1 << 20) / VALUE_BYTES) == 0) {
+        cluster_wait_info_at_most(c, 0, "snapshot_in_progress", 0);
+    }
+}
+
 /* Overwriting a few keys writes four times the size of the disk. Compaction
  * releases superseded entries in time: no write is refused. */
 static void test_disk_overwrites_are_compacted_before_it_is_full(void **state)
@@ -165,7 +175,9 @@ static void test_disk_overwrites_are_compacted_before_it_is_full(void **state)
     start_on_small_disk(&c, &options, &disk, DISK_MB);
     r = cluster_connect(&c, 0);
     for (unsigned n = 0; n * VALUE_BYTES < 4u * DISK_MB << 20; n++) {
-        redisReply *reply = redisCommand(r, "SET k%u %s", n % 20, value);
+        redisReply *reply;
+        wait_for_compaction(&c, n);
+        reply = redisCommand(r, "SET k%u %s", n % 20, value);
         if (reply == NULL || reply->type != REDIS_REPLY_STATUS) {
             cluster_fail(&c, "overwrite %u is refused: %s", n,
                          reply != NULL ? reply->str : r->errstr);
@@ -197,6 +209,7 @@ static void test_disk_full_releases_retained_segments(void **state)
     for (unsigned n = 0; n * VALUE_BYTES < (RETAINED_MB * 3 / 2) << 20;
          n += 2) {
         cluster_sleep_ms(1); /* or the disk fills between two ticks */
+        wait_for_compaction(&c, n / 2);
         reply = redisCommand(r, "MSET a %s b %s", value, value);
         if (reply == NULL || reply->type != REDIS_REPLY_STATUS) {
             cluster_fail(&c, "overwrite %u is refused: %s", n,

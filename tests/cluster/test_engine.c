@@ -98,6 +98,7 @@ static void test_engine_overwrites_keep_the_log_small(void **state)
         overwrite(leader, 5 * PIPELINE);
         n_done = 0;
         for (unsigned i = 0; i < 3; i++) {
+            cluster_wait_info_at_most(&cluster, i, "snapshot_in_progress", 0);
             assert_true(cluster_info_u64(&cluster, i, "log_size_bytes") <=
                         32 * (uint64_t)SEGMENT);
             n_done += cluster_info_u64(&cluster, i, "compactions") >= 5;
@@ -133,6 +134,7 @@ static void test_engine_manual_compaction_and_log_list_succeed(void **state)
 static void test_engine_resetstat_resets_latencies(void **state)
 {
     unsigned leader = cluster_wait_leader(&cluster);
+    redisContext *r;
     redisReply *reply;
     (void)state;
     overwrite(leader, PIPELINE);
@@ -143,8 +145,13 @@ static void test_engine_resetstat_resets_latencies(void **state)
     assert_non_null(strstr(reply->str, "latency_percentiles_usec_loop:p50="));
     assert_non_null(strstr(reply->str, "latency_percentiles_usec_compaction:"));
     freeReplyObject(reply);
-    freeReplyObject(cluster_command(&cluster, leader, "CONFIG RESETSTAT"));
-    reply = cluster_command(&cluster, leader, "INFO latencystats");
+    /* Together, so that no compaction ends between them. */
+    r = cluster_connect(&cluster, leader);
+    redisAppendCommand(r, "CONFIG RESETSTAT");
+    redisAppendCommand(r, "INFO latencystats");
+    cluster_expect(&cluster, cluster_next_reply(&cluster, r), "OK");
+    reply = cluster_next_reply(&cluster, r);
+    redisFree(r);
     assert_null(strstr(reply->str, "latency_percentiles_usec_write:"));
     assert_null(strstr(reply->str, "latency_percentiles_usec_compaction:"));
     freeReplyObject(reply);

@@ -2,25 +2,19 @@
 """Nodes behind published ports: the addresses that clients of --listen-external
 learn, and `concordctl status` with addresses that differ from the advertised.
 Arguments: concordctl concordkv."""
-import contextlib
 import json
 import os
-import random
 import socket
 import subprocess
 import sys
 import tempfile
 import unittest
 
+from ports import free_port
+
 CTL, PROGRAM = (os.path.abspath(sys.argv.pop(1)) for _ in range(2))
 WAIT_S = 30
 IDS = 1, 2, 3
-
-
-def free_port(unused=iter(random.sample(range(20000, 32000), 1000))):
-    for port in unused:
-        with contextlib.suppress(OSError), socket.create_server(('', port)):
-            return port
 
 
 def ctl(endpoints, words):
@@ -55,7 +49,7 @@ class Case(unittest.TestCase):
             f'--data-dir {self.dir}/{i} --id {i} --segment-bytes 1m --redirect moved '
             f'--initial-cluster {listed(self.peers)} --listen-peer {self.peers[i]} '
             f'--listen-client {self.inner[i]} --advertise-client {self.advertised[i]} '
-            '--bootstrap-wait-ms 0 --election-timeout-ms 1000').split(), *options]
+            '--bootstrap-wait-ms 0 --election-timeout-ms 2000').split(), *options]
 
     def start(self, external):
         for i in IDS:

@@ -352,7 +352,7 @@ static void assert_refuses(unsigned i, const char *const *args,
 
     unlink(cluster.nodes[i].log_path);
     cluster_node_start_with(&cluster, i, args);
-    status = cluster_node_wait(&cluster, i, 10000);
+    status = cluster_node_wait(&cluster, i, CLUSTER_WAIT_MS);
     if (status <= 0 || status >= 128) {
         cluster_fail(&cluster, "%s %s: exit status %d, not a refusal", args[0],
                      args[1], status);

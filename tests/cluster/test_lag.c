@@ -17,6 +17,7 @@
 enum { N_KEYS = 4000, VALUE_BYTES = 1000, BATCH = 200 };
 
 static const struct cluster_options small_logs = {
+    .election_timeout_ms = CLUSTER_STEADY_MS,
     .args = {"--segment-bytes", "1m", "--snapshot-log-bytes", "1m",
              "--trailing-entries", "50", NULL}};
 

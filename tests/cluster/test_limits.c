@@ -305,20 +305,33 @@ static void test_limits_killed_slow_reader_is_closed_at_once(void **state)
     set("client-stall-timeout-ms", "3000");
 }
 
+/* The bystander stays by sending commands, unless this process stalls. */
 static void test_limits_idle_client_is_closed_after_the_timeout(void **state)
 {
-    bool closed = false;
+    enum { IDLE_US = 1000000 };
+    uint64_t sent_us = cluster_now_us();
+    bool closed = false, ended = false;
     char byte;
     int fd = client();
     (void)state;
     set("client-idle-timeout-ms", "1000");
-    for (unsigned i = 0; i < 200 && !closed; i++) {
+    for (unsigned i = 0; i < 600 && !ended; i++) {
+        uint64_t previous_us = sent_us;
+        redisReply *reply;
         closed = recv(fd, &byte, 1, MSG_DONTWAIT) == 0;
-        assert_serving(); /* which keeps that one */
+        sent_us = cluster_now_us();
+        reply = redisCommand(bystander, "CONFIG SET client-idle-timeout-ms %d",
+                             closed ? 0 : IDLE_US / 1000);
+        ended = closed && reply != NULL;
+        if (reply == NULL) {
+            assert_true(cluster_now_us() - previous_us > IDLE_US * 9 / 10);
+            redisFree(bystander);
+            bystander = cluster_connect(&cluster, 0);
+        }
+        freeReplyObject(reply);
         cluster_sleep_ms(50);
     }
-    assert_true(closed);
-    set("client-idle-timeout-ms", "0");
+    assert_true(ended);
     close(fd);
 }
 
@@ -404,7 +417,7 @@ static void test_limits_disconnect_during_pipeline_leaks_nothing(void **state)
         close(fd);
         assert_serving();
     }
-    for (unsigned i = 0; i < 100 && !idle; i++) {
+    for (unsigned i = 0; i < 600 && !idle; i++) {
         idle = cluster_info_u64(&cluster, 0, "query_bytes") == 0 &&
                cluster_info_u64(&cluster, 0, "connected_clients") <= 2;
         cluster_sleep_ms(50);

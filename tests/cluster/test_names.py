@@ -2,9 +2,7 @@
 """Host names: slow and failing lookups, moved names, names with several
 addresses. tests/lib/fake_names.c is the name server.
 Arguments: concordctl concordkv."""
-import contextlib
 import os
-import random
 import socket
 import subprocess
 import sys
@@ -12,6 +10,8 @@ import tempfile
 import time
 import unittest
 from pathlib import Path
+
+from ports import free_port
 
 CTL, PROGRAM = (os.path.abspath(sys.argv.pop(1)) for _ in range(2))
 SERVER = Path(__file__).resolve().parents[1] / 'lib/fake_names.c'
@@ -28,12 +28,6 @@ def setUpModule():
     os.environ['LD_PRELOAD'] = library
     os.environ['ASAN_OPTIONS'] = (os.environ.get('ASAN_OPTIONS', '')
                                   + ':verify_asan_link_order=0')
-
-
-def free_port(unused=iter(random.sample(range(20000, 32000), 1000))):
-    for port in unused:
-        with contextlib.suppress(OSError), socket.create_server(('', port)):
-            return port
 
 
 class Case(unittest.TestCase):

@@ -49,7 +49,7 @@ static void test_operator_dead_target_is_refused(void **state)
     bool refused = false;
     (void)state;
     cluster_node_kill(&cluster, victim);
-    for (unsigned i = 0; i < 50 && !refused; i++) {
+    for (unsigned i = 0; i < CLUSTER_WAIT_MS / 20 && !refused; i++) {
         redisReply *reply = cluster_command(
             &cluster, other, "CONCORDKV LEADER TRANSFER %u", victim + 1);
         assert_int_equal(reply->type, REDIS_REPLY_ERROR);
@@ -92,10 +92,10 @@ static void test_operator_wait_counts_the_disks_of_others(void **state)
             continue;
         }
         freeReplyObject(cluster_ask(&cluster, r[i], "INCR waited"));
-        reply = cluster_ask(&cluster, r[i], "WAIT 2 300");
+        reply = cluster_ask(&cluster, r[i], "WAIT 1 0");
         assert_int_equal(reply->integer, 1);
         freeReplyObject(reply);
-        reply = cluster_ask(&cluster, r[i], "WAIT 1 0");
+        reply = cluster_ask(&cluster, r[i], "WAIT 2 300");
         assert_int_equal(reply->integer, 1);
         freeReplyObject(reply);
         /* One client that blocks forever, and another one. */

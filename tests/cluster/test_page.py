@@ -18,7 +18,8 @@ NAME = '</script>"\\é'
 class Page(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.cluster = cls.enterClassContext(Cluster(PROGRAM, '--cluster-name', NAME))
+        cls.cluster = cls.enterClassContext(
+            Cluster(PROGRAM, '--cluster-name', NAME, '--election-timeout-ms', '2000'))
 
     def setUp(self):
         self.leader, self.follower, self.other = self.cluster.heal()
@@ -51,11 +52,13 @@ class Page(unittest.TestCase):
     def test_follower_reports_the_leader_without_its_data(self):
         self.cluster.call(self.leader, 'ACL SETUSER hidden', 'SET hidden hidden', 'SAVE')
         info = self.info(self.leader)
-        wait(lambda: self.cluster.member(self.leader, self.follower)['verified_index'] >=
-             int(info['raft_applied_index']))
-        member = self.cluster.member(self.leader, self.follower)
-        self.assertEqual((member['role'], member['keys']), ('leader', int(info['keys'])))
-        self.assertEqual(member['base_bytes'] + member['delta_bytes'], int(info['snapshot_bytes']))
+
+        def is_reported():  # the summary may be from before SAVE
+            member = self.cluster.member(self.leader, self.follower)
+            return member['verified_index'] >= int(info['raft_applied_index']) and (
+                member['role'], member['keys'], member['base_bytes'] + member['delta_bytes']
+            ) == ('leader', int(info['keys']), int(self.info(self.leader)['snapshot_bytes']))
+        wait(is_reported)
         self.assertEqual(self.cluster.status(self.follower)['cluster'], NAME)
         for path in '/', '/status.json':
             for text in 'hidden"', 'hidden-', '/hidden', info['cluster_id'], NAME:
@@ -98,7 +101,7 @@ class Page(unittest.TestCase):
         if info['build'] in ('address', 'thread'):  # without jemalloc
             self.assertNotIn('mem_fragmentation_ratio', info)
             return
-        self.cluster.call(self.leader, 'SETRANGE large 4000000 x')
+        self.cluster.call(self.leader, 'SETRANGE large 8000000 x')
         wait(lambda: int(self.info(self.leader)['allocator_allocated']) >
              int(info['allocator_allocated']) + 3000000)
         ratio = int(info['used_memory_rss']) / int(info['allocator_allocated'])

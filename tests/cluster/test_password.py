@@ -1,8 +1,6 @@
 #!/usr/bin/python3
 """The password of a node: its files, URLs and changes. Arguments: concordctl concordkv."""
-import contextlib
 import os
-import random
 import socket
 import subprocess
 import sys
@@ -11,15 +9,10 @@ import time
 import unittest
 from pathlib import Path
 
+from ports import free_port
+
 CTL, PROGRAM = (os.path.abspath(sys.argv.pop(1)) for _ in range(2))
 WAIT_S = 30
-
-
-def free_ports():
-    for port in random.sample(range(20000, 32000), 1000):
-        with contextlib.suppress(OSError):
-            socket.create_server(('127.0.0.1', port)).close()
-            yield port
 
 
 class Password(unittest.TestCase):
@@ -29,8 +22,7 @@ class Password(unittest.TestCase):
         self.seen = 0
 
     def start(self, path, stdin=None):
-        ports = free_ports()
-        self.port, peer = next(ports), next(ports)
+        self.port, peer = free_port(), free_port()
         with open(self.dir / 'log', 'w') as log:
             node = subprocess.Popen([PROGRAM, *(
                 f'--data-dir {self.dir}/data --id 1 --segment-bytes 1m '

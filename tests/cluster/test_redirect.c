@@ -9,7 +9,7 @@
 static int setup(void **state)
 {
     static const struct cluster_options options = {
-        .args = {"--redirect", "moved", "--request-timeout-ms", "1000", NULL}};
+        .args = {"--redirect", "moved", NULL}};
     (void)state;
     return group_start(&options);
 }
@@ -45,8 +45,6 @@ static void test_redirect_moved_leads_to_the_leader(void **state)
     unsigned leader = cluster_wait_leader(&cluster);
     (void)state;
     for (unsigned i = 0; i < 3; i++) {
-        /* The last founder may open its log after the first election. */
-        cluster_wait_info(&cluster, i, "raft_leader_id", 1);
         assert_int_equal(write_through(i, "v"),
                          cluster.nodes[leader].client_port);
     }
@@ -108,6 +106,9 @@ test_redirect_isolated_node_serves_reads_for_a_limited_time(void **state)
         "OK");
     cluster_expect(&cluster, cluster_ask(&cluster, r, "READONLY"), "OK");
     cluster_expect(&cluster, cluster_ask(&cluster, r, "GET {t}k"), "w");
+    cluster_expect(
+        &cluster,
+        cluster_ask(&cluster, r, "CONFIG SET request-timeout-ms 1000"), "OK");
     cluster_node_kill(&cluster, leader);
     cluster_node_kill(&cluster, (leader + 2) % 3);
     /* Each of these waits a second for a leader once the bound has passed. */

@@ -87,7 +87,7 @@ static void wait_flags(struct cluster *c, const char *flags)
 static void test_serving_node_that_copies_data_is_not_offered(void **state)
 {
     struct cluster_options options = {
-        .election_timeout_ms = 1000,
+        .election_timeout_ms = CLUSTER_STEADY_MS,
         .args = {"--segment-bytes", "1m", "--trailing-entries", "1", NULL}};
     struct cluster c;
 
@@ -155,7 +155,7 @@ static void test_serving_node_without_leader_ends_the_connection(void **state)
  * its log, so its outcome is unknown. */
 static void test_serving_write_for_full_followers_is_rejected(void **state)
 {
-    struct cluster_options options = {.election_timeout_ms = 1000,
+    struct cluster_options options = {.election_timeout_ms = CLUSTER_STEADY_MS,
                                       .args = {"--segment-bytes", "1m",
                                                "--request-timeout-ms", "1000",
                                                NULL}};
@@ -182,6 +182,7 @@ static void test_serving_write_for_full_followers_is_rejected(void **state)
     }
     assert_true(refused);
     small_disk_relieve(&disk);
+    wait_reply(&c, "CONFIG SET request-timeout-ms 10000", "OK");
     wait_reply(&c, "SET after space", "OK");
     reply = cluster_command(&c, 0, "EXISTS k%u", n);
     assert_int_equal(reply->type, REDIS_REPLY_INTEGER);

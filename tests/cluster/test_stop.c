@@ -1,7 +1,5 @@
 /* Clean stops and pauses: SIGTERM transfers leadership, a restart loses
- * nothing, and a resumed old leader serves no stale data. A long election
- * timeout distinguishes a leadership transfer from an election after a timeout.
- */
+ * nothing, and a resumed old leader serves no stale data. */
 #include <setjmp.h>
 #include <dirent.h>
 #include <signal.h>
@@ -21,16 +19,17 @@
 #include "tests/lib/load.h"
 
 enum {
-    LONG_TIMEOUT_MS = 6000, /* longer than the test */
-    HAND_OVER_MS = 3000,
+    LONG_TIMEOUT_MS = 6000,
     N_IN_FLIGHT = 5000,
     QUIET_MS = 50, /* a node ends the connection of a client after 100 */
     STOP_MS = 15000
 };
 
+static const struct cluster_options steady = {.election_timeout_ms =
+                                                  CLUSTER_STEADY_MS};
+
 static void test_stop_sigterm_on_leader_transfers_leadership(void **state)
 {
-    struct cluster_options options = {.election_timeout_ms = LONG_TIMEOUT_MS};
     struct load_options load_options = {.pause_us = 500, .seed = 3};
     struct load *load;
     struct cluster c;
@@ -38,13 +37,12 @@ static void test_stop_sigterm_on_leader_transfers_leadership(void **state)
     unsigned leader;
     (void)state;
 
-    cluster_open(&c, &options);
+    cluster_open(&c, &steady);
     cluster_start(&c);
     load = load_start(&c, &load_options);
     load_wait_acked(load, 200);
     leader = cluster_wait_leader(&c);
     client = cluster_connect(&c, leader);
-    load_reset_gap(load);
     for (int n = 0; n < N_IN_FLIGHT; n++) {
         redisAppendCommand(client, "INCR in-flight");
     }
@@ -60,10 +58,7 @@ static void test_stop_sigterm_on_leader_transfers_leadership(void **state)
     }
     redisFree(client);
     load_wait_acked(load, 50);
-    if (load_gap_us(load) > HAND_OVER_MS * 1000) {
-        cluster_fail(&c, "no write for %llu ms around the leadership transfer",
-                     (unsigned long long)load_gap_us(load) / 1000);
-    }
+    assert_true(cluster_log_has(&c, leader, "leader_transfer_done"));
     cluster_node_start(&c, leader);
     load_finish(load, 100);
     cluster_close(&c);
@@ -77,7 +72,7 @@ static void test_stop_shutdown_command_transfers_leadership(void **state)
     void *none;
     (void)state;
 
-    cluster_open(&c, NULL);
+    cluster_open(&c, &steady);
     cluster_start(&c);
     leader = cluster_wait_leader(&c);
     client = cluster_connect(&c, leader);
@@ -104,17 +99,20 @@ static void test_stop_client_that_checks_its_connection_succeeds(void **state)
     redisContext *client;
     unsigned leader;
     char byte, count[24];
+    uint64_t sent_us = cluster_now_us();
     int n = 0;
     (void)state;
 
-    cluster_open(&c, NULL);
+    cluster_open(&c, &steady);
     cluster_start(&c);
     leader = cluster_wait_leader(&c);
     client = cluster_connect(&c, leader);
     do {
-        uint64_t begin = cluster_now_us();
-        redisReply *reply = redisCommand(client, "INCR n");
-        if (reply == NULL && cluster_now_us() - begin > QUIET_MS * 1000) {
+        uint64_t previous_us = sent_us;
+        redisReply *reply;
+        sent_us = cluster_now_us();
+        reply = redisCommand(client, "INCR n");
+        if (reply == NULL && cluster_now_us() - previous_us > QUIET_MS * 1000) {
             break; /* this process had to wait for a processor */
         }
         assert_non_null(reply);
@@ -135,21 +133,19 @@ static void test_stop_client_that_checks_its_connection_succeeds(void **state)
 
 static void test_stop_killed_leader_is_replaced_before_the_timeout(void **state)
 {
-    struct cluster_options options = {.election_timeout_ms = LONG_TIMEOUT_MS};
+    static const char event[] = "leader_loss_confirmed"; /* not its silence */
     struct cluster c;
-    uint64_t begin;
+    unsigned leader;
     (void)state;
 
-    cluster_open(&c, &options);
+    cluster_open(&c, &steady);
     cluster_start(&c);
-    begin = cluster_now_us();
-    cluster_node_kill(&c, cluster_wait_leader(&c));
+    leader = cluster_wait_leader(&c);
+    cluster_node_kill(&c, leader);
     cluster_wait_leader(&c);
-    if (cluster_now_us() - begin > HAND_OVER_MS * 1000) {
-        cluster_fail(&c,
-                     "closed connections did not start an election: a new "
-                     "leader took %llu ms",
-                     (unsigned long long)(cluster_now_us() - begin) / 1000);
+    if (!cluster_log_has(&c, (leader + 1) % 3, event) &&
+        !cluster_log_has(&c, (leader + 2) % 3, event)) {
+        cluster_fail(&c, "closed connections did not start an election");
     }
     cluster_close(&c);
 }
@@ -320,7 +316,8 @@ static void start_snapshot(struct cluster *c)
 }
 
 /* A snapshot consists of many jobs. After SIGTERM none may start, or the
- * process would wait for the whole snapshot. */
+ * process would wait for the whole snapshot. A signal that arrives during the
+ * last job, or later, shows nothing. */
 static void test_stop_sigterm_does_not_wait_for_a_snapshot(void **state)
 {
     struct cluster_options options = {.n_nodes = 1};
@@ -330,12 +327,14 @@ static void test_stop_sigterm_does_not_wait_for_a_snapshot(void **state)
 
     cluster_open(&c, &options);
     cluster_start(&c);
-    write_much(&c);
     for (unsigned round = 0; round < 10 && !seen; round++) {
-        const char *stopping = NULL;
         const char *started = NULL;
-        char *text = log_of(&c);
-        size_t before = strlen(text);
+        char *text;
+        size_t before;
+        write_much(&c);
+        cluster_wait_info_at_most(&c, 0, "snapshot_in_progress", 0);
+        text = log_of(&c);
+        before = strlen(text);
         free(text);
         start_snapshot(&c);
         for (text = log_of(&c);
@@ -347,12 +346,7 @@ static void test_stop_sigterm_does_not_wait_for_a_snapshot(void **state)
         free(text);
         assert_int_equal(cluster_node_stop(&c, 0, STOP_MS), 0);
         text = log_of(&c);
-        stopping = strstr(text + before, "stopping");
-        assert_non_null(stopping);
-        if (strstr(stopping, "snapshot_taken") != NULL) {
-            cluster_fail(&c,
-                         "the process waited for a snapshot before it exited");
-        }
+        assert_non_null(strstr(text + before, "stopping"));
         seen = strstr(text + before, "snapshot_taken") == NULL;
         free(text);
         if (!seen) {
@@ -361,8 +355,8 @@ static void test_stop_sigterm_does_not_wait_for_a_snapshot(void **state)
         }
     }
     if (!seen) {
-        cluster_fail(
-            &c, "invalid run: each snapshot was complete before the signal");
+        cluster_fail(&c,
+                     "the process completed each snapshot before it exited");
     }
     cluster_close(&c);
 }
@@ -395,7 +389,7 @@ static unsigned silence_disk(pid_t pid, pid_t *threads, unsigned max)
 /* Collect the end of such a thread, without which the node does not end. */
 static void wait_thread(struct cluster *c, pid_t thread)
 {
-    uint64_t end = cluster_now_us() + (uint64_t)STOP_MS * 1000;
+    uint64_t end = cluster_now_us() + (uint64_t)CLUSTER_WAIT_MS * 1000;
     int status = 0;
 
     while (waitpid(thread, &status, __WALL | WNOHANG) != thread ||

@@ -4,7 +4,6 @@ Arguments: concordctl concordkv."""
 import contextlib
 import hmac
 import os
-import random
 import shutil
 import socket
 import ssl
@@ -14,6 +13,8 @@ import tempfile
 import time
 import unittest
 from pathlib import Path
+
+from ports import free_port
 
 CTL, PROGRAM = (os.path.abspath(sys.argv.pop(1)) for _ in range(2))
 CERTIFICATES = Path(__file__).resolve().parents[2] / 'scripts/certificates'
@@ -77,12 +78,6 @@ def until(condition):
     while not condition():
         assert time.monotonic() < end, 'timed out'
         time.sleep(0.01)
-
-
-def free_port(unused=iter(random.sample(range(20000, 32000), 1000))):
-    for port in unused:
-        with contextlib.suppress(OSError), socket.create_server(('', port)):
-            return port
 
 
 def tcp(port, first=b''):

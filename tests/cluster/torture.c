@@ -8,7 +8,8 @@
 
 enum {
     CALM_MS_MIN = 50, /* of load before a kill */
-    CALM_MS_MAX = 300
+    CALM_MS_MAX = 300,
+    ACKED_MIN = 50 /* before a kill */
 };
 
 /* ---- one cycle -----------------------------------------------------------*/
@@ -59,6 +60,7 @@ static void run_cycle(struct cluster *c, struct load *load, unsigned calm_ms,
     uint64_t killed_us, led_us, restarted_us, commit, term, end;
 
     cluster_sleep_ms(calm_ms);
+    load_wait_acked(load, ACKED_MIN);
     cycle->killed = cluster_wait_leader(c);
     for (unsigned i = 0; i < c->n_nodes; i++) {
         if (i != cycle->killed) {

@@ -32,6 +32,7 @@ enum {
     KEPT = 3000, /* entries after the last snapshot */
     CUT_US_MIN = 30000,
     CUT_US_MAX = 250000,
+    CYCLE_ENTRIES_MIN = 40,
     START_POLL_US = 1000,
     START_POLLS_MAX = 20000
 };
@@ -272,6 +273,7 @@ static bool cycle(struct power_disk *disk, const char *dir,
 {
     struct sim_random random;
     uint64_t n_starts = reported->n_starts;
+    uint64_t durable = reported->durable;
     pid_t pid = fork();
     if (pid == 0) {
         run_child(reported, dir, n);
@@ -279,7 +281,9 @@ static bool cycle(struct power_disk *disk, const char *dir,
     /* Wait until the child writes; in every fourth cycle do not, so that the
      * power can fail during recovery. */
     for (unsigned i = 0; n % 4 != 0 && i < START_POLLS_MAX; i++) {
-        if (__atomic_load_n(&reported->n_starts, __ATOMIC_ACQUIRE) > n_starts) {
+        if (__atomic_load_n(&reported->n_starts, __ATOMIC_ACQUIRE) > n_starts &&
+            __atomic_load_n(&reported->durable, __ATOMIC_RELAXED) >=
+                durable + CYCLE_ENTRIES_MIN) {
             break;
         }
         usleep(START_POLL_US);

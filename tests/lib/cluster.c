@@ -255,6 +255,9 @@ void cluster_start(struct cluster *c)
         cluster_node_start(c, i);
     }
     cluster_wait_leader(c);
+    for (unsigned i = 0; i < c->n_nodes; i++) {
+        cluster_wait_info(c, i, "raft_leader_id", 1);
+    }
 }
 
 void cluster_kill_all(struct cluster *c)

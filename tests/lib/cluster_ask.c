@@ -71,7 +71,7 @@ bool cluster_info(const struct cluster *c, unsigned i, const char *field,
     if (c->nodes[i].paused) {
         return false;
     }
-    r = cluster_try_connect(c, i, 2000);
+    r = cluster_try_connect(c, i, CLUSTER_REPLY_MS);
     if (r == NULL) {
         return false;
     }
@@ -121,8 +121,9 @@ unsigned cluster_wait_leader(struct cluster *c)
 
     while (cluster_now_us() < end) {
         int leader = leader_of(c);
-        redisContext *r =
-            leader < 0 ? NULL : cluster_try_connect(c, (unsigned)leader, 2000);
+        redisContext *r = leader < 0 ? NULL
+                                     : cluster_try_connect(c, (unsigned)leader,
+                                                           CLUSTER_REPLY_MS);
         /* A leader replies only after a commit in its term. */
         redisReply *reply = r == NULL ? NULL : redisCommand(r, "DBSIZE");
         bool ok = reply != NULL && reply->type == REDIS_REPLY_INTEGER;
@@ -197,7 +198,7 @@ static bool nodes_equal(const struct cluster *c, char hash[64])
         if (c->nodes[i].pid == 0 || c->nodes[i].paused) {
             continue;
         }
-        r = cluster_try_connect(c, i, 2000);
+        r = cluster_try_connect(c, i, CLUSTER_REPLY_MS);
         reply = r == NULL ? NULL : redisCommand(r, "INFO");
         ok = reply != NULL && reply->type == REDIS_REPLY_STRING &&
              cluster_info_field(reply->str, "raft_applied_index", index,
@@ -292,7 +293,8 @@ void cluster_expect(struct cluster *c, redisReply *reply, const char *text)
     freeReplyObject(reply);
 }
 
-/* A node that does not know the leader yet refuses the command. */
+/* A node that does not know the leader yet refuses the command. An attempt that
+ * has timed out can still succeed. */
 void cluster_transfer(struct cluster *c, unsigned via, unsigned to)
 {
     uint64_t end = cluster_now_us() + (uint64_t)CLUSTER_WAIT_MS * 1000;
@@ -300,8 +302,9 @@ void cluster_transfer(struct cluster *c, unsigned via, unsigned to)
     while (cluster_now_us() < end) {
         redisReply *reply =
             cluster_command(c, via, "CONCORDKV LEADER TRANSFER %u", to + 1);
-        bool done = reply->type == REDIS_REPLY_INTEGER &&
-                    reply->integer == (long long)to + 1;
+        bool done = reply->type == REDIS_REPLY_INTEGER
+                        ? reply->integer == (long long)to + 1
+                        : strstr(reply->str, "is already the leader") != NULL;
         freeReplyObject(reply);
         if (done) {
             return;

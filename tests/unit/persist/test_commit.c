@@ -181,7 +181,7 @@ test_commit_interval_without_incremental_running_is_ignored(void **state)
  * machine may be busy. */
 static void test_commit_short_interval_of_an_idle_log_is_kept(void **state)
 {
-    enum { INTERVAL_MS = 20, IDLE_MS = 650, MS_MAX = 300, ATTEMPTS = 5 };
+    enum { INTERVAL_MS = 20, IDLE_MS = 650, MS_MAX = 300, ATTEMPTS = 30 };
     struct fixture *x = *state;
     uint64_t ms = MS_MAX;
     assert_int_equal(

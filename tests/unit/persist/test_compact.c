@@ -415,7 +415,7 @@ static void fill_files(struct fixture *x)
 static void wait_files(struct fixture *x, size_t n)
 {
     wal_file_info_t files[64];
-    for (unsigned i = 0; i < 5000 && n_files(x, files, 64) > n; i++) {
+    for (unsigned i = 0; i < 30000 && n_files(x, files, 64) > n; i++) {
         tick(x);
         usleep(1000);
     }

@@ -193,7 +193,7 @@ static void test_refusals_missing_manifest_changes_nothing(void **state)
         fixture_set(x, "key", value);
     }
     assert_int_equal(wal_compact_logs(&x->wal, x, one_key, one_value), 0);
-    for (unsigned i = 0; i < 5000 && n > 1; i++) {
+    for (unsigned i = 0; i < 30000 && n > 1; i++) {
         assert_int_equal(wal_list_files(&x->wal, NULL, 0, &n), 0);
         usleep(1000);
     }

@@ -307,11 +307,12 @@ static void test_wal_forked_child_can_only_destroy(void **state)
         bool refused = wal_append(&x->wal, WAL_OP_SET, "b", "2") == -1;
         wal_destroy(&x->wal);
         while (refused) {
-            pause();
+            (void)raise(SIGSTOP);
         }
         _exit(1);
     }
-    usleep(50000);
+    assert_int_equal(waitpid(pid, &status, WUNTRACED), pid);
+    assert_true(WIFSTOPPED(status));
     fixture_reopen(x, 0); /* the child does not hold the lock */
     fixture_recover(x);
     assert_int_equal(x->n_ops, 1);
