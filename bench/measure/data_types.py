@@ -7,9 +7,12 @@
           --elements elements. Names and values have 14 bytes; a small hash has 10 fields.
   delta   a hash of --elements fields with 100 random bytes each, of which 1% change: the
           delta at rest and as a lagging follower receives it. Then the hash is deleted.
-  queue   LPUSH and RPOP of 100 bytes for --seconds, on a list of --elements / 5 elements.
+  queue   jobs of 100 bytes pass for --seconds through a backlog of --elements / 5: a list
+          with LPUSH and RPOP, then a stream with XADD, XREADGROUP, XACK and XTRIM.
+  large   RENAME and DEL of a sorted set of 10 * --elements members, then RENAME and expiry
+          of such a hash. It runs only if it is named, and needs 6 GiB of memory.
 
-Run scripts/build first. Data goes to $TMPDIR. All parts take about 3 minutes.
+Run scripts/build first. Data goes to $TMPDIR. The default parts take about 4 minutes.
 """
 import argparse
 import contextlib
@@ -183,27 +186,33 @@ def change_while_stopped(follower: Node, leader: Node, fields: Sequence[int],
     return at_rest, events(follower, 'snapshot_loaded')[-1]['fetched_bytes']
 
 
-def delete(cluster: common.Cluster, leader: Node) -> None:
+def timed(server: Server, command: Command) -> str:
+    start = time.monotonic()
+    server.call(command)
+    return f'{command[0].decode()} took {(time.monotonic() - start) * 1000:.1f} ms'
+
+
+def delete(cluster: common.Cluster, leader: Node, *commands: Command) -> None:
+    """The commands remove the only large key."""
     before = {node: node.info() for node in cluster.nodes}
     for node in cluster.nodes:
         node.call((b'CONFIG', b'RESETSTAT'))
     start = time.monotonic()
-    leader.call((b'DEL', b'h'))
-    replied = time.monotonic()
+    times = [timed(leader, command) for command in commands]
     for node, info in before.items():
-        wait(lambda: number(node, 'used_memory') < int(info['used_memory']) -
-             0.9 * int(info['used_memory_dataset']), 'return of the memory')
+        wait(lambda: number(node, 'used_memory_dataset') <
+             0.1 * int(info['used_memory_dataset']), 'return of the memory')
     freed = time.monotonic()
-    time.sleep(2)  # for the rest, and for pages to return to the system
-    table = Table('after DEL', 'longest iteration ms', 'its processor ms',
-                  'resident MiB before', 'after')
+    time.sleep(2 + (freed - start) / 5)  # for the rest, and for pages to return to the system
+    table = Table(f'after {commands[-1][0].decode():7}', 'longest iteration ms', 'its processor ms',
+                  'resident MiB before', 'after', 'elections')
     for node, info in before.items():
         now = node.info()
         table.row('leader' if node is leader else 'follower',
                   *(f'{int(now[f]) / 1000:.2f}' for f in ('loop_stall_us_max', 'loop_cpu_us_max')),
-                  *(mib(int(i['used_memory_rss'])) for i in (info, now)))
-    print(f'\nDEL took {(replied - start) * 1000:.1f} ms; '
-          f'all nodes had freed 90% after {freed - start:.2f} s')
+                  *(mib(int(i['used_memory_rss'])) for i in (info, now)),
+                  int(now['raft_term']) - int(info['raft_term']))
+    print(f'\n{", ".join(times)}; all nodes had freed 90% after {freed - start:.2f} s')
 
 
 def delta(args: argparse.Namespace) -> None:
@@ -218,7 +227,21 @@ def delta(args: argparse.Namespace) -> None:
         for name, whole, part in zip(('at rest', 'on the wire'), base, changed):
             table.row(name, mib(whole), mib(part), f'{part / whole:.2%}')
         print()
-        delete(cluster, leader)
+        delete(cluster, leader, (b'DEL', b'h'))
+
+
+def large(args: argparse.Namespace) -> None:
+    for shape, removal in (('one sorted set', (b'DEL', b'old')),
+                           ('one hash', (b'PEXPIRE', b'old', b'1'))):
+        with common.cluster(args.port, SMALL_LOG) as cluster:
+            start, element, per_command = SHAPES[shape]
+            fill(cluster.leader(), start, range(10 * args.elements), element, per_command)
+            leader = cluster.leader()
+            for node in cluster.nodes:
+                wait_applied(node, leader)
+            print(f'{shape} of {10 * args.elements:,}\n')
+            delete(cluster, leader, (b'RENAME', b'key', b'old'), removal)
+            print()
 
 
 def disk_bytes(folder: Path) -> int:
@@ -229,40 +252,64 @@ def disk_bytes(folder: Path) -> int:
     return total
 
 
+def pass_through_list(leader: Node, jobs: range, length: int) -> None:
+    """Add the jobs with these numbers, and do those that exceed the length."""
+    send(leader, ((b'LPUSH', b'q', random.randbytes(50).hex().encode()) for _ in jobs))
+    send(leader, ((b'RPOP', b'q') for n in jobs if n > length))
+
+
+def pass_through_stream(leader: Node, jobs: range, length: int) -> None:
+    if jobs[0] == 1:
+        leader.call((b'XGROUP', b'CREATE', b'q', b'g', b'0', b'MKSTREAM'))
+    send(leader, ((b'XADD', b'q', b'%d' % n, b'job', random.randbytes(50).hex().encode())
+                  for n in jobs))
+    done = [b'%d' % (n - length) for n in jobs if n > length]
+    for i in range(0, len(done), 1000):
+        ids = done[i:i + 1000]
+        replies = leader.call(
+            (b'XREADGROUP', b'GROUP', b'g', b'c', b'COUNT', b'%d' % len(ids), b'STREAMS', b'q',
+             b'>'), (b'XACK', b'q', b'g', *ids),
+            (b'XTRIM', b'q', b'MINID', b'%d' % (int(ids[-1]) + 1)))
+        if not replies.endswith(f':{len(ids)}\r\n' * 2):
+            sys.exit('the stream did not deliver, acknowledge and trim the oldest jobs')
+
+
 def queue(args: argparse.Namespace) -> None:
-    length = args.elements // 5
-    with common.cluster(args.port) as cluster:
-        leader = cluster.leader()
-        fill(leader, (b'LPUSH', b'q'), range(length), lambda _: (random.randbytes(100),))
-        table = Table('seconds', 'jobs done', 'data MiB', 'resident MiB', 'log MiB',
-                      'snapshots MiB', 'deltas', 'bases', 'merges')
-        start, n_jobs, step = time.monotonic(), 0, max(length // 10, 1000) // 1000 * 1000
-        for row in range(1, 11):
-            while time.monotonic() < start + args.seconds * row / 10:
-                for load in (('LPUSH', 'q', RANDOM * 8 + 'work'), ('RPOP', 'q')):
-                    common.redis_benchmark(leader, '-c', 50, '-P', 20, '-r', 10**9,
-                                           '-n', step, *load)
-                n_jobs += step
-            is_delta = [e['from'] > 0 for e in events(leader, 'snapshot_taken')]
-            table.row(f'{time.monotonic() - start:.0f}', f'{n_jobs:,}',
-                      *(mib(number(leader, f)) for f in ('used_memory_dataset', 'used_memory_rss')),
-                      *(mib(disk_bytes(leader.dir / f)) for f in ('log', 'snapshots')),
-                      is_delta.count(True), is_delta.count(False),
-                      len(events(leader, 'snapshots_merged')))
-        print(f'\nthe list began with {length:,} elements and ends with '
-              f'{int(leader.call((b"LLEN", b"q"))[1:]):,}')
+    length, step = args.elements // 5, 10000
+    for name, pass_through, count in (('list', pass_through_list, b'LLEN'),
+                                      ('stream', pass_through_stream, b'XLEN')):
+        with common.cluster(args.port) as cluster:
+            leader = cluster.leader()
+            pass_through(leader, range(1, length + 1), length)
+            table = Table('seconds', 'jobs done', 'data MiB', 'resident MiB', 'log MiB',
+                          'snapshots MiB', 'deltas', 'bases', 'merges')
+            start, n_jobs = time.monotonic(), 0
+            for row in range(1, 11):
+                while time.monotonic() < start + args.seconds * row / 10:
+                    first = length + n_jobs + 1
+                    pass_through(leader, range(first, first + step), length)
+                    n_jobs += step
+                is_delta = [e['from'] > 0 for e in events(leader, 'snapshot_taken')]
+                table.row(f'{time.monotonic() - start:.0f}', f'{n_jobs:,}',
+                          *(mib(number(leader, f))
+                            for f in ('used_memory_dataset', 'used_memory_rss')),
+                          *(mib(disk_bytes(leader.dir / f)) for f in ('log', 'snapshots')),
+                          is_delta.count(True), is_delta.count(False),
+                          len(events(leader, 'snapshots_merged')))
+            print(f'\nthe {name} began with {length:,} jobs and ends with '
+                  f'{int(leader.call((count, b"q"))[1:]):,}\n')
 
 
 def main() -> None:
-    parts = {part.__name__: part for part in (speed, memory, delta, queue)}
+    parts = {part.__name__: part for part in (speed, memory, delta, queue, large)}
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument('parts', nargs='*', metavar='PART', help='default: all')
+    parser.add_argument('parts', nargs='*', metavar='PART', help='default: all but large')
     for option, default, meaning in (
             ('elements', 1000000, 'size of the collections'),
             ('requests', 30000, 'requests of one turn in speed'),
             ('rounds', 3, 'turns of each server in speed'),
-            ('seconds', 40, 'duration of queue'), ('port', 17961, 'first of seven ports')):
+            ('seconds', 40, 'duration of each queue'), ('port', 17961, 'first of seven ports')):
         parser.add_argument(f'--{option}', type=int, default=default, metavar='N',
                             help=f'{meaning} (default {default})')
     args = parser.parse_args()
@@ -271,7 +318,7 @@ def main() -> None:
     if min(args.requests, args.rounds, args.seconds) < 1 or args.elements < 10000:
         parser.error('--elements must be at least 10000, and other numbers positive')
     random.seed(1)
-    for name in args.parts or parts:
+    for name in args.parts or (name for name in parts if name != 'large'):
         print(f'\n## {name}\n', flush=True)
         parts[name](args)
 

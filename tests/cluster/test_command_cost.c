@@ -27,7 +27,7 @@ enum {
     /* A request is parsed, and an element is stored, without a pause. The
      * largest fill 24 to 48 MiB of new memory, which takes 3 ms for each MiB on
      * some virtual machines. The default election timeout is 300 ms. */
-    COPYING_CPU_MS_MAX = 200,
+    COPYING_CPU_MS_MAX = 50,
     N_TRIES = 5,
     RESIDENT_MAX = 320 * 1024 * 1024
 };
