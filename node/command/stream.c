@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "node/store/place.h"
+#include "util/memory.h"
 
 enum {
     TAG_ENTRY = 'e',
@@ -402,10 +403,12 @@ void stream_add(struct stream *s, struct stream_id id, uint64_t n_fields,
         collection_fail(&s->c);
         return;
     }
+    memory_prefer_large_pages(space, size);
     is_shared = share(s, n_fields, pairs);
     w = byte_writer(space, size);
     byte_put_varint(&w, is_shared ? 0 : n_fields);
     for (uint64_t i = is_shared; i < 2 * n_fields; i += is_shared ? 2 : 1) {
+        store_pace(s->c.store, STORE_WORK_VISIT);
         put_text(&w, pairs[i]);
     }
     s->length +=

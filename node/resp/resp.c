@@ -27,7 +27,7 @@ enum {
 
 enum {
     LINE_MAX_BYTES = 64 * 1024, /* of a count or size, as in Redis */
-    SPANS_KEPT = 1024           /* larger arrays are freed after the request */
+    ARGS_KEPT = 1024            /* larger arrays are freed after the request */
 };
 
 const struct resp_limits resp_login_limits = {
@@ -52,13 +52,10 @@ void resp_parser_init(struct resp_parser *p, const struct resp_limits *limits)
 
 void resp_parser_close(struct resp_parser *p)
 {
-    free(p->spans);
     free(p->argv);
     free(p->inline_copy);
-    p->spans = NULL;
     p->argv = NULL;
     p->inline_copy = NULL;
-    p->n_spans_cap = 0;
     p->n_argv_cap = 0;
     p->inline_cap = 0;
 }
@@ -88,7 +85,7 @@ static void resp_reset(struct resp_parser *p)
     p->n_args = 0;
     p->n_done = 0;
     p->line = 0;
-    if (p->n_spans_cap > SPANS_KEPT || p->n_argv_cap > SPANS_KEPT) {
+    if (p->n_argv_cap > ARGS_KEPT) {
         resp_parser_close(p);
     }
 }
@@ -102,8 +99,7 @@ void resp_release(struct resp_parser *p)
 
 size_t resp_memory(const struct resp_parser *p)
 {
-    return p->n_spans_cap * sizeof *p->spans + p->n_argv_cap * sizeof *p->argv +
-           p->inline_cap;
+    return p->n_argv_cap * sizeof *p->argv + p->inline_cap;
 }
 
 /* ---- arrays: grow with received, not with announced arguments ---- */
@@ -115,12 +111,11 @@ static bool resp_reserve_argv(struct resp_parser *p, size_t n)
 
 static bool resp_add_span(struct resp_parser *p, size_t offset, size_t size)
 {
-    if (array_reserve(&p->spans, &p->n_spans_cap, (size_t)p->n_done + 1,
-                      sizeof *p->spans) != 0) {
+    if (!resp_reserve_argv(p, (size_t)p->n_done + 1)) {
         return false;
     }
-    p->spans[p->n_done].offset = offset;
-    p->spans[p->n_done].size = size;
+    p->argv[p->n_done] =
+        (struct bytes){(const uint8_t *)(uintptr_t)offset, size};
     p->n_done++;
     return true;
 }
@@ -380,19 +375,11 @@ static enum resp_status resp_parse_bulk(struct resp_parser *p, size_t size)
 }
 
 /* Set argv to the arguments, whose data may have moved. */
-static enum resp_status resp_point(struct resp_parser *p, const uint8_t *data)
+static void resp_point(struct resp_parser *p, const uint8_t *data)
 {
-    if (p->n_args == 0) {
-        return RESP_REQUEST;
-    }
-    if (!resp_reserve_argv(p, p->n_args)) {
-        return resp_fail(p, "out of memory");
-    }
     for (uint32_t i = 0; i < p->n_args; i++) {
-        p->argv[i].data = data + p->spans[i].offset;
-        p->argv[i].size = p->spans[i].size;
+        p->argv[i].data = data + (uintptr_t)p->argv[i].data;
     }
-    return RESP_REQUEST;
 }
 
 /* One step. RESP_MORE with a new state means that the next step can follow. */
@@ -439,7 +426,7 @@ enum resp_status resp_parse(struct resp_parser *p, const uint8_t *data,
         }
     }
     if (rc == RESP_REQUEST && multi) {
-        rc = resp_point(p, data);
+        resp_point(p, data);
     }
     if (rc == RESP_REQUEST) {
         p->state = STATE_DONE;

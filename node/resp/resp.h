@@ -39,12 +39,9 @@ struct resp_parser {
     uint32_t n_done;    /* parsed */
     uint64_t bulk_size; /* of the current argument */
     int state;
-    struct {
-        size_t offset;
-        size_t size;
-    } *spans;
-    size_t n_spans_cap;
-    struct bytes *argv; /* valid until the next parse */
+    /* Valid until the next parse. While a request is incomplete, its bytes may
+     * move, so `data` holds an offset. */
+    struct bytes *argv;
     size_t n_argv_cap;
     char *inline_copy; /* the arguments of an inline command, unquoted */
     size_t inline_cap;
@@ -65,7 +62,7 @@ enum resp_status resp_parse(struct resp_parser *p, const uint8_t *data,
 /* Free large arrays of the last request, whose argv is no longer needed. The
  * next parse does this too. */
 void resp_release(struct resp_parser *p);
-/* Bytes allocated by the parser: up to 32 for each argument received. */
+/* Bytes allocated by the parser: 16 to 32 for each argument received. */
 size_t resp_memory(const struct resp_parser *p);
 /* The total size of the unfinished request, 0 if not known yet. Lets the reader
  * allocate it at once. */

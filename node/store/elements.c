@@ -45,8 +45,8 @@ int store_leave_old_format(struct store *s)
     return elements_begin(s, NULL);
 }
 
-int elements_key(struct store_scratch *scratch, uint64_t id, struct bytes a,
-                 struct bytes b, struct bytes *out)
+int elements_key(struct store *s, struct store_scratch *scratch, uint64_t id,
+                 struct bytes a, struct bytes b, struct bytes *out)
 {
     size_t size = ELEMENTS_ID_SIZE + a.size + b.size;
     struct byte_writer w;
@@ -60,6 +60,7 @@ int elements_key(struct store_scratch *scratch, uint64_t id, struct bytes a,
     byte_put(&w, a.data, a.size);
     byte_put(&w, b.data, b.size);
     *out = (struct bytes){scratch->data, size};
+    store_pace(s, size / STORE_WORK_BYTES);
     return 0;
 }
 
@@ -85,7 +86,7 @@ static int order_key(struct store *s, struct bytes key, struct bytes value,
 {
     struct bytes number = {value.data, ELEMENTS_NUMBER_SIZE};
 
-    return elements_key(&s->order_key, place_get_number(key.data), number,
+    return elements_key(s, &s->order_key, place_get_number(key.data), number,
                         bytes_after(key, name_offset(type)), out);
 }
 
@@ -101,6 +102,7 @@ static int order_add(struct store *s, struct store_db *map, struct bytes key,
         return ERR_NOMEM;
     }
     item = store_item_new(key, none, 0, 0, 0);
+    store_pace(s, key.size / STORE_WORK_BYTES);
     if (item == NULL) {
         return ERR_NOMEM;
     }

@@ -28,12 +28,14 @@ static inline struct store_db *elements_of(struct store *s, unsigned db)
  * ERR_NOMEM. */
 int elements_begin(struct store *s, uint64_t *id);
 /* Concatenate an id and two parts. *out is borrowed until the next call with
- * the same scratch, and the parts must not be. Errors: ERR_NOMEM. */
-int elements_key(struct store_scratch *scratch, uint64_t id, struct bytes a,
-                 struct bytes b, struct bytes *out);
+ * the same scratch, and the parts must not be. Calls store_pace. Errors:
+ * ERR_NOMEM. */
+int elements_key(struct store *s, struct store_scratch *scratch, uint64_t id,
+                 struct bytes a, struct bytes b, struct bytes *out);
 
-/* key and value may belong to an item. Errors: ERR_NOMEM; ERR_INVALID the key
- * or the value is too short for the type. */
+/* These two call store_pace between the copies of a large name, before they
+ * change the map. key and value may belong to an item. Errors: ERR_NOMEM;
+ * ERR_INVALID the key or the value is too short for the type. */
 int elements_set(struct store *s, struct store_db *map, struct bytes key,
                  struct bytes value, uint8_t type);
 /* Errors: ERR_NOTFOUND, ERR_NOMEM. */

@@ -48,6 +48,7 @@ struct store {
     bool has_failed;     /* see store_take_failure */
     bool in_trial, is_undoing;
     struct store_counts counts_before_trial;
+    bool has_large_elements;
     uint64_t used_maps; /* bit n: map n may have memory */
     struct store_scratch element_key, order_key;
     uint64_t work; /* since the last call of pace */

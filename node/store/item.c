@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "util/err.h"
+#include "util/memory.h"
 
 enum {
     ITEM_HEAD = 8, /* the two size words */
@@ -118,6 +119,9 @@ static struct store_item *item_alloc(struct bytes key, size_t value_size,
 
     if (item == NULL) {
         return NULL;
+    }
+    if (size >= MEMORY_LARGE_BYTES) { /* the name of an element */
+        memory_prefer_large_pages(item, size);
     }
     item->refs = 1;
     item->epoch = epoch;

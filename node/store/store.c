@@ -3,11 +3,14 @@
 #include "node/store/store.h"
 
 #include <assert.h>
+#include <stdlib.h>
 
 #include "node/store/elements.h"
 #include "node/store/head.h"
 #include "node/store/place.h"
 #include "util/err.h"
+
+enum { LARGE_ELEMENT_BYTES = 1024 * 1024 };
 
 struct store_item *store_get(struct store *s, unsigned db, struct bytes key)
 {
@@ -44,6 +47,11 @@ bool store_take_failure(struct store *s)
     return failed;
 }
 
+bool store_has_large_elements(const struct store *s)
+{
+    return s->has_large_elements;
+}
+
 void store_on_pace(struct store *s, store_pace_cb cb, void *ctx)
 {
     s->pace = cb;
@@ -51,11 +59,24 @@ void store_on_pace(struct store *s, store_pace_cb cb, void *ctx)
     s->work = 0;
 }
 
+/* The paused work may hold a key in a scratch, and the callback may search. */
+static void call_pace(struct store *s)
+{
+    struct store_scratch element_key = s->element_key, order_key = s->order_key;
+
+    s->element_key = s->order_key = (struct store_scratch){NULL, 0};
+    s->pace(s->pace_ctx);
+    free(s->element_key.data);
+    free(s->order_key.data);
+    s->element_key = element_key;
+    s->order_key = order_key;
+}
+
 void store_pace(struct store *s, uint64_t work)
 {
     if (s->pace != NULL && (s->work += work) >= STORE_WORK_PACE) {
         s->work = 0;
-        s->pace(s->pace_ctx);
+        call_pace(s);
     }
 }
 
@@ -107,6 +128,7 @@ static void count_item(struct store *s, struct store_db *db,
     if (n_bytes > s->counts.item_bytes_max && has_keys(s, db)) {
         s->counts.item_bytes_max = n_bytes;
     }
+    s->has_large_elements |= n_bytes > LARGE_ELEMENT_BYTES && !has_keys(s, db);
 }
 
 /* A key of a database gets a value, or is deleted; old may be NULL. Drop the

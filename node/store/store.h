@@ -176,6 +176,9 @@ enum { /* estimates of time, in units of about 50 ns */
  * anything. cb NULL: none. */
 typedef void (*store_pace_cb)(void *ctx);
 void store_on_pace(struct store *s, store_pace_cb cb, void *ctx);
+/* Has it ever held an element above 1 MiB? Even a short command, such as SPOP,
+ * can then take long. The answer may differ between nodes. */
+bool store_has_large_elements(const struct store *s);
 /* Report work that was done. */
 void store_pace(struct store *s, uint64_t work);
 

@@ -46,8 +46,8 @@ static bool key_of_name(const struct collection *c, struct bytes name,
         hash = htobe32((uint32_t)checksum(name.data, name.size, 0));
         prefix.size = sizeof hash;
     }
-    return succeeded(
-        c, elements_key(&c->store->element_key, c->head.id, prefix, name, key));
+    return succeeded(c, elements_key(c->store, &c->store->element_key,
+                                     c->head.id, prefix, name, key));
 }
 
 /* ---- changes ---- */
@@ -101,8 +101,8 @@ static void copy_item(struct collection *c, struct bytes place,
     struct bytes key;
 
     store_pace(c->store, STORE_WORK_SEARCH + place.size / STORE_WORK_BYTES);
-    if (succeeded(c, elements_key(&c->store->element_key, c->head.id, place,
-                                  none, &key))) {
+    if (succeeded(c, elements_key(c->store, &c->store->element_key, c->head.id,
+                                  place, none, &key))) {
         c->store->source = from;
         set_item(c, key, store_item_value(from), store_item_type(from));
         c->store->source = NULL;
@@ -322,8 +322,8 @@ static uint64_t rank_in(const struct collection *c, const struct tree *t,
 {
     struct bytes key;
 
-    return succeeded(
-               c, elements_key(&c->store->element_key, c->head.id, a, b, &key))
+    return succeeded(c, elements_key(c->store, &c->store->element_key,
+                                     c->head.id, a, b, &key))
                ? tree_rank(t, key) - first_rank(t, c->head.id)
                : 0;
 }

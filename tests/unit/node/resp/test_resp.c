@@ -344,7 +344,7 @@ static void test_resp_release_frees_large_arrays(void **state)
     resp_parser_init(&p, &resp_client_limits);
     assert_int_equal(resp_parse(&p, data, size, &used, &argc, &argv),
                      RESP_REQUEST);
-    assert_true(resp_memory(&p) >= 32 * N);
+    assert_true(resp_memory(&p) >= sizeof *argv * N);
     resp_release(&p);
     assert_int_equal(resp_memory(&p), 0);
     resp_parser_close(&p);
@@ -388,7 +388,7 @@ static void test_resp_announced_count_allocates_nothing(void **state)
     assert_int_equal(resp_parse(&p, (const uint8_t *)input, sizeof input - 1,
                                 &used, &argc, &argv),
                      RESP_MORE);
-    assert_in_range(p.n_spans_cap, 1, 8);
+    assert_in_range(p.n_argv_cap, 1, 8);
     resp_parser_close(&p);
 }
 
