@@ -1,8 +1,9 @@
 /* What clients of Redis Sentinel expect besides the replies of
  * node/report/sentinel.c.
  *
- * SENTINEL waits for a leader, at most SENTINEL_WAIT_MS: clients that ask right
- * after a failure then need not ask again.
+ * SENTINEL waits for a leader, until SENTINEL_WAIT_MS after this node has lost
+ * it: clients that ask right after a failure then need not ask again. A node
+ * that stays cut off answers at once, so that they ask another.
  *
  * The message of +switch-master is
  * "<name> <old host> <old port> <new host> <new port>". */
@@ -11,23 +12,14 @@
 #include "node/admin/admin.h"
 #include "node/client/pubsub.h"
 
-struct sentinel {
-    struct operation operation;
-    uint64_t deadline_ms;
-};
-
-static struct sentinel *sentinel_of(struct operation *o)
-{
-    return (struct sentinel *)o;
-}
-
 static void sentinel_poll(struct operation *o)
 {
     struct request *r = o->request;
     struct core *s = r->core;
+    uint64_t until_ms = s->admin->sentinel.wait_until_ms;
     if (replica_leader(s->replica) == 0 && !s->drained &&
-        core_now_ms(s) < sentinel_of(o)->deadline_ms) {
-        operation_due(o, sentinel_of(o)->deadline_ms);
+        core_now_ms(s) < until_ms) {
+        operation_due(o, until_ms);
         return;
     }
     s->local(s->local_ctx, r->command, r->resp3,
@@ -36,14 +28,24 @@ static void sentinel_poll(struct operation *o)
     operation_done(o);
 }
 
+static void note_leader(struct core *s)
+{
+    struct sentinel_state *state = &s->admin->sentinel;
+    if (s->replica != NULL && replica_leader(s->replica) != 0) {
+        state->wait_until_ms = 0;
+    } else if (state->wait_until_ms == 0) {
+        state->wait_until_ms = core_now_ms(s) + SENTINEL_WAIT_MS;
+    }
+}
+
 static void sentinel_begin(struct request *r)
 {
     struct operation *o;
-    o = operation_new(r, sizeof(struct sentinel), sentinel_poll, NULL);
+    note_leader(r->core);
+    o = operation_new(r, sizeof *o, sentinel_poll, NULL);
     if (o == NULL) {
         return;
     }
-    sentinel_of(o)->deadline_ms = core_now_ms(r->core) + SENTINEL_WAIT_MS;
     sentinel_poll(o);
 }
 
@@ -79,6 +81,7 @@ void sentinel_leader_changed(struct core *s)
 {
     struct sentinel_state *state = &s->admin->sentinel;
     uint64_t leader = s->replica != NULL ? replica_leader(s->replica) : 0;
+    note_leader(s);
     if (leader == 0 || leader == state->leader_id ||
         s->options.client_address == NULL) {
         return;

@@ -47,6 +47,10 @@ static void test_sentinel_waits_for_a_bounded_time(void **state)
     expect(n->a, "");
     pass(n, 1);
     expect(n->a, "-ERR none\r\n");
+    say(n->a, "SENTINEL MASTERS", "-ERR none\r\n"); /* not for each request */
+    changed(n, 7, 2);
+    changed(n, 8, 0);
+    say(n->a, "SENTINEL MASTERS", "");
 }
 
 static void test_sentinel_new_leader_is_published(void **state)
