@@ -10,7 +10,7 @@
 #include "node/admin/sentinel.h"
 
 #include "node/admin/admin.h"
-#include "node/client/pubsub.h"
+#include "node/client/publish.h"
 
 static void sentinel_poll(struct operation *o)
 {
@@ -71,7 +71,7 @@ static bool switch_master(struct core *s, uint64_t leader, bool external,
                   old.port, new.host, new.port);
     buffer_append(&message, "", 1);
     if (!message.failed) {
-        pubsub_publish(s, external, (const char *)buffer_data(&message));
+        publish_switch_master(s, external, (const char *)buffer_data(&message));
     }
     buffer_close(&message);
     return true;

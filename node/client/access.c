@@ -38,7 +38,7 @@ bool access_set_passwords(struct core *s, const struct passwords *p)
             access_hash(bytes_of(passwords[i]), hashes[i] + 2);
         }
     }
-    (void)snprintf(rules, sizeof rules, "on%s%s%s ~* +@all", hashes[0],
+    (void)snprintf(rules, sizeof rules, "on%s%s%s ~* &* +@all", hashes[0],
                    hashes[1], hashes[2]);
     changed = strcmp(rules, a->default_rules) != 0;
     memcpy(a->default_rules, rules, strlen(rules) + 1);
@@ -254,6 +254,13 @@ struct store_item *access_user_ref(const struct session *session)
                : NULL;
 }
 
+const struct rights *access_rights(const struct session *session)
+{
+    return client_of(session)->login.as == ACCESS_USER
+               ? &client_of(session)->login.user->rights
+               : NULL;
+}
+
 static bool allows_nobody(struct session *session,
                           const struct command *command, struct buffer *reply)
 {
@@ -333,6 +340,11 @@ bool access_allows(struct session *session, const struct command *command,
         s->stats.n_denied_key++;
         resp_error(reply, "NOPERM this user has no permissions to access one "
                           "of the keys used as arguments");
+        break;
+    case RIGHTS_NO_CHANNEL:
+        s->stats.n_denied_channel++;
+        resp_error(reply, "NOPERM this user has no permissions to access one "
+                          "of the channels used as arguments");
         break;
     case RIGHTS_TOO_SLOW:
         resp_error(reply, "ERR the keys take too long to match the patterns of "

@@ -40,7 +40,7 @@ struct access_user {
 
 /* Of all sessions. */
 struct access {
-    char default_rules[3 * (2 + ACCESS_HASH_SIZE) + 16];
+    char default_rules[3 * (2 + ACCESS_HASH_SIZE) + 24];
     bool has_password;
     struct list users;
     uint64_t logged_until_s; /* each line about a refused login adds 1 s */
@@ -77,6 +77,8 @@ void access_close(struct session *session);
 struct bytes access_user_name(const struct session *session);
 /* A reference to the item of its user; NULL: the default user. */
 struct store_item *access_user_ref(const struct session *session);
+/* Borrowed until the next event; NULL: the default user. */
+const struct rights *access_rights(const struct session *session);
 /* Whether the session may send a command that has passed command_check_form.
  * False after writing an error reply. */
 bool access_allows(struct session *session, const struct command *command,

@@ -39,7 +39,8 @@ static bool is_hash(struct bytes text)
 
 static const char *put_keyword(struct buffer *out, struct bytes rule)
 {
-    /* "": about channels and RESTORE; accepted, so that rules of Redis work. */
+    /* "": about selectors and RESTORE; accepted, so that rules of Redis work.
+     */
     static const char *const words[][2] = {{"ON", "on"},
                                            {"OFF", "off"},
                                            {"NOPASS", "nopass"},
@@ -49,8 +50,8 @@ static const char *put_keyword(struct buffer *out, struct bytes rule)
                                            {"ALLKEYS", "~*"},
                                            {"ALLCOMMANDS", "+@all"},
                                            {"NOCOMMANDS", "-@all"},
-                                           {"ALLCHANNELS", ""},
-                                           {"RESETCHANNELS", ""},
+                                           {"ALLCHANNELS", "&*"},
+                                           {"RESETCHANNELS", "resetchannels"},
                                            {"CLEARSELECTORS", ""},
                                            {"SANITIZE-PAYLOAD", ""},
                                            {"SKIP-SANITIZE-PAYLOAD", ""},
@@ -115,7 +116,8 @@ static const char *put_rule(struct buffer *out, struct bytes rule)
     case '%':
         return put_pattern(out, rule);
     case '&':
-        return NULL;
+        buffer_append(out, rule.data, rule.size);
+        return is_word(rule) ? NULL : "Syntax error";
     case '(':
         return "Selectors are not supported; create a user for each";
     default:
@@ -168,7 +170,9 @@ static bool set_user(struct session *session, uint32_t argc,
     }
     text = (struct bytes){buffer_data(&rules), buffer_size(&rules)};
     while (valid && user_next_rule(&text, &rule)) {
-        if (rule.size > 0) {
+        /* During an upgrade, rules about channels are ignored as in 0.2. */
+        if (rule.size > 0 &&
+            (session->core->old_node == 0 || !user_is_about_channels(rule))) {
             logged[n++] = rule;
         }
     }
@@ -258,7 +262,7 @@ static void get_user(struct request *r)
     resp_text(reply, "keys");
     reply_rules(reply, rules, USER_KEYS);
     resp_text(reply, "channels");
-    resp_text(reply, "&*");
+    reply_rules(reply, rules, USER_CHANNELS);
     resp_text(reply, "selectors");
     resp_array(reply, 0);
 }
@@ -298,8 +302,9 @@ static void dry_run(struct request *r)
     default:
         shown = resp_shown(key);
         (void)snprintf(text, sizeof text,
-                       "This user has no permissions to access the '%.*s' key",
-                       shown.size, shown.text);
+                       "This user has no permissions to access the '%.*s' %s",
+                       shown.size, shown.text,
+                       result == RIGHTS_NO_CHANNEL ? "channel" : "key");
         break;
     }
     resp_text(&r->reply, text);

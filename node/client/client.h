@@ -7,7 +7,8 @@
 #define NODE_CLIENT_CLIENT_H
 
 #include "node/client/access.h"
-#include "node/client/pubsub.h"
+#include "node/client/channel.h"
+#include "node/client/publish.h"
 #include "node/client/transaction.h"
 #include "node/client/wait.h"
 #include "node/client/watch.h"
@@ -18,12 +19,14 @@ struct client {
     struct access_login login;
     struct transaction_state transaction;
     struct watch_set watches;
-    struct pubsub pubsub;
+    struct subscriber subscriber;
 };
 
 /* What all clients share; core.clients points to it. */
 struct clients {
     struct access access;
+    struct channel_index channels;
+    struct publisher publisher;
     struct watch_table watches;
     struct wait_list waits;
 };

@@ -79,7 +79,7 @@ static void reset(struct session *session, struct buffer *reply)
     session_set_resp3(session, false);
     session_set_readonly(session, false);
     access_reset(session);
-    session_subscribe_close(session);
+    channel_unsubscribe_all(session);
     session_select(session, 0, 0);
     (void)session_set_label(session, SESSION_NAME, none);
     resp_simple(reply, "RESET");
@@ -123,13 +123,24 @@ static void put_memory(struct buffer *b, const struct session *of)
                   " obl=0 oll=0 omem=%zu tot-mem=%" PRIu64,
                   of->requests.bytes, multi, output,
                   of->requests.bytes + multi + client_of(of)->watches.bytes +
-                      output);
+                      client_of(of)->subscriber.bytes + output);
+}
+
+static bool is_subscriber(const struct session *of)
+{
+    return subscriber_count(&client_of(of)->subscriber) > 0;
+}
+
+static bool has_type(const struct session *of, struct bytes type)
+{
+    return command_is(type, is_subscriber(of) ? "PUBSUB" : "NORMAL");
 }
 
 static void put_client(struct buffer *b, const struct session *of)
 {
     uint64_t now = core_now_ms(of->core);
     const struct command_queue *q = client_of(of)->transaction.queue;
+    const uint64_t *n = client_of(of)->subscriber.n;
     char command[COMMAND_NAME_MAX] = "NULL";
     if (of->last_command != NULL) {
         (void)command_name_lower(of->last_command->name, command);
@@ -145,9 +156,10 @@ static void put_client(struct buffer *b, const struct session *of)
     buffer_printf(b, " age=%" PRIu64 " idle=%" PRIu64 " flags=%s db=%u",
                   (now - of->opened_ms) / 1000, (now - of->used_ms) / 1000,
                   q != NULL ? "x" : "N", of->db);
-    buffer_printf(b, " sub=%u psub=%u multi=%" PRId64 " watch=%" PRIu32,
-                  session_n_subscriptions(of, false),
-                  session_n_subscriptions(of, true),
+    buffer_printf(b,
+                  " sub=%" PRIu64 " psub=%" PRIu64 " ssub=%" PRIu64
+                  " multi=%" PRId64 " watch=%" PRIu32,
+                  n[CHANNEL_PLAIN], n[CHANNEL_PATTERN], n[CHANNEL_SHARD],
                   q != NULL ? (int64_t)q->n : -1, client_of(of)->watches.n);
     put_memory(b, of);
     buffer_printf(b, " cmd=%s", command);
@@ -157,14 +169,15 @@ static void put_client(struct buffer *b, const struct session *of)
     buffer_printf(b, " resp=%d\n", of->resp3 ? 3 : 2);
 }
 
-static bool is_listed(uint64_t id, uint32_t argc, const struct bytes *argv)
+static bool is_listed(const struct session *at, uint32_t argc,
+                      const struct bytes *argv)
 {
     int64_t n;
     if (argc > 2 && command_is(argv[2], "TYPE")) {
-        return command_is(argv[3], "NORMAL");
+        return has_type(at, argv[3]);
     }
     for (uint32_t i = 3; i < argc; i++) {
-        if (number_parse(argv[i], &n) && n > 0 && (uint64_t)n == id) {
+        if (number_parse(argv[i], &n) && n > 0 && (uint64_t)n == at->id) {
             return true;
         }
     }
@@ -190,7 +203,7 @@ static void list(struct session *session, uint32_t argc,
              link = link->previous) {
             struct session *at = LIST_ITEM(link, struct session, link);
             core_spend(s, SEARCH_STEPS * argc);
-            if (is_listed(at->id, argc, argv)) {
+            if (is_listed(at, argc, argv)) {
                 core_spend(s, LINE_STEPS);
                 put_client(&text, at);
             }
@@ -219,7 +232,7 @@ static bool is_meant(const struct session *at, const struct kill_filter *f)
            (f->local.data == NULL || bytes_is(f->local, at->local)) &&
            (f->user.data == NULL ||
             bytes_compare(f->user, access_user_name(at)) == 0) &&
-           (f->type.data == NULL || command_is(f->type, "NORMAL"));
+           (f->type.data == NULL || has_type(at, f->type));
 }
 
 /* Parse the arguments of CLIENT KILL. As in Redis, the form with options skips

@@ -10,6 +10,8 @@
 
 #include "node/client/access.h"
 #include "node/client/connection.h"
+#include "node/client/pubsub.h"
+#include "node/command/notify.h"
 #include "node/resp/resp.h"
 #include "node/session/core.h"
 #include "node/session/queue.h"
@@ -24,6 +26,24 @@ static bool is_text(const struct request *r)
            (r->command->code == COMMAND_CODE_CLUSTER &&
             (command_is(r->argv[1], "INFO") ||
              command_is(r->argv[1], "NODES")));
+}
+
+/* The function of CONFIG is for its log entry. */
+static bool runs_here(const struct command *c)
+{
+    return c->run != NULL && c->code != COMMAND_CODE_CONFIG;
+}
+
+static void set_for_all_nodes(struct session *session,
+                              const struct command *command, uint32_t argc,
+                              const struct bytes *argv)
+{
+    if (notify_check(argv[3], &session->core->scratch)) {
+        access_audit(session, argc, argv);
+        session_submit_gate(session, command, REQUEST_WRITE, NULL, argc, argv);
+    } else {
+        session_reply_scratch(session);
+    }
 }
 
 static void run_in_daemon(struct session *session, const struct request *r)
@@ -54,7 +74,9 @@ static void run(const struct request *r)
         session_client(session, r->command, r->argc, r->argv, output);
     } else if (r->command->code == COMMAND_CODE_SLOWLOG) {
         slowlog_command(s, r->argc, r->argv, output);
-    } else if (r->command->run != NULL) {
+    } else if (r->command->code == COMMAND_CODE_PUBSUB) {
+        pubsub_describe(s, r->argc, r->argv, output);
+    } else if (runs_here(r->command)) {
         (void)session_run_command(s, r->command, r->argc, r->argv, r->db, 0,
                                   r->resp3, output);
     } else {
@@ -76,7 +98,10 @@ static void submit(struct session *session, const struct command *command,
     if (command->code == COMMAND_CODE_CLIENT &&
         !session_client_searches(argv)) {
         connection_handler.submit(session, command, argc, argv);
-    } else if (command->run != NULL && command->code != COMMAND_CODE_COMMAND) {
+    } else if (command->code == COMMAND_CODE_CONFIG &&
+               notify_is_set_by(argc, argv)) {
+        set_for_all_nodes(session, command, argc, argv);
+    } else if (runs_here(command) && command->code != COMMAND_CODE_COMMAND) {
         (void)session_run_command(s, command, argc, argv, session->db, 0,
                                   session->resp3, &s->scratch);
         if (session->resp3) {

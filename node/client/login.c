@@ -4,6 +4,7 @@
 
 #include "node/client/client.h"
 #include "node/client/connection.h"
+#include "node/client/pubsub.h"
 #include "node/resp/resp.h"
 #include "node/session/queue.h"
 
@@ -138,6 +139,9 @@ void login_users_changed(struct core *s, bool replaced)
     LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
         if (access_revoke(at)) {
             session_abort_queue(at);
+            if (!pubsub_is_allowed(at)) {
+                session_kill(at);
+            }
         }
     }
 }

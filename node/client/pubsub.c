@@ -1,185 +1,136 @@
-/* SUBSCRIBE and PSUBSCRIBE, which exist for the event +switch-master.
- *
- * Messages are queued after the replies to earlier requests, so that a client
- * that speaks RESP2 never takes one for a reply. */
 #include "node/client/pubsub.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "node/client/client.h"
+#include "node/command/glob.h"
 #include "node/resp/resp.h"
 #include "node/session/queue.h"
 
-struct subscription {
-    struct list_link link;
-    bool is_pattern;
-    struct bytes name; /* in the same allocation */
-};
+enum { LIST_STEPS_MAX = 16 * 1000 * 1000 }; /* as for KEYS */
 
-/* ---- subscriptions ---- */
+/* ---- subscribing ---- */
 
-static struct list *subscriptions_of(const struct session *session)
+/* left: subscriptions that are about to end. name.data NULL: none. */
+static void put_change(struct request *r, struct bytes name, uint64_t left)
 {
-    return &client_of(session)->pubsub.subscriptions;
-}
-
-/* NULL: there is no such subscription. */
-static struct subscription *find(struct session *session, bool is_pattern,
-                                 struct bytes name)
-{
-    LIST_FOR_EACH (struct subscription, at, subscriptions_of(session), link) {
-        if (at->is_pattern == is_pattern && at->name.size == name.size &&
-            memcmp(at->name.data, name.data, name.size) == 0) {
-            return at;
-        }
-    }
-    return NULL;
-}
-
-unsigned session_n_subscriptions(const struct session *session, bool is_pattern)
-{
-    unsigned n = 0;
-    LIST_FOR_EACH (struct subscription, at, subscriptions_of(session), link) {
-        n += at->is_pattern == is_pattern;
-    }
-    return n;
-}
-
-static unsigned count(const struct session *session)
-{
-    return session_n_subscriptions(session, false) +
-           session_n_subscriptions(session, true);
-}
-
-static void put_push(const struct session *session, size_t n,
-                     struct buffer *reply)
-{
-    if (session->resp3) {
-        buffer_printf(reply, ">%zu\r\n", n);
-    } else {
-        resp_array(reply, n);
-    }
-}
-
-static void put_change(const struct session *session, const char *what,
-                       struct bytes name, struct buffer *reply)
-{
-    put_push(session, 3, reply);
-    resp_text(reply, what);
-    if (name.data != NULL) {
-        resp_bulk(reply, name.data, name.size);
-    } else if (session->resp3) {
-        buffer_printf(reply, "_\r\n");
-    } else {
-        resp_null(reply);
-    }
-    resp_integer(reply, count(session));
-}
-
-static bool subscribe(struct session *session, bool is_pattern,
-                      struct bytes name)
-{
-    struct subscription *new;
-    if (find(session, is_pattern, name) != NULL) {
-        return true;
-    }
-    new = malloc(sizeof *new + name.size);
-    if (new == NULL || count(session) == SESSION_SUBSCRIPTIONS_MAX) {
-        free(new);
-        return false;
-    }
-    memcpy(new + 1, name.data, name.size);
-    *new = (struct subscription){
-        .is_pattern = is_pattern,
-        .name = {(const uint8_t *)(new + 1), name.size},
-    };
-    list_append(subscriptions_of(session), &new->link);
-    return true;
-}
-
-static void unsubscribe(struct session *session, const char *what,
-                        struct subscription *old, struct buffer *reply)
-{
-    list_remove(subscriptions_of(session), &old->link);
-    put_change(session, what, old->name, reply);
-    free(old);
-}
-
-static void unsubscribe_all(struct session *session, const char *what,
-                            bool is_pattern, struct buffer *reply)
-{
-    struct list_link *next = subscriptions_of(session)->first;
-    size_t from = buffer_size(reply);
-    while (next != NULL) {
-        struct subscription *at = LIST_ITEM(next, struct subscription, link);
-        next = next->next;
-        if (at->is_pattern == is_pattern) {
-            unsubscribe(session, what, at, reply);
-        }
-    }
-    if (buffer_size(reply) == from) {
-        put_change(session, what, (struct bytes){NULL, 0}, reply);
-    }
-}
-
-static void execute(struct session *session, const struct command *command,
-                    uint32_t argc, const struct bytes *argv,
-                    struct buffer *reply)
-{
-    bool is_pattern = command->code == COMMAND_CODE_PSUBSCRIBE ||
-                      command->code == COMMAND_CODE_PUNSUBSCRIBE;
-    bool begins = command->code == COMMAND_CODE_SUBSCRIBE ||
-                  command->code == COMMAND_CODE_PSUBSCRIBE;
+    const struct subscriber *own = &client_of(r->session)->subscriber;
+    uint64_t n = channels_kind(r->command) == CHANNEL_SHARD
+                     ? own->n[CHANNEL_SHARD]
+                     : own->n[CHANNEL_PLAIN] + own->n[CHANNEL_PATTERN];
     char what[COMMAND_NAME_MAX];
-    (void)command_name_lower(command->name, what);
-    if (argc == 1) {
-        unsubscribe_all(session, what, is_pattern, reply);
+
+    (void)command_name_lower(r->command->name, what);
+    publish_put_head(r->session, 3, &r->reply);
+    resp_text(&r->reply, what);
+    if (name.data != NULL) {
+        resp_bulk(&r->reply, name.data, name.size);
+    } else if (r->resp3) {
+        buffer_printf(&r->reply, "_\r\n");
+    } else {
+        resp_null(&r->reply);
     }
-    for (uint32_t i = 1; i < argc; i++) {
-        struct subscription *at = find(session, is_pattern, argv[i]);
-        if (!begins && at != NULL) {
-            unsubscribe(session, what, at, reply);
-        } else if (begins && !subscribe(session, is_pattern, argv[i])) {
-            resp_errorf(reply, "ERR more than %d subscriptions",
-                        SESSION_SUBSCRIPTIONS_MAX);
+    resp_integer(&r->reply, (int64_t)(n - left));
+    core_spend(r->core, (uint64_t)4 * SERVICE_ARGUMENT_STEPS);
+}
+
+static bool is_for_sentinel(const struct request *r)
+{
+    const struct rights *rights = access_rights(r->session);
+
+    return channels_are_for_sentinel(r->command, r->argc, r->argv,
+                                     rights == NULL ||
+                                         rights->channels.size > 0);
+}
+
+static void subscribe(struct request *r)
+{
+    bool for_sentinel = is_for_sentinel(r);
+
+    for (uint32_t i = 1; i < r->argc; i++) {
+        if (!channel_subscribe(r->session, channels_kind(r->command),
+                               r->argv[i], for_sentinel)) {
+            resp_error(&r->reply, "BUSY too many subscriptions in this node "
+                                  "(--client-memory-bytes); retry");
             return;
-        } else {
-            put_change(session, what, argv[i], reply);
         }
+        put_change(r, r->argv[i], 0);
+    }
+}
+
+static void unsubscribe(struct request *r)
+{
+    enum channel_kind kind = channels_kind(r->command);
+    struct list_link *next =
+        client_of(r->session)->subscriber.subscriptions[kind].first;
+
+    if (r->argc == 1 && next == NULL) {
+        put_change(r, (struct bytes){NULL, 0}, 0);
+    }
+    while (r->argc == 1 && next != NULL) {
+        struct subscription *s =
+            LIST_ITEM(next, struct subscription, session_link);
+        next = next->next;
+        put_change(r, s->channel->name, 1);
+        channel_unsubscribe(s);
+    }
+    for (uint32_t i = 1; i < r->argc; i++) {
+        struct subscription *s =
+            channel_subscription(r->session, kind, r->argv[i]);
+        if (s != NULL) {
+            channel_unsubscribe(s);
+        }
+        put_change(r, r->argv[i], 0);
     }
 }
 
 static void submit(struct session *session, const struct command *command,
                    uint32_t argc, const struct bytes *argv)
 {
-    execute(session, command, argc, argv, &session->core->scratch);
-    session_reply_scratch(session);
+    session_submit_gate(session, command, REQUEST_LATER, &pubsub_handler, argc,
+                        argv);
 }
 
-const struct handler pubsub_handler = {.submit = submit};
-
-void session_subscribe_close(struct session *session)
+static void begin(struct request *r)
 {
-    struct list *all = subscriptions_of(session);
-    while (!list_is_empty(all)) {
-        free(LIST_ITEM(list_pop(all), struct subscription, link));
+    if (channels_subscribes(r->command) && !is_for_sentinel(r)) {
+        request_ask(r);
+    } else {
+        request_skip_barrier(r);
     }
 }
+
+static bool confirmed(struct request *r)
+{
+    (channels_subscribes(r->command) ? subscribe : unsubscribe)(r);
+    request_done(r);
+    return true;
+}
+
+const struct handler pubsub_handler = {
+    .submit = submit,
+    .begin = begin,
+    .confirmed = confirmed,
+    .passes_snapshot = true,
+};
 
 bool session_subscribed(struct session *session, const struct command *command,
                         uint32_t argc, const struct bytes *argv,
                         struct buffer *reply)
 {
-    char name[COMMAND_NAME_MAX];
-    if (list_is_empty(subscriptions_of(session)) || session->resp3) {
+    char name[COMMAND_FULL_NAME_MAX];
+
+    if (subscriber_count(&client_of(session)->subscriber) == 0 ||
+        session->resp3) {
         return false;
     }
     switch (command->code) {
     case COMMAND_CODE_SUBSCRIBE:
     case COMMAND_CODE_PSUBSCRIBE:
+    case COMMAND_CODE_SSUBSCRIBE:
     case COMMAND_CODE_UNSUBSCRIBE:
     case COMMAND_CODE_PUNSUBSCRIBE:
+    case COMMAND_CODE_SUNSUBSCRIBE:
     case COMMAND_CODE_QUIT:
     case COMMAND_CODE_RESET:
         return false;
@@ -190,48 +141,117 @@ bool session_subscribed(struct session *session, const struct command *command,
                   argc > 1 ? argv[1].size : 0);
         return true;
     default:
-        (void)command_name_lower(command->name, name);
         resp_errorf(reply,
                     "ERR Can't execute '%s': only (P|S)SUBSCRIBE / "
                     "(P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in "
                     "this context",
-                    name);
+                    command_called_name(command, argc, argv, name));
         return true;
     }
 }
 
-/* ---- +switch-master ---- */
-
-static void publish(struct session *session, const char *message)
+bool pubsub_is_allowed(const struct session *session)
 {
-    const struct bytes event = bytes_of(COMMAND_EVENT_SWITCH);
-    struct buffer *out = &session->core->scratch;
-    buffer_clear(out);
-    LIST_FOR_EACH (struct subscription, at, subscriptions_of(session), link) {
-        if (at->is_pattern) {
-            put_push(session, 4, out);
-            resp_text(out, "pmessage");
-            resp_bulk(out, at->name.data, at->name.size);
-        } else if (at->name.size == event.size &&
-                   memcmp(at->name.data, event.data, event.size) == 0) {
-            put_push(session, 3, out);
-            resp_text(out, "message");
-        } else {
-            continue;
+    const struct rights *rights = access_rights(session);
+    const struct subscriber *own = &client_of(session)->subscriber;
+
+    for (unsigned kind = 0; rights != NULL && kind < CHANNEL_KINDS; kind++) {
+        LIST_FOR_EACH (struct subscription, s, &own->subscriptions[kind],
+                       session_link) {
+            uint64_t n_steps = 0;
+            if (!s->is_for_sentinel &&
+                !rights_allow_channel(rights, s->channel->name,
+                                      kind == CHANNEL_PATTERN, &n_steps)) {
+                return false;
+            }
         }
-        resp_bulk(out, event.data, event.size);
-        resp_text(out, message);
     }
-    if (buffer_size(out) > 0) {
-        session_reply_scratch(session);
+    return true;
+}
+
+/* ---- PUBSUB ---- */
+
+/* pattern NULL: all. */
+static void list_channels(struct core *s, enum channel_kind kind,
+                          const struct bytes *pattern, struct buffer *reply)
+{
+    struct buffer names;
+    uint64_t n = 0, n_steps = 0;
+
+    buffer_init(&names);
+    LIST_FOR_EACH (struct channel, c, &s->clients->channels.by_kind[kind],
+                   kind_link) {
+        if (c->n > 0 && (pattern == NULL ||
+                         glob_match(*pattern, c->name, false, &n_steps))) {
+            resp_bulk(&names, c->name.data, c->name.size);
+            n_steps += c->name.size;
+            n++;
+        }
+        n_steps += COMMAND_VISIT_STEPS;
+        if (n_steps > LIST_STEPS_MAX) {
+            break;
+        }
+    }
+    core_spend(s, n_steps < LIST_STEPS_MAX ? n_steps : LIST_STEPS_MAX);
+    if (n_steps > LIST_STEPS_MAX) {
+        resp_error(reply, "ERR too many channels; use PUBSUB NUMSUB");
+    } else {
+        resp_array(reply, n);
+        buffer_move(reply, &names);
+    }
+    buffer_close(&names);
+}
+
+static void count_subscribers(const struct core *s, enum channel_kind kind,
+                              uint32_t n, const struct bytes *names,
+                              struct buffer *reply)
+{
+    resp_array(reply, (size_t)2 * n);
+    for (uint32_t i = 0; i < n; i++) {
+        const struct channel *c =
+            channel_find(&s->clients->channels, kind, names[i]);
+        resp_bulk(reply, names[i].data, names[i].size);
+        resp_integer(reply, c != NULL ? (int64_t)c->n : 0);
     }
 }
 
-void pubsub_publish(struct core *s, bool external, const char *message)
+static void help(struct buffer *reply)
 {
-    LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
-        if (at->external == external && !list_is_empty(subscriptions_of(at))) {
-            publish(at, message);
-        }
+    static const char *const lines[] = {
+        "PUBSUB <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
+        "CHANNELS [<pattern>]",
+        "    List the channels that have subscribers on this node.",
+        "NUMPAT",
+        "    Return the number of patterns that have some.",
+        "NUMSUB [<channel> ...]",
+        "    Count the subscribers of channels on this node.",
+        "SHARDCHANNELS [<pattern>]",
+        "    As CHANNELS, for SSUBSCRIBE.",
+        "SHARDNUMSUB [<shardchannel> ...]",
+        "    As NUMSUB, for SSUBSCRIBE.",
+        "HELP",
+        "    Prints this help.",
+    };
+
+    resp_lines(reply, lines, sizeof lines / sizeof *lines);
+}
+
+void pubsub_describe(struct core *s, uint32_t argc, const struct bytes *argv,
+                     struct buffer *reply)
+{
+    const struct bytes *pattern = argc > 2 ? &argv[2] : NULL;
+
+    if (command_is(argv[1], "CHANNELS")) {
+        list_channels(s, CHANNEL_PLAIN, pattern, reply);
+    } else if (command_is(argv[1], "SHARDCHANNELS")) {
+        list_channels(s, CHANNEL_SHARD, pattern, reply);
+    } else if (command_is(argv[1], "NUMSUB")) {
+        count_subscribers(s, CHANNEL_PLAIN, argc - 2, argv + 2, reply);
+    } else if (command_is(argv[1], "SHARDNUMSUB")) {
+        count_subscribers(s, CHANNEL_SHARD, argc - 2, argv + 2, reply);
+    } else if (command_is(argv[1], "NUMPAT")) {
+        resp_integer(reply, (int64_t)s->clients->channels.n[CHANNEL_PATTERN]);
+    } else {
+        help(reply);
     }
 }

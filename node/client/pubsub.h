@@ -1,34 +1,26 @@
-/* The subscriptions of a session, and messages to subscribers.
+/* The commands of publish/subscribe.
+ *
+ * A subscription begins after the read barrier, so that entries which a node
+ * still has to catch up on deliver nothing. No requests are accepted until it
+ * is answered, because it decides which are allowed.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_PUBSUB_H
 #define NODE_CLIENT_PUBSUB_H
 
 #include "node/session/request.h"
-#include "util/list.h"
 
-enum { SESSION_SUBSCRIPTIONS_MAX = 16 };
+extern const struct handler pubsub_handler; /* the six that (un)subscribe */
 
-/* Of a session. */
-struct pubsub {
-    struct list subscriptions; /* oldest first */
-};
-
-/* (P)SUBSCRIBE and (P)UNSUBSCRIBE. */
-extern const struct handler pubsub_handler;
-
-/* The number of subscriptions to channels, or to patterns. */
-unsigned session_n_subscriptions(const struct session *session,
-                                 bool is_pattern);
-/* End all subscriptions. */
-void session_subscribe_close(struct session *session);
 /* Answer a command that has another reply, or is refused, because the client
  * speaks RESP2 and has subscriptions. Returns false for all others. */
 bool session_subscribed(struct session *session, const struct command *command,
                         uint32_t argc, const struct bytes *argv,
                         struct buffer *reply);
-/* Send a message of +switch-master to all subscribers that are external, or to
- * the others. It is borrowed. */
-void pubsub_publish(struct core *s, bool external, const char *message);
+/* Whether its user still has the rights to all its channels. */
+bool pubsub_is_allowed(const struct session *session);
+/* Execute PUBSUB, which describes the subscriptions on this node. */
+void pubsub_describe(struct core *s, uint32_t argc, const struct bytes *argv,
+                     struct buffer *reply);
 
 #endif

@@ -281,6 +281,9 @@ static int exec_propose(struct request *r)
     p.kind = PROPOSAL_TRANSACTION;
     p.db = r->db;
     p.needs_trial = (q->flags & COMMAND_TRIAL) != 0;
+    if ((q->flags & COMMAND_PUBLISHES) != 0) {
+        request_await_apply(r); /* it counts the subscribers of this node */
+    }
     if (q->user != NULL) {
         p.user = store_item_key(q->user);
     }

@@ -31,6 +31,8 @@ enum {
 #define NEW_READ (COMMAND_NEW | COMMAND_READ)
 #define NEW_WRITE (COMMAND_NEW | COMMAND_WRITE)
 #define SCRIPTING (NEW_WRITE | COMMAND_TRIAL | COMMAND_MAY_REPLICATE)
+#define PUBLISHING                                                             \
+    (NEW_WRITE | COMMAND_PUBLISHES | COMMAND_MAY_REPLICATE | COMMAND_LONG)
 #define command_none NULL
 #define command_check_none NULL
 
@@ -275,7 +277,7 @@ bool command_is_new(const struct command *c, uint32_t argc,
                     const struct bytes *argv)
 {
     return (c->flags & COMMAND_NEW) != 0 ||
-           ((c->flags & COMMAND_DUMPED) != 0 &&
+           ((c->flags & (COMMAND_DUMPED | COMMAND_USERS)) != 0 &&
             command_effects(c, argc, argv).is_new);
 }
 

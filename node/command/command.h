@@ -26,7 +26,7 @@ enum command_flags {
     COMMAND_NEW = 1 << 5,
     /* A write that only reads if it has no optional argument. */
     COMMAND_BARE_READ = 1 << 6,
-    COMMAND_USERS = 1 << 7,  /* local, but its changes of users are logged */
+    COMMAND_USERS = 1 << 7,  /* local, but logs changes of users or settings */
     COMMAND_RANDOM = 1 << 8, /* uses command_env.random */
     COMMAND_DUMPED = 1 << 9, /* takes a value with the frame of DUMP */
     /* Access. */
@@ -50,7 +50,8 @@ enum command_flags {
     COMMAND_TRIAL = 1 << 24,
     COMMAND_NO_TRIAL = 1 << 25, /* a write that cannot be undone */
     /* With COMMAND_WRITE: it changes no key itself, and is not in @write. */
-    COMMAND_MAY_REPLICATE = 1 << 26
+    COMMAND_MAY_REPLICATE = 1 << 26,
+    COMMAND_PUBLISHES = 1 << 27 /* sends a message to the channel argv[1] */
 };
 
 /* What a command does with a key. 0: it reads only facts about the value. */
@@ -92,7 +93,6 @@ enum {
     COMMAND_NAME_MAX = 32,          /* with NUL */
     COMMAND_FULL_NAME_MAX = 64,     /* "config|get", with NUL */
     COMMAND_CLIENT_NAME_MAX = 1024, /* bytes, also for the values of SETINFO */
-    COMMAND_CHANNEL_MAX = 64,       /* bytes, also of a pattern */
     /* Costs, see n_steps */
     COMMAND_VISIT_STEPS = 16, /* of visiting a key */
     COMMAND_STEP_BYTES = 16   /* bytes processed in one step */
@@ -105,9 +105,6 @@ enum {
 /* As in Redis. */
 #define COMMAND_ERROR_MEMORY                                                   \
     "OOM command not allowed when used memory > 'maxmemory'."
-
-/* The event that is published when another node leads. */
-#define COMMAND_EVENT_SWITCH "+switch-master"
 
 struct command;
 struct command_env;
@@ -137,6 +134,8 @@ struct command_env {
     uint64_t n_work;   /* see COMMAND_WORK_MAX. Added to. */
     /* Out: the work done, in steps of matching a byte. Added to. */
     uint64_t n_steps;
+    /* Out: bytes of replies that differ between nodes. Added to. */
+    uint64_t n_local_bytes;
     uint64_t n_processed;      /* bytes, see COMMAND_PROCESSED_MAX. Added to. */
     uint64_t n_hits, n_misses; /* out: keys looked up. Added to. */
     /* The reply may contain RESP3 maps, sets and doubles. Null is converted

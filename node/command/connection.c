@@ -2,7 +2,6 @@
  * checks of those that higher layers execute. */
 #include <string.h>
 
-#include "node/command/glob.h"
 #include "node/command/internal.h"
 #include "node/resp/number.h"
 
@@ -193,42 +192,6 @@ bool command_check_hello(uint32_t argc, const struct bytes *argv,
         }
     }
     return true;
-}
-
-/* Only events of Sentinel are published. A subscription to anything else would
- * wait forever, so it is an error. */
-static bool check_channels(uint32_t argc, const struct bytes *argv,
-                           bool patterns, struct buffer *reply)
-{
-    const struct bytes event = bytes_of(COMMAND_EVENT_SWITCH);
-
-    for (uint32_t i = 1; i < argc; i++) {
-        struct bytes name = argv[i];
-        bool known = name.size > 0 && name.size <= COMMAND_CHANNEL_MAX &&
-                     (patterns ? glob_match(name, event, false, NULL)
-                               : name.data[0] == '+' || name.data[0] == '-');
-        if (!known) {
-            struct resp_shown shown = resp_shown(name);
-            resp_errorf(reply,
-                        "ERR cannot subscribe to '%.*s': there is no PUBLISH, "
-                        "only the Sentinel event " COMMAND_EVENT_SWITCH,
-                        shown.size, shown.text);
-            return false;
-        }
-    }
-    return true;
-}
-
-bool command_check_subscribe(uint32_t argc, const struct bytes *argv,
-                             struct buffer *reply)
-{
-    return check_channels(argc, argv, false, reply);
-}
-
-bool command_check_psubscribe(uint32_t argc, const struct bytes *argv,
-                              struct buffer *reply)
-{
-    return check_channels(argc, argv, true, reply);
 }
 
 static bool check_setinfo(const struct bytes *argv, struct buffer *reply)

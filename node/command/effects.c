@@ -102,7 +102,7 @@ static int get_effect(struct byte_reader *r, struct bytes *argv,
 int effects_decode(struct byte_reader *r, struct effects *out)
 {
     memset(out, 0, sizeof *out);
-    if (!encoding_get_bytes(r, &out->reply)) {
+    if (!encoding_get_bytes(r, &out->reply) || out->reply.size == 0) {
         return ERR_CORRUPT;
     }
     out->list = (struct bytes){r->at, byte_left(r)};

@@ -19,7 +19,8 @@
 /* The optional fields of rows. */
 command_effects_cb command_effects_bitfield, command_effects_restore,
     command_effects_set, command_effects_setbit, command_effects_setrange;
-command_effects_cb command_effects_object;
+command_effects_cb command_effects_acl, command_effects_config,
+    command_effects_object;
 /* argv[2], if present, is the number of elements in the reply. */
 command_effects_cb command_effects_counted;
 /* LMPOP and ZMPOP: counted keys, a direction, and COUNT. */
@@ -53,7 +54,7 @@ extern const struct command_subcommand command_subcommands_acl[],
     command_subcommands_slowlog[];
 
 extern const struct command_subcommand command_subcommands_function[],
-    command_subcommands_object[];
+    command_subcommands_object[], command_subcommands_pubsub[];
 
 /* ---- the store ---- */
 

@@ -9,8 +9,8 @@
  * code    the command in log entries. Never change or reuse a code, even if its
  *         command is removed. Next: 172; 228 for a command that is never logged.
  * arity   the number of arguments with the name; negative: the minimum
- * flags   enum command_flags; NEW_READ, NEW_WRITE and SCRIPTING include
- *         COMMAND_NEW
+ * flags   enum command_flags; NEW_READ, NEW_WRITE, SCRIPTING and PUBLISHING
+ *         include COMMAND_NEW
  * categories   enum category, except those that follow from the flags
  * keys    NO_KEYS, KEY(access) for the first argument, or KEYS(first, last,
  *         step, access to the first key, access to the others). last -1 is the
@@ -33,7 +33,7 @@ COMMAND(69, ACL, -2,
         COMMAND_LOCAL | COMMAND_USERS | COMMAND_SECRET | COMMAND_NO_TRIAL, 0,
         NO_KEYS, SMALL, NOTHING, acl, acl, "server", "6.0.0",
         "Create, change, delete and show users",
-        .subcommands = command_subcommands_acl)
+        .effects = command_effects_acl, .subcommands = command_subcommands_acl)
 COMMAND(24, APPEND, 3, COMMAND_WRITE, CATEGORY_STRING | CATEGORY_FAST,
         KEY(W), SMALL, ARGS, none, append, "string", "2.0.0",
         "Add bytes to the end of a string")
@@ -74,9 +74,11 @@ COMMAND(200, CONCORDKV, -2, COMMAND_LOCAL | COMMAND_ADMIN, 0,
         NO_KEYS, SMALL, NOTHING, none, none, "server", "1.0.0",
         "Operate the cluster: members, leader, compaction and backup",
         .subcommands = command_subcommands_concordkv)
-COMMAND(5, CONFIG, -2, COMMAND_LOCAL | COMMAND_AFTER_EXEC | COMMAND_SECRET, 0,
-        NO_KEYS, SMALL, NOTHING, subcommand, none, "server", "2.0.0",
+COMMAND(5, CONFIG, -2,
+        COMMAND_LOCAL | COMMAND_AFTER_EXEC | COMMAND_SECRET | COMMAND_USERS, 0,
+        NO_KEYS, SMALL, NOTHING, subcommand, config, "server", "2.0.0",
         "Show and change the options of this node",
+        .effects = command_effects_config,
         .subcommands = command_subcommands_config)
 COMMAND(40, COPY, -3, COMMAND_WRITE | COMMAND_LONG, CATEGORY_KEYSPACE,
         KEYS(1, 2, 1, R, W), SMALL, COPY, copy, copy, "generic", "6.2.0",
@@ -345,11 +347,17 @@ COMMAND(52, PSETEX, 4, COMMAND_WRITE, CATEGORY_STRING,
         "Write a string that expires after a number of milliseconds")
 COMMAND(218, PSUBSCRIBE, -2, COMMAND_LOCAL, CATEGORY_PUBSUB,
         NO_KEYS, SMALL, NOTHING, psubscribe, none, "pubsub", "2.0.0",
-        "Receive changes of the leader, by a pattern that matches +switch- "
-        "master")
+        "Receive the messages of channels that match patterns")
 COMMAND(53, PTTL, 2, COMMAND_READ, CATEGORY_KEYSPACE | CATEGORY_FAST,
         KEY(R), SMALL, NOTHING, none, pttl, "generic", "2.6.0",
         "Return the milliseconds until a key expires")
+COMMAND(189, PUBLISH, 3, PUBLISHING, CATEGORY_PUBSUB | CATEGORY_FAST,
+        NO_KEYS, SMALL, NOTHING, publish, publish, "pubsub", "2.0.0",
+        "Send a message to the subscribers on all nodes")
+COMMAND(234, PUBSUB, -2, COMMAND_LOCAL | COMMAND_AFTER_EXEC, CATEGORY_PUBSUB,
+        NO_KEYS, SMALL, NOTHING, pubsub, none, "pubsub", "2.8.0",
+        "Show the channels and subscribers of this node",
+        .subcommands = command_subcommands_pubsub)
 COMMAND(219, PUNSUBSCRIBE, -1, COMMAND_LOCAL, CATEGORY_PUBSUB,
         NO_KEYS, SMALL, NOTHING, none, none, "pubsub", "2.0.0",
         "End subscriptions of PSUBSCRIBE")
@@ -490,6 +498,9 @@ COMMAND(118, SPOP, -2, NEW_WRITE | COMMAND_RANDOM, CATEGORY_SET | CATEGORY_FAST,
         KEY(RW), ELEMENTS, NOTHING, spop, spop, "set", "1.0.0",
         "Take members from a set at random",
         .effects = command_effects_counted)
+COMMAND(190, SPUBLISH, 3, PUBLISHING, CATEGORY_PUBSUB | CATEGORY_FAST,
+        NO_KEYS, SMALL, NOTHING, publish, publish, "pubsub", "7.0.0",
+        "Send a message to a shard channel")
 COMMAND(119, SRANDMEMBER, -2, NEW_READ | COMMAND_RANDOM, CATEGORY_SET,
         KEY(R), ELEMENTS, NOTHING, none, srandmember, "set", "1.0.0",
         "Pick members of a set at random",
@@ -500,12 +511,15 @@ COMMAND(120, SREM, -3, NEW_WRITE, CATEGORY_SET | CATEGORY_FAST,
 COMMAND(121, SSCAN, -3, NEW_READ, CATEGORY_SET,
         KEY(R), VALUES, NOTHING, none, sscan, "set", "2.8.0",
         "Read a set one page at a time")
+COMMAND(232, SSUBSCRIBE, -2, COMMAND_LOCAL, CATEGORY_PUBSUB,
+        NO_KEYS, SMALL, NOTHING, subscribe, none, "pubsub", "7.0.0",
+        "Receive the messages of shard channels")
 COMMAND(23, STRLEN, 2, COMMAND_READ, CATEGORY_STRING | CATEGORY_FAST,
         KEY(META), SMALL, NOTHING, none, strlen, "string", "2.2.0",
         "Return the size of a string in bytes")
 COMMAND(216, SUBSCRIBE, -2, COMMAND_LOCAL, CATEGORY_PUBSUB,
         NO_KEYS, SMALL, NOTHING, subscribe, none, "pubsub", "2.0.0",
-        "Receive changes of the leader on the channel +switch-master")
+        "Receive the messages of channels")
 COMMAND(31, SUBSTR, 4, COMMAND_READ, CATEGORY_STRING,
         KEY(R), VALUES, NOTHING, getrange, getrange, "string", "1.0.0",
         "Another name for GETRANGE")
@@ -516,6 +530,9 @@ COMMAND(123, SUNIONSTORE, -3, NEW_WRITE, CATEGORY_SET,
         KEYS(1, -1, 1, W, R), SMALL, COLLECTION, none, sinterstore,
         "set", "1.0.0",
         "Replace a key with the result of SUNION")
+COMMAND(233, SUNSUBSCRIBE, -1, COMMAND_LOCAL, CATEGORY_PUBSUB,
+        NO_KEYS, SMALL, NOTHING, none, none, "pubsub", "7.0.0",
+        "End subscriptions of SSUBSCRIBE")
 COMMAND(58, SWAPDB, 3, COMMAND_WRITE | COMMAND_NO_TRIAL,
         CATEGORY_KEYSPACE | CATEGORY_FAST | CATEGORY_DANGEROUS,
         NO_KEYS, SMALL, NOTHING, swapdb, swapdb, "server", "4.0.0",

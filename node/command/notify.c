@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "node/command/internal.h"
+
 /* Letter i is the flag 1 << i. */
 static const char letters[] = "KEg$lshzxetdmn";
 
@@ -39,4 +41,67 @@ const char *notify_format(unsigned flags, char out[NOTIFY_TEXT_MAX])
     }
     out[n] = '\0';
     return out;
+}
+
+/* ---- the setting: an item of STORE_SETTINGS, with the flags as u32 ---- */
+
+unsigned notify_setting(struct store *store)
+{
+    const struct store_item *item =
+        store_get(store, STORE_SETTINGS, bytes_of(NOTIFY_SETTING));
+    struct byte_reader r;
+
+    if (item == NULL) {
+        return 0;
+    }
+    r = byte_reader(store_item_value(item).data, store_item_value(item).size);
+    return byte_get_u32(&r);
+}
+
+bool notify_is_set_by(uint32_t argc, const struct bytes *argv)
+{
+    return argc == 4 && command_is(argv[1], "SET") &&
+           command_is(argv[2], "NOTIFY-KEYSPACE-EVENTS");
+}
+
+bool notify_check(struct bytes text, struct buffer *reply)
+{
+    unsigned flags;
+
+    if (!notify_parse(text, &flags)) {
+        resp_error(reply, "ERR CONFIG SET failed (possibly related to argument "
+                          "'" NOTIFY_SETTING "') - Invalid event class "
+                          "character. Use 'Ag$lshzxeKEtmdn'.");
+        return false;
+    }
+    return true;
+}
+
+void command_effects_config(uint32_t argc, const struct bytes *argv,
+                            struct command_effects *effects)
+{
+    effects->is_new = notify_is_set_by(argc, argv);
+}
+
+/* The daemon executes all other forms. */
+void command_config(struct command_env *env, uint32_t argc,
+                    const struct bytes *argv, struct buffer *reply)
+{
+    uint8_t value[4];
+    struct byte_writer w = byte_writer(value, sizeof value);
+    unsigned flags;
+
+    if (!notify_is_set_by(argc, argv) || !notify_parse(argv[3], &flags)) {
+        resp_error(reply, command_error_syntax);
+        return;
+    }
+    byte_put_u32(&w, flags);
+    if (flags == notify_setting(env->store) ||
+        command_stored(
+            env,
+            store_set(env->store, STORE_SETTINGS, bytes_of(NOTIFY_SETTING),
+                      (struct bytes){value, sizeof value}, STORE_STRING, 0),
+            reply)) {
+        resp_simple(reply, "OK");
+    }
 }

@@ -52,6 +52,14 @@ static inline void command_notify(const struct command_env *env,
     }
 }
 
+#define NOTIFY_SETTING "notify-keyspace-events"
+
+/* The flags that CONFIG SET has stored for all nodes. */
+unsigned notify_setting(struct store *store);
+/* Whether these arguments of CONFIG set them, and nothing else. */
+bool notify_is_set_by(uint32_t argc, const struct bytes *argv);
+/* False after writing the error reply of CONFIG SET. */
+bool notify_check(struct bytes text, struct buffer *reply);
 /* False: a letter is unknown. */
 bool notify_parse(struct bytes text, unsigned *flags);
 /* As CONFIG GET of Redis shows them. Returns out. */

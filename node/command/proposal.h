@@ -85,7 +85,7 @@ bool proposal_calls(const struct proposal *p, unsigned flag);
 bool proposal_needs_trial(const void *payload, size_t size);
 /* Whether the previous release cannot apply an encoded proposal. */
 bool proposal_is_new(const void *payload, size_t size);
-/* Whether it is ACL SETUSER or DELUSER. */
+/* Whether it is ACL SETUSER or DELUSER, or changes a setting. */
 bool proposal_changes_users(const struct proposal *p);
 /* What a decoded proposal can add to the data beyond its own size, at most.
  * Nothing if a trial has checked or will check it. Changes argv likewise. */

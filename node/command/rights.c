@@ -4,6 +4,7 @@
 
 #include "node/command/absent.h"
 #include "node/command/category.h"
+#include "node/command/channels.h"
 #include "node/command/glob.h"
 #include "node/command/user.h"
 
@@ -131,6 +132,7 @@ void rights_init(struct rights *r, struct bytes rules)
         }
     }
     r->keys = user_rules_of(rules, USER_KEYS);
+    r->channels = user_rules_of(rules, USER_CHANNELS);
     r->all_keys = bytes_is(r->keys, "~*");
 }
 
@@ -176,21 +178,73 @@ static bool includes_arguments(const struct rights *r,
     return true;
 }
 
+/* all: the rule that allows everything. */
+static bool includes_patterns(struct bytes rules, struct bytes other,
+                              const char *all)
+{
+    struct bytes rule;
+
+    while (!bytes_is(rules, all) && user_next_rule(&other, &rule)) {
+        if (!user_has_rule(rules, rule)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 bool rights_include(const struct rights *r, const struct rights *other)
 {
-    struct bytes keys = other->keys, rule;
-
     for (unsigned i = 0; i < COMMAND_CODES; i++) {
         if ((other->commands[i] & ~r->commands[i]) != 0) {
             return false;
         }
     }
-    while (!r->all_keys && user_next_rule(&keys, &rule)) {
-        if (!user_has_rule(r->keys, rule)) {
-            return false;
+    return includes_patterns(r->keys, other->keys, "~*") &&
+           includes_patterns(r->channels, other->channels, "&*") &&
+           includes_arguments(r, other);
+}
+
+/* ---- channels ---- */
+
+bool rights_allow_channel(const struct rights *r, struct bytes name,
+                          bool is_pattern, uint64_t *n_steps)
+{
+    struct bytes rules = r->channels, rule;
+
+    if (bytes_is(rules, "&*")) {
+        return true;
+    }
+    while (*n_steps < GLOB_STEPS_MAX && user_next_rule(&rules, &rule)) {
+        rule = bytes_after(rule, 1);
+        *n_steps += PATTERN_STEPS;
+        if (is_pattern ? bytes_compare(rule, name) == 0
+                       : glob_match(rule, name, false, n_steps)) {
+            return true;
         }
     }
-    return includes_arguments(r, other);
+    return false;
+}
+
+static enum rights_result check_channels(const struct rights *r,
+                                         const struct command *c, uint32_t argc,
+                                         const struct bytes *argv,
+                                         struct bytes *name, uint64_t *n_steps)
+{
+    bool is_pattern = channels_kind(c) == CHANNEL_PATTERN;
+    uint64_t steps = 0;
+    bool allowed = true;
+
+    if (channels_are_for_sentinel(c, argc, argv, r->channels.size > 0)) {
+        return RIGHTS_ALLOWED;
+    }
+    for (uint32_t i = 1; allowed && i <= channels_count(c, argc); i++) {
+        *name = argv[i];
+        allowed = rights_allow_channel(r, *name, is_pattern, &steps);
+    }
+    *n_steps += steps;
+    return allowed                  ? RIGHTS_ALLOWED
+           : steps < GLOB_STEPS_MAX ? RIGHTS_NO_CHANNEL
+                                    : RIGHTS_TOO_SLOW;
 }
 
 /* ---- keys ---- */
@@ -231,6 +285,9 @@ enum rights_result rights_check(const struct rights *r, const struct command *c,
         !(r->has_arguments && argc > 1 && c->subcommands == NULL &&
           allows_argument(r, c, argv[1], n_steps))) {
         return RIGHTS_NO_COMMAND;
+    }
+    if (channels_count(c, argc) > 0) {
+        return check_channels(r, c, argc, argv, key, n_steps);
     }
     if (r->all_keys) {
         return RIGHTS_ALLOWED;

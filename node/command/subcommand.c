@@ -37,6 +37,9 @@ const struct command_subcommand command_subcommands_memory[] = {
 const struct command_subcommand command_subcommands_object[] = {
     {"ENCODING", 3, 0}, {"FREQ", 3, 0}, {"HELP", 2, 0}, {"IDLETIME", 3, 0},
     {"REFCOUNT", 3, 0}, {0}};
+const struct command_subcommand command_subcommands_pubsub[] = {
+    {"CHANNELS", -2, 0}, {"HELP", 2, 0}, {"NUMPAT", 2, 0}, {"NUMSUB", -2, 0},
+    {"SHARDCHANNELS", -2, 0}, {"SHARDNUMSUB", -2, 0}, {0}};
 const struct command_subcommand command_subcommands_script[] = {
     {"EXISTS", -3, 0}, {"FLUSH", -2, 0}, {"HELP", 2, 0}, {"KILL", 2, 0},
     {"LOAD", 3, 0}, {0}};

@@ -228,7 +228,7 @@ void transaction_run(const struct transaction *t, struct command_env *env,
     for (uint32_t i = 0; i < t->n_commands && env->error == 0 &&
                          get_command(&commands, &command, &argc, argv) == 0;
          i++) {
-        uint64_t used = buffer_size(reply) - start;
+        uint64_t used = buffer_size(reply) - start - env->n_local_bytes;
         if (reply_max > 0) {
             env->reply_max = used < reply_max ? reply_max - used : 1;
         }

@@ -13,12 +13,20 @@ enum user_rule_kind user_rule_kind(struct bytes rule)
     case '~':
     case '%':
         return USER_KEYS;
+    case '&':
+        return USER_CHANNELS;
     case '+':
     case '-':
         return USER_COMMANDS;
     default:
         return USER_STATE;
     }
+}
+
+bool user_is_about_channels(struct bytes rule)
+{
+    return user_rule_kind(rule) == USER_CHANNELS ||
+           bytes_is(rule, "resetchannels");
 }
 
 bool user_next_rule(struct bytes *text, struct bytes *rule)
@@ -142,6 +150,12 @@ static const char *edit(struct rules *r, struct bytes rule)
         (void)remove_rules(r, USER_PASSWORDS, NULL);
     } else if (bytes_is(rule, "resetkeys")) {
         (void)remove_rules(r, USER_KEYS, NULL);
+    } else if (bytes_is(rule, "resetchannels")) {
+        (void)remove_rules(r, USER_CHANNELS, NULL);
+    } else if (kind == USER_CHANNELS && has(r, "&*") && !bytes_is(rule, "&*")) {
+        return "Adding a pattern after the * pattern (or the 'allchannels' "
+               "flag) is not valid and does not have any effect. Try "
+               "'resetchannels' to start with an empty list of channels";
     } else if (rule.size > 0 && rule.data[0] == '!') {
         if (!remove_rules(r, USER_PASSWORDS, &rule)) {
             return "The password you are trying to remove from the user does "
@@ -154,8 +168,8 @@ static const char *edit(struct rules *r, struct bytes rule)
     } else {
         bool alone = kind == USER_STATE || bytes_is(rule, "nopass") ||
                      (kind == USER_PASSWORDS && has(r, "nopass")) ||
-                     bytes_is(rule, "~*") || bytes_is(rule, "+@all") ||
-                     bytes_is(rule, "-@all");
+                     bytes_is(rule, "~*") || bytes_is(rule, "&*") ||
+                     bytes_is(rule, "+@all") || bytes_is(rule, "-@all");
         (void)remove_rules(r, kind, alone ? NULL : &rule);
         r->at[r->n++] = rule;
     }
@@ -210,7 +224,11 @@ static void set_user(struct command_env *env, uint32_t argc,
             return;
         }
     }
-    save(env, argv[2], &rules, reply);
+    /* Release 0.2 would misread these rules in a snapshot. */
+    if (env->is_old_entry ||
+        command_stored(env, store_leave_old_format(env->store), reply)) {
+        save(env, argv[2], &rules, reply);
+    }
 }
 
 /* ---- the command ---- */
@@ -227,6 +245,14 @@ static void delete_users(struct command_env *env, uint32_t argc,
         }
     }
     resp_integer(reply, n);
+}
+
+void command_effects_acl(uint32_t argc, const struct bytes *argv,
+                         struct command_effects *effects)
+{
+    for (uint32_t i = 3; i < argc && command_is(argv[1], "SETUSER"); i++) {
+        effects->is_new |= user_is_about_channels(argv[i]);
+    }
 }
 
 bool command_check_acl(uint32_t argc, const struct bytes *argv,

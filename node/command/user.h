@@ -3,7 +3,7 @@
  * A user is an entry of STORE_USERS. The key is its name, and the value its
  * rules as ACL LIST prints them, in the order of enum user_rule_kind:
  *
- *     on #<SHA-256 in hex> ~app:* %R~shared:* -@all +@read +config|get
+ *     on #<SHA-256 in hex> ~app:* %R~shared:* &news -@all +@read +config|get
  *
  * The node of the client checks the rules and hashes the passwords before it
  * proposes them (node/client/acl.c). Applying them only edits this text, so
@@ -28,11 +28,14 @@ enum user_rule_kind {
     USER_STATE,     /* on, off */
     USER_PASSWORDS, /* nopass, #hash */
     USER_KEYS,      /* ~pattern, %R~pattern, %W~pattern */
+    USER_CHANNELS,  /* &pattern */
     USER_COMMANDS   /* +name, -name, +@category, +name|subcommand */
 };
 
 /* The kind of a stored rule. */
 enum user_rule_kind user_rule_kind(struct bytes rule);
+/* Of a rule in a log entry. Release 0.2 cannot apply these. */
+bool user_is_about_channels(struct bytes rule);
 /* Remove the first rule from a text; both borrow from it. False: none is left.
  */
 bool user_next_rule(struct bytes *text, struct bytes *rule);

@@ -7,6 +7,7 @@
 
 #include "node/command/command.h"
 #include "node/command/glob.h"
+#include "node/command/notify.h"
 #include "node/config/former.h"
 #include "node/resp/number.h"
 #include "node/resp/resp.h"
@@ -143,9 +144,10 @@ static void answer(struct answer *a, const struct config *c)
           strcmp(c->sync, "always") == 0 ? "always" : "everysec");
 }
 
-static void get(const struct config *c, uint32_t argc, const struct bytes *argv,
-                struct buffer *reply)
+static void get(const struct config *c, unsigned notify_flags, uint32_t argc,
+                const struct bytes *argv, struct buffer *reply)
 {
+    char events[NOTIFY_TEXT_MAX];
     struct answer a;
 
     if (argc > 2 + GET_PATTERNS_MAX) {
@@ -162,6 +164,7 @@ static void get(const struct config *c, uint32_t argc, const struct bytes *argv,
     a.n_patterns = argc - 2;
     buffer_init(&a.pairs);
     answer(&a, c);
+    offer(&a, NOTIFY_SETTING, notify_format(notify_flags, events));
     if (a.pairs.failed) {
         resp_error(reply, "ERR out of memory");
     } else if (a.n_steps >= GLOB_STEPS_MAX) {
@@ -227,6 +230,11 @@ static int set_one(struct config *c, struct bytes name, struct bytes value,
         return f->successor != NULL
                    ? config_set(c, bytes_of(f->successor), value, info)
                    : former_set(c, f, f->name, "", info);
+    }
+    if (is_name(name, NOTIFY_SETTING)) {
+        return err_set(
+            info, ERR_INVALID,
+            "it is a write for all nodes; set it alone, outside a transaction");
     }
     for (unsigned i = 0; i < N_ALIASES; i++) {
         if (is_name(name, aliases[i].name)) {
@@ -343,7 +351,7 @@ void config_command(struct config *c, const struct config_hooks *hooks,
                     struct buffer *reply)
 {
     if (is_name(argv[1], "get")) {
-        get(c, argc, argv, reply);
+        get(c, hooks->notify_flags, argc, argv, reply);
     } else if (is_name(argv[1], "set")) {
         set(c, hooks, argc, argv, reply);
     } else if (is_name(argv[1], "resetstat")) {

@@ -7,11 +7,12 @@
 #include "node/config/config.h"
 #include "util/byte.h"
 
-/* Effects on the process; each may be NULL. */
+/* The process. Each function may be NULL. */
 struct config_hooks {
     void *ctx;
     void (*changed)(void *ctx); /* apply the new options */
     void (*reset_stats)(void *ctx);
+    unsigned notify_flags; /* see notify_setting */
 };
 
 /* Execute a CONFIG command that command_check has accepted. SET changes all of

@@ -7,6 +7,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "node/command/notify.h"
 #include "node/daemon/memory_limit.h"
 #include "node/report/sentinel.h"
 #include "node/config/command.h"
@@ -274,7 +275,9 @@ void daemon_local(void *ctx, const struct command *command, bool resp3,
                   struct buffer *reply)
 {
     struct daemon *d = ctx;
-    const struct config_hooks hooks = {d, daemon_configure, reset_stats};
+    const struct config_hooks hooks = {
+        d, daemon_configure, reset_stats,
+        d->replica != NULL ? notify_setting(replica_store(d->replica)) : 0};
 
     switch (command->code) {
     case COMMAND_CODE_INFO:

@@ -73,9 +73,9 @@ void record_command(struct eval *e, const struct command *c, bool resp3,
         q->n_work += env->n_work;
         q->n_processed += env->n_processed;
         record(e, &effect);
-    } else if ((c->flags & COMMAND_MAY_REPLICATE) != 0 &&
+    } else if ((c->flags & COMMAND_PUBLISHES) != 0 &&
                buffer_size(reply) > start && buffer_data(reply)[start] != '-') {
-        record(e, &effect); /* a message */
+        record(e, &effect);
     }
 }
 

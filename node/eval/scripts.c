@@ -37,6 +37,9 @@ static const char *denial(const struct eval *e, const struct command *c,
     case RIGHTS_NO_COMMAND:
         return "ERR The user executing the script can't run this command or "
                "subcommand";
+    case RIGHTS_NO_CHANNEL:
+        return "ERR The user executing the script can't publish to the channel "
+               "mentioned in the command";
     default:
         return "ERR The user executing the script can't access at least one of "
                "the keys mentioned in the command arguments";

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "node/command/notify.h"
 #include "node/replica/fiber.h"
 #include "util/block.h"
 
@@ -81,7 +82,9 @@ static void entry_applied(struct replica *r, uint64_t index,
 {
     struct apply *a = &r->apply;
     struct store_counts after;
-    if (p != NULL) {
+    if (p->kind == PROPOSAL_SWEEP) {
+        p = NULL; /* it has no client */
+    } else {
         proposals_applied(r, entry->term, p);
         trial_applied(r, entry->term, p);
     }
@@ -116,10 +119,14 @@ static void pause_if_due(void *ctx)
  * if the node applies without a break. */
 static void run_entry(void *ctx)
 {
-    struct apply *a = &((struct replica *)ctx)->apply;
-    struct apply_partial *t = &a->partial;
+    struct replica *r = ctx;
+    struct apply_partial *t = &r->apply.partial;
     struct store_counts after;
-    proposal_run(&t->proposal, &t->env, &a->reply);
+    if (t->proposal.kind == PROPOSAL_SWEEP) {
+        expiry_apply(r, t->entry.term, &t->proposal, &t->env);
+        return;
+    }
+    proposal_run(&t->proposal, &t->env, &r->apply.reply);
     store_get_counts(t->env.store, &after);
     if (after.n_elements > t->before.n_elements && t->env.error == 0) {
         store_reclaim_elements(t->env.store,
@@ -181,15 +188,22 @@ static void run_request(struct replica *r, const struct raftlog_entry *entry,
     t->env.store = r->store;
     t->env.now_ms = a->clock_ms;
     t->before = *before;
-    r->events.applying(r->events.ctx, p);
+    t->entry = *entry;
+    if (p->kind != PROPOSAL_SWEEP) {
+        r->events.applying(r->events.ctx, p);
+    }
+    if (r->events.listeners != NULL) {
+        t->env.events = r->events.listeners(r->events.ctx, false);
+    }
     buffer_clear(&a->reply);
-    if (!proposal_is_long(p)) {
+    /* Any change may have to notify thousands of subscribers. */
+    if (!proposal_is_long(p) &&
+        (t->env.events == NULL || t->env.events->flags == 0)) {
         run_entry(r);
     } else if (a->fiber == NULL &&
                (a->fiber = fiber_new(STACK_BYTES)) == NULL) {
         t->env.error = ERR_NOMEM;
     } else {
-        t->entry = *entry;
         (void)block_ref(entry->block);
         store_on_pace(r->store, pause_if_due, r);
         continue_partial(r);
@@ -220,15 +234,7 @@ static void apply_command(struct replica *r, uint64_t index,
     if (p->clock_ms > a->clock_ms) {
         a->clock_ms = p->clock_ms;
     }
-    if (p->kind == PROPOSAL_SWEEP) {
-        rv = expiry_apply(r, entry->term, p);
-        if (check_applied(r, index, p, rv) == 0) {
-            entry_applied(r, index, entry, NULL, &before);
-        }
-        proposal_clear(p);
-    } else {
-        run_request(r, entry, &before);
-    }
+    run_request(r, entry, &before);
 }
 
 static void apply_entry(struct replica *r, uint64_t index,

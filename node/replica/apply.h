@@ -24,7 +24,7 @@ struct replica;
 struct apply_partial {
     bool active;                /* it has paused */
     uint64_t pause_us;          /* when it pauses next */
-    struct raftlog_entry entry; /* holds a reference to its block */
+    struct raftlog_entry entry; /* referenced, if it may pause */
     struct proposal proposal;
     struct command_env env;
     struct store_counts before; /* it began */

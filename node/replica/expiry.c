@@ -1,5 +1,6 @@
 #include "node/replica/state.h"
 
+#include "node/command/notify.h"
 #include "util/block.h"
 
 void expiry_saw_clock(struct replica *r, uint64_t clock_ms)
@@ -77,18 +78,28 @@ void expiry_flush(struct replica *r)
     }
 }
 
-int expiry_apply(struct replica *r, uint64_t term, const struct proposal *p)
+static void notify_expired(void *ctx, unsigned db, struct bytes key)
+{
+    struct command_env *env = ctx;
+
+    env->db = db;
+    command_notify(env, NOTIFY_EXPIRED, "expired", key);
+}
+
+void expiry_apply(struct replica *r, uint64_t term, const struct proposal *p,
+                  struct command_env *env)
 {
     size_t n;
-    int rv = store_expire(r->store, r->apply.clock_ms, p->sweep_max, &n);
+    int rv = store_expire_each(env->store, env->now_ms, p->sweep_max, &n,
+                               notify_expired, env);
 
+    env->error = rv != 0 ? rv : env->error;
     r->expiry.n_expired += n;
     if (term == raft_current_term(&r->raft) &&
         p->clock_ms == r->expiry.sweep_clock_ms) {
         r->expiry.sweeping = false;
     }
     r->expiry.more = n == p->sweep_max;
-    return rv;
 }
 
 void expiry_reset(struct replica *r)

@@ -117,6 +117,10 @@ struct replica_events {
     /* The body of a peer's WIRE_SUMMARY, borrowed. May be NULL. */
     void (*summary)(void *summary_ctx, uint64_t from, struct bytes body);
     void *summary_ctx;
+    /* Who gets the messages and notifications of the next request, borrowed
+     * until it ends; NULL: nobody. In a trial, messages are only counted. The
+     * callback may be NULL. */
+    const struct command_events *(*listeners)(void *ctx, bool is_trial);
 };
 
 /* io and events are copied. Errors: those of raftlog_open and snapshots_open;

@@ -99,6 +99,9 @@ static bool try_script(struct replica *r, size_t i, const struct proposal *p,
                                    .growth_max = proposals_growth_max(r)};
     struct effects effects;
     bool more;
+    env->events = r->events.listeners != NULL
+                      ? r->events.listeners(r->events.ctx, true)
+                      : NULL;
     t->end_us = pause_if_due(r) + (uint64_t)r->options.script_timeout_ms * 1000;
     more = eval_run(t->eval, p, env, &host, &effects);
     more =

@@ -92,6 +92,8 @@ static void put_clients(struct report *r, const struct info_facts *f)
                   "Requests that wait for their reply.");
     report_number(r, "pending_bytes", f->service->pending_bytes,
                   "pending_request_bytes", "Memory of pending requests.");
+    report_number(r, "pubsub_clients", f->service->n_subscribers, "subscribers",
+                  "Clients with a subscription.");
     put_number(r, "watching_clients", f->service->n_watching);
     put_number(r, "total_watched_keys", f->service->n_watched);
     report_number(r, "transaction_bytes", f->service->transaction_bytes,
@@ -509,6 +511,15 @@ static void put_stats(struct report *r, const struct info_facts *f)
                   "denied_requests_total{reason=\"command\"}", "");
     report_number(r, "acl_access_denied_key", s->n_denied_key,
                   "denied_requests_total{reason=\"key\"}", "");
+    report_number(r, "acl_access_denied_channel", s->n_denied_channel,
+                  "denied_requests_total{reason=\"channel\"}", "");
+    put_number(r, "pubsub_channels", s->n_channels);
+    put_number(r, "pubsub_patterns", s->n_patterns);
+    put_number(r, "pubsubshard_channels", s->n_shard_channels);
+    report_number(r, "subscribers_closed", s->n_subscribers_closed,
+                  "subscribers_closed_total",
+                  "Subscribers that were disconnected, because they would have "
+                  "missed a message.");
     if (f->status != NULL) {
         report_number(r, "expired_keys", f->status->n_expired,
                       "expired_keys_total", "Keys deleted after their expiry.");

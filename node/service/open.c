@@ -118,7 +118,7 @@ void session_close(struct session *session)
     session_drop_requests(session);
     session_remove(session);
     access_close(session);
-    session_subscribe_close(session);
+    channel_unsubscribe_all(session);
     session_transaction_close(session);
     free(client_of(session));
 }

@@ -84,6 +84,7 @@ void service_free(struct service *service)
     request_close(s);
     slowlog_trim(s, 0);
     assert(s->requests.n == 0);
+    publish_close(s);
     core_close(s);
     free(service);
 }
@@ -138,6 +139,7 @@ static void on_snapshot_installed(void *ctx, uint64_t index, uint64_t term)
     }
     watch_snapshot_installed(s);
     login_users_changed(s, true);
+    publish_close_all(s, "snapshot");
     forward_snapshot_installed(s, term);
     advance_all(s);
 }
@@ -211,6 +213,11 @@ static void on_transferred(void *ctx, bool done)
     advance_all(s);
 }
 
+static const struct command_events *on_listeners(void *ctx, bool is_trial)
+{
+    return publish_events(ctx, is_trial);
+}
+
 void service_events(struct service *service, struct replica_events *out)
 {
     memset(out, 0, sizeof *out);
@@ -224,6 +231,7 @@ void service_events(struct service *service, struct replica_events *out)
     out->peer = on_peer;
     out->drained = on_drained;
     out->transferred = on_transferred;
+    out->listeners = on_listeners;
 }
 
 /* ---- time ---- */
@@ -231,7 +239,11 @@ void service_events(struct service *service, struct replica_events *out)
 uint64_t service_deadline_ms(const struct service *service)
 {
     const struct core *s = &service->core;
-    uint64_t deadline = core_budget_spent(s) ? 0 : s->retry_ms;
+    /* An entry that has paused may have added messages to the output. */
+    uint64_t deadline =
+        core_budget_spent(s) || !list_is_empty(&s->sessions.dirty)
+            ? 0
+            : s->retry_ms;
     const struct request *r = request_most_urgent(s);
     if (r != NULL && r->deadline_ms < deadline) {
         deadline = r->deadline_ms;
@@ -274,6 +286,10 @@ void service_get_stats(const struct service *service, struct service_stats *out)
     *out = s->stats;
     out->n_watching = s->clients->watches.n_sessions;
     out->n_watched = s->clients->watches.n_watches;
+    out->n_subscribers = s->clients->channels.n_subscribers;
+    out->n_channels = s->clients->channels.n[CHANNEL_PLAIN];
+    out->n_patterns = s->clients->channels.n[CHANNEL_PATTERN];
+    out->n_shard_channels = s->clients->channels.n[CHANNEL_SHARD];
     out->n_operating = operations_count(s);
 }
 

@@ -13,6 +13,7 @@
 #include "node/client/connection.h"
 #include "node/client/local.h"
 #include "node/client/login.h"
+#include "node/client/pubsub.h"
 #include "node/client/script.h"
 #include "node/command/key_slot.h"
 #include "node/resp/resp.h"
@@ -39,7 +40,9 @@ static const struct handler *const handlers[COMMAND_CODES] = {
     [COMMAND_CODE_SAVE] = &operator_save_handler,
     [COMMAND_CODE_SELECT] = &connection_handler,
     [COMMAND_CODE_SENTINEL] = &sentinel_handler,
+    [COMMAND_CODE_SSUBSCRIBE] = &pubsub_handler,
     [COMMAND_CODE_SUBSCRIBE] = &pubsub_handler,
+    [COMMAND_CODE_SUNSUBSCRIBE] = &pubsub_handler,
     [COMMAND_CODE_UNSUBSCRIBE] = &pubsub_handler,
     [COMMAND_CODE_UNWATCH] = &transaction_handler,
     [COMMAND_CODE_WAIT] = &wait_handler,

@@ -31,6 +31,9 @@ static int start_write(struct session *session, struct request *r,
     if (r->handler != NULL) {
         return r->handler->propose(r);
     }
+    if ((r->command->flags & COMMAND_PUBLISHES) != 0) {
+        request_await_apply(r); /* it counts the subscribers of this node */
+    }
     memset(&p, 0, sizeof p);
     p.kind = PROPOSAL_COMMAND;
     p.db = r->db;

@@ -15,7 +15,7 @@ struct service_stats {
     uint64_t n_commands, n_reads, n_writes, n_forwarded, n_retried;
     uint64_t n_unknown, n_clusterdown, n_refused;
     uint64_t n_error_replies;
-    uint64_t n_denied_auth, n_denied_command, n_denied_key;
+    uint64_t n_denied_auth, n_denied_command, n_denied_key, n_denied_channel;
     uint64_t n_hits, n_misses; /* keys that reads looked up */
     uint64_t commands_per_s;   /* over the last second or more */
     uint64_t n_operating;      /* clients that WAIT or the like */
@@ -23,8 +23,10 @@ struct service_stats {
     uint64_t n_slow;           /* see slowlog_us */
     uint64_t n_moved;          /* answered -MOVED */
     uint64_t pending_bytes;
-    uint64_t transaction_bytes;     /* queued commands and watched keys */
+    uint64_t transaction_bytes; /* queued commands, watches, subscriptions */
     uint64_t n_watching, n_watched; /* sessions and keys */
+    uint64_t n_subscribers, n_channels, n_patterns, n_shard_channels;
+    uint64_t n_subscribers_closed; /* they would have missed a message */
     uint64_t backup_ms; /* wall clock at the last BACKUP DONE; 0: none */
 };
 

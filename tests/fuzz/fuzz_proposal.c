@@ -33,6 +33,9 @@ static void check_round_trip(const struct proposal *p)
     assert(again.argc == p->argc && again.kind == p->kind && again.db == p->db);
     assert(same(again.transaction.watches, p->transaction.watches));
     assert(same(again.transaction.commands, p->transaction.commands));
+    assert(same(again.effects.reply, p->effects.reply));
+    assert(same(again.effects.list, p->effects.list));
+    assert(same(again.user, p->user));
     assert(again.transaction.n_watches == p->transaction.n_watches);
     assert(again.transaction.n_commands == p->transaction.n_commands);
     for (uint32_t i = 0; i < p->argc; i++) {
@@ -95,7 +98,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                p.argv[i].data + p.argv[i].size <= data + size);
     }
     check_round_trip(&p);
-    run(&p);
+    if (!p.needs_trial) {
+        run(&p);
+    }
     proposal_clear(&p);
     return 0;
 }

@@ -61,7 +61,7 @@ static void test_sentinel_new_leader_is_published(void **state)
         "*3\r\n$9\r\nsubscribe\r\n$6\r\n+sdown\r\n:2\r\n");
     submit(n->b, "HELLO 3");
     expect_prefix(n->b, "%7");
-    say(n->b, "PSUBSCRIBE *", ">3\r\n$10\r\npsubscribe\r\n$1\r\n*\r\n:1\r\n");
+    run(n->b, "PSUBSCRIBE *", ">3\r\n$10\r\npsubscribe\r\n$1\r\n*\r\n:1\r\n");
     changed(n, 6, 0);
     changed(n, 6, 1); /* the same leader again */
     expect(n->a, "");
@@ -86,59 +86,6 @@ static void test_sentinel_external_client_gets_external_addresses(void **state)
                  "$24\r\nmain host 7001 host 7002\r\n");
 }
 
-/* A client that speaks RESP2 takes what comes first for the reply. */
-static void test_sentinel_message_waits_for_earlier_replies(void **state)
-{
-    struct node *n = open_known(state);
-    pipeline(n->a, "GET k", "SUBSCRIBE +switch-master");
-    n->replica.leader_id = 2;
-    n->events.changed(n->events.ctx);
-    expect(n->a, "");
-    confirm(n, 0);
-    expect(n->a, NONE "*3\r\n$9\r\nsubscribe\r\n" SWITCH ":1\r\n"
-                      "*3\r\n$7\r\nmessage\r\n" SWITCH MESSAGE);
-}
-
-static void test_sentinel_subscriber_can_only_ping(void **state)
-{
-    struct node *n = open_known(state);
-    say(n->a, "SUBSCRIBE +x", "*3\r\n$9\r\nsubscribe\r\n$2\r\n+x\r\n:1\r\n");
-    say(n->a, "PING", "*2\r\n$4\r\npong\r\n$0\r\n\r\n");
-    say(n->a, "PING a", "*2\r\n$4\r\npong\r\n$1\r\na\r\n");
-    say(n->a, "GET k",
-        "-ERR Can't execute 'get': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / "
-        "PING / QUIT / RESET are allowed in this context\r\n");
-    say(n->a, "UNSUBSCRIBE", "*3\r\n$11\r\nunsubscribe\r\n$2\r\n+x\r\n:0\r\n");
-    say(n->a, "PING", PONG);
-    say(n->a, "UNSUBSCRIBE", "*3\r\n$11\r\nunsubscribe\r\n$-1\r\n:0\r\n");
-    say(n->a, "SUBSCRIBE +x", "*3\r\n$9\r\nsubscribe\r\n$2\r\n+x\r\n:1\r\n");
-    say(n->a, "RESET", "+RESET\r\n");
-    say(n->a, "PING", PONG);
-}
-
-static void test_sentinel_other_channels_are_rejected(void **state)
-{
-    struct node *n = open_known(state);
-    say(n->a, "SUBSCRIBE news",
-        "-ERR cannot subscribe to 'news': there is no PUBLISH, only the "
-        "Sentinel event +switch-master\r\n");
-    say(n->a, "PSUBSCRIBE news*",
-        "-ERR cannot subscribe to 'news*': there is no PUBLISH, only the "
-        "Sentinel event +switch-master\r\n");
-}
-
-static void test_sentinel_subscriptions_are_limited(void **state)
-{
-    struct node *n = open_known(state);
-    char line[32];
-    for (int i = 0; i < SESSION_SUBSCRIPTIONS_MAX; i++) {
-        (void)snprintf(line, sizeof line, "SUBSCRIBE +%d", i);
-        submit(n->a, line);
-    }
-    expect_prefix(n->a, "*3");
-    say(n->a, "SUBSCRIBE +more", "-ERR more than 16 subscriptions\r\n");
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -146,10 +93,6 @@ int main(void)
         TEST(test_sentinel_waits_for_a_bounded_time),
         TEST(test_sentinel_new_leader_is_published),
         TEST(test_sentinel_external_client_gets_external_addresses),
-        TEST(test_sentinel_message_waits_for_earlier_replies),
-        TEST(test_sentinel_subscriber_can_only_ping),
-        TEST(test_sentinel_other_channels_are_rejected),
-        TEST(test_sentinel_subscriptions_are_limited),
     };
     return cmocka_run_group_tests_name("sentinel", tests, NULL, NULL);
 }

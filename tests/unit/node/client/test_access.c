@@ -226,7 +226,9 @@ static void test_access_rules_are_merged(void **state)
 {
     struct node *n = open_secured(state, 1);
     assert_rules(n, "ACL SETUSER u", "off -@all");
-    assert_rules(n, "ACL SETUSER u +GET %w~a %r~b %R~a &* ON nopass",
+    assert_rules(n, "ACL SETUSER u +GET %w~a %r~b %R~a &a &* ON nopass",
+                 "on nopass %R~b ~a &* -@all +get");
+    assert_rules(n, "ACL SETUSER u resetchannels",
                  "on nopass %R~b ~a -@all +get");
     assert_rules(n, "ACL SETUSER u >abc #" HASH " +@read -get allkeys",
                  "on #" HASH " ~* -@all +@read -get");

@@ -431,7 +431,8 @@ static void test_command_codes_never_change(void **state)
         /* Others */
         {"OBJECT", 171},
         {"FUNCTION", 227},
-        {"EVAL EVALSHA EVAL_RO EVALSHA_RO SCRIPT", 184},
+        {"EVAL EVALSHA EVAL_RO EVALSHA_RO SCRIPT PUBLISH SPUBLISH", 184},
+        {"SSUBSCRIBE SUNSUBSCRIBE PUBSUB", 232},
     };
     unsigned n, n_found = sizeof codes / sizeof codes[0];
 

@@ -258,6 +258,69 @@ static void test_proposal_golden_files_are_decoded(void **state)
     block_unref(block);
 }
 
+static void test_proposal_golden_script_is_decoded(void **state)
+{
+    struct bytes argv[] = {bytes_of("EVAL"), bytes_of("return 1"),
+                           bytes_of("0")};
+    struct bytes sha = bytes_of("e0e1f9fabfc9d4800c877a703b823ac0578ff8db");
+    const struct effect list[] = {{EFFECT_COMMAND,
+                                   2,
+                                   true,
+                                   command_by_code(COMMAND_CODE_SET),
+                                   3,
+                                   argv,
+                                   {0},
+                                   {0}},
+                                  {.kind = EFFECT_KEEP_SCRIPT,
+                                   .sha = sha,
+                                   .value = bytes_of("ereturn 1")},
+                                  {.kind = EFFECT_DROP_SCRIPT, .sha = sha}};
+    struct proposal p = {.kind = PROPOSAL_COMMAND,
+                         .origin = 3,
+                         .request_id = 7,
+                         .clock_ms = golden_clock,
+                         .needs_trial = true,
+                         .user = bytes_of("app"),
+                         .code = COMMAND_CODE_EVAL,
+                         .argc = 3,
+                         .argv = argv};
+    struct buffer encoded = {0};
+    struct proposal back;
+    struct byte_reader r;
+    struct effect e;
+    uint32_t size;
+    void *block = proposal_encode(&p, &size);
+
+    (void)state;
+    check_golden("proposal-v2-eval", block, size, &back);
+    assert_true(back.needs_trial && bytes_is(back.user, "app"));
+    proposal_clear(&back);
+    block_unref(block);
+
+    for (unsigned i = 0; i < 3; i++) {
+        effect_put(&encoded, &list[i]);
+    }
+    p.kind = PROPOSAL_EFFECTS;
+    p.needs_trial = false;
+    p.effects.reply = bytes_of(":1\r\n");
+    p.effects.list =
+        (struct bytes){buffer_data(&encoded), buffer_size(&encoded)};
+    block = proposal_encode(&p, &size);
+    check_golden("proposal-v2-effects", block, size, &back);
+    assert_true(bytes_is(back.effects.reply, ":1\r\n"));
+    r = byte_reader(back.effects.list.data, back.effects.list.size);
+    for (unsigned i = 0; i < 3; i++) {
+        assert_true(effects_next(&r, back.argv, &e));
+        assert_true(e.kind == list[i].kind && e.db == list[i].db &&
+                    e.resp3 == list[i].resp3 && e.command == list[i].command);
+        assert_int_equal(e.value.size, list[i].value.size);
+    }
+    assert_false(effects_next(&r, back.argv, &e));
+    proposal_clear(&back);
+    block_unref(block);
+    buffer_close(&encoded);
+}
+
 /* Random damage is either rejected or results in a valid proposal. */
 static void test_proposal_random_damage_is_handled(void **state)
 {
@@ -291,6 +354,7 @@ int main(void)
         cmocka_unit_test(test_proposal_invalid_fields_are_rejected),
         cmocka_unit_test(test_proposal_sweep_encoding_is_stable),
         cmocka_unit_test(test_proposal_golden_files_are_decoded),
+        cmocka_unit_test(test_proposal_golden_script_is_decoded),
         cmocka_unit_test(test_proposal_random_damage_is_handled),
     };
 

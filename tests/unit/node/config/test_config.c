@@ -314,7 +314,7 @@ static void reset(void *ctx)
 /* Execute CONFIG with these words, separated by spaces; _ is an empty one. */
 static void expect_config(const char *words, const char *reply)
 {
-    const struct config_hooks hooks = {NULL, changed, reset};
+    const struct config_hooks hooks = {NULL, changed, reset, 0};
     struct bytes argv[16] = {{(const uint8_t *)"CONFIG", 6}};
     char copy[512];
     char *save = NULL;
@@ -439,7 +439,7 @@ static void test_config_get_with_too_many_patterns_is_rejected(void **state)
 {
     static uint8_t long_pattern[4097];
     static struct bytes argv[2 + 129];
-    const struct config_hooks hooks = {NULL, changed, reset};
+    const struct config_hooks hooks = {NULL, changed, reset, 0};
     struct buffer b;
 
     (void)state;

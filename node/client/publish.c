@@ -1,0 +1,229 @@
+#include "node/client/publish.h"
+
+#include <string.h>
+
+#include "node/client/client.h"
+#include "node/command/glob.h"
+#include "node/resp/resp.h"
+
+enum {
+    MATCH_STEPS_MAX = 1000 * 1000, /* of a pattern, for one message */
+    SEND_WORK = 4                  /* see store_pace */
+};
+
+struct message {
+    struct bytes channel, text;
+    bool is_sharded;
+};
+
+void publish_put_head(const struct session *session, size_t n,
+                      struct buffer *out)
+{
+    if (session->resp3) {
+        buffer_printf(out, ">%zu\r\n", n);
+    } else {
+        resp_array(out, n);
+    }
+}
+
+static void disconnect(struct session *session, const char *reason)
+{
+    if (!session->failed) {
+        session->core->stats.n_subscribers_closed++;
+        node_io_event(&session->core->io, EVENT_WARN,
+                      "subscriber_closed address=%s reason=%s",
+                      session->address, reason);
+        session_kill(session);
+    }
+}
+
+/* Messages pass unanswered requests. In RESP2 these can only be such as PING,
+ * whose replies a client can tell from a message. */
+static void send_to(const struct subscription *to, const struct message *m)
+{
+    struct session *session = to->session;
+    struct buffer *out = &session->output;
+    bool is_pattern = to->channel->kind == CHANNEL_PATTERN;
+
+    if (session->failed || session->ending) {
+        return;
+    }
+    if (buffer_size(out) > PUBLISH_OUTPUT_MAX) {
+        disconnect(session, "slow");
+        return;
+    }
+    publish_put_head(session, is_pattern ? 4 : 3, out);
+    resp_text(out, is_pattern      ? "pmessage"
+                   : m->is_sharded ? "smessage"
+                                   : "message");
+    if (is_pattern) {
+        resp_bulk(out, to->channel->name.data, to->channel->name.size);
+    }
+    resp_bulk(out, m->channel.data, m->channel.size);
+    resp_bulk(out, m->text.data, m->text.size);
+    session_output_added(session);
+}
+
+/* ---- entries ---- */
+
+/* A snapshot may take the store of the replica while an entry is paused. */
+static void pace(struct core *s, uint64_t work)
+{
+    store_pace(replica_store(s->replica), work);
+}
+
+/* Serve the pinned channel; m NULL: its subscribers miss a message. Returns the
+ * number of receivers. */
+static uint64_t serve(struct core *s, const struct message *m)
+{
+    bool is_trial = s->clients->publisher.is_trial;
+    const struct subscription *to;
+    uint64_t n = 0;
+
+    while ((to = channel_visit(&s->clients->channels)) != NULL) {
+        if (!to->is_for_sentinel && !is_trial && m != NULL) {
+            send_to(to, m);
+        } else if (!to->is_for_sentinel && !is_trial) {
+            disconnect(to->session, "pattern");
+        }
+        n += !to->is_for_sentinel && m != NULL;
+        pace(s, SEND_WORK + (m == NULL ? 0 : m->channel.size + m->text.size) /
+                                STORE_WORK_BYTES);
+    }
+    return n;
+}
+
+static uint64_t serve_patterns(struct core *s, const struct message *m)
+{
+    struct channel_index *x = &s->clients->channels;
+    uint64_t n = 0;
+
+    LIST_FOR_EACH (struct channel, c, &x->by_kind[CHANNEL_PATTERN], kind_link) {
+        uint64_t n_steps = 0;
+        bool matches = glob_match(c->name, m->channel, false, &n_steps);
+        channel_pin(x, c);
+        if (n_steps > MATCH_STEPS_MAX) {
+            n_steps = GLOB_STEPS_MAX;
+            (void)serve(s, NULL);
+        } else if (matches) {
+            n += serve(s, m);
+        }
+        pace(s, 1 + n_steps / COMMAND_VISIT_STEPS);
+    }
+    return n;
+}
+
+static uint64_t on_publish(void *ctx, struct bytes channel, struct bytes text,
+                           bool is_sharded)
+{
+    struct core *s = ctx;
+    struct channel_index *x = &s->clients->channels;
+    const struct message m = {channel, text, is_sharded};
+    uint64_t n;
+
+    channel_pin(x, channel_find(x, is_sharded ? CHANNEL_SHARD : CHANNEL_PLAIN,
+                                channel));
+    n = serve(s, &m);
+    n += is_sharded ? 0 : serve_patterns(s, &m);
+    channel_pin(x, NULL);
+    return n;
+}
+
+static void notify_on(struct core *s, const char *space, unsigned db,
+                      struct bytes name, struct bytes text)
+{
+    struct buffer *b = &s->clients->publisher.channel;
+
+    buffer_clear(b);
+    buffer_printf(b, "__%s@%u__:", space, db);
+    buffer_append(b, name.data, name.size);
+    if (b->failed) {
+        publish_close_all(s, "memory");
+        return;
+    }
+    (void)on_publish(s, (struct bytes){buffer_data(b), buffer_size(b)}, text,
+                     false);
+}
+
+static void on_notify(void *ctx, unsigned db, const char *event,
+                      struct bytes key)
+{
+    struct core *s = ctx;
+    unsigned flags = s->clients->publisher.events.flags;
+
+    if ((flags & NOTIFY_KEYSPACE) != 0) {
+        notify_on(s, "keyspace", db, key, bytes_of(event));
+    }
+    if ((flags & NOTIFY_KEYEVENT) != 0) {
+        notify_on(s, "keyevent", db, bytes_of(event), key);
+    }
+}
+
+const struct command_events *publish_events(struct core *s, bool is_trial)
+{
+    struct publisher *p = &s->clients->publisher;
+    unsigned flags;
+
+    if (s->clients->channels.n_listeners == 0 || s->stopping) {
+        return NULL;
+    }
+    flags = is_trial ? 0 : notify_setting(replica_store(s->replica));
+    p->is_trial = is_trial;
+    p->events = (struct command_events){
+        s, (flags & (NOTIFY_KEYSPACE | NOTIFY_KEYEVENT)) != 0 ? flags : 0,
+        on_notify, on_publish};
+    return &p->events;
+}
+
+/* ---- events of this node ---- */
+
+static void switch_master(const struct channel *c, bool external,
+                          const struct message *m)
+{
+    LIST_FOR_EACH (struct subscription, to, &c->subscriptions, channel_link) {
+        if (to->session->external == external) {
+            send_to(to, m);
+        }
+    }
+}
+
+/* A paused delivery may have pinned a channel, so this one pins none. */
+void publish_switch_master(struct core *s, bool external, const char *message)
+{
+    const struct channel_index *x = &s->clients->channels;
+    const struct message m = {bytes_of(CHANNELS_SWITCH_MASTER),
+                              bytes_of(message), false};
+    const struct channel *named = channel_find(x, CHANNEL_PLAIN, m.channel);
+
+    if (named != NULL) {
+        switch_master(named, external, &m);
+    }
+    LIST_FOR_EACH (struct channel, c, &x->by_kind[CHANNEL_PATTERN], kind_link) {
+        if (glob_match(c->name, m.channel, false, NULL)) {
+            switch_master(c, external, &m);
+        }
+    }
+}
+
+void publish_close_all(struct core *s, const char *reason)
+{
+    uint64_t n = 0;
+
+    LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
+        if (client_of(at)->subscriber.n_listening > 0 && !at->failed) {
+            session_kill(at);
+            n++;
+        }
+    }
+    if (n > 0) {
+        s->stats.n_subscribers_closed += n;
+        node_io_event(&s->io, EVENT_WARN,
+                      "subscribers_closed count=%llu reason=%s",
+                      (unsigned long long)n, reason);
+    }
+}
+
+void publish_close(struct core *s)
+{
+    buffer_close(&s->clients->publisher.channel);
+}

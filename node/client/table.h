@@ -1,0 +1,32 @@
+/* An intrusive hash table with chains. A zeroed table is empty, and an empty
+ * one holds no memory. The caller hashes and compares its items:
+ *
+ *     LIST_FOR_EACH (struct thing, t, table_chain(table, hash), link.chain) {
+ *         if (t->link.hash == hash && ...
+ *
+ * Thread: the loop. */
+#ifndef NODE_CLIENT_TABLE_H
+#define NODE_CLIENT_TABLE_H
+
+#include <stdint.h>
+
+#include "util/list.h"
+
+struct table_link {
+    struct list_link chain;
+    uint64_t hash;
+};
+
+struct table {
+    struct list *chains;
+    uint64_t n_chains; /* 0 or a power of two */
+    uint64_t n;        /* items */
+};
+
+/* The list that has all items with this hash, valid until the next change. */
+const struct list *table_chain(const struct table *t, uint64_t hash);
+/* False: out of memory. */
+bool table_add(struct table *t, struct table_link *link, uint64_t hash);
+void table_remove(struct table *t, struct table_link *link);
+
+#endif

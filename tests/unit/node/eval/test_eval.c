@@ -1,0 +1,438 @@
+/* Requests with scripts. Each is tried, undone and applied, as on a leader: the
+ * trial must leave no trace, and its effects must give its state. */
+#include "node/eval/eval.h"
+#include "node/command/notify.h"
+#include "tests/lib/line.h"
+#include "tests/lib/transcript.h"
+#include "util/block.h"
+#include "util/err.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+#define OK "+OK\r\n"
+
+struct fixture {
+    struct store *store;
+    struct eval *eval;
+    struct eval_host host;
+    struct command_events events;
+    struct buffer reply;
+    const char *user;
+    bool resp3;
+    uint64_t request_id, n_paces_left, n_published;
+    uint32_t n_effects; /* of the last entry */
+};
+
+static bool pace(void *ctx)
+{
+    struct fixture *f = ctx;
+    f->n_paces_left -= f->n_paces_left > 0;
+    return f->n_paces_left > 0;
+}
+
+static void log_text(void *ctx, enum script_log_level level, struct bytes text)
+{
+    (void)ctx;
+    (void)level;
+    (void)text;
+}
+
+static uint64_t publish(void *ctx, struct bytes channel, struct bytes message,
+                        bool is_sharded)
+{
+    (void)channel;
+    (void)message;
+    (void)is_sharded;
+    return ++((struct fixture *)ctx)->n_published;
+}
+
+static int setup(void **state)
+{
+    static struct fixture f;
+    f = (struct fixture){.eval = eval_new(),
+                         .host = {&f, pace, log_text, false, UINT64_MAX},
+                         .events = {.ctx = &f, .publish = publish},
+                         .user = "",
+                         .n_paces_left = UINT64_MAX};
+    *state = &f;
+    return store_new(&f.store);
+}
+
+static int teardown(void **state)
+{
+    struct fixture *f = *state;
+    eval_free(f->eval);
+    store_free(f->store);
+    buffer_close(&f->reply);
+    return 0;
+}
+
+static struct command_env env_of(const struct fixture *f)
+{
+    return (struct command_env){.store = f->store, .now_ms = 1700000000000};
+}
+
+/* Returns the entry for a request, and the state that it must give. */
+static void *try(struct fixture *f, const struct proposal *request,
+                 uint32_t *size, struct checksum128 *hash)
+{
+    struct proposal p = {.kind = PROPOSAL_EFFECTS,
+                         .request_id = request->request_id};
+    struct checksum128 before = store_hash(f->store);
+    struct command_env env = env_of(f);
+    void *block;
+
+    store_trial_begin(f->store);
+    *hash = eval_run(f->eval, request, &env, &f->host, &p.effects)
+                ? store_hash(f->store)
+                : before;
+    assert_int_equal(env.error, 0);
+    block = proposal_encode(&p, size);
+    eval_end(f->eval);
+    assert_int_equal(store_trial_undo(f->store), 0);
+    assert_true(checksum128_equal(store_hash(f->store), before));
+    return block;
+}
+
+static void execute(struct fixture *f, struct proposal *p)
+{
+    struct command_env env = env_of(f);
+    bool needs_trial = p->needs_trial;
+    struct checksum128 hash;
+    uint32_t size;
+    void *block;
+
+    p->request_id = ++f->request_id;
+    p->resp3 = f->resp3;
+    p->user = bytes_of(f->user);
+    block = proposal_encode(p, &size);
+    if (needs_trial) {
+        void *request = block;
+        assert_int_equal(proposal_decode_entry(request, size, p), ERR_CORRUPT);
+        assert_int_equal(proposal_decode(request, size, p), 0);
+        block = try(f, p, &size, &hash);
+        proposal_clear(p);
+        block_unref(request);
+    }
+    assert_int_equal(proposal_decode_entry(block, size, p), 0);
+    f->n_effects = p->effects.n;
+    env.events = &f->events;
+    proposal_run(p, &env, &f->reply);
+    assert_int_equal(env.error, 0);
+    assert_true(!needs_trial || checksum128_equal(store_hash(f->store), hash));
+    proposal_clear(p);
+    block_unref(block);
+}
+
+static void run_args(struct fixture *f, uint32_t argc, const struct bytes *argv)
+{
+    struct command_env env = env_of(f);
+    const struct command *c;
+
+    buffer_clear(&f->reply);
+    c = command_check(argc, argv, &f->reply);
+    if (c != NULL && (c->flags & (COMMAND_WRITE | COMMAND_USERS)) == 0) {
+        command_run(c, &env, argc, argv, &f->reply);
+    } else if (c != NULL) {
+        execute(f, &(struct proposal){.kind = PROPOSAL_COMMAND,
+                                      .needs_trial =
+                                          (c->flags & COMMAND_TRIAL) != 0,
+                                      .code = c->code,
+                                      .argc = argc,
+                                      .argv = (struct bytes *)(uintptr_t)argv});
+    }
+}
+
+static void run(struct fixture *f, const char *text)
+{
+    struct line l;
+    line_parse(&l, text);
+    run_args(f, l.argc, l.argv);
+    line_clear(&l);
+}
+
+static void expect(const struct fixture *f, const char *line, const char *start)
+{
+    struct bytes reply = {buffer_data(&f->reply), buffer_size(&f->reply)};
+    if (reply.size < strlen(start) ||
+        memcmp(reply.data, start, strlen(start)) != 0) {
+        fail_msg("%s: %.*s", line, resp_shown(reply).size,
+                 resp_shown(reply).text);
+    }
+}
+
+/* The reply begins so. */
+static void check(struct fixture *f, const char *line, const char *start)
+{
+    run(f, line);
+    expect(f, line, start);
+}
+
+static void check_eval(struct fixture *f, const char *source, const char *start)
+{
+    run_args(
+        f, 3,
+        (struct bytes[]){bytes_of("EVAL"), bytes_of(source), bytes_of("0")});
+    expect(f, source, start);
+}
+
+/* NULL ends the lines. */
+static void check_multi(struct fixture *f, const char *const *lines,
+                        const char *start)
+{
+    struct proposal p = {.kind = PROPOSAL_TRANSACTION,
+                         .needs_trial = true,
+                         .transaction.is_new = true};
+    struct buffer commands = {0};
+
+    for (; *lines != NULL; lines++, p.transaction.n_commands++) {
+        struct line l;
+        line_parse(&l, *lines);
+        transaction_put_command(&commands, command_find(l.argv[0]), l.argc,
+                                l.argv);
+        line_clear(&l);
+    }
+    p.transaction.commands =
+        (struct bytes){buffer_data(&commands), buffer_size(&commands)};
+    buffer_clear(&f->reply);
+    execute(f, &p);
+    expect(f, "EXEC", start);
+    buffer_close(&commands);
+}
+
+/* ---- as Redis ---- */
+
+static void test_eval_replies_match_redis(void **state)
+{
+    struct fixture *f = *state;
+
+    for (unsigned i = 0; i < 4; i++) {
+        struct transcript t;
+        f->resp3 = i % 2 == 1;
+        check(f, "FLUSHALL", OK);
+        transcript_open(&t, i < 2 ? "eval" : "scripts", f->resp3);
+        while (transcript_next(&t)) {
+            run(f, t.command);
+            if (f->resp3) {
+                resp3_convert(&f->reply, 0);
+            }
+            transcript_check(&t, buffer_data(&f->reply),
+                             buffer_size(&f->reply));
+        }
+        transcript_close(&t);
+    }
+}
+
+/* ---- effects ---- */
+
+static void test_eval_only_changes_are_logged(void **state)
+{
+    static const char source[] =
+        "redis.call('get', 'k') redis.call('del', 'none') "
+        "redis.pcall('set', 'k') return redis.call('set', 'k', 1, 'nx')";
+    struct fixture *f = *state;
+
+    check_eval(f, source, OK);
+    assert_int_equal(f->n_effects, 2); /* SET, and the script */
+    check_eval(f, source, "$-1\r\n");
+    assert_int_equal(f->n_effects, 0);
+}
+
+static void test_eval_message_is_sent_when_applied(void **state)
+{
+    struct fixture *f = *state;
+
+    check_eval(f, "return redis.call('publish', 'c', 'm')", ":0\r\n");
+    assert_int_equal(f->n_published, 1);
+}
+
+/* The reads and the failed writes between them are not in the entry. */
+static void test_eval_random_writes_repeat_when_applied(void **state)
+{
+    struct fixture *f = *state;
+
+    check_eval(f, "for i = 1, 500 do redis.call('sadd', 's', i) end", "$-1");
+    for (unsigned i = 0; i < 20; i++) {
+        check_eval(f,
+                   "local seen = {} for i = 1, 10 do "
+                   "  seen[redis.call('srandmember', 's')] = true "
+                   "  redis.call('spop', 'none') "
+                   "  redis.call('rpush', 'l', redis.call('spop', 's'), "
+                   "             math.random(1e9), redis.call('time')[1]) "
+                   "end "
+                   "return next(seen, next(seen)) ~= nil",
+                   ":1\r\n");
+    }
+    check(f, "SCARD s", ":300\r\n");
+}
+
+static void test_eval_runs_in_a_transaction(void **state)
+{
+    struct fixture *f = *state;
+
+    check_multi(
+        f,
+        (const char *const[]){
+            "SELECT 2", "SET k 1",
+            "EVAL \"redis.call('incr', 'k') redis.call('select', 3)\" 0",
+            "EVAL x x", "INCR k", NULL},
+        "*5\r\n" OK OK "$-1\r\n-ERR value is not an integer or out of "
+        "range\r\n:3\r\n");
+    assert_non_null(store_get(f->store, 2, bytes_of("k")));
+}
+
+static void test_eval_cannot_flush_or_swap(void **state)
+{
+    static const char refused[] = "-ERR This Redis command is not allowed";
+
+    check_eval(*state, "return redis.pcall('flushall')", refused);
+    check_eval(*state, "return redis.pcall('flushdb')", refused);
+    check_eval(*state, "return redis.pcall('swapdb', 0, 1)", refused);
+    check_eval(*state, "return redis.pcall('acl', 'deluser', 'u')", refused);
+    check_eval(*state, "return redis.pcall('config', 'get', 'x')", refused);
+}
+
+/* ---- limits ---- */
+
+static void test_eval_limit_undoes_all_writes(void **state)
+{
+    static const char *const cases[][2] = {
+        {"while true do pcall(redis.call, 'incr', 'n') end",
+         "-ERR script exceeded its time limit"},
+        {"local t = {} for i = 1, 999 do t[i] = ('x'):rep(1e6) .. i end",
+         "-ERR script exceeded its memory limit"},
+        {"for i = 1, 9 do pcall(redis.call, 'set', 'v', ('x'):rep(8e6)) end",
+         "-ERR script wrote more than one request may"},
+        {"for i = 1, 99 do redis.call('setrange', i, 8e6, 'x') end",
+         "-ERR script wrote more than one request may"},
+        {"redis.call('set', 'v', ('x'):rep(8e6)) local v = ('x'):rep(8e6) "
+         "return {v, v, v, v:sub(1e6 * 7)}",
+         "-ERR script exceeded the limit of 31 MiB"},
+    };
+    struct fixture *f = *state;
+    char source[300];
+
+    check(f, "RPUSH l a b", ":2");
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        f->n_paces_left = i == 0 ? 1000 : UINT64_MAX;
+        (void)snprintf(
+            source, sizeof source,
+            "redis.call('lpop', 'l') redis.call('publish', 'c', 1) %s",
+            cases[i][0]);
+        check_eval(f, source, cases[i][1]);
+        assert_int_equal(f->n_effects, 0);
+    }
+    f->n_paces_left = 1000;
+    check_multi(f,
+                (const char *const[]){"DEL l", "EVAL \"while 1 do end\" 0",
+                                      "DEL x", NULL},
+                "-EXECABORT Transaction discarded because of: ERR script "
+                "exceeded its time limit");
+    check(f, "LLEN l", ":2");
+    check(f, "DBSIZE", ":1");
+    assert_int_equal(f->n_published, 0);
+}
+
+static void test_eval_full_memory_lets_a_queue_drain(void **state)
+{
+    static const char take[] = "return redis.call('set', 'lease', "
+                               "redis.call('lpop', 'l'):rep(1e4))";
+    struct fixture *f = *state;
+
+    check(f, "RPUSH l a b c", ":3");
+    f->host.is_over_memory = true;
+    f->host.growth_max = 20000;
+    check_eval(f, "return redis.pcall('set', 'k', 1)", "-OOM command not");
+    check_eval(f, "#!lua\nreturn 1", "-OOM allow-oom flag is not set");
+    check_eval(f, "#!lua flags=allow-oom\nreturn redis.call('set', 'k', 1)",
+               OK);
+    check_eval(f, take, OK);
+    check(f, "DEL lease", ":1");
+    f->host.growth_max = 0;
+    check_eval(f, take, "-OOM command not");
+    check(f, "LLEN l", ":2");
+    check_eval(f, "return redis.call('del', 'l')", ":1");
+}
+
+static uint64_t n_scripts(const struct fixture *f)
+{
+    struct store_keyspace scripts;
+    store_get_keyspace(f->store, STORE_SCRIPTS, 0, &scripts);
+    return scripts.n_keys;
+}
+
+static bool is_stored(const struct fixture *f, const char *source)
+{
+    char sha[SCRIPT_SHA_SIZE + 1];
+    script_sha(bytes_of(source), sha);
+    return store_get(f->store, STORE_SCRIPTS, bytes_of(sha)) != NULL;
+}
+
+static void test_eval_generated_scripts_are_bounded(void **state)
+{
+    enum { LARGE = 1000 * 1000 };
+    struct fixture *f = *state;
+    char *source = malloc(LARGE + 1);
+
+    assert_false(store_has_collections(f->store));
+    check(f, "SCRIPT LOAD \"return 'loaded'\"", "$40");
+    assert_true(store_has_collections(f->store));
+    for (unsigned i = 0; i < 4200; i++) {
+        (void)snprintf(source, LARGE, "return %u", i % 100 == 0 ? 0 : i);
+        check_eval(f, source, ":");
+    }
+    assert_int_equal(n_scripts(f), 4096);
+    assert_true(is_stored(f, "return 0") && is_stored(f, "return 4199"));
+    assert_true(is_stored(f, "return 'loaded'"));
+    check(f, "SCRIPT FLUSH", OK);
+    assert_int_equal(n_scripts(f), 0);
+    assert_true(store_has_collections(f->store));
+    for (unsigned i = 0; i < 36; i++) {
+        (void)snprintf(source, LARGE + 1, "return %*u", LARGE - 7, i);
+        check_eval(f, source, ":");
+    }
+    assert_int_equal(n_scripts(f), 33);
+    free(source);
+}
+
+/* ---- rights ---- */
+
+static void test_eval_has_the_rights_of_its_user(void **state)
+{
+    static const char denied[] = "-ERR The user executing the script can't";
+    struct fixture *f = *state;
+
+    check(f, "ACL SETUSER u on ~own:* %R~shared &news +@all -del", OK);
+    f->user = "u";
+    check_eval(f, "return redis.call('set', 'own:1', 1)", OK);
+    check_eval(f, "return redis.call('get', 'shared')", "$-1");
+    check_eval(f, "return redis.call('set', 'shared', 1)", denied);
+    check_eval(f, "return redis.call('get', 'other')", denied);
+    check_eval(f, "return redis.call('del', 'own:1')", denied);
+    check_eval(f, "return redis.call('publish', 'news', 1)", ":0");
+    check_eval(f, "return redis.call('publish', 'other', 1)", denied);
+    check_eval(f, "return redis.acl_check_cmd('get', 'other')", "$-1");
+    check(f, "ACL SETUSER u ~other", OK);
+    check_eval(f, "return redis.acl_check_cmd('get', 'other')", ":1");
+    check(f, "ACL DELUSER u", ":1");
+    check_eval(f, "return 1", "-NOPERM");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_eval_replies_match_redis),
+        TEST(test_eval_only_changes_are_logged),
+        TEST(test_eval_message_is_sent_when_applied),
+        TEST(test_eval_random_writes_repeat_when_applied),
+        TEST(test_eval_runs_in_a_transaction),
+        TEST(test_eval_cannot_flush_or_swap),
+        TEST(test_eval_limit_undoes_all_writes),
+        TEST(test_eval_full_memory_lets_a_queue_drain),
+        TEST(test_eval_generated_scripts_are_bounded),
+        TEST(test_eval_has_the_rights_of_its_user),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,203 @@
+/* The trial of scripts on a leader: when it begins, and what may happen while
+ * it is paused. */
+#include "tests/lib/harness.h"
+#include "tests/lib/line.h"
+#include "util/block.h"
+
+#include <string.h>
+
+#define INCREMENT "EVAL \"return redis.call('incr', 'n')\" 0"
+#define SLOW "EVAL \"redis.call('set', 'n', 7) for i = 1, 5000 do end\" 0"
+#define ENDLESS "EVAL \"redis.call('set', 'n', 7) while true do end\" 0"
+
+static struct harness s;
+
+/* A script pauses after about 1,000 instructions. */
+static uint64_t slow_clock_us(void *ctx)
+{
+    static uint64_t us;
+    (void)ctx;
+    return us += 1000;
+}
+
+static int lead(void **state)
+{
+    (void)state;
+    harness_open(&s, 1, 3);
+    harness_lead(&s);
+    return 0;
+}
+
+static int close_node(void **state)
+{
+    bool fatal = s.fatal;
+    (void)state;
+    harness_close(&s);
+    return fatal ? -1 : 0;
+}
+
+static void propose(const char *text)
+{
+    static uint64_t id;
+    struct proposal p = {.kind = PROPOSAL_COMMAND, .request_id = ++id};
+    struct line l;
+    uint32_t size;
+    void *block;
+    line_parse(&l, text);
+    p.code = command_find(l.argv[0])->code;
+    p.needs_trial = p.code == COMMAND_CODE_EVAL;
+    p.argc = l.argc;
+    p.argv = (struct bytes *)(uintptr_t)l.argv;
+    block = proposal_encode(&p, &size);
+    assert_int_equal(replica_propose(s.r, replica_term(s.r), block, size), 0);
+    block_unref(block);
+    line_clear(&l);
+}
+
+static uint64_t last_index(void)
+{
+    return harness_status(&s).last_index;
+}
+
+static void commit(void)
+{
+    harness_ack(&s, 2, replica_term(s.r), last_index());
+    harness_advance(&s, 10);
+}
+
+/* want NULL: it does not exist. */
+static void assert_n(const char *want)
+{
+    const struct store_item *item =
+        store_get(replica_store(s.r), 0, bytes_of("n"));
+    assert_true(want == NULL
+                    ? item == NULL
+                    : item != NULL && bytes_is(store_item_value(item), want));
+}
+
+static void assert_last_reply(const char *start)
+{
+    struct raftlog_entry e;
+    struct proposal p;
+    assert_int_equal(raftlog_get(s.r->log, last_index(), &e), 0);
+    assert_int_equal(proposal_decode_entry(e.data, e.size, &p), 0);
+    assert_true(p.effects.reply.size >= strlen(start));
+    assert_memory_equal(p.effects.reply.data, start, strlen(start));
+    proposal_clear(&p);
+}
+
+static void pause_in(const char *script)
+{
+    s.r->io.now_us = slow_clock_us;
+    propose(script);
+    for (unsigned i = 0; i < 20 && !replica_is_applying(s.r); i++) {
+        s.now_ms++;
+        harness_iterate(&s);
+    }
+    assert_true(replica_is_applying(s.r));
+    assert_int_equal(replica_deadline_ms(s.r), 0);
+}
+
+static void test_trial_waits_until_the_log_is_applied(void **state)
+{
+    uint64_t first = last_index();
+    (void)state;
+    propose("SET n 10");
+    harness_advance(&s, 10);
+    propose(INCREMENT);
+    propose("INCR n");
+    propose(INCREMENT);
+    harness_advance(&s, 10);
+    assert_int_equal(last_index(), first + 1);
+    assert_true(replica_deadline_ms(s.r) > s.now_ms);
+    commit();
+    assert_int_equal(last_index(), first + 4);
+    assert_last_reply(":13\r\n");
+    assert_n("10");
+    commit();
+    assert_n("13");
+}
+
+static void test_trial_ends_before_a_flush(void **state)
+{
+    uint64_t first = last_index();
+    (void)state;
+    propose(INCREMENT);
+    propose("FLUSHALL");
+    propose(INCREMENT);
+    harness_advance(&s, 10);
+    assert_int_equal(last_index(), first + 2);
+    commit();
+    assert_last_reply(":1\r\n");
+}
+
+static void test_trial_after_a_limit_starts_again(void **state)
+{
+    (void)state;
+    s.r->io.now_us = slow_clock_us;
+    s.r->options.script_timeout_ms = 200;
+    propose(ENDLESS);
+    propose(INCREMENT);
+    harness_advance(&s, 50);
+    assert_last_reply("-ERR script exceeded its time limit");
+    commit();
+    commit();
+    assert_n("1");
+}
+
+static void test_trial_pauses_for_heartbeats(void **state)
+{
+    (void)state;
+    pause_in(ENDLESS);
+    harness_clear_sent(&s);
+    s.now_ms += 100;
+    harness_iterate(&s);
+    assert_true(replica_is_applying(s.r));
+    assert_true(harness_count(&s, 2, WIRE_APPEND_ENTRIES) > 0);
+}
+
+/* The next leader has committed an entry meanwhile. */
+static void test_trial_is_undone_when_the_leader_steps_down(void **state)
+{
+    uint64_t term = replica_term(s.r), last = last_index();
+    (void)state;
+    pause_in(ENDLESS);
+    harness_append(&s, 2, term + 1, last, term, last + 1, "c", term + 1, 0);
+    assert_int_equal(replica_applied(s.r), last);
+    harness_advance(&s, 10);
+    assert_int_equal(replica_applied(s.r), last + 1);
+    assert_int_equal(last_index(), last + 1);
+    assert_n(NULL);
+}
+
+static void test_trial_delays_a_snapshot(void **state)
+{
+    (void)state;
+    propose("SET n 1");
+    harness_advance(&s, 10);
+    commit();
+    s.jobs_deferred = true;
+    assert_int_equal(replica_snapshot(s.r), 0);
+    pause_in(SLOW);
+    harness_run_jobs(&s);
+    s.jobs_deferred = false;
+    harness_advance(&s, REPLICA_TICK_MS);
+    assert_int_equal(harness_status(&s).snapshot_index, replica_applied(s.r));
+    harness_reopen(&s); /* checks the hash of the snapshot */
+    assert_n("1");
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, lead, close_node)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_trial_waits_until_the_log_is_applied),
+        TEST(test_trial_ends_before_a_flush),
+        TEST(test_trial_after_a_limit_starts_again),
+        TEST(test_trial_pauses_for_heartbeats),
+        TEST(test_trial_is_undone_when_the_leader_steps_down),
+        TEST(test_trial_delays_a_snapshot),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
