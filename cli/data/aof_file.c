@@ -246,7 +246,8 @@ static void execute(struct aof *a, const struct pending *p,
         if (!a->no_db) {
             delete_key(a, a->env.db, key);
         }
-    } else if (c == NULL || aof_command_is_ignored(argv[0])) {
+    } else if (c == NULL || aof_command_is_ignored(argv[0]) ||
+               ((c->flags & COMMAND_WRITE) != 0 && c->run == NULL)) { /* EVAL */
         execute_unknown(a, p->argc, argv);
     } else if (c->code == COMMAND_CODE_SELECT && p->argc == 2) {
         a->no_db = !command_parse_db(argv[1], &a->env.db, NULL);
