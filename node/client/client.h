@@ -7,6 +7,8 @@
 #define NODE_CLIENT_CLIENT_H
 
 #include "node/client/access.h"
+#include "node/client/attempt.h"
+#include "node/client/blocked.h"
 #include "node/client/channel.h"
 #include "node/client/publish.h"
 #include "node/client/transaction.h"
@@ -29,6 +31,8 @@ struct clients {
     struct publisher publisher;
     struct watch_table watches;
     struct wait_list waits;
+    struct blocked_clients blocked;
+    struct attempt_list attempts;
 };
 
 static inline struct client *client_of(const struct session *session)

@@ -136,6 +136,16 @@ static bool has_type(const struct session *of, struct bytes type)
     return command_is(type, is_subscriber(of) ? "PUBSUB" : "NORMAL");
 }
 
+static const char *flags_of(const struct session *of)
+{
+    const struct request *r = session_first(of);
+    if (r != NULL &&
+        (r->state == REQUEST_BLOCKED || r->state == REQUEST_OPERATING)) {
+        return "b";
+    }
+    return client_of(of)->transaction.queue != NULL ? "x" : "N";
+}
+
 static void put_client(struct buffer *b, const struct session *of)
 {
     uint64_t now = core_now_ms(of->core);
@@ -155,7 +165,7 @@ static void put_client(struct buffer *b, const struct session *of)
     put_name(b, "name", of->labels[SESSION_NAME]);
     buffer_printf(b, " age=%" PRIu64 " idle=%" PRIu64 " flags=%s db=%u",
                   (now - of->opened_ms) / 1000, (now - of->used_ms) / 1000,
-                  q != NULL ? "x" : "N", of->db);
+                  flags_of(of), of->db);
     buffer_printf(b,
                   " sub=%" PRIu64 " psub=%" PRIu64 " ssub=%" PRIu64
                   " multi=%" PRId64 " watch=%" PRIu32,
@@ -186,7 +196,8 @@ static bool is_listed(const struct session *at, uint32_t argc,
 
 bool session_client_searches(const struct bytes *argv)
 {
-    return command_is(argv[1], "LIST") || command_is(argv[1], "KILL");
+    return command_is(argv[1], "LIST") || command_is(argv[1], "KILL") ||
+           command_is(argv[1], "UNBLOCK");
 }
 
 /* Reply to CLIENT LIST, oldest client first, or to CLIENT INFO. */
@@ -298,6 +309,21 @@ static void kill_clients(struct session *session, uint32_t argc,
     }
 }
 
+static void unblock(struct core *s, uint32_t argc, const struct bytes *argv,
+                    struct buffer *reply)
+{
+    bool with_error = argc > 3 && command_is(argv[3], "ERROR");
+    struct session *at = session_newest(s);
+    int64_t id = 0;
+    (void)number_parse(argv[2], &id);
+    core_spend(s, SEARCH_STEPS * s->stats.n_sessions);
+    while (at != NULL && at->id != (uint64_t)id) {
+        at = session_older(at);
+    }
+    resp_integer(reply, at != NULL && (blocked_unblock(at, with_error) ||
+                                       wait_unblock(at, with_error)));
+}
+
 static void client_help(struct buffer *reply)
 {
     static const char *const lines[] = {
@@ -323,6 +349,8 @@ static void client_help(struct buffer *reply)
         "    Set the name or version of the client library.",
         "SETNAME <name>",
         "    Assign the name <name> to the current connection.",
+        "UNBLOCK <id> [TIMEOUT|ERROR]",
+        "    End the blocking command of a client of this node.",
         "HELP",
         "    Prints this help.",
     };
@@ -352,6 +380,8 @@ static void client(struct session *session, uint32_t argc,
                                            argv[3]));
     } else if (command_is(argv[1], "KILL")) {
         kill_clients(session, argc, argv, reply);
+    } else if (command_is(argv[1], "UNBLOCK")) {
+        unblock(session->core, argc, argv, reply);
     } else if (command_is(argv[1], "HELP")) {
         client_help(reply);
     } else if (command_is(argv[1], "NO-EVICT") ||

@@ -141,6 +141,21 @@ static void wait_begin(struct request *r)
 
 const struct handler wait_handler = {.begin = wait_begin};
 
+bool wait_unblock(struct session *session, bool with_error)
+{
+    struct request *r = session_first(session);
+    if (r == NULL || r->handler != &wait_handler || r->operation == NULL) {
+        return false;
+    }
+    if (with_error) {
+        resp_error(&r->reply, BLOCKED_ERROR_UNBLOCKED);
+        operation_done(r->operation);
+    } else {
+        answer(r->operation);
+    }
+    return true;
+}
+
 /* ---- messages ---- */
 
 static void receive_question(struct core *s, const struct wire_message *q)

@@ -21,5 +21,7 @@ extern const struct handler wait_handler;
 
 void wait_init(struct core *s);
 void wait_message(struct core *s, const struct wire_message *m);
+/* CLIENT UNBLOCK. False: the session is not in WAIT. */
+bool wait_unblock(struct session *session, bool with_error);
 
 #endif

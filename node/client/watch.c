@@ -2,8 +2,8 @@
  * changed since.
  *
  * A hash table by key holds the watches of all sessions, and each session has
- * a list of its own. While there are watches, the store reports every key that
- * it changes (store_on_touch). A change drops all watches of the session and
+ * a list of its own. The store reports every key that
+ * it changes (watch_touched). A change drops all watches of the session and
  * marks it as broken, so that EXEC fails.
  *
  * As in Redis, every write to a key is a change, even of the same value, and
@@ -21,16 +21,15 @@
 #include "util/checksum.h"
 
 enum {
-    WATCH_BUCKETS_MIN = 64,
     /* Limit for the watches of a session in a log entry. */
     WATCH_ENTRY_BYTES_MAX = 4 * 1024 * 1024,
     WATCH_ENTRY_OVERHEAD = 32
 };
 
 struct watch {
-    struct list_link bucket_link, session_link;
+    struct table_link link; /* by key */
+    struct list_link session_link;
     struct session *session;
-    uint64_t hash; /* of the key */
     struct transaction_watch was;
     uint8_t key[]; /* was.key points here */
 };
@@ -46,45 +45,9 @@ static bool same_key(struct bytes a, struct bytes b)
            (a.size == 0 || memcmp(a.data, b.data, a.size) == 0);
 }
 
-static struct list *bucket_of(const struct core *s, uint64_t hash)
+static const struct list *chain_of(const struct core *s, uint64_t hash)
 {
-    return &s->clients->watches
-                .buckets[hash & (s->clients->watches.n_buckets - 1)];
-}
-
-/* ---- the table ---- */
-
-static void table_link(struct core *s, struct watch *w)
-{
-    list_prepend(bucket_of(s, w->hash), &w->bucket_link);
-}
-
-/* Add buckets when there are as many watches as buckets. If memory is short,
- * chains grow instead. False: there is no table. */
-static bool table_grow(struct core *s)
-{
-    struct watch_table *t = &s->clients->watches;
-    struct list *old = t->buckets;
-    uint64_t n_old = t->n_buckets;
-    uint64_t n = n_old == 0 ? WATCH_BUCKETS_MIN : 2 * n_old;
-    struct list *buckets;
-    if (t->n_watches < n_old) {
-        return true;
-    }
-    buckets = calloc(n, sizeof *buckets);
-    if (buckets == NULL) {
-        return n_old > 0;
-    }
-    t->buckets = buckets;
-    t->n_buckets = n;
-    for (uint64_t i = 0; i < n_old; i++) {
-        while (!list_is_empty(&old[i])) {
-            table_link(s,
-                       LIST_ITEM(list_pop(&old[i]), struct watch, bucket_link));
-        }
-    }
-    free(old);
-    return true;
+    return table_chain(&s->clients->watches.by_key, hash);
 }
 
 static uint64_t watch_bytes(const struct watch *w)
@@ -105,17 +68,9 @@ static void drop(struct session *session, uint32_t n_kept)
             LIST_ITEM(list_pop(&set->list), struct watch, session_link);
         set->n--;
         set->bytes -= WATCH_ENTRY_OVERHEAD + w->was.key.size;
-        list_remove(bucket_of(s, w->hash), &w->bucket_link);
-        s->clients->watches.n_watches--;
+        table_remove(&s->clients->watches.by_key, &w->link);
         s->stats.transaction_bytes -= watch_bytes(w);
         free(w);
-    }
-    if (s->clients->watches.n_watches == 0 &&
-        s->clients->watches.buckets != NULL) {
-        free(s->clients->watches.buckets);
-        s->clients->watches.buckets = NULL;
-        s->clients->watches.n_buckets = 0;
-        store_on_touch(replica_store(s->replica), NULL, NULL);
     }
 }
 
@@ -130,8 +85,8 @@ static void break_session(struct session *session)
 static bool breaks(const struct watch *w, uint64_t hash, unsigned db,
                    struct bytes key, bool present)
 {
-    return w->hash == hash && w->was.db == db && (present || w->was.present) &&
-           same_key(w->was.key, key);
+    return w->link.hash == hash && w->was.db == db &&
+           (present || w->was.present) && same_key(w->was.key, key);
 }
 
 static void key_touched(struct core *s, unsigned db, struct bytes key,
@@ -140,7 +95,7 @@ static void key_touched(struct core *s, unsigned db, struct bytes key,
     uint64_t hash = hash_of(db, key);
     struct list broken = {NULL, NULL};
     /* Collect the sessions first: dropping watches changes this chain. */
-    LIST_FOR_EACH (struct watch, w, bucket_of(s, hash), bucket_link) {
+    LIST_FOR_EACH (struct watch, w, chain_of(s, hash), link.chain) {
         struct watch_set *set = &client_of(w->session)->watches;
         if (breaks(w, hash, db, key, present) && !set->broken) {
             set->broken = true;
@@ -169,10 +124,12 @@ static void all_touched(struct core *s, unsigned db, bool present)
     }
 }
 
-static void on_touch(void *ctx, unsigned db, const struct bytes *key,
-                     bool present)
+void watch_touched(struct core *s, unsigned db, const struct bytes *key,
+                   bool present)
 {
-    struct core *s = ctx;
+    if (s->clients->watches.by_key.n == 0) {
+        return;
+    }
     if (key == NULL) {
         all_touched(s, db, present);
     } else {
@@ -183,7 +140,7 @@ static void on_touch(void *ctx, unsigned db, const struct bytes *key,
 void watch_snapshot_installed(struct core *s)
 {
     for (struct session *at = session_newest(s);
-         at != NULL && s->clients->watches.n_watches > 0;
+         at != NULL && s->clients->watches.by_key.n > 0;
          at = session_older(at)) {
         if (client_of(at)->watches.n > 0) {
             break_session(at);
@@ -200,9 +157,8 @@ static bool is_watched(const struct session *session, unsigned db,
     if (client_of(session)->watches.n == 0) {
         return false;
     }
-    LIST_FOR_EACH (struct watch, w, bucket_of(session->core, hash),
-                   bucket_link) {
-        if (w->session == session && w->hash == hash && w->was.db == db &&
+    LIST_FOR_EACH (struct watch, w, chain_of(session->core, hash), link.chain) {
+        if (w->session == session && w->link.hash == hash && w->was.db == db &&
             same_key(w->was.key, key)) {
             return true;
         }
@@ -228,21 +184,18 @@ static const char *add(struct session *session, struct command_env *env,
         return "BUSY too many watched keys and queued commands in this node "
                "(--client-memory-bytes); retry";
     }
-    w = table_grow(s) ? malloc(sizeof *w + key.size) : NULL;
-    if (w == NULL) {
+    w = malloc(sizeof *w + key.size);
+    if (w == NULL || !table_add(&s->clients->watches.by_key, &w->link,
+                                hash_of(env->db, key))) {
+        free(w);
         return "ERR out of memory";
     }
     if (key.size > 0) {
         memcpy(w->key, key.data, key.size);
     }
     transaction_look(env, (struct bytes){w->key, key.size}, &w->was);
-    w->hash = hash_of(env->db, key);
     w->session = session;
     list_prepend(&client_of(session)->watches.list, &w->session_link);
-    table_link(s, w);
-    if (s->clients->watches.n_watches++ == 0) {
-        store_on_touch(env->store, on_touch, s);
-    }
     if (client_of(session)->watches.n++ == 0) {
         s->clients->watches.n_sessions++;
     }

@@ -4,15 +4,14 @@
 #ifndef NODE_CLIENT_WATCH_H
 #define NODE_CLIENT_WATCH_H
 
+#include "node/client/table.h"
 #include "node/command/transaction.h"
 #include "node/session/request.h"
 #include "util/list.h"
 
 /* The watches of all sessions, by key */
 struct watch_table {
-    struct list *buckets; /* NULL: no watches */
-    uint64_t n_buckets;   /* power of two */
-    uint64_t n_watches;
+    struct table by_key;
     uint64_t n_sessions; /* with watches */
 };
 
@@ -31,6 +30,9 @@ void watch_keys(struct session *session, struct command_env *env, uint32_t argc,
                 const struct bytes *argv, struct buffer *reply);
 /* Drop all watches and clear `broken`. */
 void watch_clear(struct session *session);
+/* As store_touch_cb. */
+void watch_touched(struct core *s, unsigned db, const struct bytes *key,
+                   bool present);
 /* Break all watches, because a snapshot has replaced the state. */
 void watch_snapshot_installed(struct core *s);
 /* Describe the watches in t, for a log entry. Their bytes are appended to out,

@@ -5,6 +5,7 @@
 #include <assert.h>
 #include <stdio.h>
 
+#include "node/command/blocking.h"
 #include "node/command/category.h"
 #include "node/command/elements.h"
 #include "util/err.h"

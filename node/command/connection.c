@@ -325,6 +325,29 @@ static bool check_client_switch(const struct bytes *argv, struct buffer *reply)
     return true;
 }
 
+static bool check_client_unblock(uint32_t argc, const struct bytes *argv,
+                                 struct buffer *reply)
+{
+    struct resp_shown name = resp_shown(argv[1]);
+    int64_t id;
+
+    if (argc > 4) {
+        resp_errorf(reply,
+                    "ERR unknown subcommand or wrong number of arguments for "
+                    "'%.*s'. Try CLIENT HELP.",
+                    name.size, name.text);
+    } else if (argc == 4 && !command_is(argv[3], "TIMEOUT") &&
+               !command_is(argv[3], "ERROR")) {
+        resp_error(reply,
+                   "ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
+    } else if (!number_parse(argv[2], &id)) {
+        resp_error(reply, command_error_integer);
+    } else {
+        return true;
+    }
+    return false;
+}
+
 bool command_check_client(uint32_t argc, const struct bytes *argv,
                           struct buffer *reply)
 {
@@ -340,6 +363,9 @@ bool command_check_client(uint32_t argc, const struct bytes *argv,
     if (command_is(argv[1], "NO-EVICT") || command_is(argv[1], "NO-TOUCH") ||
         command_is(argv[1], "TRACKING")) {
         return check_client_switch(argv, reply);
+    }
+    if (command_is(argv[1], "UNBLOCK")) {
+        return check_client_unblock(argc, argv, reply);
     }
     if (command_is(argv[1], "LIST")) {
         return check_client_list(argc, argv, reply);

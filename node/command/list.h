@@ -7,7 +7,7 @@
  *           summary [, .effects = function] [, .subcommands = array])
  *
  * code    the command in log entries. Never change or reuse a code, even if its
- *         command is removed. Next: 172; 228 for a command that is never logged.
+ *         command is removed. Next: 189; 228 for a command that is never logged.
  * arity   the number of arguments with the name; negative: the minimum
  * flags   enum command_flags; NEW_READ, NEW_WRITE, SCRIPTING and PUBLISHING
  *         include COMMAND_NEW
@@ -58,6 +58,48 @@ COMMAND(65, BITOP, -4, COMMAND_WRITE, CATEGORY_BITMAP,
 COMMAND(62, BITPOS, -3, COMMAND_READ, CATEGORY_BITMAP,
         KEY(R), SMALL, NOTHING, bitpos, bitpos, "bitmap", "2.8.7",
         "Return the position of the first 0 or 1 in a string")
+COMMAND(172, BLMOVE, 6, NEW_WRITE, CATEGORY_LIST | CATEGORY_BLOCKING,
+        KEYS(1, 2, 1, RW, W), ELEMENTS, ELEMENTS, blmove, blmove, "list",
+        "6.2.0",
+        "LMOVE that waits for an element",
+        .effects = command_effects_lmove)
+COMMAND(173, BLMPOP, -5, NEW_WRITE | COMMAND_MOVABLE_KEYS,
+        CATEGORY_LIST | CATEGORY_BLOCKING,
+        NO_KEYS, ELEMENTS, NOTHING, blmpop, blmpop, "list", "7.0.0",
+        "LMPOP that waits for an element",
+        .effects = command_effects_bmpop)
+COMMAND(174, BLPOP, -3, NEW_WRITE, CATEGORY_LIST | CATEGORY_BLOCKING,
+        KEYS(1, -2, 1, RW, RW), ELEMENTS, NOTHING, blpop, blpop, "list",
+        "2.0.0",
+        "Take the first element of one of several lists, or wait for one",
+        .effects = command_effects_blpop)
+COMMAND(175, BRPOP, -3, NEW_WRITE, CATEGORY_LIST | CATEGORY_BLOCKING,
+        KEYS(1, -2, 1, RW, RW), ELEMENTS, NOTHING, blpop, blpop, "list",
+        "2.0.0",
+        "Take the last element of one of several lists, or wait for one",
+        .effects = command_effects_blpop)
+COMMAND(176, BRPOPLPUSH, 4, NEW_WRITE, CATEGORY_LIST | CATEGORY_BLOCKING,
+        KEYS(1, 2, 1, RW, W), ELEMENTS, ELEMENTS, blpop, blmove, "list",
+        "2.2.0",
+        "BLMOVE with RIGHT LEFT",
+        .effects = command_effects_lmove)
+COMMAND(177, BZMPOP, -5, NEW_WRITE | COMMAND_MOVABLE_KEYS,
+        CATEGORY_SORTEDSET | CATEGORY_BLOCKING,
+        NO_KEYS, ELEMENTS, NOTHING, bzmpop, bzmpop, "sorted-set", "7.0.0",
+        "ZMPOP that waits for a member",
+        .effects = command_effects_bmpop)
+COMMAND(178, BZPOPMAX, -3, NEW_WRITE,
+        CATEGORY_SORTEDSET | CATEGORY_FAST | CATEGORY_BLOCKING,
+        KEYS(1, -2, 1, RW, RW), ELEMENTS, NOTHING, blpop, bzpopmin,
+        "sorted-set", "5.0.0",
+        "Take the highest member of one of several keys, or wait for one",
+        .effects = command_effects_blpop)
+COMMAND(179, BZPOPMIN, -3, NEW_WRITE,
+        CATEGORY_SORTEDSET | CATEGORY_FAST | CATEGORY_BLOCKING,
+        KEYS(1, -2, 1, RW, RW), ELEMENTS, NOTHING, blpop, bzpopmin,
+        "sorted-set", "5.0.0",
+        "Take the lowest member of one of several keys, or wait for one",
+        .effects = command_effects_blpop)
 COMMAND(43, CLIENT, -2, COMMAND_LOCAL, CATEGORY_CONNECTION,
         NO_KEYS, SMALL, NOTHING, client, none, "connection", "2.4.0",
         "Name, list and close connections to this node",
@@ -268,7 +310,7 @@ COMMAND(93, LMOVE, 5, NEW_WRITE, CATEGORY_LIST,
         KEYS(1, 2, 1, RW, W), ELEMENTS, ELEMENTS, lmove, lmove, "list", "6.2.0",
         "Transfer an element from an end of one list to an end of another",
         .effects = command_effects_lmove)
-COMMAND(94, LMPOP, -4, NEW_WRITE, CATEGORY_LIST,
+COMMAND(94, LMPOP, -4, NEW_WRITE | COMMAND_MOVABLE_KEYS, CATEGORY_LIST,
         NO_KEYS, ELEMENTS, NOTHING, lmpop, lmpop, "list", "7.0.0",
         "Take elements from the first of several lists that exists",
         .effects = command_effects_mpop)
@@ -470,7 +512,7 @@ COMMAND(226, SHUTDOWN, -1, COMMAND_LOCAL | COMMAND_ADMIN, 0,
 COMMAND(111, SINTER, -2, NEW_READ, CATEGORY_SET,
         KEYS(1, -1, 1, R, R), VALUES, NOTHING, none, sinter, "set", "1.0.0",
         "List the members that all of these sets have")
-COMMAND(112, SINTERCARD, -3, NEW_READ, CATEGORY_SET,
+COMMAND(112, SINTERCARD, -3, NEW_READ | COMMAND_MOVABLE_KEYS, CATEGORY_SET,
         NO_KEYS, SMALL, NOTHING, none, sintercard, "set", "7.0.0",
         "Count the members that all of these sets have",
         .effects = command_effects_sintercard)

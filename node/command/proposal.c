@@ -12,6 +12,7 @@ enum {
     N_INLINE = sizeof((struct proposal *)0)->inline_argv / sizeof(struct bytes),
     FLAG_RESP3 = 1,
     FLAG_TRIAL = 2,
+    FLAG_RESTORES = 4,
     SHORT_EFFECTS_MAX = 16,
     /* Elements and bytes that take about a millisecond. */
     SHORT_ARGS_MAX = 256,
@@ -53,7 +54,8 @@ void *proposal_encode(const struct proposal *p, uint32_t *size)
     byte_put_u8(&w, (uint8_t)(p->kind | p->db << 4));
     if (is_new) {
         byte_put_u8(&w, (p->resp3 ? FLAG_RESP3 : 0) |
-                            (p->needs_trial ? FLAG_TRIAL : 0));
+                            (p->needs_trial ? FLAG_TRIAL : 0) |
+                            (p->restores ? FLAG_RESTORES : 0));
     }
     byte_put_varint(&w, p->origin);
     byte_put_u64(&w, p->request_id);
@@ -173,12 +175,13 @@ int proposal_decode(const void *data, size_t size, struct proposal *out)
     }
     flags = version > PROPOSAL_VERSION_OLD ? byte_get_u8(&r) : 0;
     if (version > PROPOSAL_VERSION || out->kind > PROPOSAL_EFFECTS ||
-        flags > (FLAG_RESP3 | FLAG_TRIAL)) {
+        flags > (FLAG_RESP3 | FLAG_TRIAL | FLAG_RESTORES)) {
         return ERR_VERSION;
     }
     out->version = version;
     out->resp3 = (flags & FLAG_RESP3) != 0;
     out->needs_trial = (flags & FLAG_TRIAL) != 0;
+    out->restores = (flags & FLAG_RESTORES) != 0;
     out->origin = byte_get_varint(&r);
     out->request_id = byte_get_u64(&r);
     out->clock_ms = byte_get_u64(&r);
@@ -257,6 +260,7 @@ bool proposal_calls(const struct proposal *p, unsigned flag)
     uint32_t flags = 0;
 
     visit_commands(p, add_flags, &flags);
+    flags &= p->restores ? ~(uint32_t)COMMAND_DENYOOM : UINT32_MAX;
     return (flags & flag) != 0;
 }
 

@@ -13,6 +13,8 @@
  * cannot apply (command_is_new). Flag 1 selects RESP3 for the reply.
  * Flag 2 marks a request with a script. It is forwarded, but never logged: the
  * leader replaces it by its effects.
+ * Flag 4 marks a write that puts removed elements back, also above the memory
+ * limit.
  *
  * Origin and request id identify the request of a client: the node that
  * received it sends the reply when the entry is applied, whichever node is the
@@ -43,6 +45,7 @@ enum {
 struct proposal {
     uint8_t version; /* set by decode */
     bool resp3;      /* of the client; lost in version 1 */
+    bool restores;   /* flag 4: it does not count as COMMAND_DENYOOM */
     uint8_t kind;
     uint8_t db;        /* in which it runs */
     bool needs_trial;  /* it has a command with COMMAND_TRIAL */

@@ -420,7 +420,9 @@ static uint64_t deliver_sources(struct command_env *env,
     return n;
 }
 
-bool stream_read_attempt(struct command_env *env, const struct stream_read *r,
+/* Reply with entries or an error. False if there is nothing to read; neither
+ * the reply nor the store has changed then. */
+static bool read_sources(struct command_env *env, const struct stream_read *r,
                          struct buffer *reply)
 {
     struct command_env before = *env;
@@ -451,13 +453,8 @@ void command_xread(struct command_env *env, uint32_t argc,
 {
     struct stream_read r;
 
-    if (!stream_read_parse(argc, argv, &r, reply) ||
-        stream_read_attempt(env, &r, reply)) {
-        return;
-    }
-    if (r.block_ms >= 0) {
-        resp_error(reply, "ERR blocking is not supported; omit BLOCK");
-    } else {
+    if (stream_read_parse(argc, argv, &r, reply) &&
+        !read_sources(env, &r, reply)) {
         resp_null_array(reply);
     }
 }

@@ -1,4 +1,4 @@
-/* XREAD and XREADGROUP in steps, for a caller that waits between attempts. */
+/* The arguments of XREAD and XREADGROUP. */
 #ifndef NODE_COMMAND_STREAM_READ_H
 #define NODE_COMMAND_STREAM_READ_H
 
@@ -13,13 +13,9 @@ struct stream_read {
     struct bytes group, consumer;
 };
 
-/* The ids are checked by the attempt, together with their keys. False after
+/* The ids are checked when it runs, together with their keys. False after
  * writing an error reply. */
 bool stream_read_parse(uint32_t argc, const struct bytes *argv,
                        struct stream_read *out, struct buffer *reply);
-/* Reply with entries or an error. False if there is nothing to read; neither
- * the reply nor the store has changed then. "$" is the last id at this time. */
-bool stream_read_attempt(struct command_env *env, const struct stream_read *r,
-                         struct buffer *reply);
 
 #endif

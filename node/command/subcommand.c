@@ -12,7 +12,7 @@ const struct command_subcommand command_subcommands_client[] = {
     {"GETNAME", 2, 0}, {"HELP", 2, 0}, {"ID", 2, 0}, {"INFO", 2, 0},
     {"KILL", -3, ADMIN}, {"LIST", -2, ADMIN}, {"NO-EVICT", 3, ADMIN},
     {"NO-TOUCH", 3, 0}, {"SETINFO", 4, 0}, {"SETNAME", 3, 0},
-    {"TRACKING", -3, 0}, {0}};
+    {"TRACKING", -3, 0}, {"UNBLOCK", -3, ADMIN}, {0}};
 const struct command_subcommand command_subcommands_cluster[] = {
     {"COUNTKEYSINSLOT", 3, 0}, {"HELP", 2, 0}, {"INFO", 2, 0},
     {"KEYSLOT", 3, 0}, {"MYID", 2, 0}, {"NODES", 2, 0}, {"SHARDS", 2, 0},

@@ -490,7 +490,7 @@ static void read_done(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
     if (n == UV_EOF && c->state < CONN_LINGER) {
         c->eof = true;
         conn_update_reading(c);
-        if (!c->paused) {
+        if (!c->paused || session_is_blocked(c->session)) {
             half_closed(c);
         }
         return;
@@ -528,12 +528,14 @@ static void read_done(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 
 /* Whether to read requests that cannot be executed yet. A client that sends a
  * complete pipeline before it reads the first reply would otherwise block. A
- * client that reads its replies is only slowed down. */
+ * client that reads its replies is only slowed down. The end of the input of a
+ * blocked client is seen only by reading. */
 static bool may_read_ahead(const struct conn *c)
 {
     const struct server *s = c->server;
 
-    return c->chunk != NULL && !c->anonymous &&
+    return (c->chunk != NULL || session_is_blocked(c->session)) &&
+           !c->anonymous &&
            s->stats.query_bytes < s->options.total_query_bytes / 2 &&
            (buffer_size(&c->in) < CONN_AHEAD_BYTES ||
             uv_now(s->loop) - c->progress_ms >= CONN_SWEEP_MS);
@@ -559,6 +561,9 @@ void conn_update_reading(struct conn *c)
 
 void conn_resume(struct conn *c)
 {
+    if (c->paused && c->state == CONN_OPEN && session_is_blocked(c->session)) {
+        (c->eof ? half_closed : conn_update_reading)(c);
+    }
     if (!c->paused || c->state != CONN_OPEN || !may_read(c)) {
         return;
     }
@@ -681,6 +686,9 @@ void conn_check_time(struct conn *c, uint64_t now_ms)
         c->server->stats.n_slow++;
         conn_evict(c);
         return;
+    }
+    if (session_is_blocked(c->session)) {
+        c->read_ms = now_ms; /* It is not idle. */
     }
     conn_update_reading(c);
     if (c->eof && !c->paused && c->chunk == NULL &&

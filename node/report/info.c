@@ -87,7 +87,9 @@ static void put_clients(struct report *r, const struct info_facts *f)
 {
     report_number(r, "connected_clients", f->service->n_sessions, "clients",
                   "Connected clients.");
-    put_number(r, "blocked_clients", f->service->n_operating);
+    report_number(r, "blocked_clients",
+                  f->service->n_blocked + f->service->n_operating,
+                  "blocked_clients", "Clients in BLPOP, WAIT or the like.");
     report_number(r, "pending_requests", f->n_pending, "pending_requests",
                   "Requests that wait for their reply.");
     report_number(r, "pending_bytes", f->service->pending_bytes,
@@ -500,6 +502,12 @@ static void put_stats(struct report *r, const struct info_facts *f)
                   "error_replies_total", "Replies that are errors.");
     report_number(r, "slow_requests", s->n_slow, "slow_requests_total",
                   "Requests that reached --slowlog-log-slower-than.");
+    report_number(r, "returned_elements", s->n_returned,
+                  "returned_elements_total",
+                  "Elements put back because their blocked client had gone.");
+    report_number(r, "unreturned_pops", s->n_unreturned,
+                  "unreturned_pops_total",
+                  "Blocking pops whose elements may be lost.");
     report_number(r, "stale_reads", s->n_stale, "stale_reads_total",
                   "Reads answered without the leader.");
     report_number(r, "moved_replies", s->n_moved, "redirects_total",

@@ -44,7 +44,8 @@ bool session_is_authenticated(const struct session *session)
 
 void session_end(struct session *session)
 {
-    session_set_ending(session);
+    session_end_input(session);
+    blocked_end_session(session);
 }
 
 bool session_ready(const struct session *session)
@@ -89,6 +90,11 @@ bool session_is_idle(const struct session *session)
     return session_first(session) == NULL;
 }
 
+bool session_is_blocked(const struct session *session)
+{
+    return blocked_is_waiting(session);
+}
+
 bool session_is_stranded(const struct session *session)
 {
     return session->stranded;
@@ -96,7 +102,7 @@ bool session_is_stranded(const struct session *session)
 
 bool session_finished(const struct session *session)
 {
-    return session->failed ||
+    return session->failed || session->cut ||
            (session->ending && session_first(session) == NULL);
 }
 
@@ -115,6 +121,7 @@ void session_resume(struct session *session)
 
 void session_close(struct session *session)
 {
+    blocked_end_session(session);
     session_drop_requests(session);
     session_remove(session);
     access_close(session);

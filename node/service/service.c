@@ -61,7 +61,8 @@ int service_new(const struct service_options *options, const struct node_io *io,
         return ERR_NOMEM;
     }
     s = &service->core;
-    core_bind(s, advance_all, &service->clients, &service->admin);
+    core_bind(s, advance_all, blocked_serve, &service->clients,
+              &service->admin);
     service_configure(service, options);
     (void)access_set_passwords(s, &(const struct passwords){.first = ""});
     operation_init(s);
@@ -81,6 +82,7 @@ void service_free(struct service *service)
     s = &service->core;
     assert(list_is_empty(&s->sessions.all));
     forward_close(s);
+    attempt_close(s);
     request_close(s);
     slowlog_trim(s, 0);
     assert(s->requests.n == 0);
@@ -89,9 +91,18 @@ void service_free(struct service *service)
     free(service);
 }
 
+/* store_touch_cb */
+static void on_touch(void *ctx, unsigned db, const struct bytes *key,
+                     bool present)
+{
+    watch_touched(ctx, db, key, present);
+    blocked_touched(ctx, db, key);
+}
+
 void service_attach(struct service *service, struct replica *r)
 {
     core_attach(&service->core, r);
+    store_on_touch(replica_store(r), on_touch, &service->core);
     session_activate_all(&service->core);
     advance_all(&service->core);
 }
@@ -137,7 +148,9 @@ static void on_snapshot_installed(void *ctx, uint64_t index, uint64_t term)
     if (s->replica == NULL || s->stopping) {
         return;
     }
+    store_on_touch(replica_store(s->replica), on_touch, s);
     watch_snapshot_installed(s);
+    blocked_touched(s, 0, NULL);
     login_users_changed(s, true);
     publish_close_all(s, "snapshot");
     forward_snapshot_installed(s, term);
@@ -202,6 +215,7 @@ static void on_drained(void *ctx)
 {
     struct core *s = ctx;
     core_set_drained(s);
+    blocked_drained(s);
     operations_poll(s, true);
     advance_all(s);
 }
@@ -251,7 +265,8 @@ uint64_t service_deadline_ms(const struct service *service)
     if (s->operations.due_ms < deadline) {
         deadline = s->operations.due_ms;
     }
-    return deadline;
+    return blocked_deadline_ms(s) < deadline ? blocked_deadline_ms(s)
+                                             : deadline;
 }
 
 void service_timer(struct service *service)
@@ -260,6 +275,7 @@ void service_timer(struct service *service)
     uint64_t now = core_now_ms(s);
     core_new_budget(s);
     request_expire_due(s);
+    blocked_timer(s);
     if (now >= s->operations.due_ms) {
         operations_poll(s, false);
     }
@@ -277,7 +293,8 @@ bool service_drained(const struct service *service)
 
 uint64_t service_pending(const struct service *service)
 {
-    return service->core.requests.n;
+    return service->core.requests.n +
+           !list_is_empty(&service->clients.attempts.pending);
 }
 
 void service_get_stats(const struct service *service, struct service_stats *out)
@@ -285,7 +302,8 @@ void service_get_stats(const struct service *service, struct service_stats *out)
     const struct core *s = &service->core;
     *out = s->stats;
     out->n_watching = s->clients->watches.n_sessions;
-    out->n_watched = s->clients->watches.n_watches;
+    out->n_watched = s->clients->watches.by_key.n;
+    out->n_blocked = s->clients->blocked.n;
     out->n_subscribers = s->clients->channels.n_subscribers;
     out->n_channels = s->clients->channels.n[CHANNEL_PLAIN];
     out->n_patterns = s->clients->channels.n[CHANNEL_PATTERN];

@@ -101,11 +101,14 @@ bool session_submit(struct session *session, uint32_t argc,
  * session_finished then returns true, as after QUIT. */
 void session_fail(struct session *session, const char *error);
 /* End the session after the client has sent its last request. session_finished
- * returns true when all are answered. */
+ * returns true when all are answered, up to one that may wait for elements. */
 void session_end(struct session *session);
 bool session_ready(const struct session *session);    /* accepts requests */
 bool session_is_idle(const struct session *session);  /* has none */
 bool session_finished(const struct session *session); /* close when sent */
+/* Whether its first request waits for elements. Such a client is not idle, and
+ * the end of its input must be reported at once. */
+bool session_is_blocked(const struct session *session);
 /* Whether a request has failed because this node has no leader, loads a
  * snapshot or refuses clients. End the session then: clients of Sentinel and of
  * load balancers look for another node only after a disconnection. */

@@ -214,6 +214,9 @@ bool session_submit(struct session *session, uint32_t argc,
         script_handler.submit(session, command, argc, argv);
     } else if ((command->flags & COMMAND_LOCAL) != 0) {
         submit_to_handler(session, command, argc, argv);
+    } else if (blocked_may_wait(command, argc, argv)) {
+        session_submit_in_line(session, command, REQUEST_LATER,
+                               &blocked_handler, argc, argv);
     } else {
         submit_queued(session, command, argc, argv);
     }

@@ -106,6 +106,9 @@ static void session_advance(struct session *session)
     if (session->failed) {
         return; /* its user may have lost the rights to its requests */
     }
+    if (session->cut) {
+        return;
+    }
     if (session->requests.n_writes == 0 && session->requests.n_deferred > 0) {
         session_confirm_deferred(session);
     }
@@ -119,7 +122,7 @@ static void session_advance(struct session *session)
                 return;
             }
         }
-        if (session->stalled) {
+        if (session->stalled || session->cut) {
             break;
         }
         progress |= start_more(session);
@@ -133,6 +136,7 @@ void advance_all(struct core *s)
         return;
     }
     do {
+        s->serve(s);
         while (!core_budget_spent(s) &&
                (session = session_pop_active(s)) != NULL) {
             session_advance(session);

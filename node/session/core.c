@@ -64,9 +64,11 @@ int core_init(struct core *s, const struct node_io *io, service_local_cb local,
 }
 
 void core_bind(struct core *s, void (*advance)(struct core *s),
-               struct clients *clients, struct admin *admin)
+               void (*serve)(struct core *s), struct clients *clients,
+               struct admin *admin)
 {
     s->advance = advance;
+    s->serve = serve;
     s->clients = clients;
     s->admin = admin;
 }
@@ -112,6 +114,12 @@ void core_set_drained(struct core *s)
 void core_set_stopping(struct core *s)
 {
     s->stopping = true;
+}
+
+bool core_can_serve(const struct core *s)
+{
+    return s->replica != NULL && !replica_is_loading(s->replica) &&
+           (replica_is_leader(s->replica) || replica_leader(s->replica) != 0);
 }
 
 void core_add_listener(struct core *s)

@@ -44,6 +44,7 @@ struct core {
     service_local_cb local;
     void *local_ctx;
     void (*advance)(struct core *s); /* advance_all, for the files below it */
+    void (*serve)(struct core *s);   /* its first step: wakes blocked clients */
     const struct command *commands;  /* command_table */
     struct clients *clients;         /* the state of node/client */
     struct admin *admin;             /* the state of node/admin */
@@ -79,7 +80,8 @@ int core_init(struct core *s, const struct node_io *io, service_local_cb local,
               void *local_ctx);
 /* Connect the core to the code above it. The pointers are retained. */
 void core_bind(struct core *s, void (*advance)(struct core *s),
-               struct clients *clients, struct admin *admin);
+               void (*serve)(struct core *s), struct clients *clients,
+               struct admin *admin);
 void core_close(struct core *s);
 
 /* As the functions of node/service/service.h with these names, but they only
@@ -99,6 +101,8 @@ static inline uint64_t core_now_ms(const struct core *s)
     return s->io.now_ms(s->io.ctx);
 }
 
+/* Whether this node knows a leader, and does not load a snapshot. */
+bool core_can_serve(const struct core *s);
 /* Count a client that waits for the writes of others, or does so no longer.
  * While there is one, this node learns of each commit at once. */
 void core_add_listener(struct core *s);

@@ -201,6 +201,32 @@ int forward_add(struct core *s, struct request *request, struct proposal *p)
     return 0;
 }
 
+int forward_add_own(struct core *s, struct proposal *p,
+                    const struct handler *handler, void *ctx,
+                    struct request **out)
+{
+    struct request *r =
+        request_new_own(s, command_by_code(p->code), handler, p->resp3);
+    int rv = r != NULL ? forward_add(s, r, p) : ERR_NOMEM;
+    if (rv == 0) {
+        request_count(r, slot(s, r->write_id)->size);
+        request_set_ctx(r, ctx, false);
+        *out = r;
+    } else if (r != NULL) {
+        request_free(r);
+    }
+    return rv;
+}
+
+void forward_withdraw(struct core *s, uint64_t id)
+{
+    struct write *w = find(s, id);
+    w->withdrawn = true;
+    if (w->n_out == 0) {
+        request_error(take(s, id), "CLUSTERDOWN the write was withdrawn");
+    }
+}
+
 bool forward_may_run(const struct core *s, uint64_t id)
 {
     const struct write *w = find(s, id);
@@ -336,8 +362,11 @@ void forward_dispatch(struct core *s)
         return; /* resumed when the leader changes */
     }
     while (more && s->forward.next_id != s->forward.end_id) {
-        if (slot(s, s->forward.next_id)->request == NULL) {
+        const struct write *w = slot(s, s->forward.next_id);
+        if (w->request == NULL) {
             s->forward.next_id++;
+        } else if (w->withdrawn && w->n_out == 0) {
+            forward_withdraw(s, s->forward.next_id);
         } else {
             more = leading ? propose_next(s) : forward_next(s);
         }
@@ -352,21 +381,24 @@ static void answer(struct core *s, uint64_t id, const void *reply, size_t size,
 {
     uint64_t bytes = slot(s, id)->size;
     struct request *request = take(s, id);
+    bool is_long;
     if (s->forward.window_bytes < FORWARD_WINDOW_MAX) {
         s->forward.window_bytes += bytes;
     }
-    if (request->session == NULL) {
+    if (request->session == NULL && !request_is_own(request)) {
         size = 0;
     }
-    if (size > SESSION_COST_MIN && session_is_full(request->session)) {
+    if (size > SESSION_COST_MIN && request->session != NULL &&
+        session_is_full(request->session)) {
         s->stats.n_unknown++;
         request_error(request, "UNKNOWN the write was applied, but too many "
                                "bytes of replies wait on this connection");
         return;
     }
-    if (owner != NULL && (size > REQUEST_SHORT_BYTES || owner->failed)) {
+    is_long = size > REQUEST_SHORT_BYTES || request_is_own(request);
+    if (owner != NULL && (is_long || owner->failed)) {
         buffer_move(&request->reply, owner);
-    } else if (size > REQUEST_SHORT_BYTES) {
+    } else if (is_long) {
         buffer_append(&request->reply, reply, size);
     } else if (size > 0) {
         request_set_short_reply(request, reply, size);
@@ -506,8 +538,11 @@ static void receive_refusal(struct core *s, const struct wire_message *m)
 
 /* Whether the leader's result must not complete a write. Earlier reads of its
  * session are answered when it is applied here. */
-static bool awaits_apply(const struct request *r)
+static bool awaits_apply(const struct request *r, struct bytes reply)
 {
+    if (r->handler != NULL && r->handler->is_final != NULL) {
+        return !r->handler->is_final(reply);
+    }
     return r->awaits_apply ||
            (r->session != NULL && r->session->requests.n_reads > 0);
 }
@@ -517,7 +552,8 @@ static void receive_result(struct core *s, const struct wire_message *m)
     uint64_t id = m->as.forward.request_id;
     if (m->as.forward.status != 0) {
         receive_refusal(s, m);
-    } else if (find(s, id) != NULL && !awaits_apply(find(s, id)->request)) {
+    } else if (find(s, id) != NULL &&
+               !awaits_apply(find(s, id)->request, m->as.forward.body)) {
         answer(s, id, m->as.forward.body.data, m->as.forward.body.size, NULL);
     }
 }

@@ -25,7 +25,8 @@ struct write {
     uint32_t n_out;
     /* Sends among them that this connection to the leader may still answer. */
     uint32_t n_in_flight;
-    bool shared; /* payload may have other references: do not modify it */
+    bool withdrawn; /* see forward_withdraw */
+    bool shared;    /* payload may have other references: do not modify it */
 };
 
 /* The writes first_id .. end_id - 1. Those below next_id were sent
@@ -49,6 +50,15 @@ void forward_close(struct core *s);
  * request->write_id. Errors: ERR_NOMEM; ERR_TOOBIG; ERR_AGAIN no ids are free,
  * retry when forward_has_ids. */
 int forward_add(struct core *s, struct request *request, struct proposal *p);
+/* Queue a command of this node itself, with the time limit of a write. Its
+ * request has the handler, which needs `answered`, and ctx. Errors: as above.
+ */
+int forward_add_own(struct core *s, struct proposal *p,
+                    const struct handler *handler, void *ctx,
+                    struct request **out);
+/* Refuse a write as soon as it cannot be executed without sending it again,
+ * which may be during this call. */
+void forward_withdraw(struct core *s, uint64_t id);
 bool forward_has_ids(const struct core *s);
 /* Whether a write waited for ids and some are free again; true only once. */
 bool forward_ids_returned(struct core *s);

@@ -30,8 +30,9 @@ struct handler {
     /* REQUEST_LATER, first in its session: answer it, park it (operation_new),
      * or call request_ask or request_skip_barrier. */
     void (*begin)(struct request *r);
-    /* REQUEST_LATER, after one of the last two: answer or propose it. Returns
-     * false to be called again when forward_has_ids. */
+    /* REQUEST_LATER, after one of the last two: answer, propose or block it.
+     * Returns false to be called again when forward_has_ids, or after
+     * session_has_space has failed. */
     bool (*confirmed)(struct request *r);
 
     /* REQUEST_READ, confirmed and first in its session: append the reply to the
@@ -42,6 +43,14 @@ struct handler {
     /* REQUEST_READ or REQUEST_WRITE: as session_reply_cost, if a write of this
      * size may come first. NULL: estimated from the arguments. */
     uint64_t (*reply_cost)(const struct request *r, uint64_t written);
+
+    /* A write of forward_add_own. Whether this reply from the leader answers it
+     * before it is applied here; NULL: any does. */
+    bool (*is_final)(struct bytes reply);
+    /* Its time limit has passed. True: the limit starts again. */
+    bool (*overdue)(struct request *r);
+    /* It has its reply in r->reply, and is freed next. Must not add a write. */
+    void (*answered)(struct request *r);
 
     /* The reply is in the output from this offset on, not yet in RESP3. */
     void (*delivered)(const struct request *r, size_t from);

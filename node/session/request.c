@@ -24,15 +24,16 @@
 #define TO(state) (1U << REQUEST_##state)
 static const unsigned successors[] = {
     [REQUEST_WAITING] = TO(DEFERRED) | TO(ASKED) | TO(RETRY) | TO(READY) |
-                        TO(WRITING) | TO(OPERATING) | TO(DONE),
+                        TO(WRITING) | TO(OPERATING) | TO(BLOCKED) | TO(DONE),
     [REQUEST_DEFERRED] = TO(ASKED) | TO(RETRY) | TO(READY) | TO(DONE),
     [REQUEST_ASKED] = TO(RETRY) | TO(READY) | TO(DONE),
     [REQUEST_RETRY] = TO(ASKED) | TO(RETRY) | TO(READY) | TO(DONE),
     /* ASKED, RETRY: a key is due. READY: a later write confirms it again. */
-    [REQUEST_READY] =
-        TO(ASKED) | TO(RETRY) | TO(READY) | TO(WRITING) | TO(DONE),
+    [REQUEST_READY] = TO(ASKED) | TO(RETRY) | TO(READY) | TO(WRITING) |
+                      TO(BLOCKED) | TO(DONE),
     [REQUEST_WRITING] = TO(DONE),
     [REQUEST_OPERATING] = TO(DONE),
+    [REQUEST_BLOCKED] = TO(DONE),
     [REQUEST_DONE] = 0,
 };
 #undef TO
@@ -121,7 +122,8 @@ void request_time(struct request *r)
 bool request_can_expire(const struct request *r)
 {
     return r->arrived_ms != 0 && r->state != REQUEST_READY &&
-           r->state != REQUEST_OPERATING && r->state != REQUEST_DONE;
+           r->state != REQUEST_OPERATING && r->state != REQUEST_BLOCKED &&
+           r->state != REQUEST_DONE;
 }
 
 void request_untime(struct request *r)
@@ -257,6 +259,25 @@ struct request *request_new_reply(struct session *session,
     return r;
 }
 
+struct request *request_new_own(struct core *s, const struct command *command,
+                                const struct handler *handler, bool resp3)
+{
+    struct request *r = request_allocate(s, 0);
+    if (r != NULL) {
+        buffer_init(&r->reply);
+        r->core = s;
+        r->command = command;
+        r->kind = REQUEST_WRITE;
+        r->handler = handler;
+        r->resp3 = resp3;
+        set_state(r, REQUEST_WRITING);
+        request_count(r, sizeof *r);
+        request_time(r);
+        s->requests.n++;
+    }
+    return r;
+}
+
 void request_set_ctx(struct request *r, void *ctx, bool holds_later)
 {
     r->ctx = ctx;
@@ -304,6 +325,13 @@ void request_begin_operation(struct request *r, struct operation *o)
     r->operation = o;
     set_state(r, REQUEST_OPERATING);
     request_untime(r); /* operations have their own limits */
+}
+
+void request_block(struct request *r)
+{
+    set_state(r, REQUEST_BLOCKED);
+    request_untime(r);
+    r->session->requests.wrote |= (r->command->flags & COMMAND_WRITE) != 0;
 }
 
 void request_free(struct request *r)
@@ -456,9 +484,12 @@ void request_done(struct request *r)
     if (r->session != NULL) {
         request_count(r, buffer_size(&r->reply));
         session_activate(r->session);
-    } else {
-        request_free(r);
+        return;
     }
+    if (request_is_own(r)) {
+        r->handler->answered(r);
+    }
+    request_free(r);
 }
 
 void request_error(struct request *r, const char *format, ...)

@@ -41,6 +41,7 @@ enum request_state {
     REQUEST_READY,     /* read: confirmed, runs when first in its session */
     REQUEST_WRITING,   /* write: in the ring of forward.c */
     REQUEST_OPERATING, /* later: its operation will answer it */
+    REQUEST_BLOCKED,   /* later: its handler will answer it */
     REQUEST_DONE       /* `reply` is complete */
 };
 
@@ -61,7 +62,7 @@ struct request {
     enum request_kind kind;
     enum request_state state;
     struct core *core;
-    struct session *session; /* NULL: the client has disconnected */
+    struct session *session; /* NULL: none, or it has been closed */
     const struct command *command;
     const struct handler *handler; /* NULL: a plain read, write or reply */
     void *ctx;                     /* state of the handler; or NULL */
@@ -151,6 +152,13 @@ struct request *request_new(struct session *session,
 struct request *request_new_reply(struct session *session,
                                   const struct handler *handler,
                                   const void *reply, size_t size);
+/* A write of this node itself, without a session. NULL: out of memory. */
+struct request *request_new_own(struct core *s, const struct command *command,
+                                const struct handler *handler, bool resp3);
+static inline bool request_is_own(const struct request *r)
+{
+    return r->handler != NULL && r->handler->answered != NULL;
+}
 /* Give r the state of its handler, whose `release` frees it. */
 void request_set_ctx(struct request *r, void *ctx, bool holds_later);
 /* Accept no requests in the session until the reply of r is delivered. */
@@ -208,6 +216,8 @@ struct request *request_first_open(struct session *session);
 /* Record that forward_add has accepted r. cost: see session_reply_cost. */
 void request_begin_write(struct request *r, uint64_t cost);
 void request_begin_operation(struct request *r, struct operation *o);
+/* Let a REQUEST_LATER wait without a time limit, and at no cost. */
+void request_block(struct request *r);
 
 /* Answer a write only when this node has applied its entry, with the reply of
  * this node. Call it before the write is sent, as in handler.propose. */

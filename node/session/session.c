@@ -119,6 +119,17 @@ void session_set_ending(struct session *session)
     session->ending = true;
 }
 
+void session_end_input(struct session *session)
+{
+    session->ending = session->input_ended = true;
+}
+
+void session_cut(struct session *session)
+{
+    session->ending = session->cut = true;
+    session_mark_dirty(session);
+}
+
 void session_set_stranded(struct session *session)
 {
     session->stranded = true;

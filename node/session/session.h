@@ -30,8 +30,10 @@ struct session {
     /* Work lists; a session is in each at most once. */
     struct list_link active_link, dirty_link;
     bool active, dirty, stalled, ending, failed;
-    bool stranded; /* see session_set_stranded */
-    bool external; /* gets the external addresses of the nodes */
+    bool stranded;    /* see session_set_stranded */
+    bool input_ended; /* the client sends no more, and may have gone */
+    bool cut;         /* see session_cut */
+    bool external;    /* gets the external addresses of the nodes */
     session_output_cb output_cb;
     void *ctx;
     struct buffer output; /* any file may append to it */
@@ -92,6 +94,10 @@ void session_output_added(struct session *session);
 
 /* Accept no more requests, and close after the last reply. */
 void session_set_ending(struct session *session);
+/* The same, because the input of the client has ended. */
+void session_end_input(struct session *session);
+/* Run and answer no more requests, and close after the present output. */
+void session_cut(struct session *session);
 /* Note that a request has failed because this node cannot serve any, while
  * another node may. The owner should then end the session. */
 void session_set_stranded(struct session *session);

@@ -19,6 +19,9 @@ struct service_stats {
     uint64_t n_hits, n_misses; /* keys that reads looked up */
     uint64_t commands_per_s;   /* over the last second or more */
     uint64_t n_operating;      /* clients that WAIT or the like */
+    uint64_t n_blocked;        /* clients in BLPOP or the like */
+    uint64_t n_returned;       /* elements put back for clients that had gone */
+    uint64_t n_unreturned;     /* pops whose elements may be lost */
     uint64_t n_stale;          /* reads answered without the leader */
     uint64_t n_slow;           /* see slowlog_us */
     uint64_t n_moved;          /* answered -MOVED */

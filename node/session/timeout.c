@@ -4,16 +4,15 @@
 #include "node/session/core.h"
 #include "node/session/reads.h"
 
-static bool can_serve(const struct core *s)
-{
-    return s->replica != NULL && !replica_is_loading(s->replica) &&
-           (replica_is_leader(s->replica) || replica_leader(s->replica) != 0);
-}
-
 static void expire(struct request *r)
 {
     struct core *s = r->core;
-    if (r->session != NULL && !can_serve(s)) {
+    if (request_is_own(r) && r->handler->overdue != NULL &&
+        r->handler->overdue(r)) {
+        request_time(r);
+        return;
+    }
+    if (r->session != NULL && !core_can_serve(s)) {
         session_set_stranded(r->session);
     }
     if (r->state != REQUEST_WRITING || !forward_remove(s, r->write_id)) {

@@ -428,6 +428,9 @@ static void test_command_codes_never_change(void **state)
          "XREAD XREADGROUP XREVRANGE XSETID XTRIM",
          156},
 
+        /* Blocking commands */
+        {"BLMOVE BLMPOP BLPOP BRPOP BRPOPLPUSH BZMPOP BZPOPMAX BZPOPMIN", 172},
+
         /* Others */
         {"OBJECT", 171},
         {"FUNCTION", 227},

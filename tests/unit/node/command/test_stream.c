@@ -102,8 +102,7 @@ static void test_stream_read_of_nothing_changes_nothing(void **state)
     run(f, "XREADGROUP GROUP g a STREAMS s >");
     f->env.now_ms++;
     check_unchanged(f, "XREADGROUP GROUP g a STREAMS s >", "*-1\r\n");
-    check_unchanged(f, "XREADGROUP GROUP g b BLOCK 1 STREAMS s >",
-                    "-ERR blocking is not supported");
+    check_unchanged(f, "XREADGROUP GROUP g b BLOCK 1 STREAMS s >", "*-1\r\n");
 }
 
 static void test_stream_delivery_above_a_limit_is_rejected(void **state)

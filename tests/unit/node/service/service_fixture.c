@@ -150,6 +150,7 @@ static void close_node(struct node *n)
     hang_up(n->a);
     hang_up(n->b);
     stats = stats_of(n);
+    assert_int_equal(stats.n_blocked, 0);
     assert_int_equal(stats.n_watching, 0);
     assert_int_equal(stats.n_watched, 0);
     assert_int_equal(stats.transaction_bytes, 0);

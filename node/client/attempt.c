@@ -1,0 +1,318 @@
+#include "node/client/attempt.h"
+
+#include <stdlib.h>
+
+#include "node/client/client.h"
+#include "node/resp/number.h"
+#include "node/resp/resp.h"
+#include "util/array.h"
+
+/* It belongs to its request, or else to the list of pending ones. */
+struct attempt {
+    struct list_link link;
+    struct core *core;
+    struct request *request; /* or NULL */
+    attempt_cb *cb;          /* NULL: abandoned */
+    void *ctx;
+    uint64_t until_ms; /* the end of ATTEMPT_PATIENCE_MS */
+    uint8_t db;
+    uint16_t undo_code;
+    /* What is put back: the key, then elements or members with their scores.
+     * The last n_sent are in the write that is in progress. */
+    struct buffer reply;
+    struct bytes *texts; /* borrow from reply */
+    size_t n_texts, capacity, n_sent;
+    uint64_t counted; /* part of pending_bytes */
+};
+
+static struct bytes contents(const struct buffer *b)
+{
+    return (struct bytes){buffer_data(b), buffer_size(b)};
+}
+
+static bool is_error(const struct buffer *reply, const char *code)
+{
+    size_t size = strlen(code);
+
+    return buffer_size(reply) > size && buffer_data(reply)[0] == '-' &&
+           memcmp(buffer_data(reply) + 1, code, size) == 0;
+}
+
+bool attempt_is_empty(struct bytes reply)
+{
+    return bytes_is(reply, "*-1\r\n") || bytes_is(reply, "$-1\r\n");
+}
+
+bool attempt_has_elements(struct bytes reply)
+{
+    return reply.size > 0 && reply.data[0] != '-' && !attempt_is_empty(reply);
+}
+
+static void attempt_free(struct attempt *a)
+{
+    a->core->stats.pending_bytes -= a->counted;
+    buffer_close(&a->reply);
+    free(a->texts);
+    free(a);
+}
+
+static void release(struct request *r)
+{
+    attempt_free(r->ctx);
+}
+
+static bool is_patient(const struct attempt *a)
+{
+    return !a->core->drained && core_now_ms(a->core) < a->until_ms;
+}
+
+static void count_unreturned(const struct attempt *a)
+{
+    a->core->stats.n_unreturned += a->undo_code != 0;
+}
+
+/* ---- putting back ---- */
+
+/* Collect the strings and doubles of the reply. False: out of memory. */
+static bool split_reply(struct attempt *a)
+{
+    struct bytes rest = contents(&a->reply);
+
+    while (rest.size > 0) {
+        const uint8_t *end = memchr(rest.data, '\r', rest.size);
+        struct bytes text = {rest.data + 1, (size_t)(end - rest.data) - 1};
+        uint8_t mark = rest.data[0];
+        int64_t size = 0;
+
+        rest = bytes_after(rest, text.size + 3);
+        if (mark == '*') {
+            continue;
+        }
+        if (mark == '$' && number_parse(text, &size)) {
+            text = (struct bytes){rest.data, (size_t)size};
+            rest = bytes_after(rest, text.size + 2);
+        }
+        if (array_reserve(&a->texts, &a->capacity, a->n_texts + 1,
+                          sizeof *a->texts) != 0) {
+            return false;
+        }
+        a->texts[a->n_texts++] = text;
+    }
+    return true;
+}
+
+/* Move an attempt from its request, if it has one, to the pending ones. */
+static void make_pending(struct attempt *a, uint64_t delay_ms)
+{
+    struct attempt_list *list = &a->core->clients->attempts;
+    uint64_t due_ms = delay_ms > 0 ? core_now_ms(a->core) + delay_ms : 0;
+
+    if (a->request != NULL) {
+        request_set_ctx(a->request, NULL, false);
+        a->request = NULL;
+    }
+    if (list_is_empty(&list->pending) || due_ms < list->due_ms) {
+        list->due_ms = due_ms;
+    }
+    list_append(&list->pending, &a->link);
+}
+
+static void piece_answered(struct request *r)
+{
+    struct attempt *a = r->ctx;
+
+    if ((is_error(&r->reply, "CLUSTERDOWN") ||
+         is_error(&r->reply, "NOSPACE")) &&
+        is_patient(a)) {
+        make_pending(a, ATTEMPT_RETRY_MS);
+        return;
+    }
+    if (is_error(&r->reply, "")) {
+        count_unreturned(a);
+    } else {
+        a->core->stats.n_returned +=
+            a->n_sent / (a->undo_code == COMMAND_CODE_ZADD ? 2 : 1);
+    }
+    a->n_texts -= a->n_sent;
+    if (a->n_texts > 1) {
+        make_pending(a, 0);
+    }
+}
+
+static bool piece_overdue(struct request *r)
+{
+    return is_patient(r->ctx);
+}
+
+static const struct handler piece_handler = {
+    .answered = piece_answered,
+    .overdue = piece_overdue,
+    .release = release,
+};
+
+/* The last texts in reverse order. This restores the order of a list, and puts
+ * each score before its member. */
+static int send_piece(struct attempt *a)
+{
+    size_t step = a->undo_code == COMMAND_CODE_ZADD ? 2 : 1;
+    struct proposal p = {.kind = PROPOSAL_COMMAND,
+                         .db = a->db,
+                         .code = a->undo_code,
+                         .restores = true};
+    size_t bytes = 0;
+    int rv;
+
+    p.argv = malloc((3 + ATTEMPT_PIECE_ARGS) * sizeof *p.argv);
+    if (p.argv == NULL) {
+        return ERR_NOMEM;
+    }
+    p.argv[p.argc++] = bytes_of(command_by_code(p.code)->name);
+    p.argv[p.argc++] = a->texts[0];
+    if (step == 2) {
+        p.argv[p.argc++] = bytes_of("NX");
+    }
+    for (a->n_sent = 0;
+         a->n_sent + 1 < a->n_texts && a->n_sent < ATTEMPT_PIECE_ARGS &&
+         (bytes < ATTEMPT_PIECE_BYTES || a->n_sent % step != 0);
+         a->n_sent++) {
+        p.argv[p.argc] = a->texts[a->n_texts - 1 - a->n_sent];
+        bytes += p.argv[p.argc++].size;
+    }
+    rv = forward_add_own(a->core, &p, &piece_handler, a, &a->request);
+    free(p.argv);
+    return rv;
+}
+
+static void put_back(struct attempt *a, struct buffer *reply)
+{
+    buffer_move(&a->reply, reply);
+    if (a->reply.failed || !split_reply(a)) {
+        count_unreturned(a);
+        return;
+    }
+    a->counted = buffer_size(&a->reply) + a->capacity * sizeof *a->texts;
+    a->core->stats.pending_bytes += a->counted;
+    a->until_ms = core_now_ms(a->core) + ATTEMPT_PATIENCE_MS;
+    make_pending(a, 0);
+}
+
+uint64_t attempt_deadline_ms(const struct core *s)
+{
+    const struct attempt_list *list = &s->clients->attempts;
+
+    return list_is_empty(&list->pending) ? UINT64_MAX : list->due_ms;
+}
+
+void attempt_flush(struct core *s)
+{
+    struct attempt_list *list = &s->clients->attempts;
+    struct list due = list->pending;
+
+    if (list_is_empty(&due) || core_now_ms(s) < list->due_ms) {
+        return;
+    }
+    list->pending = (struct list){NULL, NULL};
+    while (!list_is_empty(&due)) {
+        struct attempt *a = LIST_ITEM(list_pop(&due), struct attempt, link);
+
+        if (send_piece(a) != 0) {
+            make_pending(a, ATTEMPT_RETRY_MS);
+        }
+    }
+}
+
+void attempt_close(struct core *s)
+{
+    struct attempt_list *list = &s->clients->attempts;
+
+    while (!list_is_empty(&list->pending)) {
+        attempt_free(LIST_ITEM(list_pop(&list->pending), struct attempt, link));
+    }
+}
+
+/* ---- taking ---- */
+
+static void answered(struct request *r)
+{
+    struct attempt *a = r->ctx;
+
+    if (is_error(&r->reply, "UNKNOWN")) {
+        count_unreturned(a);
+    }
+    if (a->cb != NULL) {
+        a->cb(a->ctx, &r->reply);
+    }
+    if (a->undo_code != 0 && attempt_has_elements(contents(&r->reply))) {
+        put_back(a, &r->reply);
+    }
+}
+
+/* Answer the client, but wait on for what the attempt may remove. */
+static bool overdue(struct request *r)
+{
+    struct attempt *a = r->ctx;
+    struct buffer reply;
+
+    if (a->undo_code == 0 || !is_patient(a) ||
+        !forward_may_run(a->core, r->write_id)) {
+        return false;
+    }
+    if (a->cb != NULL) {
+        a->core->stats.n_unknown++;
+        buffer_init(&reply);
+        resp_errorf(&reply,
+                    "UNKNOWN the pop was not confirmed within %u ms; this node "
+                    "puts back what it may have removed",
+                    a->core->options.request_timeout_ms);
+        a->cb(a->ctx, &reply);
+        buffer_close(&reply);
+        attempt_abandon(a);
+    }
+    return true;
+}
+
+static const struct handler attempt_handler = {
+    .is_final = attempt_has_elements,
+    .answered = answered,
+    .overdue = overdue,
+    .release = release,
+};
+
+int attempt_send(const struct request *r, uint32_t argc,
+                 const struct bytes *argv, uint16_t undo_code, attempt_cb *cb,
+                 void *ctx, struct attempt **out)
+{
+    struct attempt *a = malloc(sizeof *a);
+    struct proposal p = {.kind = PROPOSAL_COMMAND,
+                         .resp3 = r->resp3,
+                         .db = r->db,
+                         .code = r->command->code,
+                         .argc = argc,
+                         .argv = (struct bytes *)(uintptr_t)argv};
+    int rv;
+
+    if (a == NULL) {
+        return ERR_NOMEM;
+    }
+    *a =
+        (struct attempt){.core = r->core,
+                         .cb = cb,
+                         .ctx = ctx,
+                         .until_ms = core_now_ms(r->core) + ATTEMPT_PATIENCE_MS,
+                         .db = r->db,
+                         .undo_code = undo_code};
+    buffer_init(&a->reply);
+    rv = forward_add_own(r->core, &p, &attempt_handler, a, &a->request);
+    if (rv != 0) {
+        free(a);
+        return rv;
+    }
+    *out = a;
+    return 0;
+}
+
+void attempt_abandon(struct attempt *a)
+{
+    a->cb = NULL;
+    forward_withdraw(a->core, a->request->write_id);
+}

@@ -1,0 +1,63 @@
+/* BLPOP and the other commands that wait for elements.
+ *
+ * A client waits on its own node (waiter.h), and the log has only its attempts
+ * to take elements (attempt.h). The command begins when it is first in its
+ * session. If a key has elements here, it sends an attempt; otherwise it passes
+ * the read barrier and checks again. After that, each change of a key lets the
+ * oldest waiters send attempts, at most one for each element. A waiter whose
+ * attempt was empty keeps its place. XREAD reads the local state instead.
+ *
+ * No wake-up is lost, by this invariant: if a queue has elements and a waiter
+ * without an attempt, then its key is marked or an attempt has a claim on it.
+ * The end of a claim marks the key, and an empty attempt marks all its keys.
+ *
+ * Failure cases:
+ * - Timeout or CLIENT UNBLOCK during an attempt: its result comes first.
+ * - The input of the client ends, or the node shuts down: the connection is
+ *   closed without a reply, and its later requests never run, as in Redis.
+ * - This node cannot follow the log for request_timeout_ms: -CLUSTERDOWN.
+ *
+ * Thread: the loop. */
+#ifndef NODE_CLIENT_BLOCKED_H
+#define NODE_CLIENT_BLOCKED_H
+
+#include "node/client/waiter.h"
+#include "node/session/request.h"
+
+#define BLOCKED_ERROR_UNBLOCKED "UNBLOCKED client unblocked via CLIENT UNBLOCK"
+
+enum {
+    BLOCKED_CLAIMS_MAX = 256, /* attempts in progress for one queue */
+    BLOCKED_CHECK_MS = 250    /* between checks that the log is followed */
+};
+
+struct blocked_clients {
+    struct waiter_index waiters;
+    uint64_t n;            /* in REQUEST_BLOCKED */
+    uint64_t check_ms;     /* of the next check, while n > 0 */
+    uint64_t following_ms; /* of the last one that succeeded */
+};
+
+extern const struct handler blocked_handler;
+
+/* Whether a checked call needs blocked_handler. */
+bool blocked_may_wait(const struct command *command, uint32_t argc,
+                      const struct bytes *argv);
+/* Whether the first request of a session is such a call, and not answered. */
+bool blocked_is_waiting(const struct session *session);
+/* CLIENT UNBLOCK. False: the session is not blocked. */
+bool blocked_unblock(struct session *session, bool with_error);
+/* The input of a session has ended, or it is being closed. */
+void blocked_end_session(struct session *session);
+
+/* As store_touch_cb. */
+void blocked_touched(struct core *s, unsigned db, const struct bytes *key);
+/* The node shuts down. */
+void blocked_drained(struct core *s);
+/* Serve the waiters of changed keys; for core_bind. */
+void blocked_serve(struct core *s);
+/* Call blocked_timer, and then advance_all, at this time. */
+uint64_t blocked_deadline_ms(const struct core *s);
+void blocked_timer(struct core *s);
+
+#endif
