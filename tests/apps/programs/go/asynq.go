@@ -1,0 +1,66 @@
+// asynq: a producer, a worker and a tour.
+package main
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"os"
+	"time"
+
+	"github.com/hibiken/asynq"
+)
+
+func asynqOptions() asynq.RedisConnOpt {
+	options := asynq.RedisFailoverClientOpt{
+		MasterName: "concordkv", SentinelAddrs: nodes, DB: 8, ReadTimeout: 10 * time.Second,
+	}
+	return options
+}
+
+func asynqLoad() {
+	producer := asynq.NewClient(asynqOptions())
+	clients(1, func(c client, job int) {
+		if _, err := os.Stat(dir + "/backlog"); err == nil {
+			time.Sleep(backlogPause)
+		}
+		_, _ = c.attempt(job, func() (bool, error) {
+			_, err := producer.Enqueue(asynq.NewTask("job", []byte(fmt.Sprint(job))))
+			return err == nil, err
+		})
+	})
+}
+
+func asynqWorker() {
+	mux := asynq.NewServeMux()
+	mux.HandleFunc("job", func(_ context.Context, task *asynq.Task) error {
+		c := client("worker")
+		c.hold(state())
+		time.Sleep(pause)
+		c.note("ran", string(task.Payload()))
+		return nil
+	})
+	mux.HandleFunc("echo", func(_ context.Context, task *asynq.Task) error {
+		_, err := task.ResultWriter().Write(task.Payload())
+		return err
+	})
+	// The delays of scheduled and recovered tasks are shorter than by default.
+	check(asynq.NewServer(asynqOptions(), asynq.Config{
+		Concurrency: 2, DelayedTaskCheckInterval: 4 * pause,
+		RetryDelayFunc: func(int, error, *asynq.Task) time.Duration { return 0 },
+	}).Run(mux))
+}
+
+func asynqTour() {
+	inspector := asynq.NewInspector(asynqOptions())
+	task := must(asynq.NewClient(asynqOptions()).Enqueue(asynq.NewTask("echo", []byte("hello")),
+		asynq.ProcessIn(pause), asynq.Retention(time.Hour)))
+	for task.State != asynq.TaskStateCompleted {
+		time.Sleep(pause)
+		task = must(inspector.GetTaskInfo(task.Queue, task.ID))
+	}
+	queue := must(inspector.GetQueueInfo(task.Queue))
+	if string(task.Result) != "hello" || queue.Completed == 0 || queue.MemoryUsage == 0 {
+		log.Fatalf("the task is %+v, and its queue %+v", task, queue)
+	}
+}

@@ -1,0 +1,124 @@
+"""The servers that the applications run against: a cluster, or one Redis as the reference."""
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / 'cluster'))
+from ports import free_range  # noqa: E402
+
+HOST = '127.0.0.1'
+WAIT_S = 120
+
+
+class Servers:
+    """`ports` are those of the Sentinels."""
+    ports = []
+
+    def connect(self, port, db=0):
+        return redis.Redis(HOST, port, db, socket_timeout=WAIT_S, retry=Retry(NoBackoff(), 0))
+
+    def call(self, db, *command):
+        """Send a command that can be repeated to the leader, which need not exist yet."""
+        deadline = time.monotonic() + WAIT_S
+        while time.monotonic() < deadline:
+            for port in self.ports:
+                try:
+                    leader = self.connect(port).sentinel_get_master_addr_by_name('concordkv')
+                    if leader:
+                        return self.connect(leader[1], db).execute_command(*command)
+                except redis.ConnectionError:
+                    continue
+            time.sleep(0.05)
+        raise AssertionError('there is no leader')
+
+    def kill_leader(self, announce):
+        """The leader is first stopped, so that `announce` runs while requests wait for it."""
+        pid = self.call(0, 'INFO')['process_id']
+        os.kill(pid, signal.SIGSTOP)
+        try:
+            time.sleep(0.1)
+            announce()
+        finally:
+            os.kill(pid, signal.SIGKILL)
+
+
+class Cluster(Servers):
+    # A machine that stalls must not cause error replies: django-redis would answer
+    # them with GET and SET (docs/APPLICATIONS.md). A killed leader is replaced at once.
+    OPTIONS = ['--bootstrap-wait-ms', '0', '--request-timeout-ms', '10m',
+               '--script-timeout-ms', '1m', '--election-timeout-ms', '2s']
+
+    def __init__(self, folder, ctl, program):
+        self.dir, self.ctl, self.program = folder / 'cluster', ctl, program
+        first = free_range(6)
+        self.ports = [first, first + 1, first + 2]
+
+    def run(self, *words):
+        done = subprocess.run([self.ctl, '--timeout', str(WAIT_S), *map(str, words)], text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        assert done.returncode == 0, f'concordctl {words}: {done.stdout}'
+
+    def start(self):
+        self.run('local', 'up', '--dir', self.dir, '--binary', self.program, '--port',
+                 self.ports[0], '--peer-port', self.ports[0] + 3, '--', *self.OPTIONS)
+
+    def repair(self):
+        self.run('local', 'up', '--dir', self.dir)
+
+    def verify(self):
+        self.run('wait-healthy', '--nodes', 3, '--same-hash', '--endpoints',
+                 ','.join(f'{HOST}:{port}' for port in self.ports))
+
+    def stop(self):
+        subprocess.run([self.ctl, 'local', 'down', '--dir', self.dir], capture_output=True)
+
+
+class Reference(Servers):
+    """One Redis that syncs each write, and its Sentinel. It restarts at once after a kill."""
+
+    def __init__(self, folder):
+        self.dir, self.processes = folder, []
+        self.port = free_range(2)
+        self.ports = [self.port + 1]
+
+    def spawn(self, *words):
+        # redis-check-rdb is the same program as redis-server, whose package starts a service.
+        with open(self.dir / 'redis.log', 'a') as log:
+            self.processes.append(subprocess.Popen(
+                ['redis-server', *map(str, words), '--bind', HOST], cwd=self.dir, stdout=log,
+                executable=shutil.which('redis-check-rdb')))
+
+    def start_redis(self):
+        self.spawn('--port', self.port, '--save', '', '--appendonly', 'yes',
+                   '--appendfsync', 'always')
+
+    def start(self):
+        (self.dir / 'sentinel.conf').write_text(
+            f'sentinel monitor concordkv {HOST} {self.port} 1\n')
+        self.spawn('sentinel.conf', '--sentinel', '--port', self.ports[0])
+        self.start_redis()
+        self.verify()
+
+    def kill_leader(self, announce):
+        super().kill_leader(announce)
+        self.processes.pop().wait()
+        self.start_redis()
+
+    def repair(self):
+        pass
+
+    def verify(self):
+        self.call(0, 'DBSIZE')
+
+    def stop(self):
+        for process in self.processes:
+            process.kill()
+            process.wait()
