@@ -23,6 +23,7 @@
 #include "tests/sim/sim_lives.h"
 #include "tests/sim/sim_net.h"
 #include "tests/sim/sim_random.h"
+#include "tests/sim/sim_script.h"
 
 enum { SIM_CLIENTS_MAX = 16, SIM_KEYS_MAX = 16, SIM_FAILURE_MAX = 1024 };
 
@@ -53,6 +54,7 @@ struct sim_options {
     unsigned work_ns_per_byte; /* processor time for what the log writes */
     unsigned collection_types; /* mask of those that clients use */
     unsigned step_us;          /* between the steps of a paused entry */
+    bool scripts;              /* clients send some writes as scripts */
     bool flush_late; /* several events of a node before one replica_flush */
 };
 
@@ -96,6 +98,7 @@ struct sim_node {
     struct sim_daemon *daemon;   /* in a life (sim_daemon.h); else NULL */
     struct transport *transport; /* likewise */
     struct sim_life life;
+    struct sim_subscriber subscriber;
     bool up;
     bool paused;
     bool busy;             /* its processor works until SIM_NODE_READY */
@@ -158,8 +161,9 @@ bool sim_node_start(struct sim_node *n);
 void sim_node_crash(struct sim_node *n, bool power_failure, const char *why);
 void sim_node_stop(struct sim_node *n); /* replica_close: clean */
 void sim_node_pause(struct sim_node *n, bool paused);
-/* Whether it has applied a part of an entry. */
+/* Whether it has applied a part of an entry, or has paused in a trial. */
 bool sim_node_is_in_entry(const struct sim_node *n);
+bool sim_node_is_in_trial(const struct sim_node *n);
 /* Set the sync policy of this lifetime and later ones; draw: a random one. */
 void sim_node_set_sync(struct sim_node *n,
                        const struct raftlog_sync_policy *policy);

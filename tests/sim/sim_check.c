@@ -373,6 +373,7 @@ static uint64_t proposal_sum(const struct proposal *p)
         checksum(p->transaction.watches.data, p->transaction.watches.size, sum);
     sum = checksum(p->transaction.commands.data, p->transaction.commands.size,
                    sum);
+    sum = checksum(p->effects.list.data, p->effects.list.size, sum);
     return sum | 1;
 }
 
@@ -421,6 +422,9 @@ void sim_check_applied(struct sim_node *n, uint64_t index, uint64_t term,
     }
     if (!e->has_payload && p != NULL) {
         sim_admin_applied(n->sim, p, index);
+    }
+    if (!e->has_payload && p != NULL && p->kind == PROPOSAL_EFFECTS) {
+        sim_script_applied(n, p, index);
     }
     if (!e->has_payload && p != NULL && n->replica != NULL) {
         sim_ttl_applied(n->sim, p, replica_clock(n->replica));

@@ -265,7 +265,7 @@ static bool run_proposal(struct sim_node *n, const struct proposal *p,
     struct byte_reader commands =
         byte_reader(p->transaction.commands.data, p->transaction.commands.size);
     struct sim_reply head;
-    bool is_ours = true;
+    bool is_ours = p->kind == PROPOSAL_TRANSACTION;
     uint32_t argc;
 
     if (p->kind == PROPOSAL_COMMAND) {

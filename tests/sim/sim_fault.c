@@ -582,12 +582,13 @@ static bool may_hold(const struct sim_node *n)
 {
     const struct sim *sim = n->sim;
 
-    return sim->options.step_us != 0 && sim->options.n_nodes >= 3 &&
-           sim->faults.held_until_us == 0 && !is_leader(n);
+    return sim->options.n_nodes >= 3 && sim->faults.held_until_us == 0 &&
+           (sim_node_is_in_trial(n) ||
+            (sim->options.step_us != 0 && !is_leader(n)));
 }
 
 /* A node that is away for long needs a snapshot, which may then arrive before
- * its entry is complete. */
+ * its entry is complete. A leader is replaced before its trial is. */
 static void entry_due(void *ctx, uint64_t unused_a, uint64_t unused_b)
 {
     struct sim_node *n = ctx;
@@ -621,7 +622,7 @@ void sim_fault_in_entry(struct sim_node *n)
 {
     struct sim *sim = n->sim;
 
-    if (sim->options.collection_types != 0 &&
+    if ((sim->options.collection_types != 0 || sim->options.scripts) &&
         sim_random_chance(&sim->faults.random, may_hold(n) ? 50 : 2)) {
         sim_clock_after(&sim->clock, 0, entry_due, n, 0, 0);
     }

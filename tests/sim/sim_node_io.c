@@ -238,6 +238,7 @@ static void on_applied(void *ctx, uint64_t index, uint64_t term,
         sim_check_applied(n, index, term, p, reply);
     }
     n->service_events.applied(n->service_events.ctx, index, term, p, reply);
+    sim_subscriber_applied(n, p, index);
 }
 
 static void on_snapshot_installed(void *ctx, uint64_t index, uint64_t term)
@@ -249,6 +250,7 @@ static void on_snapshot_installed(void *ctx, uint64_t index, uint64_t term)
         sim_check_snapshot_installed(n, index, term);
     }
     n->service_events.snapshot_installed(n->service_events.ctx, index, term);
+    sim_subscriber_installed(n);
 }
 
 static void on_changed(void *ctx)
@@ -293,6 +295,13 @@ static void on_transferred(void *ctx, bool done)
     n->service_events.transferred(n->service_events.ctx, done);
 }
 
+static const struct command_events *on_listeners(void *ctx, bool is_trial)
+{
+    struct sim_node *n = ctx;
+
+    return n->service_events.listeners(n->service_events.ctx, is_trial);
+}
+
 static void on_diverged(void *ctx, const char *text)
 {
     struct sim_node *n = ctx;
@@ -318,6 +327,7 @@ void sim_node_make_events(struct sim_node *n, struct replica_events *events)
         .transferred = on_transferred,
         .diverged = on_diverged,
         .diverged_ctx = n,
+        .listeners = on_listeners,
     };
 }
 

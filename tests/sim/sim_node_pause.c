@@ -15,6 +15,7 @@
 
 /* Less work than this counts as none, to save events. */
 enum { WORK_US_MIN = 200 };
+enum { TRIAL_STEP_US = 100 };
 
 void sim_node_defer(struct sim_node *n, uint64_t kind, uint64_t arg)
 {
@@ -79,9 +80,15 @@ void sim_node_pause(struct sim_node *n, bool paused)
     }
 }
 
+bool sim_node_is_in_trial(const struct sim_node *n)
+{
+    return n->replica != NULL && n->replica->trial.active;
+}
+
 bool sim_node_is_in_entry(const struct sim_node *n)
 {
-    return n->replica != NULL && n->replica->apply.partial.active;
+    return n->replica != NULL &&
+           (n->replica->apply.partial.active || n->replica->trial.active);
 }
 
 void sim_node_stepped(struct sim_node *n)
@@ -92,8 +99,14 @@ void sim_node_stepped(struct sim_node *n)
         return;
     }
     COVER(entry_paused);
+    if (n->replica->trial.active && n->replica->trial.cancelled) {
+        COVER(leader_changed_in_trial);
+    }
     if (sim->faults.active && n->step_at_us <= sim->clock.now_us) {
-        n->step_at_us = sim->clock.now_us + sim->options.step_us;
+        /* Even a short script pauses dozens of times. */
+        n->step_at_us =
+            sim->clock.now_us +
+            (n->replica->trial.active ? TRIAL_STEP_US : sim->options.step_us);
         sim_fault_in_entry(n);
     }
 }

@@ -82,6 +82,7 @@ static void draw_options(struct sim_options *o)
                          ? 0
                          : (unsigned)sim_random_range(&r, 1000, 10000);
     }
+    o->scripts = sim_random_chance(&r, 250);
 }
 
 static void draw_life_options(struct sim_options *o)
