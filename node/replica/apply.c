@@ -177,6 +177,16 @@ static void continue_partial(struct replica *r)
     end_partial(t);
 }
 
+/* Any change may copy a large element, or notify thousands of subscribers. */
+static bool may_take_long(const struct proposal *p,
+                          const struct command_env *env)
+{
+    return proposal_is_long(p) ||
+           (p->version > PROPOSAL_VERSION_OLD &&
+            store_has_large_elements(env->store)) ||
+           (env->events != NULL && env->events->flags != 0);
+}
+
 /* The reply is in apply.reply. */
 static void run_request(struct replica *r, const struct raftlog_entry *entry,
                         const struct store_counts *before)
@@ -196,9 +206,7 @@ static void run_request(struct replica *r, const struct raftlog_entry *entry,
         t->env.events = r->events.listeners(r->events.ctx, false);
     }
     buffer_clear(&a->reply);
-    /* Any change may have to notify thousands of subscribers. */
-    if (!proposal_is_long(p) &&
-        (t->env.events == NULL || t->env.events->flags == 0)) {
+    if (!may_take_long(p, &t->env)) {
         run_entry(r);
     } else if (a->fiber == NULL &&
                (a->fiber = fiber_new(STACK_BYTES)) == NULL) {

@@ -19,6 +19,7 @@
 #include "node/resp/resp.h"
 #include "node/session/core.h"
 #include "util/block.h"
+#include "util/memory.h"
 
 /* The states that may follow each state. */
 #define TO(state) (1U << REQUEST_##state)
@@ -163,6 +164,7 @@ static struct request *request_allocate(struct core *s, size_t extra)
     struct request *r;
     if (extra > REQUEST_EXTRA_BYTES) {
         r = malloc(sizeof *r + extra);
+        memory_prefer_large_pages(r, extra);
     } else if (list->n_free > 0) {
         r = LIST_ITEM(list_pop(&list->free), struct request, link);
         list->n_free--;

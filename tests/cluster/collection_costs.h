@@ -2,12 +2,12 @@
  * repeated, so most of them restore what they change. The collections are as
  * large as a read may visit, which is its worst case.
  *
- *   ~          first in a case: its bound is COPYING_CPU_MS_MAX
  *   ;          separates commands
  *   !  ?       first word: a limit must, or may, refuse it; others must succeed
  *   xN         first word: send the command N times at once
  *   *N ... |   repeat these words N times; | can be omitted at the end
  *   #          in a word: the number of the repetition, from 1
+ *   @          the payload of the last DUMP
  *   $N  [$N    a name of 8 MiB less N bytes; the same as the end of a range */
 #ifndef TESTS_CLUSTER_COLLECTION_COSTS_H
 #define TESTS_CLUSTER_COLLECTION_COSTS_H
@@ -16,8 +16,9 @@
 
 /* clang-format off */
 static const char *const cases_of_hashes[] = {
-    "DEL h; HSET h *130000 a# 1", "HGETALL h", "HMSET h *130000 b# 1",
-    "HKEYS h", "HVALS h", "! HGETALL h", "x3 HKEYS h",
+    "DEL h; HSET h *130000 a# 1", "HGETALL h",
+    "DUMP h", "RESTORE t 0 @ REPLACE",
+    "HMSET h *130000 b# 1", "HKEYS h", "HVALS h", "! HGETALL h", "x3 HKEYS h",
     "MULTI; HLEN h; HSETNX h a1 1; HGETALL h; EXEC",
     "HMGET h *15000 a#; ! HMGET h *200000 a#",
     "HRANDFIELD h 14000; HRANDFIELD h -14000 WITHVALUES",
@@ -30,7 +31,8 @@ static const char *const cases_of_hashes[] = {
     "COPY h t REPLACE",
     "DEL h t",
 
-    "~ DEL h; HSET h $0 1; HSETNX h $1 1; HMSET h f $0; HSET h g $0",
+    "DEL h; HSET h f $99; DUMP h", "RESTORE h 0 @ REPLACE",
+    "DEL h; HSET h $0 1; HSETNX h $1 1", "HMSET h f $0; HSET h g $0",
     "HGET h $1; HEXISTS h $1; HSTRLEN h $1; HMGET h $1; HGET h f",
     "HINCRBY h $1 1; HINCRBYFLOAT h $1 1",
     "HKEYS h; HVALS h; ! HGETALL h; HRANDFIELD h; ! HRANDFIELD h -1000",
@@ -41,6 +43,7 @@ static const char *const cases_of_hashes[] = {
 static const char *const cases_of_lists[] = {
     "DEL l; RPUSH l *130000 #; LPUSH l *100000 a",
     "LPUSHX l *5000 a; RPUSHX l *5000 a",
+    "DUMP l", "RESTORE t 0 @ REPLACE",
     "? LRANGE l 0 -1", "? LPOS l x; ? LPOS l a COUNT 0 RANK -1",
     "x6 RPUSH l *125000 b",
     "! LRANGE l 0 -1; ! LPOS l x; LRANGE l -200000 -1",
@@ -52,7 +55,7 @@ static const char *const cases_of_lists[] = {
     "LMPOP 16383 *16382 no# | l LEFT COUNT 50000; RPUSH l *50000 b",
     "LREM l 100000 b; LTRIM l 100000 -1",
     "LTRIM l 0 99999",
-    "DEL l",
+    "DEL l t",
 
     "DEL l; RPUSH l $0; LPUSH l $1",
     "LRANGE l 0 1; LINDEX l 1; LPOS l $0 COUNT 0; LSET l 0 $1",
@@ -62,7 +65,7 @@ static const char *const cases_of_lists[] = {
 
 static const char *const cases_of_sets[] = {
     "DEL s; SADD s *125000 #; SADD s *125000 a#; SADD r *14000 #0",
-    "SMEMBERS s",
+    "SMEMBERS s", "DUMP s", "RESTORE t 0 @ REPLACE",
     "SMISMEMBER s *15000 #; ! SMISMEMBER s *200000 #",
     "SRANDMEMBER s 14000; SRANDMEMBER s -14000; ! SRANDMEMBER s -1000000000",
     "SSCAN s 0 COUNT 1000000",
@@ -77,16 +80,17 @@ static const char *const cases_of_sets[] = {
     "SPOP s 50000",
     "PEXPIRE s 1; UNLINK r t",
 
-    "~ DEL S; SADD S $0; SADD S $1",
+    "DEL S; SADD S $0; SADD S $1",
     "SMEMBERS S; SISMEMBER S $1; SMISMEMBER S $1; SRANDMEMBER S 2",
     "SINTER S S; SUNION S S; SDIFF S S; SINTERCARD 2 S S; SSCAN S 0",
     "? SINTER *16384 S",
-    "~ SUNIONSTORE t S S; SPOP t; SPOP t 2",
+    "SUNIONSTORE t S S; SPOP t; SPOP t 2",
     "SMOVE S t $1; SMOVE t S $1; SREM S $2",
     "DEL S t", NULL};
 
 static const char *const cases_of_sorted_sets[] = {
     "DEL z; ZADD z *130000 #.1 #; ZADD y *10000 0 #",
+    "DUMP z", "RESTORE t 0 @ REPLACE",
     "ZRANGE z 0 -1; ZREVRANGE z 0 -1",
     "? ZRANGE z 0 10000 WITHSCORES; ? ZRANGE z 0 -1 WITHSCORES",
     "ZRANGEBYSCORE z -inf +inf; ZREVRANGEBYSCORE z +inf -inf LIMIT 120000 10",
@@ -109,18 +113,19 @@ static const char *const cases_of_sorted_sets[] = {
     "ZREMRANGEBYLEX y - (9",
     "DEL z y t",
 
-    "~ DEL z; ZADD z 0 $0; ZADD z 0 $1",
+    "DEL z; ZADD z 0 $99; DUMP z", "RESTORE z 0 @ REPLACE",
+    "DEL z; ZADD z 0 $0; ZADD z 0 $1",
     "ZRANGE z 0 -1; ZRANK z $1; ZREVRANK z $1; ZSCORE z $1; ZMSCORE z $1",
     "ZRANGEBYLEX z [$1 +; ZLEXCOUNT z [$1 +; ZRANDMEMBER z 2; ZSCAN z 0",
-    "~ ZINCRBY z 1 $1; ZINCRBY z -1 $1",
+    "ZINCRBY z 1 $1; ZINCRBY z -1 $1",
     "? ZUNION 2 z z; ? ZINTER 2 z z; ZDIFF 2 z z",
-    "~ ZUNIONSTORE t 1 z; ZPOPMAX t; ZREM t $1",
+    "ZUNIONSTORE t 1 z; ZPOPMAX t; ZREM t $1",
     "ZREMRANGEBYLEX z [$0 +",
     "DEL z t", NULL};
 
 /* The ids of x are 1-0, 2-0 and so on. */
 static const char *const cases_of_streams[] = {
-    "DEL x; x80000 XADD x # f v",
+    "DEL x; x80000 XADD x # f v", "? DUMP x",
     "? XRANGE x - +; ? XREVRANGE x + -; XRANGE x - + COUNT 20000",
     "? XREAD STREAMS x 0; ? XREAD STREAMS *16384 x | *16384 0",
     "XGROUP CREATE x g 0; XREADGROUP GROUP g c STREAMS x >; XGROUP DESTROY x g",
@@ -134,8 +139,12 @@ static const char *const cases_of_streams[] = {
     "? XINFO STREAM x FULL COUNT 0",
     "XLEN x; XSETID x 1000000; XGROUP SETID x G 0",
     "XACK x G *20000 #; XDEL x *20000 #", "XGROUP DELCONSUMER x G c",
-    "XTRIM x MINID 50000", "XADD x MAXLEN 1 * *130000 f v; ? XRANGE x - +",
-    "DEL x",
+    "XTRIM x MINID 50000; XGROUP DESTROY x G",
+    "XGROUP DESTROY x g; XGROUP CREATE x g 0; "
+        "XREADGROUP GROUP g c COUNT 3000 STREAMS x >",
+    "DUMP x", "RESTORE t 0 @ REPLACE",
+    "XADD x MAXLEN 1 * *130000 f v; ? XRANGE x - +",
+    "DEL x t",
 
     "DEL x; XADD x * $99 v; XADD x * f $99; XRANGE x - + COUNT 2",
     "XGROUP CREATE x g 0; XREADGROUP GROUP g c COUNT 2 STREAMS x >; "
@@ -144,8 +153,8 @@ static const char *const cases_of_streams[] = {
 
 /* With the most arguments that a request can have. */
 static const char *const cases_of_arguments[] = {
-    "~ HSET h *524287 f #; HDEL h *1048574 #", "~ ! ZMSCORE z *1048574 #",
-    "~ ! RPUSH l *1048574 a", "~ XADD x * *524286 f v; DEL x", NULL};
+    "HSET h *524287 f #", "HDEL h *1048574 #", "! ZMSCORE z *1048574 #",
+    "! RPUSH l *1048574 a", "XADD x * *524286 f v; DEL x", NULL};
 
 /* Each exceeds GROWTH_MAX; r is a set of 4,000 members. */
 static const char *const cases_of_growth[] = {

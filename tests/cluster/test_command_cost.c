@@ -4,9 +4,11 @@
  * collection_costs.h, which runs on large collections and large names.
  *
  * Processor time is measured, not time, because the machine may be busy. The
- * host of a virtual machine can inflate that too, so the best of several tries
+ * host of a virtual machine can inflate that too, by 3 ms for each MiB of
+ * memory that it provides for the first time. So the best of several tries
  * counts. */
 #include <inttypes.h>
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,6 +18,7 @@
 #include "tests/cluster/group.h"
 
 enum {
+    N_NODES = 3,
     VALUE_BYTES = 8 * 1024 * 1024,
     N_KEYS = 1 << 14, /* of one command */
     N_REPEATED = 1000,
@@ -24,11 +27,7 @@ enum {
     GROWTH_MAX = 4 * 1024 * 1024,
     CPU_MS_MAX = 2000,
     LOOP_CPU_MS_MAX = 50,
-    /* A request is parsed, and an element is stored, without a pause. The
-     * largest fill 24 to 48 MiB of new memory, which takes 3 ms for each MiB on
-     * some virtual machines. The default election timeout is 300 ms. */
-    COPYING_CPU_MS_MAX = 50,
-    N_TRIES = 5,
+    N_TRIES = 10,
     RESIDENT_MAX = 320 * 1024 * 1024
 };
 
@@ -38,12 +37,18 @@ struct row {
     int arity, first_key, last_key, key_step;
 };
 
-static redisContext *client;
+static redisContext *client, *observers[N_NODES];
 static const char *argv[ARGS_MAX];
 static size_t sizes[ARGS_MAX];
 static char *range_end, *large; /* the second is the first without its [ */
+static redisReply *dumped;      /* the reply to the last DUMP of a case */
 static bool is_release;
 static char refusal[128]; /* the last error reply to a command of a case */
+
+static void observe(unsigned node, const char *command)
+{
+    freeReplyObject(cluster_ask(&cluster, observers[node], command));
+}
 
 static int setup(void **state)
 {
@@ -52,6 +57,9 @@ static int setup(void **state)
         .args = {"--memory-max", "64m", "--request-timeout-ms", "15000", NULL}};
     char build[32] = "";
     (void)state;
+    /* Else each large request costs this process thousands of page faults. */
+    (void)mallopt(M_MMAP_MAX, 0);
+    (void)mallopt(M_TRIM_THRESHOLD, 1 << 30);
     range_end = malloc(1 + VALUE_BYTES);
     assert_non_null(range_end);
     range_end[0] = '[';
@@ -60,6 +68,10 @@ static int setup(void **state)
     (void)group_start(&options);
     (void)cluster_info(&cluster, 0, "build", build, sizeof build);
     is_release = strcmp(build, "release") == 0;
+    for (unsigned i = 0; i < N_NODES; i++) {
+        observers[i] = cluster_connect(&cluster, i);
+        observe(i, "CONFIG RESETSTAT"); /* the start is no command */
+    }
     return 0;
 }
 
@@ -129,21 +141,30 @@ static void restore_values(void)
     ask_text("SETRANGE b 8388607 x");
 }
 
-static uint64_t cpu_ms(unsigned node)
-{
-    char user[32], system[32];
-    if (!cluster_info(&cluster, node, "used_cpu_user", user, sizeof user) ||
-        !cluster_info(&cluster, node, "used_cpu_sys", system, sizeof system)) {
-        cluster_fail(&cluster, "node %u does not answer", node + 1);
-    }
-    return (uint64_t)((strtod(user, NULL) + strtod(system, NULL)) * 1000);
-}
-
-/* The highest of the nodes. */
 struct costs {
     uint64_t cpu_ms;
     uint64_t loop_cpu_ms, loop_ms; /* of one iteration */
 };
+
+static double field_of(const redisReply *info, const char *name)
+{
+    char text[32];
+    assert_true(cluster_info_field(info->str, name, text, sizeof text));
+    return strtod(text, NULL);
+}
+
+/* Since the start of a node; the iterations since CONFIG RESETSTAT. */
+static struct costs costs_of(unsigned node)
+{
+    redisReply *info = cluster_ask(&cluster, observers[node], "INFO cpu stats");
+    struct costs k = {(uint64_t)((field_of(info, "used_cpu_user") +
+                                  field_of(info, "used_cpu_sys")) *
+                                 1000),
+                      (uint64_t)field_of(info, "loop_cpu_us_max") / 1000,
+                      (uint64_t)field_of(info, "loop_stall_us_max") / 1000};
+    freeReplyObject(info);
+    return k;
+}
 
 static void raise_to(uint64_t *max, uint64_t n)
 {
@@ -210,7 +231,9 @@ static void set_word(int i, const char *word, unsigned number)
     static char texts[ARGS_MAX][16];
     const char *mark = strpbrk(word, "#$");
     assert_true(i < ARGS_MAX);
-    if (mark == NULL) {
+    if (strcmp(word, "@") == 0) {
+        set_arg(i, dumped->str, dumped->len);
+    } else if (mark == NULL) {
         set_arg(i, word, strlen(word));
     } else if (*mark == '$') {
         set_arg(i, mark == word ? large : range_end,
@@ -266,7 +289,12 @@ static void send_words(char **words)
             for (size_t i = 0; i < reply->elements; i++) { /* of EXEC */
                 note_error(reply->element[i]);
             }
-            freeReplyObject(reply);
+            if (strcmp(words[0], "DUMP") == 0) {
+                freeReplyObject(dumped);
+                dumped = reply;
+            } else {
+                freeReplyObject(reply);
+            }
         }
     }
 }
@@ -291,7 +319,7 @@ static bool send_text(const char *text, size_t size)
 
 static void send_case(const struct row *c)
 {
-    for (const char *text = c->name + strspn(c->name, "~ "); *text != '\0';) {
+    for (const char *text = c->name; *text != '\0';) {
         size_t size = strcspn(text, ";");
         bool is_refused = send_text(text, size);
         bool is_limit = strstr(refusal, "too many") != NULL ||
@@ -308,29 +336,27 @@ static void send_case(const struct row *c)
 
 /* ---- measuring ---- */
 
+/* The highest of the nodes. */
 static struct costs measure(const struct row *c,
                             void (*send)(const struct row *))
 {
     struct costs k = {0, 0, 0};
-    uint64_t before[3];
+    uint64_t before[N_NODES];
     if (send != send_case) {
         restore_values();
     }
-    for (unsigned i = 0; i < cluster.n_nodes; i++) {
-        before[i] = cpu_ms(i);
+    for (unsigned i = 0; i < N_NODES; i++) {
+        before[i] = costs_of(i).cpu_ms;
     }
     send(c);
-    for (unsigned i = 0; i < cluster.n_nodes; i++) {
-        redisContext *node = cluster_connect(&cluster, i);
-        /* A read waits until this node has applied the writes. */
-        freeReplyObject(cluster_ask(&cluster, node, "EXISTS a"));
-        raise_to(&k.cpu_ms, cpu_ms(i) - before[i]);
-        raise_to(&k.loop_cpu_ms,
-                 cluster_info_u64(&cluster, i, "loop_cpu_us_max") / 1000);
-        raise_to(&k.loop_ms,
-                 cluster_info_u64(&cluster, i, "loop_stall_us_max") / 1000);
-        freeReplyObject(cluster_ask(&cluster, node, "CONFIG RESETSTAT"));
-        redisFree(node);
+    for (unsigned i = 0; i < N_NODES; i++) {
+        struct costs after;
+        observe(i, "EXISTS a"); /* waits until the writes are applied */
+        after = costs_of(i);
+        raise_to(&k.cpu_ms, after.cpu_ms - before[i]);
+        raise_to(&k.loop_cpu_ms, after.loop_cpu_ms);
+        raise_to(&k.loop_ms, after.loop_ms);
+        observe(i, "CONFIG RESETSTAT");
     }
     return k;
 }
@@ -338,12 +364,11 @@ static struct costs measure(const struct row *c,
 static void check(const struct row *c, void (*send)(const struct row *),
                   struct costs *most)
 {
-    uint64_t loop_max =
-        c->name[0] == '~' ? COPYING_CPU_MS_MAX : LOOP_CPU_MS_MAX;
     for (unsigned i = 0; i < N_TRIES; i++) {
         struct costs k = measure(c, send);
-        if (is_release ? k.cpu_ms <= CPU_MS_MAX && k.loop_cpu_ms <= loop_max
-                       : k.cpu_ms <= 10 * CPU_MS_MAX) {
+        if (is_release
+                ? k.cpu_ms <= CPU_MS_MAX && k.loop_cpu_ms <= LOOP_CPU_MS_MAX
+                : k.cpu_ms <= 10 * CPU_MS_MAX) {
             raise_to(&most->cpu_ms, k.cpu_ms);
             raise_to(&most->loop_cpu_ms, k.loop_cpu_ms);
             raise_to(&most->loop_ms, k.loop_ms);
@@ -490,6 +515,10 @@ static void test_command_cost_of_growth_is_limited(void **state)
 static int teardown(void **state)
 {
     free(range_end);
+    freeReplyObject(dumped);
+    for (unsigned i = 0; i < N_NODES; i++) {
+        redisFree(observers[i]);
+    }
     return group_teardown(state);
 }
 
