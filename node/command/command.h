@@ -47,11 +47,14 @@ enum command_flags {
     /* Only command_effects finds its keys, so clients ask COMMAND GETKEYS. */
     COMMAND_MOVABLE_KEYS = 1 << 21,
     /* Only its effects are logged, which the leader finds in a trial. */
-    COMMAND_TRIAL = 1 << 24,
-    COMMAND_NO_TRIAL = 1 << 25, /* a write that cannot be undone */
+    COMMAND_TRIAL = 1 << 22,
+    COMMAND_NO_TRIAL = 1 << 23, /* a write that cannot be undone */
     /* With COMMAND_WRITE: it changes no key itself, and is not in @write. */
-    COMMAND_MAY_REPLICATE = 1 << 26,
-    COMMAND_PUBLISHES = 1 << 27 /* sends a message to the channel argv[1] */
+    COMMAND_MAY_REPLICATE = 1 << 24,
+    COMMAND_PUBLISHES = 1 << 25, /* sends a message to the channel argv[1] */
+    /* Adds pending entries or a consumer to a group. Above --memory-max it has
+     * a reserve, so that a queue can drain. */
+    COMMAND_DRAINS = 1 << 26
 };
 
 /* What a command does with a key. 0: it reads only facts about the value. */

@@ -617,11 +617,11 @@ COMMAND(157, XADD, -5, NEW_WRITE, CATEGORY_STREAM | CATEGORY_FAST,
         KEY(W), SMALL, ELEMENTS, xadd, xadd, "stream", "5.0.0",
         "Add an entry to the end of a stream, and optionally trim it",
         .effects = command_effects_xadd)
-COMMAND(158, XAUTOCLAIM, -6, NEW_WRITE | COMMAND_LONG,
+COMMAND(158, XAUTOCLAIM, -6, NEW_WRITE | COMMAND_LONG | COMMAND_DRAINS,
         CATEGORY_STREAM | CATEGORY_FAST,
         KEY(RW), VALUES, NOTHING, xautoclaim, xautoclaim, "stream", "6.2.0",
         "Find idle pending entries and give them to a consumer")
-COMMAND(159, XCLAIM, -6, NEW_WRITE | COMMAND_LONG,
+COMMAND(159, XCLAIM, -6, NEW_WRITE | COMMAND_LONG | COMMAND_DRAINS,
         CATEGORY_STREAM | CATEGORY_FAST,
         KEY(RW), ELEMENTS, NOTHING, none, xclaim, "stream", "5.0.0",
         "Give the named pending entries to a consumer")
@@ -654,7 +654,7 @@ COMMAND(166, XREAD, -4, NEW_READ | COMMAND_MOVABLE_KEYS,
         NO_KEYS, VALUES, NOTHING, xread, xread, "stream", "5.0.0",
         "Read the entries after an id from several streams",
         .effects = command_effects_xread)
-COMMAND(167, XREADGROUP, -7, NEW_WRITE | COMMAND_MOVABLE_KEYS,
+COMMAND(167, XREADGROUP, -7, NEW_WRITE | COMMAND_MOVABLE_KEYS | COMMAND_DRAINS,
         CATEGORY_STREAM | CATEGORY_BLOCKING,
         NO_KEYS, VALUES, NOTHING, xread, xread, "stream", "5.0.0",
         "Deliver new or pending entries to a consumer of a group",

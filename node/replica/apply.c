@@ -44,6 +44,7 @@ void apply_snapshot_loaded(struct replica *r, const struct snapshot_meta *meta)
     struct apply *a = &r->apply;
     a->index = meta->to;
     a->term = meta->to_term;
+    proposals_store_replaced(r);
     if (a->clock_ms < meta->clock_ms) {
         a->clock_ms = meta->clock_ms;
     }

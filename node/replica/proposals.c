@@ -11,7 +11,9 @@ enum { SHARE_MS = 500, REPORT_MS = 60000 };
 enum { BATCH_BYTES = 1024 * 1024 }; /* are submitted without a delay */
 /* Log space of a full disk that only changes of users may take. */
 enum { USERS_RESERVE_BYTES = 64 * 1024 };
-enum { SCRIPT_RESERVE_SHARE = 16, SCRIPT_RESERVE_BYTES = 1024 * 1024 };
+enum { RESERVE_SHARE = 16, RESERVE_BYTES = 1024 * 1024 };
+/* More than one XREADGROUP can add, so that its entries can be claimed. */
+enum { CLAIM_RESERVE_BYTES = 2 * COMMAND_PROCESSED_MAX };
 enum { ELEMENT_BYTES = 192 }; /* in the store, beyond those in its entry */
 
 static bool changes_users(const void *payload, uint32_t size)
@@ -180,12 +182,23 @@ void replica_use_own_memory_max(struct replica *r)
 }
 
 /* Deleted keys have their own limit: no command could free them. */
-static uint64_t memory_used(const struct replica *r)
+static uint64_t data_bytes(const struct replica *r)
 {
     struct store_counts counts;
     store_get_counts(r->store, &counts);
-    return store_memory(r->store) - counts.deleted_bytes +
-           r->proposals.uncommitted_bytes + r->proposals.pending_bytes;
+    return store_memory(r->store) - counts.deleted_bytes;
+}
+
+static uint64_t memory_used(const struct replica *r)
+{
+    return data_bytes(r) + r->proposals.uncommitted_bytes +
+           r->proposals.pending_bytes;
+}
+
+/* For scripts and groups, above the limit. */
+static uint64_t reserve_bytes(const struct replica *r)
+{
+    return proposals_memory_max(r) / RESERVE_SHARE + RESERVE_BYTES;
 }
 
 static bool exceeds_memory(const struct replica *r, uint64_t more)
@@ -197,7 +210,7 @@ static bool exceeds_memory(const struct replica *r, uint64_t more)
 uint64_t proposals_growth_max(const struct replica *r)
 {
     uint64_t max = proposals_memory_max(r), used = memory_used(r);
-    uint64_t end = max + max / SCRIPT_RESERVE_SHARE + SCRIPT_RESERVE_BYTES;
+    uint64_t end = max + reserve_bytes(r);
     return max == 0 ? UINT64_MAX : end > used ? end - used : 0;
 }
 
@@ -228,6 +241,39 @@ static uint64_t unapplied_growth(const struct replica *r)
 static uint64_t growth_bytes(const struct command_growth *growth)
 {
     return growth->bytes + growth->n_elements * ELEMENT_BYTES;
+}
+
+/* The reserve counts what groups have added, not the size of the data, which
+ * can be far above a limit that was lowered. Whatever is freed pays it back.
+ * Each node counts, so a new leader grants no second reserve. */
+static void count_borrowed(struct replica *r, const struct proposal *applied)
+{
+    struct proposals *p = &r->proposals;
+    uint64_t max = proposals_memory_max(r), before = p->data_bytes;
+    uint64_t now = p->data_bytes = max > 0 ? data_bytes(r) : 0;
+    if (now <= max || before == 0) {
+        p->borrowed_bytes = 0;
+    } else if (now < before) {
+        p->borrowed_bytes -=
+            before - now < p->borrowed_bytes ? before - now : p->borrowed_bytes;
+    } else if (now > before && proposal_calls(applied, COMMAND_DRAINS)) {
+        p->borrowed_bytes += now - (before > max ? before : max);
+    }
+}
+
+void proposals_store_replaced(struct replica *r)
+{
+    r->proposals.data_bytes = 0;
+}
+
+/* A claim adds little, and lets a worker finish the jobs of one that died. */
+static bool exceeds_reserve(const struct replica *r,
+                            const struct command_growth *growth)
+{
+    return r->proposals.borrowed_bytes >
+               reserve_bytes(r) +
+                   (growth_bytes(growth) > 0 ? 0 : CLAIM_RESERVE_BYTES) &&
+           replica_is_over_memory(r);
 }
 
 /* A few bytes can create a value of 8 MiB. Such a proposal waits while those
@@ -277,6 +323,10 @@ int replica_propose(struct replica *r, uint64_t term, void *payload,
     rv = check_growth(r, payload, size, &growth);
     if (rv != 0) {
         return rv;
+    }
+    if (exceeds_reserve(r, &growth) &&
+        proposal_has_flag(payload, size, COMMAND_DRAINS)) {
+        return ERR_MEMORY;
     }
     if (array_reserve(&p->pending, &p->capacity, p->n_pending + 1,
                       sizeof *p->pending) != 0) {
@@ -426,6 +476,7 @@ void proposals_applied(struct replica *r, uint64_t term,
                        const struct proposal *p)
 {
     uint64_t *sum = &r->proposals.growth, *n = &r->proposals.n_copies;
+    count_borrowed(r, p);
     if (*sum + *n > 0 && term == raft_current_term(&r->raft)) {
         struct command_growth growth = proposal_growth(p);
         *sum -= growth_bytes(&growth) < *sum ? growth_bytes(&growth) : *sum;

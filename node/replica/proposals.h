@@ -32,9 +32,12 @@ struct proposals {
         n_copies; /* proposal_growth of those that are not applied */
     uint64_t voters_memory_max; /* the lowest of the others; 0: none */
     uint64_t fitting_bytes;     /* see replica_set_free_memory; 0: unknown */
-    uint64_t report_ms;         /* earliest time of the next memory_full */
-    uint64_t shared_ms;         /* when this node sent its own */
-    bool refused;               /* since events.room */
+    uint64_t data_bytes;        /* after the last entry; 0: unknown */
+    uint64_t
+        borrowed_bytes; /* of them, what COMMAND_DRAINS added above the limit */
+    uint64_t report_ms; /* earliest time of the next memory_full */
+    uint64_t shared_ms; /* when this node sent its own */
+    bool refused;       /* since events.room */
 };
 
 /* Submit what is pending, if a batch is due or `force`, up to the first request
@@ -54,6 +57,8 @@ void proposals_committed(struct replica *r, uint32_t size);
 /* A command of this term is applied. */
 void proposals_applied(struct replica *r, uint64_t term,
                        const struct proposal *p);
+/* A snapshot has replaced the store. */
+void proposals_store_replaced(struct replica *r);
 /* The memory limit that applies; 0: none. */
 uint64_t proposals_memory_max(const struct replica *r);
 void proposals_peer_limit(struct replica *r, uint64_t id, uint64_t memory_max);

@@ -1,0 +1,134 @@
+/* Above --memory-max, consumer groups can drain a stream, but what they add is
+ * bounded. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "tests/lib/harness.h"
+#include "util/block.h"
+
+enum { MIB = 1024 * 1024, N_ENTRIES = 1000, N_GROUPS = 40, WORDS_MAX = 16 };
+
+static struct harness s;
+
+/* Propose a command, in which %u is the number. */
+__attribute__((format(printf, 1, 0))) static int propose(const char *format,
+                                                         unsigned number)
+{
+    struct bytes argv[WORDS_MAX];
+    struct proposal p = {.kind = PROPOSAL_COMMAND, .argv = argv};
+    char line[128], *rest;
+    uint32_t size;
+    void *payload;
+    int rv;
+
+    snprintf(line, sizeof line, format, number);
+    for (char *word = strtok_r(line, " ", &rest); word != NULL;
+         word = strtok_r(NULL, " ", &rest)) {
+        argv[p.argc++] = bytes_of(word);
+    }
+    p.code = command_find(bytes_of(line))->code;
+    payload = proposal_encode(&p, &size);
+    assert_non_null(payload);
+    rv = replica_propose(s.r, replica_term(s.r), payload, size);
+    block_unref(payload);
+    return rv;
+}
+
+__attribute__((format(printf, 1, 0))) static int apply(const char *format,
+                                                       unsigned number)
+{
+    int rv = propose(format, number);
+
+    harness_settle(&s);
+    return rv;
+}
+
+/* Set a limit of this share of the data, and deliver the stream to group after
+ * group. Returns the first one that is refused. */
+static unsigned use_up_reserve(unsigned percent)
+{
+    uint64_t before;
+    unsigned n = 0;
+
+    harness_open(&s, 1, 1);
+    harness_settle(&s);
+    assert_int_equal(apply("SETRANGE ballast %u x", 4 * MIB), 0);
+    for (unsigned i = 1; i <= N_ENTRIES; i++) {
+        assert_int_equal((i % 100 == 0 ? apply : propose)("XADD x %u f v", i),
+                         0);
+    }
+    for (unsigned i = 0; i < N_GROUPS; i++) {
+        assert_int_equal(apply("XGROUP CREATE x g%u 0", i), 0);
+    }
+    before = store_memory(s.r->store);
+    s.r->options.memory_max = before / 100 * percent;
+    assert_int_equal(apply("XADD x %u f v", N_ENTRIES + 1), ERR_MEMORY);
+    while (n < N_GROUPS &&
+           apply("XREADGROUP GROUP g%u c STREAMS x >", n) == 0) {
+        n++;
+    }
+    assert_in_range(store_memory(s.r->store) - before, MIB, 2 * MIB);
+    assert_int_equal(apply("XREADGROUP GROUP g%u c COUNT 1 STREAMS x >", n),
+                     ERR_MEMORY);
+    return n;
+}
+
+static void check_draining(unsigned percent)
+{
+    unsigned n = use_up_reserve(percent);
+
+    assert_int_equal(apply("XAUTOCLAIM x g%u d 0 0", 0), 0);
+    for (unsigned i = 1; i <= N_ENTRIES; i++) {
+        assert_int_equal(propose("XACK x g0 %u", i), 0);
+        assert_int_equal((i % 100 == 0 ? apply : propose)("XACK x g1 %u", i),
+                         0);
+    }
+    /* A worker that acknowledges its jobs is never refused. */
+    for (; n < N_GROUPS; n++) {
+        assert_int_equal(apply("XREADGROUP GROUP g%u c STREAMS x >", n), 0);
+        assert_int_equal(apply("XGROUP DELCONSUMER x g%u c", n), 0);
+    }
+    harness_close(&s);
+}
+
+static void test_memory_reserve_of_a_full_node_lets_it_drain(void **state)
+{
+    (void)state;
+    check_draining(99);
+}
+
+static void test_memory_reserve_of_a_lowered_limit_lets_it_drain(void **state)
+{
+    (void)state;
+    check_draining(10);
+}
+
+static void test_memory_reserve_for_claims_is_bounded(void **state)
+{
+    (void)state;
+    (void)use_up_reserve(99);
+    assert_int_equal(apply("XCLAIM x g%u d 0 1", 0), 0);
+    s.r->proposals.borrowed_bytes += (uint64_t)2 * COMMAND_PROCESSED_MAX;
+    assert_int_equal(apply("XCLAIM x g%u e 0 1", 0), ERR_MEMORY);
+    assert_int_equal(apply("XAUTOCLAIM x g%u e 0 0", 0), ERR_MEMORY);
+    assert_int_equal(apply("XACK x g%u 1", 0), 0);
+    s.r->options.memory_max *= 2;
+    assert_int_equal(apply("XCLAIM x g%u e 0 2", 0), 0);
+    harness_close(&s);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_memory_reserve_of_a_full_node_lets_it_drain),
+        cmocka_unit_test(test_memory_reserve_of_a_lowered_limit_lets_it_drain),
+        cmocka_unit_test(test_memory_reserve_for_claims_is_bounded),
+    };
+    return cmocka_run_group_tests_name("memory reserve", tests, NULL, NULL);
+}
