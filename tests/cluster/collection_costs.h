@@ -151,6 +151,16 @@ static const char *const cases_of_streams[] = {
         "XAUTOCLAIM x g d 0 0; XACK x $0 1; XGROUP DESTROY x g",
     "DEL x", NULL};
 
+/* A tab is a space in a word. On a busy machine, any script may be too slow. */
+static const char *const cases_of_scripts[] = {
+    "? EVAL while(1)do\tend 0",
+    "? EVAL ('a'):rep(1e5):find('.-.-.-b') 0",
+    "? EVAL local\tt={}for\ti=1,1e9\tdo\tt[i]={i}end 0",
+    "? EVAL for\ti=1,1e9\tdo\tredis.call('zadd','t',i,i)end 0",
+    "? EVAL cjson.decode(cjson.encode(ARGV[1])) 0 $0",
+    "DEL t; ? EVAL redis.call('zadd','t',0,ARGV[1]) 0 $99",
+    "DEL t", NULL};
+
 /* With the most arguments that a request can have. */
 static const char *const cases_of_arguments[] = {
     "HSET h *524287 f #", "HDEL h *1048574 #", "! ZMSCORE z *1048574 #",

@@ -54,7 +54,8 @@ static int setup(void **state)
 {
     static const struct cluster_options options = {
         .election_timeout_ms = 5000,
-        .args = {"--memory-max", "64m", "--request-timeout-ms", "15000", NULL}};
+        .args = {"--memory-max", "64m", "--request-timeout-ms", "15000",
+                 "--script-timeout-ms", "200", NULL}};
     char build[32] = "";
     (void)state;
     /* Else each large request costs this process thousands of page faults. */
@@ -323,7 +324,9 @@ static void send_case(const struct row *c)
         size_t size = strcspn(text, ";");
         bool is_refused = send_text(text, size);
         bool is_limit = strstr(refusal, "too many") != NULL ||
-                        strstr(refusal, "longer than") != NULL;
+                        strstr(refusal, "longer than") != NULL ||
+                        strstr(refusal, "script exceeded") != NULL ||
+                        strstr(refusal, "script wrote more") != NULL;
         /* The smaller collections of other builds need not reach a limit. */
         if (is_refused ? !is_limit || strchr("!?", *text) == NULL
                        : is_release && *text == '!') {
@@ -418,8 +421,10 @@ static void test_command_cost_is_limited(void **state)
 }
 
 static const char *const *const all_cases[] = {
-    cases_of_hashes,  cases_of_lists,     cases_of_sets, cases_of_sorted_sets,
-    cases_of_streams, cases_of_arguments, NULL};
+    cases_of_hashes,    cases_of_lists,
+    cases_of_sets,      cases_of_sorted_sets,
+    cases_of_streams,   cases_of_scripts,
+    cases_of_arguments, NULL};
 
 static bool has_case(const char *name)
 {
