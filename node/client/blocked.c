@@ -328,10 +328,7 @@ static void block(struct blocked *b)
 
     request_block(b->request);
     b->is_counted = true;
-    if (all->n++ == 0) {
-        all->following_ms = core_now_ms(s);
-        all->check_ms = all->following_ms + BLOCKED_CHECK_MS;
-    }
+    all->n++;
     if (b->due_ms != 0) {
         waiter_time(&all->waiters, b->waiter, b->due_ms);
     }
@@ -480,19 +477,8 @@ bool blocked_is_waiting(const struct session *session)
 
 /* ---- time ---- */
 
-/* A node that does not follow the log would let its clients wait forever. */
-static void check_following(struct core *s, uint64_t now_ms)
+void blocked_give_up(struct core *s)
 {
-    struct blocked_clients *all = &s->clients->blocked;
-
-    all->check_ms = now_ms + BLOCKED_CHECK_MS;
-    if (core_can_serve(s) && !replica_is_behind(s->replica) &&
-        s->refusal[0] == '\0') {
-        all->following_ms = now_ms;
-    }
-    if (now_ms - all->following_ms < s->options.request_timeout_ms) {
-        return;
-    }
     LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
         if (blocked_of(at) != NULL && is_idle(blocked_of(at))) {
             s->stats.n_clusterdown++;
@@ -510,9 +496,6 @@ uint64_t blocked_deadline_ms(const struct core *s)
     const struct blocked_clients *all = &s->clients->blocked;
     uint64_t deadline = has_work(s) ? 0 : waiter_due_ms(&all->waiters);
 
-    if (all->n > 0 && all->check_ms < deadline) {
-        deadline = all->check_ms;
-    }
     return attempt_deadline_ms(s) < deadline ? attempt_deadline_ms(s)
                                              : deadline;
 }
@@ -529,8 +512,5 @@ void blocked_timer(struct core *s)
 
         b->end = b->end == END_NONE ? END_NULL : b->end;
         end_if_due(b);
-    }
-    if (all->n > 0 && now_ms >= all->check_ms) {
-        check_following(s, now_ms);
     }
 }

@@ -26,16 +26,11 @@
 
 #define BLOCKED_ERROR_UNBLOCKED "UNBLOCKED client unblocked via CLIENT UNBLOCK"
 
-enum {
-    BLOCKED_CLAIMS_MAX = 256, /* attempts in progress for one queue */
-    BLOCKED_CHECK_MS = 250    /* between checks that the log is followed */
-};
+enum { BLOCKED_CLAIMS_MAX = 256 }; /* attempts in progress for one queue */
 
 struct blocked_clients {
     struct waiter_index waiters;
-    uint64_t n;            /* in REQUEST_BLOCKED */
-    uint64_t check_ms;     /* of the next check, while n > 0 */
-    uint64_t following_ms; /* of the last one that succeeded */
+    uint64_t n; /* in REQUEST_BLOCKED */
 };
 
 extern const struct handler blocked_handler;
@@ -52,6 +47,8 @@ void blocked_end_session(struct session *session);
 
 /* As store_touch_cb. */
 void blocked_touched(struct core *s, unsigned db, const struct bytes *key);
+/* This node has not followed the log for too long. */
+void blocked_give_up(struct core *s);
 /* The node shuts down. */
 void blocked_drained(struct core *s);
 /* Serve the waiters of changed keys; for core_bind. */

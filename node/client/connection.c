@@ -143,7 +143,9 @@ static const char *flags_of(const struct session *of)
         (r->state == REQUEST_BLOCKED || r->state == REQUEST_OPERATING)) {
         return "b";
     }
-    return client_of(of)->transaction.queue != NULL ? "x" : "N";
+    return client_of(of)->transaction.queue != NULL ? "x"
+           : is_subscriber(of)                      ? "P"
+                                                    : "N";
 }
 
 static void put_client(struct buffer *b, const struct session *of)

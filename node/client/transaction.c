@@ -33,6 +33,7 @@
 #include "node/client/local.h"
 #include "node/command/encoding.h"
 #include "node/resp/resp.h"
+#include "node/session/long_read.h"
 #include "node/session/queue.h"
 #include "node/session/reads.h"
 
@@ -201,9 +202,10 @@ static void unwatch_delivered(const struct request *r, size_t from)
     watch_clear(r->session);
 }
 
-static void watch_read(const struct request *r, struct command_env *env)
+static bool watch_read(struct request *r, struct command_env *env)
 {
     watch_keys(r->session, env, r->argc, r->argv, &r->session->output);
+    return false;
 }
 
 static const struct handler watch_handler = {
@@ -326,7 +328,7 @@ static bool exec_confirmed(struct request *r)
 }
 
 /* Execute an EXEC that contains no writes. */
-static void exec_read(const struct request *r, struct command_env *env)
+static bool exec_read(struct request *r, struct command_env *env)
 {
     struct session *session = r->session;
     struct buffer *reply = &session->output;
@@ -334,11 +336,12 @@ static void exec_read(const struct request *r, struct command_env *env)
     struct transaction t;
     struct buffer watches;
     struct bytes *argv;
+    bool is_long = false;
     assert((q->flags & COMMAND_WRITE) == 0);
     env->random = r->core->io.random(r->core->io.ctx);
     if (client_of(session)->watches.broken) {
         resp_null_array(reply);
-        return;
+        return false;
     }
     buffer_init(&watches);
     describe(session, q, &watches, &t);
@@ -354,9 +357,11 @@ static void exec_read(const struct request *r, struct command_env *env)
         }
         transaction_run(&t, env, argv, reply);
         env->n_steps += (uint64_t)t.n_commands * SERVICE_ARGUMENT_STEPS;
+        is_long = long_read_begin(r, env, &t);
     }
     free(argv);
     buffer_close(&watches);
+    return is_long;
 }
 
 static uint64_t exec_reply_cost(const struct request *r, uint64_t written)

@@ -89,8 +89,7 @@ enum {
      * them for its table. Part of the replicated behavior. */
     COMMAND_PROCESSED_MAX = 64 * 1024 * 1024,
     /* Units of work on elements (elements.h) of an entry, about 2 s. Part of
-     * the replicated behavior. A read outside the log cannot pause, and has
-     * less. */
+     * the replicated behavior. A read that does not pause has less. */
     COMMAND_WORK_MAX = 1 << 25,
     COMMAND_READ_WORK_MAX = 1 << 18,
     COMMAND_NAME_MAX = 32,          /* with NUL */
@@ -132,7 +131,7 @@ struct command_env {
      * Times to live count from the later of both clocks. */
     uint64_t leader_ms;
     uint64_t random;   /* a new number for each call, with COMMAND_RANDOM */
-    bool is_unlogged;  /* a read outside the log */
+    bool is_unlogged;  /* a read that cannot pause */
     bool is_old_entry; /* in an entry of version 1, whose meaning must stay */
     uint64_t n_work;   /* see COMMAND_WORK_MAX. Added to. */
     /* Out: the work done, in steps of matching a byte. Added to. */
@@ -154,6 +153,8 @@ struct command_env {
      * Its reply is invalid; run it again when now_ms has reached leader_ms.
      * Never cleared. */
     bool due;
+    /* Out: a command was refused for its work. Never cleared. */
+    bool is_too_long;
     /* Out: a write was refused for a limit that release 0.1 did not have. Never
      * cleared. */
     bool hit_new_limit;

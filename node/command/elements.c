@@ -112,6 +112,7 @@ static uint64_t work_max(const struct command_env *env)
 static bool take_work(struct command_env *env, uint64_t work)
 {
     if (env->n_work > work_max(env) || work > work_max(env) - env->n_work) {
+        env->is_too_long = true;
         return false;
     }
     command_did_work(env, work);

@@ -1,6 +1,7 @@
 /* EVAL, its variants and SCRIPT, and the commands that a script calls. */
 #include <ctype.h>
 
+#include "node/command/blocking.h"
 #include "node/eval/state.h"
 #include "node/resp/number.h"
 #include "node/resp/resp.h"
@@ -52,8 +53,18 @@ static const char *refusal(const struct call *call, const struct command *c,
                            uint32_t argc, const struct bytes *argv)
 {
     const struct eval_request *q = &call->eval->request;
+    struct blocking_call blocking;
+    bool may_wait = blocking_describe(c, argc, argv, &blocking);
 
-    if (!is_callable(c)) {
+    if (may_wait && c->code == COMMAND_CODE_XREAD) {
+        return "ERR xread command is not allowed with BLOCK option from "
+               "scripts";
+    }
+    if (may_wait && c->code == COMMAND_CODE_XREADGROUP) {
+        return "ERR xreadgroup command is not allowed with BLOCK option from "
+               "scripts";
+    }
+    if (may_wait || !is_callable(c)) {
         return "ERR This Redis command is not allowed from script";
     }
     if ((call->flags & SCRIPT_NO_WRITES) != 0 &&

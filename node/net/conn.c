@@ -705,6 +705,7 @@ void conn_check_time(struct conn *c, uint64_t now_ms)
         return;
     }
     if (o->idle_timeout_ms > 0 && !c->paused && c->chunk == NULL &&
+        !session_is_subscriber(c->session) &&
         now_ms - c->read_ms > o->idle_timeout_ms) {
         conn_close(c);
     }

@@ -23,7 +23,7 @@ static bool step_is_over(const struct replica *r, uint64_t started_us)
 
 static bool must_wait(const struct replica *r)
 {
-    return r->install.active || r->install.loading || r->trial.active;
+    return r->install.active || r->install.loading || r->task.active;
 }
 
 int apply_snapshot_adopted(struct replica *r, const struct snapshot_meta *meta)

@@ -410,7 +410,7 @@ uint64_t driver_deadline_ms(const struct replica *r)
     if (r->failed) {
         return UINT64_MAX;
     }
-    if (r->apply.more || r->trial.active) {
+    if (r->apply.more || r->task.active) {
         return 0;
     }
     deadline = earlier(deadline, r->driver.tick_ms + REPLICA_TICK_MS);
@@ -487,7 +487,8 @@ void driver_timer(struct replica *r)
         return;
     }
     excuse_silence(r, now);
-    trial_continue(r);
+    trial_timer(r);
+    task_continue(r);
     apply_continue(r);
     if (now >= timeout_deadline_ms(r)) {
         fire_timeout(r, now);

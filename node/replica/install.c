@@ -18,7 +18,7 @@ static void node_view(void *ctx, struct snapshots_view *out)
     out->applied_term = r->apply.term;
     out->clock_ms = r->apply.clock_ms;
     out->store = r->store;
-    out->is_applying = r->apply.partial.active || r->trial.active;
+    out->is_applying = r->apply.partial.active || r->task.active;
     out->configuration = r->configurations.applied.block;
     out->configuration_size = r->configurations.applied.size;
     out->configuration_index = r->configurations.applied.index;
@@ -123,7 +123,7 @@ static bool copy_user(void *ctx, struct store_item *user)
 static int take_store(struct replica *r, struct store **out)
 {
     struct store *users = NULL;
-    trial_drop(r);
+    task_hurry(r);
     if (store_new(&users) == 0) {
         store_visit(r->store, STORE_USERS, (struct bytes){NULL, 0}, copy_user,
                     &users);
@@ -196,7 +196,7 @@ struct snapshots_node install_node(struct replica *r)
 
 void install_tick(struct replica *r)
 {
-    bool more = r->apply.partial.active || r->trial.active ||
+    bool more = r->apply.partial.active || r->task.active ||
                 store_reclaim(r->store, RECLAIM_ITEMS);
     r->install.reclaim_ms = more ? replica_now(r) + RECLAIM_INTERVAL_MS : 0;
 }

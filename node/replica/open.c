@@ -130,6 +130,7 @@ static void end_opening(struct replica *r, const struct replica_options *o)
 static void release(struct replica *r)
 {
     apply_close(r); /* a paused command still uses the store */
+    task_close(r);
     trial_close(r);
     outbound_close(r);
     last_members_close(&r->last_members);

@@ -410,7 +410,7 @@ struct store *replica_store(struct replica *r)
 
 bool replica_is_applying(const struct replica *r)
 {
-    return r->apply.partial.active || r->trial.active || r->install.loading;
+    return r->apply.partial.active || r->task.active || r->install.loading;
 }
 
 bool replica_is_loading(const struct replica *r)

@@ -98,7 +98,7 @@ struct replica_events {
     /* Role, term, leader, or whether proposals are accepted has changed. */
     void (*changed)(void *ctx);
     /* Proposals refused with ERR_BUSY or ERR_NOSPACE may be accepted now, or a
-     * trial that had paused has ended. */
+     * task that had paused has ended. */
     void (*room)(void *ctx);
     /* FORWARD, TRANSFER, MATCH, MEMBER and their results. m is borrowed; its
      * pointers are in payload_block. */
@@ -221,6 +221,11 @@ struct store *replica_store(struct replica *r);
 /* Whether a long transaction is being applied: the store has only a part of its
  * changes, so nothing may depend on its contents. */
 bool replica_is_applying(const struct replica *r);
+/* Call `run` on a second stack, where store_pace pauses it, and then `done`,
+ * perhaps before this returns. replica_is_applying must be false, and is true
+ * in between. Errors: ERR_NOMEM; neither is called. */
+int replica_run_task(struct replica *r, void (*run)(void *ctx),
+                     void (*done)(void *ctx), void *ctx);
 /* Whether it is applying a snapshot, which can take long. The store has only
  * the users.
  */

@@ -28,6 +28,7 @@
 #include "node/replica/read_barrier.h"
 #include "node/replica/replica.h"
 #include "node/replica/replication.h"
+#include "node/replica/task.h"
 #include "node/replica/trial.h"
 #include "node/replica/voting.h"
 
@@ -86,6 +87,7 @@ struct replica {
     struct driver driver;
     struct proposals proposals;
     struct trial trial;
+    struct task task;
     struct apply apply;
     struct configurations configurations;
     struct expiry expiry;

@@ -15,28 +15,10 @@ enum {
 
 /* ---- on the second stack ---- */
 
-/* Returns the time that the trial has run, without its pauses. */
-static uint64_t pause_if_due(struct replica *r)
-{
-    struct trial *t = &r->trial;
-    uint64_t us = node_io_now_us(&r->io) - t->slice_us;
-    if (us < r->options.transaction_step_us || t->hurried) {
-        return t->used_us + us;
-    }
-    t->used_us += us;
-    fiber_pause(t->fiber);
-    return t->used_us;
-}
-
-static void pace_store(void *ctx)
-{
-    (void)pause_if_due(ctx);
-}
-
 static bool pace_script(void *ctx)
 {
     struct replica *r = ctx;
-    return pause_if_due(r) < r->trial.end_us && !r->trial.cancelled;
+    return task_pace(r) < r->trial.end_us && !r->trial.cancelled;
 }
 
 static void log_script(void *ctx, enum script_log_level level,
@@ -102,13 +84,13 @@ static bool try_script(struct replica *r, size_t i, const struct proposal *p,
     env->events = r->events.listeners != NULL
                       ? r->events.listeners(r->events.ctx, true)
                       : NULL;
-    t->end_us = pause_if_due(r) + (uint64_t)r->options.script_timeout_ms * 1000;
+    t->end_us = task_pace(r) + (uint64_t)r->options.script_timeout_ms * 1000;
     more = eval_run(t->eval, p, env, &host, &effects);
     more =
         env->error == 0 && !t->cancelled && replace(r, i, p, &effects) && more;
     if (more) {
         t->last = (struct trial_result){raft_current_term(&r->raft), p->origin,
-                                        p->request_id, store_hash(t->store)};
+                                        p->request_id, store_hash(r->store)};
     }
     eval_end(t->eval);
     return more;
@@ -118,7 +100,7 @@ static bool try_script(struct replica *r, size_t i, const struct proposal *p,
 static bool try_request(struct replica *r, size_t i, const struct proposal *p)
 {
     struct trial *t = &r->trial;
-    struct command_env env = {.store = t->store};
+    struct command_env env = {.store = r->store};
     bool more = true;
     if (proposal_calls(p, COMMAND_NO_TRIAL)) {
         return false;
@@ -129,7 +111,7 @@ static bool try_request(struct replica *r, size_t i, const struct proposal *p)
         more = try_script(r, i, p, &env);
     } else if (p->kind == PROPOSAL_SWEEP) {
         size_t n;
-        env.error = store_expire(t->store, t->clock_ms, p->sweep_max, &n);
+        env.error = store_expire(r->store, t->clock_ms, p->sweep_max, &n);
     } else {
         proposal_run(p, &env, &t->reply);
         buffer_clear(&t->reply);
@@ -145,9 +127,9 @@ static void try_queue(void *ctx)
     struct trial *t = &r->trial;
     const struct proposals *queue = &r->proposals;
     uint64_t bytes_max = queue->pending_bytes + BATCH_BYTES;
-    struct checksum128 hash = store_hash(t->store);
+    struct checksum128 hash = store_hash(r->store);
     bool more = true;
-    store_trial_begin(t->store);
+    store_trial_begin(r->store);
     for (size_t i = 0; more && queue->n_untried > 0; i++) {
         void *block = block_ref(queue->pending[i].block);
         struct proposal p;
@@ -158,32 +140,26 @@ static void try_queue(void *ctx)
             proposal_clear(&p);
         }
         block_unref(block);
-        more = more && pause_if_due(r) < BATCH_US && !t->cancelled &&
+        more = more && task_pace(r) < BATCH_US && !t->cancelled &&
                queue->pending_bytes < bytes_max;
     }
     if (t->error == 0) {
-        t->error = store_trial_undo(t->store);
+        t->error = store_trial_undo(r->store);
     }
-    if (t->error == 0 && !checksum128_equal(store_hash(t->store), hash)) {
+    if (t->error == 0 && !checksum128_equal(store_hash(r->store), hash)) {
         t->error = ERR_CORRUPT;
     }
 }
 
 /* ---- on the loop's stack ---- */
 
-static void run_slice(struct replica *r)
+static void tried(void *ctx)
 {
-    struct trial *t = &r->trial;
-    bool is_first = !t->active;
-    t->active = true;
-    t->slice_us = node_io_now_us(&r->io);
-    store_on_pace(t->store, pace_store, r);
-    t->active =
-        is_first ? fiber_start(t->fiber, try_queue, r) : fiber_resume(t->fiber);
-    store_on_pace(t->store, NULL, NULL);
-    if (!t->active && t->error != 0) {
-        driver_fatal(r, t->error, "cannot try a script: %s",
-                     err_text(t->error));
+    struct replica *r = ctx;
+    r->trial.active = false;
+    if (r->trial.error != 0) {
+        driver_fatal(r, r->trial.error, "cannot try a script: %s",
+                     err_text(r->trial.error));
     }
 }
 
@@ -196,35 +172,20 @@ bool trial_is_possible(const struct replica *r)
 void trial_begin(struct replica *r)
 {
     struct trial *t = &r->trial;
-    t->fiber = t->fiber != NULL ? t->fiber : fiber_new(EVAL_STACK_BYTES);
     t->eval = t->eval != NULL ? t->eval : eval_new();
-    if (t->fiber == NULL || t->eval == NULL) {
-        t->retry_ms = replica_now(r) + REPLICA_TICK_MS;
-        return;
-    }
-    t->cancelled = t->hurried = false;
-    t->store = r->store;
+    t->active = true;
+    t->cancelled = false;
     t->clock_ms = r->apply.clock_ms;
-    t->used_us = 0;
-    run_slice(r);
+    if (t->eval == NULL || replica_run_task(r, try_queue, tried, r) != 0) {
+        t->active = false;
+        t->retry_ms = replica_now(r) + REPLICA_TICK_MS;
+    }
 }
 
-/* What has waited for the store gets its turn before the next trial. */
-void trial_continue(struct replica *r)
+void trial_timer(struct replica *r)
 {
     if (r->trial.retry_ms <= replica_now(r)) {
         r->trial.retry_ms = 0;
-    }
-    if (!r->trial.active) {
-        return;
-    }
-    run_slice(r);
-    if (!r->trial.active && !r->failed) {
-        proposals_submit(r, true);
-        apply_committed(r);
-        snapshots_tick(r->snapshots);
-        install_tick(r);
-        r->events.room(r->events.ctx);
     }
 }
 
@@ -245,18 +206,8 @@ void trial_cancel(struct replica *r)
     r->trial.cancelled = true;
 }
 
-void trial_drop(struct replica *r)
-{
-    if (r->trial.active) {
-        r->trial.cancelled = r->trial.hurried = true;
-        run_slice(r);
-    }
-}
-
 void trial_close(struct replica *r)
 {
-    trial_drop(r);
-    fiber_free(r->trial.fiber);
     eval_free(r->trial.eval);
     buffer_close(&r->trial.reply);
 }

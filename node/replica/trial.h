@@ -5,9 +5,7 @@
  * command. So an entry is computed from the state after the entry before it. By
  * Log Matching, each node that applies it has that state. If it is not
  * committed, nobody has seen its result.
- *
- * A trial runs on a second stack and pauses for heartbeats. While it is active,
- * nothing may be applied, and nothing may read or reclaim the store. */
+ * It runs as a task (task.h). */
 #ifndef NODE_REPLICA_TRIAL_H
 #define NODE_REPLICA_TRIAL_H
 
@@ -16,7 +14,6 @@
 #include <stdint.h>
 
 #include "node/eval/eval.h"
-#include "node/replica/fiber.h"
 
 struct replica;
 
@@ -28,19 +25,14 @@ struct trial_result {
 
 struct trial {
     bool active;
-    bool cancelled; /* its queue is gone: only the undo is left */
-    bool hurried;   /* it must not pause any more */
-    int error;      /* fatal */
-    struct store *store;
+    bool cancelled;    /* its queue is gone: only the undo is left */
+    int error;         /* fatal */
     uint64_t clock_ms; /* replicated, after the requests so far */
-    uint64_t slice_us; /* when it began or continued */
-    uint64_t used_us;  /* before that */
-    uint64_t end_us;   /* of the running request, counted like used_us */
+    uint64_t end_us;   /* of the running request, as task_pace counts */
     uint64_t retry_ms; /* none begins before it; 0: now */
     uint64_t logged_until_ms;
     struct trial_result last;
-    struct fiber *fiber; /* NULL until it is needed */
-    struct eval *eval;   /* likewise */
+    struct eval *eval;   /* NULL until it is needed */
     struct buffer reply; /* of other requests; dropped */
 };
 
@@ -49,13 +41,12 @@ bool trial_is_possible(const struct replica *r);
 /* Try the queue of proposals. The trial may be active afterwards. */
 void trial_begin(struct replica *r);
 /* A new loop iteration. */
-void trial_continue(struct replica *r);
+void trial_timer(struct replica *r);
 /* A command is applied. It is fatal if its trial gave another state. */
 void trial_applied(struct replica *r, uint64_t term, const struct proposal *p);
 /* The queue is dropped. */
 void trial_cancel(struct replica *r);
-/* Undo an active trial now, as its store is replaced or freed. */
-void trial_drop(struct replica *r);
+/* No task may be active. */
 void trial_close(struct replica *r);
 
 #endif

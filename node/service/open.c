@@ -95,6 +95,11 @@ bool session_is_blocked(const struct session *session)
     return blocked_is_waiting(session);
 }
 
+bool session_is_subscriber(const struct session *session)
+{
+    return subscriber_count(&client_of(session)->subscriber) > 0;
+}
+
 bool session_is_stranded(const struct session *session)
 {
     return session->stranded;

@@ -262,6 +262,9 @@ uint64_t service_deadline_ms(const struct service *service)
     if (r != NULL && r->deadline_ms < deadline) {
         deadline = r->deadline_ms;
     }
+    if (s->n_listeners > 0 && s->follow_check_ms < deadline) {
+        deadline = s->follow_check_ms;
+    }
     if (s->operations.due_ms < deadline) {
         deadline = s->operations.due_ms;
     }
@@ -276,6 +279,10 @@ void service_timer(struct service *service)
     core_new_budget(s);
     request_expire_due(s);
     blocked_timer(s);
+    if (core_has_lost_log(s)) {
+        blocked_give_up(s);
+        publish_close_all(s, "no_leader");
+    }
     if (now >= s->operations.due_ms) {
         operations_poll(s, false);
     }

@@ -109,6 +109,7 @@ bool session_finished(const struct session *session); /* close when sent */
 /* Whether its first request waits for elements. Such a client is not idle, and
  * the end of its input must be reported at once. */
 bool session_is_blocked(const struct session *session);
+bool session_is_subscriber(const struct session *session); /* nor is it idle */
 /* Whether a request has failed because this node has no leader, loads a
  * snapshot or refuses clients. End the session then: clients of Sentinel and of
  * load balancers look for another node only after a disconnection. */

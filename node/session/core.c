@@ -125,6 +125,8 @@ bool core_can_serve(const struct core *s)
 void core_add_listener(struct core *s)
 {
     if (s->n_listeners++ == 0 && s->replica != NULL) {
+        s->following_ms = core_now_ms(s);
+        s->follow_check_ms = s->following_ms + SERVICE_FOLLOW_CHECK_MS;
         replica_listen(s->replica, true);
     }
 }
@@ -135,6 +137,20 @@ void core_remove_listener(struct core *s)
     if (--s->n_listeners == 0 && s->replica != NULL) {
         replica_listen(s->replica, false);
     }
+}
+
+bool core_has_lost_log(struct core *s)
+{
+    uint64_t now_ms = core_now_ms(s);
+    if (s->n_listeners == 0 || now_ms < s->follow_check_ms) {
+        return false;
+    }
+    s->follow_check_ms = now_ms + SERVICE_FOLLOW_CHECK_MS;
+    if (core_can_serve(s) && !replica_is_behind(s->replica) &&
+        s->refusal[0] == '\0') {
+        s->following_ms = now_ms;
+    }
+    return now_ms - s->following_ms >= s->options.request_timeout_ms;
 }
 
 void core_arm_retry(struct core *s)

@@ -23,6 +23,7 @@
 
 enum {
     SERVICE_SMALL_BYTES = 16 * 1024, /* see core_may_hold */
+    SERVICE_FOLLOW_CHECK_MS = 250,   /* see core_has_lost_log */
     SERVICE_RETRY_MS = 20, /* retry interval if no event may follow a refusal */
     /* Work that reads may do in one loop iteration before other work continues,
      * in steps of a few nanoseconds: about 10 ms. The command that exceeds it
@@ -55,7 +56,10 @@ struct core {
     uint64_t retry_ms;    /* UINT64_MAX: not armed */
     uint64_t steps_used;  /* since core_new_budget; see SERVICE_STEP_BUDGET */
     uint64_t n_listeners; /* see core_add_listener */
-    uint64_t n_budgets;   /* how often it was reset */
+    /* While there are some: the next check that this node follows the log, and
+     * the last one that succeeded. */
+    uint64_t follow_check_ms, following_ms;
+    uint64_t n_budgets; /* how often it was reset */
 
     struct session_list sessions;
     struct request_list requests;
@@ -107,6 +111,9 @@ bool core_can_serve(const struct core *s);
  * While there is one, this node learns of each commit at once. */
 void core_add_listener(struct core *s);
 void core_remove_listener(struct core *s);
+/* Call it at follow_check_ms. True: this node has not followed the log for
+ * request_timeout_ms, so its listeners could wait for ever. */
+bool core_has_lost_log(struct core *s);
 
 /* Let service_timer retry refused work within SERVICE_RETRY_MS. */
 void core_arm_retry(struct core *s);

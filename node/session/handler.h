@@ -36,8 +36,9 @@ struct handler {
     bool (*confirmed)(struct request *r);
 
     /* REQUEST_READ, confirmed and first in its session: append the reply to the
-     * output. If env->due is set, it is dropped and the read is repeated. */
-    void (*read)(const struct request *r, struct command_env *env);
+     * output. If env->due is set, it is dropped and the read is repeated.
+     * True: it is dropped too, as long_read_begin has taken the request. */
+    bool (*read)(struct request *r, struct command_env *env);
     /* REQUEST_WRITE: call forward_add, and return its result. */
     int (*propose)(struct request *r);
     /* REQUEST_READ or REQUEST_WRITE: as session_reply_cost, if a write of this

@@ -24,6 +24,7 @@
 
 #include <assert.h>
 
+#include "node/command/category.h"
 #include "node/session/reply.h"
 #include "node/store/collection.h"
 
@@ -56,12 +57,41 @@ static uint64_t elements_cost(struct store *store, unsigned db,
     return may_repeat || n < all ? n : all;
 }
 
+/* Whether a read may need pauses, which it cannot have once a write has passed
+ * it (long_read.h). */
+static bool may_be_long(struct core *s, const struct command *command,
+                        uint32_t argc, const struct bytes *argv, unsigned db,
+                        const struct command_keys *keys)
+{
+    enum { SEARCHES_MAX = COMMAND_READ_WORK_MAX / STORE_WORK_SEARCH / 2 };
+    struct store *store = replica_store(s->replica);
+    uint64_t n = argc;
+    if ((command->flags & COMMAND_READ) == 0 ||
+        (command->flags & COMMAND_NEW) == 0) {
+        return false;
+    }
+    for (uint32_t i = 0;
+         i < keys->n && (command->categories & CATEGORY_FAST) == 0; i++) {
+        struct bytes key = argv[command_key_at(keys, i)];
+        const struct store_item *item = store_get(store, db, key);
+        struct collection c;
+        if (item != NULL && store_item_type(item) != STORE_STRING) {
+            collection_open(&c, store, db, key, store_item_kind(item), item);
+            n += c.count;
+        }
+    }
+    return n > SEARCHES_MAX;
+}
+
 uint64_t session_command_cost(struct core *s, const struct command *command,
                               uint32_t argc, const struct bytes *argv,
                               unsigned db, uint64_t written)
 {
     struct command_effects e = command_effects(command, argc, argv);
     uint64_t cost = (uint64_t)SESSION_COST_MIN * (e.keys.n > 0 ? e.keys.n : 1);
+    if (may_be_long(s, command, argc, argv, db, &e.keys)) {
+        cost += SESSION_OUTPUT_BYTES;
+    }
     switch (e.reply) {
     case COMMAND_REPLY_SMALL:
         return cost;

@@ -8,6 +8,7 @@
 
 #include "node/resp/resp.h"
 #include "node/session/core.h"
+#include "node/session/long_read.h"
 
 /* ---- execution ---- */
 
@@ -40,39 +41,56 @@ static void count_env(struct core *s, const struct command_env *env)
     }
 }
 
+static void run_command(struct core *s, const struct command *command,
+                        struct command_env *env, uint32_t argc,
+                        const struct bytes *argv, struct buffer *reply)
+{
+    if ((command->flags & COMMAND_LOCAL) != 0) {
+        env->now_ms = s->io.clock_ms(s->io.ctx);
+    }
+    if ((command->flags & COMMAND_RANDOM) != 0) {
+        env->random = s->io.random(s->io.ctx);
+    }
+    command_run(command, env, argc, argv, reply);
+}
+
 bool session_run_command(struct core *s, const struct command *command,
                          uint32_t argc, const struct bytes *argv, unsigned db,
                          uint64_t clock_ms, bool resp3, struct buffer *reply)
 {
     struct command_env env;
     make_env(s, db, clock_ms, &env);
-    if ((command->flags & COMMAND_LOCAL) != 0) {
-        env.now_ms = s->io.clock_ms(s->io.ctx);
-    }
     env.resp3 = resp3;
-    if ((command->flags & COMMAND_RANDOM) != 0) {
-        env.random = s->io.random(s->io.ctx);
-    }
-    command_run(command, &env, argc, argv, reply);
+    run_command(s, command, &env, argc, argv, reply);
     count_env(s, &env);
     return !env.due;
 }
 
-/* Run a confirmed read that is first in its session. Returns as
- * session_run_command. */
+/* Run a confirmed read that is first in its session. False: it has added
+ * nothing to the output, and is activated again. */
 static bool run_read(struct session *session, struct request *r)
 {
     struct core *s = session->core;
+    size_t from = buffer_size(&session->output);
     struct command_env env;
-    if (r->handler == NULL) {
-        return session_run_command(s, r->command, r->argc, r->argv, r->db,
-                                   r->clock_ms, r->resp3, &session->output);
-    }
+    bool is_long;
     make_env(s, r->db, r->clock_ms, &env);
     env.resp3 = r->resp3;
-    r->handler->read(r, &env);
+    if (r->handler == NULL) {
+        run_command(s, r->command, &env, r->argc, r->argv, &session->output);
+        is_long = env.is_too_long && long_read_begin(r, &env, NULL);
+    } else {
+        is_long = r->handler->read(r, &env);
+    }
     count_env(s, &env);
-    return !env.due;
+    if (!is_long && !env.due) {
+        return true;
+    }
+    buffer_truncate(&session->output, from);
+    if (!is_long) {
+        request_ask_to_advance(r);
+    }
+    return false;
 }
 
 void session_count_work(const struct request *r, size_t reply_bytes)
@@ -129,8 +147,6 @@ static bool put_reply(struct session *session, struct request *r)
     }
     if (r->state == REQUEST_READY) {
         if (!run_read(session, r)) {
-            buffer_truncate(output, from);
-            request_ask_to_advance(r);
             return false;
         }
         request_answered(r);

@@ -442,6 +442,9 @@ static void request_end(struct request *r)
         block_unref(r->payload);
         r->payload = NULL;
     }
+    if (r->core->requests.running == r) {
+        r->core->requests.running = NULL;
+    }
     r->operation = NULL;
     set_state(r, REQUEST_DONE);
     request_untime(r);
@@ -645,6 +648,11 @@ void request_begin_read(struct request *r)
     } else {
         session_start_read(r);
     }
+}
+
+void request_set_running(struct core *s, struct request *r)
+{
+    s->requests.running = r;
 }
 
 void request_skip_barrier(struct request *r)

@@ -118,7 +118,8 @@ struct request_list {
     struct list timed;
     struct list orphans; /* left to the read barrier */
     unsigned n_orphan_logins;
-    struct list free; /* for new requests */
+    struct request *running; /* see request_set_running */
+    struct list free;        /* for new requests */
     uint64_t n, n_free;
     uint64_t n_retry; /* reads in REQUEST_RETRY */
     /* The store contains every write that any node acknowledged before
@@ -202,6 +203,8 @@ void request_ask(struct request *r);
 void request_ask_to_advance(struct request *r);
 /* Read: allow it to run with this clock. The caller runs it at once. */
 void request_confirm(struct request *r, uint64_t clock_ms);
+/* Name the read that long_read.c runs, until it is answered or canceled. */
+void request_set_running(struct core *s, struct request *r);
 /* Make a REQUEST_LATER ready without the read barrier. */
 void request_skip_barrier(struct request *r);
 /* Request the barrier again for all reads in REQUEST_RETRY. */

@@ -1,6 +1,6 @@
 /* The cases of test_command_cost.c for collections. A case that is too slow is
  * repeated, so most of them restore what they change. The collections are as
- * large as a read may visit, which is its worst case.
+ * large as a read may visit without a pause, which is its worst case.
  *
  *   ;          separates commands
  *   !  ?       first word: a limit must, or may, refuse it; others must succeed
@@ -18,11 +18,11 @@
 static const char *const cases_of_hashes[] = {
     "DEL h; HSET h *130000 a# 1", "HGETALL h",
     "DUMP h", "RESTORE t 0 @ REPLACE",
-    "HMSET h *130000 b# 1", "HKEYS h", "HVALS h", "! HGETALL h", "x3 HKEYS h",
+    "HMSET h *130000 b# 1", "HKEYS h", "HVALS h", "HGETALL h", "x3 HKEYS h",
     "MULTI; HLEN h; HSETNX h a1 1; HGETALL h; EXEC",
-    "HMGET h *15000 a#; ! HMGET h *200000 a#",
+    "HMGET h *15000 a#; HMGET h *200000 a#",
     "HRANDFIELD h 14000; HRANDFIELD h -14000 WITHVALUES",
-    "! HRANDFIELD h 250000; ! HRANDFIELD h -1000000000",
+    "HRANDFIELD h 250000; ! HRANDFIELD h -1000000000",
     "HSCAN h 0 COUNT 1000000; HSCAN h 0 COUNT 1000000 MATCH *?*?*?*x",
     "x1000 HGET h a#; x1000 HEXISTS h a#; x1000 HSTRLEN h a#",
     "MULTI; x1000 HINCRBY h a# 1; x100 HINCRBYFLOAT h b# 1e4000; EXEC",
@@ -46,7 +46,7 @@ static const char *const cases_of_lists[] = {
     "DUMP l", "RESTORE t 0 @ REPLACE",
     "? LRANGE l 0 -1", "? LPOS l x; ? LPOS l a COUNT 0 RANK -1",
     "x6 RPUSH l *125000 b",
-    "! LRANGE l 0 -1; ! LPOS l x; LRANGE l -200000 -1",
+    "LRANGE l 0 -1; LPOS l x; LRANGE l -200000 -1",
     "LINSERT l BEFORE none x; LREM l 0 x",
     "MULTI; x5000 LINSERT l AFTER a y; EXEC; LREM l 5000 y",
     "x1000 LINDEX l #0; x1000 LSET l # a; LLEN l",
@@ -66,7 +66,7 @@ static const char *const cases_of_lists[] = {
 static const char *const cases_of_sets[] = {
     "DEL s; SADD s *125000 #; SADD s *125000 a#; SADD r *14000 #0",
     "SMEMBERS s", "DUMP s", "RESTORE t 0 @ REPLACE",
-    "SMISMEMBER s *15000 #; ! SMISMEMBER s *200000 #",
+    "SMISMEMBER s *15000 #; SMISMEMBER s *200000 #",
     "SRANDMEMBER s 14000; SRANDMEMBER s -14000; ! SRANDMEMBER s -1000000000",
     "SSCAN s 0 COUNT 1000000",
     "SINTER s r; SINTERCARD 2 s r; SDIFF r s; SUNION r r r r",

@@ -459,8 +459,8 @@ static void test_blocked_shutdown_closes_after_the_attempt(void **state)
 
 static void pass_checks(struct node *n, unsigned ms)
 {
-    for (unsigned i = 0; i < ms / BLOCKED_CHECK_MS; i++) {
-        pass(n, BLOCKED_CHECK_MS);
+    for (unsigned i = 0; i < ms / SERVICE_FOLLOW_CHECK_MS; i++) {
+        pass(n, SERVICE_FOLLOW_CHECK_MS);
     }
 }
 

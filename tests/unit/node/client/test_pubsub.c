@@ -114,6 +114,20 @@ static void test_pubsub_snapshot_disconnects_subscribers(void **state)
     assert_int_equal(stats_of(n).n_subscribers_closed, 1);
 }
 
+static void test_pubsub_lost_leader_disconnects_subscribers(void **state)
+{
+    struct node *n = open_follower(state);
+    subscribe(n->a, "SUBSCRIBE c");
+    changed(n, 6, 0);
+    subscribe(n->b, "SUBSCRIBE +switch-master");
+    for (unsigned ms = 0; ms < TIMEOUT_MS; ms += SERVICE_FOLLOW_CHECK_MS) {
+        assert_false(session_failed(n->a->session));
+        pass(n, SERVICE_FOLLOW_CHECK_MS);
+    }
+    assert_true(session_failed(n->a->session));
+    assert_false(session_failed(n->b->session));
+}
+
 static void test_pubsub_slow_subscriber_is_disconnected(void **state)
 {
     struct node *n = open_leader(state);
@@ -272,6 +286,7 @@ int main(void)
         TEST(test_pubsub_resp2_subscriber_can_only_ping),
         TEST(test_pubsub_resp3_subscriber_gets_pushes),
         TEST(test_pubsub_snapshot_disconnects_subscribers),
+        TEST(test_pubsub_lost_leader_disconnects_subscribers),
         TEST(test_pubsub_slow_subscriber_is_disconnected),
         TEST(test_pubsub_slow_pattern_is_disconnected),
         TEST(test_pubsub_subscriptions_count_as_memory),

@@ -143,7 +143,26 @@ bool replica_is_loading(const struct replica *r)
 
 bool replica_is_applying(const struct replica *r)
 {
-    return r->loading;
+    return r->loading || r->run != NULL;
+}
+
+int replica_run_task(struct replica *r, void (*run)(void *ctx),
+                     void (*done)(void *ctx), void *ctx)
+{
+    assert_false(replica_is_applying(r));
+    r->run = run;
+    r->done = done;
+    r->task_ctx = ctx;
+    return 0;
+}
+
+void fake_finish_task(struct replica *r, const struct replica_events *events)
+{
+    assert_non_null(r->run);
+    r->run(r->task_ctx);
+    r->run = NULL;
+    r->done(r->task_ctx);
+    events->room(events->ctx);
 }
 
 void replica_status(struct replica *r, struct replica_status *out)

@@ -53,6 +53,9 @@ struct replica {
     unsigned n_reads, n_called;
     struct fake_frame *frames;
     unsigned n_frames;
+    /* The task, which stays paused until fake_finish_task; run NULL: none. */
+    void (*run)(void *ctx), (*done)(void *ctx);
+    void *task_ctx;
     uint64_t index;
     uint64_t transfer_to; /* of the last replica_transfer taken */
     unsigned n_transfers;
@@ -76,6 +79,7 @@ enum { FAKE_MAX = 4096 };
 void fake_open(struct replica *r, uint64_t id);
 void fake_close(struct replica *r);
 void fake_frame_clear(struct fake_frame *f);
+void fake_finish_task(struct replica *r, const struct replica_events *events);
 /* Run an entry on the node's store and notify the service. */
 void fake_apply(struct replica *r, const struct replica_events *events,
                 uint64_t term, const void *payload, size_t size);

@@ -1,0 +1,110 @@
+#include "node/session/long_read.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/session/core.h"
+
+/* It owns all that it uses, because the client may leave during a pause. */
+struct long_read {
+    struct core *core;
+    struct command_env env;
+    bool is_plain; /* it runs as a transaction of one command */
+    struct transaction transaction;
+    struct buffer watches, commands, reply;
+    struct bytes argv[];
+};
+
+static void long_read_free(struct long_read *l)
+{
+    buffer_close(&l->watches);
+    buffer_close(&l->commands);
+    buffer_close(&l->reply);
+    free(l);
+}
+
+static struct bytes bytes_in(const struct buffer *b)
+{
+    return (struct bytes){buffer_data(b), buffer_size(b)};
+}
+
+/* NULL: out of memory. */
+static struct long_read *long_read_new(const struct request *r,
+                                       const struct transaction *t)
+{
+    uint32_t argc_max = t != NULL ? t->argc_max : r->argc;
+    struct long_read *l = calloc(1, sizeof *l + argc_max * sizeof *l->argv);
+
+    if (l == NULL) {
+        return NULL;
+    }
+    l->core = r->core;
+    l->is_plain = t == NULL;
+    if (l->is_plain) {
+        l->transaction.n_commands = 1;
+        transaction_put_command(&l->commands, r->command, r->argc, r->argv);
+    } else {
+        l->transaction = *t;
+        buffer_append(&l->watches, t->watches.data, t->watches.size);
+        buffer_append(&l->commands, t->commands.data, t->commands.size);
+    }
+    l->transaction.watches = bytes_in(&l->watches);
+    l->transaction.commands = bytes_in(&l->commands);
+    if (l->watches.failed || l->commands.failed) {
+        long_read_free(l);
+        return NULL;
+    }
+    return l;
+}
+
+static void run(void *ctx)
+{
+    struct long_read *l = ctx;
+
+    transaction_run(&l->transaction, &l->env, l->argv, &l->reply);
+    if (l->is_plain && !l->reply.failed) {
+        buffer_consume(&l->reply, strlen("*1\r\n"));
+    }
+}
+
+static void done(void *ctx)
+{
+    struct long_read *l = ctx;
+    struct request *r = l->core->requests.running;
+
+    if (r != NULL && l->env.due) {
+        request_ask_to_advance(r);
+    } else if (r != NULL) {
+        buffer_move(&r->reply, &l->reply);
+        request_done(r);
+    }
+    request_set_running(l->core, NULL);
+    long_read_free(l);
+}
+
+bool long_read_begin(struct request *r, const struct command_env *env,
+                     const struct transaction *t)
+{
+    struct long_read *l;
+
+    /* A read that a write has passed runs inside the applying of that entry. */
+    if (!env->is_too_long || env->due || r->passed ||
+        (t == NULL && !command_may_queue(r->command)) ||
+        (l = long_read_new(r, t)) == NULL) {
+        return false;
+    }
+    l->env = (struct command_env){.store = env->store,
+                                  .db = r->db,
+                                  .now_ms = env->now_ms,
+                                  .leader_ms = env->leader_ms,
+                                  .random = env->random,
+                                  .resp3 = env->resp3,
+                                  .reply_max = env->reply_max};
+    request_set_running(r->core, r);
+    if (replica_run_task(r->core->replica, run, done, l) != 0) {
+        request_set_running(r->core, NULL);
+        long_read_free(l);
+        return false;
+    }
+    return true;
+}

@@ -1,0 +1,76 @@
+/* Reads that visit too many elements to run without a pause. */
+#include "tests/unit/node/service/service_fixture.h"
+
+enum { N = COMMAND_READ_WORK_MAX + 1 };
+
+#define SEARCH "LPOS l last"
+#define FOUND ":262145\r\n"
+
+/* The list l has N elements, and then "last". */
+static struct node *open_with_list(void **state)
+{
+    struct node *n = open_leader(state);
+    struct bytes *argv = calloc(N + 2, sizeof *argv);
+    argv[0] = bytes_of("RPUSH");
+    for (unsigned i = 1; i < N + 2; i++) {
+        argv[i] = bytes_of("l");
+    }
+    session_submit(n->a->session, N + 2, argv);
+    free(argv);
+    run(n->a, "RPUSH l last", FOUND ":262146\r\n");
+    return n;
+}
+
+/* Submit a read, which begins its task. */
+static void begin(struct client *c, const char *line)
+{
+    submit(c, line);
+    confirm(c->node, 0);
+    expect(c, "");
+    pass(c->node, 1); /* a new budget */
+    assert_true(replica_is_applying(&c->node->replica));
+}
+
+static void finish(struct node *n)
+{
+    fake_finish_task(&n->replica, &n->events);
+    pass(n, 1);
+}
+
+static void test_long_read_runs_as_a_task(void **state)
+{
+    struct node *n = open_with_list(state);
+
+    begin(n->a, SEARCH);
+    run(n->a, "PING", "");
+    run(n->b, "LLEN l", "");
+    finish(n);
+    expect(n->a, FOUND PONG);
+    expect(n->b, ":262146\r\n");
+
+    multi(n->a, "LLEN l");
+    run(n->a, SEARCH, QUEUED);
+    begin(n->a, "EXEC");
+    finish(n);
+    expect(n->a, "*2\r\n:262146\r\n" FOUND);
+
+    pipeline(n->a, SEARCH, "SET k v"); /* the write must not pass it */
+    assert_int_equal(n->replica.n_entries, n->replica.n_applied);
+    confirm(n, 0);
+    finish(n);
+    settle(n);
+    expect(n->a, FOUND OK);
+
+    begin(n->a, SEARCH);
+    hang_up(n->a);
+    finish(n);
+    run(n->b, "EXISTS l", ":1\r\n");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_long_read_runs_as_a_task),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
