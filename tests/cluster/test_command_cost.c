@@ -190,6 +190,9 @@ static void send_large(const struct row *c)
     for (int i = c->first_key; i < argc; i += c->key_step) {
         set_arg(i, keys[i], (size_t)sprintf(keys[i], "%hu", (unsigned short)i));
     }
+    if (c->last_key == -2) { /* BLPOP and its relatives end with a timeout */
+        set_arg(argc - 1, "0.001", 5);
+    }
     ask(argc, 1);
 }
 
