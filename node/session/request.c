@@ -435,7 +435,8 @@ static void request_end(struct request *r)
             }
         }
     }
-    if (session != NULL && r->arrived_ms != 0 && !r->expired) {
+    if (session != NULL && !r->expired &&
+        (r->arrived_ms != 0 || r->state == REQUEST_OPERATING)) {
         session->requests.progress_ms = core_now_ms(r->core);
     }
     if (r->payload != NULL) {

@@ -25,6 +25,16 @@ static void test_wait_reached_is_answered_at_once(void **state)
     assert_true(service_deadline_ms(n->service) == UINT64_MAX);
 }
 
+static void test_wait_time_does_not_count_for_later_requests(void **state)
+{
+    struct node *n = open_leader(state);
+    pipeline(n->a, "WAIT 2 5000", "SET k v");
+    pass(n, 5000);
+    pass(n, 1);
+    settle(n);
+    expect(n->a, ":0\r\n" OK);
+}
+
 static void test_wait_blocks_until_reached(void **state)
 {
     struct node *n = open_leader(state);
@@ -248,6 +258,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_wait_reached_is_answered_at_once),
+        TEST(test_wait_time_does_not_count_for_later_requests),
         TEST(test_wait_blocks_until_reached),
         TEST(test_wait_time_limit_answers_the_count_so_far),
         TEST(test_wait_counts_what_was_written_before),
