@@ -183,17 +183,19 @@ static int send_piece(struct attempt *a)
     return rv;
 }
 
-static void put_back(struct attempt *a, struct buffer *reply)
+/* False: out of memory. */
+static bool put_back(struct attempt *a, struct buffer *reply)
 {
     buffer_move(&a->reply, reply);
     if (a->reply.failed || !split_reply(a)) {
         count_unreturned(a);
-        return;
+        return false;
     }
     a->counted = buffer_size(&a->reply) + a->capacity * sizeof *a->texts;
     a->core->stats.pending_bytes += a->counted;
     a->until_ms = core_now_ms(a->core) + ATTEMPT_PATIENCE_MS;
     make_pending(a, 0);
+    return true;
 }
 
 uint64_t attempt_deadline_ms(const struct core *s)
@@ -243,7 +245,7 @@ static void answered(struct request *r)
         a->cb(a->ctx, &r->reply);
     }
     if (a->undo_code != 0 && attempt_has_elements(contents(&r->reply))) {
-        put_back(a, &r->reply);
+        (void)put_back(a, &r->reply);
     }
 }
 
@@ -278,37 +280,61 @@ static const struct handler attempt_handler = {
     .release = release,
 };
 
+static struct attempt *attempt_new(const struct request *r, uint16_t undo_code)
+{
+    struct attempt *a = malloc(sizeof *a);
+
+    if (a != NULL) {
+        *a = (struct attempt){.core = r->core,
+                              .until_ms =
+                                  core_now_ms(r->core) + ATTEMPT_PATIENCE_MS,
+                              .db = r->db,
+                              .undo_code = undo_code};
+        buffer_init(&a->reply);
+    }
+    return a;
+}
+
 int attempt_send(const struct request *r, uint32_t argc,
                  const struct bytes *argv, uint16_t undo_code, attempt_cb *cb,
                  void *ctx, struct attempt **out)
 {
-    struct attempt *a = malloc(sizeof *a);
+    struct attempt *a = attempt_new(r, undo_code);
     struct proposal p = {.kind = PROPOSAL_COMMAND,
                          .resp3 = r->resp3,
                          .db = r->db,
                          .code = r->command->code,
                          .argc = argc,
                          .argv = (struct bytes *)(uintptr_t)argv};
-    int rv;
+    int rv = a != NULL ? forward_add_own(r->core, &p, &attempt_handler, a,
+                                         &a->request)
+                       : ERR_NOMEM;
 
-    if (a == NULL) {
-        return ERR_NOMEM;
-    }
-    *a =
-        (struct attempt){.core = r->core,
-                         .cb = cb,
-                         .ctx = ctx,
-                         .until_ms = core_now_ms(r->core) + ATTEMPT_PATIENCE_MS,
-                         .db = r->db,
-                         .undo_code = undo_code};
-    buffer_init(&a->reply);
-    rv = forward_add_own(r->core, &p, &attempt_handler, a, &a->request);
     if (rv != 0) {
         free(a);
         return rv;
     }
+    a->cb = cb;
+    a->ctx = ctx;
     *out = a;
     return 0;
+}
+
+bool attempt_undo(struct request *r, uint16_t undo_code)
+{
+    struct attempt *a;
+
+    if (undo_code == 0 || !attempt_has_elements(contents(&r->reply))) {
+        return false;
+    }
+    a = attempt_new(r, undo_code);
+    if (a == NULL) {
+        r->core->stats.n_unreturned++;
+    } else if (!put_back(a, &r->reply)) {
+        attempt_free(a);
+    }
+    buffer_clear(&r->reply);
+    return true;
 }
 
 void attempt_abandon(struct attempt *a)

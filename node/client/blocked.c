@@ -127,13 +127,16 @@ bool blocked_unblock(struct session *session, bool with_error)
 
 void blocked_end_session(struct session *session)
 {
-    const struct request *r = session_first(session);
+    struct request *r = session_first(session);
+    struct blocked *b =
+        r != NULL && r->handler == &blocked_handler ? r->ctx : NULL;
 
-    if (r != NULL && r->handler == &blocked_handler && r->ctx != NULL) {
-        leave(r->ctx);
-        if (r->state != REQUEST_DONE) {
-            session_cut(session);
-        }
+    if (b == NULL) {
+        return;
+    }
+    leave(b);
+    if (r->state != REQUEST_DONE || attempt_undo(r, b->call.undo_code)) {
+        session_cut(session);
     }
 }
 

@@ -83,6 +83,23 @@ static void test_attempt_element_goes_to_the_next_waiter(void **state)
     }
 }
 
+static void test_attempt_undelivered_reply_is_undone(void **state)
+{
+    struct node *n = open_leader(state);
+
+    run(n->b, "RPUSH l x y", ":2\r\n");
+    submit(n->a, "BLPOP l 0");
+    service_hold(n->service);
+    apply(n, 1);
+    session_end(n->a->session);
+    service_release(n->service);
+    expect(n->a, "");
+    hang_up(n->a);
+    settle(n);
+    run(n->b, "LRANGE l 0 -1", X_Y);
+    assert_nothing_pending(n);
+}
+
 static void test_attempt_moved_element_is_not_put_back(void **state)
 {
     struct node *n = open_leader(state);
@@ -233,6 +250,7 @@ int main(void)
         TEST(test_attempt_without_client_is_undone),
         TEST(test_attempt_undo_keeps_a_newer_score),
         TEST(test_attempt_element_goes_to_the_next_waiter),
+        TEST(test_attempt_undelivered_reply_is_undone),
         TEST(test_attempt_moved_element_is_not_put_back),
         TEST(test_attempt_large_undo_takes_several_writes),
         TEST(test_attempt_without_client_reaches_no_new_leader),
