@@ -21,7 +21,7 @@ add_library(sim STATIC sim.c sim_node.c sim_node_io.c sim_node_pause.c sim_net.c
             sim_transaction.c sim_script.c sim_admin.c sim_check.c sim_data_loss.c
             sim_failpoint.c sim_fault.c sim_cover.c sim_plan.c sim_lives.c
             sim_daemon.c sim_transport.c sim_restore.c sim_model.c
-            sim_collection.c sim_collection_draw.c)
+            sim_collection.c sim_collection_draw.c sim_queue.c sim_worker.c)
 # sim_disk after the layers and before util: it implements util/file.h.
 target_link_libraries(sim PUBLIC bench_check cli_backup node_daemon sim_disk)
 # These bypass util/file.h and node_io; sim_NAME takes their place.

@@ -22,6 +22,7 @@
 #include "tests/sim/sim_data_loss.h"
 #include "tests/sim/sim_lives.h"
 #include "tests/sim/sim_net.h"
+#include "tests/sim/sim_queue.h"
 #include "tests/sim/sim_random.h"
 #include "tests/sim/sim_script.h"
 
@@ -53,6 +54,7 @@ struct sim_options {
     unsigned load_ms;     /* to load a snapshot of another node */
     unsigned work_ns_per_byte; /* processor time for what the log writes */
     unsigned collection_types; /* mask of those that clients use */
+    enum sim_queue_kind queues;
     unsigned step_us;          /* between the steps of a paused entry */
     bool scripts;              /* clients send some writes as scripts */
     bool flush_late; /* several events of a node before one replica_flush */
@@ -481,6 +483,7 @@ struct sim {
     unsigned n_keys;
     struct sim_account accounts[SIM_ACCOUNTS];
     struct sim_collections collections;
+    struct sim_queues queues;
     int64_t value_padding; /* bytes added to values; -1: draw */
     struct sim_clock_bound {
         uint64_t ms, at_us;

@@ -422,6 +422,7 @@ void sim_check_applied(struct sim_node *n, uint64_t index, uint64_t term,
     }
     if (!e->has_payload && p != NULL) {
         sim_admin_applied(n->sim, p, index);
+        sim_queue_applied(n, index, p, reply);
     }
     if (!e->has_payload && p != NULL && p->kind == PROPOSAL_EFFECTS) {
         sim_script_applied(n, p, index);
@@ -464,6 +465,7 @@ void sim_check_snapshot_installed(struct sim_node *n, uint64_t index,
         if (counts.n_elements > 0) {
             COVER(elements_installed);
         }
+        sim_queue_node_jumps(n);
         sim_collection_check_store(n);
         check_hash(n, e, index);
         sim_data_loss_applied(n, index);
@@ -583,6 +585,7 @@ void sim_check_node(struct sim_node *n)
     n->life.lost_power &= replica_inspect(r).voting_suspended;
     sim_data_loss_watch(n);
     check_durable(n);
+    sim_queue_check_node(n);
     cover_log(n);
     cover_expiry(n);
 }
@@ -751,4 +754,5 @@ void sim_check_final(struct sim *sim)
         hash = &hashes[id];
     }
     check_swept(sim);
+    sim_queue_check_final(sim);
 }

@@ -8,58 +8,151 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#define SIM_COVER_LIST(X)                                                                                                            \
-    X(script_applied)                                                                                                                \
-    X(script_undone)                                                                                                                 \
-    X(leader_changed_in_trial)                                                                                                       \
-    X(message_delivered)                                                                                                             \
-    X(subscriber_closed)                                                                                                             \
-    X(process_crash) X(power_failure) X(crash_leader) X(crash_in_open) X(crash_in_stop) X(                                           \
-        crash_of_all) X(crash_after_vote) X(crash_at_hardstate) X(crash_log_submitted) X(crash_log_durable)                          \
-        X(crash_at_segment_switch) X(crash_at_segment_fill) X(crash_at_manifest) X(                                                  \
-            crash_at_snapshot_file) X(crash_in_install) X(crash_at_unlink) X(crash_after_ack)                                        \
-            X(crash_after_forward) X(crash_after_leader_lost) X(crash_after_timeout_now) X(                                          \
-                crash_after_truncation) X(crash_new_leader) X(write_lost) X(write_torn)                                              \
-                X(sector_spoiled) X(name_lost) X(tail_cut) X(partition) X(partition_one_way) X(                                      \
-                    partition_leader) X(link_break) X(pause) X(pause_leader) X(node_busy)                                            \
-                    X(disk_stall) X(memory_refused) X(disk_full) X(disk_full_refused) X(                                             \
-                        disk_error) X(disk_error_in_open) X(corruption_refused) X(corruption_repaired)                               \
-                        X(corruption_harmless) X(clock_jump) X(hostile_drop) X(hostile_double) X(                                    \
-                            hostile_reorder) X(clean_stop) X(leader_elected) X(leader_loss_confirmed) X(leader_silence_confirmed)    \
-                            X(leadership_transferred) X(log_truncated) X(log_rotated) X(log_released) X(log_read_back) X(            \
-                                log_reset) X(snapshot_taken) X(snapshots_merged) X(vote_while_loading)                               \
-                                X(snapshot_installed) X(snapshot_fetch_ended) X(write_forwarded) X(                                  \
-                                    write_retried) X(read_on_follower) X(read_before_write) X(read_stale)                            \
-                                    X(stale_refused) X(key_swept) X(read_settled) X(                                                 \
-                                        leader_clock_ahead) X(transaction_executed) X(transaction_broken)                            \
-                                        X(wait_answered) X(wait_timed_out) X(                                                        \
-                                            transfer_answered) X(outcome_unknown) X(answer_clusterdown)                              \
-                                            X(client_gave_up) X(persisted_before_durable) X(acknowledged_at_risk) X(entries_lost) X( \
-                                                voting_suspended) X(voting_resumed)                                                  \
-                                                X(commit_before_own_disk) X(member_added) X(member_promoted) X(                      \
-                                                    member_demoted) X(member_removed) X(state_verified)                              \
-                                                    X(large_value) X(packed_written) X(tree_of_hash) X(tree_of_list) X(              \
-                                                        tree_of_set) X(tree_of_zset)                                                 \
-                                                        X(tree_of_stream) X(tree_removed) X(tree_expired) X(                         \
-                                                            tree_overwritten) X(collection_read)                                     \
-                                                            X(store_checked) X(entry_paused) X(                                      \
-                                                                crash_in_entry) X(install_in_entry)                                  \
-                                                                X(elements_installed) X(                                             \
-                                                                    one_node) X(five_nodes)                                          \
-                                                                    X(life_grown) X(life_shrunk) X(                                  \
-                                                                        life_shrunk_to_one) X(life_number_reused)                    \
-                                                                        X(life_replaced) X(                                          \
-                                                                            life_replaced_twice) X(life_two_disks_lost)              \
-                                                                            X(life_majority_lost) X(                                 \
-                                                                                life_restored) X(life_removal_refused)               \
-                                                                                X(life_loss_in_change) X(                            \
-                                                                                    life_founder_lost)                               \
-                                                                                    X(life_repair) X(                                \
-                                                                                        life_repair_of_first_node)                   \
-                                                                                        X(life_stray) X(                             \
-                                                                                            life_stray_halted)                       \
-                                                                                            X(life_crash_in_entering)                \
-                                                                                                X(life_unknown_peer_accepted)
+/* clang-format off */
+#define SIM_COVER_LIST(X) \
+    X(process_crash) \
+    X(power_failure) \
+    X(crash_leader) \
+    X(crash_in_open) \
+    X(crash_in_stop) \
+    X(crash_of_all) \
+    X(crash_after_vote) \
+    X(crash_at_hardstate) \
+    X(crash_log_submitted) \
+    X(crash_log_durable) \
+    X(crash_at_segment_switch) \
+    X(crash_at_segment_fill) \
+    X(crash_at_manifest) \
+    X(crash_at_snapshot_file) \
+    X(crash_in_install) \
+    X(crash_at_unlink) \
+    X(crash_after_ack) \
+    X(crash_after_forward) \
+    X(crash_after_leader_lost) \
+    X(crash_after_timeout_now) \
+    X(crash_after_truncation) \
+    X(crash_new_leader) \
+    X(write_lost) \
+    X(write_torn) \
+    X(sector_spoiled) \
+    X(name_lost) \
+    X(tail_cut) \
+    X(partition) \
+    X(partition_one_way) \
+    X(partition_leader) \
+    X(link_break) \
+    X(pause) \
+    X(pause_leader) \
+    X(node_busy) \
+    X(disk_stall) \
+    X(memory_refused) \
+    X(disk_full) \
+    X(disk_full_refused) \
+    X(disk_error) \
+    X(disk_error_in_open) \
+    X(corruption_refused) \
+    X(corruption_repaired) \
+    X(corruption_harmless) \
+    X(clock_jump) \
+    X(hostile_drop) \
+    X(hostile_double) \
+    X(hostile_reorder) \
+    X(clean_stop) \
+    X(leader_elected) \
+    X(leader_loss_confirmed) \
+    X(leader_silence_confirmed) \
+    X(leadership_transferred) \
+    X(log_truncated) \
+    X(log_rotated) \
+    X(log_released) \
+    X(log_read_back) \
+    X(log_reset) \
+    X(snapshot_taken) \
+    X(snapshots_merged) \
+    X(vote_while_loading) \
+    X(snapshot_installed) \
+    X(snapshot_fetch_ended) \
+    X(write_forwarded) \
+    X(write_retried) \
+    X(read_on_follower) \
+    X(read_before_write) \
+    X(read_stale) \
+    X(stale_refused) \
+    X(key_swept) \
+    X(read_settled) \
+    X(leader_clock_ahead) \
+    X(transaction_executed) \
+    X(transaction_broken) \
+    X(wait_answered) \
+    X(wait_timed_out) \
+    X(transfer_answered) \
+    X(outcome_unknown) \
+    X(answer_clusterdown) \
+    X(client_gave_up) \
+    X(persisted_before_durable) \
+    X(acknowledged_at_risk) \
+    X(entries_lost) \
+    X(voting_suspended) \
+    X(voting_resumed) \
+    X(commit_before_own_disk) \
+    X(member_added) \
+    X(member_promoted) \
+    X(member_demoted) \
+    X(member_removed) \
+    X(state_verified) \
+    X(large_value) \
+    X(packed_written) \
+    X(tree_of_hash) \
+    X(tree_of_list) \
+    X(tree_of_set) \
+    X(tree_of_zset) \
+    X(tree_of_stream) \
+    X(tree_removed) \
+    X(tree_expired) \
+    X(tree_overwritten) \
+    X(collection_read) \
+    X(store_checked) \
+    X(entry_paused) \
+    X(crash_in_entry) \
+    X(install_in_entry) \
+    X(elements_installed) \
+    X(attempt_empty) \
+    X(waiter_timed_out) \
+    X(waiter_served_in_new_term) \
+    X(waiter_at_install) \
+    X(crash_after_pop) \
+    X(cut_after_pop) \
+    X(job_put_back) \
+    X(job_lost_with_node) \
+    X(job_read_again) \
+    X(job_claimed) \
+    X(job_acknowledged) \
+    X(script_applied) \
+    X(script_undone) \
+    X(leader_changed_in_trial) \
+    X(message_delivered) \
+    X(subscriber_closed) \
+    X(one_node) \
+    X(five_nodes) \
+    X(life_grown) \
+    X(life_shrunk) \
+    X(life_shrunk_to_one) \
+    X(life_number_reused) \
+    X(life_replaced) \
+    X(life_replaced_twice) \
+    X(life_two_disks_lost) \
+    X(life_majority_lost) \
+    X(life_restored) \
+    X(life_removal_refused) \
+    X(life_loss_in_change) \
+    X(life_founder_lost) \
+    X(life_repair) \
+    X(life_repair_of_first_node) \
+    X(life_stray) \
+    X(life_stray_halted) \
+    X(life_crash_in_entering) \
+    X(life_unknown_peer_accepted)
+/* clang-format on */
 
 enum sim_cover_point {
 #define SIM_COVER_ENUM(name) SIM_COVER_##name,

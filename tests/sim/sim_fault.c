@@ -628,6 +628,31 @@ void sim_fault_in_entry(struct sim_node *n)
     }
 }
 
+void sim_fault_after_pop(struct sim_node *n, unsigned origin)
+{
+    struct sim *sim = n->sim;
+    struct sim_random *random = &sim->faults.random;
+
+    if (!sim->faults.active || !sim_random_chance(random, 40)) {
+        return;
+    }
+    sim->faults.n_faults++;
+    if (origin == n->id || sim_random_chance(random, 400)) {
+        COVER(crash_after_pop);
+        sim_node_crash(n, sim_random_chance(random, 500), "after a pop");
+        return;
+    }
+    COVER(cut_after_pop);
+    sim_trace(sim, "n%u is cut off after its pop", origin);
+    for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
+        if (id != origin) {
+            sim_net_cut(&sim->net, id, origin, true);
+        }
+    }
+    sim_clock_after(&sim->clock, sim_random_range(random, 100000, 4000000),
+                    heal_due, sim, 0, 0);
+}
+
 static void fault_due(void *ctx, uint64_t round, uint64_t unused_b)
 {
     struct sim *sim = ctx;

@@ -55,6 +55,9 @@ void sim_faults_stop(struct sim *sim);
 void sim_fault_rot(struct sim_node *n, const char *part);
 /* A node has paused an entry: at times it crashes or is paused itself. */
 void sim_fault_in_entry(struct sim_node *n);
+/* A node is the first to apply a pop of the node `origin`: at times it crashes
+ * before anybody has the result, or the origin is cut off. */
+void sim_fault_after_pop(struct sim_node *n, unsigned origin);
 /* A drain has ended: the process stops soon. */
 void sim_node_drained(struct sim_node *n);
 /* Arm the failpoint of this name ("vote", "manifest", ...); false: unknown. */

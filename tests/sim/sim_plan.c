@@ -16,6 +16,7 @@ enum {
     COMMITS_MIN = 40,
     FAULTS_MIN = 3,
     COLLECTION_REPLIES_MIN = 20,
+    JOBS_MIN = 15,
     FAULT_PHASE_US_MIN = 2 * 1000 * 1000,
     FAULT_PHASE_US_MAX = 18 * 1000 * 1000,
     PROLONG_US_MAX = 300 * 1000 * 1000,
@@ -81,6 +82,10 @@ static void draw_options(struct sim_options *o)
         o->step_us = sim_random_chance(&r, 500)
                          ? 0
                          : (unsigned)sim_random_range(&r, 1000, 10000);
+    } else if (!o->majority_cuts && !o->large_values &&
+               sim_random_chance(&r, 500)) {
+        o->queues =
+            sim_random_chance(&r, 650) ? SIM_QUEUES_POPS : SIM_QUEUES_STREAM;
     }
     o->scripts = sim_random_chance(&r, 250);
 }
@@ -92,6 +97,7 @@ static void draw_life_options(struct sim_options *o)
     o->n_members = o->seed % 2 == 0 ? 1 : 3;
     o->majority_cuts = o->large_values = false;
     o->work_ns_per_byte = 0;
+    o->queues = SIM_QUEUES_NONE;
 }
 
 static void run_until(struct sim *sim, uint64_t limit_us)
@@ -107,6 +113,8 @@ static bool did_enough(const struct sim *sim)
     return sim->check.n_applied >= COMMITS_MIN &&
            sim->n_acknowledged >= COMMITS_MIN / 2 &&
            sim->faults.n_faults >= FAULTS_MIN &&
+           (sim->options.queues == SIM_QUEUES_NONE ||
+            sim->queues.n_delivered >= JOBS_MIN) &&
            (sim->options.collection_types == 0 ||
             sim->collections.n_checked >= COLLECTION_REPLIES_MIN);
 }
@@ -131,7 +139,11 @@ static void work_under_faults(struct sim *sim)
     if (sim->options.large_values) {
         sim_net_draw_bandwidth(&sim->net);
     }
-    sim_clients_open(sim, (unsigned)sim_random_range(random, 1, 6));
+    /* Workers take the place of most clients. */
+    sim_clients_open(
+        sim, (unsigned)sim_random_range(
+                 random, 1, sim->options.queues == SIM_QUEUES_NONE ? 6 : 2));
+    sim_workers_open(sim);
     sim_faults_start(sim);
     end_us = sim->clock.now_us +
              sim_random_delay(random, FAULT_PHASE_US_MIN, FAULT_PHASE_US_MAX);
@@ -149,10 +161,11 @@ static void work_under_faults(struct sim *sim)
         sim_fail(sim,
                  "invalid run: %" PRIu64 " entries applied, %" PRIu64
                  " operations acknowledged (%" PRIu64
-                 " on collections), %" PRIu64 " faults in %.0f s",
+                 " on collections), %" PRIu64 " jobs, %" PRIu64
+                 " faults in %.0f s",
                  sim->check.n_applied, sim->n_acknowledged,
-                 sim->collections.n_checked, sim->faults.n_faults,
-                 (double)sim->clock.now_us / 1e6);
+                 sim->collections.n_checked, sim->queues.n_delivered,
+                 sim->faults.n_faults, (double)sim->clock.now_us / 1e6);
     }
 }
 
@@ -191,6 +204,7 @@ static void settle(struct sim *sim)
     for (unsigned i = 0; i < sim->n_clients; i++) {
         sim->clients[i].idle = true;
     }
+    sim->queues.is_ending = true;
     while (!sim->failed && sim->clock.now_us < limit_us) {
         if (clients_quiet(sim) && sim_check_converged(sim) &&
             sim_leader(sim) != NULL) {
@@ -390,6 +404,7 @@ static void add_totals(const struct sim *sim, struct sim_totals *t)
     t->n_commits += sim->check.n_applied;
     t->n_operations += sim->n_acknowledged;
     t->n_on_collections += sim->collections.n_checked;
+    t->n_jobs += sim->queues.n_delivered;
     t->n_elections += sim->check.n_elections;
     for (unsigned i = 0; i < sim->n_clients; i++) {
         t->n_unknown += sim->clients[i].n_unknown;

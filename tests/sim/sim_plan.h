@@ -15,6 +15,7 @@ struct sim_totals {
     uint64_t n_events;
     uint64_t n_crashes, n_faults, n_partitions;
     uint64_t n_commits, n_operations, n_on_collections, n_unknown, n_elections;
+    uint64_t n_jobs; /* delivered to workers */
 };
 
 /* Run one seed, as a life (sim_lives.h) or not. out receives the trace if it is

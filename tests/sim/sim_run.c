@@ -126,11 +126,11 @@ static void print_totals(const struct sim_totals *t, double started)
            " partitions, %" PRIu64 " elections, %" PRIu64
            " snapshots installed, %" PRIu64 " commits, %" PRIu64
            " operations (%" PRIu64 " on collections, %" PRIu64
-           " of unknown outcome); %.1f s, %.1f runs/s\n",
+           " of unknown outcome), %" PRIu64 " jobs; %.1f s, %.1f runs/s\n",
            t->n_runs, (double)t->simulated_us / 3.6e9, t->n_events,
            t->n_crashes, t->n_faults, t->n_partitions, t->n_elections,
            sim_cover_counts[SIM_COVER_snapshot_installed], t->n_commits,
-           t->n_operations, t->n_on_collections, t->n_unknown, took,
+           t->n_operations, t->n_on_collections, t->n_unknown, t->n_jobs, took,
            (double)t->n_runs / took);
     fflush(stdout);
 }
