@@ -55,9 +55,9 @@ struct sim_options {
     unsigned work_ns_per_byte; /* processor time for what the log writes */
     unsigned collection_types; /* mask of those that clients use */
     enum sim_queue_kind queues;
-    unsigned step_us;          /* between the steps of a paused entry */
-    bool scripts;              /* clients send some writes as scripts */
-    bool flush_late; /* several events of a node before one replica_flush */
+    unsigned step_us; /* between the steps of a paused entry */
+    bool scripts;     /* clients send some writes as scripts */
+    bool flush_late;  /* several events of a node before one replica_flush */
 };
 
 void sim_options_init(struct sim_options *o, uint64_t seed);
