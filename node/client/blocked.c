@@ -4,6 +4,7 @@
 
 #include "node/client/client.h"
 #include "node/resp/resp.h"
+#include "node/session/long_read.h"
 #include "node/session/reply.h"
 
 /* The work of looking at a key and at a waiter, see SERVICE_STEP_BUDGET. */
@@ -372,6 +373,10 @@ static void read_at_once(struct blocked *b)
         return;
     }
     session_count_work(r, buffer_size(&r->reply));
+    if (buffer_size(&r->reply) > 0 && buffer_data(&r->reply)[0] == '-') {
+        buffer_clear(&r->reply);
+        return; /* it stays REQUEST_READY, for read_again */
+    }
     if (!attempt_is_empty(
             (struct bytes){buffer_data(&r->reply), buffer_size(&r->reply)})) {
         request_done(r);
@@ -385,6 +390,13 @@ static void read_at_once(struct blocked *b)
         }
     }
     block(b);
+}
+
+/* After an error, which may only say that the read needs pauses. */
+static bool read_again(struct request *r, struct command_env *env)
+{
+    command_run(r->command, env, r->argc, r->argv, &r->session->output);
+    return long_read_begin(r, env, NULL);
 }
 
 static bool confirmed(struct request *r)
@@ -462,6 +474,7 @@ static void begin(struct request *r)
 const struct handler blocked_handler = {
     .begin = begin,
     .confirmed = confirmed,
+    .read = read_again,
     .release = release,
 };
 

@@ -35,9 +35,10 @@ struct handler {
      * session_has_space has failed. */
     bool (*confirmed)(struct request *r);
 
-    /* REQUEST_READ, confirmed and first in its session: append the reply to the
-     * output. If env->due is set, it is dropped and the read is repeated.
-     * True: it is dropped too, as long_read_begin has taken the request. */
+    /* REQUEST_READ, confirmed and first in its session, or a REQUEST_LATER that
+     * `confirmed` leaves REQUEST_READY: append the reply to the output. If
+     * env->due is set, it is dropped and the read is repeated. True: it is
+     * dropped too, as long_read_begin has taken the request. */
     bool (*read)(struct request *r, struct command_env *env);
     /* REQUEST_WRITE: call forward_add, and return its result. */
     int (*propose)(struct request *r);

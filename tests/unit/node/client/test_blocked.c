@@ -286,6 +286,29 @@ static void test_blocked_reader_of_an_expired_key_asks_again(void **state)
     assert_int_equal(stats_of(n).n_blocked, 1);
 }
 
+static void test_blocked_long_read_runs_as_a_task(void **state)
+{
+    enum { N = 3 + 2 * COMMAND_READ_WORK_MAX };
+    struct node *n = open_leader(state);
+    struct bytes *argv = calloc(N, sizeof *argv);
+
+    argv[0] = bytes_of("XADD");
+    for (unsigned i = 1; i < N; i++) {
+        argv[i] = bytes_of("1");
+    }
+    session_submit(n->a->session, N, argv);
+    free(argv);
+    settle(n);
+    pass(n, 1);
+    expect(n->a, "$3\r\n1-0\r\n");
+    run(n->a, "XREAD BLOCK 0 STREAMS 1 0", "");
+    pass(n, 1);
+    assert_true(replica_is_applying(&n->replica));
+    fake_finish_task(&n->replica, &n->events);
+    pass(n, 1);
+    expect_prefix(n->a, "*1\r\n*2\r\n$1\r\n1\r\n*1\r\n");
+}
+
 static void test_blocked_many_waiters_are_served_in_order(void **state)
 {
     enum { N = BLOCKED_CLAIMS_MAX + 44 };
@@ -591,6 +614,7 @@ int main(void)
         TEST(test_blocked_attempt_on_another_key_ends_its_claim),
         TEST(test_blocked_readers_wait_for_their_own_ids),
         TEST(test_blocked_reader_of_an_expired_key_asks_again),
+        TEST(test_blocked_long_read_runs_as_a_task),
         TEST(test_blocked_many_waiters_are_served_in_order),
         TEST(test_blocked_serving_continues_after_the_budget),
         TEST(test_blocked_timeouts_end_in_their_order),
