@@ -87,6 +87,8 @@ static int submit_change(struct replica *r, struct raft_configuration *conf,
                        raft_strerror(rv));
     }
     r->membership.probe_index = 0;
+    r->membership.change_term = entry.term;
+    r->membership.change_ms = replica_now(r);
     driver_report_change(r);
     return 0;
 }
@@ -398,13 +400,18 @@ static bool is_done(const struct replica *r, const struct member_change *c)
     return false;
 }
 
+static bool is_recent(struct replica *r, uint64_t term, uint64_t ms)
+{
+    return term == replica_term(r) &&
+           replica_now(r) - ms <=
+               PROBE_VALID_MS + r->options.election_timeout_ms;
+}
+
 /* Append a probe, unless there is a recent one. */
 static int probe(struct replica *r, struct err_info *info)
 {
     struct membership *m = &r->membership;
-    uint64_t valid_ms = PROBE_VALID_MS + r->options.election_timeout_ms;
-    if (m->probe_index != 0 && m->probe_term == replica_term(r) &&
-        replica_now(r) - m->probe_ms <= valid_ms) {
+    if (m->probe_index != 0 && is_recent(r, m->probe_term, m->probe_ms)) {
         return 0;
     }
     if (!raftlog_has_space(r->log, ADDRESS_CLUSTER_MAX)) {
@@ -442,6 +449,28 @@ static int begin_change(struct replica *r, const struct member_change *c,
     return err_set(info, ERR_INVALID, "unknown change of a member");
 }
 
+/* A leader that was paused may have been replaced, and have an old
+ * configuration. So a change counts as done only after a recent commit: of the
+ * last change, or of a probe. */
+static int confirm_done(struct replica *r, struct err_info *info)
+{
+    struct membership *m = &r->membership;
+    int rv;
+    if (is_recent(r, m->change_term, m->change_ms)) {
+        return 0;
+    }
+    rv = probe(r, info);
+    if (rv != 0) {
+        return rv;
+    }
+    if (r->apply.commit < m->probe_index) {
+        return err_set(info, ERR_BUSY,
+                       "no majority has confirmed the members yet; retry");
+    }
+    m->probe_index = 0; /* a change needs its own */
+    return 0;
+}
+
 int replica_change_member(struct replica *r, const struct member_change *c,
                           struct err_info *info)
 {
@@ -451,7 +480,7 @@ int replica_change_member(struct replica *r, const struct member_change *c,
     }
     if (replica_accepts(r) && r->raft.configuration_uncommitted_index == 0 &&
         is_done(r, c)) {
-        return 0;
+        return confirm_done(r, info);
     }
     rv = begin_change(r, c, info);
     return rv != 0 ? rv

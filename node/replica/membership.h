@@ -10,6 +10,7 @@ struct membership {
     uint64_t target_index, target_ms;
     /* The entry that shows which voters can append; index 0: none. */
     uint64_t probe_index, probe_term, probe_ms;
+    uint64_t change_term, change_ms; /* of the last change that it submitted */
 };
 
 #endif

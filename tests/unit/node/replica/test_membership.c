@@ -446,6 +446,22 @@ static void test_membership_truncated_change_is_in_no_snapshot(void **state)
     }
 }
 
+/* Another leader may have added the node in the meantime. */
+static void test_membership_done_change_needs_a_majority(void **state)
+{
+    const struct member_change remove = {MEMBER_REMOVE, 4, NULL};
+    struct err_info info;
+    (void)state;
+    harness_open(&s, 1, 3);
+    harness_lead(&s);
+    assert_int_equal(replica_change_member(s.r, &remove, &info), ERR_BUSY);
+    harness_settle(&s);
+    assert_int_equal(replica_change_member(s.r, &remove, &info), ERR_BUSY);
+    harness_ack(&s, 2, replica_term(s.r), raftlog_last_index(s.r->log));
+    assert_int_equal(replica_change_member(s.r, &remove, &info), 0);
+    harness_close(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -471,6 +487,7 @@ int main(void)
         cmocka_unit_test(test_membership_two_lost_voters_of_five_are_removed),
         cmocka_unit_test(test_membership_change_of_a_new_leader_is_rejected),
         cmocka_unit_test(test_membership_truncated_change_is_in_no_snapshot),
+        cmocka_unit_test(test_membership_done_change_needs_a_majority),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
