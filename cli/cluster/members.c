@@ -177,14 +177,21 @@ int members_ask(const struct endpoint_list *endpoints, int64_t deadline_ms,
                 struct cluster_view *view, struct members *out,
                 struct err_info *info)
 {
-    int code = cluster_wait_leader(endpoints, 0, deadline_ms, view, info);
-    if (code != EXIT_CODE_OK) {
-        return code;
-    }
-    memset(out, 0, sizeof(*out));
-    const struct cluster_node *leader = &view->nodes[view->leader];
-    if (ask_node(leader, true, out, info) != 0) {
-        return EXIT_CODE_UNREACHABLE;
+    const struct cluster_node *leader;
+    for (;;) { /* the leader may fail or stall between the two requests */
+        int code = cluster_wait_leader(endpoints, 0, deadline_ms, view, info);
+        if (code != EXIT_CODE_OK) {
+            return code;
+        }
+        memset(out, 0, sizeof(*out));
+        leader = &view->nodes[view->leader];
+        if (ask_node(leader, true, out, info) == 0) {
+            break;
+        }
+        if (clock_now_ms() >= deadline_ms || clock_interrupted()) {
+            return EXIT_CODE_UNREACHABLE;
+        }
+        clock_pause(CLUSTER_POLL_MS, deadline_ms);
     }
     for (size_t i = 0; i < view->n_nodes; i++) {
         if (view->nodes[i].reachable && (int)i != view->leader &&

@@ -18,14 +18,16 @@ int verb_status(const struct invocation *in)
     int64_t limit = verb_timeout_ms(in);
     bool agree = false;
     int n_rounds = 0;
-    /* Nodes may disagree during an election: check at least twice. */
+    /* Nodes may disagree during an election, and a stall can hide the leader:
+     * then check at least twice. */
     do {
         cluster_view_ask(&view, &in->endpoints,
                          limit < CLUSTER_NODE_MS ? limit : CLUSTER_NODE_MS);
         agree = cluster_view_agrees(&view, &why);
         clock_pause(agree ? 0 : CLUSTER_POLL_MS, INT64_MAX);
         n_rounds++;
-    } while (!agree && (n_rounds < 2 || clock_now_ms() < deadline) &&
+    } while ((n_rounds < 2 ? !agree || view.leader < 0
+                           : !agree && clock_now_ms() < deadline) &&
              !clock_interrupted());
     if (cluster_view_refused(&view, &why)) {
         return verb_fail(EXIT_CODE_REFUSED, "%s", why.message);
