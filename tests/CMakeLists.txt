@@ -164,6 +164,8 @@ foreach(source ${cluster_sources})
   add_dependencies(cluster_${name} concordkv)
   node_test(cluster/${name} ${disk_${name}} $<TARGET_FILE:cluster_${name}>)
 endforeach()
+set_tests_properties(cluster/recovery cluster/test_command_cost
+                     cluster/test_members cluster/ctl PROPERTIES COST 150)
 target_link_libraries(cluster_test_power PRIVATE power_disk)
 
 # concordctl on a pseudo terminal (tests/lib/screen.h).

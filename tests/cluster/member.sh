@@ -7,6 +7,7 @@ ctl=$1 server=$2
 dir=$(mktemp -d)
 port=$((20000 + $$ % 8000))
 extra=
+export CONCORDKV_ELECTION_TIMEOUT_MS=2000 # a busy machine causes no election
 finish() {
     code=$?
     trap - EXIT

@@ -276,12 +276,14 @@ static void write_records(const char *path, int n)
     assert_int_equal(fclose(out), 0);
 }
 
-/* The leader alone commits nothing, so that the bar stays on the screen, at
- * least for an election timeout. */
+/* The leader alone commits nothing, so that the bar stays on the screen. With
+ * --direct, the import also begins if that node has stepped down. */
 static void test_shell_progress_bar_is_removed_at_the_end(void **unused)
 {
     static const int widths[] = {80, 40};
     char path[TEMP_DIR_MAX + 32];
+    char *args[] = {(char *)CTL_PROGRAM, (char *)"import", (char *)"--direct",
+                    path, NULL};
     (void)unused;
     snprintf(path, sizeof(path), "%s/records.tsv", state.path);
     write_records(path, 5000);
@@ -292,7 +294,7 @@ static void test_shell_progress_bar_is_removed_at_the_end(void **unused)
                 cluster_node_pause(&c, node);
             }
         }
-        start(widths[i], "import", path);
+        screen_start(&s, widths[i], args);
         screen_expect(&s, "import   0% [>");
         for (unsigned node = 0; node < c.n_nodes; node++) {
             if (node != leader) {

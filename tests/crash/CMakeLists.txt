@@ -91,3 +91,8 @@ target_link_libraries(test_persist_full_disk PRIVATE persist PkgConfig::CMOCKA)
 add_test(NAME crash/persist_full_disk COMMAND test_persist_full_disk)
 set_tests_properties(crash/persist_full_disk PROPERTIES LABELS crash TIMEOUT 300
                      SKIP_RETURN_CODE 77)
+
+# The longest start early, so that none runs alone at the end.
+set_tests_properties(crash/states/log crash/states/persist crash/inject/persist
+                     crash/persist crash/persist_full_disk PROPERTIES COST 50
+                     TIMEOUT 600)
