@@ -199,11 +199,16 @@ def delete(cluster: common.Cluster, leader: Node, *commands: Command) -> None:
         node.call((b'CONFIG', b'RESETSTAT'))
     start = time.monotonic()
     times = [timed(leader, command) for command in commands]
-    for node, info in before.items():
-        wait(lambda: number(node, 'used_memory_dataset') <
-             0.1 * int(info['used_memory_dataset']), 'return of the memory')
-    freed = time.monotonic()
-    time.sleep(2 + (freed - start) / 5)  # for the rest, and for pages to return to the system
+
+    def wait_freed(share: float) -> float:
+        for node, info in before.items():
+            wait(lambda: number(node, 'used_memory_dataset') <
+                 (1 - share) * int(info['used_memory_dataset']), 'return of the memory')
+        return time.monotonic()
+
+    freed = wait_freed(0.9)
+    wait_freed(0.99)
+    time.sleep(2 + (freed - start) / 2)  # for the rest, and for pages to return to the system
     table = Table(f'after {commands[-1][0].decode():7}', 'longest iteration ms', 'its processor ms',
                   'resident MiB before', 'after', 'elections')
     for node, info in before.items():
