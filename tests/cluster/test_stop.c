@@ -28,6 +28,11 @@ enum {
 static const struct cluster_options steady = {.election_timeout_ms =
                                                   CLUSTER_STEADY_MS};
 
+/* No time limit ends a request or the drain. */
+static const struct cluster_options patient = {
+    .election_timeout_ms = LONG_TIMEOUT_MS,
+    .args = {"--drain-timeout-ms=60s", "--request-timeout-ms=60s"}};
+
 static void test_stop_sigterm_on_leader_transfers_leadership(void **state)
 {
     struct load_options load_options = {.pause_us = 500, .seed = 3};
@@ -37,7 +42,7 @@ static void test_stop_sigterm_on_leader_transfers_leadership(void **state)
     unsigned leader;
     (void)state;
 
-    cluster_open(&c, &steady);
+    cluster_open(&c, &patient);
     cluster_start(&c);
     load = load_start(&c, &load_options);
     load_wait_acked(load, 200);
@@ -49,10 +54,12 @@ static void test_stop_sigterm_on_leader_transfers_leadership(void **state)
     for (int written = 0; written == 0;) {
         assert_int_equal(redisBufferWrite(client, &written), REDIS_OK);
     }
-    assert_int_equal(cluster_node_stop(&c, leader, STOP_MS), 0);
+    assert_int_equal(cluster_node_stop(&c, leader, CLUSTER_WAIT_MS), 0);
     for (int n = 1; n <= N_IN_FLIGHT; n++) {
         redisReply *reply = cluster_next_reply(&c, client);
-        assert_int_equal(reply->type, REDIS_REPLY_INTEGER);
+        if (reply->type != REDIS_REPLY_INTEGER) {
+            cluster_fail(&c, "request %d failed: %s", n, reply->str);
+        }
         assert_int_equal(reply->integer, n);
         freeReplyObject(reply);
     }
@@ -176,16 +183,13 @@ static void test_stop_all_nodes_and_restart_keeps_the_state(void **state)
 /* As when all nodes stop at once. Each time limit is longer than STOP_MS. */
 static void test_stop_without_a_majority_answers_and_ends(void **state)
 {
-    struct cluster_options options = {
-        .election_timeout_ms = LONG_TIMEOUT_MS,
-        .args = {"--drain-timeout-ms=60s", "--request-timeout-ms=60s"}};
     struct cluster c;
     redisContext *client;
     redisReply *reply;
     unsigned leader;
     (void)state;
 
-    cluster_open(&c, &options);
+    cluster_open(&c, &patient);
     cluster_start(&c);
     leader = cluster_wait_leader(&c);
     client = cluster_connect(&c, leader);

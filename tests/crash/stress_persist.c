@@ -26,6 +26,7 @@ enum {
     DISK_MB = 1024, /* of a sparse file */
     RUN_US_MIN = 100000,
     RUN_US_MAX = 1200000,
+    RUN_DURABLE_MIN = 40, /* operations */
     START_POLL_US = 1000,
     START_POLLS_MAX = 60000,
     STATUS_BAD = 3
@@ -140,12 +141,22 @@ static void run_child(struct shared *s, const char *dir, uint64_t seed)
     }
 }
 
+static uint64_t n_durable(const struct shared *s)
+{
+    uint64_t n = 0;
+    for (unsigned t = 0; t < N_THREADS; t++) {
+        n += __atomic_load_n(&s->models[t].durable, __ATOMIC_ACQUIRE);
+    }
+    return n;
+}
+
 /* False: the child found an error. */
 static bool run_once(struct power_disk *disk, const char *dir, struct shared *s,
                      uint64_t seed)
 {
     struct sim_random random;
     uint64_t n_starts = s->n_starts;
+    uint64_t wanted = n_durable(s) + RUN_DURABLE_MIN;
     bool ended = false;
     int status = 0;
     pid_t pid = fork();
@@ -156,7 +167,8 @@ static bool run_once(struct power_disk *disk, const char *dir, struct shared *s,
     for (unsigned i = 0; seed % 4 != 0 && i < START_POLLS_MAX; i++) {
         ended = waitpid(pid, &status, WNOHANG) == pid;
         if (ended ||
-            __atomic_load_n(&s->n_starts, __ATOMIC_ACQUIRE) > n_starts) {
+            (__atomic_load_n(&s->n_starts, __ATOMIC_ACQUIRE) > n_starts &&
+             n_durable(s) >= wanted)) {
             break;
         }
         usleep(START_POLL_US);
