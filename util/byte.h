@@ -218,4 +218,10 @@ static inline struct bytes bytes_after(struct bytes b, size_t n)
     return rest;
 }
 
+static inline bool bytes_starts(struct bytes b, struct bytes prefix)
+{
+    return b.size >= prefix.size &&
+           (prefix.size == 0 || memcmp(b.data, prefix.data, prefix.size) == 0);
+}
+
 #endif

@@ -83,21 +83,22 @@ static int apply_log(struct source *source, const struct backup_log_head *to,
 
 /* ---- writing ---- */
 
-/* The writer keeps its first error for snapshot_writer_finish. */
-static void write_view(struct store_view *view, struct snapshot_writer *writer)
+/* The writer keeps its own first error for snapshot_writer_finish. False: out
+ * of memory. */
+static bool write_view(struct store_view *view, struct snapshot_writer *writer)
 {
     struct store_item *items[SLICE_ITEMS];
-    bool more = true;
+    bool more = true, has_memory = true;
     while (more) {
         unsigned db = 0;
         size_t n = 0;
         more = store_view_next(view, &db, items, SLICE_ITEMS, SIZE_MAX, &n);
         for (size_t i = 0; i < n; i++) {
-            struct snapshot_record record = restore_record_of(db, items[i]);
-            (void)snapshot_writer_add(writer, &record);
+            has_memory &= restore_write_item(writer, db, items[i]) != ERR_NOMEM;
             store_item_unref(items[i]);
         }
     }
+    return has_memory;
 }
 
 /* from 0: a base. */
@@ -122,8 +123,10 @@ static int write_file(const char *dir, const struct state *s, uint64_t from,
     }
     memcpy(meta.cluster_id, chain->cluster_id, sizeof meta.cluster_id);
     rv = snapshot_writer_new(dir, &meta, &writer, info);
-    if (rv == 0) {
-        write_view(view, writer);
+    if (rv == 0 && !write_view(view, writer)) {
+        snapshot_writer_abort(writer);
+        rv = err_set(info, ERR_NOMEM, "no memory to write the state");
+    } else if (rv == 0) {
         chain->n_files = from == 0 ? 1 : chain->n_files + 1;
         rv = snapshot_writer_finish(writer, &chain->files[chain->n_files - 1],
                                     info);

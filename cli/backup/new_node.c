@@ -7,6 +7,7 @@
 #include <sys/random.h>
 
 #include "cli/output/clock.h"
+#include "node/snapshots/restore.h"
 #include "raftlog/identity.h"
 
 /* ---- snapshot ---- */
@@ -20,11 +21,7 @@ struct base {
 static bool write_item(void *ctx, struct store_item *item)
 {
     struct base *b = ctx;
-    struct snapshot_record record = {
-        SNAPSHOT_KEY,          b->db,
-        store_item_type(item), store_item_expire_ms(item),
-        store_item_key(item),  store_item_value(item)};
-    b->status = snapshot_writer_add(b->writer, &record);
+    b->status = restore_write_item(b->writer, b->db, item);
     return b->status == 0;
 }
 
@@ -217,6 +214,11 @@ int new_node_write(const char *dir, const struct new_node *node,
     if (rv != 0) {
         return err_set(info, rv, "cannot use %s: %s", dir,
                        rv == ERR_EXISTS ? "it is not empty" : err_text(rv));
+    }
+    /* Clients may hold the revisions of writes that the source lacks. */
+    if (store_revision(s->store) != 0 &&
+        store_begin_revisions(s->store, node->restored_ms) != 0) {
+        return err_set(info, ERR_NOMEM, "no memory for the state");
     }
     rv = write_snapshots(snapshots, node, s, info);
     rv = rv == 0 ? write_log(dir, node, s, info) : rv;

@@ -73,18 +73,20 @@ static void print_transaction(FILE *out, const struct proposal *p)
     }
 }
 
-static const char *script_change(const struct effect *e)
+static const char *effect_name(const struct effect *e)
 {
-    return e->kind == EFFECT_KEEP_SCRIPT ? "keep_script" : "drop_script";
+    return e->kind == EFFECT_KEEP_SCRIPT   ? "keep_script"
+           : e->kind == EFFECT_DROP_SCRIPT ? "drop_script"
+                                           : "keep_token";
 }
 
-/* script replies ":1\r\n": DEL "lock" */
+/* effects, reply ":1\r\n": DEL "lock" */
 static void print_effects(FILE *out, const struct proposal *p)
 {
     struct byte_reader r =
         byte_reader(p->effects.list.data, p->effects.list.size);
     struct effect e;
-    fputs("script replies ", out);
+    fputs("effects, reply ", out);
     inspect_print_bytes(out, p->effects.reply.data, p->effects.reply.size,
                         SHOW_ARGUMENT_BYTES);
     for (uint32_t i = 0; effects_next(&r, p->argv, &e); i++) {
@@ -100,7 +102,7 @@ static void print_effects(FILE *out, const struct proposal *p)
             print_command(out, e.argc, e.argv);
         } else {
             print_command(out, 2,
-                          (struct bytes[]){bytes_of(script_change(&e)), e.sha});
+                          (struct bytes[]){bytes_of(effect_name(&e)), e.key});
         }
     }
 }
@@ -198,7 +200,7 @@ static void json_effects(struct json_writer *w, const struct proposal *p)
             json_uint(w, "db", e.db);
             json_command(w, "command", e.argc, e.argv);
         } else {
-            json_bytes(w, script_change(&e), e.sha.data, e.sha.size);
+            json_bytes(w, effect_name(&e), e.key.data, e.key.size);
         }
         json_close(w, '}');
     }

@@ -97,13 +97,15 @@ static void print_key(const struct snapshot_record *r)
 }
 
 static void print_record(struct inspect *inspect, const char *path,
-                         const struct snapshot_record *r)
+                         struct snapshot_record *r)
 {
     static const char *const kinds[] = {[SNAPSHOT_META] = "meta",
                                         [SNAPSHOT_KEY] = "key",
                                         [SNAPSHOT_TOMBSTONE] = "tombstone"};
     struct json_writer *w = &inspect->writer;
     bool has_value = r->kind != SNAPSHOT_TOMBSTONE;
+    uint64_t revision =
+        r->kind == SNAPSHOT_KEY ? store_split_revision(&r->value, &r->type) : 0;
     if (verb_wants_json(inspect->in)) {
         json_open(w, NULL, '{');
         json_text(w, "file", path);
@@ -117,6 +119,9 @@ static void print_record(struct inspect *inspect, const char *path,
             json_uint(w, "expire_at_ms", r->expire_ms);
             json_bytes(w, "value", r->value.data, r->value.size);
         }
+        if (revision != 0) {
+            json_uint(w, "revision", revision);
+        }
         json_role(w, r);
         json_close(w, '}');
         return;
@@ -127,6 +132,9 @@ static void print_record(struct inspect *inspect, const char *path,
         printf("  type %u", r->type);
         if (r->expire_ms != 0) {
             printf("  expires %" PRIu64, r->expire_ms);
+        }
+        if (revision != 0) {
+            printf("  revision %" PRIu64, revision);
         }
         printf("  %zu B  ", r->value.size);
         inspect_print_bytes(stdout, r->value.data, r->value.size,

@@ -247,13 +247,6 @@ struct bytes access_user_name(const struct session *session)
                : bytes_of(ACCESS_DEFAULT_USER);
 }
 
-struct store_item *access_user_ref(const struct session *session)
-{
-    return client_of(session)->login.as == ACCESS_USER
-               ? store_item_ref(client_of(session)->login.user->item)
-               : NULL;
-}
-
 const struct rights *access_rights(const struct session *session)
 {
     return client_of(session)->login.as == ACCESS_USER

@@ -75,8 +75,6 @@ void access_reset(struct session *session);
 void access_close(struct session *session);
 /* Borrowed until the next event. As in Redis, "default" before a login. */
 struct bytes access_user_name(const struct session *session);
-/* A reference to the item of its user; NULL: the default user. */
-struct store_item *access_user_ref(const struct session *session);
 /* Borrowed until the next event; NULL: the default user. */
 const struct rights *access_rights(const struct session *session);
 /* Whether the session may send a command that has passed command_check_form.

@@ -306,10 +306,15 @@ int attempt_send(const struct request *r, uint32_t argc,
                          .code = r->command->code,
                          .argc = argc,
                          .argv = (struct bytes *)(uintptr_t)argv};
-    int rv = a != NULL ? forward_add_own(r->core, &p, &attempt_handler, a,
-                                         &a->request)
-                       : ERR_NOMEM;
+    int rv;
 
+    if (r->trial != NULL) {
+        p.needs_trial = true;
+        p.trial = *r->trial;
+    }
+    rv = a != NULL
+             ? forward_add_own(r->core, &p, &attempt_handler, a, &a->request)
+             : ERR_NOMEM;
     if (rv != 0) {
         free(a);
         return rv;

@@ -37,9 +37,9 @@ struct attempt_list {
  * may empty reply; what it leaves there is put back. */
 typedef void attempt_cb(void *ctx, struct buffer *reply);
 
-/* Send argv (borrowed) as a write with the command, database and protocol of r.
- * undo_code: as in struct blocking_call. cb is called later, within the time
- * limit of a write. Errors: those of forward_add. */
+/* Send argv (borrowed) as a write with the command, database, protocol and
+ * token of r. undo_code: as in struct blocking_call. cb is called later, within
+ * the time limit of a write. Errors: those of forward_add. */
 int attempt_send(const struct request *r, uint32_t argc,
                  const struct bytes *argv, uint16_t undo_code, attempt_cb *cb,
                  void *ctx, struct attempt **out);

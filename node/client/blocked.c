@@ -351,7 +351,9 @@ static bool attempt_at_once(struct blocked *b)
             continue;
         }
         supply = supply_of(r->core, q);
-        if (may_claim(q, supply.n) || supply.state == BLOCKING_OTHER_TYPE ||
+        /* A token may have a reply already. */
+        if (r->trial != NULL || may_claim(q, supply.n) ||
+            supply.state == BLOCKING_OTHER_TYPE ||
             (q->kind == BLOCKING_GROUP && supply.state != BLOCKING_PRESENT)) {
             block(b);
             send_attempt(b, q, r->argc, r->argv);
@@ -433,6 +435,8 @@ static struct blocked *join(struct request *r, const struct blocking_call *call)
     b = malloc(sizeof *b);
     if (b != NULL) {
         *b = (struct blocked){.request = r, .call = *call};
+        /* With a token, the next try gets the elements. */
+        b->call.undo_code = r->trial != NULL ? 0 : call->undo_code;
         b->waiter = waiter_new(waiters_of(s), r->db, call, b);
     }
     if (b == NULL || b->waiter == NULL) {
@@ -499,9 +503,7 @@ void blocked_give_up(struct core *s)
         if (blocked_of(at) != NULL && is_idle(blocked_of(at))) {
             s->stats.n_clusterdown++;
             session_set_stranded(at);
-            request_error(session_first(at),
-                          "CLUSTERDOWN this node has not followed a leader for "
-                          "%u ms; ask another node",
+            request_error(session_first(at), SERVICE_ERROR_NOT_FOLLOWING,
                           s->options.request_timeout_ms);
         }
     }

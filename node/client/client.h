@@ -9,6 +9,7 @@
 #include "node/client/access.h"
 #include "node/client/attempt.h"
 #include "node/client/blocked.h"
+#include "node/client/changes.h"
 #include "node/client/channel.h"
 #include "node/client/publish.h"
 #include "node/client/transaction.h"
@@ -29,6 +30,7 @@ struct clients {
     struct access access;
     struct channel_index channels;
     struct publisher publisher;
+    struct changes changes;
     struct watch_table watches;
     struct wait_list waits;
     struct blocked_clients blocked;

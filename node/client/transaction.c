@@ -31,6 +31,7 @@
 
 #include "node/client/client.h"
 #include "node/client/local.h"
+#include "node/client/once.h"
 #include "node/command/encoding.h"
 #include "node/resp/resp.h"
 #include "node/session/long_read.h"
@@ -50,7 +51,6 @@ static bool queue_open(struct session *session)
     buffer_init(&q->commands);
     q->core = session->core;
     q->db = session->db;
-    q->user = access_user_ref(session);
     client_of(session)->transaction.queue = q;
     return true;
 }
@@ -61,9 +61,7 @@ static void command_queue_free(struct command_queue *q)
         q->core->stats.transaction_bytes -= q->counted;
         buffer_close(&q->commands);
         queued_locals_free(&q->locals);
-        if (q->user != NULL) {
-            store_item_unref(q->user);
-        }
+        free(q->trial);
         free(q);
     }
 }
@@ -86,6 +84,41 @@ void session_abort_queue(struct session *session)
     }
 }
 
+/* Take the token of ONCE, or the user of a script. False after writing an error
+ * reply. */
+static bool prepare_trial(struct session *session,
+                          const struct command *command, uint32_t argc,
+                          const struct bytes *argv, struct buffer *reply)
+{
+    struct command_queue *q = client_of(session)->transaction.queue;
+    struct once_call once;
+    if (command->code == COMMAND_CODE_ONCE) {
+        if (!once_parse(argc, argv, &once, reply)) {
+            return false;
+        }
+        if (q->n > 0 || once.command_at < argc) {
+            resp_error(reply, "ERR in a transaction, ONCE must come first and "
+                              "have no command");
+            return false;
+        }
+        q->trial = once_trial_new(session, &once);
+        return true;
+    }
+    if ((command->flags & COMMAND_TRIAL) != 0 && q->trial == NULL) {
+        q->trial = once_trial_new(session, NULL);
+    }
+    if (q->trial == NULL) {
+        return true;
+    }
+    if (((q->flags | command->flags) & COMMAND_NO_TRIAL) != 0) {
+        resp_error(reply, "ERR a transaction with a script or a token cannot "
+                          "have FLUSHALL, FLUSHDB or SWAPDB");
+        return false;
+    }
+    once_add_command(q->trial, command, argc, argv);
+    return true;
+}
+
 /* Queue a command. Returns NULL, or the error to reply. */
 static const char *queue_add(struct session *session,
                              const struct command *command, uint32_t argc,
@@ -101,14 +134,10 @@ static const char *queue_add(struct session *session,
     /* A follower leaves this to the leader, which decides at EXEC. So does the
      * leader while earlier requests wait, because they may delete data. */
     if ((command_called_flags(command, argc, argv) & COMMAND_DENYOOM) != 0 &&
-        session_first(session) == NULL && s->replica != NULL &&
-        replica_is_leader(s->replica) && replica_is_over_memory(s->replica)) {
+        q->trial == NULL && session_first(session) == NULL &&
+        s->replica != NULL && replica_is_leader(s->replica) &&
+        replica_is_over_memory(s->replica)) {
         return COMMAND_ERROR_MEMORY;
-    }
-    if (((q->flags | command->flags) & COMMAND_TRIAL) != 0 &&
-        ((q->flags | command->flags) & COMMAND_NO_TRIAL) != 0) {
-        return "ERR a transaction with a script cannot have FLUSHALL, FLUSHDB "
-               "or SWAPDB";
     }
     n_keys += n_keys == 0;
     if (command->code == COMMAND_CODE_SELECT) {
@@ -169,6 +198,11 @@ void session_queue(struct session *session, const struct command *command,
         (command->flags & COMMAND_AFTER_EXEC) == 0) {
         error = "ERR Command not allowed inside a transaction";
     } else if (!client_of(session)->transaction.queue->aborted) {
+        if (!prepare_trial(session, command, argc, argv,
+                           &session->core->scratch)) {
+            session_refused(session, argv[0]);
+            return;
+        }
         error = queue_add(session, command, argc, argv);
     }
     if (error != NULL) {
@@ -282,12 +316,8 @@ static int exec_propose(struct request *r)
     memset(&p, 0, sizeof p);
     p.kind = PROPOSAL_TRANSACTION;
     p.db = r->db;
-    p.needs_trial = (q->flags & COMMAND_TRIAL) != 0;
     if ((q->flags & COMMAND_PUBLISHES) != 0) {
         request_await_apply(r); /* it counts the subscribers of this node */
-    }
-    if (q->user != NULL) {
-        p.user = store_item_key(q->user);
     }
     describe(session, q, &watches, &p.transaction);
     rv = watches.failed ? ERR_NOMEM : forward_add(session->core, r, &p);
@@ -389,8 +419,9 @@ static void submit_exec(struct session *session, const struct command *command)
 {
     struct command_queue *q = client_of(session)->transaction.queue;
     /* A read is not interrupted, but the application of an entry is. */
-    bool logged =
-        (q->flags & COMMAND_WRITE) != 0 || q->n_keys > COMMAND_KEYS_MAX;
+    bool logged = (q->flags & COMMAND_WRITE) != 0 ||
+                  q->n_keys > COMMAND_KEYS_MAX ||
+                  core_must_log(session->core, q->flags);
     bool watching = is_watching(session);
     enum request_kind kind = !logged    ? REQUEST_READ
                              : watching ? REQUEST_LATER
@@ -402,6 +433,8 @@ static void submit_exec(struct session *session, const struct command *command)
     }
     client_of(session)->transaction.queue = NULL;
     request_set_ctx(r, q, !list_is_empty(&q->locals));
+    request_set_trial(r, q->trial);
+    q->trial = NULL;
     q->selects = q->db != session->db;
     session_select(session, session->db, q->db);
     q->core->stats.transaction_bytes -= q->counted;

@@ -10,10 +10,10 @@
 /* The commands queued by MULTI; from EXEC on, the ctx of its request. */
 struct command_queue {
     struct core *core;
-    struct buffer commands;  /* see transaction_put_command */
-    struct list locals;      /* see local.h */
-    uint32_t flags;          /* of all commands */
-    struct store_item *user; /* see access_user_ref */
+    struct buffer commands;       /* see transaction_put_command */
+    struct list locals;           /* see local.h */
+    uint32_t flags;               /* of all commands */
+    struct proposal_trial *trial; /* owned; NULL: it needs no trial */
     uint32_t n, argc_max;
     uint32_t n_keys;      /* with one for each command without keys */
     uint64_t cost;        /* sum of session_command_cost */

@@ -278,7 +278,8 @@ bool command_is_new(const struct command *c, uint32_t argc,
                     const struct bytes *argv)
 {
     return (c->flags & COMMAND_NEW) != 0 ||
-           ((c->flags & (COMMAND_DUMPED | COMMAND_USERS)) != 0 &&
+           ((c->flags & (COMMAND_DUMPED | COMMAND_USERS | COMMAND_MAYBE_NEW)) !=
+                0 &&
             command_effects(c, argc, argv).is_new);
 }
 

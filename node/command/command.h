@@ -54,7 +54,10 @@ enum command_flags {
     COMMAND_PUBLISHES = 1 << 25, /* sends a message to the channel argv[1] */
     /* Adds pending entries or a consumer to a group. Above --memory-max it has
      * a reserve, so that a queue can drain. */
-    COMMAND_DRAINS = 1 << 26
+    COMMAND_DRAINS = 1 << 26,
+    /* A read that goes through the log until the store has revisions. */
+    COMMAND_REVISES = 1 << 27,
+    COMMAND_MAYBE_NEW = 1 << 28 /* its arguments decide about COMMAND_NEW */
 };
 
 /* What a command does with a key. 0: it reads only facts about the value. */
@@ -131,7 +134,8 @@ struct command_env {
      * Times to live count from the later of both clocks. */
     uint64_t leader_ms;
     uint64_t random;   /* a new number for each call, with COMMAND_RANDOM */
-    bool is_unlogged;  /* a read that cannot pause */
+    bool is_unlogged;  /* a read outside the log */
+    bool may_pause;    /* such a read has the limits of an entry */
     bool is_old_entry; /* in an entry of version 1, whose meaning must stay */
     uint64_t n_work;   /* see COMMAND_WORK_MAX. Added to. */
     /* Out: the work done, in steps of matching a byte. Added to. */

@@ -30,6 +30,15 @@ static void put_bytes(struct buffer *out, struct bytes b)
     buffer_commit(out, size);
 }
 
+static void put_number(struct buffer *out, uint64_t number)
+{
+    uint8_t bytes[sizeof number];
+    struct byte_writer w = byte_writer(bytes, sizeof bytes);
+
+    byte_put_u64(&w, number);
+    buffer_append(out, bytes, sizeof bytes);
+}
+
 void effect_put(struct buffer *out, const struct effect *e)
 {
     uint8_t head =
@@ -40,9 +49,12 @@ void effect_put(struct buffer *out, const struct effect *e)
         transaction_put_command(out, e->command, e->argc, e->argv);
         return;
     }
-    put_bytes(out, e->sha);
+    put_bytes(out, e->key);
     if (e->kind == EFFECT_KEEP_SCRIPT) {
         put_bytes(out, e->value);
+    } else if (e->kind == EFFECT_KEEP_TOKEN) {
+        put_number(out, e->expire_ms);
+        put_number(out, e->fingerprint);
     }
 }
 
@@ -66,8 +78,8 @@ static int get_command(struct byte_reader *r, struct bytes *argv,
     if (rc != 0) {
         return rc;
     }
-    return (out->command->flags & (COMMAND_WRITE | COMMAND_TRIAL)) ==
-                       COMMAND_WRITE &&
+    return (out->command->flags & (COMMAND_WRITE | COMMAND_REVISES)) != 0 &&
+                   (out->command->flags & COMMAND_TRIAL) == 0 &&
                    command_decode_args(r, out->command, out->argc, argv)
                ? 0
                : ERR_CORRUPT;
@@ -85,13 +97,22 @@ static int get_effect(struct byte_reader *r, struct bytes *argv,
     if (r->failed || (head & KIND_MASK) == 0) {
         return ERR_CORRUPT;
     }
-    if (out->kind > EFFECT_DROP_SCRIPT) {
+    if (out->kind > EFFECT_KEEP_TOKEN) {
         return ERR_VERSION;
     }
     if (out->kind == EFFECT_COMMAND) {
         return get_command(r, argv, out);
     }
-    return encoding_get_bytes(r, &out->sha) && out->sha.size == SHA_SIZE &&
+    if (out->kind == EFFECT_KEEP_TOKEN) {
+        bool has_key = encoding_get_bytes(r, &out->key);
+        out->expire_ms = byte_get_u64(r);
+        out->fingerprint = byte_get_u64(r);
+        return has_key && !r->failed && out->key.size <= STORE_KEY_MAX &&
+                       out->expire_ms != 0
+                   ? 0
+                   : ERR_CORRUPT;
+    }
+    return encoding_get_bytes(r, &out->key) && out->key.size == SHA_SIZE &&
                    (out->kind == EFFECT_DROP_SCRIPT ||
                     (encoding_get_bytes(r, &out->value) &&
                      out->value.size > 0 && out->value.size <= STORE_VALUE_MAX))
@@ -124,25 +145,43 @@ bool effects_next(struct byte_reader *r, struct bytes *argv, struct effect *out)
 
 /* ---- running ---- */
 
-static int change_script(struct store *store, const struct effect *e)
+static int keep_token(struct store *store, const struct effect *e)
+{
+    struct buffer value = {0};
+    int rc;
+
+    put_number(&value, e->fingerprint);
+    buffer_append(&value, e->value.data, e->value.size);
+    rc = value.failed ? ERR_NOMEM
+                      : store_set(store, STORE_TOKENS, e->key,
+                                  (struct bytes){buffer_data(&value),
+                                                 buffer_size(&value)},
+                                  STORE_STRING, e->expire_ms);
+    buffer_close(&value);
+    return rc;
+}
+
+static int change_item(struct store *store, const struct effect *e)
 {
     int rc;
 
     if (e->kind == EFFECT_DROP_SCRIPT) {
-        rc = store_delete(store, STORE_SCRIPTS, e->sha);
+        rc = store_delete(store, STORE_SCRIPTS, e->key);
         return rc == ERR_NOTFOUND ? 0 : rc;
     }
     rc = store_leave_old_format(store);
     return rc != 0 ? rc
-                   : store_set(store, STORE_SCRIPTS, e->sha, e->value,
-                               STORE_STRING, 0);
+           : e->kind == EFFECT_KEEP_TOKEN
+               ? keep_token(store, e)
+               : store_set(store, STORE_SCRIPTS, e->key, e->value, STORE_STRING,
+                           0);
 }
 
 void effect_run(const struct effect *e, uint64_t seed, uint64_t position,
                 struct command_env *env, struct buffer *reply)
 {
     if (e->kind != EFFECT_COMMAND) {
-        env->error = change_script(env->store, e) != 0 ? ERR_NOMEM : env->error;
+        env->error = change_item(env->store, e) != 0 ? ERR_NOMEM : env->error;
         return;
     }
     env->db = e->db;
@@ -165,6 +204,9 @@ void effects_run(const struct effects *e, struct command_env *env,
          i++) {
         if (i > 0) {
             store_pace(env->store, STORE_WORK_PACE);
+        }
+        if (effect.kind == EFFECT_KEEP_TOKEN) {
+            effect.value = e->reply;
         }
         effect_run(&effect, seed, i, env, reply);
         buffer_truncate(reply, start);

@@ -1,5 +1,5 @@
-/* What a request with a script has done, as it is logged: its reply and its
- * changes. Applying them runs no script.
+/* What a request with a script or a token has done, as it is logged: its reply
+ * and its changes. Applying them runs no script.
  *
  * Layout, after the head of the proposal (proposal.h):
  *   varint size, reply | any number of effects
@@ -7,6 +7,8 @@
  *   COMMAND      encoding.h
  *   KEEP_SCRIPT  varint size, SHA-1 | varint size, value in STORE_SCRIPTS
  *   DROP_SCRIPT  varint size, SHA-1
+ *   KEEP_TOKEN   varint size, key in STORE_TOKENS | u64 expiry, ms |
+ *                u64 fingerprint; the value is that, and the reply
  *
  * Each command has the limits of an entry of its own, and random numbers by its
  * position. So it does the same as in the trial, which ran further commands. */
@@ -18,7 +20,8 @@
 enum effect_kind {
     EFFECT_COMMAND = 1,
     EFFECT_KEEP_SCRIPT = 2,
-    EFFECT_DROP_SCRIPT = 3
+    EFFECT_DROP_SCRIPT = 3,
+    EFFECT_KEEP_TOKEN = 4
 };
 
 /* All pointers are borrowed. */
@@ -29,7 +32,8 @@ struct effect {
     const struct command *command; /* COMMAND */
     uint32_t argc;
     const struct bytes *argv;
-    struct bytes sha, value;
+    struct bytes key, value; /* KEEP_TOKEN: the value is the reply */
+    uint64_t expire_ms, fingerprint;
 };
 
 struct effects {

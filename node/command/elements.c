@@ -105,7 +105,8 @@ void command_did_work(struct command_env *env, uint64_t work)
 
 static uint64_t work_max(const struct command_env *env)
 {
-    return env->is_unlogged ? COMMAND_READ_WORK_MAX : COMMAND_WORK_MAX;
+    return env->is_unlogged && !env->may_pause ? COMMAND_READ_WORK_MAX
+                                               : COMMAND_WORK_MAX;
 }
 
 /* Work that is refused is not done, so it does not count. */

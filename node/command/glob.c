@@ -110,3 +110,15 @@ bool glob_match(struct bytes pattern, struct bytes text, bool ignore_case,
     }
     return matches && p == pattern.size;
 }
+
+struct bytes glob_prefix(struct bytes pattern)
+{
+    size_t n = 0;
+
+    while (n < pattern.size && pattern.data[n] != '*' &&
+           pattern.data[n] != '?' && pattern.data[n] != '[' &&
+           pattern.data[n] != '\\') {
+        n++;
+    }
+    return (struct bytes){pattern.data, n};
+}

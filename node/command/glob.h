@@ -22,5 +22,7 @@ enum {
  * GLOB_GAVE_UP to *steps. */
 bool glob_match(struct bytes pattern, struct bytes text, bool ignore_case,
                 uint64_t *steps);
+/* The start of a pattern that has no special bytes. */
+struct bytes glob_prefix(struct bytes pattern);
 
 #endif

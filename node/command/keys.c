@@ -60,7 +60,8 @@ void command_keys(struct command_env *env, uint32_t argc,
     (void)argc;
     k.bytes_max = env->reply_max > 0 ? env->reply_max : UINT64_MAX;
     buffer_init(&k.keys);
-    store_visit(env->store, env->db, (struct bytes){NULL, 0}, keys_visit, &k);
+    store_visit_prefix(env->store, env->db, glob_prefix(k.pattern),
+                       (struct bytes){NULL, 0}, keys_visit, &k);
     if (k.keys.failed) {
         resp_error(reply, "ERR out of memory");
     } else if (k.too_long) {

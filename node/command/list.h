@@ -7,7 +7,7 @@
  *           summary [, .effects = function] [, .subcommands = array])
  *
  * code    the command in log entries. Never change or reuse a code, even if its
- *         command is removed. Next: 189; 228 for a command that is never logged.
+ *         command is removed. Next: 193; 236 for a command that is never logged.
  * arity   the number of arguments with the name; negative: the minimum
  * flags   enum command_flags; NEW_READ, NEW_WRITE, SCRIPTING and PUBLISHING
  *         include COMMAND_NEW
@@ -100,6 +100,10 @@ COMMAND(179, BZPOPMIN, -3, NEW_WRITE,
         "sorted-set", "5.0.0",
         "Take the lowest member of one of several keys, or wait for one",
         .effects = command_effects_blpop)
+COMMAND(235, CHANGES, -4, COMMAND_LOCAL, CATEGORY_KEYSPACE | CATEGORY_READ,
+        NO_KEYS, UNBOUNDED, NOTHING, changes, none, "generic", "1.0.0",
+        "List the changes of keys with a prefix after a revision, or wait for "
+        "some")
 COMMAND(43, CLIENT, -2, COMMAND_LOCAL, CATEGORY_CONNECTION,
         NO_KEYS, SMALL, NOTHING, client, none, "connection", "2.4.0",
         "Name, list and close connections to this node",
@@ -137,9 +141,11 @@ COMMAND(17, DECRBY, 3, COMMAND_WRITE, CATEGORY_STRING | CATEGORY_FAST,
 COMMAND(12, DEL, -2, COMMAND_WRITE, CATEGORY_KEYSPACE,
         KEYS(1, -1, 1, W, W), SMALL, NOTHING, none, del, "generic", "1.0.0",
         "Delete keys, and count those that existed")
-COMMAND(64, DELEX, -2, COMMAND_WRITE, CATEGORY_STRING | CATEGORY_FAST,
+COMMAND(64, DELEX, -2, COMMAND_WRITE | COMMAND_MAYBE_NEW,
+        CATEGORY_STRING | CATEGORY_FAST,
         KEY(RW), SMALL, NOTHING, delex, delex, "string", "8.4.0",
-        "Delete a key if its value is, or is not, the given string")
+        "Delete a key by a condition on its value or its revision",
+        .effects = command_effects_delex)
 COMMAND(63, DELIFEQ, 3, COMMAND_WRITE, CATEGORY_STRING | CATEGORY_FAST,
         KEY(RW), SMALL, NOTHING, none, delifeq, "string", "9.0.0",
         "Delete a key if its value is the given string")
@@ -368,6 +374,11 @@ COMMAND(171, OBJECT, -2, NEW_READ, CATEGORY_KEYSPACE,
         "Report how a value is stored",
         .effects = command_effects_object,
         .subcommands = command_subcommands_object)
+COMMAND(191, ONCE, -2,
+        COMMAND_LOCAL | COMMAND_MULTI | COMMAND_NEW | COMMAND_MOVABLE_KEYS, 0,
+        NO_KEYS, SMALL, NOTHING, none, once, "transactions", "1.0.0",
+        "Run a write or a transaction once, however often it is sent",
+        .effects = command_effects_once)
 COMMAND(48, PERSIST, 2, COMMAND_WRITE, CATEGORY_KEYSPACE | CATEGORY_FAST,
         KEY(W), SMALL, NOTHING, none, persist, "generic", "2.2.0",
         "Cancel the expiry of a key")
@@ -438,6 +449,11 @@ COMMAND_ROW(73, RESTORE_ASKING, "RESTORE-ASKING", -4,
         KEY(W), SMALL, ARGS, restore, restore, "generic", "3.0.0",
         "RESTORE under the name that MIGRATE of Redis Cluster sends",
         .effects = command_effects_restore)
+COMMAND(192, REVISION, -1, NEW_READ | COMMAND_REVISES,
+        CATEGORY_KEYSPACE | CATEGORY_FAST,
+        KEYS(1, -1, 1, META, META), SMALL, NOTHING, revision, revision,
+        "generic", "1.0.0",
+        "Return the revision of the last change, or that of a key")
 COMMAND(214, ROLE, 1, COMMAND_LOCAL | COMMAND_AFTER_EXEC,
         CATEGORY_FAST | CATEGORY_DANGEROUS,
         NO_KEYS, SMALL, NOTHING, none, none, "server", "2.8.12",
@@ -487,7 +503,7 @@ COMMAND(215, SENTINEL, -2, COMMAND_LOCAL, CATEGORY_DANGEROUS,
         NO_KEYS, SMALL, NOTHING, subcommand, none, "sentinel", "2.8.4",
         "Answer as a Sentinel whose master is the leader",
         .subcommands = command_subcommands_sentinel)
-COMMAND(10, SET, -3, COMMAND_WRITE, CATEGORY_STRING,
+COMMAND(10, SET, -3, COMMAND_WRITE | COMMAND_MAYBE_NEW, CATEGORY_STRING,
         KEY(W), SMALL, ARGS, set, set, "string", "1.0.0",
         "Write a string, optionally with a condition and an expiry",
         .effects = command_effects_set)

@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "node/command/encoding.h"
+#include "node/command/once.h"
+#include "node/command/user.h"
 #include "util/block.h"
 #include "util/err.h"
 #include "util/memory.h"
@@ -34,15 +36,45 @@ static uint64_t body_size(const struct proposal *p)
                                          : transaction_size(&p->transaction);
 }
 
+static uint64_t trial_size(const struct proposal_trial *t)
+{
+    return byte_varint_size(t->user.size) + t->user.size +
+           byte_varint_size(t->token.size) + t->token.size +
+           (t->token.size > 0 ? byte_varint_size(t->keep_ms) + 8 : 0);
+}
+
+static void trial_encode(const struct proposal_trial *t, struct byte_writer *w)
+{
+    encoding_put_bytes(w, t->user);
+    encoding_put_bytes(w, t->token);
+    if (t->token.size > 0) {
+        byte_put_varint(w, t->keep_ms);
+        byte_put_u64(w, t->fingerprint);
+    }
+}
+
+static bool trial_decode(struct byte_reader *r, struct proposal_trial *t)
+{
+    if (!encoding_get_bytes(r, &t->user) || !encoding_get_bytes(r, &t->token)) {
+        return false;
+    }
+    if (t->token.size > 0) {
+        t->keep_ms = byte_get_varint(r);
+        t->fingerprint = byte_get_u64(r);
+    }
+    return !r->failed && t->user.size <= USER_NAME_MAX &&
+           t->token.size <= ONCE_TOKEN_MAX && t->keep_ms <= ONCE_KEEP_MS_MAX;
+}
+
 void *proposal_encode(const struct proposal *p, uint32_t *size)
 {
-    bool is_new = has_new_command(p);
+    bool is_new = p->needs_trial || has_new_command(p);
     uint64_t n = (is_new ? 3 : 2) + byte_varint_size(p->origin) + 8 + 8;
     struct byte_writer w;
     void *block;
 
     n += body_size(p);
-    n += p->needs_trial ? byte_varint_size(p->user.size) + p->user.size : 0;
+    n += p->needs_trial ? trial_size(&p->trial) : 0;
     if (n > UINT32_MAX) {
         return NULL;
     }
@@ -62,7 +94,7 @@ void *proposal_encode(const struct proposal *p, uint32_t *size)
     byte_put_u64(&w, p->request_id);
     byte_put_u64(&w, p->clock_ms);
     if (p->needs_trial) {
-        encoding_put_bytes(&w, p->user);
+        trial_encode(&p->trial, &w);
     }
     if (p->kind == PROPOSAL_TRANSACTION) {
         transaction_encode(&p->transaction, &w);
@@ -109,12 +141,15 @@ static int proposal_make_argv(struct proposal *p, uint32_t argc)
     return 0;
 }
 
-/* flags: of all its commands. */
+/* flags: of all its commands. The reply to a single FLUSHDB or the like is
+ * known without running it. */
 static bool trial_fits(const struct proposal *p, uint32_t flags)
 {
-    return p->needs_trial
-               ? (flags & (COMMAND_TRIAL | COMMAND_NO_TRIAL)) == COMMAND_TRIAL
-               : (flags & COMMAND_TRIAL) == 0;
+    if (!p->needs_trial) {
+        return (flags & COMMAND_TRIAL) == 0;
+    }
+    return (flags & COMMAND_USERS) == 0 &&
+           ((flags & COMMAND_NO_TRIAL) == 0 || p->kind == PROPOSAL_COMMAND);
 }
 
 static int proposal_decode_command(struct byte_reader *r, struct proposal *p)
@@ -125,7 +160,7 @@ static int proposal_decode_command(struct byte_reader *r, struct proposal *p)
     if (rc != 0) {
         return rc;
     }
-    if ((c->flags & (COMMAND_WRITE | COMMAND_USERS)) == 0 ||
+    if ((c->flags & (COMMAND_WRITE | COMMAND_USERS | COMMAND_REVISES)) == 0 ||
         !trial_fits(p, c->flags)) {
         return ERR_CORRUPT;
     }
@@ -187,9 +222,8 @@ int proposal_decode(const void *data, size_t size, struct proposal *out)
     out->origin = byte_get_varint(&r);
     out->request_id = byte_get_u64(&r);
     out->clock_ms = byte_get_u64(&r);
-    if (r.failed ||
-        (out->needs_trial && (out->kind == PROPOSAL_SWEEP ||
-                              !encoding_get_bytes(&r, &out->user)))) {
+    if (r.failed || (out->needs_trial && (out->kind == PROPOSAL_SWEEP ||
+                                          !trial_decode(&r, &out->trial)))) {
         return ERR_CORRUPT;
     }
     if (out->kind == PROPOSAL_SWEEP) {
@@ -368,6 +402,7 @@ void proposal_run(const struct proposal *p, struct command_env *env,
     env->resp3 = p->resp3;
     env->is_old_entry = p->version == PROPOSAL_VERSION_OLD;
     env->random = proposal_seed(p);
+    store_next_change(env->store);
     if (p->kind == PROPOSAL_TRANSACTION || !env->is_old_entry) {
         env->reply_max = TRANSACTION_REPLY_MAX;
     }

@@ -3,7 +3,8 @@
  * Layout (little-endian integers, LEB128 varints):
  *   u8 version | u8 kind + 16 * database | from version 2: u8 flags |
  *   varint origin node id | u64 request id | u64 clock, ms |
- *   with flag 2: varint size, name of the user | then by kind:
+ *   with flag 2: varint size, name of the user | varint size, token |
+ *   with a token: varint milliseconds | u64 fingerprint | then by kind:
  *   COMMAND      encoding.h
  *   SWEEP        varint maximum number of keys
  *   TRANSACTION  transaction.h
@@ -11,10 +12,9 @@
  *
  * An entry has version 1 unless it has a command that the previous release
  * cannot apply (command_is_new). Flag 1 selects RESP3 for the reply.
- * Flag 2 marks a request with a script. It is forwarded, but never logged: the
- * leader replaces it by its effects.
- * Flag 4 marks a write that puts removed elements back, also above the memory
- * limit.
+ * Flag 2 marks a request with a script or a token. It is forwarded, but never
+ * logged: the leader replaces it by its effects. Flag 4 marks a write that puts
+ * removed elements back, also above the memory limit.
  *
  * Origin and request id identify the request of a client: the node that
  * received it sends the reply when the entry is applied, whichever node is the
@@ -42,14 +42,21 @@ enum {
     PROPOSAL_EFFECTS = 4
 };
 
+struct proposal_trial {
+    struct bytes user;    /* empty: the default user */
+    struct bytes token;   /* of ONCE; empty: none */
+    uint64_t keep_ms;     /* of the token */
+    uint64_t fingerprint; /* of the request as its client sent it */
+};
+
 struct proposal {
     uint8_t version; /* set by decode */
     bool resp3;      /* of the client; lost in version 1 */
     bool restores;   /* flag 4: it does not count as COMMAND_DENYOOM */
     uint8_t kind;
-    uint8_t db;        /* in which it runs */
-    bool needs_trial;  /* it has a command with COMMAND_TRIAL */
-    struct bytes user; /* with needs_trial; empty: the default user */
+    uint8_t db;                  /* in which it runs */
+    bool needs_trial;            /* flag 2 */
+    struct proposal_trial trial; /* with needs_trial */
     uint64_t origin;
     uint64_t request_id;
     uint64_t clock_ms;

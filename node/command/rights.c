@@ -249,8 +249,8 @@ static enum rights_result check_channels(const struct rights *r,
 
 /* ---- keys ---- */
 
-static bool allows_key(const struct rights *r, struct bytes key,
-                       unsigned access, uint64_t *n_steps)
+bool rights_allow_key(const struct rights *r, struct bytes key, unsigned access,
+                      uint64_t *n_steps)
 {
     struct bytes rules = r->keys, rule;
 
@@ -280,6 +280,9 @@ enum rights_result rights_check(const struct rights *r, const struct command *c,
     uint64_t steps = 0;
     bool allowed = true;
 
+    if (c->code == COMMAND_CODE_ONCE) {
+        return RIGHTS_ALLOWED; /* its commands are checked */
+    }
     if ((r->commands[c->code] & bit_of(c, sub)) == 0 &&
         (c->flags & COMMAND_NO_AUTH) == 0 &&
         !(r->has_arguments && argc > 1 && c->subcommands == NULL &&
@@ -299,7 +302,7 @@ enum rights_result rights_check(const struct rights *r, const struct command *c,
     keys = command_effects(c, argc, argv).keys;
     for (uint32_t i = 0; allowed && i < keys.n; i++) {
         *key = argv[command_key_at(&keys, i)];
-        allowed = allows_key(
+        allowed = rights_allow_key(
             r, *key, i == 0 ? keys.first_access : keys.other_access, &steps);
     }
     *n_steps += steps;

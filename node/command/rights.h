@@ -35,6 +35,9 @@ bool rights_is_rule(struct bytes text);
 enum rights_result rights_check(const struct rights *r, const struct command *c,
                                 uint32_t argc, const struct bytes *argv,
                                 struct bytes *key, uint64_t *n_steps);
+/* access: enum command_access. *n_steps must start at 0 for each command. */
+bool rights_allow_key(const struct rights *r, struct bytes key, unsigned access,
+                      uint64_t *n_steps);
 /* As in Redis, a pattern must be equal to that of a rule, unless that is *. */
 bool rights_allow_channel(const struct rights *r, struct bytes name,
                           bool is_pattern, uint64_t *n_steps);

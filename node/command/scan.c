@@ -5,6 +5,8 @@
  * exists all the time exactly once. A page has at least COUNT keys, and about
  * 64 more.
  *
+ * Only keys with the literal prefix of the pattern are visited.
+ *
  * The option AFTER key, an extension, starts after any key.
  *
  * HSCAN, SSCAN and ZSCAN share the options; see collection_scan. */
@@ -216,7 +218,8 @@ void command_scan(struct command_env *env, uint32_t argc,
     }
     buffer_init(&s.keys);
     s.bytes_max = env->reply_max > 0 ? env->reply_max : UINT64_MAX;
-    store_visit(env->store, env->db, s.after, scan_visit, &s);
+    store_visit_prefix(env->store, env->db, glob_prefix(s.pattern), s.after,
+                       scan_visit, &s);
     if (env->n_steps >= GLOB_GAVE_UP) {
         resp_error(reply, command_error_slow);
     } else if (!env->due) {

@@ -3,42 +3,45 @@
 #include <string.h>
 
 #include "node/command/internal.h"
+#include "node/command/revision.h"
 
 /* ---- options ---- */
 
-enum set_flags { SET_NX = 1, SET_XX = 2, SET_IFEQ = 4 };
+enum set_flags { SET_NX = 1, SET_XX = 2, SET_IFEQ = 4, SET_IFREV = 8 };
 
 struct set_options {
     int condition; /* at most one of set_flags */
     bool get;
     bool keep_ttl;
     bool persist;       /* GETEX */
-    struct bytes match; /* of IFEQ */
+    struct bytes match; /* of IFEQ and IFREV */
     struct command_expiry expiry;
 };
 
 /* The functions for options return the number of arguments used; 0 if argv[i]
  * is another option, -1 if it is invalid. */
 
-/* A condition may be repeated, except IFEQ, but not combined with another one.
+/* A condition may be repeated, except IFEQ and IFREV, but not combined with
+ * another one.
  */
 static int set_condition(struct set_options *o, uint32_t argc,
                          const struct bytes *argv, uint32_t i)
 {
-    int flag = command_is(argv[i], "NX")     ? SET_NX
-               : command_is(argv[i], "XX")   ? SET_XX
-               : command_is(argv[i], "IFEQ") ? SET_IFEQ
-                                             : 0;
+    int flag = command_is(argv[i], "NX")      ? SET_NX
+               : command_is(argv[i], "XX")    ? SET_XX
+               : command_is(argv[i], "IFEQ")  ? SET_IFEQ
+               : command_is(argv[i], "IFREV") ? SET_IFREV
+                                              : 0;
 
     if (flag == 0) {
         return 0;
     }
     if ((o->condition & ~flag) != 0 ||
-        (flag == SET_IFEQ && (o->condition != 0 || i + 1 >= argc))) {
+        (flag >= SET_IFEQ && (o->condition != 0 || i + 1 >= argc))) {
         return -1;
     }
     o->condition = flag;
-    if (flag == SET_IFEQ) {
+    if (flag >= SET_IFEQ) {
         o->match = argv[i + 1];
         return 2;
     }
@@ -129,8 +132,12 @@ static void set_key(struct command_env *env, struct bytes key,
                     uint64_t expire_ms, struct buffer *reply)
 {
     struct store_item *item;
-    bool done;
+    bool done, has_revision = true;
 
+    if (o->condition == SET_IFREV &&
+        !revision_compare(env, key, o->match, &has_revision, reply)) {
+        return;
+    }
     if (o->get || o->condition == SET_IFEQ) {
         if (!command_lookup_string(env, key, &item, reply)) {
             return;
@@ -140,7 +147,7 @@ static void set_key(struct command_env *env, struct bytes key,
         item =
             o->condition != 0 || o->keep_ttl ? command_lookup(env, key) : NULL;
     }
-    if (!set_allowed(o, item)) {
+    if (!has_revision || !set_allowed(o, item)) {
         command_reply_item(env, o->get ? item : NULL, reply);
         return;
     }
@@ -181,12 +188,15 @@ bool command_check_set(uint32_t argc, const struct bytes *argv,
         resp_error(reply, command_error_syntax);
         return false;
     }
-    return set_time(&o, 0, "set", &at_ms, reply);
+    return (o.condition != SET_IFREV || revision_check(o.match, reply)) &&
+           set_time(&o, 0, "set", &at_ms, reply);
 }
 
 void command_effects_set(uint32_t argc, const struct bytes *argv,
                          struct command_effects *effects)
 {
+    struct set_options o;
+
     for (uint32_t i = 3; i < argc; i++) {
         if (command_is(argv[i], "GET")) {
             effects->reply = COMMAND_REPLY_VALUES;
@@ -195,6 +205,8 @@ void command_effects_set(uint32_t argc, const struct bytes *argv,
             effects->keys.first_access |= COMMAND_ACCESS_READ;
         }
     }
+    effects->is_new =
+        argc > 4 && set_parse(argc, argv, true, &o) && o.condition == SET_IFREV;
 }
 
 void command_set(struct command_env *env, uint32_t argc,

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/command/internal.h"
+#include "node/command/revision.h"
 #include "node/resp/number.h"
 
 /* MGET reserves memory for its reply when it meets a value of more bytes. */
@@ -125,9 +126,23 @@ void command_delifeq(struct command_env *env, uint32_t argc,
     delete_if(env, argv[1], argv[2], true, reply);
 }
 
+static bool has_ifrev(uint32_t argc, const struct bytes *argv)
+{
+    return argc == 4 && command_is(argv[2], "IFREV");
+}
+
+void command_effects_delex(uint32_t argc, const struct bytes *argv,
+                           struct command_effects *effects)
+{
+    effects->is_new = has_ifrev(argc, argv);
+}
+
 bool command_check_delex(uint32_t argc, const struct bytes *argv,
                          struct buffer *reply)
 {
+    if (has_ifrev(argc, argv)) {
+        return revision_check(argv[3], reply);
+    }
     if (argc != 2 && (argc != 4 || (!command_is(argv[2], "IFEQ") &&
                                     !command_is(argv[2], "IFNE")))) {
         resp_error(reply, command_error_syntax);
@@ -139,8 +154,16 @@ bool command_check_delex(uint32_t argc, const struct bytes *argv,
 void command_delex(struct command_env *env, uint32_t argc,
                    const struct bytes *argv, struct buffer *reply)
 {
-    if (argc == 2) {
-        command_del(env, argc, argv, reply);
+    bool is_equal = true;
+
+    if (has_ifrev(argc, argv) &&
+        !revision_compare(env, argv[1], argv[3], &is_equal, reply)) {
+        return;
+    }
+    if (!is_equal) {
+        resp_integer(reply, 0);
+    } else if (argc == 2 || has_ifrev(argc, argv)) {
+        command_del(env, 2, argv, reply);
     } else {
         delete_if(env, argv[1], argv[3], command_is(argv[2], "IFEQ"), reply);
     }

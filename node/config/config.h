@@ -67,6 +67,7 @@ struct config {
     uint64_t memory_max;
     uint64_t slowlog_us;
     uint64_t slowlog_max;
+    uint64_t changes_bytes;
 
     /* From initial_cluster, or by config_complete. */
     struct cluster_member initial[CLUSTER_MEMBERS_MAX];

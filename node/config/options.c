@@ -171,6 +171,11 @@ const struct config_option config_options[] = {
          "value of the connected voters counts. 0 sets 60% of the memory of "
          "the machine or "
          "container.")},
+    {BYTES(
+        LIVE, "changes-bytes", changes_bytes, "32m", 64 * KIB, GIB,
+        "Keep this much of the latest changes for CHANGES, from the first "
+        "use of revisions on. A change takes its key and about 4 bytes. At "
+        "most a sixteenth of the memory of the machine or container counts.")},
 
     {.section = "Clients",
      CHOICE(LIVE, "redirect", redirect, "forward|moved", "forward",

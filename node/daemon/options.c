@@ -95,6 +95,7 @@ void daemon_service_options(const struct config *c, struct service_options *out)
     out->cluster_name = c->cluster_name;
     out->slowlog_us = c->slowlog_us;
     out->slowlog_max = c->slowlog_max;
+    out->changes_bytes = at_most_share(c->changes_bytes, 16);
 }
 
 void daemon_replica_options(const struct config *c, struct replica_options *out)

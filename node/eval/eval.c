@@ -72,16 +72,25 @@ static void run_command(const struct command *c, struct command_env *env,
     }
 }
 
-static void check_memory(struct eval *e)
+static void run_request(struct eval *e, const struct proposal *p)
 {
     const struct eval_request *q = &e->request;
-    uint64_t memory = store_memory(q->env->store);
+    uint64_t memory;
 
-    if (e->effects.failed || e->reply.failed) {
-        record_limit(e, EVAL_ERROR_MEMORY);
-    } else if (q->has_added && memory > q->memory_before &&
-               memory - q->memory_before > q->host->growth_max) {
-        record_limit(e, COMMAND_ERROR_MEMORY " The script had no effect.");
+    if (q->host->is_over_memory && proposal_calls(p, COMMAND_DENYOOM)) {
+        record_limit(e, COMMAND_ERROR_MEMORY);
+        return;
+    }
+    q->env->runner = run_command;
+    q->env->runner_ctx = e;
+    proposal_run(p, q->env, &e->reply);
+    memory = store_memory(q->env->store);
+    if (q->has_added && memory > q->memory_before &&
+        memory - q->memory_before > q->host->growth_max) {
+        record_limit(e, COMMAND_ERROR_MEMORY " The request had no effect.");
+    }
+    if (q->env->error == 0 && p->trial.token.size > 0) {
+        tokens_keep(e, p);
     }
 }
 
@@ -112,23 +121,23 @@ bool eval_run(struct eval *e, const struct proposal *p, struct command_env *env,
                               .env = env,
                               .seed = proposal_seed(p),
                               .memory_before = store_memory(env->store)};
-    if (p->user.size > 0) {
-        take_rights(e, p->user);
+    if (p->trial.user.size > 0) {
+        take_rights(e, p->trial.user);
     }
-    if (env->error == 0) {
-        env->runner = run_command;
-        env->runner_ctx = e;
-        proposal_run(p, env, &e->reply);
-        check_memory(e);
+    if (env->error == 0 && (p->trial.token.size == 0 || !tokens_answer(e, p))) {
+        run_request(e, p);
+    }
+    if (e->effects.failed || e->reply.failed) {
+        record_limit(e, EVAL_ERROR_MEMORY);
     }
     if (env->error != ERR_STOPPED) {
         *out = (struct effects){.reply = bytes_in(&e->reply),
                                 .list = bytes_in(&e->effects)};
-        return true;
+        return !e->request.has_skipped;
     }
     env->error = 0;
     *out = (struct effects){.reply = limit_reply(e, p)};
-    return false;
+    return e->request.n_effects == 0;
 }
 
 void eval_end(struct eval *e)

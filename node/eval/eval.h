@@ -1,5 +1,5 @@
-/* Runs a request that contains scripts, and records its effects (effects.h) for
- * the log. The caller has begun a trial of the store, and undoes it.
+/* Runs a request with scripts or a token, and records its effects (effects.h)
+ * for the log. The caller has begun a trial of the store, and undoes it.
  *
  * Thread: one at a time. eval_run may be paused in `pace` or store_pace, and
  * needs a stack of EVAL_STACK_BYTES. */
@@ -33,8 +33,8 @@ struct eval *eval_new(void);
 void eval_free(struct eval *e);
 
 /* Run a decoded request with needs_trial. env has the store, the clock and the
- * events. *out is borrowed until eval_end. False: the request has reached a
- * limit, and *out is an error without effects; the trial must be undone before
+ * events. *out is borrowed until eval_end. False: the store does not have the
+ * state that *out gives, as after a limit; the trial must be undone before
  * anything else runs. See env->error. */
 bool eval_run(struct eval *e, const struct proposal *p, struct command_env *env,
               const struct eval_host *host, struct effects *out);

@@ -37,6 +37,7 @@ static void record(struct eval *e, const struct effect *effect)
 
     effect_put(&e->effects, effect);
     q->n_effects++;
+    q->has_effect |= effect->kind == EFFECT_COMMAND;
     if (buffer_size(&e->effects) > EVAL_ENTRY_MAX ||
         q->n_processed > COMMAND_PROCESSED_MAX ||
         (q->n_work > COMMAND_WORK_MAX && q->n_effects > 1)) {
@@ -62,6 +63,14 @@ void record_command(struct eval *e, const struct command *c, bool resp3,
     uint64_t before = n_changes(env->store);
     size_t start = buffer_size(reply);
 
+    if ((c->flags & COMMAND_NO_TRIAL) != 0) { /* alone in its request */
+        q->has_skipped = c->check(argc, argv, reply);
+        if (q->has_skipped) {
+            resp_simple(reply, "OK");
+            record(e, &effect);
+        }
+        return;
+    }
     /* Reads draw other numbers than any write. */
     effect_run(&effect, q->seed, writes ? q->n_effects : ~q->n_calls++, env,
                reply);
@@ -79,13 +88,13 @@ void record_command(struct eval *e, const struct command *c, bool resp3,
     }
 }
 
-void record_script(struct eval *e, const struct effect *effect)
+void record_item(struct eval *e, const struct effect *effect)
 {
     struct eval_request *q = &e->request;
     uint64_t before = store_memory(q->env->store);
 
-    record(e, effect); /* first, as the effect may free its sha */
+    record(e, effect); /* first, as the effect may free its key */
     effect_run(effect, 0, 0, q->env, NULL);
-    /* Scripts have a limit of their own, so that a lock can be released. */
+    /* These have limits of their own, so that a lock can be released. */
     q->memory_before += store_memory(q->env->store) - before;
 }

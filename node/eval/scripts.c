@@ -17,7 +17,8 @@ struct call {
 static bool is_callable(const struct command *c)
 {
     if ((c->flags & (COMMAND_TRIAL | COMMAND_NO_TRIAL | COMMAND_TRANSACTION)) !=
-        0) {
+            0 ||
+        c->code == COMMAND_CODE_ONCE) {
         return false;
     }
     return (c->flags & (COMMAND_READ | COMMAND_WRITE | COMMAND_MULTI)) != 0;

@@ -49,8 +49,8 @@ static bool is_from_load(const struct store_item *item)
 
 static void drop(struct eval *e, const struct store_item *item)
 {
-    record_script(e, &(struct effect){.kind = EFFECT_DROP_SCRIPT,
-                                      .sha = store_item_key(item)});
+    record_item(e, &(struct effect){.kind = EFFECT_DROP_SCRIPT,
+                                    .key = store_item_key(item)});
 }
 
 struct survey {
@@ -114,9 +114,9 @@ void sources_keep(struct eval *e, const char *sha, struct bytes source,
     if (item == NULL) {
         make_space(e, 1 + source.size);
     }
-    record_script(e, &(struct effect){.kind = EFFECT_KEEP_SCRIPT,
-                                      .sha = key_of(sha),
-                                      .value = {value, 1 + source.size}});
+    record_item(e, &(struct effect){.kind = EFFECT_KEEP_SCRIPT,
+                                    .key = key_of(sha),
+                                    .value = {value, 1 + source.size}});
     free(value);
 }
 

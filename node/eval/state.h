@@ -17,8 +17,10 @@ struct eval_request {
     uint64_t n_calls, n_effects;
     uint64_t n_work, n_processed; /* of the effects; see struct command_env */
     uint64_t memory_before;       /* store_memory */
-    bool has_written, has_added;
-    const struct rights *rights; /* NULL: all */
+    bool has_effect;              /* a command was recorded */
+    bool has_written, has_added;  /* it has changed keys; added data */
+    bool has_skipped;             /* it was recorded without running */
+    const struct rights *rights;  /* NULL: all */
 };
 
 struct eval {
@@ -43,8 +45,8 @@ void record_limit_reply(struct eval *e, struct buffer *reply, size_t start);
 void record_command(struct eval *e, const struct command *c, bool resp3,
                     uint32_t argc, const struct bytes *argv,
                     struct buffer *reply);
-/* Execute and record a change of the stored scripts. */
-void record_script(struct eval *e, const struct effect *effect);
+/* Execute and record an effect that is no command. */
+void record_item(struct eval *e, const struct effect *effect);
 
 /* ---- sources.c: the stored scripts. A sha has SCRIPT_SHA_SIZE digits. ---- */
 
@@ -56,6 +58,13 @@ struct bytes sources_text(const struct store_item *item);
 void sources_keep(struct eval *e, const char *sha, struct bytes source,
                   bool is_loaded);
 void sources_flush(struct eval *e);
+
+/* ---- tokens.c, for a request with a token ---- */
+
+/* Write the reply if the token is known. False: it is not. */
+bool tokens_answer(struct eval *e, const struct proposal *p);
+/* The request has run. */
+void tokens_keep(struct eval *e, const struct proposal *p);
 
 /* ---- scripts.c ---- */
 

@@ -78,12 +78,19 @@ void expiry_flush(struct replica *r)
     }
 }
 
-static void notify_expired(void *ctx, unsigned db, struct bytes key)
-{
-    struct command_env *env = ctx;
+struct sweep {
+    struct replica *replica;
+    struct command_env *env;
+};
 
-    env->db = db;
-    command_notify(env, NOTIFY_EXPIRED, "expired", key);
+static void key_expires(void *ctx, unsigned db, struct bytes key)
+{
+    struct sweep *sweep = ctx;
+    struct replica *r = sweep->replica;
+
+    r->expiry.n_expired++;
+    sweep->env->db = db;
+    command_notify(sweep->env, NOTIFY_EXPIRED, "expired", key);
 }
 
 void expiry_apply(struct replica *r, uint64_t term, const struct proposal *p,
@@ -91,10 +98,9 @@ void expiry_apply(struct replica *r, uint64_t term, const struct proposal *p,
 {
     size_t n;
     int rv = store_expire_each(env->store, env->now_ms, p->sweep_max, &n,
-                               notify_expired, env);
+                               key_expires, &(struct sweep){r, env});
 
     env->error = rv != 0 ? rv : env->error;
-    r->expiry.n_expired += n;
     if (term == raft_current_term(&r->raft) &&
         p->clock_ms == r->expiry.sweep_clock_ms) {
         r->expiry.sweeping = false;

@@ -303,6 +303,7 @@ int replica_propose(struct replica *r, uint64_t term, void *payload,
                     uint32_t size)
 {
     struct proposals *p = &r->proposals;
+    bool needs_trial = proposal_needs_trial(payload, size);
     struct command_growth growth;
     int rv;
     if (r->failed || raft_state(&r->raft) != RAFT_LEADER ||
@@ -316,7 +317,8 @@ int replica_propose(struct replica *r, uint64_t term, void *payload,
     if (rv != 0) {
         return rv;
     }
-    if (replica_is_over_memory(r) &&
+    /* A trial first looks for the token, which may have a reply. */
+    if (replica_is_over_memory(r) && !needs_trial &&
         proposal_has_flag(payload, size, COMMAND_DENYOOM)) {
         return ERR_MEMORY;
     }
@@ -324,7 +326,7 @@ int replica_propose(struct replica *r, uint64_t term, void *payload,
     if (rv != 0) {
         return rv;
     }
-    if (exceeds_reserve(r, &growth) &&
+    if (exceeds_reserve(r, &growth) && !needs_trial &&
         proposal_has_flag(payload, size, COMMAND_DRAINS)) {
         return ERR_MEMORY;
     }
@@ -338,7 +340,7 @@ int replica_propose(struct replica *r, uint64_t term, void *payload,
     p->pending[p->n_pending].block = block_ref(payload);
     p->pending[p->n_pending].size = size;
     p->n_pending++;
-    p->n_untried += proposal_needs_trial(payload, size);
+    p->n_untried += needs_trial;
     p->pending_bytes += size;
     p->growth += growth_bytes(&growth);
     p->n_copies += growth.n_copies;

@@ -70,8 +70,8 @@ static bool replace(struct replica *r, size_t i, const struct proposal *request,
     return rv == 0;
 }
 
-static bool try_script(struct replica *r, size_t i, const struct proposal *p,
-                       struct command_env *env)
+static bool try_and_replace(struct replica *r, size_t i,
+                            const struct proposal *p, struct command_env *env)
 {
     struct trial *t = &r->trial;
     const struct eval_host host = {.ctx = r,
@@ -102,13 +102,13 @@ static bool try_request(struct replica *r, size_t i, const struct proposal *p)
     struct trial *t = &r->trial;
     struct command_env env = {.store = r->store};
     bool more = true;
-    if (proposal_calls(p, COMMAND_NO_TRIAL)) {
+    if (!p->needs_trial && proposal_calls(p, COMMAND_NO_TRIAL)) {
         return false;
     }
     t->clock_ms = p->clock_ms > t->clock_ms ? p->clock_ms : t->clock_ms;
     env.now_ms = t->clock_ms;
     if (p->needs_trial) {
-        more = try_script(r, i, p, &env);
+        more = try_and_replace(r, i, p, &env);
     } else if (p->kind == PROPOSAL_SWEEP) {
         size_t n;
         env.error = store_expire(r->store, t->clock_ms, p->sweep_max, &n);

@@ -1,4 +1,4 @@
-/* Turns queued requests with scripts into entries with their effects.
+/* Turns queued requests with scripts or tokens into entries with their effects.
  *
  * When the whole log is applied, the leader runs its queue through the last
  * such request, undoes all changes, and submits the result before any other

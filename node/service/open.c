@@ -45,6 +45,7 @@ bool session_is_authenticated(const struct session *session)
 void session_end(struct session *session)
 {
     session_end_input(session);
+    changes_end_session(session);
     blocked_end_session(session);
 }
 
@@ -92,7 +93,7 @@ bool session_is_idle(const struct session *session)
 
 bool session_is_blocked(const struct session *session)
 {
-    return blocked_is_waiting(session);
+    return blocked_is_waiting(session) || changes_is_waiting(session);
 }
 
 bool session_is_subscriber(const struct session *session)

@@ -50,6 +50,12 @@ bool service_set_passwords(struct service *service, const struct passwords *p)
     return access_set_passwords(&service->core, p);
 }
 
+static void serve(struct core *s)
+{
+    blocked_serve(s);
+    changes_serve(s);
+}
+
 int service_new(const struct service_options *options, const struct node_io *io,
                 service_local_cb local, void *local_ctx, struct service **out)
 {
@@ -61,8 +67,7 @@ int service_new(const struct service_options *options, const struct node_io *io,
         return ERR_NOMEM;
     }
     s = &service->core;
-    core_bind(s, advance_all, blocked_serve, &service->clients,
-              &service->admin);
+    core_bind(s, advance_all, serve, &service->clients, &service->admin);
     service_configure(service, options);
     (void)access_set_passwords(s, &(const struct passwords){.first = ""});
     operation_init(s);
@@ -87,6 +92,7 @@ void service_free(struct service *service)
     slowlog_trim(s, 0);
     assert(s->requests.n == 0);
     publish_close(s);
+    changes_close(s);
     core_close(s);
     free(service);
 }
@@ -97,6 +103,7 @@ static void on_touch(void *ctx, unsigned db, const struct bytes *key,
 {
     watch_touched(ctx, db, key, present);
     blocked_touched(ctx, db, key);
+    changes_touched(ctx, db, key, present);
 }
 
 void service_attach(struct service *service, struct replica *r)
@@ -151,6 +158,7 @@ static void on_snapshot_installed(void *ctx, uint64_t index, uint64_t term)
     store_on_touch(replica_store(s->replica), on_touch, s);
     watch_snapshot_installed(s);
     blocked_touched(s, 0, NULL);
+    changes_installed(s);
     login_users_changed(s, true);
     publish_close_all(s, "snapshot");
     forward_snapshot_installed(s, term);
@@ -254,10 +262,10 @@ uint64_t service_deadline_ms(const struct service *service)
 {
     const struct core *s = &service->core;
     /* An entry that has paused may have added messages to the output. */
-    uint64_t deadline =
-        core_budget_spent(s) || !list_is_empty(&s->sessions.dirty)
-            ? 0
-            : s->retry_ms;
+    uint64_t deadline = core_budget_spent(s) || changes_have_work(s) ||
+                                !list_is_empty(&s->sessions.dirty)
+                            ? 0
+                            : s->retry_ms;
     const struct request *r = request_most_urgent(s);
     if (r != NULL && r->deadline_ms < deadline) {
         deadline = r->deadline_ms;
@@ -281,6 +289,7 @@ void service_timer(struct service *service)
     blocked_timer(s);
     if (core_has_lost_log(s)) {
         blocked_give_up(s);
+        changes_give_up(s);
         publish_close_all(s, "no_leader");
     }
     if (now >= s->operations.due_ms) {

@@ -3,6 +3,7 @@
 #include "node/service/service.h"
 
 #include <assert.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "node/admin/count.h"
@@ -13,8 +14,8 @@
 #include "node/client/connection.h"
 #include "node/client/local.h"
 #include "node/client/login.h"
+#include "node/client/once.h"
 #include "node/client/pubsub.h"
-#include "node/client/script.h"
 #include "node/command/key_slot.h"
 #include "node/resp/resp.h"
 #include "node/session/advance.h"
@@ -25,6 +26,7 @@
 static const struct handler *const handlers[COMMAND_CODES] = {
     [COMMAND_CODE_ACL] = &acl_handler,
     [COMMAND_CODE_AUTH] = &login_handler,
+    [COMMAND_CODE_CHANGES] = &changes_handler,
     [COMMAND_CODE_CLUSTER] = &count_handler,
     [COMMAND_CODE_CONCORDKV] = &operator_handler,
     [COMMAND_CODE_DISCARD] = &transaction_handler,
@@ -122,7 +124,8 @@ static void submit_queued(struct session *session,
                           const struct bytes *argv)
 {
     struct core *s = session->core;
-    bool write = command_writes(command, argc);
+    bool write =
+        command_writes(command, argc) || core_must_log(s, command->flags);
     /* A write that can begin now is encoded from the caller's arguments. */
     bool now = write && session->requests.unstarted == NULL &&
                s->replica != NULL && !s->stopping && forward_has_ids(s) &&
@@ -155,6 +158,29 @@ static void submit_queued(struct session *session,
     }
 }
 
+/* A write with a script or a token. once may be NULL. */
+static void submit_for_trial(struct session *session,
+                             const struct command *command,
+                             const struct once_call *once, uint32_t argc,
+                             const struct bytes *argv)
+{
+    bool may_wait = blocked_may_wait(command, argc, argv);
+    struct proposal_trial *trial = once_trial_new(session, once);
+    struct request *r =
+        trial != NULL
+            ? request_new(session, command,
+                          may_wait ? REQUEST_LATER : REQUEST_WRITE,
+                          may_wait ? &blocked_handler : NULL, argc, argv)
+            : NULL;
+    if (r == NULL) {
+        free(trial);
+        return;
+    }
+    once_add_command(trial, command, argc, argv);
+    request_set_trial(r, trial);
+    (may_wait ? request_line_up : session_begin_later)(r);
+}
+
 /* Detect HTTP, against cross-protocol scripting: a web page can make a browser
  * send a form whose body contains commands. The HTTP header comes first and
  * ends the connection. */
@@ -180,10 +206,37 @@ static const struct command *check(struct session *session, uint32_t argc,
                : NULL;
 }
 
+/* Check ONCE and its command, and remove the first from the arguments. Returns
+ * the second; NULL after writing an error into scratch. */
+static const struct command *unwrap(struct session *session, uint32_t *argc,
+                                    const struct bytes **argv,
+                                    struct once_call *once)
+{
+    struct buffer *reply = &session->core->scratch;
+    const struct command *c;
+    if (!once_parse(*argc, *argv, once, reply)) {
+        return NULL;
+    }
+    if (once->command_at == *argc) {
+        resp_error(reply, "ERR ONCE needs a command, or must follow MULTI");
+        return NULL;
+    }
+    *argc -= once->command_at;
+    *argv += once->command_at;
+    c = check(session, *argc, *argv);
+    if (c != NULL && (c->flags & COMMAND_LOCAL) != 0) {
+        resp_errorf(reply, "ERR ONCE is for commands on keys, not for %s",
+                    c->name);
+        return NULL;
+    }
+    return c;
+}
+
 bool session_submit(struct session *session, uint32_t argc,
                     const struct bytes *argv)
 {
     struct core *s = session->core;
+    struct once_call once = {.token = {NULL, 0}};
     const struct command *command;
     bool ready;
     if (session->ending || session->failed) {
@@ -194,6 +247,11 @@ bool session_submit(struct session *session, uint32_t argc,
     }
     buffer_clear(&s->scratch);
     command = check(session, argc, argv);
+    if (command != NULL && command->code == COMMAND_CODE_ONCE &&
+        client_of(session)->transaction.queue == NULL) {
+        core_calls(s, command)->n++;
+        command = unwrap(session, &argc, &argv, &once);
+    }
     session_used(session, command, core_count_command(s));
     if (command != NULL) {
         core_calls(s, command)->n++;
@@ -210,8 +268,10 @@ bool session_submit(struct session *session, uint32_t argc,
         session_reply_scratch(session);
     } else if (session_takes_for_queue(session, command)) {
         session_queue(session, command, argc, argv);
+    } else if (once.token.size > 0 && command_writes(command, argc)) {
+        submit_for_trial(session, command, &once, argc, argv);
     } else if ((command->flags & COMMAND_TRIAL) != 0) {
-        script_handler.submit(session, command, argc, argv);
+        submit_for_trial(session, command, NULL, argc, argv);
     } else if ((command->flags & COMMAND_LOCAL) != 0) {
         submit_to_handler(session, command, argc, argv);
     } else if (blocked_may_wait(command, argc, argv)) {

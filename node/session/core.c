@@ -31,6 +31,9 @@ static void set_defaults(struct service_options *o)
     if (o->queued_keys_max == 0) {
         o->queued_keys_max = TRANSACTION_KEYS_MAX;
     }
+    if (o->changes_bytes == 0) {
+        o->changes_bytes = (uint64_t)32 << 20;
+    }
     if (o->watched_max == 0) {
         o->watched_max = 1024;
     }

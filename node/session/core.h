@@ -17,6 +17,10 @@
 #include "node/replica/replica.h"
 #include "util/histogram.h"
 
+#define SERVICE_ERROR_NOT_FOLLOWING                                            \
+    "CLUSTERDOWN this node has not followed a leader for %u ms; ask another "  \
+    "node"
+
 #define SERVICE_OLD_NODE                                                       \
     "a node runs an older version without this command; upgrade all nodes "    \
     "first"
@@ -114,6 +118,15 @@ void core_remove_listener(struct core *s);
 /* Call it at follow_check_ms. True: this node has not followed the log for
  * request_timeout_ms, so its listeners could wait for ever. */
 bool core_has_lost_log(struct core *s);
+
+/* Whether reads with these flags must go through the log, to begin revisions.
+ */
+static inline bool core_must_log(struct core *s, uint32_t flags)
+{
+    return (flags & COMMAND_REVISES) != 0 &&
+           (s->replica == NULL || replica_is_applying(s->replica) ||
+            store_revision(replica_store(s->replica)) == 0);
+}
 
 /* Let service_timer retry refused work within SERVICE_RETRY_MS. */
 void core_arm_retry(struct core *s);

@@ -183,6 +183,10 @@ int forward_add(struct core *s, struct request *request, struct proposal *p)
     }
     p->origin = s->self_id;
     p->resp3 = request->resp3;
+    if (request->trial != NULL) {
+        p->needs_trial = true;
+        p->trial = *request->trial;
+    }
     p->request_id = s->forward.end_id;
     payload = proposal_encode(p, &size);
     if (payload == NULL) {

@@ -99,6 +99,8 @@ bool long_read_begin(struct request *r, const struct command_env *env,
                                   .leader_ms = env->leader_ms,
                                   .random = env->random,
                                   .resp3 = env->resp3,
+                                  .is_unlogged = true,
+                                  .may_pause = true,
                                   .reply_max = env->reply_max};
     request_set_running(r->core, r);
     if (replica_run_task(r->core->replica, run, done, l) != 0) {

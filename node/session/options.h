@@ -36,8 +36,9 @@ struct service_options {
     uint64_t watched_max;     /* keys per session; 0: 1024 */
     /* Queued commands and watched keys of all sessions; 0: 256 MiB. */
     uint64_t total_transaction_bytes;
-    uint64_t slowlog_us;  /* a request that takes this long is slow */
-    uint64_t slowlog_max; /* entries; 0: none */
+    uint64_t changes_bytes; /* for CHANGES; 0: 32 MiB */
+    uint64_t slowlog_us;    /* a request that takes this long is slow */
+    uint64_t slowlog_max;   /* entries; 0: none */
 };
 
 /* Executes the COMMAND_LOCAL commands that need the process, such as CONFIG and

@@ -30,8 +30,8 @@ static const unsigned successors[] = {
     [REQUEST_ASKED] = TO(RETRY) | TO(READY) | TO(DONE),
     [REQUEST_RETRY] = TO(ASKED) | TO(RETRY) | TO(READY) | TO(DONE),
     /* ASKED, RETRY: a key is due. READY: a later write confirms it again. */
-    [REQUEST_READY] = TO(ASKED) | TO(RETRY) | TO(READY) | TO(WRITING) |
-                      TO(BLOCKED) | TO(DONE),
+    [REQUEST_READY] = TO(ASKED) | TO(OPERATING) | TO(RETRY) | TO(READY) |
+                      TO(WRITING) | TO(BLOCKED) | TO(DONE),
     [REQUEST_WRITING] = TO(DONE),
     [REQUEST_OPERATING] = TO(DONE),
     [REQUEST_BLOCKED] = TO(DONE),
@@ -286,6 +286,14 @@ void request_set_ctx(struct request *r, void *ctx, bool holds_later)
     r->holds_later = holds_later;
 }
 
+void request_set_trial(struct request *r, struct proposal_trial *trial)
+{
+    r->trial = trial;
+    if (trial != NULL) {
+        request_count(r, sizeof *trial + trial->user.size + trial->token.size);
+    }
+}
+
 void request_set_gate(struct request *r)
 {
     r->session->requests.gate = r;
@@ -347,6 +355,7 @@ void request_free(struct request *r)
     if (r->ctx != NULL) {
         r->handler->release(r);
     }
+    free(r->trial);
     buffer_close(&r->reply);
     request_recycle(r);
 }

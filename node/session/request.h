@@ -16,6 +16,7 @@
 
 struct core;
 struct operation;
+struct proposal_trial;
 
 enum {
     REQUEST_SHORT_BYTES = 23, /* an integer fits */
@@ -66,6 +67,7 @@ struct request {
     const struct command *command;
     const struct handler *handler; /* NULL: a plain read, write or reply */
     void *ctx;                     /* state of the handler; or NULL */
+    struct proposal_trial *trial;  /* owned; NULL: it needs no trial */
     struct operation *operation;   /* NULL unless OPERATING */
     uint64_t arrived_ms;           /* 0: no time limit */
     uint64_t deadline_ms;
@@ -162,6 +164,8 @@ static inline bool request_is_own(const struct request *r)
 }
 /* Give r the state of its handler, whose `release` frees it. */
 void request_set_ctx(struct request *r, void *ctx, bool holds_later);
+/* Give r ownership of memory from malloc, or NULL. */
+void request_set_trial(struct request *r, struct proposal_trial *trial);
 /* Accept no requests in the session until the reply of r is delivered. */
 void request_set_gate(struct request *r);
 /* Add bytes to the memory that r is charged for. */

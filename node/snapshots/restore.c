@@ -11,8 +11,8 @@ enum {
     LARGE_BYTES = 4096
 };
 
-struct snapshot_record restore_record_of(unsigned db,
-                                         const struct store_item *item)
+static struct snapshot_record record_of(unsigned db,
+                                        const struct store_item *item)
 {
     struct snapshot_record record = {0};
     record.kind = SNAPSHOT_TOMBSTONE;
@@ -25,6 +25,33 @@ struct snapshot_record restore_record_of(unsigned db,
         record.value = store_item_value(item);
     }
     return record;
+}
+
+int restore_write_item(struct snapshot_writer *writer, unsigned db,
+                       const struct store_item *item)
+{
+    struct snapshot_record record = record_of(db, item);
+    size_t size = record.value.size + sizeof(uint64_t);
+    uint8_t small[512], *value;
+    struct byte_writer w;
+    int rv;
+    if (store_item_revision(item) == 0) {
+        return snapshot_writer_add(writer, &record);
+    }
+    value = size <= sizeof small ? small : malloc(size);
+    if (value == NULL) {
+        return ERR_NOMEM;
+    }
+    w = byte_writer(value, size);
+    byte_put(&w, record.value.data, record.value.size);
+    byte_put_u64(&w, store_item_revision(item));
+    record.type |= STORE_REVISED;
+    record.value = (struct bytes){value, size};
+    rv = snapshot_writer_add(writer, &record);
+    if (value != small) {
+        free(value);
+    }
+    return rv;
 }
 
 /* A base goes into an empty store, and the reader returns no key twice. */

@@ -27,10 +27,10 @@ int restore_files(const char *dir, const struct snapshot_manifest *chain,
 int restore_meta(const char *dir, const struct snapshot_manifest *chain,
                  struct snapshot_meta *meta, struct err_info *info);
 
-/* The record that restores an item of a view; it borrows from the item. Pure.
- */
-struct snapshot_record restore_record_of(unsigned db,
-                                         const struct store_item *item);
+/* Add the record that restores an item of a view. Errors: ERR_NOMEM, and those
+ * of snapshot_writer_add. */
+int restore_write_item(struct snapshot_writer *writer, unsigned db,
+                       const struct store_item *item);
 
 /* Find out whether a chain with at least one file can be loaded, in the memory
  * of one block of each. */

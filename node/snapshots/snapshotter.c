@@ -69,9 +69,8 @@ static void snapshotter_free(struct snapshotter *t)
 static void write_slice(struct snapshotter *t)
 {
     for (size_t i = 0; i < t->n_items; i++) {
-        struct snapshot_record record = restore_record_of(t->db, t->items[i]);
         if (t->status == 0) {
-            t->status = snapshot_writer_add(t->writer, &record);
+            t->status = restore_write_item(t->writer, t->db, t->items[i]);
             if (t->status != 0) {
                 err_set(&t->info, t->status, "cannot write a snapshot: %s",
                         err_text(t->status));

@@ -59,7 +59,10 @@ int store_digest_check(const struct store_digest *d,
 int store_digest_add(struct store_digest *d, unsigned db, struct bytes key,
                      struct bytes value, uint8_t type, uint64_t expire_ms)
 {
-    struct store_item *item = store_item_new(key, value, type, expire_ms, 0);
+    uint64_t revision =
+        db < STORE_DATABASES ? store_split_revision(&value, &type) : 0;
+    struct store_item *item =
+        store_item_revised(key, value, type, expire_ms, 0, revision);
     struct head head;
     int rc;
 

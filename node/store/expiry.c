@@ -41,7 +41,7 @@ static struct store_item *index_first(const struct store *s, unsigned *db)
 {
     struct store_item *first = NULL;
 
-    for (unsigned i = 0; i < STORE_DATABASES; i++) {
+    for (unsigned i = 0; i <= STORE_TOKENS; i++) {
         struct store_item *item = tree_first(&s->dbs[i].expiry);
         if (item != NULL && (first == NULL || index_item_number(item) <
                                                   index_item_number(first))) {
@@ -63,6 +63,7 @@ int store_expire_each(struct store *s, uint64_t now_ms, size_t n_max, size_t *n,
     struct store_item *first;
     unsigned db = 0;
 
+    store_next_change(s);
     for (*n = 0; *n < n_max; (*n)++) {
         struct bytes key;
         int rc;
@@ -72,11 +73,13 @@ int store_expire_each(struct store *s, uint64_t now_ms, size_t n_max, size_t *n,
         }
         /* The key to delete belongs to the item of the index. */
         key = index_item_key(first);
-        if (cb != NULL) {
+        if (cb != NULL && db < STORE_DATABASES) {
             cb(ctx, db, key);
         }
         store_item_ref(first);
+        s->change.is_expiry = true;
         rc = store_delete(s, db, key);
+        s->change.is_expiry = false;
         store_item_unref(first);
         if (rc != 0) {
             return rc;

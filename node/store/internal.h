@@ -47,6 +47,8 @@ struct store {
     bool keeps_elements; /* of the heads that are replaced or deleted */
     bool has_failed;     /* see store_take_failure */
     bool in_trial, is_undoing;
+    bool is_changing; /* change.revision is taken, see store_next_change */
+    struct store_change change;
     struct store_counts counts_before_trial;
     bool has_large_elements;
     uint64_t used_maps; /* bit n: map n may have memory */
@@ -108,6 +110,12 @@ static inline void store_use(struct store *s, const struct store_db *db)
 {
     s->used_maps |= UINT64_C(1) << (db - s->dbs);
 }
+
+/* ---- revision.c. Errors: ERR_NOMEM. ---- */
+
+/* A key is about to change: set change.revision. */
+int revision_take(struct store *s);
+int revision_swapped(struct store *s, unsigned a, unsigned b);
 
 /* ---- trial.c ---- */
 

@@ -10,9 +10,11 @@
 
 enum {
     ITEM_HEAD = 8, /* the two size words */
-    ITEM_EXPIRY = 8
+    ITEM_EXPIRY = 8,
+    ITEM_REVISION = 8
 };
 #define ITEM_HAS_EXPIRY 0x80000000u
+#define ITEM_HAS_REVISION 0x40000000u
 #define ITEM_KEY_MASK 0x00ffffffu
 
 static void item_put_u32(uint8_t *p, uint32_t v)
@@ -53,7 +55,7 @@ static size_t item_key_end(const struct store_item *item)
 
 static size_t item_value_size(const struct store_item *item)
 {
-    return item_value_word(item) & ~ITEM_HAS_EXPIRY;
+    return item_value_word(item) & ~(ITEM_HAS_EXPIRY | ITEM_HAS_REVISION);
 }
 
 /* Bytes of a value in the body. */
@@ -63,9 +65,30 @@ static size_t item_tail_size(size_t value_size)
                                               : value_size;
 }
 
-static size_t item_body_size(const struct store_item *item)
+static size_t item_value_end(const struct store_item *item)
 {
     return item_key_end(item) + item_tail_size(item_value_size(item));
+}
+
+static size_t item_revision_size(const struct store_item *item)
+{
+    return (item_value_word(item) & ITEM_HAS_REVISION) != 0 ? ITEM_REVISION : 0;
+}
+
+static size_t item_body_size(const struct store_item *item)
+{
+    return item_value_end(item) + item_revision_size(item);
+}
+
+uint64_t store_item_revision(const struct store_item *item)
+{
+    const uint8_t *at;
+
+    if (item_revision_size(item) == 0) {
+        return 0;
+    }
+    at = item->body + item_value_end(item);
+    return item_get_u32(at) | (uint64_t)item_get_u32(at + 4) << 32;
 }
 
 bool store_item_is_large(const struct store_item *item)
@@ -96,9 +119,11 @@ static size_t item_space(size_t body_size)
 }
 
 static void item_fill_head(struct store_item *item, size_t key_size,
-                           size_t value_size, uint8_t type, uint64_t expire_ms)
+                           size_t value_size, uint8_t type, uint64_t expire_ms,
+                           uint64_t revision)
 {
-    uint32_t flag = expire_ms != 0 ? ITEM_HAS_EXPIRY : 0;
+    uint32_t flag = (expire_ms != 0 ? ITEM_HAS_EXPIRY : 0) |
+                    (revision != 0 ? ITEM_HAS_REVISION : 0);
 
     item_put_u32(item->body, (uint32_t)key_size | (uint32_t)type << 24);
     item_put_u32(item->body + 4, (uint32_t)value_size | flag);
@@ -106,15 +131,21 @@ static void item_fill_head(struct store_item *item, size_t key_size,
         item_put_u32(item->body + 8, (uint32_t)expire_ms);
         item_put_u32(item->body + 12, (uint32_t)(expire_ms >> 32));
     }
+    if (revision != 0) {
+        uint8_t *at = item->body + item_value_end(item);
+        item_put_u32(at, (uint32_t)revision);
+        item_put_u32(at + 4, (uint32_t)(revision >> 32));
+    }
 }
 
 /* With a key, but no value yet. */
 static struct store_item *item_alloc(struct bytes key, size_t value_size,
                                      uint8_t type, uint64_t expire_ms,
-                                     uint32_t epoch)
+                                     uint32_t epoch, uint64_t revision)
 {
     size_t at = expire_ms != 0 ? ITEM_HEAD + ITEM_EXPIRY : ITEM_HEAD;
-    size_t size = at + key.size + item_tail_size(value_size);
+    size_t size = at + key.size + item_tail_size(value_size) +
+                  (revision != 0 ? ITEM_REVISION : 0);
     struct store_item *item = malloc(item_space(size));
 
     if (item == NULL) {
@@ -125,7 +156,7 @@ static struct store_item *item_alloc(struct bytes key, size_t value_size,
     }
     item->refs = 1;
     item->epoch = epoch;
-    item_fill_head(item, key.size, value_size, type, expire_ms);
+    item_fill_head(item, key.size, value_size, type, expire_ms, revision);
     if (key.size > 0) {
         memcpy(item->body + at, key.data, key.size);
     }
@@ -136,8 +167,15 @@ struct store_item *store_item_new(struct bytes key, struct bytes value,
                                   uint8_t type, uint64_t expire_ms,
                                   uint32_t epoch)
 {
+    return store_item_revised(key, value, type, expire_ms, epoch, 0);
+}
+
+struct store_item *store_item_revised(struct bytes key, struct bytes value,
+                                      uint8_t type, uint64_t expire_ms,
+                                      uint32_t epoch, uint64_t revision)
+{
     struct store_item *item =
-        item_alloc(key, value.size, type, expire_ms, epoch);
+        item_alloc(key, value.size, type, expire_ms, epoch, revision);
 
     if (item != NULL && store_item_is_large(item)) {
         struct value *large = value_new(value);
@@ -154,16 +192,17 @@ struct store_item *store_item_new(struct bytes key, struct bytes value,
 
 struct store_item *store_item_copy(struct bytes key,
                                    const struct store_item *from,
-                                   uint64_t expire_ms, uint32_t epoch)
+                                   uint64_t expire_ms, uint32_t epoch,
+                                   uint64_t revision)
 {
     struct bytes value = store_item_value(from);
     uint8_t type = store_item_type(from);
     struct store_item *item;
 
     if (!store_item_is_large(from)) {
-        return store_item_new(key, value, type, expire_ms, epoch);
+        return store_item_revised(key, value, type, expire_ms, epoch, revision);
     }
-    item = item_alloc(key, value.size, type, expire_ms, epoch);
+    item = item_alloc(key, value.size, type, expire_ms, epoch, revision);
     if (item != NULL) {
         item_set_large(item, value_ref(item_get_large(from)));
     }
@@ -171,7 +210,7 @@ struct store_item *store_item_copy(struct bytes key,
 }
 
 bool store_item_overwrite(struct store_item *item, struct bytes value,
-                          uint8_t type, uint64_t expire_ms)
+                          uint8_t type, uint64_t expire_ms, uint64_t revision)
 {
     size_t key_end = item_key_end(item);
     size_t key_size = item_key_word(item) & ITEM_KEY_MASK;
@@ -180,7 +219,8 @@ bool store_item_overwrite(struct store_item *item, struct bytes value,
 
     if (has_expiry != (expire_ms != 0) ||
         large != (value.size > STORE_ITEM_INLINE_MAX) ||
-        item_space(key_end + item_tail_size(value.size)) !=
+        item_space(key_end + item_tail_size(value.size) +
+                   (revision != 0 ? ITEM_REVISION : 0)) !=
             item_space(item_body_size(item))) {
         return false;
     }
@@ -192,11 +232,12 @@ bool store_item_overwrite(struct store_item *item, struct bytes value,
     } else if (value.size > 0) {
         memmove(item->body + key_end, value.data, value.size);
     }
-    item_fill_head(item, key_size, value.size, type, expire_ms);
+    item_fill_head(item, key_size, value.size, type, expire_ms, revision);
     return true;
 }
 
-int store_item_write(struct store_item *item, size_t offset, struct bytes part)
+int store_item_write(struct store_item *item, size_t offset, struct bytes part,
+                     uint64_t revision)
 {
     struct value *v = item_get_large(item);
     size_t size = item_value_size(item);
@@ -204,7 +245,8 @@ int store_item_write(struct store_item *item, size_t offset, struct bytes part)
 
     if (rc == 0) {
         item_fill_head(item, item_key_word(item) & ITEM_KEY_MASK, size,
-                       store_item_type(item), store_item_expire_ms(item));
+                       store_item_type(item), store_item_expire_ms(item),
+                       revision);
         item_set_large(item, v);
     }
     return rc;
@@ -221,9 +263,11 @@ struct checksum128 store_item_hash(const struct store_item *item)
     struct checksum128 hash;
 
     if (!store_item_is_large(item)) {
-        return checksum128(item->body, item_body_size(item), 0);
+        return checksum128(item->body, item_value_end(item),
+                           store_item_revision(item));
     }
-    hash = checksum128(item->body, item_key_end(item), 0);
+    hash =
+        checksum128(item->body, item_key_end(item), store_item_revision(item));
     hash_add(&hash, item_get_large(item)->hash);
     return hash;
 }

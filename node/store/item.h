@@ -1,14 +1,15 @@
 /* An item: a key with its value.
  *
- * body: u32 key size | type << 24, u32 value size | has expiry << 31,
- *       [u64 expiry, ms], key, value          (little-endian)
+ * body: u32 key size | type << 24,
+ *       u32 value size | has revision << 30 | has expiry << 31,
+ *       [u64 expiry, ms], key, value, [u64 revision]     (little-endian)
  *
  * A value of more than STORE_ITEM_INLINE_MAX bytes is a struct value, which
- * items can share, and the body ends with a pointer to it.
+ * items can share, and the body has a pointer to it.
  *
- * The hash of an item is that of its body; if the value is large, the sum of
- * the hashes of the body up to the key and of the value. So it must be the same
- * on all nodes of a cluster. */
+ * The hash of an item is that of its body, with the revision as the seed; if
+ * the value is large, the sum of the hashes of the body up to the key and of
+ * the value. So it must be the same on all nodes of a cluster. */
 #ifndef NODE_STORE_ITEM_H
 #define NODE_STORE_ITEM_H
 
@@ -31,18 +32,25 @@ struct store_item {
 struct store_item *store_item_new(struct bytes key, struct bytes value,
                                   uint8_t type, uint64_t expire_ms,
                                   uint32_t epoch);
+/* The same with a revision; 0: none. */
+struct store_item *store_item_revised(struct bytes key, struct bytes value,
+                                      uint8_t type, uint64_t expire_ms,
+                                      uint32_t epoch, uint64_t revision);
 /* With the type and value of another item, which are shared if large. */
 struct store_item *store_item_copy(struct bytes key,
                                    const struct store_item *from,
-                                   uint64_t expire_ms, uint32_t epoch);
+                                   uint64_t expire_ms, uint32_t epoch,
+                                   uint64_t revision);
 /* Replace the value in place. False, and unchanged, if the new size needs
  * another allocation. The store must hold the only reference. value may belong
  * to item. */
 bool store_item_overwrite(struct store_item *item, struct bytes value,
-                          uint8_t type, uint64_t expire_ms);
+                          uint8_t type, uint64_t expire_ms, uint64_t revision);
 /* Write part into a large value, see value_write. The store must hold the only
- * reference. Errors: ERR_NOMEM. */
-int store_item_write(struct store_item *item, size_t offset, struct bytes part);
+ * reference. It has a revision exactly if the new one is not 0. Errors:
+ * ERR_NOMEM. */
+int store_item_write(struct store_item *item, size_t offset, struct bytes part,
+                     uint64_t revision);
 bool store_item_shared(const struct store_item *item);
 /* Allocated bytes. A shared value counts for each of its items. */
 size_t store_item_bytes(const struct store_item *item);

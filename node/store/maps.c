@@ -76,6 +76,7 @@ static void clear_map(struct store *s, struct store_db *db)
 
 static void clear_db(struct store *s, unsigned number)
 {
+    s->has_failed |= revision_take(s) != 0;
     store_all_touched(s, number, false);
     s->counts.n_elements -= elements_of(s, number)->tree.n_items;
     clear_map(s, &s->dbs[number]);
@@ -112,6 +113,7 @@ void store_swap(struct store *s, unsigned a, unsigned b)
     if (a == b) {
         return;
     }
+    s->has_failed |= revision_swapped(s, a, b) != 0;
     swap_maps(s, &s->dbs[a], &s->dbs[b]);
     swap_maps(s, elements_of(s, a), elements_of(s, b));
     deleted_lose(s);
@@ -160,6 +162,11 @@ uint64_t store_count(const struct store *s)
 bool store_has_old_values(const struct store *s)
 {
     return s->counts.item_bytes_max > STORE_KEY_MAX + STORE_VALUE_MAX;
+}
+
+uint64_t store_map_memory(const struct store *s, unsigned map)
+{
+    return s->dbs[map].tree.n_bytes + s->dbs[map].expiry.n_bytes;
 }
 
 uint64_t store_memory(const struct store *s)

@@ -85,6 +85,26 @@ static bool has_keys(const struct store *s, const struct store_db *db)
     return db < &s->dbs[STORE_ELEMENTS];
 }
 
+static bool is_database(const struct store *s, const struct store_db *db)
+{
+    return db < &s->dbs[STORE_DATABASES];
+}
+
+/* For an item of the present change. */
+static uint64_t revision_for(const struct store *s, const struct store_db *db)
+{
+    return is_database(s, db) ? s->change.revision : 0;
+}
+
+/* A key is about to change. item: its present one, or NULL. */
+static int prepare(struct store *s, struct store_db *db, struct bytes key,
+                   struct store_item *item)
+{
+    int rc = is_database(s, db) ? revision_take(s) : 0;
+
+    return rc == 0 && s->in_trial ? trial_save(s, db, key, item) : rc;
+}
+
 void store_on_touch(struct store *s, store_touch_cb cb, void *ctx)
 {
     s->touch = cb;
@@ -141,7 +161,7 @@ static int change_head(struct store *s, struct store_db *db,
 
     if ((!store_type_is_tree(type) &&
          (old == NULL || !store_type_is_tree(store_item_type(old)))) ||
-        db >= &s->dbs[STORE_DATABASES]) {
+        !is_database(s, db)) {
         return 0;
     }
     (void)head_decode(old != NULL ? store_item_type(old) : STORE_DELETED,
@@ -163,13 +183,16 @@ static struct tree *store_aside(const struct store *s,
                                            : NULL;
 }
 
-static struct store_item *new_item(const struct store *s, struct bytes key,
+static struct store_item *new_item(const struct store *s,
+                                   const struct store_db *db, struct bytes key,
                                    struct bytes value, uint8_t type,
-                                   uint64_t expire_ms, uint32_t epoch)
+                                   uint64_t expire_ms)
 {
     return s->source != NULL
-               ? store_item_copy(key, s->source, expire_ms, epoch)
-               : store_item_new(key, value, type, expire_ms, epoch);
+               ? store_item_copy(key, s->source, expire_ms, s->epoch,
+                                 revision_for(s, db))
+               : store_item_revised(key, value, type, expire_ms, s->epoch,
+                                    revision_for(s, db));
 }
 
 /* Replace the value of an existing key, but not its entry in the expiry index.
@@ -186,13 +209,14 @@ static int replace_item(struct store *s, struct store_db *db,
 
     if (aside == NULL && !store_item_shared(old) &&
         (s->source == NULL || s->source == old) &&
-        store_item_overwrite(old, value, type, expire_ms)) {
+        store_item_overwrite(old, value, type, expire_ms,
+                             revision_for(s, db))) {
         old->epoch = s->epoch;
         hash_subtract(&db->hash, old_hash);
         hash_add(&db->hash, store_item_hash(old));
         return 0;
     }
-    item = new_item(s, store_item_key(old), value, type, expire_ms, s->epoch);
+    item = new_item(s, db, store_item_key(old), value, type, expire_ms);
     if (item == NULL) {
         return ERR_NOMEM;
     }
@@ -288,7 +312,7 @@ int store_put(struct store *s, struct store_db *db, struct store_item **slot,
               uint64_t expire_ms)
 {
     struct store_item *old = slot != NULL ? *slot : NULL;
-    int rc = s->in_trial ? trial_save(s, db, key, old) : 0;
+    int rc = prepare(s, db, key, old);
     uint64_t before;
 
     rc = rc == 0 ? change_head(s, db, old, value, type) : rc;
@@ -296,8 +320,7 @@ int store_put(struct store *s, struct store_db *db, struct store_item **slot,
         return rc;
     }
     if (slot == NULL) {
-        return store_add(s, db,
-                         new_item(s, key, value, type, expire_ms, s->epoch));
+        return store_add(s, db, new_item(s, db, key, value, type, expire_ms));
     }
     before = data_bytes(*slot);
     rc = store_replace(s, db, slot, value, type, expire_ms);
@@ -376,7 +399,9 @@ int store_load(struct store *s, unsigned map, struct bytes key,
 {
     int rc;
 
-    s->keeps_elements = true;
+    s->keeps_elements = s->is_changing = true;
+    s->change.revision =
+        map < STORE_DATABASES ? store_split_revision(&value, &type) : 0;
     if (map >= STORE_ELEMENTS) {
         rc = load_element(s, &s->dbs[map], key, value, type);
     } else if (type == STORE_DELETED) {
@@ -385,7 +410,7 @@ int store_load(struct store *s, unsigned map, struct bytes key,
         rc = (is_new ? store_insert : store_set)(s, map, key, value, type,
                                                  expire_ms);
     }
-    s->keeps_elements = false;
+    s->keeps_elements = s->is_changing = false;
     return rc == ERR_NOTFOUND ? 0 : rc;
 }
 
@@ -403,10 +428,11 @@ int store_write(struct store *s, unsigned number, struct bytes key,
         part.size > STORE_OLD_VALUE_MAX - offset) {
         return ERR_TOOBIG;
     }
-    if (s->in_trial && trial_save(s, db, key, *slot) != 0) {
+    if (prepare(s, db, key, *slot) != 0) {
         return ERR_NOMEM;
     }
-    if (store_aside(s, db, *slot) != NULL || store_item_shared(*slot)) {
+    if (store_aside(s, db, *slot) != NULL || store_item_shared(*slot) ||
+        (store_item_revision(*slot) == 0) != (s->change.revision == 0)) {
         rc = store_copy(s, number, key, *slot, store_item_expire_ms(*slot));
         if (rc != 0) {
             return rc;
@@ -415,7 +441,7 @@ int store_write(struct store *s, unsigned number, struct bytes key,
     old_hash = store_item_hash(*slot);
     n_data = data_bytes(*slot);
     n_allocated = store_item_bytes(*slot);
-    rc = store_item_write(*slot, offset, part);
+    rc = store_item_write(*slot, offset, part, s->change.revision);
     if (rc != 0) {
         return rc;
     }
@@ -441,7 +467,7 @@ int store_take(struct store *s, struct store_db *db, struct store_item *item)
 {
     struct bytes key = store_item_key(item);
     struct tree *aside = store_aside(s, db, item);
-    int rc = s->in_trial ? trial_save(s, db, key, item) : 0;
+    int rc = prepare(s, db, key, item);
 
     rc = rc == 0 ? change_head(s, db, item, key, STORE_DELETED) : rc;
     if (rc == 0 && aside != NULL) {
@@ -476,13 +502,22 @@ int store_delete(struct store *s, unsigned number, struct bytes key)
 void store_visit(struct store *s, unsigned db, struct bytes after,
                  store_visit_cb cb, void *ctx)
 {
+    store_visit_prefix(s, db, (struct bytes){NULL, 0}, after, cb, ctx);
+}
+
+void store_visit_prefix(struct store *s, unsigned db, struct bytes prefix,
+                        struct bytes after, store_visit_cb cb, void *ctx)
+{
     struct tree_iter it;
     struct store_item *item;
 
-    tree_seek(&it, &s->dbs[db].tree, after.data != NULL ? &after : NULL, false);
-    while ((item = tree_next(&it)) != NULL) {
-        if (!cb(ctx, item)) {
-            return;
-        }
+    if (after.data != NULL && bytes_compare(after, prefix) >= 0) {
+        tree_seek(&it, &s->dbs[db].tree, &after, false);
+    } else {
+        tree_seek(&it, &s->dbs[db].tree, prefix.size > 0 ? &prefix : NULL,
+                  true);
+    }
+    while ((item = tree_next(&it)) != NULL &&
+           bytes_starts(store_item_key(item), prefix) && cb(ctx, item)) {
     }
 }

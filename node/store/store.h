@@ -36,8 +36,9 @@ enum {
     /* One more database has the users. It is part of the hash and of views, but
      * no client can select it, and it is not among "all databases". */
     STORE_USERS = STORE_DATABASES,
-    STORE_SETTINGS, /* likewise: the last id of a collection */
+    STORE_SETTINGS, /* likewise: settings and counters */
     STORE_SCRIPTS,  /* likewise: sources by their SHA-1 */
+    STORE_TOKENS,   /* likewise: the tokens of ONCE, which expire */
     /* The elements of database n are in the map STORE_ELEMENTS + n. */
     STORE_ELEMENTS = 20,
     STORE_MAPS = STORE_ELEMENTS + STORE_DATABASES,
@@ -59,6 +60,8 @@ enum store_type {
     STORE_ELEMENT = 32,
     STORE_SCORED = 33,
     STORE_OWNED = 34,
+    /* Added in a snapshot: the value is followed by its u64 revision. */
+    STORE_REVISED = 64,
     STORE_DELETED = 255
 };
 
@@ -80,7 +83,8 @@ uint8_t store_item_kind(const struct store_item *item); /* without STORE_TREE */
 /* Is the value shared by store_copy, and changed in place by store_write? */
 bool store_item_is_large(const struct store_item *item);
 uint64_t store_item_expire_ms(const struct store_item *item); /* 0: never */
-/* Of key, value, type and expiry. */
+uint64_t store_item_revision(const struct store_item *item);  /* 0: none */
+/* Of key, value, type, expiry and revision. */
 struct checksum128 store_item_hash(const struct store_item *item);
 /* The hash as release 0.1 wrote it into watches and snapshots; it differs for
  * large values, and reads all of them. Errors: ERR_NOMEM. */
@@ -129,8 +133,8 @@ int store_delete(struct store *s, unsigned db, struct bytes key);
  * database and key. *n is the number deleted, also before an error. Errors:
  * ERR_NOMEM as store_delete. */
 int store_expire(struct store *s, uint64_t now_ms, size_t n_max, size_t *n);
-/* The same, with a call before each deletion. key is borrowed. The callback
- * must not change the store. */
+/* The same, with a call before each deletion in a database. key is borrowed.
+ * The callback must not change the store. */
 typedef void (*store_expired_cb)(void *ctx, unsigned db, struct bytes key);
 int store_expire_each(struct store *s, uint64_t now_ms, size_t n_max, size_t *n,
                       store_expired_cb cb, void *ctx);
@@ -154,6 +158,28 @@ int store_leave_old_format(struct store *s);
 /* Has a function of collection.h lacked memory since the last call? If it was
  * a change, the store can only be freed. */
 bool store_take_failure(struct store *s);
+
+/* ---- revisions: numbers of the changes of keys (revision.c) ---- */
+
+/* Of the last change; 0: the store has no revisions. */
+uint64_t store_revision(struct store *s);
+/* Of the last change of a key, or a later one. It never decreases. */
+uint64_t store_key_revision(struct store *s, unsigned db,
+                            const struct store_item *item);
+/* Give the store and all keys a revision above all that it, or any copy of it,
+ * can have had before this time. Errors: ERR_NOMEM. */
+int store_begin_revisions(struct store *s, uint64_t now_ms);
+/* The changes after this call share the next revision. */
+void store_next_change(struct store *s);
+struct store_change {
+    uint64_t revision; /* 0: none */
+    bool is_expiry;    /* it is made by store_expire */
+};
+/* The present one, for a store_touch_cb. */
+struct store_change store_change(const struct store *s);
+/* Remove STORE_REVISED from a record of a snapshot. Returns its revision, or 0.
+ */
+uint64_t store_split_revision(struct bytes *value, uint8_t *type);
 
 /* ---- trial: changes that are undone, and leave no trace ---- */
 
@@ -228,12 +254,16 @@ void store_get_counts(const struct store *s, struct store_counts *out);
 bool store_has_old_values(const struct store *s);
 /* Bytes allocated for items, index and tree nodes. */
 uint64_t store_memory(const struct store *s);
+uint64_t store_map_memory(const struct store *s, unsigned map); /* of one */
 
 /* Visit the items of a database with a key greater than after (data NULL: all)
  * in order, until cb returns false. Items are borrowed. */
 typedef bool (*store_visit_cb)(void *ctx, struct store_item *item);
 void store_visit(struct store *s, unsigned db, struct bytes after,
                  store_visit_cb cb, void *ctx);
+/* The same for the keys that begin with a prefix. */
+void store_visit_prefix(struct store *s, unsigned db, struct bytes prefix,
+                        struct bytes after, store_visit_cb cb, void *ctx);
 
 /* ---- marks: positions for SCAN that are the same on all nodes (mark.c) ----
  */

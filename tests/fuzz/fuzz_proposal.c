@@ -35,7 +35,7 @@ static void check_round_trip(const struct proposal *p)
     assert(same(again.transaction.commands, p->transaction.commands));
     assert(same(again.effects.reply, p->effects.reply));
     assert(same(again.effects.list, p->effects.list));
-    assert(same(again.user, p->user));
+    assert(same(again.trial.token, p->trial.token));
     assert(again.transaction.n_watches == p->transaction.n_watches);
     assert(again.transaction.n_commands == p->transaction.n_commands);
     for (uint32_t i = 0; i < p->argc; i++) {

@@ -57,7 +57,9 @@ static void assert_all_refused(struct client *client, const char *error)
     for (const struct command *c = command_table(&n); n > 0; c++, n--) {
         char line[64];
         (void)snprintf(line, sizeof line, " %s ", c->name);
-        if (strstr(" AUTH HELLO QUIT RESET ", line) == NULL) {
+        if (c->code == COMMAND_CODE_ONCE) {
+            refused(client, "ONCE t DEL 1", error);
+        } else if (strstr(" AUTH HELLO QUIT RESET ", line) == NULL) {
             strncat(line, "1 1 1 1 1 1 ", 2 * (size_t)(abs(c->arity) - 1));
             refused(client, line, error);
         }

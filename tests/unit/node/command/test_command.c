@@ -309,7 +309,8 @@ static void check_effects(struct fixture *f, const struct command *c,
         n_bytes = 0; /* it was renamed */
     }
     if ((e.reply == COMMAND_REPLY_SMALL && buffer_size(&f->reply) > SLACK) ||
-        (!command_writes(c, argc) && before.low != after.low) ||
+        (!command_writes(c, argc) && (c->flags & COMMAND_REVISES) == 0 &&
+         before.low != after.low) ||
         (n_bytes > 0 && (c->flags & COMMAND_DENYOOM) == 0) ||
         n_bytes > SLACK + e.growth.bytes + e.growth.n_copies * LARGE) {
         fail_msg("%s with %u arguments does more than its row says", c->name,
@@ -434,8 +435,10 @@ static void test_command_codes_never_change(void **state)
         /* Others */
         {"OBJECT", 171},
         {"FUNCTION", 227},
-        {"EVAL EVALSHA EVAL_RO EVALSHA_RO SCRIPT PUBLISH SPUBLISH", 184},
-        {"SSUBSCRIBE SUNSUBSCRIBE PUBSUB", 232},
+        {"EVAL EVALSHA EVAL_RO EVALSHA_RO SCRIPT PUBLISH SPUBLISH ONCE "
+         "REVISION",
+         184},
+        {"SSUBSCRIBE SUNSUBSCRIBE PUBSUB CHANGES", 232},
     };
     unsigned n, n_found = sizeof codes / sizeof codes[0];
 

@@ -73,6 +73,8 @@ static void test_command_scan_returns_each_key_once(void **state)
     assert_int_equal(scan_all(f, "COUNT 1000000", &n_calls), 1000);
     assert_int_equal(n_calls, 1);
     assert_int_equal(scan_all(f, "MATCH key:1*", &n_calls), 111);
+    assert_in_range(n_calls, 1, 4); /* only its prefix is visited */
+    assert_int_equal(scan_all(f, "MATCH *:1*", &n_calls), 111);
     assert_in_range(n_calls, 5, 50);
     assert_int_equal(scan_all(f, "MATCH none", &n_calls), 0);
 }

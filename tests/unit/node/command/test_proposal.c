@@ -270,20 +270,27 @@ static void test_proposal_golden_script_is_decoded(void **state)
                                    3,
                                    argv,
                                    {0},
-                                   {0}},
+                                   {0},
+                                   0,
+                                   0},
                                   {.kind = EFFECT_KEEP_SCRIPT,
-                                   .sha = sha,
+                                   .key = sha,
                                    .value = bytes_of("ereturn 1")},
-                                  {.kind = EFFECT_DROP_SCRIPT, .sha = sha}};
-    struct proposal p = {.kind = PROPOSAL_COMMAND,
-                         .origin = 3,
-                         .request_id = 7,
-                         .clock_ms = golden_clock,
-                         .needs_trial = true,
-                         .user = bytes_of("app"),
-                         .code = COMMAND_CODE_EVAL,
-                         .argc = 3,
-                         .argv = argv};
+                                  {.kind = EFFECT_DROP_SCRIPT, .key = sha},
+                                  {.kind = EFFECT_KEEP_TOKEN,
+                                   .key = sha,
+                                   .expire_ms = 5,
+                                   .fingerprint = 9}};
+    struct proposal p = {
+        .kind = PROPOSAL_COMMAND,
+        .origin = 3,
+        .request_id = 7,
+        .clock_ms = golden_clock,
+        .needs_trial = true,
+        .trial = {bytes_of("app"), bytes_of("token"), 60000, 9},
+        .code = COMMAND_CODE_EVAL,
+        .argc = 3,
+        .argv = argv};
     struct buffer encoded = {0};
     struct proposal back;
     struct byte_reader r;
@@ -293,11 +300,11 @@ static void test_proposal_golden_script_is_decoded(void **state)
 
     (void)state;
     check_golden("proposal-v2-eval", block, size, &back);
-    assert_true(back.needs_trial && bytes_is(back.user, "app"));
+    assert_true(back.needs_trial && bytes_is(back.trial.user, "app"));
     proposal_clear(&back);
     block_unref(block);
 
-    for (unsigned i = 0; i < 3; i++) {
+    for (unsigned i = 0; i < 4; i++) {
         effect_put(&encoded, &list[i]);
     }
     p.kind = PROPOSAL_EFFECTS;
@@ -309,7 +316,7 @@ static void test_proposal_golden_script_is_decoded(void **state)
     check_golden("proposal-v2-effects", block, size, &back);
     assert_true(bytes_is(back.effects.reply, ":1\r\n"));
     r = byte_reader(back.effects.list.data, back.effects.list.size);
-    for (unsigned i = 0; i < 3; i++) {
+    for (unsigned i = 0; i < 4; i++) {
         assert_true(effects_next(&r, back.argv, &e));
         assert_true(e.kind == list[i].kind && e.db == list[i].db &&
                     e.resp3 == list[i].resp3 && e.command == list[i].command);

@@ -19,7 +19,8 @@ struct fixture {
     struct eval_host host;
     struct command_events events;
     struct buffer reply;
-    const char *user;
+    const char *user, *token;
+    uint64_t now_ms, fingerprint;
     bool resp3;
     uint64_t request_id, n_paces_left, n_published;
     uint32_t n_effects; /* of the last entry */
@@ -55,6 +56,8 @@ static int setup(void **state)
                          .host = {&f, pace, log_text, false, UINT64_MAX},
                          .events = {.ctx = &f, .publish = publish},
                          .user = "",
+                         .token = "",
+                         .now_ms = 1700000000000,
                          .n_paces_left = UINT64_MAX};
     *state = &f;
     return store_new(&f.store);
@@ -71,7 +74,7 @@ static int teardown(void **state)
 
 static struct command_env env_of(const struct fixture *f)
 {
-    return (struct command_env){.store = f->store, .now_ms = 1700000000000};
+    return (struct command_env){.store = f->store, .now_ms = f->now_ms};
 }
 
 /* Returns the entry for a request, and the state that it must give. */
@@ -99,14 +102,16 @@ static void *try(struct fixture *f, const struct proposal *request,
 static void execute(struct fixture *f, struct proposal *p)
 {
     struct command_env env = env_of(f);
-    bool needs_trial = p->needs_trial;
+    bool needs_trial = p->needs_trial |= f->token[0] != '\0';
+    bool is_flush = p->code == COMMAND_CODE_FLUSHALL; /* it is not tried */
     struct checksum128 hash;
     uint32_t size;
     void *block;
 
     p->request_id = ++f->request_id;
     p->resp3 = f->resp3;
-    p->user = bytes_of(f->user);
+    p->trial = (struct proposal_trial){bytes_of(f->user), bytes_of(f->token),
+                                       1000, f->fingerprint};
     block = proposal_encode(p, &size);
     if (needs_trial) {
         void *request = block;
@@ -121,7 +126,8 @@ static void execute(struct fixture *f, struct proposal *p)
     env.events = &f->events;
     proposal_run(p, &env, &f->reply);
     assert_int_equal(env.error, 0);
-    assert_true(!needs_trial || checksum128_equal(store_hash(f->store), hash));
+    assert_true(!needs_trial || is_flush ||
+                checksum128_equal(store_hash(f->store), hash));
     proposal_clear(p);
     block_unref(block);
 }
@@ -420,6 +426,74 @@ static void test_eval_has_the_rights_of_its_user(void **state)
     check_eval(f, "return 1", "-NOPERM");
 }
 
+/* ---- tokens ---- */
+
+static void test_eval_token_repeats_the_first_reply(void **state)
+{
+    struct fixture *f = *state;
+    size_t n;
+
+    f->token = "t";
+    check(f, "INCR n", ":1");
+    f->host.is_over_memory = true;
+    check(f, "INCR n", ":1");
+    assert_int_equal(f->n_effects, 0);
+    f->host.is_over_memory = false;
+    f->token = "flush";
+    check(f, "FLUSHALL", OK);
+    f->token = "t";
+    f->now_ms += 999;
+    check(f, "INCR n", ":1");
+    check(f, "EXISTS n", ":0");
+    f->fingerprint++;
+    check(f, "DECR n", "-ONCEUSED");
+    f->now_ms++;
+    check(f, "DECR n", ":-1");
+    assert_int_equal(store_expire(f->store, f->now_ms + 1000, 9, &n), 0);
+    assert_int_equal(n, 2);
+    assert_int_equal(store_next_expiry(f->store), 0);
+}
+
+static void test_eval_token_belongs_to_its_user(void **state)
+{
+    struct fixture *f = *state;
+
+    check(f, "ACL SETUSER u on ~* +@all", OK);
+    f->token = "t";
+    check(f, "INCR n", ":1");
+    f->user = "u";
+    check(f, "INCR n", ":2");
+    f->user = "";
+    check(f, "INCR n", ":1");
+}
+
+static void test_eval_token_stays_free_for_the_next_try(void **state)
+{
+    struct fixture *f = *state;
+
+    check(f, "SETRANGE large 2000000 x", ":");
+    f->token = "t";
+    check(f, "EVALSHA none 0", "-NOSCRIPT");
+    check(f, "BLPOP l 0", "*-1");
+    check(f, "BLPOP large 0", "-WRONGTYPE");
+    check(f, "GETDEL large", "-ERR the reply is too long for ONCE");
+    f->host.is_over_memory = true;
+    check(f, "SET k 1", "-OOM");
+    assert_int_equal(store_map_memory(f->store, STORE_TOKENS), 0);
+    f->host.growth_max = 0;
+    check(f, "DEL large", ":1");
+    check(f, "DEL large", ":1");
+}
+
+static void test_eval_script_has_one_revision(void **state)
+{
+    check_eval(*state,
+               "local first = redis.call('revision') "
+               "redis.call('set', 'a', 1) redis.call('rpush', 'b', 1) "
+               "return redis.call('revision', 'b') - first",
+               ":1\r\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -433,6 +507,10 @@ int main(void)
         TEST(test_eval_full_memory_lets_a_queue_drain),
         TEST(test_eval_generated_scripts_are_bounded),
         TEST(test_eval_has_the_rights_of_its_user),
+        TEST(test_eval_token_repeats_the_first_reply),
+        TEST(test_eval_token_belongs_to_its_user),
+        TEST(test_eval_token_stays_free_for_the_next_try),
+        TEST(test_eval_script_has_one_revision),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -66,8 +66,7 @@ static void take(struct chain *t)
         size_t n;
         more = store_view_next(v, &map, &item, 1, 1, &n);
         if (n > 0) {
-            struct snapshot_record record = restore_record_of(map, item);
-            assert_int_equal(snapshot_writer_add(w, &record), 0);
+            assert_int_equal(restore_write_item(w, map, item), 0);
             store_item_unref(item);
         }
     }

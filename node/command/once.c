@@ -1,0 +1,64 @@
+#include "node/command/once.h"
+
+#include "node/command/internal.h"
+#include "node/resp/number.h"
+
+/* Returns NULL, or an error. */
+static const char *parse(uint32_t argc, const struct bytes *argv,
+                         struct once_call *out)
+{
+    int64_t ms = ONCE_KEEP_MS;
+    bool has_time = argc > 2 && command_is(argv[2], "PX");
+
+    if (argv[1].size == 0 || argv[1].size > ONCE_TOKEN_MAX) {
+        return "ERR the token of ONCE must have 1 to 128 bytes";
+    }
+    if (has_time && (argc == 3 || !number_parse(argv[3], &ms) || ms < 1 ||
+                     ms > ONCE_KEEP_MS_MAX)) {
+        return "ERR PX of ONCE must be 1 to 86400000 milliseconds";
+    }
+    *out = (struct once_call){argv[1], (uint64_t)ms, has_time ? 4 : 2};
+    return NULL;
+}
+
+bool once_parse(uint32_t argc, const struct bytes *argv, struct once_call *out,
+                struct buffer *reply)
+{
+    const char *error = parse(argc, argv, out);
+
+    if (error != NULL) {
+        resp_error(reply, error);
+    }
+    return error == NULL;
+}
+
+/* The keys are those of its command, for COMMAND GETKEYS. */
+void command_effects_once(uint32_t argc, const struct bytes *argv,
+                          struct command_effects *effects)
+{
+    const struct command *inner;
+    struct once_call call;
+    uint32_t at;
+
+    if (parse(argc, argv, &call) != NULL || call.command_at == argc) {
+        return;
+    }
+    at = call.command_at;
+    inner = command_find(argv[at]);
+    if (inner != NULL && inner->code != COMMAND_CODE_ONCE &&
+        command_arity_fits(inner->arity, argc - at)) {
+        effects->keys = command_effects(inner, argc - at, argv + at).keys;
+        effects->keys.first += at;
+        effects->keys.second += at;
+    }
+}
+
+/* As the first command of a transaction. node/client/once.c takes the token. */
+void command_once(struct command_env *env, uint32_t argc,
+                  const struct bytes *argv, struct buffer *reply)
+{
+    (void)env;
+    (void)argc;
+    (void)argv;
+    resp_simple(reply, "OK");
+}

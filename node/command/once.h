@@ -1,0 +1,23 @@
+/* The arguments of ONCE: token [PX milliseconds] [command [argument ...]]. */
+#ifndef NODE_COMMAND_ONCE_H
+#define NODE_COMMAND_ONCE_H
+
+#include "node/command/command.h"
+
+enum {
+    ONCE_TOKEN_MAX = 128, /* bytes */
+    ONCE_KEEP_MS = 60 * 1000,
+    ONCE_KEEP_MS_MAX = 24 * 3600 * 1000
+};
+
+struct once_call {
+    struct bytes token; /* borrowed */
+    uint64_t keep_ms;
+    uint32_t command_at; /* in argv; argc: there is none */
+};
+
+/* False after writing an error reply. */
+bool once_parse(uint32_t argc, const struct bytes *argv, struct once_call *out,
+                struct buffer *reply);
+
+#endif

@@ -1,0 +1,92 @@
+/* The tokens of ONCE in STORE_TOKENS, which expire like keys.
+ *
+ *   key     u8 size, name of the user | token
+ *   value   u64 fingerprint of the request | its reply */
+#include "node/command/category.h"
+#include "node/command/once.h"
+#include "node/command/user.h"
+#include "node/eval/state.h"
+#include "node/resp/resp.h"
+
+enum {
+    KEY_BYTES_MAX = 1 + USER_NAME_MAX + ONCE_TOKEN_MAX,
+    REPLY_BYTES_MAX = 1024 * 1024,
+    /* Above the memory limit, tokens may take this much, so that a queue can
+     * drain. */
+    RESERVE_BYTES = 64 * 1024 * 1024
+};
+
+static struct bytes key_of(const struct proposal *p,
+                           uint8_t space[KEY_BYTES_MAX])
+{
+    struct byte_writer w = byte_writer(space, KEY_BYTES_MAX);
+
+    byte_put_u8(&w, (uint8_t)p->trial.user.size);
+    byte_put(&w, p->trial.user.data, p->trial.user.size);
+    byte_put(&w, p->trial.token.data, p->trial.token.size);
+    return (struct bytes){space, (size_t)(w.at - space)};
+}
+
+bool tokens_answer(struct eval *e, const struct proposal *p)
+{
+    const struct command_env *env = e->request.env;
+    uint8_t space[KEY_BYTES_MAX];
+    const struct store_item *item =
+        store_get(env->store, STORE_TOKENS, key_of(p, space));
+    struct byte_reader r;
+
+    if (item == NULL || store_item_expire_ms(item) <= env->now_ms) {
+        return false;
+    }
+    r = byte_reader(store_item_value(item).data, store_item_value(item).size);
+    if (byte_get_u64(&r) == p->trial.fingerprint && byte_left(&r) > 0) {
+        buffer_append(&e->reply, r.at, byte_left(&r));
+    } else {
+        resp_error(&e->reply, "ONCEUSED the token belongs to another request, "
+                              "which was executed");
+    }
+    return true;
+}
+
+/* Whether the client will try again with this token, and expects another
+ * result: it loads the script, reads again, or waits for elements. */
+static bool is_tried_again(const struct eval *e, const struct proposal *p,
+                           struct bytes reply)
+{
+    bool is_null = bytes_is(reply, "*-1\r\n") || bytes_is(reply, "$-1\r\n");
+
+    if (p->kind == PROPOSAL_TRANSACTION) {
+        return is_null;
+    }
+    if ((command_by_code(p->code)->categories & CATEGORY_BLOCKING) != 0) {
+        return is_null || bytes_starts(reply, bytes_of("-"));
+    }
+    return !e->request.has_effect &&
+           (bytes_starts(reply, bytes_of("-OOM ")) ||
+            bytes_starts(reply, bytes_of("-NOSCRIPT ")));
+}
+
+void tokens_keep(struct eval *e, const struct proposal *p)
+{
+    const struct command_env *env = e->request.env;
+    struct bytes reply = {buffer_data(&e->reply), buffer_size(&e->reply)};
+    uint8_t space[KEY_BYTES_MAX];
+
+    if (is_tried_again(e, p, reply)) {
+        return;
+    }
+    if (reply.size > REPLY_BYTES_MAX) {
+        record_limit(e, "ERR the reply is too long for ONCE, which keeps 1 "
+                        "MiB; the request had no effect");
+    } else if (e->request.host->is_over_memory &&
+               store_map_memory(env->store, STORE_TOKENS) > RESERVE_BYTES) {
+        record_limit(e, COMMAND_ERROR_MEMORY);
+    } else {
+        record_item(
+            e, &(struct effect){.kind = EFFECT_KEEP_TOKEN,
+                                .key = key_of(p, space),
+                                .value = reply,
+                                .fingerprint = p->trial.fingerprint,
+                                .expire_ms = env->now_ms + p->trial.keep_ms});
+    }
+}

@@ -1,0 +1,134 @@
+/* Revisions. Two items of STORE_SETTINGS hold them, as little-endian u64:
+ *
+ *   revision   that of the last change
+ *   floors     for each database, the lowest revision that its keys report
+ *
+ * The floors cover the keys that are older than the first revision, that
+ * store_swap has moved, and that a restore has brought back. Revisions begin at
+ * the time in microseconds, so those of a cluster that was restored, or began
+ * again, exceed all earlier ones. */
+#include "node/store/internal.h"
+#include "util/err.h"
+
+enum { NUMBER_BYTES = 8, FLOORS_BYTES = NUMBER_BYTES * STORE_DATABASES };
+
+static const char revision_key[] = "revision", floors_key[] = "floors";
+
+/* Number i of a setting; 0: none. */
+static uint64_t get(struct store *s, const char *key, unsigned i)
+{
+    const struct store_item *item = store_get(s, STORE_SETTINGS, bytes_of(key));
+    struct byte_reader r;
+
+    if (item == NULL) {
+        return 0;
+    }
+    r = byte_reader(store_item_value(item).data, store_item_value(item).size);
+    (void)byte_get(&r, (size_t)i * NUMBER_BYTES);
+    return byte_get_u64(&r);
+}
+
+/* It is part of another change, so it is not counted or copied like that. */
+static int put(struct store *s, const char *key, const uint64_t *numbers,
+               size_t n)
+{
+    const struct store_item *source = s->source;
+    uint64_t n_replaced = s->counts.n_replaced;
+    uint8_t value[FLOORS_BYTES];
+    struct byte_writer w = byte_writer(value, sizeof value);
+    int rc;
+
+    for (size_t i = 0; i < n; i++) {
+        byte_put_u64(&w, numbers[i]);
+    }
+    s->source = NULL;
+    rc = store_set(s, STORE_SETTINGS, bytes_of(key),
+                   (struct bytes){value, n * NUMBER_BYTES}, STORE_STRING, 0);
+    s->source = source;
+    s->counts.n_replaced = n_replaced;
+    return rc;
+}
+
+uint64_t store_revision(struct store *s)
+{
+    return get(s, revision_key, 0);
+}
+
+uint64_t store_key_revision(struct store *s, unsigned db,
+                            const struct store_item *item)
+{
+    uint64_t floor = get(s, floors_key, db);
+
+    return store_item_revision(item) > floor ? store_item_revision(item)
+                                             : floor;
+}
+
+/* dbs: a bit for each database. */
+static int raise_floors(struct store *s, unsigned dbs, uint64_t revision)
+{
+    uint64_t floors[STORE_DATABASES];
+
+    for (unsigned i = 0; i < STORE_DATABASES; i++) {
+        floors[i] = (dbs >> i & 1) != 0 ? revision : get(s, floors_key, i);
+    }
+    return put(s, floors_key, floors, STORE_DATABASES);
+}
+
+int store_begin_revisions(struct store *s, uint64_t now_ms)
+{
+    uint64_t last = store_revision(s);
+    uint64_t first = last != 0 ? last + (UINT64_C(1) << 32) : 1;
+    int rc;
+
+    first = now_ms * 1000 > first ? now_ms * 1000 : first;
+    store_next_change(s);
+    rc = put(s, revision_key, &first, 1);
+    return rc != 0 ? rc : raise_floors(s, UINT16_MAX, first);
+}
+
+void store_next_change(struct store *s)
+{
+    s->is_changing = false;
+}
+
+struct store_change store_change(const struct store *s)
+{
+    return s->change;
+}
+
+int revision_take(struct store *s)
+{
+    if (s->is_changing || s->is_undoing) {
+        return 0;
+    }
+    s->is_changing = true;
+    s->change.revision = store_has_collections(s) ? store_revision(s) : 0;
+    if (s->change.revision == 0) {
+        return 0;
+    }
+    s->change.revision++;
+    return put(s, revision_key, &s->change.revision, 1);
+}
+
+int revision_swapped(struct store *s, unsigned a, unsigned b)
+{
+    int rc = revision_take(s);
+
+    return rc != 0 || s->change.revision == 0
+               ? rc
+               : raise_floors(s, 1U << a | 1U << b, s->change.revision);
+}
+
+uint64_t store_split_revision(struct bytes *value, uint8_t *type)
+{
+    struct byte_reader r;
+
+    if (*type == STORE_DELETED || (*type & STORE_REVISED) == 0 ||
+        value->size < NUMBER_BYTES) {
+        return 0;
+    }
+    *type &= (uint8_t)~STORE_REVISED;
+    value->size -= NUMBER_BYTES;
+    r = byte_reader(value->data + value->size, NUMBER_BYTES);
+    return byte_get_u64(&r);
+}
