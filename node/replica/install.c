@@ -3,7 +3,10 @@
 #include <string.h>
 
 enum {
-    RECLAIM_ITEMS = 10000, /* at 0.2 us each, the loop stalls for 2 ms */
+    /* An item takes 0.2 us, but many times that in a large collection. */
+    RECLAIM_ITEMS = 256, /* between two readings of the clock */
+    RECLAIM_ROUNDS_MAX = 40,
+    RECLAIM_US = 5000,
     RECLAIM_INTERVAL_MS = 10
 };
 
@@ -194,10 +197,21 @@ struct snapshots_node install_node(struct replica *r)
     return node;
 }
 
+/* True if there is more. */
+static bool reclaim(struct replica *r)
+{
+    uint64_t end_us = node_io_now_us(&r->io) + RECLAIM_US;
+    for (unsigned n = 1; store_reclaim(r->store, RECLAIM_ITEMS); n++) {
+        if (n == RECLAIM_ROUNDS_MAX || node_io_now_us(&r->io) >= end_us) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void install_tick(struct replica *r)
 {
-    bool more = r->apply.partial.active || r->task.active ||
-                store_reclaim(r->store, RECLAIM_ITEMS);
+    bool more = r->apply.partial.active || r->task.active || reclaim(r);
     r->install.reclaim_ms = more ? replica_now(r) + RECLAIM_INTERVAL_MS : 0;
 }
 
