@@ -20,7 +20,9 @@ struct eval_host {
     /* As in struct script_host. */
     bool (*pace)(void *ctx);
     void (*log)(void *ctx, enum script_log_level level, struct bytes text);
-    bool is_over_memory; /* commands that add data are refused */
+    uint64_t deadline_ms; /* on the leader's clock, about when `pace` fails */
+    uint64_t memory_max;  /* of the store; 0: none */
+    bool is_over_memory;  /* commands that add data are refused */
     /* A request that adds data is refused if store_memory grows by more. */
     uint64_t growth_max;
 };

@@ -1,5 +1,7 @@
 /* EVAL, its variants and SCRIPT, and the commands that a script calls. */
 #include <ctype.h>
+#include <stdio.h>
+#include <string.h>
 
 #include "node/command/blocking.h"
 #include "node/eval/state.h"
@@ -82,9 +84,10 @@ static const char *refusal(const struct call *call, const struct command *c,
 
 static bool host_pace(void *ctx)
 {
-    const struct eval_host *host = ((struct call *)ctx)->eval->request.host;
+    struct eval *e = ((struct call *)ctx)->eval;
 
-    return host->pace(host->ctx);
+    e->is_late = !e->request.host->pace(e->request.host->ctx);
+    return !e->is_late;
 }
 
 static bool host_call(void *ctx, uint32_t argc, const struct bytes *argv,
@@ -195,6 +198,30 @@ static bool take_flags(struct call *call, struct bytes source,
     return true;
 }
 
+/* The calls that have waited behind a slow script would each take as long
+ * again, while all other writes wait. False: the request has ended. */
+static bool may_run(struct eval *e, const char *sha)
+{
+    e->is_late = false;
+    if (e->request.env->now_ms < e->slow_ms && strcmp(sha, e->slow_sha) == 0) {
+        record_limit(e, "ERR script has just exceeded its time limit, and was "
+                        "not run again");
+        return false;
+    }
+    return true;
+}
+
+static void note_slow(struct eval *e, const char *sha)
+{
+    const struct eval_host *host = e->request.host;
+    char text[SCRIPT_SHA_SIZE + 32];
+
+    memcpy(e->slow_sha, sha, sizeof e->slow_sha);
+    e->slow_ms = host->deadline_ms;
+    (void)snprintf(text, sizeof text, "%s exceeded its time limit", sha);
+    host->log(host->ctx, SCRIPT_LOG_WARNING, bytes_of(text));
+}
+
 static void eval(struct eval *e, const struct command *c, uint32_t argc,
                  const struct bytes *argv, struct buffer *reply)
 {
@@ -221,7 +248,7 @@ static void eval(struct eval *e, const struct command *c, uint32_t argc,
         return;
     }
     (void)number_parse(argv[2], &n_keys);
-    if (take_flags(&call, source, is_read_only, reply) &&
+    if (may_run(e, sha) && take_flags(&call, source, is_read_only, reply) &&
         take_result(e,
                     script_run(e->engine, sha, source, (uint32_t)n_keys,
                                argc - 3 - (uint32_t)n_keys, argv + 3, &host,
@@ -229,6 +256,9 @@ static void eval(struct eval *e, const struct command *c, uint32_t argc,
                     reply, start) &&
         has_source) {
         sources_keep(e, sha, source, false);
+    }
+    if (e->is_late) {
+        note_slow(e, sha);
     }
     env->db = db;
     if (item != NULL) {

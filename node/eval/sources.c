@@ -10,6 +10,7 @@
 #include "node/eval/state.h"
 
 enum { SOURCES_MAX = 4096, SOURCES_BYTES_MAX = 32 * 1024 * 1024 };
+enum { MEMORY_SHARE = 8 }; /* they take at most an eighth of the memory */
 enum { FROM_EVAL = 'e', FROM_LOAD = 'l' };
 
 static struct bytes key_of(const char *sha)
@@ -78,12 +79,15 @@ static bool survey_visit(void *ctx, struct store_item *item)
 static void make_space(struct eval *e, size_t size)
 {
     struct command_env *env = e->request.env;
+    uint64_t share = e->request.host->memory_max / MEMORY_SHARE;
+    uint64_t bytes_max =
+        share > 0 && share < SOURCES_BYTES_MAX ? share : SOURCES_BYTES_MAX;
 
     while (env->error == 0) {
         struct survey s = {.eval = e};
         store_visit(env->store, STORE_SCRIPTS, (struct bytes){NULL, 0},
                     survey_visit, &s);
-        if (s.n < SOURCES_MAX && s.n_bytes + size <= SOURCES_BYTES_MAX) {
+        if (s.n == 0 || (s.n < SOURCES_MAX && s.n_bytes + size <= bytes_max)) {
             return;
         }
         drop(e, s.victim);

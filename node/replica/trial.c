@@ -77,6 +77,9 @@ static bool try_and_replace(struct replica *r, size_t i,
     const struct eval_host host = {.ctx = r,
                                    .pace = pace_script,
                                    .log = log_script,
+                                   .deadline_ms = expiry_clock(r) +
+                                                  r->options.script_timeout_ms,
+                                   .memory_max = proposals_memory_max(r),
                                    .is_over_memory = replica_is_over_memory(r),
                                    .growth_max = proposals_growth_max(r)};
     struct effects effects;

@@ -140,6 +140,10 @@ static void put_memory(struct report *r, const struct info_facts *f)
                           (double)f->process->allocated_bytes);
     }
     if (f->status != NULL) {
+        put_number(r, "number_of_cached_scripts", f->n_scripts);
+        put_number(r, "used_memory_scripts", f->scripts_bytes);
+        put_number(r, "once_tokens", f->n_tokens);
+        put_number(r, "used_memory_tokens", f->tokens_bytes);
         report_number(r, "used_memory_dataset", f->store_bytes,
                       "memory_data_bytes", "Memory of keys and values.");
     }

@@ -78,6 +78,7 @@ struct info_facts {
     const struct histogram *read_us, *write_us;
     struct store_keyspace keyspace[STORE_DATABASES];
     uint64_t store_bytes;
+    uint64_t n_scripts, scripts_bytes, n_tokens, tokens_bytes;
     struct checksum128 state_hash;
     bool loading; /* a snapshot: state_hash is not that of the applied index */
 };

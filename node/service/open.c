@@ -45,8 +45,8 @@ bool session_is_authenticated(const struct session *session)
 void session_end(struct session *session)
 {
     session_end_input(session);
-    changes_end_session(session);
     blocked_end_session(session);
+    changes_end_session(session);
 }
 
 bool session_ready(const struct session *session)

@@ -175,20 +175,11 @@ static void on_changed(void *ctx)
     advance_all(s);
 }
 
-static void activate_stalled(struct core *s)
-{
-    for (struct session *at = session_newest(s);
-         at != NULL && s->sessions.n_stalled > 0; at = session_older(at)) {
-        if (at->stalled) {
-            session_activate(at);
-        }
-    }
-}
-
 static void on_space(void *ctx)
 {
     struct core *s = ctx;
-    activate_stalled(s);
+    operations_poll(s, true);
+    session_activate_stalled(s);
     forward_resume(s);
     advance_all(s);
 }
@@ -297,7 +288,7 @@ void service_timer(struct service *service)
     }
     if (core_take_retry(s, now)) {
         request_retry_all(s);
-        activate_stalled(s);
+        session_activate_stalled(s);
     }
     advance_all(s);
 }
@@ -330,6 +321,13 @@ void service_get_stats(const struct service *service, struct service_stats *out)
 void service_reset_stats(struct service *service)
 {
     core_reset_stats(&service->core);
+}
+
+static uint64_t count_items(const struct store *store, unsigned map)
+{
+    struct store_keyspace items;
+    store_get_keyspace(store, map, 0, &items);
+    return items.n_keys;
 }
 
 void service_describe(struct service *service,
@@ -368,6 +366,10 @@ void service_describe(struct service *service,
         facts.state_hash = store_hash(store);
         facts.loading = replica_is_loading(s->replica);
         facts.store_bytes = store_memory(store);
+        facts.n_scripts = count_items(store, STORE_SCRIPTS);
+        facts.scripts_bytes = store_map_memory(store, STORE_SCRIPTS);
+        facts.n_tokens = count_items(store, STORE_TOKENS);
+        facts.tokens_bytes = store_map_memory(store, STORE_TOKENS);
     }
     use(ctx, &facts);
 }

@@ -72,6 +72,11 @@ static void done(void *ctx)
     struct long_read *l = ctx;
     struct request *r = l->core->requests.running;
 
+    /* Those that have waited come before the next read of its client. */
+    if (r != NULL) {
+        session_set_stalled(r->session, false);
+    }
+    session_activate_stalled(l->core);
     if (r != NULL && l->env.due) {
         request_ask_to_advance(r);
     } else if (r != NULL) {

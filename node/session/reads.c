@@ -61,14 +61,20 @@ static uint64_t elements_cost(struct store *store, unsigned db,
  * it (long_read.h). */
 static bool may_be_long(struct core *s, const struct command *command,
                         uint32_t argc, const struct bytes *argv, unsigned db,
-                        const struct command_keys *keys)
+                        const struct command_keys *keys, bool follows_write)
 {
     enum { SEARCHES_MAX = COMMAND_READ_WORK_MAX / STORE_WORK_SEARCH / 2 };
     struct store *store = replica_store(s->replica);
+    struct store_counts counts;
     uint64_t n = argc;
     if ((command->flags & COMMAND_READ) == 0 ||
         (command->flags & COMMAND_NEW) == 0) {
         return false;
+    }
+    if (follows_write && (command->categories & CATEGORY_FAST) == 0) {
+        /* That may rename any collection, or add elements of a few bytes. */
+        store_get_counts(store, &counts);
+        n += counts.n_elements + s->stats.pending_bytes / 64;
     }
     for (uint32_t i = 0;
          i < keys->n && (command->categories & CATEGORY_FAST) == 0; i++) {
@@ -89,7 +95,7 @@ uint64_t session_command_cost(struct core *s, const struct command *command,
 {
     struct command_effects e = command_effects(command, argc, argv);
     uint64_t cost = (uint64_t)SESSION_COST_MIN * (e.keys.n > 0 ? e.keys.n : 1);
-    if (may_be_long(s, command, argc, argv, db, &e.keys)) {
+    if (may_be_long(s, command, argc, argv, db, &e.keys, written > 0)) {
         cost += SESSION_OUTPUT_BYTES;
     }
     switch (e.reply) {

@@ -75,9 +75,10 @@ struct session *session_pop_dirty(struct core *s)
 
 void session_set_stalled(struct session *session, bool stalled)
 {
+    struct list *list = &session->core->sessions.stalled;
     if (session->stalled != stalled) {
         session->stalled = stalled;
-        session->core->sessions.n_stalled += stalled ? 1 : UINT64_MAX;
+        (stalled ? list_append : list_remove)(list, &session->stalled_link);
     }
 }
 
@@ -86,6 +87,13 @@ void session_activate(struct session *session)
     if (!session->active) {
         session->active = true;
         list_append(&session->core->sessions.active, &session->active_link);
+    }
+}
+
+void session_activate_stalled(struct core *s)
+{
+    LIST_FOR_EACH (struct session, at, &s->sessions.stalled, stalled_link) {
+        session_activate(at);
     }
 }
 

@@ -28,7 +28,7 @@ struct session {
     struct core *core;
     struct list_link link; /* in the core, newest first */
     /* Work lists; a session is in each at most once. */
-    struct list_link active_link, dirty_link;
+    struct list_link active_link, dirty_link, stalled_link;
     bool active, dirty, stalled, ending, failed;
     bool stranded;    /* see session_set_stranded */
     bool input_ended; /* the client sends no more, and may have gone */
@@ -58,7 +58,8 @@ struct session_list {
     struct list all;
     struct list active; /* may have work to do */
     struct list dirty;  /* have new output */
-    uint64_t n_stalled; /* sessions whose reads wait for output space */
+    /* Their reads wait for output space or the store; the longest first. */
+    struct list stalled;
     uint64_t last_id;
 };
 
@@ -86,6 +87,7 @@ struct session *session_pop_dirty(struct core *s);
 void session_set_stalled(struct session *session, bool stalled);
 void session_activate(struct session *session);
 void session_activate_all(struct core *s);
+void session_activate_stalled(struct core *s);
 void session_mark_dirty(struct session *session);
 /* Report that bytes were added to the output. */
 void session_output_added(struct session *session);

@@ -53,7 +53,7 @@ static int setup(void **state)
 {
     static struct fixture f;
     f = (struct fixture){.eval = eval_new(),
-                         .host = {&f, pace, log_text, false, UINT64_MAX},
+                         .host = {&f, pace, log_text, 0, 0, false, UINT64_MAX},
                          .events = {.ctx = &f, .publish = publish},
                          .user = "",
                          .token = "",
@@ -341,6 +341,21 @@ static void test_eval_limit_undoes_all_writes(void **state)
     assert_int_equal(f->n_published, 0);
 }
 
+static void test_eval_slow_script_is_refused_in_the_queue(void **state)
+{
+    struct fixture *f = *state;
+
+    f->host.deadline_ms = f->now_ms + 1000;
+    f->n_paces_left = 100;
+    check_eval(f, "for i = 1, 1e5 do end", "-ERR script exceeded its time");
+    f->n_paces_left = UINT64_MAX;
+    f->now_ms += 999;
+    check_eval(f, "for i = 1, 1e5 do end", "-ERR script has just exceeded");
+    check_eval(f, "return 1", ":1");
+    f->now_ms++;
+    check_eval(f, "for i = 1, 1e5 do end", "$-1");
+}
+
 static void test_eval_full_memory_lets_a_queue_drain(void **state)
 {
     static const char take[] = "return redis.call('set', 'lease', "
@@ -400,6 +415,9 @@ static void test_eval_generated_scripts_are_bounded(void **state)
         check_eval(f, source, ":");
     }
     assert_int_equal(n_scripts(f), 33);
+    f->host.memory_max = 20 * LARGE;
+    check_eval(f, "return 1", ":1");
+    assert_int_equal(n_scripts(f), 3);
     free(source);
 }
 
@@ -504,6 +522,7 @@ int main(void)
         TEST(test_eval_runs_in_a_transaction),
         TEST(test_eval_cannot_flush_or_swap),
         TEST(test_eval_limit_undoes_all_writes),
+        TEST(test_eval_slow_script_is_refused_in_the_queue),
         TEST(test_eval_full_memory_lets_a_queue_drain),
         TEST(test_eval_generated_scripts_are_bounded),
         TEST(test_eval_has_the_rights_of_its_user),

@@ -61,6 +61,21 @@ static void test_long_read_runs_as_a_task(void **state)
     settle(n);
     expect(n->a, FOUND OK);
 
+    pipeline(n->a, "RENAME l m", "LPOS m last", "RENAME m l");
+    settle(n);
+    finish(n);
+    settle(n);
+    expect(n->a, OK FOUND OK);
+
+    pipeline(n->b, SEARCH, SEARCH); /* others get their turn in between */
+    settle(n);
+    pass(n, 1);
+    run(n->a, "EXISTS l", "");
+    finish(n);
+    expect(n->a, ":1\r\n");
+    finish(n);
+    expect(n->b, FOUND FOUND);
+
     begin(n->a, SEARCH);
     hang_up(n->a);
     finish(n);

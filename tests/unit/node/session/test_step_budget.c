@@ -23,7 +23,7 @@ static struct node *open_with_keys(void **state, unsigned n_keys)
 static void submit_slow_reads(struct client *c)
 {
     for (unsigned i = 0; i < N_PIPELINED; i++) {
-        submit(c, "KEYS none");
+        submit(c, "KEYS ?none");
     }
 }
 
