@@ -28,12 +28,12 @@ def applications(go):
             *'--without-mingle --without-gossip --without-heartbeat'.split()]),
         checks.RQ('rq', **roles('python3', 'rq_app.py'), worker=['rq', 'worker', '-c', 'rq_app']),
         checks.Asynq('asynq', [go, 'asynq'], worker=[go, 'asynq-worker'], tour=[go, 'asynq-tour']),
-        checks.Lock('redis-py', ['python3', 'lock_app.py']),
+        checks.Lock('redis-py', ['python3', 'lock_app.py'], n_processes=3),
         checks.Lock('symfony', ['php', 'symfony_app.php'], n_processes=3),
         checks.Lock('redsync', [go, 'redsync']),
         checks.Sessions('sessions', ['php', 'session_app.php'], n_processes=3),
-        checks.Counter('django-redis', **roles('python3', 'django_app.py')),
-        checks.Limiter('limits', ['python3', 'limits_app.py']),
+        checks.Counter('django-redis', **roles('python3', 'django_app.py'), n_processes=3),
+        checks.Limiter('limits', ['python3', 'limits_app.py'], n_processes=3),
         checks.Limiter('redis_rate', [go, 'redis_rate']),
     ]
 

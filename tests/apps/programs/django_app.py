@@ -1,4 +1,4 @@
-"""django-redis: three clients increment a counter of the cache. Argument: `load` or `tour`."""
+"""django-redis: a client that increments a counter. Argument: `load` or `tour`."""
 import sys
 
 import journal
@@ -31,5 +31,5 @@ settings.configure(CACHES=CACHES, DJANGO_REDIS_CONNECTION_FACTORY=DJANGO_REDIS_C
 if sys.argv[1] == 'tour':
     tour()
 else:
-    journal.clients(3, lambda _: journal.attempt(
+    journal.repeat(lambda _: journal.attempt(
         'visits', lambda: cache.incr('visits', ignore_key_check=True)))

@@ -1,8 +1,6 @@
 """What the Python programs share: the nodes, the journal and the state (../README.md)."""
 import itertools
 import os
-import sys
-import threading
 import time
 
 NODES = [(host, int(port))
@@ -17,7 +15,7 @@ _JOURNAL = os.open(f'{_DIR}/journal', os.O_WRONLY | os.O_APPEND)
 
 def note(event, key, value=''):
     text = ' '.join(str(value).split())
-    os.write(_JOURNAL, f'{event} {threading.get_native_id()} {key} {text}\n'.encode())
+    os.write(_JOURNAL, f'{event} {os.getpid()} {key} {text}\n'.encode())
 
 
 def state():
@@ -44,20 +42,12 @@ def attempt(key, operation):
     return result
 
 
-def clients(n, step):
-    """Call step(0), step(1) and so on in each of n threads."""
-    def loop():
-        for i in itertools.count():
-            step(i)
-            time.sleep(PAUSE_S)
-
-    def crash(failure):
-        sys.excepthook(*failure[:3])
-        os._exit(1)
-
-    threading.excepthook = crash
-    for _ in range(n):
-        threading.Thread(target=loop).start()
+def repeat(step):
+    """Call step(0), step(1) and so on. Each client is a process, because threads that
+    share a Sentinel of redis-py can corrupt its list of addresses."""
+    for i in itertools.count():
+        step(i)
+        time.sleep(PAUSE_S)
 
 
 def produce(enqueue):
@@ -66,7 +56,7 @@ def produce(enqueue):
             time.sleep(BACKLOG_PAUSE_S)
         attempt(job, lambda: bool(enqueue(job)))
 
-    clients(1, step)
+    repeat(step)
 
 
 def perform(job):

@@ -1,4 +1,4 @@
-"""limits: three clients use up one limit after another, with both kinds of window."""
+"""limits: one of the clients that use up one limit after another, with both kinds of window."""
 import random
 
 import journal
@@ -23,4 +23,4 @@ def step(i):
         newest = max(newest, user + 1)
 
 
-journal.clients(3, step)
+journal.repeat(step)

@@ -1,4 +1,4 @@
-"""The lock of redis-py: three clients compete for it."""
+"""The lock of redis-py: one of the clients that compete for it."""
 import time
 
 import journal
@@ -38,4 +38,4 @@ def step(_):
     is_owned(name, lock.release)
 
 
-journal.clients(3, step)
+journal.repeat(step)
