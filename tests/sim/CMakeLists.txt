@@ -18,7 +18,7 @@ sim_unit(test_linear bench_check sim_disk)
 # Everything of a simulated cluster but its main programs.
 add_library(sim STATIC sim.c sim_node.c sim_node_io.c sim_node_pause.c sim_net.c
             sim_client.c sim_history.c sim_ttl.c sim_timestamp.c
-            sim_transaction.c sim_script.c sim_admin.c sim_check.c sim_data_loss.c
+            sim_transaction.c sim_script.c sim_once.c sim_mirror.c sim_admin.c sim_check.c sim_data_loss.c
             sim_failpoint.c sim_fault.c sim_cover.c sim_plan.c sim_lives.c
             sim_daemon.c sim_transport.c sim_restore.c sim_model.c
             sim_collection.c sim_collection_draw.c sim_queue.c sim_worker.c)

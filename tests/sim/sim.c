@@ -67,6 +67,7 @@ void sim_close(struct sim *sim)
     }
     sim_clients_close(sim);
     sim_collections_close(sim);
+    sim_once_close(sim);
     sim_greetings_close(sim);
     sim_timestamps_close(sim);
     free(sim->written.at);

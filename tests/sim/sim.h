@@ -23,6 +23,7 @@
 #include "tests/sim/sim_lives.h"
 #include "tests/sim/sim_net.h"
 #include "tests/sim/sim_queue.h"
+#include "tests/sim/sim_once.h"
 #include "tests/sim/sim_random.h"
 #include "tests/sim/sim_script.h"
 
@@ -57,6 +58,7 @@ struct sim_options {
     enum sim_queue_kind queues;
     unsigned step_us; /* between the steps of a paused entry */
     bool scripts;     /* clients send some writes as scripts */
+    bool tokens;      /* see sim_once_is_used */
     bool flush_late;  /* several events of a node before one replica_flush */
 };
 
@@ -101,6 +103,7 @@ struct sim_node {
     struct transport *transport; /* likewise */
     struct sim_life life;
     struct sim_subscriber subscriber;
+    struct sim_once_sessions once;
     bool up;
     bool paused;
     bool busy;             /* its processor works until SIM_NODE_READY */
@@ -310,6 +313,7 @@ struct sim_op {
     unsigned account[2]; /* TRANSFER: from, to */
     uint64_t term;       /* of the node that was asked, and whether it led */
     bool led;
+    bool has_token;      /* a refusal says nothing about its other tries */
     bool crossed;        /* entries were lost since it was submitted */
     unsigned n_replies;  /* that have come, of an operation with several */
     unsigned n_commands; /* CHANGE: more than one are a transaction */
@@ -483,6 +487,7 @@ struct sim {
     unsigned n_keys;
     struct sim_account accounts[SIM_ACCOUNTS];
     struct sim_collections collections;
+    struct sim_once once;
     struct sim_queues queues;
     int64_t value_padding; /* bytes added to values; -1: draw */
     struct sim_clock_bound {

@@ -128,6 +128,9 @@
     X(job_claimed) \
     X(job_acknowledged) \
     X(script_applied) \
+    X(token_repeated) \
+    X(mirror_compared) \
+    X(mirror_compacted) \
     X(script_undone) \
     X(leader_changed_in_trial) \
     X(message_delivered) \

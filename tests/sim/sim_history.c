@@ -347,7 +347,7 @@ static void note_error(struct sim_client *c, const struct sim_op *op,
              (const char *)r->text);
     c->last_ok = false;
     sim_trace(c->sim, "c%u answer -%s", c->id, c->last_error);
-    if (strncmp(c->last_error, "UNKNOWN", 7) == 0) {
+    if (op->has_token || strncmp(c->last_error, "UNKNOWN", 7) == 0) {
         sim_history_unknown(c);
         return;
     }

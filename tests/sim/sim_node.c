@@ -124,7 +124,8 @@ bool sim_node_start(struct sim_node *n)
     struct cluster_member servers[SIM_NODES_MAX];
     struct service_options service_options = {
         .request_timeout_ms = n->sim->options.request_timeout_ms,
-        .stale_read_max_ms = n->sim->options.stale_read_max_ms};
+        .stale_read_max_ms = n->sim->options.stale_read_max_ms,
+        .changes_bytes = 1024}; /* so that a mirror falls behind */
     struct replica_events events;
     struct replica_options options;
     struct node_io io;

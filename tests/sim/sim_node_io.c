@@ -239,6 +239,11 @@ static void on_applied(void *ctx, uint64_t index, uint64_t term,
     }
     n->service_events.applied(n->service_events.ctx, index, term, p, reply);
     sim_subscriber_applied(n, p, index);
+    if (sim_once_is_used(n->sim) && n->replica != NULL &&
+        n->sim->faults.active) {
+        sim_once_act(n);
+        sim_mirror_act(n);
+    }
 }
 
 static void on_snapshot_installed(void *ctx, uint64_t index, uint64_t term)

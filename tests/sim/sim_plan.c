@@ -88,6 +88,7 @@ static void draw_options(struct sim_options *o)
             sim_random_chance(&r, 650) ? SIM_QUEUES_POPS : SIM_QUEUES_STREAM;
     }
     o->scripts = sim_random_chance(&r, 250);
+    o->tokens = sim_random_chance(&r, 200);
 }
 
 static void draw_life_options(struct sim_options *o)
