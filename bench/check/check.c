@@ -193,6 +193,29 @@ static int by_start(const void *x, const void *y)
     return (*a)->op.invoked < (*b)->op.invoked ? -1 : 1;
 }
 
+static void count_increments(const struct history_op *ops, size_t n,
+                             struct check_report *report)
+{
+    int64_t n_increments = 0, highest = 0;
+
+    if (!history_is_counter(ops, n)) {
+        return;
+    }
+    for (size_t i = 0; i < n; i++) {
+        const struct linear_op *op = &ops[i].op;
+        if (op->kind != LINEAR_ADD && op->kind != LINEAR_GET) {
+            return;
+        }
+        n_increments += is_done(op) && op->kind == LINEAR_ADD;
+        if (is_done(op) && !op->absent && op->result > highest) {
+            highest = op->result;
+        }
+    }
+    report->n_increments += (uint64_t)n_increments;
+    report->n_counted += (uint64_t)highest;
+    report->n_inexact += highest != n_increments;
+}
+
 static int check_key(const struct history *h, const struct history_op *ops,
                      size_t n, struct check_report *report, uint64_t *first,
                      struct err_info *info)
@@ -204,6 +227,7 @@ static int check_key(const struct history *h, const struct history_op *ops,
         return rc;
     }
     report->n_keys++;
+    count_increments(ops, n, report);
     if (a.first[0] == NULL) {
         rc = search_key(ops, n, report, first);
     } else {
@@ -241,6 +265,11 @@ int check_history(const struct history *h, struct check_report *report,
         i += n;
     }
     return rc;
+}
+
+bool check_is_exact(const struct history *h, const struct check_report *report)
+{
+    return h->n_unknown == 0 && report->n_inexact == 0;
 }
 
 void check_report_free(struct check_report *report)

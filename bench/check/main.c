@@ -11,7 +11,7 @@ enum { EXIT_WRONG = 1, EXIT_USAGE, EXIT_UNDECIDED };
 static const char help[] =
     "Check a recorded history of a key/value store.\n"
     "\n"
-    "usage: concordkv-check [--json] FILE\n"
+    "usage: concordkv-check [--json] [--exact] FILE\n"
     "\n"
     "FILE is a history.jsonl of concordkv-bench; - is the standard input. The\n"
     "report says whether acknowledged writes were lost, increments applied\n"
@@ -19,15 +19,17 @@ static const char help[] =
     "operations of the first violation.\n"
     "\n"
     "options:\n"
+    "  --exact     allow no unknown outcome, and expect each counter to equal\n"
+    "              its acknowledged increments\n"
     "  --json      print the report as JSON\n"
     "  --version   print the version\n"
     "\n"
     "exit codes:\n"
-    "  1  the history is not linearizable\n"
+    "  1  the history is not linearizable, or with --exact not exact\n"
     "  2  the command line or the file is invalid\n"
     "  3  the check of a key took too many steps\n";
 
-static int check_file(FILE *in, bool json)
+static int check_file(FILE *in, bool json, bool exact)
 {
     struct err_info info = {0};
     struct check_report report = {0};
@@ -38,8 +40,10 @@ static int check_file(FILE *in, bool json)
         check_history(&h, &report, &info) != 0) {
         fprintf(stderr, "concordkv-check: %s\n", info.message);
     } else {
-        (json ? check_print_json : check_print)(&h, &report, stdout);
-        code = report.n_wrong > 0       ? EXIT_WRONG
+        (json ? check_print_json : check_print)(&h, &report, exact, stdout);
+        bool is_wrong =
+            report.n_wrong > 0 || (exact && !check_is_exact(&h, &report));
+        code = is_wrong                 ? EXIT_WRONG
                : report.n_undecided > 0 ? EXIT_UNDECIDED
                                         : 0;
     }
@@ -50,11 +54,20 @@ static int check_file(FILE *in, bool json)
 
 int main(int argc, char **argv)
 {
-    bool json = argc > 1 && strcmp(argv[1], "--json") == 0;
-    const char *path = argc == 2 + json ? argv[1 + json] : NULL;
+    bool json = false, exact = false;
+    const char *path = argc > 1 ? argv[argc - 1] : NULL;
     FILE *in;
     int code;
 
+    for (int i = 1; i < argc - 1; i++) {
+        if (strcmp(argv[i], "--json") == 0) {
+            json = true;
+        } else if (strcmp(argv[i], "--exact") == 0) {
+            exact = true;
+        } else {
+            path = NULL;
+        }
+    }
     if (path != NULL && strcmp(path, "--version") == 0) {
         puts("concordkv-check " CONCORDKV_VERSION);
         return 0;
@@ -74,7 +87,7 @@ int main(int argc, char **argv)
                 strerror(errno));
         return EXIT_USAGE;
     }
-    code = check_file(in, json);
+    code = check_file(in, json, exact);
     if (in != stdin) {
         fclose(in);
     }

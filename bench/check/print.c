@@ -95,7 +95,7 @@ static void print_violation(const struct history *h,
 }
 
 void check_print(const struct history *h, const struct check_report *report,
-                 FILE *out)
+                 bool with_exact, FILE *out)
 {
     const struct anomalies *a = &report->anomalies;
 
@@ -120,13 +120,21 @@ void check_print(const struct history *h, const struct check_report *report,
         fprintf(out, "; %zu keys took too many steps", report->n_undecided);
     }
     fputc('\n', out);
+    if (with_exact) {
+        fprintf(out,
+                "exact                      %s: %zu unknown; %" PRIu64
+                " increments acknowledged, %" PRIu64 " counted\n",
+                check_is_exact(h, report) ? "yes" : "no", h->n_unknown,
+                report->n_increments, report->n_counted);
+    }
     if (report->n_violation > 0) {
         print_violation(h, report, out);
     }
 }
 
 void check_print_json(const struct history *h,
-                      const struct check_report *report, FILE *out)
+                      const struct check_report *report, bool with_exact,
+                      FILE *out)
 {
     const struct anomalies *a = &report->anomalies;
 
@@ -143,5 +151,12 @@ void check_print_json(const struct history *h,
     for (size_t i = 0; i < report->n_violation; i++) {
         fprintf(out, "%s%zu", i == 0 ? "" : ",", report->violation[i]->line);
     }
-    fputs("]}\n", out);
+    fputc(']', out);
+    if (with_exact) {
+        fprintf(out,
+                ",\"exact\":%s,\"increments\":%" PRIu64 ",\"counted\":%" PRIu64,
+                check_is_exact(h, report) ? "true" : "false",
+                report->n_increments, report->n_counted);
+    }
+    fputs("}\n", out);
 }

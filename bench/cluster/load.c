@@ -13,13 +13,15 @@
 
 enum {
     INPUT_BYTES = 256 * 1024,
-    REQUEST_BYTES = 256 /* without values */
+    REQUEST_BYTES = 512 /* without values */
 };
 
 static const uint64_t tick_ns = NS_PER_MS;      /* for timeouts and retries */
 static const uint64_t retry_ns = 5 * NS_PER_MS; /* when no node accepts */
 /* After an error reply: a closed loop must not flood a node that refuses. */
 static const uint64_t error_pause_ns = NS_PER_MS;
+/* No try begins later. Far below the 60 s for which a token is kept. */
+static const uint64_t repeat_limit_ns = 15 * NS_PER_S;
 
 struct connection {
     struct watch watch;
@@ -31,6 +33,8 @@ struct connection {
     uint64_t connect_until; /* then the next node is tried */
     struct op *ops;         /* a ring of the requests in flight */
     unsigned first, n_in_flight;
+    unsigned n_repeated; /* the first of them, from an earlier connection */
+    uint64_t opened_at;
     char *out;
     size_t n_out;
     struct reply reply;
@@ -54,6 +58,7 @@ static struct {
     uint64_t next_tick;
     uint64_t succeeded_at;
     unsigned n_writes; /* in flight */
+    uint64_t n_retries;
     bool has_written;
     bool has_abandoned[ENDPOINT_LIST_MAX]; /* by node */
     char first_error[4 * REPLY_TEXT_MAX];
@@ -95,13 +100,35 @@ static void put_value(struct connection *c, uint64_t value)
     put(c, "\r\n", 2);
 }
 
+/* Client and start identify a request of this run, and the prefix the run. */
+static void put_token(struct connection *c, const struct op *op)
+{
+    char token[KEY_NAME_MAX + 32];
+    put_string(c, "ONCE", 4);
+    put_string(c, token,
+               (size_t)snprintf(token, sizeof token, "%s%x:%" PRIx64,
+                                key_get_prefix(), (unsigned)op->client,
+                                op->start));
+}
+
 static void put_request(struct connection *c, const struct op *op)
 {
-    static const char *const commands[OP_KINDS] = {
-        "*2\r\n$3\r\nGET\r\n", "*3\r\n$3\r\nSET\r\n", "*5\r\n$3\r\nSET\r\n",
-        "*2\r\n$4\r\nINCR\r\n", "*2\r\n$3\r\nDEL\r\n"};
-    char key[KEY_NAME_MAX];
-    put(c, commands[op->kind], strlen(commands[op->kind]));
+    static const struct {
+        const char *name;
+        int n_words;
+    } commands[OP_KINDS] = {{"$3\r\nGET\r\n", 2},
+                            {"$3\r\nSET\r\n", 3},
+                            {"$3\r\nSET\r\n", 5},
+                            {"$4\r\nINCR\r\n", 2},
+                            {"$3\r\nDEL\r\n", 2}};
+    bool has_token = load.options.retry == LOAD_RETRY_ONCE && op_is_write(op);
+    int n_words = commands[op->kind].n_words + (has_token ? 2 : 0);
+    char key[KEY_NAME_MAX], head[] = {'*', (char)('0' + n_words), '\r', '\n'};
+    put(c, head, sizeof head);
+    if (has_token) {
+        put_token(c, op);
+    }
+    put(c, commands[op->kind].name, strlen(commands[op->kind].name));
     put_string(c, key, key_name(key, op->key));
     if (op->kind == OP_SET || op->kind == OP_CAS) {
         put_value(c, op->value);
@@ -191,12 +218,33 @@ static void finish(struct connection *c, enum outcome outcome, uint64_t now)
     }
     c->first = (c->first + 1) % load.options.pipeline;
     c->n_in_flight--;
+    c->n_repeated -= c->n_repeated > 0;
     load.n_in_flight--;
     load.n_writes -= op_is_write(op);
     load.has_written |= op_is_write(op) && outcome != OUTCOME_ERROR;
     if (outcome == OUTCOME_OK) {
         load.succeeded_at = now;
         load.has_abandoned[c->node] = false;
+    }
+}
+
+/* Whether the first request in flight gets another try. */
+static bool may_repeat(const struct connection *c, uint64_t now)
+{
+    return load.options.retry != LOAD_RETRY_NONE &&
+           now < c->ops[c->first].start + repeat_limit_ns;
+}
+
+/* Queue the requests that the previous connection has left. */
+static void repeat_all(struct connection *c, uint64_t now)
+{
+    c->opened_at = now;
+    c->n_repeated = c->n_in_flight;
+    for (unsigned i = 0; i < c->n_in_flight; i++) {
+        struct op *op = &c->ops[(c->first + i) % load.options.pipeline];
+        op->result = 0;
+        put_request(c, op);
+        load.n_retries += op_is_write(op);
     }
 }
 
@@ -216,7 +264,7 @@ static void open_connection(struct connection *c)
 
 static void close_connection(struct connection *c, uint64_t now)
 {
-    while (c->n_in_flight > 0) {
+    while (c->n_in_flight > 0 && !may_repeat(c, now)) {
         /* A read has no effect that could be unknown. */
         finish(c,
                c->ops[c->first].kind == OP_GET ? OUTCOME_ERROR
@@ -277,7 +325,13 @@ static uint64_t read_value(const struct op *op, const struct reply *r)
                                                                : VALUE_INVALID;
 }
 
-static void take_reply(struct connection *c, uint64_t now)
+static bool has_code(const struct reply *r, const char *code)
+{
+    return r->type == '-' && strncmp(r->text, code, strlen(code)) == 0;
+}
+
+/* Returns false if the request must be repeated on another node. */
+static bool take_reply(struct connection *c, uint64_t now)
 {
     const struct reply *r = &c->reply;
     struct op *op = &c->ops[c->first];
@@ -286,8 +340,14 @@ static void take_reply(struct connection *c, uint64_t now)
             load.nodes->items[c->node].host,
             (unsigned)load.nodes->items[c->node].port);
     }
+    if ((has_code(r, "UNKNOWN") || has_code(r, "CLUSTERDOWN")) &&
+        may_repeat(c, now)) {
+        return false;
+    }
     c->n_failures = 0;
     if (r->type == '-') {
+        /* A refusal does not exclude that an earlier try was executed. */
+        bool is_unknown = has_code(r, "UNKNOWN") || c->n_repeated > 0;
         if (load.first_error[0] == '\0') {
             err_escape(load.first_error, sizeof load.first_error, r->text,
                        r->n_text);
@@ -296,11 +356,9 @@ static void take_reply(struct connection *c, uint64_t now)
         op->result = RESULT_REFUSED;
         c->pause_until = now + error_pause_ns;
         finish(c,
-               strncmp(r->text, "UNKNOWN", 7) == 0 && op->kind != OP_GET
-                   ? OUTCOME_UNKNOWN
-                   : OUTCOME_ERROR,
+               is_unknown && op_is_write(op) ? OUTCOME_UNKNOWN : OUTCOME_ERROR,
                now);
-        return;
+        return true;
     }
     if (op->kind == OP_GET) {
         op->result = read_value(op, r);
@@ -317,16 +375,17 @@ static void take_reply(struct connection *c, uint64_t now)
                                                        : *last;
     }
     finish(c, OUTCOME_OK, now);
+    return true;
 }
 
-/* Returns as link_receive does. */
+/* Returns as link_receive does; also -1 if the connection must move. */
 static ssize_t receive(struct connection *c, uint64_t now)
 {
     ssize_t n = link_receive(&c->link, input, sizeof input);
     const char *at = input;
     while (n > 0 && at < input + n) {
-        if (reply_parse(&c->reply, &at, input + n)) {
-            take_reply(c, now);
+        if (reply_parse(&c->reply, &at, input + n) && !take_reply(c, now)) {
+            return -1;
         }
     }
     return n;
@@ -349,7 +408,12 @@ static void connection_ready(struct watch *w, uint32_t events)
     struct connection *c = (struct connection *)w;
     uint64_t now = now_ns();
     if (!is_open(c)) {
-        if (!link_advance(&c->link) || (is_open(c) && !start_all(c, now))) {
+        bool has_failed = !link_advance(&c->link);
+        if (!has_failed && is_open(c)) {
+            repeat_all(c, now);
+            has_failed = !start_all(c, now);
+        }
+        if (has_failed) {
             reconnect(c, now);
         }
         return;
@@ -375,8 +439,10 @@ static void tick(uint64_t now)
 {
     for (unsigned i = 0; i < load.options.n_connections; i++) {
         struct connection *c = &load.connections[i];
-        bool is_late = c->n_in_flight > 0 &&
-                       now > c->ops[c->first].start + load.options.timeout_ns;
+        uint64_t sent_at =
+            c->n_repeated > 0 ? c->opened_at : c->ops[c->first].start;
+        bool is_late = is_open(c) && c->n_in_flight > 0 &&
+                       now > sent_at + load.options.timeout_ns;
         if (is_late) {
             c->ops[c->first].result = RESULT_REFUSED;
             load.has_abandoned[c->node] |= load.n_writes > 0;
@@ -487,6 +553,11 @@ bool load_may_have_written(void)
 bool load_has_abandoned_writes(void)
 {
     return memchr(load.has_abandoned, true, sizeof load.has_abandoned) != NULL;
+}
+
+uint64_t load_count_retries(void)
+{
+    return load.n_retries;
 }
 
 const char *load_first_error(void)

@@ -7,7 +7,11 @@
  * Without a rate (closed loop) a request starts when the previous one ends.
  *
  * A lost connection moves to the next node at once. Its writes in flight have
- * an unknown outcome. load_balance returns connections to their own node. */
+ * an unknown outcome. load_balance returns connections to their own node.
+ *
+ * With retries, the requests in flight move with their connection and are sent
+ * again, also after a timeout, -UNKNOWN or -CLUSTERDOWN. All tries of a request
+ * are one operation of the history. */
 #ifndef BENCH_CLUSTER_LOAD_H
 #define BENCH_CLUSTER_LOAD_H
 
@@ -21,6 +25,12 @@ enum {
     LOAD_VALUE_MAX = 1 << 20
 };
 
+enum load_retry {
+    LOAD_RETRY_NONE,
+    LOAD_RETRY_ONCE, /* each write has a token */
+    LOAD_RETRY_PLAIN /* a write can take effect several times */
+};
+
 struct load_options {
     double rate; /* requests per second; 0: closed loop */
     unsigned n_connections;
@@ -31,6 +41,7 @@ struct load_options {
     size_t value_bytes;
     uint64_t timeout_ns;
     uint64_t seed;
+    enum load_retry retry;
     bool leader_only; /* connect to the leader, not to all nodes */
 };
 
@@ -60,6 +71,8 @@ bool load_may_have_written(void);
 /* Whether a write has timed out on a node that has served no request since: a
  * frozen node executes it when it resumes. */
 bool load_has_abandoned_writes(void);
+/* How often a write was sent again. */
+uint64_t load_count_retries(void);
 /* The first error reply, escaped; NULL: none. */
 const char *load_first_error(void);
 

@@ -236,6 +236,8 @@ static int conclude(void)
 {
     const char *chart = NULL;
     report_compute(&report, &history);
+    report.has_retries = options.load.retry != LOAD_RETRY_NONE;
+    report.n_retries = load_count_retries();
     if (options.out != NULL) {
         chart = results_write(&report, &history);
     }

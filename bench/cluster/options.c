@@ -62,6 +62,9 @@ static const char help_run[] =
     "                         exponent of a Zipf distribution\n"
     "  --value-bytes SIZE     default 100\n"
     "  --timeout TIME         give up a request after this; default 5s\n"
+    "  --retry once|plain     repeat an unanswered request on the next node, for\n"
+    "                         up to 15 s; writes with ONCE, or without it. The\n"
+    "                         check then allows no unknown outcome\n"
     "  --warm-up TIME         default 1s\n"
     "  --duration TIME        default 10s, or until the last fault has ended\n"
     "  --until-stopped        measure a running cluster until Ctrl-C or SIGTERM\n"
@@ -87,7 +90,7 @@ static const char help_run[] =
     "  --version              print the version\n"
     "\n"
     "exit codes:\n"
-    "  1  the history is not linearizable\n"
+    "  1  the history is not linearizable, or with --retry not exact\n"
     "  2  the run failed, was interrupted, or may have left keys behind\n"
     "  3  requests were refused or timed out apart from any fault\n";
 /* clang-format on */
@@ -103,6 +106,7 @@ enum { /* options without a letter */
        SKEW,
        VALUE_BYTES,
        TIMEOUT,
+       RETRY,
        WARM_UP,
        DURATION,
        FAULT,
@@ -141,6 +145,7 @@ static const struct option table[] = {
     {"skew", required_argument, NULL, SKEW},
     {"value-bytes", required_argument, NULL, VALUE_BYTES},
     {"timeout", required_argument, NULL, TIMEOUT},
+    {"retry", required_argument, NULL, RETRY},
     {"warm-up", required_argument, NULL, WARM_UP},
     {"duration", required_argument, NULL, DURATION},
     {"fault", required_argument, NULL, FAULT},
@@ -208,6 +213,17 @@ static void parse_mix(unsigned *mix, const char *value)
     }
 }
 
+static enum load_retry parse_retry(const char *value)
+{
+    if (value_choose(bytes_of(value), "once", NULL, NULL) >= 0) {
+        return LOAD_RETRY_ONCE;
+    }
+    if (value_choose(bytes_of(value), "plain", NULL, NULL) < 0) {
+        die("--retry takes once or plain");
+    }
+    return LOAD_RETRY_PLAIN;
+}
+
 static void add_fault(struct run_options *o, const char *text)
 {
     size_t used = strlen(o->fault_names);
@@ -250,6 +266,9 @@ static void parse_load_option(struct load_options *l, int option, char *value)
         break;
     case TIMEOUT:
         l->timeout_ns = duration(value);
+        break;
+    case RETRY:
+        l->retry = parse_retry(value);
         break;
     default:
         die("see concordkv-bench --help");

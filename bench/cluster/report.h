@@ -50,7 +50,9 @@ struct report {
     /* Error replies and timeouts that no fault explains, filling and warm-up
      * included. */
     uint64_t n_refused;
-    bool is_watched; /* each change of leader is a fault; see changes.h */
+    bool has_retries;
+    uint64_t n_retries; /* of writes, in the complete run */
+    bool is_watched;    /* each change of leader is a fault; see changes.h */
     struct report_fault faults[REPORT_FAULTS_MAX];
     unsigned n_faults;
     struct report_gaps writes, reads;

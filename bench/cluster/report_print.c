@@ -140,6 +140,9 @@ void report_print_table(struct report *r, FILE *out)
                   "%" PRIu64 " errors (not executed), %" PRIu64
                   " unknown (maybe executed)\n",
                   r->outcomes[OUTCOME_ERROR], r->outcomes[OUTCOME_UNKNOWN]);
+    if (r->has_retries) {
+        (void)fprintf(out, "%" PRIu64 " retries of writes\n", r->n_retries);
+    }
     if (r->is_watched) {
         print_changes(r, out);
     }
@@ -241,6 +244,9 @@ void report_print_json(struct report *r, FILE *out)
     }
     json_outcomes(&w, r->outcomes);
     json_uint(&w, "refused", r->n_refused);
+    if (r->has_retries) {
+        json_uint(&w, "retries", r->n_retries);
+    }
     if (r->is_watched) {
         json_uint(&w, "leader_changes", count_changes(r));
     }

@@ -100,8 +100,10 @@ static void check_history(struct report *r, const struct history *h)
         fault_print(f, faults_at(i));
     }
     finish(f, path);
-    int code = run((const char *[]){checker, path, NULL}, r->verdict,
-                   sizeof r->verdict);
+    int code =
+        run(r->has_retries ? (const char *[]){checker, "--exact", path, NULL}
+                           : (const char *[]){checker, path, NULL},
+            r->verdict, sizeof r->verdict);
     if (code != 0 && code != CHECK_WRONG && code != CHECK_UNDECIDED) {
         die("the check of %s failed: %s", path,
             code < 0 ? "it was killed" : r->verdict);

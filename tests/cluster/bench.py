@@ -1,15 +1,19 @@
 #!/usr/bin/env python3
 """concordkv-bench kills the leader of a new cluster under load, counts the
-requests, and finds the history valid. Argument: the program."""
+requests, and finds the history valid; with --retry once also exact.
+Argument: the program."""
 import json
 import pathlib
+import socketserver
 import subprocess
 import sys
 import tempfile
+import threading
 
 program, = sys.argv[1:]
 for options, cause in ((['--fault', 'a<b&"c:1'], 'is invalid'),
                        (['--skew', '0,5'], 'such as 0.9'),
+                       (['--retry', 'twice'], 'once or plain'),
                        (['--duration', '5x'], '--duration: "5x" is not a time'),
                        (['-e', 'redis://:sesame@127.0.0.1', '--fault', 'kill'],
                         'needs --cluster'),
@@ -52,3 +56,54 @@ with tempfile.TemporaryDirectory() as folder:
     assert fault['new_leader_ms']['n'] == 1
     assert report['valid'], report['verdict']
     assert 'leader killed' in (out / 'chart.svg').read_text()
+
+    done = subprocess.run(
+        [program, '--cluster', 'local', '--fault', 'kill', '--retry', 'once', '--json',
+         '--mix', 'get=1,set=1,cas=1,del=1,incr=8', '--connections', '6', '--pipeline', '4',
+         '--keys', '200', '--warm-up', '0', '--hold', '50ms', '--gap', '50ms', '--out', folder],
+        check=False, text=True, timeout=120, stdout=subprocess.PIPE)
+    print(done.stdout)
+    assert done.returncode == 0
+    report = json.loads(done.stdout)
+    assert 'yes: 0 unknown' in report['verdict']
+    lines = [json.loads(line) for line in (out / 'history.jsonl').open()]
+    assert {line['outcome'] for line in lines if 'op' in line} == {'ok'}
+
+    # Only --exact minds an unknown outcome.
+    for options, code in (([], 0), (['--exact'], 1), (['--exact', '--json'], 1)):
+        done = subprocess.run(
+            [pathlib.Path(program).with_name('concordkv-check'), *options, '-'], check=False,
+            input=b'{"op":"incr","key":"c","start":1,"end":2,"outcome":"unknown"}\n',
+            timeout=60, stdout=subprocess.PIPE)
+        assert done.returncode == code, done.stdout
+    assert json.loads(done.stdout)['exact'] is False
+
+
+class Unreliable(socketserver.StreamRequestHandler):
+    """Fails the first tries of the first SET, each in another way."""
+    def handle(self):
+        while head := self.rfile.readline():
+            words = [self.rfile.readline() and self.rfile.readline().strip()
+                     for _ in range(int(head[1:]))]
+            reply = b'+OK'
+            if b'SET' in words:
+                tries.append(words)
+                reply = failures.pop(0) if failures else reply
+            if reply is None:
+                return
+            self.wfile.write(reply + b'\r\n')
+
+
+with socketserver.ThreadingTCPServer(('127.0.0.1', 0), Unreliable) as server:
+    server.daemon_threads = True
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    for mode, command in (('once', b'ONCE'), ('plain', b'SET')):
+        tries, failures = [], [None, b'-UNKNOWN', b'-CLUSTERDOWN']
+        done = subprocess.run(
+            [program, '-e', f'127.0.0.1:{server.server_address[1]}', '--no-watch', '--json',
+             '--retry', mode, '--mix', 'set=1', '--keys', '2', '--connections', '1',
+             '--warm-up', '0', '--timeout', '60s', '--duration', '50ms'],
+            check=False, timeout=120, stdout=subprocess.PIPE)  # 2 if it stalls for the duration
+        assert json.loads(done.stdout)['retries'] == 3 and tries[0][0] == command
+        assert tries[1:4] == [tries[0]] * 3 and tries[4][1] != tries[0][1]
+    server.shutdown()

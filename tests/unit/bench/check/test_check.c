@@ -47,11 +47,10 @@ static void write_op(FILE *out, const char *text)
                               : "ok");
 }
 
-static void check(const char *const *ops, struct expected e)
+static void read_and_check(const char *const *ops, struct history *h,
+                           struct check_report *r)
 {
     struct err_info info = {0};
-    struct check_report r;
-    struct history h;
     FILE *file = tmpfile();
 
     assert_non_null(file);
@@ -59,8 +58,17 @@ static void check(const char *const *ops, struct expected e)
         write_op(file, ops[i]);
     }
     rewind(file);
-    assert_int_equal(history_read(&h, file, &info), 0);
-    assert_int_equal(check_history(&h, &r, &info), 0);
+    assert_int_equal(history_read(h, file, &info), 0);
+    assert_int_equal(check_history(h, r, &info), 0);
+    fclose(file);
+}
+
+static void check(const char *const *ops, struct expected e)
+{
+    struct check_report r;
+    struct history h;
+
+    read_and_check(ops, &h, &r);
     assert_int_equal(r.anomalies.lost, e.lost);
     assert_int_equal(r.anomalies.duplicated, e.duplicated);
     assert_int_equal(r.anomalies.stale, e.stale);
@@ -73,7 +81,20 @@ static void check(const char *const *ops, struct expected e)
     assert_int_equal(e.lines[r.n_violation], 0);
     check_report_free(&r);
     history_free(&h);
-    fclose(file);
+}
+
+static void check_exact(const char *const *ops, bool is_exact,
+                        uint64_t n_increments, uint64_t n_counted)
+{
+    struct check_report r;
+    struct history h;
+
+    read_and_check(ops, &h, &r);
+    assert_int_equal(check_is_exact(&h, &r), is_exact);
+    assert_int_equal(r.n_increments, n_increments);
+    assert_int_equal(r.n_counted, n_counted);
+    check_report_free(&r);
+    history_free(&h);
 }
 
 #define OPS(...) ((const char *const[]){__VA_ARGS__, NULL})
@@ -275,6 +296,18 @@ static void test_check_strings_are_compared_by_value(void **state)
     }
 }
 
+static void test_check_inexact_histories_are_found(void **state)
+{
+    (void)state;
+    check_exact(OPS("1 2 incr 1", "3 4 incr!", "5 6 incr 2", "7 8 get \"2\""),
+                true, 2, 2);
+    check_exact(OPS("1 2 set a", "3 4 get \"a\""), true, 0, 0);
+    check_exact(OPS("1 2 set? a"), false, 0, 0);
+    check_exact(OPS("1 2 incr 1", "3 4 incr?", "5 6 get \"1\""), false, 1, 1);
+    check_exact(OPS("1 2 incr 1", "3 4 get \"2\""), false, 1, 2);
+    check_exact(OPS("1 2 incr 1", "3 4 incr 1"), false, 2, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -283,6 +316,7 @@ int main(void)
         cmocka_unit_test(test_check_stale_reads_are_found),
         cmocka_unit_test(test_check_values_never_written_are_found),
         cmocka_unit_test(test_check_reads_that_change_their_order_are_found),
+        cmocka_unit_test(test_check_inexact_histories_are_found),
         cmocka_unit_test(test_check_correct_histories_pass),
         cmocka_unit_test(test_check_one_key_of_many_clients_succeeds),
         cmocka_unit_test(test_check_invalid_lines_are_rejected),
