@@ -1,4 +1,4 @@
-module visits
+module concordkv/examples
 
 go 1.18
 

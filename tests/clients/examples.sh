@@ -1,10 +1,11 @@
 #!/bin/sh
 # The programs of examples/ log in, skip a node that is down, and report a wrong
-# password or certificate.
+# password or certificate. examples_failover.py runs the mirrors and elections.
 #
 #   examples.sh CONCORDCTL CONCORDKV EXAMPLE_C
 #
-# go_build.sh has built the Go program into the folder of EXAMPLE_C.
+# go_build.sh has built the Go counter into the folder of EXAMPLE_C, and has
+# fetched the modules.
 set -eu
 here=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd)
 CTL=$1 SERVER=$2 FOLDER=$(dirname -- "$3") root=$here/../..
@@ -29,6 +30,13 @@ start_cluster plain
 "$CTL" local kill --dir "$DIR/plain" 1
 check CONCORDKV_PASSWORD=wrong 'invalid username-password' "$c" "$python" "$go"
 "$CTL" local down --dir "$DIR/plain"
+
+[ -n "${HOME:-}" ] || export GOCACHE="$FOLDER/go-cache" GOPATH="$FOLDER/go"
+(cd "$root/examples/go" && GOTOOLCHAIN=local GOFLAGS=-mod=readonly CGO_ENABLED=0 \
+    go build -buildvcs=false -o "$FOLDER/examples/" ./mirror ./election)
+start_cluster failover --changes-bytes 64k
+"$here/examples_failover.py" "$CTL" "$DIR/failover" "$ENDPOINTS" "$FOLDER/examples"
+"$CTL" local down --dir "$DIR/failover"
 
 "$root/scripts/certificates" "$DIR/ca"
 "$root/scripts/certificates" "$DIR/other"
