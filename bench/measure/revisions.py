@@ -1,0 +1,146 @@
+#!/usr/bin/env python3
+"""Measure CHANGES and ONCE on three local nodes. The candidates take turns, and each result
+is a median of the turns.
+
+  watch  One client writes a key at the leader. The time from sending the write until a watcher
+         of its prefix has the value, and until the last one has it. The baseline is three nodes
+         of etcd: with a connection for each watcher as in ConcordKV, and with one for all.
+         The ratio compares with the faster of the two.
+  once   SET of 100 bytes from 50 clients at the leader, with a new token each and without.
+
+Run scripts/build first; etcd and the watchers are built with Go 1.26 or newer. Data goes to
+$TMPDIR. Both parts take about 90 s.
+"""
+import argparse
+import contextlib
+import http.client
+import itertools
+import json
+import resource
+import shutil
+import subprocess
+import sys
+import tempfile
+from statistics import median
+from typing import Iterator, Optional
+
+import common
+from common import NODES, Table
+
+PEERS = common.ROOT / 'build/peers'
+N_CLIENTS = 50
+N_WATCHERS = (1, 1000)
+PLACES = ('the leader', 'a follower')
+STORES = ('etcd', 'etcd-shared', 'concordkv')
+
+
+def build_peers() -> None:
+    if shutil.which('go') is None:
+        sys.exit('go is missing: etcd is built with Go 1.26 or newer')
+    for name, package in (('etcd', 'go.etcd.io/etcd/server/v3'), ('watch', './watch')):
+        if subprocess.call(['go', 'build', '-buildvcs=false', '-o', PEERS / name, package],
+                           cwd=common.ROOT / 'bench/drivers/peers') != 0:
+            sys.exit(f'cannot build {name}')
+
+
+def etcd_leads(address: str) -> Optional[bool]:
+    """None if the node does not answer or has no leader."""
+    with contextlib.closing(http.client.HTTPConnection(address, timeout=5)) as connection:
+        try:
+            connection.request('POST', '/v3/maintenance/status', '{}')
+            status = json.load(connection.getresponse())
+            return bool(status['leader'] == status['header']['member_id'])
+        except (OSError, ValueError, KeyError):
+            return None
+
+
+@contextlib.contextmanager
+def etcd(port: int) -> Iterator[list[str]]:
+    """Run three nodes with default settings on six ports; yield their client addresses."""
+    clients = {n: f'127.0.0.1:{port - 1 + n}' for n in NODES}
+    peers = {n: f'http://127.0.0.1:{port + 2 + n}' for n in NODES}
+    with contextlib.ExitStack() as stack:
+        folder = stack.enter_context(tempfile.TemporaryDirectory(prefix='concordkv-bench-'))
+        for n in NODES:
+            process = stack.enter_context(subprocess.Popen([
+                str(PEERS / 'etcd'), '--name', str(n), '--log-level', 'fatal',
+                '--data-dir', f'{folder}/n{n}', '--listen-client-urls', f'http://{clients[n]}',
+                '--advertise-client-urls', f'http://{clients[n]}', '--listen-peer-urls', peers[n],
+                '--initial-advertise-peer-urls', peers[n],
+                '--initial-cluster', ','.join(f'{m}={peers[m]}' for m in NODES)]))
+            stack.callback(process.kill)
+        common.wait(lambda: None not in map(etcd_leads, clients.values()), 'leader of etcd')
+        yield list(clients.values())
+
+
+def watch(args: argparse.Namespace, cluster: common.Cluster) -> None:
+    build_peers()
+    leader = cluster.leader()
+    ours = [node.address for node in sorted(cluster.nodes, key=lambda node: node is not leader)]
+    turns: dict[tuple[int, str, str], list[dict[str, float]]] = {}
+    with etcd(args.port + 6) as theirs:
+        theirs.sort(key=lambda address: not etcd_leads(address))
+        for _, n, place, store in itertools.product(range(args.rounds), N_WATCHERS, PLACES, STORES):
+            nodes = ours if store == 'concordkv' else theirs
+            turns.setdefault((n, place, store), []).append(json.loads(common.run(
+                PEERS / 'watch', '-to', nodes[0], '-at', nodes[PLACES.index(place)],
+                '-watchers', n, '-duration', '0.4s' if n == 1 else '1s', store)))
+        if not etcd_leads(theirs[0]):
+            sys.exit('the leader of etcd has changed, so the results are invalid; run it again')
+    table = Table('watchers, delay in ms         ', 'etcd', 'etcd, one connection', 'ConcordKV',
+                  'ratio', 'highest ratio')
+    for n, place, result in itertools.product(N_WATCHERS, PLACES, ('median_ms', 'last_ms')):
+        if n > 1 or result == 'median_ms':
+            times = [[turn[result] for turn in turns[n, place, store]] for store in STORES]
+            ratios = [own / min(others) for *others, own in zip(*times)]
+            table.row(f'{n:,} at {place}' + (', the last' if result == 'last_ms' else ''),
+                      *(f'{median(column):.2f}' for column in (*times, ratios)),
+                      f'{max(ratios):.2f}')
+
+
+def once(args: argparse.Namespace, cluster: common.Cluster) -> None:
+    leader = cluster.leader()
+
+    def rate(*options: str) -> float:
+        return float(json.loads(common.run(
+            common.BIN / 'concordkv-bench', '--endpoints', leader.address, '--no-watch', '--json',
+            '--connections', N_CLIENTS, '--mix', 'set=1', '--warm-up', '200ms', '--duration', '2s',
+            *options))['set']['per_second'])
+    turns = [(rate(), rate('--retry', 'once')) for _ in range(2 * args.rounds - 1)]
+    ratios = [with_token / plain for plain, with_token in turns]
+    table = Table(f'per second, {N_CLIENTS} clients', 'plain', 'with ONCE', 'ratio',
+                  'lowest ratio', 'highest ratio')
+    table.row('SET', *(f'{median(rates):,.0f}' for rates in zip(*turns)),
+              *(f'{r:.2f}' for r in (median(ratios), min(ratios), max(ratios))))
+
+
+def main() -> None:
+    parts = {part.__name__: part for part in (watch, once)}
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument('parts', nargs='*', metavar='PART', help='default: all')
+    parser.add_argument('--rounds', type=int, default=3, metavar='N',
+                        help='turns in watch; once has 2 N - 1 (default 3)')
+    parser.add_argument('--port', type=int, default=17951, metavar='N',
+                        help='first of twelve ports (default 17951)')
+    args = parser.parse_args()
+    if unknown := set(args.parts) - set(parts):
+        parser.error(f'no part {min(unknown)}; choose from {", ".join(parts)}')
+    if min(args.rounds, args.port) < 1:
+        parser.error('all numbers must be positive')
+    files_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
+    with common.cluster(args.port) as cluster:
+        for name in args.parts or parts:
+            print(f'\n## {name}\n', flush=True)
+            leader = cluster.leader()
+            parts[name](args, cluster)
+            if cluster.leader() is not leader:
+                sys.exit('the leader has changed, so these results are invalid; run it again')
+
+
+if __name__ == '__main__':
+    try:
+        main()
+    except KeyboardInterrupt:
+        sys.exit('interrupted')
