@@ -75,6 +75,10 @@ class Application:
         (self.dir / 'new').symlink_to(self.state)
         (self.dir / 'new').rename(self.dir / 'state')
 
+    def slow_down(self):
+        """Slow a producer of jobs down until the next poll."""
+        (self.dir / 'backlog').touch()
+
     def read(self):
         with open(self.dir / 'journal', 'rb') as journal:
             journal.seek(self.offset)

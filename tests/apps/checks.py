@@ -159,7 +159,7 @@ class Queue(Application):
         last = max((int(e.key) for e in self.events if e.kind == 'ran'), default=-1)
         n_waiting = sum(e.kind == 'ok' and int(e.key) > last for e in self.events)
         if n_waiting > self.BACKLOG and (self.state.startswith('run') or self.works_while_held()):
-            (self.dir / 'backlog').touch()
+            self.slow_down()
         else:
             (self.dir / 'backlog').unlink(missing_ok=True)
 

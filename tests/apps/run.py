@@ -92,6 +92,8 @@ class Run:
         self.set_state('run')
         for i in range(1, n_kills + KILLS_EXTRA_MAX):
             self.phase('works')
+            for app in self.apps:
+                app.slow_down()  # nothing is polled during the repair
             self.servers.repair()
             if i >= n_kills and all(app.kills_within_work() for app in self.apps):
                 break
