@@ -10,6 +10,7 @@
 #include "cli/verb/command_line.h"
 #include "cli/verb_table.h"
 #include "util/byte.h"
+#include "util/value.h"
 
 #define DEFAULT_ENDPOINTS "127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003"
 
@@ -45,6 +46,22 @@ static int find_endpoints(struct invocation *in, struct endpoint_login *url)
     return EXIT_CODE_OK;
 }
 
+/* Take --no-once from the environment, unless it is given. */
+static int find_no_once(struct options *o)
+{
+    const char *text = getenv("CONCORDKV_NO_ONCE");
+    struct err_info info;
+    if ((o->seen & OPTION_BIT(NO_ONCE)) != 0 || text == NULL ||
+        text[0] == '\0') {
+        return EXIT_CODE_OK;
+    }
+    int choice = value_choose(bytes_of(text), "no|yes", NULL, &info);
+    o->no_once = choice == 1;
+    return choice < 0 ? verb_fail(EXIT_CODE_USAGE, "CONCORDKV_NO_ONCE: %s",
+                                  info.message)
+                      : EXIT_CODE_OK;
+}
+
 int main(int argc, char **argv)
 {
     static struct invocation in;
@@ -68,6 +85,10 @@ int main(int argc, char **argv)
         if (rc != EXIT_CODE_OK) {
             return rc;
         }
+    }
+    if ((in.verb->options & OPTION_BIT(NO_ONCE)) != 0 &&
+        find_no_once(&in.options) != EXIT_CODE_OK) {
+        return EXIT_CODE_USAGE;
     }
     if ((command_line_options(in.verb) & OPTION_CREDENTIALS) != 0 &&
         credentials_load(&in.options, &url, &info) != 0) {

@@ -3,6 +3,7 @@
 
 #define CLIENT_OPTIONS                                                         \
     (OPTION_BIT(ENDPOINTS) | OPTION_BIT(DIRECT) | OPTION_BIT(DB))
+#define WRITE_OPTIONS (CLIENT_OPTIONS | OPTION_BIT(NO_ONCE))
 #define LOCAL_NODE "NODE is a number as in `local status`, or the word leader."
 
 static const struct verb verbs[] = {
@@ -22,7 +23,7 @@ static const struct verb verbs[] = {
      .summary = "set a key to a value",
      .details = "Without VALUE, --value-file is required.",
      .example = "put session:17 alice --ttl 30m",
-     .options = CLIENT_OPTIONS | OPTION_BIT(VALUE_FILE) | OPTION_BIT(TTL),
+     .options = WRITE_OPTIONS | OPTION_BIT(VALUE_FILE) | OPTION_BIT(TTL),
      .timeout_ms = 10000,
      .run = verb_put},
     {.name = "del",
@@ -30,7 +31,7 @@ static const struct verb verbs[] = {
      .usage = "KEY...",
      .summary = "delete keys and print how many existed",
      .example = "del greeting session:17",
-     .options = CLIENT_OPTIONS,
+     .options = WRITE_OPTIONS,
      .timeout_ms = 10000,
      .run = verb_del},
     {.name = "incr",
@@ -38,7 +39,7 @@ static const struct verb verbs[] = {
      .usage = "KEY [N]",
      .summary = "add N, by default 1, to a number and print the sum",
      .example = "incr visits -5",
-     .options = CLIENT_OPTIONS,
+     .options = WRITE_OPTIONS,
      .timeout_ms = 10000,
      .run = verb_incr},
     {.name = "scan",
@@ -46,21 +47,38 @@ static const struct verb verbs[] = {
      .usage = "[PREFIX]",
      .summary = "list keys, or those that begin with PREFIX",
      .details = "A key that exists during the whole scan is listed once; one "
-                "that is created or\ndeleted during the scan may be listed.",
+                "that is created or\ndeleted during the scan may be listed. "
+                "`import` reads the output of --values.",
      .example = "scan session: --values",
      .options = CLIENT_OPTIONS | OPTION_BIT(MATCH) | OPTION_BIT(LIMIT) |
                 OPTION_BIT(VALUES),
      .timeout_ms = 10000,
      .run = verb_scan},
+    {.name = "watch",
+     .group = "keys",
+     .usage = "PREFIX",
+     .summary = "print the changes of keys that begin with PREFIX",
+     .details = "Each line has a revision, an event (set, del, expired, reset) "
+                "and a key. It runs\n"
+                "until Ctrl-C or --limit. A failover neither skips nor repeats "
+                "a change; watch\n"
+                "fails after --timeout without a leader. A value is printed "
+                "only for a string\nthat has not changed again.",
+     .example = "watch config: --values",
+     .options = CLIENT_OPTIONS | OPTION_BIT(AFTER) | OPTION_BIT(LIMIT) |
+                OPTION_BIT(VALUES),
+     .timeout_ms = 60000,
+     .run = verb_watch},
     {.name = "exec",
      .group = "keys",
      .usage = "COMMAND [ARGUMENT...]",
      .summary = "send any Redis command and print the reply",
      .details = "Options must precede COMMAND; one that follows it is refused. "
                 "After 'exec --',\nevery word is sent. MULTI, WATCH and SELECT "
-                "need the shell.",
+                "need the shell. The wait of a\nblocking command does not "
+                "count towards --timeout.",
      .example = "exec SET greeting hello NX",
-     .options = CLIENT_OPTIONS,
+     .options = WRITE_OPTIONS,
      .timeout_ms = 10000,
      .verbatim = true,
      .run = verb_exec},
@@ -78,7 +96,7 @@ static const struct verb verbs[] = {
          "Redis, --db imports\nonly that database. A failover only delays the "
          "import, which fails after\n--timeout without any acknowledgement.",
      .example = "import packages.tsv",
-     .options = CLIENT_OPTIONS | OPTION_BIT(FORMAT) | OPTION_BIT(FROM_LINE) |
+     .options = WRITE_OPTIONS | OPTION_BIT(FORMAT) | OPTION_BIT(FROM_LINE) |
                 OPTION_BIT(HEADER) | OPTION_BIT(DELIMITER) |
                 OPTION_BIT(ENCODING) | OPTION_BIT(PARTIAL) | OPTION_BIT(QUIET),
      .timeout_ms = 60000,
@@ -371,7 +389,7 @@ static const struct verb verbs[] = {
      .details = "Lines from a pipe are run one by one; the exit code is that "
                 "of the last failure.",
      .example = "shell --endpoints 127.0.0.1:7001",
-     .options = CLIENT_OPTIONS,
+     .options = WRITE_OPTIONS,
      .timeout_ms = 10000,
      .run = verb_shell},
     {.name = "completion",
@@ -406,7 +424,7 @@ static const struct verb verbs[] = {
     {.name = "prompt",
      .summary = "the same as shell",
      .example = "prompt",
-     .options = CLIENT_OPTIONS,
+     .options = WRITE_OPTIONS,
      .timeout_ms = 10000,
      .run = verb_shell},
     {.name = "local logs",

@@ -3,9 +3,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
 #include "cli/output/clock.h"
 #include "cli/output/text.h"
@@ -56,14 +54,15 @@ enum reply_class client_classify(const redisReply *reply)
 
 enum client_kind client_kind_of(const char *command_name)
 {
-    static const char *const local[] = {"PING", "ECHO", "INFO", "TIME",
-                                        "COMMAND"};
+    static const char *const local[] = {"PING", "ECHO",    "INFO",
+                                        "TIME", "COMMAND", "CHANGES"};
     struct bytes name = bytes_of(command_name);
     const struct command *command = command_find(name);
     if (command != NULL && (command->flags & COMMAND_READ) != 0) {
         return CLIENT_READ;
     }
-    for (size_t i = 0; command != NULL && i < 5; i++) {
+    for (size_t i = 0; command != NULL && i < sizeof(local) / sizeof(local[0]);
+         i++) {
         if (strcmp(command->name, local[i]) == 0) {
             return CLIENT_READ;
         }
@@ -90,8 +89,8 @@ static int client_probe(struct conn *conn, const struct endpoint *peer,
     return rc;
 }
 
-static void client_adopt(struct client *c, struct conn *conn,
-                         const struct node_info *info)
+void client_adopt(struct client *c, struct conn *conn,
+                  const struct node_info *info)
 {
     conn_close(&c->conn);
     c->conn = *conn;
@@ -179,7 +178,7 @@ static bool client_try_all(struct client *c, int64_t deadline_ms,
     return found;
 }
 
-static void note_cause(struct err_info *info, const struct err_info *why,
+void client_note_cause(struct err_info *info, const struct err_info *why,
                        int64_t deadline_ms)
 {
     if (clock_now_ms() < deadline_ms || info->message[0] == '\0') {
@@ -204,7 +203,7 @@ static int client_select(struct client *c, int64_t deadline_ms,
     }
     (void)snprintf(number, sizeof(number), "%" PRIu64, c->db);
     if (conn_call(&c->conn, &command, deadline_ms, &reply, &sent, &why) != 0) {
-        note_cause(info, &why, deadline_ms);
+        client_note_cause(info, &why, deadline_ms);
         conn_close(&c->conn);
         return code;
     }
@@ -239,7 +238,7 @@ int client_connect(struct client *c, int64_t deadline_ms, struct err_info *info)
             *info = why;
             return EXIT_CODE_REFUSED;
         }
-        note_cause(info, &why, deadline_ms);
+        client_note_cause(info, &why, deadline_ms);
         c->first = (c->first + 1) % c->endpoints.n_items;
         if (clock_now_ms() >= deadline_ms) {
             return EXIT_CODE_UNREACHABLE;
@@ -249,88 +248,8 @@ int client_connect(struct client *c, int64_t deadline_ms, struct err_info *info)
     return EXIT_CODE_OK;
 }
 
-/* The exit code of a failed call; -1 if it may be retried. */
-static int classify_failure(int rc, enum client_kind kind, bool sent,
-                            struct err_info *info)
+bool client_may_send_once(const struct client *c)
 {
-    if (rc == ERR_STOPPED && !(kind == CLIENT_WRITE && sent)) {
-        return EXIT_CODE_INTERRUPTED;
-    }
-    if (kind == CLIENT_READ || !sent) {
-        return -1;
-    }
-    char why[ERR_MESSAGE_MAX];
-    memcpy(why, info->message, sizeof(why));
-    err_set(info, rc, "the write was sent, but its outcome is unknown: %.300s",
-            why);
-    return EXIT_CODE_UNKNOWN;
-}
-
-/* The exit code of a reply; -1 if the command may be retried. */
-static int classify_reply(const redisReply *reply, enum client_kind kind,
-                          struct err_info *info)
-{
-    enum reply_class class = client_classify(reply);
-    if (class == REPLY_FINE) {
-        return EXIT_CODE_OK;
-    }
-    err_escape(info->message, sizeof(info->message), reply->str, reply->len);
-    info->code = ERR_INVALID;
-    if (conn_access_remedy(reply) != NULL) {
-        err_add(info, conn_access_remedy(reply));
-    }
-    if (class == REPLY_NOT_NOW) {
-        return -1;
-    }
-    if (class == REPLY_UNKNOWN) {
-        return kind == CLIENT_READ ? -1 : EXIT_CODE_UNKNOWN;
-    }
-    return EXIT_CODE_REFUSED;
-}
-
-int client_call(struct client *c, enum client_kind kind,
-                const struct request *command, int64_t deadline_ms,
-                redisReply **reply, struct err_info *info)
-{
-    int64_t begin_ms = clock_now_ms();
-    for (;;) {
-        struct err_info why = {0, ""};
-        bool sent = false;
-        int code = client_connect(c, deadline_ms, info);
-        if (code != EXIT_CODE_OK) {
-            return code;
-        }
-        int64_t limit = clock_now_ms() + CLIENT_READ_TRY_MS;
-        if (kind == CLIENT_WRITE || limit > deadline_ms) {
-            limit = deadline_ms;
-        }
-        int rc = conn_call(&c->conn, command, limit, reply, &sent, &why);
-        if (rc == 0) {
-            code = classify_reply(*reply, kind, &why);
-            if (code == EXIT_CODE_OK) {
-                if (strcasecmp(command->args[0], "SELECT") == 0 &&
-                    strcmp((*reply)->str, "OK") == 0) {
-                    c->db = strtoull(command->args[1], NULL, 10);
-                }
-                return code;
-            }
-            freeReplyObject(*reply);
-            *reply = NULL;
-        } else {
-            code = classify_failure(rc, kind, sent, &why);
-        }
-        note_cause(info, &why, rc == 0 || code >= 0 ? INT64_MAX : deadline_ms);
-        /* After a rejection the connection remains usable. */
-        if (code != EXIT_CODE_REFUSED) {
-            client_disconnect(c);
-        }
-        if (code >= 0) {
-            return code;
-        }
-        /* A write without time for its reply would have an unknown outcome. */
-        clock_back_off(begin_ms, CLIENT_PAUSE_MS, deadline_ms);
-        if (clock_now_ms() + CLIENT_PAUSE_MS >= deadline_ms) {
-            return EXIT_CODE_UNREACHABLE;
-        }
-    }
+    return c->uses_once &&
+           (c->info.role != INFO_ROLE_NONE || c->conn.lacks_info);
 }

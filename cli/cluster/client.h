@@ -9,8 +9,10 @@
  * plain Redis is used as it is, and so is any node if the user may not call
  * INFO.
  *
- * Retrying: a read always; a write only if it was certainly not executed (no
- * byte was sent, or the reply was -CLUSTERDOWN or alike).
+ * Retrying: a read always, and so a write with a token (once.h). The token is
+ * dropped if the cluster cannot take it, but never after a try that may have
+ * been executed. A write without one is retried only if it was certainly not
+ * executed (no byte was sent, or the reply was -CLUSTERDOWN or alike).
  *
  * Errors: an attempt that the deadline cuts short does not replace the cause of
  * an earlier one. So info must be initialized: empty, or with such a cause. */
@@ -29,7 +31,8 @@ enum {
 
 struct client {
     struct endpoint_list endpoints;
-    bool direct;  /* use any endpoint, leader or not */
+    bool direct;    /* use any endpoint, leader or not */
+    bool uses_once; /* set by the owner: send writes with a token */
     uint64_t db;  /* selected on each connection; client_call follows SELECT */
     size_t first; /* where the next round begins */
     struct conn conn;
@@ -62,11 +65,23 @@ void client_close(struct client *c);
 int client_connect(struct client *c, int64_t deadline_ms,
                    struct err_info *info);
 
+/* Use this connection, to a node with this info. Takes ownership of conn. */
+void client_adopt(struct client *c, struct conn *conn,
+                  const struct node_info *info);
+
+/* False if tokens are off, or the connected server is a plain Redis. */
+bool client_may_send_once(const struct client *c);
+
+/* Copy why to info, unless the deadline has passed and info has a cause. */
+void client_note_cause(struct err_info *info, const struct err_info *why,
+                       int64_t deadline_ms);
+
 /* Drop the connection; the next round begins with another endpoint. */
 void client_disconnect(struct client *c);
 
 /* Run one command. Returns EXIT_CODE_OK and a reply that is no error (caller
- * frees), REFUSED with the error reply in info, or another exit code. */
+ * frees), REFUSED with the error reply in info, or another exit code. The wait
+ * of a blocking command extends the deadline. */
 int client_call(struct client *c, enum client_kind kind,
                 const struct request *command, int64_t deadline_ms,
                 redisReply **reply, struct err_info *info);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cli/output/clock.h"
+#include "cli/cluster/once.h"
 #include "cli/cluster/view.h"
 #include "cli/output/text.h"
 
@@ -203,6 +204,24 @@ static void import_read(struct import *im)
     }
 }
 
+/* Join staged records into transactions, each with its own token. */
+static void import_seal(struct import *im)
+{
+    while (window_may_seal(&im->window)) {
+        struct once once;
+        struct request first = {ONCE_WORDS, once.words, NULL};
+        char *data = NULL;
+        size_t size;
+        if (!client_may_send_once(&im->transfer.client) ||
+            !once_init(&once, im->transfer.timeout_ms) ||
+            conn_encode(&first, &data, &size) != 0 ||
+            window_seal(&im->window, data, size) != 0) {
+            window_end_staging(&im->window);
+        }
+        redisFreeCommand(data);
+    }
+}
+
 static void import_write(struct import *im)
 {
     struct iovec parts[WINDOW_PARTS_MAX];
@@ -315,6 +334,42 @@ static void import_take_one(struct import *im, const redisReply *reply)
     }
 }
 
+/* Take the array of a batch as the replies of its members. */
+static void import_take_members(struct import *im, const redisReply *reply)
+{
+    redisReply **next = reply->element + 1; /* after that of ONCE */
+    /* With its token, a piece has run once. */
+    im->upload.is_doubtful &= im->transfer.timeout_ms > ONCE_RETRY_MS_MAX;
+    for (size_t n = window_unpack(&im->window); n > 0; n--) {
+        const struct window_item *item = window_oldest_sent(&im->window);
+        redisReply part = {.type = REDIS_REPLY_ARRAY,
+                           .elements = window_item_commands(item),
+                           .element = next};
+        import_take_one(im, item->n_replies > 1 ? &part : *next);
+        next += part.elements;
+    }
+}
+
+static void import_take_batch(struct import *im, const redisReply *reply)
+{
+    enum reply_class class = client_classify(reply);
+    if (reply->type == REDIS_REPLY_ARRAY &&
+        reply->elements ==
+            window_item_commands(window_oldest_sent(&im->window))) {
+        import_take_members(im, reply);
+    } else if (class != REPLY_FINE && class != REPLY_REFUSED) {
+        import_take_one(im, reply);
+    } else {
+        /* The cluster cannot take the token, or refuses a record, which its own
+         * reply will identify. A piece stays doubtful if it was. */
+        for (size_t n = window_unpack(&im->window); n > 0; n--) {
+            window_fail(&im->window);
+        }
+        window_end_staging(&im->window);
+        im->draining = true;
+    }
+}
+
 /* Whether the next reply precedes that of EXEC. It can arrive before all of its
  * transaction is sent. */
 static bool import_is_queuing(const struct import *im)
@@ -332,7 +387,13 @@ static void import_take_reply(struct import *im, redisReply *reply)
     bool is_queuing = import_is_queuing(im);
     im->n_queued++;
     if (!is_queuing) {
-        import_take_one(im, im->queue_error != NULL ? im->queue_error : reply);
+        const redisReply *result =
+            im->queue_error != NULL ? im->queue_error : reply;
+        if (window_oldest_sent(&im->window)->members.n_items > 0) {
+            import_take_batch(im, result);
+        } else {
+            import_take_one(im, result);
+        }
         import_forget_queued(im);
     } else if (reply->type == REDIS_REPLY_ERROR && im->queue_error == NULL) {
         im->queue_error = reply;
@@ -491,6 +552,7 @@ int import_run(struct import *im)
 {
     im->acknowledged_ms = clock_now_ms();
     im->heard_ms = im->acknowledged_ms;
+    im->window.is_staging = im->transfer.client.uses_once;
     while (!import_is_done(im)) {
         if (!conn_is_open(&im->transfer.client.conn)) {
             import_connect(im);
@@ -501,6 +563,7 @@ int import_run(struct import *im)
         /* Skipping most of an RDB file takes long, and is no outage. */
         im->acknowledged_ms += clock_now_ms() - before_ms;
         if (conn_is_open(&im->transfer.client.conn)) {
+            import_seal(im);
             import_write(im);
         }
         if (conn_is_open(&im->transfer.client.conn) && !import_is_done(im)) {

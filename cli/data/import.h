@@ -12,7 +12,11 @@
  * - Ctrl-C: take the outstanding replies within IMPORT_DRAIN_MS.
  * Sending a command twice is safe: it is idempotent, and the window never has
  * two commands on one key (window.h). A collection is sent as upload.h says;
- * its pieces are alone in the window. */
+ * its pieces are alone in the window.
+ *
+ * A copy on a lost connection can still arrive after a later record of its key.
+ * To make it harmless, records are sent in batches with a token (once.h). After
+ * the first refused batch, they are sent one by one. */
 #ifndef CLI_DATA_IMPORT_H
 #define CLI_DATA_IMPORT_H
 

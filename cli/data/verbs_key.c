@@ -22,6 +22,7 @@ static int call(const struct invocation *in, const struct request *command,
     struct err_info info = {0, ""};
     client_init(&client, &in->endpoints, in->options.direct);
     client.db = in->options.db;
+    client.uses_once = !in->options.no_once;
     int code = client_call(&client, client_kind_of(command->args[0]), command,
                            verb_deadline_ms(in), reply, &info);
     client_close(&client);

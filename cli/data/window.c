@@ -9,6 +9,9 @@
 
 enum { WINDOW_HEAD_MAX = 96 };
 
+#define MULTI "*1\r\n$5\r\nMULTI\r\n"
+#define EXEC "*1\r\n$4\r\nEXEC\r\n"
+
 static void list_init(struct window_list *list)
 {
     list->first = NULL;
@@ -60,6 +63,7 @@ static size_t window_bucket(const struct window *w, const char *key,
 int window_init(struct window *w, size_t n_items_max, size_t bytes_max)
 {
     memset(w, 0, sizeof(*w));
+    list_init(&w->staged);
     list_init(&w->unsent);
     list_init(&w->sent);
     list_init(&w->failed);
@@ -76,12 +80,15 @@ int window_init(struct window *w, size_t n_items_max, size_t bytes_max)
 static void list_free(struct window_list *list)
 {
     while (list->first != NULL) {
-        free(list_take(list));
+        struct window_item *item = list_take(list);
+        list_move(list, &item->members);
+        free(item);
     }
 }
 
 void window_close(struct window *w)
 {
+    list_free(&w->staged);
     list_free(&w->unsent);
     list_free(&w->sent);
     list_free(&w->failed);
@@ -114,13 +121,14 @@ static struct window_item *window_add(struct window *w,
     if (item == NULL) {
         return NULL;
     }
+    list_init(&item->members);
     item->key_offset = key_offset;
     item->key_size = record->key_size;
     item->size = size;
     size_t bucket = window_bucket(w, record->key, record->key_size);
     item->hash_next = w->buckets[bucket];
     w->buckets[bucket] = item;
-    list_append(&w->unsent, item);
+    list_append(w->is_staging ? &w->staged : &w->unsent, item);
     w->n_items++;
     w->bytes += size;
     return item;
@@ -185,6 +193,73 @@ int window_push(struct window *w, const struct record *record, uint64_t line,
     item->n_replies = record->n_replies > 0 ? record->n_replies : 1;
     item->offset_after = offset_after;
     return 0;
+}
+
+/* The number of staged items in the next batch, and their bytes. */
+static size_t measure_batch(const struct window *w, size_t *bytes)
+{
+    const struct window_item *item = w->staged.first;
+    size_t n = 0;
+    *bytes = 0;
+    while (item != NULL && n < WINDOW_BATCH_ITEMS &&
+           (n == 0 || *bytes + item->size <= WINDOW_BATCH_BYTES)) {
+        *bytes += item->size;
+        n++;
+        item = item->next;
+    }
+    return n;
+}
+
+bool window_may_seal(const struct window *w)
+{
+    size_t bytes;
+    size_t n = measure_batch(w, &bytes);
+    return n > 0 && (n == WINDOW_BATCH_ITEMS || n < w->staged.n_items ||
+                     w->staged.n_items == w->n_items);
+}
+
+int window_seal(struct window *w, const char *first, size_t first_size)
+{
+    size_t bytes;
+    size_t n = measure_batch(w, &bytes);
+    struct window_item *batch =
+        malloc(sizeof(*batch) + strlen(MULTI EXEC) + first_size + bytes);
+    if (batch == NULL) {
+        return ERR_NOMEM;
+    }
+    *batch =
+        (struct window_item){.line = w->staged.first->line, .n_replies = 3};
+    list_init(&batch->members);
+    char *to = put(put(batch->bytes, MULTI, strlen(MULTI)), first, first_size);
+    while (n-- > 0) {
+        struct window_item *item = list_take(&w->staged);
+        /* Transactions cannot be nested. */
+        to = item->n_replies > 1 ? put(to, item->bytes + strlen(MULTI),
+                                       item->size - strlen(MULTI EXEC))
+                                 : put(to, item->bytes, item->size);
+        batch->n_replies += window_item_commands(item);
+        list_append(&batch->members, item);
+    }
+    batch->size = (size_t)(put(to, EXEC, strlen(EXEC)) - batch->bytes);
+    list_append(&w->unsent, batch);
+    return 0;
+}
+
+void window_end_staging(struct window *w)
+{
+    list_move(&w->unsent, &w->staged);
+    w->is_staging = false;
+}
+
+size_t window_unpack(struct window *w)
+{
+    struct window_item *batch = list_take(&w->sent);
+    size_t n = batch->members.n_items;
+    assert(n > 0);
+    list_move(&batch->members, &w->sent);
+    list_move(&w->sent, &batch->members);
+    free(batch);
+    return n;
 }
 
 int window_parts(const struct window *w, struct iovec *parts, int n_parts)
@@ -263,5 +338,8 @@ uint64_t window_first_line(const struct window *w)
     if (w->sent.first != NULL) {
         return w->sent.first->line;
     }
-    return w->unsent.first != NULL ? w->unsent.first->line : 0;
+    if (w->unsent.first != NULL) {
+        return w->unsent.first->line;
+    }
+    return w->staged.first != NULL ? w->staged.first->line : 0;
 }

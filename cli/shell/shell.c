@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "cli/cluster/credentials.h"
+#include "cli/cluster/traits.h"
 #include "cli/output/text.h"
 #include "cli/output/clock.h"
 #include "cli/verb/command_line.h"
@@ -21,6 +22,7 @@ void shell_init(struct shell *p, const struct invocation *in)
     p->in = in;
     client_init(&p->client, &in->endpoints, in->options.direct);
     p->client.db = in->options.db;
+    p->client.uses_once = !in->options.no_once;
 }
 
 void shell_close(struct shell *p)
@@ -219,7 +221,8 @@ static int call_pinned(struct shell *p, const struct words *w,
 {
     struct request command = {w->n_words, (const char **)w->words, w->sizes};
     bool sent = false;
-    int64_t deadline = clock_now_ms() + verb_timeout_ms(p->in);
+    int64_t deadline = clock_now_ms() + verb_timeout_ms(p->in) +
+                       (p->multi ? 0 : traits_of(&command).wait_ms);
     int rc =
         conn_is_open(&p->client.conn)
             ? conn_call(&p->client.conn, &command, deadline, reply, &sent, info)
@@ -355,6 +358,9 @@ static int inherit(const struct shell *p, struct invocation *in,
     }
     if ((o->seen & OPTION_BIT(DIRECT)) == 0) {
         o->direct = p->in->options.direct;
+    }
+    if ((o->seen & OPTION_BIT(NO_ONCE)) == 0) {
+        o->no_once = p->in->options.no_once;
     }
     if ((o->seen & OPTION_BIT(OUTPUT)) == 0) {
         o->output = p->in->options.output;

@@ -31,6 +31,9 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
     X(DIRECT, "direct", FLAG, direct, NULL, 0, 0,                              \
       "use the first reachable endpoint, even if it is not the leader")        \
     X(DB, "db", COUNT, db, "N", 0, 15, "database to use; default 0")           \
+    X(NO_ONCE, "no-once", FLAG, no_once, NULL, 0, 0,                           \
+      "send writes without ONCE, so that an upgraded cluster can still go "    \
+      "back to 0.2; default: CONCORDKV_NO_ONCE")                               \
     X(RAW, "raw", FLAG, raw, NULL, 0, 0,                                       \
       "print the bytes of the value without a newline")                        \
     X(VALUE_FILE, "value-file", TEXT, value_file, "FILE", 0, 0,                \
@@ -44,8 +47,9 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
     X(WATCH, "watch", FLAG, watch, NULL, 0, 0, "repeat until Ctrl-C")          \
     X(LIMIT, "limit", COUNT, limit, "N", 1, UINT64_MAX,                        \
       "stop after N keys, entries or records")                                 \
-    X(VALUES, "values", FLAG, values, NULL, 0, 0,                              \
-      "print the values too, as `import` reads them")                          \
+    X(VALUES, "values", FLAG, values, NULL, 0, 0, "print the values too")      \
+    X(AFTER, "after", COUNT, after, "REVISION", 1, INT64_MAX,                  \
+      "begin after this revision; default: the present one")                   \
     X(FORMAT, "format", CHOICE, format, "auto|tsv|jsonl|resp|csv|json|aof", 0, \
       0,                                                                       \
       "format of the records; auto: by the content (import), or by the file "  \

@@ -59,8 +59,32 @@ int verb_fail(int code, const char *format, ...)
     return code;
 }
 
+/* Whether it makes a node send more or fewer replies than commands. */
+static bool shifts_replies(const char *command_name, const char *argument)
+{
+    static const char *const names[] = {
+        "SUBSCRIBE",   "PSUBSCRIBE",   "SSUBSCRIBE",
+        "UNSUBSCRIBE", "PUNSUBSCRIBE", "SUNSUBSCRIBE",
+        "MONITOR",     "SYNC",         "PSYNC"};
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        if (strcasecmp(command_name, names[i]) == 0) {
+            return true;
+        }
+    }
+    return strcasecmp(command_name, "CLIENT") == 0 && argument != NULL &&
+           strcasecmp(argument, "REPLY") == 0;
+}
+
 bool verb_refuses(const char *command_name, const char *argument)
 {
+    if (shifts_replies(command_name, argument)) {
+        (void)verb_fail(EXIT_CODE_USAGE,
+                        "%s was not sent, as this program reads one reply for "
+                        "each command; use redis-cli, or 'concordctl watch' "
+                        "for changes of keys",
+                        command_name);
+        return true;
+    }
     if (strcasecmp(command_name, "HELLO") == 0 && argument != NULL &&
         strcmp(argument, "2") != 0) {
         (void)verb_fail(EXIT_CODE_USAGE,

@@ -52,8 +52,8 @@ const struct verb *verb_find(const struct verb_table *table, const char *name);
 int verb_fail(int code, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 /* Report a command that the user must not send with this program, which chooses
- * the node and reads only RESP2. argument: its first, or NULL. Returns whether
- * it is one. */
+ * the node and reads one RESP2 reply for each command. argument: its first, or
+ * NULL. Returns whether it is one. */
 bool verb_refuses(const char *command_name, const char *argument);
 /* Report a failed call to the cluster, with a remedy. Returns code. */
 int verb_fail_call(const struct invocation *in, int code,
@@ -73,6 +73,7 @@ int verb_put(const struct invocation *in);
 int verb_del(const struct invocation *in);
 int verb_incr(const struct invocation *in);
 int verb_scan(const struct invocation *in);
+int verb_watch(const struct invocation *in);
 int verb_exec(const struct invocation *in);
 int verb_shell(const struct invocation *in);
 int verb_import(const struct invocation *in);

@@ -7,6 +7,8 @@ dir=$(mktemp -d)
 port=$((12000 + $$ % 8000))
 cluster=$dir/cluster
 export CONCORDKV_ELECTION_TIMEOUT_MS=2000 # a busy machine causes no election
+# A token that expires would change the state between two checks of its hash.
+export CONCORDKV_NO_ONCE=yes
 finish() {
     code=$?
     trap - EXIT

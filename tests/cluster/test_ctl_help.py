@@ -25,6 +25,7 @@ STORY = [
     ('local up', f'^status page: http://127.0.0.1:{PORT + 6}/$'), ('wait-healthy', ''),
     ('exec', '^OK$'), ('get', '^hello$'),
     ('put', '^OK$'), ('incr', '^-5$'), ('mget', 'hello'), ('scan', '^session:17\talice$'),
+    ('watch', 'following revision'),
     ('del', '^2$'), ('import', 'imported 1 '), ('export', 'exported 2 '), ('status', 'leader'),
     ('stats', 'WRITES/S'), ('leader', r'^127.0.0.1:\d+$'), ('leader transfer', '^ *2 '),
     ('compact', 'SNAPSHOT'), ('backup', ''), ('verify', ''), ...,
@@ -83,7 +84,7 @@ class Examples(unittest.TestCase):
     def run_line(self, line, pattern=''):
         process, log = self.start(line)
         codes = [0]
-        if re.search('--watch|--follow', line):
+        if re.search('[- ]watch|--follow', line):
             self.wait_text(log, pattern or '.')
             process.send_signal(signal.SIGINT)
             codes.append(128 + signal.SIGINT)

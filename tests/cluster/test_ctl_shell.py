@@ -64,6 +64,11 @@ class Shell(unittest.TestCase):
         for command in 'SELECT 3', 'multi', 'WATCH k':
             self.assertIn('no effect', self.ctl(f'exec {command}', USAGE))
 
+    def test_subscription_is_rejected_and_shifts_no_reply(self):
+        for command in 'SUBSCRIBE a b', 'psubscribe a* b*', 'SSUBSCRIBE a', 'UNSUBSCRIBE a b':
+            self.assertIn('redis-cli', self.ctl(f'exec {command}', USAGE))
+            self.assertRegex(self.shell(f'{command}; echo x', USAGE), 'redis-cli.*\n"x"\n')
+
     def test_exec_info_has_lines_on_a_terminal(self):
         ours, theirs = pty.openpty()
         self.addCleanup(os.close, ours)

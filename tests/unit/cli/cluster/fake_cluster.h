@@ -7,6 +7,7 @@
  *
  * The nodes share one store, as if replication were instant. Commands other
  * than INFO are counted over all nodes; a fault occurs once, at such a count.
+ * A transaction counts as one, its EXEC.
  * Include it in one file of a program only. */
 #ifndef TESTS_UNIT_CLI_CLUSTER_FAKE_CLUSTER_H
 #define TESTS_UNIT_CLI_CLUSTER_FAKE_CLUSTER_H
@@ -31,6 +32,7 @@ enum {
     FAKE_KEYS = 20000, /* keys are "k0" .. */
     FAKE_FAULTS_MAX = 64,
     FAKE_REPLY_MAX = 16384,
+    FAKE_TOKENS_MAX = 128,
     FAKE_CONNS_MAX = 4096,
     FAKE_POLL_US = 1500
 };
@@ -46,6 +48,7 @@ enum fake_fault {
     FAKE_CLUSTERDOWN,
     FAKE_NOSPACE,
     FAKE_REFUSE,
+    FAKE_OLD_NODE, /* a node of the cluster lacks ONCE */
     FAKE_GARBAGE,
     FAKE_INTERRUPT /* Ctrl-C for the whole process */
 };
@@ -56,6 +59,8 @@ struct fake_conn {
     redisReader *reader;
     char *out; /* replies that are not sent yet */
     size_t out_size, out_capacity;
+    redisReply **queue; /* from MULTI on */
+    size_t n_queued, queue_capacity;
 };
 
 struct fake_cluster {
@@ -70,6 +75,15 @@ struct fake_cluster {
     int selected;                  /* by the last SELECT */
     bool knows_expiry;             /* PEXPIRETIME is known */
     enum fake_fault lasting_fault; /* of each command without another */
+    const char *once_error;        /* the reply to each ONCE; NULL: it works */
+    struct {
+        char text[40];
+        long long keep_ms;
+        char reply[FAKE_REPLY_MAX / 8];
+    } tokens[FAKE_TOKENS_MAX];
+    size_t n_tokens;
+    uint64_t n_sets; /* that were executed */
+    const struct fake_conn *serving;
     uint64_t n_lost_cursors;
     uint64_t n_commands;
     uint64_t n_infos;
@@ -91,6 +105,13 @@ static void fake_init(void)
     fake.term = 1;
 }
 
+static void fake_clear_queue(struct fake_conn *conn)
+{
+    while (conn->n_queued > 0) {
+        freeReplyObject(conn->queue[--conn->n_queued]);
+    }
+}
+
 static void fake_disconnect(struct fake_conn *conn)
 {
     if (conn->fd >= 0) {
@@ -98,6 +119,8 @@ static void fake_disconnect(struct fake_conn *conn)
         conn->fd = -1;
         redisReaderFree(conn->reader);
         free(conn->out);
+        fake_clear_queue(conn);
+        free(conn->queue);
     }
 }
 
@@ -215,9 +238,7 @@ static int fake_dbsize(char *out, size_t size)
     return snprintf(out, size, ":%d\r\n", n);
 }
 
-/* Execute a command and write the reply to out. */
-static int fake_apply(int node, const redisReply *command, char *out,
-                      size_t size)
+static int fake_run(int node, const redisReply *command, char *out, size_t size)
 {
     const char *name = command->element[0]->str;
     if (strcmp(name, "DBSIZE") == 0) {
@@ -237,6 +258,7 @@ static int fake_apply(int node, const redisReply *command, char *out,
     int at = atoi(key + 1);
     assert(at >= 0 && at < FAKE_KEYS);
     if (strcmp(name, "SET") == 0) {
+        fake.n_sets++;
         snprintf(fake.values[at], sizeof(fake.values[at]), "%s",
                  command->element[2]->str);
         return snprintf(out, size, "+OK\r\n");
@@ -256,6 +278,45 @@ static int fake_apply(int node, const redisReply *command, char *out,
         return snprintf(out, size, ":%d\r\n", at % 3 == 0 ? 1000 + at : -1);
     }
     return snprintf(out, size, "-ERR unknown command\r\n");
+}
+
+/* Execute a command and write the reply to out. A transaction must begin with
+ * ONCE token PX ms. */
+static int fake_apply(int node, const redisReply *command, char *out,
+                      size_t size)
+{
+    const struct fake_conn *conn = fake.serving;
+    const redisReply *once = conn->n_queued > 0 ? conn->queue[1] : command;
+    size_t at = 0;
+    int n;
+    if (strcmp(once->element[0]->str, "ONCE") != 0) {
+        return fake_run(node, command, out, size);
+    }
+    if (fake.once_error != NULL) {
+        return snprintf(out, size, "-%s\r\n", fake.once_error);
+    }
+    for (; at < fake.n_tokens; at++) {
+        if (strcmp(fake.tokens[at].text, once->element[1]->str) == 0) {
+            return snprintf(out, size, "%s", fake.tokens[at].reply);
+        }
+    }
+    if (conn->n_queued == 0) {
+        redisReply inner = {.elements = once->elements - 4,
+                            .element = once->element + 4};
+        n = fake_run(node, &inner, out, size);
+    } else {
+        n = snprintf(out, size, "*%zu\r\n+OK\r\n", conn->n_queued - 1);
+    }
+    for (size_t i = 2; i < conn->n_queued; i++) {
+        n += fake_run(node, conn->queue[i], out + n, size - (size_t)n);
+    }
+    assert(at < FAKE_TOKENS_MAX && (size_t)n < sizeof(fake.tokens[at].reply));
+    snprintf(fake.tokens[at].text, sizeof(fake.tokens[at].text), "%s",
+             once->element[1]->str);
+    fake.tokens[at].keep_ms = atoll(once->element[3]->str);
+    memcpy(fake.tokens[at].reply, out, (size_t)n);
+    fake.n_tokens++;
+    return n;
 }
 
 static enum fake_fault fake_take_fault(void)
@@ -313,6 +374,9 @@ static int fake_command(int node, const redisReply *command, char *out,
     case FAKE_REFUSE:
         n = snprintf(out, size, "-ERR value too large\r\n");
         break;
+    case FAKE_OLD_NODE:
+        n = snprintf(out, size, "-ERR a node runs an older version\r\n");
+        break;
     case FAKE_GARBAGE:
         n = snprintf(out, size, "nonsense\r\n");
         break;
@@ -324,19 +388,34 @@ static int fake_command(int node, const redisReply *command, char *out,
     return n;
 }
 
-static void fake_serve_one(struct fake_conn *conn, const redisReply *command)
+/* Takes ownership of the command. */
+static void fake_serve_one(struct fake_conn *conn, redisReply *command)
 {
+    const char *name = command->element[0]->str;
     int rc = array_reserve(&conn->out, &conn->out_capacity,
                            conn->out_size + FAKE_REPLY_MAX, 1);
     assert(rc == 0);
     char *out = conn->out + conn->out_size;
-    if (!fake.down[conn->node] && !fake.hung[conn->node]) {
+    bool serves = !fake.down[conn->node] && !fake.hung[conn->node];
+    fake.serving = conn;
+    if (serves && strcmp(name, "EXEC") != 0 &&
+        (conn->n_queued > 0 || strcmp(name, "MULTI") == 0)) {
+        rc = array_reserve(&conn->queue, &conn->queue_capacity,
+                           conn->n_queued + 1, sizeof(redisReply *));
+        assert(rc == 0);
+        conn->queue[conn->n_queued++] = command;
+        conn->out_size += (size_t)snprintf(out, FAKE_REPLY_MAX, "+QUEUED\r\n");
+        return;
+    }
+    if (serves) {
         conn->out_size +=
-            (size_t)(strcmp(command->element[0]->str, "INFO") == 0
+            (size_t)(strcmp(name, "INFO") == 0
                          ? fake_info(conn->node, out, FAKE_REPLY_MAX)
                          : fake_command(conn->node, command, out,
                                         FAKE_REPLY_MAX));
     }
+    fake_clear_queue(conn);
+    freeReplyObject(command);
 }
 
 /* Answer the commands that have arrived. */
@@ -351,7 +430,6 @@ static void fake_serve(struct fake_conn *conn)
     while (redisReaderGetReply(conn->reader, &command) == REDIS_OK &&
            command != NULL) {
         fake_serve_one(conn, command);
-        freeReplyObject(command);
     }
     ssize_t n_sent = conn->out_size == 0 ? 0
                                          : send(conn->fd, conn->out,

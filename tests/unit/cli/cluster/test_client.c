@@ -223,6 +223,120 @@ static void test_client_call_read_succeeds_after_any_failure(void **state)
     assert_int_equal(fake.n_commands, 6);
 }
 
+static void test_client_write_with_token_takes_effect_once(void **state)
+{
+    static const enum fake_fault faults[] = {
+        FAKE_DIE_BEFORE,   FAKE_DIE_AFTER,       FAKE_DIE_IN_REPLY, FAKE_HANG,
+        FAKE_UNKNOWN_LOST, FAKE_UNKNOWN_APPLIED, FAKE_GARBAGE};
+    redisReply *reply;
+    for (size_t i = 0; i < sizeof(faults) / sizeof(faults[0]); i++) {
+        teardown(state);
+        setup(state);
+        client.uses_once = true;
+        fake_add_fault(1, faults[i]);
+        fake_add_fault(2, FAKE_UNKNOWN_APPLIED);
+        assert_int_equal(call(CLIENT_WRITE, "INCRBY", "k0", "7", 10000, &reply),
+                         0);
+        assert_int_equal(reply->integer, 7);
+        freeReplyObject(reply);
+        assert_true(fake.tokens[0].keep_ms > 10000);
+        assert_int_equal(incr(10000), 0);
+        assert_int_equal(fake.number, 8);
+        assert_int_equal(fake.n_tokens, 2);
+    }
+}
+
+static void test_client_write_that_takes_no_token_is_sent_plainly(void **state)
+{
+    static const char *const errors[] = {
+        "ERR unknown command 'ONCE'", "ERR a node runs an older version",
+        "ERR the reply is too long for ONCE", "OOM command not allowed"};
+    (void)state;
+    client.uses_once = true;
+    for (int i = 0; i < 4; i++) {
+        fake.once_error = errors[i];
+        assert_int_equal(incr(5000), 0);
+        assert_int_equal(fake.number, i + 1);
+    }
+    /* The plain write is not repeated. */
+    fake_add_fault(fake.n_commands + 2, FAKE_UNKNOWN_APPLIED);
+    assert_int_equal(incr(5000), EXIT_CODE_UNKNOWN);
+    assert_int_equal(fake.number, 5);
+}
+
+static void
+test_client_refusal_after_a_doubtful_try_decides_nothing(void **state)
+{
+    static const enum fake_fault faults[] = {FAKE_OLD_NODE, FAKE_NOSPACE,
+                                             FAKE_CLUSTERDOWN};
+    (void)state;
+    client.uses_once = true;
+    for (int i = 0; i < 3; i++) {
+        fake_add_fault(fake.n_commands + 1, FAKE_UNKNOWN_APPLIED);
+        fake_add_fault(fake.n_commands + 2, faults[i]);
+        assert_int_equal(incr(5000), 0);
+        fake_add_fault(fake.n_commands + 1, FAKE_UNKNOWN_APPLIED);
+        fake.lasting_fault = faults[i];
+        assert_int_equal(incr(1000), EXIT_CODE_UNKNOWN);
+        fake.lasting_fault = FAKE_NO_FAULT;
+        assert_int_equal(fake.number, 2 * i + 2);
+    }
+}
+
+static void test_client_stored_error_is_final(void **state)
+{
+    (void)state;
+    client.uses_once = true;
+    fake_add_fault(1, FAKE_DIE_AFTER);
+    fake_add_fault(2, FAKE_REFUSE);
+    assert_int_equal(incr(5000), EXIT_CODE_REFUSED);
+}
+
+static void test_client_doubtful_write_without_cluster_is_unknown(void **state)
+{
+    (void)state;
+    client.uses_once = true;
+    fake.down[0] = fake.down[2] = true;
+    fake_add_fault(1, FAKE_DIE_AFTER);
+    assert_int_equal(incr(1000), EXIT_CODE_UNKNOWN);
+}
+
+/* How long the client waits for a node that hangs, with a timeout of 3 s. */
+static int64_t wait_for(int n_args, const char **args, int code)
+{
+    struct request command = {n_args, args, NULL};
+    int64_t begin_ms = clock_now_ms();
+    redisReply *reply = NULL;
+    memset(fake.hung, 0, sizeof(fake.hung));
+    fake_add_fault(fake.n_commands + 1, FAKE_HANG);
+    fake_add_fault(fake.n_commands + 2, FAKE_REFUSE);
+    client.direct = true;
+    assert_int_equal(client_call(&client, client_kind_of(args[0]), &command,
+                                 begin_ms + 3000, &reply, &info),
+                     code);
+    return clock_now_ms() - begin_ms;
+}
+
+static void test_client_blocking_command_is_awaited_and_repeated(void **state)
+{
+    const char *read[] = {"XREAD", "BLOCK", "20000", "STREAMS", "s", "5-0"};
+    const char *changes[] = {"CHANGES", "p", "AFTER", "1", "BLOCK", "20000"};
+    const char *pop[] = {"BLPOP", "q", "0"};
+    (void)state;
+    client.uses_once = true;
+    assert_in_range(wait_for(6, read, EXIT_CODE_REFUSED), 20000, 26000);
+    assert_in_range(wait_for(6, changes, EXIT_CODE_REFUSED), 20000, 26000);
+    assert_in_range(wait_for(3, pop, EXIT_CODE_REFUSED), 30000, 33000);
+}
+
+static void test_client_read_from_now_is_not_repeated(void **state)
+{
+    const char *read[] = {"XREAD", "BLOCK", "20000", "STREAMS", "s", "$"};
+    (void)state;
+    assert_in_range(wait_for(6, read, EXIT_CODE_UNREACHABLE), 20000, 26000);
+    assert_int_equal(fake.n_commands, 1);
+}
+
 static void test_client_classify_uses_the_first_word(void **state)
 {
     (void)state;
@@ -281,6 +395,24 @@ int main(void)
             test_client_call_read_succeeds_after_any_failure, setup, teardown),
         cmocka_unit_test_setup_teardown(
             test_client_classify_uses_the_first_word, setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            test_client_write_with_token_takes_effect_once, setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            test_client_write_that_takes_no_token_is_sent_plainly, setup,
+            teardown),
+        cmocka_unit_test_setup_teardown(
+            test_client_refusal_after_a_doubtful_try_decides_nothing, setup,
+            teardown),
+        cmocka_unit_test_setup_teardown(test_client_stored_error_is_final,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            test_client_doubtful_write_without_cluster_is_unknown, setup,
+            teardown),
+        cmocka_unit_test_setup_teardown(
+            test_client_blocking_command_is_awaited_and_repeated, setup,
+            teardown),
+        cmocka_unit_test_setup_teardown(
+            test_client_read_from_now_is_not_repeated, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

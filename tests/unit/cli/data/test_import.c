@@ -258,6 +258,69 @@ static void test_import_refusal_before_other_errors_is_reported(void **state)
     end();
 }
 
+static void test_import_with_tokens_executes_each_record_once(void **state)
+{
+    (void)state;
+    static const enum fake_fault faults[] = {
+        FAKE_DIE_BEFORE,      FAKE_DIE_AFTER,   FAKE_HANG,   FAKE_UNKNOWN_LOST,
+        FAKE_UNKNOWN_APPLIED, FAKE_CLUSTERDOWN, FAKE_NOSPACE};
+    for (size_t i = 0; i < sizeof(faults) / sizeof(faults[0]); i++) {
+        begin(300, 64);
+        im.transfer.client.uses_once = true;
+        fake_add_fault(5, faults[i]);
+        import_run(&im);
+        check_complete(300);
+        assert_int_equal(im.transfer.n_outages, 1);
+        assert_int_equal(fake.n_sets, n_lines(300));
+        assert_true(fake.tokens[0].keep_ms > im.transfer.timeout_ms);
+        end();
+    }
+}
+
+static void test_import_many_records_share_a_token(void **state)
+{
+    (void)state;
+    begin(0, 1024);
+    for (int i = 0; i < 10000; i++) {
+        dprintf(input, "k%d\tv\n", i);
+    }
+    lseek(input, 0, SEEK_SET);
+    im.transfer.client.uses_once = true;
+    fake_add_fault(7, FAKE_UNKNOWN_APPLIED);
+    fake_add_fault(20, FAKE_DIE_AFTER);
+    assert_int_equal(import_run(&im), 0);
+    assert_int_equal(im.transfer.n_records, 10000);
+    assert_int_equal(fake.n_sets, 10000);
+    assert_in_range(fake.n_tokens, 10000 / WINDOW_BATCH_ITEMS, 10000 / 200);
+    end();
+}
+
+static void test_import_refused_token_is_no_failure(void **state)
+{
+    (void)state;
+    begin(300, 64);
+    im.transfer.client.uses_once = true;
+    fake_add_fault(3, FAKE_OLD_NODE);
+    import_run(&im);
+    check_complete(300);
+    assert_int_equal(im.transfer.n_outages, 0);
+    assert_int_equal(fake.n_tokens, 2);
+    end();
+}
+
+static void test_import_refused_batch_names_its_record(void **state)
+{
+    (void)state;
+    begin(9, 64);
+    im.transfer.client.uses_once = true;
+    fake_add_fault(1, FAKE_REFUSE);
+    fake_add_fault(1 + 4, FAKE_REFUSE);
+    assert_int_equal(import_run(&im), EXIT_CODE_REFUSED);
+    assert_non_null(strstr(im.transfer.info.message, "line 4,"));
+    assert_int_equal(import_resume_line(&im), 4);
+    end();
+}
+
 /* Last, because the signal's flag remains set. */
 static void test_import_interrupted_reads_outstanding_replies(void **state)
 {
@@ -291,6 +354,10 @@ int main(void)
         cmocka_unit_test(
             test_import_disk_that_was_full_earlier_is_not_reported),
         cmocka_unit_test(test_import_refusal_before_other_errors_is_reported),
+        cmocka_unit_test(test_import_with_tokens_executes_each_record_once),
+        cmocka_unit_test(test_import_many_records_share_a_token),
+        cmocka_unit_test(test_import_refused_token_is_no_failure),
+        cmocka_unit_test(test_import_refused_batch_names_its_record),
         cmocka_unit_test(test_import_interrupted_reads_outstanding_replies),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,217 @@
+/* One command of a client, with all its tries; see client.h. */
+#include "cli/cluster/client.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "cli/cluster/once.h"
+#include "cli/cluster/traits.h"
+#include "cli/output/clock.h"
+
+enum {
+    /* Instead of an exit code. */
+    TRY_AGAIN = -1,
+    TRY_PLAINLY = -2,
+    /* A write that waits without a limit is sent again after this time, so that
+     * its token need not be kept without a limit. */
+    ENDLESS_TRY_MS = 30000
+};
+
+struct call {
+    struct client *client;
+    enum client_kind kind;
+    const struct request *command;
+    struct traits traits;
+    struct once once;
+    struct request *wrapped; /* with the token; NULL: there is none */
+    bool is_doubtful;        /* a try may have been executed */
+    bool has_failed;
+    int64_t timeout_ms;
+    int64_t deadline_ms;
+};
+
+static void choose_token(struct call *k)
+{
+    int64_t wait_ms = k->traits.wait_ms;
+
+    if (wait_ms == TRAITS_FOREVER_MS) {
+        /* The node of the next try can hang too. */
+        wait_ms = (int64_t)2 * ENDLESS_TRY_MS;
+    }
+    if (k->kind == CLIENT_WRITE && k->client->uses_once &&
+        k->traits.takes_token && wait_ms < ONCE_RETRY_MS_MAX / 2 &&
+        once_init(&k->once, k->timeout_ms + wait_ms)) {
+        k->wrapped = once_wrap(&k->once, k->command);
+    }
+    if (k->wrapped != NULL && k->timeout_ms > ONCE_RETRY_MS_MAX - wait_ms) {
+        k->timeout_ms = ONCE_RETRY_MS_MAX - wait_ms;
+        k->deadline_ms = clock_now_ms() + k->timeout_ms;
+    }
+}
+
+static void drop_token(struct call *k)
+{
+    free(k->wrapped);
+    k->wrapped = NULL;
+}
+
+static bool may_repeat(const struct call *k)
+{
+    return k->kind == CLIENT_READ || k->wrapped != NULL;
+}
+
+/* When to give up the try that begins now. */
+static int64_t try_deadline_ms(const struct call *k)
+{
+    int64_t now = clock_now_ms();
+    int64_t limit = now + CLIENT_READ_TRY_MS;
+
+    if (k->traits.wait_ms == TRAITS_FOREVER_MS && k->wrapped != NULL) {
+        return now + ENDLESS_TRY_MS;
+    }
+    if (!may_repeat(k) || limit > k->deadline_ms) {
+        limit = k->deadline_ms;
+    }
+    return limit + k->traits.wait_ms;
+}
+
+static int take_failure(struct call *k, int rc, bool sent)
+{
+    k->is_doubtful |= sent && k->kind == CLIENT_WRITE;
+    if (rc == ERR_STOPPED) {
+        return EXIT_CODE_INTERRUPTED;
+    }
+    return may_repeat(k) || !sent ? TRY_AGAIN : EXIT_CODE_UNKNOWN;
+}
+
+static int take_error(struct call *k, const redisReply *reply,
+                      struct err_info *why)
+{
+    enum reply_class class = client_classify(reply);
+    enum once_reply once = k->wrapped != NULL
+                               ? once_classify(reply, k->traits.is_script)
+                               : ONCE_RESULT;
+
+    err_escape(why->message, sizeof(why->message), reply->str, reply->len);
+    why->code = ERR_INVALID;
+    if (conn_access_remedy(reply) != NULL) {
+        err_add(why, conn_access_remedy(reply));
+    }
+    if (class == REPLY_UNKNOWN) {
+        k->is_doubtful = k->kind == CLIENT_WRITE;
+        return may_repeat(k) ? TRY_AGAIN : EXIT_CODE_UNKNOWN;
+    }
+    if (class == REPLY_NOT_NOW || (k->is_doubtful && once != ONCE_RESULT)) {
+        return TRY_AGAIN;
+    }
+    k->is_doubtful = false;
+    return once == ONCE_UNFIT ? TRY_PLAINLY : EXIT_CODE_REFUSED;
+}
+
+/* The wait of a blocking command does not count towards the timeout. But a node
+ * without a leader holds each try for some seconds, which must count. */
+static void note_wait(struct call *k, int64_t begin_ms)
+{
+    int64_t now = clock_now_ms();
+
+    if (k->traits.wait_ms > 0 &&
+        (!k->has_failed || now - begin_ms > (int64_t)2 * CLIENT_READ_TRY_MS)) {
+        k->deadline_ms = now + k->timeout_ms;
+    }
+    k->has_failed = true;
+}
+
+/* Send the command on the open connection. Returns an exit code or TRY_*. */
+static int try_call(struct call *k, redisReply **reply, struct err_info *info)
+{
+    struct err_info why = {0, ""};
+    int64_t begin_ms = clock_now_ms();
+    bool sent = false;
+    int code;
+
+    if (!k->is_doubtful && !client_may_send_once(k->client)) {
+        drop_token(k);
+    }
+    int rc = conn_call(&k->client->conn,
+                       k->wrapped != NULL ? k->wrapped : k->command,
+                       try_deadline_ms(k), reply, &sent, &why);
+    if (rc != 0) {
+        code = take_failure(k, rc, sent);
+    } else if (client_classify(*reply) == REPLY_FINE) {
+        k->is_doubtful = false;
+        return EXIT_CODE_OK;
+    } else {
+        code = take_error(k, *reply, &why);
+        freeReplyObject(*reply);
+        *reply = NULL;
+    }
+    if (code == TRY_PLAINLY) {
+        return code;
+    }
+    if (code == TRY_AGAIN && sent && k->traits.reads_from_now) {
+        err_add(&why, "; not repeated, because '$' would skip entries");
+        code = EXIT_CODE_UNREACHABLE;
+    }
+    note_wait(k, begin_ms);
+    client_note_cause(info, &why,
+                      rc == 0 || code >= 0 ? INT64_MAX : k->deadline_ms);
+    /* After a rejection the connection remains usable. */
+    if (code != EXIT_CODE_REFUSED) {
+        client_disconnect(k->client);
+    }
+    return code;
+}
+
+static int try_until_deadline(struct call *k, redisReply **reply,
+                              struct err_info *info)
+{
+    int64_t begin_ms = clock_now_ms();
+
+    for (;;) {
+        int code = client_connect(k->client, k->deadline_ms, info);
+        if (code == EXIT_CODE_OK) {
+            code = try_call(k, reply, info);
+        }
+        if (code == TRY_PLAINLY) {
+            drop_token(k);
+            continue;
+        }
+        if (code != TRY_AGAIN) {
+            return code;
+        }
+        /* A write without time for its reply would have an unknown outcome. */
+        clock_back_off(begin_ms, CLIENT_PAUSE_MS, k->deadline_ms);
+        if (clock_now_ms() + CLIENT_PAUSE_MS >= k->deadline_ms) {
+            return EXIT_CODE_UNREACHABLE;
+        }
+    }
+}
+
+int client_call(struct client *c, enum client_kind kind,
+                const struct request *command, int64_t deadline_ms,
+                redisReply **reply, struct err_info *info)
+{
+    struct call k = {.client = c,
+                     .kind = kind,
+                     .command = command,
+                     .traits = traits_of(command),
+                     .timeout_ms = deadline_ms - clock_now_ms(),
+                     .deadline_ms = deadline_ms};
+
+    choose_token(&k);
+    int code = try_until_deadline(&k, reply, info);
+    drop_token(&k);
+    if (k.is_doubtful) {
+        const struct err_info why = *info;
+        err_set(info, why.code,
+                "the write was sent, but its outcome is unknown: %.300s",
+                why.message);
+        return EXIT_CODE_UNKNOWN;
+    }
+    if (code == EXIT_CODE_OK && strcasecmp(command->args[0], "SELECT") == 0 &&
+        strcmp((*reply)->str, "OK") == 0) {
+        c->db = strtoull(command->args[1], NULL, 10);
+    }
+    return code;
+}
