@@ -130,7 +130,7 @@ def main() -> None:
         parser.error('all numbers must be positive')
     files_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
-    with common.cluster(args.port) as cluster:
+    with common.cluster(args.port, ('--election-timeout-ms', 1000)) as cluster:  # as etcd
         for name in args.parts or parts:
             print(f'\n## {name}\n', flush=True)
             leader = cluster.leader()
