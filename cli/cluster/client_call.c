@@ -22,6 +22,8 @@ struct call {
     struct client *client;
     enum client_kind kind;
     const struct request *command;
+    struct bytes queued; /* if the command is EXEC; else empty */
+    size_t n_queued;
     struct traits traits;
     struct once once;
     struct request *wrapped; /* with the token; NULL: there is none */
@@ -40,7 +42,8 @@ static void choose_token(struct call *k)
         wait_ms = (int64_t)2 * ENDLESS_TRY_MS;
     }
     if (k->kind == CLIENT_WRITE && k->client->uses_once &&
-        k->traits.takes_token && wait_ms < ONCE_RETRY_MS_MAX / 2 &&
+        (k->traits.takes_token || k->n_queued > 0) &&
+        wait_ms < ONCE_RETRY_MS_MAX / 2 &&
         once_init(&k->once, k->timeout_ms + wait_ms)) {
         k->wrapped = once_wrap(&k->once, k->command);
     }
@@ -93,6 +96,10 @@ static int take_error(struct call *k, const redisReply *reply,
                                ? once_classify(reply, k->traits.is_script)
                                : ONCE_RESULT;
 
+    /* No error of a transaction is stored. */
+    if (k->n_queued > 0 && k->wrapped != NULL) {
+        once = ONCE_UNFIT;
+    }
     err_escape(why->message, sizeof(why->message), reply->str, reply->len);
     why->code = ERR_INVALID;
     if (conn_access_remedy(reply) != NULL) {
@@ -122,6 +129,41 @@ static void note_wait(struct call *k, int64_t begin_ms)
     k->has_failed = true;
 }
 
+/* As conn_call, but *sent is about EXEC, and the reply is the first error or
+ * that of EXEC. */
+static int send_transaction(struct call *k, redisReply **reply, bool *sent,
+                            struct err_info *why)
+{
+    const char *multi[] = {"MULTI"};
+    const struct request head[] = {{1, multi, NULL},
+                                   {ONCE_WORDS, k->once.words, NULL}};
+    size_t n_head = k->wrapped != NULL ? 2 : 1;
+    struct conn *conn = &k->client->conn;
+    bool ignored;
+
+    for (size_t i = 0; i <= n_head; i++) {
+        int64_t limit = try_deadline_ms(k);
+        int rc = i < n_head
+                     ? conn_call(conn, &head[i], limit, reply, &ignored, why)
+                     : conn_call_all(conn, k->queued, k->n_queued, limit, reply,
+                                     why);
+        if (rc != 0 || (*reply)->type == REDIS_REPLY_ERROR) {
+            conn_close(conn);
+            return rc;
+        }
+        freeReplyObject(*reply);
+    }
+    int rc = conn_call(conn, k->command, try_deadline_ms(k), reply, sent, why);
+    if (rc == 0 && k->wrapped != NULL && (*reply)->type == REDIS_REPLY_ARRAY &&
+        (*reply)->elements > 0) {
+        redisReply **results = (*reply)->element;
+        freeReplyObject(results[0]); /* that of ONCE */
+        memmove(results, results + 1,
+                --(*reply)->elements * sizeof(redisReply *));
+    }
+    return rc;
+}
+
 /* Send the command on the open connection. Returns an exit code or TRY_*. */
 static int try_call(struct call *k, redisReply **reply, struct err_info *info)
 {
@@ -133,9 +175,11 @@ static int try_call(struct call *k, redisReply **reply, struct err_info *info)
     if (!k->is_doubtful && !client_may_send_once(k->client)) {
         drop_token(k);
     }
-    int rc = conn_call(&k->client->conn,
-                       k->wrapped != NULL ? k->wrapped : k->command,
-                       try_deadline_ms(k), reply, &sent, &why);
+    int rc = k->n_queued > 0
+                 ? send_transaction(k, reply, &sent, &why)
+                 : conn_call(&k->client->conn,
+                             k->wrapped != NULL ? k->wrapped : k->command,
+                             try_deadline_ms(k), reply, &sent, &why);
     if (rc != 0) {
         code = take_failure(k, rc, sent);
     } else if (client_classify(*reply) == REPLY_FINE) {
@@ -188,6 +232,23 @@ static int try_until_deadline(struct call *k, redisReply **reply,
     }
 }
 
+static int run_call(struct call *k, redisReply **reply, struct err_info *info)
+{
+    k->traits = traits_of(k->command);
+    k->timeout_ms = k->deadline_ms - clock_now_ms();
+    choose_token(k);
+    int code = try_until_deadline(k, reply, info);
+    drop_token(k);
+    if (k->is_doubtful) {
+        const struct err_info why = *info;
+        err_set(info, why.code,
+                "the write was sent, but its outcome is unknown: %.300s",
+                why.message);
+        return EXIT_CODE_UNKNOWN;
+    }
+    return code;
+}
+
 int client_call(struct client *c, enum client_kind kind,
                 const struct request *command, int64_t deadline_ms,
                 redisReply **reply, struct err_info *info)
@@ -195,23 +256,28 @@ int client_call(struct client *c, enum client_kind kind,
     struct call k = {.client = c,
                      .kind = kind,
                      .command = command,
-                     .traits = traits_of(command),
-                     .timeout_ms = deadline_ms - clock_now_ms(),
                      .deadline_ms = deadline_ms};
+    int code = run_call(&k, reply, info);
 
-    choose_token(&k);
-    int code = try_until_deadline(&k, reply, info);
-    drop_token(&k);
-    if (k.is_doubtful) {
-        const struct err_info why = *info;
-        err_set(info, why.code,
-                "the write was sent, but its outcome is unknown: %.300s",
-                why.message);
-        return EXIT_CODE_UNKNOWN;
-    }
     if (code == EXIT_CODE_OK && strcasecmp(command->args[0], "SELECT") == 0 &&
         strcmp((*reply)->str, "OK") == 0) {
         c->db = strtoull(command->args[1], NULL, 10);
     }
     return code;
+}
+
+int client_call_transaction(struct client *c, struct bytes commands,
+                            size_t n_commands, int64_t deadline_ms,
+                            redisReply **reply, struct err_info *info)
+{
+    const char *args[] = {"EXEC"};
+    const struct request exec = {1, args, NULL};
+    struct call k = {.client = c,
+                     .kind = CLIENT_WRITE,
+                     .command = &exec,
+                     .queued = commands,
+                     .n_queued = n_commands,
+                     .deadline_ms = deadline_ms};
+
+    return run_call(&k, reply, info);
 }

@@ -149,19 +149,13 @@ static int conn_push(struct conn *c, const char *data, size_t size,
     return 0;
 }
 
-int conn_call(struct conn *c, const struct request *command,
-              int64_t deadline_ms, redisReply **reply, bool *sent,
-              struct err_info *info)
+/* Send encoded commands, and take replies until the last one or an error. */
+static int conn_exchange(struct conn *c, const char *data, size_t size,
+                         size_t n_replies, int64_t deadline_ms,
+                         redisReply **reply, bool *sent, struct err_info *info)
 {
-    char *data = NULL;
-    size_t size = 0;
     size_t offset = 0;
-    *sent = false;
-    *reply = NULL;
-    int rc = conn_encode(command, &data, &size);
-    if (rc != 0) {
-        return conn_fail(c, rc, "cannot send to", "out of memory", info);
-    }
+    int rc = 0;
     while (rc == 0 && *reply == NULL) {
         if (clock_interrupted()) {
             rc =
@@ -171,13 +165,42 @@ int conn_call(struct conn *c, const struct request *command,
         } else {
             rc = conn_push(c, data, size, &offset, deadline_ms, info);
         }
-        if (rc == 0) {
-            rc = conn_take_reply(c, reply, info);
+        while (rc == 0 && (rc = conn_take_reply(c, reply, info)) == 0 &&
+               *reply != NULL && --n_replies > 0 &&
+               (*reply)->type != REDIS_REPLY_ERROR) {
+            freeReplyObject(*reply);
+            *reply = NULL;
         }
     }
     *sent = offset > 0;
+    return rc;
+}
+
+int conn_call(struct conn *c, const struct request *command,
+              int64_t deadline_ms, redisReply **reply, bool *sent,
+              struct err_info *info)
+{
+    char *data = NULL;
+    size_t size = 0;
+    *sent = false;
+    *reply = NULL;
+    int rc = conn_encode(command, &data, &size);
+    if (rc != 0) {
+        return conn_fail(c, rc, "cannot send to", "out of memory", info);
+    }
+    rc = conn_exchange(c, data, size, 1, deadline_ms, reply, sent, info);
     redisFreeCommand(data);
     return rc;
+}
+
+int conn_call_all(struct conn *c, struct bytes commands, size_t n_commands,
+                  int64_t deadline_ms, redisReply **reply,
+                  struct err_info *info)
+{
+    bool sent;
+    *reply = NULL;
+    return conn_exchange(c, (const char *)commands.data, commands.size,
+                         n_commands, deadline_ms, reply, &sent, info);
 }
 
 int conn_ask_info(struct conn *c, int64_t deadline_ms, struct node_info *out,

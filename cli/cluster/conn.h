@@ -16,6 +16,7 @@
 
 #include "cli/verb/endpoint.h"
 #include "cli/cluster/info.h"
+#include "util/byte.h"
 #include "util/err.h"
 
 struct conn {
@@ -71,6 +72,13 @@ int conn_encode(const struct request *command, char **data, size_t *size);
 int conn_call(struct conn *c, const struct request *command,
               int64_t deadline_ms, redisReply **reply, bool *sent,
               struct err_info *info);
+
+/* Send at least one encoded command. *reply is the last one, or the first
+ * error, after which the caller must close the connection. Errors: as
+ * conn_call. */
+int conn_call_all(struct conn *c, struct bytes commands, size_t n_commands,
+                  int64_t deadline_ms, redisReply **reply,
+                  struct err_info *info);
 
 /* Call INFO. Errors: as conn_call; ERR_ACCESS or ERR_PROTOCOL if it is
  * rejected. */

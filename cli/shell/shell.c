@@ -28,6 +28,7 @@ void shell_init(struct shell *p, const struct invocation *in)
 void shell_close(struct shell *p)
 {
     client_close(&p->client);
+    shell_queue_clear(&p->queue);
 }
 
 /* ---- transactions ---------------------------------------------------------*/
@@ -53,6 +54,7 @@ static void end_transaction(struct shell *p)
     p->multi = false;
     p->watching = false;
     p->aborted = false;
+    shell_queue_clear(&p->queue);
 }
 
 /* The node drops a transaction with its connection. */
@@ -228,6 +230,9 @@ static int call_pinned(struct shell *p, const struct words *w,
             ? conn_call(&p->client.conn, &command, deadline, reply, &sent, info)
             : err_set(info, ERR_IO, "the connection is lost");
     if (rc == 0) {
+        if (p->multi) {
+            shell_queue_add(&p->queue, &command, *reply);
+        }
         return EXIT_CODE_OK;
     }
     /* Between WATCH and MULTI, a write is executed at once. */
@@ -250,6 +255,37 @@ static int call_pinned(struct shell *p, const struct words *w,
         err_add(info, "; the transaction was not executed; begin it again");
     }
     return unknown ? EXIT_CODE_UNKNOWN : EXIT_CODE_UNREACHABLE;
+}
+
+static bool execs_with_token(const struct shell *p, const struct words *w)
+{
+    return is_named(w, "EXEC") && w->n_words == 1 && !p->watching &&
+           conn_is_open(&p->client.conn) && client_may_send_once(&p->client) &&
+           shell_queue_takes_token(&p->queue);
+}
+
+/* The token must come first, but only now is it known to fit. */
+static int exec_with_token(struct shell *p, redisReply **reply,
+                           struct err_info *info)
+{
+    const char *args[] = {"DISCARD"};
+    struct request discard = {1, args, NULL};
+    struct bytes commands = {buffer_data(&p->queue.commands),
+                             buffer_size(&p->queue.commands)};
+    bool sent;
+    if (conn_call(&p->client.conn, &discard,
+                  clock_now_ms() + CLIENT_READ_TRY_MS, reply, &sent,
+                  info) != 0 ||
+        (*reply)->type != REDIS_REPLY_STATUS) {
+        client_disconnect(&p->client);
+    }
+    freeReplyObject(*reply);
+    *reply = NULL;
+    int code = client_call_transaction(
+        &p->client, commands, p->queue.n_commands,
+        clock_now_ms() + verb_timeout_ms(p->in), reply, info);
+    end_transaction(p);
+    return code;
 }
 
 static int call(struct shell *p, const struct words *w, redisReply **reply,
@@ -281,8 +317,9 @@ static int run_command(struct shell *p, const struct words *w)
     }
     bool pinned = in_transaction(p);
     int64_t begin = clock_now_ms();
-    int code =
-        pinned ? call_pinned(p, w, &reply, &info) : call(p, w, &reply, &info);
+    int code = execs_with_token(p, w) ? exec_with_token(p, &reply, &info)
+               : pinned               ? call_pinned(p, w, &reply, &info)
+                                      : call(p, w, &reply, &info);
     int64_t took = clock_now_ms() - begin;
     if (code == EXIT_CODE_REFUSED) {
         printf("(error) %s\n", info.message);

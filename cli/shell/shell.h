@@ -8,11 +8,14 @@
  *
  * A transaction runs completely or not at all. If its connection is lost, or
  * one of its lines cannot be queued, it is aborted: commands are refused until
- * EXEC or DISCARD, so that its remaining lines do not run one by one. */
+ * EXEC or DISCARD, so that its remaining lines do not run one by one. At EXEC,
+ * one without WATCH is discarded and sent again with a token, if it can take
+ * one. */
 #ifndef CLI_SHELL_SHELL_H
 #define CLI_SHELL_SHELL_H
 
 #include "cli/cluster/client.h"
+#include "cli/shell/queue.h"
 #include "cli/verb/words.h"
 #include "cli/verb/verb.h"
 
@@ -28,6 +31,7 @@ struct shell {
     bool multi;    /* between MULTI and EXEC */
     bool watching; /* after WATCH */
     bool aborted;  /* the transaction of multi or watching */
+    struct shell_queue queue;
     uint64_t db_after_exec;
     bool quit;
     int code; /* exit code of the last failure */

@@ -77,7 +77,7 @@ class Once(unittest.TestCase):
 
     def test_no_once_sends_no_token(self):
         for line, data in ('put a 1', None), ('import', 'a\t1\n'), ('shell', 'del a\nincr b\n'), \
-                ('shell', 'put a 1\n'):
+                ('shell', 'put a 1\n'), ('shell', 'multi\nincr b\nexec\n'):
             before = self.n_tokens()
             ctl(f'{line} --no-once {PATIENT}', data=data)
             ctl(f'{line} {PATIENT}', data=data, CONCORDKV_NO_ONCE='yes')
@@ -89,6 +89,9 @@ class Once(unittest.TestCase):
     def test_reply_that_no_token_holds_is_returned(self):
         ctl(f'put big --value-file - {PATIENT}', data='v' * (2 << 20))
         self.assertEqual(len(ctl(f'exec {PATIENT} GETDEL big')), (2 << 20) + 1)
+        ctl(f'put big --value-file - {PATIENT}', data='v' * (2 << 20))
+        self.assertRegex(ctl(f'shell {PATIENT}', data='multi\ngetdel big\nincr t\nexec\n')[-100:],
+                         r'vv"\n2\) \(integer\) 1\n')
 
     def test_watch_escapes_bytes_and_ends_with_a_revision(self):
         watch = f'watch w: --values --limit 1 --after {self.revision()} {PATIENT}'

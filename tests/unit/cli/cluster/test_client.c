@@ -283,6 +283,25 @@ test_client_refusal_after_a_doubtful_try_decides_nothing(void **state)
     }
 }
 
+static void test_client_transaction_with_token_takes_effect_once(void **state)
+{
+#define INCRBY "*3\r\n$6\r\nINCRBY\r\n$2\r\nk0\r\n$1\r\n5\r\n"
+    struct bytes commands = bytes_of(INCRBY INCRBY);
+    redisReply *reply = NULL;
+    (void)state;
+    client.uses_once = true;
+    fake_add_fault(1, FAKE_DIE_AFTER);
+    fake_add_fault(2, FAKE_OLD_NODE);
+    assert_int_equal(client_call_transaction(&client, commands, 2,
+                                             clock_now_ms() + 5000, &reply,
+                                             &info),
+                     0);
+    assert_int_equal(reply->elements, 2);
+    assert_int_equal(reply->element[0]->integer, 5);
+    assert_int_equal(fake.number, 10);
+    freeReplyObject(reply);
+}
+
 static void test_client_stored_error_is_final(void **state)
 {
     (void)state;
@@ -413,6 +432,9 @@ int main(void)
             teardown),
         cmocka_unit_test_setup_teardown(
             test_client_read_from_now_is_not_repeated, setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            test_client_transaction_with_token_takes_effect_once, setup,
+            teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
