@@ -63,26 +63,52 @@ static int ask_page(struct watch *w, struct client *client, int64_t deadline_ms,
                        &w->info);
 }
 
-/* Ask each member for the page, and keep the connection to one that has it. */
+/* Ask each member for the page, and keep the connection to one that has it.
+ * Returns OK, NOT_FOUND if all have refused, or UNREACHABLE. */
 static int ask_members(struct watch *w, redisReply **reply)
 {
     static struct cluster_view view; /* large */
     static struct client other;      /* likewise */
     struct endpoint_list one = {.n_items = 1};
+    bool all_refuse = true;
 
     cluster_view_ask(&view, &w->in->endpoints, CLIENT_PROBE_MS);
-    for (size_t i = 0; i < view.n_nodes && !clock_interrupted(); i++) {
-        one.items[0] = view.nodes[i].endpoint;
+    for (size_t i = 0; i < view.n_nodes; i++) {
+        const struct cluster_node *node = &view.nodes[i];
+        one.items[0] = node->endpoint;
         client_init(&other, &one, true);
         other.db = w->client.db;
-        if (ask_page(w, &other, clock_now_ms() + CLIENT_READ_TRY_MS, reply) ==
-            EXIT_CODE_OK) {
+        int code =
+            ask_page(w, &other, clock_now_ms() + CLIENT_READ_TRY_MS, reply);
+        if (code == EXIT_CODE_OK) {
             client_adopt(&w->client, &other.conn, &other.info);
-            return EXIT_CODE_OK;
+            return code;
         }
         client_close(&other);
+        all_refuse &= code == EXIT_CODE_REFUSED && node->reachable &&
+                      node->info.n_members <= view.n_nodes;
     }
-    return clock_interrupted() ? EXIT_CODE_INTERRUPTED : EXIT_CODE_NOT_FOUND;
+    return all_refuse ? EXIT_CODE_NOT_FOUND : EXIT_CODE_UNREACHABLE;
+}
+
+/* A member that does not answer may have the page when it returns. */
+static int search_page(struct watch *w, redisReply **reply)
+{
+    int64_t deadline_ms = verb_deadline_ms(w->in);
+
+    for (;;) {
+        int code = ask_members(w, reply);
+        if (code != EXIT_CODE_UNREACHABLE) {
+            return code;
+        }
+        clock_pause(CLIENT_PROBE_MS, deadline_ms);
+        if (clock_interrupted()) {
+            return EXIT_CODE_INTERRUPTED;
+        }
+        if (clock_now_ms() >= deadline_ms) {
+            return EXIT_CODE_NOT_FOUND;
+        }
+    }
 }
 
 /* [revision, event, key] or [revision, event, key, value] */
@@ -159,7 +185,7 @@ static int follow_page(struct watch *w)
 
     if (code == EXIT_CODE_REFUSED &&
         bytes_starts(bytes_of(w->info.message), bytes_of("COMPACTED "))) {
-        code = ask_members(w, &reply);
+        code = search_page(w, &reply);
     }
     if (code == EXIT_CODE_OK && !is_page(reply)) {
         code = fail_reply(w, "CHANGES");
