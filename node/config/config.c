@@ -86,9 +86,9 @@ static bool is_of_kubernetes(const char *name)
 
 static bool is_of_concordctl(const char *name)
 {
-    static const char *const names[] = {"endpoints", "binary", "user",
-                                        "password",  "cacert", "cert",
-                                        "key",       "server", "tls-name"};
+    static const char *const names[] = {
+        "endpoints", "binary", "user",   "password", "cacert",
+        "cert",      "key",    "server", "tls-name", "no-once"};
 
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         if (strcmp(name, names[i]) == 0) {

@@ -142,7 +142,9 @@ static void test_cost_slow_readers_is_limited(void **state)
         still = now > most ? 0 : still + 1;
         most = now > most ? now : most;
         reply = cluster_ask(&cluster, r, "INCR bystander");
-        assert_int_equal(reply->type, REDIS_REPLY_INTEGER);
+        if (reply->type != REDIS_REPLY_INTEGER) {
+            cluster_fail(&cluster, "INCR bystander: %s", reply->str);
+        }
         freeReplyObject(reply);
         cluster_sleep_ms(100);
     }
