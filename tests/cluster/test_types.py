@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """The five types of collections in DUMP, RESTORE and the verbs of concordctl,
 on one node beside a real Redis. Arguments: concordctl concordkv."""
+import itertools
 import json
 import os
 import random
@@ -245,9 +246,9 @@ class Types(unittest.TestCase):
     def test_lost_replies_double_nothing(self):
         data = self.ctl('export', '--match', 'list:[bs]*', port=self.redis_port)
         wanted = {key: self.wanted[key] for key in (b'list:big', b'list:small')}
-        for cut in range(1, 7):
+        for cut, mode in itertools.product(range(1, 7), ('--no-once=no', '--no-once')):
             proxy = Cutter(self.port, {cut, cut + 3})
-            self.ctl('import', '--direct', data=data, port=proxy.port)
+            self.ctl('import', '--direct', mode, data=data, port=proxy.port)
             self.assertGreater(proxy.count, cut)
             self.assert_equal(contents(self.node), wanted)
 
