@@ -85,7 +85,7 @@ class Unreliable(socketserver.StreamRequestHandler):
         while head := self.rfile.readline():
             words = [self.rfile.readline() and self.rfile.readline().strip()
                      for _ in range(int(head[1:]))]
-            reply = b'+OK'
+            reply = b'$11\r\nrole:master' if words[0] == b'INFO' else b'+OK'
             if b'SET' in words:
                 tries.append(words)
                 reply = failures.pop(0) if failures else reply
