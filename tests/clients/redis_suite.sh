@@ -68,7 +68,11 @@ run_unit() {
 for unit; do
     address=${REDIS_PORT:-$("$CTL" leader --address --endpoints "$ENDPOINTS")}
     : >"$log.end"
-    run_unit "$unit" "${address##*:}"
+    port=${address##*:}
+    memory=$(redis-cli -p "$port" config get maxmemory | tail -n 1)
+    run_unit "$unit" "$port"
+    # A test that fails can leave a limit of 1 byte.
+    redis-cli -p "$port" config set maxmemory "$memory" >/dev/null
     awk -v unit="$unit" -v table="$DIR/table" '
         { n[$1]++ }
         $1 == "@err" || $1 == "@setup" { print unit ": " substr($0, length($1) + 2) }
