@@ -25,6 +25,7 @@ struct eval_host {
     bool is_over_memory;  /* commands that add data are refused */
     /* A request that adds data is refused if store_memory grows by more. */
     uint64_t growth_max;
+    const bool *is_cancelled; /* `pace` then fails, and no script is at fault */
 };
 
 struct eval;

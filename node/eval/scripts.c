@@ -257,7 +257,7 @@ static void eval(struct eval *e, const struct command *c, uint32_t argc,
         has_source) {
         sources_keep(e, sha, source, false);
     }
-    if (e->is_late) {
+    if (e->is_late && !*e->request.host->is_cancelled) {
         note_slow(e, sha);
     }
     env->db = db;

@@ -81,7 +81,8 @@ static bool try_and_replace(struct replica *r, size_t i,
                                                   r->options.script_timeout_ms,
                                    .memory_max = proposals_memory_max(r),
                                    .is_over_memory = replica_is_over_memory(r),
-                                   .growth_max = proposals_growth_max(r)};
+                                   .growth_max = proposals_growth_max(r),
+                                   .is_cancelled = &t->cancelled};
     struct effects effects;
     bool more;
     env->events = r->events.listeners != NULL

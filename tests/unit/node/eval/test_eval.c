@@ -21,7 +21,7 @@ struct fixture {
     struct buffer reply;
     const char *user, *token;
     uint64_t now_ms, fingerprint;
-    bool resp3;
+    bool resp3, is_cancelled;
     uint64_t request_id, n_paces_left, n_published;
     uint32_t n_effects; /* of the last entry */
 };
@@ -52,13 +52,14 @@ static uint64_t publish(void *ctx, struct bytes channel, struct bytes message,
 static int setup(void **state)
 {
     static struct fixture f;
-    f = (struct fixture){.eval = eval_new(),
-                         .host = {&f, pace, log_text, 0, 0, false, UINT64_MAX},
-                         .events = {.ctx = &f, .publish = publish},
-                         .user = "",
-                         .token = "",
-                         .now_ms = 1700000000000,
-                         .n_paces_left = UINT64_MAX};
+    f = (struct fixture){
+        .eval = eval_new(),
+        .host = {&f, pace, log_text, 0, 0, false, UINT64_MAX, &f.is_cancelled},
+        .events = {.ctx = &f, .publish = publish},
+        .user = "",
+        .token = "",
+        .now_ms = 1700000000000,
+        .n_paces_left = UINT64_MAX};
     *state = &f;
     return store_new(&f.store);
 }
@@ -356,6 +357,19 @@ static void test_eval_slow_script_is_refused_in_the_queue(void **state)
     check_eval(f, "for i = 1, 1e5 do end", "$-1");
 }
 
+static void test_eval_cancelled_script_runs_again(void **state)
+{
+    struct fixture *f = *state;
+
+    f->host.deadline_ms = f->now_ms + 1000;
+    f->n_paces_left = 100;
+    f->is_cancelled = true;
+    check_eval(f, "for i = 1, 1e5 do end", "-ERR");
+    f->n_paces_left = UINT64_MAX;
+    f->is_cancelled = false;
+    check_eval(f, "for i = 1, 1e5 do end", "$-1");
+}
+
 static void test_eval_full_memory_lets_a_queue_drain(void **state)
 {
     static const char take[] = "return redis.call('set', 'lease', "
@@ -523,6 +537,7 @@ int main(void)
         TEST(test_eval_cannot_flush_or_swap),
         TEST(test_eval_limit_undoes_all_writes),
         TEST(test_eval_slow_script_is_refused_in_the_queue),
+        TEST(test_eval_cancelled_script_runs_again),
         TEST(test_eval_full_memory_lets_a_queue_drain),
         TEST(test_eval_generated_scripts_are_bounded),
         TEST(test_eval_has_the_rights_of_its_user),
