@@ -1,8 +1,7 @@
 /* CHANGES: a linearizable read of the feed (feed.h), which may wait.
  *
  * A watcher that waits is found by the start of its prefix. It has seen all
- * that matches, so it can skip what the feed drops meanwhile: a quiet prefix
- * never gets -COMPACTED.
+ * that matches, so it can skip what the feed drops meanwhile.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_CHANGES_H

@@ -102,6 +102,9 @@ static bool prepare_trial(struct session *session,
             return false;
         }
         q->trial = once_trial_new(session, &once);
+        if (q->trial != NULL) { /* so that it differs from a single command */
+            once_add_command(q->trial, command, 1, argv);
+        }
         return true;
     }
     if ((command->flags & COMMAND_TRIAL) != 0 && q->trial == NULL) {

@@ -222,6 +222,16 @@ static void test_once_fingerprint_is_stable(void **state)
     assert_true(last_trial(n).fingerprint != want);
 }
 
+static void test_once_transaction_differs_from_its_command(void **state)
+{
+    struct node *n = open_leader(state);
+    uint64_t single;
+    submit(n->a, "ONCE t INCR k");
+    single = last_trial(n).fingerprint;
+    pipeline(n->a, "MULTI", "ONCE t", "INCR k", "EXEC");
+    assert_true(last_trial(n).fingerprint != single);
+}
+
 static void test_once_is_checked_like_its_command(void **state)
 {
     static const char *const refused[] = {
@@ -260,6 +270,7 @@ int main(void)
         TEST(test_changes_watcher_ends_with_its_node_or_client),
         TEST(test_changes_leave_out_what_the_user_may_not_read),
         TEST(test_once_fingerprint_is_stable),
+        TEST(test_once_transaction_differs_from_its_command),
         TEST(test_once_is_checked_like_its_command),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
