@@ -27,6 +27,10 @@ enum {
     GROWTH_MAX = 4 * 1024 * 1024,
     CPU_MS_MAX = 2000,
     LOOP_CPU_MS_MAX = 50,
+    /* A million arguments, or a large name, need up to 50 ms on an idle
+       machine, and more while other tests share its caches. This is a third of
+       the election timeout. */
+    CASE_LOOP_CPU_MS_MAX = 100,
     N_TRIES = 10,
     RESIDENT_MAX = 320 * 1024 * 1024
 };
@@ -370,11 +374,12 @@ static struct costs measure(const struct row *c,
 static void check(const struct row *c, void (*send)(const struct row *),
                   struct costs *most)
 {
+    uint64_t loop_ms_max =
+        send == send_case ? CASE_LOOP_CPU_MS_MAX : LOOP_CPU_MS_MAX;
     for (unsigned i = 0; i < N_TRIES; i++) {
         struct costs k = measure(c, send);
-        if (is_release
-                ? k.cpu_ms <= CPU_MS_MAX && k.loop_cpu_ms <= LOOP_CPU_MS_MAX
-                : k.cpu_ms <= 10 * CPU_MS_MAX) {
+        if (is_release ? k.cpu_ms <= CPU_MS_MAX && k.loop_cpu_ms <= loop_ms_max
+                       : k.cpu_ms <= 10 * CPU_MS_MAX) {
             raise_to(&most->cpu_ms, k.cpu_ms);
             raise_to(&most->loop_cpu_ms, k.loop_cpu_ms);
             raise_to(&most->loop_ms, k.loop_ms);
