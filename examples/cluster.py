@@ -2,6 +2,7 @@
 # mypy: disable-error-code=import, allow-untyped-calls
 import logging
 import os
+import re
 import time
 from collections import deque
 from operator import methodcaller
@@ -40,8 +41,9 @@ def connect(address: str) -> Any:
 def is_transient(error: Exception) -> bool:
     if isinstance(error, redis.AuthenticationError):
         return False
+    # In a pipeline, redis-py puts the failed command before the error.
     return (isinstance(error, (redis.ConnectionError, redis.TimeoutError, ClusterDownError))
-            or str(error).startswith(('UNKNOWN', 'CLUSTERDOWN')))
+            or re.search('(^|caused error: )(UNKNOWN|CLUSTERDOWN)', str(error)) is not None)
 
 
 class Cluster:
