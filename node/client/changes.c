@@ -204,6 +204,7 @@ static void poll_watcher(struct operation *o)
 
     if (is_due(w)) {
         wake(w, newest > 0 ? newest - 1 : 0);
+        operation_due(o, UINT64_MAX); /* it may have to wait for the store */
     } else if (w->due_ms != 0) {
         operation_due(o, w->due_ms);
     }

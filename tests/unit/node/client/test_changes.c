@@ -183,6 +183,19 @@ static void test_changes_watcher_ends_with_its_node_or_client(void **state)
     expect_prefix(n->a, "-CLUSTERDOWN this node has not followed");
 }
 
+static void
+test_changes_timeout_waits_for_a_snapshot_without_timer(void **state)
+{
+    struct node *n = open_revised(state, 0);
+    ask(n->a, line_with("CHANGES p: AFTER", 0, "BLOCK 10"), "");
+    n->replica.loading = true;
+    pass(n, 30);
+    assert_true(service_deadline_ms(n->service) > n->now_ms);
+    n->replica.loading = false;
+    pass(n, 1);
+    expect_words(n->a, "0");
+}
+
 static void test_changes_leave_out_what_the_user_may_not_read(void **state)
 {
     struct node *n = open_revised(state, 0);
@@ -268,6 +281,7 @@ int main(void)
         TEST(test_changes_outside_the_history_are_refused),
         TEST(test_changes_quiet_prefix_outlasts_the_history),
         TEST(test_changes_watcher_ends_with_its_node_or_client),
+        TEST(test_changes_timeout_waits_for_a_snapshot_without_timer),
         TEST(test_changes_leave_out_what_the_user_may_not_read),
         TEST(test_once_fingerprint_is_stable),
         TEST(test_once_transaction_differs_from_its_command),
