@@ -41,8 +41,8 @@ static void put_number(struct buffer *out, uint64_t number)
 
 void effect_put(struct buffer *out, const struct effect *e)
 {
-    uint8_t head =
-        (uint8_t)(e->kind | (e->resp3 ? FLAG_RESP3 : 0) | e->db << DB_SHIFT);
+    uint8_t head = (uint8_t)(e->kind | (e->resp3 ? FLAG_RESP3 : 0) |
+                             (unsigned)e->db << DB_SHIFT);
 
     buffer_append(out, &head, 1);
     if (e->kind == EFFECT_COMMAND) {
