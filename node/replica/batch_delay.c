@@ -9,7 +9,7 @@ enum {
     REWARD = 4 /* for a delay that has filled its batch */
 };
 
-static void raise_peak(struct batch_delay *d, uint64_t n_outstanding)
+void batch_delay_raise_peak(struct batch_delay *d, uint64_t n_outstanding)
 {
     uint64_t peak = n_outstanding * PEAK_UNIT;
     if (peak > d->peak) {
@@ -28,7 +28,7 @@ void batch_delay_update(struct batch_delay *d, const struct node_io *io,
     bool has_waited = batch_delay_waits(d);
     uint64_t n_wanted, now_us;
 
-    raise_peak(d, n_outstanding);
+    batch_delay_raise_peak(d, n_outstanding);
     n_wanted = d->peak * 3 / 4 / PEAK_UNIT;
     d->check_ms = 0;
     if (d->debt > DEBT_MAX || n_batch >= n_wanted ||
@@ -50,7 +50,7 @@ void batch_delay_update(struct batch_delay *d, const struct node_io *io,
                               now_us - d->grown_us >= LIMIT_US / 2)) {
         d->debt += BATCH_DELAY_PENALTY;
         d->peak = 0; /* the load may have changed */
-        raise_peak(d, n_outstanding);
+        batch_delay_raise_peak(d, n_outstanding);
     }
 }
 

@@ -40,6 +40,8 @@ struct batch_delay {
  * n_outstanding adds those of earlier batches that are not complete. */
 void batch_delay_update(struct batch_delay *d, const struct node_io *io,
                         uint64_t n_batch, uint64_t n_outstanding);
+/* In its place, while the batch cannot start for another reason. */
+void batch_delay_raise_peak(struct batch_delay *d, uint64_t n_outstanding);
 bool batch_delay_waits(const struct batch_delay *d);
 /* The batch has started, whether it should wait or not. */
 void batch_delay_end(struct batch_delay *d);

@@ -441,7 +441,11 @@ void proposals_submit(struct replica *r, bool force)
         return; /* during a transfer libraft refuses submits */
     }
     if (!force) {
-        if ((p->n_untried > 0 && !trial_is_possible(r)) || should_wait(r)) {
+        if (p->n_untried > 0 && !trial_is_possible(r)) {
+            batch_delay_raise_peak(&p->delay, n_outstanding(r));
+            return;
+        }
+        if (should_wait(r)) {
             return;
         }
         if (p->n_untried > 0) {
