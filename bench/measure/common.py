@@ -1,5 +1,6 @@
 """What the scripts of this folder share: a cluster of three nodes, requests to it,
 load from redis-benchmark, and tables. Every failure ends the script."""
+import argparse
 import contextlib
 import csv
 import datetime
@@ -12,7 +13,7 @@ import sys
 import tempfile
 import time
 from pathlib import Path
-from typing import Callable, Iterator, Optional, Sequence
+from typing import Callable, Iterable, Iterator, Optional, Sequence
 
 ROOT = Path(__file__).resolve().parents[2]
 BUILD = ROOT / 'build/release'
@@ -30,6 +31,31 @@ def run(*words: object) -> str:
                                        timeout=TIMEOUT_S).strip()
     except (OSError, subprocess.SubprocessError) as error:
         sys.exit(str(error))
+
+
+def parts_parser(description: Optional[str], default: str,
+                 *numbers: tuple[str, int, str]) -> argparse.ArgumentParser:
+    """A command line of parts, and of positive numbers: (option, default, meaning)."""
+    def positive(text: str) -> int:
+        if not text.isdecimal() or int(text) < 1:
+            raise argparse.ArgumentTypeError(f'{text!r} is not a positive number')
+        return int(text)
+    parser = argparse.ArgumentParser(
+        description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument('parts', nargs='*', metavar='PART', help=f'default: {default}')
+    for option, value, meaning in numbers:
+        parser.add_argument(f'--{option}', type=positive, default=value, metavar='N',
+                            help=f'{meaning} (default {value})')
+    return parser
+
+
+def parse_parts(parser: argparse.ArgumentParser, parts: Iterable[str]) -> argparse.Namespace:
+    """Also lets Ctrl-C end the script with a message."""
+    signal.signal(signal.SIGINT, lambda *_: sys.exit('interrupted'))
+    args = parser.parse_args()
+    if unknown := set(args.parts) - set(parts):
+        parser.error(f'no part {min(unknown)}; choose from {", ".join(parts)}')
+    return args
 
 
 def build_load(name: str) -> Path:
@@ -119,6 +145,15 @@ class Cluster:
         address = self.ctl('leader', '--address')
         return next(node for node in self.nodes if node.address == address)
 
+    @contextlib.contextmanager
+    def steady_leader(self) -> Iterator[Node]:
+        """Yield the leader; an election before the end of the block is a failure."""
+        leader = self.leader()
+        term = number(leader, 'raft_term')
+        yield leader
+        if number(leader, 'raft_term') != term:
+            sys.exit('the leader has changed, so these results are invalid; run it again')
+
 
 @contextlib.contextmanager
 def cluster(port: int, options: Words = (), client_options: Words = (), *,
@@ -153,6 +188,42 @@ def cluster(port: int, options: Words = (), client_options: Words = (), *,
                 print(*node.log.read_text().splitlines()[-3:], sep='\n', file=sys.stderr)
             raise
         yield made
+
+
+def number(server: Server, field: str) -> int:
+    return int(server.info()[field])
+
+
+def answers(server: Server) -> bool:
+    with contextlib.suppress(ConnectionError):
+        return 'PONG' in server.call((b'PING',))
+    return False
+
+
+@contextlib.contextmanager
+def redis(port: int) -> Iterator[Server]:
+    # The package redis-tools has the same program under another name.
+    program = shutil.which('redis-server') or shutil.which('redis-check-rdb')
+    if program is None:
+        sys.exit('redis-server is missing: run scripts/install-deps bench')
+    server = Server(f'127.0.0.1:{port}')
+    with tempfile.TemporaryDirectory(prefix='concordkv-bench-') as folder:
+        process = subprocess.Popen(
+            ['redis-server', '--bind', server.host, '--port', server.port, '--dir', folder,
+             '--appendonly', 'yes', '--appendfsync', 'always', '--save', '',
+             '--auto-aof-rewrite-percentage', '0'], executable=program, stdout=subprocess.DEVNULL)
+        try:
+            wait(lambda: process.poll() is not None or answers(server), 'answer of Redis')
+            if process.poll() is not None or number(server, 'process_id') != process.pid:
+                sys.exit(f'redis-server did not start; is port {port} in use?')
+            yield server
+        finally:
+            process.kill()
+            process.wait()
+
+
+def a_follower(cluster: Cluster, leader: Node) -> Node:
+    return next(node for node in cluster.nodes if node is not leader)
 
 
 def redis_benchmark(node: Server, *options: object) -> dict[str, float]:

@@ -18,17 +18,14 @@ import argparse
 import contextlib
 import itertools
 import random
-import shutil
 import statistics
-import subprocess
 import sys
-import tempfile
 import time
 from pathlib import Path
-from typing import Callable, Iterable, Iterator, Sequence
+from typing import Callable, Iterable, Sequence
 
 import common
-from common import Node, Server, Table, events, wait
+from common import Node, Server, Table, a_follower, answers, events, number, redis, wait
 
 KEYS = 100000  # different keys, fields or members in the part `speed`
 RANDOM = '__rand_int__'
@@ -43,38 +40,6 @@ Command = Sequence[bytes]
 
 def mib(n_bytes: float) -> str:
     return f'{n_bytes / 2**20:.2f}'
-
-
-def number(server: Server, field: str) -> int:
-    return int(server.info()[field])
-
-
-def answers(server: Server) -> bool:
-    with contextlib.suppress(ConnectionError):
-        return 'PONG' in server.call((b'PING',))
-    return False
-
-
-@contextlib.contextmanager
-def redis(port: int) -> Iterator[Server]:
-    # The package redis-tools has the same program under another name.
-    program = shutil.which('redis-server') or shutil.which('redis-check-rdb')
-    if program is None:
-        sys.exit('redis-server is missing: run scripts/install-deps bench')
-    server = Server(f'127.0.0.1:{port}')
-    with tempfile.TemporaryDirectory(prefix='concordkv-bench-') as folder:
-        process = subprocess.Popen(
-            ['redis-server', '--bind', server.host, '--port', server.port, '--dir', folder,
-             '--appendonly', 'yes', '--appendfsync', 'always', '--save', '',
-             '--auto-aof-rewrite-percentage', '0'], executable=program, stdout=subprocess.DEVNULL)
-        try:
-            wait(lambda: process.poll() is not None or answers(server), 'answer of Redis')
-            if process.poll() is not None or number(server, 'process_id') != process.pid:
-                sys.exit(f'redis-server did not start; is port {port} in use?')
-            yield server
-        finally:
-            process.kill()
-            process.wait()
 
 
 def send(server: Server, commands: Iterable[Command], batch: int = 1000) -> None:
@@ -101,10 +66,6 @@ def snapshot(node: Node) -> None:
     index = number(node, 'raft_applied_index')
     node.call((b'CONCORDKV', b'COMPACT'))
     wait(lambda: any(e['index'] >= index for e in events(node, 'snapshot_taken')), 'snapshot')
-
-
-def a_follower(cluster: common.Cluster, leader: Node) -> Node:
-    return next(node for node in cluster.nodes if node is not leader)
 
 
 def speed(args: argparse.Namespace) -> None:
@@ -307,21 +268,14 @@ def queue(args: argparse.Namespace) -> None:
 
 def main() -> None:
     parts = {part.__name__: part for part in (speed, memory, delta, queue, large)}
-    parser = argparse.ArgumentParser(
-        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument('parts', nargs='*', metavar='PART', help='default: all but large')
-    for option, default, meaning in (
-            ('elements', 1000000, 'size of the collections'),
-            ('requests', 30000, 'requests of one turn in speed'),
-            ('rounds', 3, 'turns of each server in speed'),
-            ('seconds', 40, 'duration of each queue'), ('port', 17961, 'first of seven ports')):
-        parser.add_argument(f'--{option}', type=int, default=default, metavar='N',
-                            help=f'{meaning} (default {default})')
-    args = parser.parse_args()
-    if unknown := set(args.parts) - set(parts):
-        parser.error(f'no part {min(unknown)}; choose from {", ".join(parts)}')
-    if min(args.requests, args.rounds, args.seconds) < 1 or args.elements < 10000:
-        parser.error('--elements must be at least 10000, and other numbers positive')
+    parser = common.parts_parser(
+        __doc__, 'all but large', ('elements', 1000000, 'size of the collections'),
+        ('requests', 30000, 'requests of one turn in speed'),
+        ('rounds', 3, 'turns of each server in speed'),
+        ('seconds', 40, 'duration of each queue'), ('port', 17961, 'first of seven ports'))
+    args = common.parse_parts(parser, parts)
+    if args.elements < 10000:
+        parser.error('--elements must be at least 10000')
     random.seed(1)
     for name in args.parts or (name for name in parts if name != 'large'):
         print(f'\n## {name}\n', flush=True)

@@ -23,8 +23,7 @@ import time
 from typing import NamedTuple
 
 import common
-from common import Server, Table, wait
-from data_types import a_follower, number, redis
+from common import Server, Table, a_follower, number, redis, wait
 
 N_CLIENTS = 50
 IDLE_S = 3
@@ -114,19 +113,10 @@ def waiting(args: argparse.Namespace, servers: Servers) -> None:
 
 def main() -> None:
     parts = {part.__name__: part for part in (locks, delivery, waiting)}
-    parser = argparse.ArgumentParser(
-        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument('parts', nargs='*', metavar='PART', help='default: all')
-    for option, default, meaning in (
-            ('rounds', 5, 'turns of each server'), ('waiters', 10000, 'clients in waiting'),
-            ('port', 17971, 'first of seven ports')):
-        parser.add_argument(f'--{option}', type=int, default=default, metavar='N',
-                            help=f'{meaning} (default {default})')
-    args = parser.parse_args()
-    if unknown := set(args.parts) - set(parts):
-        parser.error(f'no part {min(unknown)}; choose from {", ".join(parts)}')
-    if min(args.rounds, args.waiters, args.port) < 1:
-        parser.error('all numbers must be positive')
+    parser = common.parts_parser(
+        __doc__, 'all', ('rounds', 5, 'turns of each server'),
+        ('waiters', 10000, 'clients in waiting'), ('port', 17971, 'first of seven ports'))
+    args = common.parse_parts(parser, parts)
     max_clients = args.waiters + 4 * N_CLIENTS
     files_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     if files_max < max_clients + 1000:
@@ -138,14 +128,9 @@ def main() -> None:
         other.call((b'CONFIG', b'SET', b'maxclients', b'%d' % max_clients))
         for name in args.parts or parts:
             print(f'\n## {name}\n', flush=True)
-            leader = cluster.leader()
-            parts[name](args, Servers(other, leader, a_follower(cluster, leader)))
-            if cluster.leader() is not leader:
-                sys.exit('the leader has changed, so these results are invalid; run it again')
+            with cluster.steady_leader() as leader:
+                parts[name](args, Servers(other, leader, a_follower(cluster, leader)))
 
 
 if __name__ == '__main__':
-    try:
-        main()
-    except KeyboardInterrupt:
-        sys.exit('interrupted')
+    main()

@@ -116,31 +116,17 @@ def once(args: argparse.Namespace, cluster: common.Cluster) -> None:
 
 def main() -> None:
     parts = {part.__name__: part for part in (watch, once)}
-    parser = argparse.ArgumentParser(
-        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument('parts', nargs='*', metavar='PART', help='default: all')
-    parser.add_argument('--rounds', type=int, default=3, metavar='N',
-                        help='turns in watch; once has 2 N - 1 (default 3)')
-    parser.add_argument('--port', type=int, default=17951, metavar='N',
-                        help='first of twelve ports (default 17951)')
-    args = parser.parse_args()
-    if unknown := set(args.parts) - set(parts):
-        parser.error(f'no part {min(unknown)}; choose from {", ".join(parts)}')
-    if min(args.rounds, args.port) < 1:
-        parser.error('all numbers must be positive')
+    args = common.parse_parts(common.parts_parser(
+        __doc__, 'all', ('rounds', 3, 'turns in watch; once has 2 N - 1'),
+        ('port', 17951, 'first of twelve ports')), parts)
     files_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
     with common.cluster(args.port, ('--election-timeout-ms', 1000)) as cluster:  # as etcd
         for name in args.parts or parts:
             print(f'\n## {name}\n', flush=True)
-            leader = cluster.leader()
-            parts[name](args, cluster)
-            if cluster.leader() is not leader:
-                sys.exit('the leader has changed, so these results are invalid; run it again')
+            with cluster.steady_leader():
+                parts[name](args, cluster)
 
 
 if __name__ == '__main__':
-    try:
-        main()
-    except KeyboardInterrupt:
-        sys.exit('interrupted')
+    main()
