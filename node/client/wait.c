@@ -5,7 +5,7 @@
  * node asks it in its current term, once for all waiting sessions, and repeats
  * this while any session waits.
  *
- * The target is a commit index that the leader had after WAIT began. It covers
+ * The target is an index that the leader gave after WAIT began. It covers
  * all writes of the session, because they were answered before. It may cover
  * writes of other sessions, so the reply is never too early. For a session that
  * has not written, the target is index 1.
@@ -33,6 +33,7 @@ struct wait {
     struct operation operation;
     int64_t n_wanted, n_reached;
     uint64_t index; /* target index; 0: not known yet */
+    uint64_t term;  /* in which the leader gave it */
     bool wrote;
     uint64_t after_id; /* use only results of requests with a higher id */
     uint64_t deadline_ms;
@@ -51,8 +52,10 @@ static void learn(struct operation *o, uint64_t commit, const uint64_t *match,
                   unsigned n)
 {
     struct wait *w = wait_of(o);
+    uint64_t term = replica_term(o->request->core->replica);
     int64_t n_reached = 0;
-    if (w->index == 0) {
+    if (w->term != term) { /* the log of a new leader may be shorter */
+        w->term = term;
         w->index = w->wrote ? commit : 1;
     }
     for (unsigned i = 0; i < n; i++) {

@@ -342,6 +342,33 @@ void driver_receive(struct replica *r, struct raft_message *message)
     driver_step(r, &event);
 }
 
+/* If this log has an entry of the leader's term at `commit`, it equals the
+ * leader's up to that index (Log Matching). The leader could send an empty
+ * AppendEntries anchored there: stepping one raises the commit index now
+ * instead of at the next heartbeat. */
+void driver_learn_commit(struct replica *r, uint64_t term, uint64_t commit)
+{
+    struct raft_message m;
+    uint64_t leader = replica_leader(r);
+    if (r->failed || r->install.active || commit <= r->apply.commit ||
+        leader == 0 || raft_state(&r->raft) != RAFT_FOLLOWER ||
+        term != raft_current_term(&r->raft) ||
+        raftlog_term(r->log, commit) != term) {
+        return;
+    }
+    memset(&m, 0, sizeof m);
+    m.type = RAFT_APPEND_ENTRIES;
+    m.server_id = leader;
+    m.server_address = "";
+    m.append_entries.term = term;
+    m.append_entries.prev_log_index = commit;
+    m.append_entries.prev_log_term = term;
+    m.append_entries.leader_commit = commit;
+    outbound_mute(r, true); /* the leader expects no answer */
+    driver_receive(r, &m);
+    outbound_mute(r, false);
+}
+
 /* ---- progress of the log ---- */
 
 /* libraft would shut down if it were notified as candidate. While a snapshot is
@@ -370,6 +397,7 @@ void driver_log_progress(void *replica)
     }
     outbound_send_deferred(r);
     report_persisted(r);
+    early_commit_persisted(r);
     leader_loss_persisted(r);
     snapshots_log_progress(r->snapshots);
     voting_check(r);
@@ -472,6 +500,7 @@ static void tick(struct replica *r, uint64_t now)
     apply_committed(r);
     leader_transfer_tick(r);
     voting_tick(r);
+    pulse_tick(r);
     expiry_tick(r);
     snapshots_tick(r->snapshots);
     repair_tick(r);

@@ -34,6 +34,9 @@ void driver_init(struct replica *r);
  * SUBMIT or TRANSFER was refused; any other error is fatal. */
 int driver_step(struct replica *r, struct raft_event *event);
 void driver_receive(struct replica *r, struct raft_message *message);
+/* As follower: the log of the leader of `term` is committed through `commit`.
+ * Ignored unless that is the current term, and this log has the entry. */
+void driver_learn_commit(struct replica *r, uint64_t term, uint64_t commit);
 /* As leader that accepts proposals: append an entry without effect. */
 void driver_submit_barrier(struct replica *r);
 /* raftlog_io.progress: pass on what the log has completed. */

@@ -15,6 +15,7 @@ void health_received(struct replica *r, const struct wire_message *m)
     struct replica_peer *peer = replica_find_peer(r, m->from);
 
     if (peer != NULL && peer->connected) {
+        peer->health.known = true;
         peer->health.ready = m->as.health.ready;
         peer->health.full = m->as.health.space_bytes != UINT64_MAX;
         peer->health.space_bytes = m->as.health.space_bytes;

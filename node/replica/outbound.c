@@ -28,6 +28,7 @@ static bool needs_hard_state(const struct wire_frame *frame)
     switch ((enum wire_type)frame->head[0]) {
     case WIRE_READ_INDEX:
     case WIRE_READ_INDEX_RESULT:
+    case WIRE_PERSISTED:
     case WIRE_FORWARD:
     case WIRE_FORWARD_RESULT:
         return false;

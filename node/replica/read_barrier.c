@@ -3,7 +3,7 @@
  * confirmed read stays valid when leadership changes. A read in a round fails
  * if term, role or leader differ from those at its start.
  *
- * Leader: flush records the commit index and sends PING to the other voters,
+ * Leader: flush records the visible index and sends PING to the other voters,
  * to spare ones less often.
  * Others: flush sends READ_INDEX to the leader. The index in its result is
  * passed to `learned`.
@@ -20,6 +20,8 @@
  * - A higher term: the rounds fail.
  * - No entry of the leader's term is committed: the queue waits (Raft paper,
  *   section 8).
+ * - The index is not committed, and its leader is replaced: the reads run once
+ *   an entry of a later term is applied.
  * - No majority answers: libraft steps down after an election timeout. */
 #include "node/replica/read_barrier.h"
 
@@ -75,8 +77,7 @@ struct read_barrier {
     struct read_batch *queued;
     struct batch_delay delay; /* of queued */
     struct rounds rounds;
-    struct read_list confirmed; /* indexes ascend */
-    uint64_t confirmed_index;   /* of the last */
+    struct read_list confirmed;
     struct read_batches batches;
     bool closing;
     size_t n_waiting; /* reads */
@@ -173,7 +174,8 @@ static void send_result(struct read_barrier *b, const struct asker *asker,
 {
     struct wire_message m;
     memset(&m, 0, sizeof m);
-    m.type = WIRE_READ_INDEX_RESULT;
+    m.type = index > b->node.commit_index(b->node.ctx) ? WIRE_PERSISTED
+                                                       : WIRE_READ_INDEX_RESULT;
     m.from = b->self_id;
     m.as.read_index.id = asker->id;
     m.as.read_index.term = b->node.term(b->node.ctx);
@@ -219,19 +221,16 @@ static void measure_trip(struct read_barrier *b, const struct read_batch *batch)
     }
 }
 
-/* The round of a batch has ended. */
-static void confirm(struct read_barrier *b, struct read_batch *batch)
+/* The round of a batch has ended. Its askers get only a committed index. */
+static void confirm(struct read_barrier *b, struct read_batch *batch,
+                    uint64_t term)
 {
     b->rounds.n--;
-    batch->term = b->rounds.term;
+    batch->term = term;
     batch->settle = batch->settle && b->rounds.leading;
-    if (!batch->settle) {
+    if (!batch->settle && batch->index <= b->node.commit_index(b->node.ctx)) {
         answer_askers(b, batch, batch->index, 0);
     }
-    if (b->confirmed.first != NULL && batch->index < b->confirmed_index) {
-        batch->index = b->confirmed_index;
-    }
-    b->confirmed_index = batch->index;
     read_list_append(&b->confirmed, batch);
 }
 
@@ -252,7 +251,8 @@ void read_barrier_applied(struct read_barrier *b)
 {
     struct read_batch **at = &b->confirmed.first;
     uint64_t applied = b->node.applied_index(b->node.ctx);
-    while (*at != NULL && (*at)->index <= applied) {
+    uint64_t term = b->node.applied_term(b->node.ctx);
+    while (*at != NULL && ((*at)->index <= applied || (*at)->term < term)) {
         struct read_batch *batch = *at;
         if (!is_settled(b, batch)) {
             at = &batch->next;
@@ -327,7 +327,7 @@ static void confirm_led(struct read_barrier *b)
         struct read_batch *batch = read_list_remove(l, &l->first);
         b->rounds.confirmed = batch->sequence;
         measure_trip(b, batch);
-        confirm(b, batch);
+        confirm(b, batch, b->rounds.term);
         any = true;
     }
     if (any) {
@@ -424,7 +424,7 @@ static void start(struct read_barrier *b, struct read_batch *batch,
     batch->sequence = ++b->sequence;
     batch->started_ms = r->started_ms;
     batch->started_us = r->started_us;
-    batch->index = n->commit_index(n->ctx);
+    batch->index = leading ? n->visible_index(n->ctx) : 0;
     batch->clock_ms = leading ? n->clock_ms(n->ctx) : 0;
     read_list_append(&r->list, batch);
     if (leading) {
@@ -555,8 +555,11 @@ static void receive_read_index(struct read_barrier *b,
     if (m->as.read_index.term == term && !asker.settle &&
         n->own_term_committed(n->ctx) && is_majority(b, m->from, UINT64_MAX)) {
         /* The request is the peer's answer to a round that starts now. */
-        send_result(b, &asker, n->commit_index(n->ctx), n->clock_ms(n->ctx), 0);
-        return;
+        uint64_t index = n->visible_index(n->ctx);
+        if (index == n->commit_index(n->ctx) || n->may_offer(n->ctx, m->from)) {
+            send_result(b, &asker, index, n->clock_ms(n->ctx), 0);
+            return;
+        }
     }
     if (b->queued == NULL) {
         b->queued = read_batch_get(&b->batches);
@@ -585,9 +588,9 @@ static void receive_read_index(struct read_barrier *b,
 
 /* As follower: end the rounds that an answer of the leader confirms. One that
  * has to settle the clock needs an answer to such a request. */
-static void confirm_asked(struct read_barrier *b, uint64_t id, uint64_t index,
-                          uint64_t clock_ms)
+static void confirm_asked(struct read_barrier *b, const struct wire_message *m)
 {
+    uint64_t id = m->as.read_index.id;
     struct read_list *l = &b->rounds.list;
     struct read_batch **at = &l->first;
     const struct read_batch *asked = l->first;
@@ -606,9 +609,9 @@ static void confirm_asked(struct read_barrier *b, uint64_t id, uint64_t index,
             continue;
         }
         read_list_remove(l, at);
-        batch->index = index;
-        batch->clock_ms = clock_ms;
-        confirm(b, batch);
+        batch->index = m->as.read_index.index;
+        batch->clock_ms = m->as.read_index.clock_ms;
+        confirm(b, batch, m->as.read_index.term);
     }
     read_barrier_applied(b);
 }
@@ -619,7 +622,8 @@ static void receive_read_index_result(struct read_barrier *b,
     uint64_t index = m->as.read_index.index;
     uint64_t id = m->as.read_index.id;
 
-    if (m->as.read_index.status == 0 && b->node.learned != NULL) {
+    if (m->type == WIRE_READ_INDEX_RESULT && m->as.read_index.status == 0 &&
+        b->node.learned != NULL) {
         b->node.learned(b->node.ctx, m->as.read_index.term, index);
         /* learned may have applied, but starts and ends no round. */
     }
@@ -628,7 +632,7 @@ static void receive_read_index_result(struct read_barrier *b,
         return;
     }
     if (m->as.read_index.status == 0) {
-        confirm_asked(b, id, index, m->as.read_index.clock_ms);
+        confirm_asked(b, m);
     } else {
         fail_rounds(b);
     }
@@ -649,6 +653,7 @@ void read_barrier_message(struct read_barrier *b, const struct wire_message *m)
         receive_read_index(b, m);
         break;
     case WIRE_READ_INDEX_RESULT:
+    case WIRE_PERSISTED:
         receive_read_index_result(b, m);
         break;
     default:

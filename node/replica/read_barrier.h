@@ -1,6 +1,6 @@
 /* Linearizable reads by ReadIndex (Raft thesis, 6.4), without leases.
  *
- * On the leader a round records the commit index and asks every voter for its
+ * On the leader a round records the visible index and asks every voter for its
  * term. When a majority has answered with the leader's term, everything that
  * was requested before the round may be read once that index is applied.
  * Another node asks the leader for the index. Requests that arrive before the
@@ -48,7 +48,13 @@ struct read_barrier_node {
     uint64_t (*leader_id)(void *ctx);
     /* Never decreases. */
     uint64_t (*commit_index)(void *ctx);
+    /* As leader: the commit index, or a higher one that followers may have
+     * committed (early_commit.h). */
+    uint64_t (*visible_index)(void *ctx);
+    /* As leader: whether this peer may get such a higher one. */
+    bool (*may_offer)(void *ctx, uint64_t id);
     uint64_t (*applied_index)(void *ctx);
+    uint64_t (*applied_term)(void *ctx);
     /* commit_index() covers an entry of term(). */
     bool (*own_term_committed)(void *ctx);
     /* Clock of this node as leader; never decreases. */

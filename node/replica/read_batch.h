@@ -27,7 +27,7 @@ struct read_batch {
     uint64_t started_ms, started_us;
     uint64_t index;
     uint64_t clock_ms;
-    uint64_t term; /* when confirmed, with settle: this node led it */
+    uint64_t term; /* when confirmed: of the leader that gave the index */
     bool settle;
     struct read *reads;
     size_t n_reads, n_reads_cap;

@@ -32,6 +32,17 @@ static uint64_t barrier_commit(void *ctx)
     return r->apply.commit;
 }
 
+static uint64_t barrier_visible(void *ctx)
+{
+    return early_commit_visible(ctx);
+}
+
+static uint64_t barrier_applied_term(void *ctx)
+{
+    const struct replica *r = ctx;
+    return r->apply.term;
+}
+
 static uint64_t barrier_applied(void *ctx)
 {
     const struct replica *r = ctx;
@@ -74,32 +85,14 @@ static bool barrier_send(void *ctx, uint64_t to, const struct wire_message *m)
     return outbound_send(r, to, &frame);
 }
 
-/* The leader of `term` has committed through `commit`. If this log has an entry
- * of the same term there, it equals the leader's up to that index (Log
- * Matching). The leader could send an empty AppendEntries anchored there:
- * stepping one raises the commit index now instead of at the next heartbeat. */
-static void learn_commit(void *ctx, uint64_t term, uint64_t commit)
+static bool barrier_may_offer(void *ctx, uint64_t id)
 {
-    struct replica *r = ctx;
-    struct raft_message m;
-    uint64_t leader = replica_leader(r);
-    if (r->failed || r->install.active || commit <= r->apply.commit ||
-        leader == 0 || raft_state(&r->raft) != RAFT_FOLLOWER ||
-        term != raft_current_term(&r->raft) ||
-        raftlog_term(r->log, commit) != term) {
-        return;
-    }
-    memset(&m, 0, sizeof m);
-    m.type = RAFT_APPEND_ENTRIES;
-    m.server_id = leader;
-    m.server_address = "";
-    m.append_entries.term = term;
-    m.append_entries.prev_log_index = commit;
-    m.append_entries.prev_log_term = term;
-    m.append_entries.leader_commit = commit;
-    outbound_mute(r, true); /* the leader expects no answer */
-    driver_receive(r, &m);
-    outbound_mute(r, false);
+    return early_commit_allows(ctx, id);
+}
+
+static void barrier_learned(void *ctx, uint64_t term, uint64_t commit)
+{
+    driver_learn_commit(ctx, term, commit);
 }
 
 int replica_open_barrier(struct replica *r)
@@ -110,13 +103,16 @@ int replica_open_barrier(struct replica *r)
     node.is_leader = barrier_is_leader;
     node.leader_id = barrier_leader;
     node.commit_index = barrier_commit;
+    node.visible_index = barrier_visible;
+    node.may_offer = barrier_may_offer;
     node.applied_index = barrier_applied;
+    node.applied_term = barrier_applied_term;
     node.own_term_committed = barrier_own_term;
     node.clock_ms = barrier_clock;
     node.settle = barrier_settle;
     node.voters = barrier_voters;
     node.send = barrier_send;
-    node.learned = learn_commit;
+    node.learned = barrier_learned;
     return read_barrier_new(&r->io, r->options.id, &node, &r->barrier);
 }
 
@@ -164,10 +160,103 @@ static void receive_raft(struct replica *r, struct wire_message *m, void *block)
 
 static void receive_read_index(struct replica *r, const struct wire_message *m)
 {
+    replication_expedite(r, m->from);
     if (m->as.read_index.id == WIRE_NOTICE_ID) {
         notice_requested(r, m->from);
     } else {
         read_barrier_message(r->barrier, m);
+    }
+}
+
+static void receive_forward(struct replica *r, const struct wire_message *m,
+                            void *block)
+{
+    if (m->type == WIRE_FORWARD) {
+        replication_expedite(r, m->from);
+        early_commit_forwarded(r, m->from);
+    } else if (m->as.forward.status == 0) {
+        driver_learn_commit(r, m->as.forward.term, m->as.forward.index);
+    }
+    r->events.message(r->events.ctx, m, block);
+}
+
+static void receive_summary(struct replica *r, const struct wire_message *m)
+{
+    if (r->events.summary != NULL) {
+        r->events.summary(r->events.summary_ctx, m->from, m->as.summary);
+    }
+}
+
+static void dispatch(struct replica *r, struct wire_message *m, void *block)
+{
+    switch (m->type) {
+    case WIRE_APPEND_ENTRIES:
+    case WIRE_APPEND_ENTRIES_RESULT:
+    case WIRE_REQUEST_VOTE:
+    case WIRE_REQUEST_VOTE_RESULT:
+    case WIRE_INSTALL_SNAPSHOT:
+    case WIRE_TIMEOUT_NOW:
+        receive_raft(r, m, block);
+        break;
+    case WIRE_READ_INDEX:
+        receive_read_index(r, m);
+        break;
+    case WIRE_BARRIER_PING:
+    case WIRE_BARRIER_PONG:
+    case WIRE_READ_INDEX_RESULT:
+        read_barrier_message(r->barrier, m);
+        break;
+    case WIRE_PERSISTED:
+        early_commit_offered(r, m->as.read_index.term, m->as.read_index.index);
+        read_barrier_message(r->barrier, m);
+        break;
+    case WIRE_FORWARD:
+    case WIRE_FORWARD_RESULT:
+        receive_forward(r, m, block);
+        break;
+    case WIRE_TRANSFER:
+    case WIRE_TRANSFER_RESULT:
+    case WIRE_MATCH:
+    case WIRE_MATCH_RESULT:
+    case WIRE_MEMBER:
+    case WIRE_MEMBER_RESULT:
+        r->events.message(r->events.ctx, m, block);
+        break;
+    case WIRE_MEMORY_MAX:
+        proposals_peer_limit(r, m->from, m->as.memory_max);
+        break;
+    case WIRE_STATE_HASH:
+        divergence_asked(r, m);
+        break;
+    case WIRE_STATE_HASH_RESULT:
+        divergence_answered(r, m);
+        break;
+    case WIRE_HEALTH:
+        health_received(r, m);
+        break;
+    case WIRE_PULSE:
+    case WIRE_PULSE_RESULT:
+        pulse_received(r, m);
+        break;
+    case WIRE_SUMMARY:
+        receive_summary(r, m);
+        break;
+    case WIRE_SNAPSHOT_FETCH:
+    case WIRE_SNAPSHOT_CHUNK:
+        receive_snapshot(r, m, block);
+        break;
+    case WIRE_LEADER_LOST:
+        leader_loss_reported(r, m);
+        break;
+    case WIRE_LOG_END_REQUEST:
+        voting_log_end_request(r, m);
+        break;
+    case WIRE_LOG_END_RESULT:
+        voting_log_end_result(r, m);
+        break;
+    case WIRE_LOG_END_LOST:
+        voting_log_end_lost(r, m);
+        break;
     }
 }
 
@@ -190,75 +279,7 @@ void replica_receive(struct replica *r, uint64_t from, void *block, size_t size)
                       member_number(from), info.message);
         return;
     }
-    if (m.type == WIRE_READ_INDEX || m.type == WIRE_FORWARD) {
-        replication_expedite(r, from);
-    }
-    switch (m.type) {
-    case WIRE_APPEND_ENTRIES:
-    case WIRE_APPEND_ENTRIES_RESULT:
-    case WIRE_REQUEST_VOTE:
-    case WIRE_REQUEST_VOTE_RESULT:
-    case WIRE_INSTALL_SNAPSHOT:
-    case WIRE_TIMEOUT_NOW:
-        receive_raft(r, &m, block);
-        break;
-    case WIRE_READ_INDEX:
-        receive_read_index(r, &m);
-        break;
-    case WIRE_BARRIER_PING:
-    case WIRE_BARRIER_PONG:
-    case WIRE_READ_INDEX_RESULT:
-        read_barrier_message(r->barrier, &m);
-        break;
-    case WIRE_FORWARD_RESULT:
-        if (m.as.forward.status == 0) {
-            learn_commit(r, m.as.forward.term, m.as.forward.index);
-        }
-        r->events.message(r->events.ctx, &m, block);
-        break;
-    case WIRE_FORWARD:
-    case WIRE_TRANSFER:
-    case WIRE_TRANSFER_RESULT:
-    case WIRE_MATCH:
-    case WIRE_MATCH_RESULT:
-    case WIRE_MEMBER:
-    case WIRE_MEMBER_RESULT:
-        r->events.message(r->events.ctx, &m, block);
-        break;
-    case WIRE_MEMORY_MAX:
-        proposals_peer_limit(r, from, m.as.memory_max);
-        break;
-    case WIRE_STATE_HASH:
-        divergence_asked(r, &m);
-        break;
-    case WIRE_STATE_HASH_RESULT:
-        divergence_answered(r, &m);
-        break;
-    case WIRE_HEALTH:
-        health_received(r, &m);
-        break;
-    case WIRE_SUMMARY:
-        if (r->events.summary != NULL) {
-            r->events.summary(r->events.summary_ctx, from, m.as.summary);
-        }
-        break;
-    case WIRE_SNAPSHOT_FETCH:
-    case WIRE_SNAPSHOT_CHUNK:
-        receive_snapshot(r, &m, block);
-        break;
-    case WIRE_LEADER_LOST:
-        leader_loss_reported(r, &m);
-        break;
-    case WIRE_LOG_END_REQUEST:
-        voting_log_end_request(r, &m);
-        break;
-    case WIRE_LOG_END_RESULT:
-        voting_log_end_result(r, &m);
-        break;
-    case WIRE_LOG_END_LOST:
-        voting_log_end_lost(r, &m);
-        break;
-    }
+    dispatch(r, &m, block);
     wire_message_clear(&m);
     driver_report_change(r);
 }
@@ -277,6 +298,7 @@ void replica_peer(struct replica *r, uint64_t id, bool connected)
     }
     peer->connected = connected;
     peer->health = (struct health){0};
+    peer->link = (struct pulse_link){0};
     peer->match_before = 0;
     peer->match_term = raft_current_term(&r->raft);
     if (connected && raft_state(&r->raft) == RAFT_LEADER) {
@@ -333,6 +355,7 @@ void replica_flush(struct replica *r)
     leader_transfer_poll(r);
     replication_flush(r);
     notice_flush(r);
+    early_commit_flush(r);
     replica_sync_peers(r);
     driver_report_change(r);
 }
@@ -390,7 +413,7 @@ int replica_match(struct replica *r, uint64_t *commit,
     if (!replica_own_term_committed(r)) {
         return ERR_AGAIN;
     }
-    *commit = r->apply.commit;
+    *commit = early_commit_visible(r);
     *n = 0;
     for (unsigned i = 0; i < conf->n && *n < CLUSTER_MEMBERS_MAX; i++) {
         raft_index index = 0;

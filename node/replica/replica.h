@@ -188,7 +188,8 @@ void replica_listen(struct replica *r, bool listening);
 /* Send a message of the service in the main lane. False: dropped. */
 bool replica_send(struct replica *r, uint64_t to, const struct wire_frame *f);
 
-/* As leader: the commit index, and up to which index each other member is known
+/* As leader: an index that covers all acknowledged writes (a later leader's log
+ * may end before it), and up to which index each other member is known
  * to have persisted the log. Errors: ERR_NOTLEADER; ERR_AGAIN no entry of this
  * term is committed yet, so the commit index may be too low. */
 int replica_match(struct replica *r, uint64_t *commit,

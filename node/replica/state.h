@@ -12,6 +12,7 @@
 #include "node/replica/configuration.h"
 #include "node/replica/divergence.h"
 #include "node/replica/driver.h"
+#include "node/replica/early_commit.h"
 #include "node/replica/expiry.h"
 #include "node/replica/inspect.h"
 #include "node/replica/health.h"
@@ -25,6 +26,7 @@
 #include "node/replica/notice.h"
 #include "node/replica/outbound.h"
 #include "node/replica/proposals.h"
+#include "node/replica/pulse.h"
 #include "node/replica/read_barrier.h"
 #include "node/replica/replica.h"
 #include "node/replica/replication.h"
@@ -50,6 +52,8 @@ struct replica_peer {
     struct lag_sample lag_sample;
     struct divergence_peer hashes;
     struct health health;
+    struct pulse_link link;
+    struct early_commit_peer early;
 };
 
 /* Entries first.. that raftlog_open has read, for RAFT_START. */
@@ -101,6 +105,7 @@ struct replica {
     struct repair_check check;
     struct lag lag;
     struct notice notice;
+    struct early_commit early;
     struct divergence divergence;
     bool has_seen_full_peer; /* else health.c has nothing to check */
 };

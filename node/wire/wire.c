@@ -24,6 +24,8 @@
  *                        2 * (index, term, hash low, hash high)
  *   Health               u8 ready, bytes of space
  *   Summary              (body)
+ *   Persisted            as ReadIndexResult
+ *   Pulse, Result        term, sent us
  * The candidate of a RequestVote is its sender. */
 #include "node/wire/wire.h"
 
@@ -345,20 +347,16 @@ static void get_state_hashes(struct byte_reader *r, struct wire_message *m)
     }
 }
 
-/* The messages of ConcordKV. */
-static void decode_own(struct byte_reader *r, struct wire_message *m)
+/* Requests to the leader, and their results. */
+static void decode_request(struct byte_reader *r, struct wire_message *m)
 {
     switch (m->type) {
-    case WIRE_BARRIER_PING:
-    case WIRE_BARRIER_PONG:
-        m->as.barrier.term = get_number(r);
-        m->as.barrier.sequence = byte_get_u64(r);
-        break;
     case WIRE_READ_INDEX:
     case WIRE_READ_INDEX_RESULT:
+    case WIRE_PERSISTED:
         m->as.read_index.id = byte_get_u64(r);
         m->as.read_index.term = get_number(r);
-        if (m->type == WIRE_READ_INDEX_RESULT) {
+        if (m->type != WIRE_READ_INDEX) {
             m->as.read_index.index = get_number(r);
             m->as.read_index.clock_ms = byte_get_u64(r);
             m->as.read_index.status = get_status(r);
@@ -376,6 +374,49 @@ static void decode_own(struct byte_reader *r, struct wire_message *m)
         }
         get_body(r, &m->as.forward.body);
         break;
+    case WIRE_MATCH:
+    case WIRE_MATCH_RESULT:
+        m->as.match.request_id = byte_get_u64(r);
+        m->as.match.term = get_number(r);
+        if (m->type == WIRE_MATCH_RESULT) {
+            m->as.match.commit = get_number(r);
+            get_body(r, &m->as.match.body);
+        }
+        break;
+    case WIRE_TRANSFER:
+    case WIRE_TRANSFER_RESULT:
+        m->as.transfer.request_id = byte_get_u64(r);
+        m->as.transfer.term = get_number(r);
+        if (m->type == WIRE_TRANSFER) {
+            m->as.transfer.target = get_number(r);
+        } else {
+            m->as.transfer.status = get_status(r);
+            get_body(r, &m->as.transfer.text);
+        }
+        break;
+    default: /* MEMBER, MEMBER_RESULT */
+        m->as.member.request_id = byte_get_u64(r);
+        m->as.member.term = get_number(r);
+        if (m->type == WIRE_MEMBER) {
+            m->as.member.operation = byte_get_u8(r);
+            m->as.member.node_id = get_number(r);
+        } else {
+            m->as.member.status = get_status(r);
+        }
+        get_body(r, &m->as.member.text);
+        break;
+    }
+}
+
+/* The messages of ConcordKV. */
+static void decode_own(struct byte_reader *r, struct wire_message *m)
+{
+    switch (m->type) {
+    case WIRE_BARRIER_PING:
+    case WIRE_BARRIER_PONG:
+        m->as.barrier.term = get_number(r);
+        m->as.barrier.sequence = byte_get_u64(r);
+        break;
     case WIRE_SNAPSHOT_FETCH:
         get_range(r, &m->as.snapshot.range);
         break;
@@ -388,32 +429,12 @@ static void decode_own(struct byte_reader *r, struct wire_message *m)
             r->failed = true;
         }
         break;
-    case WIRE_MATCH:
-    case WIRE_MATCH_RESULT:
-        m->as.match.request_id = byte_get_u64(r);
-        m->as.match.term = get_number(r);
-        if (m->type == WIRE_MATCH_RESULT) {
-            m->as.match.commit = get_number(r);
-            get_body(r, &m->as.match.body);
-        }
-        break;
     case WIRE_LOG_END_REQUEST:
     case WIRE_LOG_END_RESULT:
     case WIRE_LOG_END_LOST:
         m->as.log_end.term = get_number(r);
         m->as.log_end.last_index = get_number(r);
         m->as.log_end.last_term = get_number(r);
-        break;
-    case WIRE_TRANSFER:
-    case WIRE_TRANSFER_RESULT:
-        m->as.transfer.request_id = byte_get_u64(r);
-        m->as.transfer.term = get_number(r);
-        if (m->type == WIRE_TRANSFER) {
-            m->as.transfer.target = get_number(r);
-        } else {
-            m->as.transfer.status = get_status(r);
-            get_body(r, &m->as.transfer.text);
-        }
         break;
     case WIRE_MEMORY_MAX:
         m->as.memory_max = byte_get_u64(r);
@@ -429,23 +450,19 @@ static void decode_own(struct byte_reader *r, struct wire_message *m)
     case WIRE_SUMMARY:
         get_body(r, &m->as.summary);
         break;
-    case WIRE_MEMBER:
-    case WIRE_MEMBER_RESULT:
-        m->as.member.request_id = byte_get_u64(r);
-        m->as.member.term = get_number(r);
-        if (m->type == WIRE_MEMBER) {
-            m->as.member.operation = byte_get_u8(r);
-            m->as.member.node_id = get_number(r);
-        } else {
-            m->as.member.status = get_status(r);
-        }
-        get_body(r, &m->as.member.text);
-        break;
-    default:
+    case WIRE_LEADER_LOST:
         m->as.leader_lost.term = get_number(r);
         m->as.leader_lost.leader_id = byte_get_u64(r);
         m->as.leader_lost.last_index = get_number(r);
         m->as.leader_lost.last_term = get_number(r);
+        break;
+    case WIRE_PULSE:
+    case WIRE_PULSE_RESULT:
+        m->as.pulse.term = get_number(r);
+        m->as.pulse.sent_us = byte_get_u64(r);
+        break;
+    default:
+        decode_request(r, m);
         break;
     }
 }
@@ -560,19 +577,15 @@ static void put_state_hashes(struct byte_writer *w,
     }
 }
 
-static void encode_own(struct byte_writer *w, const struct wire_message *m)
+static void encode_request(struct byte_writer *w, const struct wire_message *m)
 {
     switch (m->type) {
-    case WIRE_BARRIER_PING:
-    case WIRE_BARRIER_PONG:
-        byte_put_u64(w, m->as.barrier.term);
-        byte_put_u64(w, m->as.barrier.sequence);
-        break;
     case WIRE_READ_INDEX:
     case WIRE_READ_INDEX_RESULT:
+    case WIRE_PERSISTED:
         byte_put_u64(w, m->as.read_index.id);
         byte_put_u64(w, m->as.read_index.term);
-        if (m->type == WIRE_READ_INDEX_RESULT) {
+        if (m->type != WIRE_READ_INDEX) {
             byte_put_u64(w, m->as.read_index.index);
             byte_put_u64(w, m->as.read_index.clock_ms);
             byte_put_u8(w, (uint8_t)-m->as.read_index.status);
@@ -589,13 +602,6 @@ static void encode_own(struct byte_writer *w, const struct wire_message *m)
             byte_put_u64(w, m->as.forward.index);
         }
         break;
-    case WIRE_SNAPSHOT_FETCH:
-        put_range(w, &m->as.snapshot.range);
-        break;
-    case WIRE_SNAPSHOT_CHUNK:
-        put_range(w, &m->as.snapshot.range);
-        byte_put_u8(w, (uint8_t)-m->as.snapshot.status);
-        break;
     case WIRE_MATCH:
     case WIRE_MATCH_RESULT:
         byte_put_u64(w, m->as.match.request_id);
@@ -603,13 +609,6 @@ static void encode_own(struct byte_writer *w, const struct wire_message *m)
         if (m->type == WIRE_MATCH_RESULT) {
             byte_put_u64(w, m->as.match.commit);
         }
-        break;
-    case WIRE_LOG_END_REQUEST:
-    case WIRE_LOG_END_RESULT:
-    case WIRE_LOG_END_LOST:
-        byte_put_u64(w, m->as.log_end.term);
-        byte_put_u64(w, m->as.log_end.last_index);
-        byte_put_u64(w, m->as.log_end.last_term);
         break;
     case WIRE_TRANSFER:
     case WIRE_TRANSFER_RESULT:
@@ -620,6 +619,41 @@ static void encode_own(struct byte_writer *w, const struct wire_message *m)
         } else {
             byte_put_u8(w, (uint8_t)-m->as.transfer.status);
         }
+        break;
+    default: /* MEMBER, MEMBER_RESULT */
+        byte_put_u64(w, m->as.member.request_id);
+        byte_put_u64(w, m->as.member.term);
+        if (m->type == WIRE_MEMBER) {
+            byte_put_u8(w, m->as.member.operation);
+            byte_put_u64(w, m->as.member.node_id);
+        } else {
+            byte_put_u8(w, (uint8_t)-m->as.member.status);
+        }
+        break;
+    }
+}
+
+static void encode_own(struct byte_writer *w, const struct wire_message *m)
+{
+    switch (m->type) {
+    case WIRE_BARRIER_PING:
+    case WIRE_BARRIER_PONG:
+        byte_put_u64(w, m->as.barrier.term);
+        byte_put_u64(w, m->as.barrier.sequence);
+        break;
+    case WIRE_SNAPSHOT_FETCH:
+        put_range(w, &m->as.snapshot.range);
+        break;
+    case WIRE_SNAPSHOT_CHUNK:
+        put_range(w, &m->as.snapshot.range);
+        byte_put_u8(w, (uint8_t)-m->as.snapshot.status);
+        break;
+    case WIRE_LOG_END_REQUEST:
+    case WIRE_LOG_END_RESULT:
+    case WIRE_LOG_END_LOST:
+        byte_put_u64(w, m->as.log_end.term);
+        byte_put_u64(w, m->as.log_end.last_index);
+        byte_put_u64(w, m->as.log_end.last_term);
         break;
     case WIRE_MEMORY_MAX:
         byte_put_u64(w, m->as.memory_max);
@@ -634,22 +668,19 @@ static void encode_own(struct byte_writer *w, const struct wire_message *m)
         break;
     case WIRE_SUMMARY:
         break;
-    case WIRE_MEMBER:
-    case WIRE_MEMBER_RESULT:
-        byte_put_u64(w, m->as.member.request_id);
-        byte_put_u64(w, m->as.member.term);
-        if (m->type == WIRE_MEMBER) {
-            byte_put_u8(w, m->as.member.operation);
-            byte_put_u64(w, m->as.member.node_id);
-        } else {
-            byte_put_u8(w, (uint8_t)-m->as.member.status);
-        }
-        break;
-    default:
+    case WIRE_LEADER_LOST:
         byte_put_u64(w, m->as.leader_lost.term);
         byte_put_u64(w, m->as.leader_lost.leader_id);
         byte_put_u64(w, m->as.leader_lost.last_index);
         byte_put_u64(w, m->as.leader_lost.last_term);
+        break;
+    case WIRE_PULSE:
+    case WIRE_PULSE_RESULT:
+        byte_put_u64(w, m->as.pulse.term);
+        byte_put_u64(w, m->as.pulse.sent_us);
+        break;
+    default:
+        encode_request(w, m);
         break;
     }
 }

@@ -61,7 +61,12 @@ enum wire_type {
     WIRE_STATE_HASH_RESULT = 27,
     WIRE_HEALTH = 28,  /* node/replica/health.h; since version 3 */
     WIRE_SUMMARY = 29, /* node/report/summary.h; since version 3 */
-    WIRE_TYPE_MAX = 29
+    /* As READ_INDEX_RESULT, but its index is only persisted on the leader:
+     * node/replica/early_commit.h; since version 3 */
+    WIRE_PERSISTED = 30,
+    WIRE_PULSE = 31, /* node/replica/pulse.h; since version 3 */
+    WIRE_PULSE_RESULT = 32,
+    WIRE_TYPE_MAX = 32
 };
 
 /* Order is kept within a lane. Each has its own connection: no other message
@@ -110,7 +115,7 @@ struct wire_message {
             uint64_t index;    /* RESULT, as the next two */
             uint64_t clock_ms; /* of the leader, see read_barrier.h */
             int status;        /* 0 or ERR_ code */
-        } read_index;
+        } read_index;          /* also PERSISTED */
         struct {
             uint64_t request_id;
             uint64_t term;  /* of the leader that it is for */
@@ -144,7 +149,7 @@ struct wire_message {
         struct {
             uint64_t request_id;
             uint64_t term;   /* of the leader that it is for */
-            uint64_t commit; /* RESULT: the leader's */
+            uint64_t commit; /* RESULT: see replica_match */
             struct bytes body;
         } match; /* MATCH, MATCH_RESULT */
         struct {
@@ -165,6 +170,10 @@ struct wire_message {
             uint64_t space_bytes; /* as raftlog_space */
         } health;
         struct bytes summary;
+        struct {
+            uint64_t term;
+            uint64_t sent_us; /* by the leader's clock */
+        } pulse;              /* PULSE, PULSE_RESULT */
     } as;
     struct bytes manifest;
 };

@@ -41,6 +41,7 @@ struct sim_options {
     bool trace;         /* print what happens to `out` */
     FILE *out;
     unsigned election_timeout_ms;
+    unsigned old_node; /* must get no pulses and offers; 0: none */
     uint64_t segment_bytes, cache_bytes;
     uint64_t snapshot_log_bytes, snapshot_entries, trailing_entries;
     uint64_t compact_rate_bytes;
@@ -133,6 +134,7 @@ struct sim_node {
     uint64_t n_clock_reads;  /* each takes 1 us, so that work takes time */
     int64_t drift_ppm;
     uint64_t timer_at_us; /* scheduled; UINT64_MAX: none */
+    uint64_t health_ms;   /* when it was last sent */
     uint64_t timer_number;
     bool flush_pending;
     struct sim_job *jobs;

@@ -160,6 +160,9 @@ static void check_commit(struct sim_node *n, uint64_t commit)
             if (index > raftlog_durable_index(log)) {
                 COVER(commit_before_own_disk);
             }
+            if (index > 1 && !replica_is_leader(n->replica)) {
+                COVER(commit_before_leader);
+            }
         } else if (e->term != term) {
             sim_fail(sim,
                      "node %u has term %" PRIu64 " at committed index %" PRIu64
@@ -254,12 +257,16 @@ static void record_vote(struct sim_node *n, uint64_t term, unsigned candidate)
 
 /* ---- what leaves a node ---- */
 
-static void cover_sent(const struct wire_frame *frame, enum wire_type type)
+/* first: the first field of the message. */
+static void cover_sent(const struct wire_frame *frame, enum wire_type type,
+                       uint64_t first)
 {
     if (type == WIRE_FORWARD) {
         COVER(write_forwarded);
     } else if (type == WIRE_READ_INDEX_RESULT) {
         COVER(read_on_follower);
+    } else if (type == WIRE_PERSISTED && first != WIRE_NOTICE_ID) {
+        COVER(read_of_offer);
     } else if (type == WIRE_READ_INDEX &&
                frame->head[frame->head_size - 1] != 0) {
         COVER(read_settled);
@@ -274,7 +281,12 @@ void sim_check_sent(struct sim_node *n, unsigned to,
     uint64_t term = byte_get_u64(&r);
     bool durable = false; /* the term must be on disk before it leaves */
 
-    cover_sent(frame, type);
+    cover_sent(frame, type, term);
+    if (to == n->sim->options.old_node &&
+        (type == WIRE_PERSISTED || type == WIRE_PULSE)) {
+        sim_fail(n->sim, "node %u sends type %d to an old node", n->id,
+                 (int)type);
+    }
     if (type == WIRE_APPEND_ENTRIES) {
         durable = true;
         check_leader(n, term);

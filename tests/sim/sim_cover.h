@@ -95,6 +95,8 @@
     X(voting_suspended) \
     X(voting_resumed) \
     X(commit_before_own_disk) \
+    X(commit_before_leader) \
+    X(read_of_offer) \
     X(member_added) \
     X(member_promoted) \
     X(member_demoted) \

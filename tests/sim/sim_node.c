@@ -18,7 +18,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/replica/inspect.h"
+#include "node/replica/state.h"
 #include "util/block.h"
 #include "raftlog/internal.h"
 
@@ -73,6 +73,7 @@ static void reset_lifetime(struct sim_node *n)
     n->dying = false;
     n->dying_by_power = false;
     n->timer_at_us = UINT64_MAX;
+    n->health_ms = 0;
     n->flush_pending = false;
     n->busy = false;
     n->step_at_us = 0;
@@ -505,6 +506,22 @@ static void count_timer(struct sim_node *n)
     }
 }
 
+/* As the daemon does. Without it, the others take a node for one of 0.2. */
+static void send_health(struct sim_node *n, uint64_t now)
+{
+    if (n->id == n->sim->options.old_node ||
+        now < n->health_ms + REPLICA_TICK_MS) {
+        return;
+    }
+    n->health_ms = now;
+    for (unsigned id = 1; id <= n->sim->options.n_nodes; id++) {
+        if (id != n->id) {
+            replica_send_health(n->replica, replica_member_id(n->replica, id),
+                                true);
+        }
+    }
+}
+
 static void fire_timer(struct sim_node *n)
 {
     uint64_t now = sim_node_now_ms(n);
@@ -517,6 +534,7 @@ static void fire_timer(struct sim_node *n)
     }
     if (!n->dying) {
         replica_compare_states(n->replica);
+        send_health(n, now);
     }
     if (!n->dying && service_deadline_ms(n->service) <= now) {
         service_timer(n->service);

@@ -89,6 +89,7 @@ static void draw_options(struct sim_options *o)
     }
     o->scripts = sim_random_chance(&r, 250);
     o->tokens = sim_random_chance(&r, 200);
+    o->old_node = sim_random_chance(&r, 150) ? 1 : 0;
 }
 
 static void draw_life_options(struct sim_options *o)

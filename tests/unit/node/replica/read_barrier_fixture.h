@@ -84,6 +84,12 @@ static inline uint64_t node_applied(void *ctx)
     return ((struct node *)ctx)->applied;
 }
 
+static inline uint64_t node_applied_term(void *ctx)
+{
+    (void)ctx;
+    return 0; /* test_early_commit.c has the reads that depend on it */
+}
+
 static inline bool node_own_term_committed(void *ctx)
 {
     return ((struct node *)ctx)->own_term_committed;
@@ -151,7 +157,9 @@ static inline void boot(struct node *n, uint64_t random)
         .is_leader = node_is_leader,
         .leader_id = node_leader_id,
         .commit_index = node_commit,
+        .visible_index = node_commit,
         .applied_index = node_applied,
+        .applied_term = node_applied_term,
         .own_term_committed = node_own_term_committed,
         .clock_ms = node_clock_ms,
         .settle = node_settle,

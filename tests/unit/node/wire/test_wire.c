@@ -479,6 +479,21 @@ static void test_wire_summary_round_trips(void **state)
     assert_int_equal(m.as.summary.size, 3);
 }
 
+static void test_wire_offer_and_pulse_round_trip(void **state)
+{
+    struct wire_message m = harness_message(WIRE_PERSISTED);
+    (void)state;
+    m.as.read_index.term = 7;
+    m.as.read_index.index = 9;
+    assert_int_equal(round_trip(&m).as.read_index.index, 9);
+    m = harness_message(WIRE_PULSE);
+    m.as.pulse.term = 7;
+    m.as.pulse.sent_us = 1234567;
+    assert_int_equal(round_trip(&m).as.pulse.term, 7);
+    m.type = WIRE_PULSE_RESULT;
+    assert_int_equal(round_trip(&m).as.pulse.sent_us, 1234567);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -496,6 +511,7 @@ int main(void)
         cmocka_unit_test(test_wire_memory_max_round_trips),
         cmocka_unit_test(test_wire_health_round_trips),
         cmocka_unit_test(test_wire_summary_round_trips),
+        cmocka_unit_test(test_wire_offer_and_pulse_round_trip),
         cmocka_unit_test(test_wire_state_hashes_round_trip),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
