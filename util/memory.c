@@ -34,6 +34,36 @@ void memory_unmap(void *data, size_t size)
     (void)munmap(data, size);
 }
 
+void *memory_map_aligned(void)
+{
+    size_t size = MEMORY_LARGE_BYTES;
+    char *start = mmap(NULL, 2 * size, PROT_READ | PROT_WRITE,
+                       MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    size_t after;
+
+    if (start == MAP_FAILED) {
+        return NULL;
+    }
+    /* The highest part adjoins the mapping before, and the kernel joins them.
+     */
+    after = (uintptr_t)start % size;
+    memory_unmap(start, size - after);
+    if (after > 0) {
+        memory_unmap(start + 2 * size - after, after);
+    }
+    return start + size - after;
+}
+
+void memory_prefer_small_pages(void *data, size_t size)
+{
+    (void)madvise(data, size, MADV_NOHUGEPAGE);
+}
+
+void memory_return(void *data, size_t size)
+{
+    (void)madvise(data, size, MADV_DONTNEED);
+}
+
 enum { GUARD_BYTES = 64 * 1024 }; /* a multiple of every page size */
 
 void *memory_map_stack(size_t size)

@@ -15,6 +15,14 @@ void memory_prefer_large_pages(void *data, size_t size);
  * copy if it is not NULL. NULL: out of memory; data is unchanged. */
 void *memory_map(void *data, size_t old_size, size_t size);
 void memory_unmap(void *data, size_t size);
+/* Map MEMORY_LARGE_BYTES of zeroes at a multiple of that size. NULL: out of
+ * memory. */
+void *memory_map_aligned(void);
+/* Keep the kernel from joining the pages of a mapping, which would make those
+ * that were returned resident again. */
+void memory_prefer_small_pages(void *data, size_t size);
+/* Return complete pages of a mapping to the system; their contents are lost. */
+void memory_return(void *data, size_t size);
 
 /* Allocate a stack, below which any access faults. size is a multiple of 64
  * KiB. NULL: out of memory. */

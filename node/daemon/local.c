@@ -14,6 +14,7 @@
 #include "node/net/server_log.h"
 #include "node/report/info.h"
 #include "node/resp/resp.h"
+#include "node/store/slab.h"
 
 #if defined(__SANITIZE_ADDRESS__)
 #define DAEMON_BUILD "address"
@@ -44,7 +45,7 @@ static uint64_t allocated_bytes(struct daemon *d)
     if (mallctl != NULL && daemon_now_ms() >= d->allocated_due_ms &&
         mallctl("epoch", NULL, NULL, &epoch, sizeof epoch) == 0 &&
         mallctl("stats.allocated", &bytes, &size, NULL, 0) == 0) {
-        d->allocated_bytes = bytes;
+        d->allocated_bytes = bytes + slab_get_stats().object_bytes;
         d->allocated_due_ms = daemon_now_ms() + DAEMON_TICK_MS;
     }
     return d->allocated_bytes;

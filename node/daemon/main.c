@@ -7,6 +7,7 @@
 #include "node/config/config.h"
 #include "node/daemon/daemon.h"
 #include "node/net/server_log.h"
+#include "node/store/slab.h"
 
 /* Options of jemalloc(3). Its own thread returns freed pages within a second;
  * with the allocator of the C library that stalls the loop. There is one arena,
@@ -83,6 +84,9 @@ static int run(int argc, char **argv)
 
 int main(int argc, char **argv)
 {
+#ifndef __SANITIZE_ADDRESS__ /* it checks only what comes from malloc */
+    slab_enable();
+#endif
     server_log_open();
     signal(SIGPIPE, SIG_IGN);
     signal(SIGHUP, SIG_IGN); /* a node outlives the terminal that started it */

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "node/store/slab.h"
+
 enum {
     /* An item takes 0.2 us, but many times that in a large collection. */
     RECLAIM_ITEMS = 256, /* between two readings of the clock */
@@ -209,10 +211,24 @@ static bool reclaim(struct replica *r)
     return false;
 }
 
+static void trim(void *arg)
+{
+    (void)arg;
+    slab_trim();
+}
+
+static void trimmed(void *arg)
+{
+    (void)arg;
+}
+
 void install_tick(struct replica *r)
 {
     bool more = r->apply.partial.active || r->task.active || reclaim(r);
     r->install.reclaim_ms = more ? replica_now(r) + RECLAIM_INTERVAL_MS : 0;
+    if (slab_needs_trim()) {
+        r->io.work(r->io.ctx, trim, trimmed, NULL);
+    }
 }
 
 uint64_t install_deadline_ms(const struct replica *r)

@@ -1,7 +1,6 @@
 /* Deleted trees, which are freed in steps, and the consistency check of a tree.
  */
 #include <assert.h>
-#include <stdlib.h>
 
 #include "node/store/node.h"
 
@@ -74,11 +73,11 @@ static size_t garbage_free_last(struct tree_garbage *g, size_t n_max)
         struct separator *sep = parent->keys[--parent->n];
         if (sep != NULL) {
             g->n_bytes -= separator_bytes(sep);
-            free(sep);
+            separator_free(sep);
         }
     }
     g->n_bytes -= node_bytes(n);
-    free(n);
+    node_free(n);
     return freed + 1;
 }
 

@@ -2,9 +2,9 @@
 #include "node/store/item.h"
 
 #include <assert.h>
-#include <stdlib.h>
 #include <string.h>
 
+#include "node/store/slab.h"
 #include "util/err.h"
 #include "util/memory.h"
 
@@ -110,12 +110,17 @@ static void item_set_large(struct store_item *item, struct value *v)
     memcpy(item->body + item_key_end(item), &v, sizeof v);
 }
 
-/* The allocator uses steps of 16 bytes. Allocating whole steps costs nothing,
- * and allows small changes of the value's size in place without storing the
- * capacity. */
+/* Allocating complete steps of the allocator costs nothing, and allows small
+ * changes of the value's size in place without storing the capacity. */
 static size_t item_space(size_t body_size)
 {
-    return (sizeof(struct store_item) + body_size + 15) & ~(size_t)15;
+    return (sizeof(struct store_item) + body_size + SLAB_STEP - 1) / SLAB_STEP *
+           SLAB_STEP;
+}
+
+static void item_free(struct store_item *item)
+{
+    slab_free(item, item_space(item_body_size(item)));
 }
 
 static void item_fill_head(struct store_item *item, size_t key_size,
@@ -146,7 +151,7 @@ static struct store_item *item_alloc(struct bytes key, size_t value_size,
     size_t at = expire_ms != 0 ? ITEM_HEAD + ITEM_EXPIRY : ITEM_HEAD;
     size_t size = at + key.size + item_tail_size(value_size) +
                   (revision != 0 ? ITEM_REVISION : 0);
-    struct store_item *item = malloc(item_space(size));
+    struct store_item *item = slab_alloc(item_space(size));
 
     if (item == NULL) {
         return NULL;
@@ -180,7 +185,7 @@ struct store_item *store_item_revised(struct bytes key, struct bytes value,
     if (item != NULL && store_item_is_large(item)) {
         struct value *large = value_new(value);
         if (large == NULL) {
-            free(item);
+            item_free(item);
             return NULL;
         }
         item_set_large(item, large);
@@ -348,6 +353,6 @@ void store_item_unref(struct store_item *item)
         if (store_item_is_large(item)) {
             value_unref(item_get_large(item));
         }
-        free(item);
+        item_free(item);
     }
 }

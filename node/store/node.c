@@ -2,8 +2,9 @@
 #include "node/store/node.h"
 
 #include <assert.h>
-#include <stdlib.h>
 #include <string.h>
+
+#include "node/store/slab.h"
 
 static size_t common_prefix(struct bytes a, struct bytes b, size_t max)
 {
@@ -25,7 +26,7 @@ struct separator *separator_new(struct bytes left, struct bytes right)
     struct separator *s;
 
     assert(size <= right.size);
-    s = malloc(sizeof *s + size);
+    s = slab_alloc(sizeof *s + size);
     if (s != NULL) {
         s->size = (uint32_t)size;
         memcpy(s->data, right.data, size);
@@ -38,10 +39,15 @@ size_t separator_bytes(const struct separator *s)
     return sizeof *s + s->size;
 }
 
+void separator_free(struct separator *s)
+{
+    slab_free(s, separator_bytes(s));
+}
+
 struct tree_node *node_new(bool leaf)
 {
     struct tree_node *n =
-        malloc(leaf ? sizeof(struct tree_node) : sizeof(struct tree_inner));
+        slab_alloc(leaf ? sizeof(struct tree_node) : sizeof(struct tree_inner));
 
     if (n != NULL) {
         n->next = NULL;
@@ -60,6 +66,11 @@ struct tree_node *node_new(bool leaf)
 size_t node_bytes(const struct tree_node *n)
 {
     return n->leaf ? sizeof(struct tree_node) : sizeof(struct tree_inner);
+}
+
+void node_free(struct tree_node *n)
+{
+    slab_free(n, node_bytes(n));
 }
 
 uint64_t node_total(const struct tree_node *n)

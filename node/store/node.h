@@ -61,6 +61,7 @@ static inline const uint64_t *node_counts_const(const struct tree_node *n)
 
 /* NULL: out of memory. */
 struct tree_node *node_new(bool leaf);
+void node_free(struct tree_node *n); /* without its keys and children */
 /* The number of items below a node. */
 uint64_t node_total(const struct tree_node *n);
 size_t node_bytes(const struct tree_node *n);
@@ -102,6 +103,7 @@ void node_append_all(struct tree_node *n, struct tree_node *right);
 
 /* NULL: out of memory. */
 struct separator *separator_new(struct bytes left, struct bytes right);
+void separator_free(struct separator *s);
 size_t separator_bytes(const struct separator *s);
 
 #endif

@@ -2,7 +2,6 @@
 #include "node/store/tree.h"
 
 #include <assert.h>
-#include <stdlib.h>
 
 #include "node/store/node.h"
 #include "util/err.h"
@@ -83,7 +82,7 @@ static int tree_split(struct tree *t, struct tree_node *parent, unsigned i,
     if (left->leaf) {
         sep = separator_new(node_key(left, at - 1), node_key(left, at));
         if (sep == NULL) {
-            free(right);
+            node_free(right);
             return ERR_NOMEM;
         }
         t->n_bytes += separator_bytes(sep);
@@ -171,7 +170,7 @@ static void tree_drop_child(struct tree *t, struct tree_node *parent,
 
     if (sep != NULL) {
         t->n_bytes -= separator_bytes(sep);
-        free(sep);
+        separator_free(sep);
     }
     node_remove_child(parent, i);
 }
@@ -195,7 +194,7 @@ static bool tree_join(struct tree *t, struct tree_node *parent, unsigned i)
     node_counts(parent)[i] += node_counts(parent)[i + 1];
     tree_drop_child(t, parent, i + 1);
     t->n_bytes -= node_bytes(right);
-    free(right);
+    node_free(right);
     return true;
 }
 
@@ -208,7 +207,7 @@ static bool tree_shrink_child(struct tree *t, struct tree_node *parent,
 
     if (n->n == 0) {
         t->n_bytes -= node_bytes(n);
-        free(n);
+        node_free(n);
         tree_drop_child(t, parent, i);
         return true;
     }
@@ -226,7 +225,7 @@ static void tree_shrink_root(struct tree *t)
     while ((!root->leaf && root->n == 1) || root->n == 0) {
         t->root = root->n == 0 ? NULL : node_children(root)[0];
         t->n_bytes -= node_bytes(root);
-        free(root);
+        node_free(root);
         root = t->root;
         if (root == NULL) {
             break;

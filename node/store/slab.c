@@ -1,0 +1,239 @@
+/* A chunk is an aligned mapping of CHUNK_BYTES, divided into slabs. A slab has
+ * objects of one size, or is free for any size. The first slab of a chunk
+ * begins with the struct chunk, so the address of an object leads to its slab.
+ *
+ * No system call is made, and no new page touched, while the mutex is held. */
+#include "node/store/slab.h"
+
+#include <assert.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "util/list.h"
+#include "util/memory.h"
+
+enum {
+    CHUNK_BYTES = MEMORY_LARGE_BYTES,
+    CHUNK_SLABS = 32, /* the bits of a mask */
+    SLAB_BYTES = CHUNK_BYTES / CHUNK_SLABS,
+    CHUNK_HEAD_BYTES = 2048,
+    TRIM_SLABS_MIN = CHUNK_SLABS
+};
+
+struct slab {
+    struct list_link link; /* in with_space, unless it is full or free */
+    void *freed;           /* each such object begins with the next one */
+    char *fresh;           /* the first object that was never allocated */
+    uint32_t size, n_objects, n_objects_max;
+};
+
+/* The masks have a bit for each slab. */
+struct chunk {
+    struct list_link free_link;   /* in with_free, if free is not 0 */
+    struct list_link unused_link; /* in with_unused, if unused is not 0 */
+    uint32_t free;
+    uint32_t unused; /* free, used before, and not yet returned to the system */
+    struct slab slabs[CHUNK_SLABS];
+};
+
+static bool is_enabled;
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+static struct {
+    struct list with_space[SLAB_OBJECT_MAX / SLAB_STEP]; /* slabs, by size */
+    struct list with_free, with_unused;                  /* chunks */
+    uint64_t n_chunks, n_unused, object_bytes;
+} heap;
+
+void slab_enable(void)
+{
+    assert(sizeof(struct chunk) <= CHUNK_HEAD_BYTES);
+    /* Returning a slab must not take a part of its neighbor. */
+    is_enabled = SLAB_BYTES % sysconf(_SC_PAGESIZE) == 0;
+}
+
+static struct list *with_space(size_t size)
+{
+    return &heap.with_space[(size - 1) / SLAB_STEP];
+}
+
+static struct chunk *chunk_of(void *address)
+{
+    return (void *)((char *)address - (uintptr_t)address % CHUNK_BYTES);
+}
+
+static void keep_listed(struct list *list, struct list_link *link,
+                        uint32_t before, uint32_t after)
+{
+    if (before == 0 && after != 0) {
+        list_prepend(list, link);
+    } else if (before != 0 && after == 0) {
+        list_remove(list, link);
+    }
+}
+
+/* The only function that changes the masks. */
+static void chunk_set(struct chunk *c, uint32_t free, uint32_t unused)
+{
+    keep_listed(&heap.with_free, &c->free_link, c->free, free);
+    keep_listed(&heap.with_unused, &c->unused_link, c->unused, unused);
+    heap.n_unused += (unsigned)__builtin_popcount(unused);
+    heap.n_unused -= (unsigned)__builtin_popcount(c->unused);
+    c->free = free;
+    c->unused = unused;
+}
+
+/* Releases the mutex for a while. The first chunk has small pages, so that a
+ * small store stays small. False: out of memory. */
+static bool add_chunk(void)
+{
+    bool is_first = heap.n_chunks == 0;
+    struct chunk *c;
+
+    pthread_mutex_unlock(&mutex);
+    c = memory_map_aligned();
+    if (c != NULL) {
+        memory_prefer_large_pages(is_first ? NULL : c, CHUNK_BYTES);
+        c->free = 0; /* takes the page fault */
+    }
+    pthread_mutex_lock(&mutex);
+    if (c != NULL) {
+        heap.n_chunks++;
+        chunk_set(c, UINT32_MAX, 0);
+    }
+    return c != NULL;
+}
+
+/* Prefers a slab that is still resident. False: out of memory. */
+static bool add_slab(size_t size)
+{
+    struct chunk *c;
+    struct slab *slab;
+    unsigned i, head_bytes;
+
+    if (list_is_empty(&heap.with_free) && !add_chunk()) {
+        return false;
+    }
+    c = chunk_of(heap.n_unused > 0 ? heap.with_unused.first
+                                   : heap.with_free.first);
+    i = (unsigned)__builtin_ctz(c->unused != 0 ? c->unused : c->free);
+    chunk_set(c, c->free & ~(1U << i), c->unused & ~(1U << i));
+    head_bytes = i == 0 ? CHUNK_HEAD_BYTES : 0;
+    slab = &c->slabs[i];
+    slab->freed = NULL;
+    slab->fresh = (char *)c + (size_t)i * SLAB_BYTES + head_bytes;
+    slab->size = (uint32_t)(size + SLAB_STEP - 1) / SLAB_STEP * SLAB_STEP;
+    slab->n_objects_max = (SLAB_BYTES - head_bytes) / slab->size;
+    list_prepend(with_space(size), &slab->link);
+    return true;
+}
+
+static void *take_object(struct list *slabs)
+{
+    struct slab *slab = LIST_ITEM(slabs->first, struct slab, link);
+    void *object = slab->freed;
+
+    if (object != NULL) {
+        slab->freed = *(void **)object;
+        __builtin_prefetch(slab->freed);
+    } else {
+        object = slab->fresh;
+        slab->fresh += slab->size;
+    }
+    if (++slab->n_objects == slab->n_objects_max) {
+        list_remove(slabs, &slab->link);
+    }
+    heap.object_bytes += slab->size;
+    return object;
+}
+
+void *slab_alloc(size_t size)
+{
+    void *object = NULL;
+
+    if (!is_enabled || size > SLAB_OBJECT_MAX) {
+        return malloc(size);
+    }
+    pthread_mutex_lock(&mutex);
+    if (!list_is_empty(with_space(size)) || add_slab(size)) {
+        object = take_object(with_space(size));
+    }
+    pthread_mutex_unlock(&mutex);
+    return object;
+}
+
+/* A slab that was full is used first, so that emptier ones can become free. */
+void slab_free(void *object, size_t size)
+{
+    unsigned i = (unsigned)((uintptr_t)object % CHUNK_BYTES / SLAB_BYTES);
+    struct chunk *c;
+    struct slab *slab;
+
+    if (!is_enabled || size > SLAB_OBJECT_MAX) {
+        free(object);
+        return;
+    }
+    c = chunk_of(object);
+    slab = &c->slabs[i];
+    pthread_mutex_lock(&mutex);
+    assert(slab->n_objects > 0 && slab->size - size < SLAB_STEP);
+    *(void **)object = slab->freed;
+    slab->freed = object;
+    heap.object_bytes -= slab->size;
+    if (slab->n_objects-- == slab->n_objects_max) {
+        list_prepend(with_space(size), &slab->link);
+    } else if (slab->n_objects == 0) {
+        list_remove(with_space(size), &slab->link);
+        chunk_set(c, c->free | 1U << i, c->unused | 1U << i);
+    }
+    pthread_mutex_unlock(&mutex);
+}
+
+struct slab_stats slab_get_stats(void)
+{
+    struct slab_stats stats;
+
+    pthread_mutex_lock(&mutex);
+    stats = (struct slab_stats){heap.object_bytes, heap.n_unused * SLAB_BYTES};
+    pthread_mutex_unlock(&mutex);
+    return stats;
+}
+
+bool slab_needs_trim(void)
+{
+    return slab_get_stats().unused_bytes >=
+           (uint64_t)TRIM_SLABS_MIN * SLAB_BYTES;
+}
+
+/* Releases the mutex for a while, during which the slabs do not count as free.
+ * The first slab is returned only with the complete chunk. */
+static void trim_chunk(struct chunk *c)
+{
+    uint32_t taken = c->free == UINT32_MAX ? UINT32_MAX : c->unused;
+
+    chunk_set(c, c->free & ~taken, 0);
+    pthread_mutex_unlock(&mutex);
+    if (taken == UINT32_MAX) {
+        memory_unmap(c, CHUNK_BYTES);
+        pthread_mutex_lock(&mutex);
+        heap.n_chunks--;
+        return;
+    }
+    memory_prefer_small_pages(c, CHUNK_BYTES);
+    for (unsigned i = 1; i < CHUNK_SLABS; i++) {
+        if ((taken >> i & 1) != 0) {
+            memory_return((char *)c + (size_t)i * SLAB_BYTES, SLAB_BYTES);
+        }
+    }
+    pthread_mutex_lock(&mutex);
+    chunk_set(c, c->free | taken, c->unused);
+}
+
+void slab_trim(void)
+{
+    pthread_mutex_lock(&mutex);
+    for (uint64_t n = heap.n_chunks; n > 0 && heap.n_unused > 0; n--) {
+        trim_chunk(chunk_of(heap.with_unused.last));
+    }
+    pthread_mutex_unlock(&mutex);
+}

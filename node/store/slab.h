@@ -1,0 +1,38 @@
+/* The allocator of small items and tree leaves.
+ *
+ * Its sizes have steps of SLAB_STEP bytes. Those of jemalloc have up to a
+ * quarter of the size, so that an item of 132 bytes would take 160. Its memory
+ * has pages of 2 MiB, which saves most page faults while a store grows.
+ *
+ * Until slab_enable it passes each call to malloc and free, so that tests can
+ * inject failures and a sanitizer sees each object. Threads: any. */
+#ifndef NODE_STORE_SLAB_H
+#define NODE_STORE_SLAB_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+enum {
+    SLAB_STEP = 16,
+    SLAB_OBJECT_MAX = 1024 /* larger objects come from malloc */
+};
+
+/* Before the first slab_alloc of the process, and before its second thread. */
+void slab_enable(void);
+/* size is not 0. NULL: out of memory. */
+void *slab_alloc(size_t size);
+/* size is that of the allocation. */
+void slab_free(void *object, size_t size);
+
+struct slab_stats {
+    uint64_t object_bytes; /* of the objects that are not from malloc */
+    uint64_t unused_bytes; /* that slab_trim would return */
+};
+struct slab_stats slab_get_stats(void);
+/* Whether enough is unused for a call of slab_trim. */
+bool slab_needs_trim(void);
+/* Return unused memory to the system. Blocks, but not the other threads. */
+void slab_trim(void);
+
+#endif

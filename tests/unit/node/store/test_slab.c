@@ -1,0 +1,182 @@
+/* The allocator as a node uses it: alone, from several threads, and below a
+ * store. Each test frees all that it has allocated. */
+#include <pthread.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#include "node/store/internal.h"
+#include "node/store/slab.h"
+#include "tests/unit/node/store/store_model.h"
+
+enum { N_OBJECTS = 8000, N_THREADS = 3 };
+
+static int assert_all_freed(void **state)
+{
+    (void)state;
+    slab_trim();
+    assert_int_equal(slab_get_stats().object_bytes, 0);
+    assert_int_equal(slab_get_stats().unused_bytes, 0);
+    return 0;
+}
+
+static bool is_resident(char *address)
+{
+    uintptr_t page = (uintptr_t)sysconf(_SC_PAGESIZE);
+    unsigned char flags = 0;
+
+    return mincore(address - (uintptr_t)address % page, 1, &flags) == 0 &&
+           (flags & 1) != 0;
+}
+
+static void test_slab_size_is_rounded_to_a_step(void **state)
+{
+    (void)state;
+    for (size_t size = 1; size <= SLAB_OBJECT_MAX + 1; size++) {
+        void *object = slab_alloc(size);
+        uint64_t bytes = slab_get_stats().object_bytes;
+        assert_int_equal((uintptr_t)object % SLAB_STEP, 0);
+        assert_int_equal(bytes % SLAB_STEP, 0);
+        assert_true(size > SLAB_OBJECT_MAX ? bytes == 0
+                                           : bytes - size < SLAB_STEP);
+        slab_free(object, size);
+    }
+}
+
+static void test_slab_trim_returns_all_but_the_used_slabs(void **state)
+{
+    enum { KEPT = 1000 }; /* one in this many */
+    static char *objects[N_OBJECTS];
+    unsigned n_resident = 0;
+
+    (void)state;
+    for (unsigned i = 0; i < N_OBJECTS; i++) {
+        objects[i] = memset(slab_alloc(SLAB_OBJECT_MAX), 'x', SLAB_OBJECT_MAX);
+    }
+    assert_false(slab_needs_trim());
+    for (unsigned i = 0; i < N_OBJECTS; i++) {
+        if (i % KEPT != 0) {
+            slab_free(objects[i], SLAB_OBJECT_MAX);
+        }
+    }
+    assert_true(slab_needs_trim());
+    slab_trim();
+    assert_false(slab_needs_trim());
+    for (unsigned i = 0; i < N_OBJECTS; i++) {
+        n_resident += is_resident(objects[i]);
+    }
+    assert_in_range(n_resident, N_OBJECTS / KEPT, N_OBJECTS / 8);
+    for (unsigned i = 0; i < N_OBJECTS; i += KEPT) {
+        assert_true(objects[i][0] == 'x' &&
+                    objects[i][SLAB_OBJECT_MAX - 1] == 'x');
+        slab_free(objects[i], SLAB_OBJECT_MAX);
+    }
+    slab_trim();
+    assert_false(is_resident(objects[N_OBJECTS - KEPT]));
+}
+
+struct worker {
+    pthread_t thread;
+    uint64_t random;
+    bool found_damage;
+    struct {
+        uint8_t *data; /* each byte is the size; NULL: none */
+        size_t size;
+    } objects[N_OBJECTS];
+};
+
+static void replace(struct worker *w, size_t i, size_t size)
+{
+    uint8_t *old = w->objects[i].data;
+    size_t old_size = w->objects[i].size;
+
+    if (old != NULL) {
+        w->found_damage |= old[0] != (uint8_t)old_size ||
+                           memcmp(old, old + 1, old_size - 1) != 0;
+        slab_free(old, old_size);
+    }
+    w->objects[i].data =
+        size > 0 ? memset(slab_alloc(size), (uint8_t)size, size) : NULL;
+    w->objects[i].size = size;
+}
+
+static void *work(void *arg)
+{
+    struct worker *w = arg;
+
+    for (unsigned round = 0; round < 4; round++) {
+        for (unsigned i = 0; i < 2 * N_OBJECTS; i++) {
+            replace(w, model_random(&w->random) % N_OBJECTS,
+                    model_random(&w->random) % SLAB_OBJECT_MAX);
+        }
+        for (unsigned i = 0; i < N_OBJECTS; i++) {
+            replace(w, i, 0);
+            if (i % 100 == 0) {
+                slab_trim();
+            }
+        }
+    }
+    return NULL;
+}
+
+static void test_slab_objects_of_threads_that_trim_stay_intact(void **state)
+{
+    static struct worker workers[N_THREADS];
+
+    (void)state;
+    for (unsigned i = 0; i < N_THREADS; i++) {
+        workers[i].random = i + 1;
+        assert_int_equal(
+            pthread_create(&workers[i].thread, NULL, work, &workers[i]), 0);
+    }
+    for (unsigned i = 0; i < N_THREADS; i++) {
+        assert_int_equal(pthread_join(workers[i].thread, NULL), 0);
+        assert_false(workers[i].found_damage);
+    }
+}
+
+/* slab_free asserts the size. */
+static void test_slab_store_frees_with_the_size_of_the_allocation(void **state)
+{
+    static const uint8_t zeroes[2 * STORE_ITEM_INLINE_MAX];
+    uint8_t space[MODEL_KEY_MAX];
+    struct store *s = NULL;
+    uint64_t random = 1;
+
+    (void)state;
+    assert_int_equal(store_new(&s), 0);
+    for (unsigned i = 0; i < 40000; i++) {
+        struct bytes key = model_key(&random, 5000, space);
+        size_t size = model_random(&random) % (i % 16 ? 40 : sizeof zeroes);
+        if (i == 20000) {
+            assert_int_equal(store_begin_revisions(s, 1), 0);
+        }
+        assert_int_equal(
+            store_set(s, 0, key, model_bytes(zeroes, size), 0, i % 3), 0);
+        if (size > STORE_ITEM_INLINE_MAX) {
+            assert_int_equal(store_write(s, 0, key, size, key), 0);
+        }
+        (void)store_delete(s, 0, model_key(&random, 5000, space));
+    }
+    store_check(s);
+    store_free(s);
+}
+
+#define TEST(name) cmocka_unit_test_teardown(name, assert_all_freed)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_slab_size_is_rounded_to_a_step),
+        TEST(test_slab_trim_returns_all_but_the_used_slabs),
+        TEST(test_slab_objects_of_threads_that_trim_stay_intact),
+        TEST(test_slab_store_frees_with_the_size_of_the_allocation),
+    };
+
+    slab_enable();
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
