@@ -446,3 +446,20 @@ uint64_t proposal_clock(const void *payload, size_t size)
 
     return skip_to_clock(&r) ? byte_get_u64(&r) : 0;
 }
+
+bool proposal_first_key(const void *payload, size_t size, unsigned *db,
+                        struct bytes *key)
+{
+    struct byte_reader r = byte_reader(payload, size);
+    const uint8_t *head = payload;
+    const struct command *c;
+    uint32_t argc;
+
+    if (!skip_to_clock(&r) || (head[1] & 15) != PROPOSAL_COMMAND) {
+        return false;
+    }
+    *db = head[1] >> 4;
+    (void)byte_get_u64(&r);
+    return command_decode(&r, &c, &argc) == 0 && c->first_key == 1 &&
+           encoding_get_bytes(&r, key);
+}

@@ -113,5 +113,9 @@ bool proposal_is_long(const struct proposal *p);
 void proposal_set_clock(void *payload, uint32_t size, uint64_t clock_ms);
 /* The clock in an encoded proposal of any kind, 0 if it is too short. */
 uint64_t proposal_clock(const void *payload, size_t size);
+/* The database and the first key of an entry with a single command, without
+ * decoding or checking the rest. False: it has none. */
+bool proposal_first_key(const void *payload, size_t size, unsigned *db,
+                        struct bytes *key);
 
 #endif

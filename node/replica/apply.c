@@ -263,6 +263,36 @@ static void apply_entry(struct replica *r, uint64_t index,
     r->events.applied(r->events.ctx, index, entry->term, NULL, NULL);
 }
 
+/* Prefetch the keys of the next n entries that have the database of the first.
+ */
+static void prefetch(struct replica *r, const struct raftlog_entry *entries,
+                     size_t n)
+{
+    struct bytes keys[STORE_PREFETCH_MAX];
+    unsigned n_keys = 0, first_db = 0, db;
+    for (size_t i = 0; i < n && i < STORE_PREFETCH_MAX; i++) {
+        if (entries[i].kind == RAFT_COMMAND &&
+            proposal_first_key(entries[i].data, entries[i].size, &db,
+                               &keys[n_keys]) &&
+            (n_keys == 0 || db == first_db)) {
+            first_db = db;
+            n_keys++;
+        }
+    }
+    store_prefetch(r->store, first_db, keys, n_keys);
+}
+
+static void prefetch_cached(struct replica *r)
+{
+    struct raftlog_entry entries[STORE_PREFETCH_MAX];
+    size_t n = 0;
+    while (n < STORE_PREFETCH_MAX && r->apply.index + n < r->apply.commit &&
+           raftlog_get(r->log, r->apply.index + n + 1, &entries[n]) == 0) {
+        n++;
+    }
+    prefetch(r, entries, n);
+}
+
 static void apply_entries(struct replica *r);
 
 static void read_done(void *ctx, int status, uint64_t first,
@@ -286,6 +316,9 @@ static void read_done(void *ctx, int status, uint64_t first,
          i++) {
         if (first + i == r->apply.index + 1 && !must_wait(r) &&
             first + i <= r->apply.commit) {
+            if (i % STORE_PREFETCH_MAX == 0) {
+                prefetch(r, entries + i, n - i);
+            }
             apply_entry(r, first + i, &entries[i]);
         }
     }
@@ -343,6 +376,9 @@ static void apply_entries(struct replica *r)
             a->partial.active || step_is_over(r, started_us)) {
             a->more = true;
             break;
+        }
+        if (n % STORE_PREFETCH_MAX == 1) {
+            prefetch_cached(r);
         }
         if (apply_next(r, &bytes) != 0) {
             break;

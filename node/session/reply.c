@@ -77,6 +77,9 @@ static bool run_read(struct session *session, struct request *r)
     make_env(s, r->db, r->clock_ms, &env);
     env.resp3 = r->resp3;
     if (r->handler == NULL) {
+        if (!r->prefetched && env.store != NULL) {
+            request_prefetch(r, env.store);
+        }
         run_command(s, r->command, &env, r->argc, r->argv, &session->output);
         is_long = env.is_too_long && long_read_begin(r, &env, NULL);
     } else {

@@ -660,6 +660,19 @@ void request_begin_read(struct request *r)
     }
 }
 
+void request_prefetch(struct request *r, struct store *store)
+{
+    struct bytes keys[STORE_PREFETCH_MAX];
+    unsigned db = r->db, n = 0;
+    for (; r != NULL && n < STORE_PREFETCH_MAX && r->state == REQUEST_READY &&
+           r->handler == NULL && r->command->first_key == 1 && r->db == db;
+         r = request_after(r)) {
+        r->prefetched = true;
+        keys[n++] = r->argv[1];
+    }
+    store_prefetch(store, db, keys, n);
+}
+
 void request_set_running(struct core *s, struct request *r)
 {
     s->requests.running = r;

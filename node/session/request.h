@@ -55,6 +55,7 @@ struct request {
     bool expired;
     bool asked;        /* the read barrier refers to this request */
     bool passed;       /* a later write is about to be applied: run now */
+    bool prefetched;   /* read: its key was passed to store_prefetch */
     bool resp3;        /* protocol of the session when it arrived */
     bool readonly;     /* READONLY was set when it arrived */
     uint8_t db;        /* selected when it arrived */
@@ -207,6 +208,8 @@ void request_ask(struct request *r);
 void request_ask_to_advance(struct request *r);
 /* Read: allow it to run with this clock. The caller runs it at once. */
 void request_confirm(struct request *r, uint64_t clock_ms);
+/* Prefetch the keys of a confirmed read and of those that follow it. */
+void request_prefetch(struct request *r, struct store *store);
 /* Name the read that long_read.c runs, until it is answered or canceled. */
 void request_set_running(struct core *s, struct request *r);
 /* Make a REQUEST_LATER ready without the read barrier. */

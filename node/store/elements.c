@@ -255,6 +255,7 @@ static bool reclaim_element(struct store *s, struct store_db *map,
         return false;
     }
     (void)tree_remove(&map->tree, store_item_key(item));
+    lookup_invalidate(s);
     store_uncount(s, map, item);
     if (aside == NULL) {
         store_item_unref(item);

@@ -128,6 +128,9 @@ static void tree_check_node(const struct tree_node *n, const struct bytes *low,
                             struct tree_checked *sum)
 {
     assert(n->n <= TREE_WIDTH && depth < TREE_DEPTH_MAX);
+    for (unsigned i = n->n; i < TREE_WIDTH; i++) {
+        assert(n->heads[i] == UINT32_MAX);
+    }
     sum->n_bytes += node_bytes(n);
     if (n->leaf) {
         tree_check_leaf(n, low, high, depth, sum);

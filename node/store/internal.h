@@ -6,6 +6,7 @@
 
 enum {
     INDEX_KEY_HEAD = 8,
+    LOOKUP_CACHE_SIZE = 128,
     STORE_OLD_MARKS = 4096 /* deleted marks that are kept */
 };
 
@@ -33,6 +34,14 @@ struct store_scratch {
     size_t capacity;
 };
 
+/* Where a key was found, see lookup.c. */
+struct lookup {
+    struct tree_position position;
+    uint64_t generation;
+    uint32_t tag; /* a part of the hash of the key */
+    unsigned db;
+};
+
 struct store {
     struct store_db dbs[STORE_MAPS];
     /* Grows when a view is opened, which shows the items of earlier epochs. */
@@ -57,6 +66,8 @@ struct store {
     store_pace_cb pace;
     void *pace_ctx;
     struct tree_garbage garbage;
+    uint64_t lookup_generation;
+    struct lookup lookups[LOOKUP_CACHE_SIZE];
     struct old_mark {
         uint64_t number;
         struct store_item *item; /* of the index; NULL: free */
@@ -109,6 +120,17 @@ void store_uncount(struct store *s, struct store_db *db,
 static inline void store_use(struct store *s, const struct store_db *db)
 {
     s->used_maps |= UINT64_C(1) << (db - s->dbs);
+}
+
+/* ---- lookup.c ---- */
+
+/* As tree_find, in the tree of a map. */
+struct store_item **lookup_find(struct store *s, unsigned db, struct bytes key,
+                                uint32_t epoch);
+/* Required whenever the tree of a map loses an item or is replaced. */
+static inline void lookup_invalidate(struct store *s)
+{
+    s->lookup_generation++;
 }
 
 /* ---- revision.c. Errors: ERR_NOMEM. ---- */

@@ -59,6 +59,7 @@ static void store_all_touched(const struct store *s, unsigned db, bool present)
 static void clear_map(struct store *s, struct store_db *db)
 {
     assert(!s->in_trial);
+    lookup_invalidate(s);
     db->hash = db->heads_sum = (struct checksum128){0, 0};
     s->counts.data_bytes -= db->data_bytes;
     db->data_bytes = 0;
@@ -104,6 +105,7 @@ static void swap_maps(struct store *s, struct store_db *a, struct store_db *b)
 
     *a = *b;
     *b = db;
+    lookup_invalidate(s);
     store_use(s, a);
     store_use(s, b);
 }

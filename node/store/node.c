@@ -57,7 +57,8 @@ struct tree_node *node_new(bool leaf)
         /* 0: visits must not skip inner nodes, which have no items. */
         n->oldest = leaf ? UINT32_MAX : 0;
         n->newest = 0;
-        n->heads[0] = 0;
+        memset(n->heads, 0xff, sizeof n->heads);
+        n->heads[0] = leaf ? UINT32_MAX : 0;
         n->keys[0] = NULL;
     }
     return n;
@@ -116,6 +117,13 @@ static uint32_t key_head(struct bytes key, size_t skip)
     return head;
 }
 
+/* The node must have a key. */
+static const uint8_t *node_prefix(const struct tree_node *n)
+{
+    return n->skip <= NODE_PREFIX_BYTES ? n->prefix
+                                        : node_key(n, node_first(n)).data;
+}
+
 /* Update the shared prefix and the heads. As the keys are in order, all share
  * the prefix that the first and the last one share. */
 static void node_set_heads(struct tree_node *n, size_t skip_max)
@@ -130,9 +138,11 @@ static void node_set_heads(struct tree_node *n, size_t skip_max)
     if (n->n > first + 1) {
         n->skip = (uint32_t)common_prefix(node_key(n, first),
                                           node_key(n, n->n - 1u), skip_max);
+        memcpy(n->prefix, node_key(n, first).data,
+               n->skip < NODE_PREFIX_BYTES ? n->skip : NODE_PREFIX_BYTES);
     }
-    for (unsigned i = first; i < n->n; i++) {
-        n->heads[i] = key_head(node_key(n, i), n->skip);
+    for (unsigned i = first; i < TREE_WIDTH; i++) {
+        n->heads[i] = i < n->n ? key_head(node_key(n, i), n->skip) : UINT32_MAX;
     }
 }
 
@@ -149,51 +159,42 @@ static void node_set_epochs(struct tree_node *n)
     }
 }
 
-/* The index of the first head in lo..hi-1 that is at least h, hi if there is
- * none. */
-static unsigned heads_lower(const uint32_t *heads, unsigned lo, unsigned hi,
-                            uint64_t h)
+/* The number of heads below h. The compiler uses vector instructions, and no
+ * branch that the processor would have to predict. */
+static unsigned heads_below(const struct tree_node *n, uint32_t h)
 {
-    while (lo < hi) {
-        unsigned mid = (lo + hi) / 2;
-        if (heads[mid] < h) {
-            lo = mid + 1;
-        } else {
-            hi = mid;
-        }
+    unsigned count = 0;
+
+    for (unsigned i = 0; i < TREE_WIDTH; i++) {
+        count += n->heads[i] < h;
     }
-    return lo;
+    return count;
 }
 
-unsigned node_lower(const struct tree_node *n, struct bytes key, bool *found)
+unsigned node_guess(const struct tree_node *n, struct bytes key)
 {
-    unsigned lo = node_first(n);
-    unsigned hi = n->n;
-    uint64_t head;
+    return heads_below(n, key_head(key, n->skip));
+}
 
+/* As node_lower, for a key with the shared prefix. Any other key is not found.
+ */
+static unsigned node_search(const struct tree_node *n, struct bytes key,
+                            bool *found)
+{
+    uint32_t head = key_head(key, n->skip);
+    unsigned lo = heads_below(n, head);
+    unsigned hi;
+
+    lo = lo > node_first(n) ? lo : node_first(n);
     *found = false;
-    if (lo >= hi) {
+    if (lo == n->n || n->heads[lo] != head) {
         return lo;
     }
-    if (n->skip > 0) {
-        size_t m = key.size < n->skip ? key.size : n->skip;
-        int c = m > 0 ? memcmp(key.data, node_key(n, lo).data, m) : 0;
-        if (c < 0 || (c == 0 && key.size < n->skip)) {
-            return lo;
-        }
-        if (c > 0) {
-            return hi;
-        }
-    }
-    head = key_head(key, n->skip);
-    lo = heads_lower(n->heads, lo, hi, head);
-    if (lo == hi || n->heads[lo] != head) {
-        return lo;
-    }
-    if (lo + 1 < hi && n->heads[lo + 1] == head) {
-        hi = heads_lower(n->heads, lo + 1, hi, head + 1);
-    } else {
-        hi = lo + 1;
+    hi = lo + 1;
+    if (hi < n->n && n->heads[hi] == head) {
+        hi = head < UINT32_MAX ? heads_below(n, head + 1) : n->n;
+    } else if (n->leaf) {
+        node_prefetch(n->keys[lo], NODE_ITEM_BYTES);
     }
     while (lo < hi) {
         unsigned mid = (lo + hi) / 2;
@@ -211,32 +212,25 @@ unsigned node_lower(const struct tree_node *n, struct bytes key, bool *found)
     return lo;
 }
 
+unsigned node_lower(const struct tree_node *n, struct bytes key, bool *found)
+{
+    if (n->skip > 0 && n->n > node_first(n)) {
+        size_t m = key.size < n->skip ? key.size : n->skip;
+        int c = m > 0 ? memcmp(key.data, node_prefix(n), m) : 0;
+        if (c != 0 || m < n->skip) {
+            *found = false;
+            return c > 0 ? n->n : node_first(n);
+        }
+    }
+    return node_search(n, key, found);
+}
+
 unsigned node_find(const struct tree_node *n, struct bytes key)
 {
-    uint32_t head = key_head(key, n->skip);
-    unsigned i = heads_lower(n->heads, 0, n->n, head);
-    unsigned hi = n->n;
+    bool found;
+    unsigned i = node_search(n, key, &found);
 
-    if (i + 1 < n->n && n->heads[i] == head && n->heads[i + 1] == head) {
-        hi = heads_lower(n->heads, i + 1, n->n, (uint64_t)head + 1);
-    }
-    /* Only the keys i..hi-1 can be equal. If key does not have the shared
-     * prefix, no key is equal, and the direction of the search does not matter.
-     */
-    while (i < hi && n->heads[i] == head) {
-        unsigned mid = (i + hi) / 2;
-        int c =
-            n->heads[mid] == head ? bytes_compare(node_key(n, mid), key) : 1;
-        if (c == 0) {
-            return mid;
-        }
-        if (c < 0) {
-            i = mid + 1;
-        } else {
-            hi = mid;
-        }
-    }
-    return n->n;
+    return found ? i : n->n;
 }
 
 static void node_shift(struct tree_node *n, unsigned from, unsigned to)
@@ -281,9 +275,10 @@ void node_add(struct tree_node *n, unsigned i, void *key,
         /* The shared prefix may have become longer. Checking this a few times
          * in the life of a node costs little. */
         node_set_heads(n, SIZE_MAX);
-    } else if (n->skip > 0 &&
-               common_prefix(bytes, node_key(n, i > first ? first : first + 1),
+    } else if (n->skip > 0 && (i == first || i == n->n - 1U) &&
+               common_prefix(bytes, node_key(n, i > first ? i - 1 : first + 1),
                              n->skip) < n->skip) {
+        /* Only a new first or last key can lack the prefix. */
         node_set_heads(n, n->skip);
     } else {
         n->heads[i] = key_head(bytes, n->skip);
@@ -294,7 +289,7 @@ void node_remove_key(struct tree_node *n, unsigned i)
 {
     assert(i < n->n);
     node_shift(n, i + 1, i);
-    n->n--;
+    n->heads[--n->n] = UINT32_MAX;
 }
 
 void node_remove_child(struct tree_node *n, unsigned i)
@@ -319,7 +314,6 @@ void node_move_tail(struct tree_node *n, unsigned at, struct tree_node *right)
         memcpy(node_counts(right), &node_counts(n)[at],
                count * sizeof(uint64_t));
         right->keys[0] = NULL;
-        right->heads[0] = 0;
     }
     right->n = (uint16_t)count;
     n->n = (uint16_t)at;

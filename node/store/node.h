@@ -15,6 +15,12 @@ struct separator {
     uint8_t data[];
 };
 
+enum {
+    NODE_LINE_BYTES = 64,  /* of the processor's cache */
+    NODE_ITEM_BYTES = 192, /* of an item that a search loads with its key */
+    NODE_PREFIX_BYTES = 40 /* fill the first line of a node */
+};
+
 /* A leaf, or the first part of an inner node, whose keys[0] is NULL and means
  * "less than every key". */
 struct tree_node {
@@ -25,9 +31,10 @@ struct tree_node {
     /* Bounds of the epochs of all items below; those of a leaf are exact after
      * a split. oldest is 0 in an inner node. */
     uint32_t oldest, newest;
+    uint8_t prefix[NODE_PREFIX_BYTES]; /* a copy of its first bytes */
     /* The 4 bytes of each key after that prefix, big-endian and zero-padded.
      * They have the order of the keys, but different keys can have equal heads.
-     */
+     * Those after the last key are UINT32_MAX. */
     uint32_t heads[TREE_WIDTH];
     void *keys[TREE_WIDTH]; /* struct store_item or struct separator */
 };
@@ -79,13 +86,13 @@ static inline void node_mark(struct tree_node *n, uint32_t epoch)
         n->newest = epoch;
     }
 }
-/* Prefetch the part of a node that a search reads. */
-static inline void node_prefetch(const struct tree_node *n)
+/* The index of the first key of a leaf that can be equal to key; no key is
+ * read. */
+unsigned node_guess(const struct tree_node *n, struct bytes key);
+static inline void node_prefetch(const void *from, size_t size)
 {
-    const char *p = (const char *)n;
-
-    for (size_t i = 0; i < offsetof(struct tree_node, keys); i += 64) {
-        __builtin_prefetch(p + i);
+    for (size_t i = 0; i < size; i += NODE_LINE_BYTES) {
+        __builtin_prefetch((const char *)from + i);
     }
 }
 /* Add a key; in an inner node with the child to its right. */

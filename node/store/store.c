@@ -12,13 +12,6 @@
 
 enum { LARGE_ELEMENT_BYTES = 1024 * 1024 };
 
-struct store_item *store_get(struct store *s, unsigned db, struct bytes key)
-{
-    struct store_item **slot = tree_find(&s->dbs[db].tree, key, 0);
-
-    return slot != NULL ? *slot : NULL;
-}
-
 struct store_item *store_at(struct store *s, unsigned db, uint64_t rank)
 {
     struct tree_iter it;
@@ -349,7 +342,7 @@ int store_set(struct store *s, unsigned number, struct bytes key,
     if (key.size > STORE_KEY_MAX || value.size > STORE_OLD_VALUE_MAX) {
         return ERR_TOOBIG;
     }
-    return store_put(s, db, tree_find(&db->tree, key, s->epoch), key, value,
+    return store_put(s, db, lookup_find(s, number, key, s->epoch), key, value,
                      type, expire_ms);
 }
 
@@ -418,7 +411,7 @@ int store_write(struct store *s, unsigned number, struct bytes key,
                 uint64_t offset, struct bytes part)
 {
     struct store_db *db = &s->dbs[number];
-    struct store_item **slot = tree_find(&db->tree, key, s->epoch);
+    struct store_item **slot = lookup_find(s, number, key, s->epoch);
     struct checksum128 old_hash;
     uint64_t n_data, n_allocated;
     int rc;
@@ -481,6 +474,7 @@ int store_take(struct store *s, struct store_db *db, struct store_item *item)
     }
     expiry_index_remove(s, db, key, store_item_expire_ms(item));
     (void)tree_remove(&db->tree, key);
+    lookup_invalidate(s);
     deleted_add(s, db, item);
     store_uncount(s, db, item);
     s->counts.n_replaced++;
@@ -494,7 +488,7 @@ int store_take(struct store *s, struct store_db *db, struct store_item *item)
 int store_delete(struct store *s, unsigned number, struct bytes key)
 {
     struct store_db *db = &s->dbs[number];
-    struct store_item **slot = tree_find(&db->tree, key, 0);
+    struct store_item **slot = lookup_find(s, number, key, 0);
 
     return slot != NULL ? store_take(s, db, *slot) : ERR_NOTFOUND;
 }

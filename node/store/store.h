@@ -98,6 +98,11 @@ void store_free(struct store *s);
 
 /* The item of a key, borrowed until the next change; NULL if there is none. */
 struct store_item *store_get(struct store *s, unsigned db, struct bytes key);
+/* Load the items of at most STORE_PREFETCH_MAX keys into the processor's cache,
+ * for the next searches. That is much faster than loading them one by one. */
+enum { STORE_PREFETCH_MAX = 16 };
+void store_prefetch(struct store *s, unsigned db, const struct bytes *keys,
+                    unsigned n);
 /* The item that has `rank` keys before it; NULL if there is none. */
 struct store_item *store_at(struct store *s, unsigned db, uint64_t rank);
 /* Set a key. key and value may belong to an item of the store. The elements of

@@ -17,23 +17,77 @@ static unsigned tree_child_of(const struct tree_node *n, struct bytes key)
     return found ? i : i - 1;
 }
 
-struct store_item **tree_find(const struct tree *t, struct bytes key,
-                              uint32_t epoch)
+/* Loads all of a leaf at once: one wait for memory instead of several. */
+static struct tree_node *tree_enter(const struct tree_node *n, unsigned i)
+{
+    struct tree_node *child = node_children_const(n)[i];
+
+    node_prefetch(child, sizeof *child);
+    return child;
+}
+
+struct store_item **tree_locate(const struct tree *t, struct bytes key,
+                                uint32_t epoch, struct tree_position *out)
 {
     struct tree_node *n = t->root;
-    unsigned i;
 
     if (n == NULL) {
+        *out = (struct tree_position){NULL, 0};
         return NULL;
     }
     while (!n->leaf) {
         node_mark(n, epoch);
-        n = node_children(n)[tree_child_of(n, key)];
-        node_prefetch(n);
+        n = tree_enter(n, tree_child_of(n, key));
     }
     node_mark(n, epoch);
-    i = node_find(n, key);
-    return i < n->n ? (struct store_item **)&n->keys[i] : NULL;
+    *out = (struct tree_position){n, node_find(n, key)};
+    return out->at < n->n ? (struct store_item **)&n->keys[out->at] : NULL;
+}
+
+struct store_item **tree_find(const struct tree *t, struct bytes key,
+                              uint32_t epoch)
+{
+    struct tree_position position;
+
+    return tree_locate(t, key, epoch, &position);
+}
+
+/* If the leaf has the epoch, so have all nodes above it. */
+struct store_item **tree_find_at(struct tree_position p, struct bytes key,
+                                 uint32_t epoch)
+{
+    return p.node != NULL && p.at < p.node->n && p.node->newest >= epoch &&
+                   bytes_compare(node_key(p.node, p.at), key) == 0
+               ? (struct store_item **)&p.node->keys[p.at]
+               : NULL;
+}
+
+/* All searches take each step together, so their waits for memory overlap. */
+void tree_prefetch(const struct tree *t, const struct bytes *keys, unsigned n,
+                   struct tree_position *out)
+{
+    for (unsigned i = 0; i < n; i++) {
+        out[i].node = t->root;
+    }
+    while (!out[0].node->leaf) {
+        for (unsigned i = 0; i < n; i++) {
+            out[i].at = tree_child_of(out[i].node, keys[i]);
+            __builtin_prefetch(&node_children(out[i].node)[out[i].at]);
+        }
+        for (unsigned i = 0; i < n; i++) {
+            out[i].node = node_children(out[i].node)[out[i].at];
+            node_prefetch(out[i].node, offsetof(struct tree_node, keys));
+        }
+    }
+    for (unsigned i = 0; i < n; i++) {
+        out[i].at = node_guess(out[i].node, keys[i]);
+        __builtin_prefetch(&out[i].node->keys[out[i].at]);
+    }
+    for (unsigned i = 0; i < n; i++) {
+        if (out[i].at < out[i].node->n) {
+            node_prefetch(out[i].node->keys[out[i].at], NODE_ITEM_BYTES);
+        }
+    }
 }
 
 struct store_item *tree_swap(struct tree *t, struct store_item **slot,
@@ -136,7 +190,7 @@ int tree_insert(struct tree *t, struct store_item *item)
     while (!n->leaf) {
         node_mark(n, item->epoch);
         i = tree_child_of(n, key);
-        if (node_children(n)[i]->n == TREE_WIDTH) {
+        if (tree_enter(n, i)->n == TREE_WIDTH) {
             rc = tree_split(t, n, i, key);
             if (rc != 0) {
                 return rc;
@@ -250,7 +304,7 @@ struct store_item *tree_remove(struct tree *t, struct bytes key)
         assert(depth < TREE_DEPTH_MAX);
         path[depth] = n;
         at[depth] = tree_child_of(n, key);
-        n = node_children(n)[at[depth++]];
+        n = tree_enter(n, at[depth++]);
     }
     i = node_lower(n, key, &found);
     if (!found) {

@@ -4,9 +4,9 @@
  *                          /       |        \
  *      leaf [apt bash]  [dpkg gcc less]  [procps vim]     keys: items
  *
- * A node holds up to TREE_WIDTH keys. For each key it also stores the 4 bytes
- * after the prefix that all its keys share, so a search reads hardly more than
- * one key for each node. An inner node counts the items below each child.
+ * A node holds up to TREE_WIDTH keys. It also stores the prefix that all of
+ * them share and the next 4 bytes of each, so a search reads hardly any key but
+ * the one that it finds. An inner node counts the items below each child.
  *
  * Insertion splits full nodes on the way down, so a failed allocation leaves a
  * valid tree. Deletion joins siblings that together fill at most three quarters
@@ -33,6 +33,13 @@ struct tree {
     uint64_t n_bytes; /* of nodes, separators and items */
 };
 
+/* Valid until an item is removed from the tree. An insertion can give the
+ * position to another key. */
+struct tree_position {
+    struct tree_node *node; /* a leaf; NULL: the tree was empty */
+    unsigned at;
+};
+
 struct tree_iter {
     struct {
         const struct tree_node *node;
@@ -45,6 +52,16 @@ struct tree_iter {
  * the item is about to change in it; 0: it is only read. */
 struct store_item **tree_find(const struct tree *t, struct bytes key,
                               uint32_t epoch);
+/* The same, and where the search has ended. */
+struct store_item **tree_locate(const struct tree *t, struct bytes key,
+                                uint32_t epoch, struct tree_position *out);
+/* The same without a search. NULL: the position is not sufficient. */
+struct store_item **tree_find_at(struct tree_position p, struct bytes key,
+                                 uint32_t epoch);
+/* As store_prefetch, in a tree that is not empty and for n above 0. Sets the
+ * probable position of each key. */
+void tree_prefetch(const struct tree *t, const struct bytes *keys, unsigned n,
+                   struct tree_position *out);
 /* Replace the item in a slot by one with the same key. Takes ownership of it,
  * and returns the old one, which the caller releases. */
 struct store_item *tree_swap(struct tree *t, struct store_item **slot,

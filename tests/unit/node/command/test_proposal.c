@@ -112,6 +112,31 @@ static void test_proposal_command_without_arguments_succeeds(void **state)
     block_unref(block);
 }
 
+static void test_proposal_first_key_is_found_in_a_complete_head(void **state)
+{
+    struct bytes argv[] = {bytes_of("FLUSHDB"), bytes_of("ASYNC")};
+    struct proposal p;
+    struct bytes key;
+    unsigned db;
+    uint32_t size;
+    void *block = encode(COMMAND_CODE_FLUSHDB, 2, argv, &size);
+
+    (void)state;
+    assert_false(proposal_first_key(block, size, &db, &key));
+    block_unref(block);
+    assert_int_equal(proposal_decode(golden, sizeof golden, &p), 0);
+    for (size_t n = 0; n < AT_KEY + p.argv[1].size; n++) {
+        assert_false(proposal_first_key(golden, n, &db, &key));
+    }
+    p.db = 5;
+    block = proposal_encode(&p, &size);
+    assert_true(proposal_first_key(block, size, &db, &key));
+    assert_int_equal(db, 5);
+    assert_int_equal(bytes_compare(key, p.argv[1]), 0);
+    proposal_clear(&p);
+    block_unref(block);
+}
+
 static void test_proposal_clock_is_set_in_place(void **state)
 {
     uint8_t bytes[sizeof golden];
@@ -356,6 +381,7 @@ int main(void)
         cmocka_unit_test(test_proposal_encoded_command_is_decoded),
         cmocka_unit_test(test_proposal_many_arguments_are_decoded),
         cmocka_unit_test(test_proposal_command_without_arguments_succeeds),
+        cmocka_unit_test(test_proposal_first_key_is_found_in_a_complete_head),
         cmocka_unit_test(test_proposal_clock_is_set_in_place),
         cmocka_unit_test(test_proposal_truncated_bytes_are_rejected),
         cmocka_unit_test(test_proposal_invalid_fields_are_rejected),

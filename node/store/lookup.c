@@ -1,0 +1,62 @@
+/* Finding the item of a key.
+ *
+ * A command often searches a key more than once, and store_prefetch has
+ * searched it before. So the store has a small cache of the positions of keys
+ * in their trees. A position is used only if the key is still there, and only
+ * if no leaf can have left its tree since. */
+#include "node/store/internal.h"
+
+/* The items of a smaller tree are in the processor's cache anyway. */
+enum { PREFETCH_ITEMS_MIN = 4096 };
+
+static uint64_t hash_of(unsigned db, struct bytes key)
+{
+    return checksum(key.data, key.size, 0) + db;
+}
+
+static void cache_put(struct store *s, unsigned db, uint64_t hash,
+                      struct tree_position position)
+{
+    s->lookups[hash % LOOKUP_CACHE_SIZE] = (struct lookup){
+        position, s->lookup_generation, (uint32_t)(hash >> 32), db};
+}
+
+struct store_item **lookup_find(struct store *s, unsigned db, struct bytes key,
+                                uint32_t epoch)
+{
+    uint64_t hash = hash_of(db, key);
+    const struct lookup *last = &s->lookups[hash % LOOKUP_CACHE_SIZE];
+    struct store_item **slot = NULL;
+    struct tree_position position;
+
+    if (last->tag == hash >> 32 && last->db == db &&
+        last->generation == s->lookup_generation) {
+        slot = tree_find_at(last->position, key, epoch);
+    }
+    if (slot == NULL) {
+        slot = tree_locate(&s->dbs[db].tree, key, epoch, &position);
+        cache_put(s, db, hash, position);
+    }
+    return slot;
+}
+
+struct store_item *store_get(struct store *s, unsigned db, struct bytes key)
+{
+    struct store_item **slot = lookup_find(s, db, key, 0);
+
+    return slot != NULL ? *slot : NULL;
+}
+
+void store_prefetch(struct store *s, unsigned db, const struct bytes *keys,
+                    unsigned n)
+{
+    struct tree_position positions[STORE_PREFETCH_MAX];
+
+    if (n < 2 || s->dbs[db].tree.n_items < PREFETCH_ITEMS_MIN) {
+        return;
+    }
+    tree_prefetch(&s->dbs[db].tree, keys, n, positions);
+    for (unsigned i = 0; i < n; i++) {
+        cache_put(s, db, hash_of(db, keys[i]), positions[i]);
+    }
+}
