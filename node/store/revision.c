@@ -1,18 +1,18 @@
 /* Revisions. Two items of STORE_SETTINGS hold them, as little-endian u64:
  *
- *   revision   that of the last change
- *   floors     for each database, the lowest revision that its keys report
+ *   revision       that of the last change
+ *   revision_min   for each database, the lowest revision that its keys report
  *
- * The floors cover the keys that are older than the first revision, that
+ * The minimums cover the keys that are older than the first revision, that
  * store_swap has moved, and that a restore has brought back. Revisions begin at
  * the time in microseconds, so those of a cluster that was restored, or began
  * again, exceed all earlier ones. */
 #include "node/store/internal.h"
 #include "util/err.h"
 
-enum { NUMBER_BYTES = 8, FLOORS_BYTES = NUMBER_BYTES * STORE_DATABASES };
+enum { NUMBER_BYTES = 8, MINIMUMS_BYTES = NUMBER_BYTES * STORE_DATABASES };
 
-static const char revision_key[] = "revision", floors_key[] = "floors";
+static const char revision_key[] = "revision", minimums_key[] = "revision_min";
 
 /* Number i of a setting; 0: none. */
 static uint64_t get(struct store *s, const char *key, unsigned i)
@@ -34,7 +34,7 @@ static int put(struct store *s, const char *key, const uint64_t *numbers,
 {
     const struct store_item *source = s->source;
     uint64_t n_replaced = s->counts.n_replaced;
-    uint8_t value[FLOORS_BYTES];
+    uint8_t value[MINIMUMS_BYTES];
     struct byte_writer w = byte_writer(value, sizeof value);
     int rc;
 
@@ -57,21 +57,21 @@ uint64_t store_revision(struct store *s)
 uint64_t store_key_revision(struct store *s, unsigned db,
                             const struct store_item *item)
 {
-    uint64_t floor = get(s, floors_key, db);
+    uint64_t minimum = get(s, minimums_key, db);
 
-    return store_item_revision(item) > floor ? store_item_revision(item)
-                                             : floor;
+    return store_item_revision(item) > minimum ? store_item_revision(item)
+                                               : minimum;
 }
 
 /* dbs: a bit for each database. */
-static int raise_floors(struct store *s, unsigned dbs, uint64_t revision)
+static int raise_minimums(struct store *s, unsigned dbs, uint64_t revision)
 {
-    uint64_t floors[STORE_DATABASES];
+    uint64_t minimums[STORE_DATABASES];
 
     for (unsigned i = 0; i < STORE_DATABASES; i++) {
-        floors[i] = (dbs >> i & 1) != 0 ? revision : get(s, floors_key, i);
+        minimums[i] = (dbs >> i & 1) != 0 ? revision : get(s, minimums_key, i);
     }
-    return put(s, floors_key, floors, STORE_DATABASES);
+    return put(s, minimums_key, minimums, STORE_DATABASES);
 }
 
 int store_begin_revisions(struct store *s, uint64_t now_ms)
@@ -83,7 +83,7 @@ int store_begin_revisions(struct store *s, uint64_t now_ms)
     first = now_ms * 1000 > first ? now_ms * 1000 : first;
     store_next_change(s);
     rc = put(s, revision_key, &first, 1);
-    return rc != 0 ? rc : raise_floors(s, UINT16_MAX, first);
+    return rc != 0 ? rc : raise_minimums(s, UINT16_MAX, first);
 }
 
 void store_next_change(struct store *s)
@@ -116,7 +116,7 @@ int revision_swapped(struct store *s, unsigned a, unsigned b)
 
     return rc != 0 || s->change.revision == 0
                ? rc
-               : raise_floors(s, 1U << a | 1U << b, s->change.revision);
+               : raise_minimums(s, 1U << a | 1U << b, s->change.revision);
 }
 
 uint64_t store_split_revision(struct bytes *value, uint8_t *type)
