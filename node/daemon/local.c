@@ -14,7 +14,7 @@
 #include "node/net/server_log.h"
 #include "node/report/info.h"
 #include "node/resp/resp.h"
-#include "node/store/slab.h"
+#include "util/slab.h"
 
 #if defined(__SANITIZE_ADDRESS__)
 #define DAEMON_BUILD "address"

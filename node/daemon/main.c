@@ -7,7 +7,7 @@
 #include "node/config/config.h"
 #include "node/daemon/daemon.h"
 #include "node/net/server_log.h"
-#include "node/store/slab.h"
+#include "util/slab.h"
 
 /* Options of jemalloc(3). Its own thread returns freed pages within a second;
  * with the allocator of the C library that stalls the loop. There is one arena,

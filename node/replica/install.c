@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "node/store/slab.h"
+#include "util/slab.h"
 
 enum {
     /* An item takes 0.2 us, but many times that in a large collection. */

@@ -4,9 +4,9 @@
 #include <assert.h>
 #include <string.h>
 
-#include "node/store/slab.h"
 #include "util/err.h"
 #include "util/memory.h"
+#include "util/slab.h"
 
 enum {
     ITEM_HEAD = 8, /* the two size words */

@@ -4,7 +4,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "node/store/slab.h"
+#include "util/slab.h"
 
 static size_t common_prefix(struct bytes a, struct bytes b, size_t max)
 {

@@ -178,6 +178,20 @@ class Environment(unittest.TestCase):
                 self.assertLess(time.monotonic(), end)
                 time.sleep(0.05)
 
+    def test_memory_of_small_items_is_returned(self):
+        with Node(stderr=subprocess.DEVNULL) as node:
+            client = node.connect()
+            client.socket.sendall(b''.join(
+                b'SETRANGE k%d 950 x\r\n' % i for i in range(50000)))
+            for _ in range(50000):
+                self.assertEqual(client.file.readline(), b':951\r\n')
+            full = node.connect().info('used_memory_rss')
+            self.assertEqual(client.ask('FLUSHALL'), '+OK')
+            end = time.monotonic() + STOP_S
+            while node.connect().info('used_memory_rss') > full - (32 << 20):
+                self.assertLess(time.monotonic(), end)
+                time.sleep(0.05)
+
     def test_unread_replies_neither_exhaust_memory_nor_stop_writes(self):
         with small_node() as node:
             client = node.connect()

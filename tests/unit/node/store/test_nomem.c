@@ -32,10 +32,10 @@ static void *failing_calloc(size_t n, size_t size)
 #include "node/store/garbage.c"
 #include "node/store/item.c"
 #include "node/store/node.c"
-#include "node/store/slab.c"
 #include "node/store/tree.c"
 #include "node/store/value.c"
 #include "node/store/view.c"
+#include "util/slab.c"
 #undef malloc
 #undef calloc
 

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "node/store/internal.h"
-#include "node/store/slab.h"
+#include "util/slab.h"
 #include "tests/unit/node/store/store_model.h"
 
 enum { N_OBJECTS = 8000, N_THREADS = 3 };

@@ -3,7 +3,7 @@
  * begins with the struct chunk, so the address of an object leads to its slab.
  *
  * No system call is made, and no new page touched, while the mutex is held. */
-#include "node/store/slab.h"
+#include "util/slab.h"
 
 #include <assert.h>
 #include <pthread.h>

@@ -1,4 +1,4 @@
-/* The allocator of small items and tree leaves.
+/* An allocator of small objects, for the items and tree leaves of the store.
  *
  * Its sizes have steps of SLAB_STEP bytes. Those of jemalloc have up to a
  * quarter of the size, so that an item of 132 bytes would take 160. Its memory
@@ -6,8 +6,8 @@
  *
  * Until slab_enable it passes each call to malloc and free, so that tests can
  * inject failures and a sanitizer sees each object. Threads: any. */
-#ifndef NODE_STORE_SLAB_H
-#define NODE_STORE_SLAB_H
+#ifndef UTIL_SLAB_H
+#define UTIL_SLAB_H
 
 #include <stdbool.h>
 #include <stddef.h>
