@@ -1,9 +1,10 @@
 /* Merges files of a chain into one sorted stream.
  *
  * Each step takes the smallest key of all files from the newest file that has
- * it, and skips it in the others. A chain has few files, so a linear search is
- * enough. The tombstone of an id sorts before the elements of that id, which
- * are skipped in all files: an id is never used again. */
+ * it, and skips it in the others. The files are kept in the order of their
+ * next keys. Most keys are in the largest file, which then stays the first. The
+ * tombstone of an id sorts before the elements of that id, which are skipped in
+ * all files: an id is never used again. */
 #include "snapshot/snapshot.h"
 
 #include <assert.h>
@@ -17,24 +18,49 @@
 struct source {
     struct snapshot_reader *reader;
     struct snapshot_record record;
-    bool has_record;
 };
 
 struct snapshot_merge {
-    unsigned n;
+    unsigned n, n_unread;
     bool is_base;
-    struct source *returned; /* the last record; NULL: none */
-    uint8_t dropped_db;      /* of the last tombstone of an id; 0: none */
+    bool has_returned;  /* the record of unread[0] */
+    uint8_t dropped_db; /* of the last tombstone of an id; 0: none */
     uint8_t dropped_id[SNAPSHOT_ELEMENT_ID_SIZE];
+    /* Those with a record, by its key; of equal ones, the newest first. */
+    struct source *unread[SNAPSHOT_FILES_MAX];
     struct source sources[];
 };
 
-static int advance(struct source *s, struct err_info *info)
+static int compare(const struct source *a, const struct source *b)
 {
+    return snapshot_key_compare(snapshot_record_rank(&a->record), a->record.key,
+                                snapshot_record_rank(&b->record),
+                                b->record.key);
+}
+
+static bool is_before(const struct source *a, const struct source *b)
+{
+    int order = compare(a, b);
+
+    return order != 0 ? order < 0 : a > b;
+}
+
+/* Read the next record of unread[i], and move it to its place after i. */
+static int advance(struct snapshot_merge *m, unsigned i, struct err_info *info)
+{
+    struct source *s = m->unread[i];
     int rv = snapshot_reader_next(s->reader, &s->record, info);
 
-    s->has_record = rv == 1;
-    return rv < 0 ? rv : 0;
+    if (rv < 0) {
+        return rv;
+    }
+    for (; i + 1 < m->n_unread && (rv == 0 || is_before(m->unread[i + 1], s));
+         i++) {
+        m->unread[i] = m->unread[i + 1];
+    }
+    m->unread[i] = s;
+    m->n_unread -= rv == 0;
+    return 0;
 }
 
 static int open_source(struct source *s, const char *dir,
@@ -47,8 +73,7 @@ static int open_source(struct source *s, const char *dir,
         return err_set(info, rv, "cannot open snapshot file %.300s/%s: %s", dir,
                        file->name, err_text(rv));
     }
-    rv = snapshot_reader_open(path, &s->reader, info);
-    return rv == 0 ? advance(s, info) : rv;
+    return snapshot_reader_open(path, &s->reader, info);
 }
 
 int snapshot_merge_open(const char *dir, const struct snapshot_manifest *chain,
@@ -59,14 +84,18 @@ int snapshot_merge_open(const char *dir, const struct snapshot_manifest *chain,
     struct snapshot_merge *m = calloc(1, sizeof *m + n * sizeof(struct source));
     int rv = 0;
 
-    assert(first < end && end <= chain->n_files);
+    assert(first < end && end <= chain->n_files && n <= SNAPSHOT_FILES_MAX);
     if (m == NULL) {
         return err_set(info, ERR_NOMEM, "no memory to merge snapshots");
     }
-    m->n = n;
+    m->n = m->n_unread = n;
     m->is_base = first == 0;
     for (unsigned i = 0; rv == 0 && i < n; i++) {
+        m->unread[i] = &m->sources[i];
         rv = open_source(&m->sources[i], dir, &chain->files[first + i], info);
+    }
+    for (unsigned i = n; rv == 0 && i > 0; i--) {
+        rv = advance(m, i - 1, info);
     }
     if (rv != 0) {
         snapshot_merge_close(m);
@@ -81,41 +110,17 @@ const struct snapshot_meta *snapshot_merge_meta(const struct snapshot_merge *m)
     return snapshot_reader_meta(m->sources[m->n - 1].reader);
 }
 
-static int compare(const struct source *a, const struct source *b)
-{
-    return snapshot_key_compare(snapshot_record_rank(&a->record), a->record.key,
-                                snapshot_record_rank(&b->record),
-                                b->record.key);
-}
-
-/* Return the newest source with the smallest key; NULL if all have ended. */
-static struct source *smallest(struct snapshot_merge *m)
-{
-    struct source *best = NULL;
-
-    for (unsigned i = 0; i < m->n; i++) {
-        struct source *s = &m->sources[i];
-        if (s->has_record && (best == NULL || compare(s, best) <= 0)) {
-            best = s;
-        }
-    }
-    return best;
-}
-
-/* Advance all sources with this key; the best one last, because it owns the
- * key. */
-static int pass(struct snapshot_merge *m, struct source *best,
-                struct err_info *info)
+/* Advance all sources with the first key; the first one last, because it owns
+ * the key. */
+static int pass(struct snapshot_merge *m, struct err_info *info)
 {
     int rv = 0;
 
-    for (unsigned i = 0; rv == 0 && i < m->n; i++) {
-        struct source *s = &m->sources[i];
-        if (s != best && s->has_record && compare(s, best) == 0) {
-            rv = advance(s, info);
-        }
+    while (rv == 0 && m->n_unread > 1 &&
+           compare(m->unread[1], m->unread[0]) == 0) {
+        rv = advance(m, 1, info);
     }
-    return rv == 0 ? advance(best, info) : rv;
+    return rv == 0 ? advance(m, 0, info) : rv;
 }
 
 /* Whether the stream omits a record. */
@@ -141,20 +146,17 @@ static bool is_omitted(struct snapshot_merge *m,
 int snapshot_merge_next(struct snapshot_merge *m,
                         struct snapshot_record *record, struct err_info *info)
 {
-    struct source *best;
-
     do {
-        int rv = m->returned != NULL ? pass(m, m->returned, info) : 0;
+        int rv = m->has_returned ? pass(m, info) : 0;
         if (rv != 0) {
             return rv;
         }
-        best = smallest(m);
-        m->returned = best;
-    } while (best != NULL && is_omitted(m, &best->record));
-    if (best == NULL) {
+        m->has_returned = m->n_unread > 0;
+    } while (m->has_returned && is_omitted(m, &m->unread[0]->record));
+    if (!m->has_returned) {
         return 0;
     }
-    *record = best->record;
+    *record = m->unread[0]->record;
     return 1;
 }
 
