@@ -54,14 +54,15 @@ int restore_write_item(struct snapshot_writer *writer, unsigned db,
     return rv;
 }
 
-/* A base goes into an empty store, and the reader returns no key twice. */
-static int load_file(struct snapshot_reader *reader, bool is_base,
-                     struct store *store, const bool *canceled,
-                     struct err_info *info)
+/* A stream that begins with a base goes into an empty store, and has no key
+ * twice. */
+static int load_records(struct snapshot_merge *source, bool is_base,
+                        struct store *store, const bool *canceled,
+                        struct err_info *info)
 {
     struct snapshot_record record;
     int rv;
-    while ((rv = snapshot_reader_next(reader, &record, info)) == 1) {
+    while ((rv = snapshot_merge_next(source, &record, info)) == 1) {
         if (canceled != NULL && __atomic_load_n(canceled, __ATOMIC_RELAXED)) {
             return err_set(info, ERR_STOPPED, "loading was canceled");
         }
@@ -111,13 +112,13 @@ int restore_files(const char *dir, const struct snapshot_manifest *chain,
                   unsigned first, unsigned end, struct store *store,
                   const bool *canceled, struct err_info *info)
 {
+    struct snapshot_merge *source = NULL;
     int rv = 0;
-    for (unsigned i = first; i < end && rv == 0; i++) {
-        struct snapshot_reader *reader = NULL;
-        rv = open_file(dir, &chain->files[i], &reader, info);
-        rv = rv == 0 ? load_file(reader, i == 0, store, canceled, info) : rv;
-        snapshot_reader_close(reader);
-        (void)store_reclaim(store, SIZE_MAX); /* the collections it deleted */
+    if (first < end) {
+        rv = snapshot_merge_open(dir, chain, first, end, &source, info);
+        rv = rv == 0 ? load_records(source, first == 0, store, canceled, info)
+                     : rv;
+        snapshot_merge_close(source);
     }
     if (rv == 0 && end > 0) {
         const struct snapshot_file *last = &chain->files[end - 1];

@@ -173,6 +173,17 @@ static int tree_prepare_root(struct tree *t)
     return 0;
 }
 
+/* Whether a key is greater than all in a tree that has a root. */
+static bool tree_ends_before(const struct tree *t, struct bytes key)
+{
+    const struct tree_node *n = t->root;
+
+    while (!n->leaf) {
+        n = node_children_const(n)[n->n - 1];
+    }
+    return n->n == 0 || bytes_compare(node_key(n, n->n - 1U), key) < 0;
+}
+
 int tree_insert(struct tree *t, struct store_item *item)
 {
     struct bytes key = store_item_key(item);
@@ -180,17 +191,20 @@ int tree_insert(struct tree *t, struct store_item *item)
     struct tree_node *n;
     unsigned depth = 0;
     unsigned i;
-    bool found;
+    bool is_last, found = false;
     int rc = tree_prepare_root(t);
 
     if (rc != 0) {
         return rc;
     }
+    /* Keys in ascending order, as those of a snapshot, need no search. */
+    is_last = tree_ends_before(t, key);
     n = t->root;
     while (!n->leaf) {
         node_mark(n, item->epoch);
-        i = tree_child_of(n, key);
-        if (tree_enter(n, i)->n == TREE_WIDTH) {
+        i = is_last ? n->n - 1U : tree_child_of(n, key);
+        if ((is_last ? node_children(n)[i] : tree_enter(n, i))->n ==
+            TREE_WIDTH) {
             rc = tree_split(t, n, i, key);
             if (rc != 0) {
                 return rc;
@@ -201,7 +215,7 @@ int tree_insert(struct tree *t, struct store_item *item)
         counts[depth++] = &node_counts(n)[i];
         n = node_children(n)[i];
     }
-    i = node_lower(n, key, &found);
+    i = is_last ? n->n : node_lower(n, key, &found);
     assert(!found);
     node_add(n, i, item, NULL);
     while (depth > 0) {
