@@ -109,9 +109,11 @@ execute_process(COMMAND sh -c "unshare -n true || unshare -rn true"
                 RESULT_VARIABLE shares_network OUTPUT_QUIET ERROR_QUIET)
 function(node_test name)
   cmake_parse_arguments(PARSE_ARGV 1 test DISK "" "")
+  # On a busy machine, only the full election timeout excludes unplanned elections.
+  set(variables CONCORDKV_ELECTION_TIMEOUT_MIN_MS=1m)
   # No other cluster can call these nodes, so they need not wait.
   if(name MATCHES "^cluster/" AND NOT name MATCHES "lives|members")
-    set(variables CONCORDKV_BOOTSTRAP_WAIT_MS=0)
+    list(APPEND variables CONCORDKV_BOOTSTRAP_WAIT_MS=0)
   endif()
   if(NOT test_DISK)
     set(memory --memory)

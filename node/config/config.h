@@ -45,7 +45,7 @@ struct config {
     char tls_key_file[CONFIG_PATH_MAX];
     char tls_client_ca_file[CONFIG_PATH_MAX];
     /* Replication. */
-    uint64_t election_timeout_ms;
+    uint64_t election_timeout_ms, election_timeout_min_ms;
     char sync[12];
     uint64_t sync_interval_ms;
     uint64_t snapshot_rate_bytes;

@@ -127,9 +127,15 @@ const struct config_option config_options[] = {
     {.section = "Replication",
      TIME(START, "election-timeout-ms", election_timeout_ms, MS, "300", 50,
           60000,
-          "Start an election when the leader has been silent for this long, "
-          "or up to twice as long, at random. The leader sends heartbeats "
-          "at one sixth of this time, limited to 10 to 100 ms.")},
+          "Replace a leader after at most this time of silence. If that "
+          "election fails, the next begins after up to twice as long. "
+          "Heartbeats have one sixth of this time, limited to 10 to 100 ms.")},
+    {TIME(
+        START, "election-timeout-min-ms", election_timeout_min_ms, MS, "0", 0,
+        60000,
+        "Tolerate at least this time of silence; slow links and recent stalls "
+        "add to it. 0 means 75 ms, or all of --election-timeout-ms if that is "
+        "above 300 ms.")},
     {CHOICE(LIVE, "sync", sync, "always|batch|interval", "always",
             "Set when a write counts as persisted on this node: always, after "
             "it is synced; batch and interval, before. Then a power failure "

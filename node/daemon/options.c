@@ -104,6 +104,7 @@ void daemon_replica_options(const struct config *c, struct replica_options *out)
     out->id = c->id;
     out->data_dir = c->data_dir;
     out->election_timeout_ms = (unsigned)c->election_timeout_ms;
+    out->election_timeout_min_ms = (unsigned)c->election_timeout_min_ms;
     out->script_timeout_ms = (unsigned)c->script_timeout_ms;
     out->segment_bytes = c->segment_bytes;
     out->cache_bytes = at_most_share(CACHE_BYTES, 16);

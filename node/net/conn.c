@@ -402,6 +402,7 @@ static void count_in(struct conn *c)
 
 static void take_from_in(struct conn *c)
 {
+    service_expect_input(c->server->service, buffer_size(&c->in));
     buffer_consume(&c->in,
                    take_requests(c, buffer_data(&c->in), buffer_size(&c->in)));
     if (buffer_size(&c->in) == 0) {

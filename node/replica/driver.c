@@ -187,6 +187,9 @@ static void handle_state(struct replica *r)
     } else if (d->state_before == RAFT_LEADER) {
         node_io_event(&r->io, EVENT_INFO, "leader_stepped_down term=%llu",
                       (unsigned long long)term);
+        if (term > d->term_before) {
+            pulse_send(r, d->term_before);
+        }
     }
 }
 
@@ -446,6 +449,7 @@ uint64_t driver_deadline_ms(const struct replica *r)
     deadline = earlier(deadline, proposals_deadline_ms(r));
     deadline = earlier(deadline, replication_deadline_ms(r));
     deadline = earlier(deadline, leader_transfer_deadline_ms(r));
+    deadline = earlier(deadline, pulse_deadline_ms(r));
     deadline = earlier(deadline, leader_loss_deadline_ms(r));
     return earlier(deadline, read_barrier_deadline_ms(r->barrier));
 }
@@ -500,7 +504,6 @@ static void tick(struct replica *r, uint64_t now)
     apply_committed(r);
     leader_transfer_tick(r);
     voting_tick(r);
-    pulse_tick(r);
     expiry_tick(r);
     snapshots_tick(r->snapshots);
     repair_tick(r);
@@ -523,6 +526,7 @@ void driver_timer(struct replica *r)
         fire_timeout(r, now);
     }
     leader_transfer_poll(r);
+    pulse_timer(r);
     leader_loss_timer(r);
     if (now >= r->driver.tick_ms + REPLICA_TICK_MS) {
         tick(r, now);

@@ -158,7 +158,7 @@ static bool filter_vote_result(struct replica *r,
 
 /* B12: a follower refuses votes while it has a leader, and libraft clears the
  * leader only when the node's own randomized timeout has expired. The minimum
- * election timeout suffices (Raft thesis, 4.2.3), and so does a loss that a
+ * time of silence suffices (Raft thesis, 4.2.3), and so does a loss that a
  * majority has confirmed. */
 void filter_silent_leader(struct replica *r)
 {

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-enum { CAMPAIGN_INTERVAL_MS = 2 };
+enum { CAMPAIGN_INTERVAL_MS = 2, LATE_REPORTS_MS = 10 };
 
 /* ---- is it confirmed ---- */
 
@@ -18,13 +18,14 @@ static bool lost_same_leader(const struct replica *r,
            replica_is_voter(r, peer->id);
 }
 
-static bool majority_lost_leader(const struct replica *r)
+/* Voters that have lost the leader, including this one. */
+static unsigned n_reports(const struct replica *r)
 {
     unsigned n = 1;
     for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
         n += lost_same_leader(r, &r->peers[i]);
     }
-    return n >= replica_n_voters(r) / 2 + 1;
+    return n;
 }
 
 /* Whether this node has the longest log of those that lost the leader. */
@@ -69,14 +70,6 @@ static void fast_election_end(struct replica *r)
     }
 }
 
-void leader_loss_stepped(struct replica *r)
-{
-    uint64_t leader = replica_leader(r);
-    if (leader != 0 && leader != r->loss.leader) {
-        fast_election_end(r);
-    }
-}
-
 bool leader_loss_is_confirmed(const struct replica *r, uint64_t leader)
 {
     return r->loss.fast_until_ms != 0 && r->loss.leader == leader;
@@ -87,17 +80,21 @@ bool leader_loss_is_confirmed(const struct replica *r, uint64_t leader)
 bool leader_loss_is_silent(const struct replica *r)
 {
     return r->raft.state == RAFT_FOLLOWER && replica_leader(r) != 0 &&
-           r->driver.now_ms - r->raft.election_timer_start >=
-               r->options.election_timeout_ms;
+           (pulse_is_overdue(r) ||
+            r->driver.now_ms - r->raft.election_timer_start >=
+                r->options.election_timeout_ms);
 }
 
-/* When the leader will have been silent for an election timeout. */
+/* When the silence of the leader is to be reported. */
 static uint64_t silence_deadline_ms(const struct replica *r)
 {
-    return r->raft.state != RAFT_FOLLOWER || replica_leader(r) == 0 ||
-                   r->loss.silent_ms == r->raft.election_timer_start ||
-                   r->loss.fast_until_ms != 0
-               ? UINT64_MAX
+    if (r->raft.state != RAFT_FOLLOWER || replica_leader(r) == 0 ||
+        r->loss.silent_ms == r->raft.election_timer_start ||
+        r->loss.fast_until_ms != 0) {
+        return UINT64_MAX;
+    }
+    return pulse_is_overdue(r)
+               ? 0
                : r->raft.election_timer_start + r->options.election_timeout_ms;
 }
 
@@ -124,7 +121,8 @@ static void campaign(struct replica *r, uint64_t now)
     if (now >= r->loss.deadline_ms || raft_state(&r->raft) != RAFT_FOLLOWER ||
         raft_current_term(&r->raft) != r->loss.term ||
         replica_leader(r) != r->loss.leader ||
-        (r->loss.silent && !leader_loss_is_silent(r))) {
+        (r->loss.silent &&
+         (!leader_loss_is_silent(r) || !is_best_candidate(r)))) {
         r->loss.campaigning = false;
         return;
     }
@@ -151,8 +149,8 @@ static void consider_campaign(struct replica *r)
         raft_state(&r->raft) != RAFT_FOLLOWER ||
         replica_leader(r) != r->loss.leader ||
         (r->loss.silent && !leader_loss_is_silent(r)) ||
-        !replica_is_voter(r, r->options.id) || !majority_lost_leader(r) ||
-        !voting_may_campaign(r)) {
+        !replica_is_voter(r, r->options.id) ||
+        n_reports(r) <= replica_n_voters(r) / 2 || !voting_may_campaign(r)) {
         return;
     }
     if (!r->loss.silent) {
@@ -167,12 +165,18 @@ static void consider_campaign(struct replica *r)
         (unsigned long long)r->loss.term);
     r->loss.campaigning = true;
     r->loss.deadline_ms = now + r->options.election_timeout_ms;
+    if (r->loss.silent && n_reports(r) + 1 < replica_n_voters(r)) {
+        /* Another majority may have another best candidate: a split vote. */
+        r->loss.next_ms = now + LATE_REPORTS_MS;
+        return;
+    }
     campaign(r, now);
 }
 
 void leader_loss_persisted(struct replica *r)
 {
-    if (r->loss.campaigning) {
+    if (r->loss.campaigning &&
+        r->loss.next_ms <= replica_now(r) + CAMPAIGN_INTERVAL_MS) {
         campaign(r, replica_now(r));
     }
 }
@@ -224,6 +228,24 @@ static void report_loss(struct replica *r, bool silent)
     consider_campaign(r);
 }
 
+static void withdraw_report(struct replica *r)
+{
+    r->loss.term = 0;
+    r->loss.leader = 0;
+    r->loss.campaigning = false;
+    send_report(r);
+}
+
+void leader_loss_stepped(struct replica *r)
+{
+    uint64_t leader = replica_leader(r);
+    if (leader != 0 && leader != r->loss.leader) {
+        fast_election_end(r);
+    } else if (leader != 0 && r->loss.silent && !leader_loss_is_silent(r)) {
+        withdraw_report(r);
+    }
+}
+
 void leader_loss_timer(struct replica *r)
 {
     uint64_t now = replica_now(r);
@@ -255,10 +277,7 @@ void leader_loss_peer_found(struct replica *r, uint64_t id)
 {
     if (r->loss.leader == id) {
         fast_election_end(r);
-        r->loss.term = 0;
-        r->loss.leader = 0;
-        r->loss.campaigning = false;
-        send_report(r);
+        withdraw_report(r);
     } else if (r->loss.term != 0 && !r->loss.silent &&
                r->loss.term == raft_current_term(&r->raft)) {
         send_report(r); /* again, for the peer that has missed it */

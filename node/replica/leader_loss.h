@@ -2,13 +2,14 @@
  * delay.
  *
  * A follower has lost its leader when their connection closes, as it does when
- * the leader's process dies, or when the leader is silent for an election
- * timeout. It reports that, with the end of its log, to the other nodes. The
+ * the leader's process dies, or when the leader is silent for too long
+ * (pulse.h). It reports that, with the end of its log, to the other nodes. The
  * loss is confirmed when a majority of voters has reported the same leader and
  * term. The voter with the longest log (at equal logs, the lowest id) then
  * campaigns at once, or when its whole log is persisted. A follower that is
- * connected again withdraws its report, by one of leader 0: at the next loss,
- * the old end of its log would make a second voter campaign.
+ * connected again, or hears the leader, withdraws its report, by one of leader
+ * 0: at the next loss, the old end of its log would make a second voter
+ * campaign.
  *
  * Connection closed: it steps the TimeoutNow that the leader can no longer
  * send. It may fail, or lose because a report was outdated. Therefore, for one
@@ -16,8 +17,9 @@
  * timeout and does not refuse votes for the sake of the lost leader.
  *
  * Silence: the leader may live, so the candidate asks by a pre-vote, which a
- * voter refuses if it has heard the leader (Raft thesis, 9.6). If it fails, the
- * random timeouts of libraft, up to twice as long, elect another.
+ * voter refuses if it has heard the leader (Raft thesis, 9.6). If a voter has
+ * not reported yet, it first waits a moment for a better candidate. If it
+ * fails, the random timeouts of libraft, up to twice as long, elect another.
  *
  * Election safety does not depend on timing (Raft paper, 5.2): a leader that is
  * wrongly taken for dead costs messages, not data. */
@@ -54,7 +56,7 @@ void leader_loss_reported(struct replica *r, const struct wire_message *m);
 void leader_loss_stepped(struct replica *r);
 /* Role or term has changed. */
 void leader_loss_end_campaign(struct replica *r);
-/* Whether the leader has been silent for an election timeout. */
+/* Whether the leader has been silent for pulse_timeout_ms. */
 bool leader_loss_is_silent(const struct replica *r);
 /* Whether a majority has lost the connection to this leader. */
 bool leader_loss_is_confirmed(const struct replica *r, uint64_t leader);

@@ -28,6 +28,13 @@ static void fill_options(struct replica_options *o)
 {
     struct snapshots_options *s = &o->snapshots;
     default_unsigned(&o->election_timeout_ms, 300);
+    /* A longer timeout was chosen to ride out pauses. */
+    default_unsigned(&o->election_timeout_min_ms, o->election_timeout_ms > 300
+                                                      ? o->election_timeout_ms
+                                                      : 75);
+    if (o->election_timeout_min_ms > o->election_timeout_ms) {
+        o->election_timeout_min_ms = o->election_timeout_ms;
+    }
     default_u64(&o->segment_bytes, (uint64_t)64 << 20);
     default_u64(&o->loaded_entries_max, (uint64_t)2 << 20);
     default_unsigned(&o->inflight_entries, 262144);

@@ -2,11 +2,38 @@
 
 #include "node/replica/state.h"
 
-/* Enough that under load one of them meets two idle nodes. */
-enum { TRIP_SAMPLES = 128 };
+enum {
+    PULSES_PER_TIMEOUT = 4,
+    INTERVAL_MS_MIN = 5,
+    TRIPS_PER_TIMEOUT = 4,
+    PROBE_MS = 100,
+    /* Enough that under load one of them meets two idle nodes. */
+    TRIP_SAMPLES = 128,
+    SILENCE_STEPS = 3,
+    /* After an outage, TCP resumes each lane at another time. */
+    RECOVERY_MS = 2000,
+    STALL_MS = 1000, /* an expected one begins within this time */
+    MINUTE_MS = 60000
+};
 
-static void send_pulse(struct replica *r, uint64_t to,
-                       const struct wire_message *m)
+static uint64_t min(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static uint64_t max(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+static uint64_t interval_ms(const struct replica *r)
+{
+    return max(r->options.election_timeout_min_ms / PULSES_PER_TIMEOUT,
+               INTERVAL_MS_MIN);
+}
+
+static void send_urgent(struct replica *r, uint64_t to,
+                        const struct wire_message *m)
 {
     struct wire_frame frame;
 
@@ -15,21 +42,18 @@ static void send_pulse(struct replica *r, uint64_t to,
     outbound_send(r, to, &frame);
 }
 
-void pulse_tick(struct replica *r)
-{
-    struct wire_message m = {.type = WIRE_PULSE};
+/* ---- as leader ---- */
 
-    if (!replica_is_leader(r)) {
-        return;
-    }
-    m.as.pulse.term = replica_term(r);
-    m.as.pulse.sent_us = node_io_now_us(&r->io);
-    for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
-        const struct replica_peer *peer = &r->peers[i];
-        if (peer->health.known && replica_is_voter(r, peer->id)) {
-            send_pulse(r, peer->id, &m);
-        }
-    }
+static bool gets_pulses(const struct replica *r,
+                        const struct replica_peer *peer)
+{
+    return peer->health.known && replica_is_voter(r, peer->id);
+}
+
+uint64_t pulse_trip_us(const struct pulse_link *link)
+{
+    return link->trip_us[1] != 0 ? min(link->trip_us[0], link->trip_us[1])
+                                 : link->trip_us[0];
 }
 
 static void add_trip(struct pulse_link *link, uint64_t us)
@@ -37,16 +61,187 @@ static void add_trip(struct pulse_link *link, uint64_t us)
     if (link->n_trips++ % TRIP_SAMPLES == 0) {
         link->trip_us[1] = link->trip_us[0];
         link->trip_us[0] = us;
-    } else if (us < link->trip_us[0]) {
-        link->trip_us[0] = us;
+    }
+    link->trip_us[0] = min(link->trip_us[0], us);
+}
+
+static uint64_t timeout_for(const struct replica *r,
+                            const struct replica_peer *peer)
+{
+    uint64_t trip_us = pulse_trip_us(&peer->link);
+
+    return trip_us == 0 || r->driver.now_ms < r->pulse.stall_until_ms
+               ? r->options.election_timeout_ms
+               : min(r->options.election_timeout_min_ms +
+                         TRIPS_PER_TIMEOUT * trip_us / 1000,
+                     r->options.election_timeout_ms);
+}
+
+void pulse_send(struct replica *r, uint64_t term)
+{
+    struct wire_message m = {.type = WIRE_PULSE};
+    uint64_t now = replica_now(r);
+
+    r->pulse.sent_ms = now;
+    m.as.pulse.term = term;
+    if (now >= r->pulse.probed_ms + PROBE_MS) {
+        r->pulse.probed_ms = now;
+        m.as.pulse.sent_us = node_io_now_us(&r->io);
+    }
+    for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
+        if (gets_pulses(r, &r->peers[i])) {
+            m.as.pulse.timeout_ms = timeout_for(r, &r->peers[i]);
+            send_urgent(r, r->peers[i].id, &m);
+        }
     }
 }
 
-uint64_t pulse_trip_us(const struct pulse_link *link)
+void replica_expect_stall(struct replica *r)
 {
-    return link->trip_us[1] != 0 && link->trip_us[1] < link->trip_us[0]
-               ? link->trip_us[1]
-               : link->trip_us[0];
+    uint64_t now = replica_now(r);
+    bool is_new = now >= r->pulse.stall_until_ms;
+
+    r->pulse.stall_until_ms = now + STALL_MS;
+    if (is_new && replica_is_leader(r)) {
+        pulse_send(r, replica_term(r));
+    }
+}
+
+/* ---- as follower ---- */
+
+static bool has_pulses(const struct replica *r)
+{
+    return r->raft.state == RAFT_FOLLOWER && replica_leader(r) != 0 &&
+           r->pulse.term == replica_term(r) &&
+           replica_is_voter(r, r->options.id);
+}
+
+static void add_gap(struct pulse *p, uint64_t now, uint64_t ms)
+{
+    uint64_t minute = now / MINUTE_MS;
+    struct pulse_gap *gap = &p->gaps[minute % PULSE_MEMORY_MINUTES];
+
+    if (gap->minute == minute && gap->ms >= ms) {
+        return;
+    }
+    *gap = (struct pulse_gap){minute, ms};
+    p->gap_ms = 0;
+    for (unsigned i = 0; i < PULSE_MEMORY_MINUTES; i++) {
+        if (p->gaps[i].minute + PULSE_MEMORY_MINUTES > minute) {
+            p->gap_ms = max(p->gap_ms, p->gaps[i].ms);
+        }
+    }
+}
+
+/* Of a leader that was replaced, only the first gap counts: it shows whether
+ * that was needless. */
+void pulse_heard(struct replica *r, struct pulse_link *link, uint64_t term)
+{
+    uint64_t now = replica_now(r), ms = now - link->heard_ms;
+    bool is_replaced = term < replica_term(r);
+
+    if (term != link->term) {
+        return;
+    }
+    link->heard_ms = is_replaced ? 0 : now;
+    if (ms >= r->options.election_timeout_ms) {
+        link->recovered_ms = now + RECOVERY_MS;
+        return;
+    }
+    if (!is_replaced && (now < link->recovered_ms ||
+                         r->pulse.asked_ms >= r->options.election_timeout_ms)) {
+        return;
+    }
+    if (ms > r->pulse.gap_ms && 2 * ms > r->options.election_timeout_min_ms) {
+        node_io_event(&r->io, EVENT_INFO,
+                      "leader_delayed term=%llu gap_ms=%llu",
+                      (unsigned long long)term, (unsigned long long)ms);
+    }
+    add_gap(&r->pulse, now, ms);
+}
+
+static void receive_pulse(struct replica *r, struct pulse_link *link,
+                          const struct wire_message *m)
+{
+    struct wire_message result = *m;
+
+    if (m->as.pulse.term > link->term) {
+        link->term = m->as.pulse.term;
+        link->heard_ms = 0;
+    }
+    pulse_heard(r, link, m->as.pulse.term);
+    if (m->as.pulse.term == replica_term(r) && m->from == replica_leader(r)) {
+        r->pulse.term = m->as.pulse.term;
+        r->pulse.asked_ms = m->as.pulse.timeout_ms;
+        libraft_set_timer_start(&r->raft, replica_now(r));
+    }
+    if (m->as.pulse.sent_us != 0) {
+        result.type = WIRE_PULSE_RESULT;
+        send_urgent(r, m->from, &result);
+    }
+}
+
+/* Of the present silence. */
+static unsigned n_steps(const struct replica *r)
+{
+    return r->pulse.start_ms == r->raft.election_timer_start ? r->pulse.n_steps
+                                                             : 0;
+}
+
+bool pulse_is_overdue(const struct replica *r)
+{
+    return has_pulses(r) && n_steps(r) == SILENCE_STEPS;
+}
+
+/* ---- in any role ---- */
+
+uint64_t pulse_timeout_ms(const struct replica *r)
+{
+    uint64_t ms = 0;
+
+    if (has_pulses(r)) {
+        ms = max(max(r->options.election_timeout_min_ms, r->pulse.asked_ms),
+                 2 * r->pulse.gap_ms);
+    }
+    for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX && replica_is_leader(r); i++) {
+        if (r->peers[i].connected && replica_is_voter(r, r->peers[i].id)) {
+            ms = max(ms, timeout_for(r, &r->peers[i]));
+        }
+    }
+    return ms != 0 ? min(ms, r->options.election_timeout_ms)
+                   : r->options.election_timeout_ms;
+}
+
+uint64_t pulse_deadline_ms(const struct replica *r)
+{
+    uint64_t timeout_ms;
+
+    if (replica_is_leader(r)) {
+        return replica_n_voters(r) > 1 ? r->pulse.sent_ms + interval_ms(r)
+                                       : UINT64_MAX;
+    }
+    timeout_ms = pulse_timeout_ms(r);
+    if (timeout_ms == r->options.election_timeout_ms || pulse_is_overdue(r)) {
+        return UINT64_MAX;
+    }
+    return (n_steps(r) > 0 ? r->pulse.step_ms : r->raft.election_timer_start) +
+           (timeout_ms + SILENCE_STEPS - 1) / SILENCE_STEPS;
+}
+
+void pulse_timer(struct replica *r)
+{
+    uint64_t now = replica_now(r);
+
+    if (now < pulse_deadline_ms(r)) {
+        return;
+    }
+    if (replica_is_leader(r)) {
+        pulse_send(r, replica_term(r));
+        return;
+    }
+    r->pulse.n_steps = n_steps(r) + 1;
+    r->pulse.start_ms = r->raft.election_timer_start;
+    r->pulse.step_ms = now;
 }
 
 void pulse_received(struct replica *r, const struct wire_message *m)
@@ -54,10 +249,8 @@ void pulse_received(struct replica *r, const struct wire_message *m)
     struct replica_peer *peer = replica_find_peer(r, m->from);
     uint64_t now_us = node_io_now_us(&r->io);
 
-    if (m->type == WIRE_PULSE) {
-        struct wire_message result = *m;
-        result.type = WIRE_PULSE_RESULT;
-        send_pulse(r, m->from, &result);
+    if (peer != NULL && m->type == WIRE_PULSE) {
+        receive_pulse(r, &peer->link, m);
     } else if (peer != NULL && m->as.pulse.sent_us < now_us) {
         add_trip(&peer->link, now_us - m->as.pulse.sent_us);
     }

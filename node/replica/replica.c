@@ -137,6 +137,9 @@ static void receive_raft(struct replica *r, struct wire_message *m, void *block)
     if (raft->type == RAFT_APPEND_ENTRIES_RESULT && peer != NULL) {
         replication_answered(r, peer, &raft->append_entries_result);
     }
+    if (raft->type == RAFT_APPEND_ENTRIES && peer != NULL) {
+        pulse_heard(r, &peer->link, raft->append_entries.term);
+    }
     if (filter_message(r, raft)) {
         if (raft->type == RAFT_INSTALL_SNAPSHOT) {
             receive_snapshot(r, m, block);
@@ -174,6 +177,9 @@ static void receive_forward(struct replica *r, const struct wire_message *m,
     if (m->type == WIRE_FORWARD) {
         replication_expedite(r, m->from);
         early_commit_forwarded(r, m->from);
+        if (m->as.forward.body.size >= REPLICA_STALL_BYTES) {
+            replica_expect_stall(r);
+        }
     } else if (m->as.forward.status == 0) {
         driver_learn_commit(r, m->as.forward.term, m->as.forward.index);
     }
@@ -500,6 +506,7 @@ void replica_status(struct replica *r, struct replica_status *out)
     out->lagging = lag_is_high(r);
     out->lag_us = &r->lag.acknowledged_us;
     out->memory_max = proposals_memory_max(r);
+    out->election_timeout_ms = pulse_timeout_ms(r);
     out->n_elections_started = r->driver.n_elections_started;
     out->n_elections_won = r->driver.n_elections_won;
     out->transfer_reason = leader_transfer_reason_name(r->transfer.reason);

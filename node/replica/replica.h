@@ -32,7 +32,8 @@
 
 struct replica;
 
-enum { REPLICA_TICK_MS = 100 }; /* interval of periodic work */
+enum { REPLICA_TICK_MS = 100 };             /* interval of periodic work */
+enum { REPLICA_STALL_BYTES = 1024 * 1024 }; /* a request may block the loop */
 
 #define REPLICA_ERROR_NOSPACE                                                  \
     "NOSPACE the disk of the leader is full, or those of too many followers; " \
@@ -48,8 +49,11 @@ struct replica_options {
     unsigned n_initial;
     bool must_exist; /* the directory has had a log: do not create one */
     unsigned election_timeout_ms; /* 0: 300 */
-    uint64_t segment_bytes;       /* of the log; 0: 64 MiB */
-    uint64_t cache_bytes;         /* log entries in memory; 0: 64 MiB */
+    /* For a silent leader (pulse.h). 0: 75, or election_timeout_ms if that is
+     * above 300. */
+    unsigned election_timeout_min_ms;
+    uint64_t segment_bytes; /* of the log; 0: 64 MiB */
+    uint64_t cache_bytes;   /* log entries in memory; 0: 64 MiB */
     /* Entries below a snapshot that libraft is notified of at a start; 0: 2 Mi.
      * A follower that lags more gets the snapshot. */
     uint64_t loaded_entries_max;
@@ -185,6 +189,10 @@ int replica_read(struct replica *r, bool settle, replica_read_cb cb, void *ctx);
  * then learns of each commit at once (notice.h). */
 void replica_listen(struct replica *r, bool listening);
 
+/* A request may soon block the loop for tens of milliseconds. From the next
+ * flush on, the followers wait for the full election timeout, for a second. */
+void replica_expect_stall(struct replica *r);
+
 /* Send a message of the service in the main lane. False: dropped. */
 bool replica_send(struct replica *r, uint64_t to, const struct wire_frame *f);
 
@@ -257,6 +265,7 @@ struct replica_status {
     bool lagging;                   /* see lag.h */
     const struct histogram *lag_us; /* of followers; owned by the replica */
     uint64_t memory_max;
+    uint64_t election_timeout_ms; /* at present; see pulse.h */
     uint64_t n_elections_started, n_elections_won;
     /* Why this node last transferred leadership, or does now: none, request,
      * shutdown, disk_stall or loading. */

@@ -105,6 +105,7 @@ struct replica {
     struct repair_check check;
     struct lag lag;
     struct notice notice;
+    struct pulse pulse;
     struct early_commit early;
     struct divergence divergence;
     bool has_seen_full_peer; /* else health.c has nothing to check */
@@ -168,7 +169,7 @@ unsigned replica_n_voters_connected(const struct replica *r);
 /* Check a decoded message, and rewrite it if necessary, before it is stepped.
  * False: drop it. */
 bool filter_message(struct replica *r, struct raft_message *m);
-/* Clear a leader that was silent for an election timeout. */
+/* Clear a leader that was silent for too long. */
 void filter_silent_leader(struct replica *r);
 /* Before an AppendEntries that starts with a configuration (B2). */
 void filter_before_change(struct replica *r, const struct raft_message *m);

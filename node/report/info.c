@@ -442,6 +442,7 @@ static void put_replication(struct report *r, const struct info_facts *f)
                   "raft_applied_index", "Last applied entry.");
     put_number(r, "raft_clock_ms", st->clock_ms);
     put_number(r, "raft_accepts_writes", st->accepts ? 1 : 0);
+    put_number(r, "raft_election_timeout_ms", st->election_timeout_ms);
     report_number(r, "raft_elections_started", st->n_elections_started,
                   "raft_elections_started_total",
                   "Elections that this node started.");
@@ -472,6 +473,30 @@ static void report_tls(struct report *r, const struct info_process *p)
                       "tls_certificate_expiry_timestamp_seconds",
                       "Unix time at which the certificate expires.");
     }
+}
+
+static void put_process_stats(struct report *r, const struct info_process *p)
+{
+    report_number(r, "rejected_connections", p->n_clients_refused,
+                  "clients_closed_total{reason=\"rejected\"}",
+                  "Client connections that the node closed.");
+    report_number(r, "slow_clients_closed", p->n_clients_slow,
+                  "clients_closed_total{reason=\"unread_output\"}", "");
+    report_number(r, "partial_clients_closed", p->n_clients_partial,
+                  "clients_closed_total{reason=\"incomplete_input\"}", "");
+    report_number(r, "protocol_errors", p->n_protocol_errors,
+                  "clients_closed_total{reason=\"protocol\"}", "");
+    report_tls(r, p);
+    report_number(r, "server_log_dropped_lines", p->n_server_log_dropped,
+                  "server_log_dropped_lines_total",
+                  "Lines that stderr did not accept.");
+    report_number(r, "total_net_input_bytes", p->net_in_bytes,
+                  "client_received_bytes_total",
+                  "Bytes received from clients.");
+    report_number(r, "total_net_output_bytes", p->net_out_bytes,
+                  "client_sent_bytes_total", "Bytes sent to clients.");
+    put_number(r, "loop_stall_us_max", p->loop_stall_us_max);
+    put_number(r, "loop_cpu_us_max", p->loop_cpu_us_max);
 }
 
 static void put_stats(struct report *r, const struct info_facts *f)
@@ -537,28 +562,7 @@ static void put_stats(struct report *r, const struct info_facts *f)
                       "expired_keys_total", "Keys deleted after their expiry.");
     }
     if (f->process != NULL) {
-        report_number(r, "rejected_connections", f->process->n_clients_refused,
-                      "clients_closed_total{reason=\"rejected\"}",
-                      "Client connections that the node closed.");
-        report_number(r, "slow_clients_closed", f->process->n_clients_slow,
-                      "clients_closed_total{reason=\"unread_output\"}", "");
-        report_number(r, "partial_clients_closed",
-                      f->process->n_clients_partial,
-                      "clients_closed_total{reason=\"incomplete_input\"}", "");
-        report_number(r, "protocol_errors", f->process->n_protocol_errors,
-                      "clients_closed_total{reason=\"protocol\"}", "");
-        report_tls(r, f->process);
-        report_number(r, "server_log_dropped_lines",
-                      f->process->n_server_log_dropped,
-                      "server_log_dropped_lines_total",
-                      "Lines that stderr did not accept.");
-        report_number(r, "total_net_input_bytes", f->process->net_in_bytes,
-                      "client_received_bytes_total",
-                      "Bytes received from clients.");
-        report_number(r, "total_net_output_bytes", f->process->net_out_bytes,
-                      "client_sent_bytes_total", "Bytes sent to clients.");
-        put_number(r, "loop_stall_us_max", f->process->loop_stall_us_max);
-        put_number(r, "loop_cpu_us_max", f->process->loop_cpu_us_max);
+        put_process_stats(r, f->process);
     }
 }
 

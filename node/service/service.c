@@ -40,6 +40,13 @@ void service_set_old_node(struct service *service, uint64_t id)
     core_set_old_node(&service->core, id);
 }
 
+void service_expect_input(struct service *service, size_t size)
+{
+    if (size >= REPLICA_STALL_BYTES && service->core.replica != NULL) {
+        replica_expect_stall(service->core.replica);
+    }
+}
+
 void service_refuse_clients(struct service *service, const char *reason)
 {
     core_refuse_clients(&service->core, reason);

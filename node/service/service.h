@@ -63,6 +63,8 @@ bool service_set_passwords(struct service *s, const struct passwords *p);
 /* Name a node that runs the previous release; 0: none does. While there is one,
  * writes with COMMAND_NEW and changes of the members are refused. */
 void service_set_old_node(struct service *s, uint64_t id);
+/* A client has sent this many bytes that are not submitted yet. */
+void service_expect_input(struct service *s, size_t size);
 
 /* Delay what requests and events make possible until service_release, so that
  * many of them cost little more than one. Calls do not nest. */

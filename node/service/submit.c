@@ -232,6 +232,16 @@ static const struct command *unwrap(struct session *session, uint32_t *argc,
     return c;
 }
 
+/* These reads cannot pause. They run after a round, and so after a flush. */
+static void expect_stall(struct core *s, const struct command *command)
+{
+    if ((command->code == COMMAND_CODE_KEYS ||
+         command->code == COMMAND_CODE_LCS) &&
+        s->replica != NULL) {
+        replica_expect_stall(s->replica);
+    }
+}
+
 bool session_submit(struct session *session, uint32_t argc,
                     const struct bytes *argv)
 {
@@ -255,6 +265,7 @@ bool session_submit(struct session *session, uint32_t argc,
     session_used(session, command, core_count_command(s));
     if (command != NULL) {
         core_calls(s, command)->n++;
+        expect_stall(s, command);
     }
     if (command == NULL && is_http(argv[0])) {
         session_fail(session, "ERR Protocol error: this port speaks the Redis "

@@ -25,7 +25,7 @@
  *   Health               u8 ready, bytes of space
  *   Summary              (body)
  *   Persisted            as ReadIndexResult
- *   Pulse, Result        term, sent us
+ *   Pulse, Result        term, sent us, timeout ms
  * The candidate of a RequestVote is its sender. */
 #include "node/wire/wire.h"
 
@@ -460,6 +460,7 @@ static void decode_own(struct byte_reader *r, struct wire_message *m)
     case WIRE_PULSE_RESULT:
         m->as.pulse.term = get_number(r);
         m->as.pulse.sent_us = byte_get_u64(r);
+        m->as.pulse.timeout_ms = get_number(r);
         break;
     default:
         decode_request(r, m);
@@ -678,6 +679,7 @@ static void encode_own(struct byte_writer *w, const struct wire_message *m)
     case WIRE_PULSE_RESULT:
         byte_put_u64(w, m->as.pulse.term);
         byte_put_u64(w, m->as.pulse.sent_us);
+        byte_put_u64(w, m->as.pulse.timeout_ms);
         break;
     default:
         encode_request(w, m);

@@ -172,8 +172,9 @@ struct wire_message {
         struct bytes summary;
         struct {
             uint64_t term;
-            uint64_t sent_us; /* by the leader's clock */
-        } pulse;              /* PULSE, PULSE_RESULT */
+            uint64_t sent_us;    /* by the leader's clock; 0: needs no result */
+            uint64_t timeout_ms; /* of silence, at least */
+        } pulse;                 /* PULSE, PULSE_RESULT */
     } as;
     struct bytes manifest;
 };

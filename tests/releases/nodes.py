@@ -11,7 +11,8 @@ HERE = Path(__file__).resolve().parent
 RELEASES = sorted(path.parent for path in HERE.glob('*/names.txt'))
 WAIT_S = 60
 CLIENT_PORT, PEER_PORT, HTTP_PORT = 16379, 17379, 18379
-ENV = {k: v for k, v in os.environ.items() if not k.startswith('CONCORDKV_')}
+ENV = {k: v for k, v in os.environ.items()
+       if not k.startswith('CONCORDKV_') or k == 'CONCORDKV_ELECTION_TIMEOUT_MIN_MS'}
 
 
 class Refused(Exception):

@@ -40,7 +40,7 @@ struct sim_options {
     bool lives;         /* see sim_lives.h */
     bool trace;         /* print what happens to `out` */
     FILE *out;
-    unsigned election_timeout_ms;
+    unsigned election_timeout_ms, election_timeout_min_ms;
     unsigned old_node; /* must get no pulses and offers; 0: none */
     uint64_t segment_bytes, cache_bytes;
     uint64_t snapshot_log_bytes, snapshot_entries, trailing_entries;

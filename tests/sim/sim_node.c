@@ -54,6 +54,7 @@ static void make_options(struct sim_node *n, struct replica_options *o,
     o->initial = servers;
     o->n_initial = n->id <= s->n_members ? s->n_members : 0;
     o->election_timeout_ms = s->election_timeout_ms;
+    o->election_timeout_min_ms = s->election_timeout_min_ms;
     o->segment_bytes = s->segment_bytes;
     o->cache_bytes = s->cache_bytes;
     o->snapshots.snapshot_log_bytes = s->snapshot_log_bytes;

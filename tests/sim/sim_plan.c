@@ -90,6 +90,9 @@ static void draw_options(struct sim_options *o)
     o->scripts = sim_random_chance(&r, 250);
     o->tokens = sim_random_chance(&r, 200);
     o->old_node = sim_random_chance(&r, 150) ? 1 : 0;
+    if (sim_random_chance(&r, 500)) {
+        o->election_timeout_min_ms = (unsigned)sim_random_range(&r, 30, 150);
+    }
 }
 
 static void draw_life_options(struct sim_options *o)

@@ -350,7 +350,8 @@ static void test_config_get_with_pattern_succeeds(void **state)
     (void)state;
     load("--election-timeout-ms", "400", NULL);
     expect_config_get("ELECTION-*",
-                      "*2\r\n$19\r\nelection-timeout-ms\r\n$3\r\n400\r\n");
+                      "*4\r\n$19\r\nelection-timeout-ms\r\n$3\r\n400\r\n"
+                      "$23\r\nelection-timeout-min-ms\r\n$1\r\n0\r\n");
     expect_config_get("save", "*2\r\n$4\r\nsave\r\n$0\r\n\r\n");
     expect_config_get("nothing", "*0\r\n");
     expect_config_get("append*", "*4\r\n$10\r\nappendonly\r\n$3\r\nyes\r\n"

@@ -489,7 +489,9 @@ static void test_wire_offer_and_pulse_round_trip(void **state)
     m = harness_message(WIRE_PULSE);
     m.as.pulse.term = 7;
     m.as.pulse.sent_us = 1234567;
+    m.as.pulse.timeout_ms = 75;
     assert_int_equal(round_trip(&m).as.pulse.term, 7);
+    assert_int_equal(round_trip(&m).as.pulse.timeout_ms, 75);
     m.type = WIRE_PULSE_RESULT;
     assert_int_equal(round_trip(&m).as.pulse.sent_us, 1234567);
 }

@@ -1,0 +1,188 @@
+/* Pulses: the time that a leader asks for, and when a follower suspects it. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "tests/lib/harness.h"
+
+enum { MIN_MS = 75, MAX_MS = 300, INTERVAL_MS = 18 };
+
+static struct harness s;
+
+static int close_harness(void **state)
+{
+    (void)state;
+    harness_close(&s);
+    return 0;
+}
+
+static uint64_t timeout_ms(void)
+{
+    return harness_status(&s).election_timeout_ms;
+}
+
+/* ---- the leader ---- */
+
+/* Node 2 knows pulses, and node 3 does not. */
+static void lead(uint64_t trip_us)
+{
+    struct wire_message m = harness_message(WIRE_HEALTH);
+
+    harness_lead(&s);
+    m.as.health.space_bytes = UINT64_MAX;
+    harness_receive(&s, 2, &m);
+    m = harness_message(WIRE_PULSE_RESULT);
+    m.as.pulse.sent_us = s.now_ms * 1000 - trip_us;
+    harness_receive(&s, 2, &m);
+}
+
+static uint64_t asked_ms(void)
+{
+    return harness_last(&s, 2, WIRE_PULSE)->as.pulse.timeout_ms;
+}
+
+static void test_pulse_asks_for_four_round_trips_more(void **state)
+{
+    (void)state;
+    harness_open(&s, 1, 3);
+    lead(50000);
+    harness_advance(&s, 4 * INTERVAL_MS);
+    assert_int_equal(harness_count(&s, 2, WIRE_PULSE), 4);
+    assert_int_equal(harness_count(&s, 3, WIRE_PULSE), 0);
+    assert_int_equal(asked_ms(), MIN_MS + 200);
+}
+
+static void test_pulse_keeps_a_long_election_timeout(void **state)
+{
+    (void)state;
+    harness_open(&s, 1, 3);
+    s.options.election_timeout_ms = 400;
+    harness_reopen(&s);
+    lead(100);
+    harness_advance(&s, 100);
+    assert_int_equal(asked_ms(), 400);
+}
+
+static void test_pulse_announces_an_expected_stall_at_once(void **state)
+{
+    (void)state;
+    harness_open(&s, 1, 3);
+    lead(100);
+    replica_expect_stall(s.r);
+    assert_int_equal(asked_ms(), MAX_MS);
+    for (unsigned i = 0; i < 11; i++) {
+        harness_advance(&s, 100);
+        harness_ack(&s, 2, replica_term(s.r), raftlog_last_index(s.r->log));
+    }
+    assert_int_equal(asked_ms(), MIN_MS);
+}
+
+/* ---- a follower ---- */
+
+/* A pulse of leader 2 arrives after this time. */
+static void pulse_after(uint64_t ms, uint64_t asked)
+{
+    struct wire_message m = harness_message(WIRE_PULSE);
+
+    s.now_ms += ms;
+    m.as.pulse.term = 2;
+    m.as.pulse.timeout_ms = asked;
+    harness_receive(&s, 2, &m);
+}
+
+static void pulse_for(uint64_t ms)
+{
+    for (uint64_t i = 0; i < ms; i += INTERVAL_MS) {
+        pulse_after(INTERVAL_MS, MIN_MS);
+    }
+}
+
+static void follow(void)
+{
+    harness_follow(&s, 3);
+    pulse_for(3000);
+    harness_settle(&s);
+}
+
+static bool has_reported(void)
+{
+    const struct wire_message *m = harness_last(&s, 3, WIRE_LEADER_LOST);
+
+    return m != NULL && m->as.leader_lost.leader_id == 2;
+}
+
+static void test_pulse_silence_is_reported_and_withdrawn(void **state)
+{
+    (void)state;
+    follow();
+    harness_advance(&s, MIN_MS - 1);
+    assert_false(has_reported());
+    harness_advance(&s, 1);
+    assert_true(has_reported());
+    harness_append(&s, 2, 2, 3, 2, 3, "", 2, 0);
+    assert_false(has_reported());
+}
+
+static void test_pulse_of_an_earlier_leader_is_ignored(void **state)
+{
+    (void)state;
+    follow();
+    harness_append(&s, 2, 3, 3, 2, 3, "", 2, 0);
+    pulse_after(0, MIN_MS);
+    harness_advance(&s, MAX_MS - 1);
+    assert_false(has_reported());
+}
+
+static void test_pulse_own_pause_is_no_silence(void **state)
+{
+    (void)state;
+    follow();
+    s.now_ms += 2 * MIN_MS;
+    harness_advance(&s, 2 * INTERVAL_MS);
+    assert_false(has_reported());
+    harness_advance(&s, INTERVAL_MS);
+    assert_true(has_reported());
+}
+
+static void test_pulse_gap_is_remembered_for_ten_minutes(void **state)
+{
+    (void)state;
+    follow();
+    pulse_after(60, MIN_MS);
+    pulse_for(10 * 60000 - 1000);
+    assert_int_equal(timeout_ms(), 120);
+    pulse_for(62000);
+    assert_int_equal(timeout_ms(), MIN_MS);
+}
+
+static void test_pulse_outage_and_expected_stall_are_ignored(void **state)
+{
+    (void)state;
+    follow();
+    pulse_after(1, MAX_MS);
+    assert_int_equal(timeout_ms(), MAX_MS);
+    pulse_after(200, MIN_MS);
+    pulse_after(MAX_MS, MIN_MS);
+    pulse_after(200, MIN_MS); /* TCP resumes another lane */
+    assert_int_equal(timeout_ms(), MIN_MS);
+}
+
+#define TEST(name) cmocka_unit_test_teardown(test_pulse_##name, close_harness)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(asks_for_four_round_trips_more),
+        TEST(keeps_a_long_election_timeout),
+        TEST(announces_an_expected_stall_at_once),
+        TEST(silence_is_reported_and_withdrawn),
+        TEST(of_an_earlier_leader_is_ignored),
+        TEST(own_pause_is_no_silence),
+        TEST(gap_is_remembered_for_ten_minutes),
+        TEST(outage_and_expected_stall_are_ignored),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
