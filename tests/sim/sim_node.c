@@ -389,6 +389,8 @@ void sim_node_unrot(struct sim_node *n)
         memcmp(around, corruption->around, sizeof around) == 0) {
         (void)sim_disk_flip_bit(&n->disk, corruption->path, corruption->offset,
                                 corruption->bit);
+        /* If a start has cut that frame as torn, its return is damage. */
+        n->was_damaged = true;
         sim_trace(n->sim, "n%u flipped bit is repaired", n->id);
     }
     corruption->path[0] = '\0';
