@@ -66,7 +66,8 @@ void sim_data_loss_watch(struct sim_node *n)
     const struct raftlog *log = replica_inspect(n->replica).log;
     const struct frame_write *w = &log->commit.frame;
 
-    if (!sync_is_pending(log)) {
+    /* A write in flight has the policy under which it began. */
+    if (!sync_is_pending(log) && !(w->active && w->relaxed)) {
         u->policy = log->options.sync;
         u->frame_max = 0;
         u->first = u->n = 0;

@@ -102,6 +102,7 @@ static void draw_life_options(struct sim_options *o)
     o->n_members = o->seed % 2 == 0 ? 1 : 3;
     o->majority_cuts = o->large_values = false;
     o->work_ns_per_byte = 0;
+    o->old_node = 0; /* the daemon of each node reports its health */
     o->queues = SIM_QUEUES_NONE;
 }
 

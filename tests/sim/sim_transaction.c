@@ -194,6 +194,7 @@ void sim_transaction_failed(struct sim_client *c, const struct sim_op *op)
     tally_transfer(c->sim, op, false, false);
     if (op->kind == SIM_OP_WATCH) {
         c->watch = SIM_WATCH_NONE;
+        c->watch_refused = true; /* its key may stay watched */
     }
 }
 
