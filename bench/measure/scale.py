@@ -12,11 +12,12 @@ redis-benchmark names them, in random order, each with its own 100 random bytes.
   SET, GET    redis-benchmark -c 50 -P 16 on random keys that exist, at the leader
 
 Restarts after a snapshot and rates are medians of rounds in which the servers take turns.
-Run scripts/build first. Data goes to $TMPDIR. The default sizes take about 4 minutes,
+Run scripts/build first. Data goes to $TMPDIR. The default sizes take about 5 minutes,
 9 GiB of memory and 12 GiB of disk.
 """
 import argparse
 import array
+import concurrent.futures
 import contextlib
 import dataclasses
 import random
@@ -152,8 +153,8 @@ def measure(n_keys: int, *, programs: Path = common.BIN, port: int = 17981, roun
             progress(n_keys, 'writing')
             commands = Path(folder) / 'commands'
             write_commands(commands, n_keys)
-            for server in (leader, redis):
-                fill(server, commands, n_keys)
+            with concurrent.futures.ThreadPoolExecutor() as pool:
+                list(pool.map(lambda server: fill(server, commands, n_keys), (leader, redis)))
         for node in cluster.nodes:
             await_read(node, time.monotonic())
         time.sleep(SETTLE_S)
