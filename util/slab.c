@@ -8,6 +8,7 @@
 #include <assert.h>
 #include <pthread.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include "util/list.h"
@@ -45,11 +46,16 @@ static struct {
     uint64_t n_chunks, n_unused, object_bytes;
 } heap;
 
+/* Returning a slab must not take a part of its neighbor. And jemalloc never
+ * unmaps memory, so within a limit it could leave no addresses for chunks. */
 void slab_enable(void)
 {
+    struct rlimit space;
+
     assert(sizeof(struct chunk) <= CHUNK_HEAD_BYTES);
-    /* Returning a slab must not take a part of its neighbor. */
-    is_enabled = SLAB_BYTES % sysconf(_SC_PAGESIZE) == 0;
+    is_enabled = SLAB_BYTES % sysconf(_SC_PAGESIZE) == 0 &&
+                 getrlimit(RLIMIT_AS, &space) == 0 &&
+                 space.rlim_cur == RLIM_INFINITY;
 }
 
 static struct list *with_space(size_t size)

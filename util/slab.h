@@ -18,7 +18,8 @@ enum {
     SLAB_OBJECT_MAX = 1024 /* larger objects come from malloc */
 };
 
-/* Before the first slab_alloc of the process, and before its second thread. */
+/* Before the first slab_alloc of the process, and before its second thread.
+ * Has no effect if pages exceed 64 KiB, or the address space is limited. */
 void slab_enable(void);
 /* size is not 0. NULL: out of memory. */
 void *slab_alloc(size_t size);
