@@ -44,8 +44,7 @@ void *memory_map_aligned(void)
     if (start == MAP_FAILED) {
         return NULL;
     }
-    /* The highest part adjoins the mapping before, and the kernel joins them.
-     */
+    /* Keep the highest part: the kernel joins it with the last mapping. */
     after = (uintptr_t)start % size;
     memory_unmap(start, size - after);
     if (after > 0) {

@@ -44,6 +44,7 @@ static struct {
     struct list with_space[SLAB_OBJECT_MAX / SLAB_STEP]; /* slabs, by size */
     struct list with_free, with_unused;                  /* chunks */
     uint64_t n_chunks, n_unused, object_bytes;
+    bool is_trim_planned;
 } heap;
 
 /* Returning a slab must not take a part of its neighbor. And jemalloc never
@@ -205,10 +206,15 @@ struct slab_stats slab_get_stats(void)
     return stats;
 }
 
-bool slab_needs_trim(void)
+bool slab_plan_trim(void)
 {
-    return slab_get_stats().unused_bytes >=
-           (uint64_t)TRIM_SLABS_MIN * SLAB_BYTES;
+    bool is_due;
+
+    pthread_mutex_lock(&mutex);
+    is_due = !heap.is_trim_planned && heap.n_unused >= TRIM_SLABS_MIN;
+    heap.is_trim_planned |= is_due;
+    pthread_mutex_unlock(&mutex);
+    return is_due;
 }
 
 /* Releases the mutex for a while, during which the slabs do not count as free.
@@ -241,5 +247,6 @@ void slab_trim(void)
     for (uint64_t n = heap.n_chunks; n > 0 && heap.n_unused > 0; n--) {
         trim_chunk(chunk_of(heap.with_unused.last));
     }
+    heap.is_trim_planned = false;
     pthread_mutex_unlock(&mutex);
 }

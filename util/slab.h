@@ -31,8 +31,9 @@ struct slab_stats {
     uint64_t unused_bytes; /* that slab_trim would return */
 };
 struct slab_stats slab_get_stats(void);
-/* Whether enough is unused for a call of slab_trim. */
-bool slab_needs_trim(void);
+/* True if enough is unused: the caller must then cause a call of slab_trim.
+ * False until that has ended. */
+bool slab_plan_trim(void);
 /* Return unused memory to the system. Blocks, but not the other threads. */
 void slab_trim(void);
 

@@ -263,8 +263,7 @@ static void apply_entry(struct replica *r, uint64_t index,
     r->events.applied(r->events.ctx, index, entry->term, NULL, NULL);
 }
 
-/* Prefetch the keys of the next n entries that have the database of the first.
- */
+/* Prefetch the keys of the first entries, in the database of the first key. */
 static void prefetch(struct replica *r, const struct raftlog_entry *entries,
                      size_t n)
 {

@@ -226,7 +226,7 @@ void install_tick(struct replica *r)
 {
     bool more = r->apply.partial.active || r->task.active || reclaim(r);
     r->install.reclaim_ms = more ? replica_now(r) + RECLAIM_INTERVAL_MS : 0;
-    if (slab_needs_trim()) {
+    if (slab_plan_trim()) {
         r->io.work(r->io.ctx, trim, trimmed, NULL);
     }
 }

@@ -176,8 +176,7 @@ unsigned node_guess(const struct tree_node *n, struct bytes key)
     return heads_below(n, key_head(key, n->skip));
 }
 
-/* As node_lower, for a key with the shared prefix. Any other key is not found.
- */
+/* As node_lower, for a key with the shared prefix. Others are not found. */
 static unsigned node_search(const struct tree_node *n, struct bytes key,
                             bool *found)
 {

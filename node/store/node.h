@@ -89,6 +89,7 @@ static inline void node_mark(struct tree_node *n, uint32_t epoch)
 /* The index of the first key of a leaf that can be equal to key; no key is
  * read. */
 unsigned node_guess(const struct tree_node *n, struct bytes key);
+/* Start to load memory into the cache. */
 static inline void node_prefetch(const void *from, size_t size)
 {
     for (size_t i = 0; i < size; i += NODE_LINE_BYTES) {

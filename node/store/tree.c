@@ -188,7 +188,7 @@ int tree_insert(struct tree *t, struct store_item *item)
 {
     struct bytes key = store_item_key(item);
     uint64_t *counts[TREE_DEPTH_MAX];
-    struct tree_node *n;
+    struct tree_node *n, *child;
     unsigned depth = 0;
     unsigned i;
     bool is_last, found = false;
@@ -203,8 +203,8 @@ int tree_insert(struct tree *t, struct store_item *item)
     while (!n->leaf) {
         node_mark(n, item->epoch);
         i = is_last ? n->n - 1U : tree_child_of(n, key);
-        if ((is_last ? node_children(n)[i] : tree_enter(n, i))->n ==
-            TREE_WIDTH) {
+        child = is_last ? node_children(n)[i] : tree_enter(n, i);
+        if (child->n == TREE_WIDTH) {
             rc = tree_split(t, n, i, key);
             if (rc != 0) {
                 return rc;

@@ -57,15 +57,15 @@ static void test_slab_trim_returns_all_but_the_used_slabs(void **state)
     for (unsigned i = 0; i < N_OBJECTS; i++) {
         objects[i] = memset(slab_alloc(SLAB_OBJECT_MAX), 'x', SLAB_OBJECT_MAX);
     }
-    assert_false(slab_needs_trim());
+    assert_false(slab_plan_trim());
     for (unsigned i = 0; i < N_OBJECTS; i++) {
         if (i % KEPT != 0) {
             slab_free(objects[i], SLAB_OBJECT_MAX);
         }
     }
-    assert_true(slab_needs_trim());
+    assert_true(slab_plan_trim());
+    assert_false(slab_plan_trim());
     slab_trim();
-    assert_false(slab_needs_trim());
     for (unsigned i = 0; i < N_OBJECTS; i++) {
         n_resident += is_resident(objects[i]);
     }
