@@ -2,6 +2,7 @@
 
 #include <assert.h>
 #include <pthread.h>
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -91,6 +92,19 @@ static void measure_iteration(struct daemon *d)
     measure_cpu(d, now);
 }
 
+/* The time of a yield is no part of the next iteration. */
+static void yield_if_due(struct daemon *d)
+{
+    uint64_t begin_us = d->iteration_ns / 1000;
+
+    if (yield_is_due(&d->yield, begin_us, service_n_reads(d->service),
+                     service_pending(d->service))) {
+        (void)sched_yield();
+        d->iteration_ns = uv_hrtime();
+        yield_took(&d->yield, begin_us, d->iteration_ns / 1000);
+    }
+}
+
 /* Runs before the loop sleeps, after all callbacks of the iteration. */
 static void flush(uv_prepare_t *prepare)
 {
@@ -114,6 +128,7 @@ static void flush(uv_prepare_t *prepare)
                         replica_term(d->replica), uv_now(&d->loop));
     arm_deadline(d, again);
     measure_iteration(d);
+    yield_if_due(d);
 }
 
 static void log_readable(uv_poll_t *poll, int status, int events)

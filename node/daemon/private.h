@@ -8,6 +8,7 @@
 #include "node/daemon/data_dir.h"
 #include "node/daemon/peer_book.h"
 #include "node/replica/replica.h"
+#include "node/daemon/yield.h"
 #include "node/net/http.h"
 #include "node/net/server.h"
 #include "node/report/overview.h"
@@ -81,7 +82,8 @@ struct daemon {
     uint64_t iteration_ns, idle_ns; /* clocks at the end of the last one */
     uint64_t iteration_cpu_us_max;
     uint64_t cpu_us, cpu_read_ns; /* of this thread, and when it was read */
-    unsigned n_jobs;              /* in the thread pool */
+    struct yield yield;
+    unsigned n_jobs; /* in the thread pool */
     struct handshake_node self;
     struct replica *replica;
     struct service *service;

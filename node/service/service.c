@@ -305,6 +305,11 @@ bool service_drained(const struct service *service)
     return service->core.drained;
 }
 
+uint64_t service_n_reads(const struct service *service)
+{
+    return service->core.stats.n_reads;
+}
+
 uint64_t service_pending(const struct service *service)
 {
     return service->core.requests.n +

@@ -77,6 +77,7 @@ void service_timer(struct service *s);
 /* Whether events.drained was reported: the process may end after SIGTERM. */
 bool service_drained(const struct service *s);
 uint64_t service_pending(const struct service *s); /* waiting requests */
+uint64_t service_n_reads(const struct service *s); /* as in its stats */
 
 int session_open(struct service *s, session_output_cb output, void *ctx,
                  struct session **out);
