@@ -16,6 +16,20 @@ void notice_requested(struct replica *r, uint64_t from)
     }
 }
 
+void notice_result(struct replica *r, uint64_t term, uint64_t index)
+{
+    r->notice.result_term = term;
+    r->notice.result_index = index;
+}
+
+void notice_apply_results(struct replica *r)
+{
+    uint64_t index = r->notice.result_index;
+
+    r->notice.result_index = 0;
+    driver_learn_commit(r, r->notice.result_term, index);
+}
+
 static void ask_leader(struct replica *r)
 {
     uint64_t leader = replica_leader(r), term = replica_term(r);

@@ -23,11 +23,16 @@ enum { NOTICE_LEASE_MS = 1000, NOTICE_RENEW_MS = 250 };
 /* As follower. */
 struct notice {
     bool listening;
-    uint64_t asked_term, asked_ms; /* of the last request that was sent */
+    uint64_t asked_term, asked_ms;      /* of the last request that was sent */
+    uint64_t result_term, result_index; /* of this iteration; 0: none */
 };
 
 /* A follower has asked for notices. */
 void notice_requested(struct replica *r, uint64_t from);
+/* The result of a forwarded write is a notice too. Results arrive in batches,
+ * so the entries are applied together, first at the end of the iteration. */
+void notice_result(struct replica *r, uint64_t term, uint64_t index);
+void notice_apply_results(struct replica *r);
 /* At the end of each loop iteration, after the entries: send the request and
  * the notices that are due. */
 void notice_flush(struct replica *r);

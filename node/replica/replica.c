@@ -181,7 +181,7 @@ static void receive_forward(struct replica *r, const struct wire_message *m,
             replica_expect_stall(r);
         }
     } else if (m->as.forward.status == 0) {
-        driver_learn_commit(r, m->as.forward.term, m->as.forward.index);
+        notice_result(r, m->as.forward.term, m->as.forward.index);
     }
     r->events.message(r->events.ctx, m, block);
 }
@@ -355,6 +355,7 @@ void replica_flush(struct replica *r)
     if (r->failed) {
         return;
     }
+    notice_apply_results(r);
     read_barrier_flush(r->barrier); /* may call reads that lead to proposals */
     expiry_flush(r);
     proposals_submit(r, false);
