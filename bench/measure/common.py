@@ -33,13 +33,15 @@ def run(*words: object) -> str:
         sys.exit(str(error))
 
 
+def positive(text: str) -> int:
+    if not text.isdecimal() or int(text) < 1:
+        raise argparse.ArgumentTypeError(f'{text!r} is not a positive number')
+    return int(text)
+
+
 def parts_parser(description: Optional[str], default: str,
                  *numbers: tuple[str, int, str]) -> argparse.ArgumentParser:
     """A command line of parts, and of positive numbers: (option, default, meaning)."""
-    def positive(text: str) -> int:
-        if not text.isdecimal() or int(text) < 1:
-            raise argparse.ArgumentTypeError(f'{text!r} is not a positive number')
-        return int(text)
     parser = argparse.ArgumentParser(
         description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument('parts', nargs='*', metavar='PART', help=f'default: {default}')
@@ -232,6 +234,16 @@ def redis_benchmark(node: Server, *options: object) -> dict[str, float]:
                 *options).splitlines()
     names, values = csv.reader(lines[-2:])
     return dict(zip(names[1:], map(float, values[1:])))
+
+
+def write_page(script: str, text: str) -> None:
+    """Replace the part of docs/BENCHMARKS.md that a script writes."""
+    page = ROOT / 'docs/BENCHMARKS.md'
+    before, begin, rest = page.read_text().partition(f'<!-- written by {script} -->\n')
+    _, end, after = rest.partition('<!-- end -->\n')
+    if not end:
+        sys.exit(f'{page} lacks the comments around the results of {script}')
+    page.write_text(f'{before}{begin}\n{text}\n{end}{after}')
 
 
 class Table:

@@ -1,8 +1,6 @@
 #!/usr/bin/env python3
 """Measure hashes, lists, sets, sorted sets and streams on three local nodes.
 
-  speed   requests per second of 50 clients at the leader, and at one Redis with
-          `appendfsync always`. They take turns; each result is a median.
   memory  growth of the resident memory of a new follower and of a new Redis, for
           --elements elements. Names and values have 14 bytes; a small hash has 10 fields.
   delta   a hash of --elements fields with 100 random bytes each, of which 1% change: the
@@ -12,13 +10,12 @@
   large   RENAME and DEL of a sorted set of 10 * --elements members, then RENAME and expiry
           of such a hash. It runs only if it is named, and needs 6 GiB of memory.
 
-Run scripts/build first. Data goes to $TMPDIR. The default parts take about 4 minutes.
+Run scripts/build first. Data goes to $TMPDIR. The default parts take about 3 minutes.
 """
 import argparse
 import contextlib
 import itertools
 import random
-import statistics
 import sys
 import time
 from pathlib import Path
@@ -27,12 +24,6 @@ from typing import Callable, Iterable, Sequence
 import common
 from common import Node, Server, Table, a_follower, answers, events, number, redis, wait
 
-KEYS = 100000  # different keys, fields or members in the part `speed`
-RANDOM = '__rand_int__'
-# In this order, each read finds the elements of the writes before it.
-LOADS = (f'SET k:{RANDOM} value', f'HSET h {RANDOM} value', 'LPUSH l value', 'LPOP l',
-         f'SADD s {RANDOM}', f'ZADD z {RANDOM} {RANDOM}', 'XADD x * field value',
-         f'GET k:{RANDOM}', f'HGET h {RANDOM}', 'ZRANGE z 0 9', 'LRANGE l 0 9')
 SMALL_LOG = ('--segment-bytes', '1m', '--trailing-entries', '1')
 
 Command = Sequence[bytes]
@@ -66,27 +57,6 @@ def snapshot(node: Node) -> None:
     index = number(node, 'raft_applied_index')
     node.call((b'CONCORDKV', b'COMPACT'))
     wait(lambda: any(e['index'] >= index for e in events(node, 'snapshot_taken')), 'snapshot')
-
-
-def speed(args: argparse.Namespace) -> None:
-    with common.cluster(args.port) as cluster, redis(args.port + 6) as other:
-        servers = (other, cluster.leader())
-        rates: dict[tuple[str, Server], list[float]] = {}
-        for server in servers:
-            fill(server, (b'RPUSH', b'l'), range(1000), lambda _: (b'value',))
-        for _, load, server in itertools.product(range(args.rounds), LOADS, servers):
-            rates.setdefault((load, server), []).append(common.redis_benchmark(
-                server, '-c', 50, '-r', KEYS, '-n', args.requests, *load.split())['rps'])
-    table = Table('requests/s', 'Redis', 'ConcordKV', 'ratio', "of SET's ratio",
-                  'lowest ratio', 'highest ratio')
-    ratios = []
-    for load in LOADS:
-        theirs, ours = (rates[load, server] for server in servers)
-        ratios.append(statistics.median(ours) / statistics.median(theirs))
-        turns = [a / b for a, b in zip(ours, theirs)]
-        table.row(load.split()[0], *(f'{statistics.median(r):,.0f}' for r in (theirs, ours)),
-                  *(f'{r:.2f}' for r in (ratios[-1], ratios[-1] / ratios[0],
-                                         min(turns), max(turns))))
 
 
 def text(n: int) -> bytes:
@@ -267,11 +237,9 @@ def queue(args: argparse.Namespace) -> None:
 
 
 def main() -> None:
-    parts = {part.__name__: part for part in (speed, memory, delta, queue, large)}
+    parts = {part.__name__: part for part in (memory, delta, queue, large)}
     parser = common.parts_parser(
         __doc__, 'all but large', ('elements', 1000000, 'size of the collections'),
-        ('requests', 30000, 'requests of one turn in speed'),
-        ('rounds', 3, 'turns of each server in speed'),
         ('seconds', 40, 'duration of each queue'), ('port', 17961, 'first of seven ports'))
     args = common.parse_parts(parser, parts)
     if args.elements < 10000:

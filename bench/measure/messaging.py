@@ -1,15 +1,13 @@
 #!/usr/bin/env python3
-"""Measure locks, blocking commands and publish/subscribe on three local nodes, and on one Redis
-with `appendfsync always`. They take turns; each result of `locks` and `delivery` is a median.
+"""Measure blocking commands and publish/subscribe on three local nodes, and on one Redis
+with `appendfsync always`. They take turns; each result of `delivery` is a median.
 
-  locks     50 clients at the leader acquire and release a lock with two scripts, by EVALSHA:
-            each its own, or all the same. A client that is refused tries again at once.
   delivery  1 or 50 clients send a command to the leader at the same time, each on its own key or
             channel. The time until the reply to SET, until a client that waits in BRPOP has the
             element of LPUSH, and until a subscriber has the message of PUBLISH.
   waiting   the processor time of an idle server, without clients and with --waiters in BRPOP.
 
-Run scripts/build first; the load needs Go. Data goes to $TMPDIR. All parts take about 100 s.
+Run scripts/build first; the load needs Go. Data goes to $TMPDIR. All parts take about 70 s.
 """
 import argparse
 import contextlib
@@ -39,24 +37,6 @@ def run_load(args: argparse.Namespace, load: str, to: Server, at: Server, n_clie
              seconds: float) -> dict[str, float]:
     return dict(json.loads(common.run(args.load, '-to', to.address, '-at', at.address, '-clients',
                                       n_clients, '-duration', f'{seconds}s', load)))
-
-
-def locks(args: argparse.Namespace, servers: Servers) -> None:
-    turns: dict[tuple[str, Server], list[dict[str, float]]] = {}
-    for _, load, server in itertools.product(
-            range(args.rounds), ('rate-set', 'lock', 'hot-lock'), servers[:2]):
-        turns.setdefault((load, server), []).append(
-            run_load(args, load, server, server, N_CLIENTS, 1))
-    table = Table(f'per second, {N_CLIENTS} clients    ', 'Redis', 'ConcordKV', 'ratio',
-                  'lowest ratio', 'highest ratio')
-    for title, load, result in (('SET', 'rate-set', 'requests_per_s'),
-                                ('scripts, a key for each', 'lock', 'requests_per_s'),
-                                ('scripts, one key', 'hot-lock', 'requests_per_s'),
-                                ('locks acquired, one key', 'hot-lock', 'locks_per_s')):
-        theirs, ours = ([turn[result] for turn in turns[load, server]] for server in servers[:2])
-        ratios = [a / b for a, b in zip(ours, theirs)]
-        table.row(title, *(f'{statistics.median(rates):,.0f}' for rates in (theirs, ours)),
-                  *(f'{r:.2f}' for r in (statistics.median(ratios), min(ratios), max(ratios))))
 
 
 def delivery(args: argparse.Namespace, servers: Servers) -> None:
@@ -112,7 +92,7 @@ def waiting(args: argparse.Namespace, servers: Servers) -> None:
 
 
 def main() -> None:
-    parts = {part.__name__: part for part in (locks, delivery, waiting)}
+    parts = {part.__name__: part for part in (delivery, waiting)}
     parser = common.parts_parser(
         __doc__, 'all', ('rounds', 5, 'turns of each server'),
         ('waiters', 10000, 'clients in waiting'), ('port', 17971, 'first of seven ports'))

@@ -48,7 +48,7 @@ def isolate():
     """Go on in new namespaces, which end with this process and its nodes, and
     create one for the network of each node."""
     if os.geteuid() != 0:
-        sys.exit('round_trips.py: network namespaces need root')
+        sys.exit(f'{sys.argv[0]}: network namespaces need root')
     if os.environ.get('CONCORDKV_ISOLATED') != 'yes':
         os.environ['CONCORDKV_ISOLATED'] = 'yes'
         os.makedirs('/run/netns', exist_ok=True)
@@ -79,7 +79,7 @@ def median_ms(node, test, clients, trip_ms):
 
 
 @contextlib.contextmanager
-def cluster(trips_ms):
+def cluster(trips_ms, programs=BIN):
     """Run the network and the nodes; yields them and the time of the first link."""
     network = subprocess.Popen(
         [common.BUILD / 'bench/delay',
@@ -89,7 +89,7 @@ def cluster(trips_ms):
         network.stdout.readline()
         link = link_ms()
         with common.cluster(6379, ('--protected-mode', 'no'), namespaces=True,
-                            parent=common.ROOT / 'build') as nodes:
+                            parent=common.ROOT / 'build', programs=programs) as nodes:
             yield nodes, link
     finally:
         network.kill()

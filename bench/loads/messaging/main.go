@@ -1,4 +1,4 @@
-// The load of bench/measure/messaging.py. It puts one load on a server, checks each reply,
+// The load of messaging.py and speed.py. It puts one load on a server, checks each reply,
 // and prints its results as JSON.
 //
 //	rate-set   each client sends SET as fast as it gets replies
