@@ -62,8 +62,7 @@ int upload_next(struct upload *u, const struct record *collection,
         start_pieces(u, key);
     }
     if (u->is_active) {
-        key = (struct bytes){buffer_data(&u->temporary),
-                             buffer_size(&u->temporary)};
+        key = buffer_bytes(&u->temporary);
     }
     if (u->is_active && u->is_first && ++u->n_attempts > UPLOAD_ATTEMPTS_MAX) {
         return err_set(info, ERR_AGAIN,

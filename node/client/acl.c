@@ -168,7 +168,7 @@ static bool set_user(struct session *session, uint32_t argc,
                         error != NULL ? error : "Out of memory");
         }
     }
-    text = (struct bytes){buffer_data(&rules), buffer_size(&rules)};
+    text = buffer_bytes(&rules);
     while (valid && user_next_rule(&text, &rule)) {
         /* During an upgrade, rules about channels are ignored as in 0.2. */
         if (rule.size > 0 &&

@@ -27,7 +27,7 @@ struct attempt {
 
 static struct bytes contents(const struct buffer *b)
 {
-    return (struct bytes){buffer_data(b), buffer_size(b)};
+    return buffer_bytes(b);
 }
 
 static bool is_error(const struct buffer *reply, const char *code)

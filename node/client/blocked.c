@@ -379,8 +379,7 @@ static void read_at_once(struct blocked *b)
         buffer_clear(&r->reply);
         return; /* it stays REQUEST_READY, for read_again */
     }
-    if (!attempt_is_empty(
-            (struct bytes){buffer_data(&r->reply), buffer_size(&r->reply)})) {
+    if (!attempt_is_empty(buffer_bytes(&r->reply))) {
         request_done(r);
         return;
     }

@@ -207,7 +207,7 @@ void queued_locals_run(const struct list *locals, const struct request *exec,
         output->failed = true;
         return;
     }
-    rest = (struct bytes){buffer_data(&old), buffer_size(&old)};
+    rest = buffer_bytes(&old);
     buffer_truncate(output, first);
     LIST_FOR_EACH (struct queued_local, l, locals, link) {
         size_t n_kept = resp_skip(rest, l->position - position);

@@ -141,8 +141,7 @@ static void notify_on(struct core *s, const char *space, unsigned db,
         publish_close_all(s, "memory");
         return;
     }
-    (void)on_publish(s, (struct bytes){buffer_data(b), buffer_size(b)}, text,
-                     false);
+    (void)on_publish(s, buffer_bytes(b), text, false);
 }
 
 static void on_notify(void *ctx, unsigned db, const char *event,

@@ -47,9 +47,7 @@ static void dump_collection(struct command_env *env, struct bytes key,
     } else if (version == 0) {
         buffer_move(reply, &value);
     } else {
-        command_reply_value(
-            env, (struct bytes){buffer_data(&value), buffer_size(&value)},
-            reply);
+        command_reply_value(env, buffer_bytes(&value), reply);
     }
     buffer_close(&value);
 }

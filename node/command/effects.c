@@ -152,11 +152,10 @@ static int keep_token(struct store *store, const struct effect *e)
 
     put_number(&value, e->fingerprint);
     buffer_append(&value, e->value.data, e->value.size);
-    rc = value.failed ? ERR_NOMEM
-                      : store_set(store, STORE_TOKENS, e->key,
-                                  (struct bytes){buffer_data(&value),
-                                                 buffer_size(&value)},
-                                  STORE_STRING, e->expire_ms);
+    rc = value.failed
+             ? ERR_NOMEM
+             : store_set(store, STORE_TOKENS, e->key, buffer_bytes(&value),
+                         STORE_STRING, e->expire_ms);
     buffer_close(&value);
     return rc;
 }

@@ -94,23 +94,18 @@ static void run_request(struct eval *e, const struct proposal *p)
     }
 }
 
-static struct bytes bytes_in(const struct buffer *b)
-{
-    return (struct bytes){buffer_data(b), buffer_size(b)};
-}
-
 /* The reply of EXEC tells that none of its commands has an effect. */
 static struct bytes limit_reply(struct eval *e, const struct proposal *p)
 {
     if (p->kind != PROPOSAL_TRANSACTION || e->limit.failed) {
         return e->limit.failed ? bytes_of("-ERR out of memory\r\n")
-                               : bytes_in(&e->limit);
+                               : buffer_bytes(&e->limit);
     }
     buffer_clear(&e->reply);
     buffer_printf(&e->reply, "-EXECABORT Transaction discarded because of: ");
     buffer_append(&e->reply, buffer_data(&e->limit) + 1,
                   buffer_size(&e->limit) - 1);
-    return bytes_in(e->reply.failed ? &e->limit : &e->reply);
+    return buffer_bytes(e->reply.failed ? &e->limit : &e->reply);
 }
 
 bool eval_run(struct eval *e, const struct proposal *p, struct command_env *env,
@@ -131,8 +126,8 @@ bool eval_run(struct eval *e, const struct proposal *p, struct command_env *env,
         record_limit(e, EVAL_ERROR_MEMORY);
     }
     if (env->error != ERR_STOPPED) {
-        *out = (struct effects){.reply = bytes_in(&e->reply),
-                                .list = bytes_in(&e->effects)};
+        *out = (struct effects){.reply = buffer_bytes(&e->reply),
+                                .list = buffer_bytes(&e->effects)};
         return !e->request.has_skipped;
     }
     env->error = 0;

@@ -10,6 +10,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "util/byte.h"
+
 struct buffer {
     uint8_t *base;
     size_t start; /* first byte not consumed */
@@ -28,6 +30,11 @@ static inline const uint8_t *buffer_data(const struct buffer *b)
 static inline size_t buffer_size(const struct buffer *b)
 {
     return b->end - b->start;
+}
+/* Valid until the buffer changes. */
+static inline struct bytes buffer_bytes(const struct buffer *b)
+{
+    return (struct bytes){buffer_data(b), buffer_size(b)};
 }
 /* Space for at least size bytes at the end. NULL: out of memory. */
 uint8_t *buffer_reserve(struct buffer *b, size_t size);

@@ -73,8 +73,7 @@ static bool run_command(lua_State *lua)
     }
     vm_pace(v); /* a command can take any time */
     lua_settop(lua, 0);
-    convert_from_reply(lua,
-                       (struct bytes){buffer_data(reply), buffer_size(reply)});
+    convert_from_reply(lua, buffer_bytes(reply));
     return buffer_data(reply)[0] != '-';
 }
 

@@ -23,11 +23,6 @@ static void long_read_free(struct long_read *l)
     free(l);
 }
 
-static struct bytes bytes_in(const struct buffer *b)
-{
-    return (struct bytes){buffer_data(b), buffer_size(b)};
-}
-
 /* NULL: out of memory. */
 static struct long_read *long_read_new(const struct request *r,
                                        const struct transaction *t)
@@ -48,8 +43,8 @@ static struct long_read *long_read_new(const struct request *r,
         buffer_append(&l->watches, t->watches.data, t->watches.size);
         buffer_append(&l->commands, t->commands.data, t->commands.size);
     }
-    l->transaction.watches = bytes_in(&l->watches);
-    l->transaction.commands = bytes_in(&l->commands);
+    l->transaction.watches = buffer_bytes(&l->watches);
+    l->transaction.commands = buffer_bytes(&l->commands);
     if (l->watches.failed || l->commands.failed) {
         long_read_free(l);
         return NULL;
