@@ -265,7 +265,8 @@ static bool sizes_fit(const struct command *c, uint32_t argc,
         resp_error(reply, "ERR command is larger than the limit; split it");
         return false;
     }
-    return keys_fit(c, argc, argv, reply);
+    return (n_bytes <= STORE_KEY_MAX && argc <= COMMAND_KEYS_MAX) ||
+           keys_fit(c, argc, argv, reply);
 }
 
 bool command_writes(const struct command *c, uint32_t argc)

@@ -19,6 +19,15 @@ static uint64_t io_now_us(void *ctx)
     return uv_hrtime() / 1000;
 }
 
+static uint64_t io_coarse_us(void *ctx)
+{
+    struct timespec now;
+
+    (void)ctx;
+    clock_gettime(CLOCK_MONOTONIC_COARSE, &now);
+    return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+}
+
 /* The time at which the loop iteration began: several calls for each request
  * would be slow. */
 static uint64_t io_now_ms(void *ctx)
@@ -149,6 +158,7 @@ int daemon_io_init(struct daemon *d)
     d->io.ctx = d;
     d->io.now_ms = io_now_ms;
     d->io.now_us = io_now_us;
+    d->io.coarse_us = io_coarse_us;
     d->io.clock_ms = io_clock_ms;
     d->io.random = io_random;
     d->io.send = io_send;

@@ -38,17 +38,21 @@ enum {
     PEER_REFUSAL_LOG_MS = 10000, /* interval of equal peer_refused events */
     PEER_FAILURE_LOG_MS = 60000, /* and of equal peer_unreachable events */
     PEER_SCRATCH_BYTES = 256 * 1024,
-    PEER_WRITE_FRAMES = 256,             /* frames of one write */
+    PEER_SMALL_BODY_BYTES = 512,         /* are copied, not referenced */
+    PEER_FRONT_BYTES = 8000,             /* collect small frames */
+    PEER_WRITE_FRAMES = 256,             /* parts of one write */
     PEER_WRITE_BYTES = 1024 * 1024,      /* of one write */
     PEER_QUEUE_BYTES = 128 * 1024 * 1024 /* of each lane */
 };
 
+/* A part of the queue: small frames, and perhaps the start of a large one. */
 struct peer_frame {
     struct peer_frame *next;
     void *body; /* block */
     const void *body_at;
     uint32_t body_size;
-    uint32_t front_size; /* header and head */
+    uint32_t front_size, front_capacity;
+    uint32_t n_frames;
     uint8_t front[];
 };
 

@@ -6,6 +6,7 @@
  * nothing else is written until it has completed. */
 #include "node/net/peer.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -56,8 +57,8 @@ static void pop_frame(struct peer_out *o)
 static void drop_queue(struct peer_out *o)
 {
     while (o->first != NULL) {
+        o->peer->n_dropped += o->first->n_frames;
         pop_frame(o);
-        o->peer->n_dropped++;
     }
     o->queued_bytes = 0;
     o->first_sent = 0;
@@ -79,41 +80,67 @@ static void consume(struct peer_out *o, size_t size)
         }
         size -= left;
         o->first_sent = 0;
-        o->peer->n_sent++;
+        o->peer->n_sent += o->first->n_frames;
         pop_frame(o);
     }
+}
+
+/* The last part of the queue, with space for size more bytes in its front. Only
+ * a part that follows a full one is large. NULL: out of memory. */
+static struct peer_frame *reserve_front(struct peer_out *o, uint32_t size)
+{
+    struct peer_frame *f = o->last;
+    uint32_t capacity = size;
+
+    assert(size <= PEER_FRONT_BYTES);
+    if (f != NULL && f->body_size == 0) {
+        if (f->front_capacity - f->front_size >= size) {
+            return f;
+        }
+        capacity = PEER_FRONT_BYTES;
+    }
+    f = malloc(sizeof *f + capacity);
+    if (f == NULL) {
+        return NULL;
+    }
+    *f = (struct peer_frame){.front_capacity = capacity};
+    *(o->last != NULL ? &o->last->next : &o->first) = f;
+    o->last = f;
+    return f;
 }
 
 bool peer_out_send(struct peer_out *o, const struct wire_frame *frame)
 {
     struct transport *t = o->peer->transport;
-    uint32_t front_size = FRAME_HEADER_SIZE + frame->head_size;
-    uint64_t size = (uint64_t)front_size + frame->body_size;
+    uint32_t head_end = FRAME_HEADER_SIZE + frame->head_size;
+    uint32_t n_copied =
+        frame->body_size <= PEER_SMALL_BODY_BYTES ? frame->body_size : 0;
+    uint64_t size = (uint64_t)head_end + frame->body_size;
     struct peer_frame *f = NULL;
+    uint8_t *at;
 
     /* An empty queue accepts any frame. */
     if (o->state == OUT_UP &&
         (o->queued_bytes == 0 || o->queued_bytes + size <= PEER_QUEUE_BYTES)) {
-        f = malloc(sizeof *f + front_size);
+        f = reserve_front(o, head_end + n_copied);
     }
     if (f == NULL) {
         o->peer->n_dropped++;
         return false;
     }
-    f->next = NULL;
-    f->body = block_ref(frame->body);
-    f->body_at = frame->body_at;
-    f->body_size = frame->body_size;
-    f->front_size = front_size;
-    frame_header(f->front, frame->head, frame->head_size, frame->body_at,
+    at = f->front + f->front_size;
+    frame_header(at, frame->head, frame->head_size, frame->body_at,
                  frame->body_size);
-    memcpy(f->front + FRAME_HEADER_SIZE, frame->head, frame->head_size);
-    if (o->last != NULL) {
-        o->last->next = f;
-    } else {
-        o->first = f;
+    memcpy(at + FRAME_HEADER_SIZE, frame->head, frame->head_size);
+    if (n_copied > 0) {
+        memcpy(at + head_end, frame->body_at, n_copied);
+    } else if (frame->body_size > 0) {
+        f->body = block_ref(frame->body);
+        f->body_at = frame->body_at;
+        f->body_size = frame->body_size;
     }
-    o->last = f;
+    f->front_size += head_end + n_copied;
+    f->n_frames++;
     o->queued_bytes += size;
     if (!o->dirty) {
         o->dirty = true;

@@ -18,7 +18,7 @@ enum {
 
 static bool step_is_over(const struct replica *r, uint64_t started_us)
 {
-    return node_io_now_us(&r->io) - started_us >= STEP_US;
+    return node_io_coarse_us(&r->io) - started_us >= STEP_US;
 }
 
 static bool must_wait(const struct replica *r)
@@ -298,7 +298,7 @@ static void read_done(void *ctx, int status, uint64_t first,
                       const struct raftlog_entry *entries, size_t n)
 {
     struct replica *r = ctx;
-    uint64_t started_us = node_io_now_us(&r->io);
+    uint64_t started_us = node_io_coarse_us(&r->io);
     r->apply.reading = false;
     if (status == ERR_STOPPED || r->failed) {
         return;
@@ -362,7 +362,7 @@ static int apply_next(struct replica *r, size_t *bytes)
 static void apply_entries(struct replica *r)
 {
     struct apply *a = &r->apply;
-    uint64_t started_us = node_io_now_us(&r->io);
+    uint64_t started_us = node_io_coarse_us(&r->io);
     size_t bytes = 0;
     unsigned n = 0;
 

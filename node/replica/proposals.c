@@ -384,7 +384,7 @@ static bool should_wait(struct replica *r)
 static void submit(struct replica *r, size_t n)
 {
     struct proposals *p = &r->proposals;
-    struct raft_entry *entries = calloc(n, sizeof *entries);
+    struct raft_entry *entries = malloc(n * sizeof *entries);
     struct raft_event event;
 
     if (entries == NULL) {

@@ -107,6 +107,15 @@ void core_set_held(struct core *s, bool held)
 {
     assert(!held || !s->held);
     s->held = held;
+    s->arrival_us = 0;
+}
+
+uint64_t core_arrival_us(struct core *s)
+{
+    if (!s->held || s->arrival_us == 0) {
+        s->arrival_us = node_io_now_us(&s->io);
+    }
+    return s->arrival_us;
 }
 
 void core_set_drained(struct core *s)

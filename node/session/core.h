@@ -57,6 +57,7 @@ struct core {
     char refusal[ERR_MESSAGE_MAX]; /* see service_refuse_clients */
     uint64_t old_node;             /* see service_set_old_node */
     bool held;            /* between service_hold and service_release */
+    uint64_t arrival_us;  /* see core_arrival_us; 0: not read yet */
     uint64_t retry_ms;    /* UINT64_MAX: not armed */
     uint64_t steps_used;  /* since core_new_budget; see SERVICE_STEP_BUDGET */
     uint64_t n_listeners; /* see core_add_listener */
@@ -100,6 +101,8 @@ void core_set_old_node(struct core *s, uint64_t id);
 void core_refuse_clients(struct core *s, const char *reason);
 void core_reset_stats(struct core *s);
 void core_set_held(struct core *s, bool held);
+/* The time for a new request. Those of one read from a socket share it. */
+uint64_t core_arrival_us(struct core *s);
 void core_set_drained(struct core *s);
 /* Begin no more requests, because the replica has stopped. */
 void core_set_stopping(struct core *s);

@@ -290,7 +290,7 @@ static void mark_sent(struct core *s, struct write *w)
 }
 
 /* Propose the write at next_id on this node. False: stop sending for now. */
-static bool propose_next(struct core *s)
+static bool propose_next(struct core *s, uint64_t clock_ms)
 {
     struct write *w = slot(s, s->forward.next_id);
     int rv;
@@ -306,7 +306,7 @@ static bool propose_next(struct core *s)
         block_unref(w->payload);
         w->payload = copy;
     }
-    proposal_set_clock(w->payload, w->size, replica_leader_clock(s->replica));
+    proposal_set_clock(w->payload, w->size, clock_ms);
     rv = forward_propose(s, s->forward.sent_term, w->payload, w->size);
     if (rv == 0) {
         mark_sent(s, w);
@@ -341,7 +341,7 @@ static bool forward_next(struct core *s)
 void forward_dispatch(struct core *s)
 {
     bool leading, more = true;
-    uint64_t term;
+    uint64_t term, clock_ms;
     if (s->replica == NULL || s->stopping ||
         s->forward.next_id == s->forward.end_id) {
         return;
@@ -365,6 +365,7 @@ void forward_dispatch(struct core *s)
         (!leading && s->forward.sent_to == s->self_id)) {
         return; /* resumed when the leader changes */
     }
+    clock_ms = leading ? replica_leader_clock(s->replica) : 0;
     while (more && s->forward.next_id != s->forward.end_id) {
         const struct write *w = slot(s, s->forward.next_id);
         if (w->request == NULL) {
@@ -372,7 +373,7 @@ void forward_dispatch(struct core *s)
         } else if (w->withdrawn && w->n_out == 0) {
             forward_withdraw(s, s->forward.next_id);
         } else {
-            more = leading ? propose_next(s) : forward_next(s);
+            more = leading ? propose_next(s, clock_ms) : forward_next(s);
         }
     }
 }

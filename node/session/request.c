@@ -113,7 +113,7 @@ void request_time(struct request *r)
     request_untime(r);
     r->arrived_ms = core_now_ms(s);
     if (r->started_us == 0 && s->io.now_us != NULL) {
-        r->started_us = s->io.now_us(s->io.ctx);
+        r->started_us = core_arrival_us(s);
     }
     if (r->session == NULL || session_first(r->session) == r) {
         start_limit(r);

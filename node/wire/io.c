@@ -9,6 +9,11 @@ uint64_t node_io_now_us(const struct node_io *io)
                               : io->now_ms(io->ctx) * 1000;
 }
 
+uint64_t node_io_coarse_us(const struct node_io *io)
+{
+    return io->coarse_us != NULL ? io->coarse_us(io->ctx) : node_io_now_us(io);
+}
+
 void node_io_event(const struct node_io *io, enum event_level level,
                    const char *format, ...)
 {

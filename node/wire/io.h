@@ -49,9 +49,13 @@ struct node_io {
     enum event_level event_level_max;
     /* Monotonic microseconds, for statistics only. NULL: now_ms times 1000. */
     uint64_t (*now_us)(void *ctx);
+    /* Like now_us, but five times cheaper; it lags by up to a tick of the
+     * kernel. Compare it only with itself. NULL: now_us. */
+    uint64_t (*coarse_us)(void *ctx);
 };
 
 uint64_t node_io_now_us(const struct node_io *io);
+uint64_t node_io_coarse_us(const struct node_io *io);
 /* Format an event line and pass it to event. */
 void node_io_event(const struct node_io *io, enum event_level level,
                    const char *format, ...)

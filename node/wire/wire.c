@@ -204,7 +204,8 @@ static int decode_entries(struct byte_reader *r, uint32_t n,
     if (n == 0) {
         return byte_left(r) == 0 ? 0 : protocol_error(info, "extra bytes");
     }
-    ae->entries = calloc(n, sizeof *ae->entries);
+    /* Not calloc: jemalloc zeroes 16 KiB or more by dropping the pages. */
+    ae->entries = malloc(n * sizeof *ae->entries);
     if (ae->entries == NULL) {
         return err_set(info, ERR_NOMEM, "no memory for %u entries", n);
     }
@@ -226,6 +227,7 @@ static int decode_entries(struct byte_reader *r, uint32_t n,
             return protocol_error(info, "bad configuration entry");
         }
         e->type = (enum raft_entry_type)kind;
+        e->batch = NULL;
         term = e->term;
     }
     ae->n_entries = n;

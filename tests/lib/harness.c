@@ -146,7 +146,7 @@ static void open_replica(struct harness *s)
 {
     struct node_io io = {s,        io_now,      io_clock, io_random,
                          io_send,  io_queued,   io_work,  io_fatal,
-                         io_event, EVENT_DEBUG, NULL};
+                         io_event, EVENT_DEBUG, NULL,     NULL};
     struct replica_events events = {
         s,          on_applying,    on_applied,  on_snapshot_installed,
         on_nothing, on_nothing,     on_message,  on_peer,
