@@ -76,6 +76,11 @@ void replica_listen(struct replica *r, bool listening)
     r->listening = listening;
 }
 
+void replica_expect_stall(struct replica *r)
+{
+    (void)r;
+}
+
 bool replica_send(struct replica *r, uint64_t to, const struct wire_frame *f)
 {
     struct fake_frame *frame = &r->frames[r->n_frames];
