@@ -169,6 +169,7 @@ static void continue_partial(struct replica *r)
     t->active = t->active ? fiber_resume(a->fiber)
                           : fiber_start(a->fiber, run_entry, r);
     if (t->active) {
+        replica_expect_stall(r);
         return;
     }
     store_on_pace(t->env.store, NULL, NULL); /* the callback may read it */

@@ -29,7 +29,9 @@ static void run_slice(struct replica *r, fiber_cb *run)
     t->active = run != NULL ? fiber_start(t->fiber, run, t->ctx)
                             : fiber_resume(t->fiber);
     store_on_pace(r->store, NULL, NULL);
-    if (!t->active) {
+    if (t->active) {
+        replica_expect_stall(r); /* one operation of Lua can take long */
+    } else {
         t->done(t->ctx);
     }
 }
