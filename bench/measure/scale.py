@@ -181,23 +181,17 @@ ROWS = (('resident MiB after the writes', 'resident_bytes', 2**20, ',.0f'),
         ('GET/s, pipeline of 16', 'get_rps', 1, ',.0f'))
 
 
-def positive(text: str) -> int:
-    if not text.isdecimal() or int(text) < 1:
-        raise argparse.ArgumentTypeError(f'{text!r} is not a positive number')
-    return int(text)
-
-
 def main() -> None:
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument('--keys', type=positive, nargs='+', default=(1000000, 10000000),
+    parser.add_argument('--keys', type=common.positive, nargs='+', default=(1000000, 10000000),
                         metavar='N', help='numbers of keys (default 1000000 10000000)')
     parser.add_argument('--programs', type=Path, default=common.BIN, metavar='DIR',
                         help='folder of concordkv and concordctl (default: the release build)')
     for option, default, meaning in (('rounds', 3, 'turns of each server'),
                                      ('requests', 500000, 'requests of one turn'),
                                      ('port', 17981, 'first of eight ports')):
-        parser.add_argument(f'--{option}', type=positive, default=default, metavar='N',
+        parser.add_argument(f'--{option}', type=common.positive, default=default, metavar='N',
                             help=f'{meaning} (default {default})')
     args = parser.parse_args()
     signal.signal(signal.SIGINT, lambda *_: sys.exit('interrupted'))
