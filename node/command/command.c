@@ -275,6 +275,11 @@ bool command_writes(const struct command *c, uint32_t argc)
            ((c->flags & COMMAND_BARE_READ) == 0 || argc > (uint32_t)-c->arity);
 }
 
+bool command_may_stall(const struct command *c)
+{
+    return c->code == COMMAND_CODE_KEYS || c->code == COMMAND_CODE_LCS;
+}
+
 bool command_is_new(const struct command *c, uint32_t argc,
                     const struct bytes *argv)
 {

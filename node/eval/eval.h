@@ -20,6 +20,8 @@ struct eval_host {
     /* As in struct script_host. */
     bool (*pace)(void *ctx);
     void (*log)(void *ctx, enum script_log_level level, struct bytes text);
+    /* A command with command_may_stall follows. May be NULL. */
+    void (*expect_stall)(void *ctx);
     uint64_t deadline_ms; /* on the leader's clock, about when `pace` fails */
     uint64_t memory_max;  /* of the store; 0: none */
     bool is_over_memory;  /* commands that add data are refused */

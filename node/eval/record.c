@@ -71,6 +71,9 @@ void record_command(struct eval *e, const struct command *c, bool resp3,
         }
         return;
     }
+    if (command_may_stall(c) && q->host->expect_stall != NULL) {
+        q->host->expect_stall(q->host->ctx);
+    }
     /* Reads draw other numbers than any write. */
     effect_run(&effect, q->seed, writes ? q->n_effects : ~q->n_calls++, env,
                reply);

@@ -14,6 +14,17 @@ uint64_t task_pace(struct replica *r)
     return t->used_us;
 }
 
+void task_expect_stall(struct replica *r)
+{
+    struct task *t = &r->task;
+    if (replica_now(r) < r->pulse.stall_until_ms) {
+        replica_expect_stall(r);
+    } else if (!t->hurried) {
+        t->used_us += node_io_now_us(&r->io) - t->slice_us;
+        fiber_pause(t->fiber);
+    }
+}
+
 static void pace_store(void *ctx)
 {
     (void)task_pace(ctx);

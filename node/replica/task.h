@@ -26,6 +26,9 @@ struct task {
 void task_continue(struct replica *r);
 /* For the task: pause if that is due. Returns the time that it has run. */
 uint64_t task_pace(struct replica *r);
+/* For the task: it may not be able to pause for long. Unless the followers
+ * expect a stall already, it pauses now, which notifies them. */
+void task_expect_stall(struct replica *r);
 /* Complete an active task now, as its store is replaced or freed. */
 void task_hurry(struct replica *r);
 void task_close(struct replica *r);

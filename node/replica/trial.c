@@ -21,6 +21,11 @@ static bool pace_script(void *ctx)
     return task_pace(r) < r->trial.end_us && !r->trial.cancelled;
 }
 
+static void expect_stall(void *ctx)
+{
+    task_expect_stall(ctx);
+}
+
 static void log_script(void *ctx, enum script_log_level level,
                        struct bytes text)
 {
@@ -77,6 +82,7 @@ static bool try_and_replace(struct replica *r, size_t i,
     const struct eval_host host = {.ctx = r,
                                    .pace = pace_script,
                                    .log = log_script,
+                                   .expect_stall = expect_stall,
                                    .deadline_ms = expiry_clock(r) +
                                                   r->options.script_timeout_ms,
                                    .memory_max = proposals_memory_max(r),

@@ -232,12 +232,10 @@ static const struct command *unwrap(struct session *session, uint32_t *argc,
     return c;
 }
 
-/* These reads cannot pause. They run after a round, and so after a flush. */
+/* Reads run after a round, and so after a flush. */
 static void expect_stall(struct core *s, const struct command *command)
 {
-    if ((command->code == COMMAND_CODE_KEYS ||
-         command->code == COMMAND_CODE_LCS) &&
-        s->replica != NULL) {
+    if (command_may_stall(command) && s->replica != NULL) {
         replica_expect_stall(s->replica);
     }
 }

@@ -98,6 +98,26 @@ static void pause_in(const char *script)
     assert_int_equal(replica_deadline_ms(s.r), 0);
 }
 
+/* The followers get the longer time before KEYS runs, and only once. */
+static void test_trial_announces_a_stall_before_keys(void **state)
+{
+    struct wire_message m = harness_message(WIRE_HEALTH);
+    uint64_t first = last_index();
+    (void)state;
+    m.as.health.space_bytes = UINT64_MAX;
+    harness_receive(&s, 2, &m);
+    m = harness_message(WIRE_PULSE_RESULT);
+    m.as.pulse.sent_us = s.now_ms * 1000 - 100;
+    harness_receive(&s, 2, &m);
+    assert_int_equal(harness_status(&s).election_timeout_ms, 75);
+    propose("EVAL \"redis.call('keys', '*') redis.call('keys', '*')\" 0");
+    replica_flush(s.r);
+    assert_int_equal(last_index(), first);
+    assert_int_equal(harness_last(&s, 2, WIRE_PULSE)->as.pulse.timeout_ms, 300);
+    replica_timer(s.r);
+    assert_int_equal(last_index(), first + 1);
+}
+
 static void test_trial_waits_until_the_log_is_applied(void **state)
 {
     uint64_t first = last_index();
@@ -192,6 +212,7 @@ static void test_trial_delays_a_snapshot(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(test_trial_announces_a_stall_before_keys),
         TEST(test_trial_waits_until_the_log_is_applied),
         TEST(test_trial_ends_before_a_flush),
         TEST(test_trial_after_a_limit_starts_again),
