@@ -29,7 +29,6 @@ from statistics import median
 from typing import Any, Callable, Iterable, NamedTuple, Sequence
 
 import common
-import round_trips
 import scale
 import speed_chart
 from common import ROOT, Server, Table
@@ -39,6 +38,9 @@ PORT = 17001
 N_CLIENTS, N_KEYS, VALUE = 50, 100000, 'x' * 100
 RANDOM = '__rand_int__'
 PLACES = ('leader', 'follower')
+# The functions of two scripts that are no typed modules.
+COMPARE, ROUND_TRIPS = (runpy.run_path(str(ROOT / 'bench/measure' / name))
+                        for name in ('compare', 'round_trips.py'))
 
 
 class Load(NamedTuple):
@@ -116,7 +118,7 @@ def rates(args: argparse.Namespace) -> Results:
 
 def spread(args: argparse.Namespace) -> Results:
     results = new_results()
-    measure_rate = runpy.run_path(str(ROOT / 'bench/measure/compare'))['measure_rate']
+    measure_rate = COMPARE['measure_rate']
     for kind, n, _ in itertools.product(('get', 'set'), (50, 256), range(min(3, args.rounds))):
         row = results[f'{kind.upper()}/s, {n} clients on all nodes']
         with contextlib.redirect_stdout(sys.stderr):
@@ -141,10 +143,10 @@ def sizes(args: argparse.Namespace) -> Results:
 def distance(args: argparse.Namespace) -> Results:
     results = new_results()
     for name, programs in args.builds.items():
-        with round_trips.cluster([10] * len(common.NODES), programs) as (cluster, _):
+        with ROUND_TRIPS['cluster']([10] * len(common.NODES), programs) as (cluster, _):
             follower = common.a_follower(cluster, cluster.leader())
             results['ms for a write through a follower, nodes 10 ms apart'][name].append(
-                round_trips.median_ms(follower, 'set', 1, 10))
+                ROUND_TRIPS['median_ms'](follower, 'set', 1, 10))
     return results
 
 
@@ -214,7 +216,7 @@ def main() -> None:
     args = common.parse_parts(parser, parts)
     args.keys = args.keys or (1000000, 10000000)
     args.builds = {**({'before': args.before.resolve()} if args.before else {}), 'now': common.BIN}
-    round_trips.isolate()
+    ROUND_TRIPS['isolate']()
     common.run('ip', 'link', 'set', 'lo', 'up')
     OUT.mkdir(parents=True, exist_ok=True)
     names = args.parts or ([] if args.page else list(parts))
