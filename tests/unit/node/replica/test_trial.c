@@ -109,7 +109,8 @@ static void test_trial_announces_a_stall_before_keys(void **state)
     m = harness_message(WIRE_PULSE_RESULT);
     m.as.pulse.sent_us = s.now_ms * 1000 - 100;
     harness_receive(&s, 2, &m);
-    assert_int_equal(harness_status(&s).election_timeout_ms, 75);
+    harness_advance(&s, 20);
+    assert_int_equal(harness_last(&s, 2, WIRE_PULSE)->as.pulse.timeout_ms, 75);
     propose("EVAL \"redis.call('keys', '*') redis.call('keys', '*')\" 0");
     replica_flush(s.r);
     assert_int_equal(last_index(), first);
