@@ -22,7 +22,8 @@ static bool transmit(struct replica *r, uint64_t to,
 /* Whether a frame says something about term, vote or log that a crash must not
  * revoke. Forwarded writes do not. Nor does the request of a voter for a read,
  * which is also its answer to the round (README.md): it excludes a vote in a
- * later term, and votes are durable. */
+ * later term, and votes are durable. A pulse that waited would count as a
+ * stall. */
 static bool needs_hard_state(const struct wire_frame *frame)
 {
     switch ((enum wire_type)frame->head[0]) {
@@ -31,6 +32,7 @@ static bool needs_hard_state(const struct wire_frame *frame)
     case WIRE_PERSISTED:
     case WIRE_FORWARD:
     case WIRE_FORWARD_RESULT:
+    case WIRE_PULSE:
         return false;
     default:
         return true;

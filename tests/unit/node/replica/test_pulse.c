@@ -80,6 +80,21 @@ static void test_pulse_announces_an_expected_stall_at_once(void **state)
     assert_int_equal(asked_ms(), MIN_MS);
 }
 
+/* Else a leader that hands over because its disk stalls would seem to have been
+ * silent, and the followers would wait longer for ten minutes. */
+static void test_pulse_of_a_replaced_leader_does_not_wait_for_disk(void **state)
+{
+    size_t n;
+    (void)state;
+    harness_open(&s, 1, 3);
+    lead(100);
+    n = harness_count(&s, 2, WIRE_PULSE);
+    harness_append(&s, 3, 9, 1, 1, 1, "", 9, 3);
+    assert_false(replica_is_leader(s.r));
+    assert_false(raftlog_hard_state_durable(s.r->log));
+    assert_int_equal(harness_count(&s, 2, WIRE_PULSE), n + 1);
+}
+
 /* ---- a follower ---- */
 
 /* A pulse of leader 2 arrives after this time. */
@@ -178,6 +193,7 @@ int main(void)
         TEST(asks_for_four_round_trips_more),
         TEST(keeps_a_long_election_timeout),
         TEST(announces_an_expected_stall_at_once),
+        TEST(of_a_replaced_leader_does_not_wait_for_disk),
         TEST(silence_is_reported_and_withdrawn),
         TEST(of_an_earlier_leader_is_ignored),
         TEST(own_pause_is_no_silence),
