@@ -85,8 +85,8 @@ static void consume(struct peer_out *o, size_t size)
     }
 }
 
-/* The last part of the queue, with space for size more bytes in its front. Only
- * a part that follows a full one is large. NULL: out of memory. */
+/* The last part of the queue, with space for size more bytes in its front.
+ * Parts grow while small frames follow each other. NULL: out of memory. */
 static struct peer_frame *reserve_front(struct peer_out *o, uint32_t size)
 {
     struct peer_frame *f = o->last;
@@ -97,7 +97,8 @@ static struct peer_frame *reserve_front(struct peer_out *o, uint32_t size)
         if (f->front_capacity - f->front_size >= size) {
             return f;
         }
-        capacity = PEER_FRONT_BYTES;
+        capacity += 2 * f->front_size;
+        capacity = capacity < PEER_FRONT_BYTES ? capacity : PEER_FRONT_BYTES;
     }
     f = malloc(sizeof *f + capacity);
     if (f == NULL) {
