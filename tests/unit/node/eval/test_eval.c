@@ -52,14 +52,14 @@ static uint64_t publish(void *ctx, struct bytes channel, struct bytes message,
 static int setup(void **state)
 {
     static struct fixture f;
-    f = (struct fixture){
-        .eval = eval_new(),
-        .host = {&f, pace, log_text, 0, 0, false, UINT64_MAX, &f.is_cancelled},
-        .events = {.ctx = &f, .publish = publish},
-        .user = "",
-        .token = "",
-        .now_ms = 1700000000000,
-        .n_paces_left = UINT64_MAX};
+    f = (struct fixture){.eval = eval_new(),
+                         .host = {&f, pace, log_text, NULL, 0, 0, false,
+                                  UINT64_MAX, &f.is_cancelled},
+                         .events = {.ctx = &f, .publish = publish},
+                         .user = "",
+                         .token = "",
+                         .now_ms = 1700000000000,
+                         .n_paces_left = UINT64_MAX};
     *state = &f;
     return store_new(&f.store);
 }
