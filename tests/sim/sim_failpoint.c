@@ -133,7 +133,7 @@ void sim_failpoint_sent(struct sim_node *n, const struct wire_frame *frame)
     const struct sim_failpoint *a = &n->failpoint;
     unsigned type = frame->head[0];
 
-    if (a->kind != SIM_AIM_SEND || !(a->messages >> type & 1)) {
+    if (a->kind != SIM_AIM_SEND || !((uint64_t)a->messages >> type & 1)) {
         return;
     }
     /* After type and term: granted, pre-vote. */
