@@ -399,6 +399,7 @@ bool command_is_live(struct command_env *env, const struct store_item *item)
     if (expire_ms > env->now_ms && expire_ms <= env->leader_ms) {
         env->due = true;
     }
+    env->shows_clock |= expire_ms <= env->now_ms;
     return expire_ms > env->now_ms;
 }
 

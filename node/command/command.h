@@ -157,6 +157,9 @@ struct command_env {
      * Its reply is invalid; run it again when now_ms has reached leader_ms.
      * Never cleared. */
     bool due;
+    /* Out: a reply shows that the clock has reached now_ms, by the time or by
+     * a key that has expired. Never cleared. */
+    bool shows_clock;
     /* Out: a command was refused for its work. Never cleared. */
     bool is_too_long;
     /* Out: a write was refused for a limit that release 0.1 did not have. Never

@@ -253,6 +253,7 @@ static void apply_entry(struct replica *r, uint64_t index,
     struct apply *a = &r->apply;
     assert(index == a->index + 1);
     proposals_committed(r, entry->size);
+    unlogged_applying(r, index, entry->term);
     if (entry->kind == RAFT_COMMAND) {
         apply_command(r, index, entry);
         return;

@@ -143,6 +143,7 @@ static void release(struct replica *r)
     last_members_close(&r->last_members);
     replica_unload(r);
     proposals_close(r);
+    unlogged_close(r);
     configuration_close(&r->configurations);
     if (r->raft.id != 0) {
         raft_close(&r->raft, NULL);

@@ -33,11 +33,11 @@ static int refuse(struct replica *r, int error)
     return error;
 }
 
-/* Entries that are pending or not committed. */
+/* Requests that are pending, or wait for a commit. */
 static uint64_t n_outstanding(const struct replica *r)
 {
     uint64_t last = r->driver.last_submitted;
-    return r->proposals.n_pending +
+    return r->proposals.n_pending + r->unlogged.batched.n +
            (last > r->apply.commit ? last - r->apply.commit : 0);
 }
 
@@ -60,8 +60,9 @@ static int check_limits(struct replica *r, const void *payload, uint32_t size)
     }
     /* While a snapshot is loaded, the size of the data is not known. */
     if (replica_is_loading(r) ||
-        n_outstanding(r) >= r->options.uncommitted_entries_max ||
-        p->uncommitted_bytes + p->pending_bytes >=
+        n_outstanding(r) + r->unlogged.reads.n >=
+            r->options.uncommitted_entries_max ||
+        p->uncommitted_bytes + p->pending_bytes + r->unlogged.bytes >=
             r->options.uncommitted_bytes_max) {
         return refuse(r, ERR_BUSY);
     }
@@ -337,9 +338,8 @@ int replica_propose(struct replica *r, uint64_t term, void *payload,
     if (p->n_pending == 0) {
         p->pending_since_ms = replica_now(r);
     }
-    p->pending[p->n_pending].block = block_ref(payload);
-    p->pending[p->n_pending].size = size;
-    p->n_pending++;
+    p->pending[p->n_pending++] =
+        (struct pending_proposal){.block = block_ref(payload), .size = size};
     p->n_untried += needs_trial;
     p->pending_bytes += size;
     p->growth += growth_bytes(&growth);
@@ -347,12 +347,13 @@ int replica_propose(struct replica *r, uint64_t term, void *payload,
     return 0;
 }
 
-void proposals_replace(struct replica *r, size_t i, void *block, uint32_t size)
+void proposals_replace(struct replica *r, size_t i,
+                       struct pending_proposal result)
 {
     struct proposals *p = &r->proposals;
-    p->pending_bytes = p->pending_bytes - p->pending[i].size + size;
+    p->pending_bytes = p->pending_bytes - p->pending[i].size + result.size;
     block_unref(p->pending[i].block);
-    p->pending[i] = (struct pending_proposal){block, size};
+    p->pending[i] = result;
     p->n_untried--;
 }
 
@@ -363,6 +364,7 @@ static void drop_pending(struct proposals *p)
     }
     p->n_pending = p->n_untried = 0;
     p->pending_bytes = 0;
+    p->awaits_log = false;
 }
 
 /* Whether to wait for more proposals, or for the batch that this node is
@@ -414,7 +416,57 @@ static void submit(struct replica *r, size_t n)
         block_unref(entries[i].batch);
     }
     free(entries);
-    batch_delay_end(&p->delay);
+}
+
+/* The number of proposals before the first that needs an entry or a trial. */
+static size_t n_skipping(const struct proposals *p)
+{
+    size_t n = 0;
+    while (n < p->n_pending && p->pending[n].skips_log) {
+        n++;
+    }
+    return n;
+}
+
+/* Of the first n pending proposals, move those that need no entry to
+ * unlogged.c. Returns the number of the others, which are submitted next. Each
+ * waits for the entry before it, or else for the first. A round for the latter
+ * would be sooner, but delays the commit. */
+static size_t remove_unlogged(struct replica *r, size_t n)
+{
+    struct proposals *p = &r->proposals;
+    size_t n_kept = 0, place = n_skipping(p) < n ? 1 : 0;
+
+    for (size_t i = 0; i < n; i++) {
+        if (p->pending[i].skips_log) {
+            p->pending_bytes -= p->pending[i].size;
+            unlogged_add(r, p->pending[i].block, p->pending[i].size, place);
+        } else {
+            p->pending[n_kept] = p->pending[i];
+            place = ++n_kept;
+        }
+    }
+    memmove(p->pending + n_kept, p->pending + n,
+            (p->n_pending - n) * sizeof *p->pending);
+    p->n_pending -= n - n_kept;
+    return n_kept;
+}
+
+/* Answer the scripts at the head of the queue that need not wait for the log.
+ * After one that must, the next attempt follows a trial of the whole queue, so
+ * at most one script in a batch runs in vain. */
+static void overtake(struct replica *r)
+{
+    struct proposals *p = &r->proposals;
+
+    if (p->awaits_log || !trial_may_overtake(r)) {
+        return;
+    }
+    trial_begin(r, true);
+    if (!r->trial.active && !r->failed) {
+        (void)remove_unlogged(r, n_skipping(p));
+    }
+    p->awaits_log = p->n_pending > 0;
 }
 
 /* The number of proposals before the first that needs a trial. */
@@ -442,6 +494,7 @@ void proposals_submit(struct replica *r, bool force)
     }
     if (!force) {
         if (p->n_untried > 0 && !trial_is_possible(r)) {
+            overtake(r);
             batch_delay_raise_peak(&p->delay, n_outstanding(r));
             return;
         }
@@ -449,13 +502,19 @@ void proposals_submit(struct replica *r, bool force)
             return;
         }
         if (p->n_untried > 0) {
-            trial_begin(r);
+            p->awaits_log = false;
+            trial_begin(r, false);
         }
     }
     n = r->trial.active || r->failed ? 0 : n_ready(p);
-    if (n > 0) {
+    if (n == 0) {
+        return;
+    }
+    n = remove_unlogged(r, n);
+    if (n > 0 && !r->failed) {
         submit(r, n);
     }
+    batch_delay_end(&p->delay);
 }
 
 uint64_t proposals_deadline_ms(const struct replica *r)
@@ -464,11 +523,11 @@ uint64_t proposals_deadline_ms(const struct replica *r)
     if (p->n_untried > 0 && !trial_is_possible(r)) {
         return r->trial.retry_ms != 0 ? r->trial.retry_ms : UINT64_MAX;
     }
-    if (batch_delay_waits(&p->delay)) {
-        return p->delay.check_ms;
+    if (p->n_pending == 0) {
+        return UINT64_MAX;
     }
-    return p->n_pending == 0 ? UINT64_MAX
-                             : p->pending_since_ms + BATCH_DELAY_MS;
+    return batch_delay_waits(&p->delay) ? p->delay.check_ms
+                                        : p->pending_since_ms + BATCH_DELAY_MS;
 }
 
 void proposals_committed(struct replica *r, uint32_t size)

@@ -18,12 +18,14 @@ struct proposal;
 struct pending_proposal {
     void *block;
     uint32_t size;
+    bool skips_log; /* a result for unlogged.h */
 };
 
 struct proposals {
     struct pending_proposal *pending; /* not submitted yet */
     size_t n_pending, capacity;
     size_t n_untried; /* of them, those that need a trial */
+    bool awaits_log;  /* the first of those cannot overtake (trial.h) */
     uint64_t pending_bytes;
     uint64_t pending_since_ms; /* of the first one */
     struct batch_delay delay;
@@ -47,7 +49,8 @@ void proposals_submit(struct replica *r, bool force);
  * Errors: ERR_NOSPACE; ERR_BUSY not now. */
 int proposals_space_for(struct replica *r, size_t i, uint64_t size);
 /* Replace a request that needs a trial. Takes ownership of the block. */
-void proposals_replace(struct replica *r, size_t i, void *block, uint32_t size);
+void proposals_replace(struct replica *r, size_t i,
+                       struct pending_proposal result);
 /* The bytes by which a script may grow the store. It may exceed the memory
  * limit a little, so that it can take a job from a queue. */
 uint64_t proposals_growth_max(const struct replica *r);

@@ -361,6 +361,7 @@ void replica_flush(struct replica *r)
     proposals_submit(r, false);
     leader_transfer_poll(r);
     replication_flush(r);
+    unlogged_flush(r);
     notice_flush(r);
     early_commit_flush(r);
     replica_sync_peers(r);

@@ -96,6 +96,15 @@ struct replica_events {
      * it is not a client's command. The callback may empty reply. */
     void (*applied)(void *ctx, uint64_t index, uint64_t term,
                     const struct proposal *p, struct buffer *reply);
+    /* Whether a request with a script needs no entry if it changes nothing.
+     * overtakes: it would run before entries that are not applied yet. The
+     * callback changes nothing, and may be NULL: none is answered that way. */
+    bool (*may_skip_log)(void *ctx, const struct proposal *request,
+                         bool overtakes);
+    /* Such a request is done; p (borrowed) has its reply. This precedes any
+     * entry of a later request. is_applying: an entry is about to be applied,
+     * so no task may begin before `applied`. */
+    void (*unlogged)(void *ctx, const struct proposal *p, bool is_applying);
     /* A snapshot through index (of term) replaced the state, without applied()
      * for its entries. */
     void (*snapshot_installed)(void *ctx, uint64_t index, uint64_t term);
@@ -165,8 +174,8 @@ void replica_flush(struct replica *r);
 /* ---- for the service ---- */
 
 /* Propose a payload (proposal.h; a reference to its block is taken) in `term`.
- * The outcome comes by events.applied: it was applied, or it never will be if
- * an entry of a higher term is applied first. Errors: ERR_NOTLEADER not the
+ * The outcome comes by events.applied or events.unlogged. It is never applied
+ * if an entry of a higher term is applied first. Errors: ERR_NOTLEADER not the
  * leader of that term; ERR_AGAIN leadership is being transferred; ERR_BUSY too
  * much is uncommitted; ERR_MEMORY; ERR_NOSPACE this disk is full, or no
  * majority has space; ERR_NOMEM. */

@@ -32,6 +32,7 @@
 #include "node/replica/replication.h"
 #include "node/replica/task.h"
 #include "node/replica/trial.h"
+#include "node/replica/unlogged.h"
 #include "node/replica/voting.h"
 
 /* A node that this one exchanges messages with: a member, or one that has
@@ -91,6 +92,7 @@ struct replica {
     struct driver driver;
     struct proposals proposals;
     struct trial trial;
+    struct unlogged unlogged;
     struct task task;
     struct apply apply;
     struct configurations configurations;

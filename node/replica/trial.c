@@ -6,6 +6,7 @@ enum {
     /* A trial ends with the request that exceeds one of these. */
     BATCH_US = 10000,
     BATCH_BYTES = 4 * 1024 * 1024,
+    OVERTAKE_US = 1000, /* for a request; it delays the entries before it */
     RETRY_MS = 5,
     /* redis.log writes 100 lines at once, and then 10 in a second. */
     LOG_LINE_MS = 100,
@@ -13,12 +14,22 @@ enum {
     LOG_TEXT_MAX = 300
 };
 
+/* Whether the store has every write that a client may have seen. */
+static bool is_current(const struct replica *r)
+{
+    return r->apply.term == replica_term(r) &&
+           r->apply.index >= early_commit_visible(r);
+}
+
 /* ---- on the second stack ---- */
 
 static bool pace_script(void *ctx)
 {
     struct replica *r = ctx;
-    return task_pace(r) < r->trial.end_us && !r->trial.cancelled;
+    struct trial *t = &r->trial;
+    bool is_late = task_pace(r) >= t->end_us;
+    t->cancelled |= is_late && t->overtakes;
+    return !is_late && !t->cancelled;
 }
 
 static void expect_stall(void *ctx)
@@ -36,8 +47,11 @@ static void log_script(void *ctx, enum script_log_level level,
     enum event_level event = level == SCRIPT_LOG_WARNING  ? EVENT_WARN
                              : level == SCRIPT_LOG_NOTICE ? EVENT_INFO
                                                           : EVENT_DEBUG;
-    if (event > r->io.event_level_max ||
-        t->logged_until_ms > now + LOG_BURST_MS) {
+    if (event > r->io.event_level_max) {
+        return;
+    }
+    t->cancelled |= t->overtakes;
+    if (t->overtakes || t->logged_until_ms > now + LOG_BURST_MS) {
         return;
     }
     t->logged_until_ms =
@@ -49,34 +63,41 @@ static void log_script(void *ctx, enum script_log_level level,
     node_io_event(&r->io, event, "script_log text=\"%s\"", escaped);
 }
 
-/* Replace request i of the queue by an entry. Returns whether the trial may
+/* Replace request i of the queue by its result. Returns whether the trial may
  * continue. */
 static bool replace(struct replica *r, size_t i, const struct proposal *request,
-                    const struct effects *effects)
+                    const struct effects *effects, bool skips_log)
 {
     struct proposal p = {.kind = PROPOSAL_EFFECTS,
                          .origin = request->origin,
                          .request_id = request->request_id,
                          .clock_ms = request->clock_ms,
                          .effects = *effects};
-    int rv = proposals_space_for(r, i, effects_size(effects));
-    uint32_t size;
-    void *block;
+    struct pending_proposal result = {.skips_log = skips_log};
+    int rv = skips_log ? 0 : proposals_space_for(r, i, effects_size(effects));
     if (rv == ERR_NOSPACE) {
         p.effects = (struct effects){
             .reply = bytes_of("-" REPLICA_ERROR_NOSPACE "\r\n")};
     }
-    block = rv != ERR_BUSY ? proposal_encode(&p, &size) : NULL;
-    if (block == NULL) {
+    result.block = rv != ERR_BUSY ? proposal_encode(&p, &result.size) : NULL;
+    if (result.block == NULL) {
         r->trial.retry_ms = replica_now(r) + RETRY_MS;
         return false;
     }
-    proposals_replace(r, i, block, size);
+    proposals_replace(r, i, result);
     return rv == 0;
 }
 
+/* It is decided for each request: during a pause, more can be committed. */
+static bool may_skip_log(const struct replica *r, const struct proposal *p)
+{
+    return p->needs_trial && r->events.may_skip_log != NULL && is_current(r) &&
+           r->events.may_skip_log(r->events.ctx, p, r->trial.overtakes);
+}
+
 static bool try_and_replace(struct replica *r, size_t i,
-                            const struct proposal *p, struct command_env *env)
+                            const struct proposal *p, struct command_env *env,
+                            bool skips_log)
 {
     struct trial *t = &r->trial;
     const struct eval_host host = {.ctx = r,
@@ -94,11 +115,15 @@ static bool try_and_replace(struct replica *r, size_t i,
     env->events = r->events.listeners != NULL
                       ? r->events.listeners(r->events.ctx, true)
                       : NULL;
-    t->end_us = task_pace(r) + (uint64_t)r->options.script_timeout_ms * 1000;
+    t->end_us = task_pace(r) +
+                (t->overtakes ? OVERTAKE_US
+                              : (uint64_t)r->options.script_timeout_ms * 1000);
     more = eval_run(t->eval, p, env, &host, &effects);
-    more =
-        env->error == 0 && !t->cancelled && replace(r, i, p, &effects) && more;
-    if (more) {
+    skips_log = skips_log && effects.list.size == 0 && !env->shows_clock;
+    t->cancelled |= t->overtakes && !skips_log;
+    more = env->error == 0 && !t->cancelled &&
+           replace(r, i, p, &effects, skips_log) && more;
+    if (more && !skips_log) {
         t->last = (struct trial_result){raft_current_term(&r->raft), p->origin,
                                         p->request_id, store_hash(r->store)};
     }
@@ -111,20 +136,23 @@ static bool try_request(struct replica *r, size_t i, const struct proposal *p)
 {
     struct trial *t = &r->trial;
     struct command_env env = {.store = r->store};
-    bool more = true;
-    if (!p->needs_trial && proposal_calls(p, COMMAND_NO_TRIAL)) {
+    bool may_skip = may_skip_log(r, p), more = true;
+    if ((t->overtakes && !may_skip) ||
+        (!p->needs_trial && proposal_calls(p, COMMAND_NO_TRIAL))) {
         return false;
     }
-    t->clock_ms = p->clock_ms > t->clock_ms ? p->clock_ms : t->clock_ms;
-    env.now_ms = t->clock_ms;
+    env.now_ms = p->clock_ms > t->clock_ms ? p->clock_ms : t->clock_ms;
     if (p->needs_trial) {
-        more = try_and_replace(r, i, p, &env);
+        more = try_and_replace(r, i, p, &env, may_skip);
     } else if (p->kind == PROPOSAL_SWEEP) {
         size_t n;
-        env.error = store_expire(r->store, t->clock_ms, p->sweep_max, &n);
+        env.error = store_expire(r->store, env.now_ms, p->sweep_max, &n);
     } else {
         proposal_run(p, &env, &t->reply);
         buffer_clear(&t->reply);
+    }
+    if (!t->cancelled && !r->proposals.pending[i].skips_log) {
+        t->clock_ms = env.now_ms;
     }
     t->error = env.error;
     return more && env.error == 0;
@@ -179,11 +207,17 @@ bool trial_is_possible(const struct replica *r)
            r->apply.index == raftlog_last_index(r->log);
 }
 
-void trial_begin(struct replica *r)
+bool trial_may_overtake(const struct replica *r)
+{
+    return !replica_is_applying(r) && r->trial.retry_ms == 0 && is_current(r);
+}
+
+void trial_begin(struct replica *r, bool overtakes)
 {
     struct trial *t = &r->trial;
     t->eval = t->eval != NULL ? t->eval : eval_new();
     t->active = true;
+    t->overtakes = overtakes;
     t->cancelled = false;
     t->clock_ms = r->apply.clock_ms;
     if (t->eval == NULL || replica_run_task(r, try_queue, tried, r) != 0) {

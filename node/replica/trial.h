@@ -5,7 +5,13 @@
  * command. So an entry is computed from the state after the entry before it. By
  * Log Matching, each node that applies it has that state. If it is not
  * committed, nobody has seen its result.
- * It runs as a task (task.h). */
+ *
+ * A script that changes nothing needs no entry (unlogged.h). So while entries
+ * are not applied, a trial may overtake them with the scripts at the head of
+ * the queue. It ends at the first one that needs an entry, takes long or writes
+ * to the server log; that one runs again in its turn.
+ *
+ * A trial runs as a task (task.h). */
 #ifndef NODE_REPLICA_TRIAL_H
 #define NODE_REPLICA_TRIAL_H
 
@@ -25,7 +31,8 @@ struct trial_result {
 
 struct trial {
     bool active;
-    bool cancelled;    /* its queue is gone: only the undo is left */
+    bool overtakes;
+    bool cancelled;    /* no result is wanted: only the undo is left */
     int error;         /* fatal */
     uint64_t clock_ms; /* replicated, after the requests so far */
     uint64_t end_us;   /* of the running request, as task_pace counts */
@@ -38,8 +45,10 @@ struct trial {
 
 /* Whether one can begin. */
 bool trial_is_possible(const struct replica *r);
+/* Whether one that overtakes can begin. */
+bool trial_may_overtake(const struct replica *r);
 /* Try the queue of proposals. The trial may be active afterwards. */
-void trial_begin(struct replica *r);
+void trial_begin(struct replica *r, bool overtakes);
 /* A new loop iteration. */
 void trial_timer(struct replica *r);
 /* A command is applied. It is fatal if its trial gave another state. */

@@ -155,6 +155,24 @@ static void on_applied(void *ctx, uint64_t index, uint64_t term,
     }
 }
 
+static bool on_may_skip_log(void *ctx, const struct proposal *request,
+                            bool overtakes)
+{
+    return forward_may_skip_log(ctx, request, overtakes);
+}
+
+static void on_unlogged(void *ctx, const struct proposal *p, bool is_applying)
+{
+    struct core *s = ctx;
+    if (s->replica == NULL || s->stopping) {
+        return;
+    }
+    forward_unlogged(s, p);
+    if (!is_applying) {
+        advance_all(s);
+    }
+}
+
 static void on_snapshot_installed(void *ctx, uint64_t index, uint64_t term)
 {
     struct core *s = ctx;
@@ -244,6 +262,8 @@ void service_events(struct service *service, struct replica_events *out)
     out->ctx = &service->core;
     out->applying = on_applying;
     out->applied = on_applied;
+    out->may_skip_log = on_may_skip_log;
+    out->unlogged = on_unlogged;
     out->snapshot_installed = on_snapshot_installed;
     out->changed = on_changed;
     out->room = on_space;

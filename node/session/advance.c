@@ -157,6 +157,7 @@ void session_drop_requests(struct session *session)
     struct request *r;
     while ((r = session_first(session)) != NULL) {
         if (r->state == REQUEST_WRITING && forward_may_run(s, r->write_id)) {
+            forward_orphan(s, r->write_id);
             request_abandon(r);
             continue;
         }

@@ -2,7 +2,8 @@
  * node leads. Writes have consecutive ids and are sent in that order. Those
  * below next_id were sent in sent_term, the others are pending; to send a
  * write again, next_id moves back to it. A write is answered when its entry is
- * applied here, or earlier by the leader's result.
+ * applied here, or earlier by the leader's result. On the leader, a script that
+ * changes nothing is answered without an entry.
  *
  * No write is executed twice:
  * - Connection to the leader lost: all unanswered writes are sent again in the
@@ -45,6 +46,7 @@ static void start_epoch(struct core *s)
         id -= UINT32_MAX;
     }
     s->forward.first_id = s->forward.next_id = s->forward.end_id = id;
+    s->forward.orphan_id = 0;
 }
 
 void forward_init(struct core *s)
@@ -237,10 +239,20 @@ bool forward_may_run(const struct core *s, uint64_t id)
     return w != NULL && w->n_out > 0;
 }
 
+void forward_orphan(struct core *s, uint64_t id)
+{
+    if (id > s->forward.orphan_id) {
+        s->forward.orphan_id = id;
+    }
+}
+
 bool forward_remove(struct core *s, uint64_t id)
 {
     bool may_run = forward_may_run(s, id);
     assert(find(s, id) != NULL);
+    if (may_run) {
+        forward_orphan(s, id);
+    }
     (void)take(s, id);
     return may_run;
 }
@@ -445,6 +457,9 @@ void forward_applying(struct core *s, const struct proposal *p)
         return;
     }
     refuse_skipped(s, p->request_id);
+    if (p->request_id >= s->forward.orphan_id) {
+        s->forward.orphan_id = 0;
+    }
     w = find(s, p->request_id);
     if (w != NULL && w->request->session != NULL) {
         session_answer_reads_before(w->request);
@@ -464,6 +479,31 @@ void forward_applied(struct core *s, uint64_t index, uint64_t term,
         if (term > s->forward.sent_term && s->forward.n_live > 0) {
             abandon_term(s);
         }
+    }
+}
+
+/* Other nodes need the entry if a result is lost, and earlier reads of the
+ * session run at its place in the log. A script must not overtake what its
+ * client has sent before, even if that has given up on it. */
+bool forward_may_skip_log(const struct core *s, const struct proposal *p,
+                          bool overtakes)
+{
+    const struct write *w =
+        p->origin == s->self_id ? find(s, p->request_id) : NULL;
+    const struct request *r = w != NULL ? w->request : NULL;
+    if (r == NULL || r->session == NULL || r->handler != NULL ||
+        p->trial.token.size > 0 || r->session->requests.n_reads > 0) {
+        return false;
+    }
+    return !overtakes ||
+           (session_first(r->session) == r && s->forward.orphan_id == 0);
+}
+
+void forward_unlogged(struct core *s, const struct proposal *p)
+{
+    if (find(s, p->request_id) != NULL) {
+        answer(s, p->request_id, p->effects.reply.data, p->effects.reply.size,
+               NULL);
     }
 }
 

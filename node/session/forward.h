@@ -41,6 +41,7 @@ struct forward {
     uint64_t n_live;        /* writes with n_out > 0 */
     uint64_t write_hold_ms; /* send nothing before this time */
     uint64_t applied_term;  /* highest term of an applied entry */
+    uint64_t orphan_id;     /* see forward_orphan; 0: none may still run */
     bool id_wait;           /* low half of the ids used up: drain first */
 };
 
@@ -67,10 +68,15 @@ void forward_resume(struct core *s);
 /* Remove a write. Returns whether it may have been or may yet be executed. */
 bool forward_remove(struct core *s, uint64_t id);
 bool forward_may_run(const struct core *s, uint64_t id);
+/* No client waits for this write any more, but it may yet be executed. */
+void forward_orphan(struct core *s, uint64_t id);
 void forward_dispatch(struct core *s);
 void forward_applying(struct core *s, const struct proposal *p);
 void forward_applied(struct core *s, uint64_t index, uint64_t term,
                      const struct proposal *p, struct buffer *reply);
+bool forward_may_skip_log(const struct core *s, const struct proposal *p,
+                          bool overtakes);
+void forward_unlogged(struct core *s, const struct proposal *p);
 void forward_snapshot_installed(struct core *s, uint64_t term);
 void forward_message(struct core *s, const struct wire_message *m);
 void forward_peer(struct core *s, uint64_t id);

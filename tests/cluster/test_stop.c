@@ -244,6 +244,39 @@ static void test_stop_paused_leader_resumes_without_stale_reads(void **state)
     cluster_close(&c);
 }
 
+/* A script that changes nothing needs no entry, but still a majority. */
+static void test_stop_paused_leader_resumes_without_stale_scripts(void **state)
+{
+    static const char script[] = "return redis.call('get', 'seen')";
+    struct cluster c;
+    redisContext *old;
+    unsigned leader;
+    uint64_t last;
+    (void)state;
+
+    cluster_open(&c, &steady);
+    cluster_start(&c);
+    leader = cluster_wait_leader(&c);
+    old = cluster_connect(&c, leader);
+    cluster_expect(&c, cluster_ask(&c, old, "SET seen before"), "OK");
+    cluster_expect(&c, cluster_ask(&c, old, "EVAL %s 0", script), "before");
+    last = cluster_info_u64(&c, leader, "raft_last_index");
+    cluster_expect(&c, cluster_ask(&c, old, "EVAL %s 0", script), "before");
+    assert_int_equal(cluster_info_u64(&c, leader, "raft_last_index"), last);
+    cluster_node_pause(&c, leader);
+    cluster_wait_leader(&c);
+    cluster_expect(&c, cluster_command(&c, (leader + 1) % 3, "SET seen after"),
+                   "OK");
+    redisAppendCommand(old, "EVAL %s 0", script);
+    for (int written = 0; written == 0;) {
+        assert_int_equal(redisBufferWrite(old, &written), REDIS_OK);
+    }
+    cluster_node_resume(&c, leader);
+    cluster_expect(&c, cluster_next_reply(&c, old), "after");
+    redisFree(old);
+    cluster_close(&c);
+}
+
 static void test_stop_pauses_under_load_lose_nothing(void **state)
 {
     struct load_options load_options = {.pause_us = 500, .seed = 5};
@@ -443,6 +476,7 @@ int main(void)
         cmocka_unit_test(test_stop_all_nodes_and_restart_keeps_the_state),
         cmocka_unit_test(test_stop_without_a_majority_answers_and_ends),
         cmocka_unit_test(test_stop_paused_leader_resumes_without_stale_reads),
+        cmocka_unit_test(test_stop_paused_leader_resumes_without_stale_scripts),
         cmocka_unit_test(test_stop_pauses_under_load_lose_nothing),
         cmocka_unit_test(test_stop_with_a_silent_disk_ends_with_code_3),
     };

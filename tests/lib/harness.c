@@ -147,11 +147,18 @@ static void open_replica(struct harness *s)
     struct node_io io = {s,        io_now,      io_clock, io_random,
                          io_send,  io_queued,   io_work,  io_fatal,
                          io_event, EVENT_DEBUG, NULL,     NULL};
-    struct replica_events events = {
-        s,          on_applying,    on_applied,  on_snapshot_installed,
-        on_nothing, on_nothing,     on_message,  on_peer,
-        on_drained, on_transferred, on_diverged, s,
-        NULL,       NULL,           NULL};
+    struct replica_events events = {.ctx = s,
+                                    .applying = on_applying,
+                                    .applied = on_applied,
+                                    .snapshot_installed = on_snapshot_installed,
+                                    .changed = on_nothing,
+                                    .room = on_nothing,
+                                    .message = on_message,
+                                    .peer = on_peer,
+                                    .drained = on_drained,
+                                    .transferred = on_transferred,
+                                    .diverged = on_diverged,
+                                    .diverged_ctx = s};
     struct err_info info;
     s->options.data_dir = s->dir.path;
     s->options.initial = s->servers;

@@ -349,6 +349,7 @@ struct sim_client {
     uint64_t last_sent_us;
     uint64_t n_unknown;
     uint64_t wrote_index; /* of the session's writes; 0: none is known */
+    int64_t counted[SIM_KEYS_MAX]; /* the last reply for each counter */
     enum sim_watch watch;
     bool watch_refused;
     unsigned watch_key;

@@ -134,6 +134,9 @@
     X(mirror_compared) \
     X(mirror_compacted) \
     X(script_undone) \
+    X(script_overtakes) \
+    X(script_confirmed_by_round) \
+    X(script_confirmed_by_entry) \
     X(leader_changed_in_trial) \
     X(message_delivered) \
     X(subscriber_closed) \

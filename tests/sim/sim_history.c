@@ -296,6 +296,25 @@ static void check_order(const struct sim_client *c, const struct sim_op *op,
     }
 }
 
+/* Nor does a read miss what its client sent before: counters only rise. */
+static void check_rising(struct sim_client *c, const struct sim_op *op,
+                         unsigned key, const struct linear_op *l)
+{
+    const struct sim_key *k = &c->sim->keys[key];
+    int64_t value = l->absent ? 0 : l->result;
+
+    if (!k->counter || k->tally_off || c->readonly ||
+        c->sim->loss.n_entries > 0 || c->sim->options.lives ||
+        (op->kind != SIM_OP_GET && op->kind != SIM_OP_INCR)) {
+        return;
+    }
+    if (value < c->counted[key]) {
+        sim_fail(c->sim, "client %u got %" PRId64 " for %s after %" PRId64,
+                 c->id, value, k->name, c->counted[key]);
+    }
+    c->counted[key] = value;
+}
+
 static void note_ok(struct sim_client *c, const struct sim_op *op,
                     const uint8_t *at, const uint8_t *end)
 {
@@ -331,6 +350,7 @@ static void note_ok(struct sim_client *c, const struct sim_op *op,
             key->added_min += op->argument;
         }
         check_order(c, op, op->key[i], l);
+        check_rising(c, op, op->key[i], l);
         c->last_absent = l->absent;
         c->last_result = l->result;
     }

@@ -246,6 +246,27 @@ static void on_applied(void *ctx, uint64_t index, uint64_t term,
     }
 }
 
+static bool on_may_skip_log(void *ctx, const struct proposal *request,
+                            bool overtakes)
+{
+    struct sim_node *n = ctx;
+    bool may = n->service_events.may_skip_log(n->service_events.ctx, request,
+                                              overtakes);
+
+    if (may && overtakes) {
+        COVER(script_overtakes);
+    }
+    return may;
+}
+
+static void on_unlogged(void *ctx, const struct proposal *p, bool is_applying)
+{
+    struct sim_node *n = ctx;
+
+    sim_script_unlogged(n, p, is_applying);
+    n->service_events.unlogged(n->service_events.ctx, p, is_applying);
+}
+
 static void on_snapshot_installed(void *ctx, uint64_t index, uint64_t term)
 {
     struct sim_node *n = ctx;
@@ -322,6 +343,8 @@ void sim_node_make_events(struct sim_node *n, struct replica_events *events)
     *events = (struct replica_events){
         .ctx = n,
         .applying = on_applying,
+        .may_skip_log = on_may_skip_log,
+        .unlogged = on_unlogged,
         .applied = on_applied,
         .snapshot_installed = on_snapshot_installed,
         .changed = on_changed,

@@ -1,4 +1,4 @@
-/* Writes that are sent as scripts, and the messages that these publish.
+/* Commands that are sent as scripts, and the messages that these publish.
  *
  * A script has the reply of the command that it replaces, so the history checks
  * it like that command. Each node itself checks that a trial leaves its state
@@ -14,6 +14,9 @@
 #define PUBLISH "redis.call('publish', 'm', ARGV[1] .. ARGV[2]) "
 
 static const char plain[] = PUBLISH "return redis.call(unpack(ARGV))";
+
+/* For commands that may change nothing, and then need no entry. */
+static const char quiet[] = "return redis.call(unpack(ARGV))";
 
 /* A lost update is not linearizable. */
 static const char increment[] =
@@ -41,13 +44,15 @@ bool sim_script_submit(struct sim_client *c, const struct sim_op *op,
         bytes_of("EVAL"), bytes_of(increments ? increment : plain),
         bytes_of("0")};
 
-    /* sim_ttl.c follows the entries for the keys that expire. */
-    if (!c->sim->options.scripts || argv[1].data[0] == 'e' ||
-        (command_find(argv[0])->flags & COMMAND_WRITE) == 0 ||
-        !sim_random_chance(random, 400)) {
+    /* sim_ttl.c follows the entries that set a time to live. */
+    if (!c->sim->options.scripts || op->kind == SIM_OP_SETPX ||
+        op->kind == SIM_OP_PEXPIRE || !sim_random_chance(random, 400)) {
         return false;
     }
-    if (sim_random_chance(random, 100)) {
+    if ((command_find(argv[0])->flags & COMMAND_WRITE) == 0 ||
+        op->kind == SIM_OP_SETNX || argv[1].data[0] == 'e') {
+        call[1] = bytes_of(quiet);
+    } else if (sim_random_chance(random, 100)) {
         call[1] = bytes_of(doomed);
     }
     memcpy(call + 3, argv, argc * sizeof *argv);
@@ -60,23 +65,41 @@ static struct byte_reader effects_of(const struct proposal *p)
     return byte_reader(p->effects.list.data, p->effects.list.size);
 }
 
-void sim_script_applied(struct sim_node *n, const struct proposal *p,
-                        uint64_t index)
+static void check_reply(struct sim_node *n, struct bytes reply)
 {
-    struct byte_reader r = effects_of(p);
-    struct bytes reply = p->effects.reply;
-
-    for (struct effect e; effects_next(&r, p->argv, &e);) {
-        COVER(script_applied);
-        sim_admin_applied(
-            n->sim, &(struct proposal){.argc = e.argc, .argv = p->argv}, index);
-    }
     if (memmem(reply.data, reply.size, "memory limit", 12) != NULL) {
         COVER(script_undone);
     } else if (reply.size > 4 && memcmp(reply.data, "-ERR", 4) == 0) {
         sim_fail(n->sim, "a script fails: %.*s", (int)reply.size,
                  (const char *)reply.data);
     }
+}
+
+void sim_script_applied(struct sim_node *n, const struct proposal *p,
+                        uint64_t index)
+{
+    struct byte_reader r = effects_of(p);
+
+    for (struct effect e; effects_next(&r, p->argv, &e);) {
+        COVER(script_applied);
+        sim_admin_applied(
+            n->sim, &(struct proposal){.argc = e.argc, .argv = p->argv}, index);
+    }
+    check_reply(n, p->effects.reply);
+}
+
+void sim_script_unlogged(struct sim_node *n, const struct proposal *p,
+                         bool is_applying)
+{
+    if (is_applying) {
+        COVER(script_confirmed_by_entry);
+    } else {
+        COVER(script_confirmed_by_round);
+    }
+    if (p->effects.list.size > 0) {
+        sim_fail(n->sim, "node %u does not log the effects of a script", n->id);
+    }
+    check_reply(n, p->effects.reply);
 }
 
 /* ---- subscribers ---- */

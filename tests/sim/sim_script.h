@@ -16,12 +16,15 @@ struct sim_subscriber {
     uint64_t commit;         /* known to any node when it sent that */
 };
 
-/* Perhaps send a plain write as a script. False: it was not sent. */
+/* Perhaps send a plain command as a script. False: it was not sent. */
 bool sim_script_submit(struct sim_client *c, const struct sim_op *op,
                        uint32_t argc, const struct bytes *argv);
 /* An entry is applied for the first time on any node. */
 void sim_script_applied(struct sim_node *n, const struct proposal *p,
                         uint64_t index);
+/* A script is answered without an entry. */
+void sim_script_unlogged(struct sim_node *n, const struct proposal *p,
+                         bool is_applying);
 /* The service has seen an entry applied; p may be NULL. */
 void sim_subscriber_applied(struct sim_node *n, const struct proposal *p,
                             uint64_t index);

@@ -259,6 +259,73 @@ static void test_forward_ring_grows_with_holes(void **state)
     assert_int_equal(service_pending(n->service), 0);
 }
 
+/* ---- scripts without an entry ---- */
+
+#define SCRIPT "EVAL return 0"
+
+/* Whether proposal i needs no entry if it changes nothing. */
+static bool may_skip_log(struct node *n, unsigned i, bool overtakes)
+{
+    struct proposal p;
+    bool may;
+    decode_entry(n, i, &p);
+    may = n->events.may_skip_log(n->events.ctx, &p, overtakes);
+    p.origin = 2;
+    assert_false(n->events.may_skip_log(n->events.ctx, &p, overtakes));
+    proposal_clear(&p);
+    return may;
+}
+
+static void test_forward_script_overtakes_only_other_sessions(void **state)
+{
+    struct node *n = open_leader(state);
+    pipeline(n->a, "SET k v", SCRIPT);
+    submit(n->b, SCRIPT);
+    assert_true(may_skip_log(n, 1, false));
+    assert_false(may_skip_log(n, 1, true));
+    assert_true(may_skip_log(n, 2, true));
+}
+
+static void test_forward_script_overtakes_no_orphan(void **state)
+{
+    struct node *n = open_leader(state);
+    submit(n->a, "SET k v");
+    pass(n, TIMEOUT_MS);
+    expect_prefix(n->a, "-UNKNOWN");
+    submit(n->a, SCRIPT);
+    assert_false(may_skip_log(n, 1, true));
+    apply(n, 1);
+    assert_true(may_skip_log(n, 1, true));
+    submit(n->b, "SET k w");
+    hang_up(n->b);
+    assert_false(may_skip_log(n, 1, true));
+}
+
+static void test_forward_script_in_company_needs_an_entry(void **state)
+{
+    struct node *n = open_leader(state);
+    pipeline(n->a, "GET k", SCRIPT);
+    assert_false(may_skip_log(n, 0, false));
+    submit(n->b, "ONCE t " SCRIPT);
+    assert_false(may_skip_log(n, 1, false));
+    pipeline(n->b, "MULTI", SCRIPT, "EXEC");
+    assert_false(may_skip_log(n, 2, false));
+}
+
+static void test_forward_unlogged_script_is_answered_once(void **state)
+{
+    struct node *n = open_leader(state);
+    struct proposal p;
+    submit(n->a, SCRIPT);
+    decode_entry(n, 0, &p);
+    p.effects.reply = bytes_of(":7\r\n");
+    n->events.unlogged(n->events.ctx, &p, false);
+    n->events.unlogged(n->events.ctx, &p, false);
+    proposal_clear(&p);
+    expect(n->a, ":7\r\n");
+    assert_int_equal(service_pending(n->service), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -277,6 +344,10 @@ int main(void)
         TEST(test_forward_keeps_to_its_window),
         TEST(test_forward_used_up_ids_start_an_epoch),
         TEST(test_forward_ring_grows_with_holes),
+        TEST(test_forward_script_overtakes_only_other_sessions),
+        TEST(test_forward_script_overtakes_no_orphan),
+        TEST(test_forward_script_in_company_needs_an_entry),
+        TEST(test_forward_unlogged_script_is_answered_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

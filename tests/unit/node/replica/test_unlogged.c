@@ -1,0 +1,377 @@
+/* Scripts that change nothing: when they need no entry, when they overtake the
+ * log, and what confirms them. */
+#include "tests/lib/harness.h"
+#include "tests/lib/line.h"
+#include "util/block.h"
+
+#include <string.h>
+
+#define READ "EVAL \"return redis.call('get', 'n')\" 0"
+#define CLAIM "EVAL \"return redis.call('setnx', 'n', 1)\" 0"
+#define TIME "EVAL \"return #redis.call('time')\" 0"
+#define SLOW "EVAL \"for i = 1, 9000 do end return redis.call('get', 'n')\" 0"
+#define LOG "EVAL \"redis.log(redis.LOG_WARNING, 'x') return 5\" 0"
+#define NONE "$-1\r\n"
+#define ONE "$1\r\n1\r\n"
+#define TWO "$1\r\n2\r\n"
+
+static struct harness s;
+static struct buffer replies;
+static bool may_overtake;
+static unsigned n_asked_to_overtake, n_logged;
+static uint64_t applied_at_reply;
+
+static bool may_skip_log(void *ctx, const struct proposal *p, bool overtakes)
+{
+    (void)ctx;
+    (void)p;
+    n_asked_to_overtake += overtakes;
+    return !overtakes || may_overtake;
+}
+
+static void unlogged(void *ctx, const struct proposal *p, bool is_applying)
+{
+    (void)ctx;
+    (void)is_applying;
+    buffer_append(&replies, p->effects.reply.data, p->effects.reply.size);
+    applied_at_reply = replica_applied(s.r);
+}
+
+static void count_lines(void *ctx, enum event_level level, const char *line)
+{
+    (void)ctx;
+    (void)level;
+    n_logged += strstr(line, "script_log") != NULL;
+}
+
+static void ignore_read(void *ctx, int status, uint64_t clock_ms)
+{
+    (void)ctx;
+    (void)status;
+    (void)clock_ms;
+}
+
+static uint64_t slow_clock_us(void *ctx)
+{
+    static uint64_t us;
+    (void)ctx;
+    return us += 200;
+}
+
+static int try_to_propose(const char *text)
+{
+    static uint64_t id;
+    struct proposal p = {.kind = PROPOSAL_COMMAND,
+                         .request_id = ++id,
+                         .clock_ms = replica_leader_clock(s.r)};
+    struct line l;
+    uint32_t size;
+    void *block;
+    int rv;
+    line_parse(&l, text);
+    p.code = command_find(l.argv[0])->code;
+    p.needs_trial = p.code == COMMAND_CODE_EVAL;
+    p.argc = l.argc;
+    p.argv = (struct bytes *)(uintptr_t)l.argv;
+    block = proposal_encode(&p, &size);
+    rv = replica_propose(s.r, replica_term(s.r), block, size);
+    block_unref(block);
+    line_clear(&l);
+    return rv;
+}
+
+static void propose(const char *text)
+{
+    assert_int_equal(try_to_propose(text), 0);
+}
+
+static void submit(const char *text)
+{
+    propose(text);
+    harness_advance(&s, 3);
+}
+
+static uint64_t last_index(void)
+{
+    return harness_status(&s).last_index;
+}
+
+static void commit_through(uint64_t index)
+{
+    harness_ack(&s, 2, replica_term(s.r), index);
+    harness_advance(&s, 3);
+}
+
+static void commit(void)
+{
+    commit_through(last_index());
+}
+
+static void answer_round(void)
+{
+    struct wire_message m = harness_message(WIRE_BARRIER_PONG);
+
+    m.as.barrier = harness_last(&s, 2, WIRE_BARRIER_PING)->as.barrier;
+    harness_receive(&s, 2, &m);
+    harness_settle(&s);
+}
+
+static void expect(const char *want)
+{
+    assert_int_equal(buffer_size(&replies), strlen(want));
+    assert_true(*want == '\0' || bytes_is(buffer_bytes(&replies), want));
+    buffer_clear(&replies);
+}
+
+/* The first run of a script stores it, which needs an entry. */
+static int lead(void **state)
+{
+    static const char *const lines[] = {READ, CLAIM, TIME, SLOW, LOG, "DEL n"};
+    (void)state;
+    harness_open(&s, 1, 3);
+    harness_lead(&s);
+    s.r->events.may_skip_log = may_skip_log;
+    s.r->events.unlogged = unlogged;
+    s.r->io.event = count_lines;
+    buffer_init(&replies);
+    may_overtake = true;
+    for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
+        submit(lines[i]);
+        commit();
+    }
+    expect("");
+    harness_clear_sent(&s);
+    n_asked_to_overtake = n_logged = 0;
+    return 0;
+}
+
+static int close_node(void **state)
+{
+    bool fatal = s.fatal;
+    (void)state;
+    harness_close(&s);
+    buffer_close(&replies);
+    return fatal ? -1 : 0;
+}
+
+/* ---- what confirms a result ---- */
+
+static void test_unlogged_waits_for_a_round_after_its_trial(void **state)
+{
+    uint64_t last = last_index();
+    (void)state;
+    submit(READ);
+    submit(READ);
+    expect("");
+    answer_round();
+    expect(NONE);
+    answer_round();
+    expect(NONE);
+    assert_int_equal(last_index(), last);
+}
+
+static void test_unlogged_waits_for_the_entry_that_it_saw(void **state)
+{
+    uint64_t last = last_index();
+    (void)state;
+    propose(READ);
+    propose(CLAIM);
+    propose(CLAIM);
+    propose("INCR n");
+    submit(READ);
+    assert_int_equal(last_index(), last + 2);
+    assert_int_equal(harness_count(&s, 0, WIRE_BARRIER_PING), 0);
+    expect("");
+    commit_through(last + 1);
+    expect(NONE ":0\r\n");
+    assert_int_equal(applied_at_reply, last);
+    commit();
+    expect(TWO);
+}
+
+static void test_unlogged_precedes_a_later_entry(void **state)
+{
+    uint64_t last = last_index();
+    (void)state;
+    submit(READ);
+    submit("SET n 1");
+    commit();
+    expect(NONE);
+    assert_int_equal(applied_at_reply, last);
+    submit(READ);
+    answer_round(); /* of the first */
+    expect("");
+}
+
+static void test_unlogged_is_confirmed_after_a_change_of_leader(void **state)
+{
+    uint64_t term = replica_term(s.r), last = last_index();
+    (void)state;
+    propose(CLAIM);
+    propose(CLAIM);
+    propose("INCR n");
+    submit(READ);
+    harness_append(&s, 2, term + 1, last + 1, term, last + 2, "b", term + 1, 0);
+    harness_advance(&s, 3);
+    assert_int_equal(replica_applied(s.r), last + 2);
+    expect(":0\r\n");
+    assert_int_equal(s.r->unlogged.bytes, 0);
+}
+
+/* The round waits behind another, and then goes to the next leader. */
+static void test_unlogged_ignores_a_round_of_the_next_leader(void **state)
+{
+    struct wire_message m = harness_message(WIRE_READ_INDEX_RESULT);
+    uint64_t term = replica_term(s.r), last = last_index();
+    (void)state;
+    assert_int_equal(replica_read(s.r, false, ignore_read, NULL), 0);
+    harness_settle(&s);
+    propose(READ);
+    replica_flush(s.r);
+    assert_true(s.r->unlogged.is_asking);
+    harness_append(&s, 2, term + 1, last, term, last, "", term + 1, 0);
+    harness_advance(&s, 3);
+    m.as.read_index = harness_last(&s, 2, WIRE_READ_INDEX)->as.read_index;
+    m.as.read_index.index = last;
+    harness_receive(&s, 2, &m);
+    assert_false(s.r->unlogged.is_asking);
+    expect("");
+}
+
+static void test_unlogged_results_count_as_uncommitted(void **state)
+{
+    (void)state;
+    s.r->options.uncommitted_entries_max = 1;
+    submit(READ);
+    assert_int_equal(try_to_propose(READ), ERR_BUSY);
+    s.r->options.uncommitted_entries_max = 100;
+    s.r->options.uncommitted_bytes_max = 10;
+    assert_int_equal(try_to_propose(READ), ERR_BUSY);
+    answer_round();
+    assert_int_equal(try_to_propose(READ), 0);
+}
+
+/* The clock of a later leader may be behind, unless an entry has it. */
+static void test_unlogged_is_not_for_scripts_that_show_the_clock(void **state)
+{
+    uint64_t last;
+    (void)state;
+    submit("SET n 1 PX 20");
+    commit();
+    last = last_index();
+    submit(READ);
+    answer_round();
+    expect(ONE);
+    s.clock_ms += 20;
+    propose(READ);
+    propose(TIME);
+    replica_flush(s.r);
+    assert_int_equal(last_index(), last + 2);
+}
+
+/* ---- overtaking ---- */
+
+static void test_unlogged_overtakes_uncommitted_entries(void **state)
+{
+    (void)state;
+    submit("SET n 1");
+    submit(READ);
+    answer_round();
+    expect(NONE);
+    submit(READ);
+    commit(); /* that entry left before the request came */
+    expect("");
+    answer_round();
+    expect(NONE);
+}
+
+static void assert_runs_in_its_turn(const char *script, const char *reply)
+{
+    submit("SET n 1");
+    submit(script);
+    submit(READ);
+    assert_int_equal(n_asked_to_overtake, 1);
+    assert_int_equal(harness_count(&s, 0, WIRE_BARRIER_PING), 0);
+    assert_true(replica_deadline_ms(s.r) > s.now_ms);
+    commit();
+    answer_round();
+    expect(reply);
+}
+
+static void test_unlogged_script_with_an_effect_waits(void **state)
+{
+    (void)state;
+    assert_runs_in_its_turn(CLAIM, ":0\r\n" ONE);
+}
+
+static void test_unlogged_script_waits_for_its_session(void **state)
+{
+    (void)state;
+    may_overtake = false;
+    assert_runs_in_its_turn(READ, ONE ONE);
+}
+
+static void test_unlogged_slow_script_waits(void **state)
+{
+    (void)state;
+    s.r->io.now_us = slow_clock_us;
+    assert_runs_in_its_turn(SLOW, ONE ONE);
+    assert_int_equal(n_logged, 0); /* it has not exceeded its time limit */
+}
+
+static void test_unlogged_script_logs_once(void **state)
+{
+    (void)state;
+    assert_runs_in_its_turn(LOG, ":5\r\n" ONE);
+    assert_int_equal(n_logged, 1);
+}
+
+/* A client of the follower may have its reply already. */
+static void test_unlogged_overtakes_no_offered_entry(void **state)
+{
+    (void)state;
+    submit("SET n 1");
+    s.r->early = (struct early_commit){replica_term(s.r), last_index()};
+    submit(READ);
+    commit();
+    answer_round();
+    expect(ONE);
+}
+
+/* The last leader may have acknowledged them. */
+static void test_unlogged_overtakes_no_entry_of_an_earlier_term(void **state)
+{
+    uint64_t term = replica_term(s.r);
+    (void)state;
+    submit("SET n 1");
+    harness_append(&s, 2, term + 1, last_index(), term, last_index() - 1, "",
+                   term + 1, 0);
+    harness_elect(&s);
+    submit(READ);
+    commit();
+    answer_round();
+    expect(ONE);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, lead, close_node)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_unlogged_waits_for_a_round_after_its_trial),
+        TEST(test_unlogged_waits_for_the_entry_that_it_saw),
+        TEST(test_unlogged_precedes_a_later_entry),
+        TEST(test_unlogged_is_confirmed_after_a_change_of_leader),
+        TEST(test_unlogged_ignores_a_round_of_the_next_leader),
+        TEST(test_unlogged_results_count_as_uncommitted),
+        TEST(test_unlogged_is_not_for_scripts_that_show_the_clock),
+        TEST(test_unlogged_overtakes_uncommitted_entries),
+        TEST(test_unlogged_script_with_an_effect_waits),
+        TEST(test_unlogged_script_waits_for_its_session),
+        TEST(test_unlogged_slow_script_waits),
+        TEST(test_unlogged_script_logs_once),
+        TEST(test_unlogged_overtakes_no_offered_entry),
+        TEST(test_unlogged_overtakes_no_entry_of_an_earlier_term),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
