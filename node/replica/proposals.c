@@ -364,7 +364,6 @@ static void drop_pending(struct proposals *p)
     }
     p->n_pending = p->n_untried = 0;
     p->pending_bytes = 0;
-    p->awaits_log = false;
 }
 
 /* Whether to wait for more proposals, or for the batch that this node is
@@ -453,20 +452,16 @@ static size_t remove_unlogged(struct replica *r, size_t n)
 }
 
 /* Answer the scripts at the head of the queue that need not wait for the log.
- * After one that must, the next attempt follows a trial of the whole queue, so
- * at most one script in a batch runs in vain. */
+ */
 static void overtake(struct replica *r)
 {
-    struct proposals *p = &r->proposals;
-
-    if (p->awaits_log || !trial_may_overtake(r)) {
+    if (!trial_may_overtake(r)) {
         return;
     }
     trial_begin(r, true);
     if (!r->trial.active && !r->failed) {
-        (void)remove_unlogged(r, n_skipping(p));
+        (void)remove_unlogged(r, n_skipping(&r->proposals));
     }
-    p->awaits_log = p->n_pending > 0;
 }
 
 /* The number of proposals before the first that needs a trial. */
@@ -502,7 +497,6 @@ void proposals_submit(struct replica *r, bool force)
             return;
         }
         if (p->n_untried > 0) {
-            p->awaits_log = false;
             trial_begin(r, false);
         }
     }

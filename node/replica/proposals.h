@@ -25,7 +25,6 @@ struct proposals {
     struct pending_proposal *pending; /* not submitted yet */
     size_t n_pending, capacity;
     size_t n_untried; /* of them, those that need a trial */
-    bool awaits_log;  /* the first of those cannot overtake (trial.h) */
     uint64_t pending_bytes;
     uint64_t pending_since_ms; /* of the first one */
     struct batch_delay delay;

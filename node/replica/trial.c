@@ -7,6 +7,8 @@ enum {
     BATCH_US = 10000,
     BATCH_BYTES = 4 * 1024 * 1024,
     OVERTAKE_US = 1000, /* for a request; it delays the entries before it */
+    /* The client of an older entry may have given up, and now undoes it. */
+    OVERTAKEN_AGE_MS = 20,
     RETRY_MS = 5,
     /* redis.log writes 100 lines at once, and then 10 in a second. */
     LOG_LINE_MS = 100,
@@ -91,6 +93,10 @@ static bool replace(struct replica *r, size_t i, const struct proposal *request,
 /* It is decided for each request: during a pause, more can be committed. */
 static bool may_skip_log(const struct replica *r, const struct proposal *p)
 {
+    if (r->trial.overtakes &&
+        p->clock_ms > r->apply.clock_ms + OVERTAKEN_AGE_MS) {
+        return false;
+    }
     return p->needs_trial && r->events.may_skip_log != NULL && is_current(r) &&
            r->events.may_skip_log(r->events.ctx, p, r->trial.overtakes);
 }
@@ -195,21 +201,28 @@ static void tried(void *ctx)
 {
     struct replica *r = ctx;
     r->trial.active = false;
+    r->trial.awaits_log = r->trial.overtakes && r->proposals.n_untried > 0;
     if (r->trial.error != 0) {
         driver_fatal(r, r->trial.error, "cannot try a script: %s",
                      err_text(r->trial.error));
     }
 }
 
-bool trial_is_possible(const struct replica *r)
+/* Replies can be far larger than the requests, whose bytes are limited. */
+static bool may_begin(const struct replica *r)
 {
     return !replica_is_applying(r) && r->trial.retry_ms == 0 &&
-           r->apply.index == raftlog_last_index(r->log);
+           r->unlogged.bytes < BATCH_BYTES;
+}
+
+bool trial_is_possible(const struct replica *r)
+{
+    return may_begin(r) && r->apply.index == raftlog_last_index(r->log);
 }
 
 bool trial_may_overtake(const struct replica *r)
 {
-    return !replica_is_applying(r) && r->trial.retry_ms == 0 && is_current(r);
+    return may_begin(r) && !r->trial.awaits_log && is_current(r);
 }
 
 void trial_begin(struct replica *r, bool overtakes)

@@ -9,7 +9,8 @@
  * A script that changes nothing needs no entry (unlogged.h). So while entries
  * are not applied, a trial may overtake them with the scripts at the head of
  * the queue. It ends at the first one that needs an entry, takes long or writes
- * to the server log; that one runs again in its turn.
+ * to the server log; that one runs again in its turn. None overtakes until
+ * then, so at most one script of a batch runs in vain.
  *
  * A trial runs as a task (task.h). */
 #ifndef NODE_REPLICA_TRIAL_H
@@ -32,6 +33,7 @@ struct trial_result {
 struct trial {
     bool active;
     bool overtakes;
+    bool awaits_log;   /* the last one could not overtake with all requests */
     bool cancelled;    /* no result is wanted: only the undo is left */
     int error;         /* fatal */
     uint64_t clock_ms; /* replicated, after the requests so far */

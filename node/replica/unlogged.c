@@ -40,7 +40,7 @@ static uint64_t index_of(struct list_link *link)
     return LIST_ITEM(link, struct result, link)->index;
 }
 
-static void drop_first(struct unlogged *u, struct unlogged_queue *q)
+static struct result *take_first(struct unlogged *u, struct unlogged_queue *q)
 {
     struct result *result =
         LIST_ITEM(list_pop(&q->results), struct result, link);
@@ -48,6 +48,11 @@ static void drop_first(struct unlogged *u, struct unlogged_queue *q)
     q->n--;
     u->n_asked -= q == &u->reads && u->n_asked > 0;
     u->bytes -= result->size;
+    return result;
+}
+
+static void result_free(struct result *result)
+{
     block_unref(result->block);
     free(result);
 }
@@ -55,18 +60,17 @@ static void drop_first(struct unlogged *u, struct unlogged_queue *q)
 static void drop_all(struct unlogged *u)
 {
     while (u->reads.n > 0) {
-        drop_first(u, &u->reads);
+        result_free(take_first(u, &u->reads));
     }
     while (u->batched.n > 0) {
-        drop_first(u, &u->batched);
+        result_free(take_first(u, &u->batched));
     }
 }
 
 static void answer_first(struct replica *r, struct unlogged_queue *q,
                          bool is_applying)
 {
-    const struct result *result =
-        LIST_ITEM(q->results.first, struct result, link);
+    struct result *result = take_first(&r->unlogged, q);
     struct proposal p;
     int rv = proposal_decode(result->block, result->size, &p);
 
@@ -77,7 +81,7 @@ static void answer_first(struct replica *r, struct unlogged_queue *q,
         driver_fatal(r, rv, "cannot decode the reply of a script: %s",
                      err_text(rv));
     }
-    drop_first(&r->unlogged, q);
+    result_free(result);
 }
 
 static bool still_leads(const struct replica *r)

@@ -230,6 +230,8 @@ void forward_withdraw(struct core *s, uint64_t id)
     w->withdrawn = true;
     if (w->n_out == 0) {
         request_error(take(s, id), "CLUSTERDOWN the write was withdrawn");
+    } else {
+        forward_orphan(s, id);
     }
 }
 

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Run units of Redis' own test suite, unmodified, against the leader of a cluster of
 # three. The suite is not part of this repository: `apt-get source redis` on
-# Debian 12 gets version 7.0.15.
+# Debian 12 gets redis_7.0.15.orig.tar.gz, and a patched copy with further tests.
 #
 #   redis_suite.sh CONCORDCTL CONCORDKV SOURCE_OF_REDIS [UNIT...]
 #

@@ -316,6 +316,7 @@ struct sim_op {
     uint64_t term;       /* of the node that was asked, and whether it led */
     bool led;
     bool has_token;      /* a refusal says nothing about its other tries */
+    bool is_script;      /* always sent as one */
     bool crossed;        /* entries were lost since it was submitted */
     unsigned n_replies;  /* that have come, of an operation with several */
     unsigned n_commands; /* CHANGE: more than one are a transaction */
@@ -349,7 +350,7 @@ struct sim_client {
     uint64_t last_sent_us;
     uint64_t n_unknown;
     uint64_t wrote_index; /* of the session's writes; 0: none is known */
-    int64_t counted[SIM_KEYS_MAX]; /* the last reply for each counter */
+    uint64_t seen_index[SIM_KEYS_MAX]; /* of the value in the last reply */
     enum sim_watch watch;
     bool watch_refused;
     unsigned watch_key;
@@ -447,6 +448,8 @@ void sim_admin_wrote(struct sim_client *c, const struct sim_op *op);
 void sim_admin_applied(struct sim *sim, const struct proposal *p,
                        uint64_t index);
 void sim_admin_cut(struct sim *sim, uint64_t last);
+/* Of the entry that wrote this value; 0: none is applied. */
+uint64_t sim_admin_index_of(const struct sim *sim, int64_t number);
 /* Whether some node takes writes. */
 bool sim_takes_writes(struct sim *sim);
 

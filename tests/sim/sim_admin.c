@@ -125,26 +125,34 @@ void sim_admin_cut(struct sim *sim, uint64_t last)
     }
 }
 
+uint64_t sim_admin_index_of(const struct sim *sim, int64_t number)
+{
+    const struct sim_written *w = &sim->written;
+
+    for (size_t i = w->n; i > 0; i--) {
+        if (w->at[i - 1].number == number) {
+            return w->at[i - 1].index;
+        }
+    }
+    return 0;
+}
+
 void sim_admin_wrote(struct sim_client *c, const struct sim_op *op)
 {
-    const struct sim_written *w = &c->sim->written;
+    uint64_t index;
 
     if ((op->kind != SIM_OP_SET && op->kind != SIM_OP_SETPX &&
          op->kind != SIM_OP_MSET) ||
         op->crossed) {
         return;
     }
-    for (size_t i = w->n; i > 0; i--) {
-        if (w->at[i - 1].number == op->argument) {
-            if (w->at[i - 1].index > c->wrote_index) {
-                c->wrote_index = w->at[i - 1].index;
-            }
-            return;
-        }
+    index = sim_admin_index_of(c->sim, op->argument);
+    if (index == 0) {
+        sim_fail(c->sim,
+                 "client %u got the reply to a write that no node has applied",
+                 c->id);
     }
-    sim_fail(c->sim,
-             "client %u got the reply to a write that no node has applied",
-             c->id);
+    c->wrote_index = index > c->wrote_index ? index : c->wrote_index;
 }
 
 /* ---- answers ---- */

@@ -296,23 +296,24 @@ static void check_order(const struct sim_client *c, const struct sim_op *op,
     }
 }
 
-/* Nor does a read miss what its client sent before: counters only rise. */
-static void check_rising(struct sim_client *c, const struct sim_op *op,
-                         unsigned key, const struct linear_op *l)
+/* Nor does it return a value that precedes one in an earlier reply. */
+static void check_progress(struct sim_client *c, const struct sim_op *op,
+                           unsigned key, const struct linear_op *l)
 {
-    const struct sim_key *k = &c->sim->keys[key];
-    int64_t value = l->absent ? 0 : l->result;
+    bool reads = l->kind == LINEAR_GET && is_read(op->kind) && !l->absent;
+    uint64_t index;
 
-    if (!k->counter || k->tally_off || c->readonly ||
-        c->sim->loss.n_entries > 0 || c->sim->options.lives ||
-        (op->kind != SIM_OP_GET && op->kind != SIM_OP_INCR)) {
+    if ((!reads && l->kind != LINEAR_SET) || c->sim->keys[key].counter ||
+        c->readonly || c->sim->loss.n_entries > 0 || c->sim->options.lives) {
         return;
     }
-    if (value < c->counted[key]) {
-        sim_fail(c->sim, "client %u got %" PRId64 " for %s after %" PRId64,
-                 c->id, value, k->name, c->counted[key]);
+    index = sim_admin_index_of(c->sim, reads ? l->result : l->argument);
+    if (index != 0 && index < c->seen_index[key]) {
+        sim_fail(c->sim,
+                 "client %u saw %s as of entry %" PRIu64 ", after %" PRIu64,
+                 c->id, c->sim->keys[key].name, index, c->seen_index[key]);
     }
-    c->counted[key] = value;
+    c->seen_index[key] = index;
 }
 
 static void note_ok(struct sim_client *c, const struct sim_op *op,
@@ -350,7 +351,7 @@ static void note_ok(struct sim_client *c, const struct sim_op *op,
             key->added_min += op->argument;
         }
         check_order(c, op, op->key[i], l);
-        check_rising(c, op, op->key[i], l);
+        check_progress(c, op, op->key[i], l);
         c->last_absent = l->absent;
         c->last_result = l->result;
     }

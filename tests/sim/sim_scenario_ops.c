@@ -21,6 +21,7 @@ static const struct {
     {"incr", SIM_OP_INCR, 0},      {"delete", SIM_OP_DEL, 0},
     {"setnx", SIM_OP_SETNX, 1},    {"exists", SIM_OP_EXISTS, 0},
     {"write-px", SIM_OP_SETPX, 2}, {"persist", SIM_OP_PERSIST, 0},
+    {"script", SIM_OP_GET, 0},
 };
 
 /* Parse OPERATION KEY [VALUE [MS]] via NODE. Returns the number of words used;
@@ -38,6 +39,7 @@ static unsigned parse_operation(struct scenario *s, unsigned n, char **w,
             break;
         }
         *op = (struct sim_op){.kind = operations[i].kind, .n_keys = 1};
+        op->is_script = strcmp(w[0], "script") == 0;
         op->key[0] = sim_key_find(s->sim, w[1]);
         op->argument = n_arguments > 0 ? (int64_t)scenario_number(s, w[2])
                                        : operations[i].kind == SIM_OP_INCR;

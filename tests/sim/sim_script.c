@@ -45,8 +45,9 @@ bool sim_script_submit(struct sim_client *c, const struct sim_op *op,
         bytes_of("0")};
 
     /* sim_ttl.c follows the entries that set a time to live. */
-    if (!c->sim->options.scripts || op->kind == SIM_OP_SETPX ||
-        op->kind == SIM_OP_PEXPIRE || !sim_random_chance(random, 400)) {
+    if (!op->is_script &&
+        (!c->sim->options.scripts || op->kind == SIM_OP_SETPX ||
+         op->kind == SIM_OP_PEXPIRE || !sim_random_chance(random, 400))) {
         return false;
     }
     if ((command_find(argv[0])->flags & COMMAND_WRITE) == 0 ||

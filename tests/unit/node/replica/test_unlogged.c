@@ -251,6 +251,24 @@ static void test_unlogged_results_count_as_uncommitted(void **state)
     assert_int_equal(try_to_propose(READ), 0);
 }
 
+static void test_unlogged_large_replies_delay_the_next_trial(void **state)
+{
+    enum { VALUE_BYTES = 5 * 1024 * 1024 };
+    (void)state;
+    submit("SETRANGE n 5242879 x");
+    commit();
+    for (int i = 0; i < 3; i++) {
+        submit(READ);
+    }
+    for (int i = 0; i < 3; i++) {
+        assert_in_range(s.r->unlogged.bytes, VALUE_BYTES, VALUE_BYTES + 100);
+        assert_true(replica_deadline_ms(s.r) > s.now_ms);
+        answer_round();
+        harness_advance(&s, 3);
+    }
+    assert_int_equal(s.r->unlogged.bytes, 0);
+}
+
 /* The clock of a later leader may be behind, unless an entry has it. */
 static void test_unlogged_is_not_for_scripts_that_show_the_clock(void **state)
 {
@@ -326,6 +344,17 @@ static void test_unlogged_script_logs_once(void **state)
     assert_int_equal(n_logged, 1);
 }
 
+static void test_unlogged_overtakes_no_old_entry(void **state)
+{
+    (void)state;
+    submit("SET n 1");
+    harness_advance(&s, 20);
+    submit(READ);
+    commit();
+    answer_round();
+    expect(ONE);
+}
+
 /* A client of the follower may have its reply already. */
 static void test_unlogged_overtakes_no_offered_entry(void **state)
 {
@@ -364,12 +393,14 @@ int main(void)
         TEST(test_unlogged_is_confirmed_after_a_change_of_leader),
         TEST(test_unlogged_ignores_a_round_of_the_next_leader),
         TEST(test_unlogged_results_count_as_uncommitted),
+        TEST(test_unlogged_large_replies_delay_the_next_trial),
         TEST(test_unlogged_is_not_for_scripts_that_show_the_clock),
         TEST(test_unlogged_overtakes_uncommitted_entries),
         TEST(test_unlogged_script_with_an_effect_waits),
         TEST(test_unlogged_script_waits_for_its_session),
         TEST(test_unlogged_slow_script_waits),
         TEST(test_unlogged_script_logs_once),
+        TEST(test_unlogged_overtakes_no_old_entry),
         TEST(test_unlogged_overtakes_no_offered_entry),
         TEST(test_unlogged_overtakes_no_entry_of_an_earlier_term),
     };
