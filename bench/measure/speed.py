@@ -47,6 +47,7 @@ class Load(NamedTuple):
     title: str
     command: str  # for redis-benchmark; a single word is a load of bench/loads/messaging
     pipeline: int = 1
+    result: str = 'requests_per_s'  # of bench/loads/messaging
 
 
 # In this order, each read finds the elements of the writes before it.
@@ -60,7 +61,8 @@ LOADS = (Load('SET', f'SET key:{RANDOM} {VALUE}'),
          Load('LPOP', 'LPOP l'), Load('SADD', f'SADD s {RANDOM}'),
          Load('ZADD', f'ZADD z {RANDOM} {RANDOM}'), Load('ZRANGE of 10', 'ZRANGE z 0 9'),
          Load('XADD', f'XADD x * field {VALUE}'),
-         Load('lock script, a key for each', 'lock'), Load('lock script, one key', 'hot-lock'))
+         Load('lock script, a key for each', 'lock'), Load('lock script, one key', 'hot-lock'),
+         Load('the same, only locks taken', 'hot-lock', result='locks_per_s'))
 
 # Row, then column, then the value of each round. Columns are `redis`, `now` and `before`;
 # in `rates`, a place follows the last two, and `cpu` precedes processor times.
@@ -85,7 +87,7 @@ def run_load(load: Load, server: Server, locks: Path) -> tuple[float, float]:
     if ' ' not in load.command:
         rate = json.loads(common.run(locks, '-to', server.address, '-at', server.address,
                                      '-clients', N_CLIENTS, '-duration', '0.5s',
-                                     load.command))['requests_per_s']
+                                     load.command))[load.result]
         return rate, rate * 0.5
     n = 20000 if load.pipeline == 1 else 300000
     return common.redis_benchmark(server, '-c', N_CLIENTS, '-r', N_KEYS, '-P', load.pipeline,
