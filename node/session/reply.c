@@ -96,10 +96,12 @@ static bool run_read(struct session *session, struct request *r)
     return false;
 }
 
+/* A byte of a reply takes a whole step: it fills a new page, and then goes to a
+ * socket. */
 void session_count_work(const struct request *r, size_t reply_bytes)
 {
     core_spend(r->core, SERVICE_ARGUMENT_STEPS * (r->argc + 2) +
-                            (r->bytes + reply_bytes) / SERVICE_STEP_BYTES);
+                            r->bytes / SERVICE_STEP_BYTES + reply_bytes);
 }
 
 /* ---- delivery ---- */

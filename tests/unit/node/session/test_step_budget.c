@@ -73,6 +73,21 @@ static void test_step_budget_others_are_served_between(void **state)
     assert_int_equal(n_lines(n->a), N_PIPELINED);
 }
 
+static void test_step_budget_large_replies_take_turns(void **state)
+{
+    static uint8_t value[4 * 1024 * 1024];
+    struct node *n = open_leader(state);
+    assert_int_equal(store_set(n->replica.store, 0, bytes_of("k"),
+                               (struct bytes){value, sizeof value}, 0, 0),
+                     0);
+    submit(n->a, "GET k");
+    submit(n->b, "GET k");
+    settle(n);
+    assert_int_equal(n_lines(n->a) + n_lines(n->b), 2);
+    run_turns(n);
+    assert_int_equal(n_lines(n->a) + n_lines(n->b), 4);
+}
+
 static void test_step_budget_writes_go_on_while_reads_wait(void **state)
 {
     struct node *n = open_with_keys(state, N_KEYS);
@@ -183,6 +198,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_step_budget_pipelined_keys_do_not_run_in_one_go),
         TEST(test_step_budget_others_are_served_between),
+        TEST(test_step_budget_large_replies_take_turns),
         TEST(test_step_budget_writes_go_on_while_reads_wait),
         TEST(test_step_budget_session_closed_while_it_waits),
         TEST(test_step_budget_count_of_a_slot_takes_several),
