@@ -3,7 +3,9 @@
  *
  * SENTINEL waits for a leader, until SENTINEL_WAIT_MS after this node has lost
  * it: clients that ask right after a failure then need not ask again. A node
- * that stays cut off answers at once, so that they ask another.
+ * that stays cut off answers at once, so that they ask another. So does a
+ * leader that has stepped down in its own term, because no majority has
+ * answered it.
  *
  * The message of +switch-master is
  * "<name> <old host> <old port> <new host> <new port>". */
@@ -31,10 +33,14 @@ static void sentinel_poll(struct operation *o)
 static void note_leader(struct core *s)
 {
     struct sentinel_state *state = &s->admin->sentinel;
+    uint64_t term = s->replica != NULL ? replica_term(s->replica) : 0;
     if (s->replica != NULL && replica_leader(s->replica) != 0) {
         state->wait_until_ms = 0;
+        state->led_term = replica_is_leader(s->replica) ? term : 0;
     } else if (state->wait_until_ms == 0) {
-        state->wait_until_ms = core_now_ms(s) + SENTINEL_WAIT_MS;
+        bool is_cut_off = term != 0 && term == state->led_term;
+        state->wait_until_ms =
+            core_now_ms(s) + (is_cut_off ? 0 : SENTINEL_WAIT_MS);
     }
 }
 

@@ -12,6 +12,7 @@ enum { SENTINEL_WAIT_MS = 1000 }; /* SENTINEL waits this long for a leader */
 /* The leader that clients were last notified of; 0: none */
 struct sentinel_state {
     uint64_t wait_until_ms; /* while there is no leader; else 0 */
+    uint64_t led_term;      /* if this node was the last leader; else 0 */
     uint64_t leader_id;
     struct address address, external;
 };

@@ -53,6 +53,17 @@ static void test_sentinel_waits_for_a_bounded_time(void **state)
     say(n->a, "SENTINEL MASTERS", "");
 }
 
+static void test_sentinel_leader_without_a_majority_does_not_wait(void **state)
+{
+    struct node *n = open_known(state);
+    changed(n, 6, n->replica.id);
+    changed(n, 6, 0);
+    say(n->a, "SENTINEL MASTERS", "-ERR none\r\n");
+    changed(n, 7, n->replica.id);
+    changed(n, 8, 0); /* an election, as in a transfer */
+    say(n->a, "SENTINEL MASTERS", "");
+}
+
 static void test_sentinel_new_leader_is_published(void **state)
 {
     struct node *n = open_known(state);
@@ -91,6 +102,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_sentinel_waits_for_a_leader),
         TEST(test_sentinel_waits_for_a_bounded_time),
+        TEST(test_sentinel_leader_without_a_majority_does_not_wait),
         TEST(test_sentinel_new_leader_is_published),
         TEST(test_sentinel_external_client_gets_external_addresses),
     };
