@@ -15,7 +15,7 @@ The next round begins when the cluster is healthy and no job is pending.
   pause      the longest time that a producer needed to enqueue one job, with its retries
 
 Run as root. Missing packages are installed, and the programs built. The defaults take about
-30 minutes; `--jobs 10000 --faults 2 concordkv sentinel` takes up to 5.
+20 minutes; `--jobs 10000 --faults 2 concordkv sentinel` takes up to 5.
 Exit code: 0 if the run is complete and ConcordKV lost no job, 1 if it lost one, else 2.
 """
 import argparse
