@@ -58,12 +58,11 @@ static uint64_t slow_clock_us(void *ctx)
     return us += 200;
 }
 
-static int try_to_propose(const char *text)
+static int propose_at(const char *text, uint64_t clock_ms)
 {
     static uint64_t id;
-    struct proposal p = {.kind = PROPOSAL_COMMAND,
-                         .request_id = ++id,
-                         .clock_ms = replica_leader_clock(s.r)};
+    struct proposal p = {
+        .kind = PROPOSAL_COMMAND, .request_id = ++id, .clock_ms = clock_ms};
     struct line l;
     uint32_t size;
     void *block;
@@ -78,6 +77,11 @@ static int try_to_propose(const char *text)
     block_unref(block);
     line_clear(&l);
     return rv;
+}
+
+static int try_to_propose(const char *text)
+{
+    return propose_at(text, replica_leader_clock(s.r));
 }
 
 static void propose(const char *text)
@@ -376,7 +380,9 @@ static void test_unlogged_overtakes_no_entry_of_an_earlier_term(void **state)
     harness_append(&s, 2, term + 1, last_index(), term, last_index() - 1, "",
                    term + 1, 0);
     harness_elect(&s);
-    submit(READ);
+    /* As after a fast election, the entry is too young to forbid it. */
+    assert_int_equal(propose_at(READ, replica_clock(s.r)), 0);
+    harness_advance(&s, 3);
     commit();
     answer_round();
     expect(ONE);
