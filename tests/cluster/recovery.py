@@ -478,7 +478,8 @@ class Recovery(unittest.TestCase):
         """The directory of the last node is newer than those of the others."""
         a, b, c = self.cluster(3)
         for node in self.nodes:
-            node.call(*['INCR n'] * 20, 'CONCORDKV COMPACT')
+            # A follower answers writes before it applies them, but not reads.
+            node.call(*['INCR n'] * 20, 'GET n', 'CONCORDKV COMPACT')
             node.process.send_signal(signal.SIGSTOP)
             os.waitid(os.P_PID, node.process.pid, os.WSTOPPED | os.WNOWAIT)
             subprocess.run(['cp', '-r', node.dir, node.dir.with_suffix('.copy')])
