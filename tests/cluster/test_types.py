@@ -73,6 +73,12 @@ def stream_of(call, key, times):
               [pairs(c)[b'name'] for c in g[b'consumers']]) for g in groups])
 
 
+def zset_of(call, key):
+    """Versions of Redis differ in the digits that they print for a score."""
+    reply = call('ZRANGE', key, 0, -1, 'WITHSCORES')
+    return list(zip(reply[::2], map(float, reply[1::2])))
+
+
 def contents(call, times=True):
     """times: with those at which pending entries were delivered."""
     readers = {
@@ -80,7 +86,7 @@ def contents(call, times=True):
         b'list': lambda key: call('LRANGE', key, 0, -1),
         b'set': lambda key: set(call('SMEMBERS', key)),
         b'hash': lambda key: pairs(call('HGETALL', key)),
-        b'zset': lambda key: call('ZRANGE', key, 0, -1, 'WITHSCORES'),
+        b'zset': lambda key: zset_of(call, key),
         b'stream': lambda key: stream_of(call, key, times)}
     return {key: (readers[call('TYPE', key)](key), call('PEXPIRETIME', key))
             for key in call('KEYS', '*')}
