@@ -1,8 +1,7 @@
 /* The trial of scripts on a leader: when it begins, and what may happen while
  * it is paused. */
 #include "tests/lib/harness.h"
-#include "tests/lib/line.h"
-#include "util/block.h"
+#include "tests/unit/node/replica/propose_line.h"
 
 #include <string.h>
 
@@ -38,20 +37,7 @@ static int close_node(void **state)
 
 static void propose(const char *text)
 {
-    static uint64_t id;
-    struct proposal p = {.kind = PROPOSAL_COMMAND, .request_id = ++id};
-    struct line l;
-    uint32_t size;
-    void *block;
-    line_parse(&l, text);
-    p.code = command_find(l.argv[0])->code;
-    p.needs_trial = p.code == COMMAND_CODE_EVAL;
-    p.argc = l.argc;
-    p.argv = (struct bytes *)(uintptr_t)l.argv;
-    block = proposal_encode(&p, &size);
-    assert_int_equal(replica_propose(s.r, replica_term(s.r), block, size), 0);
-    block_unref(block);
-    line_clear(&l);
+    assert_int_equal(propose_line(s.r, text, 0), 0);
 }
 
 static uint64_t last_index(void)

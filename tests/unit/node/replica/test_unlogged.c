@@ -1,8 +1,7 @@
 /* Scripts that change nothing: when they need no entry, when they overtake the
  * log, and what confirms them. */
 #include "tests/lib/harness.h"
-#include "tests/lib/line.h"
-#include "util/block.h"
+#include "tests/unit/node/replica/propose_line.h"
 
 #include <string.h>
 
@@ -58,30 +57,9 @@ static uint64_t slow_clock_us(void *ctx)
     return us += 200;
 }
 
-static int propose_at(const char *text, uint64_t clock_ms)
-{
-    static uint64_t id;
-    struct proposal p = {
-        .kind = PROPOSAL_COMMAND, .request_id = ++id, .clock_ms = clock_ms};
-    struct line l;
-    uint32_t size;
-    void *block;
-    int rv;
-    line_parse(&l, text);
-    p.code = command_find(l.argv[0])->code;
-    p.needs_trial = p.code == COMMAND_CODE_EVAL;
-    p.argc = l.argc;
-    p.argv = (struct bytes *)(uintptr_t)l.argv;
-    block = proposal_encode(&p, &size);
-    rv = replica_propose(s.r, replica_term(s.r), block, size);
-    block_unref(block);
-    line_clear(&l);
-    return rv;
-}
-
 static int try_to_propose(const char *text)
 {
-    return propose_at(text, replica_leader_clock(s.r));
+    return propose_line(s.r, text, replica_leader_clock(s.r));
 }
 
 static void propose(const char *text)
@@ -381,7 +359,7 @@ static void test_unlogged_overtakes_no_entry_of_an_earlier_term(void **state)
                    term + 1, 0);
     harness_elect(&s);
     /* As after a fast election, the entry is too young to forbid it. */
-    assert_int_equal(propose_at(READ, replica_clock(s.r)), 0);
+    assert_int_equal(propose_line(s.r, READ, replica_clock(s.r)), 0);
     harness_advance(&s, 3);
     commit();
     answer_round();

@@ -1,0 +1,32 @@
+/* Proposes a command, as it is typed, to a replica. */
+#ifndef TESTS_UNIT_NODE_REPLICA_PROPOSE_LINE_H
+#define TESTS_UNIT_NODE_REPLICA_PROPOSE_LINE_H
+
+#include "node/replica/replica.h"
+#include "tests/lib/line.h"
+#include "util/block.h"
+
+/* EVAL needs a trial. Returns as replica_propose. */
+static inline int propose_line(struct replica *r, const char *text,
+                               uint64_t clock_ms)
+{
+    static uint64_t id;
+    struct proposal p = {
+        .kind = PROPOSAL_COMMAND, .request_id = ++id, .clock_ms = clock_ms};
+    struct line l;
+    uint32_t size;
+    void *block;
+    int rv;
+    line_parse(&l, text);
+    p.code = command_find(l.argv[0])->code;
+    p.needs_trial = p.code == COMMAND_CODE_EVAL;
+    p.argc = l.argc;
+    p.argv = (struct bytes *)(uintptr_t)l.argv;
+    block = proposal_encode(&p, &size);
+    rv = replica_propose(r, replica_term(r), block, size);
+    block_unref(block);
+    line_clear(&l);
+    return rv;
+}
+
+#endif
