@@ -101,16 +101,20 @@ add_test(NAME embed/cmake
 set_tests_properties(embed/programs embed/cmake PROPERTIES LABELS embed
                      TIMEOUT 300)
 
-# node_test(<name> [DISK] <command>...): a test that starts real nodes, under
-# lib/isolate.c. Without DISK, their segments are small and in memory. Exit code
-# 77: it lacks a privilege.
+# node_test(<name> [DISK] [DEFAULT_TIMEOUT] <command>...): a test that starts real
+# nodes, under lib/isolate.c. Without DISK, their segments are small and in memory.
+# Without DEFAULT_TIMEOUT, they wait for the full election timeout before they replace
+# a silent leader. Exit code 77: the test lacks a privilege.
 add_executable(isolate lib/isolate.c)
 execute_process(COMMAND sh -c "unshare -n true || unshare -rn true"
                 RESULT_VARIABLE shares_network OUTPUT_QUIET ERROR_QUIET)
 function(node_test name)
-  cmake_parse_arguments(PARSE_ARGV 1 test DISK "" "")
+  cmake_parse_arguments(PARSE_ARGV 1 test "DISK;DEFAULT_TIMEOUT" "" "")
+  set(variables PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/lib)
   # On a busy machine, only the full election timeout excludes unplanned elections.
-  set(variables CONCORDKV_ELECTION_TIMEOUT_MIN_MS=1m)
+  if(NOT test_DEFAULT_TIMEOUT)
+    list(APPEND variables CONCORDKV_ELECTION_TIMEOUT_MIN_MS=1m)
+  endif()
   # No other cluster can call these nodes, so they need not wait.
   if(name MATCHES "^cluster/" AND NOT name MATCHES "lives|members")
     list(APPEND variables CONCORDKV_BOOTSTRAP_WAIT_MS=0)
@@ -150,13 +154,14 @@ foreach(name bench bench_running)
   node_test(cluster/${name} ${cluster}/${name}.py $<TARGET_FILE:concordkv-bench>)
 endforeach()
 foreach(name btrfs command_cost engine kill lives power transactions)
-  set(disk_test_${name} DISK)
+  set(options_test_${name} DISK)
 endforeach()
+set(options_test_silent_leader DEFAULT_TIMEOUT)
 # Each cluster/test_<topic>.py takes the paths of concordctl and concordkv.
 file(GLOB cluster_scripts CONFIGURE_DEPENDS cluster/test_*.py)
 foreach(script ${cluster_scripts})
   get_filename_component(name ${script} NAME_WE)
-  node_test(cluster/${name} ${disk_${name}} ${script} ${ctl} ${node})
+  node_test(cluster/${name} ${options_${name}} ${script} ${ctl} ${node})
 endforeach()
 file(GLOB cluster_sources CONFIGURE_DEPENDS cluster/test_*.c)
 foreach(source ${cluster_sources})
@@ -164,7 +169,7 @@ foreach(source ${cluster_sources})
   add_executable(cluster_${name} ${source})
   target_link_libraries(cluster_${name} PRIVATE cluster_lib PkgConfig::CMOCKA)
   add_dependencies(cluster_${name} concordkv)
-  node_test(cluster/${name} ${disk_${name}} $<TARGET_FILE:cluster_${name}>)
+  node_test(cluster/${name} ${options_${name}} $<TARGET_FILE:cluster_${name}>)
 endforeach()
 set_tests_properties(cluster/recovery cluster/test_command_cost
                      cluster/test_members cluster/ctl PROPERTIES COST 150)

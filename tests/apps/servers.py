@@ -11,10 +11,9 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / 'cluster'))
-from ports import free_range  # noqa: E402
+sys.path.append(str(Path(__file__).resolve().parents[1] / 'lib'))
+from testbed import HOST, Ctl, free_range  # noqa: E402
 
-HOST = '127.0.0.1'
 WAIT_S = 120
 
 
@@ -57,28 +56,24 @@ class Cluster(Servers):
                '--script-timeout-ms', '1m', '--election-timeout-ms', '2s']
 
     def __init__(self, folder, ctl, program):
-        self.dir, self.ctl, self.program = folder / 'cluster', ctl, program
+        self.dir, self.program = folder / 'cluster', program
+        self.ctl = Ctl(ctl, '--timeout', WAIT_S)
         first = free_range(6)
         self.ports = [first, first + 1, first + 2]
 
-    def run(self, *words):
-        done = subprocess.run([self.ctl, '--timeout', str(WAIT_S), *map(str, words)], text=True,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-        assert done.returncode == 0, f'concordctl {words}: {done.stdout}'
-
     def start(self):
-        self.run('local', 'up', '--dir', self.dir, '--binary', self.program, '--port',
+        self.ctl('local', 'up', '--dir', self.dir, '--binary', self.program, '--port',
                  self.ports[0], '--peer-port', self.ports[0] + 3, '--', *self.OPTIONS)
 
     def repair(self):
-        self.run('local', 'up', '--dir', self.dir)
+        self.ctl('local', 'up', '--dir', self.dir)
 
     def verify(self):
-        self.run('wait-healthy', '--nodes', 3, '--same-hash', '--endpoints',
+        self.ctl('wait-healthy', '--nodes', 3, '--same-hash', '--endpoints',
                  ','.join(f'{HOST}:{port}' for port in self.ports))
 
     def stop(self):
-        subprocess.run([self.ctl, 'local', 'down', '--dir', self.dir], capture_output=True)
+        self.ctl('local', 'down', '--dir', self.dir, code=None)
 
 
 class Reference(Servers):

@@ -5,38 +5,27 @@ import os
 import signal
 import socket
 import subprocess
-import sys
 import tempfile
 import unittest
 from pathlib import Path
 
 import redis
 
-from ports import free_range
+from testbed import Ctl, free_range, take_programs
 
-CTL, PROGRAM = (os.path.abspath(sys.argv.pop(1)) for _ in range(2))
+CTL, PROGRAM = take_programs()
 PASSWORD = os.environ['CONCORDKV_PASSWORD'] = 'password-of-operators'
 USER_PASSWORD = 'password-of-a-user'
 PORT = free_range(6)
 MAX_CLIENTS = 40
 WAIT_S = 30
-
-
-def run(program, line, **env):
-    return subprocess.run([program, *line.split()], capture_output=True, text=True,
-                          timeout=2 * WAIT_S, env={**os.environ, **env})
-
-
-def ctl(line, **env):
-    done = run(CTL, line, **env)
-    assert done.returncode == 0, done
-    return done.stdout
+ctl = Ctl(CTL)
 
 
 def setUpModule():
     folder = tempfile.TemporaryDirectory()
     unittest.addModuleCleanup(folder.cleanup)
-    unittest.addModuleCleanup(run, CTL, 'local down --dir c')
+    unittest.addModuleCleanup(ctl, 'local down --dir c', code=None)
     os.chdir(folder.name)
     ctl(f'local up --dir c --binary {PROGRAM} --port {PORT} --peer-port {PORT + 3} '
         f'-- --segment-bytes 1m --trailing-entries 1 --max-clients {MAX_CLIENTS} '
@@ -89,7 +78,7 @@ class Access(unittest.TestCase):
 
         add_user('backup', '+@connection +info +cluster %R~* +exists +concordkv|backup '
                  '+concordkv|compact')
-        ctl('backup b --user backup', CONCORDKV_PASSWORD=USER_PASSWORD)
+        ctl('backup b --user backup', env={'CONCORDKV_PASSWORD': USER_PASSWORD})
         ctl('restore b --data-dir new --cluster-name new '
             '--initial-cluster 1=127.0.0.1:1')
         stored = subprocess.check_output(['lz4', '-dcm', *Path('new').rglob('*.lz4')])
@@ -98,7 +87,7 @@ class Access(unittest.TestCase):
 
     def test_files_have_no_password_and_are_private(self):
         add_user('any', '+ping')
-        run(CTL, 'exec CONFIG SET requirepass password-of-redis')
+        ctl('exec CONFIG SET requirepass password-of-redis', code=None)
         ctl('local down --dir c')
         self.addCleanup(ctl, 'local up --dir c')
         for path in Path('c').rglob('*'):
@@ -161,7 +150,8 @@ class Access(unittest.TestCase):
             Path(name).write_text(text)
         for name in *texts, 'missing':
             for program, line in (PROGRAM, '--id 1 --data-dir x'), (CTL, 'get k'):
-                done = run(program, f'{line} --password-file {name}')
+                done = subprocess.run([program, *line.split(), '--password-file', name],
+                                      capture_output=True, text=True, timeout=2 * WAIT_S)
                 self.assertGreater(done.returncode, 0)
                 self.assertIn(f'--password-file {name}', done.stderr)
 

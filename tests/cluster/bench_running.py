@@ -13,9 +13,10 @@ import unittest
 import xml.etree.ElementTree as tree
 from pathlib import Path
 
-from ports import free_port
+from testbed import WAIT_S, Cluster, Ctl
 
 BENCH = Path(sys.argv.pop(1)).resolve()
+CTL = BENCH.with_name('concordctl')
 ROOT = Path(__file__).resolve().parents[2]
 LOAD = ['--rate', '300', '--keys', '20', '--warm-up', '0', '--connections', '6',
         '--timeout', '20s']
@@ -27,43 +28,24 @@ class Running(unittest.TestCase):
         cls.dir = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
         subprocess.run([ROOT / 'scripts/certificates', cls.dir], check=True,
                        capture_output=True)
-        cls.clients, cls.peers = ({n: f'127.0.0.1:{free_port()}' for n in (1, 2, 3)}
-                                  for _ in range(2))
+        cls.cluster = cls.enterClassContext(Cluster(
+            CTL, BENCH.with_name('concordkv'), 3, '--segment-bytes', '4m',
+            '--tls-cert-file', cls.dir / 'node.crt', '--tls-key-file', cls.dir / 'node.key',
+            '--password-file', cls.dir / 'password', '--election-timeout-ms', '1000'))
+        cls.first = cls.cluster.nodes[0].address
         cls.plain = {k: v for k, v in os.environ.items() if not k.startswith('CONCORDKV_')}
         cls.env = dict(cls.plain, CONCORDKV_CACERT=cls.dir / 'ca.crt',
                        CONCORDKV_PASSWORD_FILE=cls.dir / 'password',
-                       CONCORDKV_ENDPOINTS=','.join(cls.clients.values()))
-        cls.nodes = {}
-        for n in cls.clients:
-            cls.start(n)
-
-    @classmethod
-    def start(cls, n):
-        members = ','.join(f'{m}={peer}' for m, peer in cls.peers.items())
-        node = cls.nodes[n] = subprocess.Popen(
-            [BENCH.parent / 'concordkv', '--id', str(n), '--segment-bytes', '4m',
-             '--data-dir', cls.dir / f'data{n}', '--initial-cluster', members,
-             '--listen-client', cls.clients[n], '--listen-peer', cls.peers[n],
-             '--tls-cert-file', cls.dir / 'node.crt', '--tls-key-file', cls.dir / 'node.key',
-             '--password-file', cls.dir / 'password', '--election-timeout-ms', '1000'],
-            env=cls.plain, stderr=subprocess.DEVNULL)
-        cls.addClassCleanup(node.wait)
-        cls.addClassCleanup(node.kill)
+                       CONCORDKV_ENDPOINTS=','.join(node.address for node in cls.cluster.nodes))
+        cls.ctl = cls.cluster.ctl = Ctl(CTL, '--timeout', WAIT_S, env=cls.env)
+        for node in cls.cluster.nodes:
+            node.start(env=cls.plain)
 
     def setUp(self):
         self.ctl('wait-healthy', '--nodes', '3')
         self.ctl('exec', 'FLUSHALL')
         self.ctl('put', 'bench:k0', 'mine')
         self.out = self.dir / self.id()
-
-    def ctl(self, *words):
-        return subprocess.run([BENCH.parent / 'concordctl', '--timeout', '60', *words],
-                              env=self.env, check=True, text=True,
-                              stdout=subprocess.PIPE).stdout.strip()
-
-    def leader(self):
-        address = self.ctl('leader', '--address')
-        return next(n for n, client in self.clients.items() if client == address)
 
     def begin(self, *options, env=None):
         bench = self.enterContext(subprocess.Popen(
@@ -79,8 +61,8 @@ class Running(unittest.TestCase):
         out, errors = bench.communicate(timeout=120)
         self.assertEqual(bench.returncode, code, out + errors)
         self.assertIn(text, out + errors)
-        self.assertEqual(self.ctl('scan'), 'bench:k0')
-        self.assertEqual(self.ctl('get', 'bench:k0'), 'mine')
+        self.assertEqual(self.ctl('scan'), 'bench:k0\n')
+        self.assertEqual(self.ctl('get', 'bench:k0'), 'mine\n')
 
     def changes(self):
         report = json.loads((self.out / 'report.json').read_text())
@@ -94,26 +76,25 @@ class Running(unittest.TestCase):
     def test_leader_killed_and_frozen_by_hand_is_reported(self):
         bench = self.begin('--until-stopped', '--out', self.out, '--mix', 'get=1,set=1,incr=1')
         self.await_line(bench, 'measuring')
-        killed = self.leader()
-        self.nodes[killed].kill()
-        self.await_line(bench, f'leads after node {killed}')
-        self.nodes[killed].wait()
-        self.start(killed)
+        killed = self.cluster.leader()
+        killed.kill()
+        self.await_line(bench, f'leads after node {killed.number}')
+        killed.start(env=self.plain)
         self.ctl('wait-healthy', '--nodes', '3')
-        frozen = self.leader()
-        self.nodes[frozen].send_signal(signal.SIGSTOP)
-        self.addCleanup(self.nodes[frozen].send_signal, signal.SIGCONT)
+        frozen = self.cluster.leader()
+        frozen.freeze()
+        self.addCleanup(frozen.resume)
         self.await_line(bench, 'leader-silent')
-        self.nodes[frozen].send_signal(signal.SIGCONT)
+        frozen.resume()
         bench.send_signal(signal.SIGINT)
         self.finish(bench, 0, 'changes of leader: ')
         outages = {(c['fault'], c['node']): c['write_outage_ms'] for c in self.changes()}
-        self.assertGreater(outages['leader-lost', killed], 0)
-        self.assertGreater(outages['leader-silent', frozen], 100)
+        self.assertGreater(outages['leader-lost', killed.number], 0)
+        self.assertGreater(outages['leader-silent', frozen.number], 100)
 
     def test_transfers_through_one_node_are_reported(self):
         password = (self.dir / 'password').read_text().strip()
-        url = f'rediss://:{password.replace("/", "%2F")}@{self.clients[1]}/3'
+        url = f'rediss://:{password.replace("/", "%2F")}@{self.first}/3'
         self.finish(self.begin('-e', url, '--cacert', self.dir / 'ca.crt', '--out', self.out,
                                '--fault', 'transfer:4', '--hold', '50ms', '--gap', '100ms',
                                '--value-bytes', '40k', '--rate', '100', env=self.plain), 0)
@@ -125,16 +106,16 @@ class Running(unittest.TestCase):
     def test_interrupted_run_deletes_its_keys(self):
         bench = self.begin('--duration', '1h')
         self.await_line(bench, 'measuring')
-        self.assertEqual(self.ctl('exec', 'DBSIZE'), '21')
+        self.assertEqual(self.ctl('exec', 'DBSIZE'), '21\n')
         bench.terminate()
         self.finish(bench, 2, 'interrupted')
 
     def test_node_that_is_frozen_at_the_end_fails_the_run(self):
         bench = self.begin('--until-stopped', '--mix', 'set=1', '--timeout', '2s')
         self.await_line(bench, 'measuring')
-        frozen = self.nodes[self.leader()]
-        frozen.send_signal(signal.SIGSTOP)
-        self.addCleanup(frozen.send_signal, signal.SIGCONT)
+        frozen = self.cluster.leader()
+        frozen.freeze()
+        self.addCleanup(frozen.resume)
         self.await_line(bench, 'leader-silent')
         bench.send_signal(signal.SIGINT)
         errors = bench.communicate(timeout=120)[1]
@@ -149,7 +130,7 @@ class Running(unittest.TestCase):
             words = [self.out if word == 'results' else word for word in example.split()]
             has_end = '--fault' in words or '--until-stopped' in words
             shorter = ['--hold', '50ms', '--gap', '100ms'] if has_end else ['--duration', '300ms']
-            bench = self.begin('-e', self.clients[1], *words, *shorter)
+            bench = self.begin('-e', self.first, *words, *shorter)
             if '--until-stopped' in words:
                 self.await_line(bench, 'measuring')
                 self.ctl('leader', 'transfer')

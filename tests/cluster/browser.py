@@ -7,7 +7,6 @@ import json
 import os
 import random
 import select
-import signal
 import subprocess
 import sys
 import tempfile
@@ -16,7 +15,8 @@ import time
 import unittest
 from pathlib import Path
 
-from page_cluster import NODES, WAIT_S, Cluster, wait
+from page_cluster import NODES, Cluster
+from testbed import WAIT_S, until
 
 PROGRAM = os.path.abspath(sys.argv.pop(1))
 NAME = '<img/src=x/onerror=alert(1)>"\'&amp;</script>'
@@ -81,7 +81,7 @@ class Browser(contextlib.ExitStack):
 
     def expect(self, selector, text):
         try:
-            wait(lambda: text in self.text(selector))
+            until(lambda: text in self.text(selector))
         except TimeoutError:
             raise AssertionError(f'no {text!r} in {self.text(selector)!r}; {self.problems}')
 
@@ -106,7 +106,7 @@ class Page(unittest.TestCase):
         self.assertEqual(self.tab.problems, [])
 
     def show(self, node):
-        self.tab.open(self.cluster.address(node, 'http'))
+        self.tab.open(self.cluster.node(node).http)
         self.tab.expect('#source', f'Reported by node {node}')
         self.tab.expect('#banner', 'Healthy')
 
@@ -119,9 +119,9 @@ class Page(unittest.TestCase):
         self.tab.expect(self.row(self.leader), 'leader')
         self.tab.expect(self.row(self.other), 'agrees')
         self.tab.expect('#tiles', 'State hashesagree')
-        wait(lambda: self.tab.text(self.row(self.leader, 'storage') + ' :nth-child(3)') != '–')
+        until(lambda: self.tab.text(self.row(self.leader, 'storage') + ' :nth-child(3)') != '–')
         for chart, size in ('requests', 'height'), ('latency', 'x'):
-            wait(lambda: self.tab.evaluate(
+            until(lambda: self.tab.evaluate(
                 f'document.querySelector("#{chart} .first").getBBox().{size}'))
         self.assertNotIn('hidden', self.tab.evaluate('document.body.innerText'))
 
@@ -134,8 +134,8 @@ class Page(unittest.TestCase):
         self.show(self.leader)
         self.assertEqual(self.tab.evaluate(
             'try { document.body.innerHTML = "<b>"; } catch (e) { e.name; }'), 'TypeError')
-        self.tab.evaluate(f'fetch("http://{self.cluster.address(1, "client")}/").catch(() => 0)')
-        wait(lambda: self.tab.evaluate('1') and 'connect-src' in str(self.tab.problems))
+        self.tab.evaluate(f'fetch("http://{self.cluster.node(1).address}/").catch(() => 0)')
+        until(lambda: self.tab.evaluate('1') and 'connect-src' in str(self.tab.problems))
         self.tab.problems.clear()
 
     def test_narrow_window_needs_no_scrolling(self):
@@ -146,7 +146,7 @@ class Page(unittest.TestCase):
 
     def test_page_of_killed_leader_continues_from_another_member(self):
         self.show(self.leader)
-        self.cluster.kill(self.leader)
+        self.cluster.node(self.leader).kill()
         self.tab.expect('#source', f'as node {self.leader} does not answer')
         self.tab.expect('#banner', f'took over from node {self.leader}')
         self.tab.expect(self.row(self.leader), 'unreachable')
@@ -157,15 +157,15 @@ class Page(unittest.TestCase):
 
     def test_page_of_frozen_leader_continues_from_another_member(self):
         self.show(self.leader)
-        self.cluster.nodes[self.leader].send_signal(signal.SIGSTOP)
+        self.cluster.node(self.leader).freeze()
         self.tab.expect('#banner', f'took over from node {self.leader}')
 
     def test_last_node_shows_no_leader_and_then_its_last_state(self):
         self.show(self.follower)
-        self.cluster.kill(self.leader)
-        self.cluster.kill(self.other)
+        self.cluster.node(self.leader).kill()
+        self.cluster.node(self.other).kill()
         self.tab.expect('#banner', 'No leader')
-        self.cluster.kill(self.follower)
+        self.cluster.node(self.follower).kill()
         self.tab.expect('#banner', f'Node {self.follower} does not answer')
         self.tab.expect(self.row(self.leader), 'unreachable')
         self.cluster.heal()
@@ -192,12 +192,12 @@ def take_pictures(folder):
         for node in NODES:
             threading.Thread(target=load, args=(cluster, node, stop)).start()
         tab = cluster.enter_context(Browser())
-        tab.open(cluster.address(leader, 'http'))
+        tab.open(cluster.node(leader).http)
         time.sleep(65)
         tab.expect('#banner', 'Healthy')
         tab.picture(folder / 'page.png')
         time.sleep(10)
-        cluster.kill(leader)
+        cluster.node(leader).kill()
         time.sleep(25)
         tab.expect('#banner', 'took over')
         tab.picture(folder / 'page-failover.png')

@@ -2,7 +2,6 @@
 """--listen-http of a real cluster, for Prometheus, probes and hostile clients,
 and the files of monitoring/. Argument: concordkv."""
 import contextlib
-import http.client
 import json
 import os
 import pathlib
@@ -10,28 +9,15 @@ import random
 import re
 import socket
 import subprocess
-import sys
-import tempfile
-import time
 import unittest
 
-PROGRAM = sys.argv.pop(1)
+from testbed import HOST, Cluster, Node, take_programs, until
+
+PROGRAM, = take_programs(1)
 FILES = pathlib.Path(__file__).resolve().parents[2] / 'monitoring'
 WAIT_S = 30
 CONNECTIONS_MAX = 16
-# Its own address, so that no port is in use.
-HOST = f'127.{random.randrange(1, 255)}.{random.randrange(255)}.1'
-CLIENT, PEER, HTTP = 18100, 18110, 18120  # plus the id
-
-
-def wait_for(condition):
-    end = time.monotonic() + WAIT_S
-    while time.monotonic() < end:
-        with contextlib.suppress(ConnectionError):
-            if result := condition():
-                return result
-        time.sleep(0.02)
-    raise TimeoutError
+NODES = {}
 
 
 def connect(port):
@@ -49,15 +35,12 @@ def exchange(port, request):
 
 
 def ask(node, line):
-    return exchange(CLIENT + node, f'{line}\r\nQUIT\r\n'.encode()).decode()
+    return NODES[node].inline(line)
 
 
 def get(node, path, method='GET'):
-    with contextlib.closing(
-            http.client.HTTPConnection(HOST, HTTP + node, WAIT_S)) as c:
-        c.request(method, path)
-        reply = c.getresponse()
-        return reply.status, reply.read().decode()
+    status, _, text = NODES[node].page(path, method)
+    return status, text
 
 
 def metrics(node):
@@ -69,37 +52,24 @@ def metrics(node):
 
 class Monitoring(unittest.TestCase):
     @classmethod
-    def command(cls, node):
-        return [PROGRAM, '--id', str(node), '--data-dir', f'{cls.dir}/{node}',
-                '--initial-cluster', f'1={HOST}:{PEER + 1},2={HOST}:{PEER + 2}',
-                '--listen-client', f'{HOST}:{CLIENT + node}',
-                '--listen-peer', f'{HOST}:{PEER + node}',
-                '--listen-http', f'{HOST}:{HTTP + node}',
-                '--segment-bytes', '1m', '--log-level', 'error', '--election-timeout-ms', '2000']
-
-    @classmethod
     def start(cls, *nodes):
         for node in nodes:
-            cls.nodes[node] = subprocess.Popen(cls.command(node))
-            cls.addClassCleanup(cls.nodes[node].kill)
-        wait_for(lambda: get(1, '/readyz') == get(2, '/readyz') == (200, 'ok\n'))
-
-    @classmethod
-    def stop(cls, node):
-        cls.nodes[node].terminate()
-        assert cls.nodes[node].wait(WAIT_S) == 0
+            NODES[node].start(stderr=None)
+        until(lambda: get(1, '/readyz') == get(2, '/readyz') == (200, 'ok\n'))
 
     @classmethod
     def setUpClass(cls):
-        cls.dir = cls.enterClassContext(tempfile.TemporaryDirectory())
-        cls.nodes = {}
+        cluster = cls.enterClassContext(
+            Cluster(None, PROGRAM, 2, '--log-level', 'error', '--election-timeout-ms', 2000))
+        cls.dir = str(cluster.dir)
+        NODES.update(enumerate(cluster.nodes, 1))
         cls.start(1, 2)
 
     @classmethod
     def tearDownClass(cls):
-        with connect(HTTP + 1):  # does not delay the stop
-            cls.stop(1)
-        cls.stop(2)
+        with connect(NODES[1].http_port):  # does not delay the stop
+            NODES[1].stop(limit_s=WAIT_S)
+        NODES[2].stop(limit_s=WAIT_S)
 
     def test_metrics_count_requests(self):
         before = metrics(1)
@@ -115,7 +85,7 @@ class Monitoring(unittest.TestCase):
         self.assertGreater(after[lag] + metrics(2)[lag], 0)
 
     def test_metrics_pass_promtool(self):
-        for node in self.nodes:
+        for node in NODES:
             subprocess.run(['promtool', 'check', 'metrics'], check=True,
                            input=get(node, '/metrics')[1], text=True)
 
@@ -139,8 +109,8 @@ class Monitoring(unittest.TestCase):
     def test_metrics_of_dashboard_and_alerts_exist(self):
         used = {name for f in ('alerts.yml', 'dashboard.json')
                 for name in re.findall(r'concordkv_(\w+)', (FILES / f).read_text())}
-        leader = wait_for(lambda: [m for m in map(metrics, self.nodes)
-                                   if 'peer_lag_entries' in str(m)])[0]
+        leader = until(lambda: [m for m in map(metrics, NODES)
+                                if 'peer_lag_entries' in str(m)])[0]
         served = {name.split('{')[0] for name in leader}
         # tls.py checks this one.
         self.assertEqual(used - served, {'tls_certificate_expiry_timestamp_seconds'})
@@ -166,26 +136,25 @@ class Monitoring(unittest.TestCase):
 
     def test_slowlog_without_admin_rights_is_denied_and_counted(self):
         ask(2, 'ACL SETUSER app on >word ~* +@all -@admin')
-        wait_for(lambda: ask(2, 'AUTH app word').startswith('+OK'))
+        until(lambda: ask(2, 'AUTH app word').startswith('+OK'))
         for words in 'GET', 'LEN', 'RESET':
             self.assertIn('-NOPERM', ask(2, f'AUTH app word\r\nSLOWLOG {words}'))
         self.assertEqual(metrics(2)['denied_requests_total{reason="command"}'], 3)
 
     def test_node_without_majority_is_live_and_not_ready(self):
-        self.stop(2)
-        wait_for(lambda: get(1, '/readyz')[1].startswith('no_leader: '))
+        NODES[2].stop(limit_s=WAIT_S)
+        until(lambda: get(1, '/readyz')[1].startswith('no_leader: '))
         self.assertEqual(get(1, '/readyz', 'HEAD'), (503, ''))
         self.assertEqual(get(1, '/livez?verbose'), (200, 'ok\n'))
         self.assertEqual(metrics(1)['ready'], 0)
-        wait_for(lambda: metrics(1)['peer_connected{peer="2"}'] == 0)
+        until(lambda: metrics(1)['peer_connected{peer="2"}'] == 0)
         self.start(2)
 
     def test_port_in_use_is_reported(self):
-        command = self.command(3)
-        command[command.index('--listen-http') + 1] = f'{HOST}:{HTTP + 1}'
-        result = subprocess.run(command, capture_output=True, timeout=WAIT_S)
+        node = self.enterContext(Node(PROGRAM, self.dir, 3, *NODES[1].options))
+        result = subprocess.run(node.command(), capture_output=True, timeout=WAIT_S)
         self.assertIn(b'--listen-http: cannot listen', result.stderr)
-        self.assertFalse(os.path.exists(f'{self.dir}/3'))
+        self.assertFalse(node.dir.exists())
 
     def test_hostile_requests_are_rejected(self):
         self.assertEqual(get(1, '/../identity')[0], 404)
@@ -196,15 +165,15 @@ class Monitoring(unittest.TestCase):
                         b'\r\n' * 10**5, random.Random(1).randbytes(10**5),
                         b'*2\r\n$3\r\nGET\r\n$1\r\na\r\n',
                         b'PUT / HTTP/1.0\r\nContent-Length: 9999999999\r\n\r\n'):
-            self.assertNotIn(b' 200 ', exchange(HTTP + 1, request)[:20])
-        pipeline = exchange(HTTP + 1, (head + b'\r\n') * 100)
+            self.assertNotIn(b' 200 ', exchange(NODES[1].http_port, request)[:20])
+        pipeline = exchange(NODES[1].http_port, (head + b'\r\n') * 100)
         self.assertEqual(pipeline.count(b'HTTP/1.1 200'), 1)
 
     def test_idle_connections_are_limited_and_lock_nobody_out(self):
-        files = f'/proc/{self.nodes[1].pid}/fd'
+        files = f'/proc/{NODES[1].process.pid}/fd'
         before = len(os.listdir(files))
         for _ in range(10 * CONNECTIONS_MAX):
-            self.enterContext(connect(HTTP + 1)).sendall(b'GET /met')
+            self.enterContext(connect(NODES[1].http_port)).sendall(b'GET /met')
         self.assertEqual(get(1, '/livez'), (200, 'ok\n'))
         self.assertLess(len(os.listdir(files)), before + 2 * CONNECTIONS_MAX)
         self.assertIn('+PONG', ask(1, 'PING'))

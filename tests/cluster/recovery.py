@@ -2,7 +2,6 @@
 """Backups, members and data directories when something goes wrong, and the memory
 of a node that catches up. Arguments: concordctl, concordkv, names of tests."""
 import contextlib
-import http.client
 import json
 import os
 import pathlib
@@ -10,28 +9,18 @@ import random
 import re
 import resource
 import shutil
-import signal
-import socket
 import subprocess
 import sys
 import tempfile
 import time
 import unittest
 
-from ports import free_port
+import testbed
+from testbed import WAIT_S, Cluster, Ctl, member_list, take_programs, until
 
-CTL, SERVER = sys.argv.pop(1), sys.argv.pop(1)
-WAIT_S = 60
+CTL, SERVER = take_programs()
 MIB = 1 << 20
-os.environ['CONCORDKV_BOOTSTRAP_WAIT_MS'] = '0'
 os.environ['CONCORDKV_ELECTION_TIMEOUT_MS'] = '2000'  # a busy machine causes no election
-
-
-def wait(condition):
-    end = time.monotonic() + WAIT_S
-    while not condition():
-        assert time.monotonic() < end, 'timed out'
-        time.sleep(0.02)
 
 
 def flip(path):
@@ -46,40 +35,10 @@ def fill(path):
             f.write(bytes(MIB))
 
 
-class Node:
-    def __init__(self, root, number, port, peer_port):
-        self.number, self.port = number, port
-        self.peer = f'127.0.0.1:{peer_port}'
-        self.dir = root / f'n{number}'
-        self.log = root / f'n{number}.log'
-        self.options, self.process = [], None
-
-    def start(self):
-        with open(self.log, 'a') as log:
-            self.process = subprocess.Popen(
-                [SERVER, '--id', str(self.number), '--data-dir', self.dir,
-                 '--listen-client', f'127.0.0.1:{self.port}', '--listen-peer', self.peer,
-                 '--segment-bytes', '1m', '--trailing-entries', '1',
-                 '--request-timeout-ms', '60000', *self.options], stderr=log)
-
-    def kill(self):
-        if self.process is not None:
-            self.process.kill()
-            self.process.wait()
-
-    def call(self, *commands):
-        """Send inline commands at once; return all replies."""
-        with socket.create_connection(('127.0.0.1', self.port), WAIT_S) as s:
-            s.sendall(''.join(c + '\r\n' for c in commands).encode())
-            s.shutdown(socket.SHUT_WR)
-            return b''.join(iter(lambda: s.recv(MIB), b'')).decode()
-
-    def info(self, name):
-        return re.search(rf'^{name}:(.*)\r$', self.call('INFO everything'), re.M)[1]
-
+class Node(testbed.Node):
     def add_data(self, n):
         """Keys of 32 KiB that do not compress well."""
-        self.call(*(f'SET data{i} {random.randbytes(16384).hex()}' for i in range(n)))
+        self.inline(*(f'SET data{i} {random.randbytes(16384).hex()}' for i in range(n)))
 
     def prevent_snapshots(self):
         shutil.rmtree(self.dir / 'snapshots/incoming')
@@ -95,36 +54,21 @@ class Node:
                     for found in re.finditer(old, os.pread(memory.fileno(), end - start, start)):
                         os.pwrite(memory.fileno(), new, start + found.start())
 
-    def page(self, path):
-        with contextlib.closing(http.client.HTTPConnection('127.0.0.1', self.http_port)) as c:
-            c.request('GET', path)
-            return c.getresponse().read().decode()
-
-    def has_logged(self, text):
-        return text in self.log.read_text()
-
 
 class Recovery(unittest.TestCase):
+    ctl = Ctl(CTL)
+
     def cluster(self, n, *options, n_initial=None):
-        self.root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        cluster = self.enterContext(Cluster(CTL, SERVER, n, '--trailing-entries', 1,
+                                            '--request-timeout-ms', 60000, *options, kind=Node))
+        self.root, self.nodes = cluster.dir, cluster.nodes
         self.backup = self.root / 'backup'
-        self.nodes = [Node(self.root, i + 1, free_port(), free_port()) for i in range(n)]
         initial = self.nodes[:n_initial]
         for node in self.nodes:
-            node.options = [*options, '--initial-cluster',
-                            ','.join(f'{m.number}={m.peer}' for m in initial)]
-            self.addCleanup(node.kill)
+            node.options += ['--initial-cluster', member_list(initial)]
             node.start()
         self.agree(*initial)
         return self.nodes
-
-    def ctl(self, *words, at=(), code=0):
-        if at:
-            words += ('--endpoints', ','.join(f'127.0.0.1:{n.port}' for n in at))
-        done = subprocess.run([CTL, *map(str, words)], text=True, capture_output=True,
-                              timeout=2 * WAIT_S)
-        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
-        return done.stdout + done.stderr
 
     def agree(self, *nodes):
         self.ctl('wait-healthy', '--nodes', len(nodes), '--same-hash', '--timeout', WAIT_S,
@@ -132,30 +76,29 @@ class Recovery(unittest.TestCase):
 
     def back_up(self, node, *words):
         """Returns the result, with the lines of stderr as 'notes'."""
-        result, _, notes = self.ctl('backup', self.backup, '--quiet', '-o', 'json',
-                                    *words, at=[node]).partition('\n')
-        return {**json.loads(result), 'notes': notes}
+        done = self.ctl.run('backup', self.backup, '--quiet', '-o', 'json', *words, at=[node])
+        return {**json.loads(done.stdout), 'notes': done.stderr}
 
     def restore(self, *words, source='', code=0):
         shutil.rmtree(self.root / 'new', ignore_errors=True)
-        return self.ctl('restore', self.backup / source, '--data-dir', self.root / 'new',
-                        '-o', 'json', '--cluster-name', 'new', '--initial-cluster', '1=a:1',
-                        *words, code=code)
+        return self.ctl.run('restore', self.backup / source, '--data-dir', self.root / 'new',
+                            '-o', 'json', '--cluster-name', 'new', '--initial-cluster', '1=a:1',
+                            *words, code=code)
 
     def restored(self, *words, source=''):
-        return json.loads(self.restore(*words, source=source).partition('\n')[0])
+        return json.loads(self.restore(*words, source=source).stdout)
 
     def restored_keys(self):
         return self.restored()['keys']
 
     def states(self, code=0):
-        output = self.ctl('verify', self.backup, '-o', 'json', code=code)
-        return json.JSONDecoder().raw_decode(output)[0]['states']
+        output = self.ctl.run('verify', self.backup, '-o', 'json', code=code).stdout
+        return json.loads(output)['states']
 
     def expect_backup_of(self, node):
         last = max(self.states(), key=lambda s: (s['source'], s['index']))
-        self.assertEqual(last['state_hash'], node.info('state_hash'))
-        self.assertEqual(self.restored_keys(), int(node.info('keys')))
+        self.assertEqual(last['state_hash'], node.info()['state_hash'])
+        self.assertEqual(self.restored_keys(), int(node.info()['keys']))
 
     def small_disk(self, size):
         """A tmpfs in a namespace of its own, which ends with the test."""
@@ -169,26 +112,25 @@ class Recovery(unittest.TestCase):
 
     def interrupt_backup(self, node):
         """While it receives a base, which must have several MiB."""
-        node.call('CONFIG SET snapshot-rate-bytes 512k')
-        with subprocess.Popen([CTL, 'backup', self.backup, '--quiet', '--endpoints',
-                               f'127.0.0.1:{node.port}'], stderr=subprocess.DEVNULL) as first:
+        node.inline('CONFIG SET snapshot-rate-bytes 512k')
+        with self.ctl.start('backup', self.backup, '--quiet', at=[node]) as first:
             try:
-                wait(lambda: any(p.stat().st_size for p in self.backup.glob('unf*/*/*.part')))
-                node.call('CONFIG SET snapshot-rate-bytes 64k')
+                until(lambda: any(p.stat().st_size for p in self.backup.glob('unf*/*/*.part')))
+                node.inline('CONFIG SET snapshot-rate-bytes 64k')
                 self.assertIn('another concordctl', self.ctl('backup', self.backup, at=[node],
                                                              code=3))
             finally:
                 first.kill()
-        node.call('CONFIG SET snapshot-rate-bytes 1g')
+        node.inline('CONFIG SET snapshot-rate-bytes 1g')
 
     def test_backup_continued_from_another_node_has_its_deletions(self):
         for node in self.cluster(3):
-            node.call('SET k 1', 'CONCORDKV COMPACT')
-        node.call('SET lock 1')
+            node.inline('SET k 1', 'CONCORDKV COMPACT')
+        node.inline('SET lock 1')
         self.back_up(node)
-        other, _, used = sorted(self.nodes, key=lambda n: int(n.info('snapshot_index')))
+        other, _, used = sorted(self.nodes, key=lambda n: int(n.info()['snapshot_index']))
         used.kill()
-        other.call('DEL lock')
+        other.inline('DEL lock')
         self.back_up(other)
         self.assertEqual(self.restored_keys(), 1)
         self.assertFalse((self.backup / 'chain-0002').exists())
@@ -206,7 +148,7 @@ class Recovery(unittest.TestCase):
             shutil.copytree(self.root / 'copy', node.dir)
             node.start()
             self.agree(node)
-            node.call(*(f'SET try{len(indexes)}-{i} 1' for i in range(n_writes)))
+            node.inline(*(f'SET try{len(indexes)}-{i} 1' for i in range(n_writes)))
             result = self.back_up(node, '--keep', 1)
             self.assertEqual(result['history_went_back'], indexes != [])
             self.assertEqual(result['deleted_chains'], 0)
@@ -214,7 +156,7 @@ class Recovery(unittest.TestCase):
             self.expect_backup_of(node)
             self.assertEqual(self.back_up(node)['notes'], '')
             indexes.append(result['index'])
-        self.assertIn('more than one history', self.restore('--at', indexes[0]))
+        self.assertIn('more than one history', self.restore('--at', indexes[0]).stderr)
         for state in self.states():
             restored = self.restored('--at', state['index'], source=state['source'])
             self.assertEqual(restored['index'], state['index'])
@@ -223,7 +165,7 @@ class Recovery(unittest.TestCase):
         node, = self.cluster(1)
         node.add_data(4)
         for i in range(3):
-            node.call(f'SET k{i} 1', f'SET k{i} 2')
+            node.inline(f'SET k{i} 1', f'SET k{i} 2')
             last = self.back_up(node)['index']
         first = self.backup / 'chain-0001'
         shutil.copytree(first, self.backup / 'chain-0002')
@@ -237,14 +179,14 @@ class Recovery(unittest.TestCase):
                              max(s['index'] for s in states if s['index'] <= at))
         flip(self.backup / 'chain-0002/MANIFEST')
         self.assertEqual(self.restored('--at', last)['index'], last)
-        self.assertIn('may have the state', self.restore('--at', last + 1, code=3))
+        self.assertIn('may have the state', self.restore('--at', last + 1, code=3).stderr)
 
     def test_restore_at_passes_over_a_later_chain_with_an_older_base(self):
         node, = self.cluster(1)
-        node.call('SET a 1')
+        node.inline('SET a 1')
         self.back_up(node)
         shutil.copytree(self.backup / 'chain-0001', self.root / 'old')
-        node.call('SET b 1')
+        node.inline('SET b 1')
         index = self.back_up(node)['index']
         (self.root / 'old').rename(self.backup / 'chain-0002')
         self.assertEqual(self.restored('--at', index)['keys'], 2)
@@ -253,12 +195,13 @@ class Recovery(unittest.TestCase):
         other, = self.cluster(1)
         node, = self.cluster(1)
         for n_chains in (1, 2):
-            node.call('FLUSHALL')
+            node.inline('FLUSHALL')
             node.add_data(200)
-            node.call('SWAPDB 0 1', 'CONCORDKV COMPACT')  # one base, so that none is merged
+            node.inline('SWAPDB 0 1', 'CONCORDKV COMPACT')  # one base, so that none is merged
             self.interrupt_backup(node)
             self.assertIn('another cluster', self.ctl('backup', self.backup, at=[other], code=3))
-            self.assertLess(self.back_up(node)['received_bytes'], int(node.info('snapshot_bytes')))
+            self.assertLess(self.back_up(node)['received_bytes'],
+                            int(node.info()['snapshot_bytes']))
             self.assertEqual(len({s['source'] for s in self.states()}), n_chains)
         for path in self.backup.glob('*/MANIFEST'):
             flip(path)
@@ -269,11 +212,11 @@ class Recovery(unittest.TestCase):
     def test_backup_that_ended_before_its_last_step_is_no_damage(self):
         node, = self.cluster(1)
         for _ in range(2):
-            node.call('SET k 1', 'FLUSHALL', 'SET k 2')
+            node.inline('SET k 1', 'FLUSHALL', 'SET k 2')
             self.back_up(node)
         (self.backup / 'chain-0002').rename(self.backup / 'unfinished')
         self.assertEqual(len(self.states()), 1)
-        node.call('FLUSHALL')
+        node.inline('FLUSHALL')
         self.back_up(node)
         self.expect_backup_of(node)
 
@@ -294,8 +237,8 @@ class Recovery(unittest.TestCase):
                 (['DEL gone', 'MULTI', 'INCR a', 'SELECT 3', 'SET b 1', 'EXEC'], 1),
                 (['FLUSHALL', *['INCR n'] * 3000], 2),
                 (['SET c 1'], 2)):
-            node.call(*commands)
-            wait(lambda: 'expires=1' not in node.call('INFO keyspace'))
+            node.inline(*commands)
+            until(lambda: 'expires=1' not in node.inline('INFO keyspace'))
             result = self.back_up(node)
             self.assertEqual((result['from_log'], result['complete'], result['notes']),
                              (True, True, ''))
@@ -312,11 +255,11 @@ class Recovery(unittest.TestCase):
         node.add_data(8)
         self.back_up(node)
         fill(disk / 'filler')
-        wait(lambda: node.add_data(20) or '-NOSPACE' in node.call(f'SET b {"x" * 30000}'))
+        until(lambda: node.add_data(20) or '-NOSPACE' in node.inline(f'SET b {"x" * 30000}'))
         self.assertTrue(self.back_up(node)['from_log'])
         self.expect_backup_of(node)
         (disk / 'filler').unlink()
-        wait(lambda: '+OK' in node.call('DEL data1', 'SET later 1'))
+        until(lambda: '+OK' in node.inline('DEL data1', 'SET later 1'))
         result = self.back_up(node)
         self.assertEqual((result['from_log'], result['notes']), (False, ''))
         self.expect_backup_of(node)
@@ -328,7 +271,7 @@ class Recovery(unittest.TestCase):
         self.back_up(node)
         for command in ('SET a 1', 'FLUSHALL'):
             before = self.states()
-            node.call(command)
+            node.inline(command)
             fill(disk / 'filler')
             self.assertIn('free', self.ctl('backup', self.backup, at=[node], code=3))
             self.assertEqual(self.states(), before)
@@ -341,7 +284,7 @@ class Recovery(unittest.TestCase):
         self.back_up(node)
         for i, damage in enumerate((flip, pathlib.Path.unlink), 1):
             damage(next(self.backup.glob(f'chain-000{i}/base-*')))
-            node.call(f'SET k{i} 1')
+            node.inline(f'SET k{i} 1')
             self.back_up(node)
             self.assertEqual(self.restored_keys(), i)
 
@@ -351,7 +294,7 @@ class Recovery(unittest.TestCase):
             return sorted(int(p.name[6:]) for p in self.backup.glob('chain-*'))
 
         node, = self.cluster(1)
-        node.call('SET k 1')
+        node.inline('SET k 1')
         self.back_up(node)
         for number, days in (2, 20), (3, 10), (4, 8), (5, 3), (6, 1), (1, 30):
             chain = self.backup / f'chain-000{number}'
@@ -378,22 +321,22 @@ class Recovery(unittest.TestCase):
 
     def test_backup_is_reported_to_each_node(self):
         self.cluster(3)
-        self.assertEqual({n.info('last_backup_time') for n in self.nodes}, {'0'})
+        self.assertEqual({n.info()['last_backup_time'] for n in self.nodes}, {'0'})
         begin = int(time.time())
         self.back_up(self.nodes[0])
         for node in self.nodes:
-            node.call('CONFIG RESETSTAT')
-            self.assertTrue(begin <= int(node.info('last_backup_time')) <= time.time())
+            node.inline('CONFIG RESETSTAT')
+            self.assertTrue(begin <= int(node.info()['last_backup_time']) <= time.time())
 
     def test_restore_with_a_missing_file_takes_no_older_state(self):
         node, = self.cluster(1)
         for _ in range(2):
-            node.call('FLUSHALL', 'SET k 1')
+            node.inline('FLUSHALL', 'SET k 1')
             self.back_up(node)
         for name in ('base-*', 'MANIFEST'):
             path = next(self.backup.glob(f'chain-0002/{name}'))
             path.rename(self.root / 'away')
-            self.assertIn(path.name, self.restore(code=3))
+            self.assertIn(path.name, self.restore(code=3).stderr)
             (self.root / 'away').rename(path)
 
     def test_interrupted_backup_is_no_damage(self):
@@ -402,73 +345,69 @@ class Recovery(unittest.TestCase):
         (self.backup / 'chain-0002/incoming').mkdir(parents=True)
         self.ctl('verify', self.backup)
         self.assertEqual(self.restored_keys(), 0)
-        node.call('SET k 1', 'FLUSHALL')
+        node.inline('SET k 1', 'FLUSHALL')
         self.back_up(node)
         self.assertEqual([s['source'] for s in self.states()], ['chain-0002', 'chain-0001'])
 
     def test_backup_of_a_damaged_file_ends(self):
         node, = self.cluster(1)
-        node.call('SET k 1', 'CONCORDKV COMPACT')
+        node.inline('SET k 1', 'CONCORDKV COMPACT')
         flip(next(node.dir.glob('snapshots/base-*')))
         self.ctl('backup', self.backup, '--timeout', '300ms', at=[node], code=5)
 
     def test_diverged_leader_stops_serving_when_a_majority_decides(self):
-        bad, good, away = sorted(self.cluster(3), key=lambda n: n.info('role'))
-        bad.call('SET k first-half', 'APPEND k -second-half')  # not in the log as one text
-        index = int(bad.info('raft_applied_index'))
+        bad, good, away = sorted(self.cluster(3), key=lambda n: n.info()['role'])
+        bad.inline('SET k first-half', 'APPEND k -second-half')  # not in the log as one text
+        index = int(bad.info()['raft_applied_index'])
         for node in self.nodes:
-            wait(lambda: int(node.info('state_verified_index')) >= index)
+            until(lambda: int(node.info()['state_verified_index']) >= index)
         away.kill()
         bad.change_memory(b'first-half-second-half', b'FIRST')
-        bad.call('COPY k other')
-        wait(lambda: bad.info('state_divergence') == good.info('state_divergence') == 'undecided')
+        bad.inline('COPY k other')
+        until(lambda: bad.info()['state_divergence'] ==
+              good.info()['state_divergence'] == 'undecided')
         self.assertIn('no majority decides',
                       self.ctl('wait-healthy', '--timeout', '100ms', at=[bad], code=5))
         self.assertIn('no majority decides', self.back_up(good)['notes'])
-        away.http_port = free_port()
-        away.options += ['--listen-http', f'127.0.0.1:{away.http_port}']
         away.start()
-        wait(lambda: bad.info('state_divergence') == 'diverged')
-        wait(lambda: '"divergence":2' in away.page('/status.json'))
-        wait(lambda: 'first-half' in away.call('GET other'))
+        until(lambda: bad.info()['state_divergence'] == 'diverged')
+        until(lambda: '"divergence":2' in away.page('/status.json')[2])
+        until(lambda: 'first-half' in away.inline('GET other'))
         bad.kill()
         self.backup, backup = bad.dir, self.backup
-        self.assertIn('other data than a majority', self.restore(code=3))
+        self.assertIn('other data than a majority', self.restore(code=3).stderr)
         self.backup = backup
-        bad.http_port = free_port()
-        bad.options += ['--listen-http', f'127.0.0.1:{bad.http_port}']
         bad.start()
-        wait(lambda: 'than a majority' in subprocess.run(
-            [CTL, 'wait-healthy', '--timeout', '1s', '--endpoints', f'127.0.0.1:{bad.port}'],
-            text=True, capture_output=True).stderr)
+        until(lambda: 'than a majority' in
+              self.ctl('wait-healthy --timeout 1s', at=[bad], code=None))
         self.ctl('wait-healthy', at=self.nodes, code=3)
-        self.assertTrue(bad.page('/readyz').startswith('halted'))
-        self.assertIn('concordkv_state_diverged 1', bad.page('/metrics'))
+        self.assertTrue(bad.page('/readyz')[2].startswith('halted'))
+        self.assertIn('concordkv_state_diverged 1', bad.page('/metrics')[2])
         for command in ('GET k', 'SET k 1', 'CONCORDKV BACKUP LIST', 'CONCORDKV BACKUP LOG 1'):
-            self.assertRegex(bad.call(command), '^-.*other data')
+            self.assertRegex(bad.inline(command), '^-.*other data')
         self.ctl('backup', self.backup, at=self.nodes)
         self.expect_backup_of(good)
-        self.assertEqual(good.info('state_divergence'), 'none')
+        self.assertEqual(good.info()['state_divergence'], 'none')
 
     def test_interrupted_replace_continues(self):
         a, b, c = self.cluster(3)
-        a.call('SET k 1')
+        a.inline('SET k 1')
         b.kill()
         shutil.rmtree(b.dir)
         b.start()
-        wait(lambda: 'waiting' in self.ctl('member', 'list', at=[a, c]))
+        until(lambda: 'waiting' in self.ctl('member', 'list', at=[a, c]))
         self.ctl('member', 'remove', 2, at=[a, c])
         self.ctl('member', 'add', at=[a, c])
-        wait(lambda: 'waiting' not in self.ctl('member', 'list', at=[a, c]))
+        until(lambda: 'waiting' not in self.ctl('member', 'list', at=[a, c]))
         self.assertIn('node 2 has replaced', self.ctl('member', 'replace', 2, at=[a, c]))
 
     def test_cluster_that_began_with_one_node_repairs_it(self):
         a, b, c = self.cluster(3, n_initial=1)
         for node in (b, c):
-            wait(lambda: node.peer in self.ctl('member', 'list', at=[a]))
+            until(lambda: node.peer in self.ctl('member', 'list', at=[a]))
             self.ctl('member', 'add', node.peer, at=[a])
             self.ctl('member', 'promote', node.number, at=[a])
-        a.call('SET k 1', 'CONCORDKV COMPACT')
+        a.inline('SET k 1', 'CONCORDKV COMPACT')
         a.kill()
         flip(next(a.dir.glob('snapshots/base-*')))
         a.start()
@@ -479,11 +418,10 @@ class Recovery(unittest.TestCase):
         a, b, c = self.cluster(3)
         for node in self.nodes:
             # A follower answers writes before it applies them, but not reads.
-            node.call(*['INCR n'] * 20, 'GET n', 'CONCORDKV COMPACT')
-            node.process.send_signal(signal.SIGSTOP)
-            os.waitid(os.P_PID, node.process.pid, os.WSTOPPED | os.WNOWAIT)
+            node.inline(*['INCR n'] * 20, 'GET n', 'CONCORDKV COMPACT')
+            node.freeze()
             subprocess.run(['cp', '-r', node.dir, node.dir.with_suffix('.copy')])
-            node.process.send_signal(signal.SIGCONT)
+            node.resume()
         for node in self.nodes:
             node.kill()
             shutil.rmtree(node.dir)
@@ -497,61 +435,62 @@ class Recovery(unittest.TestCase):
         """It ends once, and systemd or Docker would start it again."""
         node.start()
         self.assertEqual(node.process.wait(WAIT_S), 4)
-        self.assertTrue(node.has_logged('contradicts'))
+        self.assertIn('contradicts', node.logged())
         node.start()
         self.agree(*self.nodes)
 
     def test_copies_of_different_times_heal(self):
         a, _, c = self.copy_at_different_times()
-        a.call('SET later 1')
+        a.inline('SET later 1')
         self.expect_rebuild(c)
 
     def test_copies_of_different_times_heal_after_a_compaction(self):
         a, b, c = self.copy_at_different_times()
         for node in (a, b):
-            node.call('SET later 1', 'SET later 2', 'CONCORDKV COMPACT')
+            node.inline('SET later 1', 'SET later 2', 'CONCORDKV COMPACT')
         self.expect_rebuild(c)
 
     def test_short_commands_cannot_exceed_the_memory_limit(self):
         for node in self.cluster(2, '--memory-max', '20m'):
-            wait(lambda: 'OK' in node.call('SET k 1'))
-            replies = node.call(*(f'SETRANGE k{i} {8 * MIB - 1} x' for i in range(30)))
+            until(lambda: 'OK' in node.inline('SET k 1'))
+            replies = node.inline(*(f'SETRANGE k{i} {8 * MIB - 1} x' for i in range(30)))
             self.assertEqual(replies.count('-OOM'), 27)
-            node.call(*(f'DEL k{i}' for i in range(30)))
+            node.inline(*(f'DEL k{i}' for i in range(30)))
 
     def test_memory_limit_of_a_follower_counts(self):
-        leader, follower = sorted(self.cluster(2), key=lambda n: n.info('role'))
-        leader.call(f'SETRANGE large {MIB} x')
+        leader, follower = sorted(self.cluster(2), key=lambda n: n.info()['role'])
+        leader.inline(f'SETRANGE large {MIB} x')
         for limit, reply in (('1m', '-OOM'), ('1g', '+OK')):
-            follower.call(f'CONFIG SET memory-max {limit}')
-            wait(lambda: reply in leader.call('SET k 1'))
-        wait(lambda: leader.has_logged(f'memory_full limited_by={follower.number} '))
+            follower.inline(f'CONFIG SET memory-max {limit}')
+            until(lambda: reply in leader.inline('SET k 1'))
+        leader.until_logged(f'memory_full limited_by={follower.number} ')
 
     def test_follower_with_less_memory_than_its_option_survives(self):
-        leader, follower = sorted(self.cluster(2), key=lambda n: n.info('role'))
+        leader, follower = sorted(self.cluster(2), key=lambda n: n.info()['role'])
         pid = follower.process.pid
         pages = int(pathlib.Path(f'/proc/{pid}/statm').read_text().split()[0])
         space = pages * resource.getpagesize() + 512 * MIB
         resource.prlimit(pid, resource.RLIMIT_AS, (space, space))
-        follower.call('CONFIG SET memory-max 100g')
-        wait(lambda: int(leader.info('maxmemory')) < space)
-        self.assertIn('-OOM', leader.call(*(f'SETRANGE k{i} {8 * MIB - 1} x' for i in range(200))))
+        follower.inline('CONFIG SET memory-max 100g')
+        until(lambda: int(leader.info()['maxmemory']) < space)
+        self.assertIn('-OOM',
+                      leader.inline(*(f'SETRANGE k{i} {8 * MIB - 1} x' for i in range(200))))
         self.agree(leader, follower)
 
     def test_follower_installs_without_a_second_copy_of_the_data(self):
         a, b, c = self.cluster(3)
         for i in range(8):
-            a.call(f'SETRANGE k{i} {8 * MIB - 1} x')
+            a.inline(f'SETRANGE k{i} {8 * MIB - 1} x')
         for node in self.nodes:
-            node.call('GET none', 'CONCORDKV COMPACT')
+            node.inline('GET none', 'CONCORDKV COMPACT')
         c.kill()
         for node in (a, b, a):
-            node.call(*['INCR n'] * 10, 'CONCORDKV COMPACT')
+            node.inline(*['INCR n'] * 10, 'CONCORDKV COMPACT')
         c.start()
         self.agree(a, b, c)
-        self.assertTrue(c.has_logged('snapshot_installed'))
-        if c.info('build') == 'release':  # sanitizers retain freed memory
-            self.assertLess(int(c.info('used_memory_peak')) // MIB, 128)
+        self.assertIn('snapshot_installed', c.logged())
+        if c.info()['build'] == 'release':  # sanitizers retain freed memory
+            self.assertLess(int(c.info()['used_memory_peak']) // MIB, 128)
 
 
 # A test that lacks a privilege has not passed: exit with 77.

@@ -8,13 +8,13 @@ import subprocess
 import sys
 import tempfile
 import unittest
-from pathlib import Path
 
-from ports import free_port
+from testbed import WAIT_S, Ctl, Node, free_port, take_programs
 
-CTL, PROGRAM = (os.path.abspath(sys.argv.pop(1)) for _ in range(2))
-WAIT_S = 60
+CTL, PROGRAM = take_programs()
 WARNING = 'file_system_unsuitable type=btrfs'
+ADDRESS, PEER = (f'127.0.0.1:{free_port()}' for _ in range(2))
+ctl = Ctl(CTL, '--timeout', WAIT_S, at=[ADDRESS])
 
 
 def shell(line):
@@ -34,48 +34,39 @@ def fill():
 
 
 class Btrfs(unittest.TestCase):
-    ports = free_port(), free_port()
-
-    def ctl(self, *words):
-        done = subprocess.run([CTL, '-e', f'127.0.0.1:{self.ports[0]}', '--timeout',
-                               str(WAIT_S), *words], capture_output=True, text=True)
-        return done.stdout + done.stderr
-
     @contextlib.contextmanager
     def node(self, folder):
-        with open('log', 'w') as log, subprocess.Popen([PROGRAM, *(
-                f'--data-dir disk/{folder} --id 1 --segment-bytes 1m '
-                f'--listen-client 127.0.0.1:{self.ports[0]} '
-                f'--listen-peer 127.0.0.1:{self.ports[1]}').split()], stderr=log) as node:
-            try:
-                self.assertIn('healthy', self.ctl('wait-healthy'), Path('log').read_text())
-                yield
-            finally:
-                node.terminate()
-        self.assertEqual(node.returncode, 0, Path('log').read_text())
+        with Node(PROGRAM, '.') as node:
+            self.log = node.log
+            self.log.unlink(missing_ok=True)
+            node.start('--data-dir', f'disk/{folder}', '--listen-client', ADDRESS,
+                       '--listen-peer', PEER)
+            self.assertIn('healthy', ctl('wait-healthy', code=None), node.logged())
+            yield
+            node.stop()
 
     def test_full_disk_rejects_writes_and_survives_restart(self):
         with self.node('full'):
-            self.assertEqual(self.ctl('put', 'k', 'v'), 'OK\n')
+            self.assertEqual(ctl('put', 'k', 'v'), 'OK\n')
             fill()
-            self.assertEqual(self.ctl('put', 'k', 'w'), 'OK\n')
-            self.assertTrue(any('NOSPACE' in self.ctl('put', f'k{i}', os.urandom(60000).hex())
+            self.assertEqual(ctl('put', 'k', 'w'), 'OK\n')
+            self.assertTrue(any('NOSPACE' in ctl('put', f'k{i}', os.urandom(60000).hex(), code=None)
                                 for i in range(200)))
-            self.assertEqual(self.ctl('get', 'k'), 'w\n')
+            self.assertEqual(ctl('get', 'k'), 'w\n')
         with self.node('full'):
-            self.assertEqual(self.ctl('get', 'k'), 'w\n')
-        self.assertNotIn(WARNING, Path('log').read_text())
+            self.assertEqual(ctl('get', 'k'), 'w\n')
+        self.assertNotIn(WARNING, self.log.read_text())
         shell('rm disk/filler && sync -f disk')
 
     def test_copied_files_are_reported(self):
         with self.node('first'):
-            self.ctl('put', 'k', 'v')
+            ctl('put', 'k', 'v')
         shell('cd disk && mkdir cow in-place && chattr +C in-place')
         for old, new in ('first', 'cow'), ('cow', 'in-place'):
             shell(f'cp -r --preserve=mode,ownership --reflink=never disk/{old}/. disk/{new}')
             with self.node(new):
-                self.assertEqual(self.ctl('get', 'k'), 'v\n')
-            self.assertEqual(WARNING in Path('log').read_text(), new == 'cow')
+                self.assertEqual(ctl('get', 'k'), 'v\n')
+            self.assertEqual(WARNING in self.log.read_text(), new == 'cow')
 
 
 def main():

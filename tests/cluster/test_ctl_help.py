@@ -7,15 +7,13 @@ import os
 import re
 import signal
 import subprocess
-import sys
 import tempfile
-import time
 import unittest
 from pathlib import Path
 
-from ports import free_range
+from testbed import free_range, take_programs, until
 
-CTL, PROGRAM = (os.path.abspath(sys.argv.pop(1)) for _ in range(2))
+CTL, PROGRAM = take_programs()
 WAIT_S = 120
 PORT = free_range(14)
 UNLISTED = ['mget', 'ping', 'prompt', 'local logs']  # verbs of release 0.1
@@ -76,10 +74,9 @@ class Examples(unittest.TestCase):
         return process, Path(log.name)
 
     def wait_text(self, log, pattern):
-        end = time.monotonic() + WAIT_S
-        while not re.search(pattern, log.read_text(), re.M):
-            self.assertLess(time.monotonic(), end, f'no {pattern} in {log.read_text()}')
-            time.sleep(0.02)
+        with contextlib.suppress(AssertionError):
+            until(lambda: re.search(pattern, log.read_text(), re.M), limit_s=WAIT_S)
+        self.assertRegex(log.read_text(), re.compile(pattern, re.M))
 
     def run_line(self, line, pattern=''):
         process, log = self.start(line)

@@ -4,45 +4,34 @@ import json
 import os
 import signal
 import subprocess
-import sys
 import tempfile
 import unittest
 
 import redis
 
-from ports import free_range
+from testbed import Ctl, take_programs
 
-CTL, PROGRAM = (os.path.abspath(sys.argv.pop(1)) for _ in range(2))
+CTL, PROGRAM = take_programs()
 WAIT_S = 120
-PORT = free_range(6)
 PATIENT = f'--timeout {WAIT_S}'
-
-
-def ctl(line, code=0, data=None, **env):
-    done = subprocess.run([CTL, *line.split()], input=data, text=True, timeout=2 * WAIT_S,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                          env={**os.environ, **env})
-    assert done.returncode == code, (line, done)
-    return done.stdout
+ctl = Ctl(CTL, stderr=subprocess.STDOUT)
 
 
 class Once(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         os.environ['XDG_STATE_HOME'] = cls.enterClassContext(tempfile.TemporaryDirectory())
-        cls.addClassCleanup(subprocess.run, [CTL, 'local', 'down'], capture_output=True)
-        ctl(f'local up --port {PORT} --peer-port {PORT + 3} --binary {PROGRAM} {PATIENT} -- '
-            '--segment-bytes 4m --election-timeout-ms 2000')
+        cls.port = cls.enterClassContext(ctl.local_cluster(
+            PROGRAM, '--segment-bytes', '4m', '--election-timeout-ms', 2000))
 
     def setUp(self):
         signal.alarm(4 * WAIT_S)  # bounds the reads from pipes
-        self.nodes = [redis.Redis('127.0.0.1', PORT + i) for i in range(3)]
+        self.nodes = [redis.Redis('127.0.0.1', self.port + i) for i in range(3)]
         for node in self.nodes:
             self.addCleanup(node.connection_pool.disconnect)
 
-    def start(self, line, **pipes):
-        process = self.enterContext(subprocess.Popen(
-            [CTL, *line.split(), *PATIENT.split()], text=True, stdout=subprocess.PIPE, **pipes))
+    def start(self, line):
+        process = self.enterContext(ctl.start(f'{line} {PATIENT}', stderr=None))
         self.addCleanup(process.kill)
         return process
 
@@ -56,7 +45,7 @@ class Once(unittest.TestCase):
     def test_killed_leader_repeats_and_skips_nothing(self):
         n = 600
         watch = self.start(f'watch count --values --limit {n} --after {self.revision()}')
-        shell = self.start('shell', stdin=subprocess.PIPE)
+        shell = self.start('shell')
         replies = []
         for part in range(3):
             shell.stdin.write('INCR count\n' * (n // 3))
@@ -80,11 +69,12 @@ class Once(unittest.TestCase):
                 ('shell', 'put a 1\n'), ('shell', 'multi\nincr b\nexec\n'):
             before = self.n_tokens()
             ctl(f'{line} --no-once {PATIENT}', data=data)
-            ctl(f'{line} {PATIENT}', data=data, CONCORDKV_NO_ONCE='yes')
+            ctl(f'{line} {PATIENT}', data=data, env={'CONCORDKV_NO_ONCE': 'yes'})
             self.assertEqual(self.n_tokens(), before)
             ctl(f'{line} {PATIENT}', data=data)
             self.assertGreater(self.n_tokens(), before)
-        self.assertIn('CONCORDKV_NO_ONCE', ctl('put a 1', 2, CONCORDKV_NO_ONCE='maybe'))
+        self.assertIn('CONCORDKV_NO_ONCE',
+                      ctl('put a 1', code=2, env={'CONCORDKV_NO_ONCE': 'maybe'}))
 
     def test_reply_that_no_token_holds_is_returned(self):
         ctl(f'put big --value-file - {PATIENT}', data='v' * (2 << 20))
@@ -109,11 +99,11 @@ class Once(unittest.TestCase):
         self.nodes[0].config_set('changes-bytes', '64k')
         self.addCleanup(self.nodes[0].config_set, 'changes-bytes', '32m')
         ctl(f'import {PATIENT}', data=''.join(f'h{i:01000}\t\n' for i in range(500)))
-        first = f'-e 127.0.0.1:{PORT} --direct {PATIENT}'
-        self.assertIn('COMPACTED', ctl(f'exec {first} CHANGES h AFTER {after}', 3))
+        first = f'-e 127.0.0.1:{self.port} --direct {PATIENT}'
+        self.assertIn('COMPACTED', ctl(f'exec {first} CHANGES h AFTER {after}', code=3))
         lines = ctl(f'watch h --limit 500 --after {after} {first}').splitlines()
         self.assertEqual(len(set(lines)), 500)
-        self.assertIn('without --after', ctl(f'watch h --after 1 {first}', 3))
+        self.assertIn('without --after', ctl(f'watch h --after 1 {first}', code=3))
 
 
 unittest.main()

@@ -3,14 +3,12 @@
 import os
 import pty
 import subprocess
-import sys
 import tempfile
 import unittest
 
-from ports import free_range
+from testbed import WAIT_S, Ctl, take_programs
 
-CTL, PROGRAM = (os.path.abspath(sys.argv.pop(1)) for _ in range(2))
-WAIT_S = 60
+CTL, PROGRAM = take_programs()
 USAGE, REFUSED = 2, 3
 
 
@@ -19,30 +17,21 @@ class Shell(unittest.TestCase):
     def setUpClass(cls):
         cls.dir = cls.enterClassContext(tempfile.TemporaryDirectory())
         os.environ['XDG_STATE_HOME'] = cls.dir
-        port = free_range(2)
-        cls.addClassCleanup(subprocess.run, [CTL, 'local', 'down'], capture_output=True)
-        subprocess.run([CTL, *f'local up --nodes 1 --port {port} --peer-port {port + 1} --binary '
-                        f'{PROGRAM} -- --segment-bytes 1m'.split()], check=True)
+        cls.ctl = Ctl(CTL, stderr=subprocess.STDOUT)
+        cls.enterClassContext(cls.ctl.local_cluster(PROGRAM, '--segment-bytes', '1m', n=1))
 
     def setUp(self):
         self.ctl('exec FLUSHALL')
 
-    def ctl(self, line, code=0, lines=None):
-        result = subprocess.run([CTL, *line.split()], input=lines, text=True, timeout=WAIT_S,
-                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-        self.assertEqual(result.returncode, code, result.stdout)
-        return result.stdout
-
     def shell(self, lines, code=0):
-        return self.ctl('shell', code, lines.replace('; ', '\n') + '\n')
+        return self.ctl('shell', code=code, data=lines.replace('; ', '\n') + '\n')
 
     def keys(self, db=0):
         return sorted(self.ctl(f'scan --db {db}').split())
 
     def interrupted(self, before, after):
         """The output for the lines `after`, when the node has restarted after those `before`."""
-        with subprocess.Popen([CTL, 'shell'], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT, text=True, bufsize=1) as shell:
+        with self.ctl.start('shell', bufsize=1) as shell:
             for line in before.split('; '):
                 shell.stdin.write(line + '\n')
                 shell.stdout.readline()
@@ -52,7 +41,7 @@ class Shell(unittest.TestCase):
     def test_exec_option_after_command_is_rejected(self):
         self.ctl('put k 1')
         for option in '--db 3', '--db=3', '-e 127.0.0.1:1', '--help', '-o json':
-            self.assertIn('nothing was sent', self.ctl(f'exec DEL k {option}', USAGE))
+            self.assertIn('nothing was sent', self.ctl(f'exec DEL k {option}', code=USAGE))
         self.assertEqual(self.keys(), ['k'])
 
     def test_exec_sends_other_words_with_dashes(self):
@@ -62,11 +51,11 @@ class Shell(unittest.TestCase):
 
     def test_exec_of_command_without_effect_is_rejected(self):
         for command in 'SELECT 3', 'multi', 'WATCH k':
-            self.assertIn('no effect', self.ctl(f'exec {command}', USAGE))
+            self.assertIn('no effect', self.ctl(f'exec {command}', code=USAGE))
 
     def test_subscription_is_rejected_and_shifts_no_reply(self):
         for command in 'SUBSCRIBE a b', 'psubscribe a* b*', 'SSUBSCRIBE a', 'UNSUBSCRIBE a b':
-            self.assertIn('redis-cli', self.ctl(f'exec {command}', USAGE))
+            self.assertIn('redis-cli', self.ctl(f'exec {command}', code=USAGE))
             self.assertRegex(self.shell(f'{command}; echo x', USAGE), 'redis-cli.*\n"x"\n')
 
     def test_exec_info_has_lines_on_a_terminal(self):
@@ -102,7 +91,7 @@ class Shell(unittest.TestCase):
         self.shell('select 1; put a 1; put b 1 --db 0; multi; select 2; exec; put c 1; '
                    'watch c; select 3; unwatch; put d 1; multi; select 4; discard; put e 1; '
                    'reset; put f 1')
-        self.ctl('shell --db 4', lines='put g 1\n')
+        self.ctl('shell --db 4', data='put g 1\n')
         self.assertEqual([self.keys(db) for db in range(5)],
                          [['b', 'f'], ['a'], ['c'], ['d', 'e'], ['g']])
 

@@ -3,31 +3,17 @@
 learn, and `concordctl status` with addresses that differ from the advertised.
 Arguments: concordctl concordkv."""
 import json
-import os
-import socket
 import subprocess
-import sys
-import tempfile
 import unittest
 
-from ports import free_port
+from testbed import WAIT_S, Cluster, free_port, inline, take_programs
 
-CTL, PROGRAM = (os.path.abspath(sys.argv.pop(1)) for _ in range(2))
-WAIT_S = 30
+CTL, PROGRAM = take_programs()
 IDS = 1, 2, 3
 
 
-def ctl(endpoints, words):
-    return subprocess.run(
-        [CTL, '-e', ','.join(endpoints), '--timeout', str(WAIT_S), *words.split()],
-        capture_output=True, text=True, timeout=2 * WAIT_S)
-
-
 def ask(address, line):
-    host, port = address.split(':')
-    with socket.create_connection((host, int(port)), WAIT_S) as s:
-        s.sendall(f'{line}\r\nQUIT\r\n'.encode())
-        return s.makefile().read()
+    return inline(int(address.split(':')[1]), line)
 
 
 def listed(addresses):
@@ -36,37 +22,25 @@ def listed(addresses):
 
 class Case(unittest.TestCase):
     def setUp(self):
-        folder = tempfile.TemporaryDirectory()
-        self.addCleanup(folder.cleanup)
-        self.dir = folder.name
+        cluster = self.enterContext(Cluster(CTL, PROGRAM, len(IDS), '--redirect', 'moved',
+                                            '--election-timeout-ms', 2000))
+        self.ctl, self.nodes = cluster.ctl, dict(zip(IDS, cluster.nodes))
+        self.inner = {i: node.address for i, node in self.nodes.items()}
         # Nothing listens at the advertised addresses, as seen from a host.
-        self.inner, self.outer, self.peers, self.advertised = (
-            {i: f'127.0.0.1:{free_port()}' for i in IDS} for _ in range(4))
-        self.nodes = {}
-
-    def command(self, i, *options):
-        return [PROGRAM, *(
-            f'--data-dir {self.dir}/{i} --id {i} --segment-bytes 1m --redirect moved '
-            f'--initial-cluster {listed(self.peers)} --listen-peer {self.peers[i]} '
-            f'--listen-client {self.inner[i]} --advertise-client {self.advertised[i]} '
-            '--bootstrap-wait-ms 0 --election-timeout-ms 2000').split(), *options]
+        self.outer, self.advertised = ({i: f'127.0.0.1:{free_port()}' for i in IDS}
+                                       for _ in range(2))
+        for i, node in self.nodes.items():
+            node.options += ['--advertise-client', self.advertised[i]]
 
     def start(self, external):
-        for i in IDS:
-            self.nodes[i] = subprocess.Popen(
-                self.command(i, '--listen-external', self.outer[i],
-                             '--advertise-external', listed(external)),
-                stderr=subprocess.DEVNULL)
-            self.addCleanup(self.nodes[i].wait)
-            self.addCleanup(self.nodes[i].kill)
-        done = ctl(self.outer.values(), 'wait-healthy --nodes 3')
-        self.assertEqual(done.returncode, 0, done.stderr)
-        done = ctl(self.outer.values(), 'leader -o json')
-        return json.loads(done.stdout)[0]['node_id']
+        for i, node in self.nodes.items():
+            node.start('--listen-external', self.outer[i], '--advertise-external', listed(external))
+        self.ctl('wait-healthy --nodes 3', at=self.outer.values())
+        return json.loads(self.ctl('leader -o json', at=self.outer.values()))[0]['node_id']
 
     def roles(self, endpoints):
         """The rows of status; 'up' stands for any role of a node that answers."""
-        rows = json.loads(ctl(endpoints, 'status -o json').stdout)
+        rows = json.loads(self.ctl.run('status -o json', at=endpoints, code=None).stdout)
         return sorted((row['node_id'] or 0, 'up' if row['raft_term'] else row['raft_role'])
                       for row in rows)
 
@@ -90,8 +64,7 @@ class Case(unittest.TestCase):
                          [(1, 'up'), (2, 'unreachable'), (3, 'unreachable')])
         for i, rows in (3, [(1, 'up'), (2, 'up'), (3, 'down')]), \
                        (2, [(0, 'down'), (0, 'down'), (1, 'up')]):
-            self.nodes[i].terminate()
-            self.nodes[i].wait()
+            self.nodes[i].stop()
             self.assertEqual(self.roles(self.inner.values()), rows)
         self.assertEqual(self.roles([self.inner[1], self.inner[2]]),
                          [(1, 'up'), (2, 'down'), (3, 'down')])
@@ -103,7 +76,7 @@ class Case(unittest.TestCase):
                 ([advertise, '1=h:1'], 'need both'),
                 ([listen, self.outer[1], advertise, 'h:1'], advertise + ':'),
                 ([listen, self.inner[1], advertise, '1=h:1'], 'another port')):
-            done = subprocess.run(self.command(1, *options), capture_output=True,
+            done = subprocess.run(self.nodes[1].command(*options), capture_output=True,
                                   text=True, timeout=WAIT_S)
             self.assertEqual(done.returncode, 2, done.stderr)
             self.assertIn(text, done.stderr)

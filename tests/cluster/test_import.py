@@ -4,12 +4,8 @@ Arguments: concordctl concordkv."""
 import csv
 import gzip
 import json
-import os
-import random
 import re
 import struct
-import subprocess
-import sys
 import tempfile
 import time
 import unittest
@@ -17,7 +13,9 @@ from pathlib import Path
 
 import redis
 
-CTL, PROGRAM = (os.path.abspath(sys.argv.pop(1)) for _ in range(2))
+from testbed import Ctl, take_programs
+
+CTL, PROGRAM = take_programs()
 GOLDEN = Path(__file__).resolve().parents[1] / 'golden'
 BOTH = {b'a': b'1', b'b': b'2'}
 NINE_MIB = b'v' * (9 << 20)
@@ -49,20 +47,10 @@ def rdb(*parts, magic=b'REDIS0011'):
 class Import(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        folder = tempfile.TemporaryDirectory()
-        cls.addClassCleanup(folder.cleanup)
-        cls.dir = Path(folder.name)
-        for port in random.sample(range(20000, 32000, 2), 10):
-            cls.port = port
-            local = ['--dir', cls.dir / f'local{port}']
-            up = subprocess.run(
-                [CTL, 'local', 'up', '--nodes', '1', '--binary', PROGRAM, '--port',
-                 str(port), '--peer-port', str(port + 1), *local], capture_output=True)
-            cls.addClassCleanup(subprocess.run, [CTL, 'local', 'down', *local],
-                                capture_output=True)
-            if up.returncode == 0:
-                return
-        raise RuntimeError(up.stderr)
+        cls.dir = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        cls.port = cls.enterClassContext(
+            Ctl(CTL).local_cluster(PROGRAM, n=1, words=['--dir', cls.dir / 'local']))
+        cls.ctl = Ctl(CTL, at=[f'127.0.0.1:{cls.port}'], cwd=cls.dir, text=False)
 
     def setUp(self):
         self.node = self.client(0)
@@ -78,15 +66,14 @@ class Import(unittest.TestCase):
         keys = list(client.scan_iter(count=1000))
         return dict(zip(keys, client.mget(keys))) if keys else {}
 
-    def ctl(self, *words, data=b''):
+    def outcome(self, *words, data=b''):
         """The exit code and stderr."""
-        done = subprocess.run([CTL, '-e', f'127.0.0.1:{self.port}', *words], input=data,
-                              capture_output=True, cwd=self.dir, timeout=120)
+        done = self.ctl.run(*words, data=data, code=None)
         return done.returncode, done.stderr.decode()
 
     def load(self, data, *options, name='input'):
         (self.dir / name).write_bytes(data)
-        return self.ctl('import', name, *options)
+        return self.outcome('import', name, *options)
 
     def check(self, data, wanted, *options, name='input', note=''):
         """The same keys from a file, a pipe, and both with gzip."""
@@ -94,7 +81,7 @@ class Import(unittest.TestCase):
         for content in (data, packed):
             for piped in (False, True):
                 self.node.flushall()
-                code, text = (self.ctl('import', *options, data=content) if piped
+                code, text = (self.outcome('import', *options, data=content) if piped
                               else self.load(content, *options, name=name))
                 self.assertEqual((code, self.keys()), (0, wanted), text)
                 self.assertIn(note, text)
@@ -102,7 +89,7 @@ class Import(unittest.TestCase):
     def check_refused(self, data, cause, *options, name='input', piped=True):
         results = [self.load(data, *options, name=name)]
         if piped:
-            results.append(self.ctl('import', *options, data=data))
+            results.append(self.outcome('import', *options, data=data))
         for code, text in results:
             self.assertEqual((code, self.keys()), (2, {}), text)
             self.assertRegex(text, cause)
@@ -170,10 +157,10 @@ class Import(unittest.TestCase):
 
     def test_invalid_pipe_says_where_to_resume(self):
         data = b'a\t1\nk\t' + NINE_MIB + b'\nb\t2\n'
-        code, text = self.ctl('import', data=data)
+        code, text = self.outcome('import', data=data)
         self.assertEqual((code, self.keys()), (2, {b'a': b'1'}))
         self.assertRegex(text, 'line 2, .*8 MiB.*--from-line 2\n')
-        self.assertEqual(self.ctl('import', '--from-line', '3', data=data)[0], 0)
+        self.ctl('import', '--from-line', '3', data=data)
         self.assertEqual(self.keys(), BOTH)
 
     def test_files_of_redis_are_known_by_their_content(self):
@@ -214,7 +201,7 @@ class Import(unittest.TestCase):
         (self.dir / 'aof/my app.1.aof').write_bytes(commands('SET b 2'))
         (self.dir / 'aof/my app.manifest').write_text(
             'file "my app.1.rdb" seq 1 type b\nfile "my app.1.aof" seq 1 type i\n')
-        self.assertEqual((self.ctl('import', 'aof'), self.keys()), ((0, ''), BOTH))
+        self.assertEqual((self.outcome('import', 'aof'), self.keys()), ((0, ''), BOTH))
 
     def test_damaged_file_of_redis_writes_nothing(self):
         data = (GOLDEN / 'rdb-v10-types').read_bytes()
@@ -264,9 +251,9 @@ class Import(unittest.TestCase):
         self.node.mset(wanted)
         for name in ('o.csv', 'o.json', 'o.JSONL', 'o.tsv', 'o.resp', 'o.aof'):
             self.node.pexpireat('plain', 4102444800000)
-            self.assertEqual(self.ctl('export', name)[0], 0)
+            self.ctl('export', name)
             self.node.flushall()
-            self.assertEqual((self.ctl('import', name)[0], self.keys()), (0, wanted))
+            self.assertEqual((self.outcome('import', name)[0], self.keys()), (0, wanted))
             self.assertEqual(self.node.ttl('plain') > 0, name != 'o.tsv')
         self.assertEqual(len(json.loads((self.dir / 'o.json').read_bytes())), len(wanted))
         with open(self.dir / 'o.csv', newline='', encoding='utf-8') as file:
@@ -278,25 +265,24 @@ class Import(unittest.TestCase):
     def test_export_of_another_database_imports_back(self):
         self.client(3).mset(BOTH)
         for name in ('3.aof', '3.resp', '3.csv'):
-            self.assertEqual(self.ctl('export', '--db', '3', name)[0], 0)
+            self.ctl('export', '--db', '3', name)
             self.node.flushall()
-            self.assertEqual(self.ctl('import', '--db', '3', name)[0], 0)
+            self.ctl('import', '--db', '3', name)
             self.assertEqual((self.keys(), self.keys(3)), ({}, BOTH))
 
     def test_export_to_dev_stdout_has_only_records(self):
         self.node.set('a', 1)
-        out = subprocess.check_output([CTL, '-e', f'127.0.0.1:{self.port}', 'export',
-                                       '/dev/stdout'], stderr=subprocess.DEVNULL)
+        out = self.ctl('export /dev/stdout')
         self.assertEqual(json.loads(out), {'key': 'a', 'value': '1'})
 
     def test_export_to_a_foreign_format_is_refused(self):
         for name in ('o.rdb', 'o.xlsx', 'o.csv.gz'):
-            self.assertEqual(self.ctl('export', name)[0], 2)
+            self.ctl('export', name, code=2)
             self.assertFalse((self.dir / name).exists())
 
     def test_file_names_are_escaped(self):
         for verb in ('import', 'export'):
-            self.assertIn('x\\x1b[31m', self.ctl(verb, 'x\x1b[31m/y')[1])
+            self.assertIn('x\\x1b[31m', self.outcome(verb, 'x\x1b[31m/y')[1])
 
 
 unittest.main()

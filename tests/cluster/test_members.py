@@ -13,9 +13,10 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / 'lives'))
 
 import directed  # noqa: E402
 from checks import History  # noqa: E402
-from cluster import member_list, peer_list  # noqa: E402
-from machines import LONG_WAIT_MS, Connection, expect  # noqa: E402
+from cluster import peer_list  # noqa: E402
+from machines import LONG_WAIT_MS  # noqa: E402
 from steps import copy_disk, damage_entry, move_disk  # noqa: E402
+from testbed import Connection, expect, member_list  # noqa: E402
 
 HOLD_MS = 500  # for requests that arrive while a cluster forms
 ELECTIONS_S = 1  # enough for a node to elect itself, if it would

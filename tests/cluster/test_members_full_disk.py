@@ -12,7 +12,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / 'lives'))
 
 import directed  # noqa: E402
-from machines import expect  # noqa: E402
+from testbed import expect  # noqa: E402
 
 
 def on_small_disk(directory):

@@ -4,14 +4,13 @@ what it draws. Arguments: concordctl concordkv."""
 import base64
 import hashlib
 import re
-import signal
-import sys
 import unittest
 import urllib.error
 
-from page_cluster import NODES, Cluster, wait
+from page_cluster import NODES, Cluster
+from testbed import take_programs, until
 
-_, PROGRAM = (sys.argv.pop(1) for _ in range(2))
+_, PROGRAM = take_programs()
 NAME = '</script>"\\é'
 
 
@@ -29,7 +28,7 @@ class Page(unittest.TestCase):
 
     def test_policy_allows_only_the_page_and_the_members(self):
         # A node that has just started learns the addresses from the next summaries.
-        wait(lambda: self.cluster.get(1, '/')[0]['Content-Security-Policy'].count('http://') == 2)
+        until(lambda: self.cluster.get(1, '/')[0]['Content-Security-Policy'].count('http://') == 2)
         headers, page = self.cluster.get(1, '/')
         policy = dict(rule.split(' ', 1) for rule in headers['Content-Security-Policy'].split('; '))
         self.assertEqual(headers.get_content_type(), 'text/html')
@@ -39,7 +38,7 @@ class Page(unittest.TestCase):
             digest = base64.b64encode(hashlib.sha256(text.encode()).digest()).decode()
             self.assertEqual(policy[f'{tag}-src'], f"'sha256-{digest}'")
         self.assertCountEqual(policy['connect-src'].split(), [
-            "'self'", *(f'http://{self.cluster.address(n, "http")}' for n in (2, 3))])
+            "'self'", *(f'http://{self.cluster.node(n).http}' for n in (2, 3))])
 
     def test_other_origins_need_the_path_of_the_cluster(self):
         share, = {self.cluster.status(node)['share'] for node in NODES}
@@ -58,36 +57,36 @@ class Page(unittest.TestCase):
             return member['verified_index'] >= int(info['raft_applied_index']) and (
                 member['role'], member['keys'], member['base_bytes'] + member['delta_bytes']
             ) == ('leader', int(info['keys']), int(self.info(self.leader)['snapshot_bytes']))
-        wait(is_reported)
+        until(is_reported)
         self.assertEqual(self.cluster.status(self.follower)['cluster'], NAME)
         for path in '/', '/status.json':
             for text in 'hidden"', 'hidden-', '/hidden', info['cluster_id'], NAME:
                 self.assertNotIn(text, self.cluster.get(self.follower, path)[1])
 
     def test_history_has_the_requests_of_other_members(self):
-        wait(lambda: self.cluster.call(self.leader, *['SET a 1'] * 20) and
-             any(self.cluster.status(self.follower)['history']['write_us_p99'][-1:]))
+        until(lambda: self.cluster.call(self.leader, *['SET a 1'] * 20) and
+              any(self.cluster.status(self.follower)['history']['write_us_p99'][-1:]))
 
     def test_frozen_follower_is_silent_and_lags(self):
-        self.cluster.nodes[self.other].send_signal(signal.SIGSTOP)
+        self.cluster.node(self.other).freeze()
         self.cluster.call(self.leader, *['SET a 1'] * 50)
-        wait(lambda: self.cluster.member(self.other, self.follower)['state'] != 'ready')
-        wait(lambda: self.cluster.member(self.other, self.follower)['lag'] >= 50)
+        until(lambda: self.cluster.member(self.other, self.follower)['state'] != 'ready')
+        until(lambda: self.cluster.member(self.other, self.follower)['lag'] >= 50)
 
     def test_killed_leader_is_a_change_and_gets_another_run_id(self):
         run_id = self.info(self.leader)['run_id']
         self.assertRegex(run_id, '^[0-9a-f]{40}$')
         self.assertEqual(self.info(self.leader)['run_id'], run_id)
-        self.cluster.kill(self.leader)
-        wait(lambda: self.cluster.status(self.other)['changes'][-1]['leader'] != str(self.leader))
+        self.cluster.node(self.leader).kill()
+        until(lambda: self.cluster.status(self.other)['changes'][-1]['leader'] != str(self.leader))
         self.assertEqual(self.cluster.member(self.leader, self.other)['state'], 'unreachable')
-        self.cluster.start(self.leader, '--advertise-http', 'localhost:1')
-        wait(lambda: self.cluster.member(self.leader, self.other)['page'] == 'localhost:1')
+        self.cluster.node(self.leader).start('--advertise-http', 'localhost:1')
+        until(lambda: self.cluster.member(self.leader, self.other)['page'] == 'localhost:1')
         self.assertNotEqual(self.info(self.leader)['run_id'], run_id)
-        self.cluster.kill(self.leader)
-        self.cluster.start(self.leader, '--advertise-http', 'localhost:0')
-        wait(lambda: 'page' not in self.cluster.member(self.leader, self.other))
-        self.cluster.kill(self.leader)
+        self.cluster.node(self.leader).kill()
+        self.cluster.node(self.leader).start('--advertise-http', 'localhost:0')
+        until(lambda: 'page' not in self.cluster.member(self.leader, self.other))
+        self.cluster.node(self.leader).kill()
 
     def test_info_counts_each_error_reply(self):
         self.cluster.call(self.follower, 'CONFIG RESETSTAT')
@@ -102,8 +101,8 @@ class Page(unittest.TestCase):
             self.assertNotIn('mem_fragmentation_ratio', info)
             return
         self.cluster.call(self.leader, 'SETRANGE large 8000000 x')
-        wait(lambda: int(self.info(self.leader)['allocator_allocated']) >
-             int(info['allocator_allocated']) + 3000000)
+        until(lambda: int(self.info(self.leader)['allocator_allocated']) >
+              int(info['allocator_allocated']) + 3000000)
         ratio = int(info['used_memory_rss']) / int(info['allocator_allocated'])
         self.assertAlmostEqual(float(info['mem_fragmentation_ratio']), ratio, delta=0.006)
         self.cluster.call(self.leader, 'DEL large')

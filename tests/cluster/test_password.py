@@ -1,18 +1,15 @@
 #!/usr/bin/python3
 """The password of a node: its files, URLs and changes. Arguments: concordctl concordkv."""
-import os
 import socket
 import subprocess
-import sys
 import tempfile
-import time
 import unittest
 from pathlib import Path
 
-from ports import free_port
+from testbed import WAIT_S, Ctl, Node, take_programs, until
 
-CTL, PROGRAM = (os.path.abspath(sys.argv.pop(1)) for _ in range(2))
-WAIT_S = 30
+CTL, PROGRAM = take_programs()
+ctl = Ctl(CTL)
 
 
 class Password(unittest.TestCase):
@@ -22,23 +19,15 @@ class Password(unittest.TestCase):
         self.seen = 0
 
     def start(self, path, stdin=None):
-        self.port, peer = free_port(), free_port()
-        with open(self.dir / 'log', 'w') as log:
-            node = subprocess.Popen([PROGRAM, *(
-                f'--data-dir {self.dir}/data --id 1 --segment-bytes 1m '
-                f'--initial-cluster 1=127.0.0.1:{peer} --listen-peer 127.0.0.1:{peer} '
-                f'--listen-client 127.0.0.1:{self.port} --password-file {path}').split()],
-                stdin=stdin, stderr=log)
-        self.addCleanup(node.wait)
-        self.addCleanup(node.kill)
+        self.node = self.enterContext(Node(PROGRAM, self.dir))
+        self.port = self.node.port
+        self.node.start('--initial-cluster', f'1={self.node.peer}', '--password-file', path,
+                        stdin=stdin)
         self.wait('node_started')
 
     def wait(self, event):
-        end = time.monotonic() + WAIT_S
-        while (at := (log := (self.dir / 'log').read_text()).find(event, self.seen)) < 0:
-            self.assertLess(time.monotonic(), end, f'no {event} in:\n{log}')
-            time.sleep(0.02)
-        self.seen = at + len(event)
+        until(lambda: event in self.node.logged()[self.seen:], f'{event} is logged')
+        self.seen = self.node.logged().index(event, self.seen) + len(event)
 
     def write(self, text):
         (self.dir / 'new').write_text(text)
@@ -67,8 +56,7 @@ class Password(unittest.TestCase):
         self.assert_accepts('old')
         for text in 'old\nnew\n', 'new\r\nold\r\n', 'new':
             self.write(text)
-            ctl = [CTL, '-e', f'127.0.0.1:{self.port}', '--password-file', self.file]
-            subprocess.run([*ctl, 'put', 'a', '1'], check=True, timeout=WAIT_S)
+            ctl('put a 1 --password-file', self.file, at=[self.node])
             self.wait(f'password_reloaded passwords={len(text.split())}')
             self.assert_accepts(*text.split())
         self.assertEqual(early('SET a 2'), '+OK')
@@ -88,9 +76,8 @@ class Password(unittest.TestCase):
             self.start('/dev/stdin', source.stdout)
         self.assert_accepts('old', 'new')
 
-    def ctl(self, words, code=0, **variables):
-        done = subprocess.run([CTL, *words.split()], capture_output=True, text=True,
-                              timeout=WAIT_S, env={**os.environ, **variables})
+    def keeps_secret(self, line, code=0, **variables):
+        done = ctl.run(line, code=None, env=variables)
         self.assertEqual(done.returncode == 0, code == 0, done.stderr)
         self.assertNotIn('sesame', done.stdout + done.stderr)
         return done.stdout
@@ -99,32 +86,32 @@ class Password(unittest.TestCase):
         self.file.write_bytes('\ufeffsesame\r\n\r\n'.encode())
         self.start(self.file)
         ping = f'-e 127.0.0.1:{self.port} exec ping'
-        self.ctl(f'--password-file {self.file} {ping}')
-        self.ctl(ping, CONCORDKV_PASSWORD='sesame\n')
+        self.keeps_secret(f'--password-file {self.file} {ping}')
+        self.keeps_secret(ping, CONCORDKV_PASSWORD='sesame\n')
         # Release 0.2 includes the mark: as a client, and in the password of a user.
         self.assertEqual(self.connect()('AUTH \ufeffsesame')[:3], '+OK')
-        self.ctl(f'-e 127.0.0.1:{self.port} exec acl setuser old on >\ufeffsesame +@all ~*',
-                 CONCORDKV_PASSWORD='sesame')
-        self.ctl(f'--user old --password-file {self.file} {ping}')
+        self.keeps_secret(f'-e {self.node.address} exec acl setuser old on >\ufeffsesame +@all ~*',
+                          CONCORDKV_PASSWORD='sesame')
+        self.keeps_secret(f'--user old --password-file {self.file} {ping}')
 
     def test_url_logs_in_and_is_not_printed(self):
         self.write('sesame,@\n')
         self.start(self.file)
         url = f'redis://default:sesame%2C@@127.0.0.1:{self.port}'
         for ttl, seconds in ('1h', 3600), ('604800', 604800), ('7D', 604800):
-            self.ctl(f'-e {url}/2 put k v --ttl {ttl}', CONCORDKV_PASSWORD='other')
-            left = int(self.ctl(f'-e {url} --db 2 exec ttl k').split()[-1])
+            self.keeps_secret(f'-e {url}/2 put k v --ttl {ttl}', CONCORDKV_PASSWORD='other')
+            left = int(self.keeps_secret(f'-e {url} --db 2 exec ttl k').split()[-1])
             self.assertTrue(seconds - 2 * WAIT_S <= left <= seconds, left)
-        self.ctl(f'-e {url}/2 --db 0 get k', 1)
+        self.keeps_secret(f'-e {url}/2 --db 0 get k', 1)
         for words in 'status', 'status -o json', 'stats --interval 1ms', '--help':
-            self.ctl(words, CONCORDKV_ENDPOINTS=url)
+            self.keeps_secret(words, CONCORDKV_ENDPOINTS=url)
         for words in (f'-e {url.replace("%2C", "")} get k', f'-e {url}/x get k', f'{url} get k',
                       f'status {url}', f'-u {url} get k', f'-e {url} import {url}'):
-            self.ctl(words, 1)
+            self.keeps_secret(words, 1)
         for words in '--password sesame', f'--join {url}':
-            self.ctl(f'local up --dir {self.dir}/local -- {words}', 1)
+            self.keeps_secret(f'local up --dir {self.dir}/local -- {words}', 1)
             self.assertFalse((self.dir / 'local').exists())
-        self.assertNotIn('sesame', (self.dir / 'log').read_text())
+        self.assertNotIn('sesame', self.node.logged())
 
 
 if __name__ == '__main__':

@@ -1,23 +1,22 @@
 #!/usr/bin/python3
 """The five types of collections in DUMP, RESTORE and the verbs of concordctl,
 on one node beside a real Redis. Arguments: concordctl concordkv."""
+import contextlib
 import itertools
 import json
-import os
-import random
 import shutil
 import socket
 import subprocess
-import sys
 import tempfile
 import threading
-import time
 import unittest
 from pathlib import Path
 
 import redis
 
-CTL, PROGRAM = (os.path.abspath(sys.argv.pop(1)) for _ in range(2))
+from testbed import Ctl, Node, free_port, take_programs, until
+
+CTL, PROGRAM = take_programs()
 LATER = 4102444800000
 BIG = [b'%d' % i + b'x' * 200 for i in range(5000)]  # four pieces of an import
 ODD = [b'', b'\xff\0\r\n', b'-5', b'300', b'-70000', b'%d' % 2**40, b'007', b'y' * 70,
@@ -125,45 +124,38 @@ class Cutter:
 
 class Types(unittest.TestCase):
     @classmethod
-    def start(cls, command, *options):
-        """Start a server on two free ports; returns the first."""
-        for port in random.sample(range(20000, 32000, 2), 10):
-            words = [str(word).format(port, port + 1) for word in (command, *options)]
-            server = subprocess.Popen(words, stdout=subprocess.DEVNULL,
-                                      stderr=subprocess.DEVNULL, cwd=cls.dir)
-            cls.addClassCleanup(server.wait)
-            cls.addClassCleanup(server.kill)
-            deadline = time.monotonic() + 60
-            while server.poll() is None and time.monotonic() < deadline:
-                try:
-                    if b'process_id:%d\r' % server.pid in connect(port)('INFO'):
-                        connect(port)('DBSIZE')
-                        return port
-                except redis.RedisError:
-                    pass
-                time.sleep(0.05)
-        raise RuntimeError(f'{command} does not start')
+    def serving(cls, port):
+        def answers():
+            with contextlib.suppress(redis.RedisError):
+                return connect(port)('DBSIZE') is not None
+        until(answers, f'the server of port {port} answers')
+        return port
 
     @classmethod
-    def start_node(cls, *options):
-        return cls.start(PROGRAM, '--listen-client', '127.0.0.1:{0}', '--listen-peer',
-                         '127.0.0.1:{1}', '--segment-bytes', '4m', *options)
+    def start_node(cls, folder):
+        node = cls.enterClassContext(Node(PROGRAM, cls.dir, label=folder))
+        return cls.serving(node.start('--segment-bytes', '4m').port)
 
     @classmethod
     def start_redis(cls, *options):
-        return cls.start('./redis-server', '--bind', '127.0.0.1', '--port', '{0}', '--save', '',
-                         '--appendonly', 'yes', '--appendfsync', 'no', *options)
+        port = free_port()
+        server = cls.enterClassContext(subprocess.Popen(
+            ['./redis-server', '--bind', '127.0.0.1', '--port', str(port), '--save', '',
+             '--appendonly', 'yes', '--appendfsync', 'no', *options],
+            stdout=subprocess.DEVNULL, cwd=cls.dir))
+        cls.addClassCleanup(server.kill)
+        return cls.serving(port)
 
     @classmethod
     def setUpClass(cls):
-        folder = tempfile.TemporaryDirectory()
-        cls.addClassCleanup(folder.cleanup)
-        cls.dir = Path(folder.name)
-        cls.port = cls.start_node('--data-dir', 'node{0}', '--id', 1,
-                                  '--initial-cluster', '1=127.0.0.1:{1}')
+        cls.dir = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        cls.port = cls.start_node('node')
+        cls.ctl = Ctl(CTL, cwd=cls.dir, text=False,
+                      env={'CONCORDKV_ENDPOINTS': f'127.0.0.1:{cls.port}'})
         # The same program, from a package that starts no service.
         (cls.dir / 'redis-server').symlink_to(shutil.which('redis-check-rdb'))
         cls.redis_port = cls.start_redis()
+        cls.at_redis = [f'127.0.0.1:{cls.redis_port}']
         cls.node, cls.redis = connect(cls.port), connect(cls.redis_port)
         fill(cls.redis)
         cls.redis('SAVE')
@@ -171,14 +163,6 @@ class Types(unittest.TestCase):
 
     def setUp(self):
         self.node('FLUSHALL')
-
-    def ctl(self, *words, data=b'', code=0, port=None):
-        """stdout; stderr if the verb is to fail."""
-        done = subprocess.run([CTL, *map(str, words)], input=data, capture_output=True,
-                              cwd=self.dir, timeout=120, env=dict(
-                                  os.environ, CONCORDKV_ENDPOINTS=f'127.0.0.1:{port or self.port}'))
-        self.assertEqual(done.returncode, code, done.stderr)
-        return done.stderr.decode() if code else done.stdout
 
     def assert_equal(self, found, wanted):
         self.assertEqual(found.keys(), wanted.keys())
@@ -227,7 +211,7 @@ class Types(unittest.TestCase):
 
     def test_export_in_pages_imports_back_from_a_pipe(self):
         for form in ('jsonl', 'resp'):
-            self.ctl('import', data=self.ctl('export', '--format', form, port=self.redis_port))
+            self.ctl('import', data=self.ctl('export', '--format', form, at=self.at_redis))
             self.assert_equal(contents(self.node, False), contents(self.redis, False))
 
     def test_collection_too_large_for_dump_is_exported(self):
@@ -250,16 +234,16 @@ class Types(unittest.TestCase):
         self.assertNotIn('changed', text)
 
     def test_lost_replies_double_nothing(self):
-        data = self.ctl('export', '--match', 'list:[bs]*', port=self.redis_port)
+        data = self.ctl('export', '--match', 'list:[bs]*', at=self.at_redis)
         wanted = {key: self.wanted[key] for key in (b'list:big', b'list:small')}
         for cut, mode in itertools.product(range(1, 7), ('--no-once=no', '--no-once')):
             proxy = Cutter(self.port, {cut, cut + 3})
-            self.ctl('import', '--direct', mode, data=data, port=proxy.port)
+            self.ctl('import', '--direct', mode, data=data, at=[f'127.0.0.1:{proxy.port}'])
             self.assertGreater(proxy.count, cut)
             self.assert_equal(contents(self.node), wanted)
 
     def test_incomplete_collection_is_resumed_at_its_start(self):
-        lines = self.ctl('export', '--match', 'list:big', port=self.redis_port).splitlines(True)
+        lines = self.ctl('export', '--match', 'list:big', at=self.at_redis).splitlines(True)
         lines.insert(0, b'{"key":"a","value":"1"}\n')
         self.assertIn('--from-line 2', self.ctl('import', data=b''.join(lines[:-1]), code=2))
         self.assertEqual(self.node('KEYS', '*'), [b'a'])
@@ -335,12 +319,12 @@ class Types(unittest.TestCase):
         for index, wanted in states:
             self.ctl('restore', 'backup', '--at', index, '--data-dir', f'at{index}',
                      '--cluster-name', 'new', '--initial-cluster', '1=127.0.0.1:1')
-            port = self.start_node('--data-dir', f'at{index}')
+            port = self.start_node(f'at{index}')
             self.assert_equal(contents(connect(port)), wanted)
         text = self.ctl('inspect', 'snapshot', f'at{states[0][0]}', '--entries').decode()
         self.assertRegex(text, r'"hash:big"  hash of 5000  id \d+ ')
         self.assertRegex(text, r'key +id \d+  place "')
-        self.assertIn(b'v2 XREADGROUP', self.ctl('inspect', 'log', f'node{self.port}', '--entries'))
+        self.assertIn(b'v2 XREADGROUP', self.ctl('inspect', 'log', 'node', '--entries'))
 
 
 if __name__ == '__main__':

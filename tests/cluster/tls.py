@@ -8,21 +8,21 @@ import shutil
 import socket
 import ssl
 import subprocess
-import sys
 import tempfile
 import time
 import unittest
 from pathlib import Path
 
-from ports import free_port
+from testbed import Ctl, Node, free_port, take_programs, until
 
-CTL, PROGRAM = (os.path.abspath(sys.argv.pop(1)) for _ in range(2))
+CTL, PROGRAM = take_programs()
 CERTIFICATES = Path(__file__).resolve().parents[2] / 'scripts/certificates'
 WAIT_S = 30
 TLS = '--tls-cert-file good/node.crt --tls-key-file good/node.key'
 MUTUAL = TLS + ' --tls-client-ca-file good/ca.crt --password-file good/password'
 SECRET = '--cluster-secret-file good/cluster-secret'
 PART_OF_HELLO = b'\x16\x03\x01\x02\x00\x01'
+ctl = Ctl(CTL, '--timeout', WAIT_S, stderr=subprocess.STDOUT)
 
 
 def run(*words, **more):
@@ -73,13 +73,6 @@ def setUpModule():
     expire('good/client-old')
 
 
-def until(condition):
-    end = time.monotonic() + WAIT_S
-    while not condition():
-        assert time.monotonic() < end, 'timed out'
-        time.sleep(0.01)
-
-
 def tcp(port, first=b''):
     s = socket.create_connection(('127.0.0.1', port), WAIT_S)
     s.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -115,50 +108,27 @@ def replace(path, *sources):
     os.replace('new', path)
 
 
-class Node:
-    def __init__(self, options, number, peers):
-        self.dir = Path(tempfile.mkdtemp(dir='.'))
-        self.port, self.peer = free_port(), peers[number - 1]
-        members = ','.join(f'{i + 1}=127.0.0.1:{p}' for i, p in enumerate(peers))
-        with open(self.dir / 'log', 'w') as log:
-            self.process = subprocess.Popen([PROGRAM, *(
-                f'--data-dir {self.dir}/data --id {number} --segment-bytes 1m '
-                f'--initial-cluster {members} --request-timeout-ms 30000 '
-                f'--listen-client 127.0.0.1:{self.port} '
-                f'--listen-peer 127.0.0.1:{self.peer} --drain-timeout-ms 0 '
-                + options).split()], stderr=log)
-        until(lambda: 'node_started' in self.log() or self.process.poll())
+def n_files(node):
+    return len(os.listdir(f'/proc/{node.process.pid}/fd'))
 
-    def log(self):
-        return (self.dir / 'log').read_text()
 
-    def wait(self, text, count=1):
-        try:
-            until(lambda: self.log().count(text) >= count)
-        except AssertionError:
-            raise AssertionError(f'no {text} in:\n{self.log()}') from None
-
-    def stop(self):
-        if self.process.returncode is None:
-            self.process.terminate()
-            assert self.process.wait(WAIT_S) == 0, self.log()
-
-    def n_files(self):
-        return len(os.listdir(f'/proc/{self.process.pid}/fd'))
+def stop(node):
+    if node.process.returncode is None:
+        node.stop(limit_s=WAIT_S)
 
 
 class Case(unittest.TestCase):
     def node(self, options, number=1, peers=None):
-        node = Node(options, number, peers or [free_port()])
-        self.addCleanup(node.process.kill)
-        self.addCleanup(node.stop)
+        node = self.enterContext(Node(PROGRAM, tempfile.mkdtemp(dir='.'), number))
+        peers = peers or [node.peer_port]
+        node.start('--initial-cluster',
+                   ','.join(f'{i + 1}=127.0.0.1:{p}' for i, p in enumerate(peers)),
+                   '--listen-peer', f'127.0.0.1:{peers[number - 1]}', '--request-timeout-ms', 30000,
+                   '--drain-timeout-ms', 0, *options.split())
+        node.peer_port = peers[number - 1]
+        self.addCleanup(stop, node)
+        until(lambda: 'node_started' in node.logged() or node.process.poll(), f'{node} starts')
         return node
-
-    def ctl(self, node, words, code=0, text='', **variables):
-        done = run(CTL, '-e', f'127.0.0.1:{node.port}', '--timeout', str(WAIT_S),
-                   *words.split(), env=dict(os.environ, **variables))
-        self.assertEqual(done.returncode, code, f'{words}: {done.stderr}')
-        self.assertIn(text, done.stdout + done.stderr)
 
 
 class Start(Case):
@@ -181,13 +151,13 @@ class Start(Case):
                 (f'{TLS} {SECRET} --listen-client 127.0.0.1:'
                  f'{taken.getsockname()[1]}', 'in use')):
             node = self.node(options)
-            self.assertIn(text, node.log())
+            self.assertIn(text, node.logged())
             self.assertTrue(node.process.returncode)
-            self.assertFalse((node.dir / 'data').exists())
+            self.assertFalse(node.dir.exists())
 
     def test_open_peer_port_with_secret_succeeds(self):
         node = self.node(f'{SECRET} --listen-peer 0.0.0.0:{free_port()}')
-        self.assertIn('node_started', node.log())
+        self.assertIn('node_started', node.logged())
 
 
 class Clients(Case):
@@ -200,7 +170,7 @@ class Clients(Case):
     def test_client_without_current_tls_is_rejected(self):
         node = self.node(TLS)
         self.assertIn('-DENIED', ask(tcp(node.port), 'PING'))
-        self.ctl(node, 'get k', 3, 'requires TLS')
+        self.assertIn('requires TLS', ctl('get k', at=[node], code=3))
         with self.assertRaisesRegex(ssl.SSLError, 'ALERT_PROTOCOL_VERSION'):
             tls(node.port, version=ssl.TLSVersion.TLSv1_1)
         for version in ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3:
@@ -211,15 +181,16 @@ class Clients(Case):
 
     def test_wrong_client_certificate_is_rejected(self):
         node = self.node(MUTUAL)
-        self.ctl(node, '--cacert good/ca.crt get k', 3, 'certificate required')
+        self.assertIn('certificate required', ctl('--cacert good/ca.crt get k', at=[node], code=3))
         for name, code, text in (('other/client-app', 3, 'unknown ca'),
                                  ('good/client-old', 3, 'certificate expired'),
                                  ('good/node', 3, 'unsupported certificate'),
                                  ('good/client-app', 0, 'OK')):
-            self.ctl(node, f'--cacert good/ca.crt --cert {name}.crt '
-                     f'--key {name}.key --password-file good/password put k v',
-                     code, text)
-        node.wait('tls_refused port=client', 4)
+            self.assertIn(text, ctl(
+                f'--cacert good/ca.crt --cert {name}.crt --key {name}.key '
+                '--password-file good/password put k v',
+                at=[node], code=code))
+        node.until_logged('tls_refused port=client', 4)
         client = log_in(tls(node.port, cert='good/client-app'))
         client.sendall(b'INFO stats\r\n')
         self.assertRegex(client.recv(65536), rb'(?s)tls_refused_clients:[1-9].*'
@@ -230,9 +201,9 @@ class Clients(Case):
     def test_refusals_and_expiry_are_in_metrics(self):
         port = free_port()
         node = self.node(f'{TLS} {SECRET} --listen-http 127.0.0.1:{port}')
-        for refusing in node.port, node.peer, node.peer:
+        for refusing in node.port, node.peer_port, node.peer_port:
             tcp(refusing, b'PING\r\n').recv(1)
-        node.wait('tls_refused', 3)
+        node.until_logged('tls_refused', 3)
         expiry = ssl.cert_time_to_seconds(tls(node.port).getpeercert()['notAfter'])
         page = tcp(port, b'GET /metrics HTTP/1.0\r\n\r\n').makefile().read()
         for line in ('refused_total{port="client"} 1', 'refused_total{port="peer"} 2',
@@ -241,14 +212,15 @@ class Clients(Case):
 
     def test_wrong_node_certificate_is_rejected(self):
         node = self.node(TLS)
-        self.ctl(node, '--cacert other/ca.crt status', 3, 'check --cacert')
-        self.ctl(node, '--tls status', 3, 'check --cacert')
-        self.ctl(node, f'--cacert good/ca.crt -e localhost:{node.port} put k v')
+        self.assertIn('check --cacert', ctl('--cacert other/ca.crt status', at=[node], code=3))
+        self.assertIn('check --cacert', ctl('--tls status', at=[node], code=3))
+        ctl(f'--cacert good/ca.crt -e localhost:{node.port} put k v', at=[node])
         address = f'127.0.0.2:{free_port()}'
         node = self.node(f'{TLS} --listen-client {address}')
-        self.ctl(node, f'--cacert good/ca.crt -e {address} get k', 3, 'mismatch')
+        self.assertIn('mismatch', ctl(
+            f'--cacert good/ca.crt -e {address} get k', at=[node], code=3))
         node = self.node(TLS.replace('node', 'client-old'))
-        self.ctl(node, '--cacert good/ca.crt get k', 3, 'renew')
+        self.assertIn('renew', ctl('--cacert good/ca.crt get k', at=[node], code=3))
 
     def test_only_valid_certificate_is_reloaded(self):
         nodes = {}
@@ -261,42 +233,43 @@ class Clients(Case):
                             if name == 'broken' else (name + '.crt', name + '.key')))
         for name, (node, earlier) in nodes.items():
             valid = name == 'other/node'
-            node.wait('tls_reloaded' if valid else 'tls_reload_failed')
+            node.until_logged('tls_reloaded' if valid else 'tls_reload_failed')
             for s in earlier, tls(node.port, 'other' if valid else 'good'):
                 self.assertEqual(ask(s, 'PING'), '+PONG')
 
     def test_expiry_of_an_intermediate_counts(self):
         replace('chain', *chain('soon', ca_days=3))
         node = self.node('--tls-cert-file chain --tls-key-file chain')
-        node.wait('tls_certificate_expiring')
+        node.until_logged('tls_certificate_expiring')
         client = tls(node.port)
         client.sendall(b'INFO stats\r\n')
         expiry = int(client.recv(65536).split(b'tls_certificate_expiry_time:')[1][:10])
         self.assertAlmostEqual((expiry - time.time()) / 86400, 3, delta=0.1)
         replace('chain', *chain('late', ca_days=-1))
-        node.wait('a CA certificate in chain has expired')
-        self.ctl(node, '--cacert good/ca.crt put k v')
+        node.until_logged('a CA certificate in chain has expired')
+        ctl('--cacert good/ca.crt put k v', at=[node])
 
     def test_expired_intermediate_does_not_block_a_renewal(self):
         replace('crossed', *chain('first', ca_days=-1, days=1))
         node = self.node('--tls-cert-file crossed --tls-key-file crossed')
         replace('crossed', *chain('second', ca_days=-1))
-        node.wait('tls_reloaded')
+        node.until_logged('tls_reloaded')
 
     def test_intermediate_is_trusted_without_its_root(self):
         replace('partial', *chain('one', ca_days=100))
         chain('another', ca_days=100)
         node = self.node('--tls-cert-file partial --tls-key-file partial')
-        self.ctl(node, '--cacert one-ca.crt put k v')
-        self.ctl(node, '--cacert another-ca.crt put k v', 3, 'check --cacert')
+        ctl('--cacert one-ca.crt put k v', at=[node])
+        self.assertIn('check --cacert', ctl('--cacert another-ca.crt put k v', at=[node], code=3))
 
     def test_certificate_with_only_a_dns_name_succeeds(self):
         replace('dns', *chain('company', ca_days=100, host='DNS:kv1.example'))
         node = self.node('--tls-cert-file dns --tls-key-file dns')
-        self.ctl(node, '--cacert company-ca.crt put k v', 3, '--tls-name')
-        self.ctl(node, '--cacert company-ca.crt --tls-name kv1.example put k v')
-        self.ctl(node, '--cacert good/ca.crt get k', CONCORDKV_TLS_NAME='kv1.example')
-        self.ctl(node, '--cacert good/ca.crt --tls-name kv2.example get k', 3, 'mismatch')
+        self.assertIn('--tls-name', ctl('--cacert company-ca.crt put k v', at=[node], code=3))
+        ctl('--cacert company-ca.crt --tls-name kv1.example put k v', at=[node])
+        ctl('--cacert good/ca.crt get k', at=[node], env={'CONCORDKV_TLS_NAME': 'kv1.example'})
+        self.assertIn('mismatch', ctl(
+            '--cacert good/ca.crt --tls-name kv2.example get k', at=[node], code=3))
 
     def test_health_check_of_the_image_succeeds_until_the_node_stops(self):
         replace('own', *chain('inner', ca_days=100, host='DNS:kv1.example'))
@@ -311,17 +284,17 @@ class Clients(Case):
                          {'CONCORDKV_LISTEN_HTTP': http})[0 if is_up else 2:]:
                 done = run(CERTIFICATES.with_name('image-health'), env=common | more)
                 self.assertEqual(done.returncode, 0 if is_up else 1, done.stderr)
-            node.stop()
+            stop(node)
 
     def test_unfinished_handshakes_are_bounded(self):
         node = self.node(TLS + ' --max-clients 1')
-        before = node.n_files()
+        before = n_files(node)
         flood = [tcp(node.port, PART_OF_HELLO) for _ in range(500)]
         client = tls(node.port)
         self.assertEqual(ask(client, 'SET k v'), '+OK')
-        self.assertLess(node.n_files(), before + 256 + 16)
+        self.assertLess(n_files(node), before + 256 + 16)
         self.assertEqual(flood[0].recv(1), b'')
-        self.assertLess(node.log().count('tls_refused'), 100)
+        self.assertLess(node.logged().count('tls_refused'), 100)
         self.assertIn(b'max number of clients', tls(node.port).recv(100))
 
     def test_stop_answers_and_ends_tls(self):
@@ -329,7 +302,7 @@ class Clients(Case):
         client = tls(node.port)
         self.assertEqual(ask(client, 'SET n 0'), '+OK')
         client.sendall(b'INCR n\r\n' * 1000)
-        node.stop()
+        stop(node)
         self.assertTrue(client.makefile('rb').read().endswith(b':1000\r\n'))
 
 
@@ -341,24 +314,25 @@ class Login(Case):
                      'wait-healthy', 'member list', 'config get sync',
                      'import one.tsv', 'export all.tsv', 'backup copy'):
             verb = '--cacert good/ca.crt ' + verb
-            self.ctl(node, verb, 3, 'set --password-file')
-            self.ctl(node, verb, 3, 'WRONGPASS', CONCORDKV_PASSWORD='wrong')
-            self.ctl(node, verb + ' --password-file good/password')
+            self.assertIn('set --password-file', ctl(verb, at=[node], code=3))
+            self.assertIn('WRONGPASS', ctl(
+                verb, at=[node], code=3, env={'CONCORDKV_PASSWORD': 'wrong'}))
+            ctl(verb + ' --password-file good/password', at=[node])
 
     def test_certificate_logs_in_as_its_user(self):
         node = self.node(MUTUAL)
         app = ('--cacert good/ca.crt --cert good/client-app.crt '
                '--key good/client-app.key ')
         admin = app + '--password-file good/password exec ACL SETUSER '
-        self.ctl(node, app + 'put app:1 v', 3, 'NOAUTH')
-        self.ctl(node, admin + 'app on ~app:* +@read +@write')
-        self.ctl(node, app + 'put app:1 v')
-        self.ctl(node, app + 'put other v', 3, 'NOPERM')
-        self.ctl(node, app + 'status', 3, 'NOPERM')
-        self.ctl(node, admin + 'second on >word ~other +set')
-        self.ctl(node, app + '--user second put other v', CONCORDKV_PASSWORD='word')
-        self.ctl(node, admin + 'app off')
-        self.ctl(node, app + 'get app:1', 3, 'NOAUTH')
+        self.assertIn('NOAUTH', ctl(app + 'put app:1 v', at=[node], code=3))
+        ctl(admin + 'app on ~app:* +@read +@write', at=[node])
+        ctl(app + 'put app:1 v', at=[node])
+        self.assertIn('NOPERM', ctl(app + 'put other v', at=[node], code=3))
+        self.assertIn('NOPERM', ctl(app + 'status', at=[node], code=3))
+        ctl(admin + 'second on >word ~other +set', at=[node])
+        ctl(app + '--user second put other v', at=[node], env={'CONCORDKV_PASSWORD': 'word'})
+        ctl(admin + 'app off', at=[node])
+        self.assertIn('NOAUTH', ctl(app + 'get app:1', at=[node], code=3))
 
     def test_certificate_without_user_has_the_limits_before_a_login(self):
         node = self.node(MUTUAL + ' --max-clients 4')
@@ -383,12 +357,12 @@ class Peers(Case):
         peers = [free_port() for _ in range(3)]
         nodes = [self.node(options, i + 1, peers) for i, options in
                  enumerate((SECRET, SECRET.replace('good', 'other'), ''))]
-        nodes[0].wait('psk identity not found')
-        nodes[1].wait('reason=wrong_secret')
-        nodes[2].wait('requires its secret')
-        nodes[2].wait('has no --cluster-secret-file')
+        nodes[0].until_logged('psk identity not found')
+        nodes[1].until_logged('reason=wrong_secret')
+        nodes[2].until_logged('requires its secret')
+        nodes[2].until_logged('has no --cluster-secret-file')
         for node in nodes:
-            self.assertNotIn('peer_connected', node.log())
+            self.assertNotIn('peer_connected', node.logged())
 
     def test_certificate_is_rejected_in_both_directions(self):
         impostor = socket.create_server(('127.0.0.1', 0))
@@ -402,7 +376,7 @@ class Peers(Case):
         for cert in None, 'good/client-app', 'good/client-old', 'good/node':
             for version in ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3:
                 with self.assertRaisesRegex(ssl.SSLError, 'ALERT'):
-                    tls(node.peer, cert=cert, version=version)
+                    tls(node.peer_port, cert=cert, version=version)
 
     def test_handshake_of_peer_survives_flood(self):
         """The test relays a handshake, and floods the port in its middle."""
@@ -410,23 +384,23 @@ class Peers(Case):
         relay = socket.create_server(('127.0.0.1', 0))
         relay.settimeout(WAIT_S)
         self.node(SECRET, 2, [relay.getsockname()[1], free_port()])
-        before = node.n_files()
+        before = n_files(node)
         peer = relay.accept()[0]
         hello = peer.recv(65536)
-        forged = tcp(node.peer, hello[:-1] + bytes([hello[-1] ^ 1]))
+        forged = tcp(node.peer_port, hello[:-1] + bytes([hello[-1] ^ 1]))
         self.assertEqual(forged.recv(1), b'\x15')  # an alert
-        onward = tcp(node.peer, hello)
+        onward = tcp(node.peer_port, hello)
         peer.sendall(onward.recv(65536))
         records = peer.makefile('rb')
         finished = b''
         for _ in 'change of cipher', 'finished', 'hello of the node':
             header = records.read(5)
             finished += header + records.read(int.from_bytes(header[3:], 'big'))
-        flood = [tcp(node.peer, PART_OF_HELLO) for _ in range(300)]
+        flood = [tcp(node.peer_port, PART_OF_HELLO) for _ in range(300)]
         self.assertEqual(flood[200].recv(1), b'')
-        self.assertLess(node.n_files(), before + 64 + 16)
+        self.assertLess(n_files(node), before + 64 + 16)
         onward.sendall(finished)
-        node.wait('peer_refused peer=2')  # so it has passed TLS
+        node.until_logged('peer_refused peer=2')  # so it has passed TLS
 
     def test_second_secret_is_accepted_after_reload(self):
         old, new = 'good/cluster-secret', 'other/cluster-secret'
@@ -435,9 +409,9 @@ class Peers(Case):
         replace('secret-2', new, old)
         nodes = [self.node(f'--cluster-secret-file secret-{n}', n, peers)
                  for n in (1, 2)]
-        nodes[1].wait('reason=wrong_secret')
+        nodes[1].until_logged('reason=wrong_secret')
         replace('secret-1', old, new)
-        nodes[0].wait('peer_connected')
+        nodes[0].until_logged('peer_connected')
 
     def test_secret_with_byte_order_mark_is_accepted(self):
         """Each node offers its key as release 0.2 derives it, with the mark."""
@@ -454,8 +428,8 @@ class Peers(Case):
         peers = [free_port(), free_port()]
         for node in [self.node(f'--cluster-secret-file {name}', n, peers)
                      for n, name in enumerate(files, 1)]:
-            node.wait('peer_connected')
-            self.assertNotIn('wrong_secret', node.log())
+            node.until_logged('peer_connected')
+            self.assertNotIn('wrong_secret', node.logged())
 
     def test_large_values_survive_loss_of_a_node(self):
         peers = [free_port() for _ in range(3)]
@@ -463,12 +437,11 @@ class Peers(Case):
         lines = [f'k{i}\t{os.urandom(size).hex()}\n'
                  for i, size in enumerate([3000000, 8192] + [50] * 2000)]
         Path('in.tsv').write_text(''.join(lines))
-        self.ctl(nodes[0], '--cacert good/ca.crt import in.tsv')
-        nodes[0].process.kill()
-        nodes[0].process.wait()
-        self.ctl(nodes[1], '--cacert good/ca.crt export out.tsv')
+        ctl('--cacert good/ca.crt import in.tsv', at=[nodes[0]])
+        nodes[0].kill()
+        ctl('--cacert good/ca.crt export out.tsv', at=[nodes[1]])
         self.assertTrue(sorted(open('out.tsv')) == sorted(lines))
-        self.ctl(nodes[1], '--cacert good/ca.crt backup archive')
+        ctl('--cacert good/ca.crt backup archive', at=[nodes[1]])
 
 
 unittest.main(warnings='ignore')

@@ -10,7 +10,7 @@ import random
 import re
 import threading
 
-from machines import Connection, Failure, Refusal, expect
+from testbed import Connection, Failure, Refusal, expect
 
 TOKEN = re.compile(rb'<[wb]\d{7}>')
 TOKEN_SIZE = 10

@@ -11,19 +11,43 @@ import tempfile
 import time
 
 from checks import Client, History
-from machines import WAIT_S, Connection, Failure, Machine, Refusal, expect, timestamp
-
-POLL_S = 0.05
+from machines import WAIT_S, Machine, timestamp
+from testbed import Connection, Ctl, Failure, Refusal, expect, member_list, until
 
 Backup = collections.namedtuple('Backup', 'dir index origin programs')
 
 
-def member_list(machines):
-    return ','.join(f'{m.number}={m.peer}' for m in machines)
-
-
 def peer_list(machines):
     return ','.join(m.peer for m in machines)
+
+
+class Operator(Ctl):
+    """The concordctl of a cluster's present version. It keeps a journal, and a failure of the
+    cluster ends the wait for it."""
+
+    def __init__(self, cluster):
+        super().__init__(None, stdin=subprocess.DEVNULL)
+        self.cluster, self.running = cluster, []
+
+    def start(self, *words, at=None, timeout=WAIT_S):
+        """Start concordctl for the machines `at`: by default the members, and none for files."""
+        at = self.cluster.members if at is None else at
+        self.program = self.cluster.programs.ctl
+        self.running.append(super().start(*words, *(['--timeout', timeout] if at else []), at=at))
+        self.cluster.note('concordctl ' + ' '.join(self.running[-1].args[1:]))
+        return self.running[-1]
+
+    def finish(self, process, code=0, data=None):
+        for _ in range(2 * WAIT_S * 4):
+            self.cluster.check()
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                out, err = process.communicate(timeout=0.25)
+                break
+        else:
+            raise Failure(f'{" ".join(process.args)} does not end')
+        self.running.remove(process)
+        self.cluster.note(f'  exit code {process.returncode}: {(out + err).strip()[:2000]}')
+        return self.result(process, out, err, code)
 
 
 class Cluster(contextlib.AbstractContextManager):
@@ -41,7 +65,7 @@ class Cluster(contextlib.AbstractContextManager):
         self.strays = []  # no members, but with the data of one
         self.backups = []
         self.clients = {}
-        self.commands = []  # running concordctl processes
+        self.ctl = Operator(self)
         self.failures = []  # found by the clients
         self.journal = open(self.root / 'operator.log', 'a', buffering=1)
 
@@ -49,10 +73,10 @@ class Cluster(contextlib.AbstractContextManager):
         if isinstance(error, Failure):
             self.note(f'FAILED: {error}')
             for machine in self.running():
-                machine.process.send_signal(signal.SIGCONT)
+                machine.resume()
                 (self.root / f'{machine.label}.info').write_text(
                     ''.join(f'{k}:{v}\n' for k, v in machine.info().items()))
-        for command in self.commands:
+        for command in self.ctl.running:
             command.kill()
             command.communicate()
         for machine in self.machines:
@@ -83,16 +107,7 @@ class Cluster(contextlib.AbstractContextManager):
 
     def until(self, condition, what):
         """Wait for a true result, and return it. Error replies and lost connections are false."""
-        end, reason = time.monotonic() + WAIT_S, ''
-        while time.monotonic() < end:
-            self.check()
-            try:
-                if result := condition():
-                    return result
-            except (Refusal, OSError) as error:
-                reason = f': {error}'
-            time.sleep(POLL_S)
-        raise Failure(f'waited {WAIT_S} s until {what}{reason}')
+        return until(lambda: self.check() or condition(), what, WAIT_S)
 
     def idle(self, seconds):
         """Let the clients work."""
@@ -132,8 +147,9 @@ class Cluster(contextlib.AbstractContextManager):
 
     def start(self, *machines, client=True):
         for machine in machines:
-            self.note(f'start {machine.label}: {" ".join(machine.command(self.programs))}')
-            machine.start(self.programs)
+            machine.program = self.programs.server
+            self.note(f'start {machine.label}: {" ".join(machine.command())}')
+            machine.start()
             if client:
                 self.clients[machine] = Client(machine, self.failures)
 
@@ -163,39 +179,8 @@ class Cluster(contextlib.AbstractContextManager):
 
     # concordctl
 
-    def begin_ctl(self, *words, at=None, timeout=WAIT_S):
-        """Start concordctl for the machines `at`: by default the members, and none for files."""
-        at = self.members if at is None else at
-        words = [*map(str, words)]
-        if at:
-            words += ['--timeout', str(timeout), '--endpoints', ','.join(m.address for m in at)]
-        self.note('concordctl ' + ' '.join(words))
-        self.commands.append(subprocess.Popen(
-            [self.programs.ctl, *words], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-            stderr=subprocess.PIPE, text=True))
-        return self.commands[-1]
-
-    def end_ctl(self, command, must_succeed=True):
-        """Wait for concordctl, and return its CompletedProcess."""
-        name = 'concordctl ' + ' '.join(command.args[1:]).partition(' --timeout')[0]
-        for _ in range(2 * WAIT_S * 4):
-            self.check()
-            with contextlib.suppress(subprocess.TimeoutExpired):
-                out, err = command.communicate(timeout=0.25)
-                break
-        else:
-            raise Failure(f'{name} does not end')
-        self.commands.remove(command)
-        self.note(f'  exit code {command.returncode}: {(out + err).strip()[:2000]}')
-        expect(command.returncode == 0 or not must_succeed,
-               f'{name} ended with {command.returncode}: {(err or out).strip()}')
-        return subprocess.CompletedProcess(command.args, command.returncode, out, err)
-
-    def ctl(self, *words, **how):
-        return self.end_ctl(self.begin_ctl(*words, **how)).stdout
-
     def try_ctl(self, *words, **how):
-        return self.end_ctl(self.begin_ctl(*words, **how), must_succeed=False)
+        return self.ctl.run(*words, code=None, **how)
 
     def ask(self, *words, **how):
         return json.loads(self.ctl(*words, '-o', 'json', **how))

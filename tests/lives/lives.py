@@ -14,10 +14,12 @@ import time
 import traceback
 
 sys.dont_write_bytecode = True
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), '../lib'))
 
 import steps  # noqa: E402
 from cluster import Cluster  # noqa: E402
-from machines import Failure, Programs  # noqa: E402
+from machines import Programs  # noqa: E402
+from testbed import Failure  # noqa: E402
 
 STEPS_PER_LIFE = 20
 STEPS_FOR_ALL_KINDS = 1000  # a run of this length must contain every kind

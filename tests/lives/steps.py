@@ -6,7 +6,8 @@ import signal
 
 from checks import TOKEN
 from cluster import peer_list
-from machines import LONG_WAIT_MS, expect, flip
+from machines import LONG_WAIT_MS, flip
+from testbed import expect
 
 VOTERS_MAX = 5
 STRAYS_RUNNING_MAX = 2
@@ -189,21 +190,21 @@ def lose_and_replace(c, rng, machine, interruptions=0):
     prepare_empty(c, rng, [machine])
     c.idle(rng.choice([0, 0.7]))
     if not interruptions and rng.random() < 0.25:
-        command = c.begin_ctl(*words)  # it waits for the node
+        command = c.ctl.start(*words)  # it waits for the node
         c.start(machine)
-        c.end_ctl(command)
+        c.ctl.finish(command)
         return
     c.start(machine)
     c.idle(rng.choice([0, 0.3, 1.2]))
     for _ in range(interruptions):
-        command = c.begin_ctl(*words)
+        command = c.ctl.start(*words)
         c.idle(rng.random() * 0.3)
         command.kill()
         victim = rng.choice([None, machine, rng.choice(c.members)])
         if victim is not None:
             c.stop(victim)
             c.start(victim)
-        c.end_ctl(command, must_succeed=False)
+        c.ctl.finish(command, code=None)
     repeat_sometimes(c, rng, *words)
 
 

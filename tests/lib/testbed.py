@@ -1,0 +1,322 @@
+"""The harness of the Python tests: nodes, clusters, concordctl, a Redis client, and waiting.
+
+    CTL, PROGRAM = take_programs()
+
+    with Cluster(CTL, PROGRAM, 3, '--election-timeout-ms', '2s') as cluster:
+        leader = cluster.start().leader()
+        leader.call('SET', 'k', 'v')
+        leader.kill()
+        assert cluster.ctl('get k') == 'v\\n'
+
+CMakeLists.txt puts this folder on the PYTHONPATH of each test that starts nodes."""
+import contextlib
+import http.client
+import os
+import random
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+HOST = '127.0.0.1'
+WAIT_S = 60  # the limit of a wait
+PROGRAM_S = 4 * WAIT_S  # the limit of a program, which may have several waits
+RANGE_MAX = 20
+UNUSED = iter(random.sample(range(20000, 32000, RANGE_MAX), 12000 // RANGE_MAX))
+
+
+class Failure(AssertionError):
+    """The product broke a guarantee, or a documented procedure did not work."""
+
+
+class Refusal(Exception):
+    """An error reply."""
+
+
+def expect(condition, problem):
+    if not condition:
+        raise Failure(problem)
+
+
+def until(condition, what='a condition holds', limit_s=WAIT_S):
+    """Wait for a true result, and return it. Error replies and lost connections are false."""
+    end, reason = time.monotonic() + limit_s, ''
+    while time.monotonic() < end:
+        try:
+            if result := condition():
+                return result
+        except (Refusal, OSError) as error:
+            reason = f': {error}'
+        time.sleep(0.02)
+    raise Failure(f'waited {limit_s} s until {what}{reason}')
+
+
+def take_programs(n=2):
+    """Remove the first arguments, so that unittest sees only its own; return them as paths."""
+    return [os.path.abspath(sys.argv.pop(1)) for _ in range(n)]
+
+
+def free_range(n):
+    """Return the first of n consecutive ports that are free now, below those that the kernel
+    assigns. No port is returned twice."""
+    assert n <= RANGE_MAX
+    for first in UNUSED:
+        with contextlib.suppress(OSError):
+            for port in range(first, first + n):
+                socket.create_server((HOST, port)).close()
+            return first
+    raise OSError(f'no {n} free ports')
+
+
+def free_port():
+    return free_range(1)
+
+
+def reserve_port():
+    """Return a bound socket that does not listen. A node can listen on its port, but the
+    kernel gives the port to no other program, also while that node is stopped."""
+    holder = socket.socket()
+    holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    holder.bind((HOST, 0))
+    return holder
+
+
+class Connection(contextlib.AbstractContextManager):
+    """A Redis connection whose strings are text. Errors: OSError, also if the node closes it."""
+
+    def __init__(self, port):
+        self.socket = socket.create_connection((HOST, port), WAIT_S)
+        self.input = self.socket.makefile('rb')
+
+    def __exit__(self, *_):
+        self.input.close()
+        self.socket.close()
+
+    def send(self, *commands):
+        """Send lists of words, without waiting for replies."""
+        parts = []
+        for command in commands:
+            words = [word if isinstance(word, bytes) else str(word).encode() for word in command]
+            parts += b'*%d\r\n' % len(words), *(b'$%d\r\n%b\r\n' % (len(w), w) for w in words)
+        self.socket.sendall(b''.join(parts))
+
+    def receive(self):
+        """Return the next reply. An error reply is returned as a Refusal."""
+        line = self.input.readline().decode()
+        if not line.endswith('\r\n'):
+            raise ConnectionResetError('closed by the node')
+        kind, text = line[0], line[1:-2]
+        if kind in '+-':
+            return text if kind == '+' else Refusal(text)
+        if kind == ':':
+            return int(text)
+        if int(text) < 0:
+            return None
+        if kind == '*':
+            return [self.receive() for _ in range(int(text))]
+        data = self.input.read(int(text) + 2)
+        if len(data) < int(text) + 2:
+            raise ConnectionResetError('closed by the node')
+        return data[:-2].decode()
+
+    def call(self, *words):
+        """Return the reply to one command. Errors: Refusal."""
+        self.send(words)
+        reply = self.receive()
+        if isinstance(reply, Refusal):
+            raise reply
+        return reply
+
+
+def inline(port, *lines):
+    """Send inline commands at once; return all replies as the node has sent them."""
+    with socket.create_connection((HOST, port), WAIT_S) as s:
+        s.sendall(''.join(line + '\r\n' for line in lines).encode())
+        s.shutdown(socket.SHUT_WR)
+        return b''.join(iter(lambda: s.recv(1 << 20), b'')).decode()
+
+
+class Ctl:
+    """Runs concordctl. The first word of a call is split at spaces; the others stay as they are.
+
+    `at` gives the endpoints: nodes or addresses. `env` adds variables. Other keywords go to
+    Popen: stderr=subprocess.STDOUT joins the two outputs, and text=False gives bytes. The
+    words and keywords of the constructor apply to each call."""
+
+    def __init__(self, program, *words, **how):
+        self.program, self.words, self.how = program, words, how
+
+    def start(self, line, *words, **how):
+        """Return the process; it reads from a pipe."""
+        how = {'stdin': subprocess.PIPE, 'stdout': subprocess.PIPE, 'stderr': subprocess.PIPE,
+               'text': True, **self.how, **how}
+        at = ','.join(getattr(node, 'address', node) for node in how.pop('at', ()))
+        words = [*self.words, *(['--endpoints', at] if at else []), *line.split(), *words]
+        how['env'] = {**os.environ, **how.get('env', {})}
+        return subprocess.Popen([self.program, *map(str, words)], **how)
+
+    def finish(self, process, code=0, data=None):
+        """Send the input, and return a CompletedProcess. With code=None, any exit code is valid."""
+        with process:
+            try:
+                out, err = process.communicate(data, PROGRAM_S)
+            finally:
+                process.kill()
+        return self.result(process, out, err, code)
+
+    @staticmethod
+    def result(process, out, err, code):
+        done = subprocess.CompletedProcess(process.args, process.returncode, out, err)
+        if code not in (None, done.returncode):
+            raise Failure(f'{" ".join(done.args)} exited with {done.returncode}, not {code}: '
+                          f'{err or ""}{out[-2000:]}')
+        return done
+
+    def run(self, *words, code=0, data=None, **how):
+        return self.finish(self.start(*words, **how), code, data)
+
+    def __call__(self, *words, **how):
+        """Return the output, or after a failure its message as text."""
+        done = self.run(*words, **how)
+        return os.fsdecode(done.stderr or done.stdout) if done.returncode else done.stdout
+
+    @contextlib.contextmanager
+    def local_cluster(self, program, *options, n=3, words=()):
+        """Run a cluster of `concordctl local`, whose verbs get `words`; yield its first port."""
+        port = free_range(2 * n)
+        try:
+            self('local up', *words, '--nodes', n, '--binary', program, '--port', port,
+                 '--peer-port', port + n, '--timeout', 2 * WAIT_S, '--', *options)
+            yield port
+        finally:
+            self.run('local down', *words, code=None)
+
+
+class Node(contextlib.AbstractContextManager):
+    """The ports, data directory, server log and process of one node. Of two equal options, the
+    later one applies."""
+
+    def __init__(self, program, root, number=1, *options, label=None):
+        self.program, self.number, self.options = program, number, [*options]
+        self.label = label or f'n{number}'
+        self.dir, self.log = Path(root, self.label), Path(root, f'{self.label}.log')
+        self.holders = [reserve_port() for _ in range(3)]
+        self.port, self.peer_port, self.http_port = (h.getsockname()[1] for h in self.holders)
+        self.address, self.peer, self.http = (f'{HOST}:{h.getsockname()[1]}' for h in self.holders)
+        self.process = None
+
+    def __str__(self):
+        return f'{self.label} (--id {self.number})'
+
+    def __exit__(self, *_):
+        self.close()
+
+    def close(self):
+        self.kill()
+        for holder in self.holders:
+            holder.close()
+
+    def command(self, *options):
+        return [*map(str, (
+            self.program, '--id', self.number, '--data-dir', self.dir, '--segment-bytes', '1m',
+            '--listen-client', self.address, '--listen-peer', self.peer, *self.flags(), *options))]
+
+    def flags(self):
+        return self.options
+
+    def start(self, *options, **popen):
+        """Start the process with further options, without waiting for it. Returns the node."""
+        with open(self.log, 'a') as log:
+            self.process = subprocess.Popen(self.command(*options), **{
+                'stdin': subprocess.DEVNULL, 'stdout': log, 'stderr': log, **popen})
+        return self
+
+    def is_running(self):
+        return self.process is not None and self.process.poll() is None
+
+    def stop(self, how=signal.SIGTERM, codes=(0,), limit_s=WAIT_S):
+        """Send the signal, and expect one of these exit codes."""
+        self.process.send_signal(how)
+        try:
+            code = self.process.wait(limit_s)
+        except subprocess.TimeoutExpired:
+            raise Failure(f'{self} does not exit after {how.name}') from None
+        expect(code in codes, f'{self} exited with {code}: {self.last_line()}')
+
+    def kill(self):
+        if self.process is not None:
+            self.process.kill()
+            self.process.wait()
+
+    def freeze(self):
+        """Stop the process, and wait until it no longer runs."""
+        self.process.send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+
+    def resume(self):
+        self.process.send_signal(signal.SIGCONT)
+
+    def logged(self):
+        return self.log.read_text(errors='replace')
+
+    def last_line(self):
+        return self.logged().rstrip().rpartition('\n')[2]
+
+    def until_logged(self, text, count=1):
+        try:
+            until(lambda: self.logged().count(text) >= count)
+        except Failure:
+            raise Failure(f'{self} has not logged {text}:\n{self.logged()}') from None
+
+    def call(self, *words):
+        with Connection(self.port) as connection:
+            return connection.call(*words)
+
+    def inline(self, *lines):
+        return inline(self.port, *lines)
+
+    def info(self, section='everything'):
+        """Return the fields of INFO."""
+        lines = self.call('INFO', section).splitlines()
+        return dict(line.split(':', 1) for line in lines if ':' in line)
+
+    def page(self, path, method='GET'):
+        """Return the status, headers and text of a page. The node needs --listen-http."""
+        with contextlib.closing(http.client.HTTPConnection(HOST, self.http_port, WAIT_S)) as c:
+            c.request(method, path)
+            reply = c.getresponse()
+            return reply.status, reply.headers, reply.read().decode()
+
+
+def member_list(nodes):
+    """Return the value of --initial-cluster."""
+    return ','.join(f'{node.number}={node.peer}' for node in nodes)
+
+
+class Cluster(contextlib.ExitStack):
+    """Nodes 1 to n with status pages, in a temporary directory. The exit kills and deletes them.
+    `ctl` has all nodes as its endpoints."""
+
+    def __init__(self, ctl, program, n=3, *options, kind=Node):
+        super().__init__()
+        self.dir = Path(self.enter_context(tempfile.TemporaryDirectory()))
+        self.nodes = [self.enter_context(kind(program, self.dir, i + 1)) for i in range(n)]
+        for node in self.nodes:
+            node.options = ['--initial-cluster', member_list(self.nodes), '--listen-http',
+                            node.http, '--bootstrap-wait-ms', 0, *options]
+        self.ctl = Ctl(ctl, '--timeout', WAIT_S, at=self.nodes)
+
+    def start(self):
+        """Start each node that does not run, and wait until all serve. Returns the cluster."""
+        for node in self.nodes:
+            if not node.is_running():
+                node.start()
+        self.ctl('wait-healthy --nodes', len(self.nodes))
+        return self
+
+    def leader(self, **how):
+        address = self.ctl('leader --address', **how).strip()
+        return next(node for node in self.nodes if node.address == address)
