@@ -60,7 +60,8 @@ struct store {
     struct store_change change;
     struct store_counts counts_before_trial;
     bool has_large_elements;
-    uint64_t used_maps; /* bit n: map n may have memory */
+    bool may_have_revisions; /* false spares each change a lookup */
+    uint64_t used_maps;      /* bit n: map n may have memory */
     struct store_scratch element_key, order_key;
     uint64_t work; /* since the last call of pace */
     store_pace_cb pace;
@@ -135,6 +136,8 @@ static inline void lookup_invalidate(struct store *s)
 
 /* ---- revision.c. Errors: ERR_NOMEM. ---- */
 
+/* An item of STORE_SETTINGS is about to be loaded. */
+void revision_loading(struct store *s, struct bytes key);
 /* A key is about to change: set change.revision. */
 int revision_take(struct store *s);
 int revision_swapped(struct store *s, unsigned a, unsigned b);

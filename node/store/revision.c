@@ -82,6 +82,7 @@ int store_begin_revisions(struct store *s, uint64_t now_ms)
 
     first = now_ms * 1000 > first ? now_ms * 1000 : first;
     store_next_change(s);
+    s->may_have_revisions = true;
     rc = put(s, revision_key, &first, 1);
     return rc != 0 ? rc : raise_minimums(s, UINT16_MAX, first);
 }
@@ -96,13 +97,18 @@ struct store_change store_change(const struct store *s)
     return s->change;
 }
 
+void revision_loading(struct store *s, struct bytes key)
+{
+    s->may_have_revisions |= bytes_is(key, revision_key);
+}
+
 int revision_take(struct store *s)
 {
     if (s->is_changing || s->is_undoing) {
         return 0;
     }
     s->is_changing = true;
-    s->change.revision = store_has_collections(s) ? store_revision(s) : 0;
+    s->change.revision = s->may_have_revisions ? store_revision(s) : 0;
     if (s->change.revision == 0) {
         return 0;
     }

@@ -392,6 +392,9 @@ int store_load(struct store *s, unsigned map, struct bytes key,
 {
     int rc;
 
+    if (map == STORE_SETTINGS) {
+        revision_loading(s, key);
+    }
     s->keeps_elements = s->is_changing = true;
     s->change.revision =
         map < STORE_DATABASES ? store_split_revision(&value, &type) : 0;
