@@ -83,5 +83,7 @@ void info_parse(struct node_info *info, const char *reply)
     info_text(reply, "raft_leader_address", info->leader_address,
               INFO_TEXT_MAX);
     info_text(reply, "version", info->version, INFO_TEXT_MAX);
+    info_text(reply, "feature_level_held_reason", info->level_held_reason,
+              INFO_TEXT_MAX);
     info_text(reply, "raft_refusal", info->refusal, sizeof info->refusal);
 }

@@ -18,6 +18,8 @@
     X(applied_index, "raft_applied_index")                                     \
     X(has_joined, "raft_joined")                                               \
     X(is_replacement, "raft_replacement")                                      \
+    X(level, "feature_level")                                                  \
+    X(level_held_by, "feature_level_held_by")                                  \
     X(n_members, "raft_servers")                                               \
     X(log_size_bytes, "log_size_bytes")                                        \
     X(log_used_bytes, "log_used_bytes")                                        \
@@ -65,6 +67,7 @@ struct node_info {
     char state_hash[INFO_TEXT_MAX];
     char leader_address[INFO_TEXT_MAX]; /* for clients */
     char version[INFO_TEXT_MAX];
+    char level_held_reason[INFO_TEXT_MAX];
     char refusal[2 * INFO_TEXT_MAX]; /* why it does not take part; or "" */
 };
 

@@ -9,6 +9,24 @@
 #include "cli/output/text.h"
 #include "cli/verb/verb.h"
 
+/* The leader decides, but one of release 0.3 reports no level. */
+static void report_held_level(const struct cluster_view *view)
+{
+    const struct node_info *info = NULL;
+    for (size_t i = 0; i < view->n_nodes; i++) {
+        if (info_has(&view->nodes[i].info, INFO_level) &&
+            (info == NULL || (int)i == view->leader)) {
+            info = &view->nodes[i].info;
+        }
+    }
+    if (info != NULL && info->level_held_by != 0) {
+        verb_fail(0,
+                  "node %" PRIu64 " holds the feature level at %" PRIu64
+                  " (%s); see docs/UPGRADING.md",
+                  info->level_held_by, info->level, info->level_held_reason);
+    }
+}
+
 int verb_status(const struct invocation *in)
 {
     static struct cluster_view view; /* large */
@@ -40,6 +58,7 @@ int verb_status(const struct invocation *in)
             verb_fail(0, "%s", view.nodes[i].info.refusal);
         }
     }
+    report_held_level(&view);
     if (!agree) {
         return verb_fail(EXIT_CODE_REFUSED, "%s", why.message);
     }

@@ -120,6 +120,9 @@ static void print_proposal(FILE *out, const struct proposal *p)
         fprintf(out, "expire at most %" PRIu64 " keys, clock %" PRIu64,
                 p->sweep_max, p->clock_ms);
         break;
+    case PROPOSAL_LEVEL:
+        fprintf(out, "raise the feature level to %u", (unsigned)p->level);
+        break;
     case PROPOSAL_TRANSACTION:
         print_transaction(out, p);
         break;
@@ -213,6 +216,8 @@ static void json_proposal(struct json_writer *w, const struct proposal *p)
     struct byte_reader r = byte_reader(t->commands.data, t->commands.size);
     if (p->kind == PROPOSAL_SWEEP) {
         json_uint(w, "sweep", p->sweep_max);
+    } else if (p->kind == PROPOSAL_LEVEL) {
+        json_uint(w, "feature_level", p->level);
     } else if (p->kind == PROPOSAL_TRANSACTION) {
         json_uint(w, "watched", t->n_watches);
         json_open(w, "commands", '[');
@@ -226,7 +231,7 @@ static void json_proposal(struct json_writer *w, const struct proposal *p)
     } else {
         json_command(w, "command", p->argc, p->argv);
     }
-    if (p->kind != PROPOSAL_SWEEP) {
+    if (p->kind != PROPOSAL_SWEEP && p->kind != PROPOSAL_LEVEL) {
         json_uint(w, "db", p->db);
     }
     if (p->version > PROPOSAL_VERSION_OLD) {

@@ -36,21 +36,6 @@ static struct member_request *member_of(struct operation *o)
     return (struct member_request *)o;
 }
 
-/* A node of release 0.2 cannot admit an empty one of a later release. */
-static bool needs_upgrade(const struct core *s,
-                          const struct member_change *change)
-{
-    return s->old_node != 0 && change->operation == MEMBER_ADD;
-}
-
-static int change_member(struct core *s, const struct member_change *change,
-                         struct err_info *info)
-{
-    return needs_upgrade(s, change)
-               ? err_set(info, ERR_VERSION, SERVICE_OLD_NODE)
-               : replica_change_member(s->replica, change, info);
-}
-
 /* ---- the node that was asked by a client ---- */
 
 /* Take the leader's answer. The text of a refusal is kept for the time limit.
@@ -123,9 +108,9 @@ static void member_poll(struct operation *o)
         expire(o);
         return;
     }
-    if (leader == s->self_id || needs_upgrade(s, &m->change)) {
+    if (leader == s->self_id) {
         struct err_info info = {0, ""};
-        int rv = change_member(s, &m->change, &info);
+        int rv = replica_change_member(s->replica, &m->change, &info);
         struct bytes text = {(const uint8_t *)info.message,
                              strlen(info.message)};
         answered(o, rv, text);
@@ -227,9 +212,10 @@ static void receive_question(struct core *s, const struct wire_message *m)
     reply.type = WIRE_MEMBER_RESULT;
     reply.as.member.request_id = m->as.member.request_id;
     reply.as.member.term = m->as.member.term;
-    reply.as.member.status = m->as.member.term == replica_term(s->replica)
-                                 ? change_member(s, &change, &info)
-                                 : ERR_NOTLEADER;
+    reply.as.member.status =
+        m->as.member.term == replica_term(s->replica)
+            ? replica_change_member(s->replica, &change, &info)
+            : ERR_NOTLEADER;
     size = strlen(info.message);
     body = block_new(size + 1);
     if (body == NULL) {

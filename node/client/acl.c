@@ -170,9 +170,7 @@ static bool set_user(struct session *session, uint32_t argc,
     }
     text = buffer_bytes(&rules);
     while (valid && user_next_rule(&text, &rule)) {
-        /* During an upgrade, rules about channels are ignored as in 0.2. */
-        if (rule.size > 0 &&
-            (session->core->old_node == 0 || !user_is_about_channels(rule))) {
+        if (rule.size > 0) {
             logged[n++] = rule;
         }
     }

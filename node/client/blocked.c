@@ -464,10 +464,6 @@ static void begin(struct request *r)
         return;
     }
     request_time(r);
-    if (call.kind != BLOCKING_READ && r->core->old_node != 0) {
-        request_error(r, "ERR " SERVICE_OLD_NODE);
-        return;
-    }
     b = join(r, &call);
     if (b != NULL && (call.kind == BLOCKING_READ || !attempt_at_once(b))) {
         request_ask(r);

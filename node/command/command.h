@@ -22,7 +22,7 @@ enum command_flags {
      * `growth`, as is COMMAND_COPIES. */
     COMMAND_DENYOOM = 1 << 3,
     COMMAND_COPIES = 1 << 4,
-    /* The previous release lacks it, so its entries have PROPOSAL_VERSION. */
+    /* Added by release 0.3: its entries have version 2 or later. */
     COMMAND_NEW = 1 << 5,
     /* A write that only reads if it has no optional argument. */
     COMMAND_BARE_READ = 1 << 6,

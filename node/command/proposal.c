@@ -5,8 +5,10 @@
 #include <string.h>
 
 #include "node/command/encoding.h"
+#include "node/command/internal.h"
 #include "node/command/once.h"
 #include "node/command/user.h"
+#include "node/resp/resp.h"
 #include "util/block.h"
 #include "util/err.h"
 #include "util/memory.h"
@@ -29,8 +31,18 @@ static bool has_new_command(const struct proposal *p)
                : p->kind == PROPOSAL_EFFECTS || p->transaction.is_new;
 }
 
+static uint8_t choose_version(const struct proposal *p)
+{
+    return p->level > LEVEL_MIN                   ? PROPOSAL_VERSION
+           : p->needs_trial || has_new_command(p) ? PROPOSAL_VERSION_FLAGS
+                                                  : PROPOSAL_VERSION_OLD;
+}
+
 static uint64_t body_size(const struct proposal *p)
 {
+    if (p->kind == PROPOSAL_LEVEL) {
+        return 1;
+    }
     return p->kind == PROPOSAL_COMMAND ? command_encoded_size(p->argc, p->argv)
            : p->kind == PROPOSAL_EFFECTS ? effects_size(&p->effects)
                                          : transaction_size(&p->transaction);
@@ -68,8 +80,9 @@ static bool trial_decode(struct byte_reader *r, struct proposal_trial *t)
 
 void *proposal_encode(const struct proposal *p, uint32_t *size)
 {
-    bool is_new = p->needs_trial || has_new_command(p);
-    uint64_t n = (is_new ? 3 : 2) + byte_varint_size(p->origin) + 8 + 8;
+    uint8_t version = choose_version(p);
+    bool has_flags = version >= PROPOSAL_VERSION_FLAGS;
+    uint64_t n = (has_flags ? 3 : 2) + byte_varint_size(p->origin) + 8 + 8;
     struct byte_writer w;
     void *block;
 
@@ -83,9 +96,9 @@ void *proposal_encode(const struct proposal *p, uint32_t *size)
         return NULL;
     }
     w = byte_writer(block, (size_t)n);
-    byte_put_u8(&w, is_new ? PROPOSAL_VERSION : PROPOSAL_VERSION_OLD);
+    byte_put_u8(&w, version);
     byte_put_u8(&w, (uint8_t)(p->kind | p->db << 4));
-    if (is_new) {
+    if (has_flags) {
         byte_put_u8(&w, (p->resp3 ? FLAG_RESP3 : 0) |
                             (p->needs_trial ? FLAG_TRIAL : 0) |
                             (p->restores ? FLAG_RESTORES : 0));
@@ -100,6 +113,8 @@ void *proposal_encode(const struct proposal *p, uint32_t *size)
         transaction_encode(&p->transaction, &w);
     } else if (p->kind == PROPOSAL_EFFECTS) {
         effects_encode(&p->effects, &w);
+    } else if (p->kind == PROPOSAL_LEVEL) {
+        byte_put_u8(&w, p->level);
     } else {
         command_encode(p->code, p->argc, p->argv, &w);
     }
@@ -196,6 +211,16 @@ static int proposal_decode_effects(struct byte_reader *r, struct proposal *p)
     return rc != 0 ? rc : proposal_make_argv(p, p->effects.argc_max);
 }
 
+static int proposal_decode_level(struct byte_reader *r, struct proposal *p)
+{
+    p->level = byte_get_u8(r);
+    if (r->failed || byte_left(r) > 0 || p->level <= LEVEL_MIN ||
+        p->version < PROPOSAL_VERSION || p->needs_trial || p->db != 0) {
+        return ERR_CORRUPT;
+    }
+    return p->level > LEVEL_MAX ? ERR_VERSION : 0;
+}
+
 int proposal_decode(const void *data, size_t size, struct proposal *out)
 {
     struct byte_reader r = byte_reader(data, size);
@@ -211,11 +236,12 @@ int proposal_decode(const void *data, size_t size, struct proposal *out)
         return ERR_CORRUPT;
     }
     flags = version > PROPOSAL_VERSION_OLD ? byte_get_u8(&r) : 0;
-    if (version > PROPOSAL_VERSION || out->kind > PROPOSAL_EFFECTS ||
+    if (version > PROPOSAL_VERSION || out->kind > PROPOSAL_LEVEL ||
         flags > (FLAG_RESP3 | FLAG_TRIAL | FLAG_RESTORES)) {
         return ERR_VERSION;
     }
     out->version = version;
+    out->level = (uint8_t)proposal_level(data, size);
     out->resp3 = (flags & FLAG_RESP3) != 0;
     out->needs_trial = (flags & FLAG_TRIAL) != 0;
     out->restores = (flags & FLAG_RESTORES) != 0;
@@ -229,6 +255,9 @@ int proposal_decode(const void *data, size_t size, struct proposal *out)
     if (out->kind == PROPOSAL_SWEEP) {
         out->sweep_max = byte_get_varint(&r);
         return r.failed || byte_left(&r) > 0 || out->db != 0 ? ERR_CORRUPT : 0;
+    }
+    if (out->kind == PROPOSAL_LEVEL) {
+        return proposal_decode_level(&r, out);
     }
     rc = out->kind == PROPOSAL_COMMAND   ? proposal_decode_command(&r, out)
          : out->kind == PROPOSAL_EFFECTS ? proposal_decode_effects(&r, out)
@@ -316,13 +345,15 @@ bool proposal_needs_trial(const void *payload, size_t size)
 {
     const uint8_t *head = payload;
 
-    return size > 2 && head[0] == PROPOSAL_VERSION &&
-           (head[2] & FLAG_TRIAL) != 0;
+    return size > 2 && head[0] >= PROPOSAL_VERSION_FLAGS &&
+           head[0] <= PROPOSAL_VERSION && (head[2] & FLAG_TRIAL) != 0;
 }
 
-bool proposal_is_new(const void *payload, size_t size)
+unsigned proposal_level(const void *payload, size_t size)
 {
-    return size == 0 || *(const uint8_t *)payload > PROPOSAL_VERSION_OLD;
+    return size > 0 && *(const uint8_t *)payload >= PROPOSAL_VERSION
+               ? LEVEL_4
+               : LEVEL_MIN;
 }
 
 bool proposal_changes_users(const struct proposal *p)
@@ -410,6 +441,10 @@ void proposal_run(const struct proposal *p, struct command_env *env,
         transaction_run(&p->transaction, env, p->argv, reply);
     } else if (p->kind == PROPOSAL_EFFECTS) {
         effects_run(&p->effects, env, p->argv, reply);
+    } else if (p->kind == PROPOSAL_LEVEL) {
+        if (command_stored(env, level_raise(env->store, p->level), reply)) {
+            resp_simple(reply, "OK");
+        }
     } else {
         (env->runner != NULL ? env->runner : command_run)(
             command_by_code(p->code), env, p->argc, p->argv, reply);

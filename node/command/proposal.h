@@ -9,9 +9,11 @@
  *   SWEEP        varint maximum number of keys
  *   TRANSACTION  transaction.h
  *   EFFECTS      effects.h
+ *   LEVEL        u8 feature level (level.h); from version 3
  *
- * An entry has version 1 unless it has a command that the previous release
- * cannot apply (command_is_new). Flag 1 selects RESP3 for the reply.
+ * An entry has version 3 if it needs LEVEL_4, else version 2 if it has effects
+ * or a command of release 0.3 (command_is_new), else version 1. The version is
+ * part of its meaning. Flag 1 selects RESP3 for the reply.
  * Flag 2 marks a request with a script or a token. It is forwarded, but never
  * logged: the leader replaces it by its effects. Flag 4 marks a write that puts
  * removed elements back, also above the memory limit.
@@ -22,7 +24,7 @@
  *
  * A sweep has no client, so both are 0. The leader proposes it to advance the
  * replicated clock and to delete expired keys. The maximum bounds the time to
- * apply it. */
+ * apply it. An entry that raises the level has no client either. */
 #ifndef NODE_COMMAND_PROPOSAL_H
 #define NODE_COMMAND_PROPOSAL_H
 
@@ -30,16 +32,19 @@
 
 #include "node/command/command.h"
 #include "node/command/effects.h"
+#include "node/command/level.h"
 #include "node/command/transaction.h"
 #include "util/byte.h"
 
 enum {
-    PROPOSAL_VERSION = 2,
+    PROPOSAL_VERSION = 3,
+    PROPOSAL_VERSION_FLAGS = 2,
     PROPOSAL_VERSION_OLD = 1,
     PROPOSAL_COMMAND = 1,
     PROPOSAL_SWEEP = 2,
     PROPOSAL_TRANSACTION = 3,
-    PROPOSAL_EFFECTS = 4
+    PROPOSAL_EFFECTS = 4,
+    PROPOSAL_LEVEL = 5
 };
 
 struct proposal_trial {
@@ -53,6 +58,9 @@ struct proposal {
     uint8_t version; /* set by decode */
     bool resp3;      /* of the client; lost in version 1 */
     bool restores;   /* flag 4: it does not count as COMMAND_DENYOOM */
+    /* The feature level that it needs, or with PROPOSAL_LEVEL sets. 0 stands
+     * for LEVEL_MIN; a higher one selects PROPOSAL_VERSION. */
+    uint8_t level;
     uint8_t kind;
     uint8_t db;                  /* in which it runs */
     bool needs_trial;            /* flag 2 */
@@ -71,17 +79,17 @@ struct proposal {
     struct effects effects;
 };
 
-/* Encode a command (code, argc, argv[1..]), a transaction or effects into a new
- * block (util/block.h), which the caller releases. NULL: out of memory, or more
- * than 4 GiB. */
+/* Encode a command (code, argc, argv[1..]), a transaction, effects or a level
+ * into a new block (util/block.h), which the caller releases. NULL: out of
+ * memory, or more than 4 GiB. */
 void *proposal_encode(const struct proposal *p, uint32_t *size);
 /* The same for a sweep. */
 void *proposal_encode_sweep(uint64_t clock_ms, uint64_t sweep_max,
                             uint32_t *size);
 /* *out borrows from data and must not be moved. Release it with proposal_clear,
  * except after an error. Errors: ERR_CORRUPT, also if it has
- * the wrong number of arguments; ERR_VERSION unknown version, kind or command;
- * ERR_NOMEM. */
+ * the wrong number of arguments; ERR_VERSION unknown version, kind, command or
+ * level; ERR_NOMEM. */
 int proposal_decode(const void *data, size_t size, struct proposal *out);
 /* The same for an entry of the log, which cannot need a trial. */
 int proposal_decode_entry(const void *data, size_t size, struct proposal *out);
@@ -93,8 +101,8 @@ bool proposal_has_flag(const void *payload, size_t size, unsigned flag);
 bool proposal_calls(const struct proposal *p, unsigned flag);
 /* needs_trial of an encoded proposal. */
 bool proposal_needs_trial(const void *payload, size_t size);
-/* Whether the previous release cannot apply an encoded proposal. */
-bool proposal_is_new(const void *payload, size_t size);
+/* The feature level that an encoded write needs. */
+unsigned proposal_level(const void *payload, size_t size);
 /* Whether it is ACL SETUSER or DELUSER, or changes a setting. */
 bool proposal_changes_users(const struct proposal *p);
 /* What a decoded proposal can add to the data beyond its own size, at most.

@@ -23,7 +23,7 @@ enum user_rule_kind user_rule_kind(struct bytes rule)
     }
 }
 
-bool user_is_about_channels(struct bytes rule)
+static bool is_about_channels(struct bytes rule)
 {
     return user_rule_kind(rule) == USER_CHANNELS ||
            bytes_is(rule, "resetchannels");
@@ -251,7 +251,7 @@ void command_effects_acl(uint32_t argc, const struct bytes *argv,
                          struct command_effects *effects)
 {
     for (uint32_t i = 3; i < argc && command_is(argv[1], "SETUSER"); i++) {
-        effects->is_new |= user_is_about_channels(argv[i]);
+        effects->is_new |= is_about_channels(argv[i]);
     }
 }
 

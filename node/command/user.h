@@ -34,8 +34,6 @@ enum user_rule_kind {
 
 /* The kind of a stored rule. */
 enum user_rule_kind user_rule_kind(struct bytes rule);
-/* Of a rule in a log entry. Release 0.2 cannot apply these. */
-bool user_is_about_channels(struct bytes rule);
 /* Remove the first rule from a text; both borrow from it. False: none is left.
  */
 bool user_next_rule(struct bytes *text, struct bytes *rule);

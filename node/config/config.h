@@ -49,6 +49,7 @@ struct config {
     char sync[12];
     uint64_t sync_interval_ms;
     uint64_t snapshot_rate_bytes;
+    uint64_t feature_level_max;
     /* Disk space. */
     uint64_t segment_bytes;
     uint64_t snapshot_log_bytes;

@@ -147,6 +147,10 @@ const struct config_option config_options[] = {
           64 * GIB,
           "Limit the speed at which a snapshot is sent to a peer, and to "
           "backups.")},
+    {COUNT(LIVE, "feature-level-max", feature_level_max, "level", "0", 0, 255,
+           "Keep the feature level of the cluster from rising above this one "
+           "while this node is a member: 3 allows a downgrade to release 0.3. "
+           "A level that was reached stays. 0 disables.")},
 
     {.section = "Disk space",
      BYTES(START, "segment-bytes", segment_bytes, "64m", MIB, GIB,

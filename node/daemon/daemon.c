@@ -155,7 +155,7 @@ static void peer_changed(void *ctx, uint64_t id, bool connected)
 {
     struct daemon *d = ctx;
 
-    service_set_old_node(d->service, transport_old_peer(d->transport));
+    daemon_level_sync(d);
     replica_peer(d->replica, id, connected);
 }
 
@@ -386,6 +386,7 @@ static int open_replica(struct daemon *d, struct err_info *info)
     }
     if (rc == 0) {
         service_attach(d->service, d->replica);
+        rc = daemon_level_check(d, info);
     }
     return rc;
 }

@@ -219,9 +219,7 @@ static void cluster_nodes(struct daemon *d, const struct replica_status *st,
         for (unsigned k = 0; k < f->n; k++) {
             if (f->nodes[k].id == peer.id) {
                 f->nodes[k].connected = peer.connected;
-                /* Version 0.2 sends no reports. */
-                f->nodes[k].ready =
-                    peer.is_old || replica_peer_is_ready(d->replica, peer.id);
+                f->nodes[k].ready = replica_peer_is_ready(d->replica, peer.id);
             }
         }
     }

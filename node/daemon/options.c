@@ -163,7 +163,8 @@ void daemon_configure(void *ctx)
     struct server_options server;
     struct raftlog_stats log;
 
-    d->resident_max = 0; /* the container may have been resized */
+    d->resident_max = 0;     /* the container may have been resized */
+    d->peers_changed = true; /* for --feature-level-max */
     server_log_init(d->config->id, event_level_named(d->config->log_level));
     daemon_warn_ignored(d->config);
     daemon_service_options(d->config, &service);

@@ -114,7 +114,7 @@ void daemon_summary_send(struct daemon *d)
     frame.body_size =
         (uint32_t)summary_encode(&d->overview.own.summary, frame.body);
     for (unsigned i = 0; transport_get_peer(d->transport, i, &peer); i++) {
-        if (peer.connected && !peer.is_old) {
+        if (peer.connected) {
             (void)transport_send(d->transport, peer.id, &frame);
         }
     }

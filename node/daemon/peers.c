@@ -131,6 +131,14 @@ static bool may_be_member(const struct daemon *d, uint64_t settled,
            (settled == 0 || peer->configuration > settled);
 }
 
+/* It was accepted before the level rose. As a new peer, it is refused. */
+static bool is_outdated(const struct daemon *d,
+                        const struct transport_peer *peer)
+{
+    return peer->levels.supported != 0 &&
+           peer->levels.supported < service_level(d->service);
+}
+
 void daemon_peers_update(struct daemon *d)
 {
     struct cluster_member wanted[CLUSTER_MEMBERS_MAX + 2];
@@ -149,8 +157,9 @@ void daemon_peers_update(struct daemon *d)
     replica_status(d->replica, &s);
     n = list_wanted(d, &s, wanted);
     for (unsigned i = 0; transport_get_peer(d->transport, i, &peer);) {
-        if (daemon_is_listed(wanted, n, peer.id) ||
-            may_be_member(d, daemon_settled(&s), &peer)) {
+        if (!is_outdated(d, &peer) &&
+            (daemon_is_listed(wanted, n, peer.id) ||
+             may_be_member(d, daemon_settled(&s), &peer))) {
             if (peer.connected) {
                 record_move(d, &s, peer.id, peer.address);
             }
@@ -169,6 +178,7 @@ void daemon_peers_update(struct daemon *d)
         record_move(d, &s, s.id, d->self.peer_address);
     }
     daemon_waiting_bind(d, &s);
+    daemon_level_sync(d);
 }
 
 void daemon_peers_send_health(struct daemon *d)
@@ -177,7 +187,7 @@ void daemon_peers_send_health(struct daemon *d)
     struct transport_peer peer;
 
     for (unsigned i = 0; transport_get_peer(d->transport, i, &peer); i++) {
-        if (peer.connected && !peer.is_old) {
+        if (peer.connected) {
             replica_send_health(d->replica, peer.id, ready);
         }
     }
@@ -187,11 +197,6 @@ void daemon_peers_sync(struct daemon *d)
 {
     daemon_peers_update(d);
     daemon_peers_send_health(d);
-    service_set_old_node(d->service, transport_old_peer(d->transport));
-    if (transport_old_peer(d->transport) == 0) {
-        replica_share_memory_max(d->replica);
-        replica_compare_states(d->replica);
-    } else {
-        replica_use_own_memory_max(d->replica);
-    }
+    replica_share_memory_max(d->replica);
+    replica_compare_states(d->replica);
 }

@@ -142,6 +142,14 @@ const char *daemon_client_address(void *ctx, uint64_t id, bool external);
 /* Get the facts for INFO and metrics, valid in this loop callback. */
 void daemon_describe(struct daemon *d, struct info_process *out);
 
+/* level.c */
+/* The highest feature level that --feature-level-max allows. */
+uint8_t daemon_level_allowed(const struct daemon *d);
+/* Report to the service which level the members allow. */
+void daemon_level_sync(struct daemon *d);
+/* Errors: ERR_VERSION, the state has a level that this release lacks. */
+int daemon_level_check(const struct daemon *d, struct err_info *info);
+
 /* pages.c */
 /* Serve --listen-http, if it is set. Errors: as http_open and http_listen. */
 int daemon_open_http(struct daemon *d, struct err_info *info);
@@ -172,7 +180,7 @@ void daemon_peers_load(struct daemon *d);
 void daemon_peers_update(struct daemon *d);
 /* The same, and send the periodic messages. */
 void daemon_peers_sync(struct daemon *d);
-/* Report readiness and space to the peers that know that message. */
+/* Report readiness and space to the connected peers. */
 void daemon_peers_send_health(struct daemon *d);
 bool daemon_is_listed(const struct cluster_member *members, unsigned n,
                       uint64_t id);

@@ -108,8 +108,9 @@ void daemon_refused(void *ctx, const struct transport_refused *r)
         daemon_halt(d, handshake_reason_name(r->reason), r->text);
     } else if (!by_peer && r->other->run == d->self.run) {
         d->has_alias |= r->to == member_seat(member_number(d->self.id));
-    } else {
-        daemon_waiting_refused(d, r);
+    } else if (r->other != NULL &&
+               r->other->levels.supported >= service_level(d->service)) {
+        daemon_waiting_refused(d, r); /* an older node gets no seat */
     }
 }
 
@@ -249,6 +250,9 @@ void daemon_standing_sync(struct daemon *d, const struct replica_status *s)
     self.node.settled = daemon_settled(s);
     self.node.term = s->term;
     self.node.leads = s->role == REPLICA_LEADER && now.name == NULL;
+    self.node.levels.supported = LEVEL_MAX;
+    self.node.levels.allowed = daemon_level_allowed(d);
+    self.level = service_level(d->service);
     self.serves = now.name == NULL;
     self.leads_alone = leads_alone(s);
     self.halted = d->halt[0] != '\0';

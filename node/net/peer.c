@@ -140,7 +140,7 @@ static void learn_address(struct peer *p, const char *text)
 void peer_learn(struct peer *p, const struct handshake_node *node)
 {
     p->configuration = node->configuration;
-    p->is_old = node->is_old;
+    p->levels = node->levels;
     learn_address(p, node->peer_address);
 
     memcpy(p->client_address, node->client_address, sizeof p->client_address);

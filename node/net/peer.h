@@ -114,7 +114,7 @@ struct peer {
     struct peer_address address;          /* as configured */
     struct peer_address advertised;       /* by the peer, if that differs */
     uint64_t configuration;               /* as in its last handshake */
-    bool is_old;                          /* likewise */
+    struct handshake_levels levels;       /* likewise */
     char refusal[HANDSHAKE_TEXT_MAX + 1]; /* see transport_refusal */
     char client_address[ADDRESS_TEXT_MAX + 1];
     bool has_instance;

@@ -142,7 +142,7 @@ static void check_rival(struct peer *p, const struct handshake_node *node,
                         struct welcome *w)
 {
     if (p->out[WIRE_LANE_MAIN].state != OUT_UP || node->run == p->run ||
-        node->is_old || p->run == 0) {
+        p->run == 0) {
         return;
     }
     if (node->run != p->rival) {

@@ -414,13 +414,7 @@ static void welcomed(struct peer_out *o, const struct welcome *w)
     char text[HANDSHAKE_TEXT_MAX + 1];
 
     if (w->reason == HANDSHAKE_VERSION && w->from.is_old && !o->is_old) {
-        if (handshake_is_empty(&self->node)) {
-            refused(o, HANDSHAKE_VERSION, "peer",
-                    "it runs release 0.2, which cannot admit this node: "
-                    "upgrade it first");
-        } else {
-            repeat_attempt(o, true);
-        }
+        repeat_attempt(o, true);
         return;
     }
     if (w->reason != HANDSHAKE_ACCEPTED) {
@@ -653,8 +647,9 @@ void peer_out_expedite(struct peer_out *o)
 {
     o->backoff_ms = PEER_BACKOFF_MIN_MS;
     if (o->state == OUT_CONNECTING) {
-        /* TCP repeats a lost SYN only after a second. */
-        repeat_attempt(o, o->is_old);
+        /* TCP repeats a lost SYN only after a second. The peer may have
+         * been upgraded since. */
+        repeat_attempt(o, false);
     } else {
         peer_out_dial(o);
     }

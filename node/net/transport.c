@@ -138,8 +138,13 @@ void transport_set_self(struct transport *t, const struct admission_self *self)
     bool has_news =
         now->n != before->n ||
         memcmp(now->ids, before->ids, now->n * sizeof *now->ids) != 0;
+    bool has_new_cap = self->node.levels.allowed != t->self.node.levels.allowed;
 
     t->self = *self;
+    /* Only a hello carries it. This lane is the one that is usually idle. */
+    for (unsigned i = 0; has_new_cap && i < t->n_peers; i++) {
+        peer_out_redial(&t->peers[i]->out[WIRE_LANE_BULK]);
+    }
     for (unsigned i = 0; has_news && i < t->n_peers; i++) {
         peer_out_expedite(&t->peers[i]->out[WIRE_LANE_MAIN]);
     }
@@ -248,16 +253,6 @@ const char *transport_refusal(const struct transport *t)
     return "";
 }
 
-uint64_t transport_old_peer(const struct transport *t)
-{
-    for (unsigned i = 0; i < t->n_peers; i++) {
-        if (t->peers[i]->is_old) {
-            return t->peers[i]->id;
-        }
-    }
-    return 0;
-}
-
 void transport_remove_peer(struct transport *t, uint64_t id)
 {
     for (unsigned i = 0; i < t->n_peers; i++) {
@@ -339,7 +334,7 @@ bool transport_get_peer(const struct transport *t, unsigned i,
     out->configuration = p->configuration;
     memcpy(out->client_address, p->client_address, sizeof out->client_address);
     out->connected = p->connected;
-    out->is_old = p->is_old;
+    out->levels = p->levels;
     for (int lane = 0; lane < WIRE_N_LANES; lane++) {
         out->queued_bytes += p->out[lane].queued_bytes;
     }

@@ -78,8 +78,6 @@ void transport_set_hint(struct transport *t, uint64_t id, const char *address);
 /* Why a member refuses this node as no member or without its data; "": none
  * does. Borrowed. */
 const char *transport_refusal(const struct transport *t);
-/* A peer that ran the previous release when it was last connected; 0: none. */
-uint64_t transport_old_peer(const struct transport *t);
 void transport_remove_peer(struct transport *t, uint64_t id);
 /* Set the instance id that a peer with a plain id must have. */
 void transport_set_instance(struct transport *t, uint64_t id,
@@ -99,7 +97,7 @@ struct transport_peer {
     uint64_t configuration;                    /* as in struct handshake_node */
     char client_address[ADDRESS_TEXT_MAX + 1]; /* "": unknown */
     bool connected;
-    bool is_old;                            /* it speaks WIRE_VERSION_OLD */
+    struct handshake_levels levels;         /* as in its last handshake */
     uint64_t queued_bytes;                  /* all lanes */
     uint64_t n_sent, n_received, n_dropped; /* frames */
     uint64_t sent_bytes, received_bytes;

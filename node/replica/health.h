@@ -15,7 +15,7 @@ struct wire_message;
 
 /* The last report of a peer. All fields 0: none. */
 struct health {
-    bool known; /* it has reported, so it knows the messages of version 3 */
+    bool known; /* it has reported */
     bool ready;
     bool full;
     uint64_t space_bytes; /* if full */

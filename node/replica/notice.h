@@ -5,9 +5,8 @@
  * this while it listens. For NOTICE_LEASE_MS the leader then sends it each
  * commit index that no entries carry, and does not treat it as spare.
  *
- * Request and notice are a READ_INDEX and its result with WIRE_NOTICE_ID. A
- * leader of release 0.2 answers the request once, as a read. Raft does not
- * depend on notices: a lost one costs time until the next heartbeat.
+ * Request and notice are a READ_INDEX and its result with WIRE_NOTICE_ID. Raft
+ * does not depend on notices: a lost one costs time until the next heartbeat.
  *
  * Thread: the loop. */
 #ifndef NODE_REPLICA_NOTICE_H

@@ -177,11 +177,6 @@ void replica_share_memory_max(struct replica *r)
     report_memory(r, smallest_voter);
 }
 
-void replica_use_own_memory_max(struct replica *r)
-{
-    r->proposals.voters_memory_max = 0;
-}
-
 /* Deleted keys have their own limit: no command could free them. */
 static uint64_t data_bytes(const struct replica *r)
 {

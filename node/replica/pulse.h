@@ -14,7 +14,7 @@
  * That time passes in three steps, each with its own timer. So a pause of the
  * voter or of its machine, however long, ends only one.
  *
- * Nodes of release 0.2 get and send no pulses: the election timeout applies.
+ * A node gets no pulses before it has reported its health (health.h).
  * Thread: the loop. */
 #ifndef NODE_REPLICA_PULSE_H
 #define NODE_REPLICA_PULSE_H

@@ -303,13 +303,10 @@ void replica_set_free_memory(struct replica *r, uint64_t free_bytes);
 /* Send memory_max to the peers, and take over a lower one of a connected voter.
  * Call it regularly. */
 void replica_share_memory_max(struct replica *r);
-/* Call this instead while a peer runs version 0.1: no node sends updates. */
-void replica_use_own_memory_max(struct replica *r);
-/* Compare the state hash with the voters if that is due. Call it regularly, but
- * not while a peer runs version 0.2, which does not know the message. */
+/* Compare the state hash with the voters if that is due. Call it regularly. */
 void replica_compare_states(struct replica *r);
 /* Report to a connected peer whether clients should use this node, and its free
- * space (health.h). Call it regularly, but not for a peer of version 0.2. */
+ * space (health.h). Call it regularly. */
 void replica_send_health(struct replica *r, uint64_t id, bool ready);
 /* Whether a peer is connected and has reported that it is ready. */
 bool replica_peer_is_ready(struct replica *r, uint64_t id);

@@ -71,6 +71,7 @@ static bool replace(struct replica *r, size_t i, const struct proposal *request,
                     const struct effects *effects, bool skips_log)
 {
     struct proposal p = {.kind = PROPOSAL_EFFECTS,
+                         .level = request->level,
                          .origin = request->origin,
                          .request_id = request->request_id,
                          .clock_ms = request->clock_ms,

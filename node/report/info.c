@@ -407,6 +407,27 @@ static void put_redis_role(struct report *r, const struct info_facts *f)
     put_number(r, "master_repl_offset", st->applied_index);
 }
 
+static void put_level(struct report *r, const struct upgrade *u)
+{
+    static const char *const reasons[] = {
+        [UPGRADE_NONE] = "none",
+        [UPGRADE_NOT_CONNECTED] = "not_connected",
+        [UPGRADE_CAPPED] = "capped",
+        [UPGRADE_OLD_RELEASE] = "old_release"};
+    bool is_held = u->limit.node != 0 && u->level < LEVEL_MAX;
+    report_number(r, "feature_level", u->level, "feature_level",
+                  "Feature level of the cluster, as applied on this node.");
+    report_number(r, "feature_level_supported", LEVEL_MAX,
+                  "feature_level_supported",
+                  "Highest feature level of this release.");
+    report_number(r, "feature_level_held_by",
+                  is_held ? member_number(u->limit.node) : 0,
+                  "feature_level_held_by",
+                  "Id of a member that holds the level back; 0: none.");
+    put_text(r, "feature_level_held_reason",
+             reasons[is_held ? u->limit.reason : UPGRADE_NONE]);
+}
+
 static void put_replication(struct report *r, const struct info_facts *f)
 {
     const struct replica_status *st = f->status;
@@ -451,6 +472,9 @@ static void put_replication(struct report *r, const struct info_facts *f)
     put_text(r, "raft_leader_transfer_reason", st->transfer_reason);
     report_number(r, "raft_dropped_frames", st->n_dropped_frames,
                   "raft_invalid_frames_total", "Invalid messages of peers.");
+    if (f->upgrade != NULL) {
+        put_level(r, f->upgrade);
+    }
     put_raft_servers(r, st);
     if (f->process != NULL) {
         put_text(r, "raft_refusal", f->process->refusal);

@@ -13,6 +13,7 @@
 #include "node/command/command.h"
 #include "node/replica/replica.h"
 #include "node/session/stats.h"
+#include "node/session/upgrade.h"
 #include "util/checksum.h"
 
 /* The Redis version whose commands are supported, for tools that check it. */
@@ -70,6 +71,7 @@ struct info_facts {
     uint64_t n_pending;
     /* Of the replica; NULL before it is open. */
     const struct replica_status *status;
+    const struct upgrade *upgrade;
     const struct raftlog_stats *log;
     const struct raftlog_latency *latency;
     const struct compaction_stats *compaction;

@@ -35,9 +35,15 @@ void service_configure(struct service *service, const struct service_options *o)
     slowlog_trim(s, o->slowlog_max);
 }
 
-void service_set_old_node(struct service *service, uint64_t id)
+void service_set_level_limit(struct service *service,
+                             const struct upgrade_limit *l)
 {
-    core_set_old_node(&service->core, id);
+    upgrade_set_limit(&service->core, l);
+}
+
+unsigned service_level(const struct service *service)
+{
+    return core_level(&service->core);
 }
 
 void service_expect_input(struct service *service, size_t size)
@@ -116,6 +122,7 @@ static void on_touch(void *ctx, unsigned db, const struct bytes *key,
 void service_attach(struct service *service, struct replica *r)
 {
     core_attach(&service->core, r);
+    upgrade_reached(&service->core, level_get(replica_store(r)));
     store_on_touch(replica_store(r), on_touch, &service->core);
     session_activate_all(&service->core);
     advance_all(&service->core);
@@ -147,7 +154,12 @@ static void on_applied(void *ctx, uint64_t index, uint64_t term,
 {
     struct core *s = ctx;
     if (s->replica != NULL && !s->stopping) {
+        if (p != NULL && p->kind == PROPOSAL_LEVEL) {
+            upgrade_reached(s, p->level);
+            p = NULL; /* it has no client */
+        }
         forward_applied(s, index, term, p, reply);
+        upgrade_poll(s);
         if (p != NULL && proposal_changes_users(p)) {
             login_users_changed(s, false);
         }
@@ -182,6 +194,7 @@ static void on_snapshot_installed(void *ctx, uint64_t index, uint64_t term)
     }
     store_on_touch(replica_store(s->replica), on_touch, s);
     watch_snapshot_installed(s);
+    upgrade_reached(s, level_get(replica_store(s->replica)));
     blocked_touched(s, 0, NULL);
     changes_installed(s);
     login_users_changed(s, true);
@@ -383,6 +396,7 @@ void service_describe(struct service *service,
         replica_status(s->replica, &status);
         replica_log_stats(s->replica, &log);
         facts.status = &status;
+        facts.upgrade = &s->upgrade;
         replica_compaction(s->replica, &compaction);
         facts.log = &log;
         facts.latency = replica_log_latency(s->replica);

@@ -32,6 +32,7 @@
 #include "node/replica/replica.h"
 #include "node/session/options.h"
 #include "node/session/stats.h"
+#include "node/session/upgrade.h"
 
 struct core; /* node/session/core.h */
 struct passwords;
@@ -60,9 +61,11 @@ void service_refuse_clients(struct service *s, const char *reason);
  * none, as at first. Open sessions keep their logins. Returns whether anything
  * has changed. */
 bool service_set_passwords(struct service *s, const struct passwords *p);
-/* Name a node that runs the previous release; 0: none does. While there is one,
- * writes with COMMAND_NEW and changes of the members are refused. */
-void service_set_old_node(struct service *s, uint64_t id);
+/* Report the highest feature level that the members allow: whenever it changes,
+ * and regularly. The level does not rise before the first call. */
+void service_set_level_limit(struct service *s, const struct upgrade_limit *l);
+/* As core_level. */
+unsigned service_level(const struct service *s);
 /* A client has sent this many bytes that are not submitted yet. */
 void service_expect_input(struct service *s, size_t size);
 

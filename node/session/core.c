@@ -91,11 +91,6 @@ void core_attach(struct core *s, struct replica *r)
     replica_listen(r, s->n_listeners > 0);
 }
 
-void core_set_old_node(struct core *s, uint64_t id)
-{
-    s->old_node = id;
-}
-
 void core_refuse_clients(struct core *s, const char *reason)
 {
     if (strcmp(s->refusal, reason) != 0) {

@@ -14,16 +14,13 @@
 #include "node/session/session.h"
 #include "node/session/slowlog.h"
 #include "node/session/stats.h"
+#include "node/session/upgrade.h"
 #include "node/replica/replica.h"
 #include "util/histogram.h"
 
 #define SERVICE_ERROR_NOT_FOLLOWING                                            \
     "CLUSTERDOWN this node has not followed a leader for %u ms; ask another "  \
     "node"
-
-#define SERVICE_OLD_NODE                                                       \
-    "a node runs an older version without this command; upgrade all nodes "    \
-    "first"
 
 enum {
     SERVICE_SMALL_BYTES = 16 * 1024, /* see core_may_hold */
@@ -55,7 +52,6 @@ struct core {
     struct admin *admin;             /* the state of node/admin */
     bool drained, stopping;
     char refusal[ERR_MESSAGE_MAX]; /* see service_refuse_clients */
-    uint64_t old_node;             /* see service_set_old_node */
     bool held;            /* between service_hold and service_release */
     uint64_t arrival_us;  /* see core_arrival_us; 0: not read yet */
     uint64_t retry_ms;    /* UINT64_MAX: not armed */
@@ -72,6 +68,7 @@ struct core {
     struct forward_leader forwarded;
     struct operation_list operations;
     struct slowlog slowlog;
+    struct upgrade upgrade;
 
     /* When commands_per_s was computed, and n_commands then. */
     uint64_t rate_ms, rate_from;
@@ -97,7 +94,6 @@ void core_close(struct core *s);
  * store the values. */
 void core_configure(struct core *s, const struct service_options *o);
 void core_attach(struct core *s, struct replica *r);
-void core_set_old_node(struct core *s, uint64_t id);
 void core_refuse_clients(struct core *s, const char *reason);
 void core_reset_stats(struct core *s);
 void core_set_held(struct core *s, bool held);
@@ -110,6 +106,13 @@ void core_set_stopping(struct core *s);
 static inline uint64_t core_now_ms(const struct core *s)
 {
     return s->io.now_ms(s->io.ctx);
+}
+
+/* The feature level of the applied state, in any state of the store. It can lag
+ * behind the cluster's, also after a restart; the leader decides. */
+static inline unsigned core_level(const struct core *s)
+{
+    return s->upgrade.level;
 }
 
 /* Whether this node knows a leader, and does not load a snapshot. */

@@ -267,10 +267,14 @@ static void hold(struct core *s)
     core_arm_retry(s);
 }
 
-/* Answer a write that was refused permanently and was not executed. */
-static void refuse_finally(struct core *s, uint64_t id, int status)
+/* Answer a write that was refused permanently and was not executed. text: the
+ * reason that the leader gave, if any. */
+static void refuse_finally(struct core *s, uint64_t id, int status,
+                           struct bytes text)
 {
+    unsigned level = proposal_level(slot(s, id)->payload, slot(s, id)->size);
     struct request *request = take(s, id);
+    struct err_info info;
     s->stats.n_refused++;
     if (status == ERR_NOSPACE) {
         request_error(request, REPLICA_ERROR_NOSPACE);
@@ -279,10 +283,13 @@ static void refuse_finally(struct core *s, uint64_t id, int status)
         request_error(request, "%s" COMMAND_ERROR_MEMORY,
                       exec ? "EXECABORT Transaction discarded because of: "
                            : "");
+    } else if (status == ERR_VERSION && text.size > 0) {
+        err_escape(info.message, sizeof info.message, text.data, text.size);
+        request_error(request, "ERR %s", info.message);
     } else if (status == ERR_VERSION ||
-               (status == ERR_INVALID && s->old_node != 0)) {
-        /* An old leader takes a new command for an invalid one. */
-        request_error(request, "ERR " SERVICE_OLD_NODE);
+               (status == ERR_INVALID && level > core_level(s))) {
+        /* A leader of an older release cannot decode the write. */
+        request_error(request, "ERR %s", upgrade_explain(s, &info));
     } else {
         request_error(request, "ERR the write was refused: %s",
                       err_text(status));
@@ -327,7 +334,7 @@ static bool propose_next(struct core *s, uint64_t clock_ms)
         return true;
     }
     if (forward_is_final(rv) && w->n_out == 0) {
-        refuse_finally(s, s->forward.next_id, rv);
+        refuse_finally(s, s->forward.next_id, rv, (struct bytes){NULL, 0});
         return true;
     }
     hold(s);
@@ -563,7 +570,7 @@ static void receive_refusal(struct core *s, const struct wire_message *m)
     if (--w->n_out == 0) {
         s->forward.n_live--;
         if (forward_is_final(status)) {
-            refuse_finally(s, id, status);
+            refuse_finally(s, id, status, m->as.forward.body);
             return;
         }
     }

@@ -121,10 +121,8 @@ static struct origin *origin_of(struct core *s, uint64_t node, uint64_t term,
 
 int forward_propose(struct core *s, uint64_t term, void *payload, uint32_t size)
 {
-    if (s->old_node != 0 && proposal_is_new(payload, size)) {
-        return ERR_VERSION;
-    }
-    return replica_propose(s->replica, term, payload, size);
+    int rv = upgrade_admit(s, proposal_level(payload, size));
+    return rv != 0 ? rv : replica_propose(s->replica, term, payload, size);
 }
 
 /* Validate a forwarded payload, and propose a copy with the clock of this
@@ -160,6 +158,22 @@ static int propose_forwarded(struct core *s, const struct wire_message *m)
     rv = forward_propose(s, m->as.forward.term, payload, (uint32_t)body.size);
     block_unref(payload);
     return rv == ERR_NOMEM ? ERR_BUSY : rv;
+}
+
+/* Only the leader knows for sure which member holds the level back. */
+static void send_refusal(struct core *s, const struct wire_message *m,
+                         int status)
+{
+    struct err_info info;
+    size_t size = status == ERR_VERSION ? strlen(upgrade_explain(s, &info)) : 0;
+    void *body = size > 0 ? block_new(size) : NULL;
+    if (body != NULL) {
+        memcpy(body, info.message, size);
+    }
+    (void)forward_send(s, m->from, WIRE_FORWARD_RESULT,
+                       m->as.forward.request_id, m->as.forward.term, status,
+                       body, body != NULL ? (uint32_t)size : 0);
+    block_unref(body);
 }
 
 void forward_receive(struct core *s, const struct wire_message *m)
@@ -199,7 +213,6 @@ void forward_receive(struct core *s, const struct wire_message *m)
     }
     if (rv != 0) {
         s->stats.n_refused++;
-        (void)forward_send(s, m->from, WIRE_FORWARD_RESULT, id, term, rv, NULL,
-                           0);
+        send_refusal(s, m, rv);
     }
 }

@@ -14,7 +14,6 @@ enum {
     FORWARD_REPLY_MAX = 1024 * 1024,
     FORWARD_ORIGINS_MAX = 2 * CLUSTER_MEMBERS_MAX,
     /* A payload must fit into a frame, also alone in an AppendEntries. */
-    /* A node of release 0.2 accepts messages of 32 MiB. */
     FORWARD_PAYLOAD_MAX = 31 * 1024 * 1024
 };
 
@@ -43,7 +42,7 @@ static inline uint64_t forward_epoch(uint64_t id)
 /* Whether a refusal is final: the same write would be refused again, but a
  * later one may be accepted. */
 bool forward_is_final(int status);
-/* As replica_propose. Errors: also ERR_VERSION, a node could not apply it. */
+/* As replica_propose. Errors: also those of upgrade_admit. */
 int forward_propose(struct core *s, uint64_t term, void *payload,
                     uint32_t size);
 /* Send a message about the write `id`. body is a borrowed block, or NULL. */

@@ -37,6 +37,17 @@ static enum handshake_reason reject_name(const struct handshake_node *self,
                   member_number(self->id), member_number(other->id));
 }
 
+static enum handshake_reason reject_level(const struct admission_self *self,
+                                          const struct handshake_node *other,
+                                          char *text)
+{
+    return reject(text, HANDSHAKE_VERSION,
+                  "node %llu supports feature level %u, but the cluster has "
+                  "level %u; upgrade that node",
+                  member_number(other->id), (unsigned)other->levels.supported,
+                  self->level);
+}
+
 /* Explain how an empty node can join. */
 static enum handshake_reason advise(const struct handshake_node *self,
                                     const struct handshake_node *other,
@@ -92,8 +103,8 @@ check_other_cluster(const struct admission_self *self,
                     const struct handshake_node *other, uint64_t to, char *text)
 {
     const struct handshake_node *node = &self->node;
-    bool is_claimed = (other->is_old || other->name == node->name) &&
-                      !member_is_seat(to) && admission_means(node, to);
+    bool is_claimed = other->name == node->name && !member_is_seat(to) &&
+                      admission_means(node, to);
     unsigned long long mine = member_number(node->id);
 
     if (is_claimed && supersedes(self, other)) {
@@ -113,20 +124,19 @@ check_other_cluster(const struct admission_self *self,
                   mine, member_number(other->id));
 }
 
-/* Release 0.2 gives an empty directory the plain id of the one that was lost.
+/* Release 0.2 gave an empty directory the plain id of the one that was lost.
  * Only the instance id tells them apart. */
 static enum handshake_reason check_instance(const struct handshake_node *other,
                                             const struct admission_known *known,
                                             char *text)
 {
-    if (known->instance != NULL ? memcmp(known->instance, other->instance,
-                                         sizeof other->instance) == 0
-                                : !other->is_old || other->configuration != 0) {
+    if (known->instance == NULL ||
+        memcmp(known->instance, other->instance, sizeof other->instance) == 0) {
         return HANDSHAKE_ACCEPTED;
     }
     return reject(text, HANDSHAKE_INSTANCE,
                   "node %llu lacks the data directory of that member; start it "
-                  "with that one, or with an empty one and this release",
+                  "with that one, or with an empty one",
                   member_number(other->id));
 }
 
@@ -185,6 +195,9 @@ static enum handshake_reason check_member(const struct admission_self *self,
                       "not the expected node %llu: compare the addresses",
                       mine, member_number(to));
     }
+    if (other->levels.supported < self->level) {
+        return reject_level(self, other, text);
+    }
     return check_instance(other, known, text);
 }
 
@@ -203,8 +216,7 @@ enum handshake_reason admission_check(const struct admission_self *self,
                       "node %llu has halted; see its server log",
                       member_number(node->id));
     }
-    if ((is_empty || handshake_is_empty(other)) && !other->is_old &&
-        other->name != node->name) {
+    if ((is_empty || handshake_is_empty(other)) && other->name != node->name) {
         return reject_name(node, other, text);
     }
     if (is_empty) {
@@ -212,7 +224,9 @@ enum handshake_reason admission_check(const struct admission_self *self,
                       member_number(node->id));
     }
     if (handshake_is_empty(other)) {
-        return advise(node, other, known, text);
+        return other->levels.supported < self->level
+                   ? reject_level(self, other, text)
+                   : advise(node, other, known, text);
     }
     if (memcmp(node->cluster_id, other->cluster_id, sizeof node->cluster_id) !=
         0) {

@@ -3,6 +3,7 @@
  *
  * Only nodes of one cluster are accepted. A node that is not in this node's
  * configuration is accepted too if this node may lack the change that added it.
+ * A node must support the cluster's feature level, or is refused with VERSION.
  * Some refusals oblige a node to act:
  *
  *   EMPTY       this node is empty. It records the other one (founding.h)
@@ -25,6 +26,7 @@ struct admission_self {
     bool serves;      /* it is not waiting, removed or halted */
     bool leads_alone; /* it is the leader and the only voter */
     bool halted;
+    unsigned level; /* the feature level of its state */
 };
 
 /* What it has recorded about the other node. */

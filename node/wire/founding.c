@@ -83,6 +83,7 @@ static void met_empty(struct founding *f, const struct handshake_node *self,
         f->seen.ids[i] = other->id;
         memset(f->confirmed, 0, sizeof f->confirmed);
     }
+    f->levels[i] = other->levels;
     f->confirmed[i] =
         theirs->plan == f->seen.plan && theirs->n == f->seen.n &&
         memcmp(theirs->ids, f->seen.ids, theirs->n * sizeof *theirs->ids) == 0;
@@ -118,7 +119,7 @@ void founding_met(struct founding *f, const struct handshake_node *self,
     }
     if (handshake_is_empty(other)) {
         met_empty(f, self, other);
-    } else if (to == self->id && !other->is_old) {
+    } else if (to == self->id) {
         admitted(f, self, other);
     } else if (member_is_seat(to)) {
         exclude(f);
@@ -135,6 +136,12 @@ void founding_refused(struct founding *f, enum handshake_reason reason)
         f->is_replacement |= reason == HANDSHAKE_INSTANCE;
         exclude(f);
     }
+}
+
+struct handshake_levels founding_levels(const struct founding *f, uint64_t id)
+{
+    return is_founder(&f->seen, id) ? f->levels[place_of(&f->seen, id)]
+                                    : (struct handshake_levels){0};
 }
 
 uint64_t founding_missing(const struct founding *f,

@@ -34,6 +34,7 @@ struct founding {
     bool is_replacement;  /* a cluster has its number with another disk */
     struct founders seen; /* with seats for members that were not met yet */
     bool confirmed[CLUSTER_MEMBERS_MAX];
+    struct handshake_levels levels[CLUSTER_MEMBERS_MAX];
     struct founding_cluster cluster;
 };
 
@@ -56,6 +57,8 @@ void founding_refused(struct founding *f, enum handshake_reason reason);
 
 /* What this node announces in its handshake. */
 struct founders founding_announce(const struct founding *f);
+/* What another initial member has announced while it was empty. */
+struct handshake_levels founding_levels(const struct founding *f, uint64_t id);
 /* The number of an initial member that has not confirmed; 0: all have. */
 uint64_t founding_missing(const struct founding *f,
                           const struct handshake_node *self);

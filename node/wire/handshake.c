@@ -89,9 +89,6 @@ static void put_node(struct byte_writer *w, const struct handshake_node *node)
     byte_put_u64(w, node->configuration);
     put_text(w, node->client_address);
     put_text(w, node->peer_address);
-    if (node->is_old) {
-        return;
-    }
     byte_put_u64(w, node->run);
     byte_put_u64(w, node->name);
     byte_put_u64(w, node->restored_ms);
@@ -103,6 +100,10 @@ static void put_node(struct byte_writer *w, const struct handshake_node *node)
     byte_put_u8(w, (uint8_t)node->founders.n);
     for (unsigned i = 0; i < node->founders.n; i++) {
         byte_put_u64(w, node->founders.ids[i]);
+    }
+    if (!node->is_old) {
+        byte_put_u8(w, node->levels.supported);
+        byte_put_u8(w, node->levels.allowed);
     }
 }
 
@@ -126,9 +127,6 @@ static void get_node(struct byte_reader *r, struct handshake_node *node)
     node->configuration = byte_get_u64(r);
     get_text(r, node->client_address, ADDRESS_TEXT_MAX);
     get_text(r, node->peer_address, ADDRESS_TEXT_MAX);
-    if (node->is_old) {
-        return;
-    }
     node->run = byte_get_u64(r);
     node->name = byte_get_u64(r);
     node->restored_ms = byte_get_u64(r);
@@ -142,6 +140,9 @@ static void get_node(struct byte_reader *r, struct handshake_node *node)
     for (unsigned i = 0; i < node->founders.n && !r->failed; i++) {
         node->founders.ids[i] = byte_get_u64(r);
     }
+    node->levels.supported =
+        node->is_old ? HANDSHAKE_OLD_LEVEL : byte_get_u8(r);
+    node->levels.allowed = node->is_old ? HANDSHAKE_OLD_LEVEL : byte_get_u8(r);
 }
 
 size_t hello_encode(const struct hello *h, uint8_t out[HANDSHAKE_MAX])

@@ -13,15 +13,16 @@
  * welcome body: cluster id 16 | u64 id | instance id 16 | u16 reason | node |
  *               u8 size, text
  * node:         u64 configuration | u8 size, client address |
- *               u8 size, peer address | history
+ *               u8 size, peer address | history | levels
  * history:      u64 each: run, name, restored_ms, term, started_ms |
  *               u8 leads | u64 settled | u64 plan | u8 n | n * u64 founder
+ * levels:       u8 supported | u8 allowed
  * The first 24 bytes are the same in all versions, so that nodes can report a
  * version that differs. Pure: no I/O.
  *
  * For rolling upgrades, a hello of WIRE_VERSION_OLD is answered in that
  * version, and a hello that is refused in it is repeated in it. It has no
- * history. */
+ * levels, and stands for HANDSHAKE_OLD_LEVEL. */
 #ifndef NODE_WIRE_HANDSHAKE_H
 #define NODE_WIRE_HANDSHAKE_H
 
@@ -38,7 +39,8 @@ enum {
     HANDSHAKE_HEADER_SIZE = 24,
     HANDSHAKE_MAX = 2048, /* either message */
     HANDSHAKE_INSTANCE_SIZE = 16,
-    HANDSHAKE_TEXT_MAX = 200
+    HANDSHAKE_TEXT_MAX = 200,
+    HANDSHAKE_OLD_LEVEL = 3 /* the feature level of WIRE_VERSION_OLD */
 };
 
 /* X(name, number, text for the log) */
@@ -73,6 +75,12 @@ struct founders {
     uint64_t ids[CLUSTER_MEMBERS_MAX]; /* in order of their numbers */
 };
 
+/* The highest feature levels (node/command/level.h) of a node; 0: unknown. */
+struct handshake_levels {
+    uint8_t supported; /* by its release */
+    uint8_t allowed;   /* also by its --feature-level-max */
+};
+
 /* Identity and state of a node. */
 struct handshake_node {
     uint8_t cluster_id[RAFTLOG_CLUSTER_ID_SIZE]; /* zeros: the node is empty */
@@ -81,7 +89,7 @@ struct handshake_node {
     uint64_t configuration; /* index of its last one; 0: none */
     char client_address[ADDRESS_TEXT_MAX + 1];
     char peer_address[ADDRESS_TEXT_MAX + 1];
-    bool is_old;          /* its message has WIRE_VERSION_OLD; the rest is 0 */
+    bool is_old;          /* its message has WIRE_VERSION_OLD */
     uint64_t run;         /* random; another one at each start */
     uint64_t name;        /* cluster_name_hash */
     uint64_t restored_ms; /* when its cluster was restored; 0: never */
@@ -92,6 +100,7 @@ struct handshake_node {
      * may still be rolled back. */
     uint64_t settled;
     struct founders founders;
+    struct handshake_levels levels;
 };
 
 /* Whether the node belongs to no cluster yet. */

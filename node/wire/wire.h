@@ -21,8 +21,8 @@
 #include "snapshot/snapshot.h"
 
 enum {
-    WIRE_VERSION = 3,     /* of this format; part of the handshake */
-    WIRE_VERSION_OLD = 2, /* of the previous release; still accepted */
+    WIRE_VERSION = 4,     /* of this format; part of the handshake */
+    WIRE_VERSION_OLD = 3, /* of the previous release; still accepted */
     WIRE_HEAD_MAX = 128,
     /* Bytes of one message; an entry of release 0.1 can have 79 MiB. */
     WIRE_FRAME_MAX = 80 * 1024 * 1024,

@@ -31,6 +31,7 @@ static void check_round_trip(const struct proposal *p)
     assert(again.origin == p->origin && again.request_id == p->request_id);
     assert(again.clock_ms == p->clock_ms + 1 && again.code == p->code);
     assert(again.argc == p->argc && again.kind == p->kind && again.db == p->db);
+    assert(again.level == p->level);
     assert(same(again.transaction.watches, p->transaction.watches));
     assert(same(again.transaction.commands, p->transaction.commands));
     assert(same(again.effects.reply, p->effects.reply));

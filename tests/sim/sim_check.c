@@ -737,6 +737,17 @@ static bool is_verified(struct replica *r)
     return status.verified_index > 0;
 }
 
+/* Only the daemon of a life reports the levels of the members. */
+static void check_level(struct sim_node *n)
+{
+    unsigned level = n->sim->options.lives ? LEVEL_MAX : LEVEL_MIN;
+
+    if (service_level(n->service) != level) {
+        sim_fail(n->sim, "node %u ends with feature level %u", n->id,
+                 service_level(n->service));
+    }
+}
+
 void sim_check_final(struct sim *sim)
 {
     const struct checksum128 *hash = NULL;
@@ -757,6 +768,7 @@ void sim_check_final(struct sim *sim)
         if (replica_n_voters(n->replica) > 1 && is_verified(n->replica)) {
             COVER(state_verified);
         }
+        check_level(n);
         hashes[id] = store_hash(replica_store(n->replica));
         if (hash != NULL &&
             (hash->low != hashes[id].low || hash->high != hashes[id].high)) {

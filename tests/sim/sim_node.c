@@ -509,7 +509,7 @@ static void count_timer(struct sim_node *n)
     }
 }
 
-/* As the daemon does. Without it, the others take a node for one of 0.2. */
+/* As the daemon does. Without it, a node gets no pulses and offers. */
 static void send_health(struct sim_node *n, uint64_t now)
 {
     if (n->id == n->sim->options.old_node ||

@@ -21,7 +21,8 @@ enum {
 struct sim_peer {
     uint64_t id;
     unsigned machine;
-    uint64_t configuration;
+    uint64_t configuration, n_connects;
+    struct handshake_levels levels;
     uint64_t attempt; /* timers and welcomes of earlier ones are ignored */
     uint64_t backoff_us;
     bool is_greeting, connected;
@@ -245,6 +246,7 @@ static void welcomed(struct transport *t, struct sim_peer *p,
     }
     p->refusal[0] = '\0';
     p->configuration = w->from.configuration;
+    p->levels = w->from.levels;
     if (g->callee->lifetime == g->callee_lifetime) {
         t->accepted[p->machine] = p->id;
         sim_net_admit(&t->node->sim->net, t->node->id, p->machine);
@@ -292,6 +294,7 @@ static void greeted(struct transport *t, struct sim_greeting *g)
             p = find(t, other->id);
         }
         p->configuration = other->configuration;
+        p->levels = other->levels;
         expedite(t, p);
     }
     w->reason = reason;
@@ -349,6 +352,7 @@ void sim_transport_link(struct transport *t, unsigned machine, bool connected)
         if (p->machine == machine && p->connected != connected &&
             (!connected || p->id == t->accepted[machine])) {
             p->connected = connected;
+            p->n_connects += connected;
             replica_peer(t->node->replica, p->id, connected);
             expedite(t, p);
         }
@@ -414,7 +418,9 @@ bool transport_get_peer(const struct transport *t, unsigned i,
     }
     *out = (struct transport_peer){.id = t->peers[i].id,
                                    .configuration = t->peers[i].configuration,
-                                   .connected = t->peers[i].connected};
+                                   .connected = t->peers[i].connected,
+                                   .levels = t->peers[i].levels,
+                                   .n_connects = t->peers[i].n_connects};
     snprintf(out->address, sizeof out->address, "n%u:1", t->peers[i].machine);
     return true;
 }
@@ -427,12 +433,6 @@ const char *transport_refusal(const struct transport *t)
         }
     }
     return "";
-}
-
-uint64_t transport_old_peer(const struct transport *t)
-{
-    (void)t;
-    return 0;
 }
 
 void transport_set_hint(struct transport *t, uint64_t id, const char *address)

@@ -92,18 +92,6 @@ static void test_member_leader_serves_other_nodes(void **state)
                      ERR_NOTLEADER);
 }
 
-static void test_member_addition_with_an_old_node_is_rejected(void **state)
-{
-    struct node *l = open_leader(state), *f = open_follower(state);
-    service_set_old_node(l->service, 3);
-    say(l->a, "CONCORDKV MEMBER ADD 4 a:1", "-ERR " SERVICE_OLD_NODE "\r\n");
-    submit(f->a, "CONCORDKV MEMBER ADD 4 a:1");
-    deliver(f, 0, l);
-    deliver(l, 0, f);
-    expect(f->a, "-ERR " SERVICE_OLD_NODE "\r\n");
-    assert_int_equal(l->replica.n_changes, 0);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -112,7 +100,6 @@ int main(void)
         TEST(test_member_follower_asks_each_leader),
         TEST(test_member_without_leader_reaches_the_time_limit),
         TEST(test_member_leader_serves_other_nodes),
-        TEST(test_member_addition_with_an_old_node_is_rejected),
     };
     return cmocka_run_group_tests_name("member", tests, NULL, NULL);
 }

@@ -572,14 +572,6 @@ static void test_blocked_store_is_not_read_during_an_entry(void **state)
     expect(n->a, POPPED("l", "x"));
 }
 
-static void test_blocked_pop_with_an_old_node_is_rejected(void **state)
-{
-    struct node *n = open_leader(state);
-
-    service_set_old_node(n->service, 3);
-    run(n->a, "BLPOP l 0", "-ERR " SERVICE_OLD_NODE "\r\n");
-}
-
 static void test_blocked_keys_above_the_memory_are_rejected(void **state)
 {
     struct node *n = open_node(
@@ -628,7 +620,6 @@ int main(void)
         TEST(test_blocked_attempt_goes_to_the_next_leader),
         TEST(test_blocked_installed_snapshot_wakes),
         TEST(test_blocked_store_is_not_read_during_an_entry),
-        TEST(test_blocked_pop_with_an_old_node_is_rejected),
         TEST(test_blocked_keys_above_the_memory_are_rejected),
     };
 

@@ -216,7 +216,8 @@ static void test_pubsub_notifications_follow_the_setting(void **state)
     submit(n->b, "CONFIG SET notify-keyspace-events KQ");
     expect_prefix(n->b, "-ERR CONFIG SET failed");
     run(n->b, "CONFIG SET notify-keyspace-events KEg", OK);
-    assert_true(proposal_is_new(n->replica.entries[2].block, 1));
+    assert_int_equal(*(uint8_t *)n->replica.entries[2].block,
+                     PROPOSAL_VERSION_FLAGS);
     run(n->b, "SET k 2", OK);
     expect(n->a, "");
     run(n->b, "DEL k", ":1\r\n");
@@ -239,7 +240,8 @@ static void test_pubsub_rules_limit_channels(void **state)
 {
     struct node *n =
         open_with_user(state, "ACL SETUSER u on nopass +@all &c &news:*");
-    assert_true(proposal_is_new(n->replica.entries[0].block, 1));
+    assert_int_equal(*(uint8_t *)n->replica.entries[0].block,
+                     PROPOSAL_VERSION_FLAGS);
     assert_true(store_has_collections(n->replica.store));
     run(n->b, "PUBLISH news:1 x", ":0\r\n");
     run(n->b, "SPUBLISH other x", NO_CHANNEL);
@@ -267,15 +269,6 @@ static void test_pubsub_user_without_rules_gets_only_sentinel(void **state)
     assert_shows(n->b, "+switch-master");
 }
 
-static void test_pubsub_rules_are_ignored_during_an_upgrade(void **state)
-{
-    struct node *n = open_leader(state);
-    service_set_old_node(n->service, 2);
-    run(n->a, "ACL SETUSER u on allchannels", OK);
-    assert_false(proposal_is_new(n->replica.entries[0].block, 1));
-    run(n->a, "PUBLISH c 1", "-ERR " SERVICE_OLD_NODE "\r\n");
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -294,7 +287,6 @@ int main(void)
         TEST(test_pubsub_notifications_follow_the_setting),
         TEST(test_pubsub_rules_limit_channels),
         TEST(test_pubsub_user_without_rules_gets_only_sentinel),
-        TEST(test_pubsub_rules_are_ignored_during_an_upgrade),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -181,7 +181,8 @@ static void test_proposal_invalid_fields_are_rejected(void **state)
     assert_changed(1, 0, ERR_CORRUPT);
     assert_changed(1, PROPOSAL_SWEEP, ERR_CORRUPT);
     assert_changed(1, PROPOSAL_EFFECTS, ERR_CORRUPT); /* in version 1 */
-    assert_changed(1, PROPOSAL_EFFECTS + 1, ERR_VERSION);
+    assert_changed(1, PROPOSAL_LEVEL, ERR_CORRUPT);
+    assert_changed(1, PROPOSAL_LEVEL + 1, ERR_VERSION);
     assert_changed(AT_CODE, 255, ERR_VERSION); /* unknown command */
     assert_changed(AT_CODE, COMMAND_CODE_GET, ERR_CORRUPT);  /* not a write */
     assert_changed(AT_CODE, COMMAND_CODE_INCR, ERR_CORRUPT); /* one too many */
@@ -249,7 +250,7 @@ static void check_golden_command(const char *name, uint16_t code, uint32_t argc,
 
     check_golden(name, block, size, &back);
     assert_int_equal(back.request_id, 7);
-    assert_int_equal(back.resp3, proposal_is_new(block, size));
+    assert_int_equal(back.resp3, back.version > PROPOSAL_VERSION_OLD);
     assert_true(back.clock_ms == golden_clock);
     assert_int_equal(back.argc, argc);
     for (uint32_t i = 1; i < argc; i++) {
@@ -374,6 +375,57 @@ static void test_proposal_random_damage_is_handled(void **state)
     }
 }
 
+static void test_proposal_level_4_selects_version_3(void **state)
+{
+    struct bytes argv[] = {bytes_of("SET"), bytes_of("key"), bytes_of("value")};
+    struct proposal p = {.kind = PROPOSAL_COMMAND,
+                         .level = LEVEL_4,
+                         .origin = 3,
+                         .request_id = 7,
+                         .resp3 = true,
+                         .clock_ms = golden_clock,
+                         .code = COMMAND_CODE_SET,
+                         .argc = 3,
+                         .argv = argv};
+    struct proposal back;
+    uint32_t size;
+    void *block = proposal_encode(&p, &size);
+
+    (void)state;
+    check_golden("proposal-v3-set", block, size, &back);
+    assert_int_equal(proposal_level(block, size), LEVEL_4);
+    assert_true(back.version == 3 && back.level == LEVEL_4 && back.resp3);
+    assert_true(bytes_is(back.argv[2], "value"));
+    proposal_clear(&back);
+    block_unref(block);
+    p.needs_trial = true;
+    block = proposal_encode(&p, &size);
+    assert_true(proposal_needs_trial(block, size));
+    block_unref(block);
+}
+
+static void test_proposal_golden_level_is_decoded(void **state)
+{
+    const struct proposal p = {
+        .kind = PROPOSAL_LEVEL, .level = LEVEL_4, .clock_ms = golden_clock};
+    struct proposal back;
+    uint32_t size;
+    void *block = proposal_encode(&p, &size);
+
+    (void)state;
+    check_golden("proposal-v3-level", block, size, &back);
+    assert_true(back.kind == PROPOSAL_LEVEL && back.level == LEVEL_4);
+    assert_false(proposal_calls(&back, COMMAND_DENYOOM));
+    assert_only_complete(block, size);
+    assert_int_equal(decode_changed(block, size, size - 1, LEVEL_MAX + 1),
+                     ERR_VERSION);
+    assert_int_equal(decode_changed(block, size, size - 1, LEVEL_MIN),
+                     ERR_CORRUPT);
+    assert_int_equal(decode_changed(block, size, 0, PROPOSAL_VERSION_FLAGS),
+                     ERR_CORRUPT);
+    block_unref(block);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -388,6 +440,8 @@ int main(void)
         cmocka_unit_test(test_proposal_sweep_encoding_is_stable),
         cmocka_unit_test(test_proposal_golden_files_are_decoded),
         cmocka_unit_test(test_proposal_golden_script_is_decoded),
+        cmocka_unit_test(test_proposal_level_4_selects_version_3),
+        cmocka_unit_test(test_proposal_golden_level_is_decoded),
         cmocka_unit_test(test_proposal_random_damage_is_handled),
     };
 

@@ -154,6 +154,7 @@ static void open_side(uv_loop_t *loop, struct side *s, uint64_t id,
     self.node.cluster_id[0] = configuration != 0;
     self.node.configuration = self.node.settled = configuration;
     self.node.run = ++n_runs;
+    self.node.levels = (struct handshake_levels){4, 4};
     strcpy(self.node.peer_address, s->address);
     transport_set_self(s->t, &self);
 }
@@ -381,7 +382,7 @@ static void test_transport_old_peer_is_reported_until_upgraded(void **state)
     for (int i = 0; i < 2 * WIRE_N_LANES; i++) {
         fds[i] = answer_as_old(&loop, listener);
     }
-    while (transport_old_peer(a.t) != 2) {
+    while (a.t->peers[0]->levels.supported != HANDSHAKE_OLD_LEVEL) {
         uv_run(&loop, UV_RUN_ONCE);
     }
     for (int i = 0; i < 2 * WIRE_N_LANES; i++) {
@@ -392,11 +393,36 @@ static void test_transport_old_peer_is_reported_until_upgraded(void **state)
         uv_run(&loop, UV_RUN_NOWAIT);
         uv_run(&later, UV_RUN_NOWAIT);
     }
-    assert_int_equal(transport_old_peer(a.t), 0);
-    assert_int_equal(transport_old_peer(b.t), 0);
+    assert_int_equal(a.t->peers[0]->levels.supported, 4);
+    assert_int_equal(b.t->peers[0]->levels.supported, 4);
     close_sides(&loop, &a, &b);
     uv_run(&later, UV_RUN_DEFAULT);
     assert_int_equal(uv_loop_close(&later), 0);
+}
+
+static void test_transport_new_cap_reaches_a_connected_peer(void **state)
+{
+    struct admission_self self;
+    struct side a, b;
+    uv_loop_t loop;
+
+    (void)state;
+    assert_int_equal(uv_loop_init(&loop), 0);
+    open_side(&loop, &a, 1, 1);
+    open_side(&loop, &b, 2, 1);
+    assert_int_equal(transport_set_peer(a.t, 2, b.address), 0);
+    assert_int_equal(transport_set_peer(b.t, 1, a.address), 0);
+    while (!a.connected || !b.connected) {
+        uv_run(&loop, UV_RUN_ONCE);
+    }
+    self = b.t->self;
+    self.node.levels.allowed = 3;
+    transport_set_self(b.t, &self);
+    while (a.t->peers[0]->levels.allowed != 3) {
+        uv_run(&loop, UV_RUN_ONCE);
+    }
+    assert_true(a.connected && a.t->peers[0]->n_connects == 1);
+    close_sides(&loop, &a, &b);
 }
 
 int main(void)
@@ -413,6 +439,7 @@ int main(void)
         cmocka_unit_test(test_transport_clone_is_rejected),
         cmocka_unit_test(test_transport_rival_of_a_silent_peer_is_accepted),
         cmocka_unit_test(test_transport_old_peer_is_reported_until_upgraded),
+        cmocka_unit_test(test_transport_new_cap_reaches_a_connected_peer),
     };
     alarm(LIMIT_S);
     return cmocka_run_group_tests(tests, NULL, NULL);

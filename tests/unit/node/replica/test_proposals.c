@@ -149,7 +149,7 @@ static void test_proposals_that_may_reach_memory_max_go_one_by_one(void **state)
     harness_close(&s);
 }
 
-static void test_proposals_limit_of_a_voter_ends_with_sharing(void **state)
+static void test_proposals_limit_of_a_voter_ends_with_its_link(void **state)
 {
     struct wire_message m = harness_message(WIRE_MEMORY_MAX);
     (void)state;
@@ -165,7 +165,8 @@ static void test_proposals_limit_of_a_voter_ends_with_sharing(void **state)
     harness_receive(&s, 3, &m);
     replica_share_memory_max(s.r);
     assert_int_equal(harness_status(&s).memory_max, 1);
-    replica_use_own_memory_max(s.r);
+    replica_peer(s.r, 3, false);
+    replica_share_memory_max(s.r);
     assert_int_equal(harness_status(&s).memory_max, 1000);
     harness_close(&s);
 }
@@ -220,7 +221,7 @@ int main(void)
         cmocka_unit_test(test_proposals_above_memory_max_may_only_delete),
         cmocka_unit_test(
             test_proposals_that_may_reach_memory_max_go_one_by_one),
-        cmocka_unit_test(test_proposals_limit_of_a_voter_ends_with_sharing),
+        cmocka_unit_test(test_proposals_limit_of_a_voter_ends_with_its_link),
         cmocka_unit_test(test_proposals_bitfield_grows_by_its_offset),
         cmocka_unit_test(test_proposals_without_free_memory_may_only_delete),
     };

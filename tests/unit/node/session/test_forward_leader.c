@@ -268,27 +268,6 @@ test_forward_leader_exec_above_the_memory_limit_is_aborted(void **state)
         "when used memory > 'maxmemory'.\r\n");
 }
 
-static void test_forward_new_command_with_an_old_node_is_rejected(void **state)
-{
-    static const char refused[] = "-ERR " SERVICE_OLD_NODE "\r\n";
-    struct node *l = open_leader(state), *f = open_follower(state);
-    service_set_old_node(l->service, 3);
-    submit(f->a, "RESTORE-ASKING a 0 x");
-    deliver(f, 0, l);
-    deliver(l, 0, f);
-    expect(f->a, refused);
-    run(l->a, "RESTORE-ASKING a 0 x", refused);
-    multi(l->a, "SET a 1");
-    say(l->a, "RESTORE-ASKING a 0 x", QUEUED);
-    run(l->a, "EXEC", refused);
-    assert_int_equal(l->replica.n_entries, 0);
-    run(l->a, "SET a 1", OK);
-    run(l->a, "BITOP NOT b a", ":1\r\n"); /* released in 0.2 */
-    service_set_old_node(l->service, 0);
-    run(l->a, "RESTORE-ASKING a 0 x",
-        "-BUSYKEY Target key name already exists.\r\n");
-}
-
 static void test_forward_leader_removed_nodes_free_their_places(void **state)
 {
     struct node *l = open_leader(state), *f = open_follower(state);
@@ -328,7 +307,6 @@ int main(void)
         TEST(test_forward_of_strange_proposals_is_refused),
         TEST(test_forward_many_origins_are_distinguished),
         TEST(test_forward_leader_writes_its_clock),
-        TEST(test_forward_new_command_with_an_old_node_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

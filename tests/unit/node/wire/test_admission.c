@@ -206,15 +206,23 @@ static void test_admission_plain_id_needs_its_directory(void **state)
     static const uint8_t instance[HANDSHAKE_INSTANCE_SIZE] = {9};
     (void)state;
     other.id = 2;
-    other.is_old = true;
     assert_int_equal(check(""), HANDSHAKE_ACCEPTED);
-    other.configuration = 0;
-    assert_int_equal(check("lacks the data directory"), HANDSHAKE_INSTANCE);
-    other.configuration = 7;
     known.instance = instance;
-    assert_int_equal(check(""), HANDSHAKE_INSTANCE);
+    assert_int_equal(check("lacks the data directory"), HANDSHAKE_INSTANCE);
     other.instance[0] = 9;
     assert_int_equal(check(""), HANDSHAKE_ACCEPTED);
+}
+
+static void test_admission_node_below_the_level_is_rejected(void **state)
+{
+    (void)state;
+    self.level = 4;
+    other.levels = (struct handshake_levels){4, 3}; /* a cap does not count */
+    assert_int_equal(check(""), HANDSHAKE_ACCEPTED);
+    other.levels.supported = 3;
+    assert_int_equal(check("the cluster has level 4"), HANDSHAKE_VERSION);
+    other.cluster_id[0] = 0; /* it is empty */
+    assert_int_equal(check("node 2 supports"), HANDSHAKE_VERSION);
 }
 
 int main(void)
@@ -223,6 +231,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(test_member_id_has_number_and_tag),
         T(test_admission_member_is_accepted),
+        T(test_admission_node_below_the_level_is_rejected),
         T(test_admission_by_an_empty_or_halted_node_is_rejected),
         T(test_admission_empty_node_gets_the_command),
         T(test_admission_removed_node_is_rejected),

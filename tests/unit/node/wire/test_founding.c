@@ -182,12 +182,24 @@ static void test_founding_node_is_admitted_by_a_committed_change(void **state)
     assert_int_equal(a.f.cluster.founders.n, 0);
 }
 
+static void test_founding_levels_of_a_founder_are_reported(void **state)
+{
+    (void)state;
+    c.self.levels = (struct handshake_levels){4, 3};
+    assert_int_equal(founding_levels(&a.f, c.self.id).supported, 0);
+    first_round();
+    assert_int_equal(founding_levels(&a.f, c.self.id).allowed, 3);
+    start(&c, 3, 3);
+    assert_int_equal(founding_levels(&a.f, c.self.id).supported, 0);
+}
+
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup(name, setup)
     const struct CMUnitTest tests[] = {
         T(test_founding_by_all_members_succeeds),
         T(test_founding_by_a_majority_is_rejected),
+        T(test_founding_levels_of_a_founder_are_reported),
         T(test_founding_with_another_list_is_rejected),
         T(test_founding_on_old_knowledge_is_rejected),
         T(test_founding_confirmation_of_another_disk_is_ignored),

@@ -28,6 +28,7 @@ static struct handshake_node node(uint64_t id)
     n.leads = true;
     n.settled = 12;
     n.founders = (struct founders){13, 2, {14, 15}};
+    n.levels = (struct handshake_levels){5, 4};
     strcpy(n.client_address, "host:1");
     strcpy(n.peer_address, "host:2");
     return n;
@@ -65,6 +66,8 @@ static void test_handshake_hello_round_trips(void **state)
     assert_int_equal(out.from.settled, 12);
     assert_int_equal(out.from.founders.ids[1], 15);
     assert_true(out.from.leads);
+    assert_int_equal(out.from.levels.supported, 5);
+    assert_int_equal(out.from.levels.allowed, 4);
 }
 
 static void test_handshake_longest_texts_fit(void **state)
@@ -151,38 +154,50 @@ static void test_handshake_redis_client_is_rejected(void **state)
         ERR_PROTOCOL);
 }
 
-static void test_handshake_golden_messages_are_version_3(void **state)
+static void test_handshake_golden_messages_are_version_4(void **state)
 {
     struct hello h = sample_hello();
     struct welcome w;
     uint8_t data[HANDSHAKE_MAX];
 
     (void)state;
-    golden_check(__FILE__, "frame-v3-hello", data, hello_encode(&h, data));
+    golden_check(__FILE__, "frame-v4-hello", data, hello_encode(&h, data));
     memset(&w, 0, sizeof w);
     w.from = node(1);
     w.reason = HANDSHAKE_UNKNOWN;
     strcpy(w.text, "no member");
-    golden_check(__FILE__, "frame-v3-welcome", data, welcome_encode(&w, data));
+    golden_check(__FILE__, "frame-v4-welcome", data, welcome_encode(&w, data));
 }
 
-static void test_handshake_version_2_round_trips(void **state)
+static void test_handshake_version_3_round_trips(void **state)
 {
     uint8_t data[HANDSHAKE_MAX];
     struct welcome w;
     struct hello h;
     size_t size, used;
-    const uint8_t *old = golden_read(__FILE__, "frame-v2-hello", &size);
+    const uint8_t *old = golden_read(__FILE__, "frame-v3-hello", &size);
 
     (void)state;
     assert_int_equal(hello_decode(old, size, &h, &used, NULL), 0);
     assert_int_equal(h.from.configuration, 7);
     assert_true(h.from.is_old);
+    assert_int_equal(h.from.levels.supported, 3);
+    assert_int_equal(h.from.levels.allowed, 3);
     assert_string_equal(h.from.peer_address, "host:2");
-    golden_check(__FILE__, "frame-v2-hello", data, hello_encode(&h, data));
-    old = golden_read(__FILE__, "frame-v2-welcome", &size);
+    golden_check(__FILE__, "frame-v3-hello", data, hello_encode(&h, data));
+    old = golden_read(__FILE__, "frame-v3-welcome", &size);
     assert_int_equal(welcome_decode(old, size, &w, &used, NULL), 0);
-    golden_check(__FILE__, "frame-v2-welcome", data, welcome_encode(&w, data));
+    golden_check(__FILE__, "frame-v3-welcome", data, welcome_encode(&w, data));
+}
+
+static void test_handshake_version_2_is_rejected(void **state)
+{
+    struct hello h;
+    size_t size, used;
+    const uint8_t *old = golden_read(__FILE__, "frame-v2-hello", &size);
+
+    (void)state;
+    assert_int_equal(hello_decode(old, size, &h, &used, NULL), ERR_VERSION);
 }
 
 int main(void)
@@ -194,8 +209,9 @@ int main(void)
         cmocka_unit_test(test_handshake_with_a_flipped_bit_is_rejected),
         cmocka_unit_test(test_handshake_other_version_is_reported),
         cmocka_unit_test(test_handshake_redis_client_is_rejected),
-        cmocka_unit_test(test_handshake_golden_messages_are_version_3),
-        cmocka_unit_test(test_handshake_version_2_round_trips),
+        cmocka_unit_test(test_handshake_golden_messages_are_version_4),
+        cmocka_unit_test(test_handshake_version_3_round_trips),
+        cmocka_unit_test(test_handshake_version_2_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,22 @@
+/* The feature level as an item of STORE_SETTINGS: one byte. */
+#include "node/command/level.h"
+
+static const char key[] = "feature_level";
+
+unsigned level_get(struct store *store)
+{
+    const struct store_item *item =
+        store_get(store, STORE_SETTINGS, bytes_of(key));
+
+    return item != NULL && store_item_value(item).size > 0
+               ? store_item_value(item).data[0]
+               : LEVEL_MIN;
+}
+
+int level_raise(struct store *store, uint8_t level)
+{
+    return level > level_get(store)
+               ? store_set(store, STORE_SETTINGS, bytes_of(key),
+                           (struct bytes){&level, 1}, STORE_STRING, 0)
+               : 0;
+}

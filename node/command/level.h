@@ -1,0 +1,23 @@
+/* The feature level of a cluster: the newest release whose log entries all its
+ * members can apply. Level n is release 0.n.
+ *
+ * The level is part of the replicated state, and only an entry of the kind
+ * PROPOSAL_LEVEL raises it. node/session/upgrade.h decides when. */
+#ifndef NODE_COMMAND_LEVEL_H
+#define NODE_COMMAND_LEVEL_H
+
+#include "node/store/store.h"
+
+enum {
+    LEVEL_MIN = 3, /* of a store that records none */
+    LEVEL_4 = 4,   /* entries of version 3 */
+    LEVEL_MAX = LEVEL_4
+};
+
+/* The level of a store. It exceeds LEVEL_MAX if a later release wrote it. */
+unsigned level_get(struct store *store);
+/* Record a level, unless the store has that or a higher one. Errors:
+ * ERR_NOMEM. */
+int level_raise(struct store *store, uint8_t level);
+
+#endif

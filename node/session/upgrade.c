@@ -1,0 +1,121 @@
+#include "node/session/upgrade.h"
+
+#include "node/session/core.h"
+#include "util/block.h"
+
+#define NEEDS "the write needs a feature level above %u"
+
+static const char *const reasons[] = {
+    [UPGRADE_NOT_CONNECTED] = "is not connected; start or remove it",
+    [UPGRADE_CAPPED] = "is capped; raise its --feature-level-max",
+    [UPGRADE_OLD_RELEASE] = "runs an older release; upgrade it"};
+
+void upgrade_limit_add(struct upgrade_limit *limit, uint64_t node,
+                       unsigned supported, unsigned allowed)
+{
+    unsigned level = allowed > LEVEL_MIN ? allowed : LEVEL_MIN;
+    enum upgrade_reason reason = supported == 0        ? UPGRADE_NOT_CONNECTED
+                                 : allowed < supported ? UPGRADE_CAPPED
+                                                       : UPGRADE_OLD_RELEASE;
+
+    if (level < limit->level || (level == limit->level && level < LEVEL_MAX &&
+                                 reason > limit->reason)) {
+        *limit = (struct upgrade_limit){level, node, reason};
+    }
+}
+
+void upgrade_reached(struct core *s, unsigned level)
+{
+    if (level > s->upgrade.level) {
+        if (s->upgrade.level != 0) {
+            node_io_event(&s->io, EVENT_INFO, "feature_level_reached level=%u",
+                          level);
+        }
+        s->upgrade.level = level;
+    }
+}
+
+/* Until then, the log may have a higher level than the state. */
+static bool has_applied_own_term(const struct core *s)
+{
+    return s->forward.applied_term == replica_term(s->replica);
+}
+
+static bool has_proposed(const struct core *s, unsigned level)
+{
+    return s->upgrade.proposed_term == replica_term(s->replica) &&
+           s->upgrade.proposed_level >= level;
+}
+
+/* A node that refuses clients must leave its data as they are. */
+static bool may_raise(const struct core *s)
+{
+    const struct upgrade *u = &s->upgrade;
+
+    return u->limit.level > u->level && s->replica != NULL && !s->stopping &&
+           s->refusal[0] == '\0' && replica_is_leader(s->replica) &&
+           !has_proposed(s, u->limit.level);
+}
+
+static int propose(struct core *s)
+{
+    const struct proposal p = {.kind = PROPOSAL_LEVEL,
+                               .level = (uint8_t)s->upgrade.limit.level,
+                               .clock_ms = replica_leader_clock(s->replica)};
+    uint64_t term = replica_term(s->replica);
+    uint32_t size;
+    void *payload = proposal_encode(&p, &size);
+    int rv = payload != NULL ? replica_propose(s->replica, term, payload, size)
+                             : ERR_NOMEM;
+
+    block_unref(payload);
+    if (rv == 0) {
+        s->upgrade.proposed_level = p.level;
+        s->upgrade.proposed_term = term;
+    }
+    return rv;
+}
+
+void upgrade_poll(struct core *s)
+{
+    if (may_raise(s) && has_applied_own_term(s)) {
+        (void)propose(s);
+    }
+}
+
+void upgrade_set_limit(struct core *s, const struct upgrade_limit *limit)
+{
+    s->upgrade.limit = *limit;
+    upgrade_poll(s);
+}
+
+/* A write may arrive before the leader has applied its log. The entry is then
+ * proposed in any case, so that it precedes the first write of a new cluster.
+ */
+int upgrade_admit(struct core *s, unsigned level)
+{
+    const struct upgrade *u = &s->upgrade;
+    int rv = may_raise(s) ? propose(s) : 0;
+
+    if (level <= u->level) {
+        return 0;
+    }
+    if (u->limit.node != 0 && u->limit.level < level &&
+        has_applied_own_term(s) && !has_proposed(s, level)) {
+        return ERR_VERSION;
+    }
+    return rv != 0 ? rv : ERR_BUSY;
+}
+
+const char *upgrade_explain(const struct core *s, struct err_info *out)
+{
+    const struct upgrade *u = &s->upgrade;
+
+    if (u->limit.node == 0) {
+        err_set(out, ERR_VERSION, NEEDS "; retry", u->level);
+    } else {
+        err_set(out, ERR_VERSION, NEEDS ", but node %llu %s", u->level,
+                member_number(u->limit.node), reasons[u->limit.reason]);
+    }
+    return out->message;
+}

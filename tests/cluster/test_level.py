@@ -1,0 +1,85 @@
+#!/usr/bin/env python3
+"""The feature level with real nodes: new and restored clusters, the cap, and members that are
+down. scripts/upgrade-check has the cases with an older release.
+Arguments: concordctl concordkv."""
+import unittest
+
+from testbed import Cluster, Ctl, Node, take_programs, until
+
+CTL, PROGRAM = take_programs()
+CAP = '--feature-level-max', 3
+RISEN = '4', '0', 'none'
+
+
+def level(node):
+    info = node.info('replication')
+    return tuple(info['feature_level' + end] for end in ('', '_held_by', '_held_reason'))
+
+
+def until_level(nodes, expected):
+    until(lambda: all(level(node) == expected for node in nodes), f'the level is {expected}')
+
+
+def first_write(node):
+    """Return the level of a node that has applied the write."""
+    until(lambda: node.call('SET', 'first', '1'), 'a write is accepted')
+    node.call('GET', 'first')
+    return level(node)
+
+
+class Level(unittest.TestCase):
+    def test_level_of_a_new_cluster_precedes_its_first_write(self):
+        for n in 1, 3:
+            with self.subTest(nodes=n), Cluster(CTL, PROGRAM, n) as c:
+                for node in c.nodes:
+                    node.start()
+                self.assertEqual(first_write(c.nodes[0]), RISEN)
+                c.nodes[0].stop()
+                log = Ctl(CTL)('inspect log', c.nodes[0].dir, '--entries')
+                self.assertLess(log.index('raise the feature level to 4'), log.index('"first"'))
+
+    def test_level_with_a_capped_follower_rises_after_config_set(self):
+        with Cluster(CTL, PROGRAM) as c:
+            capped = c.nodes[2]
+            capped.options += CAP
+            c.start().ctl('leader transfer 1')
+            until_level(c.nodes, ('3', '3', 'capped'))
+            self.assertIn('node 3 holds the feature level at 3 (capped)',
+                          c.ctl.run('status').stderr)
+            self.assertIn('\nconcordkv_feature_level_held_by 3\n', c.nodes[0].page('/metrics')[2])
+            capped.call('CONFIG', 'SET', 'feature-level-max', 0)
+            until_level(c.nodes, RISEN)
+            self.assertNotIn('feature level', c.ctl.run('status').stderr)
+
+    def test_level_with_a_member_that_is_down_rises_after_its_removal(self):
+        with Cluster(CTL, PROGRAM, 3, *CAP) as c:
+            *others, lost = c.start().nodes
+            lost.kill()
+            until_level(others, ('3', '1', 'capped'))
+            c.ctl('config set feature-level-max 0', at=others)
+            until_level(others, ('3', '3', 'not_connected'))
+            self.assertEqual(first_write(others[0])[0], '3')
+            c.ctl('member remove 3', at=others)
+            until_level(others, RISEN)
+
+    def test_level_in_a_snapshot_survives_a_restart_with_a_cap(self):
+        with Cluster(CTL, PROGRAM, 1) as c:
+            node, = c.start().nodes
+            first_write(node)
+            c.ctl('compact')
+            node.stop()
+            self.assertEqual(first_write(node.start(*CAP)), RISEN)
+
+    def test_level_of_a_restored_cluster_rises_unless_it_is_capped(self):
+        with Cluster(CTL, PROGRAM, 1, *CAP) as c:
+            first_write(c.start().nodes[0])
+            c.ctl('backup', c.dir / 'backup')
+            for options, expected in ((), RISEN), (CAP, ('3', '1', 'capped')):
+                with Node(PROGRAM, c.dir, 1, *options, label=expected[2]) as node:
+                    Ctl(CTL)('restore', c.dir / 'backup', '--data-dir', node.dir, '--cluster-name',
+                             'concordkv', '--initial-cluster', f'1={node.peer}')
+                    self.assertEqual(first_write(node.start()), expected)
+
+
+if __name__ == '__main__':
+    unittest.main()
