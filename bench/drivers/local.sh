@@ -86,6 +86,7 @@ up)
     ctl wait-healthy --nodes 3 --timeout 30
     clients
     ;;
+start) start "$2" ;; # for upgrade.sh
 begin) begin_fault "$2" "$3" ;;
 end) end_fault "$2" "$3" ;;
 down)

@@ -1,12 +1,16 @@
 #!/bin/sh
 # Fault driver of scripts/upgrade-check: local.sh, but the nodes begin with the
 # program $BENCH_OLD, and each restart changes a node to the other version. It
-# catches up by a snapshot. Then each node leads once; while one is old, all must
-# refuse a new command, and the last leader is killed.
+# catches up by a snapshot. Then each node leads once, and all must accept
+# collections and scripts; while one is old, the last leader is killed.
+#
+# The first round caps the feature level, so that the second can go back. In the
+# third, only the old nodes hold it back. At the end, an old node starts once more.
 set -eu
 here=$(dirname -- "$(realpath -- "$0")")
 . "$here/faults.sh"
 export CONCORDKV_SEGMENT_BYTES=1m CONCORDKV_TRAILING_ENTRIES=64
+OLD_LEVEL=3 NEW_LEVEL=4
 
 clients() { cat "$BENCH_DIR/clients"; }
 client() { clients | cut -d, -f"$1"; }
@@ -32,21 +36,69 @@ leave_behind() {
 }
 n_installs() { grep -c snapshot_installed "$BENCH_DIR/node$1/log" || :; }
 
-# Send a node a logged command that the last release lacks.
-new_command() {
-    redis-cli -u "redis://$(client "$1")" hmset hash field value 2>&1
+ask() { # node, command
+    address=$(client "$1")
+    shift
+    redis-cli -u "redis://$address" "$@" 2>&1
+}
+field() { ask "$1" info replication | tr -d '\r' | sed -n "s/^$2://p"; }
+
+await() { # problem, command
+    problem=$1 tries=300
+    shift
+    until "$@"; do
+        [ $((tries -= 1)) -gt 0 ] || die "$problem"
+        sleep 0.1
+    done
 }
 
-expect_refusals() {
-    for n in 1 2 3; do
-        is_old "$n" || new_command "$n" | grep -q 'upgrade all nodes first' ||
-            die "node $n does not refuse a new command"
+# A script must see the write of a collection, and each must count once.
+expect_writes() { # nodes
+    for n in "$@"; do
+        count=$(($(cat "$BENCH_DIR/count") + 2))
+        echo "$count" >"$BENCH_DIR/count"
+        reply=$(ask "$n" hincrby hash count 1)
+        [ "$reply" = $((count - 1)) ] || die "node $n answers HINCRBY with $reply"
+        reply=$(ask "$n" eval 'return redis.call("hincrby", KEYS[1], "count", 1)' 1 hash)
+        [ "$reply" = "$count" ] || die "node $n answers EVAL with $reply"
     done
+}
+
+has_level() { # node, level, reason
+    [ "$(field "$1" feature_level) $(field "$1" feature_level_held_reason)" = "$2 $3" ]
+}
+expect_level() { # level, reason
+    for n in 1 2 3; do
+        is_old "$n" || await "node $n does not report level $1 ($2)" has_level "$n" "$@"
+    done
+}
+
+# It must be refused, and change neither the leader nor what the others accept.
+start_old_node() {
+    ctl leader transfer 1
+    term=$(field 1 raft_term)
+    drive 3 begin terminate 3
+    await_exit 3
+    touch "$BENCH_DIR/old3"
+    drive 3 start 3
+    for n in 1 3; do
+        await "node $n logs no refusal" \
+            grep -q "peer_refused.*the cluster has level $NEW_LEVEL" "$BENCH_DIR/node$n/log"
+    done
+    expect_writes 1 2
+    expect_level "$NEW_LEVEL" none
+    drive 3 begin kill 3
+    expect_writes 1 2
+    [ "$(field 1 raft_term)" = "$term" ] || die "the old node has caused an election"
+    rm "$BENCH_DIR/old3"
+    drive 3 end kill 3
 }
 
 case $1 in
 up)
     touch "$BENCH_DIR/old1" "$BENCH_DIR/old2" "$BENCH_DIR/old3"
+    echo 0 >"$BENCH_DIR/count"
+    : >"$BENCH_DIR/restarts"
     drive 1 up >"$BENCH_DIR/clients"
     clients
     ;;
@@ -55,20 +107,28 @@ end)
     timeout 30 tail --pid "$(pid "$3")" -s 0.1 -f /dev/null
     leave_behind "$3"
     if is_old "$3"; then rm "$BENCH_DIR/old$3"; else touch "$BENCH_DIR/old$3"; fi
+    echo "$3" >>"$BENCH_DIR/restarts"
+    n_restarts=$(wc -l <"$BENCH_DIR/restarts")
+    [ "$n_restarts" -gt 3 ] || export CONCORDKV_FEATURE_LEVEL_MAX=$OLD_LEVEL
     drive "$3" "$@"
     [ "$(n_installs "$3")" -gt "$before" ] || die "node $3 needed no snapshot"
     for leader in $(($3 % 3 + 1)) $((($3 + 1) % 3 + 1)) "$3"; do
         ctl leader transfer "$leader"
-        ! any_is_old || expect_refusals
+        expect_writes 1 2 3
     done
     if any_is_old; then
+        expect_level "$OLD_LEVEL" old_release
         drive "$3" begin kill "$3"
         drive "$3" end kill "$3"
+    elif [ "$n_restarts" -le 3 ]; then
+        expect_level "$OLD_LEVEL" capped
     fi
     ;;
 down)
     trap '"$here/local.sh" down' EXIT
-    [ "$(new_command 1)" = OK ] || die "new commands are still refused"
+    expect_level "$NEW_LEVEL" none
+    start_old_node
+    expect_writes 1 2 3
     ctl wait-healthy --nodes 3 --same-hash --timeout 30
     ;;
 *) exec "$here/local.sh" "$@" ;;
