@@ -5,7 +5,15 @@ layer(node/command node/resp node/store)
 # A fused multiply-add would round scores differently on some processors.
 target_compile_options(node_command PRIVATE -ffp-contract=off)
 layer(node/script node/resp)
-target_link_libraries(node_script PUBLIC PkgConfig::LUA PkgConfig::OPENSSL m)
+# Static, so that the linker can replace Lua's hash: see node/script/intern.h.
+if(NOT LUA_VERSION VERSION_EQUAL 5.1.5)
+  message(FATAL_ERROR "node/script/internals.h needs Lua 5.1.5, not ${LUA_VERSION}")
+endif()
+find_library(LUA_ARCHIVE liblua5.1.a REQUIRED NO_DEFAULT_PATH
+             PATHS ${LUA_LIBRARY_DIRS} ${LUA_LIBDIR})
+target_include_directories(node_script SYSTEM PUBLIC ${LUA_INCLUDE_DIRS})
+target_link_libraries(node_script PUBLIC ${LUA_ARCHIVE} PkgConfig::OPENSSL m)
+target_link_options(node_script INTERFACE LINKER:--wrap=luaS_newlstr)
 layer(node/eval node/command node/script)
 layer(node/wire node/resp raftlog snapshot)
 target_link_libraries(node_wire PUBLIC ${RAFT_LIBRARY})

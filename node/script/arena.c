@@ -1,12 +1,16 @@
 /* Blocks have no header, because Lua passes their size. Small ones have a free
- * list for each size class. Large ones share a list in the order of addresses
- * and merge, so that a growing string or table reuses its earlier space. */
+ * list for each size class. Large ones become holes that merge, so that a
+ * growing string or table reuses its earlier space.
+ *
+ * A large heap has tens of thousands of holes, so they form a search tree by
+ * address. A hash of the address is the priority that balances it (a treap). */
 #include "node/script/arena.h"
 
 #include <string.h>
 #include <sys/mman.h>
 
-#include "node/script/script.h"
+#include "util/checksum.h"
+#include "util/memory.h"
 
 #ifdef __SANITIZE_ADDRESS__
 #include <sanitizer/asan_interface.h>
@@ -25,16 +29,18 @@ enum {
     LARGE_STEP = 4096
 };
 
-/* Links are offsets in the arena; 0 ends a list. */
+/* Links are offsets in the arena; 0 is none. */
 struct heap {
-    uint32_t top;
-    uint32_t large;
-    uint32_t small[N_CLASSES];
+    size_t top;
+    size_t holes;
+    size_t small[N_CLASSES];
 };
 
 struct hole {
-    uint32_t next;
-    uint32_t size;
+    size_t below, above;
+    size_t size;
+    size_t largest; /* size in this subtree */
+    uint64_t priority;
 };
 
 static struct heap *heap_of(const struct arena *a)
@@ -42,15 +48,256 @@ static struct heap *heap_of(const struct arena *a)
     return (struct heap *)(void *)a->base;
 }
 
-static struct hole *hole_at(const struct arena *a, uint32_t offset)
+/* ---- pages ---- */
+
+static void *reserve(void *at, size_t size)
+{
+    return mmap(at, size, PROT_NONE,
+                MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE |
+                    (at != NULL ? MAP_FIXED : 0),
+                -1, 0);
+}
+
+static void prefer_large_pages(const struct arena *a)
+{
+    memory_prefer_large_pages(a->base + ARENA_KEPT_BYTES,
+                              a->reserved - ARENA_KEPT_BYTES);
+}
+
+void arena_open(struct arena *a, size_t size)
+{
+    size_t n = (size - 1) / ARENA_KEPT_BYTES + 1;
+
+    *a = (struct arena){.wanted = n * ARENA_KEPT_BYTES};
+    for (; n > 0; n /= 2) {
+        void *base = reserve(NULL, n * ARENA_KEPT_BYTES);
+
+        if (base != MAP_FAILED) {
+            a->base = base;
+            a->reserved = n * ARENA_KEPT_BYTES;
+            prefer_large_pages(a);
+            return;
+        }
+    }
+}
+
+/* Make the first `size` bytes usable. */
+static bool touch(struct arena *a, size_t size)
+{
+    if (size > a->writable) {
+        /* Up to the end of a large page. */
+        size_t end =
+            size + (0 - ((uintptr_t)a->base + size)) % MEMORY_LARGE_BYTES;
+
+        end = end < a->reserved ? end : a->reserved;
+        if (size > end || mprotect(a->base + a->writable, end - a->writable,
+                                   PROT_READ | PROT_WRITE) != 0) {
+            a->is_starved = true;
+            return false;
+        }
+        a->writable = end;
+    }
+    if (size > a->touched) {
+        a->touched = size;
+    }
+    return true;
+}
+
+void arena_trim(struct arena *a)
+{
+    uint8_t *rest;
+
+    if (a->touched <= ARENA_KEPT_BYTES) {
+        return;
+    }
+    rest = a->base + ARENA_KEPT_BYTES;
+    ALLOW(rest, a->touched - ARENA_KEPT_BYTES);
+    a->touched = ARENA_KEPT_BYTES;
+    /* Only a new mapping also ends the commitment. */
+    if (reserve(rest, a->writable - ARENA_KEPT_BYTES) != MAP_FAILED) {
+        a->writable = ARENA_KEPT_BYTES;
+        prefer_large_pages(a);
+    } else {
+        memory_return(rest, a->writable - ARENA_KEPT_BYTES);
+    }
+}
+
+void arena_close(struct arena *a)
+{
+    if (a->base != NULL) {
+        ALLOW(a->base, a->touched);
+        memory_unmap(a->base, a->reserved);
+    }
+    *a = (struct arena){0};
+}
+
+/* ---- images ---- */
+
+bool arena_reset(struct arena *a)
+{
+    struct heap empty = {.top = sizeof empty};
+
+    return arena_restore(a,
+                         (struct bytes){(const uint8_t *)&empty, sizeof empty});
+}
+
+bool arena_restore(struct arena *a, struct bytes image)
+{
+    if (!touch(a, image.size)) {
+        return false;
+    }
+    ALLOW(a->base, image.size);
+    memcpy(a->base, image.data, image.size);
+    return true;
+}
+
+size_t arena_used(const struct arena *a)
+{
+    return heap_of(a)->top;
+}
+
+void arena_save(const struct arena *a, uint8_t *image)
+{
+    ALLOW(a->base, arena_used(a));
+    memcpy(image, a->base, arena_used(a));
+}
+
+/* ---- holes ---- */
+
+static struct hole *hole_at(const struct arena *a, size_t offset)
 {
     return (struct hole *)(void *)(a->base + offset);
 }
 
-/* The bytes that a block occupies, and its free list. */
-static uint32_t round_up(struct heap *h, size_t size, uint32_t **list)
+static size_t largest_in(const struct arena *a, size_t tree)
 {
-    uint32_t last = (uint32_t)size - 1;
+    return tree != 0 ? hole_at(a, tree)->largest : 0;
+}
+
+static size_t refresh(const struct arena *a, size_t tree)
+{
+    struct hole *h = hole_at(a, tree);
+    size_t below = largest_in(a, h->below), above = largest_in(a, h->above);
+
+    h->largest = below > above ? below : above;
+    h->largest = h->size > h->largest ? h->size : h->largest;
+    return tree;
+}
+
+/* All holes of `low` are before those of `high`. */
+static size_t join(const struct arena *a, size_t low, size_t high)
+{
+    if (low == 0 || high == 0) {
+        return low + high;
+    }
+    if (hole_at(a, low)->priority > hole_at(a, high)->priority) {
+        hole_at(a, low)->above = join(a, hole_at(a, low)->above, high);
+        return refresh(a, low);
+    }
+    hole_at(a, high)->below = join(a, low, hole_at(a, high)->below);
+    return refresh(a, high);
+}
+
+/* Into the holes before and after an offset. One at the offset is removed. */
+static void split(const struct arena *a, size_t tree, size_t offset,
+                  size_t *low, size_t *high)
+{
+    struct hole *h = hole_at(a, tree);
+
+    if (tree == 0) {
+        *low = *high = 0;
+    } else if (tree == offset) {
+        *low = h->below;
+        *high = h->above;
+    } else if (tree < offset) {
+        split(a, h->above, offset, &h->above, high);
+        *low = refresh(a, tree);
+    } else {
+        split(a, h->below, offset, low, &h->below);
+        *high = refresh(a, tree);
+    }
+}
+
+/* Create or resize the hole at an offset. One too small to describe itself is
+ * removed. */
+static void set_hole(struct arena *a, size_t offset, size_t size)
+{
+    size_t low, high;
+
+    split(a, heap_of(a)->holes, offset, &low, &high);
+    if (size >= sizeof(struct hole)) {
+        ALLOW(a->base + offset, sizeof(struct hole));
+        *hole_at(a, offset) = (struct hole){
+            0, 0, size, size, checksum(&offset, sizeof offset, 0)};
+        low = join(a, low, offset);
+    }
+    heap_of(a)->holes = join(a, low, high);
+}
+
+/* The last hole that begins at or before an offset. */
+static size_t hole_up_to(const struct arena *a, size_t offset)
+{
+    size_t found = 0;
+
+    for (size_t tree = heap_of(a)->holes; tree != 0;) {
+        found = tree <= offset ? tree : found;
+        tree =
+            tree <= offset ? hole_at(a, tree)->above : hole_at(a, tree)->below;
+    }
+    return found;
+}
+
+static void add_hole(struct arena *a, size_t offset, size_t size)
+{
+    size_t before = hole_up_to(a, offset), end = offset + size;
+
+    FORBID(a->base + offset, size);
+    if (before != 0 && before + hole_at(a, before)->size == offset) {
+        offset = before;
+    }
+    if (hole_up_to(a, end) == end) {
+        size_t next = end;
+
+        end += hole_at(a, next)->size;
+        set_hole(a, next, 0);
+    }
+    if (end == heap_of(a)->top) {
+        heap_of(a)->top = end = offset;
+    }
+    set_hole(a, offset, end - offset);
+}
+
+/* Cut from the first hole that fits. 0: none does. */
+static size_t take_from_hole(struct arena *a, size_t size)
+{
+    size_t tree = heap_of(a)->holes;
+
+    while (largest_in(a, tree) >= size) {
+        const struct hole *h = hole_at(a, tree);
+
+        if (largest_in(a, h->below) >= size) {
+            tree = h->below;
+        } else if (h->size < size) {
+            tree = h->above;
+        } else {
+            size_t rest = h->size - size;
+
+            set_hole(a, tree, 0);
+            if (rest > 0) {
+                set_hole(a, tree + size, rest);
+            }
+            return tree;
+        }
+    }
+    return 0;
+}
+
+/* ---- blocks ---- */
+
+/* The bytes that a block occupies, and its free list; NULL for a large one. */
+static size_t round_up(struct heap *h, size_t size, size_t **list)
+{
+    size_t last = size - 1;
     int shift;
 
     if (size <= FINE_MAX) {
@@ -58,61 +305,40 @@ static uint32_t round_up(struct heap *h, size_t size, uint32_t **list)
         return (last | (ALIGNMENT - 1)) + 1;
     }
     if (size > SMALL_MAX) {
-        *list = &h->large;
+        *list = NULL;
         return (last | (LARGE_STEP - 1)) + 1;
     }
-    shift = 29 - __builtin_clz(last); /* leaves 4 to 7; at least 6 */
+    shift = 29 - __builtin_clz((unsigned)last); /* leaves 4 to 7; at least 6 */
     *list = &h->small[FINE_MAX / ALIGNMENT + (shift - 6) * 4 +
                       (int)(last >> shift) - 4];
     return ((last >> shift) + 1) << shift;
 }
 
-/* Cut from the end of the first large hole that fits. 0: none does. */
-static uint32_t take_from_hole(struct arena *a, uint32_t size)
+static size_t take_from_top(struct arena *a, size_t size)
 {
-    for (uint32_t *link = &heap_of(a)->large; *link != 0;) {
-        uint32_t offset = *link;
-        struct hole *hole = hole_at(a, offset);
+    size_t offset = heap_of(a)->top;
 
-        if (hole->size >= size) {
-            hole->size -= size;
-            if (hole->size == 0) {
-                *link = hole->next;
-            }
-            return offset + hole->size;
-        }
-        link = &hole->next;
-    }
-    return 0;
-}
-
-static uint32_t take_from_top(struct arena *a, uint32_t size)
-{
-    struct heap *h = heap_of(a);
-    uint32_t offset = h->top;
-
-    if (size > SCRIPT_HEAP_MAX - offset) {
+    if (offset + size > a->limit || !touch(a, offset + size)) {
         return 0;
     }
-    h->top += size;
-    if (h->top > a->touched) {
-        a->touched = h->top;
-    }
+    heap_of(a)->top += size;
     return offset;
 }
 
-static void *allocate(struct arena *a, size_t size)
+void *arena_allocate(struct arena *a, size_t size)
 {
-    struct heap *h = heap_of(a);
-    uint32_t *list;
-    uint32_t rounded = round_up(h, size, &list);
-    uint32_t offset = 0;
+    size_t *list;
+    size_t rounded, offset = 0;
 
-    if (list == &h->large) {
+    if (size > a->limit) {
+        return NULL;
+    }
+    rounded = round_up(heap_of(a), size, &list);
+    if (list == NULL) {
         offset = take_from_hole(a, rounded);
     } else if (*list != 0) {
         offset = *list;
-        *list = hole_at(a, offset)->next;
+        memcpy(list, a->base + offset, sizeof *list);
     }
     if (offset == 0) {
         offset = take_from_top(a, rounded);
@@ -128,111 +354,40 @@ static void *allocate(struct arena *a, size_t size)
     return a->base + offset;
 }
 
-static void merge_with_next(struct arena *a, uint32_t offset)
+void arena_release(struct arena *a, void *block, size_t size)
 {
-    struct hole *hole = hole_at(a, offset);
+    size_t offset = (size_t)((uint8_t *)block - a->base);
+    size_t *list;
+    size_t rounded = round_up(heap_of(a), size, &list);
 
-    if (hole->next == offset + hole->size) {
-        const struct hole *next = hole_at(a, hole->next);
-        hole->size += next->size;
-        hole->next = next->next;
+    if (list == NULL) {
+        add_hole(a, offset, rounded);
+        return;
     }
-}
-
-static void release(struct arena *a, uint8_t *block, size_t size)
-{
-    struct heap *h = heap_of(a);
-    uint32_t offset = (uint32_t)(block - a->base);
-    uint32_t *link;
-    uint32_t rounded = round_up(h, size, &link);
-    uint32_t before = 0;
-    bool is_large = link == &h->large;
-
     FORBID(block, rounded);
-    ALLOW(block, sizeof(struct hole));
-    while (is_large && *link != 0 && *link < offset) {
-        before = *link;
-        link = &hole_at(a, before)->next;
-    }
-    *hole_at(a, offset) = (struct hole){*link, rounded};
-    *link = offset;
-    if (is_large) {
-        merge_with_next(a, offset);
-    }
-    if (before != 0) {
-        merge_with_next(a, before);
-    }
+    ALLOW(block, sizeof *list);
+    memcpy(block, list, sizeof *list);
+    *list = offset;
 }
 
-void *arena_resize(struct arena *a, void *block, size_t old_size, size_t size)
+bool arena_resize(struct arena *a, void *block, size_t old_size, size_t size)
 {
-    void *moved = NULL;
+    size_t offset = (size_t)((uint8_t *)block - a->base);
+    size_t *list;
+    size_t before, after;
 
-    if (size > 0) {
-        moved = size <= SCRIPT_HEAP_MAX ? allocate(a, size) : NULL;
-        if (moved == NULL) {
-            return NULL;
-        }
+    if (old_size <= SMALL_MAX || size <= SMALL_MAX || size > a->limit) {
+        return false;
     }
-    if (block != NULL) {
-        if (moved != NULL) {
-            memcpy(moved, block, old_size < size ? old_size : size);
-        }
-        release(a, block, old_size);
+    before = round_up(heap_of(a), old_size, &list);
+    after = round_up(heap_of(a), size, &list);
+    if (after < before) {
+        add_hole(a, offset + after, before - after);
+    } else if (after > before && (offset + before != heap_of(a)->top ||
+                                  take_from_top(a, after - before) == 0)) {
+        return false;
     }
-    return moved;
-}
-
-bool arena_reset(struct arena *a)
-{
-    struct heap empty = {.top = sizeof empty};
-
-    if (a->base == NULL) {
-        void *base = mmap(NULL, SCRIPT_HEAP_MAX, PROT_READ | PROT_WRITE,
-                          MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-        if (base == MAP_FAILED) {
-            return false;
-        }
-        a->base = base;
-    }
-    arena_restore(a, (struct bytes){(const uint8_t *)&empty, sizeof empty});
+    FORBID(block, after);
+    ALLOW(block, size);
     return true;
-}
-
-void arena_restore(struct arena *a, struct bytes image)
-{
-    if (image.size > a->touched) {
-        a->touched = image.size;
-    }
-    ALLOW(a->base, image.size);
-    memcpy(a->base, image.data, image.size);
-}
-
-size_t arena_used(const struct arena *a)
-{
-    return heap_of(a)->top;
-}
-
-void arena_save(const struct arena *a, uint8_t *image)
-{
-    ALLOW(a->base, arena_used(a));
-    memcpy(image, a->base, arena_used(a));
-}
-
-void arena_trim(struct arena *a)
-{
-    if (a->touched > ARENA_KEPT_BYTES &&
-        madvise(a->base + ARENA_KEPT_BYTES, a->touched - ARENA_KEPT_BYTES,
-                MADV_DONTNEED) == 0) {
-        a->touched = ARENA_KEPT_BYTES;
-    }
-}
-
-void arena_close(struct arena *a)
-{
-    if (a->base != NULL) {
-        ALLOW(a->base, SCRIPT_HEAP_MAX);
-        (void)munmap(a->base, SCRIPT_HEAP_MAX);
-    }
-    *a = (struct arena){0};
 }

@@ -180,7 +180,7 @@ static void make_space(const struct writer *w, size_t more)
         vm_leave(w->vm, SCRIPT_LIMIT_REPLY);
     }
     if (w->reply->failed) {
-        vm_leave(w->vm, SCRIPT_LIMIT_HEAP);
+        vm_leave(w->vm, SCRIPT_NO_MEMORY);
     }
     vm_work(w->vm, 2 + more / VM_WORK_BYTES);
 }
@@ -199,7 +199,7 @@ static void write_flat(const struct writer *w, struct bytes text)
     make_space(w, text.size);
     to = buffer_reserve(w->reply, text.size + 2);
     if (to == NULL) {
-        vm_leave(w->vm, SCRIPT_LIMIT_HEAP);
+        vm_leave(w->vm, SCRIPT_NO_MEMORY);
     }
     for (size_t i = 0; i < text.size; i++) {
         uint8_t c = text.data[i];
@@ -395,7 +395,6 @@ void convert_to_reply(lua_State *lua, bool resp3, struct buffer *reply)
     struct writer w = {lua, vm_of(lua), resp3, reply, buffer_size(reply)};
 
     /* A weak table must not lose elements after they have been counted. */
-    w.vm->next_check = SIZE_MAX;
-    (void)lua_gc(lua, LUA_GCSTOP, 0);
+    vm_stop_collector(w.vm);
     write_value(&w, 0);
 }

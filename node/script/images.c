@@ -46,8 +46,7 @@ bool images_restore(struct images *c, const char *sha, struct arena *a)
     }
     list_remove(&c->by_use, &i->link);
     list_append(&c->by_use, &i->link);
-    arena_restore(a, (struct bytes){i->heap, i->size});
-    return true;
+    return arena_restore(a, (struct bytes){i->heap, i->size});
 }
 
 void images_save(struct images *c, const char *sha, const struct arena *a)
@@ -55,7 +54,7 @@ void images_save(struct images *c, const char *sha, const struct arena *a)
     size_t bytes = sizeof(struct image) + arena_used(a);
     struct image *i;
 
-    if (bytes > SCRIPT_IMAGES_MAX) {
+    if (bytes > SCRIPT_IMAGES_MAX || *find(c, sha) != NULL) {
         return;
     }
     evict_until(c, SCRIPT_IMAGES_MAX - bytes);

@@ -15,9 +15,10 @@ struct images {
     size_t bytes;
 };
 
-/* Copy the image of a script into the arena. False: it is not cached. */
+/* Copy the image of a script into the arena. False: it is not cached, or the
+ * system has no memory. */
 bool images_restore(struct images *c, const char *sha, struct arena *a);
-/* Cache the arena for a script that has no image, if there is memory. */
+/* Cache the arena for a script if it has no image, and there is memory. */
 void images_save(struct images *c, const char *sha, const struct arena *a);
 void images_clear(struct images *c);
 

@@ -53,9 +53,10 @@ static void add_string(struct encoder *e, int index)
             vm_text_add(&e->out, text.data + copied, i - copied);
             add_escape(e, c);
             copied = i + 1;
+        } else if (i % VM_PIECE_BYTES == 0) {
+            (void)vm_work_piece(e->vm, text.size - i);
         }
     }
-    vm_work(e->vm, text.size / VM_WORK_BYTES);
     vm_text_add(&e->out, text.data + copied, text.size - copied);
     vm_text_byte(&e->out, '"');
 }

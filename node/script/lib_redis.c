@@ -59,6 +59,7 @@ static bool run_command(lua_State *lua)
     struct buffer *reply = &v->command_reply;
     struct arguments a;
     const char *problem = take_arguments(lua, &a);
+    bool is_error;
 
     if (problem != NULL) {
         (void)fail(lua, problem);
@@ -69,12 +70,14 @@ static bool run_command(lua_State *lua)
         vm_leave(v, SCRIPT_STOPPED);
     }
     if (reply->failed) {
-        vm_leave(v, SCRIPT_LIMIT_HEAP);
+        vm_leave(v, SCRIPT_NO_MEMORY);
     }
     vm_pace(v); /* a command can take any time */
     lua_settop(lua, 0);
     convert_from_reply(lua, buffer_bytes(reply));
-    return buffer_data(reply)[0] != '-';
+    is_error = buffer_data(reply)[0] == '-';
+    buffer_clear(reply); /* a long reply would be in memory twice */
+    return !is_error;
 }
 
 static int redis_call(lua_State *lua)

@@ -1,6 +1,6 @@
-/* The functions of `string` whose time Lua does not bound: those with patterns
- * (Lua 5.1 reference manual, 5.4.1), and `rep`. Matching backtracks, so each
- * step counts as work. A pattern ends at its first NUL. */
+/* The functions of `string` whose cost Lua does not bound: those with patterns
+ * (Lua 5.1 reference manual, 5.4.1), `rep`, `lower` and `upper`. Matching
+ * backtracks, so each step counts as work. A pattern ends at its first NUL. */
 #include <ctype.h>
 
 #include "node/script/libraries.h"
@@ -13,7 +13,7 @@ struct matcher {
     const uint8_t *start, *end; /* of the subject */
     int n_captures;
     struct {
-        int32_t offset, size; /* strings are shorter than the heap */
+        int32_t offset, size; /* see SCRIPT_STRING_MAX */
     } captures[CAPTURES_MAX];
 };
 
@@ -420,14 +420,6 @@ static int string_gmatch(lua_State *lua)
     return 1;
 }
 
-static void add_top(struct vm_text *out)
-{
-    struct bytes text = vm_bytes(out->lua, -1);
-
-    vm_text_add(out, text.data, text.size);
-    lua_pop(out->lua, 1);
-}
-
 static void add_template(const struct matcher *m, struct bytes found,
                          struct vm_text *out)
 {
@@ -445,7 +437,7 @@ static void add_template(const struct matcher *m, struct bytes found,
             vm_text_add(out, found.data, found.size);
         } else {
             push_capture(m, c - '1', found);
-            add_top(out);
+            vm_text_add_top(out);
         }
     }
 }
@@ -471,7 +463,7 @@ static void add_replacement(const struct matcher *m, struct bytes found,
         lua_pop(lua, 1);
         vm_text_add(out, found.data, found.size);
     } else if (lua_isstring(lua, -1)) {
-        add_top(out);
+        vm_text_add_top(out);
     } else {
         vm_error(lua, "invalid replacement value (a %s)",
                  luaL_typename(lua, -1));
@@ -521,20 +513,52 @@ static int string_rep(lua_State *lua)
     uint64_t size = n > 0 ? (uint64_t)n * piece.size : 0;
     struct vm_text out;
 
-    if (size > SCRIPT_HEAP_MAX) {
+    if (size > vm_of(lua)->arena.limit) {
         vm_leave(vm_of(lua), SCRIPT_LIMIT_HEAP);
     }
     vm_text_init(&out, lua);
     (void)vm_text_extend(&out, (size_t)size);
-    memcpy(out.data, piece.data, size > 0 ? piece.size : 0);
+    vm_copy(vm_of(lua), out.data, piece.data, size > 0 ? piece.size : 0);
     for (size_t done = piece.size; done < out.size; done *= 2) {
         size_t more = done < out.size - done ? done : out.size - done;
 
-        vm_work(vm_of(lua), more / VM_WORK_BYTES);
-        memcpy(out.data + done, out.data, more);
+        vm_copy(vm_of(lua), out.data + done, out.data, more);
     }
     vm_text_push(&out);
     return 1;
+}
+
+/* Change the case of the 26 letters from `first` on. Lua's own functions need
+ * five times the size of a long result. */
+static int change_case(lua_State *lua, uint8_t first)
+{
+    struct bytes text = vm_check_bytes(lua, 1);
+    struct vm_text out;
+    uint8_t *to;
+
+    vm_text_init(&out, lua);
+    to = vm_text_extend(&out, text.size);
+    for (size_t i = 0; i < text.size;) {
+        size_t end = i + vm_work_piece(vm_of(lua), text.size - i);
+
+        for (; i < end; i++) {
+            uint8_t c = text.data[i];
+
+            to[i] = (uint8_t)(c - first) < 26 ? c ^ 0x20 : c;
+        }
+    }
+    vm_text_push(&out);
+    return 1;
+}
+
+static int string_lower(lua_State *lua)
+{
+    return change_case(lua, 'A');
+}
+
+static int string_upper(lua_State *lua)
+{
+    return change_case(lua, 'a');
 }
 
 void lib_string_replace(lua_State *lua)
@@ -545,6 +569,8 @@ void lib_string_replace(lua_State *lua)
                                         {"gfind", string_gmatch},
                                         {"gsub", string_gsub},
                                         {"rep", string_rep},
+                                        {"lower", string_lower},
+                                        {"upper", string_upper},
                                         {NULL, NULL}};
 
     vm_set_functions(lua, replaced);

@@ -77,6 +77,33 @@ int lib_table_unpack(lua_State *lua)
     return (int)n;
 }
 
+/* Lua's function joins partial results again and again, and keeps several
+ * copies of a long one. */
+static int table_concat(lua_State *lua)
+{
+    size_t separator_size;
+    const char *separator = luaL_optlstring(lua, 2, "", &separator_size);
+    int length = length_of(lua);
+    int first = vm_optional_int(lua, 3, 1);
+    int last = vm_optional_int(lua, 4, length);
+    struct vm_text out;
+
+    vm_text_init(&out, lua);
+    for (int64_t i = first; i <= last; i++) {
+        vm_work(vm_of(lua), 4);
+        lua_rawgeti(lua, 1, (int)i);
+        if (!lua_isstring(lua, -1)) {
+            vm_error(lua,
+                     "invalid value (%s) at index %d in table for 'concat'",
+                     luaL_typename(lua, -1), (int)i);
+        }
+        vm_text_add_top(&out);
+        vm_text_add(&out, separator, i < last ? separator_size : 0);
+    }
+    vm_text_push(&out);
+    return 1;
+}
+
 /* Call the upvalue with two arguments; for nil, compare them. */
 static int paced_callback(lua_State *lua)
 {
@@ -119,11 +146,10 @@ static int table_sort(lua_State *lua)
 
 void lib_table_replace(lua_State *lua)
 {
-    static const luaL_Reg replaced[] = {{"insert", table_insert},
-                                        {"remove", table_remove},
-                                        {"sort", table_sort},
-                                        {"foreach", table_foreach},
-                                        {"foreachi", table_foreach}};
+    static const luaL_Reg replaced[] = {
+        {"concat", table_concat},   {"insert", table_insert},
+        {"remove", table_remove},   {"sort", table_sort},
+        {"foreach", table_foreach}, {"foreachi", table_foreach}};
 
     for (size_t i = 0; i < sizeof replaced / sizeof *replaced; i++) {
         lua_getfield(lua, -1, replaced[i].name);

@@ -327,9 +327,17 @@ static void report_limit(const struct vm *v, struct buffer *reply)
         resp_error(reply, SCRIPT_ERROR_TIME);
     } else if (v->limit == SCRIPT_LIMIT_HEAP) {
         resp_errorf(reply,
-                    "ERR script exceeded its memory limit of %d MiB and had no "
-                    "effect",
-                    SCRIPT_HEAP_MAX >> 20);
+                    "ERR script exceeded its memory limit of %zu bytes and had "
+                    "no effect",
+                    v->arena.limit);
+    } else if (v->limit == SCRIPT_LIMIT_STRING) {
+        resp_errorf(reply,
+                    "ERR script exceeded the limit of %d bytes for a string "
+                    "and had no effect",
+                    SCRIPT_STRING_MAX);
+    } else if (v->limit == SCRIPT_NO_MEMORY) {
+        resp_error(reply, "ERR script got no memory from the system and had no "
+                          "effect");
     } else if (v->limit == SCRIPT_LIMIT_REPLY) {
         resp_errorf(reply,
                     "ERR script exceeded its reply limit of %" PRIu64
@@ -354,6 +362,23 @@ static enum script_result perform_within_limits(struct script_engine *e,
     return e->vm.limit;
 }
 
+static void set_heap_limit(struct script_engine *e, uint64_t heap_max)
+{
+    struct arena *a = &e->vm.arena;
+    size_t limit = heap_max < SIZE_MAX / 4 ? (size_t)heap_max : SIZE_MAX / 4;
+
+    limit = limit != 0 ? limit : SCRIPT_HEAP_DEFAULT;
+    /* After a refusal, the system may have more addresses by now. */
+    if (limit > a->wanted || (a->is_starved && a->reserved < limit)) {
+        images_clear(&e->images); /* they point into the old range */
+        arena_close(a);
+        arena_open(a, limit);
+        e->vm.main = NULL;
+    }
+    a->limit = limit;
+    a->is_starved = false;
+}
+
 static enum script_result enter(struct script_engine *e, struct call *c,
                                 const struct script_host *host)
 {
@@ -362,6 +387,7 @@ static enum script_result enter(struct script_engine *e, struct call *c,
     assert(!e->is_busy);
     e->is_busy = true;
     c->reply_start = buffer_size(c->reply);
+    set_heap_limit(e, host->heap_max);
     vm_begin(&e->vm, host);
     result = perform_within_limits(e, c);
     buffer_clear(&e->vm.command_reply);

@@ -20,9 +20,10 @@
 
 enum {
     SCRIPT_SHA_SIZE = 40, /* hexadecimal digits */
-    SCRIPT_SOURCE_MAX = 1024 * 1024,
-    SCRIPT_HEAP_MAX = 128 * 1024 * 1024,
-    SCRIPT_IMAGES_MAX = 32 * 1024 * 1024, /* bytes of compiled scripts */
+    SCRIPT_SOURCE_MAX = 4 * 1024 * 1024,
+    SCRIPT_HEAP_DEFAULT = 128 * 1024 * 1024,
+    SCRIPT_STRING_MAX = 1024 * 1024 * 1024, /* positions must fit an int */
+    SCRIPT_IMAGES_MAX = 32 * 1024 * 1024,   /* bytes of compiled scripts */
     /* The C stack that script_compile and script_run need at most, also with a
      * sanitizer. It includes 256 KiB for the callbacks of the host. A script
      * that nests deeper gets a Lua error. */
@@ -48,10 +49,12 @@ enum script_result {
     SCRIPT_INVALID, /* it does not compile, and nothing ran */
     /* Limits. The reply is an error that says that the script had no effect, so
      * the host must undo its writes. */
-    SCRIPT_LIMIT_TIME,  /* `pace` returned false, or instructions_max */
-    SCRIPT_LIMIT_HEAP,  /* SCRIPT_HEAP_MAX, or the system has no memory */
-    SCRIPT_LIMIT_REPLY, /* reply_max */
-    SCRIPT_STOPPED      /* `call` returned false */
+    SCRIPT_LIMIT_TIME,   /* `pace` returned false, or instructions_max */
+    SCRIPT_LIMIT_HEAP,   /* heap_max */
+    SCRIPT_LIMIT_STRING, /* SCRIPT_STRING_MAX */
+    SCRIPT_LIMIT_REPLY,  /* reply_max */
+    SCRIPT_NO_MEMORY,    /* the system has refused memory */
+    SCRIPT_STOPPED       /* `call` returned false */
 };
 
 enum script_log_level {
@@ -88,6 +91,10 @@ struct script_host {
     void (*log)(void *ctx, enum script_log_level level, struct bytes text);
     uint64_t instructions_max; /* with the work of libraries; 0: no limit */
     uint64_t reply_max;        /* bytes of the script's reply; 0: no limit */
+    /* Bytes of Lua's heap; 0: SCRIPT_HEAP_DEFAULT. The engine reserves
+     * addresses for the largest value so far, and drops its images when that
+     * grows. */
+    uint64_t heap_max;
     /* Seeds math.random, together with the number of the engine's calls. */
     uint64_t random;
 };
@@ -109,8 +116,8 @@ void script_sha(struct bytes source, char hex[SCRIPT_SHA_SIZE + 1]);
 bool script_flags(struct bytes source, unsigned *flags, struct buffer *reply);
 
 /* Check a script, with its size and first line, and cache its image. `sha` has
- * the 40 digits of script_sha, and needs no NUL. Uses only `pace` and
- * instructions_max of the host. SCRIPT_DONE appends no reply. */
+ * the 40 digits of script_sha, and needs no NUL. Uses only `pace`,
+ * instructions_max and heap_max of the host. SCRIPT_DONE appends no reply. */
 enum script_result script_compile(struct script_engine *e, const char *sha,
                                   struct bytes source,
                                   const struct script_host *host,

@@ -6,12 +6,16 @@
 #include <stdio.h>
 
 #include "node/resp/number.h"
+#include "node/script/intern.h"
 
 enum {
     /* Of SCRIPT_STACK_BYTES, a quarter is for the host, and a quarter for the
      * 200 nested calls that Lua allows without a check of this. */
     STACK_CHECKED_BYTES = SCRIPT_STACK_BYTES / 2,
-    HEAP_CHECK_BYTES = 1024 * 1024
+    /* Below this size, the next image discards the garbage for free. */
+    COLLECTOR_START_BYTES = ARENA_KEPT_BYTES / 4 * 3,
+    /* That instructions may read between two calls of `pace`. */
+    UNPACED_BYTES = 128 * 1024 * 1024
 };
 
 void vm_leave(struct vm *v, enum script_result limit)
@@ -33,6 +37,44 @@ void vm_pace(struct vm *v)
     }
 }
 
+void vm_copy(struct vm *v, void *to, const void *from, size_t size)
+{
+    for (size_t done = 0, n; done < size; done += n) {
+        n = vm_work_piece(v, size - done);
+        memcpy((uint8_t *)to + done, (const uint8_t *)from + done, n);
+    }
+}
+
+/* Collect when a quarter of the free space is gone. The minimum bounds the work
+ * for each allocated byte when the heap is almost full. */
+static void plan_collection(struct vm *v, size_t used)
+{
+    size_t limit = v->arena.limit;
+    size_t space = used < limit ? limit - used : 0;
+
+    v->collect_at = used + (space > limit / 8 ? space : limit / 8) / 4;
+}
+
+/* Call before allocating `size` bytes, where Lua could collect too. Its own
+ * collector takes one short step for an allocation of any size, so a few dozen
+ * long strings would fill the heap with garbage. */
+static void collect_if_due(lua_State *lua, struct vm *v, size_t size)
+{
+    const struct internal_shared *shared = internal_shared_of(lua);
+
+    if (v->allocated + size <= v->collect_at) {
+        return;
+    }
+    /* A cycle in progress keeps the objects that it has already marked. */
+    for (int n = shared->phase == INTERNAL_IDLE ? 1 : 2; n > 0; n--) {
+        do {
+            internal_collect_step(lua);
+            vm_work(v, VM_PACE_WORK);
+        } while (shared->phase != INTERNAL_IDLE);
+    }
+    plan_collection(v, v->allocated + size);
+}
+
 static void hook(lua_State *lua, lua_Debug *event)
 {
     struct vm *v = vm_of(lua);
@@ -44,22 +86,25 @@ static void hook(lua_State *lua, lua_Debug *event)
     }
     v->work += (uint64_t)period;
     vm_pace(v);
+    collect_if_due(lua, v, 0);
 }
 
 /* Runs inside the allocator, so it may only set fields of the state. */
-static void adapt_to_heap(struct vm *v)
+static void adapt_to_block(struct vm *v, size_t size)
 {
-    size_t used = arena_used(&v->arena);
+    bool needs_hook = v->allocated > v->collect_at;
 
-    v->next_check = used + HEAP_CHECK_BYTES;
-    /* One instruction can read the whole heap, as when it compares strings. */
-    if (SCRIPT_HEAP_MAX / used < (size_t)v->hook_period) {
-        v->hook_period = (int)(SCRIPT_HEAP_MAX / used);
-        (void)lua_sethook(v->main, hook, LUA_MASKCOUNT, v->hook_period);
+    /* One instruction can read a whole block, as when it compares strings. */
+    if (size > v->block_max) {
+        v->hook_period = size < UNPACED_BYTES ? (int)(UNPACED_BYTES / size) : 1;
+        v->block_max = UNPACED_BYTES / (size_t)v->hook_period;
+        needs_hook = true;
     }
-    /* Below this size, the next image discards the garbage for free. */
-    if (!v->is_collecting && used > ARENA_KEPT_BYTES - 2 * HEAP_CHECK_BYTES) {
-        v->is_collecting = true;
+    if (needs_hook) {
+        (void)lua_sethook(v->main, hook, LUA_MASKCOUNT, 1);
+    }
+    if (v->allocated > v->start_at) {
+        v->start_at = SIZE_MAX;
         (void)lua_gc(v->main, LUA_GCRESTART, 0);
     }
 }
@@ -67,13 +112,19 @@ static void adapt_to_heap(struct vm *v)
 static void *allocate(void *ctx, void *block, size_t old_size, size_t size)
 {
     struct vm *v = ctx;
-    void *moved = arena_resize(&v->arena, block, old_size, size);
+    void *moved = NULL;
 
-    if (moved == NULL && size > 0) {
-        vm_leave(v, SCRIPT_LIMIT_HEAP);
+    if (block != NULL && arena_resize(&v->arena, block, old_size, size)) {
+        moved = block;
+    } else if (size > 0 && (moved = arena_allocate(&v->arena, size)) == NULL) {
+        vm_leave(v, v->arena.is_starved ? SCRIPT_NO_MEMORY : SCRIPT_LIMIT_HEAP);
+    } else if (block != NULL) {
+        vm_copy(v, moved, block, old_size < size ? old_size : size);
+        arena_release(&v->arena, block, old_size);
     }
-    if (arena_used(&v->arena) >= v->next_check) {
-        adapt_to_heap(v);
+    v->allocated += size - old_size;
+    if (size > old_size) {
+        adapt_to_block(v, size);
     }
     /* This also paces the collector, and Lua's functions that build strings. */
     vm_work(v, 1 + size / VM_WORK_BYTES);
@@ -83,7 +134,7 @@ static void *allocate(void *ctx, void *block, size_t old_size, size_t size)
 /* An error outside lua_pcall. Lua would end the process. */
 static int panic(lua_State *lua)
 {
-    vm_leave(vm_of(lua), SCRIPT_LIMIT_HEAP);
+    vm_leave(vm_of(lua), SCRIPT_NO_MEMORY);
 }
 
 void vm_begin(struct vm *v, const struct script_host *host)
@@ -93,8 +144,8 @@ void vm_begin(struct vm *v, const struct script_host *host)
     v->work = 0;
     v->next_pace = VM_PACE_WORK;
     v->hook_period = VM_PACE_WORK;
-    v->next_check = SIZE_MAX;
-    v->is_collecting = false;
+    v->block_max = v->start_at = v->collect_at = SIZE_MAX;
+    v->allocated = 0;
     v->resp3 = false;
 }
 
@@ -103,32 +154,44 @@ void vm_create(struct vm *v)
     lua_State *lua;
 
     if (!arena_reset(&v->arena)) {
-        vm_leave(v, SCRIPT_LIMIT_HEAP);
+        vm_leave(v, SCRIPT_NO_MEMORY);
     }
     lua = lua_newstate(allocate, v);
     assert(lua != NULL && (v->main == NULL || v->main == lua));
     v->main = lua;
     (void)lua_gc(lua, LUA_GCSTOP, 0);
     (void)lua_atpanic(lua, panic);
+    intern_check(lua);
     (void)lua_sethook(lua, hook, LUA_MASKCOUNT, VM_PACE_WORK);
 }
 
 void vm_start(struct vm *v)
 {
-    v->next_check = HEAP_CHECK_BYTES;
+    v->allocated = arena_used(&v->arena);
+    v->start_at = COLLECTOR_START_BYTES;
+    plan_collection(v, v->allocated);
+    v->block_max = UNPACED_BYTES / VM_PACE_WORK;
+    adapt_to_block(v, v->allocated); /* no block of the image is larger */
+}
+
+void vm_stop_collector(struct vm *v)
+{
+    v->start_at = v->collect_at = SIZE_MAX;
+    (void)lua_gc(v->main, LUA_GCSTOP, 0);
 }
 
 void vm_work_arguments(lua_State *lua)
 {
+    struct vm *v = vm_of(lua);
     size_t size = 0;
 
     for (int i = lua_gettop(lua); i > 0; i--) {
         size += lua_type(lua, i) == LUA_TSTRING ? lua_objlen(lua, i) : 0;
-        if (size > SCRIPT_HEAP_MAX) {
-            vm_leave(vm_of(lua), SCRIPT_LIMIT_HEAP);
+        if (size > v->arena.limit) {
+            vm_leave(v, SCRIPT_LIMIT_HEAP);
         }
     }
-    vm_work(vm_of(lua), size / VM_WORK_BYTES);
+    vm_work(v, size / VM_WORK_BYTES);
 }
 
 bool vm_stack_is_full(const struct vm *v)
@@ -203,8 +266,7 @@ struct bytes vm_check_bytes(lua_State *lua, int arg)
 
 void vm_push_bytes(lua_State *lua, struct bytes b)
 {
-    /* A string that exists already is compared, and not allocated. */
-    vm_work(vm_of(lua), b.size / VM_WORK_BYTES);
+    collect_if_due(lua, vm_of(lua), b.size);
     lua_pushlstring(lua, b.size > 0 ? (const char *)b.data : "", b.size);
 }
 
@@ -220,15 +282,21 @@ void vm_text_init(struct vm_text *t, lua_State *lua)
 
 static void grow(struct vm_text *t, size_t more)
 {
+    struct vm *v = vm_of(t->lua);
     uint8_t *data;
 
-    if (more > SCRIPT_HEAP_MAX) {
-        vm_leave(vm_of(t->lua), SCRIPT_LIMIT_HEAP);
+    if (more > v->arena.limit) {
+        vm_leave(v, SCRIPT_LIMIT_HEAP);
     }
+    if (more > SCRIPT_STRING_MAX || t->size + more > SCRIPT_STRING_MAX) {
+        vm_leave(v, SCRIPT_LIMIT_STRING);
+    }
+    more += more / 64; /* a few bytes after a long string must not double it */
     t->capacity = t->size + (more > t->size ? more : t->size);
     luaL_checkstack(t->lua, 1, "string");
+    collect_if_due(t->lua, v, t->capacity);
     data = lua_newuserdata(t->lua, t->capacity);
-    memcpy(data, t->data, t->size);
+    vm_copy(v, data, t->data, t->size);
     lua_replace(t->lua, t->slot);
     t->data = data;
 }
@@ -244,7 +312,21 @@ uint8_t *vm_text_extend(struct vm_text *t, size_t size)
 
 void vm_text_add(struct vm_text *t, const void *data, size_t size)
 {
-    memcpy(vm_text_extend(t, size), data, size);
+    uint8_t *to = vm_text_extend(t, size);
+
+    if (size <= sizeof t->first) {
+        memcpy(to, data, size);
+    } else {
+        vm_copy(vm_of(t->lua), to, data, size);
+    }
+}
+
+void vm_text_add_top(struct vm_text *t)
+{
+    struct bytes text = vm_bytes(t->lua, -1);
+
+    vm_text_add(t, text.data, text.size);
+    lua_pop(t->lua, 1);
 }
 
 void vm_text_push(const struct vm_text *t)

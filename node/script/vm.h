@@ -18,7 +18,8 @@
 enum {
     /* The unit of work is an instruction, or this many bytes processed. */
     VM_WORK_BYTES = 16,
-    VM_PACE_WORK = 100 /* between two calls of `pace` */
+    VM_PACE_WORK = 100, /* between two calls of `pace` */
+    VM_PIECE_BYTES = 256 * 1024
 };
 
 struct vm {
@@ -31,9 +32,12 @@ struct vm {
     enum script_result limit; /* why `exit` was taken */
     uintptr_t stack_start;
     uint64_t work, next_pace;
-    int hook_period;   /* instructions */
-    size_t next_check; /* of the heap's size; SIZE_MAX while compiling */
-    bool is_collecting;
+    int hook_period;  /* instructions */
+    size_t block_max; /* a larger block shortens hook_period */
+    size_t allocated; /* bytes in blocks, with garbage */
+    /* Values of `allocated` that start Lua's collector, and a complete
+     * collection. SIZE_MAX: none. */
+    size_t start_at, collect_at;
     bool resp3;      /* redis.setresp */
     uint64_t random; /* the 48 bits of math.random */
 };
@@ -45,6 +49,8 @@ void vm_begin(struct vm *v, const struct script_host *host);
 void vm_create(struct vm *v);
 /* Compiling is over: from now on the collector may start. */
 void vm_start(struct vm *v);
+/* Collect no more garbage in this call. */
+void vm_stop_collector(struct vm *v);
 void vm_leave(struct vm *v, enum script_result limit) __attribute__((noreturn));
 void vm_pace(struct vm *v);
 
@@ -65,6 +71,18 @@ static inline void vm_work(struct vm *v, size_t work)
     }
 }
 
+/* The size of the next piece of a long string, which is counted as work. */
+static inline size_t vm_work_piece(struct vm *v, size_t rest)
+{
+    size_t size = rest < VM_PIECE_BYTES ? rest : VM_PIECE_BYTES;
+
+    vm_work(v, size / VM_WORK_BYTES);
+    return size;
+}
+
+/* memcpy that counts as work. */
+void vm_copy(struct vm *v, void *to, const void *from, size_t size);
+
 /* Count a call from C, which can take as long as the slowest instruction. */
 static inline void vm_work_call(struct vm *v)
 {
@@ -72,7 +90,7 @@ static inline void vm_work_call(struct vm *v)
 }
 
 /* For functions with any number of arguments, which may all be one long string:
- * count their bytes as work, and leave if they exceed the size of the heap. */
+ * count their bytes as work, and leave if they exceed the limit of the heap. */
 void vm_work_arguments(lua_State *lua);
 
 /* Every recursion in C checks this. */
@@ -112,6 +130,8 @@ void vm_text_init(struct vm_text *t, lua_State *lua);
 /* Append `size` bytes that the caller then writes. */
 uint8_t *vm_text_extend(struct vm_text *t, size_t size);
 void vm_text_add(struct vm_text *t, const void *data, size_t size);
+/* Append the string or number on top, and pop it. */
+void vm_text_add_top(struct vm_text *t);
 void vm_text_push(const struct vm_text *t);
 
 static inline void vm_text_byte(struct vm_text *t, int byte)

@@ -3,7 +3,8 @@
  *     script_eval 2|3      answer the commands on stdin in this protocol
  *     script_eval time N SCRIPT [ARG]...
  *         print the mean time of N calls from the image, and in one more call
- *         the longest time without `pace`; the first ARG is the key */
+ *         the longest time without `pace`; the first ARG is the key, and the
+ * heap has 1 GiB */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -48,6 +49,8 @@ static int measure(struct host *h, long n, int n_words, char **words)
     for (uint32_t i = 0; i < argc; i++) {
         argv[i] = bytes_of(words[i + 1]);
     }
+    h->callbacks.heap_max = 1 << 30;
+    h->callbacks.instructions_max = h->callbacks.reply_max = 0;
     script_sha(source, sha);
     if (script_compile(h->engine, sha, source, &h->callbacks, &h->reply) !=
         SCRIPT_DONE) {
@@ -60,7 +63,7 @@ static int measure(struct host *h, long n, int n_words, char **words)
     for (long i = 0; i <= n; i++) {
         if (i == n) {
             paced_at = now();
-            deadline = paced_at + 1;
+            deadline = paced_at + 10;
             h->callbacks.pace = note_gap;
             printf("%.2f us a call, ",
                    n > 0 ? (paced_at - start) * 1e6 / (double)n : 0);

@@ -115,6 +115,21 @@ static void test_script_error_without_text_is_reported(void **state)
     check(*state, "error('a\\r\\n+b')", SCRIPT_DONE, "a  +b script: ");
 }
 
+static void
+test_script_replaced_functions_behave_like_those_of_lua(void **state)
+{
+    check(*state,
+          "local s = '@AZ[`az{\\200\\0' "
+          "return {ok = table.concat({table.concat({1, 'b', 2.5}, ', ', 2), "
+          "table.concat({}, 'x'), table.concat({[0] = 'a', 'b'}, 7, 0, 1), "
+          "tostring(s:upper() == '@AZ[`AZ{\\200\\0'), "
+          "tostring(s:lower() == '@az[`az{\\200\\0')}, '|')}",
+          SCRIPT_DONE, "+b, 2.5||a7b|true|true\r\n");
+    check(*state, "table.concat({1, {}})", SCRIPT_DONE,
+          "user_script:1: invalid value (table) at index 2 in table for "
+          "'concat'");
+}
+
 static void test_script_log_and_rights_reach_the_host(void **state)
 {
     struct host *h = *state;
@@ -254,7 +269,7 @@ static void test_script_source_is_paced_and_bounded(void **state)
     char *source = calloc(1, SCRIPT_SOURCE_MAX + 2);
 
     memset(source, ' ', SCRIPT_SOURCE_MAX + 1);
-    check(h, source, SCRIPT_INVALID, "the limit is 1048576");
+    check(h, source, SCRIPT_INVALID, "the limit is 4194304");
     h->callbacks.instructions_max = 100000;
     check(h, source + 1, SCRIPT_LIMIT_TIME, "time limit");
     h->callbacks.instructions_max = 0;
@@ -266,13 +281,14 @@ static void test_script_full_heap_is_reported_and_returned(void **state)
 {
     struct host *h = *state;
 
-    check(h, "pcall(string.rep, 'a', 2^40)", SCRIPT_LIMIT_HEAP, "128 MiB");
+    check(h, "pcall(string.rep, 'a', 2^40)", SCRIPT_LIMIT_HEAP,
+          "134217728 bytes");
     check(h, "pcall(function() local s = 'a' while true do s = s .. s end end)",
-          SCRIPT_LIMIT_HEAP, "128 MiB");
+          SCRIPT_LIMIT_HEAP, "134217728 bytes");
     check(h,
           "local t = {} for i = 1, 200 do t[i] = t[1] or ('1'):rep(1e6) end "
           "math.max(unpack(t))",
-          SCRIPT_LIMIT_HEAP, "128 MiB");
+          SCRIPT_LIMIT_HEAP, "134217728 bytes");
     assert_true(script_engine_memory(h->engine) < 9 << 20);
 }
 
@@ -387,6 +403,7 @@ int main(void)
         TEST(test_script_resp3_replies_match_redis),
         TEST(test_script_resp3_types_survive_both_conversions),
         TEST(test_script_error_without_text_is_reported),
+        TEST(test_script_replaced_functions_behave_like_those_of_lua),
         TEST(test_script_log_and_rights_reach_the_host),
         TEST(test_script_flags_are_parsed),
         TEST(test_script_globals_are_only_the_listed_ones),
