@@ -5,109 +5,199 @@ scripts/freeze-release calls it."""
 import json
 import re
 import shutil
+import signal
 import sys
 import tarfile
 import tempfile
+import time
 from pathlib import Path
 
+import contents
+import limits
 import names
-from nodes import HERE, HTTP_PORT, Client, Cluster, Refused, run
+import writes
+from nodes import HERE, HTTP_PORT, Client, Cluster, inspect, run, state_hash, until
 
 SOURCE, BUILD, OUT = (Path(word).resolve() for word in sys.argv[1:])
 PROGRAMS = BUILD / 'bin'
 CTL = PROGRAMS / 'concordctl'
-MIB = 1024 * 1024
 LOCAL_PORT = 16001
-# A command that the release refuses or lacks is a case too. K is a new prefix.
-WRITES = '''
-SET Ka 1; SET Ka 2 NX; SET Ka 3 XX GET; SET Ka 4 IFEQ 3; SETNX Kb b; GETSET Kb c
-MSET Kc 1 Kd 2 Ke 3; MSETNX Kc 9 Kf 9; DEL Kd; UNLINK Kx; GETDEL Ke; APPEND Kb tail
-SETRANGE Kg 5 gap; INCR Kc; DECR Kh; INCRBY Kc 40; DECRBY Kc 2; INCR Kb
-INCRBYFLOAT Ki 0.1; INCRBYFLOAT Ki 1e-17; INCRBYFLOAT Kj 1e30; INCRBYFLOAT Kj 0x1p3
-SET Kk v EX 9000000000; SET Kk w KEEPTTL; SETEX Kl 9000000000 v; PSETEX Km 9000000000000 v
-PERSIST Km; EXPIRE Ka 9000000000 NX; PEXPIRE Ka 1 GT; EXPIREAT Kb 9000000000
-SET Kn v; PEXPIREAT Kn 1; SET Ko v PXAT 1; GETEX Kg EXAT 9000000000; RENAME Kk Kp
-RENAMENX Kp Ka; COPY Kp Kq; COPY Ka Kq REPLACE; COPY Ka Ka
-MULTI; INCR Kr; INCR Kb; SET Ks 1 BAD; GET Kr; MSET Kt 1 Ku 2; EXEC
-SETBIT Kv 100 1; BITFIELD Kw SET u8 3 200 INCRBY i5 20 7; BITOP XOR Ky Kv Kw
-DELIFEQ Kt 1; DELEX Ku IFNE 2; COPY Ka Ka DB 3; MOVE Kq 4; SWAPDB 3 5
-ACL SETUSER Kuser on >secret ~K* +@read
-'''
+TYPES = {'hash', 'list', 'set', 'zset', 'stream'}
+EXPORTED = 'log:*:*'  # the collections
+# The maps of node/store/store.h after the databases.
+USERS, SETTINGS, SCRIPTS, TOKENS = range(16, 20)
 
 
-def attempt(client, *words):
-    try:
-        client(*words)
-    except Refused:
-        pass
+def fill(client, compact):
+    """Leave the same writes in a base, in deltas, and in the log after them.
+
+    compact gets the scripts that are stored so far. Returns the scripts and the tokens."""
+    scripts, tokens = [], {}
+
+    def write(prefix, events):
+        new_scripts, new_tokens = writes.write(client, prefix, events)
+        scripts.extend(new_scripts)
+        tokens.update(new_tokens)
+        until(lambda: not client('EXISTS', f'{prefix}swept'))
+
+    # A node takes no snapshot of its own while its log is smaller than its data. So large
+    # values come first.
+    writes.write_largest(client, 'base:')
+    writes.prepare_changes(client, 'base:', 3)  # these keys have no revision of their own
+    write('base:', 'KEA')
+    writes.send(client, writes.DATABASES, 'base:')
+    compact(scripts)
+    writes.prepare_changes(client, 'delta:', 2)
+    write('delta:', 'Elsh')
+    writes.change(client, 'base:', 1)
+    compact(scripts)
+    writes.change(client, 'base:', 2)
+    writes.change(client, 'delta:', 1)
+    compact(scripts)
+    client('SETRANGE', 'log:padding', 8000000, 'x')
+    writes.write_largest(client, 'log:')
+    write('log:', 'Kgxzt')
+    writes.change(client, 'base:', 3)
+    writes.change(client, 'delta:', 2)
+    writes.send(client, writes.DATABASES + 'DEL Kpadding', 'log:')
+    return scripts, tokens
 
 
-def write(client, prefix, largest):
-    for command in re.split(r'[;\n]', WRITES.strip()):
-        attempt(client, *re.sub(r'\bK(?!EEP)', prefix, command).split())
-    client('SET', prefix.encode() + b'\0\xff\r\n', bytes(range(256)))
-    # Values above 16 KiB are hashed in another way since release 0.2.
-    client('SET', f'{prefix}watched', b'w' * 20000)
-    for command in f'WATCH {prefix}watched', 'MULTI', f'SET {prefix}held yes', 'EXEC':
-        client(*command.split())
-    client('SET', f'{prefix}large', 'old')
-    client('SET', f'{prefix}large', b'x' * (largest - 1))
-    for key in 'appended', 'refused':
-        attempt(client, 'APPEND', f'{prefix}large', key[0])
-    client('SETRANGE', f'{prefix}large', largest - 9, 'range')
-    client('EXPIRE', f'{prefix}large', 9000000000)
+def check_chain(directory):
+    """The base and the deltas must each hold every kind of record."""
+    chain = inspect(CTL, 'snapshot', directory, '--entries')
+    base = [r for r in chain['entries'] if Path(r['file']).name.startswith('base-')]
+    deltas = [r for r in chain['entries'] if Path(r['file']).name.startswith('delta-')]
+    assert len(chain['files']) >= 3, f'{directory} lacks two deltas: {chain["files"]}'
+    for records in base, deltas:
+        keys = [r for r in records if r['kind'] == 'key']
+        for is_large, types in (False, TYPES - {'stream'}), (True, TYPES):  # never packed
+            found = [r for r in keys if 'collection' in r and ('id' in r) == is_large]
+            assert {r['collection'] for r in found} == types
+            assert any(r['expire_at_ms'] for r in found) and any('revision' in r for r in found)
+        assert {r['db'] for r in keys} >= {0, 2, 15, USERS, SETTINGS, SCRIPTS, TOKENS}
+    tombstones = [r for r in deltas if r['kind'] == 'tombstone']
+    assert {0, USERS} <= {r['db'] for r in tombstones}
+    assert any(r.get('place') == '' for r in tombstones), 'no collection was deleted'
+    old = {r['id']: r['collection'] for r in base if 'collection' in r and 'id' in r}
+    for kind in 'key', 'tombstone':
+        assert TYPES <= {old.get(r['id']) for r in deltas if r['kind'] == kind and
+                         (r.get('place') or r.get('place_base64'))}
 
 
-def fill(client, compact, largest):
-    """Leave the same writes in the snapshot and in the log after it."""
-    largest = min(largest, int(client('CONFIG', 'GET', 'proto-max-bulk-len')[1]))
-    client('SET', 'flushed', 1)
-    client('FLUSHALL')
-    write(client, 'snapshot:', largest)
-    compact()
-    client('DEL', 'snapshot:c')
-    compact()
-    write(client, 'log:', largest)
-    return client.contents()
+def check_log(directory, wanted):
+    """The log after the snapshots must hold these commands, and every kind of entry."""
+    entries = writes.entries_after_snapshot(CTL, directory)
+    missing = wanted - writes.of_entries(entries)
+    assert not missing, f'the log of {directory} lacks {sorted(missing)}: add them to writes.py'
+    for field in 'sweep', 'watched', 'effects', 'resp3', 'db':
+        assert any(entry.get(field) for entry in entries), f'no entry has {field}'
 
 
 def freeze_local(top):
     local = '--dir', top / 'local'
+    endpoint = '--endpoints', f'127.0.0.1:{LOCAL_PORT}'
     run(CTL, 'local', 'up', *local, '--nodes', 1, '--port', LOCAL_PORT,
         '--peer-port', LOCAL_PORT + 1, '--', '--segment-bytes', '1m')
     try:
         with Client('127.0.0.1', LOCAL_PORT) as client:
-            contents = fill(client, lambda: client('CONCORDKV', 'COMPACT'), 9 * MIB)
-        run(CTL, 'export', top / 'export.jsonl', '--match', 'log:?',
-            '--endpoints', f'127.0.0.1:{LOCAL_PORT}')
+            scripts, tokens = fill(client, lambda _: run(CTL, 'compact', *endpoint))
+            found = {'local': contents.read(client, scripts), 'tokens': tokens,
+                     'exported': contents.read_exported(client, EXPORTED),
+                     'soon': contents.read_soon(client), 'time': int(time.time()),
+                     'revision': client('REVISION'), 'writes': sorted(writes.of_table(client))}
+        run(CTL, 'export', top / 'export.jsonl', '--match', 'log:?', *endpoint)
+        run(CTL, 'export', top / 'collections.jsonl', '--match', EXPORTED, *endpoint)
     finally:
         run(CTL, 'local', 'down', *local)
     conf = top / 'local/cluster.conf'
     conf.write_text(conf.read_text().replace(str(PROGRAMS), '/usr/bin'))
-    return contents
+    return found
 
 
-def freeze_three(top, verbs):
-    """Node 3 lacks a snapshot and the log after it; the others are killed."""
+def catch_up(cluster):
+    with cluster.client(2) as client:
+        client('GET', 'first')  # a read waits for all earlier writes
+
+
+def put_back(cluster):
+    """A client leaves while its pop is not committed, so the node logs the reverse."""
+    def has_logged(name):
+        log = run(CTL, 'inspect', 'log', cluster.dir / '1', '--entries', check=False).stdout
+        return f'{name} "returned"' in log
+
+    with cluster.client(1) as client:
+        client('RPUSH', 'returned', 'a', 'b')
+    cluster.running[2].send_signal(signal.SIGSTOP)
+    with cluster.client(1) as client:
+        client.send('BLPOP', 'returned', 0)
+        until(lambda: has_logged('BLPOP'))
+    with cluster.client(1) as client:
+        until(lambda: b'cmd=blpop' not in client('CLIENT', 'LIST'))
+    cluster.running[2].send_signal(signal.SIGCONT)
+    until(lambda: has_logged('LPUSH'))
+
+
+def freeze_three(top):
+    """Node 3 lacks the snapshots and the log after them; the others are killed."""
+    states = {}
+
+    def back_up(scripts):
+        found = contents.read(client, scripts)
+        catch_up(cluster)
+        cluster.ctl('compact')
+        cluster.ctl('backup', top / 'backup')
+        listed = json.loads(run(CTL, '--output', 'json', 'verify', top / 'backup').stdout)
+        states[max(state['index'] for state in listed['states'])] = found
+
     with Cluster(PROGRAMS, top / 'three', 1) as cluster:
         for n in cluster.numbers:
-            # With its usual heartbeats, release 0.1 does not get 64 MiB through.
-            cluster.start(n, '--election-timeout-ms', '5000',
-                          env={'CONCORDKV_HEARTBEAT_MS': '1500'})
+            cluster.start(n, '--election-timeout-ms', '5000')
         cluster.wait_healthy()
         cluster.ctl('leader', 'transfer', 1)
         cluster.ctl('put', 'first', 1)
         cluster.wait_healthy()
         cluster.stop(3)
         with cluster.client(1) as client:
-            contents = fill(client, lambda: cluster.ctl('compact'), 64 * MIB)
-        if 'backup' in verbs:
+            scripts, _ = fill(client, back_up)
+            put_back(cluster)
+            found = contents.read(client, scripts)
+            catch_up(cluster)
+            # The last backup takes a snapshot, which replaces the log.
             shutil.copytree(top / 'three', top / 'killed', ignore=shutil.ignore_patterns('LOCK'))
-            cluster.ctl('backup', top / 'backup')
-    if 'backup' in verbs:  # a backup may take a snapshot
-        shutil.rmtree(top / 'three')
-        (top / 'killed').rename(top / 'three')
-    return contents
+            back_up(scripts)
+    shutil.rmtree(top / 'three')
+    (top / 'killed').rename(top / 'three')
+    return {'three': found, 'backup': states}
+
+
+def freeze_limits(top):
+    """The log flushes what the snapshot holds, and then reaches the limits."""
+    with Cluster(PROGRAMS, top / 'limits', 5, n_nodes=1) as cluster:
+        cluster.start(1)
+        cluster.wait_healthy()
+        with cluster.client(1) as client:
+            writes.seed(client, 'flushed:', writes.SIZES['tree:'])
+            scripts = writes.write_scripts(client, 'flushed:')
+            cluster.ctl('compact')
+            writes.send(client, writes.FLUSHES + '; REVISION')
+            limits.reach(client)
+            found = contents.read(client, scripts)
+        cluster.stop(1)
+    return found
+
+
+def check_files(top, expected):
+    """Check that the files hold what README.md says, and return their state hashes."""
+    only_in_limits = {'FLUSHALL', 'SCRIPT|FLUSH', 'REVISION'}  # a later REVISION is a read
+    filled = 'local/node-1/data', 'three/1', 'three/2'
+    for name in filled:
+        check_chain(top / name)
+        check_log(top / name, set(expected['writes']) - only_in_limits)
+    check_chain(top / 'backup/chain-0001')
+    # These commands precede the entries at the limits, so no snapshot covers those either.
+    assert only_in_limits <= writes.of_entries(writes.entries_after_snapshot(CTL, top / 'limits/1'))
+    return {name: state_hash(CTL, top / name) for name in (*filled, 'limits/1')}
 
 
 def freeze_replaced(top):
@@ -135,19 +225,18 @@ def freeze_embedded(top, scratch):
     return run(program, 'read', top / 'embedded').stdout.splitlines()
 
 
-def freeze_data(scratch, verbs):
+def freeze_data(scratch):
     top = scratch / 'data'
     top.mkdir()
-    expected = {'local': freeze_local(top), 'three': freeze_three(top, verbs),
-                'embedded': freeze_embedded(top, scratch)}
-    if 'member replace' in verbs:
-        expected['replaced'] = freeze_replaced(top)
+    expected = {**freeze_local(top), **freeze_three(top), 'limits': freeze_limits(top),
+                'replaced': freeze_replaced(top), 'embedded': freeze_embedded(top, scratch)}
+    expected['hashes'] = check_files(top, expected)
     (top / 'expected.json').write_text(json.dumps(expected, indent=1))
 
     def keep(member):
         member.uid, member.gid, member.uname, member.gname = 0, 0, '', ''
         return None if member.isfile() and re.search(r'(\blog|/pid)$', member.name) else member
-    with tarfile.open(OUT / 'data.tar.xz', 'w:xz') as archive:
+    with tarfile.open(OUT / 'data.tar.xz', 'w:xz', preset=9) as archive:
         for path in sorted(top.iterdir()):
             archive.add(path, path.name, filter=keep)
 
@@ -200,4 +289,4 @@ def freeze_names(scratch, verbs):
 OUT.mkdir()
 with tempfile.TemporaryDirectory() as directory:
     freeze_names(Path(directory), list_verbs())
-    freeze_data(Path(directory), list_verbs())
+    freeze_data(Path(directory))

@@ -8,7 +8,8 @@ from pathlib import Path
 from nodes import HTTP_PORT, WAIT_S, Refused, run
 
 ROUTES = '/metrics', '/livez', '/readyz'
-CONTAINERS = 'ACL CLIENT CLUSTER COMMAND CONCORDKV CONFIG SENTINEL SLOWLOG'.split()
+CONTAINERS = ('ACL CLIENT CLUSTER COMMAND CONCORDKV CONFIG FUNCTION LATENCY OBJECT PUBSUB SCRIPT '
+              'SENTINEL SLOWLOG XGROUP XINFO').split()
 # The verbs whose JSON is recorded, with their arguments.
 CALLS = {
     'put': 'k 1', 'get': 'k', 'mget': 'k none', 'incr': 'n', 'del': 'n', 'scan': '--values',

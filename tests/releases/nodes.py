@@ -1,6 +1,7 @@
 """Runs nodes of any release and talks to them."""
 import contextlib
 import hashlib
+import json
 import os
 import socket
 import subprocess
@@ -27,6 +28,16 @@ def run(*words, env=None, check=True):
     return done
 
 
+def inspect(ctl, *words):
+    return json.loads(run(ctl, '--output', 'json', 'inspect', *words).stdout)
+
+
+def state_hash(ctl, directory):
+    """Of a stopped node after its log. It covers tokens too, and no clock is read."""
+    return json.loads(run(ctl, '--output', 'json', 'verify', directory).stdout)[
+        'states'][-1]['state_hash']
+
+
 def until(attempt):
     """Repeat until the result is true."""
     end = time.monotonic() + WAIT_S
@@ -50,10 +61,16 @@ class Client(contextlib.AbstractContextManager):
         self.replies.close()
         self.link.close()
 
-    def __call__(self, *words):
+    def another(self):
+        return Client(*self.link.getpeername())
+
+    def send(self, *words):
         words = [word if isinstance(word, bytes) else str(word).encode() for word in words]
         self.link.sendall(b''.join([b'*%d\r\n' % len(words)] +
                                    [b'$%d\r\n%b\r\n' % (len(word), word) for word in words]))
+
+    def __call__(self, *words):
+        self.send(*words)
         reply = self.read()
         if isinstance(reply, Refused):
             raise reply
@@ -68,18 +85,20 @@ class Client(contextlib.AbstractContextManager):
             return text if kind == b'+' else Refused(text)
         if kind == b':':
             return int(text)
-        if int(text) < 0:
+        if kind == b',':
+            return float(text)
+        if kind == b'_' or int(text) < 0:
             return None
         if kind == b'$':
             return self.replies.read(int(text) + 2)[:-2]
-        return [self.read() for _ in range(int(text))]
+        return [self.read() for _ in range(int(text) * (2 if kind == b'%' else 1))]
 
     def info(self):
         lines = self('INFO', 'everything').decode().splitlines()
         return dict(line.split(':', 1) for line in lines if ':' in line)
 
     def contents(self):
-        """Size, hash and expiry of each key, and the users."""
+        """Size, hash and expiry of each key, and the users, as frozen for 0.1 and 0.2."""
         found = {}
         for db in [int(name[2:]) for name in self.info() if name[:2] == 'db']:
             self('SELECT', db)

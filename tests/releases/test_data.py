@@ -2,21 +2,34 @@
 """The files of every release open with their contents.
 
 Arguments: the build directory, and the program of embedded.c."""
+import contextlib
 import json
+import os
 import re
 import shutil
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
 from pathlib import Path
 
-from nodes import PEER_PORT, RELEASES, Client, Cluster, Refused, run
+import contents
+import writes
+from nodes import (HERE, PEER_PORT, RELEASES, Client, Cluster, Refused, inspect, run, state_hash,
+                   until)
 
 BUILD, EMBEDDED = (Path(sys.argv.pop(1)).resolve() for _ in range(2))
 PROGRAMS = BUILD / 'bin'
 CTL = PROGRAMS / 'concordctl'
 LOCAL_PORT = 16001
+TEN_YEARS_S = 3653 * 24 * 3600
+
+
+def select(keys, pattern):
+    found = {name: value for name, value in keys.items() if re.fullmatch(pattern, name)}
+    assert found, f'no key matches {pattern}'
+    return found
 
 
 class Release:
@@ -29,18 +42,35 @@ class Release:
         shutil.unpack_archive(cls.release / 'data.tar.xz', cls.dir)
         cls.expected = json.loads((cls.dir / 'expected.json').read_text())
 
-    def assert_holds(self, cluster, n, expected):
+    def assert_reads(self, client, expected, is_restored=False):
+        if 'keys' not in expected:  # only strings and the names of users
+            self.assertEqual(client.contents(), expected)
+            return
+        found = contents.read(client, list(expected['scripts']))
+        for part in 'keys', 'users', 'events', 'scripts':
+            self.assertEqual(found[part], expected[part])
+        if is_restored:
+            self.assertGreater(min(found['revisions'].values()),
+                               max(expected['revisions'].values()))
+        else:
+            self.assertEqual(found['revisions'], expected['revisions'])
+
+    def assert_holds(self, cluster, n, expected, is_restored=False):
         cluster.wait_healthy()
         with cluster.client(n) as client:
-            self.assertEqual(client.contents(), expected)
+            self.assert_reads(client, expected, is_restored)
 
-    def assert_restores(self, source, expected):
+    def assert_imported(self, cluster, pattern):
+        with cluster.client(1) as client:
+            self.assertEqual(client.contents(), select(self.expected['local'], pattern))
+
+    def assert_restores(self, source, expected, *options):
         directory = Path(tempfile.mkdtemp(dir=self.dir))
         with Cluster(PROGRAMS, directory, 4, n_nodes=1) as cluster:
             run(CTL, 'restore', source, '--data-dir', directory / '1', '--cluster-name', 'new',
-                '--initial-cluster', f'1={cluster.host(1)}:{PEER_PORT}')
+                '--initial-cluster', f'1={cluster.host(1)}:{PEER_PORT}', *options)
             cluster.start(1, '--cluster-name=new', '--bootstrap-wait-ms=0')
-            self.assert_holds(cluster, 1, expected)
+            self.assert_holds(cluster, 1, expected, is_restored=True)
 
     def test_three_nodes_send_snapshot_and_log_and_are_backed_up(self):
         with Cluster(PROGRAMS, self.dir / 'three', 1) as cluster:
@@ -65,13 +95,13 @@ class Release:
                 self.assertRegex(moved.stderr, '/moved/.*--binary')
                 local('up', '--server', PROGRAMS / 'concordkv')
                 with Client('127.0.0.1', LOCAL_PORT) as client:
-                    self.assertEqual(client.contents(), self.expected['local'])
+                    self.assert_reads(client, self.expected['local'])
                     with self.assertRaisesRegex(Refused, 'exceeds'):
                         client('SETRANGE', 'new', 8 * 1024 * 1024, 'x')
                     client('CONCORDKV', 'COMPACT')
                 local('restart', '--node', 1)
                 with Client('127.0.0.1', LOCAL_PORT) as client:
-                    self.assertEqual(client.contents(), self.expected['local'])
+                    self.assert_reads(client, self.expected['local'])
                 self.assertEqual(local('logs', 1, '--lines', 3).count('\n'), 3)
                 log = local('logs', '--lines', 1000)
                 self.assertEqual(log.count('node_started'), 2)
@@ -85,8 +115,7 @@ class Release:
             cluster.start(1, '--bootstrap-wait-ms=0')
             cluster.wait_healthy()
             cluster.ctl('import', self.dir / 'export.jsonl')
-            self.assert_holds(cluster, 1, {k: v for k, v in self.expected['local'].items()
-                                           if re.fullmatch("0 b'log:.'", k)})
+            self.assert_imported(cluster, "0 b'log:.'")
             self.assertEqual(cluster.ctl('mget', 'log:a', 'log:c').stdout, 'log:a\t4\nlog:c\t40\n')
 
     def test_embedded_log_and_snapshots_are_read(self):
@@ -110,12 +139,99 @@ class ReleaseWithRecovery(Release):
             cluster.ctl('put', 'needs', 'the vote of node 2', '--timeout', 60)
 
 
+class ReleaseWithTypes(ReleaseWithRecovery):
+    def unpack(self):
+        """Another copy of the files, which no other test has changed."""
+        directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        shutil.unpack_archive(self.release / 'data.tar.xz', directory)
+        return directory
+
+    def assert_imported(self, cluster, pattern):
+        with cluster.client(1) as client:
+            found = {f'0 {key!r}': contents.describe(client, key) for key in client('KEYS', '*')}
+        self.assertEqual(found, select(self.expected['local']['keys'], pattern))
+
+    @contextlib.contextmanager
+    def local_node_at(self, time_s):
+        """A client of the local cluster, whose clock begins at this time."""
+        directory = self.unpack()
+        library = directory / 'clock.so'
+        run('cc', '-shared', '-fPIC', '-o', library, HERE / 'clock.c')
+        env = {'LD_PRELOAD': str(library), 'CLOCK_SHIFT_S': str(time_s - int(time.time())),
+               'ASAN_OPTIONS': os.environ.get('ASAN_OPTIONS', '') + ':verify_asan_link_order=0'}
+        local = '--dir', directory / 'local'
+        with Cluster(PROGRAMS, directory / 'unused', 0):  # as a lock of its ports
+            try:
+                run(CTL, 'local', 'up', *local, '--binary', PROGRAMS / 'concordkv', env=env)
+                with Client('127.0.0.1', LOCAL_PORT) as client:
+                    self.assertAlmostEqual(int(client('TIME')[0]), time_s, delta=600)
+                    yield client
+            finally:
+                run(CTL, 'local', 'down', *local)
+
+    def test_logs_have_every_write_and_give_the_same_state(self):
+        directory = self.unpack()
+        self.assertEqual({name: state_hash(CTL, directory / name)
+                          for name in self.expected['hashes']}, self.expected['hashes'])
+        logged = writes.of_entries(entry for name in ('three/1', 'limits/1') for entry in
+                                   writes.entries_after_snapshot(CTL, directory / name))
+        self.assertEqual(sorted(set(self.expected['writes']) - logged), [])
+
+    def test_each_earlier_state_of_backup_is_restored(self):
+        for index, expected in list(self.expected['backup'].items())[:-1]:
+            self.assert_restores(self.dir / 'backup', expected, '--at', index)
+
+    def test_entries_at_limits_keep_their_results(self):
+        with Cluster(PROGRAMS, self.dir / 'limits', 5, n_nodes=1) as cluster:
+            cluster.start(1)
+            self.assert_holds(cluster, 1, self.expected['limits'])
+
+    def test_export_of_collections_is_imported(self):
+        with Cluster(PROGRAMS, self.dir / 'collections', 4, n_nodes=1) as cluster:
+            cluster.start(1, '--bootstrap-wait-ms=0')
+            cluster.wait_healthy()
+            cluster.ctl('import', self.dir / 'collections.jsonl')
+            with cluster.client(1) as client:
+                self.assertEqual(contents.read_exported(client, '*'), self.expected['exported'])
+
+    def test_tokens_on_day_of_freezing_return_their_replies(self):
+        with self.local_node_at(self.expected['time']) as client:
+            self.assertEqual(writes.ask(client, self.expected['tokens']), self.expected['tokens'])
+            self.assertEqual(client('REVISION'), self.expected['revision'])
+            self.assertEqual(contents.read_soon(client), self.expected['soon'])
+            self.assert_reads(client, self.expected['local'])
+
+    def test_ten_years_later_only_tokens_and_short_lived_keys_have_expired(self):
+        with self.local_node_at(self.expected['time'] + TEN_YEARS_S) as client:
+            until(lambda: not client('KEYS', f'{writes.SOON}*'))
+            self.assert_reads(client, self.expected['local'])
+            for request, reply in writes.ask(client, self.expected['tokens']).items():
+                self.assertNotEqual(reply, self.expected['tokens'][request], request)
+
+
+class NextRelease(unittest.TestCase):
+    def test_writes_to_freeze_log_every_write_command_of_this_tree(self):
+        directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        with Cluster(PROGRAMS, directory, 6, n_nodes=1) as cluster:
+            cluster.start(1, '--bootstrap-wait-ms=0')
+            cluster.wait_healthy()
+            with cluster.client(1) as client:
+                writes.write_largest(client, 'new:')  # with less data, a snapshot is due
+                writes.write(client, 'new:', 'KEA')
+                writes.send(client, writes.DATABASES + writes.FLUSHES, 'new:')
+                wanted = writes.of_table(client)
+            cluster.stop(1)
+        logged = writes.of_entries(inspect(CTL, 'log', directory / '1', '--entries')['entries'])
+        self.assertEqual(sorted(wanted - logged), [], 'add these to tests/releases/writes.py')
+
+
 def load_tests(loader, *_):
     assert RELEASES
-    return unittest.TestSuite(loader.loadTestsFromTestCase(type(
-        f'Release {release.name}',
-        (Release if release.name == '0.1' else ReleaseWithRecovery, unittest.TestCase),
-        {'release': release})) for release in RELEASES)
+    kinds = {'0.1': Release, '0.2': ReleaseWithRecovery}
+    cases = [type(f'Release {release.name}',
+                  (kinds.get(release.name, ReleaseWithTypes), unittest.TestCase),
+                  {'release': release}) for release in RELEASES]
+    return unittest.TestSuite(map(loader.loadTestsFromTestCase, [*cases, NextRelease]))
 
 
 unittest.main()

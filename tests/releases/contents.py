@@ -1,0 +1,63 @@
+"""Reads the complete contents of a node of release 0.3 or later, through its commands."""
+import hashlib
+import re
+
+from writes import SOON
+
+# Fields of XINFO STREAM that describe the implementation.
+INTERNAL = b'radix-tree-keys', b'radix-tree-nodes'
+TEXT_MAX = 100
+
+
+def pairs(words):
+    return list(zip(words[::2], words[1::2], strict=True))
+
+
+def read_value(client, kind, key):
+    if kind == 'stream':  # with its groups, consumers and pending entries
+        fields = pairs(client('XINFO', 'STREAM', key, 'FULL', 'COUNT', 0))
+        return [field for field in fields if field[0] not in INTERNAL]
+    return {'string': lambda: client('GET', key),
+            'hash': lambda: sorted(pairs(client('HGETALL', key))),
+            'list': lambda: client('LRANGE', key, 0, -1),
+            'set': lambda: sorted(client('SMEMBERS', key)),
+            'zset': lambda: client('ZRANGE', key, 0, -1, 'WITHSCORES')}[kind]()
+
+
+def describe(client, key, is_exported=False):
+    """Type, expiry and value; of a long value, its size and hash."""
+    kind = client('TYPE', key)
+    value = read_value(client, kind, key)
+    data = value if kind == 'string' else repr(value).encode()
+    if is_exported and kind == 'stream':  # an export lacks the idle times of consumers
+        data = re.sub(rb"b'seen-time', \d+", b'', data)
+    text = (repr(value) if len(data) <= TEXT_MAX else
+            f'{len(data)} {hashlib.sha256(data).hexdigest()[:32]}')
+    return f'{kind} {client("PEXPIRETIME", key)} {text}'
+
+
+def read_exported(client, pattern):
+    return {repr(key): describe(client, key, is_exported=True) for key in client('KEYS', pattern)}
+
+
+def read_soon(client):
+    return {repr(key): describe(client, key) for key in client('KEYS', f'{SOON}*')}
+
+
+def read(client, scripts):
+    """What does not depend on the date. No command lists the scripts, so these are given."""
+    keys, revisions = {}, {}
+    for db in [int(name[2:]) for name in client.info() if name[:2] == 'db']:
+        client('SELECT', db)
+        for key in client('KEYS', '*'):
+            if not key.startswith(SOON.encode()):
+                keys[f'{db} {key!r}'] = describe(client, key)
+                revisions[f'{db} {key!r}'] = client('REVISION', key)
+    client('SELECT', 0)
+    return {
+        'keys': keys, 'revisions': revisions,
+        'users': sorted(line.decode() for line in client('ACL', 'LIST')
+                        if not line.startswith(b'user default ')),
+        'events': client('CONFIG', 'GET', 'notify-keyspace-events')[1].decode(),
+        'scripts': {sha: client('EVALSHA', sha, 0).decode() if exists else None
+                    for sha, exists in zip(scripts, client('SCRIPT', 'EXISTS', *scripts))}}
