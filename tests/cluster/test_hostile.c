@@ -161,7 +161,7 @@ static void test_hostile_unknown_peer_gets_an_error(void **state)
         {"a browser", "GET / HTTP/1.1\r\nHost: a\r\n\r\n", 27,
          "not a ConcordKV peer port (wrong magic)"},
         {"a newer node", "CKVhello\377\0\10\0\0\0\0\0yyyyyyyyyyyyyyyyyyyyyyyy",
-         40, "peer protocol version 255, this node speaks 3"},
+         40, "peer protocol version 255, this node speaks 4"},
     };
     (void)state;
 
