@@ -2,7 +2,8 @@
 #
 #   make             build into build/release
 #   make DEBUG=1     build with checks and debug logging into build/debug
-#   make check       all tests;  make demo: a short tour with three nodes
+#   make check       the tests of CI;  make check-quick, make check-long: tests/README.md
+#   make demo        a short tour with three nodes
 #   make conformance compare replies with a real redis-server; docs/COMMANDS.md
 #   make coverage    test coverage of the storage folders
 #   make cluster     start three containers;  make cluster-down: stop them
@@ -14,6 +15,12 @@ all:
 
 check:
 	scripts/check
+
+check-quick:
+	scripts/check quick
+
+check-long:
+	scripts/check long
 
 conformance:
 	scripts/conformance
@@ -42,4 +49,5 @@ install: all
 clean:
 	rm -rf build
 
-.PHONY: all check conformance coverage demo cluster cluster-down failover format install clean
+.PHONY: all check check-quick check-long conformance coverage demo cluster cluster-down \
+	failover format install clean

@@ -21,7 +21,7 @@ jobs:
         with:
           persist-credentials: false
       # Privileged: tests use network namespaces and loop devices. There is no
-      # container engine inside, so the job below runs the stage compose.
+      # container engine inside, so the job below tests the containers.
       - run: >
           docker run --rm --init --privileged -v /dev:/dev -v "$PWD:/src" -w /src
           debian:${{ matrix.suite }} sh -c 'chown -R root . && .ci/run && scripts/build-deb'

@@ -1,0 +1,49 @@
+name: Nightly
+
+on:
+  schedule:
+    - cron: '23 2 * * *'
+  workflow_dispatch:
+    inputs:
+      seed:
+        description: The first seed, to repeat a run; empty for new seeds
+
+permissions:
+  contents: read
+
+jobs:
+  long:
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - {suite: bookworm, stages: long}
+          - {suite: trixie, stages: packages}
+    runs-on: ubuntu-latest
+    timeout-minutes: 300
+    env:
+      CHECK_MINUTES: 60
+      CHECK_SEED: ${{ inputs.seed }}
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+          fetch-depth: 0 # the stage upgrade builds the last release
+      # Privileged: tests use network namespaces, and scripts/check starts a container
+      # engine of its own, whose files need a volume.
+      - run: >
+          docker run --rm --init --privileged --cgroupns host -v /dev:/dev -v /var/lib/docker
+          -v "$PWD:/src" -w /src -e CI=true -e CHECK_MINUTES -e CHECK_SEED
+          debian:${{ matrix.suite }} sh -c 'chown -R root . && apt-get -qq update &&
+          apt-get -qq install docker.io >/dev/null && scripts/check ${{ matrix.stages }}'
+      - if: failure()
+        run: sudo chmod -R a+rX build
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs-${{ matrix.suite }}
+          path: |
+            build/*.log
+            build/lives
+            build/redis-suite/*.log
+            build/upgrade
