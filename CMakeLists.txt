@@ -1,6 +1,9 @@
 cmake_minimum_required(VERSION 3.22)
-project(concordkv VERSION 0.2.0 LANGUAGES C
+project(concordkv VERSION 0.4.0 LANGUAGES C
         DESCRIPTION "Raft-replicated key/value cluster with an enhanced WAL")
+# Empty in a release. The library's file name, and its packages for pkg-config
+# and CMake, have only the numbers.
+set(CONCORDKV_VERSION_SUFFIX "-dev")
 
 # Inside another project, only the library is built, with that project's build
 # type and flags, and every name of a target or a cache entry has a prefix.
@@ -44,7 +47,8 @@ add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wconversion
                     -UNDEBUG)
 # Constants are enums, also in floating-point arithmetic.
 add_compile_options($<$<C_COMPILER_ID:Clang>:-Wno-enum-float-conversion>)
-add_compile_definitions(_GNU_SOURCE CONCORDKV_VERSION="${PROJECT_VERSION}")
+add_compile_definitions(_GNU_SOURCE
+  CONCORDKV_VERSION="${PROJECT_VERSION}${CONCORDKV_VERSION_SUFFIX}")
 if(CONCORDKV_SANITIZE STREQUAL "address")
   add_compile_options(-fsanitize=address,undefined
                       -fno-sanitize-recover=undefined)

@@ -75,7 +75,7 @@ spec:
             matchLabels: {app.kubernetes.io/name: concordkv}
       containers:
         - name: concordkv
-          image: concordkv:0.2.0
+          image: concordkv:0.4.0-dev
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}

@@ -54,7 +54,8 @@ extern "C" {
 /* The message of the last error in this thread. Never NULL; valid until the
  * next error in the thread. */
 const char *persist_errmsg(void);
-/* The version of the library, as "major.minor.patch". */
+/* The version of the library, as "major.minor.patch". Between releases, "-dev"
+ * follows. */
 const char *persist_version(void);
 
 /* ---- the log ------------------------------------------------------------- */

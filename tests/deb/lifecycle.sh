@@ -47,7 +47,7 @@ printf '#include <stdio.h>\n#include <kv_persist.h>\n%s\n' \
     'int main(void) { puts(persist_version()); }' >/tmp/version.c
 # shellcheck disable=SC2046 # words
 gcc -o /tmp/version /tmp/version.c $(pkgconf --cflags --libs concordkv-persist)
-ls "concordkv_$(/tmp/version)"+deb*.deb
+ls "concordkv_$(/tmp/version | tr - '~')"+deb*.deb
 
 echo 'bad option: no restart'
 echo CONCORDKV_ID=one >>/etc/default/concordkv
