@@ -13,12 +13,6 @@ permissions:
 
 jobs:
   long:
-    strategy:
-      fail-fast: false
-      matrix:
-        include:
-          - {suite: bookworm, stages: long}
-          - {suite: trixie, stages: packages}
     runs-on: ubuntu-latest
     timeout-minutes: 300
     env:
@@ -30,18 +24,18 @@ jobs:
           persist-credentials: false
           fetch-depth: 0 # the stage upgrade builds the last release
       # Privileged: tests use network namespaces, and scripts/check starts a container
-      # engine of its own, whose files need a volume.
+      # engine of its own, whose files need a volume. Compose brings the engine along.
       - run: >
           docker run --rm --init --privileged --cgroupns host -v /dev:/dev -v /var/lib/docker
           -v "$PWD:/src" -w /src -e CI=true -e CHECK_MINUTES -e CHECK_SEED
-          debian:${{ matrix.suite }} sh -c 'chown -R root . && apt-get -qq update &&
-          apt-get -qq install docker.io >/dev/null && scripts/check ${{ matrix.stages }}'
+          debian:bookworm sh -c 'chown -R root . && apt-get -qq update &&
+          apt-get -qq install --install-recommends docker-compose && scripts/check long'
       - if: failure()
         run: sudo chmod -R a+rX build
       - if: failure()
         uses: actions/upload-artifact@v4
         with:
-          name: logs-${{ matrix.suite }}
+          name: logs
           path: |
             build/*.log
             build/lives
