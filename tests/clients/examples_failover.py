@@ -10,7 +10,6 @@ import re
 import signal
 import subprocess
 import sys
-import time
 import uuid
 from pathlib import Path
 from types import SimpleNamespace
@@ -18,18 +17,13 @@ from types import SimpleNamespace
 ROOT = Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(ROOT / 'examples'))
+sys.path.append(str(ROOT / 'tests/lib'))
 from cluster import Cluster  # noqa: E402
+from testbed import until  # noqa: E402
 
 CTL, DIR, ENDPOINTS, GO_FOLDER = sys.argv[1:]
 PREFIX = 'config[1]/'  # not a pattern
 programs = []
-
-
-def wait(condition, what):
-    end = time.monotonic() + 60
-    while not condition():
-        assert time.monotonic() < end, f'no {what}'
-        time.sleep(0.02)
 
 
 class Program:
@@ -46,13 +40,13 @@ class Program:
         return self.out.read_text().split('\n')[:-1]
 
     def await_log(self, text):
-        wait(lambda: text in self.log.read_text(), f'"{text}" of {self.out.stem}')
+        until(lambda: text in self.log.read_text(), f'{self.out.stem} logs "{text}"')
 
     def fences(self):
         return [int(line.split()[-1]) for line in self.lines() if 'fence' in line]
 
     def await_fence(self, above):
-        wait(lambda: max(self.fences(), default=0) > above, f'fence above {above}')
+        until(lambda: max(self.fences(), default=0) > above, f'a fence is above {above}')
         fences = self.fences()
         assert fences == sorted(set(fences))
         return fences[-1]
@@ -61,7 +55,7 @@ class Program:
     def paused(self):
         self.process.send_signal(signal.SIGSTOP)
         status = Path(f'/proc/{self.process.pid}/status')
-        wait(lambda: 'State:\tT' in status.read_text(), 'pause')
+        until(lambda: 'State:\tT' in status.read_text(), 'it is paused')
         yield
         self.process.send_signal(signal.SIGCONT)
 
@@ -75,8 +69,8 @@ def await_equal(mirrors):
     wanted = {key: store.call('GET', key) for key in keys if store.call('TYPE', key) == 'string'}
     assert wanted
     for program in mirrors:
-        wait(lambda: [json.loads(line) for line in program.lines()[-1:]] == [wanted],
-             f'{wanted} in {program.out.stem}')
+        until(lambda: [json.loads(line) for line in program.lines()[-1:]] == [wanted],
+              f'{program.out.stem} has {wanted}')
 
 
 def write_some(name):
@@ -95,7 +89,7 @@ def check_killed_leader(mirrors):
     write_some('after')
     await_equal(mirrors)
     revision = store.call('REVISION', 'chief')
-    wait(lambda: store.call('REVISION', 'chief') > revision, 'renewal')
+    until(lambda: store.call('REVISION', 'chief') > revision, 'the lease is renewed')
     first.process.terminate()
     assert first.process.wait(60) == 0
     return second, second.await_fence(fence)
@@ -108,7 +102,7 @@ def check_paused_candidates(leading, fence):
         with leading.paused():
             write('DEL', 'chief')
             fence = waiting.await_fence(fence)
-        wait(lambda: 'no longer leading' in leading.lines(), 'end of a leadership')
+        until(lambda: 'no longer leading' in leading.lines(), 'the leadership ends')
         leading, waiting = waiting, leading
 
 
@@ -116,7 +110,7 @@ def check_mirrors_start_again(mirrors):
     write('SET', f'{PREFIX}brief', 'x', 'PX', 50)
     write('RPUSH', 'list', 'x')
     write('RENAME', 'list', f'{PREFIX}after6')
-    wait(lambda: not store.call('EXISTS', f'{PREFIX}brief'), 'expiry')
+    until(lambda: not store.call('EXISTS', f'{PREFIX}brief'), 'the key expires')
     await_equal(mirrors)
     with mirrors[0].paused(), mirrors[1].paused():
         write('SET', f'{PREFIX}early', 'ends a CHANGES that waits')
