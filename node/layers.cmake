@@ -1,7 +1,8 @@
 # The layers of the server, lowest first; see layer() in CMakeLists.txt.
 layer(node/resp util)
 layer(node/store util)
-layer(node/command node/resp node/store)
+layer(node/rdb util)
+layer(node/command node/resp node/store node/rdb)
 # A fused multiply-add would round scores differently on some processors.
 target_compile_options(node_command PRIVATE -ffp-contract=off)
 layer(node/script node/resp)

@@ -5,7 +5,7 @@
 #include <strings.h>
 
 #include "node/command/command.h"
-#include "util/rdb_value.h"
+#include "node/rdb/rdb_value.h"
 
 /* Whether the word is in a list separated by spaces, where "X*" is a prefix. */
 static bool is_one_of(struct bytes word, const char *list)

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "cli/output/clock.h"
-#include "util/rdb.h"
+#include "node/rdb/rdb.h"
 
 enum { SELECT_BYTES = 16 /* see redis_file_may_be_aof */ };
 

@@ -9,7 +9,7 @@
 #define CLI_DATA_PART_COMMANDS_H
 
 #include "node/resp/buffer.h"
-#include "util/rdb_value.h"
+#include "node/rdb/rdb_value.h"
 
 enum { PART_ID_TEXT_MAX = 42 };
 

@@ -11,7 +11,7 @@
 
 #include "cli/data/redis_input.h"
 #include "cli/data/skipped.h"
-#include "util/rdb_value.h"
+#include "node/rdb/rdb_value.h"
 
 enum { RDB_FILE_HEAD_BYTES = 9 };
 

@@ -22,7 +22,7 @@
 #include <stdint.h>
 
 #include "util/err.h"
-#include "util/rdb_value.h"
+#include "node/rdb/rdb_value.h"
 
 /* In the order of the choices of --format. */
 enum record_format {

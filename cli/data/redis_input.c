@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "util/array.h"
-#include "util/rdb.h"
+#include "node/rdb/rdb.h"
 
 enum { REDIS_INPUT_READ_BYTES = 256 * 1024 };
 

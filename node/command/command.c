@@ -9,7 +9,7 @@
 #include "node/command/category.h"
 #include "node/command/elements.h"
 #include "util/err.h"
-#include "util/rdb.h"
+#include "node/rdb/rdb.h"
 
 /* The words of list.h. */
 enum {

@@ -5,7 +5,7 @@
 #include "node/command/elements.h"
 #include "node/resp/number.h"
 #include "util/err.h"
-#include "util/rdb.h"
+#include "node/rdb/rdb.h"
 
 enum {
     CHECKSUM_PART = 256 * 1024, /* bytes between two chances to pause */

@@ -5,7 +5,7 @@
 #include "node/command/elements.h"
 #include "node/command/score.h"
 #include "util/err.h"
-#include "util/rdb_packed.h"
+#include "node/rdb/rdb_packed.h"
 
 enum {
     /* Of a listpack of a stream, as in Redis. */
@@ -79,7 +79,7 @@ static void write_elements(struct writing *w, const struct collection *c)
     }
 }
 
-/* ---- streams; util/rdb_stream.c has the layout ---- */
+/* ---- streams; node/rdb/rdb_stream.c has the layout ---- */
 
 struct node {
     struct buffer items; /* after the count of live entries */

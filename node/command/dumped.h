@@ -7,7 +7,7 @@
 
 #include "node/command/command.h"
 #include "node/command/stream.h"
-#include "util/rdb_value.h"
+#include "node/rdb/rdb_value.h"
 
 /* Append the type and the value of a collection, in an encoding that Redis 7.0
  * loads, and return the RDB version that it needs. Returns 0 after an error

@@ -10,7 +10,7 @@
 #include "cli/data/redis_file.h"
 #include "node/command/command.h"
 #include "tests/fuzz/fuzz.h"
-#include "util/rdb.h"
+#include "node/rdb/rdb.h"
 
 static void run(struct command_env *env, uint32_t argc,
                 const struct bytes *argv, struct buffer *reply)

@@ -2,7 +2,7 @@
  * replies. */
 #include "tests/lib/line.h"
 #include "tests/unit/node/command/command_fixture.h"
-#include "util/rdb.h"
+#include "node/rdb/rdb.h"
 
 /* ---- errors ---- */
 

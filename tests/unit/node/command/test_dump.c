@@ -2,7 +2,7 @@
  * tests/cluster/test_types.py exchanges them with Redis. */
 #include "tests/unit/node/command/command_fixture.h"
 
-#include "util/rdb.h"
+#include "node/rdb/rdb.h"
 
 #define BYTES(literal)                                                         \
     ((struct bytes){(const uint8_t *)(literal), sizeof(literal) - 1})

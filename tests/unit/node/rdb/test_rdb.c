@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "util/err.h"
-#include "util/rdb.h"
+#include "node/rdb/rdb.h"
 
 static void test_rdb_checksum_is_that_of_redis(void **state)
 {

@@ -3,10 +3,10 @@
  *
  * After a failure everything reads as zero or empty, so a caller checks
  * `status` once after a group of fields, and in each loop. One thread. */
-#ifndef UTIL_RDB_READER_H
-#define UTIL_RDB_READER_H
+#ifndef NODE_RDB_RDB_READER_H
+#define NODE_RDB_RDB_READER_H
 
-#include "util/rdb.h"
+#include "node/rdb/rdb.h"
 
 /* Memory for a decoded string, zeroed at first. The owner frees `data`. */
 struct rdb_text {

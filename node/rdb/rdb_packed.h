@@ -11,8 +11,8 @@
  *
  * A count with all bits set, in a zipmap 254 or more, is unknown.
  * Source: ziplist.c, listpack.c, intset.c and zipmap.c of Redis. */
-#ifndef UTIL_RDB_PACKED_H
-#define UTIL_RDB_PACKED_H
+#ifndef NODE_RDB_RDB_PACKED_H
+#define NODE_RDB_RDB_PACKED_H
 
 #include "util/byte.h"
 

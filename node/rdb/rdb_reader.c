@@ -1,4 +1,4 @@
-#include "util/rdb_reader.h"
+#include "node/rdb/rdb_reader.h"
 
 #include <string.h>
 

@@ -1,9 +1,9 @@
 /* What rdb_value.c and rdb_stream.c share. */
-#ifndef UTIL_RDB_VALUE_PRIVATE_H
-#define UTIL_RDB_VALUE_PRIVATE_H
+#ifndef NODE_RDB_RDB_VALUE_PRIVATE_H
+#define NODE_RDB_RDB_VALUE_PRIVATE_H
 
-#include "util/rdb_packed.h"
-#include "util/rdb_value.h"
+#include "node/rdb/rdb_packed.h"
+#include "node/rdb/rdb_value.h"
 
 /* Fail unless it is valid. Returns whether reading goes on. */
 bool rdb_value_require(struct rdb_value *v, bool valid, const char *problem);

@@ -1,4 +1,4 @@
-#include "util/rdb.h"
+#include "node/rdb/rdb.h"
 
 #include <endian.h>
 #include <inttypes.h>

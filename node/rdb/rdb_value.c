@@ -1,11 +1,11 @@
-#include "util/rdb_value.h"
+#include "node/rdb/rdb_value.h"
 
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "util/err.h"
-#include "util/rdb_value_private.h"
+#include "node/rdb/rdb_value_private.h"
 
 enum {
     ITEM_WORK_BYTES = 64, /* reading an item takes as long as copying these */

@@ -1,9 +1,9 @@
-#include "util/rdb_packed.h"
+#include "node/rdb/rdb_packed.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "util/rdb.h"
+#include "node/rdb/rdb.h"
 
 enum { END = 0xff, LONG_SIZE = 254 /* 4 bytes follow */ };
 

@@ -6,10 +6,10 @@
  * stores the elements can tell. One thread.
  *
  * Source: rdb.c and t_stream.c of Redis. */
-#ifndef UTIL_RDB_VALUE_H
-#define UTIL_RDB_VALUE_H
+#ifndef NODE_RDB_RDB_VALUE_H
+#define NODE_RDB_RDB_VALUE_H
 
-#include "util/rdb_reader.h"
+#include "node/rdb/rdb_reader.h"
 
 /* The numbers are those of enum store_type. */
 enum rdb_kind { RDB_NONE, RDB_HASH, RDB_LIST, RDB_SET, RDB_ZSET, RDB_STREAM };

@@ -13,7 +13,7 @@
 
 #include "util/array.h"
 #include "util/err.h"
-#include "util/rdb_value_private.h"
+#include "node/rdb/rdb_value_private.h"
 
 enum { ID_SIZE = 16, PAIRS_MAX = 1 << 19 /* as many as a command can have */ };
 

@@ -9,8 +9,8 @@
  *         and a CRC-64 of all bytes before it, little-endian
  *
  * Source: redis/src/rdb.h. */
-#ifndef UTIL_RDB_H
-#define UTIL_RDB_H
+#ifndef NODE_RDB_RDB_H
+#define NODE_RDB_RDB_H
 
 #include <stdbool.h>
 #include <stddef.h>
