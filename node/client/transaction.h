@@ -12,7 +12,7 @@ struct command_queue {
     struct core *core;
     struct buffer commands;       /* see transaction_put_command */
     struct list locals;           /* see local.h */
-    uint32_t flags;               /* of all commands */
+    uint64_t flags;               /* of all commands */
     struct proposal_trial *trial; /* owned; NULL: it needs no trial */
     uint32_t n, argc_max;
     uint32_t n_keys;      /* with one for each command without keys */

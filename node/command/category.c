@@ -24,7 +24,7 @@ uint32_t category_find(struct bytes name)
 uint32_t category_of(const struct command *c,
                      const struct command_subcommand *sub)
 {
-    uint32_t flags = c->flags | (sub != NULL ? sub->flags : 0u);
+    uint64_t flags = c->flags | (sub != NULL ? sub->flags : 0u);
     uint32_t bits = c->categories;
 
     bits |= (bits & CATEGORY_FAST) == 0 ? CATEGORY_SLOW : 0;

@@ -13,52 +13,57 @@
 #include "node/store/store.h"
 #include "util/byte.h"
 
-enum command_flags {
-    /* Each command has one of these three. */
-    COMMAND_READ = 1 << 0,  /* needs a linearizable view of the store */
-    COMMAND_WRITE = 1 << 1, /* goes through the log */
-    COMMAND_LOCAL = 1 << 2, /* answered by the node that receives it */
-    /* May add data, so it is refused above --memory-max. Set by the column
-     * `growth`, as is COMMAND_COPIES. */
-    COMMAND_DENYOOM = 1 << 3,
-    COMMAND_COPIES = 1 << 4,
-    /* Added by release 0.3: its entries have version 2 or later. */
-    COMMAND_NEW = 1 << 5,
-    /* A write that only reads if it has no optional argument. */
-    COMMAND_BARE_READ = 1 << 6,
-    COMMAND_USERS = 1 << 7,  /* local, but logs changes of users or settings */
-    COMMAND_RANDOM = 1 << 8, /* uses command_env.random */
-    COMMAND_DUMPED = 1 << 9, /* takes a value with the frame of DUMP */
-    /* Access. */
-    COMMAND_ADMIN = 1 << 10,     /* operates the node or the cluster */
-    COMMAND_NO_AUTH = 1 << 11,   /* allowed to all, also before a login */
-    COMMAND_SECRET = 1 << 12,    /* its arguments may contain a password */
-    COMMAND_READS_ALL = 1 << 13, /* needs the right to read every key */
-    /* Transactions. */
-    COMMAND_TRANSACTION = 1 << 14, /* MULTI, EXEC, DISCARD, WATCH, UNWATCH */
-    COMMAND_NO_MULTI = 1 << 15,    /* a read that cannot be queued */
-    COMMAND_MULTI = 1 << 16,       /* a local command that can be queued */
-    COMMAND_AFTER_EXEC = 1 << 17,  /* likewise, but it is not logged */
-    /* A write that may work on many more elements than it has arguments. */
-    COMMAND_LONG = 1 << 18,
-    /* Set by the column `growth`. */
-    COMMAND_ADDS_ELEMENTS = 1 << 19,
-    COMMAND_BUILDS = 1 << 20,
-    /* Only command_effects finds its keys, so clients ask COMMAND GETKEYS. */
-    COMMAND_MOVABLE_KEYS = 1 << 21,
-    /* Only its effects are logged, which the leader finds in a trial. */
-    COMMAND_TRIAL = 1 << 22,
-    COMMAND_NO_TRIAL = 1 << 23, /* a write that cannot be undone */
-    /* With COMMAND_WRITE: it changes no key itself, and is not in @write. */
-    COMMAND_MAY_REPLICATE = 1 << 24,
-    COMMAND_PUBLISHES = 1 << 25, /* sends a message to the channel argv[1] */
-    /* Adds pending entries or a consumer to a group. Above --memory-max it has
-     * a reserve, so that a queue can drain. */
-    COMMAND_DRAINS = 1 << 26,
-    /* A read that goes through the log until the store has revisions. */
-    COMMAND_REVISES = 1 << 27,
-    COMMAND_MAYBE_NEW = 1 << 28 /* its arguments decide about COMMAND_NEW */
-};
+/* The flags of a command, in a uint64_t. No file stores them. They are macros,
+ * because an enum has only the bits of an int. */
+#define COMMAND_FLAG(bit) (UINT64_C(1) << (bit))
+/* Each command has one of these three: it needs a linearizable view of the
+ * store, goes through the log, or is answered by the node that receives it. */
+#define COMMAND_READ COMMAND_FLAG(0)
+#define COMMAND_WRITE COMMAND_FLAG(1)
+#define COMMAND_LOCAL COMMAND_FLAG(2)
+/* May add data, so it is refused above --memory-max. Set by the column
+ * `growth`, as is COMMAND_COPIES. */
+#define COMMAND_DENYOOM COMMAND_FLAG(3)
+#define COMMAND_COPIES COMMAND_FLAG(4)
+/* Added by release 0.3: its entries have version 2 or later. */
+#define COMMAND_NEW COMMAND_FLAG(5)
+/* A write that only reads if it has no optional argument. */
+#define COMMAND_BARE_READ COMMAND_FLAG(6)
+/* Local, but logs changes of users or settings. */
+#define COMMAND_USERS COMMAND_FLAG(7)
+#define COMMAND_RANDOM COMMAND_FLAG(8) /* uses command_env.random */
+#define COMMAND_DUMPED COMMAND_FLAG(9) /* takes a value as DUMP frames it */
+/* Access. */
+#define COMMAND_ADMIN COMMAND_FLAG(10)     /* operates the node or cluster */
+#define COMMAND_NO_AUTH COMMAND_FLAG(11)   /* allowed also before a login */
+#define COMMAND_SECRET COMMAND_FLAG(12)    /* an argument may be a password */
+#define COMMAND_READS_ALL COMMAND_FLAG(13) /* needs the right to read all */
+/* MULTI, EXEC, DISCARD, WATCH, UNWATCH. */
+#define COMMAND_TRANSACTION COMMAND_FLAG(14)
+#define COMMAND_NO_MULTI COMMAND_FLAG(15)   /* a read that cannot be queued */
+#define COMMAND_MULTI COMMAND_FLAG(16)      /* a local one that can be queued */
+#define COMMAND_AFTER_EXEC COMMAND_FLAG(17) /* likewise, but is not logged */
+/* A write that may work on many more elements than it has arguments. */
+#define COMMAND_LONG COMMAND_FLAG(18)
+/* Set by the column `growth`. */
+#define COMMAND_ADDS_ELEMENTS COMMAND_FLAG(19)
+#define COMMAND_BUILDS COMMAND_FLAG(20)
+/* Only command_effects finds its keys, so clients ask COMMAND GETKEYS. */
+#define COMMAND_MOVABLE_KEYS COMMAND_FLAG(21)
+/* Only its effects are logged, which the leader finds in a trial. */
+#define COMMAND_TRIAL COMMAND_FLAG(22)
+#define COMMAND_NO_TRIAL COMMAND_FLAG(23) /* a write that cannot be undone */
+/* With COMMAND_WRITE: it changes no key itself, and is not in @write. */
+#define COMMAND_MAY_REPLICATE COMMAND_FLAG(24)
+/* Sends a message to the channel argv[1]. */
+#define COMMAND_PUBLISHES COMMAND_FLAG(25)
+/* Adds pending entries or a consumer to a group. Above --memory-max it has a
+ * reserve, so that a queue can drain. */
+#define COMMAND_DRAINS COMMAND_FLAG(26)
+/* A read that goes through the log until the store has revisions. */
+#define COMMAND_REVISES COMMAND_FLAG(27)
+/* Its arguments decide about COMMAND_NEW. */
+#define COMMAND_MAYBE_NEW COMMAND_FLAG(28)
 
 /* What a command does with a key. 0: it reads only facts about the value. */
 enum command_access { COMMAND_ACCESS_READ = 1, COMMAND_ACCESS_WRITE = 2 };
@@ -80,7 +85,8 @@ enum command_code {
 };
 
 enum {
-    COMMAND_CODES = 512, /* all codes are lower */
+    /* All codes are lower. It only sizes tables: an entry has 16 bits. */
+    COMMAND_CODES = 512,
     COMMAND_ARGS_MAX = 1 << 20,
     /* Bounds the time for which a command holds the event loop. */
     COMMAND_KEYS_MAX = 1 << 14,
@@ -205,16 +211,16 @@ typedef void command_effects_cb(uint32_t argc, const struct bytes *argv,
 struct command_subcommand {
     const char *name; /* upper case */
     int16_t arity;    /* with both names; negative: the minimum */
-    uint32_t flags;   /* in addition to those of the command */
+    uint64_t flags;   /* in addition to those of the command */
 };
 
 /* A row of list.h. */
 struct command {
-    const char *name; /* upper case */
-    uint16_t code;    /* in log entries */
-    int16_t arity;    /* with the name; negative: the minimum */
-    uint32_t flags;
+    const char *name;    /* upper case */
+    uint16_t code;       /* in log entries */
+    int16_t arity;       /* with the name; negative: the minimum */
     uint32_t categories; /* see category_of */
+    uint64_t flags;
     /* For COMMAND INFO. Use command_effects to find the keys of a call. */
     int16_t first_key, last_key, key_step;
     uint8_t first_access, other_access;
@@ -239,7 +245,7 @@ const struct command_subcommand *command_subcommands(const struct command *c);
 const struct command_subcommand *
 command_subcommand_find(const struct command *c, struct bytes name);
 /* Those of the command and of the subcommand in the arguments. */
-uint32_t command_called_flags(const struct command *c, uint32_t argc,
+uint64_t command_called_flags(const struct command *c, uint32_t argc,
                               const struct bytes *argv);
 /* Write "config|get", or "config" if sub is NULL. Returns out. */
 const char *command_full_name(const struct command *c,

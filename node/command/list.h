@@ -7,9 +7,9 @@
  *           summary [, .effects = function] [, .subcommands = array])
  *
  * code    the command in log entries. Never change or reuse a code, even if its
- *         command is removed. Next: 193; 236 for a command that is never logged.
+ *         command is removed. Next: 236.
  * arity   the number of arguments with the name; negative: the minimum
- * flags   enum command_flags; NEW_READ, NEW_WRITE, SCRIPTING and PUBLISHING
+ * flags   those of command.h; NEW_READ, NEW_WRITE, SCRIPTING and PUBLISHING
  *         include COMMAND_NEW
  * categories   enum category, except those that follow from the flags
  * keys    NO_KEYS, KEY(access) for the first argument, or KEYS(first, last,

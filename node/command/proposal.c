@@ -158,7 +158,7 @@ static int proposal_make_argv(struct proposal *p, uint32_t argc)
 
 /* flags: of all its commands. The reply to a single FLUSHDB or the like is
  * known without running it. */
-static bool trial_fits(const struct proposal *p, uint32_t flags)
+static bool trial_fits(const struct proposal *p, uint64_t flags)
 {
     if (!p->needs_trial) {
         return (flags & COMMAND_TRIAL) == 0;
@@ -317,19 +317,19 @@ static void visit_commands(const struct proposal *p, visit_cb *cb, void *ctx)
 static void add_flags(void *ctx, const struct command *c, uint32_t argc,
                       const struct bytes *argv)
 {
-    *(uint32_t *)ctx |= command_called_flags(c, argc, argv);
+    *(uint64_t *)ctx |= command_called_flags(c, argc, argv);
 }
 
-bool proposal_calls(const struct proposal *p, unsigned flag)
+bool proposal_calls(const struct proposal *p, uint64_t flag)
 {
-    uint32_t flags = 0;
+    uint64_t flags = 0;
 
     visit_commands(p, add_flags, &flags);
-    flags &= p->restores ? ~(uint32_t)COMMAND_DENYOOM : UINT32_MAX;
+    flags &= p->restores ? ~COMMAND_DENYOOM : UINT64_MAX;
     return (flags & flag) != 0;
 }
 
-bool proposal_has_flag(const void *payload, size_t size, unsigned flag)
+bool proposal_has_flag(const void *payload, size_t size, uint64_t flag)
 {
     struct proposal p;
     bool has_flag = true;

@@ -96,9 +96,9 @@ int proposal_decode_entry(const void *data, size_t size, struct proposal *out);
 void proposal_clear(struct proposal *p);
 /* Whether an encoded proposal has a command with this flag, or cannot be
  * decoded. */
-bool proposal_has_flag(const void *payload, size_t size, unsigned flag);
+bool proposal_has_flag(const void *payload, size_t size, uint64_t flag);
 /* The same for a decoded one. Changes argv unless it is a command. */
-bool proposal_calls(const struct proposal *p, unsigned flag);
+bool proposal_calls(const struct proposal *p, uint64_t flag);
 /* needs_trial of an encoded proposal. */
 bool proposal_needs_trial(const void *payload, size_t size);
 /* The feature level that an encoded write needs. */

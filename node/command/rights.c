@@ -275,7 +275,7 @@ enum rights_result rights_check(const struct rights *r, const struct command *c,
 {
     const struct command_subcommand *sub =
         argc > 1 ? command_subcommand_find(c, argv[1]) : NULL;
-    uint32_t flags = c->flags | (sub != NULL ? sub->flags : 0);
+    uint64_t flags = c->flags | (sub != NULL ? sub->flags : 0);
     struct command_keys keys;
     uint64_t steps = 0;
     bool allowed = true;

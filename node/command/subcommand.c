@@ -79,7 +79,7 @@ command_subcommand_find(const struct command *c, struct bytes name)
     return NULL;
 }
 
-uint32_t command_called_flags(const struct command *c, uint32_t argc,
+uint64_t command_called_flags(const struct command *c, uint32_t argc,
                               const struct bytes *argv)
 {
     const struct command_subcommand *sub =

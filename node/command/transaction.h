@@ -47,7 +47,7 @@ struct transaction {
     uint32_t n_watches, n_commands;
     struct bytes watches, commands; /* encoded, without the counts; borrowed */
     uint32_t argc_max; /* of the commands, with the name; set by decode */
-    uint32_t flags;    /* of all commands; set by decode */
+    uint64_t flags;    /* of all commands; set by decode */
     bool is_new;       /* for encode: see command_is_new */
 };
 

@@ -127,7 +127,7 @@ bool core_has_lost_log(struct core *s);
 
 /* Whether reads with these flags must go through the log, to begin revisions.
  */
-static inline bool core_must_log(struct core *s, uint32_t flags)
+static inline bool core_must_log(struct core *s, uint64_t flags)
 {
     return (flags & COMMAND_REVISES) != 0 &&
            (s->replica == NULL || replica_is_applying(s->replica) ||
