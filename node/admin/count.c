@@ -71,14 +71,14 @@ static void count_poll(struct operation *o)
         operation_done(o);
         return;
     }
-    if (core_budget_spent(s) || replica_is_applying(s->replica)) {
+    if (core_budget_spent(s) || !machine_is_committed(s->machine)) {
         operation_due(o, core_now_ms(s));
         return;
     }
     if (c->last != NULL) {
         after = store_item_key(c->last);
     }
-    store_visit(replica_store(s->replica), o->request->db, after, count_key,
+    store_visit(machine_store(s->machine), o->request->db, after, count_key,
                 &slice);
     core_spend(s, (uint64_t)slice.n_visited * COMMAND_VISIT_STEPS);
     if (slice.more) {

@@ -48,9 +48,7 @@ bool access_set_passwords(struct core *s, const struct passwords *p)
 
 static struct store_item *find_item(struct core *s, struct bytes name)
 {
-    return s->replica != NULL
-               ? store_get(replica_store(s->replica), STORE_USERS, name)
-               : NULL;
+    return s->replica != NULL ? machine_find_user(s->machine, name) : NULL;
 }
 
 bool access_find_rules(struct core *s, struct bytes name, struct bytes *rules)

@@ -215,7 +215,7 @@ static bool list_item(void *ctx, struct store_item *item)
 
 static void list(struct request *r)
 {
-    struct store *store = replica_store(r->core->replica);
+    struct store *store = machine_store(r->core->machine);
     struct store_keyspace users;
     store_get_keyspace(store, STORE_USERS, 0, &users);
     resp_array(&r->reply, 1 + users.n_keys);

@@ -52,9 +52,9 @@ static bool is_idle(const struct blocked *b)
 
 static struct command_env env_for(struct core *s, unsigned db)
 {
-    return (struct command_env){.store = replica_store(s->replica),
+    return (struct command_env){.store = machine_store(s->machine),
                                 .db = db,
-                                .now_ms = replica_clock(s->replica)};
+                                .now_ms = machine_clock(s->machine)};
 }
 
 static struct blocking_supply supply_of(struct core *s,
@@ -298,7 +298,7 @@ static bool serve_takers(struct core *s, struct waiter_queue *q)
 static bool has_work(const struct core *s)
 {
     return waiter_any_marked(waiters_of(s)) && !s->stopping &&
-           !replica_is_applying(s->replica) && forward_has_ids(s);
+           machine_is_committed(s->machine) && forward_has_ids(s);
 }
 
 void blocked_serve(struct core *s)

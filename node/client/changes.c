@@ -91,7 +91,7 @@ static uint64_t put_changes(const struct request *r, struct changes_call *call,
                             struct buffer *out)
 {
     struct core *s = r->core;
-    struct store *store = replica_store(s->replica);
+    struct store *store = machine_store(s->machine);
     struct feed_cursor at = feed_seek(&changes_of(s)->feed, call->after);
     uint64_t n = 0, n_steps = 0;
     struct feed_change c;
@@ -124,7 +124,7 @@ static uint64_t put_changes(const struct request *r, struct changes_call *call,
 static bool put_page(struct request *r, struct changes_call *call,
                      bool may_wait)
 {
-    uint64_t newest = store_revision(replica_store(r->core->replica));
+    uint64_t newest = store_revision(machine_store(r->core->machine));
     uint64_t oldest = changes_of(r->core)->feed.oldest;
     struct buffer changes = {0};
     uint64_t n;
@@ -235,7 +235,7 @@ static void wait_for_change(struct watcher *w)
 bool changes_have_work(const struct core *s)
 {
     return !list_is_empty(&changes_of(s)->woken) && !s->stopping &&
-           !replica_is_applying(s->replica);
+           machine_is_committed(s->machine);
 }
 
 void changes_serve(struct core *s)
@@ -284,7 +284,7 @@ static void wake_matching(struct changes *all, const struct feed_change *c)
 void changes_touched(struct core *s, unsigned db, const struct bytes *key,
                      bool present)
 {
-    struct store_change now = store_change(replica_store(s->replica));
+    struct store_change now = store_change(machine_store(s->machine));
     struct feed_change c = {now.revision, FEED_RESET, (uint8_t)db, {NULL, 0}};
     struct changes *all = changes_of(s);
 

@@ -66,10 +66,9 @@ static void send_to(const struct subscription *to, const struct message *m)
 
 /* ---- entries ---- */
 
-/* A snapshot may take the store of the replica while an entry is paused. */
 static void pace(struct core *s, uint64_t work)
 {
-    store_pace(replica_store(s->replica), work);
+    store_pace(machine_store(s->machine), work);
 }
 
 /* Serve the pinned channel; m NULL: its subscribers miss a message. Returns the
@@ -166,7 +165,7 @@ const struct command_events *publish_events(struct core *s, bool is_trial)
     if (s->clients->channels.n_listeners == 0 || s->stopping) {
         return NULL;
     }
-    flags = is_trial ? 0 : notify_setting(replica_store(s->replica));
+    flags = is_trial ? 0 : machine_notify_flags(s->machine);
     p->is_trial = is_trial;
     p->events = (struct command_events){
         s, (flags & (NOTIFY_KEYSPACE | NOTIFY_KEYEVENT)) != 0 ? flags : 0,

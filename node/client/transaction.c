@@ -122,6 +122,22 @@ static bool prepare_trial(struct session *session,
     return true;
 }
 
+/* A follower leaves this to the leader, which decides at EXEC. So does the
+ * leader while earlier requests wait, because they may delete data. */
+static bool lacks_memory(struct session *session, uint64_t flags)
+{
+    const struct replica *replica = session->core->replica;
+    struct oom_memory memory;
+    if (client_of(session)->transaction.queue->trial != NULL ||
+        session_first(session) != NULL || replica == NULL ||
+        !replica_is_leader(replica)) {
+        return false;
+    }
+    memory = replica_memory(replica);
+    return oom_refuses(&memory,
+                       &(struct oom_demand){OOM_QUEUE, .flags = flags});
+}
+
 /* Queue a command. Returns NULL, or the error to reply. */
 static const char *queue_add(struct session *session,
                              const struct command *command, uint32_t argc,
@@ -134,12 +150,7 @@ static const char *queue_add(struct session *session,
                              : command_encoded_size(argc, argv);
     uint32_t n_keys = command_effects(command, argc, argv).keys.n;
     unsigned db = q->db;
-    /* A follower leaves this to the leader, which decides at EXEC. So does the
-     * leader while earlier requests wait, because they may delete data. */
-    if ((command_called_flags(command, argc, argv) & COMMAND_DENYOOM) != 0 &&
-        q->trial == NULL && session_first(session) == NULL &&
-        s->replica != NULL && replica_is_leader(s->replica) &&
-        replica_is_over_memory(s->replica)) {
+    if (lacks_memory(session, command_called_flags(command, argc, argv))) {
         return COMMAND_ERROR_MEMORY;
     }
     n_keys += n_keys == 0;

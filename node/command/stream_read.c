@@ -425,7 +425,7 @@ static uint64_t deliver_sources(struct command_env *env,
 static bool read_sources(struct command_env *env, const struct stream_read *r,
                          struct buffer *reply)
 {
-    struct command_env before = *env;
+    const struct command_env before = *env;
     size_t start = buffer_size(reply);
     struct source last;
     uint64_t n = 0;
@@ -437,7 +437,12 @@ static bool read_sources(struct command_env *env, const struct stream_read *r,
         return false;
     }
     if (r->has_group && r->n_keys > 1) {
-        *env = before;
+        /* The second pass counts again. */
+        env->n_work = before.n_work;
+        env->n_processed = before.n_processed;
+        env->n_steps = before.n_steps;
+        env->n_hits = before.n_hits;
+        env->n_misses = before.n_misses;
         buffer_truncate(reply, start);
         n = deliver_sources(env, r, reply);
     } else if (r->has_group && !deliver(env, r, &last, reply)) {

@@ -276,7 +276,8 @@ void daemon_local(void *ctx, const struct command *command, bool resp3,
     struct daemon *d = ctx;
     const struct config_hooks hooks = {
         d, daemon_configure, reset_stats,
-        d->replica != NULL ? notify_setting(replica_store(d->replica)) : 0};
+        d->replica != NULL ? machine_notify_flags(replica_machine(d->replica))
+                           : 0};
 
     switch (command->code) {
     case COMMAND_CODE_INFO:

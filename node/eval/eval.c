@@ -77,7 +77,7 @@ static void run_request(struct eval *e, const struct proposal *p)
     const struct eval_request *q = &e->request;
     uint64_t memory;
 
-    if (q->host->is_over_memory && proposal_calls(p, COMMAND_DENYOOM)) {
+    if (eval_lacks_memory(e, (struct oom_demand){OOM_TRY, .proposal = p})) {
         record_limit(e, COMMAND_ERROR_MEMORY);
         return;
     }
@@ -85,8 +85,10 @@ static void run_request(struct eval *e, const struct proposal *p)
     q->env->runner_ctx = e;
     proposal_run(p, q->env, &e->reply);
     memory = store_memory(q->env->store);
-    if (q->has_added && memory > q->memory_before &&
-        memory - q->memory_before > q->host->growth_max) {
+    if (memory > q->memory_before &&
+        eval_lacks_memory(
+            e, (struct oom_demand){OOM_KEEP, .flags = q->written_flags,
+                                   .bytes = memory - q->memory_before})) {
         record_limit(e, COMMAND_ERROR_MEMORY " The request had no effect.");
     }
     if (q->env->error == 0 && p->trial.token.size > 0) {

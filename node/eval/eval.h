@@ -2,15 +2,14 @@
  * for the log. The caller has begun a trial of the store, and undoes it.
  *
  * Thread: one at a time. eval_run may be paused in `pace` or store_pace, and
- * needs a stack of EVAL_STACK_BYTES. */
+ * needs a stack of SCRIPT_STACK_BYTES. */
 #ifndef NODE_EVAL_EVAL_H
 #define NODE_EVAL_EVAL_H
 
-#include "node/command/proposal.h"
+#include "node/machine/oom.h"
 #include "node/script/script.h"
 
 enum {
-    EVAL_STACK_BYTES = SCRIPT_STACK_BYTES,
     /* Of the effects and the reply of a request. */
     EVAL_ENTRY_MAX = 31 * 1024 * 1024
 };
@@ -23,10 +22,7 @@ struct eval_host {
     /* A command with command_may_stall follows. May be NULL. */
     void (*expect_stall)(void *ctx);
     uint64_t deadline_ms; /* on the leader's clock, about when `pace` fails */
-    uint64_t memory_max;  /* of the store; 0: none */
-    bool is_over_memory;  /* commands that add data are refused */
-    /* A request that adds data is refused if store_memory grows by more. */
-    uint64_t growth_max;
+    struct oom_memory memory; /* before the request */
     const bool *is_cancelled; /* `pace` then fails, and no script is at fault */
 };
 

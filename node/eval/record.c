@@ -79,9 +79,7 @@ void record_command(struct eval *e, const struct command *c, bool resp3,
                reply);
     env->resp3 = client_resp3;
     if (n_changes(env->store) != before) {
-        q->has_written = true;
-        q->has_added |= (command_called_flags(c, argc, argv) &
-                         (COMMAND_DENYOOM | COMMAND_DRAINS)) != 0;
+        q->written_flags |= command_called_flags(c, argc, argv);
         q->n_work += env->n_work;
         q->n_processed += env->n_processed;
         record(e, &effect);

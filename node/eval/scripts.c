@@ -50,8 +50,7 @@ static const char *denial(const struct eval *e, const struct command *c,
     }
 }
 
-/* NULL: the script may run it now. As in Redis, a script that has written may
- * add data, so that it can finish. */
+/* NULL: the script may run it now. */
 static const char *refusal(const struct call *call, const struct command *c,
                            uint32_t argc, const struct bytes *argv)
 {
@@ -74,9 +73,12 @@ static const char *refusal(const struct call *call, const struct command *c,
         (c->flags & COMMAND_WRITE) != 0) {
         return "ERR Write commands are not allowed from read-only scripts.";
     }
-    if (q->host->is_over_memory && !q->has_written &&
-        (call->flags & SCRIPT_ALLOW_OOM) == 0 &&
-        (command_called_flags(c, argc, argv) & COMMAND_DENYOOM) != 0) {
+    if (eval_lacks_memory(
+            call->eval,
+            (struct oom_demand){
+                OOM_CALL, .flags = command_called_flags(c, argc, argv),
+                .allows_oom = (call->flags & SCRIPT_ALLOW_OOM) != 0,
+                .has_written = q->written_flags != 0})) {
         return COMMAND_ERROR_MEMORY;
     }
     return denial(call->eval, c, argc, argv);
@@ -186,8 +188,11 @@ static bool take_flags(struct call *call, struct bytes source,
                               "using *_ro command.");
             return false;
         }
-        if (call->eval->request.host->is_over_memory &&
-            (call->flags & SCRIPT_ALLOW_OOM) == 0) {
+        if (eval_lacks_memory(
+                call->eval,
+                (struct oom_demand){
+                    OOM_SCRIPT,
+                    .allows_oom = (call->flags & SCRIPT_ALLOW_OOM) != 0})) {
             resp_error(reply,
                        "OOM allow-oom flag is not set on the script, can not "
                        "run it when used memory > 'maxmemory'");

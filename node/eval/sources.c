@@ -79,7 +79,7 @@ static bool survey_visit(void *ctx, struct store_item *item)
 static void make_space(struct eval *e, size_t size)
 {
     struct command_env *env = e->request.env;
-    uint64_t share = e->request.host->memory_max / MEMORY_SHARE;
+    uint64_t share = e->request.host->memory.max / MEMORY_SHARE;
     uint64_t bytes_max =
         share > 0 && share < SOURCES_BYTES_MAX ? share : SOURCES_BYTES_MAX;
 

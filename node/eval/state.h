@@ -18,7 +18,7 @@ struct eval_request {
     uint64_t n_work, n_processed; /* of the effects; see struct command_env */
     uint64_t memory_before;       /* store_memory */
     bool has_effect;              /* a command was recorded */
-    bool has_written, has_added;  /* it has changed keys; added data */
+    uint64_t written_flags;       /* of the commands that have changed keys */
     bool has_skipped;             /* it was recorded without running */
     const struct rights *rights;  /* NULL: all */
 };
@@ -37,6 +37,12 @@ struct eval {
     /* When this node last used a script, by the start of its SHA-1. */
     uint32_t n_uses, used[EVAL_USE_SLOTS];
 };
+
+static inline bool eval_lacks_memory(const struct eval *e,
+                                     struct oom_demand demand)
+{
+    return oom_refuses(&e->request.host->memory, &demand);
+}
 
 /* ---- record.c ---- */
 

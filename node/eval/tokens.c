@@ -10,10 +10,7 @@
 
 enum {
     KEY_BYTES_MAX = 1 + USER_NAME_MAX + ONCE_TOKEN_MAX,
-    REPLY_BYTES_MAX = 1024 * 1024,
-    /* Above the memory limit, tokens may take this much, so that a queue can
-     * drain. */
-    RESERVE_BYTES = 64 * 1024 * 1024
+    REPLY_BYTES_MAX = 1024 * 1024
 };
 
 static struct bytes key_of(const struct proposal *p,
@@ -78,8 +75,10 @@ void tokens_keep(struct eval *e, const struct proposal *p)
     if (reply.size > REPLY_BYTES_MAX) {
         record_limit(e, "ERR the reply is too long for ONCE, which keeps 1 "
                         "MiB; the request had no effect");
-    } else if (e->request.host->is_over_memory &&
-               store_map_memory(env->store, STORE_TOKENS) > RESERVE_BYTES) {
+    } else if (eval_lacks_memory(
+                   e, (struct oom_demand){OOM_TOKEN,
+                                          .bytes = store_map_memory(
+                                              env->store, STORE_TOKENS)})) {
         record_limit(e, COMMAND_ERROR_MEMORY);
     } else {
         record_item(

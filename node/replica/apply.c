@@ -1,10 +1,7 @@
 #include "node/replica/state.h"
 
 #include <assert.h>
-#include <string.h>
 
-#include "node/command/notify.h"
-#include "node/replica/fiber.h"
 #include "util/block.h"
 
 enum {
@@ -12,8 +9,7 @@ enum {
     BYTES_PER_STEP = 4 * 1024 * 1024,
     /* A few bytes can be expensive: SETRANGE may create a value of 8 MiB. */
     STEP_US = 10000,
-    READ_BYTES = 1024 * 1024,
-    STACK_BYTES = 256 * 1024
+    READ_BYTES = 1024 * 1024
 };
 
 static bool step_is_over(const struct replica *r, uint64_t started_us)
@@ -21,9 +17,14 @@ static bool step_is_over(const struct replica *r, uint64_t started_us)
     return node_io_coarse_us(&r->io) - started_us >= STEP_US;
 }
 
-static bool must_wait(const struct replica *r)
+static bool is_in_entry(const struct replica *r)
 {
-    return r->install.active || r->install.loading || r->task.active;
+    return machine_state(r->machine) == MACHINE_APPLYING;
+}
+
+static bool may_begin_entry(const struct replica *r)
+{
+    return !r->failed && !r->install.active && machine_is_committed(r->machine);
 }
 
 int apply_snapshot_adopted(struct replica *r, const struct snapshot_meta *meta)
@@ -39,15 +40,13 @@ int apply_snapshot_adopted(struct replica *r, const struct snapshot_meta *meta)
     return 0;
 }
 
-void apply_snapshot_loaded(struct replica *r, const struct snapshot_meta *meta)
+void apply_snapshot_loaded(struct replica *r, struct store *store,
+                           const struct snapshot_meta *meta)
 {
-    struct apply *a = &r->apply;
-    a->index = meta->to;
-    a->term = meta->to_term;
-    proposals_store_replaced(r);
-    if (a->clock_ms < meta->clock_ms) {
-        a->clock_ms = meta->clock_ms;
-    }
+    machine_loaded(r->machine, store, meta->clock_ms);
+    r->apply.index = meta->to;
+    r->apply.term = meta->to_term;
+    memory_store_replaced(r);
 }
 
 void apply_start(struct replica *r)
@@ -76,161 +75,52 @@ static int check_applied(struct replica *r, uint64_t index,
     return error;
 }
 
-static void entry_applied(struct replica *r, uint64_t index,
-                          const struct raftlog_entry *entry,
-                          const struct proposal *p,
-                          const struct store_counts *before)
+static void entry_applied(struct replica *r,
+                          const struct machine_outcome *outcome)
 {
     struct apply *a = &r->apply;
-    struct store_counts after;
+    const struct proposal *p = &a->proposal;
     if (p->kind == PROPOSAL_SWEEP) {
+        expiry_applied(r, a->entry.term, p, outcome);
         p = NULL; /* it has no client */
     } else {
-        proposals_applied(r, entry->term, p);
-        trial_applied(r, entry->term, p);
+        memory_applied(r, a->entry.term, p);
+        trial_applied(r, a->entry.term, p);
     }
+    a->index++;
+    a->term = a->entry.term;
     /* Releases 0.1 and 0.2 wrote the same entry for such a write, and only the
      * second refused it. Its client no longer waits for the reply. */
-    if (p != NULL && a->partial.env.hit_new_limit && index <= a->found_last) {
+    if (outcome->hit_new_limit && a->index <= a->found_last) {
         node_io_event(&r->io, EVENT_WARN, "stored_write_refused index=%llu",
-                      (unsigned long long)index);
+                      (unsigned long long)a->index);
     }
-    a->index = index;
-    a->term = entry->term;
     divergence_applied(r);
-    r->events.applied(r->events.ctx, index, entry->term, p,
-                      p != NULL ? &a->reply : NULL);
-    store_get_counts(r->store, &after);
-    snapshots_applied(r->snapshots, entry->size, before, &after);
+    r->events.applied(r->events.ctx, a->index, a->term, p,
+                      p != NULL ? outcome->reply : NULL);
+    snapshots_applied(r->snapshots, a->entry.size, &outcome->before,
+                      &outcome->after);
 }
 
-/* store_pace_cb, on the second stack. */
-static void pause_if_due(void *ctx)
+/* machine_applied_cb */
+static void entry_ended(void *ctx, const struct machine_outcome *outcome)
 {
     struct replica *r = ctx;
-    struct apply_partial *t = &r->apply.partial;
-    if (t->env.error == 0 && node_io_now_us(&r->io) >= t->pause_us) {
-        store_on_pace(t->env.store, NULL, NULL);
-        fiber_pause(r->apply.fiber);
-        store_on_pace(t->env.store, pause_if_due, r);
-    }
-}
-
-/* fiber_cb. What an entry deletes is freed as fast as it creates elements, also
- * if the node applies without a break. */
-static void run_entry(void *ctx)
-{
-    struct replica *r = ctx;
-    struct apply_partial *t = &r->apply.partial;
-    struct store_counts after;
-    if (t->proposal.kind == PROPOSAL_SWEEP) {
-        expiry_apply(r, t->entry.term, &t->proposal, &t->env);
-        return;
-    }
-    proposal_run(&t->proposal, &t->env, &r->apply.reply);
-    store_get_counts(t->env.store, &after);
-    if (after.n_elements > t->before.n_elements && t->env.error == 0) {
-        store_reclaim_elements(t->env.store,
-                               2 * (after.n_elements - t->before.n_elements));
-    }
-}
-
-static void end_partial(struct apply_partial *t)
-{
-    proposal_clear(&t->proposal);
-    block_unref(t->entry.block);
-}
-
-void apply_drop_partial(struct replica *r)
-{
-    struct apply_partial *t = &r->apply.partial;
-    if (t->active) {
-        t->active = false;
-        t->env.error = ERR_STOPPED; /* no further pause or command */
-        (void)fiber_resume(r->apply.fiber);
-        store_on_pace(t->env.store, NULL, NULL);
-        end_partial(t);
-    }
-}
-
-void apply_close(struct replica *r)
-{
-    apply_drop_partial(r);
-    fiber_free(r->apply.fiber);
-    r->apply.fiber = NULL;
-}
-
-/* Start or continue a long entry, until its time is used up. */
-static void continue_partial(struct replica *r)
-{
     struct apply *a = &r->apply;
-    struct apply_partial *t = &a->partial;
-    t->pause_us = node_io_now_us(&r->io) + r->options.transaction_step_us;
-    t->active = t->active ? fiber_resume(a->fiber)
-                          : fiber_start(a->fiber, run_entry, r);
-    if (t->active) {
-        replica_expect_stall(r);
-        return;
+    if (outcome->error != ERR_STOPPED &&
+        check_applied(r, a->index + 1, &a->proposal, outcome->error) == 0) {
+        entry_applied(r, outcome);
     }
-    store_on_pace(t->env.store, NULL, NULL); /* the callback may read it */
-    if (check_applied(r, a->index + 1, &t->proposal, t->env.error) == 0) {
-        entry_applied(r, a->index + 1, &t->entry, &t->proposal, &t->before);
-    }
-    end_partial(t);
-}
-
-/* Any change may copy a large element, or notify thousands of subscribers. */
-static bool may_take_long(const struct proposal *p,
-                          const struct command_env *env)
-{
-    return proposal_is_long(p) ||
-           (p->version > PROPOSAL_VERSION_OLD &&
-            store_has_large_elements(env->store)) ||
-           (env->events != NULL && env->events->flags != 0);
-}
-
-/* The reply is in apply.reply. */
-static void run_request(struct replica *r, const struct raftlog_entry *entry,
-                        const struct store_counts *before)
-{
-    struct apply *a = &r->apply;
-    struct apply_partial *t = &a->partial;
-    const struct proposal *p = &t->proposal;
-    memset(&t->env, 0, sizeof t->env);
-    t->env.store = r->store;
-    t->env.now_ms = a->clock_ms;
-    t->before = *before;
-    t->entry = *entry;
-    if (p->kind != PROPOSAL_SWEEP) {
-        r->events.applying(r->events.ctx, p);
-    }
-    if (r->events.listeners != NULL) {
-        t->env.events = r->events.listeners(r->events.ctx, false);
-    }
-    buffer_clear(&a->reply);
-    if (!may_take_long(p, &t->env)) {
-        run_entry(r);
-    } else if (a->fiber == NULL &&
-               (a->fiber = fiber_new(STACK_BYTES)) == NULL) {
-        t->env.error = ERR_NOMEM;
-    } else {
-        (void)block_ref(entry->block);
-        store_on_pace(r->store, pause_if_due, r);
-        continue_partial(r);
-        return;
-    }
-    if (check_applied(r, a->index + 1, p, t->env.error) == 0) {
-        entry_applied(r, a->index + 1, entry, p, before);
-    }
-    proposal_clear(&t->proposal);
+    proposal_clear(&a->proposal);
+    block_unref(a->entry.block);
 }
 
 static void apply_command(struct replica *r, uint64_t index,
                           const struct raftlog_entry *entry)
 {
     struct apply *a = &r->apply;
-    struct proposal *p = &a->partial.proposal;
-    struct store_counts before;
+    struct proposal *p = &a->proposal;
+    const struct command_events *listeners = NULL;
     int rv = proposal_decode_entry(entry->data, entry->size, p);
 
     if (rv != 0) {
@@ -240,11 +130,16 @@ static void apply_command(struct replica *r, uint64_t index,
                      (unsigned long long)index, err_text(rv));
         return;
     }
-    store_get_counts(r->store, &before);
-    if (p->clock_ms > a->clock_ms) {
-        a->clock_ms = p->clock_ms;
+    a->entry = *entry;
+    (void)block_ref(entry->block);
+    machine_advance_clock(r->machine, p->clock_ms);
+    if (p->kind != PROPOSAL_SWEEP) {
+        r->events.applying(r->events.ctx, p);
     }
-    run_request(r, entry, &before);
+    if (r->events.listeners != NULL) {
+        listeners = r->events.listeners(r->events.ctx, false);
+    }
+    machine_apply(r->machine, p, listeners, entry_ended, r);
 }
 
 static void apply_entry(struct replica *r, uint64_t index,
@@ -280,7 +175,7 @@ static void prefetch(struct replica *r, const struct raftlog_entry *entries,
             n_keys++;
         }
     }
-    store_prefetch(r->store, first_db, keys, n_keys);
+    store_prefetch(machine_store(r->machine), first_db, keys, n_keys);
 }
 
 static void prefetch_cached(struct replica *r)
@@ -312,18 +207,17 @@ static void read_done(void *ctx, int status, uint64_t first,
     }
     /* An installed snapshot may have replaced the state since the request.
      * Entries that are left are read again. */
-    for (size_t i = 0; status == 0 && i < n && !r->failed &&
-                       !r->apply.partial.active && !step_is_over(r, started_us);
+    for (size_t i = 0; status == 0 && i < n && may_begin_entry(r) &&
+                       !step_is_over(r, started_us);
          i++) {
-        if (first + i == r->apply.index + 1 && !must_wait(r) &&
-            first + i <= r->apply.commit) {
+        if (first + i == r->apply.index + 1 && first + i <= r->apply.commit) {
             if (i % STORE_PREFETCH_MAX == 0) {
                 prefetch(r, entries + i, n - i);
             }
             apply_entry(r, first + i, &entries[i]);
         }
     }
-    if (r->apply.partial.active || step_is_over(r, started_us)) {
+    if (is_in_entry(r) || step_is_over(r, started_us)) {
         r->apply.more = true;
     } else {
         apply_entries(r);
@@ -369,12 +263,12 @@ static void apply_entries(struct replica *r)
     unsigned n = 0;
 
     a->more = false;
-    if (a->partial.active && !must_wait(r)) {
-        continue_partial(r);
+    if (is_in_entry(r) && !r->install.active) {
+        machine_continue(r->machine);
     }
-    while (a->index < a->commit && !r->failed && !must_wait(r) && !a->reading) {
+    while (a->index < a->commit && may_begin_entry(r) && !a->reading) {
         if (n++ == ENTRIES_PER_STEP || bytes >= BYTES_PER_STEP ||
-            a->partial.active || step_is_over(r, started_us)) {
+            step_is_over(r, started_us)) {
             a->more = true;
             break;
         }
@@ -385,6 +279,7 @@ static void apply_entries(struct replica *r)
             break;
         }
     }
+    a->more |= is_in_entry(r) && !r->install.active;
     read_barrier_applied(r->barrier);
 }
 

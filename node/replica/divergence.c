@@ -14,9 +14,9 @@ static size_t checkpoint_place(uint64_t index)
 
 static struct wire_state_hash applied_hash(const struct replica *r)
 {
-    struct wire_state_hash h = {r->apply.index, r->apply.term,
-                                store_hash(r->store)};
-    return h;
+    struct store_stats stats;
+    machine_get_stats(r->machine, &stats);
+    return (struct wire_state_hash){r->apply.index, r->apply.term, stats.hash};
 }
 
 /* The result has index 0 if the hash is unknown. */
@@ -29,7 +29,7 @@ static struct wire_state_hash own_hash(const struct replica *r, uint64_t index)
     if (index == 0 || index < d->installed_index) {
         return unknown;
     }
-    if (index == r->apply.index && !replica_is_applying(r)) {
+    if (index == r->apply.index) {
         return applied_hash(r);
     }
     if (index == d->asked.index) {

@@ -435,13 +435,19 @@ static uint64_t earlier(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
+/* Whether a trial or a read has paused. apply.c continues entries. */
+static bool has_task(const struct replica *r)
+{
+    return trial_is_active(r) || machine_state(r->machine) == MACHINE_READING;
+}
+
 uint64_t driver_deadline_ms(const struct replica *r)
 {
     uint64_t deadline = timeout_deadline_ms(r);
     if (r->failed) {
         return UINT64_MAX;
     }
-    if (r->apply.more || r->task.active) {
+    if (r->apply.more || has_task(r)) {
         return 0;
     }
     deadline = earlier(deadline, r->driver.tick_ms + REPLICA_TICK_MS);
@@ -512,6 +518,24 @@ static void tick(struct replica *r, uint64_t now)
     proposals_report_space(r);
 }
 
+/* What has waited for the store gets its turn before the next task. */
+static void continue_task(struct replica *r)
+{
+    bool was_trial = trial_is_active(r);
+    if (!has_task(r)) {
+        return;
+    }
+    machine_continue(r->machine);
+    if (has_task(r) || r->failed) {
+        return;
+    }
+    snapshots_tick(r->snapshots);
+    install_tick(r);
+    apply_committed(r);
+    proposals_submit(r, was_trial);
+    r->events.room(r->events.ctx);
+}
+
 void driver_timer(struct replica *r)
 {
     uint64_t now = replica_now(r);
@@ -520,7 +544,7 @@ void driver_timer(struct replica *r)
     }
     excuse_silence(r, now);
     trial_timer(r);
-    task_continue(r);
+    continue_task(r);
     apply_continue(r);
     if (now >= timeout_deadline_ms(r)) {
         fire_timeout(r, now);

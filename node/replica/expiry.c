@@ -1,6 +1,5 @@
 #include "node/replica/state.h"
 
-#include "node/command/notify.h"
 #include "util/block.h"
 
 void expiry_saw_clock(struct replica *r, uint64_t clock_ms)
@@ -54,7 +53,7 @@ bool expiry_advance_clock(struct replica *r, uint64_t clock_ms)
 {
     bool is_on_its_way =
         r->expiry.sweeping && r->expiry.sweep_clock_ms >= clock_ms;
-    if (r->apply.clock_ms >= clock_ms) {
+    if (machine_clock(r->machine) >= clock_ms) {
         return true;
     }
     return !is_on_its_way && !propose_sweep(r);
@@ -62,10 +61,11 @@ bool expiry_advance_clock(struct replica *r, uint64_t clock_ms)
 
 void expiry_tick(struct replica *r)
 {
-    uint64_t next_ms = store_next_expiry(r->store);
+    struct store_stats stats;
 
-    if (next_ms != 0 && !r->expiry.sweeping && replica_accepts(r) &&
-        next_ms <= expiry_clock(r)) {
+    machine_get_stats(r->machine, &stats);
+    if (stats.next_expiry_ms != 0 && !r->expiry.sweeping &&
+        replica_accepts(r) && stats.next_expiry_ms <= expiry_clock(r)) {
         (void)propose_sweep(r);
     }
 }
@@ -78,34 +78,15 @@ void expiry_flush(struct replica *r)
     }
 }
 
-struct sweep {
-    struct replica *replica;
-    struct command_env *env;
-};
-
-static void key_expires(void *ctx, unsigned db, struct bytes key)
+void expiry_applied(struct replica *r, uint64_t term, const struct proposal *p,
+                    const struct machine_outcome *outcome)
 {
-    struct sweep *sweep = ctx;
-    struct replica *r = sweep->replica;
-
-    r->expiry.n_expired++;
-    sweep->env->db = db;
-    command_notify(sweep->env, NOTIFY_EXPIRED, "expired", key);
-}
-
-void expiry_apply(struct replica *r, uint64_t term, const struct proposal *p,
-                  struct command_env *env)
-{
-    size_t n;
-    int rv = store_expire_each(env->store, env->now_ms, p->sweep_max, &n,
-                               key_expires, &(struct sweep){r, env});
-
-    env->error = rv != 0 ? rv : env->error;
+    r->expiry.n_expired += outcome->n_expired_keys;
     if (term == raft_current_term(&r->raft) &&
         p->clock_ms == r->expiry.sweep_clock_ms) {
         r->expiry.sweeping = false;
     }
-    r->expiry.more = n == p->sweep_max;
+    r->expiry.more = outcome->n_expired == p->sweep_max;
 }
 
 void expiry_reset(struct replica *r)

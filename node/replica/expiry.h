@@ -22,7 +22,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "node/command/proposal.h"
+#include "node/machine/machine.h"
 
 struct replica;
 
@@ -48,9 +48,9 @@ bool expiry_advance_clock(struct replica *r, uint64_t clock_ms);
 /* Propose a sweep if one is due; flush: only if the last one left some. */
 void expiry_tick(struct replica *r);
 void expiry_flush(struct replica *r);
-/* Apply a sweep. The clock already includes its entry. See env->error. */
-void expiry_apply(struct replica *r, uint64_t term, const struct proposal *p,
-                  struct command_env *env);
+/* A sweep was applied. */
+void expiry_applied(struct replica *r, uint64_t term, const struct proposal *p,
+                    const struct machine_outcome *outcome);
 /* Role or term has changed: a sweep that was proposed may be lost. */
 void expiry_reset(struct replica *r);
 

@@ -205,7 +205,7 @@ bool filter_message(struct replica *r, struct raft_message *m)
         return filter_offer(r, &m->install_snapshot);
     case RAFT_TIMEOUT_NOW:
         /* While loading it would give the leadership back. */
-        return voting_may_campaign(r) && !r->install.loading;
+        return voting_may_campaign(r) && !replica_is_loading(r);
     }
     return false;
 }

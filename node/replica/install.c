@@ -21,12 +21,19 @@ static void node_view(void *ctx, struct snapshots_view *out)
     out->commit_index = r->apply.commit;
     out->applied_index = r->apply.index;
     out->applied_term = r->apply.term;
-    out->clock_ms = r->apply.clock_ms;
-    out->store = r->store;
-    out->is_applying = r->apply.partial.active || r->task.active;
+    out->clock_ms = machine_clock(r->machine);
+    out->store =
+        machine_is_committed(r->machine) ? machine_store(r->machine) : NULL;
+    out->is_in_trial = trial_is_active(r);
     out->configuration = r->configurations.applied.block;
     out->configuration_size = r->configurations.applied.size;
     out->configuration_index = r->configurations.applied.index;
+}
+
+static void node_stats(void *ctx, struct store_stats *out)
+{
+    const struct replica *r = ctx;
+    machine_get_stats(r->machine, out);
 }
 
 static uint64_t node_match_index(void *ctx, uint64_t peer)
@@ -113,37 +120,6 @@ void install_accepted(struct replica *r,
     configuration_truncate(&r->configurations, 0); /* the log is replaced */
 }
 
-/* store_visit_cb. Without memory, the store is freed and set to NULL. */
-static bool copy_user(void *ctx, struct store_item *user)
-{
-    struct store **to = ctx;
-    if (store_copy(*to, STORE_USERS, store_item_key(user), user, 0) != 0) {
-        store_free(*to);
-        *to = NULL;
-    }
-    return *to != NULL;
-}
-
-/* Clients still log in, so a store with only the users is used. */
-static int take_store(struct replica *r, struct store **out)
-{
-    struct store *users = NULL;
-    task_hurry(r);
-    if (store_new(&users) == 0) {
-        store_visit(r->store, STORE_USERS, (struct bytes){NULL, 0}, copy_user,
-                    &users);
-    }
-    if (users == NULL) {
-        return ERR_NOMEM;
-    }
-    *out = r->store;
-    r->store = users;
-    apply_drop_partial(r);
-    store_on_touch(*out, NULL, NULL); /* the installation breaks all watches */
-    r->install.loading = true;
-    return 0;
-}
-
 /* For libraft the installation ends here: it needs only what is on disk. To
  * Raft, a node that loads is one that applies slowly. */
 static int node_adopted(void *ctx, const struct snapshot_meta *meta,
@@ -153,8 +129,9 @@ static int node_adopted(void *ctx, const struct snapshot_meta *meta,
     struct raft_event event;
     int rv = apply_snapshot_adopted(r, meta);
 
+    trial_cancel(r);
     rv = rv == 0 ? raftlog_reset(r->log, meta->to, meta->to_term) : rv;
-    rv = rv == 0 ? take_store(r, store) : rv;
+    rv = rv == 0 ? machine_unload(r->machine, store) : rv;
     if (rv != 0) {
         return rv;
     }
@@ -175,10 +152,7 @@ static void node_installed(void *ctx, struct store *store,
 {
     struct replica *r = ctx;
 
-    store_free(r->store);
-    r->install.loading = false;
-    r->store = store;
-    apply_snapshot_loaded(r, meta);
+    apply_snapshot_loaded(r, store, meta);
     divergence_installed(r);
     node_io_event(&r->io, EVENT_INFO, "snapshot_installed index=%llu term=%llu",
                   (unsigned long long)meta->to,
@@ -192,10 +166,17 @@ static void node_installed(void *ctx, struct store *store,
 
 struct snapshots_node install_node(struct replica *r)
 {
-    struct snapshots_node node = {
-        r,          node_view,       node_match_index, node_send,
-        node_taken, node_offered,    node_adopted,     node_installed,
-        node_fatal, node_is_disputed};
+    struct snapshots_node node = {r,
+                                  node_view,
+                                  node_stats,
+                                  node_match_index,
+                                  node_send,
+                                  node_taken,
+                                  node_offered,
+                                  node_adopted,
+                                  node_installed,
+                                  node_fatal,
+                                  node_is_disputed};
     return node;
 }
 
@@ -203,7 +184,8 @@ struct snapshots_node install_node(struct replica *r)
 static bool reclaim(struct replica *r)
 {
     uint64_t end_us = node_io_now_us(&r->io) + RECLAIM_US;
-    for (unsigned n = 1; store_reclaim(r->store, RECLAIM_ITEMS); n++) {
+    for (unsigned n = 1;
+         store_reclaim(machine_store(r->machine), RECLAIM_ITEMS); n++) {
         if (n == RECLAIM_ROUNDS_MAX || node_io_now_us(&r->io) >= end_us) {
             return true;
         }
@@ -224,7 +206,7 @@ static void trimmed(void *arg)
 
 void install_tick(struct replica *r)
 {
-    bool more = r->apply.partial.active || r->task.active || reclaim(r);
+    bool more = !machine_is_committed(r->machine) || reclaim(r);
     r->install.reclaim_ms = more ? replica_now(r) + RECLAIM_INTERVAL_MS : 0;
     if (slab_plan_trim()) {
         r->io.work(r->io.ctx, trim, trimmed, NULL);

@@ -13,7 +13,6 @@ struct replica;
 struct install {
     bool active; /* libraft has accepted a snapshot that is not on disk yet */
     struct raft_snapshot_metadata metadata; /* while active */
-    bool loading;        /* after that: a pool thread has the store */
     uint64_t reclaim_ms; /* free more at this time; 0: nothing is left */
 };
 

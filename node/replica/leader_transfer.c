@@ -268,7 +268,7 @@ void leader_transfer_tick(struct replica *r)
         node_io_event(&r->io, EVENT_WARN, "disk_stalled write_ms=%llu",
                       (unsigned long long)stats.oldest_write_ms);
         begin(r, 0, LEADER_TRANSFER_DISK_STALL);
-    } else if (r->install.loading) {
+    } else if (replica_is_loading(r)) {
         begin(r, 0, LEADER_TRANSFER_LOADING);
     }
 }

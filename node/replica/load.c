@@ -203,6 +203,7 @@ static int load_snapshot(struct replica *r, struct err_info *info)
 {
     struct snapshots_node node = install_node(r);
     struct snapshot_meta meta;
+    struct store *store;
     size_t size = strlen(r->data_dir) + sizeof "/snapshots";
     char *dir = malloc(size);
     int rv;
@@ -211,13 +212,13 @@ static int load_snapshot(struct replica *r, struct err_info *info)
     }
     snprintf(dir, size, "%s/snapshots", r->data_dir);
     rv = snapshots_open(dir, r->options.cluster_id, &r->options.snapshots,
-                        &r->io, &node, &r->snapshots, &r->store, &meta, info);
+                        &r->io, &node, &r->snapshots, &store, &meta, info);
     free(dir);
-    if (rv != 0 || meta.to == 0) {
+    if (rv != 0) {
         return rv;
     }
-    apply_snapshot_loaded(r, &meta);
-    return apply_snapshot_adopted(r, &meta);
+    apply_snapshot_loaded(r, store, &meta);
+    return meta.to > 0 ? apply_snapshot_adopted(r, &meta) : 0;
 }
 
 /* Make log and snapshot agree. Errors: ERR_CORRUPT entries between them are

@@ -100,14 +100,30 @@ static int open_libraft(struct replica *r, const struct replica_options *o,
     return 0;
 }
 
+static uint64_t host_now_us(void *ctx)
+{
+    const struct replica *r = ctx;
+    return node_io_now_us(&r->io);
+}
+
+static void host_paused(void *ctx)
+{
+    replica_expect_stall(ctx);
+}
+
 static int open_parts(struct replica *r, const struct replica_options *o,
                       struct err_info *info)
 {
+    const struct machine_host host = {r, host_now_us, host_paused,
+                                      r->options.transaction_step_us};
     struct raftlog_report report;
     int rv = file_make_dir_durable(r->data_dir);
     if (rv != 0) {
         return err_set(info, rv, "cannot create the data directory %s: %s",
                        r->data_dir, err_text(rv));
+    }
+    if (machine_new(&host, &r->machine) != 0) {
+        return err_set(info, ERR_NOMEM, "no memory for a store");
     }
     rv = replica_load(r, o, &report, info);
     if (rv == 0) {
@@ -136,8 +152,8 @@ static void end_opening(struct replica *r, const struct replica_options *o)
 
 static void release(struct replica *r)
 {
-    apply_close(r); /* a paused command still uses the store */
-    task_close(r);
+    trial_cancel(r);
+    machine_free(r->machine); /* paused work still uses the other parts */
     trial_close(r);
     outbound_close(r);
     last_members_close(&r->last_members);
@@ -148,11 +164,7 @@ static void release(struct replica *r)
     if (r->raft.id != 0) {
         raft_close(&r->raft, NULL);
     }
-    if (r->store != NULL) {
-        store_free(r->store);
-    }
     install_close(r);
-    buffer_close(&r->apply.reply);
     free(r->data_dir);
     free(r);
 }
@@ -185,7 +197,6 @@ int replica_open(const struct replica_options *options,
     r->io = *io;
     r->events = *events;
     r->opening = true;
-    buffer_init(&r->apply.reply);
     outbound_init(r);
     replica_init_peers(r);
     r->data_dir = strdup(options->data_dir);

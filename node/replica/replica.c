@@ -229,7 +229,7 @@ static void dispatch(struct replica *r, struct wire_message *m, void *block)
         r->events.message(r->events.ctx, m, block);
         break;
     case WIRE_MEMORY_MAX:
-        proposals_peer_limit(r, m->from, m->as.memory_max);
+        memory_peer_limit(r, m->from, m->as.memory_max);
         break;
     case WIRE_STATE_HASH:
         divergence_asked(r, m);
@@ -434,19 +434,9 @@ int replica_match(struct replica *r, uint64_t *commit,
     return 0;
 }
 
-struct store *replica_store(struct replica *r)
+struct machine *replica_machine(const struct replica *r)
 {
-    return r->store;
-}
-
-bool replica_is_applying(const struct replica *r)
-{
-    return r->apply.partial.active || r->task.active || r->install.loading;
-}
-
-bool replica_is_loading(const struct replica *r)
-{
-    return r->install.loading;
+    return r->machine;
 }
 
 const char *replica_role_name(enum replica_role role)
@@ -494,7 +484,7 @@ void replica_status(struct replica *r, struct replica_status *out)
     out->applied_index = r->apply.index;
     out->verified_index = r->divergence.verified_index;
     out->divergence = divergence_state(r);
-    out->clock_ms = r->apply.clock_ms;
+    out->clock_ms = machine_clock(r->machine);
     out->n_expired = r->expiry.n_expired;
     out->snapshot_index = snapshot.index;
     out->snapshot_ms = snapshot.taken_ms;
@@ -507,7 +497,7 @@ void replica_status(struct replica *r, struct replica_status *out)
     out->accepts = replica_accepts(r);
     out->lagging = lag_is_high(r);
     out->lag_us = &r->lag.acknowledged_us;
-    out->memory_max = proposals_memory_max(r);
+    out->memory_max = memory_shared_max(r);
     out->election_timeout_ms = pulse_timeout_ms(r);
     out->n_elections_started = r->driver.n_elections_started;
     out->n_elections_won = r->driver.n_elections_won;
@@ -551,11 +541,6 @@ uint64_t replica_leader(const struct replica *r)
 uint64_t replica_term(const struct replica *r)
 {
     return raft_current_term(&r->raft);
-}
-
-uint64_t replica_clock(const struct replica *r)
-{
-    return r->apply.clock_ms;
 }
 
 uint64_t replica_leader_clock(struct replica *r)

@@ -1,4 +1,4 @@
-/* One node of the cluster without its sockets: Raft, the log, the store,
+/* One node of the cluster without its sockets: Raft, the log, the machine,
  * snapshots and linearizable reads.
  *
  * Calling sequence:
@@ -21,9 +21,10 @@
 #include <stdint.h>
 
 #include "node/command/proposal.h"
+#include "node/machine/machine.h"
+#include "node/machine/oom.h"
 #include "node/resp/buffer.h"
 #include "node/snapshots/snapshots.h"
-#include "node/store/store.h"
 #include "node/wire/address.h"
 #include "node/wire/io.h"
 #include "node/wire/wire.h"
@@ -235,19 +236,15 @@ replica_compactions(const struct replica *r);
 /* For snapshots_backup_list and snapshots_backup_read. */
 struct snapshots *replica_snapshots(struct replica *r);
 
-struct store *replica_store(struct replica *r);
-/* Whether a long transaction is being applied: the store has only a part of its
- * changes, so nothing may depend on its contents. */
-bool replica_is_applying(const struct replica *r);
-/* Call `run` on a second stack, where store_pace pauses it, and then `done`,
- * perhaps before this returns. replica_is_applying must be false, and is true
- * in between. Errors: ERR_NOMEM; neither is called. */
-int replica_run_task(struct replica *r, void (*run)(void *ctx),
-                     void (*done)(void *ctx), void *ctx);
-/* Whether it is applying a snapshot, which can take long. The store has only
- * the users.
- */
-bool replica_is_loading(const struct replica *r);
+/* Owned by the replica, which alone applies entries, tries requests and
+ * continues paused work. */
+struct machine *replica_machine(const struct replica *r);
+
+/* Whether it is applying a snapshot, which can take long. */
+static inline bool replica_is_loading(const struct replica *r)
+{
+    return machine_state(replica_machine(r)) == MACHINE_LOADING;
+}
 
 struct replica_status {
     uint64_t id;
@@ -294,9 +291,8 @@ uint64_t replica_term(const struct replica *r);
 uint64_t replica_applied(const struct replica *r);
 /* Changes when a configuration is appended, committed or rolled back. */
 uint64_t replica_members_version(const struct replica *r);
-/* Whether the data, with what uncommitted entries may add, exceed memory_max.
- */
-bool replica_is_over_memory(const struct replica *r);
+/* For oom_refuses. Only that of the leader is complete. */
+struct oom_memory replica_memory(const struct replica *r);
 /* Lower memory_max until the next call, so that the data can grow by at most
  * free_bytes. Fragmentation and buffers take memory that it does not count. */
 void replica_set_free_memory(struct replica *r, uint64_t free_bytes);
@@ -313,8 +309,6 @@ bool replica_peer_is_ready(struct replica *r, uint64_t id);
 /* Whether this node knows of committed entries, and has not applied them within
  * LAG_MS_MAX. Unlike status.lagging, a silent leader does not cause it. */
 bool replica_is_behind(const struct replica *r);
-/* Clock of the applied state: it decides which keys have expired. */
-uint64_t replica_clock(const struct replica *r);
 /* Clock that a leader writes into an entry (expiry.h). */
 uint64_t replica_leader_clock(struct replica *r);
 void replica_log_stats(struct replica *r, struct raftlog_stats *out);

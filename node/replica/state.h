@@ -23,6 +23,7 @@
 #include "node/replica/leader_transfer.h"
 #include "node/replica/libraft.h"
 #include "node/replica/membership.h"
+#include "node/replica/memory.h"
 #include "node/replica/notice.h"
 #include "node/replica/outbound.h"
 #include "node/replica/proposals.h"
@@ -30,7 +31,6 @@
 #include "node/replica/read_barrier.h"
 #include "node/replica/replica.h"
 #include "node/replica/replication.h"
-#include "node/replica/task.h"
 #include "node/replica/trial.h"
 #include "node/replica/unlogged.h"
 #include "node/replica/voting.h"
@@ -74,7 +74,7 @@ struct repair_check {
 struct replica {
     struct raft raft; /* changed by its functions and libraft.h only */
     struct raftlog *log;
-    struct store *store;
+    struct machine *machine;
     struct read_barrier *barrier;
     struct snapshots *snapshots;
     struct node_io io;
@@ -93,7 +93,7 @@ struct replica {
     struct proposals proposals;
     struct trial trial;
     struct unlogged unlogged;
-    struct task task;
+    struct memory memory;
     struct apply apply;
     struct configurations configurations;
     struct expiry expiry;

@@ -16,6 +16,10 @@ enum {
     LOG_TEXT_MAX = 300
 };
 
+typedef char stack_fits_lua[(int)MACHINE_STACK_BYTES >= (int)SCRIPT_STACK_BYTES
+                                ? 1
+                                : -1];
+
 /* Whether the store has every write that a client may have seen. */
 static bool is_current(const struct replica *r)
 {
@@ -29,14 +33,20 @@ static bool pace_script(void *ctx)
 {
     struct replica *r = ctx;
     struct trial *t = &r->trial;
-    bool is_late = task_pace(r) >= t->end_us;
+    bool is_late = machine_pace(r->machine) >= t->end_us;
     t->cancelled |= is_late && t->overtakes;
     return !is_late && !t->cancelled;
 }
 
+/* A pause notifies the followers, unless they expect a stall already. */
 static void expect_stall(void *ctx)
 {
-    task_expect_stall(ctx);
+    struct replica *r = ctx;
+    if (replica_now(r) < r->pulse.stall_until_ms) {
+        replica_expect_stall(r);
+    } else {
+        (void)machine_pause(r->machine);
+    }
 }
 
 static void log_script(void *ctx, enum script_log_level level,
@@ -95,7 +105,7 @@ static bool replace(struct replica *r, size_t i, const struct proposal *request,
 static bool may_skip_log(const struct replica *r, const struct proposal *p)
 {
     if (r->trial.overtakes &&
-        p->clock_ms > r->apply.clock_ms + OVERTAKEN_AGE_MS) {
+        p->clock_ms > machine_clock(r->machine) + OVERTAKEN_AGE_MS) {
         return false;
     }
     return p->needs_trial && r->events.may_skip_log != NULL && is_current(r) &&
@@ -113,16 +123,14 @@ static bool try_and_replace(struct replica *r, size_t i,
                                    .expect_stall = expect_stall,
                                    .deadline_ms = expiry_clock(r) +
                                                   r->options.script_timeout_ms,
-                                   .memory_max = proposals_memory_max(r),
-                                   .is_over_memory = replica_is_over_memory(r),
-                                   .growth_max = proposals_growth_max(r),
+                                   .memory = replica_memory(r),
                                    .is_cancelled = &t->cancelled};
     struct effects effects;
     bool more;
     env->events = r->events.listeners != NULL
                       ? r->events.listeners(r->events.ctx, true)
                       : NULL;
-    t->end_us = task_pace(r) +
+    t->end_us = machine_pace(r->machine) +
                 (t->overtakes ? OVERTAKE_US
                               : (uint64_t)r->options.script_timeout_ms * 1000);
     more = eval_run(t->eval, p, env, &host, &effects);
@@ -132,7 +140,7 @@ static bool try_and_replace(struct replica *r, size_t i,
            replace(r, i, p, &effects, skips_log) && more;
     if (more && !skips_log) {
         t->last = (struct trial_result){raft_current_term(&r->raft), p->origin,
-                                        p->request_id, store_hash(r->store)};
+                                        p->request_id, store_hash(env->store)};
     }
     eval_end(t->eval);
     return more;
@@ -142,7 +150,7 @@ static bool try_and_replace(struct replica *r, size_t i,
 static bool try_request(struct replica *r, size_t i, const struct proposal *p)
 {
     struct trial *t = &r->trial;
-    struct command_env env = {.store = r->store};
+    struct command_env env = {.store = machine_store(r->machine)};
     bool may_skip = may_skip_log(r, p), more = true;
     if ((t->overtakes && !may_skip) ||
         (!p->needs_trial && proposal_calls(p, COMMAND_NO_TRIAL))) {
@@ -153,7 +161,7 @@ static bool try_request(struct replica *r, size_t i, const struct proposal *p)
         more = try_and_replace(r, i, p, &env, may_skip);
     } else if (p->kind == PROPOSAL_SWEEP) {
         size_t n;
-        env.error = store_expire(r->store, env.now_ms, p->sweep_max, &n);
+        env.error = store_expire(env.store, env.now_ms, p->sweep_max, &n);
     } else {
         proposal_run(p, &env, &t->reply);
         buffer_clear(&t->reply);
@@ -165,16 +173,14 @@ static bool try_request(struct replica *r, size_t i, const struct proposal *p)
     return more && env.error == 0;
 }
 
-/* fiber_cb. Requests that arrive meanwhile may be tried too. */
+/* Requests that arrive meanwhile may be tried too. */
 static void try_queue(void *ctx)
 {
     struct replica *r = ctx;
     struct trial *t = &r->trial;
     const struct proposals *queue = &r->proposals;
     uint64_t bytes_max = queue->pending_bytes + BATCH_BYTES;
-    struct checksum128 hash = store_hash(r->store);
     bool more = true;
-    store_trial_begin(r->store);
     for (size_t i = 0; more && queue->n_untried > 0; i++) {
         void *block = block_ref(queue->pending[i].block);
         struct proposal p;
@@ -185,35 +191,33 @@ static void try_queue(void *ctx)
             proposal_clear(&p);
         }
         block_unref(block);
-        more = more && task_pace(r) < BATCH_US && !t->cancelled &&
+        more = more && machine_pace(r->machine) < BATCH_US && !t->cancelled &&
                queue->pending_bytes < bytes_max;
-    }
-    if (t->error == 0) {
-        t->error = store_trial_undo(r->store);
-    }
-    if (t->error == 0 && !checksum128_equal(store_hash(r->store), hash)) {
-        t->error = ERR_CORRUPT;
     }
 }
 
 /* ---- on the loop's stack ---- */
 
-static void tried(void *ctx)
+static void tried(void *ctx, int error)
 {
     struct replica *r = ctx;
-    r->trial.active = false;
+    error = r->trial.error != 0 ? r->trial.error : error;
     r->trial.awaits_log = r->trial.overtakes && r->proposals.n_untried > 0;
-    if (r->trial.error != 0) {
-        driver_fatal(r, r->trial.error, "cannot try a script: %s",
-                     err_text(r->trial.error));
+    if (error != 0) {
+        driver_fatal(r, error, "cannot try a script: %s", err_text(error));
     }
 }
 
 /* Replies can be far larger than the requests, whose bytes are limited. */
 static bool may_begin(const struct replica *r)
 {
-    return !replica_is_applying(r) && r->trial.retry_ms == 0 &&
+    return machine_is_committed(r->machine) && r->trial.retry_ms == 0 &&
            r->unlogged.bytes < BATCH_BYTES;
+}
+
+bool trial_is_active(const struct replica *r)
+{
+    return machine_state(r->machine) == MACHINE_TRIAL;
 }
 
 bool trial_is_possible(const struct replica *r)
@@ -230,12 +234,12 @@ void trial_begin(struct replica *r, bool overtakes)
 {
     struct trial *t = &r->trial;
     t->eval = t->eval != NULL ? t->eval : eval_new();
-    t->active = true;
     t->overtakes = overtakes;
     t->cancelled = false;
-    t->clock_ms = r->apply.clock_ms;
-    if (t->eval == NULL || replica_run_task(r, try_queue, tried, r) != 0) {
-        t->active = false;
+    t->clock_ms = machine_clock(r->machine);
+    if (t->eval != NULL) {
+        machine_try(r->machine, &(struct machine_task){r, try_queue, tried});
+    } else {
         t->retry_ms = replica_now(r) + REPLICA_TICK_MS;
     }
 }
@@ -252,7 +256,7 @@ void trial_applied(struct replica *r, uint64_t term, const struct proposal *p)
     const struct trial_result *last = &r->trial.last;
     if (p->kind == PROPOSAL_EFFECTS && p->request_id == last->request_id &&
         p->origin == last->origin && term == last->term &&
-        !checksum128_equal(store_hash(r->store), last->hash)) {
+        !checksum128_equal(store_hash(machine_store(r->machine)), last->hash)) {
         driver_fatal(r, ERR_CORRUPT,
                      "the effects of a script differ from its trial; start "
                      "this node again, and report the script");

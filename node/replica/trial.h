@@ -12,7 +12,7 @@
  * to the server log; that one runs again in its turn. None overtakes until
  * then, so at most one script of a batch runs in vain.
  *
- * A trial runs as a task (task.h). */
+ * A trial runs as a task of the machine, which undoes it. */
 #ifndef NODE_REPLICA_TRIAL_H
 #define NODE_REPLICA_TRIAL_H
 
@@ -31,13 +31,12 @@ struct trial_result {
 };
 
 struct trial {
-    bool active;
     bool overtakes;
     bool awaits_log;   /* the last one could not overtake with all requests */
     bool cancelled;    /* no result is wanted: only the undo is left */
     int error;         /* fatal */
     uint64_t clock_ms; /* replicated, after the requests so far */
-    uint64_t end_us;   /* of the running request, as task_pace counts */
+    uint64_t end_us;   /* of the running request, as machine_pace counts */
     uint64_t retry_ms; /* none begins before it; 0: now */
     uint64_t logged_until_ms;
     struct trial_result last;
@@ -45,6 +44,7 @@ struct trial {
     struct buffer reply; /* of other requests; dropped */
 };
 
+bool trial_is_active(const struct replica *r);
 /* Whether one can begin. */
 bool trial_is_possible(const struct replica *r);
 /* Whether one that overtakes can begin. */
@@ -57,7 +57,7 @@ void trial_timer(struct replica *r);
 void trial_applied(struct replica *r, uint64_t term, const struct proposal *p);
 /* The queue is dropped. */
 void trial_cancel(struct replica *r);
-/* No task may be active. */
+/* None may be active. */
 void trial_close(struct replica *r);
 
 #endif

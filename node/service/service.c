@@ -122,8 +122,9 @@ static void on_touch(void *ctx, unsigned db, const struct bytes *key,
 void service_attach(struct service *service, struct replica *r)
 {
     core_attach(&service->core, r);
-    upgrade_reached(&service->core, level_get(replica_store(r)));
-    store_on_touch(replica_store(r), on_touch, &service->core);
+    upgrade_reached(&service->core,
+                    level_get(machine_store(service->core.machine)));
+    machine_on_touch(service->core.machine, on_touch, &service->core);
     session_activate_all(&service->core);
     advance_all(&service->core);
 }
@@ -192,9 +193,8 @@ static void on_snapshot_installed(void *ctx, uint64_t index, uint64_t term)
     if (s->replica == NULL || s->stopping) {
         return;
     }
-    store_on_touch(replica_store(s->replica), on_touch, s);
     watch_snapshot_installed(s);
-    upgrade_reached(s, level_get(replica_store(s->replica)));
+    upgrade_reached(s, level_get(machine_store(s->machine)));
     blocked_touched(s, 0, NULL);
     changes_installed(s);
     login_users_changed(s, true);
@@ -368,13 +368,6 @@ void service_reset_stats(struct service *service)
     core_reset_stats(&service->core);
 }
 
-static uint64_t count_items(const struct store *store, unsigned map)
-{
-    struct store_keyspace items;
-    store_get_keyspace(store, map, 0, &items);
-    return items.n_keys;
-}
-
 void service_describe(struct service *service,
                       const struct info_process *process, service_facts_cb use,
                       void *ctx)
@@ -392,7 +385,8 @@ void service_describe(struct service *service,
     facts.calls = s->calls;
     facts.n_pending = s->requests.n;
     if (s->replica != NULL) {
-        struct store *store = replica_store(s->replica);
+        struct store_stats store;
+        machine_get_stats(s->machine, &store);
         replica_status(s->replica, &status);
         replica_log_stats(s->replica, &log);
         facts.status = &status;
@@ -406,16 +400,16 @@ void service_describe(struct service *service,
         facts.write_us = &s->write_us;
         /* The clock of the state advances only with writes. */
         for (unsigned i = 0; i < STORE_DATABASES; i++) {
-            store_get_keyspace(store, i, s->io.clock_ms(s->io.ctx),
-                               &facts.keyspace[i]);
+            facts.keyspace[i] =
+                store_map_keyspace(&store.maps[i], s->io.clock_ms(s->io.ctx));
         }
-        facts.state_hash = store_hash(store);
+        facts.state_hash = store.hash;
         facts.loading = replica_is_loading(s->replica);
-        facts.store_bytes = store_memory(store);
-        facts.n_scripts = count_items(store, STORE_SCRIPTS);
-        facts.scripts_bytes = store_map_memory(store, STORE_SCRIPTS);
-        facts.n_tokens = count_items(store, STORE_TOKENS);
-        facts.tokens_bytes = store_map_memory(store, STORE_TOKENS);
+        facts.store_bytes = store.size.memory;
+        facts.n_scripts = store.maps[STORE_SCRIPTS].n_keys;
+        facts.scripts_bytes = store.maps[STORE_SCRIPTS].memory;
+        facts.n_tokens = store.maps[STORE_TOKENS].n_keys;
+        facts.tokens_bytes = store.maps[STORE_TOKENS].memory;
     }
     use(ctx, &facts);
 }

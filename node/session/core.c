@@ -87,6 +87,7 @@ void core_attach(struct core *s, struct replica *r)
     struct replica_status status;
     replica_status(r, &status);
     s->replica = r;
+    s->machine = replica_machine(r);
     s->self_id = status.id;
     replica_listen(r, s->n_listeners > 0);
 }

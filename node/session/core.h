@@ -42,6 +42,7 @@ struct core {
     struct service_options options;
     struct node_io io;
     struct replica *replica; /* NULL: not attached yet */
+    struct machine *machine; /* of that replica */
     uint64_t self_id;
     service_local_cb local;
     void *local_ctx;
@@ -130,8 +131,8 @@ bool core_has_lost_log(struct core *s);
 static inline bool core_must_log(struct core *s, uint64_t flags)
 {
     return (flags & COMMAND_REVISES) != 0 &&
-           (s->replica == NULL || replica_is_applying(s->replica) ||
-            store_revision(replica_store(s->replica)) == 0);
+           (s->replica == NULL || !machine_is_committed(s->machine) ||
+            store_revision(machine_store(s->machine)) == 0);
 }
 
 /* Let service_timer retry refused work within SERVICE_RETRY_MS. */

@@ -62,11 +62,12 @@ static void run(void *ctx)
     }
 }
 
-static void done(void *ctx)
+static void done(void *ctx, int error)
 {
     struct long_read *l = ctx;
     struct request *r = l->core->requests.running;
 
+    (void)error; /* only of trials */
     /* Those that have waited come before the next read of its client. */
     if (r != NULL) {
         session_set_stalled(r->session, false);
@@ -103,10 +104,6 @@ bool long_read_begin(struct request *r, const struct command_env *env,
                                   .may_pause = true,
                                   .reply_max = env->reply_max};
     request_set_running(r->core, r);
-    if (replica_run_task(r->core->replica, run, done, l) != 0) {
-        request_set_running(r->core, NULL);
-        long_read_free(l);
-        return false;
-    }
+    machine_read(r->core->machine, &(struct machine_task){l, run, done});
     return true;
 }

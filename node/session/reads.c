@@ -26,7 +26,6 @@
 
 #include "node/command/category.h"
 #include "node/session/reply.h"
-#include "node/store/collection.h"
 
 static bool is_unanswered_read(const struct request *r)
 {
@@ -41,18 +40,13 @@ bool session_returns_value(const struct command *command, uint32_t argc,
 }
 
 /* Of a reply with at most n elements of a collection. */
-static uint64_t elements_cost(struct store *store, unsigned db,
-                              const struct store_item *item, uint64_t n,
+static uint64_t elements_cost(const struct machine_estimate *key, uint64_t n,
                               bool may_repeat)
 {
     enum { FRAME_BYTES = 48 }; /* in the reply, with a score */
-    struct collection c;
-    uint64_t each, all;
+    uint64_t each = key->element_bytes_max + FRAME_BYTES;
+    uint64_t all = key->bytes + key->n_elements * FRAME_BYTES;
 
-    collection_open(&c, store, db, store_item_key(item), store_item_kind(item),
-                    item);
-    each = collection_element_max(&c) + FRAME_BYTES;
-    all = collection_bytes(&c) + c.count * FRAME_BYTES;
     n = n < SESSION_COST_MAX / each ? n * each : SESSION_COST_MAX;
     return may_repeat || n < all ? n : all;
 }
@@ -64,8 +58,7 @@ static bool may_be_long(struct core *s, const struct command *command,
                         const struct command_keys *keys, bool follows_write)
 {
     enum { SEARCHES_MAX = COMMAND_READ_WORK_MAX / STORE_WORK_SEARCH / 2 };
-    struct store *store = replica_store(s->replica);
-    struct store_counts counts;
+    struct store_size size;
     uint64_t n = argc;
     if ((command->flags & COMMAND_READ) == 0 ||
         (command->flags & COMMAND_NEW) == 0) {
@@ -73,18 +66,13 @@ static bool may_be_long(struct core *s, const struct command *command,
     }
     if (follows_write && (command->categories & CATEGORY_FAST) == 0) {
         /* That may rename any collection, or add elements of a few bytes. */
-        store_get_counts(store, &counts);
-        n += counts.n_elements + s->stats.pending_bytes / 64;
+        machine_get_size(s->machine, &size);
+        n += size.counts.n_elements + s->stats.pending_bytes / 64;
     }
     for (uint32_t i = 0;
          i < keys->n && (command->categories & CATEGORY_FAST) == 0; i++) {
-        struct bytes key = argv[command_key_at(keys, i)];
-        const struct store_item *item = store_get(store, db, key);
-        struct collection c;
-        if (item != NULL && store_item_type(item) != STORE_STRING) {
-            collection_open(&c, store, db, key, store_item_kind(item), item);
-            n += c.count;
-        }
+        n += machine_estimate(s->machine, db, argv[command_key_at(keys, i)])
+                 .n_elements;
     }
     return n > SEARCHES_MAX;
 }
@@ -112,17 +100,15 @@ uint64_t session_command_cost(struct core *s, const struct command *command,
         break;
     }
     for (uint32_t i = 0; i < e.keys.n; i++) {
-        struct store *store = replica_store(s->replica);
-        const struct store_item *item =
-            store_get(store, db, argv[command_key_at(&e.keys, i)]);
-        if (item != NULL && store_item_type(item) != STORE_STRING) {
+        struct machine_estimate key =
+            machine_estimate(s->machine, db, argv[command_key_at(&e.keys, i)]);
+        if (key.is_collection) {
             cost +=
-                written + elements_cost(store, db, item, e.n_elements,
+                written + elements_cost(&key, e.n_elements,
                                         (command->flags & COMMAND_WRITE) == 0 &&
                                             e.reply == COMMAND_REPLY_ELEMENTS);
         } else {
-            uint64_t size = item != NULL ? store_item_value(item).size : 0;
-            cost += size > written ? size : written;
+            cost += key.bytes > written ? key.bytes : written;
         }
     }
     return cost;
@@ -215,7 +201,7 @@ void session_answer_reads_before(struct request *write)
             request_error(r, "BUSY too many bytes of replies wait on this "
                              "connection; retry");
         } else {
-            request_confirm(r, replica_clock(s->replica));
+            request_confirm(r, machine_clock(s->machine));
         }
         emit_through(session, r);
     }

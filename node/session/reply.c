@@ -13,14 +13,14 @@
 /* ---- execution ---- */
 
 /* clock_ms: the leader's clock, for a read; otherwise 0. */
-static void make_env(struct core *s, unsigned db, uint64_t clock_ms,
-                     struct command_env *env)
+static void make_env(struct core *s, bool uses_store, unsigned db,
+                     uint64_t clock_ms, struct command_env *env)
 {
     memset(env, 0, sizeof *env);
     env->reply_max = s->options.reply_bytes_max;
-    if (s->replica != NULL) {
-        env->store = replica_store(s->replica);
-        env->now_ms = replica_clock(s->replica);
+    if (uses_store) {
+        env->store = machine_store(s->machine);
+        env->now_ms = machine_clock(s->machine);
     }
     /* Every value that is held can be read. */
     if (env->store != NULL && store_has_old_values(env->store)) {
@@ -59,7 +59,7 @@ bool session_run_command(struct core *s, const struct command *command,
                          uint64_t clock_ms, bool resp3, struct buffer *reply)
 {
     struct command_env env;
-    make_env(s, db, clock_ms, &env);
+    make_env(s, (command->flags & COMMAND_LOCAL) == 0, db, clock_ms, &env);
     env.resp3 = resp3;
     run_command(s, command, &env, argc, argv, reply);
     count_env(s, &env);
@@ -74,10 +74,10 @@ static bool run_read(struct session *session, struct request *r)
     size_t from = buffer_size(&session->output);
     struct command_env env;
     bool is_long;
-    make_env(s, r->db, r->clock_ms, &env);
+    make_env(s, true, r->db, r->clock_ms, &env);
     env.resp3 = r->resp3;
     if (r->handler == NULL) {
-        if (!r->prefetched && env.store != NULL) {
+        if (!r->prefetched) {
             request_prefetch(r, env.store);
         }
         run_command(s, r->command, &env, r->argc, r->argv, &session->output);
@@ -127,7 +127,7 @@ bool session_has_space(struct session *session)
 {
     struct core *s = session->core;
     /* A read must not see a part of a transaction. */
-    bool applying = s->replica != NULL && replica_is_applying(s->replica);
+    bool applying = s->replica != NULL && !machine_is_committed(s->machine);
     if (buffer_size(&session->output) < SESSION_OUTPUT_BYTES && !applying) {
         return true;
     }

@@ -268,7 +268,7 @@ int snapshots_backup_log(struct snapshots *s, uint64_t first,
     if (snapshots_is_receiving(s)) {
         return ERR_NOTFOUND;
     }
-    if (v.is_applying ||
+    if (v.store == NULL ||
         (has_entries &&
          !credit_take(s, &s->backups.credit, SNAPSHOTS_BACKUP_READ_MAX))) {
         return ERR_AGAIN;

@@ -123,12 +123,10 @@ void compaction_reset_stats(struct compaction *c)
 static uint64_t next_base_bytes(const struct snapshots *s)
 {
     const struct compaction *c = &s->compaction;
-    const struct store *store = snapshots_view(s).store;
-    struct store_counts counts;
-    uint64_t raw;
-    store_get_counts(store, &counts);
-    raw = counts.data_bytes +
-          (store_count(store) + counts.n_elements) * RECORD_OVERHEAD;
+    struct store_stats stats = snapshots_stats(s);
+    uint64_t raw =
+        stats.size.counts.data_bytes +
+        (stats.n_keys + stats.size.counts.n_elements) * RECORD_OVERHEAD;
     if (c->file_raw_bytes > 0 && c->file_bytes < c->file_raw_bytes) {
         double packed = (double)c->file_bytes / (double)c->file_raw_bytes;
         raw = (uint64_t)((double)raw * packed);
@@ -200,7 +198,7 @@ static const char *find_reason(const struct snapshots *s,
     const struct snapshots_options *o = s->options;
     uint64_t bytes = log->written_bytes - s->log_written;
     uint64_t entries = v->applied_index - s->index;
-    struct store_counts counts;
+    struct store_stats stats = snapshots_stats(s);
     if (log->no_space && log->n_segments > 1 &&
         !retention_can_release_early(s)) {
         return "space";
@@ -211,15 +209,14 @@ static const char *find_reason(const struct snapshots *s,
     if (s->damaged) {
         return "damaged";
     }
-    store_get_counts(v->store, &counts);
     if (bytes >= o->snapshot_log_bytes ||
-        (bytes >= o->segment_bytes && bytes >= counts.data_bytes)) {
+        (bytes >= o->segment_bytes && bytes >= stats.size.counts.data_bytes)) {
         return "bytes";
     }
     if (entries >= o->snapshot_entries) {
         return "entries";
     }
-    return store_has_many_deleted(v->store) ? "deleted" : NULL;
+    return stats.has_many_deleted ? "deleted" : NULL;
 }
 
 /* A full disk waits for no rate. */

@@ -90,6 +90,7 @@ struct snapshots {
 
 /* ---- snapshots.c ---- */
 struct snapshots_view snapshots_view(const struct snapshots *s);
+struct store_stats snapshots_stats(const struct snapshots *s);
 uint64_t snapshots_now_ms(const struct snapshots *s);
 /* Whether a chain is being fetched or installed. */
 bool snapshots_is_receiving(const struct snapshots *s);

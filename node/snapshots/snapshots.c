@@ -3,6 +3,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+struct store_stats snapshots_stats(const struct snapshots *s)
+{
+    struct store_stats stats;
+    s->node.stats(s->node.ctx, &stats);
+    return stats;
+}
+
 struct snapshots_view snapshots_view(const struct snapshots *s)
 {
     struct snapshots_view v;

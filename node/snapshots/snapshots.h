@@ -55,8 +55,8 @@ struct snapshots_view {
     /* Of the applied state. */
     uint64_t applied_index, applied_term;
     uint64_t clock_ms;
-    struct store *store;
-    bool is_applying;    /* the store has only a part of the next entry */
+    struct store *store; /* NULL: it does not have that state at present */
+    bool is_in_trial;    /* a view of the store must not advance */
     void *configuration; /* block; NULL: none yet */
     size_t configuration_size;
     uint64_t configuration_index;
@@ -65,6 +65,8 @@ struct snapshots_view {
 struct snapshots_node {
     void *ctx;
     void (*view)(void *ctx, struct snapshots_view *out);
+    /* Of the applied state, also while the view has no store. */
+    void (*stats)(void *ctx, struct store_stats *out);
     /* As leader: last index that the peer is known to have; 0: none. */
     uint64_t (*match_index)(void *ctx, uint64_t peer);
     /* Takes ownership of the frame's body. False: dropped. */

@@ -158,7 +158,7 @@ static void next_slice(struct snapshotter *t)
     struct snapshots *s = t->owner;
     uint64_t start = node_io_now_us(&s->io);
     uint64_t used;
-    t->paused = store_in_trial(snapshots_view(s).store);
+    t->paused = snapshots_view(s).is_in_trial;
     if (t->paused) {
         return;
     }
@@ -266,8 +266,7 @@ bool snapshotter_takes_changes(const struct snapshots *s)
 {
     return !s->damaged && s->chain.n_files > 0 &&
            s->chain.n_files < SNAPSHOT_FILES_MAX &&
-           store_knows_changes(snapshots_view(s).store) &&
-           !compaction_needs_base(s);
+           snapshots_stats(s).knows_changes && !compaction_needs_base(s);
 }
 
 bool snapshotter_is_taking_base(const struct snapshots *s)
@@ -290,7 +289,7 @@ int snapshotter_start(struct snapshots *s, const char *reason, bool requested)
     }
     /* Not all applied entries need to be in the log yet, which may be slow or
      * wait for space: node/replica/load.c resets a log that ends too early. */
-    if (v.is_applying || v.applied_index < s->index ||
+    if (v.store == NULL || v.applied_index < s->index ||
         (v.applied_index == s->index && !s->damaged) ||
         v.configuration == NULL) {
         return ERR_AGAIN;

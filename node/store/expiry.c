@@ -96,18 +96,6 @@ uint64_t store_next_expiry(const struct store *s)
     return first != NULL ? index_item_number(first) : 0;
 }
 
-void store_get_keyspace(const struct store *s, unsigned db, uint64_t now_ms,
-                        struct store_keyspace *out)
-{
-    const struct store_db *d = &s->dbs[db];
-    uint64_t n = d->expiry.n_items;
-    uint64_t sum = d->expiry_sum - n * now_ms;
-
-    out->n_keys = d->tree.n_items;
-    out->n_expires = n;
-    out->mean_ttl_ms = n == 0 || sum > INT64_MAX ? 0 : sum / n;
-}
-
 void expiry_index_check(const struct store_db *db)
 {
     struct tree_iter it;

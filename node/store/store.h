@@ -261,6 +261,32 @@ bool store_has_old_values(const struct store *s);
 uint64_t store_memory(const struct store *s);
 uint64_t store_map_memory(const struct store *s, unsigned map); /* of one */
 
+/* ---- copies of those numbers (stats.c) ---- */
+
+struct store_size {
+    struct store_counts counts;
+    uint64_t memory;
+    bool has_old_values;
+};
+void store_get_size(const struct store *s, struct store_size *out);
+struct store_map_stats {
+    uint64_t n_keys, n_expires;
+    uint64_t expiry_sum; /* of their times, modulo 2^64 */
+    uint64_t memory;
+};
+struct store_stats {
+    struct store_size size;
+    struct checksum128 hash;
+    uint64_t n_keys, next_expiry_ms;
+    bool knows_changes, has_many_deleted;
+    struct store_map_stats maps[STORE_ELEMENTS];
+};
+void store_get_stats(const struct store *s, struct store_stats *out);
+struct store_keyspace store_map_keyspace(const struct store_map_stats *map,
+                                         uint64_t now_ms);
+
+/* ---- visits ---- */
+
 /* Visit the items of a database with a key greater than after (data NULL: all)
  * in order, until cb returns false. Items are borrowed. */
 typedef bool (*store_visit_cb)(void *ctx, struct store_item *item);

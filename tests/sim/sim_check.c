@@ -331,7 +331,7 @@ void sim_check_sent(struct sim_node *n, unsigned to,
 static void check_clock(struct sim_node *n, struct sim_ledger_entry *e,
                         uint64_t index)
 {
-    uint64_t clock_ms = replica_clock(n->replica);
+    uint64_t clock_ms = machine_clock(replica_machine(n->replica));
     uint64_t before_ms =
         index > 0 ? sim_check_entry(&n->sim->check, index - 1)->clock_ms : 0;
 
@@ -353,7 +353,8 @@ static void check_clock(struct sim_node *n, struct sim_ledger_entry *e,
 static void check_hash(struct sim_node *n, struct sim_ledger_entry *e,
                        uint64_t index)
 {
-    struct checksum128 hash = store_hash(replica_store(n->replica));
+    struct checksum128 hash =
+        store_hash(machine_store(replica_machine(n->replica)));
 
     check_clock(n, e, index);
     if (n->is_corrupted) {
@@ -440,7 +441,7 @@ void sim_check_applied(struct sim_node *n, uint64_t index, uint64_t term,
         sim_script_applied(n, p, index);
     }
     if (!e->has_payload && p != NULL && n->replica != NULL) {
-        sim_ttl_applied(n->sim, p, replica_clock(n->replica));
+        sim_ttl_applied(n->sim, p, machine_clock(replica_machine(n->replica)));
     }
     if (!e->has_payload && n->replica != NULL) {
         sim_collection_applied(n, p, reply);
@@ -473,7 +474,7 @@ void sim_check_snapshot_installed(struct sim_node *n, uint64_t index,
     }
     if (n->replica != NULL) {
         struct store_counts counts;
-        store_get_counts(replica_store(n->replica), &counts);
+        store_get_counts(machine_store(replica_machine(n->replica)), &counts);
         if (counts.n_elements > 0) {
             COVER(elements_installed);
         }
@@ -718,9 +719,13 @@ bool sim_check_converged(struct sim *sim)
 static void check_swept(struct sim *sim)
 {
     const struct sim_node *n = sim_leader(sim);
-    uint64_t next_ms =
-        n != NULL ? store_next_expiry(replica_store(n->replica)) : 0;
+    struct store_stats stats = {.next_expiry_ms = 0};
+    uint64_t next_ms;
 
+    if (n != NULL) {
+        machine_get_stats(replica_machine(n->replica), &stats);
+    }
+    next_ms = stats.next_expiry_ms;
     if (next_ms != 0 && next_ms + SWEPT_WITHIN_MS < sim_node_wall_ms(n)) {
         sim_fail(sim,
                  "leader %u has left a key that expired at %" PRIu64
@@ -769,7 +774,7 @@ void sim_check_final(struct sim *sim)
             COVER(state_verified);
         }
         check_level(n);
-        hashes[id] = store_hash(replica_store(n->replica));
+        hashes[id] = store_hash(machine_store(replica_machine(n->replica)));
         if (hash != NULL &&
             (hash->low != hashes[id].low || hash->high != hashes[id].high)) {
             sim_fail(sim, "node %u ends with another state than the others",

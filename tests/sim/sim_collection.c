@@ -247,8 +247,9 @@ static bool run_command(struct sim_node *n, uint32_t argc,
     if (!n->sim->collections.is_tree[model_key_find(argv[1])]) {
         COVER(packed_written);
     }
-    if (!model_write(&n->sim->collections.model, replica_clock(n->replica),
-                     argc, argv, at, end)) {
+    if (!model_write(&n->sim->collections.model,
+                     machine_clock(replica_machine(n->replica)), argc, argv, at,
+                     end)) {
         sim_fail(n->sim, "node %u gives a wrong reply to %.*s %.*s: %.*s",
                  n->id, (int)argv[0].size, (const char *)argv[0].data,
                  (int)argv[1].size, (const char *)argv[1].data,
@@ -287,7 +288,8 @@ void sim_collection_applied(struct sim_node *n, const struct proposal *p,
     if (sim->options.collection_types == 0) {
         return;
     }
-    model_expire(&sim->collections.model, replica_clock(n->replica));
+    model_expire(&sim->collections.model,
+                 machine_clock(replica_machine(n->replica)));
     if (p != NULL && run_proposal(n, p, reply, &r.sum)) {
         r.timestamp = sim_timestamp_next(sim);
         r.reply_sum = checksum(buffer_data(reply), buffer_size(reply), 0);
@@ -295,14 +297,14 @@ void sim_collection_applied(struct sim_node *n, const struct proposal *p,
         check_once(sim, r.sum);
     }
     note_versions(sim);
-    cover_forms(sim, replica_store(n->replica), p == NULL);
+    cover_forms(sim, machine_store(replica_machine(n->replica)), p == NULL);
 }
 
 void sim_collection_check_store(struct sim_node *n)
 {
     if (n->sim->options.collection_types != 0 && !sim_node_is_in_entry(n)) {
         COVER(store_checked);
-        store_check(replica_store(n->replica));
+        store_check(machine_store(replica_machine(n->replica)));
     }
 }
 

@@ -383,8 +383,9 @@ void sim_data_loss_applied(struct sim_node *n, uint64_t index)
     sim->loss.open = false;
     sim_trace(sim, "n%u shows what is left at index %" PRIu64, n->id, index);
     for (unsigned i = 0; i < sim->n_keys; i++) {
-        restart_key(sim, &sim->keys[i], replica_store(n->replica));
+        restart_key(sim, &sim->keys[i],
+                    machine_store(replica_machine(n->replica)));
     }
-    sim_accounts_restart(sim, replica_store(n->replica));
-    sim_collections_restart(sim, replica_store(n->replica));
+    sim_accounts_restart(sim, machine_store(replica_machine(n->replica)));
+    sim_collections_restart(sim, machine_store(replica_machine(n->replica)));
 }

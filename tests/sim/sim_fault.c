@@ -187,7 +187,7 @@ static void fault_memory(struct sim *sim, struct sim_node *n)
     if (n->up) {
         sim_trace(sim, "n%u reaches its memory limit", n->id);
         n->replica->options.memory_max =
-            store_memory(replica_store(n->replica)) +
+            machine_allocated_bytes(replica_machine(n->replica)) +
             sim_random_range(random, 1, 500);
         sim_clock_after(&sim->clock, sim_random_delay(random, 100000, 3000000),
                         memory_due, n, 0, 0);

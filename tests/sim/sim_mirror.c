@@ -28,8 +28,9 @@ static void read_all(struct sim_node *n)
 
     assert(rv == 0);
     (void)rv;
-    store_visit(replica_store(n->replica), 0, none, copy_key, once->mirror);
-    once->revision = store_revision(replica_store(n->replica));
+    store_visit(machine_store(replica_machine(n->replica)), 0, none, copy_key,
+                once->mirror);
+    once->revision = store_revision(machine_store(replica_machine(n->replica)));
 }
 
 static bool compare_key(void *ctx, struct store_item *item)
@@ -47,11 +48,11 @@ static bool compare_key(void *ctx, struct store_item *item)
 
 static void compare(struct sim_node *n)
 {
-    struct store *store = replica_store(n->replica);
+    struct machine *m = replica_machine(n->replica);
+    struct store *store = machine_is_committed(m) ? machine_store(m) : NULL;
     struct store_keyspace keys;
 
-    if (replica_is_applying(n->replica) ||
-        store_revision(store) != n->sim->once.revision) {
+    if (store == NULL || store_revision(store) != n->sim->once.revision) {
         return;
     }
     COVER(mirror_compared);
@@ -130,13 +131,14 @@ void sim_mirror_act(struct sim_node *n)
                            bytes_of("WITHVALUES")};
     char after[24];
 
-    if (n->once.is_asking || replica_is_applying(n->replica) ||
+    if (n->once.is_asking ||
+        !machine_is_committed(replica_machine(n->replica)) ||
         (n->once.watcher == NULL &&
          session_open(n->service, take_reply, n, &n->once.watcher) != 0)) {
         return;
     }
     n->once.is_asking = true;
-    if (store_revision(replica_store(n->replica)) == 0) {
+    if (store_revision(machine_store(replica_machine(n->replica))) == 0) {
         n->once.after = UINT64_MAX;
         (void)session_submit(n->once.watcher, 1,
                              (struct bytes[]){bytes_of("REVISION")});

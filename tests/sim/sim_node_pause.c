@@ -82,13 +82,14 @@ void sim_node_pause(struct sim_node *n, bool paused)
 
 bool sim_node_is_in_trial(const struct sim_node *n)
 {
-    return n->replica != NULL && n->replica->trial.active;
+    return n->replica != NULL && trial_is_active(n->replica);
 }
 
 bool sim_node_is_in_entry(const struct sim_node *n)
 {
     return n->replica != NULL &&
-           (n->replica->apply.partial.active || n->replica->trial.active);
+           (machine_state(n->replica->machine) == MACHINE_APPLYING ||
+            trial_is_active(n->replica));
 }
 
 void sim_node_stepped(struct sim_node *n)
@@ -99,14 +100,14 @@ void sim_node_stepped(struct sim_node *n)
         return;
     }
     COVER(entry_paused);
-    if (n->replica->trial.active && n->replica->trial.cancelled) {
+    if (trial_is_active(n->replica) && n->replica->trial.cancelled) {
         COVER(leader_changed_in_trial);
     }
     if (sim->faults.active && n->step_at_us <= sim->clock.now_us) {
         /* Even a short script pauses dozens of times. */
-        n->step_at_us =
-            sim->clock.now_us +
-            (n->replica->trial.active ? TRIAL_STEP_US : sim->options.step_us);
+        n->step_at_us = sim->clock.now_us + (trial_is_active(n->replica)
+                                                 ? TRIAL_STEP_US
+                                                 : sim->options.step_us);
         sim_fault_in_entry(n);
     }
 }

@@ -356,7 +356,8 @@ static bool has_work(const struct sim_node *n, const struct sim_worker *w)
 
     for (unsigned key = 0; key < SIM_QUEUE_KEYS; key++) {
         if ((w->keys >> key & 1) &&
-            store_get(replica_store(n->replica), 0, bytes_of(keys[key]))) {
+            store_get(machine_store(replica_machine(n->replica)), 0,
+                      bytes_of(keys[key]))) {
             return true;
         }
     }
@@ -375,7 +376,8 @@ void sim_queue_check_node(struct sim_node *n)
 {
     const struct sim_queues *q = &n->sim->queues;
 
-    if (q->n_workers == 0 || replica_is_applying(n->replica) ||
+    if (q->n_workers == 0 ||
+        !machine_is_committed(replica_machine(n->replica)) ||
         service_deadline_ms(n->service) == 0) {
         return;
     }
@@ -398,7 +400,8 @@ void sim_queue_check_node(struct sim_node *n)
 /* Run a read on the store of the leader. The result borrows from reply. */
 static struct bytes ask(struct sim *sim, const char *line, struct buffer *reply)
 {
-    struct command_env env = {.store = replica_store(sim_leader(sim)->replica)};
+    struct command_env env = {
+        .store = machine_store(replica_machine(sim_leader(sim)->replica))};
     struct bytes argv[8];
     uint32_t argc = sim_worker_split(line, argv);
 

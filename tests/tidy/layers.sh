@@ -16,6 +16,7 @@ awk '
             allowed[world[i] ".h"] = "util node/net node/daemon cli bench"
         allowed["time.h"] = allowed["pthread.h"] = allowed["unistd.h"] = \
             "util persist node/net node/daemon cli bench"
+        allowed["pthread.h"] = allowed["pthread.h"] " node/rdb" # pthread_once
         allowed["sys/mman.h"] = allowed["sys/mman.h"] " node/script"
         allowed["lua.h"] = allowed["lauxlib.h"] = allowed["lualib.h"] = \
             "node/script"

@@ -186,8 +186,9 @@ static void test_access_user_replaced_by_snapshot_is_logged_out(void **state)
     struct node *n = open_with_user(state);
     n->events.snapshot_installed(n->events.ctx, 8, 5);
     assert_false(session_finished(n->b->session));
-    assert_int_equal(store_set(n->replica.store, STORE_USERS, bytes_of("app"),
-                               bytes_of("on ~* +@all"), STORE_STRING, 0),
+    assert_int_equal(store_set(n->replica.machine->store, STORE_USERS,
+                               bytes_of("app"), bytes_of("on ~* +@all"),
+                               STORE_STRING, 0),
                      0);
     n->events.snapshot_installed(n->events.ctx, 9, 5);
     assert_true(session_finished(n->b->session));
@@ -347,7 +348,7 @@ static void test_access_slow_patterns_wait_for_the_next_budget(void **state)
 static void test_access_login_while_loading_succeeds(void **state)
 {
     struct node *n = open_secured(state, 2);
-    n->replica.loading = true;
+    fake_set_loading(&n->replica, true);
     say(n->b, "AUTH secret", OK);
     say(n->b, "PING", PONG);
     submit(n->b, "HELLO 3 AUTH default secret");

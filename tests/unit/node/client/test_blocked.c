@@ -276,11 +276,11 @@ static void test_blocked_reader_of_an_expired_key_asks_again(void **state)
 
     run(n->b, "XADD s 1 f v", "$3\r\n1-0\r\n");
     run(n->b, "PEXPIRE s 10", ":1\r\n");
-    n->leader_ms = n->replica.clock_ms + 10;
+    n->leader_ms = n->replica.machine->clock_ms + 10;
     submit(n->a, "XREAD BLOCK 0 STREAMS s 0");
     confirm(n, 0);
     assert_true(n->replica.reads[1].settle);
-    n->replica.clock_ms = n->leader_ms;
+    n->replica.machine->clock_ms = n->leader_ms;
     confirm(n, 0);
     expect(n->a, "");
     assert_int_equal(stats_of(n).n_blocked, 1);
@@ -303,7 +303,7 @@ static void test_blocked_long_read_runs_as_a_task(void **state)
     expect(n->a, "$3\r\n1-0\r\n");
     run(n->a, "XREAD BLOCK 0 STREAMS 1 0", "");
     pass(n, 1);
-    assert_true(replica_is_applying(&n->replica));
+    assert_false(machine_is_committed(replica_machine(&n->replica)));
     fake_finish_task(&n->replica, &n->events);
     pass(n, 1);
     expect_prefix(n->a, "*1\r\n*2\r\n$1\r\n1\r\n*1\r\n");
@@ -542,13 +542,13 @@ static void test_blocked_attempt_goes_to_the_next_leader(void **state)
 static void test_blocked_installed_snapshot_wakes(void **state)
 {
     struct node *n = open_leader(state), *other = open_leader(state);
-    struct store *store = n->replica.store;
 
     run(other->a, "RPUSH l x", ":1\r\n");
     block(n->a, "BLPOP l 0");
     block(n->b, "BLPOP k 0");
-    n->replica.store = other->replica.store;
-    other->replica.store = store;
+    fake_set_loading(&other->replica, true);
+    other->replica.unloaded =
+        fake_exchange_store(&n->replica, other->replica.unloaded);
     n->events.snapshot_installed(n->events.ctx, 100, 5);
     settle(n);
     expect(n->a, POPPED("l", "x"));
@@ -562,11 +562,13 @@ static void test_blocked_store_is_not_read_during_an_entry(void **state)
 
     block(n->a, "BLPOP l 0");
     submit(n->b, "RPUSH l x");
-    n->replica.loading = true;
+    service_hold(n->service);
     apply(n, 1);
+    fake_set_loading(&n->replica, true);
+    service_release(n->service);
     assert_int_equal(n->replica.n_entries, 1);
     assert_true(service_deadline_ms(n->service) > n->now_ms);
-    n->replica.loading = false;
+    fake_set_loading(&n->replica, false);
     pass(n, 0);
     settle(n);
     expect(n->a, POPPED("l", "x"));

@@ -50,7 +50,7 @@ static struct node *open_revised(void **state, uint64_t changes_bytes)
     struct node *n = open_node(
         state, 1, (struct service_options){.changes_bytes = changes_bytes});
     run(n->a, "SET old 1", OK);
-    assert_false(store_has_collections(n->replica.store));
+    assert_false(store_has_collections(n->replica.machine->store));
     ask(n->a, "REVISION", "0");
     return n;
 }
@@ -122,7 +122,8 @@ static void test_changes_list_a_prefix_by_pages(void **state)
     ask(n->a, line_with("CHANGES p:a AFTER", 0, "WITHVALUES"),
         "3 1 set p:a null 2 set p:a 2");
     assert_int_equal(
-        store_expire(n->replica.store, CLOCK_MS + 10, 9, &(size_t){0}), 0);
+        store_expire(n->replica.machine->store, CLOCK_MS + 10, 9, &(size_t){0}),
+        0);
     run(n->b, "FLUSHDB", OK);
     ask(n->a, line_with("CHANGES p: AFTER", 2, ""),
         "5 3 del p:b 4 expired p:a 5 reset");
@@ -189,10 +190,10 @@ test_changes_timeout_waits_for_a_snapshot_without_timer(void **state)
 {
     struct node *n = open_revised(state, 0);
     ask(n->a, line_with("CHANGES p: AFTER", 0, "BLOCK 10"), "");
-    n->replica.loading = true;
+    fake_set_loading(&n->replica, true);
     pass(n, 30);
     assert_true(service_deadline_ms(n->service) > n->now_ms);
-    n->replica.loading = false;
+    fake_set_loading(&n->replica, false);
     pass(n, 1);
     expect_words(n->a, "0");
 }

@@ -196,9 +196,9 @@ static void test_pubsub_subscribers_may_leave_during_a_delivery(void **state)
             connect_client(n, &clients[i]);
             subscribe(&clients[i], lines[kind]);
         }
-        store_on_pace(n->replica.store, leave, clients);
+        store_on_pace(n->replica.machine->store, leave, clients);
         run(n->b, "PUBLISH c 1", ":128\r\n");
-        store_on_pace(n->replica.store, NULL, NULL);
+        store_on_pace(n->replica.machine->store, NULL, NULL);
         assert_int_equal(stats_of(n).n_channels + stats_of(n).n_patterns, 0);
     }
 }
@@ -212,7 +212,7 @@ static void test_pubsub_notifications_follow_the_setting(void **state)
     run(n->b, "SELECT 3", OK);
     run(n->b, "SET k 1", OK);
     run(n->b, "CONFIG SET notify-keyspace-events \"\"", OK);
-    assert_false(store_has_collections(n->replica.store));
+    assert_false(store_has_collections(n->replica.machine->store));
     submit(n->b, "CONFIG SET notify-keyspace-events KQ");
     expect_prefix(n->b, "-ERR CONFIG SET failed");
     run(n->b, "CONFIG SET notify-keyspace-events KEg", OK);
@@ -242,7 +242,7 @@ static void test_pubsub_rules_limit_channels(void **state)
         open_with_user(state, "ACL SETUSER u on nopass +@all &c &news:*");
     assert_int_equal(*(uint8_t *)n->replica.entries[0].block,
                      PROPOSAL_VERSION_FLAGS);
-    assert_true(store_has_collections(n->replica.store));
+    assert_true(store_has_collections(n->replica.machine->store));
     run(n->b, "PUBLISH news:1 x", ":0\r\n");
     run(n->b, "SPUBLISH other x", NO_CHANNEL);
     run(n->b, "SUBSCRIBE c other", NO_CHANNEL);
@@ -259,7 +259,7 @@ static void test_pubsub_rules_limit_channels(void **state)
 static void test_pubsub_user_without_rules_gets_only_sentinel(void **state)
 {
     struct node *n = open_with_user(state, "ACL SETUSER u on nopass +@all");
-    assert_false(store_has_collections(n->replica.store));
+    assert_false(store_has_collections(n->replica.machine->store));
     run(n->b, "SUBSCRIBE c", NO_CHANNEL);
     subscribe(n->b, "PSUBSCRIBE *");
     subscribe(n->b, "SUBSCRIBE +sdown");

@@ -158,7 +158,7 @@ static void reply_of(const struct node *n, const struct proposal *p,
                      uint64_t random, struct buffer *reply)
 {
     struct command_env env = {.now_ms = 1};
-    env.store = n->replica.store;
+    env.store = n->replica.machine->store;
     env.random = random;
     buffer_init(reply);
     proposal_run(p, &env, reply);

@@ -21,7 +21,8 @@ static void set_k(struct node *n, const char *value, uint64_t expire_ms)
 {
     struct bytes k = {(const uint8_t *)"k", 1};
     struct bytes v = bytes_of(value);
-    assert_int_equal(store_set(n->replica.store, 0, k, v, 0, expire_ms), 0);
+    assert_int_equal(
+        store_set(n->replica.machine->store, 0, k, v, 0, expire_ms), 0);
 }
 
 /* k is 1 on both nodes, and a client of the follower watches it. */
@@ -181,11 +182,11 @@ static void test_watch_exec_without_a_leader_is_not_executed(void **state)
 static void test_watch_is_broken_by_a_snapshot(void **state)
 {
     struct node *n = open_leader(state);
-    struct store *old = n->replica.store;
+    struct store *empty;
     run(n->a, "WATCH k", OK);
-    assert_int_equal(store_new(&n->replica.store), 0);
+    assert_int_equal(store_new(&empty), 0);
+    store_free(fake_exchange_store(&n->replica, empty));
     n->events.snapshot_installed(n->events.ctx, 100, 5);
-    store_free(old);
     multi(n->a, "SET j 1");
     run(n->a, "EXEC", BROKEN);
     /* What is watched from now on is watched in the new state. */
@@ -368,11 +369,11 @@ static void test_watch_unbroken_waits_with_exec_for_ids(void **state)
     submit(n->b, "SET x 1");
     exec(n->a);
     assert_int_equal(n->replica.n_entries, 1);
-    assert_int_equal(store_count(n->replica.store), 0);
+    assert_int_equal(store_count(n->replica.machine->store), 0);
     expect(n->a, "");
     apply(n, 1);
     assert_int_equal(n->replica.n_entries, 2);
-    assert_int_equal(store_count(n->replica.store), 1);
+    assert_int_equal(store_count(n->replica.machine->store), 1);
     apply(n, 1);
     expect(n->a, EXECUTED);
     expect(n->b, OK);
@@ -394,7 +395,7 @@ test_watch_of_a_key_that_expires_before_the_entry_fails(void **state)
 {
     struct node *n = open_leader(state);
     set_k(n, "1", 5000);
-    n->replica.clock_ms = 4999;
+    n->replica.machine->clock_ms = 4999;
     watch_then_multi(n->a, "SET j 1");
     n->replica.leader_clock_ms = 5000;
     exec(n->a);
@@ -408,9 +409,10 @@ static void test_watch_of_an_expired_key_is_one_of_an_absent_key(void **state)
     struct node *n = open_leader(state);
     size_t n_deleted;
     set_k(n, "1", 5000);
-    n->replica.clock_ms = n->replica.leader_clock_ms = 5000;
+    n->replica.machine->clock_ms = n->replica.leader_clock_ms = 5000;
     run(n->a, "WATCH k", OK);
-    assert_int_equal(store_expire(n->replica.store, 5000, 10, &n_deleted), 0);
+    assert_int_equal(
+        store_expire(n->replica.machine->store, 5000, 10, &n_deleted), 0);
     assert_int_equal(n_deleted, 1);
     multi(n->a, "SET j 1");
     run(n->a, "EXEC", EXECUTED);
@@ -426,7 +428,7 @@ static void test_watch_and_exec_of_a_due_key_wait_for_the_clock(void **state)
 {
     struct node *n = open_leader(state);
     set_k(n, "1", 5000);
-    n->replica.clock_ms = 4000;
+    n->replica.machine->clock_ms = 4000;
     n->leader_ms = 5000;
     submit(n->a, "WATCH j k");
     confirm(n, 0);
@@ -434,7 +436,7 @@ static void test_watch_and_exec_of_a_due_key_wait_for_the_clock(void **state)
     assert_int_equal(stats_of(n).transaction_bytes, 0);
     assert_int_equal(n->replica.n_reads, 2);
     assert_true(n->replica.reads[1].settle);
-    n->replica.clock_ms = 5000;
+    n->replica.machine->clock_ms = 5000;
     confirm(n, 0);
     expect(n->a, OK);
     set_k(n, "1", 6000); /* by somebody else */
@@ -443,7 +445,7 @@ static void test_watch_and_exec_of_a_due_key_wait_for_the_clock(void **state)
     pipeline(n->a, "MULTI", "PING", "GET k", "EXEC");
     confirm(n, 0);
     expect(n->a, OK QUEUED QUEUED);
-    n->replica.clock_ms = 6000;
+    n->replica.machine->clock_ms = 6000;
     confirm(n, 0);
     expect(n->a, "*2\r\n+PONG\r\n$-1\r\n");
 }

@@ -49,17 +49,21 @@ static uint64_t publish(void *ctx, struct bytes channel, struct bytes message,
     return ++((struct fixture *)ctx)->n_published;
 }
 
+static const struct oom_memory full = {.max = 1 << 30, .used = (1 << 30) + 1};
+static const struct oom_memory beyond_reserve = {.max = 1 << 30,
+                                                 .used = 1U << 31};
+
 static int setup(void **state)
 {
     static struct fixture f;
-    f = (struct fixture){.eval = eval_new(),
-                         .host = {&f, pace, log_text, NULL, 0, 0, false,
-                                  UINT64_MAX, &f.is_cancelled},
-                         .events = {.ctx = &f, .publish = publish},
-                         .user = "",
-                         .token = "",
-                         .now_ms = 1700000000000,
-                         .n_paces_left = UINT64_MAX};
+    f = (struct fixture){
+        .eval = eval_new(),
+        .host = {&f, pace, log_text, .is_cancelled = &f.is_cancelled},
+        .events = {.ctx = &f, .publish = publish},
+        .user = "",
+        .token = "",
+        .now_ms = 1700000000000,
+        .n_paces_left = UINT64_MAX};
     *state = &f;
     return store_new(&f.store);
 }
@@ -377,15 +381,14 @@ static void test_eval_full_memory_lets_a_queue_drain(void **state)
     struct fixture *f = *state;
 
     check(f, "RPUSH l a b c", ":3");
-    f->host.is_over_memory = true;
-    f->host.growth_max = 20000;
+    f->host.memory = full;
     check_eval(f, "return redis.pcall('set', 'k', 1)", "-OOM command not");
     check_eval(f, "#!lua\nreturn 1", "-OOM allow-oom flag is not set");
     check_eval(f, "#!lua flags=allow-oom\nreturn redis.call('set', 'k', 1)",
                OK);
     check_eval(f, take, OK);
     check(f, "DEL lease", ":1");
-    f->host.growth_max = 0;
+    f->host.memory = beyond_reserve;
     check_eval(f, take, "-OOM command not");
     check(f, "LLEN l", ":2");
     check_eval(f, "return redis.call('del', 'l')", ":1");
@@ -429,7 +432,7 @@ static void test_eval_generated_scripts_are_bounded(void **state)
         check_eval(f, source, ":");
     }
     assert_int_equal(n_scripts(f), 33);
-    f->host.memory_max = 20 * LARGE;
+    f->host.memory.max = 20 * LARGE;
     check_eval(f, "return 1", ":1");
     assert_int_equal(n_scripts(f), 3);
     free(source);
@@ -467,10 +470,10 @@ static void test_eval_token_repeats_the_first_reply(void **state)
 
     f->token = "t";
     check(f, "INCR n", ":1");
-    f->host.is_over_memory = true;
+    f->host.memory = full;
     check(f, "INCR n", ":1");
     assert_int_equal(f->n_effects, 0);
-    f->host.is_over_memory = false;
+    f->host.memory.used = 0;
     f->token = "flush";
     check(f, "FLUSHALL", OK);
     f->token = "t";
@@ -509,10 +512,10 @@ static void test_eval_token_stays_free_for_the_next_try(void **state)
     check(f, "BLPOP l 0", "*-1");
     check(f, "BLPOP large 0", "-WRONGTYPE");
     check(f, "GETDEL large", "-ERR the reply is too long for ONCE");
-    f->host.is_over_memory = true;
+    f->host.memory = full;
     check(f, "SET k 1", "-OOM");
     assert_int_equal(store_map_memory(f->store, STORE_TOKENS), 0);
-    f->host.growth_max = 0;
+    f->host.memory = beyond_reserve;
     check(f, "DEL large", ":1");
     check(f, "DEL large", ":1");
 }

@@ -24,6 +24,21 @@ static void follow(uint64_t last)
     assert_int_equal(replica_applied(s.r), last);
 }
 
+static void write_and_pause(void *ctx)
+{
+    (void)ctx;
+    assert_int_equal(store_set(machine_store(s.r->machine), 0,
+                               bytes_of("dirty"), bytes_of("v"), 0, 0),
+                     0);
+    (void)machine_pause(s.r->machine);
+}
+
+static void tried(void *ctx, int error)
+{
+    (void)ctx;
+    assert_int_equal(error, 0);
+}
+
 /* Let the node ask; returns the answer of a voter that agrees. */
 static struct wire_message ask(void)
 {
@@ -144,6 +159,7 @@ static void test_divergence_question_gets_only_known_hashes(void **state)
 {
     struct wire_message m = harness_message(WIRE_STATE_HASH);
     const struct wire_message *result;
+    struct checksum128 committed;
     (void)state;
     follow(DIVERGENCE_INTERVAL + 2);
     m.as.state.hashes[0].index = DIVERGENCE_INTERVAL;
@@ -152,15 +168,17 @@ static void test_divergence_question_gets_only_known_hashes(void **state)
     result = harness_last(&s, 3, WIRE_STATE_HASH_RESULT);
     assert_int_equal(result->as.state.hashes[0].index, DIVERGENCE_INTERVAL);
     assert_int_equal(result->as.state.hashes[1].index, 0);
-    /* The same place in the ring; the state in the middle of a transaction. */
+    /* The same place in the ring; the state in the middle of a trial. */
     m.as.state.hashes[0].index *= DIVERGENCE_CHECKPOINTS + 1;
     m.as.state.hashes[1].index = DIVERGENCE_INTERVAL + 2;
-    s.r->apply.partial.active = true;
+    committed = store_hash(machine_store(s.r->machine));
+    machine_try(s.r->machine,
+                &(struct machine_task){NULL, write_and_pause, tried});
     divergence_asked(s.r, &(struct wire_message){.from = 3, .as = m.as});
-    s.r->apply.partial.active = false;
     result = harness_last(&s, 3, WIRE_STATE_HASH_RESULT);
     assert_int_equal(result->as.state.hashes[0].index, 0);
-    assert_int_equal(result->as.state.hashes[1].index, 0);
+    assert_int_equal(result->as.state.hashes[1].index, DIVERGENCE_INTERVAL + 2);
+    assert_true(checksum128_equal(result->as.state.hashes[1].hash, committed));
     harness_close(&s);
 }
 

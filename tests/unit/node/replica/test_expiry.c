@@ -64,7 +64,7 @@ static void test_expiry_without_due_keys_writes_nothing(void **state)
     index = last();
     harness_advance(&s, 990);
     assert_int_equal(last(), index);
-    assert_int_equal(store_count(s.r->store), 1);
+    assert_int_equal(store_count(machine_store(s.r->machine)), 1);
     harness_close(&s);
 }
 
@@ -81,7 +81,7 @@ static void test_expiry_due_key_is_deleted_once(void **state)
     harness_advance(&s, 101 + REPLICA_TICK_MS);
     /* The disk takes its own time: the first sweep may have left one. */
     harness_advance(&s, 2 * REPLICA_TICK_MS);
-    assert_int_equal(store_count(s.r->store), 1);
+    assert_int_equal(store_count(machine_store(s.r->machine)), 1);
     assert_int_equal(harness_status(&s).n_expired, 2);
     assert_in_range(last(), index + 1, index + 2);
     index = last();
@@ -106,10 +106,10 @@ static void test_expiry_of_many_keys_takes_several_entries(void **state)
         }
     }
     harness_settle(&s);
-    assert_int_equal(store_count(s.r->store), N);
+    assert_int_equal(store_count(machine_store(s.r->machine)), N);
     index = last();
     harness_advance(&s, 1000 + REPLICA_TICK_MS);
-    assert_int_equal(store_count(s.r->store), 0);
+    assert_int_equal(store_count(machine_store(s.r->machine)), 0);
     assert_int_equal(harness_status(&s).n_expired, N);
     assert_int_equal(last(), index + 3);
     harness_close(&s);
@@ -120,13 +120,14 @@ static void test_expiry_follower_deletes_only_by_an_entry(void **state)
     (void)state;
     harness_open(&s, 1, 3);
     harness_connect_all(&s);
-    assert_int_equal(
-        store_set(s.r->store, 0, bytes_of("k"), bytes_of("v"), 0, 5), 0);
+    assert_int_equal(store_set(machine_store(s.r->machine), 0, bytes_of("k"),
+                               bytes_of("v"), 0, 5),
+                     0);
     harness_append(&s, 2, 2, 1, 1, 1, "b", 2, 3);
     harness_settle(&s);
     harness_advance(&s, 3 * REPLICA_TICK_MS);
     assert_int_equal(last(), 2);
-    assert_int_equal(store_count(s.r->store), 1);
+    assert_int_equal(store_count(machine_store(s.r->machine)), 1);
     harness_close(&s);
 }
 
@@ -169,7 +170,7 @@ test_expiry_clock_follows_a_wall_clock_that_jumps_ahead(void **state)
     s.clock_ms += 3600000;
     assert_int_equal(replica_leader_clock(s.r), s.clock_ms);
     harness_advance(&s, 2 * REPLICA_TICK_MS);
-    assert_int_equal(store_count(s.r->store), 0);
+    assert_int_equal(store_count(machine_store(s.r->machine)), 0);
     harness_close(&s);
 }
 
@@ -182,18 +183,19 @@ static void test_expiry_clock_survives_restart(void **state)
     set_until("k", s.clock_ms + 100000);
     harness_settle(&s);
     clock_ms = s.clock_ms;
-    assert_int_equal(replica_clock(s.r), clock_ms);
+    assert_int_equal(machine_clock(replica_machine(s.r)), clock_ms);
     s.clock_ms -= 4000;
     harness_reopen(&s); /* from the log */
-    assert_int_equal(replica_clock(s.r), clock_ms);
+    assert_int_equal(machine_clock(replica_machine(s.r)), clock_ms);
     assert_true(replica_leader_clock(s.r) >= clock_ms);
     s.options.snapshots.trailing_entries = 1;
     harness_snapshot(&s);
     harness_reopen(&s); /* from the snapshot */
     assert_true(harness_status(&s).snapshot_index > 2);
-    assert_int_equal(replica_clock(s.r), clock_ms);
+    assert_int_equal(machine_clock(replica_machine(s.r)), clock_ms);
     assert_true(replica_leader_clock(s.r) >= clock_ms);
-    assert_int_equal(store_next_expiry(s.r->store), clock_ms + 100000);
+    assert_int_equal(store_next_expiry(machine_store(s.r->machine)),
+                     clock_ms + 100000);
     harness_close(&s);
 }
 
@@ -212,14 +214,14 @@ static void clock_of_the_log(bool restart)
     if (restart) {
         harness_reopen(&s);
     }
-    assert_true(replica_clock(s.r) < clock_ms);
+    assert_true(machine_clock(replica_machine(s.r)) < clock_ms);
     assert_true(replica_leader_clock(s.r) >= clock_ms);
     harness_lead(&s);
     harness_propose(&s, "mine", "v"); /* the test's own stamp is behind */
     harness_settle(&s);
     harness_ack(&s, 2, replica_term(s.r), last());
     harness_settle(&s);
-    assert_true(replica_clock(s.r) >= clock_ms);
+    assert_true(machine_clock(replica_machine(s.r)) >= clock_ms);
     harness_close(&s);
 }
 
@@ -256,14 +258,14 @@ static void test_expiry_settle_advances_the_clock(void **state)
     set_until("k", s.clock_ms + 50);
     harness_settle(&s);
     index = last();
-    clock_ms = replica_clock(s.r);
+    clock_ms = machine_clock(replica_machine(s.r));
     s.clock_ms += 50; /* between two ticks */
     read_status = 1;
     assert_int_equal(replica_read(s.r, false, on_read, NULL), 0);
     replica_flush(s.r);
     assert_int_equal(read_status, 0);
     assert_int_equal(read_clock_ms, s.clock_ms);
-    assert_int_equal(replica_clock(s.r), clock_ms);
+    assert_int_equal(machine_clock(replica_machine(s.r)), clock_ms);
     assert_int_equal(last(), index);
     read_status = 1;
     assert_int_equal(replica_read(s.r, true, on_read, NULL), 0);
@@ -273,8 +275,8 @@ static void test_expiry_settle_advances_the_clock(void **state)
     harness_settle(&s);
     assert_int_equal(read_status, 0);
     assert_int_equal(read_clock_ms, s.clock_ms);
-    assert_int_equal(replica_clock(s.r), s.clock_ms);
-    assert_int_equal(store_count(s.r->store), 0);
+    assert_int_equal(machine_clock(replica_machine(s.r)), s.clock_ms);
+    assert_int_equal(store_count(machine_store(s.r->machine)), 0);
     harness_close(&s);
 }
 
@@ -320,7 +322,7 @@ static void test_expiry_settle_without_an_entry_ends(void **state)
         harness_receive(&s, 2, &m);
     }
     assert_int_equal(read_status, 0);
-    assert_true(replica_clock(s.r) < read_clock_ms);
+    assert_true(machine_clock(replica_machine(s.r)) < read_clock_ms);
     harness_close(&s);
 }
 

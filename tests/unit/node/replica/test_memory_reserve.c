@@ -66,14 +66,15 @@ static unsigned use_up_reserve(unsigned percent)
     for (unsigned i = 0; i < N_GROUPS; i++) {
         assert_int_equal(apply("XGROUP CREATE x g%u 0", i), 0);
     }
-    before = store_memory(s.r->store);
+    before = store_memory(machine_store(s.r->machine));
     s.r->options.memory_max = before / 100 * percent;
     assert_int_equal(apply("XADD x %u f v", N_ENTRIES + 1), ERR_MEMORY);
     while (n < N_GROUPS &&
            apply("XREADGROUP GROUP g%u c STREAMS x >", n) == 0) {
         n++;
     }
-    assert_in_range(store_memory(s.r->store) - before, MIB, 2 * MIB);
+    assert_in_range(store_memory(machine_store(s.r->machine)) - before, MIB,
+                    2 * MIB);
     assert_int_equal(apply("XREADGROUP GROUP g%u c COUNT 1 STREAMS x >", n),
                      ERR_MEMORY);
     return n;
@@ -114,7 +115,7 @@ static void test_memory_reserve_for_claims_is_bounded(void **state)
     (void)state;
     (void)use_up_reserve(99);
     assert_int_equal(apply("XCLAIM x g%u d 0 1", 0), 0);
-    s.r->proposals.borrowed_bytes += (uint64_t)2 * COMMAND_PROCESSED_MAX;
+    s.r->memory.borrowed_bytes += (uint64_t)2 * COMMAND_PROCESSED_MAX;
     assert_int_equal(apply("XCLAIM x g%u e 0 1", 0), ERR_MEMORY);
     assert_int_equal(apply("XAUTOCLAIM x g%u e 0 0", 0), ERR_MEMORY);
     assert_int_equal(apply("XACK x g%u 1", 0), 0);

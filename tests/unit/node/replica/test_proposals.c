@@ -14,16 +14,22 @@
 
 static struct harness s;
 
-/* Propose payloads of that many bytes, each pending or submitted at once, until
- * the node is busy; how many it took. */
+/* Propose payloads with that many bytes, each pending or submitted at once,
+ * until the node is busy; how many it took. */
 static unsigned propose_until_busy(uint32_t size, bool flush)
 {
     unsigned n = 0;
     int rv = 0;
     while (rv == 0 && n < 1000) {
-        void *payload = block_new(size);
-        memset(payload, 0, size);
-        rv = replica_propose(s.r, replica_term(s.r), payload, size);
+        static const uint8_t zeros[64 * 1024];
+        struct bytes argv[] = {bytes_of("DEL"), {zeros, size}};
+        const struct proposal p = {.kind = PROPOSAL_COMMAND,
+                                   .code = COMMAND_CODE_DEL,
+                                   .argc = 2,
+                                   .argv = argv};
+        uint32_t encoded;
+        void *payload = proposal_encode(&p, &encoded);
+        rv = replica_propose(s.r, replica_term(s.r), payload, encoded);
         block_unref(payload);
         n += rv == 0;
         if (flush) {
@@ -137,10 +143,10 @@ static void test_proposals_that_may_reach_memory_max_go_one_by_one(void **state)
         assert_int_equal(propose(COMMAND_CODE_COPY, 3), 0);
     }
     harness_settle(&s);
-    assert_int_equal(store_set(s.r->store, 0, bytes_of("large"),
-                               (struct bytes){large, sizeof large},
-                               STORE_STRING, 0),
-                     0);
+    assert_int_equal(
+        store_set(machine_store(s.r->machine), 0, bytes_of("large"),
+                  (struct bytes){large, sizeof large}, STORE_STRING, 0),
+        0);
     assert_int_equal(propose(COMMAND_CODE_COPY, 3), 0);
     assert_int_equal(propose(COMMAND_CODE_COPY, 3), ERR_BUSY);
     assert_int_equal(propose(COMMAND_CODE_SET, 3), 0);

@@ -178,7 +178,7 @@ static void test_repair_damaged_snapshot_is_replaced_by_the_log(void **state)
     (void)state;
     harness_follow(&s, 9);
     harness_snapshot(&s);
-    before = store_hash(s.r->store);
+    before = store_hash(machine_store(s.r->machine));
     stop();
     flip(path_of("snapshots", "base-"), 150);
     start();
@@ -186,7 +186,7 @@ static void test_repair_damaged_snapshot_is_replaced_by_the_log(void **state)
     assert_int_equal(raftlog_last_index(s.r->log), 9);
     harness_append(&s, LEADER, 2, 9, 2, 9, "", 2, 3);
     harness_settle(&s);
-    after = store_hash(s.r->store);
+    after = store_hash(machine_store(s.r->machine));
     assert_true(before.low == after.low && before.high == after.high);
     harness_close(&s);
 }

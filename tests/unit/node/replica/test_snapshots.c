@@ -69,8 +69,8 @@ static void exchange(int turns, bool (*drop)(const struct wire_message *m))
 
 static bool same_state(void)
 {
-    struct checksum128 x = store_hash(replica_store(a.r));
-    struct checksum128 y = store_hash(replica_store(b.r));
+    struct checksum128 x = store_hash(machine_store(replica_machine(a.r)));
+    struct checksum128 y = store_hash(machine_store(replica_machine(b.r)));
     return x.low == y.low && x.high == y.high;
 }
 
@@ -132,7 +132,8 @@ static void test_snapshots_empty_follower_installs_and_follows(void **state)
     assert_int_equal(harness_status(&b).applied_index,
                      harness_status(&a).applied_index);
     assert_true(same_state());
-    assert_int_equal(store_count(replica_store(b.r)), N_KEYS + 20);
+    assert_int_equal(store_count(machine_store(replica_machine(b.r))),
+                     N_KEYS + 20);
     teardown();
 }
 
@@ -168,9 +169,9 @@ static void test_snapshots_installed_one_survives_restart(void **state)
     (void)state;
     setup();
     exchange(60, NULL);
-    before = store_hash(replica_store(a.r));
+    before = store_hash(machine_store(replica_machine(a.r)));
     harness_reopen(&b);
-    after = store_hash(replica_store(b.r));
+    after = store_hash(machine_store(replica_machine(b.r)));
     assert_int_equal(harness_status(&b).applied_index,
                      harness_status(&a).snapshot_index);
     assert_true(before.low == after.low && before.high == after.high);
@@ -683,11 +684,12 @@ static void test_snapshots_users_stay_while_one_is_loaded(void **state)
     struct bytes name = bytes_of("default");
     (void)state;
     setup();
-    assert_int_equal(
-        store_set(b.r->store, STORE_USERS, name, bytes_of("off"), 0, 0), 0);
+    assert_int_equal(store_set(machine_store(b.r->machine), STORE_USERS, name,
+                               bytes_of("off"), 0, 0),
+                     0);
     exchange_until_loading();
-    assert_non_null(store_get(replica_store(b.r), STORE_USERS, name));
-    assert_true(replica_is_applying(b.r)); /* reads wait */
+    assert_non_null(machine_find_user(b.r->machine, name));
+    assert_false(machine_is_committed(replica_machine(b.r))); /* reads wait */
     teardown();
 }
 
@@ -718,7 +720,7 @@ static void test_snapshots_proposal_while_loading_is_rejected(void **state)
     setup();
     assert_int_equal(raftlog_get(a.r->log, raftlog_last_index(a.r->log), &set),
                      0);
-    b.r->options.memory_max = store_memory(a.r->store) / 2;
+    b.r->options.memory_max = store_memory(machine_store(a.r->machine)) / 2;
     exchange_until_loading();
     harness_campaign(&b);
     harness_vote(&b, 2, replica_term(b.r) + 1, true);

@@ -55,7 +55,7 @@ static void commit(void)
 static void assert_n(const char *want)
 {
     const struct store_item *item =
-        store_get(replica_store(s.r), 0, bytes_of("n"));
+        store_get(machine_store(replica_machine(s.r)), 0, bytes_of("n"));
     assert_true(want == NULL
                     ? item == NULL
                     : item != NULL && bytes_is(store_item_value(item), want));
@@ -76,11 +76,12 @@ static void pause_in(const char *script)
 {
     s.r->io.now_us = slow_clock_us;
     propose(script);
-    for (unsigned i = 0; i < 20 && !replica_is_applying(s.r); i++) {
+    for (unsigned i = 0; i < 20 && machine_is_committed(replica_machine(s.r));
+         i++) {
         s.now_ms++;
         harness_iterate(&s);
     }
-    assert_true(replica_is_applying(s.r));
+    assert_false(machine_is_committed(replica_machine(s.r)));
     assert_int_equal(replica_deadline_ms(s.r), 0);
 }
 
@@ -159,7 +160,7 @@ static void test_trial_pauses_for_heartbeats(void **state)
     harness_clear_sent(&s);
     s.now_ms += 100;
     harness_iterate(&s);
-    assert_true(replica_is_applying(s.r));
+    assert_false(machine_is_committed(replica_machine(s.r)));
     assert_true(harness_count(&s, 2, WIRE_APPEND_ENTRIES) > 0);
 }
 

@@ -359,7 +359,8 @@ static void test_unlogged_overtakes_no_entry_of_an_earlier_term(void **state)
                    term + 1, 0);
     harness_elect(&s);
     /* As after a fast election, the entry is too young to forbid it. */
-    assert_int_equal(propose_line(s.r, READ, replica_clock(s.r)), 0);
+    assert_int_equal(
+        propose_line(s.r, READ, machine_clock(replica_machine(s.r))), 0);
     harness_advance(&s, 3);
     commit();
     answer_round();

@@ -1,14 +1,28 @@
 /* The functions of node/replica/replica.h, on plain fields: see the header. */
 #include "tests/unit/node/service/fake_replica.h"
 
+static uint64_t no_time(void *ctx)
+{
+    (void)ctx;
+    return 0;
+}
+
+static void ignore_pause(void *ctx)
+{
+    (void)ctx;
+}
+
 void fake_open(struct replica *r, uint64_t id)
 {
+    const struct machine_host host = {r, no_time, ignore_pause, 0};
     memset(r, 0, sizeof *r);
     r->id = id;
     r->term = 1;
     r->n_accepted_max = UINT32_MAX;
     r->n_log_files = 1;
-    assert_int_equal(store_new(&r->store), 0);
+    assert_int_equal(machine_new(&host, &r->machine), 0);
+    assert_int_equal(store_new(&r->unloaded), 0);
+    fake_set_loading(r, false);
     r->entries = calloc(FAKE_MAX, sizeof *r->entries);
     r->reads = calloc(FAKE_MAX, sizeof *r->reads);
     r->frames = calloc(FAKE_MAX, sizeof *r->frames);
@@ -36,7 +50,10 @@ void fake_close(struct replica *r)
     free(r->entries);
     free(r->reads);
     free(r->frames);
-    store_free(r->store);
+    machine_free(r->machine);
+    if (r->unloaded != NULL) {
+        store_free(r->unloaded);
+    }
 }
 
 int replica_propose(struct replica *r, uint64_t term, void *payload,
@@ -136,37 +153,35 @@ int replica_match(struct replica *r, uint64_t *commit,
     return 0;
 }
 
-struct store *replica_store(struct replica *r)
+struct machine *replica_machine(const struct replica *r)
 {
-    return r->store;
+    return r->machine;
 }
 
-bool replica_is_loading(const struct replica *r)
+void fake_set_loading(struct replica *r, bool loading)
 {
-    return r->loading;
+    if (loading) {
+        assert_int_equal(machine_unload(r->machine, &r->unloaded), 0);
+    } else {
+        machine_loaded(r->machine, r->unloaded, 0);
+        r->unloaded = NULL;
+    }
 }
 
-bool replica_is_applying(const struct replica *r)
+struct store *fake_exchange_store(struct replica *r, struct store *store)
 {
-    return r->loading || r->run != NULL;
-}
-
-int replica_run_task(struct replica *r, void (*run)(void *ctx),
-                     void (*done)(void *ctx), void *ctx)
-{
-    assert_false(replica_is_applying(r));
-    r->run = run;
-    r->done = done;
-    r->task_ctx = ctx;
-    return 0;
+    struct store *old;
+    assert_int_equal(machine_unload(r->machine, &old), 0);
+    machine_loaded(r->machine, store, 0);
+    return old;
 }
 
 void fake_finish_task(struct replica *r, const struct replica_events *events)
 {
-    assert_non_null(r->run);
-    r->run(r->task_ctx);
-    r->run = NULL;
-    r->done(r->task_ctx);
+    assert_int_equal(machine_state(r->machine), MACHINE_READING);
+    r->machine->host.step_us = UINT64_MAX;
+    machine_continue(r->machine);
+    r->machine->host.step_us = 0;
     events->room(events->ctx);
 }
 
@@ -177,7 +192,7 @@ void replica_status(struct replica *r, struct replica_status *out)
     out->role = r->leading ? REPLICA_LEADER : REPLICA_FOLLOWER;
     out->leader_id = r->leader_id;
     out->term = r->term;
-    out->clock_ms = r->clock_ms;
+    out->clock_ms = machine_clock(r->machine);
     out->applied_index = r->index;
     out->snapshot_index = r->compacted;
     for (; out->n_servers < r->n_members; out->n_servers++) {
@@ -200,19 +215,14 @@ uint64_t replica_term(const struct replica *r)
     return r->term;
 }
 
-uint64_t replica_clock(const struct replica *r)
-{
-    return r->clock_ms;
-}
-
 bool replica_is_behind(const struct replica *r)
 {
     return r->behind;
 }
 
-bool replica_is_over_memory(const struct replica *r)
+struct oom_memory replica_memory(const struct replica *r)
 {
-    return r->over_memory;
+    return (struct oom_memory){.max = 1, .used = r->over_memory ? 2 : 0};
 }
 
 uint64_t replica_leader_clock(struct replica *r)
@@ -293,11 +303,9 @@ void fake_apply(struct replica *r, const struct replica_events *events,
     struct command_env env;
     assert_int_equal(proposal_decode(payload, size, &p), 0);
     memset(&env, 0, sizeof env);
-    if (p.clock_ms > r->clock_ms) {
-        r->clock_ms = p.clock_ms;
-    }
-    env.store = r->store;
-    env.now_ms = r->clock_ms;
+    machine_advance_clock(r->machine, p.clock_ms);
+    env.store = machine_store(r->machine);
+    env.now_ms = machine_clock(r->machine);
     env.reply_max = 1 << 20;
     buffer_init(&reply);
     events->applying(events->ctx, &p);

@@ -1,6 +1,6 @@
 /* A replica made of plain fields, for tests of the layers above it: proposals,
  * reads and frames are kept for the test to check and to answer. Commands
- * run on a real store when the test applies an entry. */
+ * run on a real machine when the test applies an entry. */
 #ifndef TESTS_UNIT_NODE_SERVICE_FAKE_REPLICA_H
 #define TESTS_UNIT_NODE_SERVICE_FAKE_REPLICA_H
 
@@ -15,6 +15,7 @@
 
 #include "node/command/command.h"
 #include "node/command/proposal.h"
+#include "node/machine/private.h"
 #include "node/replica/replica.h"
 #include "node/service/service.h"
 #include "util/block.h"
@@ -41,21 +42,20 @@ struct fake_frame {
 
 struct replica {
     uint64_t id, term, leader_id;
-    uint64_t clock_ms, leader_clock_ms; /* of the state; for proposals */
-    bool leading, over_memory, behind, loading, listening;
+    uint64_t leader_clock_ms; /* for proposals */
+    bool leading, over_memory, behind, listening;
     int propose_rv, read_rv;
     unsigned n_accepted_max; /* proposals taken before propose_rv is given */
     uint64_t cut;            /* bit of each peer to whom no frame can be sent */
-    struct store *store;
+    /* Its tasks pause at once, until fake_finish_task. */
+    struct machine *machine;
+    struct store *unloaded; /* see fake_set_loading */
     struct fake_entry *entries;
     unsigned n_entries, n_applied;
     struct fake_read *reads;
     unsigned n_reads, n_called;
     struct fake_frame *frames;
     unsigned n_frames;
-    /* The task, which stays paused until fake_finish_task; run NULL: none. */
-    void (*run)(void *ctx), (*done)(void *ctx);
-    void *task_ctx;
     uint64_t index;
     uint64_t transfer_to; /* of the last replica_transfer taken */
     unsigned n_transfers;
@@ -80,6 +80,10 @@ void fake_open(struct replica *r, uint64_t id);
 void fake_close(struct replica *r);
 void fake_frame_clear(struct fake_frame *f);
 void fake_finish_task(struct replica *r, const struct replica_events *events);
+/* Begin or end the installation of a snapshot that has the same state. */
+void fake_set_loading(struct replica *r, bool loading);
+/* Install a store at once. Takes ownership; the caller frees the old one. */
+struct store *fake_exchange_store(struct replica *r, struct store *store);
 /* Run an entry on the node's store and notify the service. */
 void fake_apply(struct replica *r, const struct replica_events *events,
                 uint64_t term, const void *payload, size_t size);

@@ -230,7 +230,7 @@ static void run(struct node *n, const struct entry *e)
     struct command_env env;
     assert_int_equal(proposal_decode(e->block, e->size, &p), 0);
     memset(&env, 0, sizeof env);
-    env.store = n->replica.store;
+    env.store = n->replica.machine->store;
     buffer_init(&reply);
     proposal_run(&p, &env, &reply);
     buffer_close(&reply);

@@ -28,7 +28,7 @@ static void begin(struct client *c, const char *line)
     confirm(c->node, 0);
     expect(c, "");
     pass(c->node, 1); /* a new budget */
-    assert_true(replica_is_applying(&c->node->replica));
+    assert_false(machine_is_committed(replica_machine(&c->node->replica)));
 }
 
 static void finish(struct node *n)

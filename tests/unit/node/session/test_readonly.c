@@ -222,7 +222,7 @@ static void test_readonly_expired_key_asks_the_leader(void **state)
     run(n->b, "SET k v PX 5000", OK);
     elect(n, 2);
     say(n->a, "READONLY", OK);
-    n->leader_ms = n->replica.clock_ms;
+    n->leader_ms = n->replica.machine->clock_ms;
     run(n->b, "DBSIZE", ":1\r\n");
     say(n->a, "GET k", "$1\r\nv\r\n");
     n->leader_ms = CLOCK_MS + 5000;
@@ -250,7 +250,7 @@ static void test_readonly_read_while_loading_times_out(void **state)
     follow(n);
     say(n->a, "READONLY", OK);
     run(n->a, "GET k", "$1\r\nv\r\n");
-    n->replica.loading = true;
+    fake_set_loading(&n->replica, true);
     say(n->a, "GET k", "");
     pass(n, 5000);
     expect_prefix(n->a, "-STALE");
@@ -266,7 +266,7 @@ static void test_readonly_commands_while_loading_time_out(void **state)
     run(n->a, "WATCH k", OK);
     say(n->a, "MULTI", OK);
     say(n->a, "SET k w", "+QUEUED\r\n");
-    n->replica.loading = true;
+    fake_set_loading(&n->replica, true);
     for (size_t i = 0; i < sizeof commands / sizeof commands[0]; i++) {
         say(n->a, commands[i], "");
         pass(n, 2500);

@@ -186,7 +186,7 @@ static struct node *open_with_expiring(void **state)
 {
     struct node *n = open_leader(state);
     run(n->a, "SET k v PX 100", OK);
-    assert_int_equal(n->replica.clock_ms, DUE_MS - 100);
+    assert_int_equal(n->replica.machine->clock_ms, DUE_MS - 100);
     return n;
 }
 
@@ -213,10 +213,11 @@ static void test_request_read_of_a_due_key_waits_for_the_clock(void **state)
     expect(n->a, "");
     assert_int_equal(n->replica.n_reads, 3);
     assert_true(n->replica.reads[2].settle);
-    n->replica.clock_ms = n->leader_ms = DUE_MS + 1;
+    n->replica.machine->clock_ms = n->leader_ms = DUE_MS + 1;
     confirm(n, 0);
     expect(n->a, NONE NONE);
-    assert_int_equal(store_count(n->replica.store), 1); /* not swept yet */
+    assert_int_equal(store_count(n->replica.machine->store),
+                     1); /* not swept yet */
 }
 
 static void test_request_every_read_looks_at_the_expiry(void **state)
@@ -234,11 +235,11 @@ static void test_request_every_read_looks_at_the_expiry(void **state)
     struct node *n = open_with_expiring(state);
     n->leader_ms = DUE_MS + 100;
     for (unsigned i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        n->replica.clock_ms = DUE_MS - 100;
+        n->replica.machine->clock_ms = DUE_MS - 100;
         submit(n->a, cases[i].line);
         confirm(n, 0);
         expect(n->a, "");
-        n->replica.clock_ms = DUE_MS + 100;
+        n->replica.machine->clock_ms = DUE_MS + 100;
         confirm(n, 0);
         expect(n->a, cases[i].reply);
     }

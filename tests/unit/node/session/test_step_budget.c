@@ -14,7 +14,8 @@ static struct node *open_with_keys(void **state, unsigned n_keys)
         int size = snprintf(key, sizeof key, "%s%06u",
                             i % 2 == 0 ? "{3560}" : "{b}", i);
         struct bytes b = {(const uint8_t *)key, (size_t)size};
-        assert_int_equal(store_set(n->replica.store, 0, b, b, 0, 0), 0);
+        assert_int_equal(store_set(n->replica.machine->store, 0, b, b, 0, 0),
+                         0);
     }
     return n;
 }
@@ -77,7 +78,7 @@ static void test_step_budget_large_replies_take_turns(void **state)
 {
     static uint8_t value[4 * 1024 * 1024];
     struct node *n = open_leader(state);
-    assert_int_equal(store_set(n->replica.store, 0, bytes_of("k"),
+    assert_int_equal(store_set(n->replica.machine->store, 0, bytes_of("k"),
                                (struct bytes){value, sizeof value}, 0, 0),
                      0);
     submit(n->a, "GET k");
@@ -129,7 +130,7 @@ static void test_step_budget_count_goes_on_where_it_was(void **state)
     struct node *n = open_with_keys(state, 4 * N_KEYS);
     submit(n->a, "CLUSTER COUNTKEYSINSLOT 0");
     /* What was counted stays so. */
-    assert_int_equal(store_delete(n->replica.store, 0, first), 0);
+    assert_int_equal(store_delete(n->replica.machine->store, 0, first), 0);
     run_turns(n);
     expect(n->a, ":40000\r\n");
 }
@@ -188,7 +189,7 @@ static void test_step_budget_count_during_a_load_fails(void **state)
 {
     struct node *n = open_with_keys(state, 4 * N_KEYS);
     submit(n->a, "CLUSTER COUNTKEYSINSLOT 0");
-    n->replica.loading = true;
+    fake_set_loading(&n->replica, true);
     pass(n, 1);
     expect_prefix(n->a, "-CLUSTERDOWN this node is loading");
 }

@@ -76,7 +76,7 @@ static void test_upgrade_level_rises_when_its_entry_is_applied(void **state)
     apply_of(f, l, 0);
     assert_int_equal(service_level(l->service), LEVEL_MAX);
     assert_int_equal(service_level(f->service), LEVEL_MAX);
-    assert_int_equal(level_get(f->replica.store), LEVEL_MAX);
+    assert_int_equal(level_get(f->replica.machine->store), LEVEL_MAX);
     assert_int_equal(l->replica.n_frames + f->replica.n_frames, 0);
 }
 
@@ -215,7 +215,7 @@ static void test_upgrade_level_of_a_snapshot_stays(void **state)
 {
     struct node *l = open_settled_leader(state);
 
-    assert_int_equal(level_raise(l->replica.store, LEVEL_4), 0);
+    assert_int_equal(level_raise(l->replica.machine->store, LEVEL_4), 0);
     l->events.snapshot_installed(l->events.ctx, 9, TERM);
     report(l, LEVEL_MIN, LEVEL_MIN);
     add_write(l);

@@ -40,7 +40,7 @@ struct fake_node {
     bool rejects; /* what Raft answers to offered() */
     uint64_t installed_index;
     bool failed;
-    bool is_disputed;
+    bool is_disputed, is_applying;
 };
 
 /* ---- what the snapshots and the log call ---- */
@@ -102,7 +102,15 @@ static inline bool fake_is_disputed(void *ctx)
 
 static inline void fake_view(void *ctx, struct snapshots_view *out)
 {
-    *out = ((struct fake_node *)ctx)->view;
+    const struct fake_node *n = ctx;
+    *out = n->view;
+    out->is_in_trial = n->view.store != NULL && store_in_trial(n->view.store);
+    out->store = n->is_applying ? NULL : n->view.store;
+}
+
+static inline void fake_store_stats(void *ctx, struct store_stats *out)
+{
+    store_get_stats(((struct fake_node *)ctx)->view.store, out);
 }
 
 static inline uint64_t fake_match_index(void *ctx, uint64_t peer)
@@ -218,10 +226,17 @@ static inline void fake_start(struct fake_node *n)
     struct node_io io = {n,          fake_now,    fake_clock, NULL,
                          NULL,       fake_queued, fake_work,  NULL,
                          fake_event, EVENT_DEBUG, NULL,       NULL};
-    struct snapshots_node node = {
-        n,          fake_view,       fake_match_index, fake_send,
-        fake_taken, fake_offered,    fake_adopted,     fake_installed,
-        fake_fatal, fake_is_disputed};
+    struct snapshots_node node = {n,
+                                  fake_view,
+                                  fake_store_stats,
+                                  fake_match_index,
+                                  fake_send,
+                                  fake_taken,
+                                  fake_offered,
+                                  fake_adopted,
+                                  fake_installed,
+                                  fake_fatal,
+                                  fake_is_disputed};
     struct raftlog_io log_io = {n,        fake_work, fake_progress, fake_fatal,
                                 fake_now, NULL,      fake_clock,    NULL};
     struct raftlog_options options = {0};

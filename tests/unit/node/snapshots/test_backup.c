@@ -167,9 +167,9 @@ static void test_backup_log_has_only_applied_entries(void **state)
     fake_set(&n, "k", "333");
     n.view.applied_index = 2;
     hash = store_hash(n.view.store);
-    n.view.is_applying = true;
+    n.is_applying = true;
     assert_int_equal(snapshots_backup_log(n.s, 2, &job), ERR_AGAIN);
-    n.view.is_applying = false;
+    n.is_applying = false;
     assert_int_equal(snapshots_backup_log(n.s, 2, &job), 0);
     fake_settle(&n);
     assert_int_equal(snapshots_backup_result(job, &data), 0);

@@ -329,9 +329,9 @@ static void test_delta_within_a_transaction_is_rejected(void **state)
     (void)state;
     fake_open(&n, 1, SEGMENT);
     set_keys(0, 1);
-    n.view.is_applying = true;
+    n.is_applying = true;
     assert_int_equal(snapshots_take(n.s), ERR_AGAIN);
-    n.view.is_applying = false;
+    n.is_applying = false;
     take();
     fake_close(&n);
 }

@@ -4,8 +4,8 @@
  * again for the next function; fiber_free. A switch costs a system call.
  *
  * Thread: the one that started the function. */
-#ifndef NODE_REPLICA_FIBER_H
-#define NODE_REPLICA_FIBER_H
+#ifndef NODE_MACHINE_FIBER_H
+#define NODE_MACHINE_FIBER_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,4 +1,4 @@
-#include "node/replica/fiber.h"
+#include "node/machine/fiber.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -1,0 +1,103 @@
+/* Applies one committed entry to the store. */
+#include <assert.h>
+
+#include "node/command/notify.h"
+#include "node/machine/private.h"
+#include "util/err.h"
+
+/* store_expired_cb */
+static void key_expires(void *ctx, unsigned db, struct bytes key)
+{
+    struct machine_entry *e = ctx;
+
+    e->outcome.n_expired_keys++;
+    e->env.db = db;
+    command_notify(&e->env, NOTIFY_EXPIRED, "expired", key);
+}
+
+static void sweep(struct machine_entry *e)
+{
+    size_t n;
+    int rv = store_expire_each(e->env.store, e->env.now_ms,
+                               e->proposal->sweep_max, &n, key_expires, e);
+
+    e->env.error = rv != 0 ? rv : e->env.error;
+    e->outcome.n_expired = n;
+}
+
+/* What an entry deletes is freed as fast as it creates elements, also if the
+ * node applies without a break. */
+static void run_request(struct machine_entry *e)
+{
+    uint64_t n_before = e->outcome.before.n_elements;
+    struct store_counts after;
+
+    proposal_run(e->proposal, &e->env, &e->reply);
+    store_get_counts(e->env.store, &after);
+    if (after.n_elements > n_before && e->env.error == 0) {
+        store_reclaim_elements(e->env.store, 2 * (after.n_elements - n_before));
+    }
+}
+
+static void run(void *ctx)
+{
+    struct machine_entry *e = &((struct machine *)ctx)->entry;
+
+    if (e->proposal->kind == PROPOSAL_SWEEP) {
+        sweep(e);
+    } else {
+        run_request(e);
+    }
+}
+
+static void end(struct machine *m)
+{
+    struct machine_entry *e = &m->entry;
+
+    e->outcome.error =
+        m->state == MACHINE_COMMITTED ? e->env.error : ERR_STOPPED;
+    e->outcome.hit_new_limit = e->env.hit_new_limit;
+    store_get_counts(m->store, &e->outcome.after);
+    e->done(e->ctx, &e->outcome);
+}
+
+/* Any change may copy a large element, or notify thousands of subscribers. */
+static bool may_take_long(const struct proposal *p,
+                          const struct command_env *env)
+{
+    return proposal_is_long(p) ||
+           (p->version > PROPOSAL_VERSION_OLD &&
+            store_has_large_elements(env->store)) ||
+           (env->events != NULL && env->events->flags != 0);
+}
+
+void machine_advance_clock(struct machine *m, uint64_t clock_ms)
+{
+    assert(m->state == MACHINE_COMMITTED);
+    if (clock_ms > m->clock_ms) {
+        m->clock_ms = clock_ms;
+    }
+}
+
+void machine_apply(struct machine *m, const struct proposal *p,
+                   const struct command_events *events,
+                   machine_applied_cb *done, void *ctx)
+{
+    struct machine_entry *e = &m->entry;
+
+    machine_advance_clock(m, p->clock_ms);
+    e->proposal = p;
+    e->env = (struct command_env){
+        .store = m->store, .events = events, .now_ms = m->clock_ms};
+    e->outcome.reply = &e->reply;
+    e->outcome.n_expired = e->outcome.n_expired_keys = 0;
+    store_get_counts(m->store, &e->outcome.before);
+    e->done = done;
+    e->ctx = ctx;
+    buffer_clear(&e->reply);
+    if (may_take_long(p, &e->env)) {
+        work_begin(m, MACHINE_APPLYING, run, end);
+    } else {
+        work_at_once(m, MACHINE_APPLYING, run, end);
+    }
+}

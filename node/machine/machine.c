@@ -1,0 +1,92 @@
+/* Creates and frees a machine, and exchanges its store for a snapshot. */
+#include <assert.h>
+#include <stdlib.h>
+
+#include "node/machine/private.h"
+#include "util/err.h"
+
+int machine_new(const struct machine_host *host, struct machine **out)
+{
+    struct machine *m = calloc(1, sizeof *m);
+
+    if (m == NULL) {
+        return ERR_NOMEM;
+    }
+    m->host = *host;
+    m->state = MACHINE_LOADING;
+    buffer_init(&m->entry.reply);
+    m->work.fiber = fiber_new(MACHINE_STACK_BYTES);
+    if (m->work.fiber == NULL || store_new(&m->store) != 0) {
+        machine_free(m);
+        return ERR_NOMEM;
+    }
+    *out = m;
+    return 0;
+}
+
+void machine_free(struct machine *m)
+{
+    if (m == NULL) {
+        return;
+    }
+    work_stop(m);
+    fiber_free(m->work.fiber);
+    if (m->store != NULL) {
+        store_free(m->store);
+    }
+    buffer_close(&m->entry.reply);
+    free(m);
+}
+
+void machine_on_touch(struct machine *m, store_touch_cb cb, void *ctx)
+{
+    m->touch = cb;
+    m->touch_ctx = ctx;
+    store_on_touch(m->store, cb, ctx);
+}
+
+/* store_visit_cb. Without memory, the store is freed and set to NULL. */
+static bool copy_user(void *ctx, struct store_item *user)
+{
+    struct store **to = ctx;
+
+    if (store_copy(*to, STORE_USERS, store_item_key(user), user, 0) != 0) {
+        store_free(*to);
+        *to = NULL;
+    }
+    return *to != NULL;
+}
+
+/* Clients still log in, so a store with only the users is used. */
+int machine_unload(struct machine *m, struct store **out)
+{
+    struct store *users = NULL;
+
+    assert(m->state != MACHINE_LOADING);
+    if (store_new(&users) == 0) {
+        store_visit(m->store, STORE_USERS, (struct bytes){NULL, 0}, copy_user,
+                    &users);
+    }
+    if (users == NULL) {
+        return ERR_NOMEM;
+    }
+    store_on_touch(m->store, NULL, NULL); /* the snapshot breaks all watches */
+    work_stop(m);
+    if (m->state == MACHINE_COMMITTED) {
+        store_get_stats(m->store, &m->committed);
+    }
+    machine_set_state(m, MACHINE_LOADING);
+    *out = m->store;
+    m->store = users;
+    return 0;
+}
+
+void machine_loaded(struct machine *m, struct store *store, uint64_t clock_ms)
+{
+    assert(m->state == MACHINE_LOADING);
+    machine_set_state(m, MACHINE_COMMITTED);
+    store_free(m->store);
+    m->store = store;
+    store_on_touch(store, m->touch, m->touch_ctx);
+    machine_advance_clock(m, clock_ms);
+}

@@ -1,0 +1,45 @@
+/* Decides which requests get -OOM. Only the leader asks, before a request
+ * reaches the log, so all nodes apply the same entries. Pure: no state. */
+#ifndef NODE_MACHINE_OOM_H
+#define NODE_MACHINE_OOM_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "node/command/proposal.h"
+
+/* The memory of the cluster, as the leader counts it. */
+struct oom_memory {
+    uint64_t max;      /* the limit of the smallest voter; 0: none */
+    uint64_t used;     /* by the data, and by entries that are not applied */
+    uint64_t borrowed; /* above the limit, by commands with COMMAND_DRAINS */
+};
+
+/* What a request is about to do, and the fields that describe it. */
+struct oom_demand {
+    enum {
+        OOM_PROPOSE, /* proposal: enter the queue of the leader */
+        OOM_TRY,     /* proposal: run in a trial, as its token has no reply */
+        OOM_QUEUE,   /* flags: add a command to a transaction */
+        OOM_SCRIPT,  /* allows_oom: begin a script that declares its writes */
+        OOM_CALL,    /* flags, allows_oom, has_written: a command of a script */
+        OOM_KEEP,    /* flags, bytes: keep what a trial has added to the data */
+        OOM_TOKEN    /* bytes, of all tokens: store one more */
+    } step;
+    const struct proposal *proposal; /* borrowed; its argv may be changed */
+    uint64_t flags;                  /* of the commands */
+    uint64_t bytes;
+    bool allows_oom, has_written;
+};
+
+bool oom_refuses(const struct oom_memory *memory,
+                 const struct oom_demand *demand);
+
+/* Whether the data would exceed the limit with more_bytes. */
+static inline bool oom_exceeds(const struct oom_memory *memory,
+                               uint64_t more_bytes)
+{
+    return memory->max > 0 && memory->used + more_bytes > memory->max;
+}
+
+#endif

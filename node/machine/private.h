@@ -1,0 +1,58 @@
+/* The state of a machine, for the files of this folder. */
+#ifndef NODE_MACHINE_PRIVATE_H
+#define NODE_MACHINE_PRIVATE_H
+
+#include "node/machine/fiber.h"
+#include "node/machine/machine.h"
+
+/* The entry or task that runs or has paused. */
+struct machine_work {
+    fiber_cb *run; /* its ctx is the machine */
+    void (*end)(struct machine *m);
+    bool is_running; /* the caller of a function is this work */
+    bool is_stopping;
+    uint64_t step_us; /* when it began or continued */
+    uint64_t used_us; /* before that */
+    struct fiber *fiber;
+};
+
+struct machine_entry {
+    const struct proposal *proposal;
+    struct command_env env;
+    struct machine_outcome outcome;
+    struct buffer reply;
+    machine_applied_cb *done;
+    void *ctx;
+};
+
+struct machine {
+    struct machine_host host;
+    enum machine_state state;
+    struct store *store; /* MACHINE_LOADING: a copy of the users */
+    uint64_t clock_ms;
+    /* Valid while work has paused, and while it loads. */
+    struct store_stats committed;
+    store_touch_cb touch;
+    void *touch_ctx;
+    struct machine_work work;
+    struct machine_entry entry;
+    struct machine_task task;
+    int task_error;
+};
+
+/* ---- state.c ---- */
+/* The only function that changes the state. */
+void machine_set_state(struct machine *m, enum machine_state to);
+
+/* ---- work.c ---- */
+/* Enter a state, call `run`, return to MACHINE_COMMITTED, and call `end`. The
+ * first runs it on the second stack; the second cannot pause. */
+void work_begin(struct machine *m, enum machine_state state, fiber_cb *run,
+                void (*end)(struct machine *m));
+void work_at_once(struct machine *m, enum machine_state state, fiber_cb *run,
+                  void (*end)(struct machine *m));
+/* Run paused work to its end, without another pause. An entry is abandoned: the
+ * state stays MACHINE_APPLYING. */
+void work_stop(struct machine *m);
+
+#endif

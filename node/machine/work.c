@@ -1,0 +1,112 @@
+/* Runs entries and tasks in steps. This is the only user of the fiber. */
+#include <assert.h>
+
+#include "node/machine/private.h"
+#include "util/err.h"
+
+static uint64_t now_us(const struct machine *m)
+{
+    return m->host.now_us(m->host.ctx);
+}
+
+/* The order to stop is kept here, where no command can overwrite it. */
+static uint64_t pause_after(struct machine *m, uint64_t step_us)
+{
+    struct machine_work *w = &m->work;
+    uint64_t us = now_us(m) - w->step_us;
+
+    assert(w->is_running);
+    if (us < step_us || w->is_stopping) {
+        return w->used_us + us;
+    }
+    w->used_us += us;
+    fiber_pause(w->fiber);
+    return w->used_us;
+}
+
+uint64_t machine_pace(struct machine *m)
+{
+    return pause_after(m, m->host.step_us);
+}
+
+uint64_t machine_pause(struct machine *m)
+{
+    return pause_after(m, 0);
+}
+
+/* store_pace_cb */
+static void pace(void *ctx)
+{
+    (void)machine_pace(ctx);
+}
+
+static void end_work(struct machine *m)
+{
+    bool is_abandoned = m->work.is_stopping && m->state == MACHINE_APPLYING;
+
+    m->work.is_stopping = false;
+    if (!is_abandoned) {
+        machine_set_state(m, MACHINE_COMMITTED);
+    }
+    m->work.end(m);
+}
+
+static void step(struct machine *m, bool is_first)
+{
+    struct machine_work *w = &m->work;
+    bool has_paused;
+
+    assert(!w->is_running && w->run != NULL);
+    w->step_us = now_us(m);
+    w->is_running = true;
+    store_on_pace(m->store, pace, m);
+    has_paused =
+        is_first ? fiber_start(w->fiber, w->run, m) : fiber_resume(w->fiber);
+    store_on_pace(m->store, NULL, NULL);
+    w->is_running = false;
+    if (has_paused) {
+        m->host.paused(m->host.ctx);
+    } else {
+        w->run = NULL;
+        end_work(m);
+    }
+}
+
+void work_begin(struct machine *m, enum machine_state state, fiber_cb *run,
+                void (*end)(struct machine *m))
+{
+    machine_set_state(m, state);
+    store_get_stats(m->store, &m->committed);
+    m->work =
+        (struct machine_work){.run = run, .end = end, .fiber = m->work.fiber};
+    step(m, true);
+}
+
+void work_at_once(struct machine *m, enum machine_state state, fiber_cb *run,
+                  void (*end)(struct machine *m))
+{
+    machine_set_state(m, state);
+    m->work.is_running = true;
+    run(m);
+    m->work.is_running = false;
+    machine_set_state(m, MACHINE_COMMITTED);
+    end(m);
+}
+
+void machine_continue(struct machine *m)
+{
+    step(m, false);
+}
+
+void work_stop(struct machine *m)
+{
+    if (m->work.run == NULL) {
+        return;
+    }
+    m->work.is_stopping = true;
+    if (m->state == MACHINE_APPLYING) {
+        m->entry.env.error = ERR_STOPPED; /* no further command begins */
+    }
+    step(m, false);
+    assert(m->work.run == NULL);
+}

@@ -1,0 +1,216 @@
+#include "node/replica/memory.h"
+
+#include "node/replica/state.h"
+
+enum { SHARE_MS = 500, REPORT_MS = 60000 };
+enum { ELEMENT_BYTES = 192 }; /* in the store, beyond those in its entry */
+
+/* ---- the limit ---- */
+
+/* 0: no limit. */
+static uint64_t lower_limit(uint64_t a, uint64_t b)
+{
+    return a != 0 && (b == 0 || a < b) ? a : b;
+}
+
+void replica_set_free_memory(struct replica *r, uint64_t free_bytes)
+{
+    uint64_t allocated = machine_allocated_bytes(r->machine);
+    struct store_size size;
+
+    if (replica_is_loading(r)) {
+        return; /* the data are in memory, but not in the store */
+    }
+    machine_get_size(r->machine, &size);
+    allocated -= size.counts.deleted_bytes < allocated
+                     ? size.counts.deleted_bytes
+                     : allocated;
+    /* data_bytes is below store_memory on every node. */
+    r->memory.fitting_bytes =
+        free_bytes > 0 ? allocated + free_bytes : size.counts.data_bytes + 1;
+}
+
+static uint64_t own_limit(const struct replica *r)
+{
+    return lower_limit(r->options.memory_max, r->memory.fitting_bytes);
+}
+
+uint64_t memory_shared_max(const struct replica *r)
+{
+    return lower_limit(own_limit(r), r->memory.voters_max);
+}
+
+void memory_peer_limit(struct replica *r, uint64_t id, uint64_t memory_max)
+{
+    struct replica_peer *peer = replica_find_peer(r, id);
+
+    if (peer != NULL) {
+        peer->memory_max = memory_max;
+    }
+}
+
+/* The error of clients is that of Redis, which names no node. */
+static void report_full(struct replica *r, uint64_t smallest_voter)
+{
+    struct oom_memory memory = replica_memory(r);
+
+    if (replica_now(r) >= r->memory.report_ms && oom_exceeds(&memory, 0)) {
+        r->memory.report_ms = replica_now(r) + REPORT_MS;
+        node_io_event(
+            &r->io, EVENT_WARN, "memory_full limited_by=%llu max_bytes=%llu",
+            member_number(memory.max == own_limit(r) ? r->options.id
+                                                     : smallest_voter),
+            (unsigned long long)memory.max);
+    }
+}
+
+/* A node cannot refuse a committed entry, so it must fit the smallest. */
+void replica_share_memory_max(struct replica *r)
+{
+    struct wire_message m = {.type = WIRE_MEMORY_MAX,
+                             .as.memory_max = own_limit(r)};
+    bool is_due = replica_now(r) - r->memory.shared_ms >= SHARE_MS ||
+                  m.as.memory_max != r->options.memory_max;
+    uint64_t lowest = 0, smallest_voter = 0;
+
+    if (is_due) {
+        r->memory.shared_ms = replica_now(r);
+    }
+    for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
+        struct replica_peer *peer = &r->peers[i];
+        if (peer->id == 0 || !peer->connected) {
+            continue;
+        }
+        if (replica_is_voter(r, peer->id)) {
+            lowest = lower_limit(lowest, peer->memory_max);
+            smallest_voter =
+                lowest == peer->memory_max ? peer->id : smallest_voter;
+        }
+        if (is_due) {
+            outbound_send_message(r, peer->id, &m);
+        }
+    }
+    r->memory.voters_max = lowest;
+    report_full(r, smallest_voter);
+}
+
+/* ---- the use ---- */
+
+/* Deleted keys have their own limit: no command could free them. */
+static uint64_t data_bytes(const struct replica *r)
+{
+    struct store_size size;
+
+    machine_get_size(r->machine, &size);
+    return size.memory - size.counts.deleted_bytes;
+}
+
+static uint64_t queued_bytes(const struct replica *r)
+{
+    return r->proposals.uncommitted_bytes + r->proposals.pending_bytes;
+}
+
+struct oom_memory replica_memory(const struct replica *r)
+{
+    uint64_t max = memory_shared_max(r);
+
+    return (struct oom_memory){max,
+                               max > 0 ? data_bytes(r) + queued_bytes(r) : 0,
+                               r->memory.borrowed_bytes};
+}
+
+/* The source of a copy is in the store, or earlier proposals extend it. */
+static uint64_t unapplied_growth(const struct replica *r)
+{
+    const struct memory *m = &r->memory;
+    struct store_size store;
+    uint64_t size, size_max;
+
+    machine_get_size(r->machine, &store);
+    size_max = store.has_old_values ? STORE_OLD_VALUE_MAX : STORE_VALUE_MAX;
+    size = store.counts.item_bytes_max + queued_bytes(r) + m->growth;
+    if (store.counts.n_elements > 0 || m->growth > 0) { /* a collection? */
+        size += store.counts.n_elements > 0 ? store.memory : 0;
+        size_max = COMMAND_PROCESSED_MAX;
+    }
+    return m->growth + m->n_copies * (size < size_max ? size : size_max);
+}
+
+static uint64_t growth_bytes(const struct command_growth *growth)
+{
+    return growth->bytes + growth->n_elements * ELEMENT_BYTES;
+}
+
+/* A few bytes can create a value of 8 MiB. Such a proposal waits while those
+ * before it may reach the limit; what earlier leaders accepted is not known.
+ * Elements that a proposal names cost too little to delay a failover. */
+static bool must_wait(const struct replica *r, const struct oom_memory *memory,
+                      const struct command_growth *growth)
+{
+    if (growth->bytes + growth->n_copies > 0 &&
+        r->apply.term != replica_term(r)) {
+        return true;
+    }
+    return growth_bytes(growth) + growth->n_copies > 0 &&
+           r->memory.growth + r->memory.n_copies > 0 &&
+           oom_exceeds(memory, unapplied_growth(r));
+}
+
+int memory_admit(struct replica *r, const struct proposal *p)
+{
+    struct oom_memory memory = replica_memory(r);
+    struct command_growth growth = proposal_growth(p);
+
+    if (oom_refuses(&memory,
+                    &(struct oom_demand){OOM_PROPOSE, .proposal = p})) {
+        return ERR_MEMORY;
+    }
+    if (must_wait(r, &memory, &growth)) {
+        return ERR_BUSY;
+    }
+    r->memory.growth += growth_bytes(&growth);
+    r->memory.n_copies += growth.n_copies;
+    return 0;
+}
+
+/* The reserve counts what groups have added, not the size of the data, which
+ * can be far above a limit that was lowered. Whatever is freed pays it back.
+ * Each node counts, so a new leader grants no second reserve. */
+static void count_borrowed(struct replica *r, const struct proposal *applied)
+{
+    struct memory *m = &r->memory;
+    uint64_t max = memory_shared_max(r), before = m->data_bytes;
+    uint64_t now = m->data_bytes = max > 0 ? data_bytes(r) : 0;
+
+    if (now <= max || before == 0) {
+        m->borrowed_bytes = 0;
+    } else if (now < before) {
+        m->borrowed_bytes -=
+            before - now < m->borrowed_bytes ? before - now : m->borrowed_bytes;
+    } else if (now > before && proposal_calls(applied, COMMAND_DRAINS)) {
+        m->borrowed_bytes += now - (before > max ? before : max);
+    }
+}
+
+void memory_applied(struct replica *r, uint64_t term, const struct proposal *p)
+{
+    uint64_t *sum = &r->memory.growth, *n = &r->memory.n_copies;
+
+    count_borrowed(r, p);
+    if (*sum + *n > 0 && term == replica_term(r)) {
+        struct command_growth growth = proposal_growth(p);
+        *sum -= growth_bytes(&growth) < *sum ? growth_bytes(&growth) : *sum;
+        *n -= growth.n_copies < *n ? growth.n_copies : *n;
+    }
+}
+
+void memory_store_replaced(struct replica *r)
+{
+    r->memory.data_bytes = 0;
+}
+
+void memory_reset(struct replica *r)
+{
+    r->memory.growth = 0;
+    r->memory.n_copies = 0;
+}

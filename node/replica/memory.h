@@ -1,0 +1,39 @@
+/* Counts the memory of the data for node/machine/oom.h: the limit that all
+ * voters can hold, and what proposals will add before they are applied.
+ *
+ * Thread: the loop. */
+#ifndef NODE_REPLICA_MEMORY_H
+#define NODE_REPLICA_MEMORY_H
+
+#include <stdint.h>
+
+#include "node/command/proposal.h"
+
+struct replica;
+
+struct memory {
+    /* proposal_growth of the proposals that are not applied. */
+    uint64_t growth, n_copies;
+    uint64_t voters_max;     /* the lowest limit of the others; 0: none */
+    uint64_t fitting_bytes;  /* see replica_set_free_memory; 0: unknown */
+    uint64_t data_bytes;     /* after the last entry; 0: unknown */
+    uint64_t borrowed_bytes; /* see struct oom_memory */
+    uint64_t report_ms;      /* earliest time of the next memory_full */
+    uint64_t shared_ms;      /* when this node sent its own limit */
+};
+
+/* The limit that applies; 0: none. */
+uint64_t memory_shared_max(const struct replica *r);
+/* A peer has sent its limit. */
+void memory_peer_limit(struct replica *r, uint64_t id, uint64_t memory_max);
+/* As leader: count a proposal that enters the queue. Errors: ERR_MEMORY;
+ * ERR_BUSY it must wait until earlier ones are applied. */
+int memory_admit(struct replica *r, const struct proposal *p);
+/* A command of this term is applied. */
+void memory_applied(struct replica *r, uint64_t term, const struct proposal *p);
+/* A snapshot has replaced the store. */
+void memory_store_replaced(struct replica *r);
+/* Role or term has changed, so the proposals are dropped. */
+void memory_reset(struct replica *r);
+
+#endif

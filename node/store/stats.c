@@ -1,0 +1,48 @@
+/* Numbers about a store that stay valid while it changes. */
+#include "node/store/internal.h"
+
+void store_get_size(const struct store *s, struct store_size *out)
+{
+    store_get_counts(s, &out->counts);
+    out->memory = store_memory(s);
+    out->has_old_values = store_has_old_values(s);
+}
+
+static struct store_map_stats map_stats(const struct store *s, unsigned map)
+{
+    const struct store_db *db = &s->dbs[map];
+
+    return (struct store_map_stats){db->tree.n_items, db->expiry.n_items,
+                                    db->expiry_sum, store_map_memory(s, map)};
+}
+
+void store_get_stats(const struct store *s, struct store_stats *out)
+{
+    store_get_size(s, &out->size);
+    out->hash = store_hash(s);
+    out->n_keys = store_count(s);
+    out->next_expiry_ms = store_next_expiry(s);
+    out->knows_changes = store_knows_changes(s);
+    out->has_many_deleted = store_has_many_deleted(s);
+    for (unsigned i = 0; i < STORE_ELEMENTS; i++) {
+        out->maps[i] = map_stats(s, i);
+    }
+}
+
+struct store_keyspace store_map_keyspace(const struct store_map_stats *map,
+                                         uint64_t now_ms)
+{
+    uint64_t n = map->n_expires;
+    uint64_t sum = map->expiry_sum - n * now_ms;
+
+    return (struct store_keyspace){map->n_keys, n,
+                                   n == 0 || sum > INT64_MAX ? 0 : sum / n};
+}
+
+void store_get_keyspace(const struct store *s, unsigned db, uint64_t now_ms,
+                        struct store_keyspace *out)
+{
+    struct store_map_stats map = map_stats(s, db);
+
+    *out = store_map_keyspace(&map, now_ms);
+}
