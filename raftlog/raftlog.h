@@ -251,7 +251,8 @@ bool raftlog_has_space(const struct raftlog *log, size_t bytes);
  * reserve. Otherwise UINT64_MAX. */
 uint64_t raftlog_space(const struct raftlog *log);
 /* Create no segment if less than this would remain free on the disk. The owner
- * needs that space for the snapshot that will release segments. */
+ * needs that space for the snapshot that will release segments. While less is
+ * free, released segments are deleted, until 1 + n_prepared files remain. */
 void raftlog_set_reserve(struct raftlog *log, uint64_t bytes);
 
 /* Bytes of entries that fit existing files in addition to those appended, so

@@ -9,7 +9,8 @@
  *           newest segment can have a torn tail.
  *  release  moves the oldest segments to the pool or deletes them, after a
  *           durable frame has named the oldest one that is needed. So recovery
- *           can distinguish released segments from missing ones. */
+ *           can distinguish released segments from missing ones. It deletes
+ *           them while the disk lacks the owner's reserve. */
 #include "raftlog/internal.h"
 
 #include <assert.h>
@@ -353,19 +354,32 @@ struct release_job {
     unsigned n_keep;          /* limit of files to move to the pool */
     uint64_t keep_bytes_min;  /* files of other sizes are deleted */
     uint64_t keep_bytes_max;
+    uint64_t reserve;   /* files are deleted until this is free */
+    unsigned n_surplus; /* limit of files to delete for the reserve */
     struct pool_file *kept;
     unsigned n_kept;
     int status;
     struct err_info info;
 };
 
+/* The log may have taken the reserve while a snapshot was written, or before
+ * the data grew. If it reused those files, no snapshot might ever fit again. */
+static bool owes_space(const struct release_job *r, unsigned n_deleted)
+{
+    uint64_t available;
+    return r->reserve > 0 && n_deleted < r->n_surplus &&
+           file_free_bytes(r->pool_dir, &available) == 0 &&
+           available < r->reserve;
+}
+
 static void release_run(struct job *job)
 {
     struct release_job *r = (struct release_job *)job;
+    unsigned n_deleted = 0;
     for (struct segment *s = r->segments; s != NULL && r->status == 0;
          s = s->next) {
         bool keep = r->n_kept < r->n_keep && s->bytes >= r->keep_bytes_min &&
-                    s->bytes <= r->keep_bytes_max;
+                    s->bytes <= r->keep_bytes_max && !owes_space(r, n_deleted);
         file_close(s->file);
         s->file = NULL;
         r->status = segment_recycle(r->log_dir, r->pool_dir, s->name, s->id,
@@ -374,6 +388,8 @@ static void release_run(struct job *job)
             r->kept[r->n_kept].id = s->id;
             r->kept[r->n_kept].bytes = s->bytes;
             r->n_kept++;
+        } else {
+            n_deleted++;
         }
     }
 }
@@ -445,6 +461,15 @@ static unsigned pool_places(const struct raftlog *log)
     return used >= max ? 0 : (unsigned)(max - used);
 }
 
+/* The files beyond the active segment and the prepared ones. With those, the
+ * log can continue even if the disk never has the reserve. */
+static unsigned surplus_files(const struct raftlog *log)
+{
+    size_t n = log->n_segments + log->n_pool;
+    size_t needed = 1 + (size_t)log->options.n_prepared;
+    return n > needed ? (unsigned)(n - needed) : 0;
+}
+
 void space_release(struct raftlog *log)
 {
     unsigned n = releasable(log);
@@ -466,6 +491,8 @@ void space_release(struct raftlog *log)
     r->n_keep = pool_places(log);
     r->keep_bytes_min = log->options.segment_bytes_min;
     r->keep_bytes_max = log->options.segment_bytes;
+    r->reserve = log->reserve_bytes;
+    r->n_surplus = surplus_files(log);
     if (r->log_dir == NULL || r->pool_dir == NULL || r->kept == NULL) {
         release_destroy(&r->job);
         return;

@@ -423,6 +423,52 @@ static void test_space_reserve_of_owner_remains_free(void **state)
     fixture_append_durable(x, next, 20, 1, 3000);
 }
 
+/* Write about eight segments, and release all but the active one. Returns the
+ * number of files that remain. */
+static uint64_t release_with_reserve(struct log_owner *x, uint64_t reserve)
+{
+    struct raftlog_stats stats;
+    fixture_open(x);
+    fixture_append_each(x, 1, 100, 1, 3000);
+    fixture_settle(x);
+    raftlog_set_reserve(x->log, reserve);
+    raftlog_release(x->log, 100);
+    for (unsigned i = 0; i < 4; i++) {
+        fixture_tick(x);
+    }
+    raftlog_get_stats(x->log, &stats);
+    assert_int_equal(stats.n_segments, 1);
+    return stats.n_segments + stats.n_pooled;
+}
+
+static void test_space_release_above_the_reserve_fills_the_pool(void **state)
+{
+    struct log_owner *x = *state;
+    uint64_t n_files = release_with_reserve(x, 1);
+    assert_true(n_files > 2);
+    assert_int_equal(n_files, 1 + x->log->options.n_pooled_max);
+}
+
+/* Reused files would never return the space that the next snapshot needs. */
+static void test_space_release_below_the_reserve_deletes_files(void **state)
+{
+    assert_int_equal(release_with_reserve(*state, UINT64_C(1) << 60), 2);
+}
+
+/* The owner must be able to log the deletions that reduce its reserve. */
+static void test_space_log_below_the_reserve_reuses_two_files(void **state)
+{
+    struct log_owner *x = *state;
+    (void)release_with_reserve(x, UINT64_C(1) << 60);
+    for (uint64_t i = 101; i <= 200; i++) {
+        assert_true(raftlog_has_space(x->log, 3000));
+        fixture_append_durable(x, i, 1, 1, 3000);
+        raftlog_release(x->log, i);
+        fixture_tick(x);
+        fixture_tick(x);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -430,6 +476,9 @@ int main(void)
         fixture_test(test_space_close_writes_entries_that_need_a_segment),
         fixture_test(test_space_segments_grow_with_the_log),
         fixture_test(test_space_reserve_of_owner_remains_free),
+        fixture_test(test_space_release_above_the_reserve_fills_the_pool),
+        fixture_test(test_space_release_below_the_reserve_deletes_files),
+        fixture_test(test_space_log_below_the_reserve_reuses_two_files),
         fixture_test(test_space_on_full_disk_recovers_automatically),
         fixture_test(test_space_pending_entries_are_written_when_free),
         fixture_test(test_space_release_on_full_disk_frees_segments),
