@@ -26,11 +26,14 @@
 enum {
     RECORD_OVERHEAD = 64, /* in a snapshot file, with its share of index */
     FILE_OVERHEAD = 256 * 1024,
+    RESERVE_STEP_BYTES = 256 * 1024,
     RETRY_MS = 5000,
     TICK_MS = 100,
     /* Smaller files do not show how well the data compresses. */
     RATIO_BYTES_MIN = 64 * 1024
 };
+
+static void update_reserve(struct snapshots *s);
 
 /* ---- superseded bytes ---- */
 
@@ -49,6 +52,10 @@ void snapshots_applied(struct snapshots *s, uint32_t size,
     }
     if (after->n_cleared != before->n_cleared) {
         c->superseded_bytes = c->pending_bytes;
+    }
+    /* By the next tick, the log could have taken the space for these data. */
+    if (after->data_bytes > c->reserved_data_bytes + RESERVE_STEP_BYTES) {
+        update_reserve(s);
     }
 }
 
@@ -138,6 +145,13 @@ static uint64_t next_base_bytes(const struct snapshots *s)
 static uint64_t reserve_bytes(const struct snapshots *s)
 {
     return next_base_bytes(s) / 4 * 5;
+}
+
+static void update_reserve(struct snapshots *s)
+{
+    s->compaction.reserved_data_bytes =
+        snapshots_stats(s).size.counts.data_bytes;
+    raftlog_set_reserve(s->log, reserve_bytes(s));
 }
 
 bool compaction_needs_base(const struct snapshots *s)
@@ -246,7 +260,7 @@ void compaction_tick(struct snapshots *s)
     struct raftlog_stats log;
     const char *reason;
 
-    raftlog_set_reserve(s->log, reserve_bytes(s));
+    update_reserve(s);
     if (s->snapshotter != NULL || snapshots_is_receiving(s) ||
         snapshots_now_ms(s) < s->compaction.retry_ms ||
         (v.applied_index <= s->index && !s->damaged)) {

@@ -19,6 +19,7 @@ struct compaction {
     uint64_t pending_bytes, superseded_bytes;
     uint64_t pending_at_start, superseded_at_start;
     uint64_t file_bytes, file_raw_bytes; /* of the last one that is not small */
+    uint64_t reserved_data_bytes;        /* when the log's reserve was set */
     uint64_t retry_ms;                   /* none before */
     bool requested;
     bool has_failed; /* the last one */

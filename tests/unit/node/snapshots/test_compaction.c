@@ -56,6 +56,17 @@ static void test_compaction_follows_a_log_as_large_as_the_data(void **state)
     fake_close(&n);
 }
 
+/* A fast writer could otherwise fill the disk between two ticks. */
+static void test_compaction_reserve_grows_with_the_data_at_once(void **state)
+{
+    (void)state;
+    open_node();
+    fake_advance(&n, FAKE_TICK_MS);
+    write_keys(300, 300);
+    assert_true(n.log->reserve_bytes >= fake_stats(&n).reserve_bytes);
+    fake_close(&n);
+}
+
 static void test_compaction_requested_twice_is_done_once(void **state)
 {
     (void)state;
@@ -197,6 +208,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_compaction_counts_superseded_bytes),
         cmocka_unit_test(test_compaction_follows_a_log_as_large_as_the_data),
+        cmocka_unit_test(test_compaction_reserve_grows_with_the_data_at_once),
         cmocka_unit_test(test_compaction_requested_twice_is_done_once),
         cmocka_unit_test(test_compaction_is_recorded_in_histograms),
         cmocka_unit_test(test_compaction_is_limited_to_its_rate),
