@@ -54,7 +54,7 @@ def plan(c, rng, programs, only):
         if has_second:
             yield 'replace_by_old', steps.replace_second
         yield 'back_up', steps.back_up
-        upgrade = rng.choice(steps.UPGRADES)
+        upgrade = rng.choice(steps.upgrades_from(c.programs))
         yield upgrade.__name__, functools.partial(upgrade, programs=programs)
         if has_second and len(c.members) >= 3 and rng.random() < 0.5:
             yield 'replace', steps.replace_second
@@ -120,7 +120,8 @@ class Run:
         """Return what the run lacks to count as a test, or None."""
         n = self.counts.total()
         kinds = set(self.options.only or steps.STEPS)
-        kinds |= {'upgrade_rolling', 'replace_by_old'} if self.old else set()
+        if self.old:
+            kinds |= {steps.upgrades_from(self.old)[0].__name__, 'replace_by_old'}
         if n < (self.options.steps or self.options.seconds / STEP_S_MAX):
             return f'only {n} steps'
         if self.n_writes < n * WRITES_PER_STEP_MIN:
@@ -152,7 +153,7 @@ def main(arguments):
     length.add_argument('--steps', type=positive, help='stop after this number of steps')
     length.add_argument('--seconds', type=positive, help='begin no step after this time')
     parser.add_argument('--old-bin', metavar='DIR',
-                        help='begin some lives with the programs of release 0.2 in DIR')
+                        help='begin some lives with the programs of release 0.3 or 0.2 in DIR')
     parser.add_argument('--only', type=kinds, default=[], metavar='KIND,...',
                         help='take only these steps')
     parser.add_argument('--keep-going', action='store_true', help='continue after a failed life')

@@ -561,7 +561,11 @@ def upgrade_by_restore(c, rng, programs):
     rebuild(c, rng, machines[:2])
 
 
-UPGRADES = [upgrade_rolling] * 3 + [upgrade_at_once, upgrade_with_a_loss, upgrade_by_restore]
+def upgrades_from(programs):
+    """Return the ways to upgrade, the usual one first. Release 0.2 cannot run alongside this."""
+    if programs.is_old:
+        return [upgrade_at_once] * 3 + [upgrade_by_restore]
+    return [upgrade_rolling] * 3 + [upgrade_at_once, upgrade_with_a_loss, upgrade_by_restore]
 
 
 def replace_second(c, rng):
