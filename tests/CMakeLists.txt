@@ -174,6 +174,7 @@ endforeach()
 set_tests_properties(cluster/recovery cluster/test_command_cost
                      cluster/test_members cluster/ctl PROPERTIES COST 150)
 target_link_libraries(cluster_test_power PRIVATE power_disk)
+target_link_libraries(cluster_test_later_release PRIVATE node_snapshots node_command)
 
 # concordctl on a pseudo terminal (tests/lib/screen.h).
 add_library(screen STATIC lib/screen.c)
