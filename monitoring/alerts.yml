@@ -77,6 +77,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The data exceed 80% of --memory-max. Delete keys or raise the limit.
+      - alert: ConcordKVRequestsRefused
+        expr: increase(concordkv_limit_refusals_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Requests have reached a limit. Read request_refused in the server log.
       - alert: ConcordKVClientsNearLimit
         expr: concordkv_clients > 0.8 * concordkv_clients_max
         for: 5m

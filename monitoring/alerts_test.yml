@@ -97,6 +97,14 @@ tests:
         exp_samples: [{labels: '{job="concordkv-bad"}', value: 1}]
   - interval: 15s
     input_series:
+      - {series: 'concordkv_limit_refusals_total{job="concordkv-bad"}', values: 0+0x60 1+0x20}
+      - {series: 'concordkv_limit_refusals_total{job="concordkv-good"}', values: 1+0x80}
+    promql_expr_test:
+      - expr: sum by (job) (ALERTS{alertname="ConcordKVRequestsRefused",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="concordkv-bad"}', value: 1}]
+  - interval: 15s
+    input_series:
       - {series: 'concordkv_clients{job="concordkv-bad"}', values: 81+0x80}
       - {series: 'concordkv_clients{job="concordkv-good"}', values: 79+0x80}
       - {series: 'concordkv_clients_max{job="concordkv-bad"}', values: 100+0x80}

@@ -74,7 +74,7 @@ static bool parse_offset(struct bytes text, struct operation *op,
         text.size--;
     }
     if (!number_parse(text, &n) || __builtin_mul_overflow(n, unit, &n) ||
-        n < 0 || n / 8 >= STORE_VALUE_MAX) {
+        n < 0 || n / 8 >= COMMAND_REDIS_VALUE_MAX) {
         resp_error(reply, "ERR bit offset is not an integer or out of range");
         return false;
     }
@@ -141,7 +141,8 @@ static uint64_t bytes_before(struct bytes offset)
 {
     int64_t n;
 
-    return number_parse(offset, &n) && n >= 0 && n / 8 <= STORE_VALUE_MAX
+    return number_parse(offset, &n) && n >= 0 &&
+                   n / 8 <= COMMAND_REDIS_VALUE_MAX
                ? (uint64_t)n / 8
                : 0;
 }
@@ -161,7 +162,8 @@ void command_effects_bitfield(uint32_t argc, const struct bytes *argv,
             max = n > max ? n : max;
         }
     }
-    effects->growth.bytes = max < STORE_VALUE_MAX ? max : STORE_VALUE_MAX;
+    effects->growth.bytes =
+        max < COMMAND_REDIS_VALUE_MAX ? max : COMMAND_REDIS_VALUE_MAX;
 }
 
 /* ---- fields ---- */
@@ -326,6 +328,21 @@ static bool open_window(struct command_env *env, struct window *w,
     return true;
 }
 
+/* Any offset can be read, except in an old entry. */
+static bool offsets_fit(const struct command_env *env, uint32_t argc,
+                        const struct bytes *argv, struct buffer *reply)
+{
+    struct operation op = {.overflow = OVERFLOW_WRAP};
+
+    for (uint32_t i = 2; next_operation(argc, argv, &i, &op, reply) > 0;) {
+        if ((op.kind != OPERATION_GET || env->limits == NULL) &&
+            !command_bit_fits(env, op.offset, reply)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 void command_bitfield(struct command_env *env, uint32_t argc,
                       const struct bytes *argv, struct buffer *reply)
 {
@@ -336,7 +353,8 @@ void command_bitfield(struct command_env *env, uint32_t argc,
     bool changes = false;
     int64_t size;
 
-    if (!command_lookup_string(env, argv[1], &item, reply)) {
+    if (!offsets_fit(env, argc, argv, reply) ||
+        !command_lookup_string(env, argv[1], &item, reply)) {
         return;
     }
     if (item != NULL) {

@@ -13,7 +13,18 @@
 static bool is_offset(struct bytes text, int64_t *offset)
 {
     return number_parse(text, offset) && *offset >= 0 &&
-           *offset / 8 < STORE_VALUE_MAX;
+           *offset / 8 < COMMAND_REDIS_VALUE_MAX;
+}
+
+bool command_bit_fits(const struct command_env *env, uint64_t offset,
+                      struct buffer *reply)
+{
+    if (offset / 8 >= command_limits(env)->value_max) {
+        resp_error(reply, "ERR bit offset is not an integer or out of "
+                          "range" LIMIT_MARK_VALUE);
+        return false;
+    }
+    return true;
 }
 
 /* False after writing an error reply. */
@@ -81,8 +92,10 @@ void command_getbit(struct command_env *env, uint32_t argc,
     int64_t offset = 0;
 
     (void)argc;
-    if (command_lookup_string(env, argv[1], &item, reply)) {
-        (void)parse_offset(argv[2], &offset, reply);
+    (void)parse_offset(argv[2], &offset, reply);
+    if ((env->limits != NULL ||
+         command_bit_fits(env, (uint64_t)offset, reply)) &&
+        command_lookup_string(env, argv[1], &item, reply)) {
         resp_integer(reply, byte_at(item, offset) >> (7 - offset % 8) & 1);
     }
 }
@@ -98,10 +111,11 @@ void command_setbit(struct command_env *env, uint32_t argc,
     bool changes;
 
     (void)argc;
-    if (!command_lookup_string(env, argv[1], &item, reply)) {
+    (void)parse_offset(argv[2], &offset, reply);
+    if (!command_bit_fits(env, (uint64_t)offset, reply) ||
+        !command_lookup_string(env, argv[1], &item, reply)) {
         return;
     }
-    (void)parse_offset(argv[2], &offset, reply);
     before = byte_at(item, offset);
     mask = (uint8_t)(0x80 >> offset % 8);
     after = (uint8_t)(argv[3].data[0] == '1' ? before | mask : before & ~mask);
@@ -380,11 +394,11 @@ static bool find_sources(struct command_env *env, uint32_t n,
         }
     }
     n_bytes += *size;
-    if (n_bytes > COMMAND_PROCESSED_MAX) {
+    if (n_bytes > command_limits(env)->processed_max) {
         resp_errorf(reply,
-                    "ERR values of BITOP have more than %d bytes together; "
-                    "combine fewer keys at a time",
-                    COMMAND_PROCESSED_MAX);
+                    "ERR values of BITOP have more than %llu bytes together; "
+                    "combine fewer keys at a time" LIMIT_MARK_MEMORY,
+                    (unsigned long long)command_limits(env)->processed_max);
         return false;
     }
     return command_may_process(env, n_bytes, reply);

@@ -76,9 +76,10 @@ const char command_error_integer[] =
 const char command_error_float[] = "ERR value is not a valid float";
 const char command_error_type[] =
     "WRONGTYPE Operation against a key holding the wrong kind of value";
-const char command_error_pattern[] = "ERR pattern is too long";
+const char command_error_pattern[] =
+    "ERR pattern is too long" LIMIT_MARK_PATTERN;
 const char command_error_slow[] =
-    "ERR pattern takes too long to match a key; simplify it";
+    "ERR pattern takes too long to match a key; simplify it" LIMIT_MARK_PATTERN;
 
 /* ---- the table ---- */
 
@@ -229,13 +230,15 @@ static bool keys_fit(const struct command *c, uint32_t argc,
     struct command_keys keys = command_effects(c, argc, argv).keys;
 
     if (keys.n > COMMAND_KEYS_MAX) {
-        resp_errorf(reply, "ERR command has more than %d keys; split it",
-                    COMMAND_KEYS_MAX);
+        resp_errorf(
+            reply,
+            "ERR command has more than %d keys; split it" LIMIT_MARK_COUNT,
+            COMMAND_KEYS_MAX);
         return false;
     }
     for (uint32_t i = 0; i < keys.n; i++) {
         if (argv[command_key_at(&keys, i)].size > STORE_KEY_MAX) {
-            resp_errorf(reply, "ERR key is larger than %d bytes",
+            resp_errorf(reply, "ERR key is larger than %d bytes" LIMIT_MARK_KEY,
                         STORE_KEY_MAX);
             return false;
         }
@@ -255,14 +258,16 @@ static bool sizes_fit(const struct command *c, uint32_t argc,
     }
     for (uint32_t i = 1; i < argc; i++) {
         if (argv[i].size > size_max) {
-            resp_errorf(reply, "ERR value is larger than %d bytes",
+            resp_errorf(reply,
+                        "ERR value is larger than %d bytes" LIMIT_MARK_VALUE,
                         STORE_VALUE_MAX);
             return false;
         }
         n_bytes += argv[i].size;
     }
     if (argc > COMMAND_ARGS_MAX || n_bytes > COMMAND_BYTES_MAX) {
-        resp_error(reply, "ERR command is larger than the limit; split it");
+        resp_error(reply, "ERR command is larger than the limit; split "
+                          "it" LIMIT_MARK_REQUEST);
         return false;
     }
     return (n_bytes <= STORE_KEY_MAX && argc <= COMMAND_KEYS_MAX) ||
@@ -348,11 +353,14 @@ void command_run(const struct command *c, struct command_env *env,
     size_t start = buffer_size(reply);
 
     /* An earlier command of the transaction may have exceeded the limit. */
-    if ((c->check != NULL && !c->check(argc, argv, reply)) ||
-        ((c->flags & COMMAND_NEW) != 0 && !command_may_work(env, 0, reply))) {
-        return;
+    if ((c->check == NULL || c->check(argc, argv, reply)) &&
+        ((c->flags & COMMAND_NEW) == 0 || command_may_work(env, 0, reply))) {
+        c->run(env, argc, argv, reply);
     }
-    c->run(env, argc, argv, reply);
+    /* In an old entry, the size of an error counts for later commands. */
+    if (env->limits == NULL && env->runner == NULL) {
+        command_unmark(reply, start);
+    }
     if (env->store != NULL && store_take_failure(env->store)) {
         buffer_truncate(reply, start);
         command_out_of_memory(env, reply);
@@ -363,8 +371,11 @@ void command_run(const struct command *c, struct command_env *env,
 
 void command_reply_too_long(const struct command_env *env, struct buffer *reply)
 {
-    resp_errorf(reply, "ERR reply is longer than the limit of %llu bytes",
-                (unsigned long long)env->reply_max);
+    resp_errorf(
+        reply,
+        "ERR reply is longer than the limit of %llu bytes" LIMIT_MARK_REPLY,
+        (unsigned long long)(env->limits != NULL ? env->limits->reply_max
+                                                 : env->reply_max));
 }
 
 void command_reply_value(const struct command_env *env, struct bytes value,
@@ -435,7 +446,9 @@ void command_out_of_memory(struct command_env *env, struct buffer *reply)
 bool command_stored(struct command_env *env, int rc, struct buffer *reply)
 {
     if (rc == ERR_TOOBIG) {
-        resp_error(reply, "ERR key or value is larger than the limit");
+        resp_error(
+            reply,
+            "ERR key or value is larger than the limit" LIMIT_MARK_VALUE);
     } else if (rc != 0) {
         command_out_of_memory(env, reply);
     }
@@ -470,12 +483,16 @@ bool command_write_part(struct command_env *env, struct bytes key,
 bool command_may_process(struct command_env *env, uint64_t n_bytes,
                          struct buffer *reply)
 {
-    if (n_bytes > COMMAND_PROCESSED_MAX - env->n_processed) {
+    if (n_bytes > command_limits(env)->processed_max - env->n_processed) {
         env->hit_new_limit = true;
-        resp_error(reply, "ERR transaction processes too many bytes; split it");
+        resp_error(reply, "ERR transaction processes too many bytes; split "
+                          "it" LIMIT_MARK_MEMORY);
         return false;
     }
     env->n_processed += n_bytes;
+    env->n_work += env->limits != NULL && !env->is_unlogged
+                       ? n_bytes / COMMAND_WORK_BYTES
+                       : 0;
     env->n_steps += n_bytes / COMMAND_STEP_BYTES;
     return true;
 }

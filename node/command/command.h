@@ -10,6 +10,7 @@
 #include <stdint.h>
 
 #include "node/resp/buffer.h"
+#include "node/resp/limit.h"
 #include "node/store/store.h"
 #include "util/byte.h"
 
@@ -92,14 +93,13 @@ enum {
     COMMAND_KEYS_MAX = 1 << 14,
     /* Of the arguments of a command or transaction. */
     COMMAND_BYTES_MAX = 16 * 1024 * 1024,
-    /* The bytes that the commands of a transaction may process in addition to
-     * their arguments and replies: BITCOUNT, BITOP and BITPOS read them; COPY,
-     * RESTORE, and SETRANGE after the end of a value, create them; LCS needs
-     * them for its table. Part of the replicated behavior. */
+    /* struct command_limits for entries of version 1 and 2. Never change them.
+     */
     COMMAND_PROCESSED_MAX = 64 * 1024 * 1024,
-    /* Units of work on elements (elements.h) of an entry, about 2 s. Part of
-     * the replicated behavior. A read that does not pause has less. */
-    COMMAND_WORK_MAX = 1 << 25,
+    COMMAND_WORK_MAX = 1 << 25, /* about 2 s */
+    COMMAND_OLD_VALUE_MAX = 8 * 1024 * 1024,
+    COMMAND_OLD_REPLY_MAX = 32 * 1024 * 1024,
+    /* The work of a read that does not pause. */
     COMMAND_READ_WORK_MAX = 1 << 18,
     COMMAND_NAME_MAX = 32,          /* with NUL */
     COMMAND_FULL_NAME_MAX = 64,     /* "config|get", with NUL */
@@ -121,6 +121,27 @@ struct command;
 struct command_env;
 struct command_events;
 
+/* What one request may use. */
+struct command_limits {
+    uint64_t work_max; /* units of work on elements (elements.h) */
+    /* Bytes in addition to arguments and replies: BITCOUNT, BITOP and BITPOS
+     * read them; COPY, RESTORE, SETRANGE and new elements create them; LCS
+     * needs them for its table. */
+    uint64_t processed_max;
+    uint64_t value_max; /* bytes of a string or element */
+    uint64_t reply_max; /* bytes; 0: no limit */
+};
+
+/* Of entries of version 1 and 2; of later ones, which the leader has checked
+ * (bound.h). Both are part of the replicated behavior. */
+extern const struct command_limits command_limits_old, command_limits_none;
+
+/* The limits for the options --request-bytes-max and --script-timeout-ms, where
+ * a command may take free_bytes. None is below command_limits_old. */
+struct command_limits command_limits_for(uint64_t request_bytes,
+                                         uint64_t timeout_ms,
+                                         uint64_t free_bytes);
+
 /* As command_run. */
 typedef void command_runner_cb(const struct command *c, struct command_env *env,
                                uint32_t argc, const struct bytes *argv,
@@ -128,6 +149,8 @@ typedef void command_runner_cb(const struct command *c, struct command_env *env,
 
 struct command_env {
     struct store *store;
+    /* NULL: command_limits_old, and all else as in release 0.3. */
+    const struct command_limits *limits;
     const struct command_events *events; /* notify.h; NULL: nobody listens */
     /* In a trial, this runs the commands of a request. NULL: command_run. */
     command_runner_cb *runner;
@@ -143,12 +166,12 @@ struct command_env {
     bool is_unlogged;  /* a read outside the log */
     bool may_pause;    /* such a read has the limits of an entry */
     bool is_old_entry; /* in an entry of version 1, whose meaning must stay */
-    uint64_t n_work;   /* see COMMAND_WORK_MAX. Added to. */
+    uint64_t n_work;   /* see work_max. Added to. */
     /* Out: the work done, in steps of matching a byte. Added to. */
     uint64_t n_steps;
     /* Out: bytes of replies that differ between nodes. Added to. */
     uint64_t n_local_bytes;
-    uint64_t n_processed;      /* bytes, see COMMAND_PROCESSED_MAX. Added to. */
+    uint64_t n_processed;      /* see processed_max. Added to. */
     uint64_t n_hits, n_misses; /* out: keys looked up. Added to. */
     /* The reply may contain RESP3 maps, sets and doubles. Null is converted
      * when it is delivered (resp3_convert). Never set in an entry of version 1.
@@ -172,6 +195,12 @@ struct command_env {
      * cleared. */
     bool hit_new_limit;
 };
+
+static inline const struct command_limits *
+command_limits(const struct command_env *env)
+{
+    return env->limits != NULL ? env->limits : &command_limits_old;
+}
 
 /* Validate the arguments. False after writing an error reply. */
 typedef bool command_check_cb(uint32_t argc, const struct bytes *argv,

@@ -9,9 +9,6 @@
 
 enum {
     CHECKSUM_PART = 256 * 1024, /* bytes between two chances to pause */
-    /* Of a string with packed elements, which is decompressed without a pause.
-     * It holds the largest name and value. */
-    PACKED_MAX = 2 * STORE_VALUE_MAX + 64 * 1024,
     DECODED_BYTES_PER_WORK = 32
 };
 
@@ -84,6 +81,7 @@ void command_dump(struct command_env *env, uint32_t argc,
 }
 
 struct restore {
+    uint64_t value_max;
     struct rdb_dump dump;
     int64_t ttl_ms; /* 0: none */
     bool replace, absolute;
@@ -174,9 +172,9 @@ static bool restore_parse(const struct bytes *argv,
                                 "of an unknown type cannot be restored");
         return false;
     }
-    if (r->dump.size > STORE_VALUE_MAX) {
-        resp_errorf(reply, "ERR value is larger than %d bytes",
-                    STORE_VALUE_MAX);
+    if (r->dump.size > r->value_max) {
+        resp_errorf(reply, "ERR value is larger than %d bytes" LIMIT_MARK_VALUE,
+                    (int)r->value_max);
         return false;
     }
     return true;
@@ -189,8 +187,11 @@ bool command_check_restore(uint32_t argc, const struct bytes *argv,
 {
     struct restore r;
 
-    return restore_options(argc, argv, &r, reply) &&
-           (!r.replace || restore_parse(argv, rdb_read_dump, &r, reply));
+    if (!restore_options(argc, argv, &r, reply)) {
+        return false;
+    }
+    r.value_max = STORE_VALUE_MAX;
+    return !r.replace || restore_parse(argv, rdb_read_dump, &r, reply);
 }
 
 void command_effects_restore(uint32_t argc, const struct bytes *argv,
@@ -226,7 +227,8 @@ static bool may_decode(void *ctx, uint64_t n_bytes)
 
 static void reply_excess(struct buffer *reply, const char *what)
 {
-    resp_errorf(reply, "%s: %s cannot be restored", error_format, what);
+    resp_errorf(reply, "%s: %s cannot be restored" LIMIT_MARK_VALUE,
+                error_format, what);
 }
 
 static bool restore_part(void *ctx, const struct rdb_part *part)
@@ -252,7 +254,11 @@ static bool restore_part(void *ctx, const struct rdb_part *part)
               : command_may_add(r->env, 1, size, r->reply))) {
         return false;
     }
-    rv = dumped_add(&r->dumped, part);
+    rv = part->kind == RDB_PART_ENTRY &&
+                 stream_entry_size(part->n_pairs, part->pairs) >
+                     command_limits(r->env)->value_max
+             ? ERR_TOOBIG
+             : dumped_add(&r->dumped, part);
     if (rv == ERR_TOOBIG) {
         reply_excess(r->reply, "elements above the size limit");
     } else if (rv != 0) {
@@ -264,12 +270,16 @@ static bool restore_part(void *ctx, const struct rdb_part *part)
 /* Build the collection of a payload. False after writing an error reply. */
 static bool decode_collection(struct restoring *r)
 {
+    uint64_t value_max = command_limits(r->env)->value_max;
     struct rdb_reader reader = rdb_reader_of(&r->payload);
-    struct rdb_value value = {.reader = &reader,
-                              .element_bytes_max = STORE_VALUE_MAX,
-                              .packed_bytes_max = PACKED_MAX,
-                              .on_part = restore_part,
-                              .ctx = r};
+    struct rdb_value value = {
+        .reader = &reader,
+        .element_bytes_max = value_max,
+        /* A string with packed elements is decompressed without a pause. It
+           holds the largest name and value. */
+        .packed_bytes_max = 2 * value_max + (uint64_t)64 * 1024,
+        .on_part = restore_part,
+        .ctx = r};
     const struct collection *c = &r->dumped.stream.c;
     int rv;
 
@@ -368,6 +378,7 @@ void command_restore(struct command_env *env, uint32_t argc,
     uint64_t at_ms;
 
     (void)restore_options(argc, argv, &r, reply);
+    r.value_max = command_limits(env)->value_max;
     if (!r.replace && command_lookup(env, argv[1]) != NULL) {
         resp_error(reply, "BUSYKEY Target key name already exists.");
         return;

@@ -98,7 +98,9 @@ void command_remove_names(struct command_env *env, uint8_t type, uint32_t argc,
 
 void command_did_work(struct command_env *env, uint64_t work)
 {
-    work = work <= COMMAND_WORK_MAX ? work : COMMAND_WORK_MAX + 1;
+    uint64_t max = command_limits(env)->work_max;
+
+    work = work <= max ? work : max + 1;
     env->n_work += work;
     env->n_steps += work * COMMAND_VISIT_STEPS;
 }
@@ -106,7 +108,7 @@ void command_did_work(struct command_env *env, uint64_t work)
 static uint64_t work_max(const struct command_env *env)
 {
     return env->is_unlogged && !env->may_pause ? COMMAND_READ_WORK_MAX
-                                               : COMMAND_WORK_MAX;
+                                               : command_limits(env)->work_max;
 }
 
 /* Work that is refused is not done, so it does not count. */
@@ -123,7 +125,7 @@ static bool take_work(struct command_env *env, uint64_t work)
 static void reply_too_much_work(struct buffer *reply)
 {
     resp_error(reply, "ERR command or transaction visits too many elements; "
-                      "use smaller ranges or a cursor");
+                      "use smaller ranges or a cursor" LIMIT_MARK_TIME);
 }
 
 bool command_may_work(struct command_env *env, uint64_t work,
@@ -139,14 +141,28 @@ bool command_may_work(struct command_env *env, uint64_t work,
 bool command_may_add(struct command_env *env, uint64_t n_elements,
                      uint64_t n_bytes, struct buffer *reply)
 {
-    uint64_t left = COMMAND_PROCESSED_MAX - env->n_processed;
+    uint64_t left = command_limits(env)->processed_max - env->n_processed;
 
     if (n_bytes > left || n_elements > (left - n_bytes) / ELEMENT_OVERHEAD) {
         resp_error(reply, "ERR command or transaction creates too many "
-                          "elements; add them in parts");
+                          "elements; add them in parts" LIMIT_MARK_MEMORY);
         return false;
     }
     env->n_processed += n_bytes + n_elements * ELEMENT_OVERHEAD;
+    return true;
+}
+
+bool command_may_allocate(const struct command_env *env, uint64_t n_bytes,
+                          struct buffer *reply)
+{
+    if (env->limits != NULL && n_bytes > env->limits->processed_max) {
+        resp_errorf(
+            reply,
+            "ERR command needs more than %llu bytes to combine its keys%s",
+            (unsigned long long)env->limits->processed_max,
+            env->is_unlogged ? LIMIT_MARK_REQUEST : LIMIT_MARK_MEMORY);
+        return false;
+    }
     return true;
 }
 

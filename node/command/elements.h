@@ -31,9 +31,9 @@ void command_remove_range(struct command_env *env, struct collection *c,
 void command_remove_names(struct command_env *env, uint8_t type, uint32_t argc,
                           const struct bytes *argv, struct buffer *reply);
 
-/* ---- limits: part of the replicated behavior ---- */
+/* ---- limits: see struct command_limits ---- */
 
-enum {                           /* units of work, see COMMAND_WORK_MAX */
+enum {                           /* units of work */
        COMMAND_WORK_VISIT = 1,   /* of the next element */
        COMMAND_WORK_SEARCH = 16, /* for an element, with its change */
        COMMAND_WORK_BYTES = 256  /* are one unit */
@@ -58,10 +58,13 @@ bool command_may_work(struct command_env *env, uint64_t work,
 /* Count the work of removing elements, which is never refused. */
 void command_did_work(struct command_env *env, uint64_t work);
 /* Count elements that may be new, with the bytes of their names and values,
- * against COMMAND_PROCESSED_MAX. Call it before any change of a key. */
+ * against processed_max. Call it before any change of a key. */
 bool command_may_add(struct command_env *env, uint64_t n_elements,
                      uint64_t n_bytes, struct buffer *reply);
-/* The same for n_elements that are the arguments from argv[first] on. */
+/* Whether a command may take this memory while it runs. Old entries may. */
+bool command_may_allocate(const struct command_env *env, uint64_t n_bytes,
+                          struct buffer *reply);
+/* command_may_add for n_elements that are the arguments from argv[first] on. */
 bool command_may_add_arguments(struct command_env *env, uint64_t n_elements,
                                uint32_t first, uint32_t argc,
                                const struct bytes *argv, struct buffer *reply);

@@ -157,10 +157,17 @@ extern const char command_error_type[];
 extern const char command_error_pattern[];
 extern const char command_error_slow[]; /* glob_match gave up */
 enum { COMMAND_PATTERN_MAX = 4096 };
+/* Beyond this size of a string, Redis gives the error too. */
+enum { COMMAND_REDIS_VALUE_MAX = 512 * 1024 * 1024 };
+/* Whether a string may have this bit. False after writing an error reply. */
+bool command_bit_fits(const struct command_env *env, uint64_t offset,
+                      struct buffer *reply);
 
 /* The value of an item, null for NULL. */
 void command_reply_item(const struct command_env *env,
                         const struct store_item *item, struct buffer *reply);
+/* Remove the mark of a limit from the reply at this offset. */
+void command_unmark(struct buffer *reply, size_t start);
 /* A bulk string, or an error if it is longer than env->reply_max. */
 void command_reply_value(const struct command_env *env, struct bytes value,
                          struct buffer *reply);

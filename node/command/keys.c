@@ -69,7 +69,7 @@ void command_keys(struct command_env *env, uint32_t argc,
     } else if (env->n_steps >= GLOB_GAVE_UP) {
         resp_error(reply, command_error_slow);
     } else if (env->n_steps > KEYS_STEPS_MAX) {
-        resp_error(reply, "ERR too many keys; use SCAN");
+        resp_error(reply, "ERR too many keys; use SCAN" LIMIT_MARK_COUNT);
     } else {
         resp_array(reply, k.n_keys);
         if (buffer_size(&k.keys) > 0) {

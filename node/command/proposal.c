@@ -18,6 +18,9 @@ enum {
     FLAG_RESP3 = 1,
     FLAG_TRIAL = 2,
     FLAG_RESTORES = 4,
+    /* What release 0.3 accepted from a peer, and around the value of DUMP. */
+    OLD_BODY_MAX = 30 * 1024 * 1024,
+    OLD_DUMP_FRAME_BYTES = 64,
     SHORT_EFFECTS_MAX = 16,
     /* Elements and bytes that take about a millisecond. */
     SHORT_ARGS_MAX = 256,
@@ -286,10 +289,7 @@ void proposal_clear(struct proposal *p)
     p->argc = 0;
 }
 
-typedef void visit_cb(void *ctx, const struct command *c, uint32_t argc,
-                      const struct bytes *argv);
-
-static void visit_commands(const struct proposal *p, visit_cb *cb, void *ctx)
+void proposal_visit(const struct proposal *p, proposal_visit_cb *cb, void *ctx)
 {
     const struct transaction *t = &p->transaction;
     struct byte_reader r;
@@ -314,6 +314,49 @@ static void visit_commands(const struct proposal *p, visit_cb *cb, void *ctx)
     }
 }
 
+static bool is_large_value(const struct command *c, struct bytes arg)
+{
+    size_t frame = (c->flags & COMMAND_DUMPED) != 0 ? OLD_DUMP_FRAME_BYTES : 0;
+
+    return arg.size > COMMAND_OLD_VALUE_MAX + frame;
+}
+
+static bool has_large_value(struct byte_reader commands)
+{
+    const struct command *c;
+    struct bytes arg;
+    uint32_t argc;
+
+    while (byte_left(&commands) > 0 &&
+           command_decode(&commands, &c, &argc) == 0) {
+        for (uint32_t i = 1; i < argc && encoding_get_bytes(&commands, &arg);
+             i++) {
+            if (is_large_value(c, arg)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+uint8_t proposal_needs_level(const struct proposal *p)
+{
+    struct bytes commands = p->transaction.commands;
+    uint64_t size = body_size(p);
+    bool is_large = size > OLD_BODY_MAX;
+
+    if (size <= COMMAND_OLD_VALUE_MAX) {
+        return LEVEL_MIN;
+    }
+    for (uint32_t i = 1; i < p->argc; i++) {
+        is_large |= is_large_value(command_by_code(p->code), p->argv[i]);
+    }
+    return is_large ||
+                   has_large_value(byte_reader(commands.data, commands.size))
+               ? LEVEL_4
+               : LEVEL_MIN;
+}
+
 static void add_flags(void *ctx, const struct command *c, uint32_t argc,
                       const struct bytes *argv)
 {
@@ -324,7 +367,7 @@ bool proposal_calls(const struct proposal *p, uint64_t flag)
 {
     uint64_t flags = 0;
 
-    visit_commands(p, add_flags, &flags);
+    proposal_visit(p, add_flags, &flags);
     flags &= p->restores ? ~COMMAND_DENYOOM : UINT64_MAX;
     return (flags & flag) != 0;
 }
@@ -382,7 +425,7 @@ struct command_growth proposal_growth(const struct proposal *p)
     struct command_growth sum = {0, 0, 0};
 
     if (!p->needs_trial && p->kind != PROPOSAL_EFFECTS) {
-        visit_commands(p, add_growth, &sum);
+        proposal_visit(p, add_growth, &sum);
     }
     return sum;
 }
@@ -416,7 +459,7 @@ bool proposal_is_long(const struct proposal *p)
         return is_long(command_by_code(p->code), p->argc, p->argv);
     }
     if (!any) {
-        visit_commands(p, add_long, &any);
+        proposal_visit(p, add_long, &any);
     }
     return any;
 }
@@ -434,8 +477,11 @@ void proposal_run(const struct proposal *p, struct command_env *env,
     env->is_old_entry = p->version == PROPOSAL_VERSION_OLD;
     env->random = proposal_seed(p);
     store_next_change(env->store);
+    if (p->version == PROPOSAL_VERSION && env->limits == NULL) {
+        env->limits = &command_limits_none;
+    }
     if (p->kind == PROPOSAL_TRANSACTION || !env->is_old_entry) {
-        env->reply_max = TRANSACTION_REPLY_MAX;
+        env->reply_max = command_limits(env)->reply_max;
     }
     if (p->kind == PROPOSAL_TRANSACTION) {
         transaction_run(&p->transaction, env, p->argv, reply);

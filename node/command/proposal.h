@@ -18,6 +18,9 @@
  * logged: the leader replaces it by its effects. Flag 4 marks a write that puts
  * removed elements back, also above the memory limit.
  *
+ * Versions 1 and 2 are applied with command_limits_old, and version 3 with
+ * command_limits_none.
+ *
  * Origin and request id identify the request of a client: the node that
  * received it sends the reply when the entry is applied, whichever node is the
  * leader.
@@ -94,6 +97,14 @@ int proposal_decode(const void *data, size_t size, struct proposal *out);
 /* The same for an entry of the log, which cannot need a trial. */
 int proposal_decode_entry(const void *data, size_t size, struct proposal *out);
 void proposal_clear(struct proposal *p);
+/* Call cb for each command of a decoded proposal. Changes argv unless it is a
+ * command. */
+typedef void proposal_visit_cb(void *ctx, const struct command *c,
+                               uint32_t argc, const struct bytes *argv);
+void proposal_visit(const struct proposal *p, proposal_visit_cb *cb, void *ctx);
+/* The level that a command or transaction needs before it is encoded: LEVEL_4
+ * if it is larger than release 0.3 accepted. */
+uint8_t proposal_needs_level(const struct proposal *p);
 /* Whether an encoded proposal has a command with this flag, or cannot be
  * decoded. */
 bool proposal_has_flag(const void *payload, size_t size, uint64_t flag);

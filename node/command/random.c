@@ -97,7 +97,7 @@ static void reply_counted(struct command_env *env, const struct collection *c,
     if (c->count == 0 || n == 0) {
         resp_array(reply, 0);
     } else if (count < 0) {
-        uint64_t work = n < COMMAND_WORK_MAX ? n : COMMAND_WORK_MAX;
+        uint64_t max = command_limits(env)->work_max, work = n < max ? n : max;
         if (command_may_work(env, work * COMMAND_WORK_SEARCH, reply)) {
             (void)command_reply_ranks(env, c, NULL, n, form, reply);
         }

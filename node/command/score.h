@@ -33,7 +33,7 @@ bool score_parse_bound(struct bytes text, double *out);
  * borrows from `text`. */
 struct bytes score_format(double score, char text[SCORE_TEXT_MAX]);
 
-/* The most time that a conversion takes, in the units of COMMAND_WORK_MAX and
+/* The most time that a conversion takes, in the units of work_max and
  * store_pace. A loop over many scores must count it. */
 uint64_t score_parse_work(struct bytes text);
 uint64_t score_format_work(double score);

@@ -54,7 +54,8 @@ static uint64_t count_members(const struct combination *k, uint32_t first)
     uint64_t n = 0;
 
     /* Sets may be named many times, so the sum is not bounded by memory. */
-    for (uint32_t i = first; i < k->n_sets && n <= COMMAND_WORK_MAX; i++) {
+    for (uint32_t i = first;
+         i < k->n_sets && n <= command_limits(k->env)->work_max; i++) {
         n += k->sets[i].count;
     }
     return n;
@@ -66,6 +67,11 @@ static void seen_init(struct combination *k, uint64_t n_members)
         return;
     }
     k->seen.n_slots = n_members + n_members / 2 + 1;
+    if (!command_may_allocate(k->env, k->seen.n_slots * sizeof *k->seen.slots,
+                              k->reply)) {
+        k->failed = true;
+        return;
+    }
     k->seen.slots = calloc(k->seen.n_slots, sizeof *k->seen.slots);
     if (k->seen.slots == NULL) {
         command_out_of_memory(k->env, k->reply);

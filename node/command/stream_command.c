@@ -168,7 +168,8 @@ bool stream_may_add_name(struct command_env *env, struct bytes name,
 {
     if (name.size > STREAM_NAME_MAX) {
         resp_errorf(reply,
-                    "ERR name of a group or consumer is larger than %d bytes",
+                    "ERR name of a group or consumer is larger than %d "
+                    "bytes" LIMIT_MARK_KEY,
                     STREAM_NAME_MAX);
         return false;
     }

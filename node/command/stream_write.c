@@ -143,6 +143,14 @@ static uint64_t trim(struct command_env *env, struct stream *s,
 
 /* ---- XADD ---- */
 
+static bool entry_fits(uint32_t n_words, const struct bytes *words,
+                       uint64_t max, struct buffer *reply)
+{
+    return stream_entry_size(n_words / 2, words) <= max ||
+           fail(reply,
+                "ERR Elements are too large to be stored" LIMIT_MARK_VALUE);
+}
+
 bool command_check_xadd(uint32_t argc, const struct bytes *argv,
                         struct buffer *reply)
 {
@@ -159,9 +167,8 @@ bool command_check_xadd(uint32_t argc, const struct bytes *argv,
         return fail(reply,
                     "ERR The ID specified in XADD must be greater than 0-0");
     }
-    return stream_entry_size((argc - a.at) / 2, argv + a.at + 1) <=
-               STREAM_ENTRY_MAX ||
-           fail(reply, "ERR Elements are too large to be stored");
+    return entry_fits(argc - a.at - 1, argv + a.at + 1, STREAM_ENTRY_MAX,
+                      reply);
 }
 
 void command_effects_xadd(uint32_t argc, const struct bytes *argv,
@@ -206,6 +213,8 @@ void command_xadd(struct command_env *env, uint32_t argc,
     struct stream s;
 
     if (!parse_add(argc, argv, true, &a, reply) ||
+        !entry_fits(argc - a.at - 1, argv + a.at + 1,
+                    command_limits(env)->value_max, reply) ||
         !command_open_stream(env, argv[1], &s, reply)) {
         return;
     }

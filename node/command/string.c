@@ -299,6 +299,8 @@ void command_getrange(struct command_env *env, uint32_t argc,
     command_reply_value(env, range, reply);
 }
 
+enum { FIRST_VALUE_MAX = 64 * 1024 * 1024 }; /* of release 0.1 */
+
 /* command_put_part, for a part that may end at end_max. */
 static bool put_part_within(struct command_env *env, struct bytes key,
                             const struct store_item *item, uint64_t offset,
@@ -311,9 +313,13 @@ static bool put_part_within(struct command_env *env, struct bytes key,
     uint8_t *joined;
 
     if (offset + part.size > end_max) {
-        env->hit_new_limit |= offset + part.size <= STORE_OLD_VALUE_MAX;
-        resp_error(reply, "ERR string exceeds maximum allowed size "
-                          "(proto-max-bulk-len)");
+        env->hit_new_limit |=
+            env->limits == NULL && offset + part.size <= FIRST_VALUE_MAX;
+        resp_errorf(
+            reply,
+            "ERR string exceeds maximum allowed size (proto-max-bulk-len)%s",
+            offset + part.size > COMMAND_REDIS_VALUE_MAX ? ""
+                                                         : LIMIT_MARK_VALUE);
         return false;
     }
     if (item != NULL) {
@@ -350,23 +356,22 @@ bool command_put_part(struct command_env *env, struct bytes key,
                       const struct store_item *item, uint64_t offset,
                       struct bytes part, int64_t *size, struct buffer *reply)
 {
-    return put_part_within(env, key, item, offset, part, STORE_VALUE_MAX, size,
-                           reply);
+    return put_part_within(env, key, item, offset, part,
+                           command_limits(env)->value_max, size, reply);
 }
 
-/* Write a part, and reply with the new size. A part or a value above the
- * present limit comes from release 0.1, and keeps the limit of that. */
+/* Write a part, and reply with the new size. In an old entry, a part or a value
+ * above the limit comes from release 0.1, and keeps the limit of that. */
 static void put_part(struct command_env *env, struct bytes key,
                      const struct store_item *item, uint64_t offset,
                      struct bytes part, const char *event, struct buffer *reply)
 {
-    bool is_old =
-        part.size > STORE_VALUE_MAX || size_of(item) > STORE_VALUE_MAX;
+    uint64_t max = command_limits(env)->value_max;
+    bool is_old = part.size > max || (uint64_t)size_of(item) > max;
     int64_t size;
 
     if (put_part_within(env, key, item, offset, part,
-                        is_old ? STORE_OLD_VALUE_MAX : STORE_VALUE_MAX, &size,
-                        reply)) {
+                        is_old ? FIRST_VALUE_MAX : max, &size, reply)) {
         command_notify(env, NOTIFY_STRING, event, key);
         resp_integer(reply, size);
     }
@@ -396,7 +401,7 @@ void command_effects_setrange(uint32_t argc, const struct bytes *argv,
 
     (void)argc;
     if (number_parse(argv[2], &offset) && offset >= 0 &&
-        offset <= STORE_VALUE_MAX) {
+        offset <= COMMAND_REDIS_VALUE_MAX) {
         effects->growth.bytes = (uint64_t)offset;
     }
 }

@@ -209,6 +209,19 @@ static bool watches_hold(const struct transaction *t, struct command_env *env)
     return hold;
 }
 
+/* If the reply at `from` reports a limit, it replaces all from `start` on. */
+static bool end_at_limit(struct buffer *reply, size_t start, size_t from)
+{
+    struct bytes error = bytes_after(buffer_bytes(reply), from);
+
+    if (limit_of_reply(error) == LIMIT_NONE) {
+        return false;
+    }
+    memmove(reply->base + reply->start + start, error.data, error.size);
+    buffer_truncate(reply, start + error.size);
+    return true;
+}
+
 void transaction_run(const struct transaction *t, struct command_env *env,
                      struct bytes *argv, struct buffer *reply)
 {
@@ -228,11 +241,15 @@ void transaction_run(const struct transaction *t, struct command_env *env,
     for (uint32_t i = 0; i < t->n_commands && env->error == 0 &&
                          get_command(&commands, &command, &argc, argv) == 0;
          i++) {
-        uint64_t used = buffer_size(reply) - start - env->n_local_bytes;
+        size_t from = buffer_size(reply);
+        uint64_t used = from - start - env->n_local_bytes;
         if (reply_max > 0) {
             env->reply_max = used < reply_max ? reply_max - used : 1;
         }
         run(command, env, argc, argv, reply);
+        if (env->is_unlogged && end_at_limit(reply, start, from)) {
+            break;
+        }
         if (i + 1 < t->n_commands) {
             store_pace(env->store, STORE_WORK_PACE);
         }

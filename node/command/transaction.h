@@ -37,10 +37,7 @@ enum {
     TRANSACTION_COMMANDS_MAX = 1 << 20,
     TRANSACTION_WATCHES_MAX = 1 << 16,
     /* Of all commands; one without keys counts as one. */
-    TRANSACTION_KEYS_MAX = 1 << 16,
-    /* Bytes of all replies of a logged transaction. Larger ones become errors,
-     * so this is part of the replicated behavior. */
-    TRANSACTION_REPLY_MAX = 32 * 1024 * 1024
+    TRANSACTION_KEYS_MAX = 1 << 16
 };
 
 struct transaction {

@@ -2,7 +2,7 @@
  * scores are 1.
  *
  * The result is collected outside the store, with names that are borrowed from
- * the inputs. It has at most MEMBERS_MAX members, which take 56 MiB while they
+ * the inputs. Each member takes MEMBER_BYTES while they
  * are sorted. Only then is it sent or stored.
  *
  * A sum of doubles depends on the order of its terms. As in Redis, the smallest
@@ -14,8 +14,9 @@
 #include "node/command/score.h"
 #include "util/checksum.h"
 
-enum { /* part of the replicated behavior */
-       MEMBERS_MAX = 1 << 20,
+enum {                        /* part of the replicated behavior */
+       MEMBERS_MAX = 1 << 20, /* of a result in an old entry */
+       MEMBER_BYTES = 56,
        WORK_TABLE = 4,       /* of finding a member in the table */
        WORK_SORTED_BYTES = 8 /* how often sorting reads a name */
 };
@@ -169,7 +170,10 @@ static bool parse_options(struct combination *k, uint32_t argc,
 /* Prepare for up to n members, with a table to find them or without. */
 static bool reserve(struct combination *k, uint64_t n, bool with_table)
 {
-    n = n < MEMBERS_MAX ? n : MEMBERS_MAX;
+    if (!command_may_allocate(k->env, n * MEMBER_BYTES, k->reply)) {
+        return false;
+    }
+    n = n < MEMBERS_MAX || k->env->limits != NULL ? n : MEMBERS_MAX;
     k->members = malloc((n + 1) * sizeof *k->members);
     if (k->members == NULL || !with_table) {
         return is_allocated(k, k->members);
@@ -182,10 +186,10 @@ static bool reserve(struct combination *k, uint64_t n, bool with_table)
 static bool append(struct combination *k, struct bytes name, double score)
 {
     if (k->output != TO_COUNT) {
-        if (k->n_members == MEMBERS_MAX) {
+        if (k->n_members == MEMBERS_MAX && k->env->limits == NULL) {
             resp_errorf(k->reply,
                         "ERR result has more than %d members; combine smaller "
-                        "sets",
+                        "sets" LIMIT_MARK_MEMORY,
                         MEMBERS_MAX);
             return false;
         }

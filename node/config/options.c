@@ -203,6 +203,14 @@ const struct config_option config_options[] = {
     {TIME(LIVE, "script-timeout-ms", script_timeout_ms, MS, "1000", 1, 60000,
           "End a script that has run for this long on the leader, and undo its "
           "writes. Other requests wait while it runs.")},
+    {BYTES(LIVE, "script-memory-max", script_memory_max, "0", 0, 64 * GIB,
+           "End a script whose Lua values take more memory than this, and undo "
+           "its writes. 0 sets an eighth of the memory of the machine or "
+           "container.")},
+    {BYTES(LIVE, "request-bytes-max", request_bytes_max, "0", 0, 272 * MIB,
+           "Refuse a command, transaction or script whose arguments, writes or "
+           "reply are larger than this. 0 sets a fifteenth of the memory of "
+           "the machine or container. At least 32 MiB count.")},
     {TIME(LIVE, "slowlog-log-slower-than", slowlog_us, US, "10000", 0,
           UINT64_C(3600000000),
           "Record a request in SLOWLOG if its reply takes this long, "

@@ -19,6 +19,7 @@ enum { DATA_PERCENT = 60 };
 /* A small machine or container has less of these. */
 enum {
     CACHE_BYTES = 64 * 1024 * 1024,
+    REQUEST_BYTES = 272 * 1024 * 1024, /* 256 MiB of data, with their frames */
     /* For entries that are accepted before the leader knows that memory is
        short. */
     RESERVE_BYTES = 512 * 1024 * 1024
@@ -33,6 +34,14 @@ static uint64_t at_most_share(uint64_t bytes, unsigned share)
 static uint64_t client_memory(const struct config *c)
 {
     return at_most_share(c->client_memory_bytes, 4);
+}
+
+static uint64_t request_bytes(const struct config *c)
+{
+    uint64_t bytes = c->request_bytes_max > 0
+                         ? c->request_bytes_max
+                         : at_most_share(REQUEST_BYTES, 15);
+    return bytes > COMMAND_OLD_REPLY_MAX ? bytes : COMMAND_OLD_REPLY_MAX;
 }
 
 /* A container or service can be resized while it runs. */
@@ -82,6 +91,8 @@ void daemon_service_options(const struct config *c, struct service_options *out)
 
     memset(out, 0, sizeof *out);
     out->request_timeout_ms = (unsigned)c->request_timeout_ms;
+    out->request_bytes_max = request_bytes(c);
+    out->script_timeout_ms = (unsigned)c->script_timeout_ms;
     out->total_pending_bytes = client_bytes / PENDING_SHARE;
     if (client_bytes < least) {
         client_bytes =
@@ -106,6 +117,9 @@ void daemon_replica_options(const struct config *c, struct replica_options *out)
     out->election_timeout_ms = (unsigned)c->election_timeout_ms;
     out->election_timeout_min_ms = (unsigned)c->election_timeout_min_ms;
     out->script_timeout_ms = (unsigned)c->script_timeout_ms;
+    out->script_memory_max =
+        c->script_memory_max > 0 ? c->script_memory_max : memory_limit() / 8;
+    out->request_bytes_max = request_bytes(c);
     out->segment_bytes = c->segment_bytes;
     out->cache_bytes = at_most_share(CACHE_BYTES, 16);
     out->memory_max =
@@ -136,6 +150,7 @@ void daemon_server_options(const struct daemon *d, struct server_options *out)
         c->max_clients < d->clients_max ? c->max_clients : d->clients_max;
     out->idle_timeout_ms = c->client_idle_timeout_ms;
     out->stall_timeout_ms = c->client_stall_timeout_ms;
+    out->request_bytes_max = request_bytes(c);
     out->total_output_bytes = client_bytes;
     out->total_query_bytes = client_bytes / QUERY_SHARE;
 }

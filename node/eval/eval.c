@@ -5,6 +5,8 @@
 #include "node/resp/resp.h"
 #include "util/err.h"
 
+enum { OLD_ENTRY_MAX = 31 * 1024 * 1024 }; /* below feature level 4 */
+
 struct eval *eval_new(void)
 {
     struct eval *e = calloc(1, sizeof *e);
@@ -66,31 +68,29 @@ static void run_command(const struct command *c, struct command_env *env,
     } else {
         record_command(e, c, env->resp3, argc, argv, reply);
     }
-    if (buffer_size(reply) + buffer_size(&e->effects) > EVAL_ENTRY_MAX) {
-        record_limit(e, "ERR script exceeded the limit of 31 MiB for its "
-                        "writes and its reply, and had no effect");
-    }
+    record_check_size(e, buffer_size(reply));
+}
+
+/* command_env.runner */
+static void check_command(const struct command *c, struct command_env *env,
+                          uint32_t argc, const struct bytes *argv,
+                          struct buffer *reply)
+{
+    record_plain(env->runner_ctx, c, argc, argv, reply);
 }
 
 static void run_request(struct eval *e, const struct proposal *p)
 {
     const struct eval_request *q = &e->request;
-    uint64_t memory;
 
-    if (eval_lacks_memory(e, (struct oom_demand){OOM_TRY, .proposal = p})) {
+    if (p->needs_trial &&
+        eval_lacks_memory(e, (struct oom_demand){OOM_TRY, .proposal = p})) {
         record_limit(e, COMMAND_ERROR_MEMORY);
         return;
     }
-    q->env->runner = run_command;
+    q->env->runner = p->needs_trial ? run_command : check_command;
     q->env->runner_ctx = e;
     proposal_run(p, q->env, &e->reply);
-    memory = store_memory(q->env->store);
-    if (memory > q->memory_before &&
-        eval_lacks_memory(
-            e, (struct oom_demand){OOM_KEEP, .flags = q->written_flags,
-                                   .bytes = memory - q->memory_before})) {
-        record_limit(e, COMMAND_ERROR_MEMORY " The request had no effect.");
-    }
     if (q->env->error == 0 && p->trial.token.size > 0) {
         tokens_keep(e, p);
     }
@@ -113,11 +113,15 @@ static struct bytes limit_reply(struct eval *e, const struct proposal *p)
 bool eval_run(struct eval *e, const struct proposal *p, struct command_env *env,
               const struct eval_host *host, struct effects *out)
 {
-    e->request =
-        (struct eval_request){.host = host,
-                              .env = env,
-                              .seed = proposal_seed(p),
-                              .memory_before = store_memory(env->store)};
+    uint64_t entry_max =
+        env->limits != NULL ? env->limits->reply_max : OLD_ENTRY_MAX;
+
+    e->request = (struct eval_request){
+        .host = host,
+        .entry_max = entry_max < EVAL_ENTRY_MAX ? entry_max : EVAL_ENTRY_MAX,
+        .env = env,
+        .seed = proposal_seed(p),
+        .memory_before = store_memory(env->store)};
     if (p->trial.user.size > 0) {
         take_rights(e, p->trial.user);
     }
@@ -135,6 +139,11 @@ bool eval_run(struct eval *e, const struct proposal *p, struct command_env *env,
     env->error = 0;
     *out = (struct effects){.reply = limit_reply(e, p)};
     return e->request.n_effects == 0;
+}
+
+bool eval_has_refused(const struct eval *e)
+{
+    return buffer_size(&e->limit) > 0 || e->limit.failed;
 }
 
 void eval_end(struct eval *e)

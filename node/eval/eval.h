@@ -10,8 +10,8 @@
 #include "node/script/script.h"
 
 enum {
-    /* Of the effects and the reply of a request. */
-    EVAL_ENTRY_MAX = 31 * 1024 * 1024
+    /* Of the effects and the reply of a request, whatever its limits are. */
+    EVAL_ENTRY_MAX = 79 * 1024 * 1024
 };
 
 struct eval_host {
@@ -23,6 +23,7 @@ struct eval_host {
     void (*expect_stall)(void *ctx);
     uint64_t deadline_ms; /* on the leader's clock, about when `pace` fails */
     struct oom_memory memory; /* before the request */
+    uint64_t lua_bytes_max;   /* 0: 128 MiB */
     const bool *is_cancelled; /* `pace` then fails, and no script is at fault */
 };
 
@@ -33,12 +34,15 @@ struct eval *eval_new(void);
 /* NULL is allowed. */
 void eval_free(struct eval *e);
 
-/* Run a decoded request with needs_trial. env has the store, the clock and the
- * events. *out is borrowed until eval_end. False: the store does not have the
+/* Run a decoded request. env has the store, the clock, the limits and the
+ * events. Without needs_trial, it is only checked: *out is valid if it is
+ * refused. *out is borrowed until eval_end. False: the store does not have the
  * state that *out gives, as after a limit; the trial must be undone before
  * anything else runs. See env->error. */
 bool eval_run(struct eval *e, const struct proposal *p, struct command_env *env,
               const struct eval_host *host, struct effects *out);
+/* Whether the last request has reached a limit. */
+bool eval_has_refused(const struct eval *e);
 /* Free the memory of the last request. */
 void eval_end(struct eval *e);
 

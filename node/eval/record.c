@@ -1,4 +1,6 @@
 /* Runs commands as applying will, and records those that have an effect. */
+#include <stdio.h>
+
 #include "node/eval/state.h"
 #include "node/resp/resp.h"
 #include "util/err.h"
@@ -22,6 +24,77 @@ void record_limit_reply(struct eval *e, struct buffer *reply, size_t start)
     }
 }
 
+void record_check(struct eval *e, struct buffer *reply, size_t start)
+{
+    const struct eval_request *q = &e->request;
+    struct bytes error = bytes_after(buffer_bytes(reply), start);
+    enum limit limit = limit_of_reply(error);
+    uint64_t memory = store_memory(q->env->store);
+    char text[ERR_MESSAGE_MAX];
+
+    if (limit != LIMIT_NONE) {
+        error = limit_text(error, limit);
+        (void)snprintf(text, sizeof text, "%.*s; the request had no effect%s",
+                       (int)error.size, (const char *)error.data,
+                       limit_mark(q->env->limits != NULL ||
+                                          limit == LIMIT_KEY ||
+                                          limit > LIMIT_VALUE
+                                      ? limit
+                                      : LIMIT_LEVEL));
+        record_limit(e, text);
+    } else if (memory > q->memory_before &&
+               eval_lacks_memory(e, (struct oom_demand){
+                                        OOM_KEEP, .flags = q->written_flags,
+                                        .bytes = memory - q->memory_before})) {
+        record_limit(e, COMMAND_ERROR_MEMORY
+                     " The request had no effect." LIMIT_MARK_MEMORY);
+    }
+}
+
+void record_check_size(struct eval *e, uint64_t reply_bytes)
+{
+    char text[ERR_MESSAGE_MAX];
+
+    if (reply_bytes + buffer_size(&e->effects) > e->request.entry_max) {
+        (void)snprintf(text, sizeof text,
+                       "ERR script exceeded the limit of %llu bytes for its "
+                       "writes and its reply, and had no effect%s",
+                       (unsigned long long)e->request.entry_max,
+                       e->request.env->limits != NULL ? LIMIT_MARK_REQUEST
+                                                      : LIMIT_MARK_LEVEL);
+        record_limit(e, text);
+    }
+}
+
+/* The reserve of COMMAND_DRAINS was checked when the request was proposed. */
+void record_plain(struct eval *e, const struct command *c, uint32_t argc,
+                  const struct bytes *argv, struct buffer *reply)
+{
+    struct eval_request *q = &e->request;
+    size_t start = buffer_size(reply);
+
+    if ((c->flags & COMMAND_NO_TRIAL) != 0) {
+        record_limit(e,
+                     "ERR a transaction this large cannot have FLUSHALL, "
+                     "FLUSHDB or SWAPDB; it had no effect" LIMIT_MARK_REQUEST);
+        return;
+    }
+    if (command_may_stall(c) && q->host->expect_stall != NULL) {
+        q->host->expect_stall(q->host->ctx);
+    }
+    if (q->env->limits != NULL) {
+        q->env->n_processed = 0; /* the memory is measured after each command */
+    }
+    q->n_effects++;
+    q->written_flags |= command_called_flags(c, argc, argv) & COMMAND_DENYOOM;
+    command_run(c, q->env, argc, argv, reply);
+    record_check(e, reply, start);
+    if (q->env->n_work > command_limits(q->env)->work_max && q->n_effects > 1) {
+        record_limit(e, "ERR transaction takes too long, and had no "
+                        "effect" LIMIT_MARK_TIME);
+    }
+}
+
 static uint64_t n_changes(const struct store *store)
 {
     struct store_counts counts;
@@ -30,7 +103,7 @@ static uint64_t n_changes(const struct store *store)
     return counts.n_changes;
 }
 
-/* The effects may take as long to apply as any entry. */
+/* Below level 4, the effects may take as long to apply as any entry. */
 static void record(struct eval *e, const struct effect *effect)
 {
     struct eval_request *q = &e->request;
@@ -38,11 +111,12 @@ static void record(struct eval *e, const struct effect *effect)
     effect_put(&e->effects, effect);
     q->n_effects++;
     q->has_effect |= effect->kind == EFFECT_COMMAND;
-    if (buffer_size(&e->effects) > EVAL_ENTRY_MAX ||
-        q->n_processed > COMMAND_PROCESSED_MAX ||
-        (q->n_work > COMMAND_WORK_MAX && q->n_effects > 1)) {
+    record_check_size(e, 0);
+    if (q->env->limits == NULL &&
+        (q->n_processed > COMMAND_PROCESSED_MAX ||
+         (q->n_work > COMMAND_WORK_MAX && q->n_effects > 1))) {
         record_limit(e, "ERR script wrote more than one request may, and had "
-                        "no effect; split it");
+                        "no effect; split it" LIMIT_MARK_LEVEL);
     }
 }
 
@@ -87,6 +161,7 @@ void record_command(struct eval *e, const struct command *c, bool resp3,
                buffer_size(reply) > start && buffer_data(reply)[start] != '-') {
         record(e, &effect);
     }
+    record_check(e, reply, start);
 }
 
 void record_item(struct eval *e, const struct effect *effect)

@@ -97,14 +97,16 @@ static bool host_call(void *ctx, uint32_t argc, const struct bytes *argv,
 {
     struct eval *e = ((struct call *)ctx)->eval;
     const struct command *c = command_find(argv[0]);
+    size_t start = buffer_size(reply);
     const char *error = NULL;
 
     if (c == NULL) {
         error = "ERR Unknown Redis command called from script";
     } else if (!command_arity_fits(c->arity, argc)) {
         error = "ERR Wrong number of args calling Redis command from script";
-    } else if (command_check_form(argc, argv, reply) != NULL &&
-               (error = refusal(ctx, c, argc, argv)) == NULL) {
+    } else if (command_check_form(argc, argv, reply) == NULL) {
+        record_check(e, reply, start);
+    } else if ((error = refusal(ctx, c, argc, argv)) == NULL) {
         record_command(e, c, resp3, argc, argv, reply);
     }
     if (error != NULL) {
@@ -145,7 +147,9 @@ static struct script_host host_of(struct call *call)
                                 .may_call = host_may_call,
                                 .pace = host_pace,
                                 .log = host_log,
-                                .reply_max = EVAL_ENTRY_MAX,
+                                .reply_max = call->eval->request.entry_max,
+                                .heap_max =
+                                    call->eval->request.host->lua_bytes_max,
                                 .random = call->eval->request.seed};
 }
 

@@ -5,7 +5,8 @@
 #include "node/command/rights.h"
 #include "node/eval/eval.h"
 
-#define EVAL_ERROR_MEMORY "ERR script found no free memory and had no effect"
+#define EVAL_ERROR_MEMORY                                                      \
+    "ERR script found no free memory and had no effect" LIMIT_MARK_MEMORY
 
 enum { EVAL_USE_SLOTS = 1 << 16 };
 
@@ -17,6 +18,7 @@ struct eval_request {
     uint64_t n_calls, n_effects;
     uint64_t n_work, n_processed; /* of the effects; see struct command_env */
     uint64_t memory_before;       /* store_memory */
+    uint64_t entry_max;           /* bytes of the effects and the reply */
     bool has_effect;              /* a command was recorded */
     uint64_t written_flags;       /* of the commands that have changed keys */
     bool has_skipped;             /* it was recorded without running */
@@ -50,6 +52,14 @@ static inline bool eval_lacks_memory(const struct eval *e,
  * the second takes the reply from this offset on. */
 void record_limit(struct eval *e, const char *error);
 void record_limit_reply(struct eval *e, struct buffer *reply, size_t start);
+/* End the request if the reply from this offset on reports a limit, or if the
+ * data have grown too much. */
+void record_check(struct eval *e, struct buffer *reply, size_t start);
+/* End it if its effects and a reply of this size are too large for an entry. */
+void record_check_size(struct eval *e, uint64_t reply_bytes);
+/* Run a command of a request that is only checked, as applying will. */
+void record_plain(struct eval *e, const struct command *c, uint32_t argc,
+                  const struct bytes *argv, struct buffer *reply);
 /* Run a command that is no script in the selected database, and record it if it
  * has an effect. */
 void record_command(struct eval *e, const struct command *c, bool resp3,

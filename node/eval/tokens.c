@@ -74,7 +74,7 @@ void tokens_keep(struct eval *e, const struct proposal *p)
     }
     if (reply.size > REPLY_BYTES_MAX) {
         record_limit(e, "ERR the reply is too long for ONCE, which keeps 1 "
-                        "MiB; the request had no effect");
+                        "MiB; the request had no effect" LIMIT_MARK_VALUE);
     } else if (eval_lacks_memory(
                    e, (struct oom_demand){OOM_TOKEN,
                                           .bytes = store_map_memory(

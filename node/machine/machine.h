@@ -86,6 +86,8 @@ struct machine_estimate {
 };
 struct machine_estimate machine_estimate(struct machine *m, unsigned db,
                                          struct bytes key);
+/* The same for any key. */
+struct store_largest machine_estimate_largest(const struct machine *m);
 
 /* store_on_touch, also for the stores of later snapshots. */
 void machine_on_touch(struct machine *m, store_touch_cb cb, void *ctx);

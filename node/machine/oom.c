@@ -11,6 +11,20 @@ enum {
     TOKENS_RESERVE_BYTES = 64 * 1024 * 1024
 };
 
+static uint64_t reserve_bytes(const struct oom_memory *memory)
+{
+    return memory->max / RESERVE_SHARE + RESERVE_BYTES;
+}
+
+uint64_t oom_free_bytes(const struct oom_memory *memory)
+{
+    uint64_t end = memory->max + reserve_bytes(memory);
+
+    return memory->max == 0     ? UINT64_MAX
+           : end > memory->used ? end - memory->used
+                                : 0;
+}
+
 /* A claim adds little, and lets a worker finish the jobs of one that died. */
 static bool has_used_reserve(const struct oom_memory *memory, uint64_t reserve,
                              const struct proposal *p)
@@ -29,7 +43,7 @@ bool oom_refuses(const struct oom_memory *memory,
                  const struct oom_demand *demand)
 {
     const struct proposal *p = demand->proposal;
-    uint64_t reserve = memory->max / RESERVE_SHARE + RESERVE_BYTES;
+    uint64_t reserve = reserve_bytes(memory);
     bool is_over = oom_exceeds(memory, 0);
     bool adds = (demand->flags & COMMAND_DENYOOM) != 0;
 
@@ -50,8 +64,7 @@ bool oom_refuses(const struct oom_memory *memory,
         return is_over && adds && !demand->allows_oom && !demand->has_written;
     case OOM_KEEP:
         return (demand->flags & (COMMAND_DENYOOM | COMMAND_DRAINS)) != 0 &&
-               memory->max > 0 && demand->bytes > 0 &&
-               memory->used + demand->bytes > memory->max + reserve;
+               demand->bytes > oom_free_bytes(memory);
     case OOM_TOKEN:
         return is_over && demand->bytes > TOKENS_RESERVE_BYTES;
     }

@@ -35,6 +35,9 @@ struct oom_demand {
 bool oom_refuses(const struct oom_memory *memory,
                  const struct oom_demand *demand);
 
+/* The bytes that one request may add: up to the limit, and a reserve. */
+uint64_t oom_free_bytes(const struct oom_memory *memory);
+
 /* Whether the data would exceed the limit with more_bytes. */
 static inline bool oom_exceeds(const struct oom_memory *memory,
                                uint64_t more_bytes)

@@ -93,3 +93,8 @@ struct machine_estimate machine_estimate(struct machine *m, unsigned db,
     return (struct machine_estimate){true, c.count, collection_bytes(&c),
                                      collection_element_max(&c)};
 }
+
+struct store_largest machine_estimate_largest(const struct machine *m)
+{
+    return store_get_largest(m->store);
+}

@@ -38,6 +38,7 @@ struct server_options {
     uint64_t max_clients;
     uint64_t idle_timeout_ms; /* 0: never */
     uint64_t stall_timeout_ms;
+    uint64_t request_bytes_max;  /* 0: 32 MiB */
     uint64_t total_output_bytes; /* replies that clients have not accepted */
     uint64_t total_query_bytes; /* requests that are incomplete or read ahead */
 };

@@ -1,5 +1,6 @@
 #include "node/replica/memory.h"
 
+#include "node/command/bound.h"
 #include "node/replica/state.h"
 
 enum { SHARE_MS = 500, REPORT_MS = 60000 };
@@ -127,7 +128,7 @@ static uint64_t unapplied_growth(const struct replica *r)
     uint64_t size, size_max;
 
     machine_get_size(r->machine, &store);
-    size_max = store.has_old_values ? STORE_OLD_VALUE_MAX : STORE_VALUE_MAX;
+    size_max = STORE_VALUE_MAX;
     size = store.counts.item_bytes_max + queued_bytes(r) + m->growth;
     if (store.counts.n_elements > 0 || m->growth > 0) { /* a collection? */
         size += store.counts.n_elements > 0 ? store.memory : 0;
@@ -141,7 +142,7 @@ static uint64_t growth_bytes(const struct command_growth *growth)
     return growth->bytes + growth->n_elements * ELEMENT_BYTES;
 }
 
-/* A few bytes can create a value of 8 MiB. Such a proposal waits while those
+/* A few bytes can create a large value. Such a proposal waits while those
  * before it may reach the limit; what earlier leaders accepted is not known.
  * Elements that a proposal names cost too little to delay a failover. */
 static bool must_wait(const struct replica *r, const struct oom_memory *memory,
@@ -156,7 +157,55 @@ static bool must_wait(const struct replica *r, const struct oom_memory *memory,
            oom_exceeds(memory, unapplied_growth(r));
 }
 
-int memory_admit(struct replica *r, const struct proposal *p)
+static void count_growth(struct replica *r, const struct command_growth *growth)
+{
+    r->memory.growth += growth_bytes(growth);
+    r->memory.n_copies += growth->n_copies;
+}
+
+void memory_count(struct replica *r, const struct proposal *p)
+{
+    struct command_growth growth = proposal_growth(p);
+
+    count_growth(r, &growth);
+}
+
+struct command_limits memory_request_limits(const struct replica *r,
+                                            const struct oom_memory *memory)
+{
+    return command_limits_for(r->options.request_bytes_max,
+                              r->options.script_timeout_ms,
+                              oom_free_bytes(memory));
+}
+
+/* Whatever is not applied yet may end up in one key, or in one string. */
+static bool may_reach_limit(const struct replica *r,
+                            const struct oom_memory *memory,
+                            const struct proposal *p)
+{
+    struct command_limits limits = p->level > LEVEL_MIN
+                                       ? memory_request_limits(r, memory)
+                                       : command_limits_old;
+    uint64_t more = queued_bytes(r) + r->memory.growth;
+    struct bound_state state = {
+        machine_estimate_largest(r->machine), 0,
+        /* Above the limit, only what adds no data is admitted. */
+        oom_exceeds(memory, 0) ? UINT64_MAX : oom_free_bytes(memory),
+        r->proposals.n_untried > 0 || r->apply.term != replica_term(r)};
+    struct store_size size;
+
+    if (p->needs_trial) {
+        return false;
+    }
+    machine_get_size(r->machine, &size);
+    /* An element takes less in the store than in a reply. */
+    state.all_bytes = state.largest.key_bytes + 8 * size.memory + more;
+    state.largest.key_bytes += more;
+    state.largest.value_bytes += more;
+    return bound_may_exceed(p, &state, &limits);
+}
+
+int memory_admit(struct replica *r, const struct proposal *p, bool *needs_check)
 {
     struct oom_memory memory = replica_memory(r);
     struct command_growth growth = proposal_growth(p);
@@ -165,11 +214,14 @@ int memory_admit(struct replica *r, const struct proposal *p)
                     &(struct oom_demand){OOM_PROPOSE, .proposal = p})) {
         return ERR_MEMORY;
     }
+    *needs_check = may_reach_limit(r, &memory, p);
+    if (*needs_check) {
+        return 0;
+    }
     if (must_wait(r, &memory, &growth)) {
         return ERR_BUSY;
     }
-    r->memory.growth += growth_bytes(&growth);
-    r->memory.n_copies += growth.n_copies;
+    count_growth(r, &growth);
     return 0;
 }
 

@@ -7,7 +7,7 @@
 
 #include <stdint.h>
 
-#include "node/command/proposal.h"
+#include "node/machine/oom.h"
 
 struct replica;
 
@@ -26,9 +26,16 @@ struct memory {
 uint64_t memory_shared_max(const struct replica *r);
 /* A peer has sent its limit. */
 void memory_peer_limit(struct replica *r, uint64_t id, uint64_t memory_max);
-/* As leader: count a proposal that enters the queue. Errors: ERR_MEMORY;
- * ERR_BUSY it must wait until earlier ones are applied. */
-int memory_admit(struct replica *r, const struct proposal *p);
+/* The limits of a request that is tried now. */
+struct command_limits memory_request_limits(const struct replica *r,
+                                            const struct oom_memory *memory);
+/* As leader: count a proposal that enters the queue. *needs_check: it may reach
+ * a limit (node/command/bound.h). Errors: ERR_MEMORY; ERR_BUSY it must wait
+ * until earlier ones are applied. */
+int memory_admit(struct replica *r, const struct proposal *p,
+                 bool *needs_check);
+/* Count a proposal that has passed its check. */
+void memory_count(struct replica *r, const struct proposal *p);
 /* A command of this term is applied. */
 void memory_applied(struct replica *r, uint64_t term, const struct proposal *p);
 /* A snapshot has replaced the store. */

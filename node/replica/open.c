@@ -42,6 +42,7 @@ static void fill_options(struct replica_options *o)
     default_u64(&o->uncommitted_bytes_max, (uint64_t)128 << 20);
     default_unsigned(&o->transaction_step_us, 10000);
     default_unsigned(&o->script_timeout_ms, 1000);
+    default_u64(&o->request_bytes_max, COMMAND_OLD_REPLY_MAX);
     s->segment_bytes = o->segment_bytes;
     default_u64(&s->snapshot_log_bytes, (uint64_t)256 << 20);
     default_u64(&s->snapshot_entries, 1000000);
@@ -65,6 +66,8 @@ void replica_configure(struct replica *r, const struct replica_options *options,
     r->options.uncommitted_bytes_max = o.uncommitted_bytes_max;
     r->options.memory_max = o.memory_max;
     r->options.script_timeout_ms = o.script_timeout_ms;
+    r->options.script_memory_max = o.script_memory_max;
+    r->options.request_bytes_max = o.request_bytes_max;
     r->options.sync = o.sync;
     (void)raftlog_set_sync(r->log, &o.sync); /* stopped: nothing to sync */
     r->io.event_level_max = level_max;

@@ -92,14 +92,16 @@ int proposals_space_for(struct replica *r, size_t i, uint64_t size)
 }
 
 /* Errors: ERR_MEMORY, ERR_BUSY, ERR_NOMEM, ERR_INVALID. */
-static int admit(struct replica *r, const void *payload, uint32_t size)
+static int admit(struct replica *r, const void *payload, uint32_t size,
+                 bool *is_untried)
 {
     struct proposal p;
     int rv = proposal_decode(payload, size, &p);
     if (rv != 0) {
         return rv == ERR_NOMEM ? rv : ERR_INVALID;
     }
-    rv = memory_admit(r, &p);
+    rv = memory_admit(r, &p, is_untried);
+    *is_untried |= p.needs_trial;
     proposal_clear(&p);
     return rv == ERR_BUSY ? refuse(r, rv) : rv;
 }
@@ -108,7 +110,7 @@ int replica_propose(struct replica *r, uint64_t term, void *payload,
                     uint32_t size)
 {
     struct proposals *p = &r->proposals;
-    bool needs_trial = proposal_needs_trial(payload, size);
+    bool is_untried = false;
     int rv;
     if (r->failed || raft_state(&r->raft) != RAFT_LEADER ||
         term != raft_current_term(&r->raft)) {
@@ -125,16 +127,16 @@ int replica_propose(struct replica *r, uint64_t term, void *payload,
                       sizeof *p->pending) != 0) {
         return ERR_NOMEM;
     }
-    rv = admit(r, payload, size);
+    rv = admit(r, payload, size, &is_untried);
     if (rv != 0) {
         return rv;
     }
     if (p->n_pending == 0) {
         p->pending_since_ms = replica_now(r);
     }
-    p->pending[p->n_pending++] =
-        (struct pending_proposal){.block = block_ref(payload), .size = size};
-    p->n_untried += needs_trial;
+    p->pending[p->n_pending++] = (struct pending_proposal){
+        .block = block_ref(payload), .size = size, .is_untried = is_untried};
+    p->n_untried += is_untried;
     p->pending_bytes += size;
     return 0;
 }
@@ -260,8 +262,7 @@ static void overtake(struct replica *r)
 static size_t n_ready(const struct proposals *p)
 {
     size_t n = p->n_untried == 0 ? p->n_pending : 0;
-    while (n < p->n_pending &&
-           !proposal_needs_trial(p->pending[n].block, p->pending[n].size)) {
+    while (n < p->n_pending && !p->pending[n].is_untried) {
         n++;
     }
     return n;

@@ -18,13 +18,14 @@ struct proposal;
 struct pending_proposal {
     void *block;
     uint32_t size;
-    bool skips_log; /* a result for unlogged.h */
+    bool is_untried; /* it needs a trial, or a check in one */
+    bool skips_log;  /* a result for unlogged.h */
 };
 
 struct proposals {
     struct pending_proposal *pending; /* not submitted yet */
     size_t n_pending, capacity;
-    size_t n_untried; /* of them, those that need a trial */
+    size_t n_untried; /* of them, those with is_untried */
     uint64_t pending_bytes;
     uint64_t pending_since_ms; /* of the first one */
     struct batch_delay delay;

@@ -68,6 +68,9 @@ struct replica_options {
      * is completed. 0: 10000 */
     unsigned transaction_step_us;
     unsigned script_timeout_ms; /* for the scripts of a request; 0: 1000 */
+    uint64_t script_memory_max; /* of Lua; 0: 128 MiB */
+    uint64_t request_bytes_max; /* of a reply, or the writes of a script; 0: 32
+                                   MiB */
     struct raftlog_sync_policy sync;
     /* 0: as in open.c. segment_bytes is the one above. */
     struct snapshots_options snapshots;
@@ -148,9 +151,9 @@ int replica_open(const struct replica_options *options,
 int replica_enter_cluster(struct replica *r,
                           const struct replica_options *options,
                           struct err_info *info);
-/* Change options while it runs: memory_max, uncommitted_, script_, sync and
- * snapshots; others are ignored. level_max: least important level of events to
- * log.
+/* Change options while it runs: memory_max, uncommitted_, script_, request_,
+ * sync and snapshots; others are ignored. level_max: least important level of
+ * events to log.
  */
 void replica_configure(struct replica *r, const struct replica_options *options,
                        enum event_level level_max);

@@ -101,6 +101,16 @@ static bool replace(struct replica *r, size_t i, const struct proposal *request,
     return rv == 0;
 }
 
+/* Request i of the queue has reached no limit. */
+static void pass(struct replica *r, size_t i)
+{
+    struct pending_proposal passed = r->proposals.pending[i];
+
+    passed.block = block_ref(passed.block);
+    passed.is_untried = false;
+    proposals_replace(r, i, passed);
+}
+
 /* It is decided for each request: during a pause, more can be committed. */
 static bool may_skip_log(const struct replica *r, const struct proposal *p)
 {
@@ -117,16 +127,19 @@ static bool try_and_replace(struct replica *r, size_t i,
                             bool skips_log)
 {
     struct trial *t = &r->trial;
-    const struct eval_host host = {.ctx = r,
-                                   .pace = pace_script,
-                                   .log = log_script,
-                                   .expect_stall = expect_stall,
-                                   .deadline_ms = expiry_clock(r) +
-                                                  r->options.script_timeout_ms,
-                                   .memory = replica_memory(r),
-                                   .is_cancelled = &t->cancelled};
+    const struct eval_host host = {
+        .ctx = r,
+        .pace = pace_script,
+        .log = log_script,
+        .expect_stall = expect_stall,
+        .deadline_ms = expiry_clock(r) + r->options.script_timeout_ms,
+        .memory = replica_memory(r),
+        .lua_bytes_max = r->options.script_memory_max,
+        .is_cancelled = &t->cancelled};
+    const struct command_limits limits = memory_request_limits(r, &host.memory);
     struct effects effects;
     bool more;
+    env->limits = p->level > LEVEL_MIN ? &limits : NULL;
     env->events = r->events.listeners != NULL
                       ? r->events.listeners(r->events.ctx, true)
                       : NULL;
@@ -134,6 +147,16 @@ static bool try_and_replace(struct replica *r, size_t i,
                 (t->overtakes ? OVERTAKE_US
                               : (uint64_t)r->options.script_timeout_ms * 1000);
     more = eval_run(t->eval, p, env, &host, &effects);
+    env->limits = NULL;
+    if (!p->needs_trial && !eval_has_refused(t->eval)) {
+        eval_end(t->eval);
+        more = more && env->error == 0 && !t->cancelled;
+        if (more) {
+            memory_count(r, p);
+            pass(r, i);
+        }
+        return more;
+    }
     skips_log = skips_log && effects.list.size == 0 && !env->shows_clock;
     t->cancelled |= t->overtakes && !skips_log;
     more = env->error == 0 && !t->cancelled &&
@@ -152,12 +175,12 @@ static bool try_request(struct replica *r, size_t i, const struct proposal *p)
     struct trial *t = &r->trial;
     struct command_env env = {.store = machine_store(r->machine)};
     bool may_skip = may_skip_log(r, p), more = true;
-    if ((t->overtakes && !may_skip) ||
-        (!p->needs_trial && proposal_calls(p, COMMAND_NO_TRIAL))) {
+    if ((t->overtakes && !may_skip) || (!r->proposals.pending[i].is_untried &&
+                                        proposal_calls(p, COMMAND_NO_TRIAL))) {
         return false;
     }
     env.now_ms = p->clock_ms > t->clock_ms ? p->clock_ms : t->clock_ms;
-    if (p->needs_trial) {
+    if (r->proposals.pending[i].is_untried) {
         more = try_and_replace(r, i, p, &env, may_skip);
     } else if (p->kind == PROPOSAL_SWEEP) {
         size_t n;

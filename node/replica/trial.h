@@ -6,6 +6,9 @@
  * Log Matching, each node that applies it has that state. If it is not
  * committed, nobody has seen its result.
  *
+ * A plain write that may reach a limit (node/command/bound.h) is tried too. It
+ * is logged as it is, or else replaced by its error.
+ *
  * A script that changes nothing needs no entry (unlogged.h). So while entries
  * are not applied, a trial may overtake them with the scripts at the head of
  * the queue. It ends at the first one that needs an entry, takes long or writes

@@ -523,6 +523,18 @@ static void put_process_stats(struct report *r, const struct info_process *p)
     put_number(r, "loop_cpu_us_max", p->loop_cpu_us_max);
 }
 
+static void put_limits(struct report *r, const struct service_stats *s)
+{
+#define PUT_LIMIT(name, label)                                                 \
+    report_number(r, "limit_refusals_" label, s->n_limited[LIMIT_##name],      \
+                  "limit_refusals_total{limit=\"" label "\"}",                 \
+                  LIMIT_##name == 0                                            \
+                      ? "Requests refused for a limit that Redis lacks."       \
+                      : "");
+    LIMITS(PUT_LIMIT)
+#undef PUT_LIMIT
+}
+
 static void put_stats(struct report *r, const struct info_facts *f)
 {
     const struct service_stats *s = f->service;
@@ -530,6 +542,7 @@ static void put_stats(struct report *r, const struct info_facts *f)
                   "connections_total", "Client connections accepted.");
     put_number(r, "total_commands_processed", s->n_commands);
     put_number(r, "instantaneous_ops_per_sec", s->commands_per_s);
+    put_limits(r, s);
     report_number(r, "keyspace_hits", s->n_hits,
                   "key_lookups_total{result=\"hit\"}",
                   "Keys that reads looked up.");

@@ -220,8 +220,9 @@ static bool compile(struct vm *v, struct bytes source, struct buffer *reply)
     unsigned flags;
 
     if (source.size > SCRIPT_SOURCE_MAX) {
-        resp_errorf(reply, "ERR script has %zu bytes; the limit is %d",
-                    source.size, SCRIPT_SOURCE_MAX);
+        resp_errorf(
+            reply, "ERR script has %zu bytes; the limit is %d" LIMIT_MARK_VALUE,
+            source.size, SCRIPT_SOURCE_MAX);
         return false;
     }
     if (!script_flags(source, &flags, reply)) {
@@ -328,20 +329,20 @@ static void report_limit(const struct vm *v, struct buffer *reply)
     } else if (v->limit == SCRIPT_LIMIT_HEAP) {
         resp_errorf(reply,
                     "ERR script exceeded its memory limit of %zu bytes and had "
-                    "no effect",
+                    "no effect" LIMIT_MARK_LUA,
                     v->arena.limit);
     } else if (v->limit == SCRIPT_LIMIT_STRING) {
         resp_errorf(reply,
                     "ERR script exceeded the limit of %d bytes for a string "
-                    "and had no effect",
+                    "and had no effect" LIMIT_MARK_VALUE,
                     SCRIPT_STRING_MAX);
     } else if (v->limit == SCRIPT_NO_MEMORY) {
         resp_error(reply, "ERR script got no memory from the system and had no "
-                          "effect");
+                          "effect" LIMIT_MARK_LUA);
     } else if (v->limit == SCRIPT_LIMIT_REPLY) {
         resp_errorf(reply,
                     "ERR script exceeded its reply limit of %" PRIu64
-                    " bytes and had no effect",
+                    " bytes and had no effect" LIMIT_MARK_REPLY,
                     v->host->reply_max);
     } else if (!told->failed && buffer_size(told) > 0 &&
                buffer_data(told)[0] == '-') {

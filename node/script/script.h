@@ -16,6 +16,7 @@
 #include <stdint.h>
 
 #include "node/resp/buffer.h"
+#include "node/resp/limit.h"
 #include "util/byte.h"
 
 enum {
@@ -30,7 +31,8 @@ enum {
     SCRIPT_STACK_BYTES = 1024 * 1024
 };
 
-#define SCRIPT_ERROR_TIME "ERR script exceeded its time limit and had no effect"
+#define SCRIPT_ERROR_TIME                                                      \
+    "ERR script exceeded its time limit and had no effect" LIMIT_MARK_TIME
 
 /* From a first line such as `#!lua flags=no-writes,allow-oom`. The host
  * enforces them. */

@@ -22,8 +22,11 @@ static void set_defaults(struct service_options *o)
     if (o->total_pending_bytes == 0) {
         o->total_pending_bytes = 256 * 1024 * 1024;
     }
+    if (o->request_bytes_max == 0) {
+        o->request_bytes_max = COMMAND_OLD_REPLY_MAX;
+    }
     if (o->reply_bytes_max == 0) {
-        o->reply_bytes_max = 32 * 1024 * 1024;
+        o->reply_bytes_max = o->request_bytes_max;
     }
     if (o->queued_bytes_max == 0) {
         o->queued_bytes_max = COMMAND_BYTES_MAX;
@@ -47,6 +50,10 @@ void core_configure(struct core *s, const struct service_options *o)
     assert(o->slowlog_max <= SERVICE_SLOWLOG_MAX);
     s->options = *o;
     set_defaults(&s->options);
+    s->read_limits = command_limits_for(s->options.reply_bytes_max,
+                                        s->options.script_timeout_ms,
+                                        s->options.request_bytes_max);
+    s->read_limits.reply_max = s->options.reply_bytes_max;
 }
 
 int core_init(struct core *s, const struct node_io *io, service_local_cb local,
@@ -210,6 +217,37 @@ static void measure_rate(struct core *s, uint64_t now_ms)
             (s->stats.n_commands - s->rate_from) * 1000 / ms;
         s->rate_ms = now_ms;
         s->rate_from = s->stats.n_commands;
+    }
+}
+
+void core_count_reply(struct core *s, struct bytes reply)
+{
+    enum { INTERVAL_MS = 10000, TEXT_MAX = 160 };
+    char text[TEXT_MAX];
+    enum limit limit;
+    uint64_t now_ms;
+
+    if (reply.size == 0 || reply.data[0] != '-') {
+        return;
+    }
+    s->stats.n_error_replies++;
+    limit = limit_of_reply(reply);
+    if (limit == LIMIT_NONE) {
+        return;
+    }
+    s->stats.n_limited[limit]++;
+    now_ms = core_now_ms(s);
+    if (now_ms >= s->limit_log_ms[limit]) {
+        s->limit_log_ms[limit] = now_ms + INTERVAL_MS;
+        reply = limit_text(reply, limit);
+        err_escape(text, sizeof text, reply.data, reply.size);
+        for (char *at = text; *at != '\0'; at++) {
+            *at = (char)(*at == '"' ? '\'' : *at); /* a script may write it */
+        }
+        node_io_event(&s->io, EVENT_WARN,
+                      "request_refused limit=%s total=%llu error=\"%s\"",
+                      limit_label(limit),
+                      (unsigned long long)s->stats.n_limited[limit], text);
     }
 }
 

@@ -40,6 +40,7 @@ struct clients;
 
 struct core {
     struct service_options options;
+    struct command_limits read_limits; /* from the options */
     struct node_io io;
     struct replica *replica; /* NULL: not attached yet */
     struct machine *machine; /* of that replica */
@@ -73,6 +74,8 @@ struct core {
 
     /* When commands_per_s was computed, and n_commands then. */
     uint64_t rate_ms, rate_from;
+
+    uint64_t limit_log_ms[N_LIMITS]; /* when core_count_reply may log again */
 
     /* Updated by all files. */
     struct service_stats stats;
@@ -163,6 +166,9 @@ static inline bool core_budget_spent(const struct core *s)
 
 void core_new_budget(struct core *s);
 
+/* Count a complete reply if it is an error. One for a limit is logged too, at a
+ * bounded rate. */
+void core_count_reply(struct core *s, struct bytes reply);
 /* Count a command that has arrived. Returns core_now_ms. */
 uint64_t core_count_command(struct core *s);
 

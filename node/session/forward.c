@@ -189,6 +189,10 @@ int forward_add(struct core *s, struct request *request, struct proposal *p)
         p->needs_trial = true;
         p->trial = *request->trial;
     }
+    if (p->level <= LEVEL_MIN) {
+        p->level =
+            core_level(s) > LEVEL_MIN ? LEVEL_4 : proposal_needs_level(p);
+    }
     p->request_id = s->forward.end_id;
     payload = proposal_encode(p, &size);
     if (payload == NULL) {

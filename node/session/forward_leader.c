@@ -119,10 +119,37 @@ static struct origin *origin_of(struct core *s, uint64_t node, uint64_t term,
     return o;
 }
 
+/* The origin has encoded the write before it learned of the level. */
+static int propose_at_level(struct core *s, uint64_t term, const void *payload,
+                            uint32_t size)
+{
+    struct proposal p;
+    void *block;
+    int rv = proposal_decode(payload, size, &p);
+
+    if (rv != 0) {
+        return rv == ERR_NOMEM ? rv : ERR_INVALID;
+    }
+    p.level = LEVEL_4;
+    block = proposal_encode(&p, &size);
+    proposal_clear(&p);
+    rv = block != NULL ? replica_propose(s->replica, term, block, size)
+                       : ERR_NOMEM;
+    block_unref(block);
+    return rv;
+}
+
 int forward_propose(struct core *s, uint64_t term, void *payload, uint32_t size)
 {
-    int rv = upgrade_admit(s, proposal_level(payload, size));
-    return rv != 0 ? rv : replica_propose(s->replica, term, payload, size);
+    unsigned level = proposal_level(payload, size);
+    int rv = upgrade_admit(s, level);
+
+    if (rv != 0) {
+        return rv;
+    }
+    return level < LEVEL_4 && upgrade_logged_level(s) >= LEVEL_4
+               ? propose_at_level(s, term, payload, size)
+               : replica_propose(s->replica, term, payload, size);
 }
 
 /* Validate a forwarded payload, and propose a copy with the clock of this

@@ -57,7 +57,7 @@ static void run(void *ctx)
     struct long_read *l = ctx;
 
     transaction_run(&l->transaction, &l->env, l->argv, &l->reply);
-    if (l->is_plain && !l->reply.failed) {
+    if (l->is_plain && !l->reply.failed && buffer_data(&l->reply)[0] == '*') {
         buffer_consume(&l->reply, strlen("*1\r\n"));
     }
 }
@@ -95,6 +95,7 @@ bool long_read_begin(struct request *r, const struct command_env *env,
         return false;
     }
     l->env = (struct command_env){.store = env->store,
+                                  .limits = env->limits,
                                   .db = r->db,
                                   .now_ms = env->now_ms,
                                   .leader_ms = env->leader_ms,

@@ -18,7 +18,9 @@ struct service_options {
     uint64_t session_pending_max; /* requests per session; 0: 16384 */
     uint64_t session_bytes_max;   /* of requests and replies; 0: 96 MiB */
     uint64_t total_pending_bytes; /* all waiting requests; 0: 256 MiB */
-    uint64_t reply_bytes_max;     /* reply of a read; 0: 32 MiB */
+    uint64_t request_bytes_max;   /* 0: 32 MiB */
+    uint64_t reply_bytes_max;     /* reply of a read; 0: request_bytes_max */
+    unsigned script_timeout_ms;   /* also bounds the work of a read */
     /* Answer commands with keys with -MOVED unless this node leads. */
     bool redirect;
     /* Maximum age of the state that READONLY sessions read on a node that does

@@ -14,7 +14,7 @@ bool session_reply_scratch_with(struct session *session,
         return false;
     }
     if (session_first(session) == NULL) {
-        s->stats.n_error_replies += size > 0 && data[0] == '-';
+        core_count_reply(s, (struct bytes){data, size});
         buffer_append(&session->output, data, size);
         session_output_added(session);
         return false;

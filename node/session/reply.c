@@ -17,14 +17,17 @@ static void make_env(struct core *s, bool uses_store, unsigned db,
                      uint64_t clock_ms, struct command_env *env)
 {
     memset(env, 0, sizeof *env);
+    env->limits = &s->read_limits;
     env->reply_max = s->options.reply_bytes_max;
     if (uses_store) {
         env->store = machine_store(s->machine);
         env->now_ms = machine_clock(s->machine);
     }
     /* Every value that is held can be read. */
-    if (env->store != NULL && store_has_old_values(env->store)) {
-        env->reply_max += STORE_OLD_VALUE_MAX;
+    if (env->store != NULL &&
+        store_get_largest(env->store).value_bytes > env->reply_max / 2 &&
+        env->reply_max >= COMMAND_OLD_REPLY_MAX) {
+        env->reply_max += STORE_VALUE_MAX;
     }
     env->db = db;
     env->is_unlogged = true;
@@ -206,8 +209,7 @@ bool session_emit_first(struct session *session)
     if (r->handler != NULL && r->handler->delivered != NULL) {
         r->handler->delivered(r, from);
     }
-    s->stats.n_error_replies += buffer_size(&session->output) > from &&
-                                buffer_data(&session->output)[from] == '-';
+    core_count_reply(s, bytes_after(buffer_bytes(&session->output), from));
     if (r->resp3) {
         resp3_convert(&session->output, from);
     }

@@ -6,6 +6,8 @@
 
 #include <stdint.h>
 
+#include "node/resp/limit.h"
+
 struct service_calls {
     uint64_t n;
     uint64_t us; /* from request to reply; 0 for those answered at once */
@@ -15,6 +17,7 @@ struct service_stats {
     uint64_t n_commands, n_reads, n_writes, n_forwarded, n_retried;
     uint64_t n_unknown, n_clusterdown, n_refused;
     uint64_t n_error_replies;
+    uint64_t n_limited[N_LIMITS]; /* of them, those with the mark of a limit */
     uint64_t n_denied_auth, n_denied_command, n_denied_key, n_denied_channel;
     uint64_t n_hits, n_misses; /* keys that reads looked up */
     uint64_t commands_per_s;   /* over the last second or more */

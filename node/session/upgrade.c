@@ -107,6 +107,13 @@ int upgrade_admit(struct core *s, unsigned level)
     return rv != 0 ? rv : ERR_BUSY;
 }
 
+unsigned upgrade_logged_level(const struct core *s)
+{
+    const struct upgrade *u = &s->upgrade;
+
+    return has_proposed(s, u->level + 1) ? u->proposed_level : u->level;
+}
+
 const char *upgrade_explain(const struct core *s, struct err_info *out)
 {
     const struct upgrade *u = &s->upgrade;

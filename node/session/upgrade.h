@@ -61,6 +61,8 @@ void upgrade_poll(struct core *s);
  * ERR_VERSION a member holds the level back; ERR_BUSY it is about to rise, or
  * not known yet; those of replica_propose. */
 int upgrade_admit(struct core *s, unsigned level);
+/* As leader: the level that holds for the next entry of the log. */
+unsigned upgrade_logged_level(const struct core *s);
 /* Describe which member holds the level back. Returns out->message. */
 const char *upgrade_explain(const struct core *s, struct err_info *out);
 

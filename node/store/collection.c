@@ -90,6 +90,9 @@ int collection_save(struct collection *c)
     if (c->changed && !c->store->has_failed && write_head(c) != 0) {
         c->store->has_failed = true;
     }
+    if (c->changed && !is_packed(c)) {
+        largest_note_head(c->store, c->type, &c->head);
+    }
     collection_discard(c);
     return c->store->has_failed ? ERR_NOMEM : 0;
 }

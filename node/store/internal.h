@@ -59,6 +59,7 @@ struct store {
     bool is_changing; /* change.revision is taken, see store_next_change */
     struct store_change change;
     struct store_counts counts_before_trial;
+    struct store_largest largest; /* a trial does not undo it */
     bool has_large_elements;
     bool may_have_revisions; /* false spares each change a lookup */
     uint64_t used_maps;      /* bit n: map n may have memory */
@@ -133,6 +134,11 @@ static inline void lookup_invalidate(struct store *s)
 {
     s->lookup_generation++;
 }
+
+/* ---- stats.c ---- */
+
+struct head;
+void largest_note_head(struct store *s, uint8_t kind, const struct head *head);
 
 /* ---- revision.c. Errors: ERR_NOMEM. ---- */
 

@@ -161,11 +161,6 @@ uint64_t store_count(const struct store *s)
     return n;
 }
 
-bool store_has_old_values(const struct store *s)
-{
-    return s->counts.item_bytes_max > STORE_KEY_MAX + STORE_VALUE_MAX;
-}
-
 uint64_t store_map_memory(const struct store *s, unsigned map)
 {
     return s->dbs[map].tree.n_bytes + s->dbs[map].expiry.n_bytes;

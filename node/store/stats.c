@@ -1,11 +1,32 @@
 /* Numbers about a store that stay valid while it changes. */
+#include "node/store/head.h"
 #include "node/store/internal.h"
 
 void store_get_size(const struct store *s, struct store_size *out)
 {
     store_get_counts(s, &out->counts);
     out->memory = store_memory(s);
-    out->has_old_values = store_has_old_values(s);
+}
+
+void largest_note_head(struct store *s, uint8_t kind, const struct head *head)
+{
+    /* An entry of a stream may share its fields, which a reply repeats. */
+    uint64_t each = kind == STORE_STREAM ? 512 : 192;
+    uint64_t bytes = head->bytes + head->count * each;
+
+    if (bytes > s->largest.key_bytes) {
+        s->largest.key_bytes = bytes;
+    }
+}
+
+struct store_largest store_get_largest(const struct store *s)
+{
+    enum { PACKED_BYTES = 64 * 1024 }; /* a small collection, unpacked */
+    struct store_largest l = s->largest;
+
+    l.key_bytes = PACKED_BYTES +
+                  (l.key_bytes > l.value_bytes ? l.key_bytes : l.value_bytes);
+    return l;
 }
 
 static struct store_map_stats map_stats(const struct store *s, unsigned map)

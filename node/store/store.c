@@ -141,6 +141,10 @@ static void count_item(struct store *s, struct store_db *db,
     if (n_bytes > s->counts.item_bytes_max && has_keys(s, db)) {
         s->counts.item_bytes_max = n_bytes;
     }
+    if (n_bytes > s->largest.value_bytes &&
+        (db < &s->dbs[STORE_DATABASES] || !has_keys(s, db))) {
+        s->largest.value_bytes = n_bytes;
+    }
     s->has_large_elements |= n_bytes > LARGE_ELEMENT_BYTES && !has_keys(s, db);
 }
 
@@ -328,7 +332,7 @@ int store_put(struct store *s, struct store_db *db, struct store_item **slot,
 int store_insert(struct store *s, unsigned db, struct bytes key,
                  struct bytes value, uint8_t type, uint64_t expire_ms)
 {
-    if (key.size > STORE_KEY_MAX || value.size > STORE_OLD_VALUE_MAX) {
+    if (key.size > STORE_KEY_MAX || value.size > STORE_VALUE_MAX) {
         return ERR_TOOBIG;
     }
     return store_put(s, &s->dbs[db], NULL, key, value, type, expire_ms);
@@ -339,7 +343,7 @@ int store_set(struct store *s, unsigned number, struct bytes key,
 {
     struct store_db *db = &s->dbs[number];
 
-    if (key.size > STORE_KEY_MAX || value.size > STORE_OLD_VALUE_MAX) {
+    if (key.size > STORE_KEY_MAX || value.size > STORE_VALUE_MAX) {
         return ERR_TOOBIG;
     }
     return store_put(s, db, lookup_find(s, number, key, s->epoch), key, value,
@@ -373,7 +377,8 @@ int store_rename(struct store *s, unsigned db, struct bytes from,
 static int load_element(struct store *s, struct store_db *map, struct bytes key,
                         struct bytes value, uint8_t type)
 {
-    if (key.size > STORE_ELEMENT_KEY_MAX || value.size > STORE_OLD_VALUE_MAX) {
+    if (key.size > STORE_ELEMENT_KEY_MAX ||
+        value.size > STORE_ELEMENT_KEY_MAX) {
         return ERR_TOOBIG;
     }
     if (type != STORE_DELETED) {
@@ -390,6 +395,7 @@ int store_load(struct store *s, unsigned map, struct bytes key,
                struct bytes value, uint8_t type, uint64_t expire_ms,
                bool is_new)
 {
+    struct head head;
     int rc;
 
     if (map == STORE_SETTINGS) {
@@ -398,6 +404,9 @@ int store_load(struct store *s, unsigned map, struct bytes key,
     s->keeps_elements = s->is_changing = true;
     s->change.revision =
         map < STORE_DATABASES ? store_split_revision(&value, &type) : 0;
+    if (store_type_is_tree(type) && head_decode(type, value, &head)) {
+        largest_note_head(s, type & (uint8_t)~STORE_TREE, &head);
+    }
     if (map >= STORE_ELEMENTS) {
         rc = load_element(s, &s->dbs[map], key, value, type);
     } else if (type == STORE_DELETED) {
@@ -420,8 +429,7 @@ int store_write(struct store *s, unsigned number, struct bytes key,
     int rc;
 
     assert(slot != NULL && store_item_is_large(*slot));
-    if (offset > STORE_OLD_VALUE_MAX ||
-        part.size > STORE_OLD_VALUE_MAX - offset) {
+    if (offset > STORE_VALUE_MAX || part.size > STORE_VALUE_MAX - offset) {
         return ERR_TOOBIG;
     }
     if (prepare(s, db, key, *slot) != 0) {

@@ -28,10 +28,8 @@
 
 enum {
     STORE_KEY_MAX = 64 * 1024,
-    /* The largest value that a command may bring or create. */
-    STORE_VALUE_MAX = 8 * 1024 * 1024,
-    /* The largest one that the store holds: release 0.1 accepted these. */
-    STORE_OLD_VALUE_MAX = 64 * 1024 * 1024,
+    /* The largest value: 64 MiB, and space for the fields around them. */
+    STORE_VALUE_MAX = 64 * 1024 * 1024 + 64 * 1024,
     STORE_DATABASES = 16, /* numbered from 0 */
     /* One more database has the users. It is part of the hash and of views, but
      * no client can select it, and it is not among "all databases". */
@@ -255,8 +253,12 @@ struct store_counts {
     uint64_t deleted_bytes;  /* of store_memory, for the next view of changes */
 };
 void store_get_counts(const struct store *s, struct store_counts *out);
-/* Whether it has ever held an item that is larger than a command can make. */
-bool store_has_old_values(const struct store *s);
+/* At least the size of each key that it has ever held, also in a trial, in
+ * memory or in a reply; likewise of each string or element. */
+struct store_largest {
+    uint64_t key_bytes, value_bytes;
+};
+struct store_largest store_get_largest(const struct store *s);
 /* Bytes allocated for items, index and tree nodes. */
 uint64_t store_memory(const struct store *s);
 uint64_t store_map_memory(const struct store *s, unsigned map); /* of one */
@@ -266,7 +268,6 @@ uint64_t store_map_memory(const struct store *s, unsigned map); /* of one */
 struct store_size {
     struct store_counts counts;
     uint64_t memory;
-    bool has_old_values;
 };
 void store_get_size(const struct store *s, struct store_size *out);
 struct store_map_stats {

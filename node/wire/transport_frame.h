@@ -22,6 +22,9 @@
 #include "node/wire/wire.h"
 #include "util/err.h"
 
+/* Bytes of one message; an entry of release 0.1 can have 79 MiB. */
+enum { WIRE_FRAME_MAX = 80 * 1024 * 1024 };
+
 enum { FRAME_HEADER_SIZE = 16 };
 
 /* Make the header of a frame. head and body are borrowed; body_size may be 0.

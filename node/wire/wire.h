@@ -24,8 +24,6 @@ enum {
     WIRE_VERSION = 4,     /* of this format; part of the handshake */
     WIRE_VERSION_OLD = 3, /* of the previous release; still accepted */
     WIRE_HEAD_MAX = 128,
-    /* Bytes of one message; an entry of release 0.1 can have 79 MiB. */
-    WIRE_FRAME_MAX = 80 * 1024 * 1024,
     WIRE_ENTRIES_MAX = 65536, /* entries of one AppendEntries */
     WIRE_CHUNK_MAX = 1024 * 1024,
     WIRE_NOTICE_ID = 0 /* of no read; see node/replica/notice.h */

@@ -97,7 +97,7 @@ class Release:
                 with Client('127.0.0.1', LOCAL_PORT) as client:
                     self.assert_reads(client, self.expected['local'])
                     with self.assertRaisesRegex(Refused, 'exceeds'):
-                        client('SETRANGE', 'new', 8 * 1024 * 1024, 'x')
+                        client('SETRANGE', 'new', 65 * 1024 * 1024, 'x')
                     client('CONCORDKV', 'COMPACT')
                 local('restart', '--node', 1)
                 with Client('127.0.0.1', LOCAL_PORT) as client:
@@ -216,7 +216,7 @@ class NextRelease(unittest.TestCase):
             cluster.start(1, '--bootstrap-wait-ms=0')
             cluster.wait_healthy()
             with cluster.client(1) as client:
-                writes.write_largest(client, 'new:')  # with less data, a snapshot is due
+                client('SETRANGE', 'padding', 16000000, 'x')  # with less data, a snapshot is due
                 writes.write(client, 'new:', 'KEA')
                 writes.send(client, writes.DATABASES + writes.FLUSHES, 'new:')
                 wanted = writes.of_table(client)

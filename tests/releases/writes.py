@@ -204,7 +204,7 @@ def write_revisions(client, prefix):
 def write_largest(client, prefix):
     largest = int(client('CONFIG', 'GET', 'proto-max-bulk-len')[1])
     client('SET', f'{prefix}large', 'old')
-    client('SET', f'{prefix}large', b'x' * (min(largest, 64 * MIB) - 1))
+    client('SET', f'{prefix}large', b'x' * (largest - 1))
     send(client, f'APPEND Klarge a; !APPEND Klarge r; SETRANGE Klarge {largest - 9} range\n'
          'EXPIRE Klarge 9000000000', prefix)
 

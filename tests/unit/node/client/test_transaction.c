@@ -408,8 +408,8 @@ static void test_transaction_reply_beyond_the_limit_tells_so(void **state)
     run(n->a, "GET k", QUEUED);
     run(n->a, "EXISTS k", QUEUED);
     run(n->a, "EXEC",
-        "*3\r\n$10\r\n0123456789\r\n-ERR reply is longer than the limit of 9 "
-        "bytes\r\n:1\r\n");
+        "-ERR reply is longer than the limit of 30 bytes" LIMIT_MARK_REPLY
+        "\r\n");
 }
 
 /* ---- reports ---- */

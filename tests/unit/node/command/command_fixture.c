@@ -110,7 +110,8 @@ void check_pattern_limit(struct fixture *f, uint32_t argc, struct bytes *argv,
     assert_reply(f, "the longest pattern", want);
     last->size++;
     run_args(f, argc, argv);
-    assert_reply(f, "a longer pattern", "-ERR pattern is too long\r\n");
+    assert_reply(f, "a longer pattern",
+                 "-ERR pattern is too long" LIMIT_MARK_PATTERN "\r\n");
 }
 
 uint64_t expire_ms_of(const struct fixture *f, const char *key)

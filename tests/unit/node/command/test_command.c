@@ -93,7 +93,8 @@ static void test_command_key_above_limit_is_rejected(void **state)
     assert_reply(f, "MSET", OK);
     argv[3].size++;
     run_args(f, 5, argv);
-    assert_reply(f, "MSET", "-ERR key is larger than 65536 bytes\r\n");
+    assert_reply(f, "MSET",
+                 "-ERR key is larger than 65536 bytes" LIMIT_MARK_KEY "\r\n");
     assert_int_equal(store_count(f->env.store), 2);
     free(big);
 }
@@ -108,8 +109,10 @@ static void test_command_value_above_limit_is_rejected(void **state)
 
     assert_non_null(big);
     run_args(f, 3, argv);
-    assert_reply(f, "SET", "-ERR value is larger than 8388608 bytes\r\n");
-    argv[2].size--;
+    assert_reply(f, "SET",
+                 "-ERR value is larger than 67174400 bytes" LIMIT_MARK_VALUE
+                 "\r\n");
+    argv[2].size = COMMAND_OLD_VALUE_MAX;
     run_args(f, 3, argv);
     assert_reply(f, "SET", OK);
     check(f, "APPEND k x", TOO_LARGE);
@@ -121,8 +124,9 @@ static void test_command_value_above_limit_is_rejected(void **state)
 static void test_command_restore_of_the_largest_value_succeeds(void **state)
 {
     struct fixture *f = *state;
-    uint8_t *dump = malloc(STORE_VALUE_MAX + RDB_DUMP_HEAD_MAX + RDB_DUMP_TAIL);
-    uint8_t *value = calloc(1, STORE_VALUE_MAX), tail[RDB_DUMP_TAIL];
+    uint8_t *dump =
+        malloc(COMMAND_OLD_VALUE_MAX + RDB_DUMP_HEAD_MAX + RDB_DUMP_TAIL);
+    uint8_t *value = calloc(1, COMMAND_OLD_VALUE_MAX), tail[RDB_DUMP_TAIL];
     struct bytes argv[4] = {{(const uint8_t *)"RESTORE", 7},
                             {(const uint8_t *)"k", 1},
                             {(const uint8_t *)"0", 1},
@@ -131,10 +135,11 @@ static void test_command_restore_of_the_largest_value_succeeds(void **state)
 
     assert_non_null(dump);
     assert_non_null(value);
-    size = rdb_frame_dump((struct bytes){value, STORE_VALUE_MAX}, dump, tail);
-    memcpy(dump + size, value, STORE_VALUE_MAX);
-    memcpy(dump + size + STORE_VALUE_MAX, tail, sizeof tail);
-    argv[3].size = size + STORE_VALUE_MAX + sizeof tail;
+    size = rdb_frame_dump((struct bytes){value, COMMAND_OLD_VALUE_MAX}, dump,
+                          tail);
+    memcpy(dump + size, value, COMMAND_OLD_VALUE_MAX);
+    memcpy(dump + size + COMMAND_OLD_VALUE_MAX, tail, sizeof tail);
+    argv[3].size = size + COMMAND_OLD_VALUE_MAX + sizeof tail;
     assert_true(argv[3].size <= resp_client_limits.bulk_max);
     run_args(f, 4, argv);
     assert_reply(f, "RESTORE", OK);
@@ -153,8 +158,10 @@ static void test_command_keys_above_limit_are_rejected(void **state)
     run_args(f, COMMAND_KEYS_MAX + 1, argv);
     assert_reply(f, "DEL", ":0\r\n");
     run_args(f, COMMAND_KEYS_MAX + 2, argv);
-    assert_reply(f, "DEL",
-                 "-ERR command has more than 16384 keys; split it\r\n");
+    assert_reply(
+        f, "DEL",
+        "-ERR command has more than 16384 keys; split it" LIMIT_MARK_COUNT
+        "\r\n");
     free(argv);
 }
 

@@ -149,7 +149,7 @@ static void test_stream_repeated_key_above_limit_is_omitted(void **state)
 static void test_stream_large_name_or_entry_is_rejected(void **state)
 {
     struct fixture *f = *state;
-    uint8_t *zeros = calloc(1, STREAM_ENTRY_MAX);
+    uint8_t *zeros = calloc(1, COMMAND_OLD_VALUE_MAX);
     struct bytes name = {zeros, STREAM_NAME_MAX};
     struct bytes group[] = {bytes_of("XGROUP"), bytes_of("CREATE"),
                             bytes_of("s"), name, bytes_of("0")};
@@ -157,7 +157,7 @@ static void test_stream_large_name_or_entry_is_rejected(void **state)
                           bytes_of("s"),
                           bytes_of("5"),
                           bytes_of("f"),
-                          {zeros, STREAM_ENTRY_MAX - 6}};
+                          {zeros, COMMAND_OLD_VALUE_MAX - 6}};
 
     assert_non_null(zeros);
     run_args(f, 5, add);

@@ -358,8 +358,8 @@ static void test_transaction_many_arguments_and_commands_succeed(void **state)
 static void test_transaction_replies_above_limit_are_rejected(void **state)
 {
     struct fixture *f = *state;
-    size_t size = STORE_VALUE_MAX;
-    size_t n_fit = TRANSACTION_REPLY_MAX / size - 1;
+    size_t size = COMMAND_OLD_VALUE_MAX;
+    size_t n_fit = COMMAND_OLD_REPLY_MAX / size - 1;
     uint8_t *value = calloc(1, size);
     struct bytes big = {value, size};
     const char *end;

@@ -467,7 +467,7 @@ static void test_config_get_with_too_many_patterns_is_rejected(void **state)
     assert_string_equal(
         (const char *)buffer_data(&b),
         "-ERR more than 128 patterns\r\n"
-        "-ERR pattern is too long\r\n"
+        "-ERR pattern is too long" LIMIT_MARK_PATTERN "\r\n"
         "-ERR the patterns take too long to match; simplify them\r\n");
     buffer_close(&b);
 }

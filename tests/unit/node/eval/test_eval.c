@@ -315,12 +315,12 @@ static void test_eval_limit_undoes_all_writes(void **state)
         {"local t = {} for i = 1, 999 do t[i] = ('x'):rep(1e6) .. i end",
          "-ERR script exceeded its memory limit"},
         {"for i = 1, 9 do pcall(redis.call, 'set', 'v', ('x'):rep(8e6)) end",
-         "-ERR script wrote more than one request may"},
+         "-ERR script exceeded the limit of 32505856 bytes"},
         {"for i = 1, 99 do redis.call('setrange', i, 8e6, 'x') end",
          "-ERR script wrote more than one request may"},
         {"redis.call('set', 'v', ('x'):rep(8e6)) local v = ('x'):rep(8e6) "
          "return {v, v, v, v:sub(1e6 * 7)}",
-         "-ERR script exceeded the limit of 31 MiB"},
+         "-ERR script exceeded the limit of 32505856 bytes"},
     };
     struct fixture *f = *state;
     char source[300];

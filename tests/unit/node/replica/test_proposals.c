@@ -134,11 +134,11 @@ static void test_proposals_above_memory_max_may_only_delete(void **state)
 
 static void test_proposals_that_may_reach_memory_max_go_one_by_one(void **state)
 {
-    static uint8_t large[STORE_VALUE_MAX / 2];
+    static uint8_t large[COMMAND_OLD_VALUE_MAX / 2];
     (void)state;
     harness_open(&s, 1, 1);
     harness_settle(&s);
-    s.r->options.memory_max = STORE_VALUE_MAX;
+    s.r->options.memory_max = COMMAND_OLD_VALUE_MAX;
     for (int i = 0; i < 100; i++) { /* no value is large */
         assert_int_equal(propose(COMMAND_CODE_COPY, 3), 0);
     }
@@ -185,7 +185,7 @@ static void test_proposals_bitfield_grows_by_its_offset(void **state)
     } cases[] = {{"incrby", "0", 0},
                  {"SET", "8000", 1000},
                  {"incrby", "#1000", 8064},
-                 {"SET", "#60000000", STORE_VALUE_MAX},
+                 {"SET", "#600000000", COMMAND_PROCESSED_MAX},
                  {"SET", "", 0}};
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {

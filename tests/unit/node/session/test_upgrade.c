@@ -145,7 +145,7 @@ static void test_upgrade_first_write_follows_the_level(void **state)
     assert_int_equal(l->replica.n_entries, 0);
     run(l->a, "SET k v", OK);
     assert_entry(l, 0, PROPOSAL_LEVEL, PROPOSAL_VERSION);
-    assert_entry(l, 1, PROPOSAL_COMMAND, PROPOSAL_VERSION_OLD);
+    assert_entry(l, 1, PROPOSAL_COMMAND, PROPOSAL_VERSION);
 }
 
 static void test_upgrade_write_waits_for_a_proposed_level(void **state)

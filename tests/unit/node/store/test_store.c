@@ -106,7 +106,7 @@ static void test_store_empty_key_and_value_succeed(void **state)
 static void test_store_size_above_limit_is_rejected(void **state)
 {
     struct store *s = new_store();
-    uint8_t *big = calloc(1, STORE_OLD_VALUE_MAX + 1);
+    uint8_t *big = calloc(1, STORE_VALUE_MAX + 1);
 
     (void)state;
     assert_non_null(big);
@@ -114,16 +114,15 @@ static void test_store_size_above_limit_is_rejected(void **state)
         store_set(s, 0, model_bytes(big, STORE_KEY_MAX + 1), text("v"), 0, 0),
         ERR_TOOBIG);
     assert_int_equal(store_set(s, 0, text("k"),
-                               model_bytes(big, STORE_OLD_VALUE_MAX + 1u), 0,
-                               0),
+                               model_bytes(big, STORE_VALUE_MAX + 1u), 0, 0),
                      ERR_TOOBIG);
     assert_int_equal(store_count(s), 0);
     assert_int_equal(store_set(s, 0, model_bytes(big, STORE_KEY_MAX),
-                               model_bytes(big, STORE_OLD_VALUE_MAX), 0, 0),
+                               model_bytes(big, STORE_VALUE_MAX), 0, 0),
                      0);
     assert_int_equal(
         store_item_value(store_get(s, 0, model_bytes(big, STORE_KEY_MAX))).size,
-        STORE_OLD_VALUE_MAX);
+        STORE_VALUE_MAX);
     store_check(s);
     free(big);
     store_free(s);

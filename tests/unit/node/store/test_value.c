@@ -115,7 +115,7 @@ static void test_value_write_succeeds_at_any_offset(void **state)
         expect_equal_store(s);
     }
     assert_memory_equal(data_of(s, "a") + SIZE + 11, "\0\0\0", 3);
-    assert_int_equal(store_write(s, 0, bytes_of("a"), STORE_OLD_VALUE_MAX - 5,
+    assert_int_equal(store_write(s, 0, bytes_of("a"), STORE_VALUE_MAX - 5,
                                  bytes_of("123456")),
                      ERR_TOOBIG);
 }

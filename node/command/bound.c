@@ -1,0 +1,146 @@
+#include "node/command/bound.h"
+
+#include "node/command/category.h"
+#include "node/command/stream.h"
+
+enum {
+    SMALL_REPLY_BYTES = 128,
+    FRAME_BYTES = 512,     /* of an element in a reply; a stream has most */
+    ELEMENT_BYTES = 192,   /* in the store, beyond its name and value */
+    DUMP_RATIO_MAX = 4096, /* of a restored collection to its payload */
+    /* A unit of work is the visit of an element, which counts with more bytes
+     * than this, or the search for it, which takes 16 units. */
+    BYTES_PER_WORK = 8
+};
+
+/* Bytes, of all commands of a request. */
+struct bound {
+    uint64_t key_bytes, value_bytes; /* of the largest one */
+    uint64_t all_bytes;
+    uint64_t reply, created, visited;
+    uint64_t arguments;
+    unsigned n_dependent; /* commands whose cost depends on the state */
+    bool extends_value;
+    bool has_small_limit; /* that only running it shows, as of a pattern */
+    bool has_no_trial;
+};
+
+static uint64_t times(uint64_t a, uint64_t b)
+{
+    const uint64_t max = UINT64_C(1) << 40; /* no sum of these overflows */
+    uint64_t product;
+
+    return __builtin_mul_overflow(a, b, &product) || product > max ? max
+                                                                   : product;
+}
+
+static uint64_t reply_bytes(struct bound *b, const struct command *c,
+                            const struct command_effects *e, uint64_t keys)
+{
+    uint64_t elements;
+
+    switch (e->reply) {
+    case COMMAND_REPLY_SMALL:
+        break;
+    case COMMAND_REPLY_KEY:
+        return STORE_KEY_MAX;
+    case COMMAND_REPLY_VALUES:
+        return keys;
+    case COMMAND_REPLY_ELEMENTS:
+        elements = times(times(e->n_elements, e->keys.n),
+                         b->value_bytes + FRAME_BYTES);
+        /* Only a read can return an element more than once. */
+        return (c->flags & COMMAND_WRITE) != 0 && keys < elements ? keys
+                                                                  : elements;
+    case COMMAND_REPLY_UNBOUNDED:
+        b->has_small_limit = true;
+        return b->all_bytes;
+    }
+    return 0;
+}
+
+/* What groups add has a reserve of its own (COMMAND_DRAINS). */
+static uint64_t created_bytes(const struct command *c,
+                              const struct command_effects *e, uint64_t keys,
+                              uint64_t arguments)
+{
+    if ((c->flags & COMMAND_DRAINS) != 0) {
+        return 0;
+    }
+    if ((c->flags & COMMAND_DUMPED) != 0 && e->is_long) {
+        return times(arguments, DUMP_RATIO_MAX);
+    }
+    if ((c->flags & COMMAND_BUILDS) != 0) {
+        return keys;
+    }
+    if (e->growth.n_copies > 0 && e->keys.n > 0) {
+        return keys / e->keys.n;
+    }
+    return e->growth.bytes + times(e->growth.n_elements, ELEMENT_BYTES);
+}
+
+/* proposal_visit_cb */
+static void add_command(void *ctx, const struct command *c, uint32_t argc,
+                        const struct bytes *argv)
+{
+    struct bound *b = ctx;
+    struct command_effects e = command_effects(c, argc, argv);
+    bool is_string = (c->categories & (CATEGORY_STRING | CATEGORY_BITMAP)) != 0;
+    bool is_stream = (c->categories & CATEGORY_STREAM) != 0;
+    bool visits = e.is_long || ((c->flags & COMMAND_READ) != 0 &&
+                                (c->categories & CATEGORY_FAST) == 0);
+    uint64_t keys = times(e.keys.n, is_string ? b->value_bytes + FRAME_BYTES
+                                              : b->key_bytes);
+    uint64_t arguments = 0, reply, created;
+
+    for (uint32_t i = 1; i < argc; i++) {
+        arguments += argv[i].size;
+        /* It may be the name of a group or consumer. */
+        b->has_small_limit |= is_stream && c->code != COMMAND_CODE_XADD &&
+                              argv[i].size > STREAM_NAME_MAX;
+    }
+    reply = reply_bytes(b, c, &e, keys);
+    created = created_bytes(c, &e, keys, arguments);
+    b->reply += reply + times(argc, SMALL_REPLY_BYTES / 4) + SMALL_REPLY_BYTES;
+    b->created += created;
+    b->visited += visits ? keys : 0;
+    b->arguments += arguments;
+    b->n_dependent += reply > 0 || visits || e.growth.n_copies > 0;
+    b->extends_value |= e.growth.bytes > 0 || c->code == COMMAND_CODE_APPEND;
+    /* Later commands of a transaction find what this one has made. */
+    b->has_no_trial |= (c->flags & COMMAND_NO_TRIAL) != 0;
+    b->all_bytes += arguments + times(e.growth.n_elements, FRAME_BYTES) +
+                    (is_string ? e.growth.bytes : 0) +
+                    ((c->flags & COMMAND_DUMPED) != 0 ? created : 0);
+    b->key_bytes += created + arguments;
+    arguments += is_string ? e.growth.bytes : 0;
+    b->value_bytes = c->code == COMMAND_CODE_APPEND ? b->value_bytes + arguments
+                     : arguments > b->value_bytes   ? arguments
+                                                    : b->value_bytes;
+    b->key_bytes = b->key_bytes < b->all_bytes ? b->key_bytes : b->all_bytes;
+}
+
+bool bound_may_exceed(const struct proposal *p, const struct bound_state *state,
+                      const struct command_limits *limits)
+{
+    struct bound b = {.key_bytes = state->largest.key_bytes,
+                      .value_bytes = state->largest.value_bytes,
+                      .all_bytes = state->all_bytes};
+    bool is_single = p->kind == PROPOSAL_COMMAND;
+
+    if (p->restores || (!is_single && p->kind != PROPOSAL_TRANSACTION)) {
+        return false;
+    }
+    proposal_visit(p, add_command, &b);
+    /* Mere doubt must not refuse a transaction that cannot be tried. */
+    if (!b.has_no_trial &&
+        (b.has_small_limit || (state->is_unknown && b.n_dependent > 1))) {
+        return true;
+    }
+    /* One command takes no longer than a few visits of the data. */
+    return b.reply > limits->reply_max || b.created > COMMAND_PROCESSED_MAX ||
+           (b.created + b.arguments > state->free_bytes) ||
+           ((b.extends_value ? b.value_bytes : b.arguments) >=
+            limits->value_max) ||
+           (!is_single && b.visited / BYTES_PER_WORK > limits->work_max);
+}

@@ -1,0 +1,42 @@
+/* The limits of a request, and the errors that report them. */
+#include "node/command/internal.h"
+
+enum { WORK_PER_MS = 1 << 14 };
+
+const struct command_limits command_limits_old = {
+    COMMAND_WORK_MAX, COMMAND_PROCESSED_MAX, COMMAND_OLD_VALUE_MAX,
+    COMMAND_OLD_REPLY_MAX};
+
+/* No count reaches these, or overflows next to them. */
+const struct command_limits command_limits_none = {
+    UINT64_C(1) << 56, UINT64_C(1) << 56, STORE_VALUE_MAX, 0};
+
+static uint64_t within(uint64_t n, uint64_t min, uint64_t max)
+{
+    return n < min ? min : n > max ? max : n;
+}
+
+struct command_limits command_limits_for(uint64_t request_bytes,
+                                         uint64_t timeout_ms,
+                                         uint64_t free_bytes)
+{
+    const struct command_limits *none = &command_limits_none;
+
+    /* One command can always read or create the largest value. */
+    return (struct command_limits){
+        within(timeout_ms * WORK_PER_MS, COMMAND_WORK_MAX, none->work_max),
+        within(free_bytes, STORE_VALUE_MAX, none->processed_max),
+        STORE_VALUE_MAX,
+        within(request_bytes, COMMAND_OLD_REPLY_MAX, UINT64_MAX)};
+}
+
+void command_unmark(struct buffer *reply, size_t start)
+{
+    struct bytes error = bytes_after(buffer_bytes(reply), start);
+    enum limit limit = limit_of_reply(error);
+
+    if (limit != LIMIT_NONE) {
+        buffer_truncate(reply, start + 1 + limit_text(error, limit).size);
+        buffer_append(reply, "\r\n", 2);
+    }
+}

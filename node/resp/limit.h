@@ -1,0 +1,54 @@
+/* Marks of the error replies that report a limit which Redis lacks.
+ *
+ * Such an error ends with a mark, which names the limit and its option. The
+ * mark also reaches the code that reacts: the leader undoes the whole request,
+ * and the node of the client counts and logs the refusal. Pure: no state. */
+#ifndef NODE_RESP_LIMIT_H
+#define NODE_RESP_LIMIT_H
+
+#include "util/byte.h"
+
+#define LIMIT_MARK_REQUEST " (limit request: --request-bytes-max)"
+#define LIMIT_MARK_REPLY " (limit reply: --request-bytes-max)"
+#define LIMIT_MARK_MEMORY " (limit memory: --memory-max)"
+#define LIMIT_MARK_TIME " (limit time: --script-timeout-ms)"
+#define LIMIT_MARK_LUA " (limit lua: --script-memory-max)"
+#define LIMIT_MARK_CLIENTS " (limit clients: --client-memory-bytes)"
+/* One of release 0.3, which holds below feature level 4. */
+#define LIMIT_MARK_LEVEL " (limit level: --feature-level-max)"
+/* These have no option. */
+#define LIMIT_MARK_KEY " (limit key)"
+#define LIMIT_MARK_VALUE " (limit value)"
+#define LIMIT_MARK_COUNT " (limit count)"
+#define LIMIT_MARK_PATTERN " (limit pattern)"
+
+/* X(name, label in metrics and the server log) */
+#define LIMITS(X)                                                              \
+    X(REQUEST, "request")                                                      \
+    X(REPLY, "reply")                                                          \
+    X(MEMORY, "memory")                                                        \
+    X(TIME, "time")                                                            \
+    X(LUA, "lua")                                                              \
+    X(CLIENTS, "clients")                                                      \
+    X(LEVEL, "level")                                                          \
+    X(KEY, "key")                                                              \
+    X(VALUE, "value")                                                          \
+    X(COUNT, "count")                                                          \
+    X(PATTERN, "pattern")
+
+enum limit {
+#define LIMIT_ENUM(name, label) LIMIT_##name,
+    LIMITS(LIMIT_ENUM)
+#undef LIMIT_ENUM
+        N_LIMITS,
+    LIMIT_NONE = N_LIMITS
+};
+
+const char *limit_label(enum limit limit);
+const char *limit_mark(enum limit limit);
+/* The limit that one complete reply reports. */
+enum limit limit_of_reply(struct bytes reply);
+/* The text of such a reply: without the '-', the mark and the end of line. */
+struct bytes limit_text(struct bytes reply, enum limit limit);
+
+#endif
