@@ -8,7 +8,6 @@ import shlex
 
 from nodes import Refused, inspect
 
-MIB = 1024 * 1024
 DAY_MS = 24 * 3600 * 1000
 PREFIX = re.compile(r'\bK(?=[a-z:*])')
 SIZES = {'small:': 12, 'tree:': 160}  # a collection is packed up to 128 elements

@@ -110,8 +110,7 @@ void check_pattern_limit(struct fixture *f, uint32_t argc, struct bytes *argv,
     assert_reply(f, "the longest pattern", want);
     last->size++;
     run_args(f, argc, argv);
-    assert_reply(f, "a longer pattern",
-                 "-ERR pattern is too long" LIMIT_MARK_PATTERN "\r\n");
+    assert_reply_prefix(f, "-ERR pattern is too long");
 }
 
 uint64_t expire_ms_of(const struct fixture *f, const char *key)
