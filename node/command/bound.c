@@ -99,6 +99,9 @@ static void add_command(void *ctx, const struct command *c, uint32_t argc,
         b->has_small_limit |= is_stream && c->code != COMMAND_CODE_XADD &&
                               argv[i].size > STREAM_NAME_MAX;
     }
+    b->has_small_limit |= argc > 3 && (c->code == COMMAND_CODE_HSCAN ||
+                                       c->code == COMMAND_CODE_SSCAN ||
+                                       c->code == COMMAND_CODE_ZSCAN);
     reply = reply_bytes(b, c, &e, keys);
     created = created_bytes(c, &e, keys, arguments);
     b->reply += reply + times(argc, SMALL_REPLY_BYTES / 4) + SMALL_REPLY_BYTES;
@@ -132,6 +135,9 @@ bool bound_may_exceed(const struct proposal *p, const struct bound_state *state,
         return false;
     }
     proposal_visit(p, add_command, &b);
+    if (is_single && b.has_no_trial) {
+        return false;
+    }
     /* Mere doubt must not refuse a transaction that cannot be tried. */
     if (!b.has_no_trial &&
         (b.has_small_limit || (state->is_unknown && b.n_dependent > 1))) {

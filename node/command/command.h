@@ -137,7 +137,8 @@ struct command_limits {
 extern const struct command_limits command_limits_old, command_limits_none;
 
 /* The limits for the options --request-bytes-max and --script-timeout-ms, where
- * a command may take free_bytes. None is below command_limits_old. */
+ * a command may take free_bytes. Work and memory are never below
+ * command_limits_old. */
 struct command_limits command_limits_for(uint64_t request_bytes,
                                          uint64_t timeout_ms,
                                          uint64_t free_bytes);

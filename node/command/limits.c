@@ -26,8 +26,7 @@ struct command_limits command_limits_for(uint64_t request_bytes,
     return (struct command_limits){
         within(timeout_ms * WORK_PER_MS, COMMAND_WORK_MAX, none->work_max),
         within(free_bytes, STORE_VALUE_MAX, none->processed_max),
-        STORE_VALUE_MAX,
-        within(request_bytes, COMMAND_OLD_REPLY_MAX, UINT64_MAX)};
+        STORE_VALUE_MAX, request_bytes};
 }
 
 void command_unmark(struct buffer *reply, size_t start)

@@ -1,6 +1,7 @@
 /* Runs commands as applying will, and records those that have an effect. */
 #include <stdio.h>
 
+#include "node/command/internal.h"
 #include "node/eval/state.h"
 #include "node/resp/resp.h"
 #include "util/err.h"
@@ -88,6 +89,12 @@ void record_plain(struct eval *e, const struct command *c, uint32_t argc,
     q->n_effects++;
     q->written_flags |= command_called_flags(c, argc, argv) & COMMAND_DENYOOM;
     command_run(c, q->env, argc, argv, reply);
+    /* Commands with small replies do not check the limit. */
+    if (q->env->limits != NULL &&
+        buffer_size(reply) > q->env->limits->reply_max) {
+        buffer_truncate(reply, start);
+        command_reply_too_long(q->env, reply);
+    }
     record_check(e, reply, start);
     if (q->env->n_work > command_limits(q->env)->work_max && q->n_effects > 1) {
         record_limit(e, "ERR transaction takes too long, and had no "

@@ -53,7 +53,6 @@ void core_configure(struct core *s, const struct service_options *o)
     s->read_limits = command_limits_for(s->options.reply_bytes_max,
                                         s->options.script_timeout_ms,
                                         s->options.request_bytes_max);
-    s->read_limits.reply_max = s->options.reply_bytes_max;
 }
 
 int core_init(struct core *s, const struct node_io *io, service_local_cb local,

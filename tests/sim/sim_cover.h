@@ -46,6 +46,7 @@
     X(node_busy) \
     X(disk_stall) \
     X(memory_refused) \
+    X(transaction_refused_at_limit) \
     X(disk_full) \
     X(disk_full_refused) \
     X(disk_error) \

@@ -4,6 +4,7 @@
  * kinds reaches states that a mixture of all kinds never lets develop. */
 #include "tests/sim/sim.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 #include "node/replica/state.h"
@@ -176,15 +177,23 @@ static void memory_due(void *ctx, uint64_t unused_a, uint64_t unused_b)
     (void)unused_b;
     if (n->up) {
         n->replica->options.memory_max = 0;
+        n->replica->options.request_bytes_max = COMMAND_OLD_REPLY_MAX;
     }
 }
 
-/* A limit close to the size of the data, so that some writes pass. */
+/* A limit close to the size of the data or of a request, so that some pass. */
 static void fault_memory(struct sim *sim, struct sim_node *n)
 {
     struct sim_random *random = &sim->faults.random;
 
-    if (n->up) {
+    if (n->up && sim_random_chance(random, 400)) {
+        n->replica->options.request_bytes_max =
+            sim_random_range(random, 5, 1U << sim_random_range(random, 3, 9));
+        sim_trace(sim, "n%u limits requests to %" PRIu64 " bytes", n->id,
+                  n->replica->options.request_bytes_max);
+        sim_clock_after(&sim->clock, sim_random_delay(random, 100000, 3000000),
+                        memory_due, n, 0, 0);
+    } else if (n->up) {
         sim_trace(sim, "n%u reaches its memory limit", n->id);
         n->replica->options.memory_max =
             machine_allocated_bytes(replica_machine(n->replica)) +

@@ -375,6 +375,10 @@ static void note_error(struct sim_client *c, const struct sim_op *op,
     if (strncmp(c->last_error, "OOM", 3) == 0) {
         COVER(memory_refused);
     }
+    if (strncmp(c->last_error, "EXECABORT", 9) == 0 &&
+        strstr(c->last_error, "reply is longer") != NULL) {
+        COVER(transaction_refused_at_limit);
+    }
     if (strncmp(c->last_error, "CLUSTERDOWN", 11) == 0) {
         COVER(answer_clusterdown);
         c->saw_no_leader = true;

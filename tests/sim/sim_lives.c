@@ -432,6 +432,14 @@ static void await_repairs(struct sim *sim)
     struct wait w = wait_begin(sim, "a repair does not end");
 
     while (count(sim, is_damaged) > 0 && wait_more(&w)) {
+        /* Only a start shows whether a restored bit has done damage. */
+        for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
+            struct sim_node *n = &sim->nodes[id];
+            if (n->up && n->was_damaged) {
+                sim_node_crash(n, false, "restarted");
+                (void)sim_node_start(n);
+            }
+        }
     }
 }
 

@@ -1,0 +1,142 @@
+#!/usr/bin/env python3
+"""Large requests take effect completely, or are refused without any effect.
+
+Arguments: concordctl, concordkv."""
+import unittest
+
+from testbed import Cluster, Connection, Refusal, take_programs
+
+CTL, PROGRAM = take_programs()
+MB = 1000 * 1000
+DRAIN = ['LRANGE', 'q', 0, -1], ['DEL', 'q']
+
+
+class Case(unittest.TestCase):
+    options = ()
+
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(Cluster(
+            CTL, PROGRAM, 2, '--election-timeout-ms', '5s', '--request-timeout-ms', '1m',
+            '--script-timeout-ms', '1m', *cls.options)).start()
+        cls.leader = cls.cluster.leader()
+        cls.follower = next(n for n in cls.cluster.nodes if n is not cls.leader)
+
+    def setUp(self):
+        self.c = self.enterContext(Connection(self.follower.port))
+        self.c.call('FLUSHALL')
+
+    def tearDown(self):
+        self.cluster.ctl('wait-healthy --same-hash --nodes 2')
+
+    def pipeline(self, *commands):
+        self.c.send(*commands)
+        return [self.c.receive() for _ in commands]
+
+    def transaction(self, *commands):
+        return self.pipeline(['MULTI'], *commands, ['EXEC'])[-1]
+
+    def fill_queue(self):
+        self.pipeline(*[['RPUSH', 'q', *['j' * 10000] * 100]] * 34)
+
+    def assert_refused(self, limit, request):
+        """Also check that the state is unchanged, and that the refusal is reported."""
+        def n_refused():
+            return int(self.follower.info()[f'limit_refusals_{limit}'])
+
+        def state():
+            self.c.call('DBSIZE')
+            return self.follower.info()['state_hash']
+        before = state(), n_refused()
+        reply = request()
+        self.assertIsInstance(reply, Refusal)
+        self.assertRegex(str(reply), rf'had no effect.* \(limit {limit}\b[^()]*\)$')
+        self.assertEqual((state(), n_refused() - 1), before)
+        self.follower.until_logged(f'request_refused limit={limit} ')
+        self.assertIn(f'concordkv_limit_refusals_total{{limit="{limit}"}} {n_refused()}\n',
+                      self.follower.page('/metrics')[2])
+
+
+class WithinLimits(Case):
+    options = '--request-bytes-max', '64m'
+
+    def test_list_is_returned_and_deleted(self):
+        self.fill_queue()
+        jobs, n_deleted = self.transaction(*DRAIN)
+        self.assertEqual((len(jobs), n_deleted), (3400, 1))
+
+    def test_values_are_returned_and_deleted(self):
+        self.pipeline(*[['SET', i, 'v' * MB] for i in range(40)])
+        values = self.transaction(*[['GETDEL', i] for i in range(40)])
+        self.assertEqual([len(value) for value in values], [MB] * 40)
+
+    def test_large_set_is_merged(self):
+        for first in range(0, 600000, 20000):
+            self.c.call('SADD', 'all', *[f'user:{n:012}' for n in range(first, first + 20000)])
+        self.c.call('SADD', 'today', 'new')
+        self.assertEqual(self.transaction(['SUNIONSTORE', 'all', 'all', 'today'], ['DEL', 'today']),
+                         [600001, 1])
+
+    def test_bloom_filter_has_a_hundred_million_bits(self):
+        self.assertEqual(self.c.call('SETBIT', 'filter', 100 * MB, 1), 0)
+        self.assertEqual(self.c.call('BITFIELD', 'filter', 'GET', 'u1', 100 * MB), [1])
+        self.assertEqual(self.c.call('BITCOUNT', 'filter'), 1)
+
+    def test_errors_of_redis_leave_the_other_commands(self):
+        self.fill_queue()
+        replies = self.transaction(['INCR', 'q'], ['LREM', 'q', 0, 'x'], ['SSCAN', 's', 0, 'COUNT', 1],
+                                   *DRAIN)
+        self.assertIsInstance(replies, list)
+        self.assertRegex(str(replies[0]), '^WRONGTYPE')
+        self.assertEqual(replies[-1], 1)
+
+
+class BeyondLimits(Case):
+    options = '--request-bytes-max', '32m', '--memory-max', '200m'
+
+    def test_long_reply_is_refused(self):
+        self.fill_queue()
+        for first in ['SET', 'k', 1], ['ONCE', 'token']:
+            self.assert_refused('reply', lambda: self.transaction(first, *DRAIN))
+
+    def test_reply_that_a_pipeline_makes_long_is_refused(self):
+        self.fill_queue()
+        self.c.call('RENAME', 'q', 'other')
+        replies = self.pipeline(['RENAME', 'other', 'q'], ['MULTI'], *DRAIN, ['EXEC'])
+        self.assertRegex(str(replies[-1]), '^EXECABORT.*had no effect')
+        self.assertEqual(self.c.call('LLEN', 'q'), 3400)
+
+    def test_script_cannot_catch_a_limit(self):
+        self.fill_queue()
+        for limit, call in ('reply', "'lrange', 'q', 0, -1"), ('key', "'set', ('k'):rep(1e5), 1"):
+            script = f"redis.call('incr', 'n') redis.pcall({call}) redis.call('del', 'q')"
+            self.assert_refused(limit, lambda: self.pipeline(['EVAL', script, 0])[0])
+
+    def test_copies_beyond_the_memory_are_refused(self):
+        self.fill_queue()
+        copies = [['COPY', 'q', i] for i in range(20)]
+        self.assert_refused('memory', lambda: self.transaction(*copies, ['DEL', 'q']))
+
+    def test_small_limits_refuse_the_transaction(self):
+        self.pipeline(['SET', 'k', 1], ['SADD', 'set', 1])
+        for limit, *command in (('value', 'SETRANGE', 's', 100 * MB, 'x'),
+                                ('value', 'SETBIT', 's', 1000 * MB, 1),
+                                ('key', 'XGROUP', 'CREATE', 's', 'g' * 5000, 0, 'MKSTREAM'),
+                                ('pattern', 'SSCAN', 'set', 0, 'MATCH', 'p' * 5000)):
+            with self.subTest(command[0]):
+                self.assert_refused(limit, lambda: self.transaction(['DEL', 'k'], command))
+
+
+class BelowLevel4(Case):
+    options = '--feature-level-max', 3
+
+    def test_limits_of_the_level_refuse_until_it_rises(self):
+        self.fill_queue()
+        self.assert_refused('level', lambda: self.transaction(*DRAIN))
+        for node in self.cluster.nodes:
+            node.call('CONFIG', 'SET', 'feature-level-max', 4)
+        self.follower.until_logged('feature_level_reached')
+        self.assertEqual(len(self.transaction(*DRAIN)[0]), 3400)
+
+
+unittest.main()
