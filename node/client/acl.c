@@ -10,6 +10,7 @@
 #include "node/command/category.h"
 #include "node/resp/resp.h"
 #include "node/session/queue.h"
+#include "node/session/reply.h"
 #include "util/password.h"
 
 /* ---- SETUSER and DELUSER ---- */
@@ -420,6 +421,9 @@ static void acl_begin(struct request *r)
 
 static bool acl_show(struct request *r)
 {
+    if (!session_has_space(r->session)) {
+        return false;
+    }
     if (command_is(r->argv[1], "GETUSER")) {
         get_user(r);
     } else if (command_is(r->argv[1], "DRYRUN")) {

@@ -37,6 +37,23 @@ static void finish(struct node *n)
     pass(n, 1);
 }
 
+static void test_long_read_delays_a_confirmed_list_of_users(void **state)
+{
+    struct node *n = open_with_list(state);
+
+    submit(n->b, "ACL USERS");
+    submit(n->a, "LPOS l last");
+    n->replica.reads[n->replica.n_reads - 1].cb(
+        n->replica.reads[n->replica.n_reads - 1].ctx, 0, 0);
+    n->replica.n_reads--;
+    pass(n, 1);
+    assert_false(machine_is_committed(n->replica.machine));
+    confirm(n, 0);
+    expect(n->b, "");
+    finish(n);
+    expect(n->b, "*1\r\n$7\r\ndefault\r\n");
+}
+
 static void test_long_read_runs_as_a_task(void **state)
 {
     struct node *n = open_with_list(state);
@@ -85,6 +102,7 @@ static void test_long_read_runs_as_a_task(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(test_long_read_delays_a_confirmed_list_of_users),
         TEST(test_long_read_runs_as_a_task),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
