@@ -130,12 +130,18 @@ static void apply_command(struct replica *r, uint64_t index,
                      (unsigned long long)index, err_text(rv));
         return;
     }
-    a->entry = *entry;
-    (void)block_ref(entry->block);
     machine_advance_clock(r->machine, p->clock_ms);
     if (p->kind != PROPOSAL_SWEEP) {
         r->events.applying(r->events.ctx, p);
     }
+    if (!machine_is_committed(r->machine)) {
+        /* A read before the entry has paused. The entry begins again later. */
+        proposal_clear(p);
+        return;
+    }
+    proposals_committed(r, entry->size);
+    a->entry = *entry;
+    (void)block_ref(entry->block);
     if (r->events.listeners != NULL) {
         listeners = r->events.listeners(r->events.ctx, false);
     }
@@ -147,12 +153,12 @@ static void apply_entry(struct replica *r, uint64_t index,
 {
     struct apply *a = &r->apply;
     assert(index == a->index + 1);
-    proposals_committed(r, entry->size);
     unlogged_applying(r, index, entry->term);
     if (entry->kind == RAFT_COMMAND) {
         apply_command(r, index, entry);
         return;
     }
+    proposals_committed(r, entry->size);
     configuration_applied(&r->configurations, index);
     a->index = index;
     a->term = entry->term;

@@ -21,6 +21,7 @@
 #include <string.h>
 
 #include "node/session/core.h"
+#include "node/session/long_read.h"
 #include "node/session/reads.h"
 #include "node/session/reply.h"
 
@@ -107,6 +108,10 @@ static void session_advance(struct session *session)
         return; /* its user may have lost the rights to its requests */
     }
     if (session->cut) {
+        return;
+    }
+    if (long_read_is_running(session)) {
+        session_set_stalled(session, true);
         return;
     }
     if (session->requests.n_writes == 0 && session->requests.n_deferred > 0) {

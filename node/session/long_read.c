@@ -88,8 +88,7 @@ bool long_read_begin(struct request *r, const struct command_env *env,
 {
     struct long_read *l;
 
-    /* A read that a write has passed runs inside the applying of that entry. */
-    if (!env->is_too_long || env->due || r->passed ||
+    if (!env->is_too_long || env->due ||
         (t == NULL && !command_may_queue(r->command)) ||
         (l = long_read_new(r, t)) == NULL) {
         return false;
@@ -107,4 +106,11 @@ bool long_read_begin(struct request *r, const struct command_env *env,
     request_set_running(r->core, r);
     machine_read(r->core->machine, &(struct machine_task){l, run, done});
     return true;
+}
+
+bool long_read_is_running(const struct session *session)
+{
+    const struct request *r = session->core->requests.running;
+
+    return r != NULL && r->session == session;
 }

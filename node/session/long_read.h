@@ -15,5 +15,7 @@
  * answered, or has been. False: the first reply stands. */
 bool long_read_begin(struct request *r, const struct command_env *env,
                      const struct transaction *t);
+/* Whether the first request of the session is such a read, and has paused. */
+bool long_read_is_running(const struct session *session);
 
 #endif

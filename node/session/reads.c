@@ -11,6 +11,9 @@
  * the leader. Right after the previous write of the connection would be too
  * early: another node may have acknowledged a later write.
  *
+ * A long read pauses, and so does a long series of reads. The replica then
+ * postpones the entry, and announces it again when the machine is committed.
+ *
  * Reads without a later write, or whose later write was refused, request the
  * read barrier once all writes before them are answered.
  *
@@ -51,8 +54,8 @@ static uint64_t elements_cost(const struct machine_estimate *key, uint64_t n,
     return may_repeat || n < all ? n : all;
 }
 
-/* Whether a read may need pauses, which it cannot have once a write has passed
- * it (long_read.h). */
+/* Whether a read is likely to be long. No write passes it then, because other
+ * clients get no turn between the reads that delay one entry. */
 static bool may_be_long(struct core *s, const struct command *command,
                         uint32_t argc, const struct bytes *argv, unsigned db,
                         const struct command_keys *keys, bool follows_write)
@@ -176,34 +179,58 @@ static struct request *first_read(struct session *session,
     return r != end ? r : NULL;
 }
 
-/* Deliver all replies through r. They are available, because a later write is
+/* Deliver the replies before r. They are available, because a later write is
  * about to be applied. */
-static void emit_through(struct session *session, const struct request *r)
+static void emit_before(struct session *session, const struct request *r)
 {
-    bool last = false;
-    while (!last) {
-        bool emitted;
-        last = session_first(session) == r;
-        emitted = session_emit_first(session);
+    while (session_first(session) != r) {
+        bool emitted = session_emit_first(session);
         assert(emitted);
         (void)emitted;
     }
+}
+
+/* False: the read has run as a task, which may have paused. */
+static bool answer_read(struct request *r)
+{
+    struct session *session = r->session;
+    struct core *s = session->core;
+    if (buffer_size(&session->output) > s->options.session_bytes_max) {
+        request_error(r, "BUSY too many bytes of replies wait on this "
+                         "connection; retry");
+    } else {
+        request_confirm(r, machine_clock(s->machine));
+    }
+    emit_before(session, r);
+    return session_emit_first(session);
+}
+
+static void pause_once(void *ctx)
+{
+    (void)machine_pause(((struct core *)ctx)->machine);
+}
+
+static void pause_ended(void *ctx, int error)
+{
+    (void)error; /* only of trials */
+    session_activate_stalled(ctx);
 }
 
 void session_answer_reads_before(struct request *write)
 {
     struct session *session = write->session;
     struct core *s = session->core;
+    uint64_t steps_max = s->steps_used + SERVICE_STEP_BUDGET;
+    bool is_pause_due = false;
     struct request *r;
-    while (session->requests.n_reads > 0 &&
+    while (session->requests.n_reads > 0 && machine_is_committed(s->machine) &&
            (r = first_read(session, write)) != NULL) {
-        if (buffer_size(&session->output) > s->options.session_bytes_max) {
-            request_error(r, "BUSY too many bytes of replies wait on this "
-                             "connection; retry");
-        } else {
-            request_confirm(r, machine_clock(s->machine));
+        if (is_pause_due) {
+            machine_read(s->machine,
+                         &(struct machine_task){s, pause_once, pause_ended});
+            return;
         }
-        emit_through(session, r);
+        is_pause_due = !answer_read(r) || s->steps_used >= steps_max;
     }
 }
 

@@ -34,7 +34,8 @@ bool session_is_full(const struct session *session);
 /* Request the read barrier for the reads in REQUEST_DEFERRED, because all
  * writes before them are answered. */
 void session_confirm_deferred(struct session *session);
-/* Answer the reads before a write that is about to be applied. */
+/* Answer the reads before a write that is about to be applied. If the machine
+ * is not committed afterwards, call it again before the write is applied. */
 void session_answer_reads_before(struct request *write);
 /* Refuse the reads before a write whose outcome is unknown: the state that they
  * should have read is unknown too. */

@@ -43,10 +43,55 @@ static void test_apply_slow_entries_take_several_iterations(void **state)
     harness_close(&s);
 }
 
+static unsigned n_announced;
+
+static void pause_twice(void *ctx)
+{
+    (void)ctx;
+    (void)machine_pause(s.r->machine);
+    (void)machine_pause(s.r->machine);
+}
+
+static void read_ended(void *ctx, int error)
+{
+    (void)ctx;
+    assert_int_equal(error, 0);
+    assert_int_equal(s.r->apply.index, 2);
+}
+
+static void read_before_first_entry(void *ctx, const struct proposal *p)
+{
+    (void)p;
+    if (n_announced++ == 0) {
+        machine_read(s.r->machine,
+                     &(struct machine_task){ctx, pause_twice, read_ended});
+    }
+}
+
+static void test_apply_paused_read_postpones_the_entry(void **state)
+{
+    uint64_t n_before;
+    (void)state;
+    harness_follow(&s, 2);
+    harness_append(&s, 2, 2, 2, 2, 2, "cc", 2, 0);
+    harness_settle(&s);
+    n_before = s.n_applied;
+    s.r->events.applying = read_before_first_entry;
+    harness_append(&s, 2, 2, 4, 2, 4, "", 2, 0);
+    assert_int_equal(machine_state(s.r->machine), MACHINE_READING);
+    assert_int_equal(replica_deadline_ms(s.r), 0);
+    harness_advance(&s, 3);
+    assert_int_equal(s.r->apply.index, 4);
+    assert_int_equal(n_announced, 3);
+    assert_int_equal(s.n_applied, n_before + 2);
+    harness_close(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_apply_slow_entries_take_several_iterations),
+        cmocka_unit_test(test_apply_paused_read_postpones_the_entry),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -309,6 +309,11 @@ void fake_apply(struct replica *r, const struct replica_events *events,
     env.reply_max = 1 << 20;
     buffer_init(&reply);
     events->applying(events->ctx, &p);
+    while (!machine_is_committed(r->machine)) { /* each turn answers a read */
+        r->n_postponed++;
+        fake_finish_task(r, events);
+        events->applying(events->ctx, &p);
+    }
     env.events = events->listeners(events->ctx, false);
     proposal_run(&p, &env, &reply);
     events->applied(events->ctx, ++r->index, term, &p, &reply);

@@ -52,6 +52,7 @@ struct replica {
     struct store *unloaded; /* see fake_set_loading */
     struct fake_entry *entries;
     unsigned n_entries, n_applied;
+    unsigned n_postponed; /* how often a read has delayed an entry */
     struct fake_read *reads;
     unsigned n_reads, n_called;
     struct fake_frame *frames;

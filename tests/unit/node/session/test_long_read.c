@@ -99,11 +99,46 @@ static void test_long_read_runs_as_a_task(void **state)
     run(n->b, "EXISTS l", ":1\r\n");
 }
 
+/* The other client makes the key large after the write has passed the reads. */
+static void test_long_read_before_a_write_postpones_its_entry(void **state)
+{
+    struct node *n = open_with_list(state);
+
+    submit(n->b, "RENAME l m");
+    pipeline(n->a, "LPOS m last", "LLEN m", "LPOS m last", "DEL m");
+    assert_int_equal(n->replica.n_entries, n->replica.n_applied + 2);
+    apply(n, 2);
+    pass(n, 1);
+    assert_in_range(n->replica.n_postponed, 2, 3);
+    expect(n->a, FOUND ":262146\r\n" FOUND ":1\r\n");
+    expect(n->b, OK);
+}
+
+static void test_long_read_series_before_a_write_pauses(void **state)
+{
+    enum { N_READS = 8 };
+    struct node *n = open_with_list(state);
+
+    submit(n->b, "RENAME l m");
+    for (unsigned i = 0; i < N_READS; i++) {
+        submit(n->a, "LPOS m last MAXLEN 200000");
+    }
+    submit(n->a, "DEL m");
+    apply(n, 2);
+    pass(n, 1);
+    assert_in_range(n->replica.n_postponed, 2, N_READS - 1);
+    expect(n->a, "$-1\r\n$-1\r\n$-1\r\n$-1\r\n$-1\r\n$-1\r\n$-1\r\n$-1\r\n"
+                 ":1\r\n");
+    expect(n->b, OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_long_read_delays_a_confirmed_list_of_users),
         TEST(test_long_read_runs_as_a_task),
+        TEST(test_long_read_before_a_write_postpones_its_entry),
+        TEST(test_long_read_series_before_a_write_pauses),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
