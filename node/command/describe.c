@@ -50,10 +50,13 @@ static void reply_words(const struct command_env *env, struct buffer *reply,
 static void reply_flags(const struct command_env *env, struct buffer *reply,
                         const struct command *c)
 {
+    /* Redis refuses these above its limit, and clients get its flags. */
+    bool moves_in_lists =
+        (c->flags & COMMAND_MOVES) != 0 && (c->categories & CATEGORY_LIST) != 0;
     const struct word words[] = {
         {command_changes_keys(c), "write"},
         {(c->flags & COMMAND_READ) != 0, "readonly"},
-        {(c->flags & COMMAND_DENYOOM) != 0, "denyoom"},
+        {(c->flags & COMMAND_DENYOOM) != 0 || moves_in_lists, "denyoom"},
         {(c->flags & COMMAND_TRIAL) != 0, "noscript"},
         {(c->categories & CATEGORY_BLOCKING) != 0, "blocking"},
         {(c->categories & CATEGORY_FAST) != 0, "fast"},

@@ -27,6 +27,11 @@
  * There is no include guard: each file that includes this one defines
  * COMMAND_ROW, which has the name as a string too.
  */
+/* Removes elements, or moves one to another key, as a worker does with a job.
+ * Above --memory-max its request has a reserve, so that a queue can drain. */
+#define COMMAND_TAKES COMMAND_FLAG(40)
+#define COMMAND_MOVES COMMAND_FLAG(41)
+
 #define COMMAND(code, name, ...) COMMAND_ROW(code, name, #name, __VA_ARGS__)
 
 COMMAND(69, ACL, -2,
@@ -58,43 +63,47 @@ COMMAND(65, BITOP, -4, COMMAND_WRITE, CATEGORY_BITMAP,
 COMMAND(62, BITPOS, -3, COMMAND_READ, CATEGORY_BITMAP,
         KEY(R), SMALL, NOTHING, bitpos, bitpos, "bitmap", "2.8.7",
         "Return the position of the first 0 or 1 in a string")
-COMMAND(172, BLMOVE, 6, NEW_WRITE, CATEGORY_LIST | CATEGORY_BLOCKING,
-        KEYS(1, 2, 1, RW, W), ELEMENTS, ELEMENTS, blmove, blmove, "list",
+COMMAND(172, BLMOVE, 6, NEW_WRITE | COMMAND_MOVES,
+        CATEGORY_LIST | CATEGORY_BLOCKING,
+        KEYS(1, 2, 1, RW, W), ELEMENTS, NOTHING, blmove, blmove, "list",
         "6.2.0",
         "LMOVE that waits for an element",
         .effects = command_effects_lmove)
-COMMAND(173, BLMPOP, -5, NEW_WRITE | COMMAND_MOVABLE_KEYS,
+COMMAND(173, BLMPOP, -5, NEW_WRITE | COMMAND_MOVABLE_KEYS | COMMAND_TAKES,
         CATEGORY_LIST | CATEGORY_BLOCKING,
         NO_KEYS, ELEMENTS, NOTHING, blmpop, blmpop, "list", "7.0.0",
         "LMPOP that waits for an element",
         .effects = command_effects_bmpop)
-COMMAND(174, BLPOP, -3, NEW_WRITE, CATEGORY_LIST | CATEGORY_BLOCKING,
+COMMAND(174, BLPOP, -3, NEW_WRITE | COMMAND_TAKES,
+        CATEGORY_LIST | CATEGORY_BLOCKING,
         KEYS(1, -2, 1, RW, RW), ELEMENTS, NOTHING, blpop, blpop, "list",
         "2.0.0",
         "Take the first element of one of several lists, or wait for one",
         .effects = command_effects_blpop)
-COMMAND(175, BRPOP, -3, NEW_WRITE, CATEGORY_LIST | CATEGORY_BLOCKING,
+COMMAND(175, BRPOP, -3, NEW_WRITE | COMMAND_TAKES,
+        CATEGORY_LIST | CATEGORY_BLOCKING,
         KEYS(1, -2, 1, RW, RW), ELEMENTS, NOTHING, blpop, blpop, "list",
         "2.0.0",
         "Take the last element of one of several lists, or wait for one",
         .effects = command_effects_blpop)
-COMMAND(176, BRPOPLPUSH, 4, NEW_WRITE, CATEGORY_LIST | CATEGORY_BLOCKING,
-        KEYS(1, 2, 1, RW, W), ELEMENTS, ELEMENTS, blpop, blmove, "list",
+COMMAND(176, BRPOPLPUSH, 4, NEW_WRITE | COMMAND_MOVES,
+        CATEGORY_LIST | CATEGORY_BLOCKING,
+        KEYS(1, 2, 1, RW, W), ELEMENTS, NOTHING, blpop, blmove, "list",
         "2.2.0",
         "BLMOVE with RIGHT LEFT",
         .effects = command_effects_lmove)
-COMMAND(177, BZMPOP, -5, NEW_WRITE | COMMAND_MOVABLE_KEYS,
+COMMAND(177, BZMPOP, -5, NEW_WRITE | COMMAND_MOVABLE_KEYS | COMMAND_TAKES,
         CATEGORY_SORTEDSET | CATEGORY_BLOCKING,
         NO_KEYS, ELEMENTS, NOTHING, bzmpop, bzmpop, "sorted-set", "7.0.0",
         "ZMPOP that waits for a member",
         .effects = command_effects_bmpop)
-COMMAND(178, BZPOPMAX, -3, NEW_WRITE,
+COMMAND(178, BZPOPMAX, -3, NEW_WRITE | COMMAND_TAKES,
         CATEGORY_SORTEDSET | CATEGORY_FAST | CATEGORY_BLOCKING,
         KEYS(1, -2, 1, RW, RW), ELEMENTS, NOTHING, blpop, bzpopmin,
         "sorted-set", "5.0.0",
         "Take the highest member of one of several keys, or wait for one",
         .effects = command_effects_blpop)
-COMMAND(179, BZPOPMIN, -3, NEW_WRITE,
+COMMAND(179, BZPOPMIN, -3, NEW_WRITE | COMMAND_TAKES,
         CATEGORY_SORTEDSET | CATEGORY_FAST | CATEGORY_BLOCKING,
         KEYS(1, -2, 1, RW, RW), ELEMENTS, NOTHING, blpop, bzpopmin,
         "sorted-set", "5.0.0",
@@ -222,7 +231,7 @@ COMMAND(29, GETRANGE, 4, COMMAND_READ, CATEGORY_STRING,
 COMMAND(25, GETSET, 3, COMMAND_WRITE, CATEGORY_STRING | CATEGORY_FAST,
         KEY(RW), VALUES, ARGS, none, getset, "string", "1.0.0",
         "Replace a string, and reply with the previous one")
-COMMAND(74, HDEL, -3, NEW_WRITE, CATEGORY_HASH | CATEGORY_FAST,
+COMMAND(74, HDEL, -3, NEW_WRITE | COMMAND_TAKES, CATEGORY_HASH | CATEGORY_FAST,
         KEY(W), SMALL, NOTHING, none, hdel, "hash", "2.0.0",
         "Remove fields of a hash, and count those that existed")
 COMMAND(41, HELLO, -1, COMMAND_LOCAL | COMMAND_NO_AUTH | COMMAND_SECRET,
@@ -312,15 +321,16 @@ COMMAND(91, LINSERT, 5, NEW_WRITE | COMMAND_LONG, CATEGORY_LIST,
 COMMAND(92, LLEN, 2, NEW_READ, CATEGORY_LIST | CATEGORY_FAST,
         KEY(META), SMALL, NOTHING, none, llen, "list", "1.0.0",
         "Count the elements of a list")
-COMMAND(93, LMOVE, 5, NEW_WRITE, CATEGORY_LIST,
-        KEYS(1, 2, 1, RW, W), ELEMENTS, ELEMENTS, lmove, lmove, "list", "6.2.0",
+COMMAND(93, LMOVE, 5, NEW_WRITE | COMMAND_MOVES, CATEGORY_LIST,
+        KEYS(1, 2, 1, RW, W), ELEMENTS, NOTHING, lmove, lmove, "list", "6.2.0",
         "Transfer an element from an end of one list to an end of another",
         .effects = command_effects_lmove)
-COMMAND(94, LMPOP, -4, NEW_WRITE | COMMAND_MOVABLE_KEYS, CATEGORY_LIST,
+COMMAND(94, LMPOP, -4, NEW_WRITE | COMMAND_MOVABLE_KEYS | COMMAND_TAKES,
+        CATEGORY_LIST,
         NO_KEYS, ELEMENTS, NOTHING, lmpop, lmpop, "list", "7.0.0",
         "Take elements from the first of several lists that exists",
         .effects = command_effects_mpop)
-COMMAND(95, LPOP, -2, NEW_WRITE, CATEGORY_LIST | CATEGORY_FAST,
+COMMAND(95, LPOP, -2, NEW_WRITE | COMMAND_TAKES, CATEGORY_LIST | CATEGORY_FAST,
         KEY(RW), ELEMENTS, NOTHING, lpop, lpop, "list", "1.0.0",
         "Take elements from the start of a list",
         .effects = command_effects_counted)
@@ -338,7 +348,7 @@ COMMAND(99, LRANGE, 4, NEW_READ, CATEGORY_LIST,
         KEY(R), VALUES, NOTHING, lrange, lrange, "list", "1.0.0",
         "Read the elements between two indexes of a list",
         .effects = command_effects_lrange)
-COMMAND(100, LREM, 4, NEW_WRITE | COMMAND_LONG, CATEGORY_LIST,
+COMMAND(100, LREM, 4, NEW_WRITE | COMMAND_LONG | COMMAND_TAKES, CATEGORY_LIST,
         KEY(W), SMALL, NOTHING, lrem, lrem, "list", "1.0.0",
         "Remove elements of a list by their value")
 COMMAND(101, LSET, 4, NEW_WRITE, CATEGORY_LIST,
@@ -458,12 +468,12 @@ COMMAND(214, ROLE, 1, COMMAND_LOCAL | COMMAND_AFTER_EXEC,
         CATEGORY_FAST | CATEGORY_DANGEROUS,
         NO_KEYS, SMALL, NOTHING, none, none, "server", "2.8.12",
         "Report the leader as master, and any other node as replica")
-COMMAND(103, RPOP, -2, NEW_WRITE, CATEGORY_LIST | CATEGORY_FAST,
+COMMAND(103, RPOP, -2, NEW_WRITE | COMMAND_TAKES, CATEGORY_LIST | CATEGORY_FAST,
         KEY(RW), ELEMENTS, NOTHING, lpop, lpop, "list", "1.0.0",
         "Take elements from the end of a list",
         .effects = command_effects_counted)
-COMMAND(104, RPOPLPUSH, 3, NEW_WRITE, CATEGORY_LIST,
-        KEYS(1, 2, 1, RW, W), ELEMENTS, ELEMENTS, none, lmove, "list", "1.2.0",
+COMMAND(104, RPOPLPUSH, 3, NEW_WRITE | COMMAND_MOVES, CATEGORY_LIST,
+        KEYS(1, 2, 1, RW, W), ELEMENTS, NOTHING, none, lmove, "list", "1.2.0",
         "LMOVE with RIGHT LEFT",
         .effects = command_effects_lmove)
 COMMAND(105, RPUSH, -3, NEW_WRITE, CATEGORY_LIST | CATEGORY_FAST,
@@ -549,10 +559,11 @@ COMMAND(115, SMEMBERS, 2, NEW_READ, CATEGORY_SET,
 COMMAND(116, SMISMEMBER, -3, NEW_READ, CATEGORY_SET | CATEGORY_FAST,
         KEY(R), SMALL, NOTHING, none, sismember, "set", "6.2.0",
         "SISMEMBER for several members")
-COMMAND(117, SMOVE, 4, NEW_WRITE, CATEGORY_SET | CATEGORY_FAST,
+COMMAND(117, SMOVE, 4, NEW_WRITE | COMMAND_MOVES, CATEGORY_SET | CATEGORY_FAST,
         KEYS(1, 2, 1, RW, W), SMALL, NOTHING, none, smove, "set", "1.0.0",
         "Transfer a member from one set to another")
-COMMAND(118, SPOP, -2, NEW_WRITE | COMMAND_RANDOM, CATEGORY_SET | CATEGORY_FAST,
+COMMAND(118, SPOP, -2, NEW_WRITE | COMMAND_RANDOM | COMMAND_TAKES,
+        CATEGORY_SET | CATEGORY_FAST,
         KEY(RW), ELEMENTS, NOTHING, spop, spop, "set", "1.0.0",
         "Take members from a set at random",
         .effects = command_effects_counted)
@@ -563,7 +574,7 @@ COMMAND(119, SRANDMEMBER, -2, NEW_READ | COMMAND_RANDOM, CATEGORY_SET,
         KEY(R), ELEMENTS, NOTHING, none, srandmember, "set", "1.0.0",
         "Pick members of a set at random",
         .effects = command_effects_counted)
-COMMAND(120, SREM, -3, NEW_WRITE, CATEGORY_SET | CATEGORY_FAST,
+COMMAND(120, SREM, -3, NEW_WRITE | COMMAND_TAKES, CATEGORY_SET | CATEGORY_FAST,
         KEY(W), SMALL, NOTHING, none, srem, "set", "1.0.0",
         "Remove members of a set, and count those that existed")
 COMMAND(121, SSCAN, -3, NEW_READ, CATEGORY_SET,
@@ -626,7 +637,8 @@ COMMAND(213, WATCH, -2, COMMAND_LOCAL | COMMAND_TRANSACTION, CATEGORY_FAST,
         KEYS(1, -1, 1, META, META), SMALL, NOTHING, none, none, "transactions",
         "2.2.0",
         "Make the next EXEC fail if one of these keys changes")
-COMMAND(156, XACK, -4, NEW_WRITE, CATEGORY_STREAM | CATEGORY_FAST,
+COMMAND(156, XACK, -4, NEW_WRITE | COMMAND_TAKES,
+        CATEGORY_STREAM | CATEGORY_FAST,
         KEY(W), SMALL, NOTHING, none, xack, "stream", "5.0.0",
         "Confirm that a group has processed entries")
 COMMAND(157, XADD, -5, NEW_WRITE, CATEGORY_STREAM | CATEGORY_FAST,
@@ -641,7 +653,8 @@ COMMAND(159, XCLAIM, -6, NEW_WRITE | COMMAND_LONG | COMMAND_DRAINS,
         CATEGORY_STREAM | CATEGORY_FAST,
         KEY(RW), ELEMENTS, NOTHING, none, xclaim, "stream", "5.0.0",
         "Give the named pending entries to a consumer")
-COMMAND(160, XDEL, -3, NEW_WRITE, CATEGORY_STREAM | CATEGORY_FAST,
+COMMAND(160, XDEL, -3, NEW_WRITE | COMMAND_TAKES,
+        CATEGORY_STREAM | CATEGORY_FAST,
         KEY(W), SMALL, NOTHING, none, xdel, "stream", "5.0.0",
         "Delete entries of a stream by their ids")
 COMMAND(161, XGROUP, -2, NEW_WRITE | COMMAND_LONG, CATEGORY_STREAM,
@@ -727,7 +740,7 @@ COMMAND(132, ZINTERSTORE, -4, NEW_WRITE | COMMAND_MOVABLE_KEYS,
 COMMAND(133, ZLEXCOUNT, 4, NEW_READ, CATEGORY_SORTEDSET | CATEGORY_FAST,
         KEY(R), SMALL, NOTHING, none, zcount, "sorted-set", "2.8.9",
         "Count the members in a range of names; scores must be equal")
-COMMAND(134, ZMPOP, -4, NEW_WRITE | COMMAND_MOVABLE_KEYS,
+COMMAND(134, ZMPOP, -4, NEW_WRITE | COMMAND_MOVABLE_KEYS | COMMAND_TAKES,
         CATEGORY_SORTEDSET,
         NO_KEYS, ELEMENTS, NOTHING, zmpop, zmpop, "sorted-set", "7.0.0",
         "ZPOPMIN or ZPOPMAX on the first of several keys that exists",
@@ -735,11 +748,13 @@ COMMAND(134, ZMPOP, -4, NEW_WRITE | COMMAND_MOVABLE_KEYS,
 COMMAND(135, ZMSCORE, -3, NEW_READ, CATEGORY_SORTEDSET | CATEGORY_FAST,
         KEY(R), ELEMENTS, NOTHING, none, zmscore, "sorted-set", "6.2.0",
         "Read the scores of several members")
-COMMAND(136, ZPOPMAX, -2, NEW_WRITE, CATEGORY_SORTEDSET | CATEGORY_FAST,
+COMMAND(136, ZPOPMAX, -2, NEW_WRITE | COMMAND_TAKES,
+        CATEGORY_SORTEDSET | CATEGORY_FAST,
         KEY(RW), ELEMENTS, NOTHING, zpopmin, zpopmin, "sorted-set", "5.0.0",
         "Remove and return the members with the highest scores",
         .effects = command_effects_counted)
-COMMAND(137, ZPOPMIN, -2, NEW_WRITE, CATEGORY_SORTEDSET | CATEGORY_FAST,
+COMMAND(137, ZPOPMIN, -2, NEW_WRITE | COMMAND_TAKES,
+        CATEGORY_SORTEDSET | CATEGORY_FAST,
         KEY(RW), ELEMENTS, NOTHING, zpopmin, zpopmin, "sorted-set", "5.0.0",
         "Remove and return the members with the lowest scores",
         .effects = command_effects_counted)
@@ -766,16 +781,20 @@ COMMAND(142, ZRANGESTORE, -5, NEW_WRITE, CATEGORY_SORTEDSET,
 COMMAND(143, ZRANK, 3, NEW_READ, CATEGORY_SORTEDSET | CATEGORY_FAST,
         KEY(R), SMALL, NOTHING, none, zrank, "sorted-set", "2.0.0",
         "Count the members that precede a member")
-COMMAND(144, ZREM, -3, NEW_WRITE, CATEGORY_SORTEDSET | CATEGORY_FAST,
+COMMAND(144, ZREM, -3, NEW_WRITE | COMMAND_TAKES,
+        CATEGORY_SORTEDSET | CATEGORY_FAST,
         KEY(W), SMALL, NOTHING, none, zrem, "sorted-set", "1.2.0",
         "Remove members of a sorted set, and count those that existed")
-COMMAND(145, ZREMRANGEBYLEX, 4, NEW_WRITE | COMMAND_LONG, CATEGORY_SORTEDSET,
+COMMAND(145, ZREMRANGEBYLEX, 4, NEW_WRITE | COMMAND_LONG | COMMAND_TAKES,
+        CATEGORY_SORTEDSET,
         KEY(W), SMALL, NOTHING, zrange, zremrange, "sorted-set", "2.8.9",
         "Remove the members in a range of names; scores must be equal")
-COMMAND(146, ZREMRANGEBYRANK, 4, NEW_WRITE | COMMAND_LONG, CATEGORY_SORTEDSET,
+COMMAND(146, ZREMRANGEBYRANK, 4, NEW_WRITE | COMMAND_LONG | COMMAND_TAKES,
+        CATEGORY_SORTEDSET,
         KEY(W), SMALL, NOTHING, zrange, zremrange, "sorted-set", "2.0.0",
         "Remove the members in a range of ranks")
-COMMAND(147, ZREMRANGEBYSCORE, 4, NEW_WRITE | COMMAND_LONG, CATEGORY_SORTEDSET,
+COMMAND(147, ZREMRANGEBYSCORE, 4, NEW_WRITE | COMMAND_LONG | COMMAND_TAKES,
+        CATEGORY_SORTEDSET,
         KEY(W), SMALL, NOTHING, zrange, zremrange, "sorted-set", "1.2.0",
         "Remove the members in a range of scores")
 COMMAND(148, ZREVRANGE, -4, NEW_READ, CATEGORY_SORTEDSET,

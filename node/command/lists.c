@@ -254,7 +254,7 @@ void command_effects_lmove(uint32_t argc, const struct bytes *argv,
 {
     (void)argc;
     (void)argv;
-    effects->n_elements = effects->growth.n_elements = 1;
+    effects->n_elements = 1;
 }
 
 /* Also RPOPLPUSH. */

@@ -88,9 +88,20 @@ static void run_request(struct eval *e, const struct proposal *p)
         record_limit(e, COMMAND_ERROR_MEMORY);
         return;
     }
+    if (p->needs_trial) {
+        e->request.has_pushed = oom_exceeds(&q->host->memory, 0) &&
+                                proposal_calls(p, COMMAND_DENYOOM);
+    } else if (proposal_calls(p, OOM_WORKER_FLAGS)) {
+        e->request.written_flags = COMMAND_TAKES; /* as its entry will count */
+    }
     q->env->runner = p->needs_trial ? run_command : check_command;
     q->env->runner_ctx = e;
     proposal_run(p, q->env, &e->reply);
+    if (q->has_pushed &&
+        eval_lacks_memory(
+            e, (struct oom_demand){OOM_PUSHED, .flags = q->written_flags})) {
+        record_limit(e, COMMAND_ERROR_MEMORY);
+    }
     if (q->env->error == 0 && p->trial.token.size > 0) {
         tokens_keep(e, p);
     }

@@ -22,6 +22,7 @@ struct eval_request {
     bool has_effect;              /* a command was recorded */
     uint64_t written_flags;       /* of the commands that have changed keys */
     bool has_skipped;             /* it was recorded without running */
+    bool has_pushed;              /* above the limit, so it must take too */
     const struct rights *rights;  /* NULL: all */
 };
 
@@ -40,10 +41,19 @@ struct eval {
     uint32_t n_uses, used[EVAL_USE_SLOTS];
 };
 
-static inline bool eval_lacks_memory(const struct eval *e,
-                                     struct oom_demand demand)
+static inline bool eval_lacks_memory(struct eval *e, struct oom_demand demand)
 {
-    return oom_refuses(&e->request.host->memory, &demand);
+    bool lacks;
+
+    if (demand.step == OOM_KEEP && e->request.has_pushed) {
+        demand.flags |= COMMAND_TAKES; /* or OOM_PUSHED refuses it */
+    }
+    lacks = oom_refuses(&e->request.host->memory, &demand);
+    if (lacks && oom_may_begin_move(&demand)) {
+        e->request.has_pushed = true;
+        return false;
+    }
+    return lacks;
 }
 
 /* ---- record.c ---- */

@@ -3,11 +3,13 @@
 #include "node/machine/oom.h"
 
 enum {
-    /* For scripts and consumer groups: a share of the limit, and some bytes. */
+    /* For workers and consumer groups: a share of the limit, and some bytes. */
     RESERVE_SHARE = 16,
     RESERVE_BYTES = 1024 * 1024,
-    /* More than one XREADGROUP can add, so that its entries can be claimed. */
-    CLAIM_RESERVE_BYTES = 2 * COMMAND_PROCESSED_MAX,
+    /* What one trial may add beyond its reserve. */
+    CROSSING_BYTES_MAX = 64 * 1024 * 1024,
+    /* For claims and moves: more than the request that crossed has added. */
+    LAST_RESERVE_BYTES = 2 * CROSSING_BYTES_MAX,
     TOKENS_RESERVE_BYTES = 64 * 1024 * 1024
 };
 
@@ -26,24 +28,70 @@ uint64_t oom_free_bytes(const struct oom_memory *memory)
 }
 
 /* A claim adds little, and lets a worker finish the jobs of one that died. */
-static bool has_used_reserve(const struct oom_memory *memory, uint64_t reserve,
-                             const struct proposal *p)
+static bool refuses_group(const struct oom_memory *memory,
+                          const struct proposal *p)
 {
+    uint64_t reserve = reserve_bytes(memory);
     struct command_growth growth;
 
-    if (memory->borrowed <= reserve || !proposal_calls(p, COMMAND_DRAINS)) {
+    if (memory->borrowed_by_groups <= reserve ||
+        !proposal_calls(p, COMMAND_DRAINS)) {
         return false;
     }
     growth = proposal_growth(p);
     return growth.bytes + growth.n_elements > 0 ||
-           memory->borrowed > reserve + CLAIM_RESERVE_BYTES;
+           memory->borrowed_by_groups > reserve + LAST_RESERVE_BYTES;
+}
+
+/* A move adds at most a key, so it continues after the other requests stop. */
+static bool refuses_moves(const struct oom_memory *memory)
+{
+    return memory->borrowed_by_workers >
+           reserve_bytes(memory) + LAST_RESERVE_BYTES;
+}
+
+/* A transaction may add data if it also takes an element. Whether it finds one
+ * is not known, so such transactions leave half of the reserve to scripts. */
+static bool refuses_additions(const struct oom_memory *memory,
+                              const struct proposal *p)
+{
+    return proposal_calls(p, COMMAND_DENYOOM) &&
+           (memory->borrowed_by_workers > reserve_bytes(memory) / 2 ||
+            !proposal_calls(p, OOM_WORKER_FLAGS) ||
+            proposal_calls(p, COMMAND_COPIES | COMMAND_BUILDS) ||
+            (memory->borrowed_by_groups > reserve_bytes(memory) &&
+             proposal_calls(p, COMMAND_DRAINS)));
+}
+
+/* The data may be far above a limit that was lowered, so a request that drains
+ * a queue is judged by its reserve. The one that crosses the bound is kept:
+ * otherwise a large job could never be taken. */
+static bool refuses_growth(const struct oom_memory *memory, uint64_t flags,
+                           uint64_t bytes)
+{
+    uint64_t reserve = reserve_bytes(memory);
+
+    if ((flags & (COMMAND_DENYOOM | COMMAND_DRAINS | COMMAND_MOVES)) == 0 ||
+        bytes <= oom_free_bytes(memory)) {
+        return false;
+    }
+    if ((flags & (COMMAND_DENYOOM | COMMAND_DRAINS)) == 0) {
+        return refuses_moves(memory);
+    }
+    if (bytes > CROSSING_BYTES_MAX) {
+        return true;
+    }
+    if ((flags & COMMAND_DRAINS) != 0) {
+        return memory->borrowed_by_groups > reserve;
+    }
+    return (flags & OOM_WORKER_FLAGS) == 0 ||
+           memory->borrowed_by_workers > reserve;
 }
 
 bool oom_refuses(const struct oom_memory *memory,
                  const struct oom_demand *demand)
 {
     const struct proposal *p = demand->proposal;
-    uint64_t reserve = reserve_bytes(memory);
     bool is_over = oom_exceeds(memory, 0);
     bool adds = (demand->flags & COMMAND_DENYOOM) != 0;
 
@@ -51,20 +99,24 @@ bool oom_refuses(const struct oom_memory *memory,
     case OOM_PROPOSE:
         /* A trial first looks for the token, which may have a reply. */
         return is_over && !p->needs_trial &&
-               (proposal_calls(p, COMMAND_DENYOOM) ||
-                has_used_reserve(memory, reserve, p));
+               (refuses_additions(memory, p) || refuses_group(memory, p) ||
+                (refuses_moves(memory) && proposal_calls(p, COMMAND_MOVES)));
     case OOM_TRY:
-        return is_over && proposal_calls(p, COMMAND_DENYOOM);
+        return is_over && refuses_additions(memory, p);
     case OOM_QUEUE:
-        return is_over && adds;
+        /* EXEC decides about what can be part of a move. */
+        return is_over && adds &&
+               (demand->flags & (COMMAND_ADDS_ELEMENTS | OOM_WORKER_FLAGS)) ==
+                   0;
     case OOM_SCRIPT:
         return is_over && !demand->allows_oom;
     case OOM_CALL:
         /* As in Redis, a script that has written may finish. */
         return is_over && adds && !demand->allows_oom && !demand->has_written;
+    case OOM_PUSHED:
+        return (demand->flags & OOM_WORKER_FLAGS) == 0;
     case OOM_KEEP:
-        return (demand->flags & (COMMAND_DENYOOM | COMMAND_DRAINS)) != 0 &&
-               demand->bytes > oom_free_bytes(memory);
+        return refuses_growth(memory, demand->flags, demand->bytes);
     case OOM_TOKEN:
         return is_over && demand->bytes > TOKENS_RESERVE_BYTES;
     }

@@ -8,11 +8,15 @@
 
 #include "node/command/proposal.h"
 
+#define OOM_WORKER_FLAGS (COMMAND_TAKES | COMMAND_MOVES)
+
 /* The memory of the cluster, as the leader counts it. */
 struct oom_memory {
-    uint64_t max;      /* the limit of the smallest voter; 0: none */
-    uint64_t used;     /* by the data, and by entries that are not applied */
-    uint64_t borrowed; /* above the limit, by commands with COMMAND_DRAINS */
+    uint64_t max;  /* the limit of the smallest voter; 0: none */
+    uint64_t used; /* by the data, and by entries that are not applied */
+    /* What requests have added above the limit, less what was freed since. */
+    uint64_t borrowed_by_groups;  /* those with COMMAND_DRAINS */
+    uint64_t borrowed_by_workers; /* others with a flag of OOM_WORKER_FLAGS */
 };
 
 /* What a request is about to do, and the fields that describe it. */
@@ -23,6 +27,7 @@ struct oom_demand {
         OOM_QUEUE,   /* flags: add a command to a transaction */
         OOM_SCRIPT,  /* allows_oom: begin a script that declares its writes */
         OOM_CALL,    /* flags, allows_oom, has_written: a command of a script */
+        OOM_PUSHED,  /* flags: end a trial that had to take an element */
         OOM_KEEP,    /* flags, bytes: keep what a trial has added to the data */
         OOM_TOKEN    /* bytes, of all tokens: store one more */
     } step;
@@ -37,6 +42,14 @@ bool oom_refuses(const struct oom_memory *memory,
 
 /* The bytes that one request may add: up to the limit, and a reserve. */
 uint64_t oom_free_bytes(const struct oom_memory *memory);
+
+/* Whether a refused command may run anyway, because a move can add an element
+ * before it removes one. OOM_PUSHED then decides about the whole request. */
+static inline bool oom_may_begin_move(const struct oom_demand *demand)
+{
+    return demand->step == OOM_CALL &&
+           (demand->flags & COMMAND_ADDS_ELEMENTS) != 0;
+}
 
 /* Whether the data would exceed the limit with more_bytes. */
 static inline bool oom_exceeds(const struct oom_memory *memory,

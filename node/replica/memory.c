@@ -115,9 +115,9 @@ struct oom_memory replica_memory(const struct replica *r)
 {
     uint64_t max = memory_shared_max(r);
 
-    return (struct oom_memory){max,
-                               max > 0 ? data_bytes(r) + queued_bytes(r) : 0,
-                               r->memory.borrowed_bytes};
+    return (struct oom_memory){
+        max, max > 0 ? data_bytes(r) + queued_bytes(r) : 0,
+        r->memory.borrowed_by_groups, r->memory.borrowed_by_workers};
 }
 
 /* The source of a copy is in the store, or earlier proposals extend it. */
@@ -155,6 +155,54 @@ static bool must_wait(const struct replica *r, const struct oom_memory *memory,
     return growth_bytes(growth) + growth->n_copies > 0 &&
            r->memory.growth + r->memory.n_copies > 0 &&
            oom_exceeds(memory, unapplied_growth(r));
+}
+
+/* Lower a debt, and return what is left of the freed bytes. */
+static uint64_t pay_back(uint64_t *borrowed, uint64_t freed)
+{
+    uint64_t paid = freed < *borrowed ? freed : *borrowed;
+
+    *borrowed -= paid;
+    return freed - paid;
+}
+
+/* The reserves count what their requests have added, not the size of the data,
+ * which can be far above a limit that was lowered. Whatever is freed pays them
+ * back. Tokens have a reserve of their own. Each node counts, so a new leader
+ * grants no second reserve. applied: NULL between entries. */
+static void count_borrowed(struct replica *r, const struct proposal *applied)
+{
+    struct memory *m = &r->memory;
+    uint64_t max = memory_shared_max(r), before = m->data_bytes;
+    uint64_t now = m->data_bytes = max > 0 ? data_bytes(r) : 0;
+    uint64_t tokens_before = m->token_bytes, added;
+
+    m->token_bytes = store_map_memory(machine_store(r->machine), STORE_TOKENS);
+    if (now <= max || before == 0) {
+        m->borrowed_by_groups = m->borrowed_by_workers = 0;
+        return;
+    }
+    before = before - tokens_before + m->token_bytes;
+    if (now < before) {
+        (void)pay_back(&m->borrowed_by_workers,
+                       pay_back(&m->borrowed_by_groups, before - now));
+        return;
+    }
+    added = applied != NULL ? now - (before > max ? before : max) : 0;
+    if (added > 0 && proposal_calls(applied, COMMAND_DRAINS)) {
+        m->borrowed_by_groups += added;
+    } else if (added > 0 && proposal_calls(applied, OOM_WORKER_FLAGS)) {
+        m->borrowed_by_workers += added;
+    }
+}
+
+/* Keys expire and deleted elements are freed without a command. */
+static void count_freed(struct replica *r)
+{
+    if (r->memory.borrowed_by_groups + r->memory.borrowed_by_workers > 0 &&
+        machine_is_committed(r->machine)) {
+        count_borrowed(r, NULL);
+    }
 }
 
 static void count_growth(struct replica *r, const struct command_growth *growth)
@@ -207,9 +255,11 @@ static bool may_reach_limit(const struct replica *r,
 
 int memory_admit(struct replica *r, const struct proposal *p, bool *needs_check)
 {
-    struct oom_memory memory = replica_memory(r);
     struct command_growth growth = proposal_growth(p);
+    struct oom_memory memory;
 
+    count_freed(r);
+    memory = replica_memory(r);
     if (oom_refuses(&memory,
                     &(struct oom_demand){OOM_PROPOSE, .proposal = p})) {
         return ERR_MEMORY;
@@ -223,25 +273,6 @@ int memory_admit(struct replica *r, const struct proposal *p, bool *needs_check)
     }
     count_growth(r, &growth);
     return 0;
-}
-
-/* The reserve counts what groups have added, not the size of the data, which
- * can be far above a limit that was lowered. Whatever is freed pays it back.
- * Each node counts, so a new leader grants no second reserve. */
-static void count_borrowed(struct replica *r, const struct proposal *applied)
-{
-    struct memory *m = &r->memory;
-    uint64_t max = memory_shared_max(r), before = m->data_bytes;
-    uint64_t now = m->data_bytes = max > 0 ? data_bytes(r) : 0;
-
-    if (now <= max || before == 0) {
-        m->borrowed_bytes = 0;
-    } else if (now < before) {
-        m->borrowed_bytes -=
-            before - now < m->borrowed_bytes ? before - now : m->borrowed_bytes;
-    } else if (now > before && proposal_calls(applied, COMMAND_DRAINS)) {
-        m->borrowed_bytes += now - (before > max ? before : max);
-    }
 }
 
 void memory_applied(struct replica *r, uint64_t term, const struct proposal *p)

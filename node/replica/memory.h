@@ -14,12 +14,13 @@ struct replica;
 struct memory {
     /* proposal_growth of the proposals that are not applied. */
     uint64_t growth, n_copies;
-    uint64_t voters_max;     /* the lowest limit of the others; 0: none */
-    uint64_t fitting_bytes;  /* see replica_set_free_memory; 0: unknown */
-    uint64_t data_bytes;     /* after the last entry; 0: unknown */
-    uint64_t borrowed_bytes; /* see struct oom_memory */
-    uint64_t report_ms;      /* earliest time of the next memory_full */
-    uint64_t shared_ms;      /* when this node sent its own limit */
+    uint64_t voters_max;    /* the lowest limit of the others; 0: none */
+    uint64_t fitting_bytes; /* see replica_set_free_memory; 0: unknown */
+    uint64_t data_bytes;    /* after the last entry; 0: unknown */
+    uint64_t token_bytes;   /* the part of data_bytes that tokens take */
+    uint64_t borrowed_by_groups, borrowed_by_workers; /* see oom_memory */
+    uint64_t report_ms; /* earliest time of the next memory_full */
+    uint64_t shared_ms; /* when this node sent its own limit */
 };
 
 /* The limit that applies; 0: none. */

@@ -389,9 +389,60 @@ static void test_eval_full_memory_lets_a_queue_drain(void **state)
     check_eval(f, take, OK);
     check(f, "DEL lease", ":1");
     f->host.memory = beyond_reserve;
+    check_eval(f, take, OK);
+    check_eval(f, "redis.call('del', 'l') redis.call('setrange', 'k', 1e5, 1)",
+               "-OOM command not");
+    check(f, "DEL lease", ":1");
+    f->host.memory.borrowed_by_workers = beyond_reserve.max / 8;
     check_eval(f, take, "-OOM command not");
-    check(f, "LLEN l", ":2");
+    check(f, "LLEN l", ":1");
     check_eval(f, "return redis.call('del', 'l')", ":1");
+}
+
+static void test_eval_full_memory_keeps_a_push_only_in_a_move(void **state)
+{
+    static const char move[] = "redis.call('lpush', 'l', 'job') "
+                               "return redis.call('zrem', 'due', 'job')";
+    struct fixture *f = *state;
+
+    check(f, "ZADD due 1 job 2 other", ":2");
+    f->host.memory = beyond_reserve;
+    check_eval(f, move, ":1");
+    check_eval(f, move, "-OOM command not");
+    check(f, "LLEN l", ":1");
+    check_eval(f, "#!lua flags=allow-oom\nreturn redis.call('lpush', 'l', 1)",
+               ":2");
+}
+
+static void test_eval_moves_have_the_last_reserve(void **state)
+{
+    struct fixture *f = *state;
+
+    check(f, "RPUSH l a b c", ":3");
+    f->host.memory = beyond_reserve;
+    f->host.memory.borrowed_by_workers = beyond_reserve.max / 8;
+    f->token = "t";
+    check(f, "RPOPLPUSH l first", "$1");
+    f->token = "";
+    check_eval(f, "return redis.call('rpoplpush', 'l', 'second')", "$1");
+    check(f, "RPUSH l d", ":2");
+    f->host.memory.borrowed_by_workers = beyond_reserve.max;
+    check_eval(f, "return redis.call('rpoplpush', 'l', 'third')", "-OOM");
+}
+
+static void test_eval_group_reads_far_above_the_limit(void **state)
+{
+    struct fixture *f = *state;
+
+    check(f, "XADD x 1 f v", "$3");
+    check(f, "XADD x 2 f v", "$3");
+    check(f, "XGROUP CREATE x g 0", OK);
+    f->host.memory = beyond_reserve;
+    f->token = "t";
+    check(f, "XREADGROUP GROUP g c COUNT 1 STREAMS x >", "*1");
+    f->host.memory.borrowed_by_groups = beyond_reserve.max / 8;
+    f->token = "u";
+    check(f, "XREADGROUP GROUP g d COUNT 1 STREAMS x >", "-OOM");
 }
 
 static uint64_t n_scripts(const struct fixture *f)
@@ -542,6 +593,9 @@ int main(void)
         TEST(test_eval_slow_script_is_refused_in_the_queue),
         TEST(test_eval_cancelled_script_runs_again),
         TEST(test_eval_full_memory_lets_a_queue_drain),
+        TEST(test_eval_full_memory_keeps_a_push_only_in_a_move),
+        TEST(test_eval_moves_have_the_last_reserve),
+        TEST(test_eval_group_reads_far_above_the_limit),
         TEST(test_eval_generated_scripts_are_bounded),
         TEST(test_eval_has_the_rights_of_its_user),
         TEST(test_eval_token_repeats_the_first_reply),

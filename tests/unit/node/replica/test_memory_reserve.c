@@ -1,5 +1,5 @@
-/* Above --memory-max, consumer groups can drain a stream, but what they add is
- * bounded. */
+/* Above --memory-max, workers and consumer groups can drain a queue, but what
+ * they add is bounded. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -115,12 +115,78 @@ static void test_memory_reserve_for_claims_is_bounded(void **state)
     (void)state;
     (void)use_up_reserve(99);
     assert_int_equal(apply("XCLAIM x g%u d 0 1", 0), 0);
-    s.r->memory.borrowed_bytes += (uint64_t)2 * COMMAND_PROCESSED_MAX;
+    s.r->memory.borrowed_by_groups += (uint64_t)2 * COMMAND_PROCESSED_MAX;
     assert_int_equal(apply("XCLAIM x g%u e 0 1", 0), ERR_MEMORY);
     assert_int_equal(apply("XAUTOCLAIM x g%u e 0 0", 0), ERR_MEMORY);
     assert_int_equal(apply("XACK x g%u 1", 0), 0);
     s.r->options.memory_max *= 2;
     assert_int_equal(apply("XCLAIM x g%u e 0 2", 0), 0);
+    harness_close(&s);
+}
+
+/* Apply a transaction of two commands with three arguments each. */
+static int apply_pair(const char *const words[2][3])
+{
+    struct proposal p = {.kind = PROPOSAL_TRANSACTION};
+    struct buffer commands;
+    uint32_t size;
+    void *payload;
+    int rv;
+
+    buffer_init(&commands);
+    for (unsigned i = 0; i < 2; i++) {
+        struct bytes argv[] = {bytes_of(words[i][0]), bytes_of(words[i][1]),
+                               bytes_of(words[i][2])};
+        transaction_put_command(&commands, command_find(argv[0]), 3, argv);
+    }
+    p.transaction = (struct transaction){.n_commands = 2,
+                                         .argc_max = 3,
+                                         .is_new = true,
+                                         .commands = buffer_bytes(&commands)};
+    payload = proposal_encode(&p, &size);
+    assert_non_null(payload);
+    rv = replica_propose(s.r, replica_term(s.r), payload, size);
+    block_unref(payload);
+    buffer_close(&commands);
+    harness_settle(&s);
+    return rv;
+}
+
+static void test_memory_reserve_for_workers_is_bounded(void **state)
+{
+    enum { JOB_BYTES = 64 * 1024 };
+    static char job[JOB_BYTES + 1];
+    const char *const move[2][3] = {{"RPUSH", "l", job}, {"ZREM", "z", "j"}};
+    const char *const push[2][3] = {{"RPUSH", "l", "j"}, {"SADD", "s", "l"}};
+    const char *const copy[2][3] = {{"ZREM", "z", "j"}, {"COPY", "l", "m"}};
+    unsigned n = 0;
+
+    (void)state;
+    memset(job, 'j', JOB_BYTES);
+    harness_open(&s, 1, 1);
+    harness_settle(&s);
+    s.r->options.memory_max = (uint64_t)8 * MIB;
+    assert_int_equal(apply("SETRANGE ballast %u x", 4 * MIB), 0);
+    s.r->options.memory_max = MIB;
+    assert_int_equal(apply_pair(push), ERR_MEMORY);
+    assert_int_equal(apply_pair(copy), ERR_MEMORY);
+    while (n < MIB / JOB_BYTES && apply_pair(move) == 0) {
+        n++;
+    }
+    assert_in_range(n, 4, MIB / JOB_BYTES / 2 + 1);
+
+    assert_int_equal(apply("RPOPLPUSH l taken%u", 0), 0);
+    assert_int_equal(apply("LMOVE l taken%u LEFT LEFT", 1), 0);
+    for (unsigned i = 0; i < 2; i++) {
+        assert_int_equal(apply("LPOP taken%u", i), 0);
+    }
+    harness_advance(&s, 2 * REPLICA_TICK_MS); /* frees the deleted lists */
+    assert_int_equal(apply_pair(move), 0);
+
+    s.r->memory.borrowed_by_workers += (uint64_t)256 * MIB;
+    assert_int_equal(apply("RPOPLPUSH l taken%u", 0), ERR_MEMORY);
+    assert_int_equal(apply("SMOVE s t %u", 0), ERR_MEMORY);
+    assert_int_equal(apply("LPOP l %u", 1), 0);
     harness_close(&s);
 }
 
@@ -130,6 +196,7 @@ int main(void)
         cmocka_unit_test(test_memory_reserve_of_a_full_node_lets_it_drain),
         cmocka_unit_test(test_memory_reserve_of_a_lowered_limit_lets_it_drain),
         cmocka_unit_test(test_memory_reserve_for_claims_is_bounded),
+        cmocka_unit_test(test_memory_reserve_for_workers_is_bounded),
     };
     return cmocka_run_group_tests_name("memory reserve", tests, NULL, NULL);
 }
