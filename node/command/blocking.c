@@ -31,6 +31,22 @@ static bool parse_timeout(struct bytes text, uint64_t *ms, struct buffer *reply)
     return true;
 }
 
+/* Open a key, or an empty collection if it is absent or of another type. */
+static struct blocking_supply open_key(struct command_env *env,
+                                       struct bytes key, uint8_t type,
+                                       struct collection *c)
+{
+    const struct store_item *item = command_lookup(env, key);
+    struct blocking_supply supply = {.state = BLOCKING_PRESENT};
+
+    if (item == NULL || store_item_kind(item) != type) {
+        supply.state = item == NULL ? BLOCKING_NO_KEY : BLOCKING_OTHER_TYPE;
+        item = NULL;
+    }
+    collection_open(c, env->store, env->db, key, type, item);
+    return supply;
+}
+
 /* ---- BLPOP, BRPOP, BZPOPMIN and BZPOPMAX ---- */
 
 /* For all commands whose last argument is the timeout. */
@@ -140,16 +156,60 @@ void command_effects_bmpop(uint32_t argc, const struct bytes *argv,
     effects->keys.second++;
 }
 
+/* Lower a count to one part of the first of the keys that exists. */
+static uint64_t count_of_part(struct command_env *env, uint8_t type,
+                              const struct bytes *keys, uint32_t n_keys,
+                              bool from_end, uint64_t count)
+{
+    struct part part = PART_EMPTY;
+    struct collection c = {.count = 0};
+
+    if (!part_applies(env) || count < 2) {
+        return count;
+    }
+    for (uint32_t i = 0; i < n_keys && c.count == 0; i++) {
+        store_pace(env->store, STORE_WORK_SEARCH);
+        (void)open_key(env, keys[i], type, &c);
+    }
+    for (uint64_t n = 0; n < count && n < c.count; n++) {
+        struct element e = collection_at(&c, from_end ? c.count - 1 - n : n);
+
+        store_pace(env->store, STORE_WORK_SEARCH);
+        if (!part_take(&part, (type == STORE_LIST ? e.value : e.name).size)) {
+            return n;
+        }
+    }
+    return count;
+}
+
 void command_blmpop(struct command_env *env, uint32_t argc,
                     const struct bytes *argv, struct buffer *reply)
 {
-    command_lmpop(env, argc - 1, argv + 1, reply);
+    struct lists_pop pop;
+
+    if (!lists_parse_pop(argc, argv, 2, &pop, reply)) {
+        return;
+    }
+    pop.count = count_of_part(env, STORE_LIST, pop.keys, pop.n_keys,
+                              pop.end == LISTS_RIGHT, pop.count);
+    if (!lists_pop_first(env, &pop, reply)) {
+        resp_null_array(reply);
+    }
 }
 
 void command_bzmpop(struct command_env *env, uint32_t argc,
                     const struct bytes *argv, struct buffer *reply)
 {
-    command_zmpop(env, argc - 1, argv + 1, reply);
+    struct zsets_pop pop = {0};
+
+    if (!zsets_parse_pop(argc, argv, 2, &pop, reply)) {
+        return;
+    }
+    pop.count = count_of_part(env, STORE_ZSET, pop.keys, pop.n_keys,
+                              pop.highest, pop.count);
+    if (!zsets_pop_first(env, &pop, reply)) {
+        resp_null_array(reply);
+    }
 }
 
 /* ---- calls ---- */
@@ -271,22 +331,6 @@ void blocking_narrow(const struct blocking_call *call, uint32_t argc,
 }
 
 /* ---- the store ---- */
-
-/* Open a key, or an empty collection if it is absent or of another type. */
-static struct blocking_supply open_key(struct command_env *env,
-                                       struct bytes key, uint8_t type,
-                                       struct collection *c)
-{
-    const struct store_item *item = command_lookup(env, key);
-    struct blocking_supply supply = {.state = BLOCKING_PRESENT};
-
-    if (item == NULL || store_item_kind(item) != type) {
-        supply.state = item == NULL ? BLOCKING_NO_KEY : BLOCKING_OTHER_TYPE;
-        item = NULL;
-    }
-    collection_open(c, env->store, env->db, key, type, item);
-    return supply;
-}
 
 struct blocking_supply blocking_supply(struct command_env *env,
                                        enum blocking_kind kind,

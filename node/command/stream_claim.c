@@ -14,6 +14,7 @@ struct claim {
     struct stream_group group;
     struct stream_consumer consumer;
     bool has_claimed;
+    struct part part;
     /* The options. */
     int64_t idle_ms_min;
     uint64_t delivered_ms;
@@ -53,6 +54,15 @@ static uint64_t reply_claimed(const struct command_env *env, struct claim *c,
     return COMMAND_WORK_VISIT;
 }
 
+/* Add a pending entry to the part that the command returns, if it fits. */
+static bool part_has_space(const struct command_env *env, struct claim *c,
+                           struct stream_id id, enum verdict verdict)
+{
+    return !part_applies(env) || verdict == SKIP ||
+           part_take(&c->part,
+                     c->only_ids ? 0 : stream_part_bytes_of(env, &c->s, id));
+}
+
 static void apply(const struct command_env *env, struct claim *c,
                   struct stream_pending *p, enum verdict verdict)
 {
@@ -84,6 +94,7 @@ static bool open_claim(struct command_env *env, const struct bytes *argv,
     }
     c->delivered_ms = env->now_ms;
     c->n_deliveries = -1;
+    c->part = PART_EMPTY;
     return stream_get_consumer(&c->s, &c->group, argv[3], &c->consumer) ||
            stream_may_add_name(env, argv[3], reply);
 }
@@ -167,18 +178,24 @@ static enum verdict judge_argument(const struct command_env *env,
 }
 
 /* Check the limits with a reply that is then removed. The real one is not
- * longer, but it may lack an id that is named twice. */
-static bool claim_fits(struct command_env *env, struct claim *c, uint32_t n_ids,
-                       const struct bytes *ids, struct buffer *reply)
+ * longer, but it may lack an id that is named twice. *end: the argument after
+ * the last id; it is lowered if the entries exceed a part. */
+static bool claim_fits(struct command_env *env, struct claim *c,
+                       const struct bytes *argv, uint32_t *end,
+                       struct buffer *reply)
 {
     size_t start = buffer_size(reply);
     uint64_t n_new = 0;
 
-    for (uint32_t i = 0; i < n_ids; i++) {
+    for (uint32_t i = 5; i < *end; i++) {
         struct stream_pending p;
 
-        if (judge_argument(env, c, ids[i], &p) != CLAIM) {
+        if (judge_argument(env, c, argv[i], &p) != CLAIM) {
             continue;
+        }
+        if (!c->only_ids && !part_has_space(env, c, p.id, CLAIM)) {
+            *end = i;
+            break;
         }
         n_new += p.consumer == 0;
         if (!command_reply_fits(env, reply_claimed(env, c, p.id, reply), reply,
@@ -201,7 +218,7 @@ void command_xclaim(struct command_env *env, uint32_t argc,
     if (!open_claim(env, argv, &c, reply) ||
         !parse_claim(env, argc, argv, &c, &end, reply) ||
         !command_may_work(env, (uint64_t)(end - 5) * CLAIM_WORK, reply) ||
-        !claim_fits(env, &c, end - 5, argv + 5, reply)) {
+        !claim_fits(env, &c, argv, &end, reply)) {
         return;
     }
     if (stream_id_compare(c.last_id, c.group.last_id) > 0) {
@@ -276,10 +293,16 @@ static bool find_page(struct command_env *env, struct claim *c, uint64_t count,
                 stream_limit(*range, count * AUTO_VISITS_PER_COUNT, false),
                 false);
     while (n[CLAIM] + n[DROP] < count && stream_next_pending(&it, &p)) {
+        enum verdict verdict;
+
         if (!command_may_work(env, CLAIM_WORK, reply)) {
             return false;
         }
-        n[judge(env, c, &p)]++;
+        verdict = judge(env, c, &p);
+        if (!part_has_space(env, c, p.id, verdict)) {
+            break;
+        }
+        n[verdict]++;
     }
     range->n = n[SKIP] + n[CLAIM] + n[DROP];
     return true;

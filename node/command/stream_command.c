@@ -271,6 +271,28 @@ uint64_t stream_reply_entry(const struct command_env *env,
            n_bytes / COMMAND_WORK_BYTES;
 }
 
+uint64_t stream_part_bytes(const struct command_env *env,
+                           struct stream_entry *e)
+{
+    uint64_t n_bytes = 0;
+
+    for (uint64_t i = 0; i < e->n_fields; i++) {
+        struct bytes field, value;
+        stream_next_field(e, &field, &value);
+        n_bytes += field.size + value.size + PART_FIELD_BYTES;
+        store_pace(env->store, STORE_WORK_VISIT);
+    }
+    return n_bytes;
+}
+
+uint64_t stream_part_bytes_of(const struct command_env *env, struct stream *s,
+                              struct stream_id id)
+{
+    struct stream_entry e;
+
+    return stream_get_entry(s, id, &e) ? stream_part_bytes(env, &e) : 0;
+}
+
 bool stream_reply_entries(struct command_env *env, struct stream *s,
                           struct stream_range range, bool reverse,
                           struct buffer *reply, size_t start)

@@ -7,6 +7,7 @@
 #define NODE_COMMAND_STREAM_COMMAND_H
 
 #include "node/command/elements.h"
+#include "node/command/part.h"
 #include "node/command/stream.h"
 
 /* ---- ids ---- */
@@ -66,6 +67,12 @@ void stream_reply_id(struct stream_id id, struct buffer *reply);
 /* Returns its work, for command_reply_fits. */
 uint64_t stream_reply_entry(const struct command_env *env,
                             struct stream_entry *e, struct buffer *reply);
+/* Its size for part_take. Reads its fields, as stream_reply_entry does. */
+uint64_t stream_part_bytes(const struct command_env *env,
+                           struct stream_entry *e);
+/* The same by its id; 0 if it was deleted. */
+uint64_t stream_part_bytes_of(const struct command_env *env, struct stream *s,
+                              struct stream_id id);
 /* An array of entries. */
 bool stream_reply_entries(struct command_env *env, struct stream *s,
                           struct stream_range range, bool reverse,

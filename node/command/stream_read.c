@@ -238,6 +238,71 @@ static bool open_source(struct command_env *env, const struct stream_read *r,
     return true;
 }
 
+static uint64_t next_bytes(const struct command_env *env, struct source *from,
+                           struct stream_iter *it)
+{
+    struct stream_pending p;
+    struct stream_entry e;
+
+    if (!from->is_history) {
+        return stream_next_entry(it, &e) ? stream_part_bytes(env, &e) : 0;
+    }
+    return stream_next_pending(it, &p)
+               ? stream_part_bytes_of(env, &from->s, p.id)
+               : 0;
+}
+
+/* Add entries of the range to a part, and return their number. Those after the
+ * first may take share_bytes. */
+static uint64_t take_entries(const struct command_env *env, struct source *from,
+                             struct part *part, uint64_t share_bytes)
+{
+    struct stream_iter it;
+    uint64_t n = 0, left_min = 0;
+
+    stream_seek(&it, &from->s, from->range, false);
+    for (; n < from->range.n; n++) {
+        struct part next = *part;
+
+        if (!part_take(&next, next_bytes(env, from, &it)) ||
+            next.bytes_left < left_min) {
+            break;
+        }
+        *part = next;
+        if (n == 0 && next.bytes_left > share_bytes) {
+            left_min = next.bytes_left - share_bytes;
+        }
+    }
+    return n;
+}
+
+/* How the streams of a command share its part. */
+struct plan {
+    struct part part;
+    /* The keys that get entries. After the last key follows key 0. */
+    uint32_t first_key, n_keys;
+    uint64_t share_bytes; /* for each, after its first entry */
+};
+
+/* open_source, with the range that the plan gives to key i. */
+static bool open_planned(struct command_env *env, const struct stream_read *r,
+                         uint32_t i, struct plan *plan, struct source *out,
+                         struct buffer *reply)
+{
+    if (!open_source(env, r, i, out, reply)) {
+        return false;
+    }
+    if (part_applies(env) && out->range.n > 0) {
+        out->range.n =
+            (i + r->n_keys - plan->first_key) % r->n_keys < plan->n_keys
+                ? take_entries(env, out, &plan->part, plan->share_bytes)
+                : 0;
+        /* Omit the key: an empty history would say that nothing is pending. */
+        out->is_history &= out->range.n > 0;
+    }
+    return true;
+}
+
 static bool has_reply(const struct source *from)
 {
     return from->is_history || from->range.n > 0;
@@ -369,10 +434,60 @@ static bool deliver(struct command_env *env, const struct stream_read *r,
 
 /* ---- all streams ---- */
 
+/* Undo what a pass over the streams has counted, because another follows. */
+static void uncount(struct command_env *env, const struct command_env *before)
+{
+    env->n_work = before->n_work;
+    env->n_processed = before->n_processed;
+    env->n_steps = before->n_steps;
+    env->n_hits = before->n_hits;
+    env->n_misses = before->n_misses;
+}
+
+/* If the entries do not all fit, each stream gets one, and an equal share of
+ * the rest. If not even those fit, the clock selects the stream to begin with,
+ * so that none starves. An error ends the pass; the next one reports it. */
+static struct plan make_plan(struct command_env *env,
+                             const struct stream_read *r)
+{
+    const struct plan whole = {PART_EMPTY, 0, r->n_keys, PART_BYTES};
+    const struct command_env before = *env;
+    struct part all = PART_EMPTY, firsts = PART_EMPTY;
+    uint32_t first, n, n_served = 0;
+    struct buffer ignored;
+    struct source from;
+    bool fits = true;
+
+    if (!part_applies(env) || r->n_keys < 2) {
+        return whole;
+    }
+    first = (uint32_t)(env->now_ms % r->n_keys);
+    buffer_init(&ignored);
+    for (n = 0; n < r->n_keys &&
+                open_source(env, r, (first + n) % r->n_keys, &from, &ignored);
+         n++) {
+        if (from.range.n == 0) {
+            continue;
+        }
+        fits =
+            fits && take_entries(env, &from, &all, PART_BYTES) == from.range.n;
+        from.range.n = 1;
+        if (take_entries(env, &from, &firsts, 0) == 0) {
+            break;
+        }
+        n_served++;
+    }
+    buffer_close(&ignored);
+    uncount(env, &before);
+    return fits || n_served == 0 ? whole
+                                 : (struct plan){PART_EMPTY, first, n,
+                                                 firsts.bytes_left / n_served};
+}
+
 /* Write the replies of all streams without a change, and count them. False
  * after an error, which replaces them. */
 static bool reply_sources(struct command_env *env, const struct stream_read *r,
-                          struct source *last, uint64_t *n,
+                          struct plan plan, struct source *last, uint64_t *n,
                           struct buffer *reply)
 {
     size_t start = buffer_size(reply);
@@ -380,7 +495,7 @@ static bool reply_sources(struct command_env *env, const struct stream_read *r,
     for (uint32_t i = 0; i < r->n_keys; i++) {
         size_t end = buffer_size(reply);
 
-        if (!open_source(env, r, i, last, reply)) {
+        if (!open_planned(env, r, i, &plan, last, reply)) {
             stream_reply_only_error(start, end, reply);
             return false;
         }
@@ -396,7 +511,7 @@ static bool reply_sources(struct command_env *env, const struct stream_read *r,
  * succeeded, so only a key that is named twice can exceed a limit. The reply
  * then ends before it, because it must have all that was delivered. */
 static uint64_t deliver_sources(struct command_env *env,
-                                const struct stream_read *r,
+                                const struct stream_read *r, struct plan plan,
                                 struct buffer *reply)
 {
     size_t start = buffer_size(reply);
@@ -406,10 +521,10 @@ static uint64_t deliver_sources(struct command_env *env,
     for (uint32_t i = 0; i < r->n_keys; i++) {
         size_t end = buffer_size(reply);
 
-        if (!open_source(env, r, i, &from, reply) ||
+        if (!open_planned(env, r, i, &plan, &from, reply) ||
             (has_reply(&from) &&
              (!reply_source(env, r, &from, reply, end) ||
-              (env->reply_max > 0 &&
+              (!part_applies(env) && env->reply_max > 0 &&
                buffer_size(reply) - start > env->reply_max) ||
               !deliver(env, r, &from, reply)))) {
             buffer_truncate(reply, end);
@@ -426,25 +541,21 @@ static bool read_sources(struct command_env *env, const struct stream_read *r,
                          struct buffer *reply)
 {
     const struct command_env before = *env;
+    const struct plan plan = make_plan(env, r);
     size_t start = buffer_size(reply);
     struct source last;
     uint64_t n = 0;
 
-    if (!reply_sources(env, r, &last, &n, reply)) {
+    if (!reply_sources(env, r, plan, &last, &n, reply)) {
         return true;
     }
     if (n == 0) {
         return false;
     }
     if (r->has_group && r->n_keys > 1) {
-        /* The second pass counts again. */
-        env->n_work = before.n_work;
-        env->n_processed = before.n_processed;
-        env->n_steps = before.n_steps;
-        env->n_hits = before.n_hits;
-        env->n_misses = before.n_misses;
+        uncount(env, &before);
         buffer_truncate(reply, start);
-        n = deliver_sources(env, r, reply);
+        n = deliver_sources(env, r, plan, reply);
     } else if (r->has_group && !deliver(env, r, &last, reply)) {
         return true;
     }

@@ -63,6 +63,15 @@ static bool is_tried_again(const struct eval *e, const struct proposal *p,
             bytes_starts(reply, bytes_of("-NOSCRIPT ")));
 }
 
+/* A worker cannot ask for a smaller job, so its reply may fill a value. */
+static uint64_t reply_bytes_max(const struct eval_request *q)
+{
+    return q->env->limits != NULL &&
+                   (q->written_flags & (OOM_WORKER_FLAGS | COMMAND_DRAINS)) != 0
+               ? q->env->limits->value_max - sizeof(uint64_t)
+               : REPLY_BYTES_MAX;
+}
+
 void tokens_keep(struct eval *e, const struct proposal *p)
 {
     const struct command_env *env = e->request.env;
@@ -72,7 +81,7 @@ void tokens_keep(struct eval *e, const struct proposal *p)
     if (is_tried_again(e, p, reply)) {
         return;
     }
-    if (reply.size > REPLY_BYTES_MAX) {
+    if (reply.size > reply_bytes_max(&e->request)) {
         record_limit(e, "ERR the reply is too long for ONCE, which keeps 1 "
                         "MiB; the request had no effect" LIMIT_MARK_VALUE);
     } else if (eval_lacks_memory(

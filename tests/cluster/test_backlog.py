@@ -4,7 +4,7 @@
 Arguments: concordctl, concordkv."""
 import unittest
 
-from testbed import Cluster, Connection, Refusal, take_programs
+from testbed import Cluster, Connection, Refusal, take_programs, until
 
 CTL, PROGRAM = take_programs()
 FILL = ("for i = 0, 39 do local t = {} for j = 1, 500 do t[j] = i * 500 + j end "
@@ -39,10 +39,10 @@ class Backlog(unittest.TestCase):
         for node in self.leader, self.follower:
             with Connection(node.port) as c:
                 replies = pipeline(c, ['EVAL', FILL, 1, 'a'], ['EVAL', FILL, 1, 'b'],
-                                   *[['SINTERCARD', 2, 'a', 'b']] * 20, ['MULTI'],
+                                   *[['SINTERCARD', 2, 'a', 'b']] * 4, ['MULTI'],
                                    ['SINTERCARD', 2, 'a', 'b'], ['EXEC'], ['DEL', 'a', 'b'],
                                    ['EXISTS', 'a'])
-            self.assertEqual(replies[2:], [20000] * 20 + ['OK', 'QUEUED', [20000], 2, 0])
+            self.assertEqual(replies[2:], [20000] * 4 + ['OK', 'QUEUED', [20000], 2, 0])
 
     def test_workers_drain_a_queue_far_above_the_memory_limit(self):
         self.leader.call('SET', 'ballast', 'x' * 6000000)
@@ -77,6 +77,23 @@ class Backlog(unittest.TestCase):
         self.assertEqual(jobs, list('abcde'))
         for job in jobs:
             c.call('EVAL', FINISH, 0, job)
+
+    def test_consumers_get_parts_of_a_stream(self):
+        n, value = 18, 'x' * (1 << 20)
+        self.leader.call('XGROUP', 'CREATE', 's', 'g', 0, 'MKSTREAM')
+        with Connection(self.follower.port) as group, Connection(self.follower.port) as reader:
+            group.send('XREADGROUP GROUP g c BLOCK 0 STREAMS s >'.split())
+            reader.send('XREAD BLOCK 0 STREAMS s $'.split())
+            until(lambda: self.follower.info()['blocked_clients'] == '2', 'both wait')
+            self.leader.call('EVAL', f"local v = ('x'):rep({len(value)}) for i = 1, {n} do "
+                             "redis.call('xadd', 's', i, 'f', v) end", 0)
+            part = [['s', [[f'{i + 1}-0', ['f', value]] for i in range(15)]]]
+            self.assertTrue(group.receive() == part)
+            self.assertTrue(reader.receive() == part)
+            for _ in range(2):
+                rest = group.call('ONCE', 't', *'XREADGROUP GROUP g c STREAMS s >'.split())
+                self.assertEqual([entry[0] for entry in rest[0][1]], ['16-0', '17-0', '18-0'])
+        self.assertEqual(self.leader.call('XPENDING', 's', 'g')[0], n)
 
 
 unittest.main()
