@@ -234,4 +234,5 @@ static void operator_begin(struct request *r)
     }
 }
 
-const struct handler operator_handler = {.begin = operator_begin};
+const struct handler operator_handler = {.begin = operator_begin,
+                                         .passes_work = true};

@@ -55,7 +55,8 @@ static void sentinel_begin(struct request *r)
     sentinel_poll(o);
 }
 
-const struct handler sentinel_handler = {.begin = sentinel_begin};
+const struct handler sentinel_handler = {.begin = sentinel_begin,
+                                         .passes_work = true};
 
 /* Record the address of the leader in *known, and publish the change. False:
  * the address is not known yet. */

@@ -123,6 +123,7 @@ const struct handler local_handler = {
     .submit = submit,
     .run = run,
     .passes_snapshot = true,
+    .passes_work = true,
 };
 
 /* ---- in a transaction ---- */

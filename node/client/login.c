@@ -120,6 +120,7 @@ const struct handler login_handler = {
     .confirmed = confirmed,
     .delivered = delivered,
     .passes_snapshot = true,
+    .passes_work = true,
 };
 
 static void submit_reset(struct session *session, const struct command *command,

@@ -49,11 +49,6 @@ bool command_check_script(uint32_t argc, const struct bytes *argv,
     if (!command_check_subcommand(argc, argv, reply)) {
         return false;
     }
-    /* A script ends by itself, and then has no effect. */
-    if (command_is(argv[1], "KILL")) {
-        resp_error(reply, "NOTBUSY No scripts in execution right now.");
-        return false;
-    }
     if (command_is(argv[1], "FLUSH") && argc > 2 &&
         (argc > 3 ||
          !(command_is(argv[2], "SYNC") || command_is(argv[2], "ASYNC")))) {

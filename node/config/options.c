@@ -200,7 +200,7 @@ const struct config_option config_options[] = {
           3600000,
           "Reply -CLUSTERDOWN or -UNKNOWN if a request has waited this long "
           "for a leader or a majority.")},
-    {TIME(LIVE, "script-timeout-ms", script_timeout_ms, MS, "1000", 1, 60000,
+    {TIME(LIVE, "script-timeout-ms", script_timeout_ms, MS, "30000", 1, 300000,
           "End a script that has run for this long on the leader, and undo its "
           "writes. Other requests wait while it runs.")},
     {BYTES(LIVE, "script-memory-max", script_memory_max, "0", 0, 64 * GIB,

@@ -21,7 +21,6 @@ struct eval_host {
     void (*log)(void *ctx, enum script_log_level level, struct bytes text);
     /* A command with command_may_stall follows. May be NULL. */
     void (*expect_stall)(void *ctx);
-    uint64_t deadline_ms; /* on the leader's clock, about when `pace` fails */
     struct oom_memory memory; /* before the request */
     uint64_t lua_bytes_max;   /* 0: 128 MiB */
     const bool *is_cancelled; /* `pace` then fails, and no script is at fault */

@@ -207,26 +207,11 @@ static bool take_flags(struct call *call, struct bytes source,
     return true;
 }
 
-/* The calls that have waited behind a slow script would each take as long
- * again, while all other writes wait. False: the request has ended. */
-static bool may_run(struct eval *e, const char *sha)
-{
-    e->is_late = false;
-    if (e->request.env->now_ms < e->slow_ms && strcmp(sha, e->slow_sha) == 0) {
-        record_limit(e, "ERR script has just exceeded its time limit, and was "
-                        "not run again");
-        return false;
-    }
-    return true;
-}
-
 static void note_slow(struct eval *e, const char *sha)
 {
     const struct eval_host *host = e->request.host;
     char text[SCRIPT_SHA_SIZE + 32];
 
-    memcpy(e->slow_sha, sha, sizeof e->slow_sha);
-    e->slow_ms = host->deadline_ms;
     (void)snprintf(text, sizeof text, "%s exceeded its time limit", sha);
     host->log(host->ctx, SCRIPT_LOG_WARNING, bytes_of(text));
 }
@@ -257,7 +242,8 @@ static void eval(struct eval *e, const struct command *c, uint32_t argc,
         return;
     }
     (void)number_parse(argv[2], &n_keys);
-    if (may_run(e, sha) && take_flags(&call, source, is_read_only, reply) &&
+    e->is_late = false;
+    if (take_flags(&call, source, is_read_only, reply) &&
         take_result(e,
                     script_run(e->engine, sha, source, (uint32_t)n_keys,
                                argc - 3 - (uint32_t)n_keys, argv + 3, &host,
@@ -317,7 +303,7 @@ static void help(struct buffer *reply)
         "FLUSH [ASYNC|SYNC]",
         "    Delete all scripts, on all nodes.",
         "KILL",
-        "    Return an error: a script ends after --script-timeout-ms.",
+        "    End the script that runs on the leader, and undo its writes.",
         "LOAD <script>",
         "    Store a script on all nodes, and return its SHA-1.",
         "HELP",
@@ -342,6 +328,8 @@ void scripts_run(struct eval *e, const struct command *c, uint32_t argc,
     } else if (command_is(argv[1], "FLUSH")) {
         sources_flush(e);
         resp_simple(reply, "OK");
+    } else if (command_is(argv[1], "KILL")) { /* in a transaction */
+        resp_error(reply, "NOTBUSY No scripts in execution right now.");
     } else {
         help(reply);
     }

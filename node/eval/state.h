@@ -33,10 +33,7 @@ struct eval {
     struct buffer limit;     /* the error of a limit; empty: none is reached */
     struct store_item *user; /* a reference: the last one; or NULL */
     struct rights rights;    /* of that user */
-    /* The last script that exceeded its time, and when. */
-    char slow_sha[SCRIPT_SHA_SIZE + 1];
-    uint64_t slow_ms;
-    bool is_late; /* `pace` has failed */
+    bool is_late;            /* `pace` has failed */
     /* When this node last used a script, by the start of its SHA-1. */
     uint32_t n_uses, used[EVAL_USE_SLOTS];
 };

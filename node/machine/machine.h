@@ -137,6 +137,8 @@ void machine_read(struct machine *m, const struct machine_task *task);
 uint64_t machine_pace(struct machine *m);
 uint64_t machine_pause(struct machine *m);
 
+/* The time that paused work has run; 0: there is none. */
+uint64_t machine_work_us(const struct machine *m);
 /* Run the next step of work that has paused. */
 void machine_continue(struct machine *m);
 

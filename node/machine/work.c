@@ -93,6 +93,11 @@ void work_at_once(struct machine *m, enum machine_state state, fiber_cb *run,
     end(m);
 }
 
+uint64_t machine_work_us(const struct machine *m)
+{
+    return m->work.run != NULL ? m->work.used_us : 0;
+}
+
 void machine_continue(struct machine *m)
 {
     step(m, false);

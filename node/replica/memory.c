@@ -275,15 +275,22 @@ int memory_admit(struct replica *r, const struct proposal *p, bool *needs_check)
     return 0;
 }
 
-void memory_applied(struct replica *r, uint64_t term, const struct proposal *p)
+void memory_dropped(struct replica *r, const struct proposal *p)
 {
     uint64_t *sum = &r->memory.growth, *n = &r->memory.n_copies;
 
-    count_borrowed(r, p);
-    if (*sum + *n > 0 && term == replica_term(r)) {
+    if (*sum + *n > 0) {
         struct command_growth growth = proposal_growth(p);
         *sum -= growth_bytes(&growth) < *sum ? growth_bytes(&growth) : *sum;
         *n -= growth.n_copies < *n ? growth.n_copies : *n;
+    }
+}
+
+void memory_applied(struct replica *r, uint64_t term, const struct proposal *p)
+{
+    count_borrowed(r, p);
+    if (term == replica_term(r)) {
+        memory_dropped(r, p);
     }
 }
 

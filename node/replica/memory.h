@@ -37,6 +37,8 @@ int memory_admit(struct replica *r, const struct proposal *p,
                  bool *needs_check);
 /* Count a proposal that has passed its check. */
 void memory_count(struct replica *r, const struct proposal *p);
+/* A counted proposal leaves the queue without an entry. */
+void memory_dropped(struct replica *r, const struct proposal *p);
 /* A command of this term is applied. */
 void memory_applied(struct replica *r, uint64_t term, const struct proposal *p);
 /* A snapshot has replaced the store. */

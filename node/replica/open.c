@@ -41,7 +41,7 @@ static void fill_options(struct replica_options *o)
     default_u64(&o->uncommitted_entries_max, 8192);
     default_u64(&o->uncommitted_bytes_max, (uint64_t)128 << 20);
     default_unsigned(&o->transaction_step_us, 10000);
-    default_unsigned(&o->script_timeout_ms, 1000);
+    default_unsigned(&o->script_timeout_ms, 30000);
     default_u64(&o->request_bytes_max, COMMAND_OLD_REPLY_MAX);
     s->segment_bytes = o->segment_bytes;
     default_u64(&s->snapshot_log_bytes, (uint64_t)256 << 20);

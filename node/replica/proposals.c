@@ -91,17 +91,19 @@ int proposals_space_for(struct replica *r, size_t i, uint64_t size)
     return log.no_space ? ERR_NOSPACE : ERR_BUSY;
 }
 
-/* Errors: ERR_MEMORY, ERR_BUSY, ERR_NOMEM, ERR_INVALID. */
-static int admit(struct replica *r, const void *payload, uint32_t size,
-                 bool *is_untried)
+/* Completes `pending` from its block. Errors: ERR_MEMORY, ERR_BUSY, ERR_NOMEM,
+ * ERR_INVALID. */
+static int admit(struct replica *r, struct pending_proposal *pending)
 {
     struct proposal p;
-    int rv = proposal_decode(payload, size, &p);
+    int rv = proposal_decode(pending->block, pending->size, &p);
     if (rv != 0) {
         return rv == ERR_NOMEM ? rv : ERR_INVALID;
     }
-    rv = memory_admit(r, &p, is_untried);
-    *is_untried |= p.needs_trial;
+    pending->origin = p.origin;
+    pending->request_id = p.request_id;
+    rv = memory_admit(r, &p, &pending->is_untried);
+    pending->is_untried |= p.needs_trial;
     proposal_clear(&p);
     return rv == ERR_BUSY ? refuse(r, rv) : rv;
 }
@@ -110,7 +112,7 @@ int replica_propose(struct replica *r, uint64_t term, void *payload,
                     uint32_t size)
 {
     struct proposals *p = &r->proposals;
-    bool is_untried = false;
+    struct pending_proposal pending = {.block = payload, .size = size};
     int rv;
     if (r->failed || raft_state(&r->raft) != RAFT_LEADER ||
         term != raft_current_term(&r->raft)) {
@@ -127,16 +129,16 @@ int replica_propose(struct replica *r, uint64_t term, void *payload,
                       sizeof *p->pending) != 0) {
         return ERR_NOMEM;
     }
-    rv = admit(r, payload, size, &is_untried);
+    rv = admit(r, &pending);
     if (rv != 0) {
         return rv;
     }
     if (p->n_pending == 0) {
         p->pending_since_ms = replica_now(r);
     }
-    p->pending[p->n_pending++] = (struct pending_proposal){
-        .block = block_ref(payload), .size = size, .is_untried = is_untried};
-    p->n_untried += is_untried;
+    (void)block_ref(payload);
+    p->pending[p->n_pending++] = pending;
+    p->n_untried += pending.is_untried;
     p->pending_bytes += size;
     return 0;
 }
@@ -148,7 +150,48 @@ void proposals_replace(struct replica *r, size_t i,
     p->pending_bytes = p->pending_bytes - p->pending[i].size + result.size;
     block_unref(p->pending[i].block);
     p->pending[i] = result;
+    p->pending[i].was_tried = true;
     p->n_untried--;
+}
+
+/* False: out of memory. */
+static bool drop_one(struct replica *r, size_t i)
+{
+    struct proposals *p = &r->proposals;
+    struct pending_proposal *pending = &p->pending[i];
+    struct proposal request;
+    if (proposal_decode(pending->block, pending->size, &request) != 0) {
+        return false;
+    }
+    if (!pending->is_untried) {
+        memory_dropped(r, &request);
+    }
+    proposal_clear(&request);
+    p->n_untried -= pending->is_untried;
+    p->pending_bytes -= pending->size;
+    block_unref(pending->block);
+    p->n_pending--;
+    memmove(pending, pending + 1, (p->n_pending - i) * sizeof *pending);
+    return true;
+}
+
+/* A result depends on the proposals before it, so those must stay. */
+bool replica_recall(struct replica *r, uint64_t term, uint64_t origin,
+                    uint64_t request_id)
+{
+    const struct proposals *p = &r->proposals;
+    size_t n_begun = trial_is_active(r) ? r->trial.n_begun : 0;
+    if (r->failed || term != raft_current_term(&r->raft)) {
+        return false;
+    }
+    for (size_t i = p->n_pending; i > n_begun && !p->pending[i - 1].was_tried;
+         i--) {
+        if (p->pending[i - 1].request_id == request_id &&
+            p->pending[i - 1].origin == origin) {
+            return drop_one(r, i - 1);
+        }
+    }
+    return false;
 }
 
 static void drop_pending(struct proposals *p)

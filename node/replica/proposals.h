@@ -18,8 +18,10 @@ struct proposal;
 struct pending_proposal {
     void *block;
     uint32_t size;
-    bool is_untried; /* it needs a trial, or a check in one */
-    bool skips_log;  /* a result for unlogged.h */
+    bool is_untried;             /* it needs a trial, or a check in one */
+    bool skips_log;              /* a result for unlogged.h */
+    bool was_tried;              /* after all proposals before it */
+    uint64_t origin, request_id; /* unless was_tried */
 };
 
 struct proposals {

@@ -226,6 +226,11 @@ static void dispatch(struct replica *r, struct wire_message *m, void *block)
     case WIRE_MATCH_RESULT:
     case WIRE_MEMBER:
     case WIRE_MEMBER_RESULT:
+    case WIRE_BUSY:
+    case WIRE_RECALL:
+    case WIRE_RECALL_RESULT:
+    case WIRE_KILL:
+    case WIRE_KILL_RESULT:
         r->events.message(r->events.ctx, m, block);
         break;
     case WIRE_MEMORY_MAX:

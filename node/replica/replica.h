@@ -67,7 +67,7 @@ struct replica_options {
     /* Time for a transaction in one loop iteration; the command that exceeds it
      * is completed. 0: 10000 */
     unsigned transaction_step_us;
-    unsigned script_timeout_ms; /* for the scripts of a request; 0: 1000 */
+    unsigned script_timeout_ms; /* for the scripts of a request; 0: 30000 */
     uint64_t script_memory_max; /* of Lua; 0: 128 MiB */
     uint64_t request_bytes_max; /* of a reply, or the writes of a script; 0: 32
                                    MiB */
@@ -117,8 +117,8 @@ struct replica_events {
     /* Proposals refused with ERR_BUSY or ERR_NOSPACE may be accepted now, or a
      * task that had paused has ended. */
     void (*room)(void *ctx);
-    /* FORWARD, TRANSFER, MATCH, MEMBER and their results. m is borrowed; its
-     * pointers are in payload_block. */
+    /* BUSY; FORWARD, TRANSFER, MATCH, MEMBER, RECALL, KILL and their results. m
+     * is borrowed; its pointers are in payload_block. */
     void (*message)(void *ctx, const struct wire_message *m,
                     void *payload_block);
     /* A connection to a peer was opened or has closed. */
@@ -185,6 +185,13 @@ void replica_flush(struct replica *r);
  * majority has space; ERR_NOMEM. */
 int replica_propose(struct replica *r, uint64_t term, void *payload,
                     uint32_t size);
+/* Drop a proposal of `term` that is still queued, and that no trial has run.
+ * False: there is no such proposal, so it may be applied. */
+bool replica_recall(struct replica *r, uint64_t term, uint64_t origin,
+                    uint64_t request_id);
+/* End the script that is running. Its request gets an error, and has no effect.
+ * Errors: ERR_NOTFOUND none is running on this node. */
+int replica_kill_script(struct replica *r);
 
 /* Request a linearizable read. cb is called later, never from this call: status
  * 0, the local store may be read now or at any later time; ERR_NOTLEADER, there

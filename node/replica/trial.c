@@ -16,6 +16,8 @@ enum {
     LOG_TEXT_MAX = 300
 };
 
+#define ERROR_KILLED "ERR script was ended by SCRIPT KILL and had no effect\r\n"
+
 typedef char stack_fits_lua[(int)MACHINE_STACK_BYTES >= (int)SCRIPT_STACK_BYTES
                                 ? 1
                                 : -1];
@@ -35,7 +37,8 @@ static bool pace_script(void *ctx)
     struct trial *t = &r->trial;
     bool is_late = machine_pace(r->machine) >= t->end_us;
     t->cancelled |= is_late && t->overtakes;
-    return !is_late && !t->cancelled;
+    t->is_stopped = t->cancelled || t->is_killed;
+    return !is_late && !t->is_stopped;
 }
 
 /* A pause notifies the followers, unless they expect a stall already. */
@@ -122,20 +125,42 @@ static bool may_skip_log(const struct replica *r, const struct proposal *p)
            r->events.may_skip_log(r->events.ctx, p, r->trial.overtakes);
 }
 
+/* As eval_run. A request that is killed gets the error even if its script has
+ * ended before it could notice. */
+static bool run_killable(struct replica *r, const struct proposal *p,
+                         struct command_env *env, const struct eval_host *host,
+                         struct effects *effects)
+{
+    struct trial *t = &r->trial;
+    bool more;
+    t->is_killed = false;
+    t->runs_script = !t->overtakes && proposal_calls(p, COMMAND_TRIAL);
+    more = eval_run(t->eval, p, env, host, effects);
+    t->runs_script = false;
+    if (!t->is_killed) {
+        return more;
+    }
+    *effects = (struct effects){
+        .reply = bytes_of(p->kind == PROPOSAL_TRANSACTION
+                              ? "-EXECABORT Transaction discarded because "
+                                "of: " ERROR_KILLED
+                              : "-" ERROR_KILLED)};
+    return false;
+}
+
 static bool try_and_replace(struct replica *r, size_t i,
                             const struct proposal *p, struct command_env *env,
                             bool skips_log)
 {
     struct trial *t = &r->trial;
-    const struct eval_host host = {
-        .ctx = r,
-        .pace = pace_script,
-        .log = log_script,
-        .expect_stall = expect_stall,
-        .deadline_ms = expiry_clock(r) + r->options.script_timeout_ms,
-        .memory = replica_memory(r),
-        .lua_bytes_max = r->options.script_memory_max,
-        .is_cancelled = &t->cancelled};
+    const struct eval_host host = {.ctx = r,
+                                   .pace = pace_script,
+                                   .log = log_script,
+                                   .expect_stall = expect_stall,
+                                   .memory = replica_memory(r),
+                                   .lua_bytes_max =
+                                       r->options.script_memory_max,
+                                   .is_cancelled = &t->is_stopped};
     const struct command_limits limits = memory_request_limits(r, &host.memory);
     struct effects effects;
     bool more;
@@ -146,7 +171,7 @@ static bool try_and_replace(struct replica *r, size_t i,
     t->end_us = machine_pace(r->machine) +
                 (t->overtakes ? OVERTAKE_US
                               : (uint64_t)r->options.script_timeout_ms * 1000);
-    more = eval_run(t->eval, p, env, &host, &effects);
+    more = run_killable(r, p, env, &host, &effects);
     env->limits = NULL;
     if (!p->needs_trial && !eval_has_refused(t->eval)) {
         eval_end(t->eval);
@@ -207,6 +232,7 @@ static void try_queue(void *ctx)
     for (size_t i = 0; more && queue->n_untried > 0; i++) {
         void *block = block_ref(queue->pending[i].block);
         struct proposal p;
+        t->n_begun = i + 1;
         t->error = proposal_decode(block, queue->pending[i].size, &p);
         more = t->error == 0;
         if (more) {
@@ -289,6 +315,16 @@ void trial_applied(struct replica *r, uint64_t term, const struct proposal *p)
 void trial_cancel(struct replica *r)
 {
     r->trial.cancelled = true;
+}
+
+int replica_kill_script(struct replica *r)
+{
+    struct trial *t = &r->trial;
+    if (!t->runs_script || t->cancelled) {
+        return ERR_NOTFOUND;
+    }
+    t->is_killed = true;
+    return 0;
 }
 
 void trial_close(struct replica *r)

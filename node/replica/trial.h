@@ -37,6 +37,10 @@ struct trial {
     bool overtakes;
     bool awaits_log;   /* the last one could not overtake with all requests */
     bool cancelled;    /* no result is wanted: only the undo is left */
+    bool runs_script;  /* the running request has one, and does not overtake */
+    bool is_killed;    /* that request gets an error instead of its result */
+    bool is_stopped;   /* its script was ended, but not by its time limit */
+    size_t n_begun;    /* requests of the queue, including the running one */
     int error;         /* fatal */
     uint64_t clock_ms; /* replicated, after the requests so far */
     uint64_t end_us;   /* of the running request, as machine_pace counts */

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "node/admin/admin.h"
+#include "node/admin/script_kill.h"
 #include "node/client/client.h"
 #include "node/client/login.h"
 #include "node/report/info.h"
@@ -233,6 +234,11 @@ static void on_message(void *ctx, const struct wire_message *m,
         wait_message(s, m);
     } else if (m->type == WIRE_MEMBER || m->type == WIRE_MEMBER_RESULT) {
         member_message(s, m);
+    } else if (m->type == WIRE_KILL || m->type == WIRE_KILL_RESULT) {
+        script_kill_message(s, m);
+    } else if (m->type == WIRE_BUSY || m->type == WIRE_RECALL ||
+               m->type == WIRE_RECALL_RESULT) {
+        busy_message(s, m);
     } else {
         forward_message(s, m);
     }
@@ -304,6 +310,9 @@ uint64_t service_deadline_ms(const struct service *service)
     if (s->n_listeners > 0 && s->follow_check_ms < deadline) {
         deadline = s->follow_check_ms;
     }
+    if (busy_deadline_ms(s) < deadline) {
+        deadline = busy_deadline_ms(s);
+    }
     if (s->operations.due_ms < deadline) {
         deadline = s->operations.due_ms;
     }
@@ -316,9 +325,10 @@ void service_timer(struct service *service)
     struct core *s = &service->core;
     uint64_t now = core_now_ms(s);
     core_new_budget(s);
+    busy_timer(s);
     request_expire_due(s);
     blocked_timer(s);
-    if (core_has_lost_log(s)) {
+    if (core_has_lost_log(s) && !busy_delays_log(s)) {
         blocked_give_up(s);
         changes_give_up(s);
         publish_close_all(s, "no_leader");

@@ -8,6 +8,7 @@
 
 #include "node/admin/count.h"
 #include "node/admin/operator.h"
+#include "node/admin/script_kill.h"
 #include "node/admin/sentinel.h"
 #include "node/client/acl.h"
 #include "node/client/client.h"
@@ -277,6 +278,9 @@ bool session_submit(struct session *session, uint32_t argc,
         session_reply_scratch(session);
     } else if (session_takes_for_queue(session, command)) {
         session_queue(session, command, argc, argv);
+    } else if (script_kill_is_called(command, argv)) {
+        session_submit_in_line(session, command, REQUEST_LATER,
+                               &script_kill_handler, argc, argv);
     } else if (once.token.size > 0 && command_writes(command, argc)) {
         submit_for_trial(session, command, &once, argc, argv);
     } else if ((command->flags & COMMAND_TRIAL) != 0) {

@@ -18,6 +18,8 @@
  *   of sendings that were not refused, is 0.
  * - Permanent refusal lost with its connection: detected when the next write
  *   of this node is applied.
+ * - Recall: the leader drops a write from its queue. It still ignores that id
+ *   in this term, so a lost reply is like a lost permanent refusal.
  * - Snapshot installed: it may contain the write. The client gets -UNKNOWN.
  * - Restart of this node: ids get a new high half (epoch), which resets the
  *   leader's record of this node.
@@ -263,6 +265,39 @@ bool forward_remove(struct core *s, uint64_t id)
     return may_run;
 }
 
+const struct write *forward_find(const struct core *s, uint64_t id)
+{
+    return find(s, id);
+}
+
+bool forward_recall(struct core *s, uint64_t id)
+{
+    const struct forward *f = &s->forward;
+    struct write *w = find(s, id);
+    if (w->n_out == 0 ||
+        replica_recall(s->replica, f->sent_term, s->self_id, id)) {
+        (void)take(s, id);
+        return true;
+    }
+    w->recalled = true;
+    if (f->sent_to != 0 && f->sent_to != s->self_id &&
+        core_level(s) >= LEVEL_4) {
+        const struct wire_message m = {.type = WIRE_RECALL,
+                                       .as.stop = {id, f->sent_term, 0}};
+        (void)core_send(s, f->sent_to, &m, NULL, 0);
+    }
+    return false;
+}
+
+/* In a later term, the write may have been sent to another leader. */
+struct request *forward_recalled(struct core *s, const struct wire_message *m)
+{
+    uint64_t id = m->as.stop.request_id;
+    return m->as.stop.term == s->forward.sent_term && find(s, id) != NULL
+               ? take(s, id)
+               : NULL;
+}
+
 /* ---- sending ---- */
 
 static void hold(struct core *s)
@@ -310,6 +345,7 @@ static void mark_sent(struct core *s, struct write *w)
         s->stats.n_retried++;
     }
     w->shared = true;
+    w->recalled = false;
     s->forward.sent_bytes += w->size;
     s->forward.next_id++;
 }

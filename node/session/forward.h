@@ -6,6 +6,7 @@
 #define NODE_SESSION_FORWARD_H
 
 #include "node/replica/replica.h"
+#include "node/session/busy.h"
 #include "node/session/request.h"
 
 enum {
@@ -26,6 +27,7 @@ struct write {
     /* Sends among them that this connection to the leader may still answer. */
     uint32_t n_in_flight;
     bool withdrawn; /* see forward_withdraw */
+    bool recalled;  /* the leader was asked to drop it, over this connection */
     bool shared;    /* payload may have other references: do not modify it */
 };
 
@@ -43,6 +45,7 @@ struct forward {
     uint64_t applied_term;  /* highest term of an applied entry */
     uint64_t orphan_id;     /* see forward_orphan; 0: none may still run */
     bool id_wait;           /* low half of the ids used up: drain first */
+    struct busy busy;       /* changed by busy.c */
 };
 
 void forward_init(struct core *s);
@@ -67,6 +70,14 @@ bool forward_ids_returned(struct core *s);
 void forward_resume(struct core *s);
 /* Remove a write. Returns whether it may have been or may yet be executed. */
 bool forward_remove(struct core *s, uint64_t id);
+/* Remove a write if it is certain never to be executed; the caller answers it.
+ * False: it stays. If another node leads, that node is asked to drop the write,
+ * and may reply with WIRE_RECALL_RESULT. */
+bool forward_recall(struct core *s, uint64_t id);
+/* Remove the write that such a reply names, and return its request; or NULL. */
+struct request *forward_recalled(struct core *s, const struct wire_message *m);
+/* NULL: it is answered, or was never added. */
+const struct write *forward_find(const struct core *s, uint64_t id);
 bool forward_may_run(const struct core *s, uint64_t id);
 /* No client waits for this write any more, but it may yet be executed. */
 void forward_orphan(struct core *s, uint64_t id);

@@ -62,6 +62,9 @@ struct handler {
     /* Answer also while a snapshot is loaded, because health checks would end
      * the node. */
     bool passes_snapshot;
+    /* Answer also while a script, an entry or a read has paused. The callbacks
+     * must not use machine_store. */
+    bool passes_work;
 };
 
 #endif

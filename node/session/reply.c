@@ -175,10 +175,16 @@ static bool makes_output(const struct request *r)
                : r->kind != REQUEST_WRITE && r->state == REQUEST_WAITING;
 }
 
-static bool passes_snapshot(const struct request *r)
+/* Whether r may run although the store is not committed. */
+static bool passes_machine(const struct request *r)
 {
-    return r->handler != NULL && r->handler->passes_snapshot &&
-           awaits_snapshot(r->session);
+    const struct replica *replica = r->core->replica;
+    if (r->handler == NULL || replica == NULL ||
+        buffer_size(&r->session->output) >= SESSION_OUTPUT_BYTES) {
+        return false;
+    }
+    return replica_is_loading(replica) ? r->handler->passes_snapshot
+                                       : r->handler->passes_work;
 }
 
 bool session_emit_first(struct session *session)
@@ -186,7 +192,7 @@ bool session_emit_first(struct session *session)
     struct core *s = session->core;
     struct request *r = session_first(session);
     size_t from = buffer_size(&session->output);
-    if (makes_output(r) && !passes_snapshot(r) && !session_has_space(session)) {
+    if (makes_output(r) && !passes_machine(r) && !session_has_space(session)) {
         session_time_waiting(r);
         return false;
     }

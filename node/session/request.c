@@ -93,11 +93,11 @@ uint64_t request_deadline_ms(const struct request *r)
 }
 
 /* Insert r by its deadline, which is nearly always the latest. */
-static void start_limit(struct request *r)
+static void set_deadline(struct request *r, uint64_t deadline_ms)
 {
     struct list *timed = &r->core->requests.timed;
     struct list_link *older = timed->last;
-    r->deadline_ms = request_deadline_ms(r);
+    r->deadline_ms = deadline_ms;
     while (older != NULL &&
            LIST_ITEM(older, struct request, timed_link)->deadline_ms >
                r->deadline_ms) {
@@ -105,6 +105,19 @@ static void start_limit(struct request *r)
     }
     r->timed = true;
     list_insert(timed, older, &r->timed_link);
+}
+
+static void start_limit(struct request *r)
+{
+    set_deadline(r, request_deadline_ms(r));
+}
+
+void request_postpone(struct request *r, uint64_t deadline_ms)
+{
+    if (r->timed) {
+        request_untime(r);
+        set_deadline(r, deadline_ms);
+    }
 }
 
 void request_time(struct request *r)

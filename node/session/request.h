@@ -182,6 +182,8 @@ void request_started(struct request *r);
  * are being answered. */
 void request_time(struct request *r);
 void request_untime(struct request *r);
+/* Move the deadline of a request whose limit is running. */
+void request_postpone(struct request *r, uint64_t deadline_ms);
 /* Apply a lower time limit to waiting requests. */
 void request_limit_all(struct core *s);
 /* The request with the earliest deadline; or NULL. */

@@ -1,6 +1,7 @@
 /* Expiry of requests, including writes that may have been executed. */
 #include "node/session/timeout.h"
 
+#include "node/session/busy.h"
 #include "node/session/core.h"
 #include "node/session/reads.h"
 
@@ -15,10 +16,11 @@ static void expire(struct request *r)
     if (r->session != NULL && !core_can_serve(s)) {
         session_set_stranded(r->session);
     }
-    if (r->state != REQUEST_WRITING || !forward_remove(s, r->write_id)) {
+    if (r->state != REQUEST_WRITING || forward_recall(s, r->write_id)) {
         request_expire(r);
         return;
     }
+    (void)forward_remove(s, r->write_id);
     request_set_expired(r);
     s->stats.n_unknown++;
     if (r->session != NULL) {
@@ -36,12 +38,15 @@ void request_expire_due(struct core *s)
     struct request *r;
     while ((r = request_most_urgent(s)) != NULL && r->deadline_ms <= now) {
         struct request *next = request_after(r);
+        if (busy_handle_overdue(r)) {
+            continue;
+        }
         expire(r);
         /* Later requests of the session have made no progress either. */
         for (r = next; r != NULL && (!request_can_expire(r) ||
                                      request_deadline_ms(r) <= now);
              r = request_after(r)) {
-            if (request_can_expire(r)) {
+            if (request_can_expire(r) && !busy_handle_overdue(r)) {
                 expire(r);
             }
         }

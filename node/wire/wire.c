@@ -26,6 +26,9 @@
  *   Summary              (body)
  *   Persisted            as ReadIndexResult
  *   Pulse, Result        term, sent us, timeout ms
+ *   Busy                 term, work ms
+ *   Recall, Result, Kill  request id, term
+ *   KillResult           request id, term, u8 -status
  * The candidate of a RequestVote is its sender. */
 #include "node/wire/wire.h"
 
@@ -396,6 +399,14 @@ static void decode_request(struct byte_reader *r, struct wire_message *m)
             get_body(r, &m->as.transfer.text);
         }
         break;
+    case WIRE_RECALL:
+    case WIRE_RECALL_RESULT:
+    case WIRE_KILL:
+    case WIRE_KILL_RESULT:
+        m->as.stop.request_id = byte_get_u64(r);
+        m->as.stop.term = get_number(r);
+        m->as.stop.status = m->type == WIRE_KILL_RESULT ? get_status(r) : 0;
+        break;
     default: /* MEMBER, MEMBER_RESULT */
         m->as.member.request_id = byte_get_u64(r);
         m->as.member.term = get_number(r);
@@ -463,6 +474,10 @@ static void decode_own(struct byte_reader *r, struct wire_message *m)
         m->as.pulse.term = get_number(r);
         m->as.pulse.sent_us = byte_get_u64(r);
         m->as.pulse.timeout_ms = get_number(r);
+        break;
+    case WIRE_BUSY:
+        m->as.busy.term = get_number(r);
+        m->as.busy.work_ms = get_number(r);
         break;
     default:
         decode_request(r, m);
@@ -623,6 +638,16 @@ static void encode_request(struct byte_writer *w, const struct wire_message *m)
             byte_put_u8(w, (uint8_t)-m->as.transfer.status);
         }
         break;
+    case WIRE_RECALL:
+    case WIRE_RECALL_RESULT:
+    case WIRE_KILL:
+    case WIRE_KILL_RESULT:
+        byte_put_u64(w, m->as.stop.request_id);
+        byte_put_u64(w, m->as.stop.term);
+        if (m->type == WIRE_KILL_RESULT) {
+            byte_put_u8(w, (uint8_t)-m->as.stop.status);
+        }
+        break;
     default: /* MEMBER, MEMBER_RESULT */
         byte_put_u64(w, m->as.member.request_id);
         byte_put_u64(w, m->as.member.term);
@@ -683,6 +708,10 @@ static void encode_own(struct byte_writer *w, const struct wire_message *m)
         byte_put_u64(w, m->as.pulse.sent_us);
         byte_put_u64(w, m->as.pulse.timeout_ms);
         break;
+    case WIRE_BUSY:
+        byte_put_u64(w, m->as.busy.term);
+        byte_put_u64(w, m->as.busy.work_ms);
+        break;
     default:
         encode_request(w, m);
         break;
@@ -692,8 +721,9 @@ static void encode_own(struct byte_writer *w, const struct wire_message *m)
 void wire_encode(const struct wire_message *m, struct wire_frame *out)
 {
     struct byte_writer w = byte_writer(out->head, sizeof out->head);
-    out->lane =
-        m->type == WIRE_SNAPSHOT_CHUNK ? WIRE_LANE_BULK : WIRE_LANE_MAIN;
+    out->lane = m->type == WIRE_SNAPSHOT_CHUNK ? WIRE_LANE_BULK
+                : m->type == WIRE_BUSY         ? WIRE_LANE_URGENT
+                                               : WIRE_LANE_MAIN;
     out->body = NULL;
     out->body_at = NULL;
     out->body_size = 0;

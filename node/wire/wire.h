@@ -64,7 +64,14 @@ enum wire_type {
     WIRE_PERSISTED = 30,
     WIRE_PULSE = 31, /* node/replica/pulse.h; since version 3 */
     WIRE_PULSE_RESULT = 32,
-    WIRE_TYPE_MAX = 32
+    /* Since version 4. They are sent only from LEVEL_4 on, when no member can
+     * have version 3. */
+    WIRE_BUSY = 33,          /* from the leader: node/session/busy.h */
+    WIRE_RECALL = 34,        /* to the leader: drop a write that still waits */
+    WIRE_RECALL_RESULT = 35, /* only if it was dropped */
+    WIRE_KILL = 36,          /* to the leader: SCRIPT KILL */
+    WIRE_KILL_RESULT = 37,
+    WIRE_TYPE_MAX = 37
 };
 
 /* Order is kept within a lane. Each has its own connection: no other message
@@ -173,6 +180,15 @@ struct wire_message {
             uint64_t sent_us;    /* by the leader's clock; 0: needs no result */
             uint64_t timeout_ms; /* of silence, at least */
         } pulse;                 /* PULSE, PULSE_RESULT */
+        struct {
+            uint64_t term;
+            uint64_t work_ms; /* for which the present work has run */
+        } busy;
+        struct {
+            uint64_t request_id;
+            uint64_t term; /* of the leader that it is for */
+            int status;    /* KILL_RESULT: 0 or ERR_ code */
+        } stop;            /* RECALL, KILL and their results */
     } as;
     struct bytes manifest;
 };

@@ -135,6 +135,7 @@
     X(mirror_compared) \
     X(mirror_compacted) \
     X(script_undone) \
+    X(script_killed) \
     X(script_overtakes) \
     X(script_confirmed_by_round) \
     X(script_confirmed_by_entry) \

@@ -108,6 +108,10 @@ void sim_node_stepped(struct sim_node *n)
         n->step_at_us = sim->clock.now_us + (trial_is_active(n->replica)
                                                  ? TRIAL_STEP_US
                                                  : sim->options.step_us);
+        if (trial_is_active(n->replica) &&
+            sim_random_chance(&sim->client_random, 2)) {
+            (void)replica_kill_script(n->replica);
+        }
         sim_fault_in_entry(n);
     }
 }

@@ -70,6 +70,8 @@ static void check_reply(struct sim_node *n, struct bytes reply)
 {
     if (memmem(reply.data, reply.size, "memory limit", 12) != NULL) {
         COVER(script_undone);
+    } else if (memmem(reply.data, reply.size, "SCRIPT KILL", 11) != NULL) {
+        COVER(script_killed);
     } else if (reply.size > 4 && memcmp(reply.data, "-ERR", 4) == 0) {
         sim_fail(n->sim, "a script fails: %.*s", (int)reply.size,
                  (const char *)reply.data);

@@ -22,6 +22,7 @@ struct fixture {
     const char *user, *token;
     uint64_t now_ms, fingerprint;
     bool resp3, is_cancelled;
+    unsigned n_logged;
     uint64_t request_id, n_paces_left, n_published;
     uint32_t n_effects; /* of the last entry */
 };
@@ -35,7 +36,7 @@ static bool pace(void *ctx)
 
 static void log_text(void *ctx, enum script_log_level level, struct bytes text)
 {
-    (void)ctx;
+    ((struct fixture *)ctx)->n_logged++;
     (void)level;
     (void)text;
 }
@@ -346,32 +347,26 @@ static void test_eval_limit_undoes_all_writes(void **state)
     assert_int_equal(f->n_published, 0);
 }
 
-static void test_eval_slow_script_is_refused_in_the_queue(void **state)
+static void test_eval_slow_script_is_logged_and_runs_again(void **state)
 {
     struct fixture *f = *state;
 
-    f->host.deadline_ms = f->now_ms + 1000;
     f->n_paces_left = 100;
     check_eval(f, "for i = 1, 1e5 do end", "-ERR script exceeded its time");
+    assert_int_equal(f->n_logged, 1);
     f->n_paces_left = UINT64_MAX;
-    f->now_ms += 999;
-    check_eval(f, "for i = 1, 1e5 do end", "-ERR script has just exceeded");
-    check_eval(f, "return 1", ":1");
-    f->now_ms++;
     check_eval(f, "for i = 1, 1e5 do end", "$-1");
+    assert_int_equal(f->n_logged, 1);
 }
 
-static void test_eval_cancelled_script_runs_again(void **state)
+static void test_eval_cancelled_script_is_not_logged(void **state)
 {
     struct fixture *f = *state;
 
-    f->host.deadline_ms = f->now_ms + 1000;
     f->n_paces_left = 100;
     f->is_cancelled = true;
     check_eval(f, "for i = 1, 1e5 do end", "-ERR");
-    f->n_paces_left = UINT64_MAX;
-    f->is_cancelled = false;
-    check_eval(f, "for i = 1, 1e5 do end", "$-1");
+    assert_int_equal(f->n_logged, 0);
 }
 
 static void test_eval_full_memory_lets_a_queue_drain(void **state)
@@ -590,8 +585,8 @@ int main(void)
         TEST(test_eval_runs_in_a_transaction),
         TEST(test_eval_cannot_flush_or_swap),
         TEST(test_eval_limit_undoes_all_writes),
-        TEST(test_eval_slow_script_is_refused_in_the_queue),
-        TEST(test_eval_cancelled_script_runs_again),
+        TEST(test_eval_slow_script_is_logged_and_runs_again),
+        TEST(test_eval_cancelled_script_is_not_logged),
         TEST(test_eval_full_memory_lets_a_queue_drain),
         TEST(test_eval_full_memory_keeps_a_push_only_in_a_move),
         TEST(test_eval_moves_have_the_last_reserve),

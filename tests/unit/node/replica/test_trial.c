@@ -195,6 +195,63 @@ static void test_trial_delays_a_snapshot(void **state)
     assert_n("1");
 }
 
+static bool recall(size_t i)
+{
+    const struct pending_proposal p = s.r->proposals.pending[i];
+    return replica_recall(s.r, replica_term(s.r), p.origin, p.request_id);
+}
+
+static void test_trial_killed_script_has_no_effect(void **state)
+{
+    (void)state;
+    assert_int_equal(replica_kill_script(s.r), ERR_NOTFOUND);
+    pause_in(ENDLESS);
+    propose(INCREMENT);
+    assert_int_equal(replica_kill_script(s.r), 0);
+    harness_advance(&s, 10);
+    assert_last_reply("-ERR script was ended by SCRIPT KILL and had no effect");
+    assert_int_equal(replica_kill_script(s.r), ERR_NOTFOUND);
+    commit();
+    assert_n(NULL);
+    harness_advance(&s, 10);
+    commit();
+    assert_n("1");
+}
+
+static void test_trial_only_requests_that_wait_are_recalled(void **state)
+{
+    uint64_t first = last_index();
+    (void)state;
+    pause_in(SLOW);
+    propose(INCREMENT);
+    propose("INCRBY n 10");
+    propose("INCRBY n 100");
+    assert_false(recall(0));
+    assert_false(replica_recall(s.r, replica_term(s.r) - 1, 0,
+                                s.r->proposals.pending[1].request_id));
+    assert_true(recall(1));
+    assert_true(recall(2));
+    harness_advance(&s, 50);
+    assert_int_equal(last_index(), first + 2);
+    assert_int_equal(s.r->proposals.pending_bytes, 0);
+    commit();
+    assert_n("17");
+}
+
+/* The result of the script was computed with that write. */
+static void test_trial_write_before_a_result_is_not_recalled(void **state)
+{
+    (void)state;
+    propose("SET n 10");
+    propose(INCREMENT);
+    trial_begin(s.r, false);
+    assert_false(trial_is_active(s.r));
+    assert_false(recall(0));
+    harness_advance(&s, 10);
+    commit();
+    assert_n("11");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, lead, close_node)
 
 int main(void)
@@ -207,6 +264,9 @@ int main(void)
         TEST(test_trial_pauses_for_heartbeats),
         TEST(test_trial_is_undone_when_the_leader_steps_down),
         TEST(test_trial_delays_a_snapshot),
+        TEST(test_trial_killed_script_has_no_effect),
+        TEST(test_trial_only_requests_that_wait_are_recalled),
+        TEST(test_trial_write_before_a_result_is_not_recalled),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -75,6 +75,34 @@ int replica_propose(struct replica *r, uint64_t term, void *payload,
     return 0;
 }
 
+bool replica_recall(struct replica *r, uint64_t term, uint64_t origin,
+                    uint64_t request_id)
+{
+    for (unsigned n = 0; n < r->n_queued && term == r->term; n++) {
+        struct fake_entry *e = &r->entries[r->n_entries - 1 - n];
+        struct proposal p;
+        bool is_found;
+        assert_int_equal(proposal_decode(e->block, e->size, &p), 0);
+        is_found = p.origin == origin && p.request_id == request_id;
+        proposal_clear(&p);
+        if (is_found) {
+            block_unref(e->block);
+            memmove(e, e + 1, n * sizeof *e);
+            r->n_entries--;
+            r->n_queued--;
+            return true;
+        }
+    }
+    return false;
+}
+
+int replica_kill_script(struct replica *r)
+{
+    int rv = r->runs_script ? 0 : ERR_NOTFOUND;
+    r->runs_script = false;
+    return rv;
+}
+
 int replica_read(struct replica *r, bool settle, replica_read_cb cb, void *ctx)
 {
     if (r->read_rv != 0) {
@@ -105,7 +133,8 @@ bool replica_send(struct replica *r, uint64_t to, const struct wire_frame *f)
         return false;
     }
     assert_true(r->n_frames < FAKE_MAX);
-    assert_int_equal(f->lane, WIRE_LANE_MAIN);
+    assert_int_equal(f->lane, f->head[0] == WIRE_BUSY ? WIRE_LANE_URGENT
+                                                      : WIRE_LANE_MAIN);
     frame->to = to;
     frame->size = f->head_size + f->body_size;
     frame->block = block_new(frame->size);
@@ -176,9 +205,27 @@ struct store *fake_exchange_store(struct replica *r, struct store *store)
     return old;
 }
 
+static void pause_once(void *machine)
+{
+    (void)machine_pause(machine);
+}
+
+static void trial_done(void *ctx, int error)
+{
+    (void)ctx;
+    assert_int_equal(error, 0);
+}
+
+void fake_pause_trial(struct replica *r, uint64_t ms)
+{
+    machine_try(r->machine,
+                &(struct machine_task){r->machine, pause_once, trial_done});
+    r->machine->work.used_us = ms * 1000;
+}
+
 void fake_finish_task(struct replica *r, const struct replica_events *events)
 {
-    assert_int_equal(machine_state(r->machine), MACHINE_READING);
+    assert_false(machine_is_committed(r->machine));
     r->machine->host.step_us = UINT64_MAX;
     machine_continue(r->machine);
     r->machine->host.step_us = 0;

@@ -53,6 +53,8 @@ struct replica {
     struct fake_entry *entries;
     unsigned n_entries, n_applied;
     unsigned n_postponed; /* how often a read has delayed an entry */
+    unsigned n_queued; /* the newest entries, which replica_recall can drop */
+    bool runs_script;  /* until replica_kill_script */
     struct fake_read *reads;
     unsigned n_reads, n_called;
     struct fake_frame *frames;
@@ -80,6 +82,8 @@ enum { FAKE_MAX = 4096 };
 void fake_open(struct replica *r, uint64_t id);
 void fake_close(struct replica *r);
 void fake_frame_clear(struct fake_frame *f);
+/* Begin a trial that changes nothing, and has paused after this time. */
+void fake_pause_trial(struct replica *r, uint64_t ms);
 void fake_finish_task(struct replica *r, const struct replica_events *events);
 /* Begin or end the installation of a snapshot that has the same state. */
 void fake_set_loading(struct replica *r, bool loading);

@@ -496,6 +496,25 @@ static void test_wire_offer_and_pulse_round_trip(void **state)
     assert_int_equal(round_trip(&m).as.pulse.sent_us, 1234567);
 }
 
+static void test_wire_busy_recall_and_kill_round_trip(void **state)
+{
+    struct wire_message m = harness_message(WIRE_BUSY);
+    (void)state;
+    m.as.busy.term = 7;
+    m.as.busy.work_ms = 1234;
+    assert_int_equal(round_trip(&m).as.busy.term, 7);
+    assert_int_equal(round_trip(&m).as.busy.work_ms, 1234);
+    for (int type = WIRE_RECALL; type <= WIRE_KILL_RESULT; type++) {
+        m = harness_message((enum wire_type)type);
+        m.as.stop.request_id = UINT64_MAX - 1;
+        m.as.stop.term = 7;
+        m.as.stop.status = type == WIRE_KILL_RESULT ? ERR_NOTFOUND : 0;
+        assert_int_equal(round_trip(&m).as.stop.request_id, UINT64_MAX - 1);
+        assert_int_equal(round_trip(&m).as.stop.term, 7);
+        assert_int_equal(round_trip(&m).as.stop.status, m.as.stop.status);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -515,6 +534,7 @@ int main(void)
         cmocka_unit_test(test_wire_summary_round_trips),
         cmocka_unit_test(test_wire_offer_and_pulse_round_trip),
         cmocka_unit_test(test_wire_state_hashes_round_trip),
+        cmocka_unit_test(test_wire_busy_recall_and_kill_round_trip),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

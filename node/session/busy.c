@@ -1,0 +1,200 @@
+/* Reports of long work, and the recall of the writes that wait for it. */
+#include "node/session/busy.h"
+
+#include "node/session/core.h"
+
+/* ---- recalling ---- */
+
+static void refuse(struct request *r)
+{
+    r->core->stats.n_refused++;
+    request_set_expired(r);
+    request_error(r, "BUSY a script or a large request is running, so this "
+                     "write was not executed; retry, or call SCRIPT KILL");
+}
+
+/* r may be freed. */
+static void recall_once(struct request *r)
+{
+    if (r->state == REQUEST_WRITING &&
+        !forward_find(r->core, r->write_id)->recalled &&
+        forward_recall(r->core, r->write_id)) {
+        refuse(r);
+    }
+}
+
+/* Refuse a recalled write. The later writes of its session may rely on it, so
+ * they are recalled too. If the next is recalled already, so are the others. */
+static void refuse_with_later(struct request *r)
+{
+    struct request *next = r->session != NULL ? request_after(r) : NULL;
+
+    refuse(r);
+    for (; next != NULL; next = request_after(next)) {
+        if (next->state == REQUEST_WRITING &&
+            forward_find(next->core, next->write_id)->recalled) {
+            return;
+        }
+        recall_once(next);
+    }
+}
+
+/* A client that has only closed its output looks the same, and gets -BUSY. */
+static void recall_after_end_of_input(struct session *session)
+{
+    bool follows_script = false;
+
+    for (struct request *r = session_first(session); r != NULL;
+         r = request_after(r)) {
+        follows_script |= r->trial != NULL && r->state == REQUEST_WRITING;
+        if (follows_script) {
+            recall_once(r);
+        }
+    }
+}
+
+/* The sessions of abandoned writes are not known any more, so any of them may
+ * rely on an earlier script. */
+static void recall_abandoned(struct core *s)
+{
+    bool follows_script = false;
+
+    for (uint64_t id = s->forward.first_id; id != s->forward.end_id; id++) {
+        const struct write *w = forward_find(s, id);
+
+        if (w != NULL && w->request->session == NULL &&
+            !request_is_own(w->request)) {
+            follows_script |= w->request->trial != NULL;
+            if (follows_script) {
+                recall_once(w->request);
+            }
+        }
+    }
+}
+
+static void leader_is_busy(struct core *s, uint64_t work_ms)
+{
+    s->forward.busy.leader_ms = core_now_ms(s);
+    if (work_ms < BUSY_SLOW_MS) {
+        return;
+    }
+    LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
+        if (at->input_ended) {
+            recall_after_end_of_input(at);
+        }
+    }
+    recall_abandoned(s);
+}
+
+/* ---- time limits ---- */
+
+/* Until when work that was seen at busy_ms excuses a delay. */
+static uint64_t excused_until_ms(const struct core *s, uint64_t busy_ms)
+{
+    return busy_ms != 0 ? busy_ms + s->options.request_timeout_ms : 0;
+}
+
+bool busy_handle_overdue(struct request *r)
+{
+    struct core *s = r->core;
+    const struct busy *b = &s->forward.busy;
+    uint64_t now = core_now_ms(s);
+    uint64_t until_ms = excused_until_ms(
+        s, b->own_ms > b->leader_ms ? b->own_ms : b->leader_ms);
+    bool is_writing = r->state == REQUEST_WRITING;
+
+    if (now >= until_ms || now >= r->arrived_ms + BUSY_WAIT_MS_MAX ||
+        !(core_can_serve(s) ||
+          (is_writing && forward_may_run(s, r->write_id)))) {
+        return false;
+    }
+    if (is_writing && !request_is_own(r) && forward_recall(s, r->write_id)) {
+        refuse_with_later(r);
+    } else {
+        request_postpone(r, until_ms);
+    }
+    return true;
+}
+
+bool busy_delays_log(const struct core *s)
+{
+    return core_can_serve(s) && s->refusal[0] == '\0' &&
+           core_now_ms(s) < excused_until_ms(s, s->forward.busy.own_ms);
+}
+
+/* ---- reports ---- */
+
+static bool is_busy(const struct core *s)
+{
+    return s->replica != NULL && !s->stopping &&
+           (machine_state(s->machine) == MACHINE_TRIAL ||
+            machine_work_us(s->machine) / 1000 >= BUSY_WORK_MS);
+}
+
+uint64_t busy_deadline_ms(const struct core *s)
+{
+    return is_busy(s) ? s->forward.busy.own_ms + BUSY_WORK_MS : UINT64_MAX;
+}
+
+static void report(struct core *s, uint64_t work_ms)
+{
+    const struct wire_message m = {
+        .type = WIRE_BUSY, .as.busy = {replica_term(s->replica), work_ms}};
+    struct replica_status status;
+
+    replica_status(s->replica, &status);
+    for (unsigned i = 0; i < status.n_servers; i++) {
+        if (status.servers[i].id != s->self_id) {
+            (void)core_send(s, status.servers[i].id, &m, NULL, 0);
+        }
+    }
+}
+
+void busy_timer(struct core *s)
+{
+    uint64_t work_ms;
+
+    if (core_now_ms(s) < busy_deadline_ms(s)) {
+        return;
+    }
+    s->forward.busy.own_ms = core_now_ms(s);
+    if (!replica_is_leader(s->replica)) {
+        return;
+    }
+    work_ms = machine_work_us(s->machine) / 1000;
+    if (core_level(s) >= LEVEL_4) {
+        report(s, work_ms);
+    }
+    leader_is_busy(s, work_ms);
+}
+
+static void receive_recall(struct core *s, const struct wire_message *m)
+{
+    const struct wire_message result = {.type = WIRE_RECALL_RESULT,
+                                        .as.stop = m->as.stop};
+
+    if (replica_recall(s->replica, m->as.stop.term, m->from,
+                       m->as.stop.request_id)) {
+        (void)core_send(s, m->from, &result, NULL, 0);
+    }
+}
+
+void busy_message(struct core *s, const struct wire_message *m)
+{
+    struct request *r;
+
+    if (s->replica == NULL || s->stopping) {
+        return;
+    }
+    if (m->type == WIRE_RECALL) {
+        receive_recall(s, m);
+    } else if (m->type == WIRE_RECALL_RESULT) {
+        r = forward_recalled(s, m);
+        if (r != NULL) {
+            refuse_with_later(r);
+        }
+    } else if (m->from == replica_leader(s->replica) &&
+               m->as.busy.term == replica_term(s->replica)) {
+        leader_is_busy(s, m->as.busy.work_ms);
+    }
+}
