@@ -117,6 +117,40 @@ struct subscription *channel_subscription(const struct session *session,
     return NULL;
 }
 
+static bool may_hold(const struct session *session, uint64_t held,
+                     uint64_t more)
+{
+    const struct core *core = session->core;
+
+    return core_may_hold(client_of(session)->subscriber.bytes + held, more,
+                         core->stats.transaction_bytes + held,
+                         core->options.total_transaction_bytes);
+}
+
+bool channel_has_space(const struct session *session, enum channel_kind kind,
+                       uint32_t n, const struct bytes *names)
+{
+    uint64_t bytes = 0;
+
+    for (uint32_t i = 0; i < n; i++) {
+        bytes += memory_of(names[i]);
+    }
+    if (may_hold(session, bytes, 0)) {
+        return true;
+    }
+    bytes = 0;
+    for (uint32_t i = 0; i < n; i++) {
+        if (channel_subscription(session, kind, names[i]) != NULL) {
+            continue;
+        }
+        if (!may_hold(session, bytes, memory_of(names[i]))) {
+            return false;
+        }
+        bytes += memory_of(names[i]);
+    }
+    return true;
+}
+
 /* The new subscription is for Sentinel. NULL: no memory. */
 static struct subscription *add(struct session *session, enum channel_kind kind,
                                 struct bytes name)
@@ -127,9 +161,7 @@ static struct subscription *add(struct session *session, enum channel_kind kind,
     struct channel *c = channel_find(x, kind, name);
     struct subscription *s;
 
-    if (!core_may_hold(own->bytes, memory_of(name),
-                       core->stats.transaction_bytes,
-                       core->options.total_transaction_bytes) ||
+    if (!may_hold(session, 0, memory_of(name)) ||
         (c == NULL && (c = channel_new(x, kind, name)) == NULL)) {
         return NULL;
     }
@@ -197,17 +229,48 @@ void channel_unsubscribe(struct subscription *s)
     free_if_unused(x, c);
 }
 
-void channel_unsubscribe_all(struct session *session)
+/* End at most CHANNEL_STEP subscriptions. Returns whether none is left. */
+static bool unsubscribe_some(struct session *session)
 {
     struct subscriber *own = &client_of(session)->subscriber;
+    unsigned n = 0;
 
     for (unsigned kind = 0; kind < CHANNEL_KINDS; kind++) {
         struct list_link *next = own->subscriptions[kind].first;
-        while (next != NULL) {
+        for (; next != NULL && n < CHANNEL_STEP; n++) {
             struct subscription *s =
                 LIST_ITEM(next, struct subscription, session_link);
             next = next->next;
             channel_unsubscribe(s);
         }
     }
+    return subscriber_count(own) == 0;
+}
+
+void channel_unsubscribe_all(struct session *session)
+{
+    while (!unsubscribe_some(session)) {
+    }
+}
+
+void channel_free_client(struct session *session)
+{
+    if (unsubscribe_some(session)) {
+        free(client_of(session));
+    } else {
+        list_append(&index_of(session)->closed,
+                    &client_of(session)->subscriber.closed_link);
+    }
+}
+
+bool channel_continue_closed(struct channel_index *x)
+{
+    struct client *client =
+        LIST_ITEM(list_pop(&x->closed), struct client, subscriber.closed_link);
+
+    if (client == NULL) {
+        return false;
+    }
+    channel_free_client(&client->session);
+    return true;
 }

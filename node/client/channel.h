@@ -12,6 +12,8 @@
 
 struct session;
 
+enum { CHANNEL_STEP = 4096 }; /* subscriptions that change without a pause */
+
 /* It exists while it has subscriptions or is pinned. */
 struct channel {
     struct table_link link;
@@ -36,6 +38,7 @@ struct subscriber {
     uint64_t n[CHANNEL_KINDS];
     uint64_t n_listening; /* those that are not for Sentinel */
     uint64_t bytes;       /* included in stats.transaction_bytes */
+    struct list_link closed_link;
 };
 
 /* A zeroed index is empty. */
@@ -45,6 +48,7 @@ struct channel_index {
     uint64_t n[CHANNEL_KINDS]; /* channels */
     uint64_t n_subscribers;
     uint64_t n_listeners;   /* subscribers with n_listening > 0 */
+    struct list closed;     /* see channel_free_client */
     struct channel *pinned; /* or NULL */
     struct list_link *next; /* of its subscriptions to visit; NULL: none */
 };
@@ -55,12 +59,20 @@ struct channel *channel_find(const struct channel_index *x,
 struct subscription *channel_subscription(const struct session *session,
                                           enum channel_kind kind,
                                           struct bytes name);
+/* Whether the memory for clients allows subscriptions to all of these. */
+bool channel_has_space(const struct session *session, enum channel_kind kind,
+                       uint32_t n, const struct bytes *names);
 /* Add a subscription unless it exists; then it can only cease to be for
  * Sentinel. False: the memory for clients is used up. */
 bool channel_subscribe(struct session *session, enum channel_kind kind,
                        struct bytes name, bool is_for_sentinel);
 void channel_unsubscribe(struct subscription *subscription);
 void channel_unsubscribe_all(struct session *session);
+/* End the subscriptions of a closed session, and free its client. One with more
+ * than CHANNEL_STEP remains in `closed`. */
+void channel_free_client(struct session *session);
+/* Continue that for the first one in `closed`. False: there is none. */
+bool channel_continue_closed(struct channel_index *x);
 
 static inline uint64_t subscriber_count(const struct subscriber *s)
 {

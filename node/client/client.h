@@ -12,6 +12,7 @@
 #include "node/client/changes.h"
 #include "node/client/channel.h"
 #include "node/client/publish.h"
+#include "node/client/pubsub.h"
 #include "node/client/transaction.h"
 #include "node/client/wait.h"
 #include "node/client/watch.h"
@@ -23,6 +24,7 @@ struct client {
     struct transaction_state transaction;
     struct watch_set watches;
     struct subscriber subscriber;
+    struct pubsub_progress pubsub;
 };
 
 /* What all clients share; core.clients points to it. */

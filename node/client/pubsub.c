@@ -4,8 +4,10 @@
 
 #include "node/client/client.h"
 #include "node/command/glob.h"
+#include "node/resp/limit.h"
 #include "node/resp/resp.h"
 #include "node/session/queue.h"
+#include "node/session/reply.h"
 
 enum { LIST_STEPS_MAX = 16 * 1000 * 1000 }; /* as for KEYS */
 
@@ -43,45 +45,62 @@ static bool is_for_sentinel(const struct request *r)
                                          rights->channels.size > 0);
 }
 
-static void subscribe(struct request *r)
+/* These three change the next CHANNEL_STEP subscriptions. `first` is an index
+ * of argv. They return whether the command is complete. */
+static bool subscribe(struct request *r, uint32_t first)
 {
+    enum channel_kind kind = channels_kind(r->command);
     bool for_sentinel = is_for_sentinel(r);
+    bool fits = first > 1 ||
+                channel_has_space(r->session, kind, r->argc - 1, r->argv + 1);
+    uint32_t i = first;
 
-    for (uint32_t i = 1; i < r->argc; i++) {
-        if (!channel_subscribe(r->session, channels_kind(r->command),
-                               r->argv[i], for_sentinel)) {
-            resp_error(&r->reply, "BUSY too many subscriptions in this node "
-                                  "(--client-memory-bytes); retry");
-            return;
+    for (; fits && i < r->argc && i < first + CHANNEL_STEP; i++) {
+        fits = channel_subscribe(r->session, kind, r->argv[i], for_sentinel);
+        if (fits) {
+            put_change(r, r->argv[i], 0);
+        }
+    }
+    if (!fits) {
+        resp_error(&r->reply, "BUSY too many subscriptions in this node; "
+                              "retry" LIMIT_MARK_CLIENTS);
+    }
+    return !fits || i == r->argc;
+}
+
+static bool unsubscribe(struct request *r, uint32_t first)
+{
+    uint32_t i = first;
+
+    for (; i < r->argc && i < first + CHANNEL_STEP; i++) {
+        struct subscription *s = channel_subscription(
+            r->session, channels_kind(r->command), r->argv[i]);
+        if (s != NULL) {
+            channel_unsubscribe(s);
         }
         put_change(r, r->argv[i], 0);
     }
+    return i == r->argc;
 }
 
-static void unsubscribe(struct request *r)
+static bool unsubscribe_all(struct request *r)
 {
-    enum channel_kind kind = channels_kind(r->command);
     struct list_link *next =
-        client_of(r->session)->subscriber.subscriptions[kind].first;
+        client_of(r->session)
+            ->subscriber.subscriptions[channels_kind(r->command)]
+            .first;
 
-    if (r->argc == 1 && next == NULL) {
+    if (next == NULL) {
         put_change(r, (struct bytes){NULL, 0}, 0);
     }
-    while (r->argc == 1 && next != NULL) {
+    for (unsigned n = 0; next != NULL && n < CHANNEL_STEP; n++) {
         struct subscription *s =
             LIST_ITEM(next, struct subscription, session_link);
         next = next->next;
         put_change(r, s->channel->name, 1);
         channel_unsubscribe(s);
     }
-    for (uint32_t i = 1; i < r->argc; i++) {
-        struct subscription *s =
-            channel_subscription(r->session, kind, r->argv[i]);
-        if (s != NULL) {
-            channel_unsubscribe(s);
-        }
-        put_change(r, r->argv[i], 0);
-    }
+    return next == NULL;
 }
 
 static void submit(struct session *session, const struct command *command,
@@ -100,11 +119,32 @@ static void begin(struct request *r)
     }
 }
 
+/* Before a pause, the confirmations go to the output, so that they precede the
+ * messages of their channels. */
 static bool confirmed(struct request *r)
 {
-    (channels_subscribes(r->command) ? subscribe : unsubscribe)(r);
-    request_done(r);
-    return true;
+    struct session *session = r->session;
+    struct pubsub_progress *own = &client_of(session)->pubsub;
+    uint32_t first = 1 + own->n_changed;
+
+    if (own->n_changed > 0) {
+        if (!session_has_space(session)) {
+            return false;
+        }
+        replica_expect_stall(r->core->replica); /* a table may double */
+    }
+    if (channels_subscribes(r->command) ? subscribe(r, first)
+        : r->argc > 1                   ? unsubscribe(r, first)
+                                        : unsubscribe_all(r)) {
+        own->n_changed = 0;
+        request_done(r);
+        return true;
+    }
+    own->n_changed += CHANNEL_STEP;
+    buffer_move(&session->output, &r->reply);
+    session_output_added(session);
+    session_activate(session);
+    return false;
 }
 
 const struct handler pubsub_handler = {

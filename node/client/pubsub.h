@@ -10,6 +10,11 @@
 
 #include "node/session/request.h"
 
+/* Of a session. */
+struct pubsub_progress {
+    uint32_t n_changed; /* subscriptions, by the command that has paused */
+};
+
 extern const struct handler pubsub_handler; /* the six that (un)subscribe */
 
 /* Answer a command that has another reply, or is refused, because the client

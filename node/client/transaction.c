@@ -39,6 +39,7 @@
 #include "node/session/reads.h"
 
 enum { LOCAL_REPLY_BYTES = 16 * 1024 }; /* about those of INFO everything */
+enum { KEY_COST_BYTES = 64 }; /* take as long to copy as a key to check */
 
 /* ---- the queue ---- */
 
@@ -162,16 +163,16 @@ static const char *queue_add(struct session *session,
         }
     }
     if (buffer_size(&q->commands) + size > s->options.queued_bytes_max) {
-        return "ERR too many bytes in a transaction; split it";
+        return "ERR too many bytes in a transaction" LIMIT_MARK_REQUEST;
     }
     if (q->n_keys + n_keys > s->options.queued_keys_max) {
-        return "ERR too many keys in a transaction; split it";
+        return "ERR too many keys in a transaction" LIMIT_MARK_COUNT;
     }
     if (!core_may_hold(q->counted + client_of(session)->watches.bytes, size,
                        s->stats.transaction_bytes,
                        s->options.total_transaction_bytes)) {
-        return "BUSY too many watched keys and queued commands in this node "
-               "(--client-memory-bytes); retry";
+        return "BUSY too many watched keys and queued commands in this node; "
+               "retry" LIMIT_MARK_CLIENTS;
     }
     if (is_local) {
         struct bytes placeholder = bytes_of("PING");
@@ -200,6 +201,11 @@ static const char *queue_add(struct session *session,
                    ? session_command_cost(s, command, argc, argv, db, 0)
                    : SESSION_COST_MIN;
     q->counted += size;
+    /* The followers must know before EXEC stalls the loop. */
+    if (s->replica != NULL) {
+        replica_expect_bytes(s->replica,
+                             q->counted + (uint64_t)q->n_keys * KEY_COST_BYTES);
+    }
     s->stats.transaction_bytes += size;
     return NULL;
 }
@@ -313,6 +319,7 @@ static void describe(const struct session *session,
     watch_put(session, t, watches);
     t->n_commands = q->n;
     t->argc_max = q->argc_max;
+    t->n_keys = q->n_keys;
     t->is_new = q->is_new;
     t->commands.data = buffer_data(&q->commands);
     t->commands.size = buffer_size(&q->commands);
@@ -434,7 +441,7 @@ static void submit_exec(struct session *session, const struct command *command)
     struct command_queue *q = client_of(session)->transaction.queue;
     /* A read is not interrupted, but the application of an entry is. */
     bool logged = (q->flags & COMMAND_WRITE) != 0 ||
-                  q->n_keys > COMMAND_KEYS_MAX ||
+                  q->n_keys > COMMAND_SHORT_KEYS_MAX ||
                   core_must_log(session->core, q->flags);
     bool watching = is_watching(session);
     enum request_kind kind = !logged    ? REQUEST_READ

@@ -22,7 +22,7 @@
 
 enum {
     /* Limit for the watches of a session in a log entry. */
-    WATCH_ENTRY_BYTES_MAX = 4 * 1024 * 1024,
+    WATCH_ENTRY_BYTES_MAX = 8 * 1024 * 1024,
     WATCH_ENTRY_OVERHEAD = 32
 };
 
@@ -176,13 +176,13 @@ static const char *add(struct session *session, struct command_env *env,
     if (client_of(session)->watches.n >= s->options.watched_max ||
         client_of(session)->watches.bytes + entry_bytes >
             WATCH_ENTRY_BYTES_MAX) {
-        return "ERR too many watched keys for one client";
+        return "ERR too many watched keys for one client" LIMIT_MARK_COUNT;
     }
     if (!core_may_hold(client_of(session)->watches.bytes, sizeof *w + key.size,
                        s->stats.transaction_bytes,
                        s->options.total_transaction_bytes)) {
-        return "BUSY too many watched keys and queued commands in this node "
-               "(--client-memory-bytes); retry";
+        return "BUSY too many watched keys and queued commands in this node; "
+               "retry" LIMIT_MARK_CLIENTS;
     }
     w = malloc(sizeof *w + key.size);
     if (w == NULL || !table_add(&s->clients->watches.by_key, &w->link,

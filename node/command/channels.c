@@ -60,13 +60,6 @@ bool channels_are_for_sentinel(const struct command *c, uint32_t argc,
 static bool names_fit(uint32_t n, const struct bytes *names,
                       struct buffer *reply)
 {
-    if (n > COMMAND_KEYS_MAX) {
-        resp_errorf(
-            reply,
-            "ERR command has more than %d channels; split it" LIMIT_MARK_COUNT,
-            COMMAND_KEYS_MAX);
-        return false;
-    }
     for (uint32_t i = 0; i < n; i++) {
         if (names[i].size > STORE_KEY_MAX) {
             resp_errorf(reply,

@@ -9,7 +9,6 @@
 #include "node/command/category.h"
 #include "node/command/elements.h"
 #include "util/err.h"
-#include "node/rdb/rdb.h"
 
 /* The words of list.h. */
 enum {
@@ -221,6 +220,10 @@ struct command_effects command_effects(const struct command *c, uint32_t argc,
     if (c->effects != NULL) {
         c->effects(argc, argv, &e);
     }
+    /* To estimate the reply, all keys would be looked up without a pause. */
+    if (e.keys.n > COMMAND_SHORT_KEYS_MAX && e.reply != COMMAND_REPLY_SMALL) {
+        e.reply = COMMAND_REPLY_UNBOUNDED;
+    }
     return e;
 }
 
@@ -229,13 +232,6 @@ static bool keys_fit(const struct command *c, uint32_t argc,
 {
     struct command_keys keys = command_effects(c, argc, argv).keys;
 
-    if (keys.n > COMMAND_KEYS_MAX) {
-        resp_errorf(
-            reply,
-            "ERR command has more than %d keys; split it" LIMIT_MARK_COUNT,
-            COMMAND_KEYS_MAX);
-        return false;
-    }
     for (uint32_t i = 0; i < keys.n; i++) {
         if (argv[command_key_at(&keys, i)].size > STORE_KEY_MAX) {
             resp_errorf(reply, "ERR key is larger than %d bytes" LIMIT_MARK_KEY,
@@ -251,11 +247,10 @@ static bool sizes_fit(const struct command *c, uint32_t argc,
                       const struct bytes *argv, struct buffer *reply)
 {
     uint64_t n_bytes = 0;
-    size_t size_max = STORE_VALUE_MAX;
+    /* A dumped collection may fill the request; RESTORE checks its parts. */
+    size_t size_max =
+        (c->flags & COMMAND_DUMPED) != 0 ? SIZE_MAX : STORE_VALUE_MAX;
 
-    if ((c->flags & COMMAND_DUMPED) != 0) {
-        size_max += RDB_DUMP_HEAD_MAX + RDB_DUMP_TAIL;
-    }
     for (uint32_t i = 1; i < argc; i++) {
         if (argv[i].size > size_max) {
             resp_errorf(reply,
@@ -265,13 +260,13 @@ static bool sizes_fit(const struct command *c, uint32_t argc,
         }
         n_bytes += argv[i].size;
     }
-    if (argc > COMMAND_ARGS_MAX || n_bytes > COMMAND_BYTES_MAX) {
-        resp_error(reply, "ERR command is larger than the limit; split "
-                          "it" LIMIT_MARK_REQUEST);
+    if (argc > COMMAND_ARGS_MAX) {
+        resp_errorf(reply,
+                    "ERR request has more than %d arguments" LIMIT_MARK_COUNT,
+                    COMMAND_ARGS_MAX);
         return false;
     }
-    return (n_bytes <= STORE_KEY_MAX && argc <= COMMAND_KEYS_MAX) ||
-           keys_fit(c, argc, argv, reply);
+    return n_bytes <= STORE_KEY_MAX || keys_fit(c, argc, argv, reply);
 }
 
 bool command_writes(const struct command *c, uint32_t argc)
@@ -426,6 +421,13 @@ struct store_item *command_lookup(struct command_env *env, struct bytes key)
     return item;
 }
 
+bool command_may_look_up(struct command_env *env, uint32_t n_keys,
+                         struct buffer *reply)
+{
+    return !env->is_unlogged || n_keys <= COMMAND_SHORT_KEYS_MAX ||
+           command_may_work(env, (uint64_t)n_keys * STORE_WORK_SEARCH, reply);
+}
+
 bool command_lookup_string(struct command_env *env, struct bytes key,
                            struct store_item **item, struct buffer *reply)
 {
@@ -483,7 +485,14 @@ bool command_write_part(struct command_env *env, struct bytes key,
 bool command_may_process(struct command_env *env, uint64_t n_bytes,
                          struct buffer *reply)
 {
-    if (n_bytes > command_limits(env)->processed_max - env->n_processed) {
+    /* A read that needs more between two pauses runs again, as a long one. */
+    bool must_pause = env->is_unlogged && !env->may_pause &&
+                      env->n_processed > 0 &&
+                      env->n_processed + n_bytes > COMMAND_PROCESSED_MAX;
+
+    if (must_pause ||
+        n_bytes > command_limits(env)->processed_max - env->n_processed) {
+        env->is_too_long |= must_pause;
         env->hit_new_limit = true;
         resp_error(reply, "ERR transaction processes too many bytes; split "
                           "it" LIMIT_MARK_MEMORY);

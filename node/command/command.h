@@ -88,11 +88,9 @@ enum command_code {
 enum {
     /* All codes are lower. It only sizes tables: an entry has 16 bits. */
     COMMAND_CODES = 512,
-    COMMAND_ARGS_MAX = 1 << 20,
-    /* Bounds the time for which a command holds the event loop. */
-    COMMAND_KEYS_MAX = 1 << 14,
-    /* Of the arguments of a command or transaction. */
-    COMMAND_BYTES_MAX = 16 * 1024 * 1024,
+    COMMAND_ARGS_MAX = 1 << 21, /* with the name: a million pairs */
+    /* A command with more keys must pause. Release 0.3 accepted no more. */
+    COMMAND_SHORT_KEYS_MAX = 1 << 14,
     /* struct command_limits for entries of version 1 and 2. Never change them.
      */
     COMMAND_PROCESSED_MAX = 64 * 1024 * 1024,

@@ -65,6 +65,10 @@ struct store_item *command_lookup(struct command_env *env, struct bytes key);
 /* False if the item has expired. For items that command_lookup did not return.
  */
 bool command_is_live(struct command_env *env, const struct store_item *item);
+/* Call it before a read of many keys, which must be able to pause. False after
+ * writing an error reply. */
+bool command_may_look_up(struct command_env *env, uint32_t n_keys,
+                         struct buffer *reply);
 /* As command_lookup. False after writing an error reply: not a string. */
 bool command_lookup_string(struct command_env *env, struct bytes key,
                            struct store_item **item, struct buffer *reply);

@@ -66,6 +66,7 @@ void command_del(struct command_env *env, uint32_t argc,
     int64_t n = 0;
 
     for (uint32_t i = 1; i < argc; i++) {
+        store_pace(env->store, STORE_WORK_SEARCH);
         n += command_lookup(env, argv[i]) != NULL;
         if (!command_remove_key(env, argv[i], reply)) {
             return;
@@ -91,7 +92,11 @@ void command_exists(struct command_env *env, uint32_t argc,
 {
     int64_t n = 0;
 
+    if (!command_may_look_up(env, argc - 1, reply)) {
+        return;
+    }
     for (uint32_t i = 1; i < argc; i++) {
+        store_pace(env->store, STORE_WORK_SEARCH);
         n += command_lookup(env, argv[i]) != NULL;
     }
     resp_integer(reply, n);

@@ -21,6 +21,8 @@ enum {
     /* What release 0.3 accepted from a peer, and around the value of DUMP. */
     OLD_BODY_MAX = 30 * 1024 * 1024,
     OLD_DUMP_FRAME_BYTES = 64,
+    OLD_ARGS_MAX = 1 << 20,
+    OLD_TRANSACTION_KEYS_MAX = 1 << 16,
     SHORT_EFFECTS_MAX = 16,
     /* Elements and bytes that take about a millisecond. */
     SHORT_ARGS_MAX = 256,
@@ -339,12 +341,27 @@ static bool has_large_value(struct byte_reader commands)
     return false;
 }
 
+static bool has_many_arguments(const struct proposal *p)
+{
+    if (p->kind != PROPOSAL_COMMAND) {
+        return p->transaction.argc_max > OLD_ARGS_MAX ||
+               p->transaction.n_keys > OLD_TRANSACTION_KEYS_MAX;
+    }
+    return p->argc > OLD_ARGS_MAX ||
+           (p->argc > COMMAND_SHORT_KEYS_MAX &&
+            command_effects(command_by_code(p->code), p->argc, p->argv).keys.n >
+                COMMAND_SHORT_KEYS_MAX);
+}
+
 uint8_t proposal_needs_level(const struct proposal *p)
 {
     struct bytes commands = p->transaction.commands;
     uint64_t size = body_size(p);
     bool is_large = size > OLD_BODY_MAX;
 
+    if (has_many_arguments(p)) {
+        return LEVEL_4;
+    }
     if (size <= COMMAND_OLD_VALUE_MAX) {
         return LEVEL_MIN;
     }
@@ -433,10 +450,13 @@ struct command_growth proposal_growth(const struct proposal *p)
 static bool is_long(const struct command *c, uint32_t argc,
                     const struct bytes *argv)
 {
-    return (c->flags & (COMMAND_NEW | COMMAND_LONG | COMMAND_DUMPED)) != 0 &&
-           (argc > SHORT_ARGS_MAX ||
-            command_encoded_size(argc, argv) > SHORT_BYTES_MAX ||
-            command_effects(c, argc, argv).is_long);
+    bool may_be_long =
+        (c->flags & (COMMAND_NEW | COMMAND_LONG | COMMAND_DUMPED)) != 0;
+
+    return argc > SHORT_ARGS_MAX ||
+           ((may_be_long || c->last_key < 0) &&
+            command_encoded_size(argc, argv) > SHORT_BYTES_MAX) ||
+           (may_be_long && command_effects(c, argc, argv).is_long);
 }
 
 /* What creates data beyond its arguments may take milliseconds. */

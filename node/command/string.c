@@ -38,7 +38,9 @@ static bool reserve_values(struct command_env *env, uint32_t first,
     size_t total = 0;
 
     for (uint32_t i = first; i < argc && total <= space; i++) {
-        const struct store_item *item = store_get(env->store, env->db, argv[i]);
+        const struct store_item *item;
+        store_pace(env->store, STORE_WORK_SEARCH);
+        item = store_get(env->store, env->db, argv[i]);
         if (item != NULL && command_is_live(env, item) &&
             store_item_type(item) == STORE_STRING) {
             total += store_item_value(item).size;
@@ -58,10 +60,15 @@ void command_mget(struct command_env *env, uint32_t argc,
     size_t end = env->reply_max > 0 ? start + env->reply_max : SIZE_MAX / 2;
     bool reserved = false;
 
+    if (!command_may_look_up(env, argc - 1, reply)) {
+        return;
+    }
     resp_array(reply, argc - 1);
     for (uint32_t i = 1; i < argc; i++) {
-        const struct store_item *item = command_lookup(env, argv[i]);
+        const struct store_item *item;
         struct bytes value;
+        store_pace(env->store, STORE_WORK_SEARCH);
+        item = command_lookup(env, argv[i]);
         if (item == NULL || store_item_type(item) != STORE_STRING) {
             resp_null(reply);
             continue;
@@ -77,6 +84,7 @@ void command_mget(struct command_env *env, uint32_t argc,
         }
         reserved = reserved || value.size > MGET_LARGE_BYTES;
         resp_bulk(reply, value.data, value.size);
+        store_pace(env->store, value.size / STORE_WORK_BYTES);
     }
 }
 
@@ -211,6 +219,8 @@ static bool set_all(struct command_env *env, uint32_t argc,
         if (!command_set_string(env, argv[i], argv[i + 1], 0, "set", reply)) {
             return false;
         }
+        store_pace(env->store,
+                   STORE_WORK_SEARCH + argv[i + 1].size / STORE_WORK_BYTES);
     }
     return true;
 }
@@ -227,6 +237,7 @@ void command_msetnx(struct command_env *env, uint32_t argc,
                     const struct bytes *argv, struct buffer *reply)
 {
     for (uint32_t i = 1; i < argc; i += 2) {
+        store_pace(env->store, STORE_WORK_SEARCH);
         if (command_lookup(env, argv[i]) != NULL) {
             resp_integer(reply, 0);
             return;

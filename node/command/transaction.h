@@ -18,7 +18,7 @@
  *    client saw.
  *
  * A transaction that only reads is not logged. It runs after one read barrier,
- * unless it has more keys than a command may have: then it runs in steps.
+ * unless it has more than COMMAND_SHORT_KEYS_MAX keys: then it runs in steps.
  */
 #ifndef NODE_COMMAND_TRANSACTION_H
 #define NODE_COMMAND_TRANSACTION_H
@@ -37,7 +37,7 @@ enum {
     TRANSACTION_COMMANDS_MAX = 1 << 20,
     TRANSACTION_WATCHES_MAX = 1 << 16,
     /* Of all commands; one without keys counts as one. */
-    TRANSACTION_KEYS_MAX = 1 << 16
+    TRANSACTION_KEYS_MAX = TRANSACTION_COMMANDS_MAX
 };
 
 struct transaction {
@@ -45,6 +45,7 @@ struct transaction {
     struct bytes watches, commands; /* encoded, without the counts; borrowed */
     uint32_t argc_max; /* of the commands, with the name; set by decode */
     uint64_t flags;    /* of all commands; set by decode */
+    uint32_t n_keys;   /* for proposal_needs_level; see TRANSACTION_KEYS_MAX */
     bool is_new;       /* for encode: see command_is_new */
 };
 

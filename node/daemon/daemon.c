@@ -151,6 +151,13 @@ static void frame_received(void *ctx, uint64_t from, void *block, uint32_t size)
     service_release(d->service);
 }
 
+static void frame_receiving(void *ctx, uint32_t size)
+{
+    const struct daemon *d = ctx;
+
+    replica_expect_bytes(d->replica, size);
+}
+
 static void peer_changed(void *ctx, uint64_t id, bool connected)
 {
     struct daemon *d = ctx;
@@ -456,6 +463,7 @@ static int open_transport(struct daemon *d, struct err_info *info)
     to.random_seed = d->io.random(d);
     te.ctx = d;
     te.receive = frame_received;
+    te.receiving = frame_receiving;
     te.peer = peer_changed;
     te.refused = daemon_refused;
     return transport_open(&d->loop, &to, &te, &d->transport, info);

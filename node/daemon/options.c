@@ -8,6 +8,7 @@
 #include "node/daemon/memory_limit.h"
 #include "node/config/former.h"
 #include "node/net/server_log.h"
+#include "node/session/forward_leader.h"
 
 /* Shares of --client-memory-bytes, named in its help. */
 enum { QUERY_SHARE = 2, PENDING_SHARE = 8, TRANSACTION_SHARE = 8 };
@@ -42,6 +43,15 @@ static uint64_t request_bytes(const struct config *c)
                          ? c->request_bytes_max
                          : at_most_share(REQUEST_BYTES, 15);
     return bytes > COMMAND_OLD_REPLY_MAX ? bytes : COMMAND_OLD_REPLY_MAX;
+}
+
+/* A share of the memory for clients. It holds two of the largest requests,
+ * because one client may take half of it, unless the option is too low. */
+static uint64_t share_for_requests(const struct config *c, unsigned share)
+{
+    uint64_t bytes = client_memory(c) / share, least = 2 * request_bytes(c);
+
+    return bytes < least && 2 * least <= c->client_memory_bytes ? least : bytes;
 }
 
 /* A container or service can be resized while it runs. */
@@ -86,19 +96,13 @@ void daemon_check_memory(struct daemon *d)
 void daemon_service_options(const struct config *c, struct service_options *out)
 {
     uint64_t client_bytes = client_memory(c);
-    /* For the largest transaction; one client gets half of the share. */
-    uint64_t least = (uint64_t)2 * COMMAND_BYTES_MAX * TRANSACTION_SHARE;
 
     memset(out, 0, sizeof *out);
     out->request_timeout_ms = (unsigned)c->request_timeout_ms;
     out->request_bytes_max = request_bytes(c);
     out->script_timeout_ms = (unsigned)c->script_timeout_ms;
     out->total_pending_bytes = client_bytes / PENDING_SHARE;
-    if (client_bytes < least) {
-        client_bytes =
-            c->client_memory_bytes < least ? c->client_memory_bytes : least;
-    }
-    out->total_transaction_bytes = client_bytes / TRANSACTION_SHARE;
+    out->total_transaction_bytes = share_for_requests(c, TRANSACTION_SHARE);
     out->protected_mode = strcmp(c->protected_mode, "yes") == 0;
     out->redirect = strcmp(c->redirect, "moved") == 0;
     out->stale_read_max_ms = c->stale_read_max_ms;
@@ -150,9 +154,9 @@ void daemon_server_options(const struct daemon *d, struct server_options *out)
         c->max_clients < d->clients_max ? c->max_clients : d->clients_max;
     out->idle_timeout_ms = c->client_idle_timeout_ms;
     out->stall_timeout_ms = c->client_stall_timeout_ms;
-    out->request_bytes_max = request_bytes(c);
+    out->request_bytes_max = forward_request_max(request_bytes(c));
     out->total_output_bytes = client_bytes;
-    out->total_query_bytes = client_bytes / QUERY_SHARE;
+    out->total_query_bytes = share_for_requests(c, QUERY_SHARE);
 }
 
 void daemon_warn_relaxed_sync(const struct config *c)

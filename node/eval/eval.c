@@ -157,6 +157,11 @@ bool eval_has_refused(const struct eval *e)
     return buffer_size(&e->limit) > 0 || e->limit.failed;
 }
 
+uint64_t eval_recorded_bytes(const struct eval *e)
+{
+    return buffer_size(&e->effects) + buffer_size(&e->reply);
+}
+
 void eval_end(struct eval *e)
 {
     buffer_clear(&e->effects);

@@ -11,7 +11,7 @@
 
 enum {
     /* Of the effects and the reply of a request, whatever its limits are. */
-    EVAL_ENTRY_MAX = 79 * 1024 * 1024
+    EVAL_ENTRY_MAX = 255 * 1024 * 1024
 };
 
 struct eval_host {
@@ -44,5 +44,7 @@ bool eval_run(struct eval *e, const struct proposal *p, struct command_env *env,
 bool eval_has_refused(const struct eval *e);
 /* Free the memory of the last request. */
 void eval_end(struct eval *e);
+/* The size of the effects and the reply of the request so far. */
+uint64_t eval_recorded_bytes(const struct eval *e);
 
 #endif

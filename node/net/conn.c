@@ -10,6 +10,7 @@
 
 #include "node/net/listen.h"
 #include "node/net/server_log.h"
+#include "node/resp/limit.h"
 
 static void closed(uv_handle_t *handle)
 {
@@ -288,6 +289,10 @@ static size_t submit_requests(struct conn *c, const uint8_t *data, size_t size)
         if (status == RESP_MORE) {
             return done;
         }
+        if (status == RESP_REFUSED) {
+            session_refuse(c->session, c->parser.error);
+            continue;
+        }
         /* A login by certificate may raise the limits of the parser. */
         if (status == RESP_ERROR && c->anonymous &&
             !session_admit(c->session, 0, 0, NULL)) {
@@ -333,6 +338,9 @@ static size_t take_requests(struct conn *c, const uint8_t *data, size_t size)
     struct service *service = c->server->service;
     size_t done;
 
+    if (!c->anonymous && c->server->options.request_bytes_max > 0) {
+        c->parser.limits.request_max = c->server->options.request_bytes_max;
+    }
     service_hold(service);
     done = submit_requests(c, data, size);
     resp_release(&c->parser);
@@ -368,18 +376,48 @@ static bool has_too_much_input(const struct server *s)
     return s->stats.query_bytes > s->options.total_query_bytes;
 }
 
+/* Free the memory of consumed input, if it is most of a large buffer. */
+static void release_input(struct conn *c)
+{
+    struct buffer rest;
+
+    if (buffer_size(&c->in) == 0) {
+        buffer_clear(&c->in);
+    } else if (c->in.start >= CONN_RELEASE_BYTES &&
+               buffer_size(&c->in) <= CONN_SCRATCH_BYTES) {
+        buffer_init(&rest);
+        buffer_append(&rest, buffer_data(&c->in), buffer_size(&c->in));
+        if (!rest.failed) {
+            buffer_close(&c->in);
+            c->in = rest;
+        }
+    }
+}
+
+/* Refuse the unfinished request. A pipeline that was read ahead ends its
+ * session, because each of its requests would need a reply. */
 static void drop_input(struct conn *c)
 {
+    static const char error[] =
+        "ERR too many bytes of incomplete commands are "
+        "held in this node; retry later" LIMIT_MARK_CLIENTS;
+
     c->server->stats.n_query_refused++;
     c->server->stats.query_bytes -= c->in_counted;
     c->in_counted = 0;
-    fail(c, "ERR too many bytes of incomplete commands are held in this "
-            "node; retry later");
+    if (c->anonymous || c->paused || !resp_discard(&c->parser)) {
+        fail(c, error);
+        return;
+    }
+    session_refuse(c->session, error);
+    buffer_consume(&c->in,
+                   take_requests(c, buffer_data(&c->in), buffer_size(&c->in)));
+    release_input(c);
 }
 
 /* Update the total size of buffered input, with the memory of its parser. While
- * it exceeds the limit, end sessions: first those without a login, then the one
- * with the most. */
+ * it exceeds the limit, drop input: first of clients without a login, then of
+ * the one with the most. */
 static void count_in(struct conn *c)
 {
     struct server *s = c->server;
@@ -405,9 +443,7 @@ static void take_from_in(struct conn *c)
     service_expect_input(c->server->service, buffer_size(&c->in));
     buffer_consume(&c->in,
                    take_requests(c, buffer_data(&c->in), buffer_size(&c->in)));
-    if (buffer_size(&c->in) == 0) {
-        buffer_clear(&c->in);
-    }
+    release_input(c);
     count_in(c);
 }
 

@@ -20,9 +20,10 @@
 
 enum {
     CONN_SCRATCH_BYTES = 128 * 1024,
-    CONN_CHUNK_BYTES = 256 * 1024,       /* limit for one uv_write */
-    CONN_TURN_BYTES = 1024 * 1024,       /* written at once by conn_flush */
-    CONN_AHEAD_BYTES = 32 * 1024 * 1024, /* read ahead without delay */
+    CONN_CHUNK_BYTES = 256 * 1024,        /* limit for one uv_write */
+    CONN_TURN_BYTES = 1024 * 1024,        /* written at once by conn_flush */
+    CONN_AHEAD_BYTES = 32 * 1024 * 1024,  /* read ahead without delay */
+    CONN_RELEASE_BYTES = 4 * 1024 * 1024, /* of consumed input are freed */
     /* Before a login: reads of all clients in one loop iteration, without
      * waiting and again after it; the total input of one client. */
     CONN_LOGIN_READS = 16,

@@ -80,8 +80,9 @@ struct peer_out {
     struct peer_log_limit failures;
     struct peer_frame *first, *last;
     uint64_t queued_bytes;
-    size_t first_sent; /* bytes of the first frame */
-    size_t n_writing;  /* bytes of the uv_write in progress */
+    uint64_t largest_bytes; /* of the frames since the queue was empty */
+    size_t first_sent;      /* bytes of the first frame */
+    size_t n_writing;       /* bytes of the uv_write in progress */
     bool dirty;
     struct peer_out *dirty_next;
 };

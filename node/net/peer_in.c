@@ -259,6 +259,7 @@ static void take_frames(struct peer_in *in, const uint8_t *data, size_t size)
 
 static void take_direct(struct peer_in *in, size_t n)
 {
+    const struct transport_events *events = &in->transport->events;
     struct err_info info;
     uint32_t block_size;
     void *block;
@@ -270,6 +271,8 @@ static void take_direct(struct peer_in *in, size_t n)
         close_malformed(in, &info);
     } else if (rc == FRAME_READY) {
         deliver(in, block, block_size);
+    } else if (events->receiving != NULL) {
+        events->receiving(events->ctx, in->reader.size);
     }
 }
 

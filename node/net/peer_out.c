@@ -120,9 +120,12 @@ bool peer_out_send(struct peer_out *o, const struct wire_frame *frame)
     struct peer_frame *f = NULL;
     uint8_t *at;
 
-    /* An empty queue accepts any frame. */
+    /* One frame may exceed the limit, and does not keep others out. */
+    if (o->queued_bytes == 0 || size > o->largest_bytes) {
+        o->largest_bytes = size;
+    }
     if (o->state == OUT_UP &&
-        (o->queued_bytes == 0 || o->queued_bytes + size <= PEER_QUEUE_BYTES)) {
+        o->queued_bytes + size <= PEER_QUEUE_BYTES + o->largest_bytes) {
         f = reserve_front(o, head_end + n_copied);
     }
     if (f == NULL) {

@@ -49,6 +49,8 @@ struct transport_events {
     void *ctx;
     /* A frame has arrived; block: its payload, borrowed. */
     void (*receive)(void *ctx, uint64_t from, void *block, uint32_t size);
+    /* More of a frame of this size has arrived, but not all. May be NULL. */
+    void (*receiving)(void *ctx, uint32_t size);
     void (*peer)(void *ctx, uint64_t id, bool connected);
     /* May call transport_set_self, which a pending answer then uses, but must
      * not add or remove peers. */

@@ -19,6 +19,9 @@
 
 enum { MIN_TIMER_MS = 5 };
 
+_Static_assert(EVAL_ENTRY_MAX + 1024 * 1024 <= RAFTLOG_ENTRY_BYTES_MAX,
+               "the log must accept the effects of a script, with their head");
+
 /* ---- errors ---- */
 
 void driver_fatal(struct replica *r, int code, const char *format, ...)
@@ -91,6 +94,21 @@ static void handle_hard_state(struct replica *r)
     }
 }
 
+static bool has_large_entry(const struct replica *r)
+{
+    return r->driver.large_index > r->apply.index &&
+           r->driver.large_index <= raftlog_last_index(r->log);
+}
+
+static void note_large_entry(struct replica *r, uint64_t index, uint64_t size)
+{
+    struct driver *d = &r->driver;
+    if (d->large_index <= r->apply.index || size >= d->large_bytes / 2) {
+        d->large_index = index;
+        d->large_bytes = size;
+    }
+}
+
 /* Append new entries, which may imply a truncation. The log takes its own
  * references. Those of libraft end here, except for a submit, whose payloads
  * the caller of driver_step owns. */
@@ -127,6 +145,9 @@ static void handle_entries(struct replica *r, const struct raft_event *event,
         }
         if (e->type == RAFT_COMMAND) {
             expiry_saw_clock(r, proposal_clock(e->buf.base, e->buf.len));
+        }
+        if (e->buf.len >= REPLICA_STALL_BYTES) {
+            note_large_entry(r, first + i, e->buf.len);
         }
     }
     rv = raftlog_append(r->log, first, entries, n);
@@ -543,9 +564,16 @@ void driver_timer(struct replica *r)
         return;
     }
     excuse_silence(r, now);
+    if (has_large_entry(r)) {
+        replica_expect_bytes(r, r->driver.large_bytes);
+    }
+    if (trial_is_active(r)) {
+        replica_expect_bytes(r, eval_recorded_bytes(r->trial.eval));
+    }
     trial_timer(r);
     continue_task(r);
     apply_continue(r);
+    pulse_hold_timer(r);
     if (now >= timeout_deadline_ms(r)) {
         fire_timeout(r, now);
     }

@@ -19,6 +19,9 @@ struct driver {
     uint64_t own_term_index;
     uint64_t last_submitted;
     bool announced; /* all followers know that own_term_index is committed */
+    /* The last entry that may stall the loop, unless a far larger one is not
+     * applied yet. */
+    uint64_t large_index, large_bytes;
     /* When events.changed was last called. */
     enum raft_state reported_state;
     uint64_t reported_term, reported_leader;

@@ -264,7 +264,8 @@ void leader_transfer_tick(struct replica *r)
     }
     raftlog_get_stats(r->log, &stats);
     if (replica_now(r) >= r->transfer.stall_retry_ms &&
-        stats.oldest_write_ms > 3 * (uint64_t)r->options.election_timeout_ms) {
+        stats.oldest_write_ms >
+            3 * (uint64_t)r->options.election_timeout_ms + pulse_grace_ms(r)) {
         node_io_event(&r->io, EVENT_WARN, "disk_stalled write_ms=%llu",
                       (unsigned long long)stats.oldest_write_ms);
         begin(r, 0, LEADER_TRANSFER_DISK_STALL);

@@ -13,6 +13,9 @@ enum {
     /* After an outage, TCP resumes each lane at another time. */
     RECOVERY_MS = 2000,
     STALL_MS = 1000, /* an expected one begins within this time */
+    GRACE_BYTES_MIN = 4 * 1024 * 1024,
+    GRACE_BYTES_PER_MS = 64 * 1024,
+    GRACE_MS_MAX = 5000,
     MINUTE_MS = 60000
 };
 
@@ -90,7 +93,8 @@ void pulse_send(struct replica *r, uint64_t term)
     }
     for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
         if (gets_pulses(r, &r->peers[i])) {
-            m.as.pulse.timeout_ms = timeout_for(r, &r->peers[i]);
+            m.as.pulse.timeout_ms =
+                timeout_for(r, &r->peers[i]) | pulse_grace_ms(r) << 32;
             send_urgent(r, r->peers[i].id, &m);
         }
     }
@@ -104,6 +108,33 @@ void replica_expect_stall(struct replica *r)
     r->pulse.stall_until_ms = now + STALL_MS;
     if (is_new && replica_is_leader(r)) {
         pulse_send(r, replica_term(r));
+    }
+}
+
+uint64_t pulse_grace_ms(const struct replica *r)
+{
+    return r->driver.now_ms < r->pulse.grace_until_ms ? r->pulse.grace_ms : 0;
+}
+
+void replica_expect_bytes(struct replica *r, uint64_t size)
+{
+    uint64_t ms = min(size / GRACE_BYTES_PER_MS, GRACE_MS_MAX);
+
+    if (size < REPLICA_STALL_BYTES) {
+        return;
+    }
+    replica_expect_stall(r);
+    if (size >= GRACE_BYTES_MIN) {
+        uint64_t before_ms = pulse_grace_ms(r);
+
+        /* Smaller requests must not prolong a longer period. */
+        if (ms >= before_ms) {
+            r->pulse.grace_ms = ms;
+            r->pulse.grace_until_ms = r->driver.now_ms + STALL_MS + ms;
+        }
+        if (ms > 2 * before_ms && replica_is_leader(r)) {
+            pulse_send(r, replica_term(r));
+        }
     }
 }
 
@@ -172,7 +203,9 @@ static void receive_pulse(struct replica *r, struct pulse_link *link,
     pulse_heard(r, link, m->as.pulse.term);
     if (m->as.pulse.term == replica_term(r) && m->from == replica_leader(r)) {
         r->pulse.term = m->as.pulse.term;
-        r->pulse.asked_ms = m->as.pulse.timeout_ms;
+        r->pulse.asked_ms = (uint32_t)m->as.pulse.timeout_ms;
+        link->grace_end_ms =
+            replica_now(r) + min(m->as.pulse.timeout_ms >> 32, GRACE_MS_MAX);
         libraft_set_timer_start(&r->raft, replica_now(r));
     }
     if (m->as.pulse.sent_us != 0) {
@@ -194,6 +227,27 @@ bool pulse_is_overdue(const struct replica *r)
 }
 
 /* ---- in any role ---- */
+
+void pulse_hold_timer(struct replica *r)
+{
+    struct pulse *p = &r->pulse;
+    uint64_t now = replica_now(r), end_ms = 0;
+
+    if (has_pulses(r)) {
+        const struct replica_peer *leader =
+            replica_find_peer(r, replica_leader(r));
+        end_ms = leader != NULL ? leader->link.grace_end_ms : 0;
+    } else if (replica_is_leader(r)) {
+        if (r->raft.election_timer_start != p->postponed_ms) {
+            p->checked_ms = r->raft.election_timer_start;
+        }
+        end_ms = p->checked_ms + pulse_grace_ms(r);
+    }
+    if (now < end_ms) {
+        p->postponed_ms = now;
+        libraft_set_timer_start(&r->raft, now);
+    }
+}
 
 uint64_t pulse_timeout_ms(const struct replica *r)
 {

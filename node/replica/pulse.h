@@ -6,6 +6,11 @@
  * Each pulse names the silence that the voter must tolerate: that minimum and
  * four round trips, or the election timeout before an expected stall.
  *
+ * Each node copies a large entry several times without a pause. While one is in
+ * progress, the upper 32 bits of that time name a grace period, which follows
+ * its size. The voter's silence begins only after it, and the leader checks its
+ * majority that much later. A closed connection ends the grace period.
+ *
  * The voter tolerates at least twice the longest gap between the messages of
  * any leader in the last ten minutes, up to the election timeout. So a
  * stall that has caused a needless election causes no second one. An expected
@@ -36,7 +41,10 @@ struct pulse_gap {
 struct pulse {
     /* As leader: the last pulse, and the last one that was to be returned. */
     uint64_t sent_ms, probed_ms;
-    uint64_t stall_until_ms; /* see replica_expect_stall */
+    uint64_t stall_until_ms;           /* see replica_expect_stall */
+    uint64_t grace_ms, grace_until_ms; /* see replica_expect_bytes */
+    /* libraft's last check of the majority; the last time it was postponed. */
+    uint64_t checked_ms, postponed_ms;
     /* As follower. Of the last pulse: */
     uint64_t term, asked_ms;
     struct pulse_gap gaps[PULSE_MEMORY_MINUTES];
@@ -50,6 +58,7 @@ struct pulse {
 struct pulse_link {
     /* The term of its last pulse, and its last message as leader of it. */
     uint64_t term, heard_ms;
+    uint64_t grace_end_ms; /* as its last pulse has asked */
     uint64_t recovered_ms; /* gaps before then belong to an outage */
     /* The shortest of the last round trips, and of those before; 0: none. */
     uint64_t trip_us[2];
@@ -59,6 +68,10 @@ struct pulse_link {
 /* Send pulses now, as leader of this term. One that was replaced does so once,
  * which ends its gap. */
 void pulse_send(struct replica *r, uint64_t term);
+/* The grace period for the large entries in progress; 0: there are none. */
+uint64_t pulse_grace_ms(const struct replica *r);
+/* Restart libraft's timer during a grace period. Call before other timers. */
+void pulse_hold_timer(struct replica *r);
 uint64_t pulse_deadline_ms(const struct replica *r);
 void pulse_timer(struct replica *r);
 /* WIRE_PULSE or its result. */

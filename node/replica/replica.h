@@ -212,6 +212,9 @@ void replica_listen(struct replica *r, bool listening);
 /* A request may soon block the loop for tens of milliseconds. From the next
  * flush on, the followers wait for the full election timeout, for a second. */
 void replica_expect_stall(struct replica *r);
+/* The same for a request or message of this size, from REPLICA_STALL_BYTES on.
+ * A large one also extends that timeout (pulse.h). */
+void replica_expect_bytes(struct replica *r, uint64_t size);
 
 /* Send a message of the service in the main lane. False: dropped. */
 bool replica_send(struct replica *r, uint64_t to, const struct wire_frame *f);

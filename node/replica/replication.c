@@ -173,6 +173,7 @@ static void send_entries(struct replica *r, struct replica_peer *peer,
         size_t count = piece_length(entries, n, &bytes);
         encode_head(r, range->sent, range->sent_term, count, &frame);
         if (count == 1) {
+            replica_expect_bytes(r, entries->size);
             wire_entry_share(&frame, entries->kind, entries->term,
                              entries->block, entries->data, entries->size);
         } else {

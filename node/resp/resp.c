@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/resp/limit.h"
 #include "node/resp/number.h"
 #include "util/array.h"
 
@@ -27,7 +28,9 @@ enum {
 
 enum {
     LINE_MAX_BYTES = 64 * 1024, /* of a count or size, as in Redis */
-    ARGS_KEPT = 1024            /* larger arrays are freed after the request */
+    ARGS_KEPT = 1024,           /* larger arrays are freed after the request */
+    /* A longer argument is taken for garbage. Redis accepts half of this. */
+    BULK_MAX = 1024 * 1024 * 1024
 };
 
 const struct resp_limits resp_login_limits = {
@@ -38,10 +41,11 @@ const struct resp_limits resp_login_limits = {
 };
 
 const struct resp_limits resp_client_limits = {
-    .n_args_max = 1024 * 1024,
+    .n_args_max = 2 * 1024 * 1024,
     .inline_max = 64 * 1024,
-    .bulk_max = 8 * 1024 * 1024 + 64, /* DUMP of the largest value */
-    .request_max = 16 * 1024 * 1024,
+    .bulk_max = BULK_MAX,            /* each command checks its arguments */
+    .request_max = 32 * 1024 * 1024, /* the server sets its own */
+    .discards = true,
 };
 
 void resp_parser_init(struct resp_parser *p, const struct resp_limits *limits)
@@ -78,9 +82,42 @@ static enum resp_status resp_fail(struct resp_parser *p, const char *format,
     return RESP_ERROR;
 }
 
+bool resp_discard(struct resp_parser *p)
+{
+    if (p->is_discarding ||
+        (p->state != STATE_SIZE && p->state != STATE_BULK)) {
+        return false;
+    }
+    p->is_discarding = true;
+    resp_parser_close(p);
+    return true;
+}
+
+static enum resp_status refuse_size(struct resp_parser *p)
+{
+    if (!p->limits.discards) {
+        return resp_fail(p, "too big request");
+    }
+    (void)snprintf(p->error, sizeof p->error,
+                   "ERR request is larger than %llu bytes" LIMIT_MARK_REQUEST,
+                   (unsigned long long)p->limits.request_max);
+    (void)resp_discard(p);
+    return RESP_REFUSED;
+}
+
+static enum resp_status refuse_count(struct resp_parser *p)
+{
+    (void)snprintf(p->error, sizeof p->error,
+                   "ERR request has more than %u arguments" LIMIT_MARK_COUNT,
+                   p->limits.n_args_max);
+    (void)resp_discard(p);
+    return RESP_REFUSED;
+}
+
 static void resp_reset(struct resp_parser *p)
 {
     p->state = STATE_START;
+    p->is_discarding = false;
     p->scanned = 0;
     p->n_args = 0;
     p->n_done = 0;
@@ -264,7 +301,7 @@ static enum resp_status resp_line(struct resp_parser *p, const uint8_t *data,
     if (at - p->line > LINE_MAX_BYTES) {
         return resp_fail(p, "too big %s count string", what);
     }
-    if (at > p->limits.request_max) {
+    if (at > p->limits.request_max && !p->limits.discards) {
         return resp_fail(p, "too big request");
     }
     if (end == NULL || size - at < 2) {
@@ -313,7 +350,7 @@ static enum resp_status resp_parse_count(struct resp_parser *p,
             return resp_fail(p, "invalid multibulk length");
         }
     }
-    if (n > (int64_t)p->limits.n_args_max) {
+    if (n > (p->limits.discards ? INT32_MAX : (int64_t)p->limits.n_args_max)) {
         return resp_fail(p, "invalid multibulk length");
     }
     if (n <= 0) {
@@ -322,7 +359,7 @@ static enum resp_status resp_parse_count(struct resp_parser *p,
     p->n_args = (uint32_t)n;
     p->line = p->scanned;
     p->state = STATE_SIZE;
-    return RESP_MORE;
+    return p->n_args > p->limits.n_args_max ? refuse_count(p) : RESP_MORE;
 }
 
 static enum resp_status resp_parse_size(struct resp_parser *p,
@@ -353,11 +390,11 @@ static enum resp_status resp_parse_size(struct resp_parser *p,
         return resp_fail(p, "invalid bulk length");
     }
     p->bulk_size = (uint64_t)n;
-    if (p->scanned + p->bulk_size + 2 > p->limits.request_max) {
-        return resp_fail(p, "too big request");
-    }
     p->state = STATE_BULK;
-    return RESP_MORE;
+    return p->scanned + p->bulk_size + 2 > p->limits.request_max &&
+                   !p->is_discarding
+               ? refuse_size(p)
+               : RESP_MORE;
 }
 
 static enum resp_status resp_parse_bulk(struct resp_parser *p, size_t size)
@@ -365,7 +402,9 @@ static enum resp_status resp_parse_bulk(struct resp_parser *p, size_t size)
     if (size - p->scanned < p->bulk_size + 2) {
         return RESP_MORE;
     }
-    if (!resp_add_span(p, p->scanned, (size_t)p->bulk_size)) {
+    if (p->is_discarding) {
+        p->n_done++;
+    } else if (!resp_add_span(p, p->scanned, (size_t)p->bulk_size)) {
         return resp_fail(p, "out of memory");
     }
     p->scanned += (size_t)p->bulk_size + 2;
@@ -403,6 +442,32 @@ static enum resp_status resp_step(struct resp_parser *p, const uint8_t *data,
     }
 }
 
+/* Return the bytes of a refused request that are no longer needed. Only an
+ * incomplete line remains. */
+static enum resp_status resp_drop(struct resp_parser *p, enum resp_status rc,
+                                  size_t size, size_t *used, uint32_t *argc)
+{
+    size_t n = p->line;
+
+    if (rc == RESP_REQUEST) {
+        p->state = STATE_DONE;
+    } else if (p->state == STATE_BULK) {
+        uint64_t have = size - p->scanned;
+
+        have = have < p->bulk_size ? have : p->bulk_size;
+        p->bulk_size -= have;
+        n = p->line = p->scanned += (size_t)have;
+    }
+    if (n == 0) {
+        return RESP_MORE;
+    }
+    p->scanned -= n;
+    p->line = 0;
+    *used = n;
+    *argc = 0;
+    return RESP_REQUEST;
+}
+
 enum resp_status resp_parse(struct resp_parser *p, const uint8_t *data,
                             size_t size, size_t *used, uint32_t *argc,
                             const struct bytes **argv)
@@ -418,12 +483,12 @@ enum resp_status resp_parse(struct resp_parser *p, const uint8_t *data,
         int state = p->state;
         multi = state != STATE_INLINE;
         rc = resp_step(p, data, size);
-        if (rc != RESP_MORE) {
+        if (rc != RESP_MORE || p->state == state) {
             break;
         }
-        if (p->state == state) {
-            return RESP_MORE;
-        }
+    }
+    if (p->is_discarding && (rc == RESP_MORE || rc == RESP_REQUEST)) {
+        return resp_drop(p, rc, size, used, argc);
     }
     if (rc == RESP_REQUEST && multi) {
         resp_point(p, data);
@@ -439,5 +504,7 @@ enum resp_status resp_parse(struct resp_parser *p, const uint8_t *data,
 
 size_t resp_wanted(const struct resp_parser *p)
 {
-    return p->state == STATE_BULK ? p->scanned + (size_t)p->bulk_size + 2 : 0;
+    return p->state == STATE_BULK && !p->is_discarding
+               ? p->scanned + (size_t)p->bulk_size + 2
+               : 0;
 }

@@ -3,6 +3,7 @@
  *
  * The parser is incremental and reads each byte once, however the bytes arrive.
  * Every length is checked against a limit before memory is allocated for it.
+ * A request above a limit is an error, or is refused and discarded.
  * Source: Redis protocol specification (RESP2, inline commands). */
 #ifndef NODE_RESP_RESP_H
 #define NODE_RESP_RESP_H
@@ -19,6 +20,7 @@ struct resp_limits {
     uint32_t inline_max;  /* bytes of an inline command */
     uint64_t bulk_max;    /* bytes of one argument */
     uint64_t request_max; /* bytes of a whole request */
+    bool discards; /* above the limits, return RESP_REFUSED for RESP_ERROR */
 };
 
 /* Of a client's connection: before its login, and after it. */
@@ -27,6 +29,7 @@ extern const struct resp_limits resp_login_limits, resp_client_limits;
 enum resp_status {
     RESP_MORE = 0,    /* incomplete: more bytes are needed */
     RESP_REQUEST = 1, /* argv is complete */
+    RESP_REFUSED = 2, /* too large: `error` is the text of the reply */
     RESP_ERROR = -1   /* malformed: `error` is the text of the reply */
 };
 
@@ -39,6 +42,7 @@ struct resp_parser {
     uint32_t n_done;    /* parsed */
     uint64_t bulk_size; /* of the current argument */
     int state;
+    bool is_discarding; /* the rest of a refused request */
     /* Valid until the next parse. While a request is incomplete, its bytes may
      * move, so `data` holds an offset. */
     struct bytes *argv;
@@ -55,10 +59,16 @@ void resp_parser_close(struct resp_parser *p);
  *
  * RESP_REQUEST: *argc and *argv are the arguments, none for an empty line. They
  * borrow from data, or from the parser for inline commands. The caller consumes
- * *used bytes when it no longer needs them. */
+ * *used bytes when it no longer needs them.
+ *
+ * RESP_REFUSED: nothing is consumed. The next calls return the bytes of that
+ * request as they arrive, as requests without arguments. */
 enum resp_status resp_parse(struct resp_parser *p, const uint8_t *data,
                             size_t size, size_t *used, uint32_t *argc,
                             const struct bytes **argv);
+/* Discard the unfinished request, as after RESP_REFUSED. False: there is none,
+ * or it is inline. */
+bool resp_discard(struct resp_parser *p);
 /* Free large arrays of the last request, whose argv is no longer needed. The
  * next parse does this too. */
 void resp_release(struct resp_parser *p);

@@ -129,9 +129,9 @@ void session_close(struct session *session)
 {
     blocked_end_session(session);
     session_drop_requests(session);
+    session_kill(session); /* it gets no more messages */
     session_remove(session);
     access_close(session);
-    channel_unsubscribe_all(session);
     session_transaction_close(session);
-    free(client_of(session));
+    channel_free_client(session);
 }

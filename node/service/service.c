@@ -50,7 +50,7 @@ unsigned service_level(const struct service *service)
 void service_expect_input(struct service *service, size_t size)
 {
     if (size >= REPLICA_STALL_BYTES && service->core.replica != NULL) {
-        replica_expect_stall(service->core.replica);
+        replica_expect_bytes(service->core.replica, size);
     }
 }
 
@@ -100,6 +100,8 @@ void service_free(struct service *service)
     }
     s = &service->core;
     assert(list_is_empty(&s->sessions.all));
+    while (channel_continue_closed(&s->clients->channels)) {
+    }
     forward_close(s);
     attempt_close(s);
     request_close(s);
@@ -300,7 +302,8 @@ uint64_t service_deadline_ms(const struct service *service)
     const struct core *s = &service->core;
     /* An entry that has paused may have added messages to the output. */
     uint64_t deadline = core_budget_spent(s) || changes_have_work(s) ||
-                                !list_is_empty(&s->sessions.dirty)
+                                !list_is_empty(&s->sessions.dirty) ||
+                                !list_is_empty(&s->clients->channels.closed)
                             ? 0
                             : s->retry_ms;
     const struct request *r = request_most_urgent(s);
@@ -328,6 +331,7 @@ void service_timer(struct service *service)
     busy_timer(s);
     request_expire_due(s);
     blocked_timer(s);
+    (void)channel_continue_closed(&s->clients->channels);
     if (core_has_lost_log(s) && !busy_delays_log(s)) {
         blocked_give_up(s);
         changes_give_up(s);

@@ -103,6 +103,9 @@ bool session_admit(struct session *session, size_t size, uint32_t argc,
  * its limits: stop reading until session_ready. */
 bool session_submit(struct session *session, uint32_t argc,
                     const struct bytes *argv);
+/* Answer a request that was discarded with this error, after all other replies.
+ * It aborts an open MULTI. */
+void session_refuse(struct session *session, const char *error);
 /* End the session with a protocol error, which is sent after all other replies.
  * session_finished then returns true, as after QUIT. */
 void session_fail(struct session *session, const char *error);

@@ -298,6 +298,19 @@ bool session_submit(struct session *session, uint32_t argc,
     return ready;
 }
 
+void session_refuse(struct session *session, const char *error)
+{
+    struct core *s = session->core;
+    if (session->ending || session->failed) {
+        return;
+    }
+    buffer_clear(&s->scratch);
+    resp_error(&s->scratch, error);
+    session_abort_queue(session);
+    session_reply_scratch(session);
+    advance_all(s);
+}
+
 void session_fail(struct session *session, const char *error)
 {
     struct core *s = session->core;

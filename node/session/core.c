@@ -16,20 +16,20 @@ static void set_defaults(struct service_options *o)
     if (o->session_pending_max == 0) {
         o->session_pending_max = 16384;
     }
-    if (o->session_bytes_max == 0) {
-        o->session_bytes_max = 96 * 1024 * 1024;
-    }
     if (o->total_pending_bytes == 0) {
         o->total_pending_bytes = 256 * 1024 * 1024;
     }
     if (o->request_bytes_max == 0) {
         o->request_bytes_max = COMMAND_OLD_REPLY_MAX;
     }
+    if (o->session_bytes_max == 0) {
+        o->session_bytes_max = o->request_bytes_max + ((uint64_t)64 << 20);
+    }
     if (o->reply_bytes_max == 0) {
         o->reply_bytes_max = o->request_bytes_max;
     }
     if (o->queued_bytes_max == 0) {
-        o->queued_bytes_max = COMMAND_BYTES_MAX;
+        o->queued_bytes_max = forward_request_max(o->request_bytes_max);
     }
     if (o->queued_keys_max == 0) {
         o->queued_keys_max = TRANSACTION_KEYS_MAX;
@@ -38,7 +38,7 @@ static void set_defaults(struct service_options *o)
         o->changes_bytes = (uint64_t)32 << 20;
     }
     if (o->watched_max == 0) {
-        o->watched_max = 1024;
+        o->watched_max = TRANSACTION_WATCHES_MAX;
     }
     if (o->total_transaction_bytes == 0) {
         o->total_transaction_bytes = 256 * 1024 * 1024;

@@ -6,7 +6,11 @@
 #include <string.h>
 
 #include "node/session/core.h"
+#include "node/wire/transport_frame.h"
 #include "util/block.h"
+
+_Static_assert((size_t)FORWARD_PAYLOAD_MAX + WIRE_HEAD_MAX <= WIRE_FRAME_MAX,
+               "a payload must fit into a frame");
 
 bool forward_is_final(int status)
 {

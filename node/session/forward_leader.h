@@ -13,8 +13,8 @@ enum {
      * larger one, the origin replies when it applies the entry. */
     FORWARD_REPLY_MAX = 1024 * 1024,
     FORWARD_ORIGINS_MAX = 2 * CLUSTER_MEMBERS_MAX,
-    /* A payload must fit into a frame, also alone in an AppendEntries. */
-    FORWARD_PAYLOAD_MAX = 31 * 1024 * 1024
+    FORWARD_PAYLOAD_MAX = RAFTLOG_ENTRY_BYTES_MAX,
+    FORWARD_HEAD_MAX = 64 * 1024 /* of a payload, with a user and a token */
 };
 
 /* The leader's record of the writes that one node forwarded in one term. */
@@ -37,6 +37,14 @@ struct forward_leader {
 static inline uint64_t forward_epoch(uint64_t id)
 {
     return id >> 32;
+}
+
+/* The part of --request-bytes-max that fits into an entry. */
+static inline uint64_t forward_request_max(uint64_t request_bytes_max)
+{
+    const uint64_t max = FORWARD_PAYLOAD_MAX - FORWARD_HEAD_MAX;
+
+    return request_bytes_max < max ? request_bytes_max : max;
 }
 
 /* Whether a refusal is final: the same write would be refused again, but a

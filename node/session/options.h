@@ -16,7 +16,7 @@ struct service_options {
     bool protected_mode; /* without a password, accept only loopback clients */
     unsigned request_timeout_ms;  /* to find a leader and commit; 0: 5000 */
     uint64_t session_pending_max; /* requests per session; 0: 16384 */
-    uint64_t session_bytes_max;   /* of requests and replies; 0: 96 MiB */
+    uint64_t session_bytes_max;   /* 0: request_bytes_max + 64 MiB */
     uint64_t total_pending_bytes; /* all waiting requests; 0: 256 MiB */
     uint64_t request_bytes_max;   /* 0: 32 MiB */
     uint64_t reply_bytes_max;     /* reply of a read; 0: request_bytes_max */
@@ -31,11 +31,10 @@ struct service_options {
      * until the next call. NULL: no address is known. */
     const char *(*client_address)(void *local_ctx, uint64_t id, bool external);
     const char *cluster_name; /* retained; NULL: "" */
-    /* Commands queued by a MULTI; 0: COMMAND_BYTES_MAX, TRANSACTION_KEYS_MAX.
-     */
+    /* Of a MULTI; 0: request_bytes_max, TRANSACTION_KEYS_MAX. */
     uint64_t queued_bytes_max;
     uint64_t queued_keys_max; /* a command without keys counts as one */
-    uint64_t watched_max;     /* keys per session; 0: 1024 */
+    uint64_t watched_max;     /* keys per session; 0: 65536 */
     /* Queued commands and watched keys of all sessions; 0: 256 MiB. */
     uint64_t total_transaction_bytes;
     uint64_t changes_bytes; /* for CHANGES; 0: 32 MiB */

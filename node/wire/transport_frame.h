@@ -22,8 +22,8 @@
 #include "node/wire/wire.h"
 #include "util/err.h"
 
-/* Bytes of one message; an entry of release 0.1 can have 79 MiB. */
-enum { WIRE_FRAME_MAX = 80 * 1024 * 1024 };
+/* Bytes of one message, which may carry the largest entry. */
+enum { WIRE_FRAME_MAX = 289 * 1024 * 1024 };
 
 enum { FRAME_HEADER_SIZE = 16 };
 

@@ -84,29 +84,13 @@ static void test_limits_protocol_errors_close_the_connection(void **state)
     static char inline_command[64 * 1024 + 1];
     (void)state;
     memset(inline_command, 'x', sizeof inline_command);
-    expect_closed(TEXT("*1048577\r\n"),
+    expect_closed(TEXT("*2147483648\r\n"),
                   "-ERR Protocol error: invalid multibulk length\r\n");
-    expect_closed(TEXT("*2\r\n$3\r\nGET\r\n$8388673\r\n"),
+    expect_closed(TEXT("*2\r\n$3\r\nGET\r\n$1073741825\r\n"),
                   "-ERR Protocol error: invalid bulk length\r\n");
     expect_closed(inline_command, sizeof inline_command,
                   "-ERR Protocol error: too big inline request\r\n");
     assert_true(cluster_info_u64(&cluster, 0, "protocol_errors") >= 3);
-}
-
-static void test_limits_command_size_closes_the_connection(void **state)
-{
-    enum { VALUE_BYTES = 8 * 1024 * 1024 };
-    char *bytes = malloc(VALUE_BYTES + 100);
-    size_t n;
-    (void)state;
-    assert_non_null(bytes);
-    n = (size_t)sprintf(bytes, "*5\r\n$4\r\nMSET\r\n$1\r\na\r\n$%d\r\n",
-                        VALUE_BYTES);
-    memset(bytes + n, 'v', VALUE_BYTES);
-    n += VALUE_BYTES;
-    n += (size_t)sprintf(bytes + n, "\r\n$1\r\nb\r\n$%d\r\n", VALUE_BYTES);
-    expect_closed(bytes, n, "-ERR Protocol error: too big request\r\n");
-    free(bytes);
 }
 
 static void test_limits_key_size_keeps_the_connection(void **state)
@@ -116,11 +100,11 @@ static void test_limits_key_size_keeps_the_connection(void **state)
     memset(key, 'k', sizeof key);
     cluster_expect(
         &cluster, cluster_ask(&cluster, bystander, "SET %b v", key, sizeof key),
-        "ERR key is larger than 65536 bytes");
+        "ERR key is larger than 65536 bytes (limit key)");
     cluster_expect(
         &cluster,
         cluster_ask(&cluster, bystander, "MSET a 1 %b v", key, sizeof key),
-        "ERR key is larger than 65536 bytes");
+        "ERR key is larger than 65536 bytes (limit key)");
     cluster_expect(
         &cluster,
         cluster_ask(&cluster, bystander, "SET %b v", key, sizeof key - 1),
@@ -167,9 +151,13 @@ static void test_limits_total_of_incomplete_commands_is_bounded(void **state)
     }
     assert_serving();
     for (unsigned i = 0; i < 40; i++) {
-        long got = cluster_read_all(fds[i], reply, sizeof reply);
-        n_told += got > 0 && strstr(reply, "too many bytes of incomplete "
-                                           "commands") != NULL;
+        /* The rest of the key, and its end of line. */
+        put(fds[i], bytes + n, 65536 + (size_t)n - sizeof bytes);
+        put(fds[i], TEXT("\r\nQUIT\r\n"));
+        assert_true(cluster_read_all(fds[i], reply, sizeof reply) > 0);
+        assert_non_null(strstr(reply, "\r\n+OK\r\n"));
+        n_told +=
+            strstr(reply, "too many bytes of incomplete commands") != NULL;
     }
     assert_true(held > 0 && held <= 1024 * 1024);
     assert_true(n_told > 0);
@@ -479,7 +467,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_limits_protocol_errors_close_the_connection),
-        cmocka_unit_test(test_limits_command_size_closes_the_connection),
         cmocka_unit_test(test_limits_key_size_keeps_the_connection),
         cmocka_unit_test(
             test_limits_incomplete_command_gets_an_error_and_is_closed),

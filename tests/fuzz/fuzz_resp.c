@@ -90,7 +90,7 @@ static void convert(struct buffer *reply)
 static void run_all(struct buffer *requests)
 {
     struct command_env env = {.reply_max = 4096, .now_ms = 1};
-    const struct resp_limits wide = {64, 4096, 4096, 1 << 20};
+    const struct resp_limits wide = {64, 4096, 4096, 1 << 20, false};
     struct resp_parser p;
     struct buffer reply;
     const struct bytes *argv;

@@ -26,7 +26,7 @@ struct line {
 
 static inline void line_parse(struct line *l, const char *text)
 {
-    struct resp_limits limits = {100, 10000, 10000, 10000};
+    struct resp_limits limits = {100, 10000, 10000, 10000, false};
     char typed[2048];
     int n = snprintf(typed, sizeof typed, "%s\n", text);
     size_t used;

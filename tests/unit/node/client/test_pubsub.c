@@ -1,6 +1,7 @@
 /* Publish/subscribe and keyspace notifications on one node. */
 #include "tests/unit/node/service/service_fixture.h"
 
+#include "node/client/channel.h"
 #include "node/client/publish.h"
 #include "node/command/proposal.h"
 
@@ -175,6 +176,45 @@ static void test_pubsub_subscriptions_count_as_memory(void **state)
     run(n->b, "SUBSCRIBE c", SUBSCRIBED(1));
 }
 
+static void subscribe_many(struct client *c, uint32_t n)
+{
+    static uint32_t names[3 * CHANNEL_STEP];
+    static struct bytes argv[1 + 3 * CHANNEL_STEP];
+    argv[0] = bytes_of("SUBSCRIBE");
+    for (uint32_t i = 0; i < n; i++) {
+        names[i] = i;
+        argv[1 + i] = (struct bytes){(uint8_t *)&names[i], sizeof *names};
+    }
+    (void)session_submit(c->session, 1 + n, argv);
+    settle(c->node);
+}
+
+static void test_pubsub_refused_command_subscribes_to_nothing(void **state)
+{
+    struct node *n = open_node(
+        state, 1, (struct service_options){.total_transaction_bytes = 40000});
+    subscribe_many(n->a, 300);
+    expect_prefix(n->a, "-BUSY too many subscriptions");
+    assert_int_equal(stats_of(n).n_channels, 0);
+}
+
+static void test_pubsub_many_subscriptions_end_in_steps(void **state)
+{
+    struct node *n = open_leader(state);
+    subscribe_many(n->a, 3 * CHANNEL_STEP);
+    for (unsigned i = 0; i < 3; i++) {
+        pass(n, 1);
+    }
+    assert_int_equal(stats_of(n).n_channels, 3 * CHANNEL_STEP);
+    hang_up(n->a);
+    assert_int_equal(stats_of(n).n_channels, 2 * CHANNEL_STEP);
+    assert_int_equal(service_deadline_ms(n->service), 0);
+    service_timer(n->service);
+    service_timer(n->service);
+    assert_int_equal(stats_of(n).transaction_bytes, 0);
+    assert_false(n->replica.listening);
+}
+
 /* store_pace_cb: the pause in which all subscribers leave. */
 static void leave(void *ctx)
 {
@@ -283,6 +323,8 @@ int main(void)
         TEST(test_pubsub_slow_subscriber_is_disconnected),
         TEST(test_pubsub_slow_pattern_is_disconnected),
         TEST(test_pubsub_subscriptions_count_as_memory),
+        TEST(test_pubsub_refused_command_subscribes_to_nothing),
+        TEST(test_pubsub_many_subscriptions_end_in_steps),
         TEST(test_pubsub_subscribers_may_leave_during_a_delivery),
         TEST(test_pubsub_notifications_follow_the_setting),
         TEST(test_pubsub_rules_limit_channels),

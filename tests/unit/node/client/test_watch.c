@@ -455,7 +455,7 @@ static void test_watch_and_exec_of_a_due_key_wait_for_the_clock(void **state)
 static void test_watch_beyond_its_limits_is_refused(void **state)
 {
     static const char refused[] =
-        "-ERR too many watched keys for one client\r\n";
+        "-ERR too many watched keys for one client" LIMIT_MARK_COUNT "\r\n";
     struct node *n =
         open_node(state, 1, (struct service_options){.watched_max = 2});
     static uint8_t key[STORE_KEY_MAX];
@@ -466,11 +466,11 @@ static void test_watch_beyond_its_limits_is_refused(void **state)
     run(n->a, "WATCH c", OK);
     /* Their bytes have to fit into the entry. */
     n = open_leader(state);
-    for (unsigned i = 0; i < 64; i++) {
+    for (unsigned i = 0; i < 128; i++) {
         key[0] = (uint8_t)i;
         (void)session_submit(n->a->session, 2, argv);
         settle(n);
-        expect(n->a, i < 63 ? OK : refused);
+        expect(n->a, i < 127 ? OK : refused);
     }
 }
 

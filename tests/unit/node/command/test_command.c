@@ -151,17 +151,16 @@ static void test_command_restore_of_the_largest_value_succeeds(void **state)
 static void test_command_keys_above_limit_are_rejected(void **state)
 {
     struct fixture *f = *state;
-    struct bytes *argv = calloc(COMMAND_KEYS_MAX + 2, sizeof *argv);
+    struct bytes *argv = calloc(COMMAND_ARGS_MAX + 1, sizeof *argv);
 
     assert_non_null(argv);
     argv[0] = (struct bytes){(const uint8_t *)"DEL", 3};
-    run_args(f, COMMAND_KEYS_MAX + 1, argv);
+    run_args(f, COMMAND_ARGS_MAX, argv);
     assert_reply(f, "DEL", ":0\r\n");
-    run_args(f, COMMAND_KEYS_MAX + 2, argv);
-    assert_reply(
-        f, "DEL",
-        "-ERR command has more than 16384 keys; split it" LIMIT_MARK_COUNT
-        "\r\n");
+    run_args(f, COMMAND_ARGS_MAX + 1, argv);
+    assert_reply(f, "DEL",
+                 "-ERR request has more than 2097152 arguments" LIMIT_MARK_COUNT
+                 "\r\n");
     free(argv);
 }
 

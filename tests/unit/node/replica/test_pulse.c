@@ -9,6 +9,7 @@
 #include "tests/lib/harness.h"
 
 enum { MIN_MS = 75, MAX_MS = 300, INTERVAL_MS = 18 };
+#define GRACE_MS UINT64_C(1024) /* for 64 MiB */
 
 static struct harness s;
 
@@ -80,6 +81,22 @@ static void test_pulse_announces_an_expected_stall_at_once(void **state)
     assert_int_equal(asked_ms(), MIN_MS);
 }
 
+static void test_pulse_of_a_large_entry_postpones_stepping_down(void **state)
+{
+    (void)state;
+    harness_open(&s, 1, 3);
+    lead(100);
+    replica_expect_bytes(s.r, 64 << 20);
+    assert_int_equal(asked_ms(), GRACE_MS << 32 | MAX_MS);
+    harness_advance(&s, GRACE_MS);
+    assert_true(replica_is_leader(s.r));
+    for (unsigned i = 0; i < 30; i++) {
+        replica_expect_bytes(s.r, 64 << 20);
+        harness_advance(&s, 100);
+    }
+    assert_false(replica_is_leader(s.r));
+}
+
 /* Else a leader that hands over because its disk stalls would seem to have been
  * silent, and the followers would wait longer for ten minutes. */
 static void test_pulse_of_a_replaced_leader_does_not_wait_for_disk(void **state)
@@ -127,6 +144,18 @@ static bool has_reported(void)
     const struct wire_message *m = harness_last(&s, 3, WIRE_LEADER_LOST);
 
     return m != NULL && m->as.leader_lost.leader_id == 2;
+}
+
+static void test_pulse_silence_begins_after_the_grace_period(void **state)
+{
+    (void)state;
+    follow();
+    pulse_after(INTERVAL_MS, GRACE_MS << 32 | MAX_MS);
+    harness_advance(&s, GRACE_MS);
+    assert_false(has_reported());
+    assert_int_equal(replica_leader(s.r), 2);
+    harness_advance(&s, MAX_MS);
+    assert_true(has_reported());
 }
 
 static void test_pulse_silence_is_reported_and_withdrawn(void **state)
@@ -194,6 +223,8 @@ int main(void)
         TEST(keeps_a_long_election_timeout),
         TEST(announces_an_expected_stall_at_once),
         TEST(of_a_replaced_leader_does_not_wait_for_disk),
+        TEST(of_a_large_entry_postpones_stepping_down),
+        TEST(silence_begins_after_the_grace_period),
         TEST(silence_is_reported_and_withdrawn),
         TEST(of_an_earlier_leader_is_ignored),
         TEST(own_pause_is_no_silence),

@@ -11,6 +11,7 @@
 
 #include <cmocka.h>
 
+#include "node/resp/limit.h"
 #include "node/resp/resp.h"
 
 static const struct resp_limits limits = {
@@ -71,9 +72,9 @@ static void session_feed(struct session *s, const void *data, size_t size)
             }
             buffer_append(&s->out, "\n", 1);
             buffer_consume(&s->in, used);
-        } else if (rc == RESP_ERROR) {
+        } else if (rc != RESP_MORE) {
             buffer_printf(&s->out, "%s", s->parser.error);
-            s->failed = true;
+            s->failed = rc == RESP_ERROR;
         }
         free(copy);
         if (rc == RESP_MORE) {
@@ -326,6 +327,50 @@ static void test_resp_request_above_limit_is_rejected(void **state)
                      RESP_ERROR);
     assert_string_equal(p.error, "ERR Protocol error: too big request");
     resp_parser_close(&p);
+}
+
+/* In pieces of each size; no more than the limit and a piece is held. */
+static void check_discarded(const char *input, const char *want)
+{
+    size_t size = strlen(input);
+
+    for (size_t step = 1; step <= size; step++) {
+        struct session s;
+        size_t n = 0;
+        session_open(&s);
+        s.parser.limits.discards = true;
+        s.parser.limits.n_args_max = 3;
+        s.parser.limits.request_max = 24;
+        for (size_t at = 0; at < size; at += step) {
+            session_feed(&s, input + at, step < size - at ? step : size - at);
+            assert_in_range(buffer_size(&s.in), 0, 28);
+        }
+        /* Discarded bytes are empty requests. */
+        for (size_t i = 0; i < buffer_size(&s.out); i++) {
+            if (s.out.base[i] != '\n') {
+                s.out.base[n++] = s.out.base[i];
+            }
+        }
+        buffer_truncate(&s.out, n);
+        assert_out(&s, input, want, strlen(want));
+        session_close(&s);
+    }
+}
+
+static void test_resp_request_above_a_limit_is_discarded(void **state)
+{
+    (void)state;
+    check_discarded("A\r\n*3\r\n$1\r\na\r\n$40\r\n"
+                    "*1\r\n$1\r\nx\r\n01234567890123456789012345678\r\n"
+                    "$0\r\n\r\n*1\r\n$1\r\nB\r\n",
+                    "<A>ERR request is larger than 24 bytes" LIMIT_MARK_REQUEST
+                    "<B>");
+    check_discarded("*4\r\n$1\r\na\r\n$1\r\nb\r\n$1\r\nc\r\n$2\r\ndd\r\nB\r\n",
+                    "ERR request has more than 3 arguments" LIMIT_MARK_COUNT
+                    "<B>");
+    check_discarded("*4\r\n$1\r\na\r\n:1\r\nB\r\n",
+                    "ERR request has more than 3 arguments" LIMIT_MARK_COUNT
+                    "ERR Protocol error: expected '$', got ':'");
 }
 
 static void test_resp_release_frees_large_arrays(void **state)
@@ -594,6 +639,7 @@ int main(void)
         cmocka_unit_test(test_resp_inline_at_the_limit_succeeds),
         cmocka_unit_test(test_resp_too_many_inline_arguments_are_rejected),
         cmocka_unit_test(test_resp_request_above_limit_is_rejected),
+        cmocka_unit_test(test_resp_request_above_a_limit_is_discarded),
         cmocka_unit_test(test_resp_release_frees_large_arrays),
         cmocka_unit_test(test_resp_wanted_returns_the_size_of_a_bulk_string),
         cmocka_unit_test(test_resp_announced_count_allocates_nothing),

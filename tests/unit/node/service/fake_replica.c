@@ -126,6 +126,12 @@ void replica_expect_stall(struct replica *r)
     (void)r;
 }
 
+void replica_expect_bytes(struct replica *r, uint64_t size)
+{
+    (void)r;
+    (void)size;
+}
+
 bool replica_send(struct replica *r, uint64_t to, const struct wire_frame *f)
 {
     struct fake_frame *frame = &r->frames[r->n_frames];
