@@ -51,6 +51,7 @@ struct aof *aof_new(struct skipped *skipped, uint64_t now_ms)
     a->skipped = skipped;
     a->now_ms = now_ms;
     a->env.store = a->store;
+    a->env.limits = &command_limits_none;
     return a;
 }
 
@@ -260,7 +261,7 @@ static void execute(struct aof *a, const struct pending *p,
         skipped_lose(a->skipped, "commands in databases above 15",
                      leaves ? SKIPPED_ANY_DB : STORE_DATABASES, key, a->offset);
     } else if (p->too_big) {
-        lose_keys(a, "values above 8 MiB", c, p->argc, argv);
+        lose_keys(a, "values above 64 MiB", c, p->argc, argv);
     } else {
         run_write(a, c, p->argc, argv);
     }

@@ -176,7 +176,7 @@ static struct bytes get_bytes(struct parsing *p, struct token *t)
     if (encoded == NULL && t->kind != 's') {
         fail(p, "value", "has an element that is not a string");
     } else if (text.size > STORE_VALUE_MAX) {
-        fail(p, "value", "has an element above 8 MiB");
+        fail(p, "value", "has an element above 64 MiB");
     }
     return text;
 }

@@ -12,7 +12,8 @@
 #include "cli/data/record_reader.h"
 #include "cli/data/redis_file.h"
 
-enum { INPUT_LINE_BYTES_MAX = 64 * 1024 * 1024 };
+/* JSON may need 6 bytes for each of the largest value. */
+enum { INPUT_LINE_BYTES_MAX = 512 * 1024 * 1024 };
 
 struct input_options {
     struct detect_hints hints; /* format, header and delimiter */

@@ -139,7 +139,7 @@ static bool take_key(struct rdb_file *r, uint8_t type, struct rdb_key *key)
     } else if (!rdb_reader_string(&r->reader, STORE_VALUE_MAX, &r->value,
                                   &key->value) &&
                key->excess == NULL) {
-        key->excess = "values above 8 MiB";
+        key->excess = "values above 64 MiB";
     }
     if (key->db >= STORE_DATABASES) {
         key->excess = "keys of databases above 15";

@@ -45,7 +45,7 @@ int record_check_limits(const struct record *r, struct err_info *info)
     }
     if (r->value_size > STORE_VALUE_MAX) {
         return err_set(info, ERR_TOOBIG,
-                       "the value has %zu bytes; the limit is 8 MiB",
+                       "the value has %zu bytes; the limit is 64 MiB",
                        r->value_size);
     }
     return 0;

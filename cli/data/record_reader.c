@@ -84,7 +84,7 @@ static int fail_too_long(const struct record_reader *r, uint64_t number,
         info, ERR_TOOBIG, "%s %" PRIu64 " is longer than %zu bytes%s",
         record_reader_unit(r), number, r->line_bytes_max,
         r->scan.state == TABLE_QUOTED ? "; a quote is not closed"
-                                      : "; the limit of a value is 8 MiB");
+                                      : "; the limit of a value is 64 MiB");
 }
 
 /* Make space for more data. The buffer doubles if the line fills half of it, so

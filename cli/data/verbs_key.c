@@ -10,8 +10,9 @@
 #include "cli/output/reply_print.h"
 #include "cli/output/text.h"
 #include "cli/verb/verb.h"
+#include "node/store/store.h"
 
-enum { VALUE_FILE_BYTES_MAX = 8 * 1024 * 1024 };
+enum { VALUE_FILE_BYTES_MAX = STORE_VALUE_MAX };
 
 /* Call the cluster; type is that of the expected reply, 0: any. Returns
  * EXIT_CODE_OK and a reply (caller frees), or reports the failure. */
@@ -147,7 +148,7 @@ static int read_value(const char *path, char **data, size_t *size)
     }
     return total <= VALUE_FILE_BYTES_MAX
                ? EXIT_CODE_OK
-               : verb_fail(EXIT_CODE_USAGE, "%s is larger than 8 MiB", path);
+               : verb_fail(EXIT_CODE_USAGE, "%s is larger than 64 MiB", path);
 }
 
 int verb_put(const struct invocation *in)

@@ -18,7 +18,7 @@ from testbed import Ctl, take_programs
 CTL, PROGRAM = take_programs()
 GOLDEN = Path(__file__).resolve().parents[1] / 'golden'
 BOTH = {b'a': b'1', b'b': b'2'}
-NINE_MIB = b'v' * (9 << 20)
+TOO_LARGE = b'v' * (65 << 20)
 
 
 def commands(*lines):
@@ -148,7 +148,7 @@ class Import(unittest.TestCase):
         self.check_refused(line % b'4102444800', 'line 1, .*in the past', piped=False)
 
     def test_invalid_file_writes_nothing(self):
-        for data, cause in ((b'a\t1\nk\t' + NINE_MIB, 'line 2, .*8 MiB'),
+        for data, cause in ((b'a\t1\nk\t' + TOO_LARGE, 'line 2, .*64 MiB'),
                             (b'a,1\n' + b'k' * 65537 + b',1', 'line 2, .*64 KiB'),
                             (b'a\t1\nb\n', 'line 2, no tab'),
                             (gzip.compress(b'a\t1\n')[:-1], 'gzip data is cut off'),
@@ -156,10 +156,10 @@ class Import(unittest.TestCase):
             self.check_refused(data, cause, piped=False)
 
     def test_invalid_pipe_says_where_to_resume(self):
-        data = b'a\t1\nk\t' + NINE_MIB + b'\nb\t2\n'
+        data = b'a\t1\nk\t' + TOO_LARGE + b'\nb\t2\n'
         code, text = self.outcome('import', data=data)
         self.assertEqual((code, self.keys()), (2, {b'a': b'1'}))
-        self.assertRegex(text, 'line 2, .*8 MiB.*--from-line 2\n')
+        self.assertRegex(text, 'line 2, .*64 MiB.*--from-line 2\n')
         self.ctl('import', '--from-line', '3', data=data)
         self.assertEqual(self.keys(), BOTH)
 
@@ -211,9 +211,9 @@ class Import(unittest.TestCase):
 
     def test_string_that_cannot_be_imported_fails_unless_partial(self):
         for data, cause in (
-                (rdb(string(b'a', b'1'), string(b'big', NINE_MIB)), "8 MiB.*'big'"),
+                (rdb(string(b'a', b'1'), string(b'big', TOO_LARGE)), "64 MiB.*'big'"),
                 (rdb(string(b'a', b'1'), select(20), string(b'k', b'')), 'above 15'),
-                (commands('SELECT 0', 'MSET a 1 k old', b'SET k ' + NINE_MIB), '8 MiB'),
+                (commands('SELECT 0', 'MSET a 1 k old', b'SET k ' + TOO_LARGE), '64 MiB'),
                 (commands('SELECT 0', 'SET a 1', 'EVAL x 0'), 'EVAL')):
             self.node.flushall()
             self.check_refused(data, cause + '.*--partial')

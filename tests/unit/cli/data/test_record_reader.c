@@ -248,9 +248,9 @@ static void test_record_reader_unclear_input_is_rejected(void **state)
         {TEXT(JSON_A "\n{\"key\":\"b\"\n" JSON_A),
          .result = "a=1|line 2, invalid JSON"},
         {TEXT("SET a 1\nINCR a\n"), .result = "a=|command 2, command 'INCR'"},
-        {TEXT("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$8388609\r\n"),
+        {TEXT("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$67174401\r\n"),
          .result =
-             "command 1, an argument has 8388609 bytes; the limit is 8 MiB"},
+             "command 1, an argument has 67174401 bytes; the limit is 64 MiB"},
         {TEXT("\xff\xfe"
               "a\0\t\0b"),
          .result = "the text is not valid UTF-16LE"},

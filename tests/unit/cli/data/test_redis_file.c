@@ -386,6 +386,7 @@ static void test_redis_file_aof_may_create_any_number_of_bytes(void **state)
                                "*4\r\n$8\r\nSETRANGE\r\n$1\r\nk\r\n"
                                "$7\r\n8388607\r\n$1\r\nx\r\n";
     static const char end[] =
+        "*4\r\n$8\r\nSETRANGE\r\n$1\r\nk\r\n$8\r\n67174399\r\n$1\r\nx\r\n"
         "*3\r\n$6\r\nAPPEND\r\n$1\r\nk\r\n$1\r\ny\r\n" SET("k");
     static char aof[9 * sizeof(grow) + sizeof(end)];
     size_t size = 0;
@@ -397,7 +398,7 @@ static void test_redis_file_aof_may_create_any_number_of_bytes(void **state)
     write_file("c.aof", aof, size);
     assert_string_equal(commands_of(path_of("c.aof")), K_IS_V);
     assert_int_equal(file.skipped.n_losses, 1);
-    assert_int_equal(n_skipped("failing APPEND commands"), 1); /* above 8 MiB */
+    assert_int_equal(n_skipped("failing APPEND commands"), 1); /* too large */
 }
 
 static void test_redis_file_manifest_lists_the_files(void **state)
