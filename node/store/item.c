@@ -16,6 +16,8 @@ enum {
 #define ITEM_HAS_EXPIRY 0x80000000u
 #define ITEM_HAS_REVISION 0x40000000u
 #define ITEM_KEY_MASK 0x00ffffffu
+#define ITEM_KEY_HIGH 0x38000000u /* of the value word: key size bits 24-26 */
+#define ITEM_SIZE_MAX 0x07ffffffu /* of a key or a value */
 
 static void item_put_u32(uint8_t *p, uint32_t v)
 {
@@ -48,14 +50,20 @@ static size_t item_key_offset(const struct store_item *item)
                : ITEM_HEAD;
 }
 
+static size_t item_key_size(const struct store_item *item)
+{
+    return (item_key_word(item) & ITEM_KEY_MASK) |
+           (item_value_word(item) & ITEM_KEY_HIGH) >> 3;
+}
+
 static size_t item_key_end(const struct store_item *item)
 {
-    return item_key_offset(item) + (item_key_word(item) & ITEM_KEY_MASK);
+    return item_key_offset(item) + item_key_size(item);
 }
 
 static size_t item_value_size(const struct store_item *item)
 {
-    return item_value_word(item) & ~(ITEM_HAS_EXPIRY | ITEM_HAS_REVISION);
+    return item_value_word(item) & ITEM_SIZE_MAX;
 }
 
 /* Bytes of a value in the body. */
@@ -128,9 +136,11 @@ static void item_fill_head(struct store_item *item, size_t key_size,
                            uint64_t revision)
 {
     uint32_t flag = (expire_ms != 0 ? ITEM_HAS_EXPIRY : 0) |
-                    (revision != 0 ? ITEM_HAS_REVISION : 0);
+                    (revision != 0 ? ITEM_HAS_REVISION : 0) |
+                    ((uint32_t)key_size << 3 & ITEM_KEY_HIGH);
 
-    item_put_u32(item->body, (uint32_t)key_size | (uint32_t)type << 24);
+    item_put_u32(item->body,
+                 ((uint32_t)key_size & ITEM_KEY_MASK) | (uint32_t)type << 24);
     item_put_u32(item->body + 4, (uint32_t)value_size | flag);
     if (expire_ms != 0) {
         item_put_u32(item->body + 8, (uint32_t)expire_ms);
@@ -151,7 +161,10 @@ static struct store_item *item_alloc(struct bytes key, size_t value_size,
     size_t at = expire_ms != 0 ? ITEM_HEAD + ITEM_EXPIRY : ITEM_HEAD;
     size_t size = at + key.size + item_tail_size(value_size) +
                   (revision != 0 ? ITEM_REVISION : 0);
-    struct store_item *item = slab_alloc(item_space(size));
+    struct store_item *item =
+        key.size <= ITEM_SIZE_MAX && value_size <= ITEM_SIZE_MAX
+            ? slab_alloc(item_space(size))
+            : NULL;
 
     if (item == NULL) {
         return NULL;
@@ -218,7 +231,7 @@ bool store_item_overwrite(struct store_item *item, struct bytes value,
                           uint8_t type, uint64_t expire_ms, uint64_t revision)
 {
     size_t key_end = item_key_end(item);
-    size_t key_size = item_key_word(item) & ITEM_KEY_MASK;
+    size_t key_size = item_key_size(item);
     bool has_expiry = item_key_offset(item) != ITEM_HEAD;
     bool large = store_item_is_large(item);
 
@@ -249,9 +262,8 @@ int store_item_write(struct store_item *item, size_t offset, struct bytes part,
     int rc = value_write(&v, &size, offset, part);
 
     if (rc == 0) {
-        item_fill_head(item, item_key_word(item) & ITEM_KEY_MASK, size,
-                       store_item_type(item), store_item_expire_ms(item),
-                       revision);
+        item_fill_head(item, item_key_size(item), size, store_item_type(item),
+                       store_item_expire_ms(item), revision);
         item_set_large(item, v);
     }
     return rc;
@@ -303,7 +315,7 @@ size_t store_item_bytes(const struct store_item *item)
 struct bytes store_item_key(const struct store_item *item)
 {
     struct bytes key = {item->body + item_key_offset(item),
-                        item_key_word(item) & ITEM_KEY_MASK};
+                        item_key_size(item)};
     return key;
 }
 

@@ -1,7 +1,8 @@
 /* An item: a key with its value.
  *
- * body: u32 key size | type << 24,
- *       u32 value size | has revision << 30 | has expiry << 31,
+ * body: u32 low 24 bits of the key size | type << 24,
+ *       u32 value size | higher bits of the key size << 27 |
+ *           has revision << 30 | has expiry << 31,
  *       [u64 expiry, ms], key, value, [u64 revision]     (little-endian)
  *
  * A value of more than STORE_ITEM_INLINE_MAX bytes is a struct value, which
