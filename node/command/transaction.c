@@ -243,6 +243,13 @@ void transaction_run(const struct transaction *t, struct command_env *env,
          i++) {
         size_t from = buffer_size(reply);
         uint64_t used = from - start - env->n_local_bytes;
+        if (env->is_unlogged && !env->may_pause &&
+            used > COMMAND_OLD_REPLY_MAX / 2) {
+            env->is_too_long = true; /* it runs again, with pauses */
+            buffer_truncate(reply, start);
+            command_reply_too_long(env, reply);
+            break;
+        }
         if (reply_max > 0) {
             env->reply_max = used < reply_max ? reply_max - used : 1;
         }
