@@ -430,6 +430,7 @@ void command_bitop(struct command_env *env, uint32_t argc,
     combine(operation == BIT_NOT ? BIT_NOT : BIT_OR, bits, values[0]);
     shortest = values[0].size;
     for (uint32_t i = 1; i < n; i++) {
+        store_pace(env->store, values[i - 1].size / STORE_WORK_BYTES + 1);
         combine(operation, bits, values[i]);
         shortest = values[i].size < shortest ? values[i].size : shortest;
     }

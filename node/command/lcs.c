@@ -254,6 +254,11 @@ void command_lcs(struct command_env *env, uint32_t argc,
                           "exceeds proto-max-bulk-len");
         return;
     }
+    /* It cannot pause, so its limit does not grow with the memory. */
+    if (env->limits != NULL && cost_bytes(&l) > COMMAND_PROCESSED_MAX) {
+        resp_error(reply, "ERR strings are too long for LCS" LIMIT_MARK_COUNT);
+        return;
+    }
     if (!command_may_process(env, cost_bytes(&l), reply) ||
         !compute(&l, o.length_only, reply)) {
         return;

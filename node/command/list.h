@@ -57,7 +57,7 @@ COMMAND(67, BITFIELD_RO, -2, COMMAND_READ,
         CATEGORY_BITMAP | CATEGORY_FAST,
         KEY(R), SMALL, NOTHING, bitfield, bitfield, "bitmap", "6.0.0",
         "Read integers at bit offsets of a string")
-COMMAND(65, BITOP, -4, COMMAND_WRITE, CATEGORY_BITMAP,
+COMMAND(65, BITOP, -4, COMMAND_WRITE | COMMAND_LONG, CATEGORY_BITMAP,
         KEYS(2, -1, 1, W, R), SMALL, COPY, bitop, bitop, "bitmap", "2.6.0",
         "Store the AND, OR, XOR or NOT of strings")
 COMMAND(62, BITPOS, -3, COMMAND_READ, CATEGORY_BITMAP,

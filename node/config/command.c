@@ -22,7 +22,7 @@ static const struct {
     {"save", ""},
     {"maxmemory-policy", "noeviction"},
     {"databases", "16"},
-    {"proto-max-bulk-len", "8388608"}, /* resp_client_limits */
+    {"proto-max-bulk-len", "67174400"}, /* STORE_VALUE_MAX */
 };
 
 /* Parameters that tune how Redis stores collections, with the values that

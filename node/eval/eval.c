@@ -83,8 +83,7 @@ static void run_request(struct eval *e, const struct proposal *p)
 {
     const struct eval_request *q = &e->request;
 
-    if (p->needs_trial &&
-        eval_lacks_memory(e, (struct oom_demand){OOM_TRY, .proposal = p})) {
+    if (eval_lacks_memory(e, (struct oom_demand){OOM_TRY, .proposal = p})) {
         record_limit(e, COMMAND_ERROR_MEMORY);
         return;
     }

@@ -23,7 +23,7 @@ struct oom_memory {
 struct oom_demand {
     enum {
         OOM_PROPOSE, /* proposal: enter the queue of the leader */
-        OOM_TRY,     /* proposal: run in a trial, as its token has no reply */
+        OOM_TRY,     /* proposal: run in a trial */
         OOM_QUEUE,   /* flags: add a command to a transaction */
         OOM_SCRIPT,  /* allows_oom: begin a script that declares its writes */
         OOM_CALL,    /* flags, allows_oom, has_written: a command of a script */

@@ -205,19 +205,6 @@ static void count_freed(struct replica *r)
     }
 }
 
-static void count_growth(struct replica *r, const struct command_growth *growth)
-{
-    r->memory.growth += growth_bytes(growth);
-    r->memory.n_copies += growth->n_copies;
-}
-
-void memory_count(struct replica *r, const struct proposal *p)
-{
-    struct command_growth growth = proposal_growth(p);
-
-    count_growth(r, &growth);
-}
-
 struct command_limits memory_request_limits(const struct replica *r,
                                             const struct oom_memory *memory)
 {
@@ -264,14 +251,12 @@ int memory_admit(struct replica *r, const struct proposal *p, bool *needs_check)
                     &(struct oom_demand){OOM_PROPOSE, .proposal = p})) {
         return ERR_MEMORY;
     }
-    *needs_check = may_reach_limit(r, &memory, p);
-    if (*needs_check) {
-        return 0;
-    }
     if (must_wait(r, &memory, &growth)) {
         return ERR_BUSY;
     }
-    count_growth(r, &growth);
+    *needs_check = may_reach_limit(r, &memory, p);
+    r->memory.growth += growth_bytes(&growth);
+    r->memory.n_copies += growth.n_copies;
     return 0;
 }
 

@@ -35,8 +35,6 @@ struct command_limits memory_request_limits(const struct replica *r,
  * until earlier ones are applied. */
 int memory_admit(struct replica *r, const struct proposal *p,
                  bool *needs_check);
-/* Count a proposal that has passed its check. */
-void memory_count(struct replica *r, const struct proposal *p);
 /* A counted proposal leaves the queue without an entry. */
 void memory_dropped(struct replica *r, const struct proposal *p);
 /* A command of this term is applied. */

@@ -163,9 +163,7 @@ static bool drop_one(struct replica *r, size_t i)
     if (proposal_decode(pending->block, pending->size, &request) != 0) {
         return false;
     }
-    if (!pending->is_untried) {
-        memory_dropped(r, &request);
-    }
+    memory_dropped(r, &request);
     proposal_clear(&request);
     p->n_untried -= pending->is_untried;
     p->pending_bytes -= pending->size;

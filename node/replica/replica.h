@@ -94,7 +94,8 @@ enum replica_divergence {
 struct replica_events {
     void *ctx;
     /* A command is about to change the state, whose clock is already that of
-     * its entry. The callback may read the store. */
+     * its entry. The callback may read the store. If it begins a read of the
+     * machine, it is called again for the same entry. */
     void (*applying)(void *ctx, const struct proposal *p);
     /* An entry was applied. p and reply (borrowed; for the client) are NULL if
      * it is not a client's command. The callback may empty reply. */

@@ -177,7 +177,6 @@ static bool try_and_replace(struct replica *r, size_t i,
         eval_end(t->eval);
         more = more && env->error == 0 && !t->cancelled;
         if (more) {
-            memory_count(r, p);
             pass(r, i);
         }
         return more;
@@ -186,6 +185,10 @@ static bool try_and_replace(struct replica *r, size_t i,
     t->cancelled |= t->overtakes && !skips_log;
     more = env->error == 0 && !t->cancelled &&
            replace(r, i, p, &effects, skips_log) && more;
+    if (!p->needs_trial && !t->cancelled &&
+        !r->proposals.pending[i].is_untried) {
+        memory_dropped(r, p);
+    }
     if (more && !skips_log) {
         t->last = (struct trial_result){raft_current_term(&r->raft), p->origin,
                                         p->request_id, store_hash(env->store)};

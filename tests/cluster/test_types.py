@@ -218,6 +218,8 @@ class Types(unittest.TestCase):
         self.node('SADD', 'first', 1)
         for i in range(5):
             self.node('RPUSH', 'list', bytes([65 + i]) * (7 << 20))
+        self.node('CONFIG', 'SET', 'request-bytes-max', '32m')
+        self.addCleanup(self.node, 'CONFIG', 'SET', 'request-bytes-max', 0)
         with self.assertRaisesRegex(redis.ResponseError, 'reply is longer'):
             self.node('DUMP', 'list')
         lines = [json.loads(line) for line in self.ctl('export').splitlines()]
@@ -324,7 +326,7 @@ class Types(unittest.TestCase):
         text = self.ctl('inspect', 'snapshot', f'at{states[0][0]}', '--entries').decode()
         self.assertRegex(text, r'"hash:big"  hash of 5000  id \d+ ')
         self.assertRegex(text, r'key +id \d+  place "')
-        self.assertIn(b'v2 XREADGROUP', self.ctl('inspect', 'log', 'node', '--entries'))
+        self.assertIn(b'v3 XREADGROUP', self.ctl('inspect', 'log', 'node', '--entries'))
 
 
 if __name__ == '__main__':
