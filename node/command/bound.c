@@ -5,6 +5,7 @@
 
 enum {
     SMALL_REPLY_BYTES = 128,
+    LENGTH_BYTES = 4,      /* before each field of a stream entry */
     FRAME_BYTES = 512,     /* of an element in a reply; a stream has most */
     ELEMENT_BYTES = 192,   /* in the store, beyond its name and value */
     DUMP_RATIO_MAX = 4096, /* of a restored collection to its payload */
@@ -107,7 +108,7 @@ static void add_command(void *ctx, const struct command *c, uint32_t argc,
     b->reply += reply + times(argc, SMALL_REPLY_BYTES / 4) + SMALL_REPLY_BYTES;
     b->created += created;
     b->visited += visits ? keys : 0;
-    b->arguments += arguments;
+    b->arguments += arguments + (uint64_t)argc * LENGTH_BYTES;
     b->n_dependent += reply > 0 || visits || e.growth.n_copies > 0;
     b->extends_value |= e.growth.bytes > 0 || c->code == COMMAND_CODE_APPEND;
     /* Later commands of a transaction find what this one has made. */
