@@ -9,14 +9,11 @@
 
 enum { CAPACITY_MIN = 8 };
 
-int array_reserve(void *array, size_t *capacity, size_t n, size_t element_bytes)
+int array_grow(void *array, size_t *capacity, size_t n, size_t element_bytes)
 {
     size_t grown = *capacity < CAPACITY_MIN ? CAPACITY_MIN : 2 * *capacity;
     void *data;
 
-    if (n <= *capacity) {
-        return 0;
-    }
     grown = grown < n ? n : grown;
     if (grown > SIZE_MAX / element_bytes) {
         return ERR_NOMEM;

@@ -124,6 +124,26 @@ static void add_command(void *ctx, const struct command *c, uint32_t argc,
     b->key_bytes = b->key_bytes < b->all_bytes ? b->key_bytes : b->all_bytes;
 }
 
+/* One value can always be returned, whatever the limit of replies is. */
+bool bound_is_small(const struct proposal *p, uint32_t size,
+                    struct command_growth *growth)
+{
+    enum { BYTES_MAX = 64 * 1024, ELEMENTS_MAX = 256 };
+    struct command_effects e;
+
+    if (p->kind != PROPOSAL_COMMAND || p->needs_trial || size > BYTES_MAX ||
+        p->code == COMMAND_CODE_APPEND) {
+        return false;
+    }
+    e = command_effects(command_by_code(p->code), p->argc, p->argv);
+    *growth = e.growth;
+    return e.growth.bytes + e.growth.n_copies == 0 &&
+           e.growth.n_elements <= ELEMENTS_MAX &&
+           (e.reply == COMMAND_REPLY_SMALL ||
+            (e.reply == COMMAND_REPLY_ELEMENTS && e.n_elements == 1 &&
+             e.keys.n == 1));
+}
+
 bool bound_may_exceed(const struct proposal *p, const struct bound_state *state,
                       const struct command_limits *limits)
 {

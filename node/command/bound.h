@@ -20,6 +20,11 @@ struct bound_state {
     bool is_unknown;     /* writes before it may have made anything larger */
 };
 
+/* Whether a decoded proposal of this size is far below all limits, in any
+ * state. *growth is then its proposal_growth. This spares most writes the rest.
+ */
+bool bound_is_small(const struct proposal *p, uint32_t size,
+                    struct command_growth *growth);
 /* p: decoded, and without needs_trial. Changes its argv unless it is a
  * command. */
 bool bound_may_exceed(const struct proposal *p, const struct bound_state *state,

@@ -520,9 +520,16 @@ void proposal_run(const struct proposal *p, struct command_env *env,
 /* Skip the fields before the clock. False if the payload is too short. */
 static bool skip_to_clock(struct byte_reader *r)
 {
+    const uint64_t continued = UINT64_C(0x8080808080808080);
     bool has_flags = byte_get_u8(r) > PROPOSAL_VERSION_OLD;
+    uint64_t word;
 
     (void)byte_get(r, has_flags ? 2 : 1); /* kind */
+    /* The id of a node has a random tag, so it usually takes 9 or 10 bytes. */
+    if (byte_left(r) > sizeof word) {
+        memcpy(&word, r->at, sizeof word);
+        r->at += (word & continued) == continued ? sizeof word : 0;
+    }
     (void)byte_get_varint(r);
     (void)byte_get_u64(r);
     return byte_left(r) >= 8;

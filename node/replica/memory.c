@@ -240,11 +240,14 @@ static bool may_reach_limit(const struct replica *r,
     return bound_may_exceed(p, &state, &limits);
 }
 
-int memory_admit(struct replica *r, const struct proposal *p, bool *needs_check)
+int memory_admit(struct replica *r, const struct proposal *p, uint32_t size,
+                 bool *needs_check)
 {
-    struct command_growth growth = proposal_growth(p);
+    struct command_growth growth;
+    bool is_small = bound_is_small(p, size, &growth);
     struct oom_memory memory;
 
+    growth = is_small ? growth : proposal_growth(p);
     count_freed(r);
     memory = replica_memory(r);
     if (oom_refuses(&memory,
@@ -254,7 +257,7 @@ int memory_admit(struct replica *r, const struct proposal *p, bool *needs_check)
     if (must_wait(r, &memory, &growth)) {
         return ERR_BUSY;
     }
-    *needs_check = may_reach_limit(r, &memory, p);
+    *needs_check = !is_small && may_reach_limit(r, &memory, p);
     r->memory.growth += growth_bytes(&growth);
     r->memory.n_copies += growth.n_copies;
     return 0;

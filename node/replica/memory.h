@@ -33,7 +33,7 @@ struct command_limits memory_request_limits(const struct replica *r,
 /* As leader: count a proposal that enters the queue. *needs_check: it may reach
  * a limit (node/command/bound.h). Errors: ERR_MEMORY; ERR_BUSY it must wait
  * until earlier ones are applied. */
-int memory_admit(struct replica *r, const struct proposal *p,
+int memory_admit(struct replica *r, const struct proposal *p, uint32_t size,
                  bool *needs_check);
 /* A counted proposal leaves the queue without an entry. */
 void memory_dropped(struct replica *r, const struct proposal *p);

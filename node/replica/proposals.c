@@ -102,7 +102,7 @@ static int admit(struct replica *r, struct pending_proposal *pending)
     }
     pending->origin = p.origin;
     pending->request_id = p.request_id;
-    rv = memory_admit(r, &p, &pending->is_untried);
+    rv = memory_admit(r, &p, pending->size, &pending->is_untried);
     pending->is_untried |= p.needs_trial;
     proposal_clear(&p);
     return rv == ERR_BUSY ? refuse(r, rv) : rv;

@@ -50,7 +50,7 @@ static size_t item_key_offset(const struct store_item *item)
                : ITEM_HEAD;
 }
 
-static size_t item_key_size(const struct store_item *item)
+static inline size_t item_key_size(const struct store_item *item)
 {
     return (item_key_word(item) & ITEM_KEY_MASK) |
            (item_value_word(item) & ITEM_KEY_HIGH) >> 3;
@@ -73,7 +73,7 @@ static size_t item_tail_size(size_t value_size)
                                               : value_size;
 }
 
-static size_t item_value_end(const struct store_item *item)
+static inline size_t item_value_end(const struct store_item *item)
 {
     return item_key_end(item) + item_tail_size(item_value_size(item));
 }
