@@ -246,6 +246,10 @@ void pulse_hold_timer(struct replica *r)
     if (now < end_ms) {
         p->postponed_ms = now;
         libraft_set_timer_start(&r->raft, now);
+    } else if (replica_is_leader(r)) {
+        /* libraft counts the answers since this time. So the check covers the
+         * whole period, and not only a stall at its end. */
+        libraft_set_timer_start(&r->raft, p->checked_ms);
     }
 }
 

@@ -146,6 +146,23 @@ static bool has_reported(void)
     return m != NULL && m->as.leader_lost.leader_id == 2;
 }
 
+/* The follower then stalls, as it copies the entry. */
+static void test_pulse_answer_early_in_the_grace_period_counts(void **state)
+{
+    (void)state;
+    harness_open(&s, 1, 3);
+    lead(100);
+    for (unsigned ms = 0; ms < GRACE_MS + 2 * MAX_MS; ms += 50) {
+        replica_expect_bytes(s.r, 64 << 20);
+        harness_advance(&s, 50);
+        if (ms == 500) {
+            harness_ack(&s, 2, replica_term(s.r),
+                        harness_status(&s).last_index);
+        }
+    }
+    assert_true(replica_is_leader(s.r));
+}
+
 static void test_pulse_silence_begins_after_the_grace_period(void **state)
 {
     (void)state;
@@ -224,6 +241,7 @@ int main(void)
         TEST(announces_an_expected_stall_at_once),
         TEST(of_a_replaced_leader_does_not_wait_for_disk),
         TEST(of_a_large_entry_postpones_stepping_down),
+        TEST(answer_early_in_the_grace_period_counts),
         TEST(silence_begins_after_the_grace_period),
         TEST(silence_is_reported_and_withdrawn),
         TEST(of_an_earlier_leader_is_ignored),
