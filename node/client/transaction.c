@@ -151,7 +151,8 @@ static const char *queue_add(struct session *session,
                              : command_encoded_size(argc, argv);
     uint32_t n_keys = command_effects(command, argc, argv).keys.n;
     unsigned db = q->db;
-    if (lacks_memory(session, command_called_flags(command, argc, argv))) {
+    if (lacks_memory(session,
+                     q->flags | command_called_flags(command, argc, argv))) {
         return COMMAND_ERROR_MEMORY;
     }
     n_keys += n_keys == 0;

@@ -65,6 +65,10 @@
 #define COMMAND_REVISES COMMAND_FLAG(27)
 /* Its arguments decide about COMMAND_NEW. */
 #define COMMAND_MAYBE_NEW COMMAND_FLAG(28)
+/* Removes elements, or moves one to another key, as a worker does with a job.
+ * Above --memory-max its request has a reserve, so that a queue can drain. */
+#define COMMAND_TAKES COMMAND_FLAG(29)
+#define COMMAND_MOVES COMMAND_FLAG(30)
 
 /* What a command does with a key. 0: it reads only facts about the value. */
 enum command_access { COMMAND_ACCESS_READ = 1, COMMAND_ACCESS_WRITE = 2 };

@@ -27,11 +27,6 @@
  * There is no include guard: each file that includes this one defines
  * COMMAND_ROW, which has the name as a string too.
  */
-/* Removes elements, or moves one to another key, as a worker does with a job.
- * Above --memory-max its request has a reserve, so that a queue can drain. */
-#define COMMAND_TAKES COMMAND_FLAG(40)
-#define COMMAND_MOVES COMMAND_FLAG(41)
-
 #define COMMAND(code, name, ...) COMMAND_ROW(code, name, #name, __VA_ARGS__)
 
 COMMAND(69, ACL, -2,

@@ -231,7 +231,9 @@ const struct config_option config_options[] = {
            "Limit the memory of all clients: this much for unread replies, "
            "half of it for incomplete commands and pipelines sent ahead, an "
            "eighth for waiting requests and an eighth for transactions. At "
-           "most a quarter of the memory of the machine or container counts.")},
+           "most a quarter of the memory of the machine or container counts. "
+           "Incomplete commands and transactions get space for two of the "
+           "largest requests, if this value allows it.")},
 };
 
 const unsigned config_n_options =

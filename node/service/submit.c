@@ -141,12 +141,12 @@ static void submit_queued(struct session *session,
     if (now) {
         uint64_t size = 0;
         bool started;
-        request_time(r);
         s->stats.n_writes++;
         for (uint32_t i = 0; i < argc; i++) {
             size += argv[i].size;
         }
         request_count(r, size);
+        request_time(r);
         started = session_start(session, r, argc, argv);
         assert(started);
         (void)started;

@@ -24,10 +24,10 @@ static void make_env(struct core *s, bool uses_store, unsigned db,
         env->now_ms = machine_clock(s->machine);
     }
     /* Every value that is held can be read. */
-    if (env->store != NULL &&
-        store_get_largest(env->store).value_bytes > env->reply_max / 2 &&
-        env->reply_max >= COMMAND_OLD_REPLY_MAX) {
-        env->reply_max += STORE_VALUE_MAX;
+    if (env->store != NULL && env->reply_max >= COMMAND_OLD_REPLY_MAX) {
+        uint64_t bytes =
+            store_get_largest(env->store).value_bytes + STORE_KEY_MAX;
+        env->reply_max = bytes > env->reply_max ? bytes : env->reply_max;
     }
     env->db = db;
     env->is_unlogged = true;

@@ -83,13 +83,16 @@ void request_limit_all(struct core *s)
     }
 }
 
+/* A large request gets the time to reach the disks of a majority. */
 uint64_t request_deadline_ms(const struct request *r)
 {
+    enum { BYTES_PER_MS = 16 * 1024 };
     uint64_t from_ms = r->arrived_ms;
     if (r->session != NULL && r->session->requests.progress_ms > from_ms) {
         from_ms = r->session->requests.progress_ms;
     }
-    return from_ms + r->core->options.request_timeout_ms;
+    return from_ms + r->core->options.request_timeout_ms +
+           r->bytes / BYTES_PER_MS;
 }
 
 /* Insert r by its deadline, which is nearly always the latest. */

@@ -169,7 +169,7 @@ static const char *const cases_of_scripts[] = {
 /* With the most arguments that a request can have. */
 static const char *const cases_of_arguments[] = {
     "HSET h *524287 f #", "HDEL h *1048574 #", "ZMSCORE z *1048574 #",
-    "! RPUSH l *1048574 a", "XADD x * *524286 f v; DEL x", NULL};
+    "? RPUSH l *1048574 a", "XADD x * *524286 f v; DEL x", NULL};
 
 /* Each exceeds GROWTH_MAX; r is a set of 4,000 members. */
 static const char *const cases_of_growth[] = {

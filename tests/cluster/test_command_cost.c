@@ -59,7 +59,8 @@ static int setup(void **state)
     static const struct cluster_options options = {
         .election_timeout_ms = 5000,
         .args = {"--memory-max", "64m", "--request-timeout-ms", "15000",
-                 "--script-timeout-ms", "200", NULL}};
+                 "--script-timeout-ms", "200", "--request-bytes-max", "32m",
+                 NULL}};
     char build[32] = "";
     (void)state;
     /* Else each large request costs this process thousands of page faults. */
@@ -333,7 +334,7 @@ static void send_case(const struct row *c)
         bool is_limit = strstr(refusal, "too many") != NULL ||
                         strstr(refusal, "longer than") != NULL ||
                         strstr(refusal, "script exceeded") != NULL ||
-                        strstr(refusal, "script wrote more") != NULL;
+                        strstr(refusal, "(limit memory") != NULL;
         /* The smaller collections of other builds need not reach a limit. */
         if (is_refused ? !is_limit || strchr("!?", *text) == NULL
                        : is_release && *text == '!') {
