@@ -22,7 +22,8 @@ struct bound {
     uint64_t arguments;
     unsigned n_dependent; /* commands whose cost depends on the state */
     bool extends_value;
-    bool has_small_limit; /* that only running it shows, as of a pattern */
+    bool has_long_name; /* of a channel, group or consumer */
+    bool needs_to_run;  /* only that shows its cost, as of a pattern */
     bool has_no_trial;
 };
 
@@ -54,7 +55,7 @@ static uint64_t reply_bytes(struct bound *b, const struct command *c,
         return (c->flags & COMMAND_WRITE) != 0 && keys < elements ? keys
                                                                   : elements;
     case COMMAND_REPLY_UNBOUNDED:
-        b->has_small_limit = true;
+        b->needs_to_run = true;
         return b->all_bytes;
     }
     return 0;
@@ -97,12 +98,15 @@ static void add_command(void *ctx, const struct command *c, uint32_t argc,
     for (uint32_t i = 1; i < argc; i++) {
         arguments += argv[i].size;
         /* It may be the name of a group or consumer. */
-        b->has_small_limit |= is_stream && c->code != COMMAND_CODE_XADD &&
-                              argv[i].size > STREAM_NAME_MAX;
+        b->has_long_name |= is_stream && c->code != COMMAND_CODE_XADD &&
+                            argv[i].size > STREAM_NAME_MAX;
     }
-    b->has_small_limit |= argc > 3 && (c->code == COMMAND_CODE_HSCAN ||
-                                       c->code == COMMAND_CODE_SSCAN ||
-                                       c->code == COMMAND_CODE_ZSCAN);
+    b->has_long_name |=
+        (c->flags & COMMAND_PUBLISHES) != 0 && argv[1].size > STORE_KEY_MAX;
+    b->needs_to_run |= c->code == COMMAND_CODE_LCS ||
+                       (argc > 3 && (c->code == COMMAND_CODE_HSCAN ||
+                                     c->code == COMMAND_CODE_SSCAN ||
+                                     c->code == COMMAND_CODE_ZSCAN));
     reply = reply_bytes(b, c, &e, keys);
     created = created_bytes(c, &e, keys, arguments);
     b->reply += reply + times(argc, SMALL_REPLY_BYTES / 4) + SMALL_REPLY_BYTES;
@@ -161,11 +165,12 @@ bool bound_may_exceed(const struct proposal *p, const struct bound_state *state,
     }
     /* Mere doubt must not refuse a transaction that cannot be tried. */
     if (!b.has_no_trial &&
-        (b.has_small_limit || (state->is_unknown && b.n_dependent > 1))) {
+        (b.needs_to_run || (state->is_unknown && b.n_dependent > 1))) {
         return true;
     }
     /* One command takes no longer than a few visits of the data. */
-    return b.reply > limits->reply_max || b.created > COMMAND_PROCESSED_MAX ||
+    return b.has_long_name || b.reply > limits->reply_max ||
+           b.created > COMMAND_PROCESSED_MAX ||
            (b.created + b.arguments > state->free_bytes) ||
            ((b.extends_value ? b.value_bytes : b.arguments) >=
             limits->value_max) ||

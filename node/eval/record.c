@@ -25,6 +25,13 @@ void record_limit_reply(struct eval *e, struct buffer *reply, size_t start)
     }
 }
 
+static bool ends_at_level_4(const struct command_env *env, enum limit limit)
+{
+    return env->limits == NULL &&
+           (limit == LIMIT_REPLY || limit == LIMIT_MEMORY ||
+            limit == LIMIT_TIME || limit == LIMIT_VALUE);
+}
+
 void record_check(struct eval *e, struct buffer *reply, size_t start)
 {
     const struct eval_request *q = &e->request;
@@ -35,13 +42,10 @@ void record_check(struct eval *e, struct buffer *reply, size_t start)
 
     if (limit != LIMIT_NONE) {
         error = limit_text(error, limit);
-        (void)snprintf(text, sizeof text, "%.*s; the request had no effect%s",
-                       (int)error.size, (const char *)error.data,
-                       limit_mark(q->env->limits != NULL ||
-                                          limit == LIMIT_KEY ||
-                                          limit > LIMIT_VALUE
-                                      ? limit
-                                      : LIMIT_LEVEL));
+        (void)snprintf(
+            text, sizeof text, "%.*s; the request had no effect%s",
+            (int)error.size, (const char *)error.data,
+            limit_mark(ends_at_level_4(q->env, limit) ? LIMIT_LEVEL : limit));
         record_limit(e, text);
     } else if (memory > q->memory_before &&
                eval_lacks_memory(e, (struct oom_demand){

@@ -92,6 +92,19 @@ static bool host_pace(void *ctx)
     return !e->is_late;
 }
 
+/* Below level 4, a member of release 0.3 may have to apply the effects. */
+static bool fits_level(struct eval *e, uint32_t argc, const struct bytes *argv)
+{
+    for (uint32_t i = 1; i < argc && e->request.env->limits == NULL; i++) {
+        if (argv[i].size > COMMAND_OLD_VALUE_MAX) {
+            record_limit(e, "ERR value is larger than 8388608 bytes; the "
+                            "request had no effect" LIMIT_MARK_LEVEL);
+            return false;
+        }
+    }
+    return true;
+}
+
 static bool host_call(void *ctx, uint32_t argc, const struct bytes *argv,
                       bool resp3, struct buffer *reply)
 {
@@ -106,7 +119,8 @@ static bool host_call(void *ctx, uint32_t argc, const struct bytes *argv,
         error = "ERR Wrong number of args calling Redis command from script";
     } else if (command_check_form(argc, argv, reply) == NULL) {
         record_check(e, reply, start);
-    } else if ((error = refusal(ctx, c, argc, argv)) == NULL) {
+    } else if ((error = refusal(ctx, c, argc, argv)) == NULL &&
+               fits_level(e, argc, argv)) {
         record_command(e, c, resp3, argc, argv, reply);
     }
     if (error != NULL) {

@@ -257,6 +257,11 @@ int memory_admit(struct replica *r, const struct proposal *p, uint32_t size,
     if (must_wait(r, &memory, &growth)) {
         return ERR_BUSY;
     }
+    /* No entry is on its way that a trial has seen making a large key. */
+    if (!is_small && r->apply.index == raftlog_last_index(r->log) &&
+        r->proposals.n_pending == 0 && machine_is_committed(r->machine)) {
+        store_lower_largest(machine_store(r->machine));
+    }
     *needs_check = !is_small && may_reach_limit(r, &memory, p);
     r->memory.growth += growth_bytes(&growth);
     r->memory.n_copies += growth.n_copies;

@@ -2,6 +2,10 @@
 #include "node/store/head.h"
 #include "node/store/internal.h"
 
+/* Beyond name and value. An entry may share its fields, which a reply repeats.
+ */
+enum { ELEMENT_BYTES = 192, STREAM_ENTRY_BYTES = 512 };
+
 void store_get_size(const struct store *s, struct store_size *out)
 {
     store_get_counts(s, &out->counts);
@@ -10,13 +14,22 @@ void store_get_size(const struct store *s, struct store_size *out)
 
 void largest_note_head(struct store *s, uint8_t kind, const struct head *head)
 {
-    /* An entry of a stream may share its fields, which a reply repeats. */
-    uint64_t each = kind == STORE_STREAM ? 512 : 192;
+    uint64_t each = kind == STORE_STREAM ? STREAM_ENTRY_BYTES : ELEMENT_BYTES;
     uint64_t bytes = head->bytes + head->count * each;
 
     if (bytes > s->largest.key_bytes) {
         s->largest.key_bytes = bytes;
     }
+}
+
+void store_lower_largest(struct store *s)
+{
+    struct store_largest *l = &s->largest;
+    uint64_t data = s->counts.data_bytes;
+    uint64_t all = data + s->counts.n_elements * STREAM_ENTRY_BYTES;
+
+    l->key_bytes = l->key_bytes < all ? l->key_bytes : all;
+    l->value_bytes = l->value_bytes < data ? l->value_bytes : data;
 }
 
 struct store_largest store_get_largest(const struct store *s)

@@ -253,12 +253,14 @@ struct store_counts {
     uint64_t deleted_bytes;  /* of store_memory, for the next view of changes */
 };
 void store_get_counts(const struct store *s, struct store_counts *out);
-/* At least the size of each key that it has ever held, also in a trial, in
+/* At least the size of each key that it has held, also in a trial, in
  * memory or in a reply; likewise of each string or element. */
 struct store_largest {
     uint64_t key_bytes, value_bytes;
 };
 struct store_largest store_get_largest(const struct store *s);
+/* Lower those sizes to that of all present data. */
+void store_lower_largest(struct store *s);
 /* Bytes allocated for items, index and tree nodes. */
 uint64_t store_memory(const struct store *s);
 uint64_t store_map_memory(const struct store *s, unsigned map); /* of one */

@@ -122,9 +122,16 @@ class BeyondLimits(Case):
         for limit, *command in (('value', 'SETRANGE', 's', 100 * MB, 'x'),
                                 ('value', 'SETBIT', 's', 1000 * MB, 1),
                                 ('key', 'XGROUP', 'CREATE', 's', 'g' * 5000, 0, 'MKSTREAM'),
+                                ('key', 'PUBLISH', 'c' * 70000, 'message'),
                                 ('pattern', 'SSCAN', 'set', 0, 'MATCH', 'p' * 5000)):
             with self.subTest(command[0]):
                 self.assert_refused(limit, lambda: self.transaction(['DEL', 'k'], command))
+
+    def test_transaction_with_flushdb_is_refused_only_while_it_is_large(self):
+        self.fill_queue()
+        self.assert_refused('request', lambda: self.transaction(['FLUSHDB'], DRAIN[0]))
+        self.pipeline(['FLUSHALL'], ['RPUSH', 'q', 'job'])
+        self.assertEqual(self.transaction(DRAIN[0], ['FLUSHDB']), [['job'], 'OK'])
 
 
 class BelowLevel4(Case):
@@ -133,6 +140,8 @@ class BelowLevel4(Case):
     def test_limits_of_the_level_refuse_until_it_rises(self):
         self.fill_queue()
         self.assert_refused('level', lambda: self.transaction(*DRAIN))
+        script = "redis.call('sadd', 's', ('x'):rep(9e6))"  # which release 0.3 cannot hold
+        self.assert_refused('level', lambda: self.pipeline(['EVAL', script, 0])[0])
         for node in self.cluster.nodes:
             node.call('CONFIG', 'SET', 'feature-level-max', 4)
         self.follower.until_logged('feature_level_reached')
