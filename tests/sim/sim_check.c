@@ -745,7 +745,9 @@ static bool is_verified(struct replica *r)
 /* Only the daemon of a life reports the levels of the members. */
 static void check_level(struct sim_node *n)
 {
-    unsigned level = n->sim->options.lives ? LEVEL_MAX : LEVEL_MIN;
+    unsigned level = n->sim->options.lives || n->sim->options.raises_level
+                         ? LEVEL_MAX
+                         : LEVEL_MIN;
 
     if (service_level(n->service) != level) {
         sim_fail(n->sim, "node %u ends with feature level %u", n->id,

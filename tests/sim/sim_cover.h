@@ -47,6 +47,7 @@
     X(disk_stall) \
     X(memory_refused) \
     X(transaction_refused_at_limit) \
+    X(script_refused_at_limit) \
     X(disk_full) \
     X(disk_full_refused) \
     X(disk_error) \

@@ -517,6 +517,10 @@ static void send_health(struct sim_node *n, uint64_t now)
         return;
     }
     n->health_ms = now;
+    if (n->sim->options.raises_level) {
+        service_set_level_limit(n->service,
+                                &(struct upgrade_limit){.level = LEVEL_MAX});
+    }
     for (unsigned id = 1; id <= n->sim->options.n_nodes; id++) {
         if (id != n->id) {
             replica_send_health(n->replica, replica_member_id(n->replica, id),

@@ -90,6 +90,7 @@ static void draw_options(struct sim_options *o)
     o->scripts = sim_random_chance(&r, 250);
     o->tokens = sim_random_chance(&r, 200);
     o->old_node = sim_random_chance(&r, 150) ? 1 : 0;
+    o->raises_level = o->old_node == 0;
     if (sim_random_chance(&r, 500)) {
         o->election_timeout_min_ms = (unsigned)sim_random_range(&r, 30, 150);
     }
@@ -102,6 +103,7 @@ static void draw_life_options(struct sim_options *o)
     o->n_members = o->seed % 2 == 0 ? 1 : 3;
     o->majority_cuts = o->large_values = false;
     o->work_ns_per_byte = 0;
+    o->raises_level = false;
     o->old_node = 0; /* the daemon of each node reports its health */
     o->queues = SIM_QUEUES_NONE;
 }

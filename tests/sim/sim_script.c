@@ -72,6 +72,9 @@ static void check_reply(struct sim_node *n, struct bytes reply)
         COVER(script_undone);
     } else if (memmem(reply.data, reply.size, "SCRIPT KILL", 11) != NULL) {
         COVER(script_killed);
+    } else if (limit_of_reply(reply) == LIMIT_REPLY ||
+               limit_of_reply(reply) == LIMIT_REQUEST) {
+        COVER(script_refused_at_limit);
     } else if (reply.size > 4 && memcmp(reply.data, "-ERR", 4) == 0) {
         sim_fail(n->sim, "a script fails: %.*s", (int)reply.size,
                  (const char *)reply.data);
