@@ -84,8 +84,8 @@ class WithinLimits(Case):
 
     def test_errors_of_redis_leave_the_other_commands(self):
         self.fill_queue()
-        replies = self.transaction(['INCR', 'q'], ['LREM', 'q', 0, 'x'], ['SSCAN', 's', 0, 'COUNT', 1],
-                                   *DRAIN)
+        replies = self.transaction(['INCR', 'q'], ['LREM', 'q', 0, 'x'],
+                                   ['SSCAN', 's', 0, 'COUNT', 1], *DRAIN)
         self.assertIsInstance(replies, list)
         self.assertRegex(str(replies[0]), '^WRONGTYPE')
         self.assertEqual(replies[-1], 1)
