@@ -1,6 +1,7 @@
 /* Command entries of the log. */
 #include "node/command/proposal.h"
 
+#include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -233,7 +234,7 @@ int proposal_decode(const void *data, size_t size, struct proposal *out)
     uint8_t flags;
     int rc;
 
-    memset(out, 0, sizeof *out);
+    memset(out, 0, offsetof(struct proposal, inline_argv));
     out->kind = byte_get_u8(&r);
     out->db = out->kind >> 4;
     out->kind &= 15;

@@ -71,15 +71,15 @@ struct proposal {
     uint64_t origin;
     uint64_t request_id;
     uint64_t clock_ms;
-    uint64_t sweep_max;          /* SWEEP */
-    uint16_t code;               /* COMMAND */
-    uint32_t argc;               /* COMMAND: with the name; else 0 */
-    struct bytes *argv;          /* borrows from the payload. In a decoded
-                                  * transaction or effects: space for the
-                                  * longest command */
-    struct bytes inline_argv[8]; /* argv of short commands */
+    uint64_t sweep_max; /* SWEEP */
+    uint16_t code;      /* COMMAND */
+    uint32_t argc;      /* COMMAND: with the name; else 0 */
+    struct bytes *argv; /* borrows from the payload. In a decoded
+                         * transaction or effects: space for the
+                         * longest command */
     struct transaction transaction;
     struct effects effects;
+    struct bytes inline_argv[8]; /* argv of short commands; last, not cleared */
 };
 
 /* Encode a command (code, argc, argv[1..]), a transaction, effects or a level

@@ -282,7 +282,7 @@ void memory_dropped(struct replica *r, const struct proposal *p)
 void memory_applied(struct replica *r, uint64_t term, const struct proposal *p)
 {
     count_borrowed(r, p);
-    if (term == replica_term(r)) {
+    if (r->memory.growth + r->memory.n_copies > 0 && term == replica_term(r)) {
         memory_dropped(r, p);
     }
 }

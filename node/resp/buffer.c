@@ -76,14 +76,13 @@ static bool grow(struct buffer *b, size_t capacity)
     return base != NULL;
 }
 
-uint8_t *buffer_reserve(struct buffer *b, size_t size)
+/* Apart, so that the usual case of buffer_reserve saves no registers. */
+static __attribute__((noinline)) uint8_t *make_space(struct buffer *b,
+                                                     size_t size)
 {
     size_t used = buffer_size(b);
     size_t n;
 
-    if (b->base != NULL && b->capacity - b->end >= size) {
-        return b->base + b->end;
-    }
     if (b->start >= used / 4 && b->base != NULL) {
         buffer_pack(b);
         if (b->capacity - b->end >= size) {
@@ -99,6 +98,13 @@ uint8_t *buffer_reserve(struct buffer *b, size_t size)
     }
     return grow(b, n > 2 * b->capacity ? n : 2 * b->capacity) ? b->base + b->end
                                                               : NULL;
+}
+
+uint8_t *buffer_reserve(struct buffer *b, size_t size)
+{
+    return b->base != NULL && b->capacity - b->end >= size
+               ? b->base + b->end
+               : make_space(b, size);
 }
 
 void buffer_commit(struct buffer *b, size_t size)

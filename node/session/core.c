@@ -219,16 +219,13 @@ static void measure_rate(struct core *s, uint64_t now_ms)
     }
 }
 
-void core_count_reply(struct core *s, struct bytes reply)
+void core_count_error(struct core *s, struct bytes reply)
 {
     enum { INTERVAL_MS = 10000, TEXT_MAX = 160 };
     char text[TEXT_MAX];
     enum limit limit;
     uint64_t now_ms;
 
-    if (reply.size == 0 || reply.data[0] != '-') {
-        return;
-    }
     s->stats.n_error_replies++;
     limit = limit_of_reply(reply);
     if (limit == LIMIT_NONE) {

@@ -75,7 +75,7 @@ struct core {
     /* When commands_per_s was computed, and n_commands then. */
     uint64_t rate_ms, rate_from;
 
-    uint64_t limit_log_ms[N_LIMITS]; /* when core_count_reply may log again */
+    uint64_t limit_log_ms[N_LIMITS]; /* when core_count_error may log again */
 
     /* Updated by all files. */
     struct service_stats stats;
@@ -166,9 +166,16 @@ static inline bool core_budget_spent(const struct core *s)
 
 void core_new_budget(struct core *s);
 
-/* Count a complete reply if it is an error. One for a limit is logged too, at a
- * bounded rate. */
-void core_count_reply(struct core *s, struct bytes reply);
+/* Count an error reply. One for a limit is logged too, at a bounded rate. */
+void core_count_error(struct core *s, struct bytes reply);
+
+static inline void core_count_reply(struct core *s, struct bytes reply)
+{
+    if (reply.size > 0 && reply.data[0] == '-') {
+        core_count_error(s, reply);
+    }
+}
+
 /* Count a command that has arrived. Returns core_now_ms. */
 uint64_t core_count_command(struct core *s);
 

@@ -56,7 +56,7 @@ static inline size_t item_key_size(const struct store_item *item)
            (item_value_word(item) & ITEM_KEY_HIGH) >> 3;
 }
 
-static size_t item_key_end(const struct store_item *item)
+static inline size_t item_key_end(const struct store_item *item)
 {
     return item_key_offset(item) + item_key_size(item);
 }
