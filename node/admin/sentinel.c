@@ -13,6 +13,7 @@
 
 #include "node/admin/admin.h"
 #include "node/client/publish.h"
+#include "node/session/reply.h"
 
 static void sentinel_poll(struct operation *o)
 {
@@ -24,9 +25,7 @@ static void sentinel_poll(struct operation *o)
         operation_due(o, until_ms);
         return;
     }
-    s->local(s->local_ctx, r->command, r->resp3,
-             r->session != NULL && r->session->external, r->argc, r->argv,
-             &r->reply);
+    session_run_local(r, &r->reply);
     operation_done(o);
 }
 

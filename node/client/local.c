@@ -51,8 +51,7 @@ static void run_in_daemon(struct session *session, const struct request *r)
     struct core *s = session->core;
     size_t from = buffer_size(&session->output);
     uint64_t from_us = node_io_now_us(&s->io);
-    s->local(s->local_ctx, r->command, r->resp3, session->external, r->argc,
-             r->argv, &session->output);
+    session_run_local(r, &session->output);
     core_spend(s, (node_io_now_us(&s->io) - from_us) * SERVICE_STEPS_PER_US);
     /* Only +OK: a refused CONFIG SET requirepass has a password. */
     if (r->command->code == COMMAND_CODE_SHUTDOWN ||

@@ -31,6 +31,8 @@ struct config {
     char listen_peer[ADDRESS_TEXT_MAX + 1];
     char listen_http[ADDRESS_TEXT_MAX + 1];
     char listen_external[ADDRESS_TEXT_MAX + 1];
+    char listen_sentinel[ADDRESS_TEXT_MAX + 1];
+    char listen_external_sentinel[ADDRESS_TEXT_MAX + 1];
     char advertise_external[CONFIG_TEXT_MAX];
     char advertise_client[ADDRESS_TEXT_MAX + 1];
     char advertise_http[ADDRESS_TEXT_MAX + 1];
@@ -57,6 +59,7 @@ struct config {
     uint64_t log_retention_s;
     uint64_t log_retention_bytes;
     /* Clients. */
+    char present_as[12];
     char redirect[8];
     uint64_t stale_read_max_ms;
     uint64_t request_timeout_ms;

@@ -188,7 +188,11 @@ const struct config_option config_options[] = {
         "most a sixteenth of the memory of the machine or container counts.")},
 
     {.section = "Clients",
-     CHOICE(LIVE, "redirect", redirect, "forward|moved", "forward",
+     CHOICE(START, "present-as", present_as, "default|standalone", "default",
+            "Set what clients see. By default, a node is a master or replica, "
+            "a node of Redis Cluster and a Sentinel at once. With standalone, "
+            "every node is a plain master, without CLUSTER and SENTINEL.")},
+    {CHOICE(LIVE, "redirect", redirect, "forward|moved", "forward",
             "Set what a follower does with a command that names keys: forward "
             "it to the leader, or reply -MOVED with the address of the leader, "
             "for clients that know Redis Cluster.")},

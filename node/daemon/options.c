@@ -104,6 +104,8 @@ void daemon_service_options(const struct config *c, struct service_options *out)
     out->total_pending_bytes = client_bytes / PENDING_SHARE;
     out->total_transaction_bytes = share_for_requests(c, TRANSACTION_SHARE);
     out->protected_mode = strcmp(c->protected_mode, "yes") == 0;
+    out->face = strcmp(c->present_as, "standalone") == 0 ? FACE_STANDALONE
+                                                         : FACE_DEFAULT;
     out->redirect = strcmp(c->redirect, "moved") == 0;
     out->stale_read_max_ms = c->stale_read_max_ms;
     out->client_address = daemon_client_address;

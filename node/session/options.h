@@ -12,7 +12,22 @@
 enum { SESSION_OUTPUT_BYTES = 1024 * 1024 };
 enum { SERVICE_SLOWLOG_MAX = 1024 }; /* entries of at most 8 KiB */
 
+/* What a port looks like to its clients. */
+enum face {
+    FACE_DEFAULT,    /* a master or replica, a cluster and a Sentinel at once */
+    FACE_STANDALONE, /* a master of Redis without replicas, on every node */
+    FACE_SENTINEL    /* a Sentinel, which has no data */
+};
+
+/* What the form of a reply about the node depends on. */
+struct audience {
+    enum face face;
+    bool resp3;
+    bool external; /* gets the external addresses of the nodes */
+};
+
 struct service_options {
+    enum face face;      /* of the ports with data */
     bool protected_mode; /* without a password, accept only loopback clients */
     unsigned request_timeout_ms;  /* to find a leader and commit; 0: 5000 */
     uint64_t session_pending_max; /* requests per session; 0: 16384 */
@@ -43,8 +58,7 @@ struct service_options {
 };
 
 /* Executes the COMMAND_LOCAL commands that need the process, such as CONFIG and
- * INFO. The arguments have been checked. resp3: protocol of the reply.
- * external: as for client_address. */
+ * INFO. The arguments have been checked. */
 typedef void (*service_local_cb)(void *ctx, const struct command *command,
                                  bool resp3, bool external, uint32_t argc,
                                  const struct bytes *argv,

@@ -69,6 +69,14 @@ bool session_run_command(struct core *s, const struct command *command,
     return !env.due;
 }
 
+void session_run_local(const struct request *r, struct buffer *reply)
+{
+    struct core *s = r->core;
+    struct audience to = session_audience(r->session, r->resp3);
+    s->local(s->local_ctx, r->command, to.resp3, to.external, r->argc, r->argv,
+             reply);
+}
+
 /* Run a confirmed read that is first in its session. False: it has added
  * nothing to the output, and is activated again. */
 static bool run_read(struct session *session, struct request *r)

@@ -22,4 +22,8 @@ void session_time_waiting(struct request *r);
 /* Deliver the first reply in order. Returns false if there is none yet. */
 bool session_emit_first(struct session *session);
 
+/* Let the owner of the service answer a request of a session; see
+ * service_local_cb. */
+void session_run_local(const struct request *r, struct buffer *reply);
+
 #endif

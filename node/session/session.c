@@ -14,6 +14,7 @@ void session_init(struct session *session, struct core *s,
     session->core = s;
     session->output_cb = output;
     session->ctx = ctx;
+    session->face = s->options.face;
     buffer_init(&session->output);
     list_prepend(&s->sessions.all, &session->link);
     s->stats.n_sessions++;
@@ -179,6 +180,11 @@ bool session_set_label(struct session *session, enum session_label label,
 void session_mark_external(struct session *session)
 {
     session->external = true;
+}
+
+void session_mark_sentinel(struct session *session)
+{
+    session->face = FACE_SENTINEL;
 }
 
 void session_set_resp3(struct session *session, bool resp3)

@@ -34,6 +34,7 @@ struct session {
     bool input_ended; /* the client sends no more, and may have gone */
     bool cut;         /* see session_cut */
     bool external;    /* gets the external addresses of the nodes */
+    enum face face;   /* of the port that the client is connected to */
     session_output_cb output_cb;
     void *ctx;
     struct buffer output; /* any file may append to it */
@@ -111,6 +112,7 @@ void session_kill(struct session *session);
 void session_set_addresses(struct session *session, const char *address,
                            const char *local);
 void session_mark_external(struct session *session);
+void session_mark_sentinel(struct session *session);
 /* Store a copy of the text; an empty one unsets it. False: out of memory, the
  * old text is unchanged. */
 bool session_set_label(struct session *session, enum session_label label,
@@ -118,6 +120,13 @@ bool session_set_label(struct session *session, enum session_label label,
 void session_set_resp3(struct session *session, bool resp3);
 void session_set_readonly(struct session *session, bool readonly);
 void session_select(struct session *session, unsigned db, unsigned next_db);
+
+/* resp3: the protocol of the request, which may be older than the session's. */
+static inline struct audience session_audience(const struct session *session,
+                                               bool resp3)
+{
+    return (struct audience){session->face, resp3, session->external};
+}
 
 static inline void session_set_next_bytes(struct session *session, size_t size)
 {

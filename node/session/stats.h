@@ -11,7 +11,18 @@
 struct service_calls {
     uint64_t n;
     uint64_t us; /* from request to reply; 0 for those answered at once */
+    uint64_t n_rejected; /* not executed, and not in n */
+    uint64_t n_failed;   /* of n, those answered with an error */
 };
+
+/* Errors by their first word. Scripts can invent words, so these are limited.
+ */
+enum { ERROR_KINDS_MAX = 128, ERROR_PREFIX_MAX = 32 };
+struct error_kind {
+    char prefix[ERROR_PREFIX_MAX + 1];
+    uint64_t n;
+};
+
 struct service_stats {
     uint64_t n_sessions, n_sessions_total;
     uint64_t n_commands, n_reads, n_writes, n_forwarded, n_retried;
@@ -34,6 +45,9 @@ struct service_stats {
     uint64_t n_subscribers, n_channels, n_patterns, n_shard_channels;
     uint64_t n_subscribers_closed; /* they would have missed a message */
     uint64_t backup_ms; /* wall clock at the last BACKUP DONE; 0: none */
+    uint64_t saved_ms;  /* wall clock at the last completed SAVE; 0: none */
+    unsigned n_error_kinds;
+    struct error_kind error_kinds[ERROR_KINDS_MAX];
 };
 
 #endif
