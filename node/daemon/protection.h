@@ -1,0 +1,19 @@
+/* Keeps a node from serving its data with less protection than before, for
+ * example after a start from a terminal that lacks the password.
+ *
+ * data_dir/protection names the kinds of protection of the last start, one word
+ * on each line. It holds no secret. Unknown words are ignored, and release 0.3
+ * ignores the whole file. A missing file means no protection. */
+#ifndef NODE_DAEMON_PROTECTION_H
+#define NODE_DAEMON_PROTECTION_H
+
+#include "node/config/config.h"
+#include "util/err.h"
+
+/* Compare this start with the last one, and record it. The data directory must
+ * be locked. With may_drop, less protection is logged instead of refused.
+ * Blocks. Errors: ERR_INVALID protection is missing; those of file_read_all. */
+int protection_check(const struct config *config, bool has_password,
+                     bool may_drop, struct err_info *info);
+
+#endif
