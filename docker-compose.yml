@@ -87,6 +87,8 @@ services:
     user: root
     cap_add: [SETUID, SETGID, DAC_OVERRIDE]
     working_dir: /files
+    # For large collections and piped files of Redis during an import.
+    tmpfs: ["/tmp:mode=1777"]
     volumes:
       - ${CONCORDKV_FILES:-.}:/files
       - node1:/nodes/1

@@ -30,8 +30,11 @@ static const struct verb verbs[] = {
      .group = "keys",
      .usage = "KEY...",
      .summary = "delete keys and print how many existed",
+     .details = "--prefix deletes up to 1,000 keys at a time, so other clients "
+                "can see a part\nof the keys gone. A key that is created "
+                "during the deletion may remain.",
      .example = "del greeting session:17",
-     .options = WRITE_OPTIONS,
+     .options = WRITE_OPTIONS | OPTION_BIT(PREFIX),
      .timeout_ms = 10000,
      .run = verb_del},
     {.name = "incr",
@@ -48,10 +51,11 @@ static const struct verb verbs[] = {
      .summary = "list keys, or those that begin with PREFIX",
      .details = "A key that exists during the whole scan is listed once; one "
                 "that is created or\ndeleted during the scan may be listed. "
-                "`import` reads the output of --values.",
+                "To copy keys, use `export`:\n`import` cannot rebuild "
+                "collections or expiry times from the output of scan.",
      .example = "scan session: --values",
      .options = CLIENT_OPTIONS | OPTION_BIT(MATCH) | OPTION_BIT(LIMIT) |
-                OPTION_BIT(VALUES),
+                OPTION_BIT(VALUES) | OPTION_BIT(LONG),
      .timeout_ms = 10000,
      .run = verb_scan},
     {.name = "watch",
@@ -98,20 +102,21 @@ static const struct verb verbs[] = {
      .example = "import packages.tsv",
      .options = WRITE_OPTIONS | OPTION_BIT(FORMAT) | OPTION_BIT(FROM_LINE) |
                 OPTION_BIT(HEADER) | OPTION_BIT(DELIMITER) |
-                OPTION_BIT(ENCODING) | OPTION_BIT(PARTIAL) | OPTION_BIT(QUIET),
+                OPTION_BIT(ENCODING) | OPTION_BIT(PARTIAL) |
+                OPTION_BIT(LAST_WINS) | OPTION_BIT(QUIET),
      .timeout_ms = 60000,
      .run = verb_import},
     {.name = "export",
      .group = "keys",
      .usage = "[FILE]",
-     .summary = "write all keys of a database to a file or stdout",
+     .summary = "write the keys of one or all databases to a file or stdout",
      .details = "FILE is replaced only when the export is complete. A key that "
                 "exists during the\nwhole export is written once. The export "
                 "is not a point-in-time snapshot. All\nformats but tsv "
                 "keep expiry times. csv and tsv hold only strings.",
      .example = "export all.jsonl",
      .options = CLIENT_OPTIONS | OPTION_BIT(FORMAT) | OPTION_BIT(MATCH) |
-                OPTION_BIT(PARTIAL) | OPTION_BIT(QUIET),
+                OPTION_BIT(PARTIAL) | OPTION_BIT(ALL_DBS) | OPTION_BIT(QUIET),
      .timeout_ms = 60000,
      .run = verb_export},
 

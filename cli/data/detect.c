@@ -35,6 +35,22 @@ static size_t span(const char *data, size_t size, const char *set)
     return n;
 }
 
+/* Whether lines end with CR alone, as Excel for Mac writes them. A quoted cell
+ * of several lines still has LF. */
+static bool has_cr_lines(const char *data, size_t size)
+{
+    bool is_quoted = false, has_cr = false;
+    for (size_t i = 0; i < size; i++) {
+        is_quoted ^= data[i] == '"';
+        if (data[i] == '\n' && !is_quoted) {
+            return false;
+        }
+        has_cr |= data[i] == '\r' && !is_quoted;
+    }
+    return has_cr || (memchr(data, '\n', size) == NULL &&
+                      memchr(data, '\r', size) != NULL);
+}
+
 /* False if the line is incomplete. */
 static bool find_first_line(struct sample *s)
 {
@@ -42,10 +58,12 @@ static bool find_first_line(struct sample *s)
     size_t left = s->size - skipped;
     s->line = s->data + skipped;
     s->newline = '\n';
-    if (s->complete && memchr(s->data, '\n', s->size) == NULL &&
-        memchr(s->line, '\r', left) != NULL &&
+    if (memchr(s->data, '\n', skipped) == NULL && has_cr_lines(s->line, left) &&
         count(s->line, left, '\t') != 1) {
-        s->newline = '\r'; /* as Excel for Mac writes */
+        if (!s->complete) {
+            return false;
+        }
+        s->newline = '\r';
     }
     const char *end = memchr(s->line, s->newline, left);
     s->line_size = end != NULL ? (size_t)(end - s->line) : left;

@@ -389,15 +389,29 @@ static void export_check_limits(struct export *ex)
     }
 }
 
+void export_select(struct export *ex, uint64_t db)
+{
+    const char *match = ex->scan.match;
+    scan_close(&ex->scan);
+    scan_init(&ex->scan, match);
+    client_close(&ex->second);
+    client_close(&ex->transfer.client);
+    ex->transfer.client.db = db;
+}
+
 int export_run(struct export *ex)
 {
     const struct client *first = &ex->transfer.client;
     client_init(&ex->second, &first->endpoints, first->direct);
     ex->second.db = first->db;
-    ex->writer = (struct value_writer){.out = ex->out, .format = ex->format};
-    ex->fetch = (struct fetch){.client = &ex->second,
-                               .writer = &ex->writer,
-                               .timeout_ms = ex->transfer.timeout_ms};
+    ex->writer.out = ex->out;
+    ex->writer.format = ex->format;
+    if (ex->names_db) {
+        value_write_select(&ex->writer, first->db);
+    }
+    ex->fetch.client = &ex->second;
+    ex->fetch.writer = &ex->writer;
+    ex->fetch.timeout_ms = ex->transfer.timeout_ms;
     ex->heard_ms = clock_now_ms();
     if (ex->transfer.code == EXIT_CODE_OK) {
         export_connect(ex); /* also if the client is connected already */

@@ -47,6 +47,7 @@ struct export
     struct scan scan;
     FILE *out; /* borrowed */
     enum record_format format;
+    bool names_db; /* write the number of the database too */
 
     uint64_t n_other_types; /* collections that the format cannot hold */
     uint64_t n_expiring;    /* records with an expiry */
@@ -68,8 +69,10 @@ struct export
     int64_t connected_ms;
 };
 
-/* Run until the end. Returns an exit code. */
+/* Export the database of the client. Returns an exit code. */
 int export_run(struct export *ex);
+/* Prepare the next export_run, which appends the keys of this database. */
+void export_select(struct export *ex, uint64_t db);
 void export_close(struct export *ex);
 
 #endif

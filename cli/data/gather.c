@@ -19,7 +19,8 @@ int gather_end(struct gather *g, struct record *record, struct err_info *info)
         return rc != 0 ? rc : err_set(info, ERR_NOMEM, "out of memory");
     }
     g->is_open = false;
-    *record = (struct record){.key_size = key.size};
+    *record =
+        (struct record){.key_size = key.size, .has_db = g->has_db, .db = g->db};
     if (g->parcel.kind == RDB_NONE) {
         record->command = (const char *)buffer_data(&g->deletion);
         record->command_size = buffer_size(&g->deletion);

@@ -26,6 +26,8 @@ struct gather {
     uint64_t first_line, last_line; /* of the open one, or of the result */
     uint64_t n_parts;               /* objects of JSON; 0: commands */
     uint64_t expire_at_ms;
+    bool has_db; /* as in struct record */
+    uint64_t db;
     struct parcel parcel;
     struct buffer deletion; /* the command DEL */
     size_t key_offset;      /* in it */

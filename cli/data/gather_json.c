@@ -352,20 +352,25 @@ static void read_object(struct parsing *p, uint64_t line)
     struct bytes key = get_named(p, object, "key");
     const struct token *more = member(p, object, "more");
     const struct token *expiry = member(p, object, "expire_at_ms");
+    const struct token *db = member(p, object, "db");
     uint64_t part = (uint64_t)get_count(p, object, "part", 1);
-    struct record timed = {.expire_at_ms = 0};
+    struct record parsed = {.expire_at_ms = 0};
 
     if (key.data == NULL || value == NULL) {
         fail(p, key.data == NULL ? "key" : "value", "is missing");
         return;
     }
+    if (db != NULL && p->status == 0) {
+        p->status = record_parse_db(&parsed, p->line + db->offset,
+                                    text_of(p, db).size, p->info);
+    }
     if (part != g->n_parts + 1 ||
-        (g->is_open && (kind != g->parcel.kind ||
+        (g->is_open && (kind != g->parcel.kind || parsed.db != g->db ||
                         bytes_compare(key, parcel_key(&g->parcel)) != 0))) {
         fail(p, "part", "does not follow the part before it of the same key");
     }
     if (check_members(p, object) && expiry != NULL) {
-        p->status = record_parse_expiry(&timed, p->line + expiry->offset,
+        p->status = record_parse_expiry(&parsed, p->line + expiry->offset,
                                         text_of(p, expiry).size, p->info);
     }
     if (p->status != 0) {
@@ -375,10 +380,12 @@ static void read_object(struct parsing *p, uint64_t line)
         g->is_open = true;
         g->first_line = line;
         g->expire_at_ms = 0;
+        g->has_db = parsed.has_db;
+        g->db = parsed.db;
         parcel_begin(&g->parcel, key, kind);
     }
     g->last_line = line;
-    g->expire_at_ms = expiry != NULL ? timed.expire_at_ms : g->expire_at_ms;
+    g->expire_at_ms = expiry != NULL ? parsed.expire_at_ms : g->expire_at_ms;
     g->n_parts =
         more != NULL && !bytes_is(text_of(p, more), "false") ? part : 0;
     read_parts(p, value);

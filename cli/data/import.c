@@ -117,7 +117,7 @@ uint64_t import_resume_line(const struct import *im)
 static bool import_push(struct import *im)
 {
     struct client *client = &im->transfer.client;
-    if (im->redis != NULL && im->db != client->db) {
+    if (im->db != client->db) {
         /* A connection works on one database. */
         if (im->window.n_items == 0) {
             client_disconnect(client);
@@ -155,7 +155,10 @@ static bool import_push(struct import *im)
 static int import_next(struct import *im)
 {
     if (im->redis == NULL) {
-        return record_reader_next(&im->reader, &im->record, &im->transfer.info);
+        int rc =
+            record_reader_next(&im->reader, &im->record, &im->transfer.info);
+        im->db = rc > 0 && im->record.has_db ? im->record.db : im->default_db;
+        return rc;
     }
     int rc = redis_file_next(im->redis, &im->record, &im->db);
     if (rc < 0) {
@@ -183,6 +186,10 @@ static bool import_take_records(struct import *im)
             }
             if ((im->redis != NULL ? import_line(im) : im->reader.last_line) <
                 im->from_line) {
+                continue;
+            }
+            if (im->has_one_db && im->db != im->default_db) {
+                im->n_elsewhere++;
                 continue;
             }
             im->has_record = true;
@@ -541,8 +548,8 @@ static void import_abandon_upload(struct import *im)
                     clock_now_ms() + IMPORT_DRAIN_MS, &reply,
                     &info) != EXIT_CODE_OK) {
         progress_note(&im->transfer.progress,
-                      "import: the temporary key '%s' may exist until the "
-                      "import is resumed",
+                      "import: the temporary key '%s' may exist until it "
+                      "expires, or the import is resumed",
                       err_escape(shown, sizeof(shown), args[1], sizes[1]));
     }
     freeReplyObject(reply);
@@ -552,6 +559,8 @@ int import_run(struct import *im)
 {
     im->acknowledged_ms = clock_now_ms();
     im->heard_ms = im->acknowledged_ms;
+    im->default_db = im->transfer.client.db;
+    im->upload.keep_ms = im->transfer.timeout_ms + UPLOAD_KEEP_MS;
     im->window.is_staging = im->transfer.client.uses_once;
     while (!import_is_done(im)) {
         if (!conn_is_open(&im->transfer.client.conn)) {

@@ -44,6 +44,9 @@ struct import {
     uint64_t now_ms;          /* Unix time */
     uint64_t n_expired;       /* records that expire before now_ms */
     uint64_t first_expired;   /* its line */
+    bool has_one_db;      /* skip records that name another than the client's */
+    uint64_t n_elsewhere; /* records skipped for that reason */
+    uint64_t default_db;  /* of records that name none */
 
     struct record record; /* waits until its key is not in the window */
     uint64_t db;          /* of that record */

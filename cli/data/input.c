@@ -29,6 +29,7 @@ static int start_reader(struct input *in, struct err_info *info)
     r->hints = in->options.hints;
     r->hints.named = record_format_choose(RECORD_AUTO, in->path);
     r->from_line = in->options.from_line;
+    r->refuses_repeats = !in->options.last_wins;
     r->source.encoding = in->options.encoding;
     return 0;
 }

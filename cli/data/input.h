@@ -19,7 +19,8 @@ struct input_options {
     struct detect_hints hints; /* format, header and delimiter */
     const char *encoding;      /* retained; NULL: detect it */
     uint64_t from_line;
-    uint64_t db; /* of a file of Redis; SKIPPED_ANY_DB: all */
+    bool last_wins; /* accept any table that repeats a key */
+    uint64_t db;    /* of a file of Redis; SKIPPED_ANY_DB: all */
     uint64_t now_ms;
 };
 

@@ -95,12 +95,17 @@ static int read_raw(struct input_stream *s, struct err_info *info)
     return 0;
 }
 
-/* A file may have several members, as after `cat a.gz b.gz`. */
+/* A file may have several members, as after `cat a.gz b.gz`. Zeros may follow
+ * a member, as padding to the size of a block. */
 static int gunzip(struct input_stream *s, struct err_info *info)
 {
     z_stream *z = s->gzip;
     while (s->plain.end < INPUT_STREAM_BUFFER_BYTES &&
            (s->in_member || size_of(&s->raw) > 0)) {
+        if (!s->in_member && s->raw.data[s->raw.begin] == 0) {
+            s->raw.begin++;
+            continue;
+        }
         z->next_in = s->raw.data + s->raw.begin;
         z->avail_in = (uInt)size_of(&s->raw);
         z->next_out = s->plain.data + s->plain.end;

@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include "node/resp/resp.h"
@@ -84,6 +85,7 @@ static void spill(struct parcel *p, struct parcel_spool *s)
     if (s->file == NULL) {
         const char *folder;
         int fd = parcel_temporary_file(&folder);
+        fd = fd >= 0 ? fd : memfd_create("concordctl", MFD_CLOEXEC);
         s->file = fd >= 0 ? fdopen(fd, "w+") : NULL;
         note_error(p, s->file == NULL, errno);
         if (s->file == NULL && fd >= 0) {

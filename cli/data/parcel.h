@@ -3,7 +3,8 @@
  *   parcel_begin, parcel_add or parcel_add_command for each part, parcel_end;
  *   then as often as needed: parcel_rewind, and parcel_take until it returns 0
  *
- * Memory is constant: a large one is kept in deleted files in $TMPDIR. */
+ * Memory is constant: a large one is kept in deleted files in $TMPDIR.
+ * Only if no file can be created there, it is kept in memory. */
 #ifndef CLI_DATA_PARCEL_H
 #define CLI_DATA_PARCEL_H
 

@@ -166,11 +166,18 @@ static void add_state(struct part_commands *c, const struct rdb_part *part)
         add_words(c, "MAXLEN 0 0-1 placeholder 1");
         emit(c, "XADD", NULL, false);
     }
-    add_id(c, part->id);
+    /* After XDEL and XSETID, the last id can be below the largest deleted one.
+     * XSETID refuses to set both at once. */
+    bool is_lowered = rdb_id_less(part->id, part->max_deleted_id);
+    add_id(c, is_lowered ? part->max_deleted_id : part->id);
     add_option(c, "ENTRIESADDED", part->count);
     add_words(c, "MAXDELETEDID");
     add_id(c, part->max_deleted_id);
     emit(c, "XSETID", NULL, false);
+    if (is_lowered) {
+        add_id(c, part->id);
+        emit(c, "XSETID", NULL, false);
+    }
 }
 
 void part_commands_add(struct part_commands *c, const struct rdb_part *part)

@@ -77,6 +77,21 @@ int record_parse_expiry(struct record *r, const char *text, size_t size,
     return 0;
 }
 
+int record_parse_db(struct record *r, const char *text, size_t size,
+                    struct err_info *info)
+{
+    char number[TEXT_NUMBER_MAX] = "";
+    if (size < sizeof(number)) {
+        memcpy(number, text, size);
+    }
+    if (text_parse_count(number, 0, STORE_DATABASES - 1, &r->db) != 0) {
+        return err_set(info, ERR_INVALID, "\"db\" is not a number from 0 to %d",
+                       STORE_DATABASES - 1);
+    }
+    r->has_db = true;
+    return 0;
+}
+
 int record_parse_tsv(struct record *r, char *line, size_t size,
                      struct err_info *info)
 {

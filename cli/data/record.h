@@ -5,7 +5,8 @@
  *        return at the end of the line is ignored.
  * JSON   {"key": string, "value": string} in any order; a number or boolean
  *        stands for its text. key_base64 and value_base64 hold bytes that are
- *        not UTF-8; expire_at_ms is the expiry in Unix time, or null. An
+ *        not UTF-8; expire_at_ms is the expiry in Unix time, or null; type may
+ *        be "string"; db is the number of a database. An
  *        unknown or repeated member is an error.
  * RESP   commands as for `redis-cli --pipe`. Only idempotent commands on one
  *        key: SET with EX PX EXAT PXAT KEEPTTL, SETEX, PSETEX, DEL, UNLINK,
@@ -50,7 +51,9 @@ struct record {
     char *value; /* NULL for a command */
     size_t value_size;
     uint64_t expire_at_ms; /* 0: never; of a command only for information */
-    const char *command;   /* encoded; NULL: SET key value */
+    bool has_db;           /* the record names its database */
+    uint64_t db;
+    const char *command; /* encoded; NULL: SET key value */
     size_t command_size;
     bool amends; /* the command keeps the value or the expiry of its key */
     enum record_role role;
@@ -74,6 +77,10 @@ int record_check_limits(const struct record *r, struct err_info *info);
  * ERR_INVALID, also for a time so early that it must be in another unit. */
 int record_parse_expiry(struct record *r, const char *text, size_t size,
                         struct err_info *info);
+
+/* Set the database from its number. Errors: ERR_INVALID. */
+int record_parse_db(struct record *r, const char *text, size_t size,
+                    struct err_info *info);
 
 /* Parse one line without its newline; the line is overwritten. Errors:
  * ERR_INVALID.

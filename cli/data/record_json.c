@@ -7,7 +7,7 @@
 #include "cli/data/record_json.h"
 #include "cli/output/text.h"
 
-enum member { KEY, VALUE, EXPIRY, N_MEMBERS };
+enum member { KEY, VALUE, EXPIRY, TYPE, DB, N_MEMBERS };
 
 struct parsing {
     struct record *record;
@@ -19,7 +19,8 @@ struct parsing {
     struct err_info *info;
 };
 
-static const char *const member_names[] = {"key", "value", "expire_at_ms"};
+static const char *const member_names[] = {"key", "value", "expire_at_ms",
+                                           "type", "db"};
 
 /* The callbacks return 0 to stop, after setting the message. */
 static int fail(const struct parsing *p, const char *problem)
@@ -36,8 +37,9 @@ static int fail(const struct parsing *p, const char *problem)
 
 static int take_name(void *ctx, const unsigned char *name, size_t size)
 {
-    static const char *const names[] = {"key", "value", "expire_at_ms",
-                                        "key_base64", "value_base64"};
+    static const char *const names[] = {"key",         "value", "expire_at_ms",
+                                        "type",        "db",    "key_base64",
+                                        "value_base64"};
     struct parsing *p = ctx;
     char shown[64];
     for (unsigned i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
@@ -69,6 +71,14 @@ static int take_text(void *ctx, const char *text, size_t size)
     }
     if (p->member == EXPIRY) {
         return record_parse_expiry(r, text, size, p->info) == 0;
+    }
+    if (p->member == DB) {
+        return record_parse_db(r, text, size, p->info) == 0;
+    }
+    if (p->member == TYPE) {
+        return bytes_is((struct bytes){(const uint8_t *)text, size},
+                        "string") ||
+               fail(p, "must be \"string\" unless \"value\" is an array");
     }
     char *data = memmove(p->to, text, size);
     p->to += size;

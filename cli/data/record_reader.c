@@ -6,6 +6,8 @@
 #include <string.h>
 
 #include "cli/output/text.h"
+#include "node/rdb/rdb.h"
+#include "node/resp/resp.h"
 #include "util/array.h"
 
 /* Results of reading one piece of the input, besides errors. */
@@ -31,6 +33,8 @@ void record_reader_close(struct record_reader *r)
     input_stream_close(&r->source);
     free(r->buffer);
     free(r->command);
+    buffer_close(&r->hset);
+    repeats_close(&r->repeats);
     gather_close(&r->gather);
     memset(r, 0, sizeof(*r));
 }
@@ -52,6 +56,7 @@ const char *record_reader_note(enum record_note note)
          "--header and --from-line"),
         "repeats the header and is not imported",
         "names columns besides key, value and expire_at_ms, which are ignored",
+        "names the column field, so each row sets a field of a hash",
         ("has quotes, which are imported; if a spreadsheet added them, use "
          "--format csv"),
         "has spaces around the key or before the value, which are imported",
@@ -208,19 +213,11 @@ static int next_tsv(struct record_reader *r, struct record *record,
     return RECORD;
 }
 
-static size_t n_known_columns(const struct table *t)
-{
-    size_t n = 0;
-    for (size_t i = 0; i < TABLE_N; i++) {
-        n += t->columns[i] != TABLE_CELLS_MAX;
-    }
-    return n;
-}
-
 /* "key", tab, "value" with nothing after it is an example, not a header. */
 static int take_header(struct record_reader *r, const char *line, size_t size,
-                       struct record *record)
+                       struct record *record, struct err_info *why)
 {
+    const struct table *t = &r->detected.table;
     static char example[] = "key\tvalue";
     if (r->line == 1 && r->hints.header == DETECT_HEADER_AUTO &&
         size == strlen(example) && memcmp(line, example, size) == 0 &&
@@ -232,10 +229,46 @@ static int take_header(struct record_reader *r, const char *line, size_t size,
                                   .value_size = 5};
         return RECORD;
     }
+    for (size_t i = 0; t->newline == '\n' && i + 1 < size; i++) {
+        if (line[i] == '\r' && line[i + 1] != '\n' && line[i + 1] != '\r') {
+            return err_set(why, ERR_INVALID,
+                           "some lines end with CR and others with LF; save "
+                           "the file with one kind of line end");
+        }
+    }
+    if (table_has_fields(t) && table_ignores_columns(t)) {
+        return err_set(why, ERR_INVALID,
+                       "a table of hashes has only the columns key, field and "
+                       "value; remove the others, or rename the column field");
+    }
+    note(r, RECORD_NOTE_FIELDS, table_has_fields(t));
     note(r, RECORD_NOTE_HEADER, r->hints.header == DETECT_HEADER_AUTO);
-    note(r, RECORD_NOTE_COLUMNS,
-         r->detected.table.n_columns > n_known_columns(&r->detected.table));
+    note(r, RECORD_NOTE_COLUMNS, table_ignores_columns(t));
     return SKIPPED;
+}
+
+/* Replace the key and value of a row by the command HSET. */
+static int take_field(struct record_reader *r, struct table_row *row,
+                      struct record *record, struct err_info *why)
+{
+    struct table_cell field;
+    size_t used;
+    int rc = table_get_field(&r->detected.table, row, &field, why);
+    if (rc != 0) {
+        return rc;
+    }
+    r->field_hash = rdb_checksum(field.size, field.data, field.size);
+    buffer_truncate(&r->hset, 0);
+    resp_array(&r->hset, 4);
+    resp_bulk(&r->hset, "HSET", 4);
+    resp_bulk(&r->hset, record->key, record->key_size);
+    resp_bulk(&r->hset, field.data, field.size);
+    resp_bulk(&r->hset, record->value, record->value_size);
+    if (r->hset.failed) {
+        return err_set(why, ERR_NOMEM, "out of memory");
+    }
+    return record_parse_resp(record, (char *)r->hset.base + r->hset.start,
+                             buffer_size(&r->hset), &used, why);
 }
 
 static int take_row(struct record_reader *r, struct table_row *row,
@@ -278,7 +311,7 @@ static int take_row(struct record_reader *r, struct table_row *row,
          (size > 0 && (key[0] == ' ' || key[size - 1] == ' ')) ||
              (!r->detected.has_header && record->value_size > 0 &&
               record->value[0] == ' '));
-    return RECORD;
+    return table_has_fields(t) ? take_field(r, row, record, why) : RECORD;
 }
 
 static int next_csv(struct record_reader *r, struct record *record,
@@ -300,7 +333,7 @@ static int next_csv(struct record_reader *r, struct record *record,
     }
     char *line = take(r, true, &size);
     if (d->has_header && r->n_lines == d->n_lines_before) {
-        return take_header(r, line, size, record);
+        return take_header(r, line, size, record, why);
     }
     if (r->line <= d->n_lines_before || r->line < r->from_line ||
         is_blank(line, size)) {
@@ -494,6 +527,40 @@ static int next_gathered(struct record_reader *r, struct record *record,
     return RECORD;
 }
 
+/* Count a record that replaces an earlier one. `scan --values` prints a list as
+ * consecutive lines of one key, and other programs add a column for the index
+ * or score. As strings, such rows would lose all elements but the last. */
+static int check_repeat(struct record_reader *r, const struct record *record,
+                        struct err_info *why)
+{
+    char key[64];
+    uint64_t seed = ((record->db + 1) << 32) + record->key_size;
+    int repeat = repeats_add(&r->repeats,
+                             rdb_checksum(seed, record->key, record->key_size) +
+                                 r->field_hash * UINT64_C(0x9e3779b97f4a7c15));
+    if (repeat <= REPEAT_NONE) {
+        return repeat < 0 ? err_set(why, repeat, "out of memory") : RECORD;
+    }
+    err_escape(key, sizeof(key), record->key, record->key_size);
+    bool may_be_element =
+        r->format == RECORD_TSV
+            ? repeat == REPEAT_PREVIOUS && r->hints.format == RECORD_AUTO
+            : table_ignores_columns(&r->detected.table);
+    if (may_be_element && r->refuses_repeats) {
+        return err_set(why, ERR_INVALID,
+                       "the key '%s' is repeated, as in a collection; copy "
+                       "collections with 'concordctl export', or use "
+                       "--last-wins to import the last row as a string",
+                       key);
+    }
+    if (r->n_repeats++ == 0) {
+        (void)snprintf(r->first_repeat, sizeof(r->first_repeat),
+                       "%s %" PRIu64 ", key '%s'", record_reader_unit(r),
+                       r->first_line, key);
+    }
+    return RECORD;
+}
+
 int record_reader_next(struct record_reader *r, struct record *record,
                        struct err_info *info)
 {
@@ -519,6 +586,9 @@ int record_reader_next(struct record_reader *r, struct record *record,
              memcmp(record->key, MARK, MARK_BYTES) == 0);
     if (rc == RECORD && record_check_limits(record, &why) != 0) {
         rc = ERR_TOOBIG;
+    }
+    if (rc == RECORD && r->format != RECORD_RESP) {
+        rc = check_repeat(r, record, &why);
     }
     r->n_records += rc == RECORD;
     return rc >= 0 ? rc

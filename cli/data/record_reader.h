@@ -17,6 +17,7 @@
 #include "cli/data/detect.h"
 #include "cli/data/gather.h"
 #include "cli/data/input_stream.h"
+#include "cli/data/repeats.h"
 
 /* What was read in one of two possible ways. */
 enum record_note {
@@ -25,6 +26,7 @@ enum record_note {
     RECORD_NOTE_AS_RECORD, /* a line of TSV that looks like a heading */
     RECORD_NOTE_REPEATED,  /* the header again; skipped */
     RECORD_NOTE_COLUMNS,   /* more than those that are imported */
+    RECORD_NOTE_FIELDS,    /* the rows are fields of hashes */
     RECORD_NOTE_QUOTES,    /* kept in TSV */
     RECORD_NOTE_SPACE,     /* kept around a key or after a delimiter */
     RECORD_NOTE_EMPTY_KEY,
@@ -36,7 +38,9 @@ enum record_note {
 struct record_reader {
     struct input_stream source;
     struct detect_hints hints;
-    uint64_t from_line;        /* lines before it need not be valid */
+    uint64_t from_line;   /* lines before it need not be valid */
+    bool refuses_repeats; /* in a table whose rows may be parts of a collection
+                           */
     enum record_format format; /* as detected; RECORD_AUTO: not yet */
     struct detected detected;
     size_t line_bytes_max;
@@ -56,7 +60,12 @@ struct record_reader {
     bool has_held;
     char *command; /* an inline command, encoded */
     size_t command_capacity;
-    bool at_end;   /* the source has no more */
+    struct buffer hset; /* a row with a field, as a command */
+    struct repeats repeats;
+    uint64_t field_hash;    /* of the last row; 0 in a table without fields */
+    uint64_t n_repeats;     /* records that replace an earlier one */
+    char first_repeat[120]; /* its line and key, for a message */
+    bool at_end;            /* the source has no more */
     uint64_t line; /* the last one read, from 1; see record_reader_unit */
     uint64_t first_line, last_line; /* of the last record */
     uint64_t n_records;

@@ -22,6 +22,9 @@ static void write_json(FILE *out, const struct record *r)
 {
     struct json_writer w = json_writer(out);
     json_open(&w, NULL, '{');
+    if (r->has_db) {
+        json_uint(&w, "db", r->db);
+    }
     json_bytes(&w, "key", r->key, r->key_size);
     json_bytes(&w, "value", r->value, r->value_size);
     if (r->expire_at_ms != 0) {
@@ -70,7 +73,7 @@ static bool is_unsafe(const char *data, size_t at)
 static bool needs_escapes(const char *data, size_t size)
 {
     for (size_t at = 0; at < size; at++) {
-        if (is_unsafe(data, at)) {
+        if (is_unsafe(data, at) || text_begins_c1(data + at, size - at)) {
             return true;
         }
     }
@@ -87,6 +90,7 @@ static void write_cell(FILE *out, const char *data, size_t size, bool escaped)
     fputs(quoted ? "\"" : "", out);
     for (size_t at = 0, n; at < size; at += n) {
         n = escaped ? text_utf8_size(data + at, size - at) : 1;
+        n = escaped && text_begins_c1(data + at, size - at) ? 0 : n;
         bool hex =
             escaped && (n == 0 || data[at] == '\\' || is_unsafe(data, at));
         n += n == 0;

@@ -11,11 +11,12 @@
 
 void table_init(struct table *t, char delimiter, enum table_style style)
 {
-    *t = (struct table){.delimiter = delimiter,
-                        .newline = '\n',
-                        .style = style,
-                        .columns = {0, 1, TABLE_CELLS_MAX, TABLE_CELLS_MAX},
-                        .n_columns = 2};
+    *t = (struct table){
+        .delimiter = delimiter,
+        .newline = '\n',
+        .style = style,
+        .columns = {0, 1, TABLE_CELLS_MAX, TABLE_CELLS_MAX, TABLE_CELLS_MAX},
+        .n_columns = 2};
 }
 
 int table_scan_row(const struct table *t, struct table_scan *scan,
@@ -158,7 +159,7 @@ bool table_has_column_names(const struct record *r)
 bool table_take_header(struct table *t, const struct table_row *row)
 {
     static const char *const names[TABLE_N] = {"key", "value", "expire_at_ms",
-                                               "escaped"};
+                                               "escaped", "field"};
     size_t columns[TABLE_N];
     for (size_t i = 0; i < TABLE_N; i++) {
         size_t at = 0;
@@ -211,14 +212,50 @@ static struct table_cell cell_of(const struct table *t,
     return at < row->n_cells ? row->cells[at] : (struct table_cell){NULL, 0};
 }
 
+static bool is_escaped(const struct table *t, const struct table_row *row)
+{
+    return t->style == TABLE_ESCAPES ||
+           cell_is(cell_of(t, row, TABLE_ESCAPED), "yes");
+}
+
+bool table_has_fields(const struct table *t)
+{
+    return t->columns[TABLE_FIELD] != TABLE_CELLS_MAX;
+}
+
+bool table_ignores_columns(const struct table *t)
+{
+    size_t n_known = 0;
+    for (size_t i = 0; i < TABLE_N; i++) {
+        n_known += t->columns[i] != TABLE_CELLS_MAX;
+    }
+    return t->n_columns > n_known;
+}
+
+int table_get_field(const struct table *t, struct table_row *row,
+                    struct table_cell *out, struct err_info *info)
+{
+    *out = cell_of(t, row, TABLE_FIELD);
+    if (out->size == 0) {
+        return err_set(info, ERR_INVALID,
+                       "the field is empty; import strings from a table "
+                       "without the column field");
+    }
+    if (cell_of(t, row, TABLE_EXPIRY).size > 0) {
+        return err_set(info, ERR_INVALID,
+                       "a field of a hash cannot expire; leave expire_at_ms "
+                       "empty, or import the hash as JSON");
+    }
+    return decode(t, out, is_escaped(t, row), info);
+}
+
 int table_get_record(const struct table *t, struct table_row *row,
                      struct record *r, struct err_info *info)
 {
     struct table_cell key = cell_of(t, row, TABLE_KEY);
     struct table_cell value = cell_of(t, row, TABLE_VALUE);
     struct table_cell expiry = cell_of(t, row, TABLE_EXPIRY);
-    bool escaped = t->style == TABLE_ESCAPES ||
-                   cell_is(cell_of(t, row, TABLE_ESCAPED), "yes");
+    bool escaped = is_escaped(t, row);
     memset(r, 0, sizeof(*r));
     if (key.data == NULL || value.data == NULL) {
         return err_set(info, ERR_INVALID,

@@ -3,8 +3,9 @@
  *
  * Without a header a row is a key and a value. A header names the columns key,
  * value, and optionally expire_at_ms and escaped, in any order and letter
- * case. In a row whose column `escaped` is "yes", key and value have the
- * escapes of TSV (record.h). */
+ * case. With a column field, each row is a field of a hash. In a row whose
+ * column `escaped` is "yes", key and value have the escapes of TSV (record.h).
+ */
 #ifndef CLI_DATA_TABLE_H
 #define CLI_DATA_TABLE_H
 
@@ -17,6 +18,7 @@ enum table_column {
     TABLE_VALUE,
     TABLE_EXPIRY,
     TABLE_ESCAPED,
+    TABLE_FIELD,
     TABLE_N
 };
 
@@ -76,5 +78,13 @@ bool table_take_header(struct table *t, const struct table_row *row);
 /* Errors: ERR_INVALID. */
 int table_get_record(const struct table *t, struct table_row *row,
                      struct record *r, struct err_info *info);
+
+bool table_has_fields(const struct table *t);
+/* Whether the header names a column that is not imported. */
+bool table_ignores_columns(const struct table *t);
+/* Decode the field of a row, in a table that has fields. Errors: ERR_INVALID.
+ */
+int table_get_field(const struct table *t, struct table_row *row,
+                    struct table_cell *out, struct err_info *info);
 
 #endif

@@ -4,6 +4,8 @@
 #include "node/resp/resp.h"
 #include "node/store/store.h"
 
+static const struct bytes none = {NULL, 0};
+
 /* Append a command with up to two arguments; data NULL: absent. */
 static void add(struct upload *u, struct record *out, const char *name,
                 struct bytes a, struct bytes b)
@@ -28,6 +30,9 @@ static void add_expiry(struct upload *u, const struct record *collection,
         (void)number_format(time, (int64_t)collection->expire_at_ms);
         add(u, out, "PEXPIREAT", parcel_key(collection->parcel),
             bytes_of(time));
+    } else if (u->is_active) {
+        /* RENAME has kept the expiry time of the temporary key. */
+        add(u, out, "PERSIST", parcel_key(collection->parcel), none);
     }
 }
 
@@ -52,7 +57,6 @@ int upload_next(struct upload *u, const struct record *collection,
                                          [RDB_SET] = "SCARD",
                                          [RDB_ZSET] = "ZCARD",
                                          [RDB_STREAM] = "XLEN"};
-    static const struct bytes none = {NULL, 0};
     struct parcel *p = collection->parcel;
     struct bytes key = parcel_key(p);
     size_t key_end;
@@ -85,6 +89,11 @@ int upload_next(struct upload *u, const struct record *collection,
     }
     out->n_replies += (uint32_t)n;
     u->is_last = n == 0;
+    if (u->is_active && !u->is_last) {
+        char time[NUMBER_TEXT_MAX];
+        (void)number_format(time, u->keep_ms);
+        add(u, out, "PEXPIRE", key, bytes_of(time));
+    }
     if (u->is_active) {
         add(u, out, u->is_last ? "RENAME" : counts[p->kind], key,
             u->is_last ? parcel_key(p) : none);

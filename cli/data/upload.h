@@ -6,8 +6,9 @@
  * commands. The upload starts again if that number has changed between two
  * pieces, as by a late copy of one, or if a piece may have run twice.
  *
- * The temporary key depends only on the key, so the next run deletes one that a
- * killed run has left. */
+ * Each piece renews the expiry time of the temporary key, so the key of a
+ * killed run expires. A run that imports the same collection deletes it
+ * earlier. */
 #ifndef CLI_DATA_UPLOAD_H
 #define CLI_DATA_UPLOAD_H
 
@@ -17,10 +18,11 @@
 #include "cli/data/record.h"
 
 #define UPLOAD_SUFFIX ":concordctl-import"
-enum { UPLOAD_ATTEMPTS_MAX = 20 };
+enum { UPLOAD_ATTEMPTS_MAX = 20, UPLOAD_KEEP_MS = 10 * 60 * 1000 };
 
 /* Zeroed at first. */
 struct upload {
+    int64_t keep_ms;  /* set by the owner: lifetime of the temporary key */
     bool is_active;   /* in pieces, and not complete */
     bool is_doubtful; /* set by the owner: the piece may run twice */
     bool is_first, is_last;

@@ -65,6 +65,9 @@ static void open_line(struct value_writer *w)
     }
     w->json = json_writer(w->out);
     json_open(&w->json, NULL, '{');
+    if (w->has_db) {
+        json_uint(&w->json, "db", w->db);
+    }
     put_bytes(w, "key", w->key);
     json_text(&w->json, "type", store_type_name((uint8_t)w->kind));
     if (++w->n_lines > 1) {
@@ -193,6 +196,19 @@ static bool has_commands(const struct value_writer *w)
     return w->format == RECORD_RESP || w->format == RECORD_AOF;
 }
 
+void value_write_select(struct value_writer *w, uint64_t db)
+{
+    char number[TEXT_NUMBER_MAX];
+
+    w->has_db = true;
+    w->db = db;
+    if (has_commands(w)) {
+        (void)snprintf(number, sizeof number, "%" PRIu64, db);
+        (void)fputs("*2\r\n$6\r\nSELECT\r\n", w->out);
+        record_write_bulk(w->out, number, strlen(number));
+    }
+}
+
 void value_write_begin(struct value_writer *w, struct bytes key,
                        uint64_t expire_at_ms)
 {
@@ -209,7 +225,9 @@ void value_write_string(struct value_writer *w, struct bytes value)
                             .key_size = w->key.size,
                             .value = (char *)(uintptr_t)value.data,
                             .value_size = value.size,
-                            .expire_at_ms = w->expire_at_ms};
+                            .expire_at_ms = w->expire_at_ms,
+                            .has_db = w->has_db,
+                            .db = w->db};
 
     if (w->is_alone && w->format == RECORD_TSV) {
         put_cell(w, value, true);

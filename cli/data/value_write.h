@@ -20,6 +20,8 @@ struct value_writer {
     enum record_format format; /* not CSV, except for strings */
     bool is_alone;      /* for `get`: one line of JSON, or TSV without keys */
     uint64_t n_written; /* keys */
+    bool has_db;        /* see value_write_select */
+    uint64_t db;
 
     struct bytes key;
     uint64_t expire_at_ms;
@@ -30,6 +32,8 @@ struct value_writer {
     struct part_commands commands;
 };
 
+/* Name the database of the keys that follow; only in RESP and JSON. */
+void value_write_select(struct value_writer *w, uint64_t db);
 /* key is retained until the end. */
 void value_write_begin(struct value_writer *w, struct bytes key,
                        uint64_t expire_at_ms);

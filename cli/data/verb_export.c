@@ -2,12 +2,14 @@
  * records are. */
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "cli/data/export.h"
 #include "cli/output/atomic_file.h"
 #include "cli/output/clock.h"
+#include "node/store/store.h"
 
 static int report(const struct invocation *in, struct export *ex,
                   struct atomic_file *file)
@@ -61,30 +63,52 @@ static int report(const struct invocation *in, struct export *ex,
                                          : "no file was written");
 }
 
-/* The number of keys, for the progress display. */
-static void count_keys(struct transfer *t)
+/* Add the keys of the client's database to the total of the progress display.
+ * Returns whether there are any. */
+static bool count_keys(struct transfer *t)
 {
     const char *args[] = {"DBSIZE"};
     struct request request = {1, args, NULL};
     redisReply *reply;
     t->code = client_call(&t->client, CLIENT_READ, &request,
                           clock_now_ms() + t->timeout_ms, &reply, &t->info);
-    if (t->code == EXIT_CODE_OK) {
-        t->progress.total =
-            reply->type == REDIS_REPLY_INTEGER ? (uint64_t)reply->integer : 0;
-        freeReplyObject(reply);
+    if (t->code != EXIT_CODE_OK) {
+        return false;
+    }
+    bool is_empty = reply->type == REDIS_REPLY_INTEGER && reply->integer == 0;
+    t->progress.total += (uint64_t)reply->integer;
+    freeReplyObject(reply);
+    return !is_empty;
+}
+
+static void export_all_dbs(struct export *ex)
+{
+    struct transfer *t = &ex->transfer;
+    bool has_keys[STORE_DATABASES] = {false};
+    ex->names_db = true;
+    for (uint64_t db = 0; db < STORE_DATABASES && t->code == EXIT_CODE_OK;
+         db++) {
+        export_select(ex, db);
+        has_keys[db] = count_keys(t);
+    }
+    for (uint64_t db = 0; db < STORE_DATABASES && t->code == EXIT_CODE_OK;
+         db++) {
+        if (has_keys[db]) {
+            export_select(ex, db);
+            (void)export_run(ex);
+        }
     }
 }
 
 /* The number of keys in other databases, from the lines "db3:keys=1,..". */
-static uint64_t count_elsewhere(const char *info, uint64_t db)
+static uint64_t count_elsewhere(const char *info, uint64_t first, uint64_t last)
 {
     uint64_t sum = 0;
     for (const char *at = info; at != NULL; at = strchr(at, '\n')) {
         uint64_t number, n_keys;
         at += *at == '\n';
         if (sscanf(at, "db%" SCNu64 ":keys=%" SCNu64, &number, &n_keys) == 2 &&
-            number != db) {
+            (number < first || number > last)) {
             sum += n_keys;
         }
     }
@@ -92,7 +116,7 @@ static uint64_t count_elsewhere(const char *info, uint64_t db)
 }
 
 /* Warn of keys in other databases, which an export does not contain. */
-static void report_elsewhere(struct transfer *t)
+static void report_elsewhere(struct transfer *t, bool all_dbs)
 {
     const char *args[] = {"INFO", "keyspace"};
     struct request request = {2, args, NULL};
@@ -105,13 +129,14 @@ static void report_elsewhere(struct transfer *t)
         return;
     }
     n = reply->type == REDIS_REPLY_STRING
-            ? count_elsewhere(reply->str, t->client.db)
+            ? count_elsewhere(reply->str, all_dbs ? 0 : t->client.db,
+                              all_dbs ? STORE_DATABASES - 1 : t->client.db)
             : 0;
     if (n > 0) {
-        verb_fail(0,
-                  "%" PRIu64 " keys in other databases are not exported; "
-                  "export each database with --db",
-                  n);
+        verb_fail(0, "%" PRIu64 " keys in other databases are not exported; %s",
+                  n,
+                  all_dbs ? "move them to the databases 0 to 15"
+                          : "use --all-dbs, or --db for each");
     }
     freeReplyObject(reply);
 }
@@ -131,6 +156,45 @@ static const char *foreign_extension(const char *path)
     return NULL;
 }
 
+/* Why this format must not be written to stdout; NULL if it may. */
+static const char *terminal_refusal(enum record_format format)
+{
+    if (!isatty(STDOUT_FILENO)) {
+        return NULL;
+    }
+    /* `docker-compose run cli export >FILE` gives the container a terminal,
+     * which adds CR and the messages to the records. */
+    if (getenv("CONCORDCTL_CONTAINER") != NULL) {
+        return "the terminal of a container would alter the export; name a "
+               "FILE, or use 'docker-compose run -T'";
+    }
+    return format == RECORD_RESP || format == RECORD_AOF
+               ? "RESP can contain bytes that control the terminal; name a "
+                 "FILE, or use a pipe"
+               : NULL;
+}
+
+static int check_options(const struct options *o, const char *path,
+                         enum record_format format)
+{
+    if (o->format == RECORD_AUTO && foreign_extension(path) != NULL) {
+        return verb_fail(EXIT_CODE_USAGE,
+                         "cannot write %s files: use .jsonl, .json, .csv, .tsv "
+                         "or .resp; to compress, pipe `export -`",
+                         foreign_extension(path));
+    }
+    if (o->all_dbs && o->db != 0) {
+        return verb_fail(EXIT_CODE_USAGE,
+                         "use either --all-dbs or one database");
+    }
+    if (o->all_dbs && !record_format_has_collections(format)) {
+        return verb_fail(EXIT_CODE_USAGE,
+                         "CSV and TSV hold one database; use "
+                         "--all-dbs with --format jsonl or resp");
+    }
+    return EXIT_CODE_OK;
+}
+
 int verb_export(const struct invocation *in)
 {
     const char *path = in->n_args > 0 ? in->args[0] : "-";
@@ -138,35 +202,40 @@ int verb_export(const struct invocation *in)
     struct atomic_file file;
     struct err_info info;
     memset(&ex, 0, sizeof(ex));
-    if (in->options.format == RECORD_AUTO && foreign_extension(path) != NULL) {
-        return verb_fail(EXIT_CODE_USAGE,
-                         "cannot write %s files: use .jsonl, .json, .csv, .tsv "
-                         "or .resp; to compress, pipe `export -`",
-                         foreign_extension(path));
+    ex.format =
+        record_format_choose((enum record_format)in->options.format, path);
+    ex.format = ex.format == RECORD_AUTO ? RECORD_JSONL : ex.format;
+    if (check_options(&in->options, path, ex.format) != EXIT_CODE_OK) {
+        return EXIT_CODE_USAGE;
     }
     if (atomic_file_open(&file, path, &info) != 0) {
         return verb_fail(EXIT_CODE_REFUSED, "%s", transfer_printable(&info));
     }
+    if (atomic_file_is_stdout(&file) && terminal_refusal(ex.format) != NULL) {
+        return verb_fail(EXIT_CODE_USAGE, "%s", terminal_refusal(ex.format));
+    }
     transfer_init(&ex.transfer, "export", in, 0);
     scan_init(&ex.scan, in->options.match);
     ex.out = file.out;
-    ex.format =
-        record_format_choose((enum record_format)in->options.format, path);
-    ex.format = ex.format == RECORD_AUTO ? RECORD_JSONL : ex.format;
     /* On one terminal the progress bar would overwrite the records. */
     ex.transfer.progress.quiet |=
         atomic_file_is_stdout(&file) && isatty(STDOUT_FILENO);
-    if (in->options.match == NULL) {
-        count_keys(&ex.transfer);
-    }
     record_write_begin(ex.out, ex.format);
-    if (export_run(&ex) == EXIT_CODE_OK) {
+    if (in->options.all_dbs) {
+        export_all_dbs(&ex);
+    } else {
+        if (in->options.match == NULL) {
+            (void)count_keys(&ex.transfer);
+        }
+        (void)export_run(&ex);
+    }
+    if (ex.transfer.code == EXIT_CODE_OK) {
         record_write_end(ex.out, ex.format);
     }
     progress_finish(&ex.transfer.progress);
     int code = report(in, &ex, &file);
     if (code == EXIT_CODE_OK) {
-        report_elsewhere(&ex.transfer);
+        report_elsewhere(&ex.transfer, in->options.all_dbs);
     }
     export_close(&ex);
     return code;

@@ -23,6 +23,7 @@ static int take_options(const struct invocation *in, struct input_options *o)
                   .header = (enum detect_header)in->options.header},
         .encoding = in->options.encoding,
         .from_line = in->options.from_line,
+        .last_wins = in->options.last_wins,
         .db = has_db(in) ? in->options.db : SKIPPED_ANY_DB,
         .now_ms =
             (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000};
@@ -75,6 +76,17 @@ static void report_notes(const struct import *im)
                     im->reader.notes[i],
                     record_reader_note((enum record_note)i));
         }
+    }
+    if (im->reader.n_repeats > 0) {
+        fprintf(stderr,
+                "import: records that replace an earlier one of the same %s: "
+                "%" PRIu64 "; the first is %s\n",
+                table_has_fields(&im->reader.detected.table) ? "field" : "key",
+                im->reader.n_repeats, im->reader.first_repeat);
+    }
+    if (im->n_elsewhere > 0) {
+        fprintf(stderr, "import skipped keys of other databases: %" PRIu64 "\n",
+                im->n_elsewhere);
     }
     if (im->n_expired == 1) {
         fprintf(stderr,
@@ -162,6 +174,7 @@ static int import_input(const struct invocation *in, struct import *im,
         return refuse(in, t);
     }
     im->redis = input->redis;
+    im->has_one_db = has_db(in);
     im->from_line = in->options.from_line;
     im->now_ms = input->options.now_ms;
     t->progress.total = input->size;

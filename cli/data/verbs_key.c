@@ -182,6 +182,9 @@ int verb_put(const struct invocation *in)
 
 int verb_del(const struct invocation *in)
 {
+    if (in->options.prefix) {
+        return verb_del_prefix(in);
+    }
     redisReply *reply;
     const char **args = calloc((size_t)in->n_args + 1, sizeof(*args));
     struct request command = {in->n_args + 1, args, NULL};

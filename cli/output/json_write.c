@@ -14,10 +14,12 @@ static void json_put_string(FILE *out, const char *data, size_t size)
     size_t run = 0;
     for (size_t i = 0; i < size; i++) {
         unsigned char c = (unsigned char)data[i];
-        if (c >= 0x20 && c != '"' && c != '\\' && c != 0x7f) {
+        bool is_c1 = text_begins_c1(data + i, size - i);
+        if (c >= 0x20 && c != '"' && c != '\\' && c != 0x7f && !is_c1) {
             continue;
         }
         (void)fwrite(data + run, 1, i - run, out);
+        c = is_c1 ? (unsigned char)data[++i] : c;
         run = i + 1;
         size_t at = 0;
         while (names[at] != '\0' && names[at] != (char)c) {

@@ -12,6 +12,13 @@
 size_t text_utf8_size(const void *data, size_t size);
 bool text_is_utf8(const void *data, size_t size);
 
+/* Whether the text begins with U+0080 to U+009F, which control a terminal. */
+static inline bool text_begins_c1(const char *data, size_t size)
+{
+    return size >= 2 && (uint8_t)data[0] == 0xc2 &&
+           ((uint8_t)data[1] & 0xe0) == 0x80;
+}
+
 /* Decode \t \n \r \\ \xNN in place; *size shrinks.
  * Errors: ERR_INVALID, with the offset of the invalid escape. */
 int text_unescape(char *data, size_t *size, size_t *bad_offset);

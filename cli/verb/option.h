@@ -48,6 +48,10 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
     X(LIMIT, "limit", COUNT, limit, "N", 1, UINT64_MAX,                        \
       "stop after N keys, entries or records")                                 \
     X(VALUES, "values", FLAG, values, NULL, 0, 0, "print the values too")      \
+    X(LONG, "long", FLAG, is_long, NULL, 0, 0,                                 \
+      "print the type, the time until expiry and the revision of each key")    \
+    X(PREFIX, "prefix", FLAG, prefix, NULL, 0, 0,                              \
+      "delete all keys that begin with a KEY")                                 \
     X(AFTER, "after", COUNT, after, "REVISION", 1, INT64_MAX,                  \
       "begin after this revision; default: the present one")                   \
     X(FORMAT, "format", CHOICE, format, "auto|tsv|jsonl|resp|csv|json|aof", 0, \
@@ -64,6 +68,10 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
       "convert the text from this encoding, such as windows-1252, to UTF-8")   \
     X(PARTIAL, "partial", FLAG, partial, NULL, 0, 0,                           \
       "copy the other keys even if some cannot be imported or exported")       \
+    X(LAST_WINS, "last-wins", FLAG, last_wins, NULL, 0, 0,                     \
+      "if a table repeats a key, import its last row instead of refusing")     \
+    X(ALL_DBS, "all-dbs", FLAG, all_dbs, NULL, 0, 0,                           \
+      "export the databases 0 to 15; not as CSV or TSV")                       \
     X(QUIET, "quiet", FLAG, quiet, NULL, 0, 0, "show no progress")             \
     X(ENTRIES, "entries", FLAG, entries, NULL, 0, 0,                           \
       "list every entry of a log or record of a snapshot")                     \
@@ -94,7 +102,7 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
     X(DATA_DIR, "data-dir", TEXT, data_dir, "DIRECTORY", 0, 0,                 \
       "data directory of the new node")                                        \
     X(CLUSTER_NAME, "cluster-name", TEXT, cluster_name, "NAME", 0, 0,          \
-      "name of the new cluster; not that of the old one")                      \
+      "name of the new cluster; keep the old name for clients of Sentinel")    \
     X(INITIAL_CLUSTER, "initial-cluster", TEXT, initial_cluster,               \
       "ID=HOST:PORT", 0, 0, "id and peer address of the new node")             \
     X(AT, "at", COUNT, at, "INDEX", 1, UINT64_MAX,                             \

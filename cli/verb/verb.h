@@ -71,6 +71,7 @@ int verb_finish(int code);
 int verb_get(const struct invocation *in);
 int verb_put(const struct invocation *in);
 int verb_del(const struct invocation *in);
+int verb_del_prefix(const struct invocation *in); /* del --prefix */
 int verb_incr(const struct invocation *in);
 int verb_scan(const struct invocation *in);
 int verb_watch(const struct invocation *in);

@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """`exec` and the shell change only what was meant. Arguments: concordctl concordkv."""
+import json
 import os
 import pty
 import subprocess
@@ -68,6 +69,20 @@ class Shell(unittest.TestCase):
         while not shown.endswith(b'$'):
             shown += os.read(ours, 1000)
         self.assertEqual(shown, b'# Cluster\r\ncluster_enabled:1\r\n$')
+
+    def test_del_with_prefix_deletes_only_those_keys(self):
+        self.ctl('exec MSET a 1 a*b 1 ab 1 c 1', *(x for i in range(2500) for x in (f'k:{i}', 1)))
+        self.ctl('del --prefix', '', code=USAGE)
+        self.assertEqual(self.ctl('del --prefix k: a*'), '2501\n')
+        self.assertEqual(self.ctl('del --prefix k:', code=1), '0\n')
+        self.assertEqual(self.keys(), ['a', 'ab', 'c'])
+
+    def test_scan_long_has_type_expiry_and_revision(self):
+        self.shell('put a 1 --ttl 1h; rpush b x')
+        self.assertRegex(self.ctl('scan --long'), r'^a\tstring\t\d.*\t\d+\nb\tlist\t-\t\d+\n$')
+        self.assertEqual(json.loads(self.ctl('scan b --long -o json')), {
+            'key': 'b', 'type': 'list', 'ttl_ms': None,
+            'revision': int(self.ctl('exec REVISION b'))})
 
     def test_put_in_transaction_is_queued(self):
         self.shell('multi; put a 1; discard; multi; put b 1; exec')

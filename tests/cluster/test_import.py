@@ -4,6 +4,8 @@ Arguments: concordctl concordkv."""
 import csv
 import gzip
 import json
+import os
+import pty
 import re
 import struct
 import tempfile
@@ -13,7 +15,7 @@ from pathlib import Path
 
 import redis
 
-from testbed import Ctl, take_programs
+from testbed import WAIT_S, Ctl, take_programs
 
 CTL, PROGRAM = take_programs()
 GOLDEN = Path(__file__).resolve().parents[1] / 'golden'
@@ -246,7 +248,7 @@ class Import(unittest.TestCase):
 
     def test_export_writes_the_format_of_the_name(self):
         texts = [b'', b'key', b'=1+1', b' @x', b'-1', b'+a', b'\t=a', b'a;=b', b'a\n=b',
-                 b"'=a", b'"q", r', b'\\x41', b'\xff\0\r\n', 'ü'.encode(), b' ']
+                 b"'=a", b'"q", r', b'\\x41', b'\xff\0\r\n', 'ü'.encode(), b' ', 'a\x9b'.encode()]
         wanted = {**{t: t for t in texts}, b'key': b'value', b'plain': b'C:\\a,"b"\nc'}
         self.node.mset(wanted)
         for name in ('o.csv', 'o.json', 'o.JSONL', 'o.tsv', 'o.resp', 'o.aof'):
@@ -269,6 +271,99 @@ class Import(unittest.TestCase):
             self.node.flushall()
             self.ctl('import', '--db', '3', name)
             self.assertEqual((self.keys(), self.keys(3)), ({}, BOTH))
+
+    def test_rows_that_may_be_a_collection_are_rejected(self):
+        self.node.rpush('jobs', 'a', 'b', 'c')
+        done = self.ctl.run('scan --values')
+        self.assertIn(b"use 'export'", done.stderr)
+        self.node.flushall()
+        for data in done.stdout, b'key,index,value\njobs,0,a\nother,0,b\njobs,1,c\n':
+            self.check_refused(data, "'jobs' is repeated.*--last-wins", piped=False)
+            self.assertEqual((self.load(data, '--last-wins')[0], self.node.get('jobs')), (0, b'c'))
+            self.node.flushall()
+
+    def test_repeated_keys_are_reported(self):
+        many = b''.join(b'%d\tv\n' % i for i in range(2000))
+        self.assertIn("key: 1; the first is line 2001, key '7'", self.load(many + b'7\tw\n')[1])
+        for data in b'a,0\na,1\n', b'{"key":"a","value":0}\n{"key":"a","value":1}':
+            self.check(data, {b'a': b'1'}, note="the first is line 2, key 'a'")
+
+    def test_table_with_fields_gives_hashes(self):
+        code, text = self.load(b'Field,Key,Value\nname,u,Ada\nname,v,Bo\ncity,u,"a,b"\nname,v,Cy\n')
+        self.assertEqual((code, self.node.hgetall('u'), self.node.hgetall('v')),
+                         (0, {b'name': b'Ada', b'city': b'a,b'}, {b'name': b'Cy'}))
+        self.assertIn('same field: 1;', text)
+        self.node.flushall()
+        self.check_refused(b'key,field,value\nk,,v\n', 'field is empty')
+        self.check_refused(b'key,type,field,value\nk,zset,m,1\n', 'only the columns')
+        self.check_refused(b'key,field,value,expire_at_ms\nk,f,v,4102444800000\n', 'cannot expire')
+
+    def test_lines_that_end_with_cr_may_have_cells_of_two_lines(self):
+        for head, end in (b'key,value,note\r', b',\r'), (b'key,value\r', b'\r'), (b'', b'\r'):
+            self.check(head + b'a,"1\n2"' + end + b'b,3' + end, {b'a': b'1\n2', b'b': b'3'})
+        self.node.flushall()
+        self.check_refused(b'key,value,note\ra,1,\rb,2,\n', 'one kind of line end')
+
+    def test_gzip_with_padding_and_the_type_string_succeed(self):
+        data = b'{"key":"a","type":"string","value":"1"}\n'
+        self.assertEqual(self.load(gzip.compress(data) + bytes(100000)), (0, ''))
+        self.assertEqual(self.keys(), {b'a': b'1'})
+        self.node.flushall()
+        self.check_refused(data.replace(b'string', b'list'), 'must be "string"')
+
+    def test_stream_with_a_lowered_id_imports_back(self):
+        for line in 'XADD s 5-0 a 1', 'XADD s 99-0 a 2', 'XDEL s 99-0', 'XSETID s 5-0':
+            self.node.execute_command(*line.split())
+        wanted = self.ctl('export')
+        for form in 'jsonl', 'resp':
+            data = self.ctl('export --format', form)
+            self.node.flushall()
+            self.ctl('import', data=data)
+            self.assertEqual(self.ctl('export'), wanted)
+
+    def test_large_collection_needs_no_tmp_and_its_temporary_key_expires(self):
+        data = json.dumps({'key': 'q', 'type': 'list', 'value': ['x' * 1000] * 600}).encode()
+        with self.node.pubsub() as events:
+            self.node.config_set('notify-keyspace-events', 'Kg')
+            self.addCleanup(self.node.config_set, 'notify-keyspace-events', '')
+            events.subscribe('__keyspace@0__:q:concordctl-import')
+            events.get_message(timeout=WAIT_S)
+            self.ctl('import', data=data, env={'TMPDIR': '/proc'})
+            self.assertEqual(events.get_message(timeout=WAIT_S)['data'], b'expire')
+        self.assertEqual((self.node.keys(), self.node.llen('q'), self.node.ttl('q')),
+                         ([b'q'], 600, -1))
+
+    def test_export_of_all_databases_imports_back(self):
+        def contents():
+            return [self.ctl('export --db', db) for db in (0, 3, 15)]
+        self.client(3).mset(BOTH)
+        self.client(15).rpush('a', *['x' * 1000] * 100)
+        self.node.set('a', 0, pxat=4102444800000)
+        wanted = contents()
+        for name in 'all.jsonl', 'all.json', 'all.resp':
+            self.assertEqual(self.outcome('export --all-dbs', name), (0, ''))
+            self.node.flushall()
+            self.assertIn('other databases: 2', self.outcome('import --db 3', name)[1])
+            self.assertEqual(contents(), [b'', wanted[1], b''])
+            self.assertEqual((self.outcome('import', name), contents()), ((0, ''), wanted))
+        self.ctl('export --all-dbs all.csv', code=2)
+
+    def test_export_to_a_terminal_has_no_control_characters(self):
+        self.node.set('k', '\x1b[2J\x9b2J')
+        ours, theirs = pty.openpty()
+        self.addCleanup(os.close, ours)
+        self.addCleanup(os.close, theirs)
+        for form, code in ('jsonl', 0), ('csv', 0), ('tsv', 0), ('resp', 2):
+            done = self.ctl.run('export --format', form, stdout=theirs, code=None)
+            self.assertEqual(done.returncode, code)
+        done = self.ctl.run('export', stdout=theirs, code=2, env={'CONCORDCTL_CONTAINER': 'yes'})
+        self.assertIn(b'run -T', done.stderr)
+        os.write(theirs, b'$')
+        shown = b''
+        while not shown.endswith(b'$'):
+            shown += os.read(ours, 1000)
+        self.assertEqual(shown.count(b'2J'), 6)
+        self.assertNotRegex(shown, b'[\x1b\x9b]')
 
     def test_export_to_dev_stdout_has_only_records(self):
         self.node.set('a', 1)

@@ -1,0 +1,26 @@
+/* Finds the records of an input that repeat the key of an earlier one. Pure.
+ *
+ * Keys are compared by a 64-bit hash. To bound the memory at 16 MiB, a record
+ * is compared with the first REPEATS_KEYS_MAX keys and with its predecessor. */
+#ifndef CLI_DATA_REPEATS_H
+#define CLI_DATA_REPEATS_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+enum { REPEATS_KEYS_MAX = 1 << 20 };
+
+enum repeat { REPEAT_NONE, REPEAT_EARLIER, REPEAT_PREVIOUS };
+
+/* Zeroed at first. */
+struct repeats {
+    uint64_t *slots; /* open addressing; 0 is a free slot */
+    size_t n_slots, n_keys;
+    uint64_t previous;
+};
+
+/* Add the hash of the next key. Returns an enum repeat. Errors: ERR_NOMEM. */
+int repeats_add(struct repeats *r, uint64_t hash);
+void repeats_close(struct repeats *r);
+
+#endif
