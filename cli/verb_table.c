@@ -269,7 +269,8 @@ static const struct verb verbs[] = {
      .example = "local up --http-port 8001 -- --election-timeout-ms 500",
      .options = OPTION_BIT(DIR) | OPTION_BIT(BINARY) | OPTION_BIT(NODES) |
                 OPTION_BIT(PORT) | OPTION_BIT(PEER_PORT) |
-                OPTION_BIT(HTTP_PORT) | OPTION_BIT(NO_WAIT),
+                OPTION_BIT(HTTP_PORT) | OPTION_BIT(SENTINEL_PORT) |
+                OPTION_BIT(NO_WAIT),
      .timeout_ms = 30000,
      .run = verb_local_up},
     {.name = "local down",

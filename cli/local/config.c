@@ -16,6 +16,9 @@ void local_config_print(const struct local_config *c, FILE *out)
     if (c->http_port != 0) {
         fprintf(out, "http-port %" PRIu64 "\n", c->http_port);
     }
+    if (c->sentinel_port != 0) {
+        fprintf(out, "sentinel-port %" PRIu64 "\n", c->sentinel_port);
+    }
     for (size_t i = 0; i < c->n_extra; i++) {
         fprintf(out, "extra %s\n", c->extra[i]);
     }
@@ -60,6 +63,8 @@ static int take_line(struct local_config *c, const char *name,
         bad = text_parse_count(value, 1, 65535, &c->peer_port);
     } else if (strcmp(name, "http-port") == 0) {
         bad = text_parse_count(value, 1, 65535, &c->http_port);
+    } else if (strcmp(name, "sentinel-port") == 0) {
+        bad = text_parse_count(value, 1, 65535, &c->sentinel_port);
     } else if (strcmp(name, "binary") == 0 ||
                strcmp(name, "server") == 0) { /* of release 0.1 */
         return take_text(c->binary, sizeof(c->binary), name, value, info);

@@ -230,6 +230,10 @@ int local_check_ports(const struct local *l, uint64_t node,
         rc = check_port(l->config.http_port + node - 1, "HTTP", node,
                         "--http-port", info);
     }
+    if (rc == 0 && l->config.sentinel_port != 0) {
+        rc = check_port(l->config.sentinel_port + node - 1, "Sentinel", node,
+                        "--sentinel-port", info);
+    }
     return rc != 0 ? rc
                    : check_port(l->config.peer_port + node - 1, "peer", node,
                                 "--peer-port", info);
@@ -258,11 +262,12 @@ int local_start(const struct local *l, uint64_t node, struct err_info *info)
     char client[64];
     char peer[64];
     char http[64];
+    char sentinel[64];
     char data[LOCAL_PATH_MAX + 64];
     char log[LOCAL_PATH_MAX + 64];
     char pid[LOCAL_PATH_MAX + 64];
     char *cluster = initial_cluster(l);
-    char *args[18 + LOCAL_EXTRA_MAX];
+    char *args[20 + LOCAL_EXTRA_MAX];
     size_t n = 0;
     if (cluster == NULL) {
         return err_set(info, ERR_NOMEM, "out of memory");
@@ -296,6 +301,12 @@ int local_start(const struct local *l, uint64_t node, struct err_info *info)
                  l->config.http_port + node - 1);
         args[n++] = "--listen-http";
         args[n++] = http;
+    }
+    if (l->config.sentinel_port != 0) {
+        snprintf(sentinel, sizeof(sentinel), LOCAL_HOST ":%" PRIu64,
+                 l->config.sentinel_port + node - 1);
+        args[n++] = "--listen-sentinel";
+        args[n++] = sentinel;
     }
     for (size_t i = 0; i < l->config.n_extra; i++) {
         args[n++] = (char *)l->config.extra[i];

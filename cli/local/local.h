@@ -7,7 +7,7 @@
  *   <dir>/node-<n>/pid    its process (process.h)
  *
  * All nodes listen on LOCAL_HOST only. Node n has client port client_port +
- * n - 1; its peer port and HTTP port are counted likewise. */
+ * n - 1; its other ports are counted likewise. */
 #ifndef CLI_LOCAL_LOCAL_H
 #define CLI_LOCAL_LOCAL_H
 
@@ -32,8 +32,8 @@ struct local_config {
     uint64_t n_nodes;
     uint64_t client_port; /* of node 1 */
     uint64_t peer_port;
-    uint64_t http_port;          /* 0: none */
-    char binary[LOCAL_PATH_MAX]; /* the concordkv program */
+    uint64_t http_port, sentinel_port; /* 0: none */
+    char binary[LOCAL_PATH_MAX];       /* the concordkv program */
     char extra[LOCAL_EXTRA_MAX]
               [LOCAL_EXTRA_BYTES_MAX]; /* options of all nodes */
     size_t n_extra;

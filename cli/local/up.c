@@ -64,28 +64,31 @@ static bool ranges_overlap(const struct local_config *c, uint64_t a, uint64_t b)
     return a < b + c->n_nodes && b < a + c->n_nodes;
 }
 
-static int take_http_port(const struct invocation *in, struct local *l)
+/* Set *saved, one of the two optional ports. other: the second one, or 0. */
+static int take_port(struct local *l, const char *option, uint64_t port,
+                     uint64_t *saved, uint64_t other)
 {
-    struct local_config *c = &l->config;
-    uint64_t port = in->options.http_port;
-    if (port == 0 || port == c->http_port) {
+    const struct local_config *c = &l->config;
+    if (port == 0 || port == *saved) {
         return EXIT_CODE_OK;
     }
     if (port + c->n_nodes - 1 > 65535 ||
         ranges_overlap(c, port, c->client_port) ||
-        ranges_overlap(c, port, c->peer_port)) {
+        ranges_overlap(c, port, c->peer_port) ||
+        (other != 0 && ranges_overlap(c, port, other))) {
         return verb_fail(EXIT_CODE_USAGE,
-                         "the ports %" PRIu64 "+ overlap the client or peer "
-                         "ports, or exceed 65535; set another --http-port",
-                         port);
+                         "the ports %" PRIu64 "+ overlap other ports of the "
+                         "cluster, or exceed 65535; set another %s",
+                         port, option);
     }
     struct node_set running = local_running(l);
     if (!node_set_is_empty(&running)) {
         return verb_fail(EXIT_CODE_REFUSED,
-                         "cannot change --http-port while nodes are running; "
-                         "run 'concordctl local down' first");
+                         "cannot change %s while nodes are running; "
+                         "run 'concordctl local down' first",
+                         option);
     }
-    c->http_port = port;
+    *saved = port;
     /* A port that is taken must not be saved. */
     return check_all_ports(l);
 }
@@ -241,7 +244,15 @@ static int configure(const struct invocation *in, struct local *l)
         return verb_fail(EXIT_CODE_REFUSED, "%s", info.message);
     }
     int code = rc == 0 ? configure_again(in, l) : configure_new(in, l);
-    return code == EXIT_CODE_OK ? take_http_port(in, l) : code;
+    struct local_config *c = &l->config;
+    if (code == EXIT_CODE_OK) {
+        code = take_port(l, "--http-port", in->options.http_port, &c->http_port,
+                         c->sentinel_port);
+    }
+    return code == EXIT_CODE_OK
+               ? take_port(l, "--sentinel-port", in->options.sentinel_port,
+                           &c->sentinel_port, c->http_port)
+               : code;
 }
 
 /* Under the lock: write the configuration and start the stopped nodes. */

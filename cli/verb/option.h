@@ -97,6 +97,8 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
     X(HTTP_PORT, "http-port", COUNT, http_port, "N", 1, 65535,                 \
       "port of the status page and metrics of node 1, counted likewise; "      \
       "default: none")                                                         \
+    X(SENTINEL_PORT, "sentinel-port", COUNT, sentinel_port, "N", 1, 65535,     \
+      "Sentinel port of node 1, counted likewise; default: none")              \
     X(NO_WAIT, "no-wait", FLAG, no_wait, NULL, 0, 0,                           \
       "do not wait until the cluster is healthy")                              \
     X(DATA_DIR, "data-dir", TEXT, data_dir, "DIRECTORY", 0, 0,                 \

@@ -17,6 +17,7 @@
 #include "node/admin/admin.h"
 #include "node/resp/number.h"
 #include "node/resp/resp.h"
+#include "node/session/reply.h"
 #include "util/block.h"
 
 enum { ANSWER_MS = 500 }; /* ask again without an answer for this long */
@@ -166,8 +167,9 @@ void member_add(struct request *r, uint32_t argc, const struct bytes *argv)
 
 void member_find(struct request *r, uint32_t argc, const struct bytes *argv)
 {
-    struct core *s = r->core;
-    s->local(s->local_ctx, r->command, r->resp3, false, argc, argv, &r->reply);
+    (void)argc;
+    (void)argv;
+    session_run_local(r, &r->reply);
     request_done(r);
 }
 

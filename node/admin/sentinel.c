@@ -13,6 +13,7 @@
 
 #include "node/admin/admin.h"
 #include "node/client/publish.h"
+#include "node/command/channels.h"
 #include "node/session/reply.h"
 
 static void sentinel_poll(struct operation *o)
@@ -77,7 +78,9 @@ static bool switch_master(struct core *s, uint64_t leader, bool external,
                   old.port, new.host, new.port);
     buffer_append(&message, "", 1);
     if (!message.failed) {
-        publish_switch_master(s, external, (const char *)buffer_data(&message));
+        publish_event(s, (struct audience){.external = external},
+                      CHANNELS_SWITCH_MASTER,
+                      (const char *)buffer_data(&message));
     }
     buffer_close(&message);
     return true;

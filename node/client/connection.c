@@ -34,6 +34,7 @@ static void hello(struct session *session, uint32_t argc,
                   const struct bytes *argv, struct buffer *reply)
 {
     int64_t version = session->resp3 ? 3 : 2;
+    bool is_sentinel = session->face == FACE_SENTINEL;
     if (!access_is_authenticated(session)) {
         resp_error(reply,
                    "NOAUTH HELLO must be called with the client already "
@@ -54,7 +55,7 @@ static void hello(struct session *session, uint32_t argc,
         (void)number_parse(argv[1], &version);
     }
     session_set_resp3(session, version == 3);
-    resp_pairs(reply, session->resp3, 7);
+    resp_pairs(reply, session->resp3, is_sentinel ? 6 : 7);
     resp_text(reply, "server");
     resp_text(reply, "redis");
     resp_text(reply, "version");
@@ -64,11 +65,14 @@ static void hello(struct session *session, uint32_t argc,
     resp_text(reply, "id");
     resp_integer(reply, (int64_t)session->id);
     resp_text(reply, "mode");
-    resp_text(reply,
-              session->core->options.redirect ? "cluster" : "standalone");
-    resp_text(reply, "role");
-    /* Every node accepts writes and forwards them to the leader. */
-    resp_text(reply, "master");
+    resp_text(reply, is_sentinel                       ? "sentinel"
+                     : session->core->options.redirect ? "cluster"
+                                                       : "standalone");
+    if (!is_sentinel) {
+        resp_text(reply, "role");
+        /* Every node accepts writes and forwards them to the leader. */
+        resp_text(reply, "master");
+    }
     resp_text(reply, "modules");
     resp_array(reply, 0);
 }

@@ -175,30 +175,31 @@ const struct command_events *publish_events(struct core *s, bool is_trial)
 
 /* ---- events of this node ---- */
 
-static void switch_master(const struct channel *c, bool external,
-                          const struct message *m)
+static void send_event(const struct channel *c, struct audience audience,
+                       const struct message *m)
 {
     LIST_FOR_EACH (struct subscription, to, &c->subscriptions, channel_link) {
-        if (to->session->external == external) {
+        if (to->session->face == audience.face &&
+            to->session->external == audience.external) {
             send_to(to, m);
         }
     }
 }
 
 /* A paused delivery may have pinned a channel, so this one pins none. */
-void publish_switch_master(struct core *s, bool external, const char *message)
+void publish_event(struct core *s, struct audience to, const char *channel,
+                   const char *message)
 {
     const struct channel_index *x = &s->clients->channels;
-    const struct message m = {bytes_of(CHANNELS_SWITCH_MASTER),
-                              bytes_of(message), false};
+    const struct message m = {bytes_of(channel), bytes_of(message), false};
     const struct channel *named = channel_find(x, CHANNEL_PLAIN, m.channel);
 
     if (named != NULL) {
-        switch_master(named, external, &m);
+        send_event(named, to, &m);
     }
     LIST_FOR_EACH (struct channel, c, &x->by_kind[CHANNEL_PATTERN], kind_link) {
         if (glob_match(c->name, m.channel, false, NULL)) {
-            switch_master(c, external, &m);
+            send_event(c, to, &m);
         }
     }
 }

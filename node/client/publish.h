@@ -10,6 +10,7 @@
 #define NODE_CLIENT_PUBLISH_H
 
 #include "node/command/notify.h"
+#include "node/session/options.h"
 
 struct core;
 struct session;
@@ -25,9 +26,10 @@ struct publisher {
 
 /* As replica_events.listeners. */
 const struct command_events *publish_events(struct core *s, bool is_trial);
-/* Send +switch-master to the subscribers that are external, or to the others.
- * The message is borrowed. */
-void publish_switch_master(struct core *s, bool external, const char *message);
+/* Send an event of Sentinel to the subscribers with this face and kind of
+ * addresses, in their own protocol. The texts are borrowed. */
+void publish_event(struct core *s, struct audience to, const char *channel,
+                   const char *message);
 /* This node has skipped entries, or cannot follow the log. */
 void publish_close_all(struct core *s, const char *reason);
 void publish_close(struct core *s);

@@ -40,7 +40,8 @@ static bool is_for_sentinel(const struct request *r)
 {
     const struct rights *rights = access_rights(r->session);
 
-    return channels_are_for_sentinel(r->command, r->argc, r->argv,
+    return r->session->face == FACE_SENTINEL ||
+           channels_are_for_sentinel(r->command, r->argc, r->argv,
                                      rights == NULL ||
                                          rights->channels.size > 0);
 }

@@ -160,8 +160,8 @@ size_t command_name_lower(const char *name, char out[COMMAND_NAME_MAX])
 /* ---- checks ---- */
 
 /* Show the first bytes of the arguments, as Redis does. */
-static void reply_unknown_command(uint32_t argc, const struct bytes *argv,
-                                  struct buffer *reply)
+void command_reply_unknown(uint32_t argc, const struct bytes *argv,
+                           struct buffer *reply)
 {
     struct resp_shown name = resp_shown(argv[0]);
     char args[RESP_SHOWN_MAX + 4] = "";
@@ -315,7 +315,7 @@ const struct command *command_check_form(uint32_t argc,
     assert(argc > 0);
     c = command_find(argv[0]);
     if (c == NULL) {
-        reply_unknown_command(argc, argv, reply);
+        command_reply_unknown(argc, argv, reply);
         return NULL;
     }
     if (!command_arity_fits(c->arity, argc)) {

@@ -270,6 +270,9 @@ const struct command *command_find(struct bytes name);
 const struct command *command_by_code(uint16_t code);
 /* All commands, in the order of their names. */
 const struct command *command_table(unsigned *n);
+/* Write the error of Redis for a command that does not exist. */
+void command_reply_unknown(uint32_t argc, const struct bytes *argv,
+                           struct buffer *reply);
 
 /* At most 31, followed by one whose name is NULL. */
 const struct command_subcommand *command_subcommands(const struct command *c);

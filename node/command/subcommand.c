@@ -44,7 +44,8 @@ const struct command_subcommand command_subcommands_script[] = {
     {"EXISTS", -3, 0}, {"FLUSH", -2, 0}, {"HELP", 2, 0}, {"KILL", 2, 0},
     {"LOAD", 3, 0}, {0}};
 const struct command_subcommand command_subcommands_sentinel[] = {
-    {"CKQUORUM", 3, 0}, {"GET-MASTER-ADDR-BY-NAME", 3, 0}, {"HELP", 2, 0},
+    {"CKQUORUM", 3, 0}, {"FAILOVER", 3, ADMIN},
+    {"GET-MASTER-ADDR-BY-NAME", 3, 0}, {"HELP", 2, 0},
     {"MASTER", 3, 0}, {"MASTERS", 2, 0}, {"MYID", 2, 0}, {"REPLICAS", 3, 0},
     {"SENTINELS", 3, 0}, {"SLAVES", 3, 0}, {0}};
 const struct command_subcommand command_subcommands_slowlog[] = {

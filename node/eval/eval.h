@@ -21,6 +21,9 @@ struct eval_host {
     void (*log)(void *ctx, enum script_log_level level, struct bytes text);
     /* A command with command_may_stall follows. May be NULL. */
     void (*expect_stall)(void *ctx);
+    /* A command has failed, and its script has continued. error is borrowed,
+     * and may be cut. May be NULL. */
+    void (*caught)(void *ctx, struct bytes error);
     struct oom_memory memory; /* before the request */
     uint64_t lua_bytes_max;   /* 0: 128 MiB */
     const bool *is_cancelled; /* `pace` then fails, and no script is at fault */

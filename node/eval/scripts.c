@@ -12,6 +12,9 @@
 struct call {
     struct eval *eval;
     unsigned flags; /* enum script_flag */
+    /* The start of the last command's reply, if that is an error. */
+    uint8_t error[40];
+    size_t error_size;
 };
 
 /* ---- the host ---- */
@@ -105,6 +108,34 @@ static bool fits_level(struct eval *e, uint32_t argc, const struct bytes *argv)
     return true;
 }
 
+/* The script has survived its last command. */
+static void report_caught(struct call *call)
+{
+    const struct eval_host *host = call->eval->request.host;
+
+    if (call->error_size > 0 && host->caught != NULL) {
+        host->caught(host->ctx, (struct bytes){call->error, call->error_size});
+    }
+    call->error_size = 0;
+}
+
+static bool is_error_at(const struct buffer *reply, size_t start)
+{
+    return buffer_size(reply) > start && buffer_data(reply)[start] == '-';
+}
+
+static void note_reply(struct call *call, const struct buffer *reply,
+                       size_t start)
+{
+    report_caught(call);
+    if (is_error_at(reply, start)) {
+        size_t size = buffer_size(reply) - start;
+        call->error_size =
+            size < sizeof call->error ? size : sizeof call->error;
+        memcpy(call->error, buffer_data(reply) + start, call->error_size);
+    }
+}
+
 static bool host_call(void *ctx, uint32_t argc, const struct bytes *argv,
                       bool resp3, struct buffer *reply)
 {
@@ -126,6 +157,7 @@ static bool host_call(void *ctx, uint32_t argc, const struct bytes *argv,
     if (error != NULL) {
         resp_error(reply, error);
     }
+    note_reply(ctx, reply, start);
     /* A command takes far longer than an instruction. */
     if (!host_pace(ctx)) {
         record_limit(e, SCRIPT_ERROR_TIME);
@@ -238,7 +270,7 @@ static void eval(struct eval *e, const struct command *c, uint32_t argc,
     bool is_read_only =
         c->code == COMMAND_CODE_EVAL_RO || c->code == COMMAND_CODE_EVALSHA_RO;
     struct command_env *env = e->request.env;
-    struct call call = {e, 0};
+    struct call call = {.eval = e};
     struct script_host host = host_of(&call);
     struct store_item *item = NULL;
     struct bytes source = argv[1];
@@ -266,6 +298,9 @@ static void eval(struct eval *e, const struct command *c, uint32_t argc,
         has_source) {
         sources_keep(e, sha, source, false);
     }
+    if (!is_error_at(reply, start)) {
+        report_caught(&call);
+    }
     if (e->is_late && !*e->request.host->is_cancelled) {
         note_slow(e, sha);
     }
@@ -279,7 +314,7 @@ static void eval(struct eval *e, const struct command *c, uint32_t argc,
 
 static void load(struct eval *e, struct bytes source, struct buffer *reply)
 {
-    struct call call = {e, 0};
+    struct call call = {.eval = e};
     struct script_host host = host_of(&call);
     size_t start = buffer_size(reply);
     char sha[SCRIPT_SHA_SIZE + 1];

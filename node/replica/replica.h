@@ -139,6 +139,8 @@ struct replica_events {
      * until it ends; NULL: nobody. In a trial, messages are only counted. The
      * callback may be NULL. */
     const struct command_events *(*listeners)(void *ctx, bool is_trial);
+    /* As eval_host.caught. May be NULL. */
+    void (*caught)(void *ctx, struct bytes error);
 };
 
 /* io and events are copied. Errors: those of raftlog_open and snapshots_open;

@@ -41,6 +41,14 @@ static bool pace_script(void *ctx)
     return !is_late && !t->is_stopped;
 }
 
+static void caught(void *ctx, struct bytes error)
+{
+    struct replica *r = ctx;
+    if (r->events.caught != NULL) {
+        r->events.caught(r->events.ctx, error);
+    }
+}
+
 /* A pause notifies the followers, unless they expect a stall already. */
 static void expect_stall(void *ctx)
 {
@@ -157,6 +165,7 @@ static bool try_and_replace(struct replica *r, size_t i,
                                    .pace = pace_script,
                                    .log = log_script,
                                    .expect_stall = expect_stall,
+                                   .caught = caught,
                                    .memory = replica_memory(r),
                                    .lua_bytes_max =
                                        r->options.script_memory_max,

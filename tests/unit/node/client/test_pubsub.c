@@ -305,7 +305,9 @@ static void test_pubsub_user_without_rules_gets_only_sentinel(void **state)
     subscribe(n->b, "SUBSCRIBE +sdown");
     run(n->a, "PUBLISH +sdown x", ":0\r\n");
     expect(n->b, "");
-    publish_switch_master(service_core(n->service), false, "m");
+    publish_event(service_core(n->service),
+                  (struct audience){.face = FACE_DEFAULT}, "+switch-master",
+                  "m");
     assert_shows(n->b, "+switch-master");
 }
 
