@@ -110,6 +110,10 @@ const struct config_option config_options[] = {
     {CHOICE(START, "protected-mode", protected_mode, "yes|no", "yes",
             "Refuse other machines as clients without a password, and as peers "
             "without authentication. Set no only on a private network.")},
+    {CHOICE(START, "allow-unprotected", allow_unprotected, "yes|no", "no",
+            "Start although the data directory was last used with a password, "
+            "TLS or a cluster secret that is missing now. Set yes for one "
+            "start only.")},
     {TEXT(START, "cluster-secret-file", cluster_secret_file, "path", "", 0,
           "Accept only peers with the secret in this file, and encrypt their "
           "traffic. Create it with 'openssl rand -hex 32'. Empty disables.")},

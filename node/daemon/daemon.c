@@ -13,6 +13,7 @@
 #include "node/daemon/private.h"
 #include "node/daemon/file_system.h"
 #include "node/daemon/memory_holder.h"
+#include "node/daemon/protection.h"
 #include "node/net/server_log.h"
 
 /* ---- loop iteration ---- */
@@ -504,7 +505,9 @@ static int open_all(struct daemon *d, struct config *config,
     server_log_init(member_number(d->dir.identity.node_id),
                     event_level_named(config->log_level));
     d->self.run = d->io.random(d) | 1;
-    rc = daemon_standing_open(d, info);
+    rc = protection_check(config, d->has_password,
+                          strcmp(config->allow_unprotected, "yes") == 0, info);
+    rc = rc == 0 ? daemon_standing_open(d, info) : rc;
     rc = rc == 0 ? open_replica(d, info) : rc;
     rc = rc == 0 ? poll_log(d, info) : rc;
     if (rc == 0) {

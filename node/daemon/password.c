@@ -45,6 +45,7 @@ int daemon_password_load(struct daemon *d, struct err_info *info)
                        "--tls-client-ca-file needs --password-file: without a "
                        "password, every certificate has all rights");
     }
+    d->has_password = passwords.first[0] != '\0';
     (void)use(d, &passwords);
     explicit_bzero(&passwords, sizeof passwords);
     d->password_due_ms = is_regular(c->password_file) ? 0 : UINT64_MAX;

@@ -101,6 +101,7 @@ struct daemon {
     uv_signal_t signals[2];
     struct peer_book book;
     uint64_t password_due_ms; /* of the next reload; UINT64_MAX: none */
+    bool has_password;
     bool password_failed;     /* the last reload */
     struct founding founding; /* of an empty node */
     struct waiting waiting;
