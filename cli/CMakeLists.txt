@@ -12,12 +12,14 @@ if(CONCORDKV_SANITIZE)
   endif()
 endif()
 
+file(GLOB man_parts CONFIGURE_DEPENDS man/*)
+
 # install_output(<file> <folder> <command>...): install what a command prints.
 function(install_output name folder)
   set(file ${CMAKE_CURRENT_BINARY_DIR}/pages/${name})
   add_custom_command(OUTPUT ${file} COMMAND ${run} ${ARGN} > ${file}
                      DEPENDS concordctl concordkv concordkv-bench
-                             concordkv-check man.sh VERBATIM)
+                             concordkv-check man.sh ${man_parts} VERBATIM)
   install(FILES ${file} DESTINATION ${folder})
   set(pages ${pages} ${file} PARENT_SCOPE)
 endfunction()

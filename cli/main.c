@@ -5,6 +5,7 @@
 
 #include "cli/cluster/conn_names.h"
 #include "cli/cluster/credentials.h"
+#include "cli/local/installed.h"
 #include "cli/local/local.h"
 #include "cli/output/clock.h"
 #include "cli/verb/command_line.h"
@@ -15,7 +16,8 @@
 #define DEFAULT_ENDPOINTS "127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003"
 
 /* Set the endpoints from the option, else the environment, else the local
- * cluster in the default directory, else its default ports. */
+ * cluster in the default directory, else its default ports. If nothing listens
+ * on those, the installed node is used. */
 static int find_endpoints(struct invocation *in, struct endpoint_login *url)
 {
     static struct local local; /* large */
@@ -31,6 +33,12 @@ static int find_endpoints(struct invocation *in, struct endpoint_login *url)
         if (local_init(&local, NULL, &info) == 0 &&
             local_load(&local, &info) == 0) {
             local_endpoints(&local, &in->endpoints);
+            return EXIT_CODE_OK;
+        }
+        if (installed_find(INSTALLED_SETTINGS, &in->endpoints.items[0]) &&
+            local_port_is_free(7001) && local_port_is_free(7002) &&
+            local_port_is_free(7003)) {
+            in->endpoints.n_items = 1;
             return EXIT_CODE_OK;
         }
         text = DEFAULT_ENDPOINTS;

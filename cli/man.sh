@@ -1,16 +1,27 @@
 #!/bin/sh
-# Print a manual page in mdoc, made from the --help of a program. Arguments: the
-# program, the section, a description.
+# Print a manual page in mdoc. Arguments: the program, the section, a description.
+# The verbs and options come from --help. The sections after them are in
+# man/NAME.mdoc, if the program has that file.
 set -eu
 program=$1
 name=${1##*/}
+here=$(dirname -- "$0")
 
-help() { # heading, then arguments of the program
-    printf '.%s\n.Bd -literal\n' "$1"
-    shift
-    "$program" "$@" --help |
-        sed "s/\\\\/\\\\e/g; s/^[.']/\\\\\&&/; s/-/\\\\-/g; s/^\$/\\\\\&/"
-    echo .Ed
+escape() {
+    sed "s/\\\\/\\\\e/g; s/^[.']/\\\\\&&/; s/-/\\\\-/g"
+}
+
+verbs() {
+    "$program" --help | sed -n '/^common options/q; s/^  \([a-z][a-z -]*[a-z]\)  .*/\1/p'
+}
+
+# The help of each verb, after a line "verb NAME".
+help_of_verbs() {
+    verbs | while read -r verb; do
+        echo "verb $verb"
+        # shellcheck disable=SC2086 # a verb can have two words
+        "$program" $verb --help
+    done
 }
 
 cat <<END
@@ -21,11 +32,13 @@ cat <<END
 .Nm $name
 .Nd $3
 END
-help 'Sh DESCRIPTION'
-[ "$name" = concordctl ] || exit 0
-echo .Sh VERBS
-"$program" --help | sed -n '/^common options/q; s/^  \([a-z][a-z -]*[a-z]\)  .*/\1/p' |
-    while read -r verb; do
-        # shellcheck disable=SC2086 # a verb can have two words
-        help "Ss $verb" $verb
-    done
+if [ "$name" = concordctl ]; then
+    cat "$here/man/concordctl-head.mdoc"
+    { help_of_verbs && echo verb && "$program" --help; } | escape |
+        awk -v files="$here/man/concordctl-files.mdoc" -f "$here/man/verbs.awk"
+else
+    printf '.Sh DESCRIPTION\n.Bd -literal\n'
+    "$program" --help | escape | sed 's/^$/\\\&/'
+    echo .Ed
+fi
+[ ! -f "$here/man/$name.mdoc" ] || cat "$here/man/$name.mdoc"

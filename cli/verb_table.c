@@ -73,6 +73,40 @@ static const struct verb verbs[] = {
                 OPTION_BIT(VALUES),
      .timeout_ms = 60000,
      .run = verb_watch},
+    {.name = "subscribe",
+     .group = "keys",
+     .usage = "CHANNEL...",
+     .summary = "print the messages that are published to channels",
+     .details =
+         "Each line has a channel and a message. It runs until Ctrl-C or "
+         "--limit. If its\nnode fails, it subscribes at another one, and "
+         "warns that messages may be lost.",
+     .example = "subscribe news",
+     .options = OPTION_BIT(ENDPOINTS) | OPTION_BIT(DIRECT) | OPTION_BIT(LIMIT),
+     .timeout_ms = 60000,
+     .run = verb_subscribe},
+    {.name = "psubscribe",
+     .group = "keys",
+     .usage = "PATTERN...",
+     .summary = "subscribe to all channels that match a glob pattern",
+     .example = "psubscribe 'news:*'",
+     .options = OPTION_BIT(ENDPOINTS) | OPTION_BIT(DIRECT) | OPTION_BIT(LIMIT),
+     .timeout_ms = 60000,
+     .run = verb_subscribe},
+    {.name = "lock",
+     .group = "keys",
+     .usage = "NAME -- COMMAND [ARGUMENT...]",
+     .summary = "run a program while holding a lock",
+     .details = "Waits until the key NAME is free, and renews it while COMMAND "
+                "runs. COMMAND gets\nthe fence in CONCORDCTL_FENCE, and the "
+                "signals of concordctl. The exit code is\nthat of COMMAND. If "
+                "the lock is lost, COMMAND is stopped and the exit code is 3.\n"
+                "The default of --ttl is 10 s.",
+     .example = "lock nightly -- printenv CONCORDCTL_FENCE",
+     .options = CLIENT_OPTIONS | OPTION_BIT(TTL) | OPTION_BIT(NO_WAIT) |
+                OPTION_BIT(QUIET),
+     .timeout_ms = 10000,
+     .run = verb_lock},
     {.name = "exec",
      .group = "keys",
      .usage = "COMMAND [ARGUMENT...]",
@@ -80,11 +114,14 @@ static const struct verb verbs[] = {
      .details = "Options must precede COMMAND; one that follows it is refused. "
                 "After 'exec --',\nevery word is sent. MULTI, WATCH and SELECT "
                 "need the shell. The wait of a\nblocking command does not "
-                "count towards --timeout.",
+                "count towards --timeout.\nA command that is no verb needs no "
+                "'exec', and takes options anywhere:\n'concordctl hgetall "
+                "user:1 --db 2'.",
      .example = "exec SET greeting hello NX",
      .options = WRITE_OPTIONS,
      .timeout_ms = 10000,
      .verbatim = true,
+     .is_implied_by = verb_exec_knows,
      .run = verb_exec},
     {.name = "import",
      .group = "keys",
@@ -265,7 +302,8 @@ static const struct verb verbs[] = {
      .summary = "start a local cluster, or any of its stopped nodes",
      .details = "The first call creates a cluster of --nodes nodes, default 3. "
                 "Later calls need only\n--dir. Options after -- are passed to "
-                "each concordkv, now and at every later start.",
+                "each concordkv, now and at every later start.\nA password "
+                "file becomes that of the nodes, also for later starts.",
      .example = "local up --http-port 8001 -- --election-timeout-ms 500",
      .options = OPTION_BIT(DIR) | OPTION_BIT(BINARY) | OPTION_BIT(NODES) |
                 OPTION_BIT(PORT) | OPTION_BIT(PEER_PORT) |
@@ -281,6 +319,14 @@ static const struct verb verbs[] = {
      .options = OPTION_BIT(DIR),
      .timeout_ms = 15000,
      .run = verb_local_down},
+    {.name = "local delete",
+     .group = "local cluster",
+     .summary = "stop all nodes and delete their data",
+     .details = "Other files in --dir are kept.",
+     .example = "local delete",
+     .options = OPTION_BIT(DIR),
+     .timeout_ms = 15000,
+     .run = verb_local_delete},
     {.name = "local status",
      .group = "local cluster",
      .summary = "show the processes and ports of all nodes",

@@ -80,6 +80,8 @@ static int connect_to(struct conn *c, const union lookup_address *address,
         conn_close(c);
         return rc;
     }
+    /* A program that is started later must not inherit the login. */
+    (void)fcntl(c->redis->fd, F_SETFD, FD_CLOEXEC);
     return 0;
 }
 

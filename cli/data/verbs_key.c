@@ -6,10 +6,12 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "cli/cluster/kind.h"
 #include "cli/data/fetch.h"
 #include "cli/output/reply_print.h"
 #include "cli/output/text.h"
 #include "cli/verb/verb.h"
+#include "node/command/command.h"
 #include "node/store/store.h"
 
 enum { VALUE_FILE_BYTES_MAX = STORE_VALUE_MAX };
@@ -24,7 +26,7 @@ static int call(const struct invocation *in, const struct request *command,
     client_init(&client, &in->endpoints, in->options.direct);
     client.db = in->options.db;
     client.uses_once = !in->options.no_once;
-    int code = client_call(&client, client_kind_of(command->args[0]), command,
+    int code = client_call(&client, kind_of_request(command), command,
                            verb_deadline_ms(in), reply, &info);
     client_close(&client);
     if (code != EXIT_CODE_OK) {
@@ -226,6 +228,14 @@ static bool refuses_alone(const char *name)
                     "use %s",
                     name, selects ? "--db" : "'concordctl shell'");
     return true;
+}
+
+bool verb_exec_knows(const char *name, const char *subcommand)
+{
+    const struct command *c = command_find(bytes_of(name));
+    return c != NULL &&
+           (subcommand == NULL ||
+            command_subcommand_find(c, bytes_of(subcommand)) != NULL);
 }
 
 int verb_exec(const struct invocation *in)

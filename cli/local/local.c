@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/local/password.h"
 #include "util/file.h"
 
 enum { LOCAL_LOG_END_BYTES = 1500, LOCAL_CONF_BYTES_MAX = 64 * 1024 };
@@ -77,7 +78,7 @@ char *local_path(const struct local *l, uint64_t node, const char *name,
     return out;
 }
 
-static char *local_file(const struct local *l, const char *name, char *out)
+char *local_file(const struct local *l, const char *name, char *out)
 {
     snprintf(out, LOCAL_PATH_MAX + 64, "%s/%s", l->dir, name);
     return out;
@@ -221,6 +222,11 @@ static int check_port(uint64_t port, const char *what, uint64_t node,
                    port, what, node, strerror(why), option);
 }
 
+bool local_port_is_free(uint64_t port)
+{
+    return check_port(port, "client", 1, "--port", NULL) == 0;
+}
+
 int local_check_ports(const struct local *l, uint64_t node,
                       struct err_info *info)
 {
@@ -266,8 +272,9 @@ int local_start(const struct local *l, uint64_t node, struct err_info *info)
     char data[LOCAL_PATH_MAX + 64];
     char log[LOCAL_PATH_MAX + 64];
     char pid[LOCAL_PATH_MAX + 64];
+    char password[LOCAL_PATH_MAX + 64];
     char *cluster = initial_cluster(l);
-    char *args[20 + LOCAL_EXTRA_MAX];
+    char *args[22 + LOCAL_EXTRA_MAX];
     size_t n = 0;
     if (cluster == NULL) {
         return err_set(info, ERR_NOMEM, "out of memory");
@@ -308,6 +315,10 @@ int local_start(const struct local *l, uint64_t node, struct err_info *info)
         args[n++] = "--listen-sentinel";
         args[n++] = sentinel;
     }
+    if (local_password_link(l, password)) {
+        args[n++] = "--password-file";
+        args[n++] = password;
+    }
     for (size_t i = 0; i < l->config.n_extra; i++) {
         args[n++] = (char *)l->config.extra[i];
     }
@@ -337,6 +348,20 @@ static bool take_program(const char *path, char *out)
     return true;
 }
 
+static bool take_from_path(char *out)
+{
+    char path[PATH_MAX];
+    for (const char *at = getenv("PATH"); at != NULL; at = strchr(at, ':')) {
+        at += *at == ':';
+        (void)snprintf(path, sizeof(path), "%.*s/concordkv",
+                       (int)strcspn(at, ":"), at);
+        if (*at == '/' && take_program(path, out)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 int local_find_binary(const char *wanted, char *out, struct err_info *info)
 {
     char self[PATH_MAX];
@@ -364,10 +389,11 @@ int local_find_binary(const char *wanted, char *out, struct err_info *info)
         *slash = '\0';
     }
     snprintf(path, sizeof(path), "%s/concordkv", self);
-    return take_program(path, out)
+    return take_program(path, out) || take_from_path(out)
                ? 0
                : err_set(info, ERR_NOTFOUND,
-                         "no concordkv program in %.300s; set --binary", self);
+                         "no concordkv program in %.300s or PATH; set --binary",
+                         self);
 }
 
 void local_print_log_end(const struct local *l, uint64_t node, FILE *out)

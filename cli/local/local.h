@@ -2,6 +2,7 @@
  *
  *   <dir>/cluster.conf    its configuration, for later starts
  *   <dir>/lock            excludes concurrent `concordctl local`
+ *   <dir>/password-file   a link to its password (password.h)
  *   <dir>/node-<n>/data   --data-dir of the node
  *   <dir>/node-<n>/log    its stderr and stdout, appended
  *   <dir>/node-<n>/pid    its process (process.h)
@@ -66,6 +67,8 @@ void local_unlock(struct local *l);
 
 struct endpoint local_endpoint(const struct local *l, uint64_t node);
 void local_endpoints(const struct local *l, struct endpoint_list *out);
+/* <dir>/<name>; out has LOCAL_PATH_MAX + 64 bytes; returns out. */
+char *local_file(const struct local *l, const char *name, char *out);
 /* <dir>/node-<n>/<name>; out has LOCAL_PATH_MAX + 64 bytes; returns out. */
 char *local_path(const struct local *l, uint64_t node, const char *name,
                  char *out);
@@ -75,6 +78,7 @@ char *local_path(const struct local *l, uint64_t node, const char *name,
  */
 int local_find(const struct local *l, uint64_t node, struct process *p,
                struct err_info *info);
+bool local_port_is_free(uint64_t port);
 /* Check that the ports of a node are free. Errors: ERR_BUSY. */
 int local_check_ports(const struct local *l, uint64_t node,
                       struct err_info *info);
@@ -82,7 +86,8 @@ int local_check_ports(const struct local *l, uint64_t node,
 int local_start(const struct local *l, uint64_t node, struct err_info *info);
 
 /* Find the concordkv program: wanted, else CONCORDKV_BINARY, else the one next
- * to this program. out has LOCAL_PATH_MAX bytes. Errors: ERR_NOTFOUND. */
+ * to this program, else the one in PATH. out has LOCAL_PATH_MAX bytes. Errors:
+ * ERR_NOTFOUND. */
 int local_find_binary(const char *wanted, char *out, struct err_info *info);
 
 /* Print the last lines of the log of a node. */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cli/cluster/wait.h"
+#include "cli/local/password.h"
 #include "cli/output/clock.h"
 #include "cli/output/listing.h"
 #include "cli/output/text.h"
@@ -42,6 +43,8 @@ int local_open(const struct invocation *in, struct local *l, bool lock)
                                             : EXIT_CODE_REFUSED,
                          "%s", info.message);
     }
+    /* Nodes can be stopped without a login. */
+    (void)local_password_recall(l, &info);
     return EXIT_CODE_OK;
 }
 

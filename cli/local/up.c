@@ -8,9 +8,11 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cli/output/clock.h"
 #include "cli/local/nodes.h"
+#include "cli/local/password.h"
 #include "util/byte.h"
 
 enum {
@@ -112,7 +114,8 @@ static bool extra_has_password(const struct invocation *in)
 static int take_extra(const struct invocation *in, struct local_config *c)
 {
     struct err_info info;
-    bool known = c->binary[0] != '\0' && in->options.binary == NULL;
+    /* The saved program may be gone, as a build is after an installation. */
+    bool known = access(c->binary, X_OK) == 0 && in->options.binary == NULL;
     if (extra_has_password(in)) {
         return verb_fail(
             EXIT_CODE_USAGE,
@@ -255,6 +258,20 @@ static int configure(const struct invocation *in, struct local *l)
                : code;
 }
 
+/* While nodes run, their password stays as it is. */
+static int take_password(const struct invocation *in, const struct local *l)
+{
+    struct node_set running = local_running(l);
+    struct err_info info;
+    for (uint64_t node = 1; node <= l->config.n_nodes; node++) {
+        if (node_set_has(&running, node)) {
+            (void)local_password_recall(l, &info);
+            return local_password_check_node(l, node);
+        }
+    }
+    return local_password_prepare(in, l);
+}
+
 /* Under the lock: write the configuration and start the stopped nodes. */
 static int bring_up(const struct invocation *in, struct local *l,
                     struct node_set *started)
@@ -268,6 +285,7 @@ static int bring_up(const struct invocation *in, struct local *l,
     if (code == EXIT_CODE_OK && local_create(l, &info) != 0) {
         code = verb_fail(EXIT_CODE_REFUSED, "%s", info.message);
     }
+    code = code == EXIT_CODE_OK ? take_password(in, l) : code;
     return code == EXIT_CODE_OK ? start_missing(l, started) : code;
 }
 

@@ -1,11 +1,15 @@
 /* The verbs on a local cluster except local up. The lock of its directory is
  * held while processes are found, started and signaled, but not during the wait
  * for a healthy cluster. With --output json each verb prints all nodes. */
+#include <errno.h>
+#include <ftw.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cli/local/nodes.h"
+#include "cli/local/password.h"
 #include "cli/output/clock.h"
 
 enum { PORT_WAIT_MS = 2000 };
@@ -54,6 +58,57 @@ int verb_local_down(const struct invocation *in)
     code = local_stop(&l, &running, verb_deadline_ms(in));
     if (code == EXIT_CODE_OK && !verb_wants_json(in)) {
         printf("all nodes are stopped; their data remain in %s\n", l.dir);
+    }
+    return finish(in, &l, code);
+}
+
+static int delete_entry(const char *path, const struct stat *st, int kind,
+                        struct FTW *place)
+{
+    (void)st;
+    (void)kind;
+    (void)place;
+    return remove(path);
+}
+
+/* Links are not followed, and other file systems are not entered. */
+static int delete_tree(const char *path)
+{
+    enum { OPEN_DIRS_MAX = 16 };
+    return nftw(path, delete_entry, OPEN_DIRS_MAX,
+                FTW_DEPTH | FTW_PHYS | FTW_MOUNT) == 0 ||
+                   errno == ENOENT
+               ? EXIT_CODE_OK
+               : verb_fail(EXIT_CODE_REFUSED, "cannot delete %s: %s", path,
+                           strerror(errno));
+}
+
+int verb_local_delete(const struct invocation *in)
+{
+    /* With cluster.conf, an interrupted deletion can be repeated. */
+    static const char *const names[] = {"password-file", "cluster.conf",
+                                        "lock"};
+    static struct local l; /* large */
+    char path[LOCAL_PATH_MAX + 64];
+    int code = local_open(in, &l, true);
+    if (code != EXIT_CODE_OK) {
+        return code;
+    }
+    struct node_set running = local_running(&l);
+    code = local_stop(&l, &running, verb_deadline_ms(in));
+    for (uint64_t node = 1; code == EXIT_CODE_OK && node <= l.config.n_nodes;
+         node++) {
+        code = delete_tree(local_path(&l, node, "", path));
+    }
+    for (size_t i = 0; code == EXIT_CODE_OK && i < sizeof names / sizeof *names;
+         i++) {
+        code = delete_tree(local_file(&l, names[i], path));
+    }
+    if (code == EXIT_CODE_OK) {
+        (void)rmdir(l.dir); /* fails if it has other files */
+        if (!verb_wants_json(in)) {
+            printf("deleted the cluster in %s\n", l.dir);
+        }
     }
     return finish(in, &l, code);
 }
@@ -187,6 +242,10 @@ int verb_local_restart(const struct invocation *in)
     int code = local_open(in, &l, true);
     if (code != EXIT_CODE_OK) {
         return code;
+    }
+    code = local_password_prepare(in, &l);
+    if (code != EXIT_CODE_OK) {
+        return finish(in, &l, code);
     }
     if (in->n_args == 0) {
         code = restart_all(in, &l);

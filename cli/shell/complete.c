@@ -43,20 +43,36 @@ static void add_choices(struct completion *c, const char *choices)
     }
 }
 
-/* Add Redis commands, in the case in which the word is typed. */
+/* Add a name in the case in which the word is typed. */
+static void add_in_case(struct completion *c, const char *capitals,
+                        const char *help)
+{
+    char name[COMPLETE_WORD_MAX];
+    bool upper = isupper((unsigned char)c->typed[0]) != 0;
+    size_t size = 0;
+    for (; capitals[size] != '\0'; size++) {
+        int letter = (unsigned char)capitals[size];
+        name[size] = (char)(upper ? letter : tolower(letter));
+    }
+    add(c, name, size, help);
+}
+
 static void add_commands(struct completion *c)
 {
     unsigned n;
     const struct command *commands = command_table(&n);
-    bool upper = isupper((unsigned char)c->typed[0]) != 0;
     for (unsigned i = 0; i < n; i++) {
-        char name[COMPLETE_WORD_MAX];
-        size_t size = 0;
-        for (; commands[i].name[size] != '\0'; size++) {
-            int letter = (unsigned char)commands[i].name[size];
-            name[size] = (char)(upper ? letter : tolower(letter));
-        }
-        add(c, name, size, commands[i].summary);
+        add_in_case(c, commands[i].name, commands[i].summary);
+    }
+}
+
+static void add_subcommands(struct completion *c, const char *name)
+{
+    const struct command *command = command_find(bytes_of(name));
+    const struct command_subcommand *s =
+        command != NULL ? command->subcommands : NULL;
+    for (; s != NULL && s->name != NULL; s++) {
+        add_in_case(c, s->name, "");
     }
 }
 
@@ -78,13 +94,14 @@ static void add_verbs(struct completion *c, const struct verb_table *table,
     }
 }
 
-static void add_options(struct completion *c, const struct verb *verb)
+static void add_options(struct completion *c, const struct verb *verb,
+                        uint64_t excluded)
 {
     uint64_t mask = verb != NULL ? command_line_options(verb)
                                  : OPTION_BIT(HELP) | OPTION_BIT(VERSION);
     for (int i = 0; i < OPTION_N; i++) {
         char word[COMPLETE_WORD_MAX];
-        if ((mask & (UINT64_C(1) << i)) != 0) {
+        if ((mask & ~excluded & (UINT64_C(1) << i)) != 0) {
             int size = snprintf(word, sizeof(word), "--%s",
                                 option_name((enum option_id)i));
             add(c, word, (size_t)size, "");
@@ -112,6 +129,8 @@ struct context {
     const char *first;
     const struct verb *verb;
     int n_args;
+    const char *first_arg;
+    bool in_shell;
 };
 
 static void take_word(struct context *x, const struct verb_table *table,
@@ -124,25 +143,59 @@ static void take_word(struct context *x, const struct verb_table *table,
     if (verb != NULL && x->n_args == 0) {
         x->verb = verb;
     } else if (x->first != NULL) {
-        x->n_args++;
+        x->first_arg = x->n_args++ == 0 ? word : x->first_arg;
     }
     x->first = x->first == NULL ? word : x->first;
 }
 
-void complete_words(struct completion *c, const struct verb_table *table,
-                    char *const *words, int n_words)
+/* The options that may follow the words so far. */
+static void add_fitting_options(struct completion *c,
+                                const struct verb_table *table,
+                                const struct context *x)
 {
-    struct context x = {NULL, NULL, 0};
+    uint64_t excluded = x->in_shell ? OPTION_CREDENTIALS : 0;
+    if (x->verb == NULL && x->first != NULL &&
+        command_find(bytes_of(x->first)) != NULL) {
+        if (!x->in_shell) { /* the shell would send them to the node */
+            add_options(c, verb_find(table, "exec"), 0);
+        }
+    } else if (x->verb == NULL || !x->verb->verbatim || x->n_args == 0) {
+        add_options(c, x->verb, excluded);
+    }
+}
+
+static void add_first_argument(struct completion *c, const struct verb *verb)
+{
+    const char *usage = verb->usage == NULL ? "" : verb->usage;
+    c->files = strstr(usage, "FILE") != NULL || strstr(usage, "DIR") != NULL;
+    if (strncmp(usage, "COMMAND", 7) == 0) {
+        add_commands(c);
+    } else if (islower((unsigned char)usage[0])) {
+        add_choices(c, usage);
+    } else if (strstr(usage, "NODE") != NULL &&
+               (verb->options & OPTION_BIT(DIR)) != 0) {
+        add_choices(c, "leader");
+    }
+}
+
+static void complete(struct completion *c, const struct verb_table *table,
+                     char *const *words, int n_words, bool in_shell)
+{
+    struct context x = {.in_shell = in_shell};
+    bool is_help = n_words > 1 && strcmp(words[0], "help") == 0;
     int option = -1; /* whose value is the next word */
     c->typed = words[n_words - 1];
     c->n_items = 0;
     c->files = false;
-    for (int i = 0; i < n_words - 1; i++) {
+    for (int i = is_help; i < n_words - 1; i++) {
         /* bash splits --name=value into three words. */
         if (strcmp(words[i], "=") == 0) {
             continue;
         }
         if (strcmp(words[i], "--") == 0) {
+            /* A program follows, as in `lock NAME -- COMMAND`. */
+            c->files = x.verb != NULL && x.verb->usage != NULL &&
+                       strstr(x.verb->usage, "-- COMMAND") != NULL;
             return;
         }
         bool is_value = option >= 0;
@@ -155,31 +208,41 @@ void complete_words(struct completion *c, const struct verb_table *table,
         }
     }
     c->typed += strcmp(c->typed, "=") == 0;
-    const char *usage =
-        x.verb == NULL || x.verb->usage == NULL ? "" : x.verb->usage;
     if (option >= 0) {
         add_value(c, option);
     } else if (c->typed[0] == '-') {
-        add_options(c, x.verb);
+        add_fitting_options(c, table, &x);
     } else if (x.first == NULL) {
         add_verbs(c, table, NULL);
+        /* Outside the shell, the many commands would hide the verbs. */
+        if (in_shell || c->n_items == 0) {
+            add_commands(c);
+        }
+        if (in_shell && !is_help) {
+            add_choices(c, "help|exit|quit|clear");
+        }
     } else if (x.n_args == 0) {
         add_verbs(c, table, x.first);
-        c->files = strstr(usage, "FILE") != NULL;
-        if (strncmp(usage, "COMMAND", 7) == 0) {
-            add_commands(c);
-        } else if (islower((unsigned char)usage[0])) {
-            add_choices(c, usage);
+        add_subcommands(c, x.first);
+        if (x.verb != NULL && !is_help) {
+            add_first_argument(c, x.verb);
         }
+    } else if (x.n_args == 1 && strcmp(x.first, "exec") == 0) {
+        add_subcommands(c, x.first_arg);
     }
     qsort(c->items, c->n_items, sizeof(c->items[0]), by_word);
+}
+
+void complete_words(struct completion *c, const struct verb_table *table,
+                    char *const *words, int n_words)
+{
+    complete(c, table, words, n_words, false);
 }
 
 void complete_line(struct completion *c, const struct verb_table *table,
                    const char *line)
 {
     static char text[4096];
-    static const char *const own[] = {"help", "exit", "quit", "clear"};
     char *words[COMPLETE_WORDS_MAX];
     int n = 0;
     snprintf(text, sizeof(text), "%s", line);
@@ -193,19 +256,5 @@ void complete_line(struct completion *c, const struct verb_table *table,
         }
         *at++ = '\0';
     }
-    bool help = n > 1 && strcmp(words[0], "help") == 0;
-    struct bytes first = {(const uint8_t *)words[0], strlen(words[0])};
-    if (n > 1 && !help && command_find(first) != NULL) {
-        c->typed = words[n - 1];
-        c->n_items = 0;
-        return;
-    }
-    complete_words(c, table, words + help, n - help);
-    if (n - help == 1 && words[n - 1][0] != '-') {
-        add_commands(c);
-        for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++) {
-            add(c, own[i], strlen(own[i]), "");
-        }
-        qsort(c->items, c->n_items, sizeof(c->items[0]), by_word);
-    }
+    complete(c, table, words, n, true);
 }

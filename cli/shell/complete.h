@@ -5,7 +5,7 @@
 
 #include "cli/verb/verb.h"
 
-enum { COMPLETE_MAX = 256, COMPLETE_WORD_MAX = 64, COMPLETE_WORDS_MAX = 64 };
+enum { COMPLETE_MAX = 512, COMPLETE_WORD_MAX = 64, COMPLETE_WORDS_MAX = 64 };
 
 struct candidate {
     char word[COMPLETE_WORD_MAX];
@@ -23,8 +23,7 @@ struct completion {
 void complete_words(struct completion *c, const struct verb_table *table,
                     char *const *words, int n_words);
 
-/* Complete a line of the interactive shell, where a Redis command takes
- * precedence over a verb. */
+/* Complete a line of the interactive shell. */
 void complete_line(struct completion *c, const struct verb_table *table,
                    const char *line);
 

@@ -2,12 +2,15 @@
 #include "cli/shell/shell.h"
 
 #include <inttypes.h>
+#include <poll.h>
 #include <string.h>
 #include <strings.h>
 #include <unistd.h>
 
 #include "cli/cluster/credentials.h"
+#include "cli/cluster/kind.h"
 #include "cli/cluster/traits.h"
+#include "cli/shell/meaning.h"
 #include "cli/output/text.h"
 #include "cli/output/clock.h"
 #include "cli/verb/command_line.h"
@@ -240,7 +243,7 @@ static int call_pinned(struct shell *p, const struct words *w,
         sent && (p->multi ? is_named(w, "EXEC")
                           : !ends_transaction(p, w) && !is_named(w, "MULTI") &&
                                 !is_named(w, "WATCH") &&
-                                client_kind_of(w->words[0]) == CLIENT_WRITE);
+                                kind_of_request(&command) == CLIENT_WRITE);
     abort_transaction(p);
     if (ends_transaction(p, w)) {
         end_transaction(p);
@@ -288,14 +291,30 @@ static int exec_with_token(struct shell *p, redisReply **reply,
     return code;
 }
 
+/* The node may have failed while the shell waited for a line. A write that is
+ * sent on its connection would have an unknown outcome for no reason. */
+static void check_idle_connection(struct shell *p)
+{
+    if (!conn_is_open(&p->client.conn)) {
+        return;
+    }
+    struct pollfd closed = {p->client.conn.redis->fd, POLLIN, 0};
+    if (poll(&closed, 1, 0) > 0) {
+        client_disconnect(&p->client);
+    } else if (clock_now_ms() - p->called_ms >= SHELL_IDLE_MS) {
+        shell_look(p);
+    }
+}
+
 static int call(struct shell *p, const struct words *w, redisReply **reply,
                 struct err_info *info)
 {
     struct request command = {w->n_words, (const char **)w->words, w->sizes};
     bool begins = is_named(w, "MULTI") || is_named(w, "WATCH");
+    check_idle_connection(p);
     int code = client_call(
-        &p->client, begins ? CLIENT_READ : client_kind_of(w->words[0]),
-        &command, clock_now_ms() + verb_timeout_ms(p->in), reply, info);
+        &p->client, begins ? CLIENT_READ : kind_of_request(&command), &command,
+        clock_now_ms() + verb_timeout_ms(p->in), reply, info);
     if (begins && code != EXIT_CODE_OK) {
         p->multi = is_named(w, "MULTI");
         p->watching = !p->multi;
@@ -320,7 +339,8 @@ static int run_command(struct shell *p, const struct words *w)
     int code = execs_with_token(p, w) ? exec_with_token(p, &reply, &info)
                : pinned               ? call_pinned(p, w, &reply, &info)
                                       : call(p, w, &reply, &info);
-    int64_t took = clock_now_ms() - begin;
+    p->called_ms = clock_now_ms();
+    int64_t took = p->called_ms - begin;
     if (code == EXIT_CODE_REFUSED) {
         printf("(error) %s\n", info.message);
         return code;
@@ -348,34 +368,6 @@ static const struct command *find_command(const char *name)
 {
     struct bytes bytes = bytes_of(name);
     return command_find(bytes);
-}
-
-/* Whether a verb of one or two words begins with this word. */
-static bool begins_verb(const struct verb_table *table, const char *word)
-{
-    size_t size = strlen(word);
-    for (size_t i = 0; i < table->n_rows; i++) {
-        const char *name = table->rows[i].name;
-        if (strcspn(name, " ") == size && memcmp(name, word, size) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* "del k --db 3" is meant for the verb, although DEL is a command. */
-static bool is_verb(const struct verb_table *table, const struct words *w)
-{
-    const struct verb *verb = verb_find(table, w->words[0]);
-    if (find_command(w->words[0]) == NULL) {
-        return begins_verb(table, w->words[0]);
-    }
-    for (int i = 1; verb != NULL && i < w->n_words; i++) {
-        if (command_line_is_option(verb, w->words, w->n_words, i)) {
-            return true;
-        }
-    }
-    return false;
 }
 
 /* Give a verb what the shell uses, unless its line says otherwise. */
@@ -467,8 +459,11 @@ static int run_help(struct shell *p, struct words *w)
         return run_verb(p, w);
     }
     puts("Type a Redis command (set key \"a value\") or a verb of concordctl\n"
-         "(status, leader transfer). If a name is both, the Redis command is "
-         "used,\nunless the line has an option of the verb.\n\n"
+         "(status, leader transfer). If a name is both, the verb is used when\n"
+         "the line has one of its options, or arguments that only the verb "
+         "takes.\n"
+         "config get and config set act on all nodes. A name in capitals is\n"
+         "always the Redis command.\n\n"
          "help WORD   show help for a command or a verb\n"
          "exit        leave the shell, as Ctrl-D\n"
          "clear       clear the screen\n"
@@ -498,7 +493,9 @@ static int run_words(struct shell *p, struct words *w)
         w->words[1][0] != '-' && w->words[2][0] != '-') {
         memcpy(w->words[0], "SET", 3);
     }
-    return is_verb(&p->in->table, w) ? run_verb(p, w) : run_command(p, w);
+    return meaning_is_verb(&p->in->table, w, p->multi || p->aborted)
+               ? run_verb(p, w)
+               : run_command(p, w);
 }
 
 int shell_run(struct shell *p, const char *line)

@@ -1,10 +1,9 @@
 /* The interactive shell.
  *
- * A line is a Redis command, sent to the leader, or a verb of concordctl. If a
- * name is both, the Redis command is used, unless the line has an option of the
- * verb. Verbs use the database and the login of the shell. Commands are retried
- * as client.h says, except after MULTI and WATCH: their state belongs to one
- * connection.
+ * A line is a Redis command, sent to the leader, or a verb of concordctl.
+ * meaning.h decides which. Verbs use the database and the login of the shell.
+ * Commands are retried as client.h says, except after MULTI and WATCH: their
+ * state belongs to one connection.
  *
  * A transaction runs completely or not at all. If its connection is lost, or
  * one of its lines cannot be queued, it is aborted: commands are refused until
@@ -21,8 +20,9 @@
 
 enum {
     SHELL_PROMPT_MAX = 128,
-    SHELL_LOOK_MS = 500, /* limit for finding the leader before each line */
-    SHELL_SLOW_MS = 500  /* show the duration of slower commands */
+    SHELL_LOOK_MS = 500,  /* limit for finding the leader before each line */
+    SHELL_IDLE_MS = 1000, /* then check the connection before a command */
+    SHELL_SLOW_MS = 500   /* show the duration of slower commands */
 };
 
 struct shell {
@@ -33,6 +33,7 @@ struct shell {
     bool aborted;  /* the transaction of multi or watching */
     struct shell_queue queue;
     uint64_t db_after_exec;
+    int64_t called_ms; /* the end of the last command */
     bool quit;
     int code; /* exit code of the last failure */
 };

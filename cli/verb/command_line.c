@@ -15,18 +15,14 @@ static const uint64_t common_options = OPTION_BIT(HELP) | OPTION_BIT(OUTPUT);
 
 /* Names that other tools use for these verbs. */
 static const char *const synonyms[][2] = {
-    {"set", "put"},
     {"delete", "del"},
     {"rm", "del"},
     {"remove", "del"},
-    {"keys", "scan"},
     {"ls", "scan"},
     {"list", "scan"},
     {"load", "import"},
-    {"info", "status"},
     {"nodes", "status"},
     {"master", "leader"},
-    {"wait", "wait-healthy"},
     {"health", "wait-healthy"},
     {"run", "exec"},
     {"start", "local up"},
@@ -35,7 +31,7 @@ static const char *const synonyms[][2] = {
     {"down", "local down"},
     {"kill", "local kill"},
     {"restart", "local restart"},
-    {"dump", "export"},
+    {"destroy", "local delete"},
     {"set-config", "config set"},
     {"transfer", "leader transfer"},
     {"stepdown", "leader transfer"},
@@ -116,7 +112,29 @@ struct parse {
     const char *first;
     char seconds[ERR_MESSAGE_MAX / 2];
     bool help;
+    bool is_implied; /* the line names a Redis command instead of a verb */
 };
+
+/* Select the verb that a Redis command implies. False if it is no command. */
+static bool take_command(struct invocation *in, struct parse *p,
+                         const char *command, const char *subcommand)
+{
+    for (size_t i = 0; i < in->table.n_rows && !p->is_implied; i++) {
+        const struct verb *verb = &in->table.rows[i];
+        if (verb->is_implied_by != NULL &&
+            verb->is_implied_by(command, subcommand)) {
+            in->verb = verb;
+            p->is_implied = true;
+        }
+    }
+    return p->is_implied;
+}
+
+/* An argument of a Redis command can begin with one dash, as -inf does. */
+static bool is_option_of_command(const char *word)
+{
+    return strncmp(word, "--", 2) == 0 || option_find(word) >= 0;
+}
 
 /* Take the word as a verb or as its second word. Returns 1 if it is the first
  * argument of the verb instead. */
@@ -124,7 +142,8 @@ static int take_verb_word(struct invocation *in, struct parse *p,
                           const char *word, struct err_info *info)
 {
     char name[64];
-    bool second = p->first != NULL;
+    const char *first = p->first;
+    bool second = first != NULL;
     snprintf(name, sizeof(name), "%s%s%s", second ? p->first : "",
              second ? " " : "", word);
     const struct verb *found = verb_find(&in->table, name);
@@ -143,7 +162,17 @@ static int take_verb_word(struct invocation *in, struct parse *p,
         p->help = true;
         return 0;
     }
-    return p->first != NULL ? 0 : fail_verb(&in->table, name, info);
+    if (p->first != NULL) {
+        return 0;
+    }
+    if (in->verb != NULL ||
+        !take_command(in, p, second ? first : word, second ? word : NULL)) {
+        return fail_verb(&in->table, name, info);
+    }
+    if (second) { /* as in "config resetstat" */
+        in->args[in->n_args++] = (char *)first;
+    }
+    return 1;
 }
 
 /* The numbers of arguments that a usage text allows. Returns whether words
@@ -154,7 +183,7 @@ static bool read_usage(const char *usage, int *min, int *max)
     *max = 0;
     while (usage != NULL && *usage != '\0') {
         size_t size = strcspn(usage, " ");
-        if (strncmp(usage, "[--", 3) == 0) {
+        if (strncmp(usage + (usage[0] == '['), "-- ", 3) == 0) {
             return true;
         }
         *min += usage[0] != '[';
@@ -165,6 +194,14 @@ static bool read_usage(const char *usage, int *min, int *max)
         usage += size + strspn(usage + size, " ");
     }
     return false;
+}
+
+bool command_line_fits(const struct verb *verb, int n_args)
+{
+    int min;
+    int max;
+    (void)read_usage(verb->usage, &min, &max);
+    return n_args >= min && n_args <= max;
 }
 
 int command_line_check(const struct invocation *in, struct err_info *info)
@@ -183,7 +220,8 @@ int command_line_check(const struct invocation *in, struct err_info *info)
                 verb->name, option_name((enum option_id)i), verb->name);
         }
     }
-    if (in->n_args < min) {
+    if (in->n_args < min ||
+        (in->n_extra == 0 && strstr(usage, " -- ") != NULL)) {
         return err_set(info, ERR_INVALID,
                        "missing argument; usage: concordctl %s %s", verb->name,
                        usage);
@@ -261,7 +299,7 @@ static int finish_parse(const struct invocation *in, const struct parse *p,
 int command_line_parse(struct invocation *in, int argc, char **argv,
                        struct err_info *info)
 {
-    struct parse p = {NULL, "", false};
+    struct parse p = {NULL, "", false, false};
     struct verb_table table = in->table;
     memset(in, 0, sizeof(*in));
     in->table = table;
@@ -269,8 +307,8 @@ int command_line_parse(struct invocation *in, int argc, char **argv,
     in->args = argv + 1;
     for (int at = 1; at < argc;) {
         const char *word = argv[at];
-        bool verbatim =
-            in->verb != NULL && in->verb->verbatim && in->n_args > 0;
+        bool verbatim = in->verb != NULL && in->verb->verbatim &&
+                        in->n_args > 0 && !p.is_implied;
         if (verbatim && check_verbatim(in->verb, argv, argc, at, info) != 0) {
             return ERR_INVALID;
         }
@@ -278,7 +316,8 @@ int command_line_parse(struct invocation *in, int argc, char **argv,
             take_rest(in, argv, argc, at + 1);
             break;
         }
-        if (is_option(word) && !verbatim) {
+        if (!verbatim &&
+            (p.is_implied ? is_option_of_command(word) : is_option(word))) {
             int used = option_take(&in->options, argv, argc, at, info);
             if (used < 0) {
                 return used;
@@ -306,7 +345,10 @@ static void print_verbs(FILE *out, const struct verb_table *table)
     const char *group = "";
     fputs("Command line tool of ConcordKV.\n\n"
           "usage: concordctl VERB [ARGUMENT...] [OPTION...]\n"
-          "       concordctl                    start the interactive shell\n",
+          "       concordctl COMMAND [ARGUMENT...] [OPTION...]    send a Redis "
+          "command\n"
+          "       concordctl                                      start the "
+          "shell\n",
           out);
     for (size_t i = 0; i < table->n_rows; i++) {
         const struct verb *verb = &table->rows[i];
@@ -340,10 +382,14 @@ void command_line_print_help(FILE *out, const struct invocation *in)
         print_verbs(out, &in->table);
         return;
     }
-    fprintf(out, "%c%s.\n\nusage: concordctl %s%s%s [OPTION...]\n",
-            toupper((unsigned char)verb->summary[0]), verb->summary + 1,
-            verb->name, verb->usage == NULL ? "" : " ",
-            verb->usage == NULL ? "" : verb->usage);
+    const char *options = " [OPTION...]";
+    bool options_first = verb->verbatim || (verb->usage != NULL &&
+                                            strstr(verb->usage, "-- ") != NULL);
+    fprintf(
+        out, "%c%s.\n\nusage: concordctl %s%s%s%s%s\n",
+        toupper((unsigned char)verb->summary[0]), verb->summary + 1, verb->name,
+        options_first ? options : "", verb->usage == NULL ? "" : " ",
+        verb->usage == NULL ? "" : verb->usage, options_first ? "" : options);
     if (verb->details != NULL) {
         fprintf(out, "\n%s\n", verb->details);
     }

@@ -14,6 +14,9 @@ int command_line_parse(struct invocation *in, int argc, char **argv,
 /* Check options and arguments against in->verb. Errors: ERR_INVALID. */
 int command_line_check(const struct invocation *in, struct err_info *info);
 
+/* Whether the verb takes this number of arguments. */
+bool command_line_fits(const struct verb *verb, int n_args);
+
 /* The options that a verb takes, including those of every verb. */
 uint64_t command_line_options(const struct verb *verb);
 

@@ -22,7 +22,7 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
     X(ENDPOINTS, "endpoints", TEXT, endpoints, "HOST:PORT,...", 0, 0,          \
       "client addresses or redis:// URLs of nodes; default: "                  \
       "CONCORDKV_ENDPOINTS, else the local cluster, else 127.0.0.1:7001 to "   \
-      "7003")                                                                  \
+      "7003, else the installed node")                                         \
     X(OUTPUT, "output", CHOICE, output, "table|json", 0, 0,                    \
       "format of the result; default table")                                   \
     X(VERSION, "version", FLAG, version, NULL, 0, 0, "show the version")       \
@@ -46,7 +46,7 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
       "time between two samples; default 1s")                                  \
     X(WATCH, "watch", FLAG, watch, NULL, 0, 0, "repeat until Ctrl-C")          \
     X(LIMIT, "limit", COUNT, limit, "N", 1, UINT64_MAX,                        \
-      "stop after N keys, entries or records")                                 \
+      "stop after N keys, messages, entries or records")                       \
     X(VALUES, "values", FLAG, values, NULL, 0, 0, "print the values too")      \
     X(LONG, "long", FLAG, is_long, NULL, 0, 0,                                 \
       "print the type, the time until expiry and the revision of each key")    \
@@ -88,7 +88,7 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
       "$XDG_STATE_HOME or ~/.local/state")                                     \
     X(BINARY, "binary", TEXT, binary, "FILE", 0, 0,                            \
       "the concordkv program; default: CONCORDKV_BINARY, else the one next "   \
-      "to concordctl")                                                         \
+      "to concordctl or in PATH")                                              \
     X(PORT, "port", COUNT, port, "N", 1, 65535,                                \
       "client port of node 1; node N uses the port N-1 above it; default "     \
       "7001")                                                                  \
@@ -100,7 +100,7 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
     X(SENTINEL_PORT, "sentinel-port", COUNT, sentinel_port, "N", 1, 65535,     \
       "Sentinel port of node 1, counted likewise; default: none")              \
     X(NO_WAIT, "no-wait", FLAG, no_wait, NULL, 0, 0,                           \
-      "do not wait until the cluster is healthy")                              \
+      "do not wait for a healthy cluster, or for a lock that is held")         \
     X(DATA_DIR, "data-dir", TEXT, data_dir, "DIRECTORY", 0, 0,                 \
       "data directory of the new node")                                        \
     X(CLUSTER_NAME, "cluster-name", TEXT, cluster_name, "NAME", 0, 0,          \

@@ -80,8 +80,8 @@ bool verb_refuses(const char *command_name, const char *argument)
     if (shifts_replies(command_name, argument)) {
         (void)verb_fail(EXIT_CODE_USAGE,
                         "%s was not sent, as this program reads one reply for "
-                        "each command; use redis-cli, or 'concordctl watch' "
-                        "for changes of keys",
+                        "each command; use the verb subscribe, psubscribe or "
+                        "watch, or redis-cli",
                         command_name);
         return true;
     }

@@ -23,7 +23,8 @@ struct invocation {
     bool endpoints_guessed; /* neither an option nor the environment set them */
     char **args;            /* after the verb, without options */
     int n_args;
-    char **extra; /* after "--", for a verb whose usage has "[-- ...]" */
+    char **
+        extra; /* after "--", for a verb whose usage has "--"; ends with NULL */
     int n_extra;
 };
 
@@ -34,7 +35,7 @@ struct verb {
     const char *name;  /* one word, or two as in "local up" */
     const char *group; /* its heading in --help */
     /* Arguments, which are also checked by it: "KEY [BY]", "KEY...",
-     * "[-- OPTION...]"; NULL: none. */
+     * "[-- OPTION...]", "NAME -- COMMAND"; NULL: none. */
     const char *usage;
     const char *summary;
     const char *details; /* NULL: none */
@@ -42,6 +43,9 @@ struct verb {
     uint64_t options;    /* besides those that every verb takes */
     int64_t timeout_ms;  /* default of --timeout; 0: no such option */
     bool verbatim;       /* words after the first argument are never options */
+    /* Whether this verb can be left out before a command, as `exec` can. The
+     * subcommand may be NULL. NULL: never. */
+    bool (*is_implied_by)(const char *command, const char *subcommand);
     verb_run_cb run;
 };
 
@@ -76,6 +80,9 @@ int verb_incr(const struct invocation *in);
 int verb_scan(const struct invocation *in);
 int verb_watch(const struct invocation *in);
 int verb_exec(const struct invocation *in);
+bool verb_exec_knows(const char *name, const char *subcommand);
+int verb_lock(const struct invocation *in);
+int verb_subscribe(const struct invocation *in);
 int verb_shell(const struct invocation *in);
 int verb_import(const struct invocation *in);
 int verb_export(const struct invocation *in);
@@ -102,6 +109,7 @@ int verb_inspect_snapshot(const struct invocation *in);
 int verb_inspect_hardstate(const struct invocation *in);
 int verb_local_up(const struct invocation *in);
 int verb_local_down(const struct invocation *in);
+int verb_local_delete(const struct invocation *in);
 int verb_local_status(const struct invocation *in);
 int verb_local_kill(const struct invocation *in);
 int verb_local_pause(const struct invocation *in);

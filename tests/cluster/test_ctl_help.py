@@ -23,7 +23,8 @@ STORY = [
     ('local up', f'^status page: http://127.0.0.1:{PORT + 6}/$'), ('wait-healthy', ''),
     ('exec', '^OK$'), ('get', '^hello$'),
     ('put', '^OK$'), ('incr', '^-5$'), ('mget', 'hello'), ('scan', '^session:17\talice$'),
-    ('watch', 'following revision'),
+    ('watch', 'following revision'), ('subscribe', 'listening'), ('psubscribe', 'listening'),
+    ('lock', r'^\d+$'),
     ('del', '^2$'), ('import', 'imported 1 '), ('export', 'exported 2 '), ('status', 'leader'),
     ('stats', 'WRITES/S'), ('leader', r'^127.0.0.1:\d+$'), ('leader transfer', '^ *2 '),
     ('compact', 'SNAPSHOT'), ('backup', ''), ('verify', ''), ...,
@@ -32,7 +33,7 @@ STORY = [
     'read_pages',
     'lose_second', ('member replace', ''), 'lead_first', ('local kill', 'killed node 1'),
     ('local down', 'stopped'), ('restore', ''), 'start_restored', ('inspect log', ''),
-    ('inspect snapshot', ''), ('inspect hardstate', '')]
+    ('inspect snapshot', ''), ('inspect hardstate', ''), ('local delete', 'deleted')]
 
 
 def help_of(*words):
@@ -81,7 +82,7 @@ class Examples(unittest.TestCase):
     def run_line(self, line, pattern=''):
         process, log = self.start(line)
         codes = [0]
-        if re.search('[- ]watch|--follow', line):
+        if re.search('[- ]watch|--follow|subscribe', line):
             self.wait_text(log, pattern or '.')
             process.send_signal(signal.SIGINT)
             codes.append(128 + signal.SIGINT)

@@ -55,7 +55,7 @@ class Shell(unittest.TestCase):
             self.assertIn('no effect', self.ctl(f'exec {command}', code=USAGE))
 
     def test_subscription_is_rejected_and_shifts_no_reply(self):
-        for command in 'SUBSCRIBE a b', 'psubscribe a* b*', 'SSUBSCRIBE a', 'UNSUBSCRIBE a b':
+        for command in 'SUBSCRIBE a b', 'PSUBSCRIBE a* b*', 'SSUBSCRIBE a', 'UNSUBSCRIBE a b':
             self.assertIn('redis-cli', self.ctl(f'exec {command}', code=USAGE))
             self.assertRegex(self.shell(f'{command}; echo x', USAGE), 'redis-cli.*\n"x"\n')
 
@@ -69,6 +69,39 @@ class Shell(unittest.TestCase):
         while not shown.endswith(b'$'):
             shown += os.read(ours, 1000)
         self.assertEqual(shown, b'# Cluster\r\ncluster_enabled:1\r\n$')
+
+    def test_redis_command_works_as_a_verb(self):
+        self.ctl('zadd z -inf a 1 b --db 2')
+        self.assertEqual(self.ctl('--db 2 ZRANGEBYSCORE z -inf 0'), 'a\n')
+        self.ctl('rpush l -- --db')
+        self.assertEqual(json.loads(self.ctl('lrange l 0 -1 -o json')), {'reply': ['--db']})
+        self.assertIn('unknown option', self.ctl('unlink l --bd 2', code=USAGE))
+        self.assertEqual((self.ctl('config resetstat'), self.keys()), ('OK\n', ['l']))
+
+    def test_line_that_only_the_verb_takes_is_the_verb(self):
+        self.assertEqual(self.shell('incr n:1 5; incr n:1; scan n:; scan'),
+                         '5\n(integer) 6\nn:1\nn:1\n')
+        self.assertIn('1) "0"', self.shell('scan 0'))
+        for line in 'config get slowlog-max-len', 'config set slowlog-max-len 55 --timeout 10':
+            self.assertEqual(self.shell(line), self.ctl(line))
+        self.assertEqual(self.shell('CONFIG GET slowlog-max-len'),
+                         '1) "slowlog-max-len"\n2) "55"\n')
+
+    def test_commands_after_an_idle_restart_succeed(self):
+        for line, reply in ('acl whoami', '"default"\n'), ('acl deluser none', '(integer) 0\n'):
+            self.assertTrue(self.interrupted('ping', line).startswith(reply))
+
+    def test_subscribe_prints_messages_and_reports_a_gap(self):
+        with self.ctl.start('psubscribe n:* x --limit 2') as listener:
+            self.addCleanup(listener.kill)
+            self.assertIn('listening', listener.stdout.readline())
+            self.ctl('publish n:1', 'a\tb')
+            self.assertEqual(listener.stdout.readline(), 'n:1\ta\\tb\n')
+            self.ctl('local restart')
+            self.assertIn('messages are lost', listener.stdout.readline())
+            self.assertIn('listening', listener.stdout.readline())
+            self.ctl('publish x c')
+            self.assertEqual(self.ctl.finish(listener).stdout, 'x\tc\n')
 
     def test_del_with_prefix_deletes_only_those_keys(self):
         self.ctl('exec MSET a 1 a*b 1 ab 1 c 1', *(x for i in range(2500) for x in (f'k:{i}', 1)))

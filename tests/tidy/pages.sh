@@ -14,6 +14,7 @@ done
 mandoc -T lint -W warning "$pages/concordctl.1" "$pages/concordkv.8" \
     "$pages/concordkv-bench.1" "$pages/concordkv-check.1"
 grep -q '^\.Ss local restart$' "$pages/concordctl.1"
+[ "$(grep -c 'client addresses or redis' "$pages/concordctl.1")" = 1 ]
 grep -q 'data\\-dir' "$pages/concordkv.8"
 
 # Each script prints the candidates for the last argument.
@@ -51,7 +52,7 @@ check() { # candidates, then words
         n=$((n + 1))
     done
 }
-check 'leader local log' l
+check 'leader local lock log' l
 check 'restart resume' local re
 check '--hash --help' status --h
 check 'json table' status --output ''

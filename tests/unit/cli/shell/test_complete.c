@@ -18,7 +18,8 @@ static const struct verb verbs[] = {
     {.name = "leader"},
     {.name = "leader transfer", .options = OPTION_BIT(ENDPOINTS)},
     {.name = "local restart", .options = OPTION_BIT(DIR)},
-    {.name = "local resume"},
+    {.name = "local resume", .usage = "[NODE]", .options = OPTION_BIT(DIR)},
+    {.name = "verify", .usage = "DIR"},
     {.name = "completion", .usage = "bash|zsh|fish [WORD...]"}};
 static const struct verb_table table = {verbs, sizeof(verbs) / sizeof(*verbs),
                                         0};
@@ -92,6 +93,15 @@ static void test_complete_argument_succeeds(void **state)
     (void)state;
     check("completion ", "bash fish zsh");
     check("exec pexpiret", "pexpiretime");
+    check("hgeta", "hgetall");
+    check("hgetall k --out", "--output");
+    check("exec get k --out", "");
+    check("acl who", "whoami");
+    check("exec acl who", "whoami");
+    check("help sta", "stats status");
+    check("local resume l", "leader");
+    check("verify ", "");
+    assert_true(c.files);
     check("export x", "");
     assert_true(c.files);
     check("local restart --dir ", "");
@@ -109,7 +119,10 @@ static void test_complete_line_prefers_redis_commands(void **state)
     check_line("hel", "hello help");
     check_line("help local res", "restart resume");
     check_line("status --ha", "--hash");
-    check_line("get --ra", ""); /* sent to the node */
+    check_line("get --ra", "--raw");
+    check_line("hgetall k --", ""); /* sent to the node */
+    check_line("leader transfer --us", "");
+    check_line("CONFIG RESETS", "RESETSTAT");
     check_line("xyzzy", "");
 }
 

@@ -138,7 +138,7 @@ static void test_command_line_unknown_verb_is_rejected(void **state)
     assert_int_equal(parse(""), ERR_NOTFOUND);
     assert_non_null(strstr(info.message, "missing verb"));
     check_rejected("gte k", "'concordctl get'");
-    check_rejected("set k v", "'concordctl put'");
+    check_rejected("rm k", "'concordctl del'");
     check_rejected("start", "'concordctl local up'");
     check_rejected("local statu", "'concordctl local status'");
     check_rejected("frobnicate", "--help");

@@ -1,0 +1,25 @@
+/* The password of a local cluster.
+ *
+ * <dir>/password-file is a link to the file that was given at a start. Later
+ * starts pass it to the nodes, and the verbs of `local` log in with it. A
+ * password from CONCORDKV_PASSWORD or a pipe is never stored; a node that had
+ * one refuses to start without it. The functions that return an int report
+ * failures on stderr and return exit codes. */
+#ifndef CLI_LOCAL_PASSWORD_H
+#define CLI_LOCAL_PASSWORD_H
+
+#include "cli/local/local.h"
+#include "cli/verb/verb.h"
+
+/* Write the path of the link to out, of LOCAL_PATH_MAX + 64 bytes. Returns
+ * whether the link exists. */
+bool local_password_link(const struct local *l, char *out);
+/* Log in with the linked file, unless a password is given. Errors: ERR_INVALID,
+ * ERR_NOMEM. */
+int local_password_recall(const struct local *l, struct err_info *info);
+/* Before nodes start: link to the given file, or recall the linked one. */
+int local_password_prepare(const struct invocation *in, const struct local *l);
+/* Fail if a password is given, but this running node has none. */
+int local_password_check_node(const struct local *l, uint64_t node);
+
+#endif

@@ -1,0 +1,59 @@
+#include "cli/shell/meaning.h"
+
+#include <string.h>
+
+#include "cli/verb/command_line.h"
+#include "node/command/category.h"
+#include "node/command/command.h"
+
+/* Whether a verb of one or two words begins with this word. */
+static bool begins_verb(const struct verb_table *table, const char *word)
+{
+    size_t size = strlen(word);
+
+    for (size_t i = 0; i < table->n_rows; i++) {
+        const char *name = table->rows[i].name;
+        if (strcspn(name, " ") == size && memcmp(name, word, size) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool command_takes_arguments(const struct command *c,
+                                    const struct words *w)
+{
+    if (c->arity < 0 ? w->n_words < -c->arity : w->n_words != c->arity) {
+        return false;
+    }
+    /* `scan user:` has a prefix instead of a cursor. */
+    return c->code != COMMAND_CODE_SCAN ||
+           strspn(w->words[1], "0123456789") == w->sizes[1];
+}
+
+bool meaning_is_verb(const struct verb_table *table, const struct words *w,
+                     bool in_transaction)
+{
+    const struct command *command = command_find(bytes_of(w->words[0]));
+    char name[64];
+
+    if (command == NULL) {
+        return begins_verb(table, w->words[0]);
+    }
+    (void)snprintf(name, sizeof name, "%s %s", w->words[0],
+                   w->n_words > 1 ? w->words[1] : "");
+    const struct verb *verb = verb_find(table, name);
+    int n_named = verb != NULL ? 2 : 1;
+    verb = verb != NULL ? verb : verb_find(table, w->words[0]);
+    if (verb == NULL) {
+        return false;
+    }
+    for (int i = n_named; i < w->n_words; i++) {
+        if (command_line_is_option(verb, w->words, w->n_words, i)) {
+            return true;
+        }
+    }
+    return !in_transaction && command_line_fits(verb, w->n_words - n_named) &&
+           (n_named == 2 || (command->categories & CATEGORY_PUBSUB) != 0 ||
+            !command_takes_arguments(command, w));
+}

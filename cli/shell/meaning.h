@@ -1,0 +1,17 @@
+/* Decides whether a line of the shell is a verb or a Redis command. Pure.
+ *
+ * Some words are both: get, del, incr, scan, watch, exec, config. Such a line
+ * is the verb if it has an option of the verb, or if only the verb takes its
+ * arguments. `config get`, `config set` and `subscribe` are the verbs too. In
+ * capitals, and in a transaction without an option, a line is the command. */
+#ifndef CLI_SHELL_MEANING_H
+#define CLI_SHELL_MEANING_H
+
+#include "cli/verb/verb.h"
+#include "cli/verb/words.h"
+
+/* w has at least one word. */
+bool meaning_is_verb(const struct verb_table *table, const struct words *w,
+                     bool in_transaction);
+
+#endif
