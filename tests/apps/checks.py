@@ -274,6 +274,31 @@ class RQ(Supervised):
         return True
 
 
+class Laravel(Queue):
+    """Every job runs. If the reply to a fetch is lost, its job stays reserved for `retry_after`.
+    The test ends the reservations."""
+    RESERVED = 'queues:default:reserved'
+
+    def exited(self, role, code):
+        # The worker exits with 0 after an error that it takes for a lost connection.
+        if role == 'worker' and code == 0:
+            self.spawn(role)
+        else:
+            super().exited(role, code)
+
+    def mark(self):
+        super().mark()
+        self.patience = Patience(2)
+
+    def works(self):
+        if super().works():
+            return True
+        if self.patience.has_ended():
+            for job in self.servers.call(9, 'ZRANGE', self.RESERVED, 0, -1):
+                self.servers.call(9, 'ZADD', self.RESERVED, 'XX', 0, job)
+        return False
+
+
 class Asynq(Queue):
     """Every job runs, also those that a worker held when it was killed. They wait for the end
     of their leases and a recovery. The test ends the leases; a new worker recovers at once."""

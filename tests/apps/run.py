@@ -27,6 +27,8 @@ def applications(go):
             'python3', '-m', 'celery', '-A', 'celery_app', 'worker', '-c', '1',
             *'--without-mingle --without-gossip --without-heartbeat'.split()]),
         checks.RQ('rq', **roles('python3', 'rq_app.py'), worker=['rq', 'worker', '-c', 'rq_app']),
+        checks.Laravel('laravel', **roles('php', 'laravel_app.php'), worker=[
+            'php', 'laravel_app.php', 'worker']),
         checks.Asynq('asynq', [go, 'asynq'], worker=[go, 'asynq-worker'], tour=[go, 'asynq-tour']),
         checks.Lock('redis-py', ['python3', 'lock_app.py'], n_processes=3),
         checks.Lock('symfony', ['php', 'symfony_app.php'], n_processes=3),

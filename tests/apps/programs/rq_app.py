@@ -8,7 +8,8 @@ from redis.sentinel import Sentinel
 from rq import Queue, Worker
 from rq.job import Job
 
-SENTINEL = {'INSTANCES': NODES, 'MASTER_NAME': 'concordkv', 'DB': 3}
+SENTINEL = {'INSTANCES': NODES, 'MASTER_NAME': 'concordkv', 'DB': 3,
+            'SENTINEL_KWARGS': {'socket_timeout': 2}}
 
 
 def finish(job):

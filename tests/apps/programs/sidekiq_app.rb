@@ -1,4 +1,4 @@
-# Sidekiq: the application of the worker. As a program: `load` or `tour`.
+# Sidekiq: the application of the worker. As a program: `load`, `tour` or `fill N`.
 require "sidekiq"
 require "sidekiq/api"
 
@@ -12,6 +12,7 @@ redis = {url: "redis://concordkv/1", role: :master, network_timeout: 20,
          sentinels: NODES.map { |host, port| {host: host, port: port.to_i} }}
 Sidekiq.configure_server { |config| config.redis = redis }
 Sidekiq.configure_client { |config| config.redis = redis }
+Sidekiq.logger.level = Logger::WARN
 Redis.silence_deprecations = true if defined?(Redis) # of Sidekiq 6
 
 def note(event, key, value = "")
@@ -67,6 +68,16 @@ def produce
   end
 end
 
+def fill(n_jobs)
+  n_jobs.times.each_slice(1000) do |numbers|
+    Sidekiq::Client.push_bulk("class" => Job, "args" => numbers.zip)
+  end
+end
+
 if $PROGRAM_NAME == __FILE__
-  (ARGV[0] == "tour") ? tour : produce
+  case ARGV[0]
+  when "tour" then tour
+  when "fill" then fill(Integer(ARGV[1]))
+  else produce
+  end
 end

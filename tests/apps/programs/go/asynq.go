@@ -1,17 +1,20 @@
-// asynq: a producer, a worker and a tour.
+// asynq: a producer, a worker and a tour; a producer and workers for a large backlog.
 package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log"
 	"os"
+	"strconv"
+	"sync"
 	"time"
 
 	"github.com/hibiken/asynq"
 )
 
-func asynqOptions() asynq.RedisConnOpt {
+func asynqOptions() asynq.RedisFailoverClientOpt {
 	options := asynq.RedisFailoverClientOpt{
 		MasterName: "concordkv", SentinelAddrs: nodes, DB: 8, ReadTimeout: 10 * time.Second,
 	}
@@ -63,4 +66,43 @@ func asynqTour() {
 	if string(task.Result) != "hello" || queue.Completed == 0 || queue.MemoryUsage == 0 {
 		log.Fatalf("the task is %+v, and its queue %+v", task, queue)
 	}
+}
+
+// asynqFill schedules as many jobs as the second argument says. They are kept after they have run.
+func asynqFill() {
+	const nThreads = 256
+	nJobs := must(strconv.Atoi(os.Args[2]))
+	options := asynqOptions()
+	options.PoolSize = nThreads
+	producer := asynq.NewClient(options)
+	var threads sync.WaitGroup
+	threads.Add(nThreads)
+	for first := 0; first < nThreads; first++ {
+		go func(job int) {
+			defer threads.Done()
+			for ; job < nJobs; job += nThreads {
+				id := fmt.Sprint(job)
+				_, err := producer.Enqueue(asynq.NewTask("job", []byte(id)), asynq.TaskID(id),
+					asynq.ProcessIn(time.Second), asynq.Retention(24*time.Hour))
+				// A conflict means that go-redis has repeated the request.
+				if !errors.Is(err, asynq.ErrTaskIDConflict) {
+					check(err)
+				}
+			}
+		}(first)
+	}
+	threads.Wait()
+}
+
+// asynqDrain runs as many servers as the second argument says: each fetches one job at a time.
+func asynqDrain() {
+	handler := asynq.HandlerFunc(func(_ context.Context, task *asynq.Task) error {
+		client("worker").note("ran", string(task.Payload()))
+		return nil
+	})
+	for n := must(strconv.Atoi(os.Args[2])); n > 0; n-- {
+		config := asynq.Config{Concurrency: 4, LogLevel: asynq.WarnLevel}
+		check(asynq.NewServer(asynqOptions(), config).Start(handler))
+	}
+	select {}
 }

@@ -1,4 +1,4 @@
-// The applications in Go. The argument names one, or its worker or tour.
+// The applications in Go. The argument names one, or one of its roles.
 // This file has what they share: the nodes, the journal and the state (../../README.md).
 package main
 
@@ -85,6 +85,7 @@ func clients(n int, step func(c client, i int)) {
 func main() {
 	map[string]func(){
 		"asynq": asynqLoad, "asynq-worker": asynqWorker, "asynq-tour": asynqTour,
+		"asynq-fill": asynqFill, "asynq-drain": asynqDrain,
 		"redsync": redsyncLoad, "redis_rate": rateLoad,
 	}[os.Args[1]]()
 }
