@@ -5,6 +5,7 @@ layer(node/rdb util)
 layer(node/command node/resp node/store node/rdb)
 # A fused multiply-add would round scores differently on some processors.
 target_compile_options(node_command PRIVATE -ffp-contract=off)
+target_link_libraries(node_command PUBLIC m) # only for sqrt, which is exact
 layer(node/script node/resp)
 # Static, so that the linker can replace Lua's hash: see node/script/intern.h.
 if(NOT LUA_VERSION VERSION_EQUAL 5.1.5)

@@ -42,11 +42,11 @@ static const char names[] =
     "zremrangebyscore zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan "
     "zscore zunion zunionstore ";
 
-bool absent_has(struct bytes name)
+static bool is_among(struct bytes name, const char *list)
 {
     size_t size;
 
-    for (const char *at = names; *at != '\0'; at += size + 1) {
+    for (const char *at = list; *at != '\0'; at += size + 1) {
         size = strcspn(at, " ");
         if (size == name.size &&
             strncasecmp(at, (const char *)name.data, size) == 0) {
@@ -54,4 +54,21 @@ bool absent_has(struct bytes name)
         }
     }
     return false;
+}
+
+bool absent_has(struct bytes name)
+{
+    return is_among(name, names);
+}
+
+const char *absent_reason(struct bytes name)
+{
+    if (is_among(name, "fcall fcall_ro function ")) {
+        return "functions are not supported; use EVAL";
+    }
+    if (is_among(name, "hexpire hexpireat hexpiretime hgetex hpersist hpexpire "
+                       "hpexpireat hpexpiretime hpttl hsetex httl ")) {
+        return "fields of a hash cannot expire; use keys with an expiry";
+    }
+    return NULL;
 }

@@ -87,7 +87,8 @@ static void add_command(void *ctx, const struct command *c, uint32_t argc,
 {
     struct bound *b = ctx;
     struct command_effects e = command_effects(c, argc, argv);
-    bool is_string = (c->categories & (CATEGORY_STRING | CATEGORY_BITMAP)) != 0;
+    bool is_string = (c->categories & (CATEGORY_STRING | CATEGORY_BITMAP |
+                                       CATEGORY_HYPERLOGLOG)) != 0;
     bool is_stream = (c->categories & CATEGORY_STREAM) != 0;
     bool visits = e.is_long || ((c->flags & COMMAND_READ) != 0 &&
                                 (c->categories & CATEGORY_FAST) == 0);
@@ -107,6 +108,12 @@ static void add_command(void *ctx, const struct command *c, uint32_t argc,
                        (argc > 3 && (c->code == COMMAND_CODE_HSCAN ||
                                      c->code == COMMAND_CODE_SSCAN ||
                                      c->code == COMMAND_CODE_ZSCAN));
+    if (e.n_patterns > 0) { /* each element may name the largest value */
+        uint64_t found = times(times(e.n_patterns, keys / BYTES_PER_WORK),
+                               b->value_bytes + FRAME_BYTES);
+        keys += found;
+        b->all_bytes += found;
+    }
     reply = reply_bytes(b, c, &e, keys);
     created = created_bytes(c, &e, keys, arguments);
     b->reply += reply + times(argc, SMALL_REPLY_BYTES / 4) + SMALL_REPLY_BYTES;

@@ -5,6 +5,7 @@
 #include <assert.h>
 #include <stdio.h>
 
+#include "node/command/absent.h"
 #include "node/command/blocking.h"
 #include "node/command/category.h"
 #include "node/command/elements.h"
@@ -30,6 +31,9 @@ enum {
 #define GROWTH_COLLECTION (COMMAND_DENYOOM | COMMAND_BUILDS | COMMAND_LONG)
 #define NEW_READ (COMMAND_NEW | COMMAND_READ)
 #define NEW_WRITE (COMMAND_NEW | COMMAND_WRITE)
+#define READ_4 (NEW_READ | COMMAND_LEVEL_4)
+#define WRITE_4 (NEW_WRITE | COMMAND_LEVEL_4)
+#define MAY_STORE (WRITE_4 | COMMAND_MAY_STORE | COMMAND_MOVABLE_KEYS)
 #define SCRIPTING (NEW_WRITE | COMMAND_TRIAL | COMMAND_MAY_REPLICATE)
 #define PUBLISHING                                                             \
     (NEW_WRITE | COMMAND_PUBLISHES | COMMAND_MAY_REPLICATE | COMMAND_LONG)
@@ -165,8 +169,14 @@ void command_reply_unknown(uint32_t argc, const struct bytes *argv,
 {
     struct resp_shown name = resp_shown(argv[0]);
     char args[RESP_SHOWN_MAX + 4] = "";
+    const char *reason = absent_reason(argv[0]);
     size_t used = 0;
 
+    if (reason != NULL) { /* clients test for the first words */
+        resp_errorf(reply, "ERR unknown command '%.*s': %s", name.size,
+                    name.text, reason);
+        return;
+    }
     for (uint32_t i = 1; i < argc && used < RESP_SHOWN_MAX; i++) {
         size_t max = RESP_SHOWN_MAX - used;
         size_t n = argv[i].size < max ? argv[i].size : max;
@@ -275,6 +285,27 @@ bool command_writes(const struct command *c, uint32_t argc)
            ((c->flags & COMMAND_BARE_READ) == 0 || argc > (uint32_t)-c->arity);
 }
 
+bool command_call_writes(const struct command *c, uint32_t argc,
+                         const struct bytes *argv)
+{
+    return (c->flags & COMMAND_MAY_STORE) != 0
+               ? command_effects(c, argc, argv).keys.n > 1
+               : command_writes(c, argc);
+}
+
+bool command_needs_level_4(const struct command *c, uint32_t argc)
+{
+    switch (c->code) { /* these had another arity */
+    case COMMAND_CODE_MEMORY:
+        return argc < 3;
+    case COMMAND_CODE_ZRANK:
+    case COMMAND_CODE_ZREVRANK:
+        return argc > 3;
+    default:
+        return (c->flags & COMMAND_LEVEL_4) != 0;
+    }
+}
+
 bool command_may_stall(const struct command *c)
 {
     return c->code == COMMAND_CODE_KEYS || c->code == COMMAND_CODE_LCS;
@@ -342,6 +373,21 @@ const struct command *command_check(uint32_t argc, const struct bytes *argv,
     return c;
 }
 
+/* The level of a request does not show what its script calls. Only writes are
+ * logged as effects. False after writing an error reply. */
+static bool fits_trial(const struct command *c, const struct command_env *env,
+                       uint32_t argc, const struct bytes *argv,
+                       struct buffer *reply)
+{
+    if ((c->flags & COMMAND_LEVEL_4) != 0 && env->runner != NULL &&
+        env->limits == NULL && command_call_writes(c, argc, argv)) {
+        resp_errorf(reply, "ERR %s needs feature level 4" LIMIT_MARK_LEVEL,
+                    c->name);
+        return false;
+    }
+    return true;
+}
+
 void command_run(const struct command *c, struct command_env *env,
                  uint32_t argc, const struct bytes *argv, struct buffer *reply)
 {
@@ -349,7 +395,9 @@ void command_run(const struct command *c, struct command_env *env,
 
     /* An earlier command of the transaction may have exceeded the limit. */
     if ((c->check == NULL || c->check(argc, argv, reply)) &&
-        ((c->flags & COMMAND_NEW) == 0 || command_may_work(env, 0, reply))) {
+        ((c->flags & COMMAND_NEW) == 0 ||
+         (fits_trial(c, env, argc, argv, reply) &&
+          command_may_work(env, 0, reply)))) {
         c->run(env, argc, argv, reply);
     }
     /* In an old entry, the size of an error counts for later commands. */

@@ -69,6 +69,10 @@
  * Above --memory-max its request has a reserve, so that a queue can drain. */
 #define COMMAND_TAKES COMMAND_FLAG(29)
 #define COMMAND_MOVES COMMAND_FLAG(30)
+/* Added by release 0.4: its entries need LEVEL_4. */
+#define COMMAND_LEVEL_4 COMMAND_FLAG(31)
+/* A write that only reads unless an option names a second key. */
+#define COMMAND_MAY_STORE COMMAND_FLAG(32)
 
 /* What a command does with a key. 0: it reads only facts about the value. */
 enum command_access { COMMAND_ACCESS_READ = 1, COMMAND_ACCESS_WRITE = 2 };
@@ -233,6 +237,10 @@ struct command_effects {
     uint64_t n_elements; /* default: one for each argument after the first */
     struct command_growth growth;
     bool is_new, is_long; /* see COMMAND_NEW, COMMAND_LONG */
+    /* SORT: the values that it finds for each element of its first key, and
+     * whether they may be in keys that no argument names. */
+    uint32_t n_patterns;
+    bool reads_any_key;
 };
 
 /* Correct the effects of the command's row for these arguments. Only their
@@ -326,8 +334,13 @@ bool command_may_stall(const struct command *c);
 /* command_effects(...).is_new, but faster. */
 bool command_is_new(const struct command *c, uint32_t argc,
                     const struct bytes *argv);
-/* Does it go through the log with these arguments? */
+/* Whether release 0.3 cannot decode an entry with this call. */
+bool command_needs_level_4(const struct command *c, uint32_t argc);
+/* May it go through the log with this number of arguments? */
 bool command_writes(const struct command *c, uint32_t argc);
+/* Must it, with these arguments? */
+bool command_call_writes(const struct command *c, uint32_t argc,
+                         const struct bytes *argv);
 
 /* Is it a write as Redis sees it? */
 static inline bool command_changes_keys(const struct command *c)

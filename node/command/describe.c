@@ -2,6 +2,7 @@
 #include "node/command/category.h"
 #include "node/command/glob.h"
 #include "node/command/internal.h"
+#include "node/command/syntax.h"
 
 enum { NAMES_MAX = 1024 };
 
@@ -187,17 +188,48 @@ static void describe_count(struct buffer *reply)
     resp_integer(reply, n);
 }
 
-static void describe_docs_one(const struct command_env *env,
-                              const struct command *c, struct buffer *reply)
+/* The name and the fields of a command or of its subcommand. The caller writes
+ * n_more fields. */
+static void reply_docs(const struct command_env *env, const struct command *c,
+                       const struct command_subcommand *sub, size_t n_more,
+                       struct buffer *reply)
 {
-    reply_name(reply, c);
-    resp_pairs(reply, env->resp3, 3);
+    const struct syntax *syntax = syntax_find(c, sub);
+    bool has_arguments = syntax != NULL && syntax->arguments[0] != '\0';
+    char name[COMMAND_FULL_NAME_MAX];
+
+    resp_text(reply, command_full_name(c, sub, name));
+    resp_pairs(reply, env->resp3, 3 + has_arguments + n_more);
     resp_text(reply, "summary");
-    resp_text(reply, c->summary);
+    resp_text(reply,
+              sub != NULL && syntax != NULL ? syntax->summary : c->summary);
     resp_text(reply, "since");
     resp_text(reply, c->since);
     resp_text(reply, "group");
     resp_text(reply, c->group);
+    if (has_arguments) {
+        resp_text(reply, "arguments");
+        syntax_reply(syntax, env->resp3, reply);
+    }
+}
+
+static void describe_docs_one(const struct command_env *env,
+                              const struct command *c, struct buffer *reply)
+{
+    const struct command_subcommand *subs = command_subcommands(c);
+    size_t n = 0;
+
+    while (subs[n].name != NULL) {
+        n++;
+    }
+    reply_docs(env, c, NULL, n > 0, reply);
+    if (n > 0) {
+        resp_text(reply, "subcommands");
+        resp_pairs(reply, env->resp3, n);
+    }
+    for (size_t i = 0; i < n; i++) {
+        reply_docs(env, c, &subs[i], 0, reply);
+    }
 }
 
 /* Unknown names are omitted. */

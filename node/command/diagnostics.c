@@ -1,8 +1,7 @@
 /* FUNCTION, LATENCY, MEMORY and OBJECT, as far as tools use them, and the
  * arguments of SLOWLOG and SHUTDOWN. */
-#include "node/command/internal.h"
+#include "node/command/elements.h"
 #include "node/resp/number.h"
-#include "node/store/collection.h"
 
 /* ---- FUNCTION ---- */
 
@@ -88,22 +87,74 @@ bool command_check_memory(uint32_t argc, const struct bytes *argv,
     return true;
 }
 
-void command_memory(struct command_env *env, uint32_t argc,
-                    const struct bytes *argv, struct buffer *reply)
+static void reply_usage(struct command_env *env, struct bytes key,
+                        struct buffer *reply)
 {
-    const struct store_item *item = command_lookup(env, argv[2]);
+    const struct store_item *item = command_lookup(env, key);
     struct collection c;
 
-    (void)argc;
     if (item == NULL) {
         resp_null(reply);
     } else if (store_type_is_tree(store_item_type(item))) {
-        collection_open(&c, env->store, env->db, argv[2], store_item_kind(item),
+        collection_open(&c, env->store, env->db, key, store_item_kind(item),
                         item);
         resp_integer(reply,
                      (int64_t)(store_item_bytes(item) + collection_memory(&c)));
     } else {
         resp_integer(reply, (int64_t)store_item_bytes(item));
+    }
+}
+
+/* The fields of Redis that describe the store. INFO describes the process. */
+static void reply_stats(const struct command_env *env, struct buffer *reply)
+{
+    uint64_t total = store_memory(env->store), n_keys = store_count(env->store);
+    struct store_counts counts;
+
+    store_get_counts(env->store, &counts);
+    /* Equal values may share their memory. */
+    uint64_t data = counts.data_bytes < total ? counts.data_bytes : total;
+    const struct {
+        const char *name;
+        uint64_t value;
+    } fields[] = {{"total.allocated", total},
+                  {"lua.caches", store_map_memory(env->store, STORE_SCRIPTS)},
+                  {"overhead.total", total - data},
+                  {"keys.count", n_keys},
+                  {"keys.bytes-per-key", n_keys > 0 ? total / n_keys : 0},
+                  {"dataset.bytes", data}};
+    size_t n = sizeof fields / sizeof *fields;
+
+    resp_pairs(reply, env->resp3, n + 1);
+    for (size_t i = 0; i < n; i++) {
+        resp_text(reply, fields[i].name);
+        resp_integer(reply, (int64_t)fields[i].value);
+    }
+    resp_text(reply, "dataset.percentage");
+    command_reply_score(env, total > 0 ? 100 * (double)data / (double)total : 0,
+                        reply);
+}
+
+/* MEMORY <HELP | STATS | USAGE key [SAMPLES count]> */
+void command_memory(struct command_env *env, uint32_t argc,
+                    const struct bytes *argv, struct buffer *reply)
+{
+    static const char *const lines[] = {
+        "MEMORY <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
+        "STATS",
+        "    Describe the memory of all keys on this node.",
+        "USAGE <key> [SAMPLES <count>]",
+        "    Return the bytes that a key and its value occupy.",
+        "HELP",
+        "    Prints this help.",
+    };
+
+    if (argc > 2) {
+        reply_usage(env, argv[2], reply);
+    } else if (command_is(argv[1], "STATS")) {
+        reply_stats(env, reply);
+    } else {
+        resp_lines(reply, lines, sizeof lines / sizeof *lines);
     }
 }
 
@@ -123,7 +174,7 @@ static const char *encoding_of(const struct store_item *item)
                                   : "hashtable";
 }
 
-/* HELP has no key. */
+/* Also MEMORY. HELP and STATS have no key. */
 void command_effects_object(uint32_t argc, const struct bytes *argv,
                             struct command_effects *effects)
 {

@@ -260,6 +260,17 @@ void command_counted_reply(uint32_t argc, const struct bytes *argv, uint32_t at,
     effects->is_long = effects->n_elements > 1;
 }
 
+void command_optional_destination(uint32_t at, struct command_effects *effects)
+{
+    if (at == 0) {
+        effects->growth.bytes = 0;
+        return;
+    }
+    effects->keys = (struct command_keys){
+        2, 1, at, 1, COMMAND_ACCESS_READ, COMMAND_ACCESS_WRITE};
+    effects->reply = COMMAND_REPLY_SMALL;
+}
+
 void command_effects_mpop(uint32_t argc, const struct bytes *argv,
                           struct command_effects *effects)
 {

@@ -101,6 +101,9 @@ void command_counted_keys(uint32_t argc, const struct bytes *argv, uint32_t at,
 /* For effects: argv[at], if present, is the number of elements in the reply. */
 void command_counted_reply(uint32_t argc, const struct bytes *argv, uint32_t at,
                            struct command_effects *effects);
+/* For effects, with COMMAND_MAY_STORE: argv[at] is the destination of the
+ * result; 0: the result is the reply. */
+void command_optional_destination(uint32_t at, struct command_effects *effects);
 
 /* ---- replies ---- */
 

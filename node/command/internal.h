@@ -37,6 +37,10 @@ command_effects_cb command_effects_sintercard;
 command_effects_cb command_effects_zrange, command_effects_zunion,
     command_effects_zunionstore;
 
+/* HyperLogLog, GEO and SORT */
+command_effects_cb command_effects_pfadd, command_effects_pfmerge,
+    command_effects_georadius, command_effects_sort;
+
 /* Scripts */
 command_effects_cb command_effects_eval, command_effects_eval_ro;
 extern const struct command_subcommand command_subcommands_script[];

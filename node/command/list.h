@@ -7,10 +7,11 @@
  *           summary [, .effects = function] [, .subcommands = array])
  *
  * code    the command in log entries. Never change or reuse a code, even if its
- *         command is removed. Next: 236.
+ *         command is removed. Next: 253.
  * arity   the number of arguments with the name; negative: the minimum
  * flags   those of command.h; NEW_READ, NEW_WRITE, SCRIPTING and PUBLISHING
- *         include COMMAND_NEW
+ *         include COMMAND_NEW; READ_4, WRITE_4 and MAY_STORE also
+ *         COMMAND_LEVEL_4
  * categories   enum category, except those that follow from the flags
  * keys    NO_KEYS, KEY(access) for the first argument, or KEYS(first, last,
  *         step, access to the first key, access to the others). last -1 is the
@@ -207,6 +208,39 @@ COMMAND(227, FUNCTION, -2, COMMAND_LOCAL, CATEGORY_SCRIPTING,
         NO_KEYS, SMALL, NOTHING, subcommand, function, "scripting", "7.0.0",
         "Answer FLUSH and LIST for tools; functions cannot be loaded",
         .subcommands = command_subcommands_function)
+COMMAND(243, GEOADD, -5, WRITE_4, CATEGORY_GEO,
+        KEY(W), SMALL, ELEMENTS, none, geoadd, "geo", "3.2.0",
+        "Add members with their positions to a sorted set")
+COMMAND(244, GEODIST, -4, READ_4, CATEGORY_GEO,
+        KEY(R), SMALL, NOTHING, none, geodist, "geo", "3.2.0",
+        "Return the distance between two members")
+COMMAND(245, GEOHASH, -2, READ_4, CATEGORY_GEO,
+        KEY(R), SMALL, NOTHING, none, geohash, "geo", "3.2.0",
+        "Return the positions of members as geohashes")
+COMMAND(246, GEOPOS, -2, READ_4, CATEGORY_GEO,
+        KEY(R), ELEMENTS, NOTHING, none, geopos, "geo", "3.2.0",
+        "Return the longitude and latitude of members")
+COMMAND(247, GEORADIUS, -6, MAY_STORE, CATEGORY_GEO,
+        KEY(R), UNBOUNDED, COLLECTION, none, georadius, "geo", "3.2.0",
+        "List or store the members within a distance of a position",
+        .effects = command_effects_georadius)
+COMMAND(248, GEORADIUSBYMEMBER, -5, MAY_STORE, CATEGORY_GEO,
+        KEY(R), UNBOUNDED, COLLECTION, none, georadius, "geo", "3.2.0",
+        "List or store the members within a distance of a member",
+        .effects = command_effects_georadius)
+COMMAND(249, GEORADIUSBYMEMBER_RO, -5, READ_4, CATEGORY_GEO,
+        KEY(R), UNBOUNDED, NOTHING, none, georadius, "geo", "3.2.10",
+        "GEORADIUSBYMEMBER that cannot store")
+COMMAND(250, GEORADIUS_RO, -6, READ_4, CATEGORY_GEO,
+        KEY(R), UNBOUNDED, NOTHING, none, georadius, "geo", "3.2.10",
+        "GEORADIUS that cannot store")
+COMMAND(251, GEOSEARCH, -7, READ_4, CATEGORY_GEO,
+        KEY(R), UNBOUNDED, NOTHING, none, geosearch, "geo", "6.2.0",
+        "List the members in a circle or a box")
+COMMAND(252, GEOSEARCHSTORE, -8, WRITE_4, CATEGORY_GEO,
+        KEYS(1, 2, 1, W, R), SMALL, COLLECTION, none, geosearchstore, "geo",
+        "6.2.0",
+        "Store the result of GEOSEARCH in a key")
 COMMAND(11, GET, 2, COMMAND_READ, CATEGORY_STRING | CATEGORY_FAST,
         KEY(R), VALUES, NOTHING, none, get, "string", "1.0.0",
         "Read a string")
@@ -352,10 +386,11 @@ COMMAND(101, LSET, 4, NEW_WRITE, CATEGORY_LIST,
 COMMAND(102, LTRIM, 4, NEW_WRITE | COMMAND_LONG, CATEGORY_LIST,
         KEY(W), SMALL, NOTHING, lrange, ltrim, "list", "1.0.0",
         "Keep only the elements between two indexes of a list")
-COMMAND(72, MEMORY, -3, COMMAND_READ, 0,
+COMMAND(72, MEMORY, -2, COMMAND_READ, 0,
         KEYS(2, 2, 1, META, META), SMALL, NOTHING, memory, memory, "server",
         "4.0.0",
-        "Report the bytes that a key and its value occupy",
+        "Report the bytes that one key or all keys occupy",
+        .effects = command_effects_object,
         .subcommands = command_subcommands_memory)
 COMMAND(18, MGET, -2, COMMAND_READ, CATEGORY_STRING | CATEGORY_FAST,
         KEYS(1, -1, 1, R, R), VALUES, NOTHING, none, mget, "string", "1.0.0",
@@ -396,6 +431,29 @@ COMMAND(50, PEXPIREAT, -3, COMMAND_WRITE, CATEGORY_KEYSPACE | CATEGORY_FAST,
 COMMAND(51, PEXPIRETIME, 2, COMMAND_READ, CATEGORY_KEYSPACE | CATEGORY_FAST,
         KEY(R), SMALL, NOTHING, none, pexpiretime, "generic", "7.0.0",
         "Return when a key expires, as a Unix time in milliseconds")
+COMMAND(236, PFADD, -2, WRITE_4, CATEGORY_HYPERLOGLOG | CATEGORY_FAST,
+        KEY(W), SMALL, ARGS, none, pfadd, "hyperloglog", "2.8.9",
+        "Add elements to a HyperLogLog",
+        .effects = command_effects_pfadd)
+COMMAND(237, PFCOUNT, -2, READ_4, CATEGORY_HYPERLOGLOG,
+        KEYS(1, -1, 1, R, R), SMALL, NOTHING, none, pfcount, "hyperloglog",
+        "2.8.9",
+        "Estimate the number of different elements in HyperLogLogs")
+COMMAND(238, PFDEBUG, 3, WRITE_4,
+        CATEGORY_HYPERLOGLOG | CATEGORY_ADMIN | CATEGORY_DANGEROUS,
+        KEYS(2, 2, 1, RW, RW), UNBOUNDED, ARGS, none, pfdebug, "hyperloglog",
+        "2.8.9",
+        "Show the encoding or the registers of a HyperLogLog, or make it dense",
+        .effects = command_effects_pfadd)
+COMMAND(239, PFMERGE, -2, WRITE_4 | COMMAND_LONG, CATEGORY_HYPERLOGLOG,
+        KEYS(1, -1, 1, RW, R), SMALL, ARGS, none, pfmerge, "hyperloglog",
+        "2.8.9",
+        "Add the elements of other HyperLogLogs to one",
+        .effects = command_effects_pfmerge)
+COMMAND(240, PFSELFTEST, 1, READ_4,
+        CATEGORY_HYPERLOGLOG | CATEGORY_ADMIN | CATEGORY_DANGEROUS,
+        NO_KEYS, UNBOUNDED, NOTHING, none, pfselftest, "hyperloglog", "2.8.9",
+        "Test the encodings and the estimate of HyperLogLog on this node")
 COMMAND(1, PING, -1, COMMAND_LOCAL | COMMAND_MULTI,
         CATEGORY_CONNECTION | CATEGORY_FAST,
         NO_KEYS, SMALL, NOTHING, ping, ping, "connection", "1.0.0",
@@ -557,6 +615,16 @@ COMMAND(116, SMISMEMBER, -3, NEW_READ, CATEGORY_SET | CATEGORY_FAST,
 COMMAND(117, SMOVE, 4, NEW_WRITE | COMMAND_MOVES, CATEGORY_SET | CATEGORY_FAST,
         KEYS(1, 2, 1, RW, W), SMALL, NOTHING, none, smove, "set", "1.0.0",
         "Transfer a member from one set to another")
+COMMAND(241, SORT, -2, MAY_STORE,
+        CATEGORY_LIST | CATEGORY_SET | CATEGORY_SORTEDSET | CATEGORY_DANGEROUS,
+        KEY(R), UNBOUNDED, COLLECTION, none, sort, "generic", "1.0.0",
+        "Sort a list, set or sorted set, and return or store the result",
+        .effects = command_effects_sort)
+COMMAND(242, SORT_RO, -2, READ_4 | COMMAND_MOVABLE_KEYS,
+        CATEGORY_LIST | CATEGORY_SET | CATEGORY_SORTEDSET | CATEGORY_DANGEROUS,
+        KEY(R), UNBOUNDED, NOTHING, none, sort, "generic", "7.0.0",
+        "SORT that cannot store",
+        .effects = command_effects_sort)
 COMMAND(118, SPOP, -2, NEW_WRITE | COMMAND_RANDOM | COMMAND_TAKES,
         CATEGORY_SET | CATEGORY_FAST,
         KEY(RW), ELEMENTS, NOTHING, spop, spop, "set", "1.0.0",
@@ -773,7 +841,7 @@ COMMAND(142, ZRANGESTORE, -5, NEW_WRITE, CATEGORY_SORTEDSET,
         KEYS(1, 2, 1, W, R), SMALL, COLLECTION, zrange, zrangestore,
         "sorted-set", "6.2.0",
         "Store the result of ZRANGE in a key")
-COMMAND(143, ZRANK, 3, NEW_READ, CATEGORY_SORTEDSET | CATEGORY_FAST,
+COMMAND(143, ZRANK, -3, NEW_READ, CATEGORY_SORTEDSET | CATEGORY_FAST,
         KEY(R), SMALL, NOTHING, none, zrank, "sorted-set", "2.0.0",
         "Count the members that precede a member")
 COMMAND(144, ZREM, -3, NEW_WRITE | COMMAND_TAKES,
@@ -804,7 +872,7 @@ COMMAND(150, ZREVRANGEBYSCORE, -4, NEW_READ, CATEGORY_SORTEDSET,
         KEY(R), VALUES, NOTHING, none, zrange, "sorted-set", "2.2.0",
         "ZRANGE with BYSCORE and REV",
         .effects = command_effects_zrange)
-COMMAND(151, ZREVRANK, 3, NEW_READ, CATEGORY_SORTEDSET | CATEGORY_FAST,
+COMMAND(151, ZREVRANK, -3, NEW_READ, CATEGORY_SORTEDSET | CATEGORY_FAST,
         KEY(R), SMALL, NOTHING, none, zrank, "sorted-set", "2.0.0",
         "Count the members that follow a member")
 COMMAND(152, ZSCAN, -3, NEW_READ, CATEGORY_SORTEDSET,

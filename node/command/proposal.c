@@ -354,13 +354,32 @@ static bool has_many_arguments(const struct proposal *p)
                 COMMAND_SHORT_KEYS_MAX);
 }
 
+static bool has_command_of_level_4(const struct proposal *p)
+{
+    struct bytes commands = p->transaction.commands;
+    struct byte_reader r = byte_reader(commands.data, commands.size);
+    const struct command *c;
+    uint32_t argc;
+
+    if (p->kind == PROPOSAL_COMMAND) {
+        return command_needs_level_4(command_by_code(p->code), p->argc);
+    }
+    while (byte_left(&r) > 0 && command_decode(&r, &c, &argc) == 0 &&
+           command_decode_args(&r, c, argc, NULL)) {
+        if (command_needs_level_4(c, argc)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 uint8_t proposal_needs_level(const struct proposal *p)
 {
     struct bytes commands = p->transaction.commands;
     uint64_t size = body_size(p);
     bool is_large = size > OLD_BODY_MAX;
 
-    if (has_many_arguments(p)) {
+    if (has_many_arguments(p) || has_command_of_level_4(p)) {
         return LEVEL_4;
     }
     if (size <= COMMAND_OLD_VALUE_MAX) {

@@ -103,7 +103,7 @@ typedef void proposal_visit_cb(void *ctx, const struct command *c,
                                uint32_t argc, const struct bytes *argv);
 void proposal_visit(const struct proposal *p, proposal_visit_cb *cb, void *ctx);
 /* The level that a command or transaction needs before it is encoded: LEVEL_4
- * if it is larger than release 0.3 accepted. */
+ * if it is larger than release 0.3 accepted, or has a call that it lacks. */
 uint8_t proposal_needs_level(const struct proposal *p);
 /* Whether an encoded proposal has a command with this flag, or cannot be
  * decoded. */

@@ -276,6 +276,7 @@ enum rights_result rights_check(const struct rights *r, const struct command *c,
     const struct command_subcommand *sub =
         argc > 1 ? command_subcommand_find(c, argv[1]) : NULL;
     uint64_t flags = c->flags | (sub != NULL ? sub->flags : 0);
+    struct command_effects effects;
     struct command_keys keys;
     uint64_t steps = 0;
     bool allowed = true;
@@ -295,11 +296,12 @@ enum rights_result rights_check(const struct rights *r, const struct command *c,
     if (r->all_keys) {
         return RIGHTS_ALLOWED;
     }
-    if ((flags & COMMAND_READS_ALL) != 0) {
+    effects = command_effects(c, argc, argv);
+    if ((flags & COMMAND_READS_ALL) != 0 || effects.reads_any_key) {
         *key = bytes_of("*");
         allowed = user_has_rule(r->keys, bytes_of("%R~*"));
     }
-    keys = command_effects(c, argc, argv).keys;
+    keys = effects.keys;
     for (uint32_t i = 0; allowed && i < keys.n; i++) {
         *key = argv[command_key_at(&keys, i)];
         allowed = rights_allow_key(

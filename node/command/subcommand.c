@@ -1,4 +1,5 @@
 /* The subcommands of all commands that have some. */
+#include "node/command/absent.h"
 #include "node/command/internal.h"
 
 #define ADMIN COMMAND_ADMIN
@@ -33,7 +34,7 @@ const struct command_subcommand command_subcommands_latency[] = {
     {"HELP", 2, 0}, {"HISTORY", 3, ADMIN}, {"LATEST", 2, ADMIN},
     {"RESET", -2, ADMIN}, {0}};
 const struct command_subcommand command_subcommands_memory[] = {
-    {"USAGE", -3, 0}, {0}};
+    {"HELP", 2, 0}, {"STATS", 2, 0}, {"USAGE", -3, 0}, {0}};
 const struct command_subcommand command_subcommands_object[] = {
     {"ENCODING", 3, 0}, {"FREQ", 3, 0}, {"HELP", 2, 0}, {"IDLETIME", 3, 0},
     {"REFCOUNT", 3, 0}, {0}};
@@ -123,8 +124,14 @@ bool command_check_subcommand(uint32_t argc, const struct bytes *argv,
     sub = command_subcommand_find(c, argv[1]);
     if (sub == NULL) {
         struct resp_shown shown = resp_shown(argv[1]);
-        resp_errorf(reply, "ERR unknown subcommand '%.*s'. Try %s HELP.",
-                    shown.size, shown.text, c->name);
+        const char *reason = absent_reason(argv[0]);
+        if (reason != NULL) {
+            resp_errorf(reply, "ERR unknown subcommand '%.*s': %s", shown.size,
+                        shown.text, reason);
+        } else {
+            resp_errorf(reply, "ERR unknown subcommand '%.*s'. Try %s HELP.",
+                        shown.size, shown.text, c->name);
+        }
         return false;
     }
     if (!command_arity_fits(sub->arity, argc)) {

@@ -334,26 +334,40 @@ void command_zmscore(struct command_env *env, uint32_t argc,
     }
 }
 
-/* Also ZREVRANK. */
+/* ZRANK key member [WITHSCORE], and ZREVRANK likewise */
 void command_zrank(struct command_env *env, uint32_t argc,
                    const struct bytes *argv, struct buffer *reply)
 {
     struct collection c;
     struct bytes value;
+    bool with_score = argc > 3;
     uint64_t rank;
 
-    (void)argc;
+    if (argc > 4) {
+        command_reply_arity(reply, command_find(argv[0])->name);
+        return;
+    }
+    if (with_score && !command_is(argv[3], "WITHSCORE")) {
+        resp_error(reply, command_error_syntax);
+        return;
+    }
     if (!command_open(env, argv[1], STORE_ZSET, &c, reply)) {
         return;
     }
     if (!collection_get(&c, argv[2], &value)) {
-        resp_null(reply);
+        (with_score ? resp_null_array : resp_null)(reply);
         return;
     }
     rank = collection_rank_of_number(&c, value.data, argv[2]);
+    if (with_score) {
+        resp_array(reply, 2);
+    }
     resp_integer(
         reply,
         (int64_t)(command_is(argv[0], "ZRANK") ? rank : c.count - 1 - rank));
+    if (with_score) {
+        command_reply_score(env, score_decode(value.data), reply);
+    }
 }
 
 void command_zrandmember(struct command_env *env, uint32_t argc,

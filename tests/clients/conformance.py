@@ -27,10 +27,14 @@ HEAD = """\
 # Commands
 
 Semantics, replies and error texts are those of Redis, whose documentation
-describes each command. *Since* is the version of Redis or Valkey that introduced it.
+describes each command. *Since* is the version of Redis or Valkey that introduced it;
+a command that only ConcordKV has links to its page instead.
 The node answers the cases in [tests/conformance](../tests/conformance/README.md) like
 redis-server 7.0.15, byte for byte, in RESP2 and RESP3. `make conformance`
 compares both again, together with random commands, and writes this file.
+
+In the syntax, `[a | b]` is optional, `<a | b>` requires one choice, and `...` repeats.
+`COMMAND DOCS` returns the same syntax, from which `redis-cli` takes its hints.
 """
 
 
@@ -107,12 +111,20 @@ def commands():
     return found
 
 
+def syntaxes():
+    """(name, arguments, summary) of each command and subcommand."""
+    string = r'((?:"[^"]*"\s*)+|NULL)'
+    rows = re.findall(r"\{%s,\s*%s,\s*%s\}" % (string, string, string),
+                      read("node", "command", "syntax_table.c"))
+    return [["".join(re.findall(r'"(.*?)"', text)) for text in r] for r in rows]
+
+
 def row(*cells):
     return "| %s |" % " | ".join(str(c).replace("|", "\\|") for c in cells)
 
 
 def listing():
-    known = commands()
+    known, forms = commands(), syntaxes()
     counts = Counter(c.name() for t in cases().values() for c in t)
     own = {s["own"]: s for s in differences() if "own" in s}
     out = HEAD.split("\n")
@@ -121,7 +133,11 @@ def listing():
         if counts[name] == 0 and name not in own:
             raise SystemExit("%s has no case in tests/conformance and no entry "
                              "in differences.txt" % name)
-        out.append(row(name, since, summary))
+        if "page" in own.get(name, {}):
+            since = "[ConcordKV](%s)" % own[name]["page"]
+        out += [row("`%s`" % (full + " " + arguments).strip(), since, text or summary)
+                for full, arguments, text in forms
+                if full.split()[0] == name and not full.endswith(" HELP")]
     out += ["", "## Intended differences", "",
             row("command", "Redis " + RECORDED_VERSION, "ConcordKV", "reason"),
             "|---|---|---|---|"]
@@ -133,9 +149,9 @@ def listing():
     out += ["", "## Replies specific to ConcordKV", "",
             "These replies describe the node, or have no fixed value. Only "
             "their errors are compared with Redis.", "",
-            "| command | reply | tested by |", "|---|---|---|"]
+            "| command | reply |", "|---|---|"]
     for name in sorted(own):
-        out.append(row(name, own[name]["why"], "`%s`" % own[name]["tested"]))
+        out.append(row(name, own[name]["why"]))
         if not os.path.exists(os.path.join(ROOT, own[name]["tested"])):
             raise SystemExit("%s does not exist" % own[name]["tested"])
         if name not in known:

@@ -117,6 +117,12 @@ class BeyondLimits(Case):
         copies = [['COPY', 'q', i] for i in range(20)]
         self.assert_refused('memory', lambda: self.transaction(*copies, ['DEL', 'q']))
 
+    def test_sort_that_multiplies_a_value_is_refused(self):
+        self.pipeline(['SET', 'k1', 'v' * MB], ['RPUSH', 'ids', *[1] * 400])
+        sort = 'SORT', 'ids', 'GET', 'k*'
+        self.assert_refused('reply', lambda: self.transaction(['INCR', 'n'], sort))
+        self.assert_refused('memory', lambda: self.pipeline([*sort, 'STORE', 'ids'])[0])
+
     def test_small_limits_refuse_the_transaction(self):
         self.pipeline(['SET', 'k', 1], ['SADD', 'set', 1])
         for limit, *command in (('value', 'SETRANGE', 's', 100 * MB, 'x'),
@@ -137,15 +143,34 @@ class BeyondLimits(Case):
 class BelowLevel4(Case):
     options = '--feature-level-max', 3
 
+    def check_commands_of_level_4(self):
+        """No form of them is logged, but reads work."""
+        self.pipeline(['ZADD', 'z', 0, 'm'])
+        rank = 'ZRANK', 'z', 'm', 'WITHSCORE'
+        for reply in (*self.pipeline(['PFADD', 'h'], ['ONCE', 't', 'GEOADD', 'z', 1, 1, 'm'],
+                                     ['SORT', 'z', 'ALPHA', 'STORE', 'd']),
+                      *(self.transaction(['INCR', 'n'], read)
+                        for read in (rank, ['PFCOUNT', 'h'], ['MEMORY', 'STATS']))):
+            self.assertRegex(str(reply), '^ERR .*feature level')
+        for call in "'pfadd', 'h'", "'sort', 'z', 'alpha', 'store', 'd'":
+            script = f"redis.call('incr', 'n') redis.pcall({call})"
+            self.assert_refused('level', lambda: self.pipeline(['EVAL', script, 0])[0])
+        self.assertEqual(self.c.call('EXISTS', 'h', 'd', 'n'), 0)
+        script = "return redis.call('incr', 'n') + #redis.call('sort', 'z', 'alpha')"
+        self.assertEqual(self.c.call('EVAL', script, 0), 2)
+        self.assertEqual(self.transaction(['PFCOUNT', 'h'], rank)[0], 0)
+
     def test_limits_of_the_level_refuse_until_it_rises(self):
         self.fill_queue()
         self.assert_refused('level', lambda: self.transaction(*DRAIN))
         script = "redis.call('sadd', 's', ('x'):rep(9e6))"  # which release 0.3 cannot hold
         self.assert_refused('level', lambda: self.pipeline(['EVAL', script, 0])[0])
+        self.check_commands_of_level_4()
         for node in self.cluster.nodes:
             node.call('CONFIG', 'SET', 'feature-level-max', 4)
         self.follower.until_logged('feature_level_reached')
         self.assertEqual(len(self.transaction(*DRAIN)[0]), 3400)
+        self.assertEqual(self.c.call('PFADD', 'h'), 1)
 
 
 unittest.main()

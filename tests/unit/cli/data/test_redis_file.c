@@ -301,8 +301,8 @@ static void test_redis_file_missing_key_is_a_loss(void **state)
         "SET k v;SET s old;SET s new UNKNOWN",
         "SET k v;SELECT 16;SET s v",
         "SET k v;SWAPDB 1 16",
-        "MSET k v s old;SORT l ALPHA STORE s",
-        "MSET k v s old;GEORADIUS g 0 0 1 km STOREDIST s",
+        "MSET k v s old;SORT k ALPHA STORE s",
+        "MSET k v s old;GEORADIUS k 0 0 1 km STOREDIST s",
         "SET k v;HSET h f v;HPEXPIREAT h 9 FIELDS 1 f;HSET h g w"};
     (void)state;
     for (size_t i = 0; i < sizeof(scripts) / sizeof(scripts[0]); i++) {

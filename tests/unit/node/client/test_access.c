@@ -60,7 +60,7 @@ static void assert_all_refused(struct client *client, const char *error)
         if (c->code == COMMAND_CODE_ONCE) {
             refused(client, "ONCE t DEL 1", error);
         } else if (strstr(" AUTH HELLO QUIT RESET ", line) == NULL) {
-            strncat(line, "1 1 1 1 1 1 ", 2 * (size_t)(abs(c->arity) - 1));
+            strncat(line, "1 1 1 1 1 1 1 ", 2 * (size_t)(abs(c->arity) - 1));
             refused(client, line, error);
         }
     }

@@ -445,6 +445,10 @@ static void test_command_codes_never_change(void **state)
          "REVISION",
          184},
         {"SSUBSCRIBE SUNSUBSCRIBE PUBSUB CHANGES", 232},
+        {"PFADD PFCOUNT PFDEBUG PFMERGE PFSELFTEST SORT SORT_RO GEOADD GEODIST "
+         "GEOHASH GEOPOS GEORADIUS GEORADIUSBYMEMBER GEORADIUSBYMEMBER_RO "
+         "GEORADIUS_RO GEOSEARCH GEOSEARCHSTORE",
+         236},
     };
     unsigned n, n_found = sizeof codes / sizeof codes[0];
 

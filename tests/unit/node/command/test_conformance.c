@@ -7,9 +7,8 @@
 static void check_transcripts(struct fixture *f, bool resp3)
 {
     static const char *const names[] = {
-        "string", "bits", "keys", "databases", "expiry", "server",
-        "hash",   "list", "set",  "zset", /* one line for each type of
-                                             collection */
+        "string", "bits", "keys", "databases", "expiry", "server",      "hash",
+        "list",   "set",  "zset", "sort",      "geo",    "hyperloglog",
     };
 
     f->resp3 = resp3;

@@ -101,6 +101,15 @@ static const char *const cases_of_sets[] = {
     "SPOP s 0", "SPOP s 2 -> s spop s", "SPOP s -> s spop s, g del s", "SPOP s 2",
     "SADD s a -> n new s, s sadd s", "SPOP s 2 -> s spop s, g del s", NULL};
 
+static const char *const cases_of_derived_types[] = {
+    "PFADD h -> n new h, $ pfadd h", "PFADD h a -> $ pfadd h", "PFADD h a", "PFCOUNT h",
+    "PFMERGE u h -> n new u, $ pfadd u", "PFMERGE u -> $ pfadd u",
+    "GEOADD g XX 1 1 a", "GEOADD g 1 1 a -> n new g, z zadd g", "GEOADD g 1 1 a",
+    "GEORADIUS g 1 1 1 km", "GEORADIUS g 1 1 1 km STORE d -> n new d, z georadiusstore d",
+    "GEOSEARCHSTORE d g FROMMEMBER a BYRADIUS 1 m -> z geosearchstore d",
+    "GEORADIUS g 9 9 1 km STORE d -> g del d", "SORT g ALPHA", "SORT g STORE d",
+    "SORT g ALPHA STORE d -> n new d, l sortstore d", "SORT no STORE d -> g del d", NULL};
+
 static const char *const cases_of_sorted_sets[] = {
     "ZADD z XX 1 a", "ZADD z 1 a 2 b 3 c 4 d 5 e 6 f 7 g 8 h -> n new z, z zadd z",
     "ZADD z 1 a", "ZADD z 0 a -> z zadd z", "ZADD z INCR 1 a -> z zincr z", "ZINCRBY z 0 a",
@@ -199,9 +208,10 @@ static void check_class(struct fixture *f, const char *const *cases,
 static void test_key_events_of_each_write_match_redis(void **state)
 {
     static const char *const *const tables[] = {
-        cases_of_strings,     cases_of_keys,    cases_of_expired_keys,
-        cases_of_hashes,      cases_of_lists,   cases_of_sets,
-        cases_of_sorted_sets, cases_of_streams, cases_of_conditions};
+        cases_of_strings,      cases_of_keys,    cases_of_expired_keys,
+        cases_of_hashes,       cases_of_lists,   cases_of_sets,
+        cases_of_sorted_sets,  cases_of_streams, cases_of_conditions,
+        cases_of_derived_types};
 
     for (size_t i = 0; i < sizeof tables / sizeof *tables; i++) {
         for (const char *letter = "Ag$lshzxtnem"; *letter != '\0'; letter++) {

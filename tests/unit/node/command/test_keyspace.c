@@ -184,6 +184,13 @@ static void test_command_memory_includes_key_and_value(void **state)
 
     check(f, "SET k 0123456789", OK);
     check(f, "MEMORY USAGE k", ":32\r\n"); /* an allocation of malloc */
+    run(f, "MEMORY STATS");
+    assert_reply_prefix(f, "*14\r\n$15\r\ntotal.allocated\r\n:");
+    buffer_append(&f->reply, "", 1);
+    assert_non_null(
+        strstr((const char *)buffer_data(&f->reply), "\nkeys.count\r\n:1\r\n"));
+    assert_non_null(strstr((const char *)buffer_data(&f->reply),
+                           "\ndataset.bytes\r\n:11\r\n"));
 }
 
 /* ---- the limit for replies ---- */

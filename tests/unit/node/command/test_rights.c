@@ -51,6 +51,14 @@ static void test_rights_rules_have_the_meaning_of_redis(void **state)
         {"%W~a ~b +@all", "BITOP NOT b a", RIGHTS_NO_KEY},
         {"%R~a %W~b +@all", "COPY a b", RIGHTS_ALLOWED},
         {"%R~a %W~b +@all", "COPY b a", RIGHTS_NO_KEY},
+        {"%R~a %W~b +@all", "SORT a BY nosort GET # STORE b", RIGHTS_ALLOWED},
+        {"%R~a %W~b +@all", "SORT a STORE b STORE a", RIGHTS_NO_KEY},
+        {"~a* +@all", "SORT a BY a*", RIGHTS_NO_KEY},
+        {"~a* +@all", "SORT_RO a GET *", RIGHTS_NO_KEY},
+        {"%R~* +@all", "SORT a GET *", RIGHTS_ALLOWED},
+        {"%R~a %W~b +@all", "GEORADIUS a 0 0 1 m STORE b", RIGHTS_ALLOWED},
+        {"~a +@all", "GEORADIUSBYMEMBER a m 1 m STOREDIST b", RIGHTS_NO_KEY},
+        {"~a +@all", "PFMERGE a b", RIGHTS_NO_KEY},
         {"~? +@all", "CONCORDKV BACKUP LIST", RIGHTS_NO_KEY},
         {"%R~* +concordkv|backup", "CONCORDKV BACKUP LIST", RIGHTS_ALLOWED}};
     (void)state;
@@ -70,12 +78,13 @@ static void test_rights_other_key_in_any_command_is_rejected(void **state)
     unsigned n;
     (void)state;
     for (const struct command *c = command_table(&n); n > 0; c++, n--) {
-        struct bytes argv[] = {bytes_of(c->name), a, a, a, a, a, a};
-        uint32_t argc = c->arity > 0 ? (uint32_t)c->arity : 7;
+        struct bytes argv[] = {bytes_of(c->name), a, a, a, a, a, a, a};
+        uint32_t argc = c->arity > 0 ? (uint32_t)c->arity : 8;
         struct command_keys keys = command_effects(c, argc, argv).keys;
         assert_int_equal(result_of("~a &a +@all", argc, argv), RIGHTS_ALLOWED);
         assert_int_equal(result_of("%R~* +@all", argc, argv) == RIGHTS_NO_KEY,
-                         c->first_key > 0 && (c->flags & COMMAND_WRITE) != 0);
+                         c->first_key > 0 && (c->flags & COMMAND_WRITE) != 0 &&
+                             (c->flags & COMMAND_MAY_STORE) == 0);
         for (uint32_t i = 0; i < keys.n; i++) {
             argv[command_key_at(&keys, i)] = bytes_of("b");
             assert_int_equal(result_of("~a +@all", argc, argv), RIGHTS_NO_KEY);

@@ -40,6 +40,10 @@ static void test_zsets_ranges_in_tree_form_succeed(void **state)
     check(f, "ZPOPMAX z", "*2\r\n$8\r\nm0000000\r\n$4\r\n1000\r\n");
     check(f, "ZREMRANGEBYSCORE z 100 (200", ":200\r\n");
     check(f, "ZRANK z m0000400", ":199\r\n");
+    check(f, "ZRANK z m0000401 withscore", "*2\r\n:200\r\n$5\r\n200.5\r\n");
+    check(f, "ZREVRANK z none WITHSCORE", "*-1\r\n");
+    check(f, "ZRANK z m0000401 WITHSCORES", SYNTAX);
+    check(f, "ZREVRANK z m0000401 WITHSCORE x", ARITY("zrevrank"));
     check(f, "ZRANGESTORE z z 100 -101", ":599\r\n");
     check(f, "ZRANGE z -1 -1", "*1\r\n$8\r\nm0000899\r\n");
     store_check(f->env.store);

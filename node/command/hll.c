@@ -1,0 +1,280 @@
+#include "node/command/hll.h"
+
+#include <math.h>
+#include <string.h>
+
+enum {
+    INDEX_BITS = 14,
+    RANK_MAX = 64 - INDEX_BITS + 1,
+    REGISTER_BITS = 6,
+    REGISTER_MASK = 63,
+    ENCODING_AT = 4,
+    CACHE_AT = 8,
+    STALE = 0x80, /* in the last byte of the head */
+    ENCODING_DENSE = 0,
+    ENCODING_SPARSE = 1,
+    SPARSE_SIZE_MAX = 3000, /* the default of Redis, with the head */
+    RUN_OF_VALUE = 0x80,
+    RUN_LONG = 0x40,
+    RUN_VALUE_MAX = 32,
+    RUN_OF_VALUE_MAX = 4,
+    RUN_SHORT_MAX = 64
+};
+
+static const uint8_t magic[] = {'H', 'Y', 'L', 'L'};
+
+/* ---- elements ---- */
+
+/* MurmurHash64A of Austin Appleby, with the seed of Redis. */
+static uint64_t hash_of(struct bytes element)
+{
+    const uint64_t factor = UINT64_C(0xc6a4a7935bd1e995);
+    struct byte_reader r = byte_reader(element.data, element.size);
+    uint64_t hash = UINT64_C(0xadc83b19) ^ (element.size * factor);
+
+    while (byte_left(&r) >= sizeof hash) {
+        uint64_t word = byte_get_u64(&r) * factor;
+        hash = (hash ^ ((word ^ (word >> 47)) * factor)) * factor;
+    }
+    if (byte_left(&r) > 0) {
+        for (unsigned shift = 0; byte_left(&r) > 0; shift += 8) {
+            hash ^= (uint64_t)byte_get_u8(&r) << shift;
+        }
+        hash *= factor;
+    }
+    hash = (hash ^ (hash >> 47)) * factor;
+    return hash ^ (hash >> 47);
+}
+
+/* The least value that the register of a hash must have. */
+static uint8_t rank_of(uint64_t hash)
+{
+    uint64_t rest = hash >> INDEX_BITS | UINT64_C(1) << (RANK_MAX - 1);
+
+    return (uint8_t)(__builtin_ctzll(rest) + 1);
+}
+
+static bool raise_to(uint8_t *reg, unsigned value)
+{
+    bool is_lower = *reg < value;
+
+    *reg = is_lower ? (uint8_t)value : *reg;
+    return is_lower;
+}
+
+bool hll_add(struct hll *h, struct bytes element)
+{
+    uint64_t hash = hash_of(element);
+
+    return raise_to(&h->registers[hash % HLL_REGISTERS], rank_of(hash));
+}
+
+/* ---- decoding ---- */
+
+bool hll_is_dense(struct bytes value)
+{
+    return value.data[ENCODING_AT] == ENCODING_DENSE;
+}
+
+bool hll_is_value(struct bytes value)
+{
+    return value.size >= HLL_HEAD_SIZE &&
+           memcmp(value.data, magic, sizeof magic) == 0 &&
+           (hll_is_dense(value) ? value.size == HLL_DENSE_SIZE
+                                : value.data[ENCODING_AT] == ENCODING_SPARSE);
+}
+
+bool hll_get_cached(struct bytes value, int64_t *count)
+{
+    struct byte_reader r = byte_reader(value.data + CACHE_AT, sizeof *count);
+
+    if ((value.data[HLL_HEAD_SIZE - 1] & STALE) != 0) {
+        return false;
+    }
+    *count = (int64_t)byte_get_u64(&r);
+    return true;
+}
+
+/* The three bytes with register i, as a number. They hold four registers. */
+static uint32_t dense_group(struct bytes value, size_t i)
+{
+    const uint8_t *at = value.data + HLL_HEAD_SIZE + i / 4 * 3;
+
+    return at[0] | (uint32_t)at[1] << 8 | (uint32_t)at[2] << 16;
+}
+
+bool hll_dense_lacks(struct bytes value, struct bytes element)
+{
+    uint64_t hash = hash_of(element);
+    size_t i = hash % HLL_REGISTERS;
+
+    return (dense_group(value, i) >> i % 4 * REGISTER_BITS & REGISTER_MASK) <
+           rank_of(hash);
+}
+
+static bool merge_sparse(struct hll *h, struct bytes runs)
+{
+    struct byte_reader r = byte_reader(runs.data, runs.size);
+    size_t at = 0;
+
+    while (byte_left(&r) > 0) {
+        unsigned code = byte_get_u8(&r), value = 0, n = code % RUN_SHORT_MAX;
+
+        if ((code & RUN_OF_VALUE) != 0) {
+            value = code / RUN_OF_VALUE_MAX % RUN_VALUE_MAX + 1;
+            n = code % RUN_OF_VALUE_MAX;
+        } else if ((code & RUN_LONG) != 0) {
+            n = n << 8 | byte_get_u8(&r);
+        }
+        if (r.failed || at + n >= HLL_REGISTERS) {
+            return false;
+        }
+        for (size_t i = 0; value > 0 && i <= n; i++) {
+            (void)raise_to(&h->registers[at + i], value);
+        }
+        at += n + 1;
+    }
+    return at == HLL_REGISTERS;
+}
+
+bool hll_merge(struct hll *h, struct bytes value)
+{
+    if (!hll_is_dense(value)) {
+        return merge_sparse(h, bytes_after(value, HLL_HEAD_SIZE));
+    }
+    h->is_dense = true;
+    for (size_t i = 0; i < HLL_REGISTERS; i += 4) {
+        uint32_t group = dense_group(value, i);
+
+        for (size_t k = 0; k < 4; k++, group >>= REGISTER_BITS) {
+            (void)raise_to(&h->registers[i + k], group & REGISTER_MASK);
+        }
+    }
+    return true;
+}
+
+/* ---- encoding ---- */
+
+/* The number of registers from `at` on that one run can hold. */
+static size_t run_length(const uint8_t *registers, size_t at)
+{
+    static const uint8_t zeros[8];
+    size_t max = registers[at] == 0 ? HLL_REGISTERS : RUN_OF_VALUE_MAX;
+    size_t end = at;
+
+    while (registers[at] == 0 && end + sizeof zeros <= HLL_REGISTERS &&
+           memcmp(registers + end, zeros, sizeof zeros) == 0) {
+        end += sizeof zeros;
+    }
+    while (end < HLL_REGISTERS && end - at < max &&
+           registers[end] == registers[at]) {
+        end++;
+    }
+    return end - at;
+}
+
+/* Returns the size with the head; 0 if the registers need the dense form. */
+static size_t encode_sparse(const uint8_t *registers, uint8_t *out)
+{
+    size_t size = HLL_HEAD_SIZE;
+
+    for (size_t at = 0, n; at < HLL_REGISTERS; at += n) {
+        size_t value = registers[at];
+
+        n = run_length(registers, at);
+        if (value > 0) {
+            out[size++] = (uint8_t)(RUN_OF_VALUE | (value - 1) << 2 | (n - 1));
+        } else {
+            if (n > RUN_SHORT_MAX) {
+                out[size++] = (uint8_t)(RUN_LONG | (n - 1) >> 8);
+            }
+            out[size++] = (uint8_t)(n - 1);
+        }
+        if (value > RUN_VALUE_MAX || size > SPARSE_SIZE_MAX) {
+            return 0;
+        }
+    }
+    return size;
+}
+
+static void encode_dense(const uint8_t *registers, uint8_t *out)
+{
+    for (const uint8_t *r = registers; r < registers + HLL_REGISTERS; r += 4) {
+        *out++ = (uint8_t)(r[0] | r[1] << 6);
+        *out++ = (uint8_t)(r[1] >> 2 | r[2] << 4);
+        *out++ = (uint8_t)(r[2] >> 4 | r[3] << 2);
+    }
+}
+
+struct bytes hll_encode(const struct hll *h, uint8_t out[HLL_DENSE_SIZE])
+{
+    size_t size = h->is_dense ? 0 : encode_sparse(h->registers, out);
+
+    memset(out, 0, HLL_HEAD_SIZE);
+    memcpy(out, magic, sizeof magic);
+    out[ENCODING_AT] = size > 0 ? ENCODING_SPARSE : ENCODING_DENSE;
+    out[HLL_HEAD_SIZE - 1] = STALE;
+    if (size == 0) {
+        encode_dense(h->registers, out + HLL_HEAD_SIZE);
+    }
+    return (struct bytes){out, size > 0 ? size : HLL_DENSE_SIZE};
+}
+
+/* ---- the estimate. IEEE 754 defines the result of sqrt. ---- */
+
+/* The correction for empty registers, whose share is x < 1. */
+static double sigma(double x)
+{
+    double sum = x, weight = 1, before;
+
+    do {
+        before = sum;
+        x *= x;
+        sum += x * weight;
+        weight *= 2;
+    } while (sum != before);
+    return sum;
+}
+
+/* The correction for full registers, whose share is 1 - x. */
+static double tau(double x)
+{
+    double sum = 1 - x, weight = 1, before;
+
+    if (x == 0 || x == 1) {
+        return 0;
+    }
+    do {
+        before = sum;
+        x = sqrt(x);
+        weight /= 2;
+        sum -= (1 - x) * (1 - x) * weight;
+    } while (sum != before);
+    return sum / 3;
+}
+
+int64_t hll_count(const struct hll *h)
+{
+    const double alpha = 0.721347520444481703680; /* 1 / (2 ln 2) */
+    const double m = HLL_REGISTERS;
+    /* Four histograms, so that equal neighbors do not wait for each other. */
+    uint32_t parts[4][REGISTER_MASK + 1] = {{0}}, *n_with = parts[0];
+    double sum, count;
+
+    for (size_t i = 0; i < HLL_REGISTERS; i++) {
+        parts[i % 4][h->registers[i]]++;
+    }
+    for (size_t i = 0; i <= RANK_MAX; i++) {
+        n_with[i] += parts[1][i] + parts[2][i] + parts[3][i];
+    }
+    if (n_with[0] == HLL_REGISTERS) {
+        return 0;
+    }
+    sum = m * tau((m - n_with[RANK_MAX]) / m);
+    for (size_t i = RANK_MAX - 1; i > 0; i--) {
+        sum = (sum + n_with[i]) / 2;
+    }
+    sum += m * sigma(n_with[0] / m);
+    count = sum > 0 ? alpha * m * m / sum + 0.5 : 0x1p63;
+    return count < 0x1p63 ? (int64_t)count : INT64_MAX;
+}

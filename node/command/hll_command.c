@@ -1,0 +1,228 @@
+/* The commands on HyperLogLogs, which are strings (hll.h). PFCOUNT is a read,
+ * so it uses a count that Redis has cached, but never stores one. */
+#include "node/command/elements.h"
+#include "node/command/hll.h"
+
+enum {
+    PASS_WORK = 256,      /* of a pass over all registers */
+    SHORT_MERGE_MAX = 256 /* keys */
+};
+
+static const char error_corrupt[] = "INVALIDOBJ Corrupted HLL object detected";
+
+/* *item is NULL if the key is absent. False after writing an error reply. */
+static bool find(struct command_env *env, struct bytes key,
+                 struct store_item **item, struct buffer *reply)
+{
+    if (!command_lookup_string(env, key, item, reply)) {
+        return false;
+    }
+    if (*item != NULL && !hll_is_value(store_item_value(*item))) {
+        resp_error(reply,
+                   "WRONGTYPE Key is not a valid HyperLogLog string value.");
+        return false;
+    }
+    return true;
+}
+
+/* item may be NULL. False after writing an error reply. */
+static bool merge(struct command_env *env, struct hll *h,
+                  const struct store_item *item, struct buffer *reply)
+{
+    uint64_t work = item != NULL ? PASS_WORK : COMMAND_WORK_SEARCH;
+
+    store_pace(env->store, work);
+    return command_may_work(env, work, reply) &&
+           (item == NULL || hll_merge(h, store_item_value(item)) ||
+            command_accept(error_corrupt, reply));
+}
+
+/* Merge the keys from argv[1] on. *first is the item of argv[1]. */
+static bool merge_keys(struct command_env *env, struct hll *h, uint32_t argc,
+                       const struct bytes *argv, struct store_item **first,
+                       struct buffer *reply)
+{
+    for (uint32_t i = 1; i < argc; i++) {
+        struct store_item *item;
+
+        if (!find(env, argv[i], &item, reply) || !merge(env, h, item, reply)) {
+            return false;
+        }
+        *first = i == 1 ? item : *first;
+    }
+    return true;
+}
+
+/* Replace the value of a key, whose item may be NULL, and keep its expiry. */
+static bool save(struct command_env *env, struct bytes key,
+                 const struct store_item *item, const struct hll *h,
+                 struct buffer *reply)
+{
+    uint8_t value[HLL_DENSE_SIZE];
+
+    return command_set_string(env, key, hll_encode(h, value),
+                              item != NULL ? store_item_expire_ms(item) : 0,
+                              "pfadd", reply);
+}
+
+static void pace_element(struct command_env *env, struct bytes element)
+{
+    store_pace(env->store, 1 + element.size / STORE_WORK_BYTES);
+}
+
+void command_effects_pfadd(uint32_t argc, const struct bytes *argv,
+                           struct command_effects *effects)
+{
+    (void)argc;
+    (void)argv;
+    effects->growth.bytes = HLL_DENSE_SIZE;
+}
+
+/* PFADD key [element [element ...]] */
+void command_pfadd(struct command_env *env, uint32_t argc,
+                   const struct bytes *argv, struct buffer *reply)
+{
+    struct store_item *item;
+    struct hll h;
+    uint32_t i = 2;
+    bool has_changed;
+
+    if (!find(env, argv[1], &item, reply)) {
+        return;
+    }
+    /* Most elements do not change a large set, which then needs no decoding. */
+    if (item != NULL && hll_is_dense(store_item_value(item))) {
+        while (i < argc && !hll_dense_lacks(store_item_value(item), argv[i])) {
+            pace_element(env, argv[i++]);
+        }
+        if (i == argc) {
+            resp_integer(reply, 0);
+            return;
+        }
+    }
+    memset(&h, 0, sizeof h);
+    if (!merge(env, &h, item, reply)) {
+        return;
+    }
+    for (has_changed = item == NULL; i < argc; i++) {
+        pace_element(env, argv[i]);
+        has_changed |= hll_add(&h, argv[i]);
+    }
+    if (!has_changed || save(env, argv[1], item, &h, reply)) {
+        resp_integer(reply, has_changed);
+    }
+}
+
+/* PFCOUNT key [key ...] */
+void command_pfcount(struct command_env *env, uint32_t argc,
+                     const struct bytes *argv, struct buffer *reply)
+{
+    struct store_item *item = NULL;
+    struct hll h = {{0}, false};
+    int64_t count;
+
+    if (!merge_keys(env, &h, argc, argv, &item, reply)) {
+        return;
+    }
+    if (argc > 2 || item == NULL ||
+        !hll_get_cached(store_item_value(item), &count)) {
+        command_did_work(env, PASS_WORK);
+        count = hll_count(&h);
+    }
+    resp_integer(reply, count);
+}
+
+void command_effects_pfmerge(uint32_t argc, const struct bytes *argv,
+                             struct command_effects *effects)
+{
+    command_effects_pfadd(argc, argv, effects);
+    /* Its keys may repeat, so the size of the data does not bound its time. */
+    if (argc > SHORT_MERGE_MAX) {
+        effects->reply = COMMAND_REPLY_UNBOUNDED;
+    }
+}
+
+/* PFMERGE destkey [sourcekey [sourcekey ...]] */
+void command_pfmerge(struct command_env *env, uint32_t argc,
+                     const struct bytes *argv, struct buffer *reply)
+{
+    struct store_item *item = NULL;
+    struct hll h = {{0}, false};
+
+    if (merge_keys(env, &h, argc, argv, &item, reply) &&
+        save(env, argv[1], item, &h, reply)) {
+        resp_simple(reply, "OK");
+    }
+}
+
+/* PFDEBUG <ENCODING | GETREG | TODENSE> key */
+void command_pfdebug(struct command_env *env, uint32_t argc,
+                     const struct bytes *argv, struct buffer *reply)
+{
+    struct resp_shown shown = resp_shown(argv[1]);
+    size_t start = buffer_size(reply);
+    struct hll h = {{0}, false};
+    struct store_item *item;
+
+    (void)argc;
+    if (!find(env, argv[2], &item, reply) || !merge(env, &h, item, reply)) {
+        return;
+    }
+    if (item == NULL) {
+        resp_error(reply, "ERR The specified key does not exist");
+    } else if (command_is(argv[1], "ENCODING")) {
+        resp_simple(reply, h.is_dense ? "dense" : "sparse");
+    } else if (command_is(argv[1], "GETREG")) {
+        resp_array(reply, HLL_REGISTERS);
+        for (size_t i = 0; i < HLL_REGISTERS; i++) {
+            resp_integer(reply, h.registers[i]);
+        }
+        (void)command_reply_fits(env, HLL_REGISTERS, reply, start);
+    } else if (command_is(argv[1], "TODENSE")) {
+        bool was_dense = h.is_dense;
+
+        h.is_dense = true;
+        if (was_dense || save(env, argv[2], item, &h, reply)) {
+            resp_integer(reply, !was_dense);
+        }
+    } else {
+        resp_errorf(reply, "ERR Unknown PFDEBUG subcommand '%.*s'", shown.size,
+                    shown.text);
+    }
+}
+
+/* Whether the registers survive their encoding, and count about n elements. */
+static bool is_accurate(const struct hll *h, int64_t n)
+{
+    uint8_t value[HLL_DENSE_SIZE];
+    struct hll copy = {{0}, false};
+    int64_t error = hll_count(h) - n;
+
+    return hll_merge(&copy, hll_encode(h, value)) &&
+           memcmp(copy.registers, h->registers, HLL_REGISTERS) == 0 &&
+           (error < 0 ? -error : error) <= n / 20;
+}
+
+/* PFSELFTEST */
+void command_pfselftest(struct command_env *env, uint32_t argc,
+                        const struct bytes *argv, struct buffer *reply)
+{
+    enum { N_ELEMENTS = 1 << 16 };
+    struct hll h = {{0}, false};
+
+    (void)argc;
+    (void)argv;
+    if (!command_may_work(env, N_ELEMENTS, reply)) {
+        return;
+    }
+    for (uint32_t n = 1; n <= N_ELEMENTS; n++) {
+        const uint8_t element[] = {(uint8_t)n, (uint8_t)(n >> 8)};
+
+        (void)hll_add(&h, (struct bytes){element, sizeof element});
+        if ((n & (n - 1)) == 0 && !is_accurate(&h, n)) {
+            resp_errorf(reply, "TESTFAILED wrong result for %u elements", n);
+            return;
+        }
+    }
+    resp_simple(reply, "OK");
+}
