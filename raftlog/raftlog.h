@@ -69,7 +69,7 @@ struct raftlog_options {
 };
 
 /* Largest payload of an entry. */
-enum { RAFTLOG_ENTRY_BYTES_MAX = 280 * 1024 * 1024 };
+enum { RAFTLOG_ENTRY_BYTES_MAX = 1032 * 1024 * 1024 };
 
 /* The caller defines kind. data points into block (block.h). */
 struct raftlog_entry {

@@ -339,7 +339,7 @@ bool access_allows(struct session *session, const struct command *command,
         break;
     case RIGHTS_TOO_SLOW:
         resp_error(reply, "ERR the keys take too long to match the patterns of "
-                          "this user; split the command");
+                          "this user; split the command" LIMIT_MARK_PATTERN);
         break;
     }
     return false;

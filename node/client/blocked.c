@@ -426,8 +426,8 @@ static struct blocked *join(struct request *r, const struct blocking_call *call)
 
     if (!core_may_hold(r->bytes, size, s->stats.pending_bytes,
                        s->options.total_pending_bytes)) {
-        request_error(r, "BUSY too many keys are waited for in this node "
-                         "(--client-memory-bytes); retry");
+        request_error(r, "BUSY too many keys are waited for in this node; "
+                         "retry" LIMIT_MARK_CLIENTS);
         return NULL;
     }
     core_spend(s, (uint64_t)call->n_keys * KEY_STEPS);

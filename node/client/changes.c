@@ -144,7 +144,7 @@ static bool put_page(struct request *r, struct changes_call *call,
     if (n == UINT64_MAX) {
         resp_error(&r->reply, "ERR the changes of one revision are too large "
                               "for a reply; omit WITHVALUES, or use a longer "
-                              "prefix");
+                              "prefix" LIMIT_MARK_REPLY);
     } else {
         resp_array(&r->reply, 2);
         resp_integer(&r->reply, (int64_t)call->after);

@@ -453,6 +453,10 @@ static void submit_exec(struct session *session, const struct command *command)
     if (r == NULL) {
         return;
     }
+    if (watching && session->core->replica != NULL) {
+        replica_expect_bytes(session->core->replica,
+                             client_of(session)->watches.bytes);
+    }
     client_of(session)->transaction.queue = NULL;
     request_set_ctx(r, q, !list_is_empty(&q->locals));
     request_set_trial(r, q->trial);

@@ -22,7 +22,7 @@
 
 enum {
     /* Limit for the watches of a session in a log entry. */
-    WATCH_ENTRY_BYTES_MAX = 8 * 1024 * 1024,
+    WATCH_ENTRY_BYTES_MAX = 96 * 1024 * 1024,
     WATCH_ENTRY_OVERHEAD = 32
 };
 

@@ -24,7 +24,6 @@ struct bound {
     bool extends_value;
     bool has_long_name; /* of a channel, group or consumer */
     bool needs_to_run;  /* only that shows its cost, as of a pattern */
-    bool has_no_trial;
 };
 
 static uint64_t times(uint64_t a, uint64_t b)
@@ -123,7 +122,6 @@ static void add_command(void *ctx, const struct command *c, uint32_t argc,
     b->n_dependent += reply > 0 || visits || e.growth.n_copies > 0;
     b->extends_value |= e.growth.bytes > 0 || c->code == COMMAND_CODE_APPEND;
     /* Later commands of a transaction find what this one has made. */
-    b->has_no_trial |= (c->flags & COMMAND_NO_TRIAL) != 0;
     b->all_bytes += arguments + times(e.growth.n_elements, FRAME_BYTES) +
                     (is_string ? e.growth.bytes : 0) +
                     ((c->flags & COMMAND_DUMPED) != 0 ? created : 0);
@@ -163,20 +161,18 @@ bool bound_may_exceed(const struct proposal *p, const struct bound_state *state,
                       .all_bytes = state->all_bytes};
     bool is_single = p->kind == PROPOSAL_COMMAND;
 
-    if (p->restores || (!is_single && p->kind != PROPOSAL_TRANSACTION)) {
+    if (p->restores ||
+        (is_single ? (command_by_code(p->code)->flags & COMMAND_NO_TRIAL) != 0
+                   : p->kind != PROPOSAL_TRANSACTION)) {
         return false;
     }
     proposal_visit(p, add_command, &b);
-    if (is_single && b.has_no_trial) {
-        return false;
-    }
-    /* Mere doubt must not refuse a transaction that cannot be tried. */
-    if (!b.has_no_trial &&
-        (b.needs_to_run || (state->is_unknown && b.n_dependent > 1))) {
+    if (b.needs_to_run || (state->is_unknown && b.n_dependent > 1)) {
         return true;
     }
     /* One command takes no longer than a few visits of the data. */
     return b.has_long_name || b.reply > limits->reply_max ||
+           b.arguments > limits->reply_max ||
            b.created > COMMAND_PROCESSED_MAX ||
            (b.created + b.arguments > state->free_bytes) ||
            ((b.extends_value ? b.value_bytes : b.arguments) >=

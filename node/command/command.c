@@ -308,7 +308,7 @@ bool command_needs_level_4(const struct command *c, uint32_t argc)
 
 bool command_may_stall(const struct command *c)
 {
-    return c->code == COMMAND_CODE_KEYS || c->code == COMMAND_CODE_LCS;
+    return c->code == COMMAND_CODE_LCS;
 }
 
 bool command_is_new(const struct command *c, uint32_t argc,

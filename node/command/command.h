@@ -53,7 +53,9 @@
 #define COMMAND_MOVABLE_KEYS COMMAND_FLAG(21)
 /* Only its effects are logged, which the leader finds in a trial. */
 #define COMMAND_TRIAL COMMAND_FLAG(22)
-#define COMMAND_NO_TRIAL COMMAND_FLAG(23) /* a write that cannot be undone */
+/* A trial does not give exactly the state that applying it gives. So a script
+ * cannot call it, and no other request follows it in a trial. */
+#define COMMAND_NO_TRIAL COMMAND_FLAG(23)
 /* With COMMAND_WRITE: it changes no key itself, and is not in @write. */
 #define COMMAND_MAY_REPLICATE COMMAND_FLAG(24)
 /* Sends a message to the channel argv[1]. */

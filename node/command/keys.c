@@ -1,16 +1,10 @@
 /* KEYS and RANDOMKEY. */
 #include <string.h>
 
+#include "node/command/elements.h"
 #include "node/command/glob.h"
-#include "node/command/internal.h"
 
-enum {
-    RANDOM_DRAWS_MAX = 64,
-    RANDOM_VISITS_MAX = 10000,
-    /* KEYS blocks the event loop. A leader that is blocked for longer than the
-     * election timeout loses its leadership. */
-    KEYS_STEPS_MAX = 16 * 1000 * 1000
-};
+enum { RANDOM_DRAWS_MAX = 64, RANDOM_VISITS_MAX = 10000 };
 
 /* ---- KEYS ---- */
 
@@ -20,7 +14,8 @@ struct keys {
     uint64_t bytes_max;
     size_t n_keys;
     struct buffer keys;
-    bool too_long;
+    struct buffer *reply;
+    bool has_error; /* in the reply */
 };
 
 bool command_check_keys(uint32_t argc, const struct bytes *argv,
@@ -34,17 +29,26 @@ static bool keys_visit(void *ctx, struct store_item *item)
 {
     struct keys *k = ctx;
     struct bytes key = store_item_key(item);
+    uint64_t steps = 0;
+    bool matches = glob_match(k->pattern, key, false, &steps);
+    uint64_t work = STORE_WORK_VISIT + steps / COMMAND_VISIT_STEPS +
+                    key.size / STORE_WORK_BYTES;
 
-    k->env->n_steps += COMMAND_VISIT_STEPS;
-    if (k->env->n_steps > KEYS_STEPS_MAX) {
+    if (steps >= GLOB_GAVE_UP) {
+        resp_error(k->reply, command_error_slow);
+        k->has_error = true;
+    }
+    k->has_error = k->has_error || !command_may_work(k->env, work, k->reply);
+    if (k->has_error) {
         return false;
     }
-    if (!glob_match(k->pattern, key, false, &k->env->n_steps) ||
-        !command_is_live(k->env, item)) {
+    store_pace(k->env->store, work);
+    if (!matches || !command_is_live(k->env, item)) {
         return true;
     }
     if (buffer_size(&k->keys) + key.size > k->bytes_max) {
-        k->too_long = true;
+        command_reply_too_long(k->env, k->reply);
+        k->has_error = true;
         return false;
     }
     k->n_keys++;
@@ -55,7 +59,7 @@ static bool keys_visit(void *ctx, struct store_item *item)
 void command_keys(struct command_env *env, uint32_t argc,
                   const struct bytes *argv, struct buffer *reply)
 {
-    struct keys k = {.env = env, .pattern = argv[1]};
+    struct keys k = {.env = env, .pattern = argv[1], .reply = reply};
 
     (void)argc;
     k.bytes_max = env->reply_max > 0 ? env->reply_max : UINT64_MAX;
@@ -64,13 +68,7 @@ void command_keys(struct command_env *env, uint32_t argc,
                        (struct bytes){NULL, 0}, keys_visit, &k);
     if (k.keys.failed) {
         resp_error(reply, "ERR out of memory");
-    } else if (k.too_long) {
-        command_reply_too_long(env, reply);
-    } else if (env->n_steps >= GLOB_GAVE_UP) {
-        resp_error(reply, command_error_slow);
-    } else if (env->n_steps > KEYS_STEPS_MAX) {
-        resp_error(reply, "ERR too many keys; use SCAN" LIMIT_MARK_COUNT);
-    } else {
+    } else if (!k.has_error) {
         resp_array(reply, k.n_keys);
         if (buffer_size(&k.keys) > 0) {
             buffer_append(reply, buffer_data(&k.keys), buffer_size(&k.keys));

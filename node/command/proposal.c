@@ -346,7 +346,8 @@ static bool has_many_arguments(const struct proposal *p)
 {
     if (p->kind != PROPOSAL_COMMAND) {
         return p->transaction.argc_max > OLD_ARGS_MAX ||
-               p->transaction.n_keys > OLD_TRANSACTION_KEYS_MAX;
+               p->transaction.n_keys > OLD_TRANSACTION_KEYS_MAX ||
+               p->transaction.n_watches > OLD_TRANSACTION_KEYS_MAX;
     }
     return p->argc > OLD_ARGS_MAX ||
            (p->argc > COMMAND_SHORT_KEYS_MAX &&
@@ -407,18 +408,6 @@ bool proposal_calls(const struct proposal *p, uint64_t flag)
     proposal_visit(p, add_flags, &flags);
     flags &= p->restores ? ~COMMAND_DENYOOM : UINT64_MAX;
     return (flags & flag) != 0;
-}
-
-bool proposal_has_flag(const void *payload, size_t size, uint64_t flag)
-{
-    struct proposal p;
-    bool has_flag = true;
-
-    if (proposal_decode(payload, size, &p) == 0) {
-        has_flag = proposal_calls(&p, flag);
-        proposal_clear(&p);
-    }
-    return has_flag;
 }
 
 bool proposal_needs_trial(const void *payload, size_t size)

@@ -105,10 +105,8 @@ void proposal_visit(const struct proposal *p, proposal_visit_cb *cb, void *ctx);
 /* The level that a command or transaction needs before it is encoded: LEVEL_4
  * if it is larger than release 0.3 accepted, or has a call that it lacks. */
 uint8_t proposal_needs_level(const struct proposal *p);
-/* Whether an encoded proposal has a command with this flag, or cannot be
- * decoded. */
-bool proposal_has_flag(const void *payload, size_t size, uint64_t flag);
-/* The same for a decoded one. Changes argv unless it is a command. */
+/* Whether a decoded proposal has a command with this flag. Changes argv unless
+ * it is a command. */
 bool proposal_calls(const struct proposal *p, uint64_t flag);
 /* needs_trial of an encoded proposal. */
 bool proposal_needs_trial(const void *payload, size_t size);

@@ -204,6 +204,7 @@ static bool watches_hold(const struct transaction *t, struct command_env *env)
         (void)get_watch(&r, &was);
         env->db = was.db;
         hold = watch_holds(&was, env);
+        store_pace(env->store, STORE_WORK_SEARCH);
     }
     env->db = selected;
     return hold;

@@ -35,7 +35,7 @@ struct command_env;
 
 enum {
     TRANSACTION_COMMANDS_MAX = 1 << 20,
-    TRANSACTION_WATCHES_MAX = 1 << 16,
+    TRANSACTION_WATCHES_MAX = 1 << 20,
     /* Of all commands; one without keys counts as one. */
     TRANSACTION_KEYS_MAX = TRANSACTION_COMMANDS_MAX
 };

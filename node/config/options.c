@@ -215,10 +215,10 @@ const struct config_option config_options[] = {
            "End a script whose Lua values take more memory than this, and undo "
            "its writes. 0 sets an eighth of the memory of the machine or "
            "container.")},
-    {BYTES(LIVE, "request-bytes-max", request_bytes_max, "0", 0, 272 * MIB,
+    {BYTES(LIVE, "request-bytes-max", request_bytes_max, "0", 0, GIB,
            "Refuse a command, transaction or script whose arguments, writes or "
            "reply are larger than this. 0 sets a fifteenth of the memory of "
-           "the machine or container. At least 32 MiB count.")},
+           "the machine or container, at most 1 GiB. At least 32 MiB count.")},
     {TIME(LIVE, "slowlog-log-slower-than", slowlog_us, US, "10000", 0,
           UINT64_C(3600000000),
           "Record a request in SLOWLOG if its reply takes this long, "

@@ -20,7 +20,7 @@ enum { DATA_PERCENT = 60 };
 /* A small machine or container has less of these. */
 enum {
     CACHE_BYTES = 64 * 1024 * 1024,
-    REQUEST_BYTES = 272 * 1024 * 1024, /* 256 MiB of data, with their frames */
+    REQUEST_BYTES = 1024 * 1024 * 1024,
     /* For entries that are accepted before the leader knows that memory is
        short. */
     RESERVE_BYTES = 512 * 1024 * 1024
@@ -46,10 +46,13 @@ static uint64_t request_bytes(const struct config *c)
 }
 
 /* A share of the memory for clients. It holds two of the largest requests,
- * because one client may take half of it, unless the option is too low. */
+ * because one client may take half of it, unless the option is too low. A
+ * request above HELD_MAX needs a higher --client-memory-bytes. */
 static uint64_t share_for_requests(const struct config *c, unsigned share)
 {
-    uint64_t bytes = client_memory(c) / share, least = 2 * request_bytes(c);
+    enum { HELD_MAX = 272 * 1024 * 1024 }; /* 256 MiB, with their frames */
+    uint64_t bytes = client_memory(c) / share, request = request_bytes(c);
+    uint64_t least = 2 * (request < HELD_MAX ? request : HELD_MAX);
 
     return bytes < least && 2 * least <= c->client_memory_bytes ? least : bytes;
 }

@@ -90,7 +90,7 @@ static void run_request(struct eval *e, const struct proposal *p)
     if (p->needs_trial) {
         e->request.has_pushed = oom_exceeds(&q->host->memory, 0) &&
                                 proposal_calls(p, COMMAND_DENYOOM);
-    } else if (proposal_calls(p, OOM_WORKER_FLAGS)) {
+    } else if (oom_is_of_worker(&q->host->memory, p)) {
         e->request.written_flags = COMMAND_TAKES; /* as its entry will count */
     }
     q->env->runner = p->needs_trial ? run_command : check_command;
@@ -144,7 +144,7 @@ bool eval_run(struct eval *e, const struct proposal *p, struct command_env *env,
     if (env->error != ERR_STOPPED) {
         *out = (struct effects){.reply = buffer_bytes(&e->reply),
                                 .list = buffer_bytes(&e->effects)};
-        return !e->request.has_skipped;
+        return !e->request.ends_trial;
     }
     env->error = 0;
     *out = (struct effects){.reply = limit_reply(e, p)};

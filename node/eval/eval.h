@@ -11,7 +11,7 @@
 
 enum {
     /* Of the effects and the reply of a request, whatever its limits are. */
-    EVAL_ENTRY_MAX = 272 * 1024 * 1024
+    EVAL_ENTRY_MAX = 1024 * 1024 * 1024
 };
 
 struct eval_host {

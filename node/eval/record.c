@@ -78,12 +78,17 @@ void record_plain(struct eval *e, const struct command *c, uint32_t argc,
     struct eval_request *q = &e->request;
     size_t start = buffer_size(reply);
 
-    if ((c->flags & COMMAND_NO_TRIAL) != 0) {
-        record_limit(e,
-                     "ERR a transaction this large cannot have FLUSHALL, "
-                     "FLUSHDB or SWAPDB; it had no effect" LIMIT_MARK_REQUEST);
+    for (uint32_t i = 1; i < argc; i++) {
+        q->argument_bytes += argv[i].size;
+    }
+    if (q->env->limits != NULL &&
+        q->argument_bytes > q->env->limits->reply_max) {
+        record_limit(e, "ERR request is too large for the leader or for the "
+                        "voter with the least memory, and had no "
+                        "effect" LIMIT_MARK_REQUEST);
         return;
     }
+    q->ends_trial |= (c->flags & COMMAND_NO_TRIAL) != 0;
     if (command_may_stall(c) && q->host->expect_stall != NULL) {
         q->host->expect_stall(q->host->ctx);
     }
@@ -149,8 +154,8 @@ void record_command(struct eval *e, const struct command *c, bool resp3,
     size_t start = buffer_size(reply);
 
     if ((c->flags & COMMAND_NO_TRIAL) != 0) { /* alone in its request */
-        q->has_skipped = c->check(argc, argv, reply);
-        if (q->has_skipped) {
+        q->ends_trial = c->check(argc, argv, reply);
+        if (q->ends_trial) {
             resp_simple(reply, "OK");
             record(e, &effect);
         }

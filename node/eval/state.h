@@ -21,7 +21,8 @@ struct eval_request {
     uint64_t entry_max;           /* bytes of the effects and the reply */
     bool has_effect;              /* a command was recorded */
     uint64_t written_flags;       /* of the commands that have changed keys */
-    bool has_skipped;             /* it was recorded without running */
+    uint64_t argument_bytes;      /* of a plain request, so far */
+    bool ends_trial;              /* it has a command with COMMAND_NO_TRIAL */
     bool has_pushed;              /* above the limit, so it must take too */
     const struct rights *rights;  /* NULL: all */
 };

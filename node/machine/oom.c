@@ -2,6 +2,8 @@
  * has a reserve, so that the memory stays bounded. */
 #include "node/machine/oom.h"
 
+#include "node/command/category.h"
+
 enum {
     /* For workers and consumer groups: a share of the limit, and some bytes. */
     RESERVE_SHARE = 16,
@@ -48,6 +50,74 @@ static bool refuses_moves(const struct oom_memory *memory)
 {
     return memory->borrowed_by_workers >
            reserve_bytes(memory) + LAST_RESERVE_BYTES;
+}
+
+/* The commands of a request, by what they add. */
+struct additions {
+    bool has_record, has_string, has_message, has_other;
+};
+
+static bool takes_lock(const struct command *c, uint32_t argc,
+                       const struct bytes *argv)
+{
+    for (uint32_t i = 3; c->code == COMMAND_CODE_SET && i < argc; i++) {
+        if (command_is(argv[i], "NX")) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* proposal_visit_cb */
+static void note_addition(void *ctx, const struct command *c, uint32_t argc,
+                          const struct bytes *argv)
+{
+    struct additions *a = ctx;
+    uint64_t flags = command_called_flags(c, argc, argv);
+    bool is_queue = (c->categories & (CATEGORY_LIST | CATEGORY_STREAM)) != 0;
+
+    if ((flags & (COMMAND_DENYOOM | COMMAND_DRAINS)) == 0) {
+        a->has_message |= (flags & COMMAND_PUBLISHES) != 0;
+    } else if (((flags & COMMAND_ADDS_ELEMENTS) != 0 && !is_queue) ||
+               takes_lock(c, argc, argv)) {
+        a->has_record = true;
+    } else if (c->code == COMMAND_CODE_SET || c->code == COMMAND_CODE_SETEX) {
+        a->has_string = true;
+    } else {
+        a->has_other = true;
+    }
+}
+
+/* Some workers pop a job, and record it with a second request: RQ and Celery in
+ * hashes and sets, Sidekiq in its sorted set of retries. Celery also takes a
+ * lock, and stores a result together with a message. Producers push to a list
+ * or stream, so their requests are no records. */
+static bool is_record(const struct oom_memory *memory, const struct proposal *p)
+{
+    struct additions a = {false, false, false, false};
+
+    if (!memory->has_queues || p->needs_trial || p->restores ||
+        p->kind == PROPOSAL_EFFECTS) {
+        return false;
+    }
+    proposal_visit(p, note_addition, &a);
+    return !a.has_other && (a.has_string ? a.has_message : a.has_record);
+}
+
+bool oom_is_of_worker(const struct oom_memory *memory, const struct proposal *p)
+{
+    return proposal_calls(p, OOM_WORKER_FLAGS) || is_record(memory, p);
+}
+
+/* Other applications send the same commands, so records leave most of the
+ * reserve to the requests that surely belong to a worker. */
+static bool admits_record(const struct oom_memory *memory,
+                          const struct proposal *p, uint64_t bytes)
+{
+    uint64_t share = reserve_bytes(memory) / 4;
+
+    return memory->borrowed_by_workers + memory->unapplied <= share &&
+           bytes <= share && is_record(memory, p);
 }
 
 /* A transaction may add data if it also takes an element. Whether it finds one
@@ -99,13 +169,15 @@ bool oom_refuses(const struct oom_memory *memory,
     case OOM_PROPOSE:
         /* A trial first looks for the token, which may have a reply. */
         return is_over && !p->needs_trial &&
+               !admits_record(memory, p, demand->bytes) &&
                (refuses_additions(memory, p) || refuses_group(memory, p) ||
                 (refuses_moves(memory) && proposal_calls(p, COMMAND_MOVES)));
     case OOM_TRY:
-        return is_over && refuses_additions(memory, p);
+        /* OOM_PROPOSE has admitted a record. */
+        return is_over && !is_record(memory, p) && refuses_additions(memory, p);
     case OOM_QUEUE:
-        /* EXEC decides about what can be part of a move. */
-        return is_over && adds &&
+        /* EXEC decides about what can be part of a move or of a record. */
+        return is_over && adds && !memory->has_queues &&
                (demand->flags & (COMMAND_ADDS_ELEMENTS | OOM_WORKER_FLAGS)) ==
                    0;
     case OOM_SCRIPT:

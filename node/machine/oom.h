@@ -16,13 +16,15 @@ struct oom_memory {
     uint64_t used; /* by the data, and by entries that are not applied */
     /* What requests have added above the limit, less what was freed since. */
     uint64_t borrowed_by_groups;  /* those with COMMAND_DRAINS */
-    uint64_t borrowed_by_workers; /* others with a flag of OOM_WORKER_FLAGS */
+    uint64_t borrowed_by_workers; /* others for which oom_is_of_worker holds */
+    uint64_t unapplied; /* what the entries that are not applied may add */
+    bool has_queues;    /* the store has held a list */
 };
 
 /* What a request is about to do, and the fields that describe it. */
 struct oom_demand {
     enum {
-        OOM_PROPOSE, /* proposal: enter the queue of the leader */
+        OOM_PROPOSE, /* proposal, bytes: enter the queue of the leader */
         OOM_TRY,     /* proposal: run in a trial */
         OOM_QUEUE,   /* flags: add a command to a transaction */
         OOM_SCRIPT,  /* allows_oom: begin a script that declares its writes */
@@ -39,6 +41,11 @@ struct oom_demand {
 
 bool oom_refuses(const struct oom_memory *memory,
                  const struct oom_demand *demand);
+
+/* Whether a request uses the reserve of workers above the limit: it takes an
+ * element, or it may be the record that a worker keeps of a job. */
+bool oom_is_of_worker(const struct oom_memory *memory,
+                      const struct proposal *p);
 
 /* The bytes that one request may add: up to the limit, and a reserve. */
 uint64_t oom_free_bytes(const struct oom_memory *memory);

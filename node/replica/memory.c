@@ -98,12 +98,9 @@ void replica_share_memory_max(struct replica *r)
 /* ---- the use ---- */
 
 /* Deleted keys have their own limit: no command could free them. */
-static uint64_t data_bytes(const struct replica *r)
+static uint64_t data_bytes(const struct store_size *size)
 {
-    struct store_size size;
-
-    machine_get_size(r->machine, &size);
-    return size.memory - size.counts.deleted_bytes;
+    return size->memory - size->counts.deleted_bytes;
 }
 
 static uint64_t queued_bytes(const struct replica *r)
@@ -113,11 +110,16 @@ static uint64_t queued_bytes(const struct replica *r)
 
 struct oom_memory replica_memory(const struct replica *r)
 {
-    uint64_t max = memory_shared_max(r);
+    struct store_size size;
 
+    machine_get_size(r->machine, &size);
     return (struct oom_memory){
-        max, max > 0 ? data_bytes(r) + queued_bytes(r) : 0,
-        r->memory.borrowed_by_groups, r->memory.borrowed_by_workers};
+        .max = memory_shared_max(r),
+        .used = data_bytes(&size) + queued_bytes(r),
+        .borrowed_by_groups = r->memory.borrowed_by_groups,
+        .borrowed_by_workers = r->memory.borrowed_by_workers,
+        .unapplied = queued_bytes(r) + r->memory.growth,
+        .has_queues = size.counts.has_held_list};
 }
 
 /* The source of a copy is in the store, or earlier proposals extend it. */
@@ -166,6 +168,13 @@ static uint64_t pay_back(uint64_t *borrowed, uint64_t freed)
     return freed - paid;
 }
 
+static bool is_of_worker(const struct replica *r, const struct proposal *p)
+{
+    struct oom_memory memory = replica_memory(r);
+
+    return oom_is_of_worker(&memory, p);
+}
+
 /* The reserves count what their requests have added, not the size of the data,
  * which can be far above a limit that was lowered. Whatever is freed pays them
  * back. Tokens have a reserve of their own. Each node counts, so a new leader
@@ -174,9 +183,11 @@ static void count_borrowed(struct replica *r, const struct proposal *applied)
 {
     struct memory *m = &r->memory;
     uint64_t max = memory_shared_max(r), before = m->data_bytes;
-    uint64_t now = m->data_bytes = max > 0 ? data_bytes(r) : 0;
-    uint64_t tokens_before = m->token_bytes, added;
+    uint64_t tokens_before = m->token_bytes, now, added;
+    struct store_size size;
 
+    machine_get_size(r->machine, &size);
+    now = m->data_bytes = max > 0 ? data_bytes(&size) : 0;
     m->token_bytes = store_map_memory(machine_store(r->machine), STORE_TOKENS);
     if (now <= max || before == 0) {
         m->borrowed_by_groups = m->borrowed_by_workers = 0;
@@ -191,7 +202,7 @@ static void count_borrowed(struct replica *r, const struct proposal *applied)
     added = applied != NULL ? now - (before > max ? before : max) : 0;
     if (added > 0 && proposal_calls(applied, COMMAND_DRAINS)) {
         m->borrowed_by_groups += added;
-    } else if (added > 0 && proposal_calls(applied, OOM_WORKER_FLAGS)) {
+    } else if (added > 0 && is_of_worker(r, applied)) {
         m->borrowed_by_workers += added;
     }
 }
@@ -205,10 +216,25 @@ static void count_freed(struct replica *r)
     }
 }
 
+/* Each voter holds a request and its reply several times while it applies it.
+ * So the limit shrinks with the memory of the smallest voter. */
+static uint64_t request_bytes_max(const struct replica *r)
+{
+    uint64_t max = r->options.request_bytes_max;
+    uint64_t own = r->options.memory_max, voters = r->memory.voters_max;
+    uint64_t lowered;
+
+    if (voters == 0 || voters >= own || max <= COMMAND_OLD_REPLY_MAX) {
+        return max;
+    }
+    lowered = max / 1024 * (voters * 1024 / own);
+    return lowered > COMMAND_OLD_REPLY_MAX ? lowered : COMMAND_OLD_REPLY_MAX;
+}
+
 struct command_limits memory_request_limits(const struct replica *r,
                                             const struct oom_memory *memory)
 {
-    return command_limits_for(r->options.request_bytes_max,
+    return command_limits_for(request_bytes_max(r),
                               r->options.script_timeout_ms,
                               oom_free_bytes(memory));
 }
@@ -250,8 +276,9 @@ int memory_admit(struct replica *r, const struct proposal *p, uint32_t size,
     growth = is_small ? growth : proposal_growth(p);
     count_freed(r);
     memory = replica_memory(r);
-    if (oom_refuses(&memory,
-                    &(struct oom_demand){OOM_PROPOSE, .proposal = p})) {
+    if (oom_refuses(&memory, &(struct oom_demand){
+                                 OOM_PROPOSE, .proposal = p,
+                                 .bytes = size + growth_bytes(&growth)})) {
         return ERR_MEMORY;
     }
     if (must_wait(r, &memory, &growth)) {

@@ -184,10 +184,10 @@ static bool try_and_replace(struct replica *r, size_t i,
     env->limits = NULL;
     if (!p->needs_trial && !eval_has_refused(t->eval)) {
         eval_end(t->eval);
-        more = more && env->error == 0 && !t->cancelled;
-        if (more) {
-            pass(r, i);
+        if (env->error != 0 || t->cancelled) {
+            return false;
         }
+        pass(r, i);
         return more;
     }
     skips_log = skips_log && effects.list.size == 0 && !env->shows_clock;

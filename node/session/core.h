@@ -28,7 +28,7 @@ enum {
     SERVICE_RETRY_MS = 20, /* retry interval if no event may follow a refusal */
     /* Work that reads may do in one loop iteration before other work continues,
      * in steps of a few nanoseconds: about 10 ms. The command that exceeds it
-     * is completed, see KEYS_STEPS_MAX. */
+     * is completed, see COMMAND_READ_WORK_MAX. */
     SERVICE_STEP_BUDGET = 4 * 1000 * 1000,
     SERVICE_ARGUMENT_STEPS = 64, /* per argument, which may need a key lookup */
     SERVICE_STEPS_PER_US = 400,  /* for work that is timed, not counted */

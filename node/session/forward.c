@@ -324,11 +324,12 @@ static void refuse_finally(struct core *s, uint64_t id, int status,
                            : "");
     } else if (status == ERR_VERSION && text.size > 0) {
         err_escape(info.message, sizeof info.message, text.data, text.size);
-        request_error(request, "ERR %s", info.message);
+        request_error(request, "ERR %s" LIMIT_MARK_LEVEL, info.message);
     } else if (status == ERR_VERSION ||
                (status == ERR_INVALID && level > core_level(s))) {
         /* A leader of an older release cannot decode the write. */
-        request_error(request, "ERR %s", upgrade_explain(s, &info));
+        request_error(request, "ERR %s" LIMIT_MARK_LEVEL,
+                      upgrade_explain(s, &info));
     } else {
         request_error(request, "ERR the write was refused: %s",
                       err_text(status));
@@ -457,8 +458,10 @@ static void answer(struct core *s, uint64_t id, const void *reply, size_t size,
     if (size > SESSION_COST_MIN && request->session != NULL &&
         session_is_full(request->session)) {
         s->stats.n_unknown++;
-        request_error(request, "UNKNOWN the write was applied, but too many "
-                               "bytes of replies wait on this connection");
+        request_error(
+            request,
+            "UNKNOWN the write was applied, but too many "
+            "bytes of replies wait on this connection" LIMIT_MARK_CLIENTS);
         return;
     }
     is_long = size > REQUEST_SHORT_BYTES || request_is_own(request);

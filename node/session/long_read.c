@@ -1,15 +1,16 @@
 #include "node/session/long_read.h"
 
 #include <stdlib.h>
-#include <string.h>
 
+#include "node/command/encoding.h"
+#include "node/resp/resp.h"
 #include "node/session/core.h"
 
 /* It owns all that it uses, because the client may leave during a pause. */
 struct long_read {
     struct core *core;
     struct command_env env;
-    bool is_plain; /* it runs as a transaction of one command */
+    bool is_plain; /* `commands` has its only command */
     struct transaction transaction;
     struct buffer watches, commands, reply;
     struct bytes argv[];
@@ -36,7 +37,6 @@ static struct long_read *long_read_new(const struct request *r,
     l->core = r->core;
     l->is_plain = t == NULL;
     if (l->is_plain) {
-        l->transaction.n_commands = 1;
         transaction_put_command(&l->commands, r->command, r->argc, r->argv);
     } else {
         l->transaction = *t;
@@ -55,10 +55,18 @@ static struct long_read *long_read_new(const struct request *r,
 static void run(void *ctx)
 {
     struct long_read *l = ctx;
+    struct bytes encoded = buffer_bytes(&l->commands);
+    struct byte_reader r = byte_reader(encoded.data, encoded.size);
+    const struct command *c;
+    uint32_t argc;
 
-    transaction_run(&l->transaction, &l->env, l->argv, &l->reply);
-    if (l->is_plain && !l->reply.failed && buffer_data(&l->reply)[0] == '*') {
-        buffer_consume(&l->reply, strlen("*1\r\n"));
+    if (!l->is_plain) {
+        transaction_run(&l->transaction, &l->env, l->argv, &l->reply);
+    } else if (command_decode(&r, &c, &argc) == 0 &&
+               command_decode_args(&r, c, argc, l->argv)) {
+        command_run(c, &l->env, argc, l->argv, &l->reply);
+    } else {
+        resp_error(&l->reply, "ERR cannot repeat the read");
     }
 }
 
@@ -88,9 +96,7 @@ bool long_read_begin(struct request *r, const struct command_env *env,
 {
     struct long_read *l;
 
-    if (!env->is_too_long || env->due ||
-        (t == NULL && !command_may_queue(r->command)) ||
-        (l = long_read_new(r, t)) == NULL) {
+    if (!env->is_too_long || env->due || (l = long_read_new(r, t)) == NULL) {
         return false;
     }
     l->env = (struct command_env){.store = env->store,

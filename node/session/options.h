@@ -49,7 +49,7 @@ struct service_options {
     /* Of a MULTI; 0: request_bytes_max, TRANSACTION_KEYS_MAX. */
     uint64_t queued_bytes_max;
     uint64_t queued_keys_max; /* a command without keys counts as one */
-    uint64_t watched_max;     /* keys per session; 0: 65536 */
+    uint64_t watched_max;     /* keys per session; 0: 1,048,576 */
     /* Queued commands and watched keys of all sessions; 0: 256 MiB. */
     uint64_t total_transaction_bytes;
     uint64_t changes_bytes; /* for CHANGES; 0: 32 MiB */

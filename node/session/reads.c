@@ -197,7 +197,7 @@ static bool answer_read(struct request *r)
     struct core *s = session->core;
     if (buffer_size(&session->output) > s->options.session_bytes_max) {
         request_error(r, "BUSY too many bytes of replies wait on this "
-                         "connection; retry");
+                         "connection; retry" LIMIT_MARK_CLIENTS);
     } else {
         request_confirm(r, machine_clock(s->machine));
     }

@@ -59,6 +59,8 @@ struct store {
     bool is_changing; /* change.revision is taken, see store_next_change */
     struct store_change change;
     struct store_counts counts_before_trial;
+    /* In a trial: the number that each database had when the trial began. */
+    uint8_t numbers_before_trial[STORE_DATABASES];
     struct store_largest largest; /* a trial does not undo it */
     bool has_large_elements;
     bool may_have_revisions; /* false spares each change a lookup */
@@ -135,6 +137,11 @@ static inline void lookup_invalidate(struct store *s)
     s->lookup_generation++;
 }
 
+/* ---- maps.c ---- */
+
+/* Exchange two databases with their elements, and change nothing else. */
+void maps_swap(struct store *s, unsigned a, unsigned b);
+
 /* ---- stats.c ---- */
 
 struct head;
@@ -154,6 +161,9 @@ int revision_swapped(struct store *s, unsigned a, unsigned b);
  * ERR_NOMEM. */
 int trial_save(struct store *s, struct store_db *db, struct bytes key,
                struct store_item *item);
+/* In a trial: delete each key of a database. Errors: ERR_NOMEM. */
+int trial_clear(struct store *s, struct store_db *db);
+void trial_swap(struct store *s, unsigned a, unsigned b);
 
 /* ---- view.c ---- */
 

@@ -78,6 +78,10 @@ static void clear_map(struct store *s, struct store_db *db)
 static void clear_db(struct store *s, unsigned number)
 {
     s->has_failed |= revision_take(s) != 0;
+    if (s->in_trial) {
+        s->has_failed |= trial_clear(s, &s->dbs[number]) != 0;
+        return;
+    }
     store_all_touched(s, number, false);
     s->counts.n_elements -= elements_of(s, number)->tree.n_items;
     clear_map(s, &s->dbs[number]);
@@ -110,14 +114,23 @@ static void swap_maps(struct store *s, struct store_db *a, struct store_db *b)
     store_use(s, b);
 }
 
+void maps_swap(struct store *s, unsigned a, unsigned b)
+{
+    swap_maps(s, &s->dbs[a], &s->dbs[b]);
+    swap_maps(s, elements_of(s, a), elements_of(s, b));
+}
+
 void store_swap(struct store *s, unsigned a, unsigned b)
 {
     if (a == b) {
         return;
     }
     s->has_failed |= revision_swapped(s, a, b) != 0;
-    swap_maps(s, &s->dbs[a], &s->dbs[b]);
-    swap_maps(s, elements_of(s, a), elements_of(s, b));
+    if (s->in_trial) {
+        trial_swap(s, a, b);
+        return;
+    }
+    maps_swap(s, a, b);
     deleted_lose(s);
     store_all_touched(s, a, true);
     store_all_touched(s, b, true);

@@ -145,6 +145,8 @@ static void count_item(struct store *s, struct store_db *db,
         (db < &s->dbs[STORE_DATABASES] || !has_keys(s, db))) {
         s->largest.value_bytes = n_bytes;
     }
+    s->counts.has_held_list |=
+        store_item_kind(item) == STORE_LIST && is_database(s, db);
     s->has_large_elements |= n_bytes > LARGE_ELEMENT_BYTES && !has_keys(s, db);
 }
 

@@ -142,7 +142,7 @@ typedef void (*store_expired_cb)(void *ctx, unsigned db, struct bytes key);
 int store_expire_each(struct store *s, uint64_t now_ms, size_t n_max, size_t *n,
                       store_expired_cb cb, void *ctx);
 /* Delete all keys of one or of all databases in O(1). store_reclaim frees their
- * memory. */
+ * memory. In a trial, each key is deleted by itself, with store_pace. */
 void store_clear(struct store *s, unsigned db);
 void store_clear_all(struct store *s);
 /* Exchange the contents of two databases in O(1). */
@@ -186,8 +186,8 @@ uint64_t store_split_revision(struct bytes *value, uint8_t *type);
 
 /* ---- trial: changes that are undone, and leave no trace ---- */
 
-/* Until the undo, nothing may clear, swap or reclaim, or open or advance a
- * view. Changes are not reported to store_on_touch. */
+/* Until the undo, nothing may reclaim, or open or advance a view.
+ * Changes are not reported to store_on_touch. */
 void store_trial_begin(struct store *s);
 bool store_in_trial(const struct store *s);
 /* Calls store_pace. Errors: ERR_NOMEM; the store can only be freed. */
@@ -251,6 +251,7 @@ struct store_counts {
     uint64_t data_bytes;     /* of all present keys, values and elements */
     uint64_t item_bytes_max; /* largest key with value that was ever present */
     uint64_t deleted_bytes;  /* of store_memory, for the next view of changes */
+    bool has_held_list;      /* since the store was created */
 };
 void store_get_counts(const struct store *s, struct store_counts *out);
 /* At least the size of each key that it has held, also in a trial, in

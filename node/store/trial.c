@@ -17,6 +17,9 @@ void store_trial_begin(struct store *s)
     assert(!s->in_trial);
     s->in_trial = true;
     s->counts_before_trial = s->counts;
+    for (unsigned i = 0; i < STORE_DATABASES; i++) {
+        s->numbers_before_trial[i] = (uint8_t)i;
+    }
 }
 
 bool store_in_trial(const struct store *s)
@@ -43,6 +46,29 @@ int trial_save(struct store *s, struct store_db *db, struct bytes key,
     }
     store_use(s, db);
     return 0;
+}
+
+int trial_clear(struct store *s, struct store_db *db)
+{
+    int rc = 0;
+
+    while (rc == 0 && db->tree.n_items > 0) {
+        struct tree_iter it;
+
+        store_pace(s, 2 * STORE_WORK_SEARCH);
+        tree_seek(&it, &db->tree, NULL, false);
+        rc = store_take(s, db, tree_next(&it));
+    }
+    return rc;
+}
+
+void trial_swap(struct store *s, unsigned a, unsigned b)
+{
+    uint8_t *numbers = s->numbers_before_trial, number = numbers[a];
+
+    numbers[a] = numbers[b];
+    numbers[b] = number;
+    maps_swap(s, a, b);
 }
 
 static int undo_item(struct store *s, struct store_db *db,
@@ -92,6 +118,11 @@ int store_trial_undo(struct store *s)
 
     assert(s->in_trial);
     s->is_undoing = s->keeps_elements = true;
+    for (unsigned i = 0; i < STORE_DATABASES; i++) {
+        while (s->numbers_before_trial[i] != i) {
+            trial_swap(s, i, s->numbers_before_trial[i]);
+        }
+    }
     for (uint64_t left = s->used_maps; left != 0; left &= left - 1) {
         struct store_db *db = &s->dbs[__builtin_ctzll(left)];
         if (db->saved.root != NULL && undo_map(s, db) != 0) {

@@ -23,7 +23,7 @@
 #include "util/err.h"
 
 /* Bytes of one message, which may carry the largest entry. */
-enum { WIRE_FRAME_MAX = 289 * 1024 * 1024 };
+enum { WIRE_FRAME_MAX = 1041 * 1024 * 1024 };
 
 enum { FRAME_HEADER_SIZE = 16 };
 

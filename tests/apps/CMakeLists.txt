@@ -15,3 +15,5 @@ set_tests_properties(apps/go_build PROPERTIES LABELS apps TIMEOUT 600 COST 200
 node_test(apps/failover ${here}/run.py ${ctl} ${node} apps_go)
 set_tests_properties(apps/failover PROPERTIES FIXTURES_REQUIRED apps_go
                      PROCESSORS 2)
+
+node_test(apps/full_memory ${here}/full_memory.py ${ctl} ${node})

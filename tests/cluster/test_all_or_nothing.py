@@ -4,7 +4,7 @@
 Arguments: concordctl, concordkv."""
 import unittest
 
-from testbed import Cluster, Connection, Refusal, take_programs
+from testbed import Cluster, Connection, Refusal, take_programs, until
 
 CTL, PROGRAM = take_programs()
 MB = 1000 * 1000
@@ -77,6 +77,11 @@ class WithinLimits(Case):
         self.assertEqual(self.transaction(['SUNIONSTORE', 'all', 'all', 'today'], ['DEL', 'today']),
                          [600001, 1])
 
+    def test_large_transaction_replaces_a_database(self):
+        self.fill_queue()
+        replies = self.transaction(DRAIN[0], ['FLUSHDB'], ['SET', 'k', 1], ['DBSIZE'], DRAIN[0])
+        self.assertEqual((len(replies[0]), *replies[1:]), (3400, 'OK', 'OK', 1, []))
+
     def test_bloom_filter_has_a_hundred_million_bits(self):
         self.assertEqual(self.c.call('SETBIT', 'filter', 100 * MB, 1), 0)
         self.assertEqual(self.c.call('BITFIELD', 'filter', 'GET', 'u1', 100 * MB), [1])
@@ -133,11 +138,31 @@ class BeyondLimits(Case):
             with self.subTest(command[0]):
                 self.assert_refused(limit, lambda: self.transaction(['DEL', 'k'], command))
 
-    def test_transaction_with_flushdb_is_refused_only_while_it_is_large(self):
+    def test_flush_and_swap_are_undone_with_their_transaction(self):
         self.fill_queue()
-        self.assert_refused('request', lambda: self.transaction(['FLUSHDB'], DRAIN[0]))
-        self.pipeline(['FLUSHALL'], ['RPUSH', 'q', 'job'])
-        self.assertEqual(self.transaction(DRAIN[0], ['FLUSHDB']), [['job'], 'OK'])
+        self.pipeline(['SET', 'k', 1, 'EX', 1000], ['COPY', 'k', 'k', 'DB', 1], ['REVISION'])
+        for command in ['FLUSHDB'], ['FLUSHALL'], ['SWAPDB', 0, 1]:
+            self.assert_refused('reply', lambda: self.transaction(DRAIN[0], command))
+            self.assert_refused('pattern', lambda: self.transaction(
+                ['SWAPDB', 0, 2], ['SWAPDB', 2, 1], command, ['SADD', 'set', 1],
+                ['SSCAN', 'set', 0, 'MATCH', 'p' * 5000]))
+        self.assertEqual(self.transaction(['FLUSHDB'], DRAIN[0]), ['OK', []])
+
+    def test_leader_refuses_a_request_that_a_larger_follower_accepts(self):
+        self.follower.call('CONFIG', 'SET', 'request-bytes-max', '64m')
+        self.addCleanup(self.follower.call, 'CONFIG', 'SET', 'request-bytes-max', '32m')
+        self.assert_refused('request', lambda: self.transaction(
+            *[['SET', i, 'v' * MB] for i in range(35)]))
+
+
+class SmallVoter(Case):
+    options = '--request-bytes-max', '64m', '--memory-max', '400m'
+
+    def test_smallest_voter_lowers_the_limit_of_replies(self):
+        self.fill_queue()
+        self.follower.call('CONFIG', 'SET', 'memory-max', '200m')
+        until(lambda: self.leader.info()['maxmemory'] == str(200 << 20), 'the leader knows it')
+        self.assert_refused('reply', lambda: self.transaction(*DRAIN))
 
 
 class BelowLevel4(Case):

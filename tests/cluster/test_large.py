@@ -50,7 +50,11 @@ class Large(unittest.TestCase):
             self.assertEqual(c.call('MSET', *(word for key in KEYS for word in (key, key))), 'OK')
             self.assertEqual(c.call('EXISTS', *KEYS), len(KEYS))
             self.assertEqual(c.call('MGET', *KEYS[:50000])[-1], '49999')
-            self.assertEqual(c.call('DEL', *KEYS), len(KEYS))
+            self.assertEqual(c.call('MSET', *(word for key in KEYS[:100000]
+                                              for word in (b'x' + key, key))), 'OK')
+            self.assertEqual(c.call('KEYS', '*999999'), ['999999'])
+            c.send(['WATCH', *KEYS[:100000]], ['MULTI'], ['DEL', *KEYS], ['EXEC'])
+            self.assertEqual([c.receive() for _ in range(4)][-1], [len(KEYS)])
 
     def test_many_channels_in_one_command_succeed(self):
         self.start(1)

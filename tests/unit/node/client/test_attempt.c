@@ -225,7 +225,12 @@ static void test_attempt_refused_undo_is_repeated(void **state)
     assert_int_equal(service_pending(n->service), 1); /* delays a shutdown */
     pass(n, ATTEMPT_RETRY_MS);
     body = frame(n, 3, 1, WIRE_FORWARD)->as.forward.body;
-    assert_false(proposal_has_flag(body.data, body.size, COMMAND_DENYOOM));
+    {
+        struct proposal p;
+        assert_int_equal(proposal_decode(body.data, body.size, &p), 0);
+        assert_false(proposal_calls(&p, COMMAND_DENYOOM));
+        proposal_clear(&p);
+    }
     apply_forwarded(n, 3, 5);
     run(n->b, "LRANGE l 0 -1", X_Y);
     assert_nothing_pending(n);

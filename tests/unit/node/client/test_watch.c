@@ -466,11 +466,13 @@ static void test_watch_beyond_its_limits_is_refused(void **state)
     run(n->a, "WATCH c", OK);
     /* Their bytes have to fit into the entry. */
     n = open_leader(state);
-    for (unsigned i = 0; i < 128; i++) {
-        key[0] = (uint8_t)i;
+    for (unsigned i = 0; i < 1536; i++) {
+        memcpy(key, &i, sizeof i);
         (void)session_submit(n->a->session, 2, argv);
         settle(n);
-        expect(n->a, i < 127 ? OK : refused);
+        pass(n, 1); /* a new loop iteration */
+        settle(n);
+        expect(n->a, i < 1535 ? OK : refused);
     }
 }
 

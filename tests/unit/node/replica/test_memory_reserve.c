@@ -22,7 +22,7 @@ __attribute__((format(printf, 1, 0))) static int propose(const char *format,
 {
     struct bytes argv[WORDS_MAX];
     struct proposal p = {.kind = PROPOSAL_COMMAND, .argv = argv};
-    char line[128], *rest;
+    char line[1100], *rest;
     uint32_t size;
     void *payload;
     int rv;
@@ -108,6 +108,47 @@ static void test_memory_reserve_of_a_lowered_limit_lets_it_drain(void **state)
 {
     (void)state;
     check_draining(10);
+}
+
+__attribute__((format(printf, 1, 0))) static void fill_memory(const char *first)
+{
+    harness_open(&s, 1, 1);
+    harness_settle(&s);
+    assert_int_equal(apply("SETRANGE ballast %u x", 4 * MIB), 0);
+    assert_int_equal(apply(first, 0), 0);
+    s.r->options.memory_max = MIB;
+}
+
+static void test_memory_reserve_for_records_is_bounded(void **state)
+{
+    uint64_t before;
+    unsigned n = 0;
+
+    (void)state;
+    fill_memory("RPUSH queue %u");
+    before = store_memory(machine_store(s.r->machine));
+    assert_int_equal(apply("RPUSH queue %u", 1), ERR_MEMORY);
+    assert_int_equal(apply("SET k %u", 1), ERR_MEMORY);
+    assert_int_equal(apply("SET lock %u PX 1000 NX", 1), 0);
+    while (n < 1000 && apply("HSET %01000u state started", n) == 0) {
+        n++;
+    }
+    assert_in_range(store_memory(machine_store(s.r->machine)) - before, MIB / 8,
+                    MIB / 3);
+    /* The records of finished jobs pay the reserve back. */
+    for (unsigned i = 0; i < 10; i++) {
+        assert_int_equal(apply("DEL %01000u", i), 0);
+    }
+    assert_int_equal(apply("ZADD retry 1 %u", 1), 0);
+    harness_close(&s);
+}
+
+static void test_memory_reserve_without_a_list_admits_no_record(void **state)
+{
+    (void)state;
+    fill_memory("SADD set %u");
+    assert_int_equal(apply("HSET job:%u state started", 1), ERR_MEMORY);
+    harness_close(&s);
 }
 
 static void test_memory_reserve_for_claims_is_bounded(void **state)
@@ -196,6 +237,8 @@ int main(void)
         cmocka_unit_test(test_memory_reserve_of_a_full_node_lets_it_drain),
         cmocka_unit_test(test_memory_reserve_of_a_lowered_limit_lets_it_drain),
         cmocka_unit_test(test_memory_reserve_for_claims_is_bounded),
+        cmocka_unit_test(test_memory_reserve_for_records_is_bounded),
+        cmocka_unit_test(test_memory_reserve_without_a_list_admits_no_record),
         cmocka_unit_test(test_memory_reserve_for_workers_is_bounded),
     };
     return cmocka_run_group_tests_name("memory reserve", tests, NULL, NULL);

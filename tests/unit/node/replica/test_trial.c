@@ -86,7 +86,7 @@ static void pause_in(const char *script)
 }
 
 /* The followers get the longer time before KEYS runs, and only once. */
-static void test_trial_announces_a_stall_before_keys(void **state)
+static void test_trial_announces_a_stall_before_lcs(void **state)
 {
     struct wire_message m = harness_message(WIRE_HEALTH);
     uint64_t first = last_index();
@@ -98,7 +98,8 @@ static void test_trial_announces_a_stall_before_keys(void **state)
     harness_receive(&s, 2, &m);
     harness_advance(&s, 20);
     assert_int_equal(harness_last(&s, 2, WIRE_PULSE)->as.pulse.timeout_ms, 75);
-    propose("EVAL \"redis.call('keys', '*') redis.call('keys', '*')\" 0");
+    propose(
+        "EVAL \"redis.call('lcs', 'a', 'b') redis.call('lcs', 'a', 'b')\" 0");
     replica_flush(s.r);
     assert_int_equal(last_index(), first);
     assert_int_equal(harness_last(&s, 2, WIRE_PULSE)->as.pulse.timeout_ms, 300);
@@ -257,7 +258,7 @@ static void test_trial_write_before_a_result_is_not_recalled(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_trial_announces_a_stall_before_keys),
+        TEST(test_trial_announces_a_stall_before_lcs),
         TEST(test_trial_waits_until_the_log_is_applied),
         TEST(test_trial_ends_before_a_flush),
         TEST(test_trial_after_a_limit_starts_again),
