@@ -67,13 +67,15 @@ static int find_question(struct conn *c, enum monitor_question *question,
     return rc;
 }
 
-static bool greet(const struct run_options *o, size_t node,
+static bool greet(struct run_options *o, size_t node,
                   enum monitor_question *question, struct err_info *info)
 {
     struct conn c;
-    int rc = conn_open(&c, &o->nodes.items[node], clock_now_ms() + GREETING_MS,
-                       info);
-    if (rc == 0) {
+    struct node_info said;
+    int rc = client_open_node(&c, &o->nodes.items[node], &said,
+                              clock_now_ms() + GREETING_MS, info);
+    /* A server may refuse INFO. */
+    if (rc == 0 || (conn_is_open(&c) && (c.lacks_info || rc == ERR_PROTOCOL))) {
         rc = find_question(&c, question, info);
     }
     if (rc == 0 && o->db != 0) {
@@ -86,7 +88,7 @@ static bool greet(const struct run_options *o, size_t node,
     return rc == 0;
 }
 
-enum monitor_question target_greet(const struct run_options *o)
+enum monitor_question target_greet(struct run_options *o)
 {
     static struct err_info errors[ENDPOINT_LIST_MAX]; /* large */
     int64_t deadline_ms =

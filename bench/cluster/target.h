@@ -6,10 +6,11 @@
 #include "bench/cluster/monitor.h"
 #include "bench/cluster/options.h"
 
-/* Connect to each node. Warns of nodes that do not answer; ends the process if
+/* Connect to each node, and replace a Sentinel port by that with the data.
+ * Warns of nodes that do not answer; ends the process if
  * none does within the timeout, or if one refuses the login or the certificate.
  * Returns the best question that the nodes answer. */
-enum monitor_question target_greet(const struct run_options *o);
+enum monitor_question target_greet(struct run_options *o);
 
 /* Delete every key that the load may have written. Returns false after a
  * message. */

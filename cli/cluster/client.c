@@ -70,21 +70,36 @@ enum client_kind client_kind_of(const char *command_name)
     return CLIENT_WRITE;
 }
 
+int client_open_node(struct conn *conn, struct endpoint *peer,
+                     struct node_info *out, int64_t deadline_ms,
+                     struct err_info *info)
+{
+    struct endpoint data;
+    int rc = conn_open(conn, peer, deadline_ms, info);
+    rc = rc == 0 ? conn_ask_info(conn, deadline_ms, out, info) : rc;
+    if (rc != 0 || endpoint_parse(&data, out->data_address,
+                                  strlen(out->data_address), NULL) != 0) {
+        return rc;
+    }
+    conn_close(conn);
+    *peer = data;
+    rc = conn_open(conn, peer, deadline_ms, info);
+    return rc == 0 ? conn_ask_info(conn, deadline_ms, out, info) : rc;
+}
+
 static int client_probe(struct conn *conn, const struct endpoint *peer,
                         struct node_info *out, int64_t deadline_ms,
                         struct err_info *info)
 {
     int64_t limit = clock_now_ms() + CLIENT_PROBE_MS;
     limit = limit < deadline_ms ? limit : deadline_ms;
-    int rc = conn_open(conn, peer, limit, info);
-    if (rc == 0) {
-        rc = conn_ask_info(conn, limit, out, info);
-        if (conn->lacks_info) {
-            info_parse(out, "");
-            rc = 0;
-        } else if (rc != 0) {
-            conn_close(conn);
-        }
+    struct endpoint reached = *peer;
+    int rc = client_open_node(conn, &reached, out, limit, info);
+    if (conn_is_open(conn) && conn->lacks_info) {
+        info_parse(out, "");
+        rc = 0;
+    } else if (rc != 0) {
+        conn_close(conn);
     }
     return rc;
 }

@@ -65,6 +65,13 @@ void client_close(struct client *c);
 int client_connect(struct client *c, int64_t deadline_ms,
                    struct err_info *info);
 
+/* Connect and call INFO. If *peer is the Sentinel port of a node, replace it by
+ * the port with the data. The caller closes conn, also after an error. Errors:
+ * as conn_open and conn_ask_info. */
+int client_open_node(struct conn *conn, struct endpoint *peer,
+                     struct node_info *out, int64_t deadline_ms,
+                     struct err_info *info);
+
 /* Use this connection, to a node with this info. Takes ownership of conn. */
 void client_adopt(struct client *c, struct conn *conn,
                   const struct node_info *info);

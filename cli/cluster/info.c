@@ -82,6 +82,7 @@ void info_parse(struct node_info *info, const char *reply)
     info_text(reply, "state_hash", info->state_hash, INFO_TEXT_MAX);
     info_text(reply, "raft_leader_address", info->leader_address,
               INFO_TEXT_MAX);
+    info_text(reply, "data_address", info->data_address, INFO_TEXT_MAX);
     info_text(reply, "version", info->version, INFO_TEXT_MAX);
     info_text(reply, "feature_level_held_reason", info->level_held_reason,
               INFO_TEXT_MAX);

@@ -66,6 +66,7 @@ struct node_info {
     char cluster_id[INFO_TEXT_MAX];
     char state_hash[INFO_TEXT_MAX];
     char leader_address[INFO_TEXT_MAX]; /* for clients */
+    char data_address[INFO_TEXT_MAX];   /* if this is its Sentinel port */
     char version[INFO_TEXT_MAX];
     char level_held_reason[INFO_TEXT_MAX];
     char refusal[2 * INFO_TEXT_MAX]; /* why it does not take part; or "" */

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/cluster/conn.h"
+#include "cli/cluster/client.h"
 #include "cli/output/clock.h"
 #include "cli/output/listing.h"
 
@@ -27,15 +27,13 @@ static void ask_node(struct cluster_view *view, const struct endpoint *endpoint,
                      int64_t timeout_ms)
 {
     struct cluster_node *node = &view->nodes[view->n_nodes];
-    struct conn conn;
+    struct conn conn = {0};
     int64_t deadline = clock_now_ms() + timeout_ms;
     memset(node, 0, sizeof(*node));
     node->endpoint = *endpoint;
-    int rc = conn_open(&conn, endpoint, deadline, &node->error);
-    if (rc == 0) {
-        rc = conn_ask_info(&conn, deadline, &node->info, &node->error);
-        conn_close(&conn);
-    }
+    int rc = client_open_node(&conn, &node->endpoint, &node->info, deadline,
+                              &node->error);
+    conn_close(&conn);
     node->reachable = rc == 0;
     if (!node->reachable || !info_has(&node->info, INFO_node_id) ||
         !is_known(view, node->info.cluster_id, node->info.node_id)) {
@@ -57,27 +55,59 @@ static bool is_anonymous(const struct cluster_node *node)
     return !node->reachable && !info_has(&node->info, INFO_node_id);
 }
 
-/* Take a line "<id> <host>:<port>@<peer port> ... <link> ..." of CLUSTER NODES.
- * The id ends in the 16 digits of the node id; the port is 0 if the address is
- * unknown. */
+/* A member as another node reports it. */
+struct reported {
+    uint64_t id;
+    const char *address; /* for clients; invalid if it is unknown */
+    size_t address_size;
+    bool is_connected;
+};
+
+/* Parse a line "<id> <host>:<port>@<peer port> ... <link> ..." of CLUSTER
+ * NODES, whose id ends in the 16 digits of the node id, or a line of INFO:
+ * "raft_client<n>:id=<id>,address=<host>:<port>,connected=<0|1>". */
+static bool parse_reported(const char *line, struct reported *out)
+{
+    enum { ID_AT = 24, ID_END = 40 };
+    static const char field[] = "raft_client", address[] = ",address=";
+    size_t size = strcspn(line, "\n");
+    const char *up = " connected", *at = memchr(line, '=', size);
+    if (strncmp(line, field, strlen(field)) == 0 && at != NULL) {
+        char *end;
+        out->id = strtoull(at + 1, &end, 10);
+        if (strncmp(end, address, strlen(address)) != 0) {
+            return false;
+        }
+        out->address = end + strlen(address);
+        up = ",connected=1";
+    } else if (strspn(line, "0123456789abcdef") == ID_END &&
+               line[ID_END] == ' ') {
+        out->id = strtoull(line + ID_AT, NULL, 16);
+        out->address = line + ID_END + 1;
+    } else {
+        return false;
+    }
+    out->address_size = strcspn(out->address, "@, \n");
+    out->is_connected = memmem(line, size, up, strlen(up)) != NULL;
+    return true;
+}
+
 static void ask_member(struct cluster_view *view, const char *cluster_id,
                        const char *line, const struct endpoint_list *endpoints,
                        int64_t timeout_ms)
 {
-    enum { ID_AT = 24, ID_END = 40 };
-    static const char up[] = " connected";
     struct cluster_node *node = &view->nodes[view->n_nodes];
     struct endpoint_list own = {.n_items = 1};
-    if (strcspn(line, " \n") != ID_END ||
+    struct reported member;
+    if (!parse_reported(line, &member) ||
         view->n_nodes == sizeof(view->nodes) / sizeof(view->nodes[0])) {
         return;
     }
-    uint64_t id = strtoull(line + ID_AT, NULL, 16);
-    const char *address = line + ID_END + 1;
+    uint64_t id = member.id;
     if (is_known(view, cluster_id, id)) {
         return;
     }
-    if (endpoint_parse(own.items, address, strcspn(address, "@ \n"), NULL) !=
+    if (endpoint_parse(own.items, member.address, member.address_size, NULL) !=
         0) {
         memset(node, 0, sizeof(*node));
         err_set(&node->error, ERR_NOTFOUND,
@@ -85,8 +115,7 @@ static void ask_member(struct cluster_view *view, const char *cluster_id,
         view->n_nodes++;
     } else if (!endpoint_list_has(endpoints, own.items)) {
         ask_node(view, own.items, timeout_ms);
-        node->is_up = !node->reachable &&
-                      memmem(line, strcspn(line, "\n"), up, strlen(up)) != NULL;
+        node->is_up = !node->reachable && member.is_connected;
     }
     if (node == &view->nodes[view->n_nodes - 1] && !node->reachable) {
         set_id(node, cluster_id, id);
@@ -151,6 +180,13 @@ static void ask_members(struct cluster_view *view,
         return;
     }
     (void)conn_call(&conn, &command, deadline, &reply, &sent, NULL);
+    if (reply != NULL && reply->type == REDIS_REPLY_ERROR) {
+        args[0] = "INFO"; /* as with --present-as standalone */
+        args[1] = "replication";
+        freeReplyObject(reply);
+        reply = NULL;
+        (void)conn_call(&conn, &command, deadline, &reply, &sent, NULL);
+    }
     conn_close(&conn);
     if (reply != NULL && reply->type == REDIS_REPLY_STRING) {
         for (const char *at = reply->str; at != NULL; at = strchr(at, '\n')) {

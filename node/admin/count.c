@@ -8,6 +8,7 @@
  * keys are counted until they are deleted. */
 #include "node/admin/count.h"
 
+#include "node/admin/sentinel.h"
 #include "node/client/local.h"
 #include "node/command/key_slot.h"
 #include "node/resp/number.h"
@@ -113,6 +114,10 @@ static void submit(struct session *session, const struct command *command,
     if (command_is(argv[1], "COUNTKEYSINSLOT")) {
         session_submit_in_line(session, command, REQUEST_LATER, &count_handler,
                                argc, argv);
+    } else if (command_is(argv[1], "SLOTS") || command_is(argv[1], "SHARDS")) {
+        /* Clients fail on the empty map of an election, or keep it. */
+        session_submit_in_line(session, command, REQUEST_LATER,
+                               &sentinel_handler, argc, argv);
     } else {
         local_handler.submit(session, command, argc, argv);
     }

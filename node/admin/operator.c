@@ -44,6 +44,8 @@ static void compact_poll(struct operation *o)
     replica_compaction(s->replica, &stats);
     if (status.snapshot_index >= c->index) {
         if (o->request->command->code == COMMAND_CODE_SAVE) {
+            /* For LASTSAVE, also if the snapshot was current already. */
+            s->stats.saved_ms = s->io.clock_ms(s->io.ctx);
             resp_simple(&o->request->reply, "OK");
         } else {
             resp_integer(&o->request->reply, (int64_t)status.snapshot_index);

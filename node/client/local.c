@@ -10,6 +10,7 @@
 
 #include "node/client/access.h"
 #include "node/client/connection.h"
+#include "node/client/face.h"
 #include "node/client/pubsub.h"
 #include "node/command/notify.h"
 #include "node/resp/resp.h"
@@ -80,6 +81,10 @@ static void run(const struct request *r)
                                   r->resp3, output);
     } else {
         run_in_daemon(session, r);
+    }
+    if (r->command->code == COMMAND_CODE_COMMAND) {
+        face_filter_commands(session_audience(session, r->resp3), r->argc,
+                             r->argv, output, from);
     }
     request_took(r, node_io_now_us(&s->io) - from_us);
     if (r->resp3 && is_text(r)) {

@@ -50,7 +50,14 @@ static const struct alias {
     {"timeout", "client-idle-timeout-ms", 1000},
 };
 
+/* The names of Redis for the time after which a slow script causes -BUSY. Here
+ * that is request-timeout-ms, which has other effects too. So GET returns them
+ * only by name, and SET accepts only the value that they have. */
+static const char *const busy_names[] = {"busy-reply-threshold",
+                                         "lua-time-limit"};
+
 enum {
+    N_BUSY_NAMES = sizeof busy_names / sizeof *busy_names,
     N_REDIS_NAMES = sizeof redis_names / sizeof *redis_names,
     N_TUNINGS = sizeof tunings / sizeof *tunings,
     N_ALIASES = sizeof aliases / sizeof *aliases,
@@ -112,6 +119,16 @@ static void offer_former(struct answer *a, const char *name, const char *value)
     }
 }
 
+static void offer_by_name(struct answer *a, const char *name, const char *value)
+{
+    for (uint32_t i = 0; i < a->n_patterns; i++) {
+        if (is_name(a->patterns[i], name)) {
+            offer(a, name, value);
+            return;
+        }
+    }
+}
+
 static void answer(struct answer *a, const struct config *c)
 {
     char value[CONFIG_VALUE_MAX];
@@ -133,12 +150,12 @@ static void answer(struct answer *a, const struct config *c)
         offer(a, redis_names[i].name, redis_names[i].value);
     }
     for (unsigned i = 0; i < N_TUNINGS; i++) {
-        for (uint32_t k = 0; k < a->n_patterns; k++) {
-            if (is_name(a->patterns[k], tunings[i].name)) {
-                offer(a, tunings[i].name, tunings[i].value);
-                break;
-            }
-        }
+        offer_by_name(a, tunings[i].name, tunings[i].value);
+    }
+    snprintf(number, sizeof number, "%llu",
+             (unsigned long long)c->request_timeout_ms);
+    for (unsigned i = 0; i < N_BUSY_NAMES; i++) {
+        offer_by_name(a, busy_names[i], number);
     }
     offer(a, "appendfsync",
           strcmp(c->sync, "always") == 0 ? "always" : "everysec");
@@ -220,6 +237,18 @@ static int check_tuning(struct bytes value, struct err_info *info)
     return 0;
 }
 
+static int check_busy_time(const struct config *c, struct bytes value,
+                           struct err_info *info)
+{
+    int64_t ms;
+
+    return number_parse(value, &ms) && (uint64_t)ms == c->request_timeout_ms
+               ? 0
+               : err_set(info, ERR_ACCESS,
+                         "set request-timeout-ms for the time until -BUSY, or "
+                         "script-timeout-ms to end a script");
+}
+
 static int set_one(struct config *c, struct bytes name, struct bytes value,
                    struct err_info *info)
 {
@@ -252,6 +281,11 @@ static int set_one(struct config *c, struct bytes name, struct bytes value,
     for (unsigned i = 0; i < N_TUNINGS; i++) {
         if (is_name(name, tunings[i].name)) {
             return check_tuning(value, info);
+        }
+    }
+    for (unsigned i = 0; i < N_BUSY_NAMES; i++) {
+        if (is_name(name, busy_names[i])) {
+            return check_busy_time(c, value, info);
         }
     }
     return config_set(c, name, value, info);
@@ -288,6 +322,9 @@ static bool set_all(struct config *c, uint32_t argc, const struct bytes *argv,
         }
         if (rc == 0 && is_twice(argv, i)) {
             rc = err_set(&info, ERR_INVALID, "duplicate parameter");
+        }
+        if (rc == 0) {
+            rc = config_check_face(c, &info);
         }
         if (rc != 0) {
             refuse(argv[i], info.message, reply);

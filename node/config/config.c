@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "node/config/former.h"
@@ -244,10 +245,8 @@ static int parse_contacts(struct config *c, struct err_info *info)
                : err_set(info, ERR_INVALID, "--join: names no address");
 }
 
-/* A connection is recognized as external by its port. */
 static int parse_external(struct config *c, struct err_info *info)
 {
-    struct address client, external;
     struct bytes rest = bytes_of(c->advertise_external), item;
     char known[CONFIG_TEXT_MAX + 1] = "";
     struct err_info detail;
@@ -271,14 +270,55 @@ static int parse_external(struct config *c, struct err_info *info)
                        "external clients need both --listen-external and "
                        "--advertise-external");
     }
-    if (address_parse(c->listen_external, &external, NULL) == 0 &&
-        address_parse(c->listen_client, &client, NULL) == 0 &&
-        strcmp(external.port, client.port) == 0) {
+    if (c->listen_external_sentinel[0] != '\0' &&
+        c->listen_external[0] == '\0') {
         return err_set(info, ERR_INVALID,
-                       "--listen-external: needs another port than "
-                       "--listen-client");
+                       "--listen-external-sentinel needs --listen-external");
     }
     return 0;
+}
+
+/* The kind of a client is recognized by the port that it has connected to. */
+static int check_ports(const struct config *c, struct err_info *info)
+{
+    const struct {
+        const char *name, *address;
+    } ports[] = {{"client", c->listen_client},
+                 {"external", c->listen_external},
+                 {"sentinel", c->listen_sentinel},
+                 {"external-sentinel", c->listen_external_sentinel}};
+
+    for (size_t i = 1; i < sizeof ports / sizeof *ports; i++) {
+        int port = config_port(ports[i].address);
+        for (size_t k = 0; k < i && port != 0; k++) {
+            if (port == config_port(ports[k].address)) {
+                return err_set(
+                    info, ERR_INVALID,
+                    "--listen-%s: needs another port than --listen-%s",
+                    ports[i].name, ports[k].name);
+            }
+        }
+    }
+    return 0;
+}
+
+int config_port(const char *address)
+{
+    struct address parsed;
+
+    return address_parse(address, &parsed, NULL) == 0
+               ? (int)strtol(parsed.port, NULL, 10)
+               : 0;
+}
+
+int config_check_face(const struct config *c, struct err_info *info)
+{
+    return strcmp(c->present_as, "standalone") == 0 &&
+                   strcmp(c->redirect, "moved") == 0
+               ? err_set(info, ERR_INVALID,
+                         "--redirect moved is for clients of Redis Cluster, "
+                         "which --present-as standalone refuses; set only one")
+               : 0;
 }
 
 /* Parse the members, and check the options that depend on each other. */
@@ -301,7 +341,11 @@ static int check_together(struct config *c, struct err_info *info)
         return err_set(info, ERR_INVALID,
                        "TLS needs both --tls-cert-file and --tls-key-file");
     }
-    return parse_external(c, info) == 0 ? parse_contacts(c, info) : ERR_INVALID;
+    if (parse_external(c, info) != 0 || check_ports(c, info) != 0 ||
+        config_check_face(c, info) != 0) {
+        return ERR_INVALID;
+    }
+    return parse_contacts(c, info);
 }
 
 /* If the node listens on all addresses, clients get the host that peers use. */

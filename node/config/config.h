@@ -121,6 +121,12 @@ bool config_advertise_host(struct config *c, const char *host);
 /* The part of config_complete that takes advertise_peer from `initial`. */
 void config_advertise_peer(struct config *c);
 
+/* The port of "host:port"; 0: it is empty or invalid. */
+int config_port(const char *address);
+
+/* Errors: ERR_INVALID --redirect and --present-as contradict each other. */
+int config_check_face(const struct config *c, struct err_info *info);
+
 /* Write the text of --help, truncated to out_size with its NUL; returns its
  * full size. */
 size_t config_help(char *out, size_t out_size);

@@ -94,6 +94,14 @@ const struct config_option config_options[] = {
           "List the addresses at which clients reach listen-external of each "
           "node: 1=host:port,2=host:port,3=host:port. For a node that is "
           "missing or has port 0, they get its advertise-client.")},
+    {ADDRESS(START, "listen-sentinel", listen_sentinel, "",
+             "Answer as a Redis Sentinel on this address. Its port must have "
+             "the same distance from that of listen-client on each node. "
+             "Empty disables.")},
+    {ADDRESS(START, "listen-external-sentinel", listen_external_sentinel, "",
+             "Answer as a Sentinel for external clients on this address. "
+             "Publish it at the distance from advertise-external that it has "
+             "from listen-external. Empty disables.")},
     {CHOICE(LIVE, "log-level", log_level, "error|warn|info|debug",
             DEFAULT_LOG_LEVEL,
             "Write events of this level and above to the server log, which is "

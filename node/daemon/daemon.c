@@ -240,6 +240,7 @@ static void tick(uv_timer_t *timer)
         daemon_check_memory(d);
         daemon_password_reload(d);
         daemon_peers_sync(d);
+        daemon_observe(d);
         if (daemon_now_ms() >= d->summary_due_ms) {
             daemon_summary_send(d);
         }

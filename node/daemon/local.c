@@ -76,6 +76,7 @@ static void fill_process(struct daemon *d, uint64_t leader,
     if (address_parse(c->listen_client, &address, NULL) == 0) {
         p->port = strtoull(address.port, NULL, 10);
     }
+    p->started_ms = d->self.started_ms;
     p->uptime_ms = daemon_now_ms() - d->start_ms;
     uv_resident_set_memory(&rss);
     p->rss_bytes = rss;
@@ -138,20 +139,6 @@ void daemon_describe(struct daemon *d, struct info_process *out)
     out->ready = daemon_unready(d) == NULL;
 }
 
-static void info_command(struct daemon *d, bool external, uint32_t argc,
-                         const struct bytes *argv, struct buffer *reply)
-{
-    struct info_process process;
-    uint64_t leader = replica_leader(d->replica);
-
-    daemon_describe(d, &process);
-    if (leader != 0) {
-        process.leader_client_address =
-            daemon_client_address(d, leader, external);
-    }
-    service_info(d->service, &process, argc, argv, reply);
-}
-
 static void reset_stats(void *ctx)
 {
     struct daemon *d = ctx;
@@ -163,13 +150,17 @@ static void reset_stats(void *ctx)
     histogram_reset(&d->iteration_us);
 }
 
-/* Reply with seconds since 1970, as Redis does; 0: no snapshot. */
+static void put_last_save(void *reply, const struct info_facts *facts)
+{
+    resp_integer(reply, (int64_t)info_last_save_s(facts));
+}
+
 static void last_save(struct daemon *d, struct buffer *reply)
 {
-    struct replica_status status;
+    struct info_process process;
 
-    replica_status(d->replica, &status);
-    resp_integer(reply, (int64_t)(status.snapshot_ms / 1000));
+    daemon_describe(d, &process);
+    service_describe(d->service, &process, put_last_save, reply);
 }
 
 /* CONCORDKV MEMBER FIND. */
@@ -225,24 +216,68 @@ static void cluster_nodes(struct daemon *d, const struct replica_status *st,
     }
 }
 
-/* Execute CLUSTER, ROLE or SENTINEL. */
-static void cluster(struct daemon *d, const struct command *command, bool resp3,
-                    bool external, uint32_t argc, const struct bytes *argv,
-                    struct buffer *reply)
+static void describe_cluster(struct daemon *d, struct audience to,
+                             struct cluster_facts *f)
 {
     struct replica_status status;
-    struct cluster_facts facts;
 
     replica_status(d->replica, &status);
-    memset(&facts, 0, sizeof facts);
-    facts.name = d->config->cluster_name;
-    facts.cluster_id = d->self.cluster_id;
-    facts.self_id = status.id;
-    facts.leader_id = status.leader_id;
-    facts.term = status.term;
-    facts.applied_index = status.applied_index;
-    facts.resp3 = resp3;
-    cluster_nodes(d, &status, external, &facts);
+    memset(f, 0, sizeof *f);
+    f->name = d->config->cluster_name;
+    f->cluster_id = d->self.cluster_id;
+    f->self_id = status.id;
+    f->leader_id = status.leader_id;
+    f->term = status.term;
+    f->applied_index = status.applied_index;
+    f->election_timeout_ms = d->config->election_timeout_ms;
+    f->resp3 = to.resp3;
+    f->face = to.face;
+    if (to.face == FACE_SENTINEL) {
+        f->sentinel_distance =
+            daemon_sentinel_port(d->config, to.external).distance;
+    }
+    cluster_nodes(d, &status, to.external, f);
+}
+
+void daemon_observe(struct daemon *d)
+{
+    struct cluster_facts facts;
+
+    describe_cluster(d, (struct audience){.face = FACE_DEFAULT}, &facts);
+    service_observe(d->service, &facts);
+}
+
+static void info_command(struct daemon *d, struct audience to, uint32_t argc,
+                         const struct bytes *argv, struct buffer *reply)
+{
+    struct info_process process;
+    struct cluster_facts facts;
+
+    daemon_describe(d, &process);
+    describe_cluster(d, to, &facts);
+    process.face = to.face;
+    process.cluster = &facts;
+    if (facts.leader_id != 0) {
+        process.leader_client_address =
+            daemon_client_address(d, facts.leader_id, to.external);
+    }
+    if (to.face == FACE_SENTINEL) {
+        process.port =
+            (uint64_t)daemon_sentinel_port(d->config, to.external).number;
+        process.data_address =
+            daemon_client_address(d, d->self.id, to.external);
+    }
+    service_info(d->service, &process, argc, argv, reply);
+}
+
+/* Execute CLUSTER, ROLE or SENTINEL. */
+static void cluster(struct daemon *d, const struct command *command,
+                    struct audience to, uint32_t argc, const struct bytes *argv,
+                    struct buffer *reply)
+{
+    struct cluster_facts facts;
+
+    describe_cluster(d, to, &facts);
     if (command->code == COMMAND_CODE_ROLE) {
         role_command(&facts, reply);
     } else if (command->code == COMMAND_CODE_SENTINEL) {
@@ -269,9 +304,8 @@ const char *daemon_client_address(void *ctx, uint64_t id, bool external)
                                 : "";
 }
 
-void daemon_local(void *ctx, const struct command *command, bool resp3,
-                  bool external, uint32_t argc, const struct bytes *argv,
-                  struct buffer *reply)
+void daemon_local(void *ctx, const struct command *command, struct audience to,
+                  uint32_t argc, const struct bytes *argv, struct buffer *reply)
 {
     struct daemon *d = ctx;
     const struct config_hooks hooks = {
@@ -281,7 +315,7 @@ void daemon_local(void *ctx, const struct command *command, bool resp3,
 
     switch (command->code) {
     case COMMAND_CODE_INFO:
-        info_command(d, external, argc, argv, reply);
+        info_command(d, to, argc, argv, reply);
         break;
     case COMMAND_CODE_CONFIG:
         config_command(d->config, &hooks, argc, argv, reply);
@@ -289,7 +323,7 @@ void daemon_local(void *ctx, const struct command *command, bool resp3,
     case COMMAND_CODE_CLUSTER:
     case COMMAND_CODE_ROLE:
     case COMMAND_CODE_SENTINEL:
-        cluster(d, command, resp3, external, argc, argv, reply);
+        cluster(d, command, to, argc, argv, reply);
         break;
     case COMMAND_CODE_CONCORDKV:
         find_member(d, argv[3], reply);

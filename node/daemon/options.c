@@ -96,6 +96,16 @@ void daemon_check_memory(struct daemon *d)
     server_set_short_of_memory(d->server, resident >= d->resident_max);
 }
 
+struct sentinel_port daemon_sentinel_port(const struct config *c, bool external)
+{
+    int number = config_port(external ? c->listen_external_sentinel
+                                      : c->listen_sentinel);
+
+    return (struct sentinel_port){
+        number,
+        number - config_port(external ? c->listen_external : c->listen_client)};
+}
+
 void daemon_service_options(const struct config *c, struct service_options *out)
 {
     uint64_t client_bytes = client_memory(c);
@@ -109,6 +119,8 @@ void daemon_service_options(const struct config *c, struct service_options *out)
     out->protected_mode = strcmp(c->protected_mode, "yes") == 0;
     out->face = strcmp(c->present_as, "standalone") == 0 ? FACE_STANDALONE
                                                          : FACE_DEFAULT;
+    out->sentinel[0] = daemon_sentinel_port(c, false);
+    out->sentinel[1] = daemon_sentinel_port(c, true);
     out->redirect = strcmp(c->redirect, "moved") == 0;
     out->stale_read_max_ms = c->stale_read_max_ms;
     out->client_address = daemon_client_address;
@@ -153,6 +165,8 @@ void daemon_server_options(const struct daemon *d, struct server_options *out)
     memset(out, 0, sizeof *out);
     out->listen_address = c->listen_client;
     out->external_address = c->listen_external;
+    out->sentinel_address = c->listen_sentinel;
+    out->external_sentinel_address = c->listen_external_sentinel;
     out->tls = d->client_tls;
     out->handshakes_max = d->handshakes_max;
     out->max_clients =

@@ -128,17 +128,22 @@ void daemon_server_options(const struct daemon *d, struct server_options *out);
 /* Report to the replica how much more memory the process may use. */
 void daemon_check_memory(struct daemon *d);
 /* Log a warning if the sync policy is relaxed. */
+struct sentinel_port daemon_sentinel_port(const struct config *c,
+                                          bool external);
 void daemon_warn_relaxed_sync(const struct config *c);
 /* Apply changed options; ctx is the daemon. */
 void daemon_configure(void *ctx);
 
 /* local.c: execute a command about the process; ctx is the daemon. */
-void daemon_local(void *ctx, const struct command *command, bool resp3,
-                  bool external, uint32_t argc, const struct bytes *argv,
+void daemon_local(void *ctx, const struct command *command, struct audience to,
+                  uint32_t argc, const struct bytes *argv,
                   struct buffer *reply);
 
 /* The client address of a node, borrowed; "": unknown. ctx is the daemon. */
 const char *daemon_client_address(void *ctx, uint64_t id, bool external);
+
+/* Let the service publish the events of Sentinel; call it regularly. */
+void daemon_observe(struct daemon *d);
 
 /* Get the facts for INFO and metrics, valid in this loop callback. */
 void daemon_describe(struct daemon *d, struct info_process *out);

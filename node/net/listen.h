@@ -8,7 +8,7 @@
 #include "util/err.h"
 #include "util/lookup.h"
 
-enum { LISTEN_SOCKETS_MAX = 2 * LOOKUP_ADDRESSES_MAX };
+enum { LISTEN_SOCKETS_MAX = 4 * LOOKUP_ADDRESSES_MAX }; /* of four options */
 
 /* One socket for each address of a host. Thread: the loop. */
 struct listener {

@@ -53,6 +53,18 @@ static int start_acceptor(struct server *s, struct err_info *info)
     return acceptor_start(&s->listener, &o, &s->acceptor, info);
 }
 
+static bool is_set(const char *address)
+{
+    return address != NULL && address[0] != '\0';
+}
+
+/* They are only borrowed. */
+static void drop_addresses(struct server_options *o)
+{
+    o->listen_address = o->external_address = NULL;
+    o->sentinel_address = o->external_sentinel_address = NULL;
+}
+
 static int start_listening(struct server *s, struct err_info *info)
 {
     const struct server_options *o = &s->options;
@@ -64,6 +76,14 @@ static int start_listening(struct server *s, struct err_info *info)
         address_parse(o->external_address, &s->external, NULL) == 0) {
         rc = listen_start(&s->listener, o->external_address, "listen-external",
                           accept, info);
+    }
+    if (rc == 0 && is_set(o->sentinel_address)) {
+        rc = listen_start(&s->listener, o->sentinel_address, "listen-sentinel",
+                          accept, info);
+    }
+    if (rc == 0 && is_set(o->external_sentinel_address)) {
+        rc = listen_start(&s->listener, o->external_sentinel_address,
+                          "listen-external-sentinel", accept, info);
     }
     return rc == 0 && o->tls != NULL ? start_acceptor(s, info) : rc;
 }
@@ -134,7 +154,7 @@ int server_open(uv_loop_t *loop, const struct server_options *options,
     s->grant.data = s;
     s->n_handles = 3;
     rc = start_listening(s, info);
-    s->options.listen_address = s->options.external_address = NULL;
+    drop_addresses(&s->options);
     if (rc != 0) {
         server_close(s);
         return rc;
@@ -212,7 +232,7 @@ void server_get_stats(const struct server *s, struct server_stats *out)
 void server_configure(struct server *s, const struct server_options *options)
 {
     s->options = *options;
-    s->options.listen_address = s->options.external_address = NULL;
+    drop_addresses(&s->options);
 }
 
 void server_set_short_of_memory(struct server *s, bool is_short)

@@ -33,6 +33,8 @@ struct server_options {
     const char *listen_address; /* borrowed */
     /* Of external sessions, with another port; borrowed. NULL or "": none. */
     const char *external_address;
+    /* The same for the ports of service_options.sentinel. */
+    const char *sentinel_address, *external_sentinel_address;
     struct tls *tls;         /* retained; NULL: no TLS */
     unsigned handshakes_max; /* with TLS; see acceptor.h */
     uint64_t max_clients;

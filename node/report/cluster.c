@@ -30,6 +30,14 @@ void cluster_split_address(const char *text, struct address *out,
     }
 }
 
+void cluster_shift_port(struct address *address, int distance)
+{
+    long port = strtol(address->port, NULL, 10) + distance;
+
+    snprintf(address->port, sizeof address->port, "%u",
+             (unsigned)(port > 0 && port <= UINT16_MAX ? (uint16_t)port : 0));
+}
+
 /* The last report of a new leader may be from the time of its election. */
 bool cluster_node_serves(const struct cluster_facts *f,
                          const struct cluster_node *node)

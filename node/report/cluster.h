@@ -9,6 +9,7 @@
 
 #include "node/resp/buffer.h"
 #include "node/replica/replica.h"
+#include "node/session/options.h"
 
 struct cluster_node {
     uint64_t id;
@@ -29,7 +30,10 @@ struct cluster_facts {
     uint64_t n_sent, n_received; /* frames between nodes */
     unsigned n;
     struct cluster_node nodes[CLUSTER_MEMBERS_MAX];
+    uint64_t election_timeout_ms;
     bool resp3; /* reply with maps */
+    enum face face;
+    int sentinel_distance; /* from a client port to that of its Sentinel */
 };
 
 /* Format the id of a node, which is the same on all nodes: 12 bytes of the
@@ -43,6 +47,9 @@ bool cluster_node_serves(const struct cluster_facts *f,
 /* Parse an address. An empty or invalid one has an empty host and port 0. */
 void cluster_split_address(const char *text, struct address *out,
                            uint64_t *port);
+
+/* Add to the port. It becomes 0 if the sum is no port. */
+void cluster_shift_port(struct address *address, int distance);
 
 /* Reply to a validated CLUSTER command, except COUNTKEYSINSLOT, which takes
  * several loop iterations (node/admin/count.c). For RESP3, the caller converts

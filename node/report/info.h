@@ -12,6 +12,7 @@
 #include "node/resp/buffer.h"
 #include "node/command/command.h"
 #include "node/replica/replica.h"
+#include "node/report/cluster.h"
 #include "node/session/stats.h"
 #include "node/session/upgrade.h"
 #include "util/checksum.h"
@@ -35,6 +36,7 @@ struct info_process {
     uint64_t pid;
     uint64_t port;
     uint64_t uptime_ms;
+    uint64_t started_ms; /* by the wall clock */
     uint64_t rss_bytes, rss_peak_bytes;
     uint64_t allocated_bytes; /* in use, says the allocator; 0: unknown */
     uint64_t cpu_user_us, cpu_system_us;
@@ -61,6 +63,10 @@ struct info_process {
     struct cluster_member waiting[CLUSTER_MEMBERS_MAX];
     bool connected[CLUSTER_MEMBERS_MAX]; /* of replica_status.servers */
     bool ready;                          /* see daemon_unready */
+    /* For INFO only, as its client sees them. */
+    enum face face;
+    const struct cluster_facts *cluster;
+    const char *data_address; /* of this node, if the face has no data */
 };
 
 struct info_facts {
@@ -90,6 +96,9 @@ struct info_facts {
  * sections are ignored, as in Redis. */
 void info_reply(const struct info_facts *facts, uint32_t argc,
                 const struct bytes *argv, struct buffer *reply);
+/* The Unix time of the last snapshot or SAVE; without one, that of the start.
+ */
+uint64_t info_last_save_s(const struct info_facts *facts);
 /* Append the metrics in Prometheus' text format. */
 void info_metrics(const struct info_facts *facts, struct buffer *text);
 

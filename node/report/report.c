@@ -73,6 +73,33 @@ void report_number(struct report *r, const char *field, uint64_t value,
     }
 }
 
+void report_text(struct report *r, const char *name, const char *value)
+{
+    if (value != NULL) {
+        report_printf(r, "%s:%s\r\n", name, value);
+    }
+}
+
+void report_field(struct report *r, const char *name, uint64_t value)
+{
+    if (!r->metrics) {
+        report_number(r, name, value, NULL, NULL);
+    }
+}
+
+void report_hex(struct report *r, const char *name, const uint8_t *bytes,
+                size_t n)
+{
+    if (bytes == NULL) {
+        return;
+    }
+    report_printf(r, "%s:", name);
+    for (size_t i = 0; i < n; i++) {
+        report_printf(r, "%02x", bytes[i]);
+    }
+    report_printf(r, "\r\n");
+}
+
 void report_seconds(struct report *r, const char *field, uint64_t us,
                     const char *metric, const char *help)
 {

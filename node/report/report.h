@@ -26,6 +26,12 @@ struct report {
 /* Append to INFO only. */
 void report_printf(struct report *r, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+/* The same for a field. A NULL value is omitted. */
+void report_text(struct report *r, const char *name, const char *value);
+void report_field(struct report *r, const char *name, uint64_t value);
+void report_hex(struct report *r, const char *name, const uint8_t *bytes,
+                size_t n);
+
 void report_number(struct report *r, const char *field, uint64_t value,
                    const char *metric, const char *help);
 /* The metric is in seconds. The field is in ms, or in seconds too. */

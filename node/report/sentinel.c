@@ -28,6 +28,12 @@ static unsigned count_voters(const struct cluster_facts *f, bool connected)
     return n;
 }
 
+/* An empty node knows no members. */
+static unsigned count_others(const struct cluster_facts *f)
+{
+    return f->n > 0 ? f->n - 1 : 0;
+}
+
 /* ---- ROLE ---- */
 
 static void put_address(const char *text, bool port_is_text,
@@ -58,6 +64,20 @@ void role_command(const struct cluster_facts *f, struct buffer *reply)
     const struct cluster_node *leader = get_leader(f);
     unsigned n = 0;
 
+    if (f->face == FACE_SENTINEL) {
+        resp_array(reply, 2);
+        resp_text(reply, "sentinel");
+        resp_array(reply, 1);
+        resp_text(reply, f->name);
+        return;
+    }
+    if (f->face == FACE_STANDALONE) {
+        resp_array(reply, 3);
+        resp_text(reply, "master");
+        resp_integer(reply, (int64_t)f->applied_index);
+        resp_array(reply, 0);
+        return;
+    }
     if (f->leader_id != f->self_id) {
         resp_array(reply, 5);
         resp_text(reply, "slave");
@@ -96,25 +116,63 @@ static void put_count(const char *name, uint64_t value, struct buffer *reply)
     put_number(value, reply);
 }
 
-/* Write the first five pairs of an instance. Clients ignore instances that are
- * "s_down" or "disconnected". name NULL: its address. */
-static void put_instance(const struct cluster_facts *f,
-                         const struct cluster_node *node, const char *name,
-                         const char *role, bool is_up, struct buffer *reply)
+enum instance { MASTER, REPLICA, SENTINEL };
+
+/* The pairs that each instance has, and those of each kind. */
+enum {
+    COMMON_PAIRS = 11,
+    MASTER_PAIRS = 9,
+    REPLICA_PAIRS = 10,
+    SENTINEL_PAIRS = 3
+};
+
+static bool is_up(const struct cluster_facts *f,
+                  const struct cluster_node *node, enum instance kind)
 {
+    return kind == SENTINEL ? node->connected : cluster_node_serves(f, node);
+}
+
+/* Clients ignore instances that are "s_down" or "disconnected". Some, such as
+ * Spring Data Redis, require fields about pings and links; these are 0, because
+ * no node pings another as a Sentinel does. */
+static void put_instance(const struct cluster_facts *f,
+                         const struct cluster_node *node, enum instance kind,
+                         struct buffer *reply)
+{
+    static const char *const roles[] = {"master", "slave", "sentinel"};
     char flags[40], id[CLUSTER_NODE_ID_SIZE];
     struct address address;
     uint64_t port;
 
     cluster_node_id(f, node->id, id);
     cluster_split_address(node->client_address, &address, &port);
-    (void)snprintf(flags, sizeof flags, "%s%s%s", role, is_up ? "" : ",s_down",
+    if (kind == SENTINEL) {
+        cluster_shift_port(&address, f->sentinel_distance);
+    }
+    (void)snprintf(flags, sizeof flags, "%s%s%s", roles[kind],
+                   is_up(f, node, kind) ? "" : ",s_down",
                    node->connected ? "" : ",disconnected");
-    put_pair("name", name != NULL ? name : node->client_address, reply);
+    put_pair("name",
+             kind == MASTER ? f->name
+             : kind == SENTINEL && f->face == FACE_SENTINEL
+                 ? id
+                 : node->client_address,
+             reply);
     put_pair("ip", address.host, reply);
     put_pair("port", address.port, reply);
     put_pair("runid", id, reply);
     put_pair("flags", flags, reply);
+    put_count("link-pending-commands", 0, reply);
+    put_count("link-refcount", 1, reply);
+    put_count("last-ping-sent", 0, reply);
+    put_count("last-ok-ping-reply", 0, reply);
+    put_count("last-ping-reply", 0, reply);
+    put_count("down-after-milliseconds", f->election_timeout_ms, reply);
+    if (kind != SENTINEL) {
+        put_count("info-refresh", 0, reply);
+        put_pair("role-reported", roles[kind], reply);
+        put_count("role-reported-time", 0, reply);
+    }
 }
 
 static void master(const struct cluster_facts *f, struct buffer *reply)
@@ -122,13 +180,48 @@ static void master(const struct cluster_facts *f, struct buffer *reply)
     static const struct cluster_node unknown = {.client_address = ""};
     const struct cluster_node *leader = get_leader(f);
 
-    resp_pairs(reply, f->resp3, 9);
-    put_instance(f, leader != NULL ? leader : &unknown, f->name, "master",
-                 leader != NULL && cluster_node_serves(f, leader), reply);
+    resp_pairs(reply, f->resp3, COMMON_PAIRS + MASTER_PAIRS);
+    put_instance(f, leader != NULL ? leader : &unknown, MASTER, reply);
     put_count("config-epoch", f->term, reply);
-    put_count("num-slaves", f->n - 1, reply);
-    put_count("num-other-sentinels", f->n - 1, reply);
+    put_count("num-slaves", count_others(f), reply);
+    put_count("num-other-sentinels", count_others(f), reply);
     put_count("quorum", count_voters(f, false) / 2 + 1, reply);
+    /* A failed election is repeated after this time at the latest. */
+    put_count("failover-timeout", 2 * f->election_timeout_ms, reply);
+    put_count("parallel-syncs", count_others(f), reply);
+}
+
+static void put_replica(const struct cluster_facts *f,
+                        const struct cluster_node *node, struct buffer *reply)
+{
+    const struct cluster_node *leader = get_leader(f);
+    struct address address;
+    uint64_t port;
+
+    cluster_split_address(leader != NULL ? leader->client_address : "",
+                          &address, &port);
+    resp_pairs(reply, f->resp3, COMMON_PAIRS + REPLICA_PAIRS);
+    put_instance(f, node, REPLICA, reply);
+    put_count("master-link-down-time", 0, reply);
+    put_pair("master-link-status", is_up(f, node, REPLICA) ? "ok" : "err",
+             reply);
+    put_pair("master-host", leader != NULL ? address.host : "?", reply);
+    put_count("master-port", port, reply);
+    put_count("slave-priority", node->voter ? 100 : 0,
+              reply); /* 0: never leads */
+    put_count("slave-repl-offset",
+              node->id == f->self_id ? f->applied_index : node->match, reply);
+    put_count("replica-announced", 1, reply);
+}
+
+static void put_sentinel(const struct cluster_facts *f,
+                         const struct cluster_node *node, struct buffer *reply)
+{
+    resp_pairs(reply, f->resp3, COMMON_PAIRS + SENTINEL_PAIRS);
+    put_instance(f, node, SENTINEL, reply);
+    put_count("last-hello-message", 0, reply);
+    put_pair("voted-leader", "?", reply);
+    put_count("voted-leader-epoch", 0, reply);
 }
 
 /* Other nodes: as replicas all but the leader, as Sentinels all but this one.
@@ -145,17 +238,31 @@ static void others(const struct cluster_facts *f, bool replicas,
     resp_array(reply, n);
     for (unsigned i = 0; i < f->n; i++) {
         const struct cluster_node *node = &f->nodes[i];
-        bool is_up = replicas ? cluster_node_serves(f, node) : node->connected;
-        if (node->id == without || node->client_address[0] == '\0') {
-            continue;
-        }
-        resp_pairs(reply, f->resp3, replicas ? 6 : 5);
-        put_instance(f, node, NULL, replicas ? "slave" : "sentinel", is_up,
-                     reply);
-        if (replicas) {
-            put_pair("master-link-status", is_up ? "ok" : "err", reply);
+        if (node->id != without && node->client_address[0] != '\0') {
+            (replicas ? put_replica : put_sentinel)(f, node, reply);
         }
     }
+}
+
+void sentinel_info(const struct cluster_facts *f, struct buffer *text)
+{
+    const struct cluster_node *leader = get_leader(f);
+    struct address address;
+    uint64_t port;
+
+    cluster_split_address(leader != NULL ? leader->client_address : "",
+                          &address, &port);
+    buffer_printf(
+        text,
+        "sentinel_masters:1\r\nsentinel_tilt:0\r\n"
+        "sentinel_tilt_since_seconds:-1\r\n"
+        "sentinel_running_scripts:0\r\n"
+        "sentinel_scripts_queue_length:0\r\n"
+        "sentinel_simulate_failure_flags:0\r\n"
+        "master0:name=%s,status=%s,address=%s:%s,slaves=%u,"
+        "sentinels=%u\r\n",
+        f->name, leader != NULL && is_up(f, leader, MASTER) ? "ok" : "sdown",
+        address.host, address.port, count_others(f), count_others(f) + 1);
 }
 
 static void ckquorum(const struct cluster_facts *f, struct buffer *reply)
@@ -181,6 +288,8 @@ static void help(struct buffer *reply)
         "SENTINEL <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
         "CKQUORUM <master-name>",
         "    Check if a majority of the nodes is connected.",
+        "FAILOVER <master-name>",
+        "    Transfer the leadership to another node; only on a Sentinel port.",
         "GET-MASTER-ADDR-BY-NAME <master-name>",
         "    Return the address of the leader.",
         "MASTER <master-name>",

@@ -2,6 +2,7 @@
 #include "node/service/service.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "node/client/client.h"
 #include "node/client/login.h"
@@ -23,6 +24,15 @@ int session_open(struct service *s, session_output_cb output, void *ctx,
 void session_set_address(struct session *session, const char *address,
                          const char *local)
 {
+    const struct sentinel_port *ports = session->core->options.sentinel;
+    const char *colon = strrchr(local, ':');
+    long port = colon != NULL ? strtol(colon + 1, NULL, 10) : 0;
+    if (port != 0 && (port == ports[0].number || port == ports[1].number)) {
+        session_mark_sentinel(session);
+    }
+    if (port != 0 && port == ports[1].number) {
+        session_mark_external(session);
+    }
     session_set_addresses(session, address, local);
     access_reset(session);
 }

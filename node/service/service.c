@@ -15,6 +15,7 @@
 #include "node/client/login.h"
 #include "node/report/info.h"
 #include "node/session/advance.h"
+#include "node/session/errors.h"
 #include "node/session/timeout.h"
 
 struct service {
@@ -129,6 +130,12 @@ void service_attach(struct service *service, struct replica *r)
                     level_get(machine_store(service->core.machine)));
     machine_on_touch(service->core.machine, on_touch, &service->core);
     session_activate_all(&service->core);
+    advance_all(&service->core);
+}
+
+void service_observe(struct service *service, const struct cluster_facts *f)
+{
+    sentinel_observe(&service->core, f);
     advance_all(&service->core);
 }
 
@@ -250,9 +257,8 @@ static void on_message(void *ctx, const struct wire_message *m,
 static void on_peer(void *ctx, uint64_t id, bool connected)
 {
     struct core *s = ctx;
-    (void)connected; /* unanswered writes are sent again in both cases */
-    sentinel_leader_changed(s);
-    forward_peer(s, id);
+    sentinel_peer(s, id, connected);
+    forward_peer(s, id); /* unanswered writes are sent again in both cases */
     advance_all(s);
 }
 
@@ -277,6 +283,12 @@ static const struct command_events *on_listeners(void *ctx, bool is_trial)
     return publish_events(ctx, is_trial);
 }
 
+static void on_caught(void *ctx, struct bytes error)
+{
+    struct core *s = ctx;
+    errors_count(&s->stats, error);
+}
+
 void service_events(struct service *service, struct replica_events *out)
 {
     memset(out, 0, sizeof *out);
@@ -293,6 +305,7 @@ void service_events(struct service *service, struct replica_events *out)
     out->drained = on_drained;
     out->transferred = on_transferred;
     out->listeners = on_listeners;
+    out->caught = on_caught;
 }
 
 /* ---- time ---- */

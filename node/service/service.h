@@ -64,6 +64,9 @@ bool service_set_passwords(struct service *s, const struct passwords *p);
 /* Report the highest feature level that the members allow: whenever it changes,
  * and regularly. The level does not rise before the first call. */
 void service_set_level_limit(struct service *s, const struct upgrade_limit *l);
+/* Report the state of the members regularly, for the events of Sentinel. */
+struct cluster_facts;
+void service_observe(struct service *s, const struct cluster_facts *f);
 /* As core_level. */
 unsigned service_level(const struct service *s);
 /* A client has sent this many bytes that are not submitted yet. */
@@ -84,7 +87,8 @@ uint64_t service_n_reads(const struct service *s); /* as in its stats */
 
 int session_open(struct service *s, session_output_cb output, void *ctx,
                  struct session **out);
-/* Set the addresses of client and node, before the first request. */
+/* Set the addresses of client and node, before the first request. The port of
+ * the second shows whether the node is a Sentinel for this client. */
 void session_set_address(struct session *session, const char *address,
                          const char *local);
 /* Mark a client of --listen-external, before the first request. */

@@ -13,6 +13,7 @@
 #include "node/client/acl.h"
 #include "node/client/client.h"
 #include "node/client/connection.h"
+#include "node/client/face.h"
 #include "node/client/local.h"
 #include "node/client/login.h"
 #include "node/client/once.h"
@@ -20,6 +21,7 @@
 #include "node/command/key_slot.h"
 #include "node/resp/resp.h"
 #include "node/session/advance.h"
+#include "node/session/errors.h"
 #include "node/session/queue.h"
 #include "node/session/reads.h"
 
@@ -190,21 +192,53 @@ static bool is_http(struct bytes name)
     return command_is(name, "POST") || command_is(name, "HOST:");
 }
 
+/* Whether the face of the port lacks the command; c is NULL if its form is
+ * wrong. The error then replaces the one in scratch. */
+static bool refuse_for_face(struct session *session, const struct command *c,
+                            uint32_t argc, const struct bytes *argv)
+{
+    struct buffer *scratch = &session->core->scratch, error;
+    bool refuses;
+    if (c != NULL && session->face != FACE_SENTINEL && face_is_neutral(c)) {
+        return false;
+    }
+    buffer_init(&error);
+    refuses = face_refuses(session->face, argc, argv, &error);
+    if (refuses) {
+        buffer_clear(scratch);
+        buffer_append(scratch, buffer_data(&error), buffer_size(&error));
+        scratch->failed |= error.failed;
+    }
+    buffer_close(&error);
+    return refuses;
+}
+
 /* Find and check a command. NULL after writing an error into scratch. */
 static const struct command *check(struct session *session, uint32_t argc,
                                    const struct bytes *argv)
 {
-    struct buffer *reply = &session->core->scratch;
+    struct core *s = session->core;
+    struct buffer *reply = &s->scratch;
     const struct command *c = command_check_form(argc, argv, reply);
+    if (refuse_for_face(session, c, argc, argv)) {
+        return NULL;
+    }
     if (c == NULL || !access_allows(session, c, argc, argv, reply)) {
+        c = command_find(argv[0]);
+        if (c != NULL) {
+            core_calls(s, c)->n_rejected++;
+        }
         return NULL;
     }
     /* In a transaction, invalid arguments are reported when the command runs.
      */
-    return client_of(session)->transaction.queue != NULL || c->check == NULL ||
-                   c->check(argc, argv, reply)
-               ? c
-               : NULL;
+    if (client_of(session)->transaction.queue == NULL && c->check != NULL &&
+        !c->check(argc, argv, reply)) {
+        core_calls(s, c)->n++;
+        core_calls(s, c)->n_failed++;
+        return NULL;
+    }
+    return c;
 }
 
 /* Check ONCE and its command, and remove the first from the arguments. Returns
@@ -292,6 +326,10 @@ bool session_submit(struct session *session, uint32_t argc,
                                &blocked_handler, argc, argv);
     } else {
         submit_queued(session, command, argc, argv);
+    }
+    if (buffer_size(&s->scratch) > 0 && buffer_data(&s->scratch)[0] == '-' &&
+        command != NULL) {
+        errors_count_call(core_calls(s, command), buffer_bytes(&s->scratch));
     }
     ready = session_ready(session);
     advance_all(s);

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/session/errors.h"
+
 static void set_defaults(struct service_options *o)
 {
     if (o->cluster_name == NULL) {
@@ -226,7 +228,7 @@ void core_count_error(struct core *s, struct bytes reply)
     enum limit limit;
     uint64_t now_ms;
 
-    s->stats.n_error_replies++;
+    errors_count(&s->stats, reply);
     limit = limit_of_reply(reply);
     if (limit == LIMIT_NONE) {
         return;
@@ -270,6 +272,7 @@ void core_reset_stats(struct core *s)
     s->rate_from = 0;
     s->stats.n_sessions = old.n_sessions;
     s->stats.backup_ms = old.backup_ms;
+    s->stats.saved_ms = old.saved_ms;
     s->stats.pending_bytes = old.pending_bytes;
     s->stats.transaction_bytes = old.transaction_bytes;
 }

@@ -26,8 +26,16 @@ struct audience {
     bool external; /* gets the external addresses of the nodes */
 };
 
+/* A port with FACE_SENTINEL. Every node is assumed to have it at the same
+ * distance from its port with data. */
+struct sentinel_port {
+    int number; /* 0: none */
+    int distance;
+};
+
 struct service_options {
-    enum face face;      /* of the ports with data */
+    struct sentinel_port sentinel[2]; /* the internal and the external one */
+    enum face face;                   /* of the ports with data */
     bool protected_mode; /* without a password, accept only loopback clients */
     unsigned request_timeout_ms;  /* to find a leader and commit; 0: 5000 */
     uint64_t session_pending_max; /* requests per session; 0: 16384 */
@@ -60,7 +68,7 @@ struct service_options {
 /* Executes the COMMAND_LOCAL commands that need the process, such as CONFIG and
  * INFO. The arguments have been checked. */
 typedef void (*service_local_cb)(void *ctx, const struct command *command,
-                                 bool resp3, bool external, uint32_t argc,
+                                 struct audience to, uint32_t argc,
                                  const struct bytes *argv,
                                  struct buffer *reply);
 

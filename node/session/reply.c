@@ -8,6 +8,7 @@
 
 #include "node/resp/resp.h"
 #include "node/session/core.h"
+#include "node/session/errors.h"
 #include "node/session/long_read.h"
 
 /* ---- execution ---- */
@@ -72,9 +73,8 @@ bool session_run_command(struct core *s, const struct command *command,
 void session_run_local(const struct request *r, struct buffer *reply)
 {
     struct core *s = r->core;
-    struct audience to = session_audience(r->session, r->resp3);
-    s->local(s->local_ctx, r->command, to.resp3, to.external, r->argc, r->argv,
-             reply);
+    s->local(s->local_ctx, r->command, session_audience(r->session, r->resp3),
+             r->argc, r->argv, reply);
 }
 
 /* Run a confirmed read that is first in its session. False: it has added
@@ -195,6 +195,21 @@ static bool passes_machine(const struct request *r)
                                        : r->handler->passes_work;
 }
 
+static void count_errors(const struct request *r, struct bytes reply)
+{
+    struct core *s = r->core;
+    if (reply.size > 0 && reply.data[0] == '-') {
+        core_count_error(s, reply);
+        if (r->command != NULL) {
+            errors_count_call(core_calls(s, r->command), reply);
+        }
+    } else if (r->command != NULL &&
+               (r->command->flags & COMMAND_TRANSACTION) != 0 &&
+               !r->session->output.failed) {
+        errors_count_exec(&s->stats, reply);
+    }
+}
+
 bool session_emit_first(struct session *session)
 {
     struct core *s = session->core;
@@ -223,7 +238,7 @@ bool session_emit_first(struct session *session)
     if (r->handler != NULL && r->handler->delivered != NULL) {
         r->handler->delivered(r, from);
     }
-    core_count_reply(s, bytes_after(buffer_bytes(&session->output), from));
+    count_errors(r, bytes_after(buffer_bytes(&session->output), from));
     if (r->resp3) {
         resp3_convert(&session->output, from);
     }

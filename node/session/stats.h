@@ -12,6 +12,7 @@ struct service_calls {
     uint64_t n;
     uint64_t us; /* from request to reply; 0 for those answered at once */
     uint64_t n_rejected; /* not executed, and not in n */
+    uint64_t n_refused;  /* of n, those that were not executed either */
     uint64_t n_failed;   /* of n, those answered with an error */
 };
 

@@ -64,7 +64,7 @@ static void test_settings_last_save_follows_the_snapshots(void **state)
     (void)state;
 
     assert_int_equal(reply->type, REDIS_REPLY_INTEGER);
-    assert_int_equal(reply->integer, 0);
+    assert_true(reply->integer > 1500000000); /* the start */
     freeReplyObject(reply);
     freeReplyObject(cluster_command(&cluster, 0, "SET k v"));
     expect(0, "SAVE", "OK");

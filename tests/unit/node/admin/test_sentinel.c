@@ -7,6 +7,9 @@
 
 #define SWITCH "$14\r\n+switch-master\r\n"
 #define MESSAGE "$32\r\nmain 10.0.0.1 6379 10.0.0.2 6379\r\n"
+#define DOWN(sign)                                                             \
+    "*3\r\n$7\r\nmessage\r\n$6\r\n" sign                                       \
+    "sdown\r\n$25\r\nmaster main 10.0.0.1 6379\r\n"
 
 static const char *client_address(void *ctx, uint64_t id, bool external)
 {
@@ -72,15 +75,47 @@ static void test_sentinel_new_leader_is_published(void **state)
         "*3\r\n$9\r\nsubscribe\r\n$6\r\n+sdown\r\n:2\r\n");
     submit(n->b, "HELLO 3");
     expect_prefix(n->b, "%7");
-    run(n->b, "PSUBSCRIBE *", ">3\r\n$10\r\npsubscribe\r\n$1\r\n*\r\n:1\r\n");
+    run(n->b, "PSUBSCRIBE +*r",
+        ">3\r\n$10\r\npsubscribe\r\n$3\r\n+*r\r\n:1\r\n");
     changed(n, 6, 0);
     changed(n, 6, 1); /* the same leader again */
     expect(n->a, "");
     changed(n, 7, 2);
-    expect(n->a, "*3\r\n$7\r\nmessage\r\n" SWITCH MESSAGE);
-    expect(n->b, ">4\r\n$8\r\npmessage\r\n$1\r\n*\r\n" SWITCH MESSAGE);
+    expect(n->a, DOWN("+") "*3\r\n$7\r\nmessage\r\n" SWITCH MESSAGE);
+    expect(n->b, ">4\r\n$8\r\npmessage\r\n$3\r\n+*r\r\n" SWITCH MESSAGE);
     changed(n, 8, 3); /* its address is not known yet */
     expect(n->a, "");
+}
+
+static void test_sentinel_long_loss_of_the_leader_is_published(void **state)
+{
+    struct node *n = open_known(state);
+    struct cluster_facts facts = {0};
+    submit(n->a, "SUBSCRIBE +switch-master +sdown -sdown");
+    expect_prefix(n->a, "*3");
+    changed(n, 6, 0);
+    pass(n, SENTINEL_WAIT_MS - 1);
+    service_observe(n->service, &facts);
+    expect(n->a, "");
+    pass(n, 1);
+    service_observe(n->service, &facts);
+    service_observe(n->service, &facts);
+    expect(n->a, DOWN("+"));
+    changed(n, 7, 1);
+    facts.leader_id = 1;
+    service_observe(n->service, &facts);
+    expect(n->a, DOWN("-"));
+}
+
+static void test_sentinel_slots_wait_for_a_connected_leader(void **state)
+{
+    struct node *n = open_known(state);
+    changed(n, 6, 2);
+    n->events.peer(n->events.ctx, 2, false);
+    say(n->a, "CLUSTER SLOTS", "");
+    say(n->b, "CLUSTER NODES", "-ERR none\r\n");
+    changed(n, 7, 1);
+    expect(n->a, "-ERR none\r\n");
 }
 
 static void test_sentinel_external_client_gets_external_addresses(void **state)
@@ -104,6 +139,8 @@ int main(void)
         TEST(test_sentinel_waits_for_a_bounded_time),
         TEST(test_sentinel_leader_without_a_majority_does_not_wait),
         TEST(test_sentinel_new_leader_is_published),
+        TEST(test_sentinel_long_loss_of_the_leader_is_published),
+        TEST(test_sentinel_slots_wait_for_a_connected_leader),
         TEST(test_sentinel_external_client_gets_external_addresses),
     };
     return cmocka_run_group_tests_name("sentinel", tests, NULL, NULL);

@@ -208,34 +208,52 @@ static void test_cluster_command_sentinel_names_the_leader(void **state)
     expect_of("SENTINEL", "get-master-addr-by-name", "main", "*-1\r\n");
 }
 
-#define PAIR(size, name, n, value)                                             \
-    "$" #size "\r\n" name "\r\n$" #n "\r\n" value "\r\n"
+/* head: the reply before its pairs; words: these, separated by spaces. */
+static void expect_pairs(const char *a, const char *b, const char *head,
+                         const char *words)
+{
+    struct buffer want;
+    buffer_init(&want);
+    buffer_printf(&want, "%s", head);
+    for (const char *at = words; *at != '\0'; at += *at == ' ') {
+        int size = (int)strcspn(at, " ");
+        buffer_printf(&want, "$%d\r\n%.*s\r\n", size, size, at);
+        at += size;
+    }
+    buffer_append(&want, "", 1);
+    expect_of("SENTINEL", a, b, (const char *)buffer_data(&want));
+    buffer_close(&want);
+}
+
+#define LINK                                                                   \
+    " link-pending-commands 0 link-refcount 1 last-ping-sent 0 "               \
+    "last-ok-ping-reply 0 last-ping-reply 0 down-after-milliseconds 300 "
 #define MASTER                                                                 \
-    "$4\r\nname\r\n$4\r\nmain\r\n$2\r\nip\r\n$3\r\n::1\r\n"                    \
-    "$4\r\nport\r\n$4\r\n6380\r\n$5\r\nrunid\r\n$40\r\n" ID2                   \
-    "\r\n$5\r\nflags\r\n$6\r\nmaster\r\n$12\r\nconfig-epoch\r\n$1\r\n7\r\n"    \
-    "$10\r\nnum-slaves\r\n$1\r\n2\r\n$19\r\nnum-other-sentinels\r\n$"          \
-    "1\r\n2\r\n"                                                               \
-    "$6\r\nquorum\r\n$1\r\n2\r\n"
+    "name main ip ::1 port 6380 runid " ID2 " flags master" LINK               \
+    "info-refresh 0 role-reported master role-reported-time 0 config-epoch 7 " \
+    "num-slaves 2 num-other-sentinels 2 quorum 2 failover-timeout 600 "        \
+    "parallel-syncs 2"
 
 static void test_cluster_command_sentinel_describes_the_nodes(void **state)
 {
     (void)state;
-    expect_of("SENTINEL", "MASTERS", "", "*1\r\n*18\r\n" MASTER);
+    facts.election_timeout_ms = 300;
+    expect_pairs("MASTERS", "", "*1\r\n*40\r\n", MASTER);
     facts.resp3 = true;
-    expect_of("SENTINEL", "MASTER", "main", "%9\r\n" MASTER);
-    expect_of("SENTINEL", "SENTINELS", "main",
-              "*1\r\n%5\r\n" PAIR(4, "name", 10, "[::1]:6380")
-                  PAIR(2, "ip", 3, "::1") PAIR(4, "port", 4, "6380")
-                      PAIR(5, "runid", 40, ID2)
-                          PAIR(5, "flags", 8, "sentinel"));
+    expect_pairs("MASTER", "main", "%20\r\n", MASTER);
+    expect_pairs("SENTINELS", "main", "*1\r\n%14\r\n",
+                 "name [::1]:6380 ip ::1 port 6380 runid " ID2
+                 " flags sentinel" LINK
+                 "last-hello-message 0 voted-leader ? voted-leader-epoch 0");
     facts.nodes[0].connected = false;
-    expect_of("SENTINEL", "REPLICAS", "main",
-              "*1\r\n%6\r\n" PAIR(4, "name", 14, "127.0.0.1:6379")
-                  PAIR(2, "ip", 9, "127.0.0.1") PAIR(4, "port", 4, "6379")
-                      PAIR(5, "runid", 40, ID1)
-                          PAIR(5, "flags", 25, "slave,s_down,disconnected")
-                              PAIR(18, "master-link-status", 3, "err"));
+    expect_pairs(
+        "REPLICAS", "main", "*1\r\n%21\r\n",
+        "name 127.0.0.1:6379 ip 127.0.0.1 port 6379 runid " ID1
+        " flags slave,s_down,disconnected" LINK
+        "info-refresh 0 role-reported slave role-reported-time 0 "
+        "master-link-down-time 0 master-link-status err master-host ::1 "
+        "master-port 6380 slave-priority 100 slave-repl-offset 99 "
+        "replica-announced 1");
 }
 
 static void test_cluster_command_sentinel_counts_voters(void **state)

@@ -219,19 +219,21 @@ static void test_info_calls_are_shown_when_asked_for(void **state)
     struct bytes get = {(const uint8_t *)"get", 3};
     (void)state;
     assert_non_null(calls);
-    calls[command_find(get) - table] = (struct service_calls){5, 12};
+    calls[command_find(get) - table] = (struct service_calls){.n = 5, .us = 12};
     facts.calls = calls;
     info(NULL);
     assert_null(strstr(text, "# Commandstats"));
     info("default");
     assert_null(strstr(text, "# Commandstats"));
     info("all");
-    assert_true(has_line("cmdstat_get:calls=5,usec=12,usec_per_call=2.40"));
+    assert_true(has_line("cmdstat_get:calls=5,usec=12,usec_per_call=2.40,"
+                         "rejected_calls=0,failed_calls=0"));
     assert_false(has_field("cmdstat_set"));
     info("commandstats");
-    assert_string_equal(
-        text,
-        "# Commandstats\r\ncmdstat_get:calls=5,usec=12,usec_per_call=2.40\r\n");
+    assert_string_equal(text,
+                        "# "
+                        "Commandstats\r\ncmdstat_get:calls=5,usec=12,usec_per_"
+                        "call=2.40,rejected_calls=0,failed_calls=0\r\n");
     facts.calls = NULL;
     free(calls);
 }

@@ -42,14 +42,12 @@ static void io_event(void *ctx, enum event_level level, const char *line)
 }
 
 /* INFO and CONFIG of the shell. */
-static void local(void *ctx, const struct command *command, bool resp3,
-                  bool external, uint32_t argc, const struct bytes *argv,
-                  struct buffer *reply)
+static void local(void *ctx, const struct command *command, struct audience to,
+                  uint32_t argc, const struct bytes *argv, struct buffer *reply)
 {
     struct node *n = ctx;
     struct info_process process;
-    (void)external;
-    (void)resp3;
+    (void)to;
     memset(&process, 0, sizeof process);
     if (command->code == COMMAND_CODE_INFO) {
         service_info(n->service, &process, argc, argv, reply);

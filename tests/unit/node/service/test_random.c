@@ -102,13 +102,11 @@ static uint64_t io_random(void *ctx)
                                : draw_random(UINT64_MAX);
 }
 
-static void local(void *ctx, const struct command *command, bool resp3,
-                  bool external, uint32_t argc, const struct bytes *argv,
-                  struct buffer *reply)
+static void local(void *ctx, const struct command *command, struct audience to,
+                  uint32_t argc, const struct bytes *argv, struct buffer *reply)
 {
-    (void)external;
     (void)ctx;
-    (void)resp3;
+    (void)to;
     (void)command;
     (void)argc;
     (void)argv;

@@ -259,8 +259,7 @@ static void test_readonly_read_while_loading_times_out(void **state)
 static void test_readonly_commands_while_loading_time_out(void **state)
 {
     static const char *const commands[] = {
-        "EXEC",     "ACL LIST",  "SENTINEL MASTERS", "CONCORDKV COMPACT",
-        "WAIT 1 0", "GETSET k w"};
+        "EXEC", "ACL LIST", "CONCORDKV COMPACT", "WAIT 1 0", "GETSET k w"};
     struct node *n = open_bounded(state);
     follow(n);
     run(n->a, "WATCH k", OK);

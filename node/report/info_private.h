@@ -1,0 +1,29 @@
+/* The sections of INFO that have a file of their own, and what they share;
+ * internal to node/report. A section omits the lines of a NULL fact, so that
+ * "unknown" differs from 0. */
+#ifndef NODE_REPORT_INFO_PRIVATE_H
+#define NODE_REPORT_INFO_PRIVATE_H
+
+#include "node/report/info.h"
+#include "node/report/report.h"
+
+static inline enum face info_face(const struct info_facts *f)
+{
+    return f->process != NULL ? f->process->face : FACE_DEFAULT;
+}
+
+/* info_storage.c */
+void info_put_memory(struct report *r, const struct info_facts *f);
+void info_put_persistence(struct report *r, const struct info_facts *f);
+void info_put_keyspace(struct report *r, const struct info_facts *f);
+
+/* info_replication.c */
+void info_put_replication(struct report *r, const struct info_facts *f);
+
+/* info_stats.c */
+void info_put_stats(struct report *r, const struct info_facts *f);
+void info_put_calls(struct report *r, const struct info_facts *f);
+void info_put_errors(struct report *r, const struct info_facts *f);
+void info_put_latency(struct report *r, const struct info_facts *f);
+
+#endif

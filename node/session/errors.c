@@ -1,0 +1,81 @@
+#include "node/session/errors.h"
+
+#include <stdbool.h>
+#include <string.h>
+
+#include "node/resp/resp.h"
+
+/* An error without a space near its start has the prefix ERR. A script chooses
+ * the bytes, so those that would break a line of INFO are replaced. */
+static void get_prefix(struct bytes error, char out[ERROR_PREFIX_MAX + 1])
+{
+    for (size_t i = 0; i <= ERROR_PREFIX_MAX && i + 1 < error.size; i++) {
+        uint8_t c = error.data[i + 1];
+        if (c == '\r' || (c == ' ' && i == 0)) {
+            break;
+        }
+        if (c == ' ') {
+            out[i] = '\0';
+            return;
+        }
+        out[i] = (char)(c < ' ' || c > '~' || c == ':' || c == '#' ? '_' : c);
+    }
+    memcpy(out, "ERR", sizeof "ERR");
+}
+
+void errors_count(struct service_stats *stats, struct bytes error)
+{
+    char prefix[ERROR_PREFIX_MAX + 1] = "";
+    unsigned i = 0;
+
+    stats->n_error_replies++;
+    get_prefix(error, prefix);
+    while (i < stats->n_error_kinds &&
+           strcmp(stats->error_kinds[i].prefix, prefix) != 0) {
+        i++;
+    }
+    if (i == ERROR_KINDS_MAX) {
+        return;
+    }
+    if (i == stats->n_error_kinds) {
+        memcpy(stats->error_kinds[i].prefix, prefix, sizeof prefix);
+        stats->n_error_kinds++;
+    }
+    stats->error_kinds[i].n++;
+}
+
+void errors_count_exec(struct service_stats *stats, struct bytes reply)
+{
+    const uint8_t *head_end;
+
+    if (reply.size == 0 || reply.data[0] != '*' ||
+        memchr(reply.data, '-', reply.size) == NULL) {
+        return;
+    }
+    head_end = memchr(reply.data, '\n', reply.size);
+    if (head_end == NULL) {
+        return;
+    }
+    reply = bytes_after(reply, (size_t)(head_end + 1 - reply.data));
+    for (; reply.size > 0; reply = bytes_after(reply, resp_skip(reply, 1))) {
+        if (reply.data[0] == '-') {
+            errors_count(stats, reply);
+        }
+    }
+}
+
+void errors_count_call(struct service_calls *calls, struct bytes error)
+{
+    static const char *const refusals[] = {"BUSY",    "CLUSTERDOWN", "MOVED",
+                                           "NOSPACE", "OOM",         "STALE"};
+    char prefix[ERROR_PREFIX_MAX + 1];
+
+    get_prefix(error, prefix);
+    for (size_t i = 0; i < sizeof refusals / sizeof *refusals; i++) {
+        if (strcmp(prefix, refusals[i]) == 0) {
+            calls->n_refused++;
+            return;
+        }
+    }
+    calls->n_failed++;
+}
