@@ -8,6 +8,7 @@
 #include "cli/local/installed.h"
 #include "cli/local/local.h"
 #include "cli/output/clock.h"
+#include "cli/shell/command_help.h"
 #include "cli/verb/command_line.h"
 #include "cli/verb_table.h"
 #include "util/byte.h"
@@ -78,7 +79,11 @@ int main(int argc, char **argv)
     in.table = verb_table;
     int rc = command_line_parse(&in, argc, argv, &info);
     if (rc == ERR_EXISTS) {
-        command_line_print_help(stdout, &in);
+        bool names_command =
+            in.verb != NULL && in.verb->run == verb_exec && !in.options.version;
+        if (!names_command || !command_help_print(stdout, in.args, in.n_args)) {
+            command_line_print_help(stdout, &in);
+        }
         return verb_finish(EXIT_CODE_OK);
     }
     if (rc == ERR_NOTFOUND && isatty(STDIN_FILENO)) {

@@ -9,7 +9,7 @@
 #include "util/byte.h"
 
 /* Whether a command that no node knows belongs to a module or to a type that no
- * node has, or writes no key. False for scripts and HyperLogLogs. */
+ * node has, or writes no key. False for scripts. */
 bool aof_command_is_ignored(struct bytes name);
 /* The position of the only key that another such command writes; 0 if that is
  * not known. */

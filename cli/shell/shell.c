@@ -10,6 +10,7 @@
 #include "cli/cluster/credentials.h"
 #include "cli/cluster/kind.h"
 #include "cli/cluster/traits.h"
+#include "cli/shell/command_help.h"
 #include "cli/shell/meaning.h"
 #include "cli/output/text.h"
 #include "cli/output/clock.h"
@@ -364,12 +365,6 @@ static int run_command(struct shell *p, const struct words *w)
 
 /* ---- verbs and help -------------------------------------------------------*/
 
-static const struct command *find_command(const char *name)
-{
-    struct bytes bytes = bytes_of(name);
-    return command_find(bytes);
-}
-
 /* Give a verb what the shell uses, unless its line says otherwise. */
 static int inherit(const struct shell *p, struct invocation *in,
                    struct err_info *info)
@@ -447,12 +442,16 @@ static int run_verb(struct shell *p, struct words *w)
 
 static int run_help(struct shell *p, struct words *w)
 {
-    const struct command *command =
-        w->n_words > 1 ? find_command(w->words[1]) : NULL;
-    if (command != NULL) {
-        int n = (command->arity < 0 ? -command->arity : command->arity) - 1;
-        printf("%s: %s.\n%s%d argument%s\n", command->name, command->summary,
-               command->arity < 0 ? "at least " : "", n, n == 1 ? "" : "s");
+    if (command_help_print(stdout, w->words + 1, w->n_words - 1)) {
+        char name[64];
+        (void)snprintf(name, sizeof(name), "%s %s", w->words[1],
+                       w->n_words > 2 ? w->words[2] : "");
+        const struct verb *verb = verb_find(&p->in->table, name);
+        verb = verb != NULL ? verb : verb_find(&p->in->table, w->words[1]);
+        if (verb != NULL) {
+            printf("For the verb of this name, type '%s --help'.\n",
+                   verb->name);
+        }
         return EXIT_CODE_OK;
     }
     if (w->n_words > 1) {

@@ -78,6 +78,17 @@ class Shell(unittest.TestCase):
         self.assertIn('unknown option', self.ctl('unlink l --bd 2', code=USAGE))
         self.assertEqual((self.ctl('config resetstat'), self.keys()), ('OK\n', ['l']))
 
+    def test_help_shows_the_syntax_of_each_command(self):
+        self.assertIn('  CHANGES prefix AFTER revision [', self.shell('help changes'))
+        self.assertRegex(self.shell('help config set'),
+                         r"^CONFIG SET: .*\n  CONFIG SET \w.*\n.*verb")
+        self.assertIn('  ACL WHOAMI\n', self.shell('help acl'))
+        self.assertIn('  HGETALL key\n', self.ctl('hgetall --help'))
+        names = [name for name in self.ctl('command list').split() if '|' not in name]
+        text = self.shell('; '.join(f'help {name}' for name in names))
+        for name in names:
+            self.assertRegex(text, rf'\n  {name.upper()}[ \n]')
+
     def test_line_that_only_the_verb_takes_is_the_verb(self):
         self.assertEqual(self.shell('incr n:1 5; incr n:1; scan n:; scan'),
                          '5\n(integer) 6\nn:1\nn:1\n')

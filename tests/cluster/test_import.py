@@ -174,6 +174,13 @@ class Import(unittest.TestCase):
                    note='JSON.SET commands: 1')
         self.check(commands('INCR a', 'SET b 2'), BOTH, '--format', 'aof')
 
+    def test_aof_with_hyperloglog_geo_and_sort_succeeds(self):
+        data = commands('SELECT 0', 'PFADD h a b', 'GEOADD g 1 2 m', 'RPUSH l 2 1',
+                        'SORT l STORE s')
+        self.assertEqual(self.load(data), (0, ''))
+        self.assertEqual((self.node.pfcount('h'), self.node.zcard('g')), (2, 1))
+        self.assertEqual(self.node.lrange('s', 0, -1), [b'1', b'2'])
+
     def test_relative_expiry_of_an_aof_counts_from_now(self):
         self.check(commands('SETEX a 1000 1', 'SET b 2', 'EXPIRE b 1000'), BOTH,
                    name='a.aof')
