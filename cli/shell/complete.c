@@ -95,13 +95,13 @@ static void add_verbs(struct completion *c, const struct verb_table *table,
 }
 
 static void add_options(struct completion *c, const struct verb *verb,
-                        uint64_t excluded)
+                        option_mask excluded)
 {
-    uint64_t mask = verb != NULL ? command_line_options(verb)
-                                 : OPTION_BIT(HELP) | OPTION_BIT(VERSION);
+    option_mask mask = verb != NULL ? command_line_options(verb)
+                                    : OPTION_BIT(HELP) | OPTION_BIT(VERSION);
     for (int i = 0; i < OPTION_N; i++) {
         char word[COMPLETE_WORD_MAX];
-        if ((mask & ~excluded & (UINT64_C(1) << i)) != 0) {
+        if ((mask & ~excluded & OPTION_BIT_OF(i)) != 0) {
             int size = snprintf(word, sizeof(word), "--%s",
                                 option_name((enum option_id)i));
             add(c, word, (size_t)size, "");
@@ -153,7 +153,7 @@ static void add_fitting_options(struct completion *c,
                                 const struct verb_table *table,
                                 const struct context *x)
 {
-    uint64_t excluded = x->in_shell ? OPTION_CREDENTIALS : 0;
+    option_mask excluded = x->in_shell ? OPTION_CREDENTIALS : 0;
     if (x->verb == NULL && x->first != NULL &&
         command_find(bytes_of(x->first)) != NULL) {
         if (!x->in_shell) { /* the shell would send them to the node */

@@ -11,7 +11,7 @@
 enum { VERBS_MAX = 64 };
 
 /* Options that every verb takes. */
-static const uint64_t common_options = OPTION_BIT(HELP) | OPTION_BIT(OUTPUT);
+static const option_mask common_options = OPTION_BIT(HELP) | OPTION_BIT(OUTPUT);
 
 /* Names that other tools use for these verbs. */
 static const char *const synonyms[][2] = {
@@ -39,9 +39,9 @@ static const char *const synonyms[][2] = {
     {"resume", "local resume"},
 };
 
-uint64_t command_line_options(const struct verb *verb)
+option_mask command_line_options(const struct verb *verb)
 {
-    uint64_t connects = OPTION_BIT(ENDPOINTS) | OPTION_BIT(DIR);
+    option_mask connects = OPTION_BIT(ENDPOINTS) | OPTION_BIT(DIR);
     return common_options | verb->options |
            ((verb->options & connects) != 0 ? OPTION_CREDENTIALS : 0) |
            (verb->timeout_ms > 0 ? OPTION_BIT(TIMEOUT) : 0);
@@ -208,12 +208,12 @@ int command_line_check(const struct invocation *in, struct err_info *info)
 {
     const struct verb *verb = in->verb;
     const char *usage = verb->usage == NULL ? "" : verb->usage;
-    uint64_t wrong = in->options.seen & ~command_line_options(verb);
+    option_mask wrong = in->options.seen & ~command_line_options(verb);
     int min;
     int max;
     bool extra = read_usage(usage, &min, &max);
     for (int i = 0; i < OPTION_N; i++) {
-        if ((wrong & (UINT64_C(1) << i)) != 0) {
+        if ((wrong & OPTION_BIT_OF(i)) != 0) {
             return err_set(
                 info, ERR_INVALID,
                 "'%s' has no option --%s; see 'concordctl %s --help'",
@@ -257,7 +257,7 @@ bool command_line_is_option(const struct verb *verb, char *const *words,
                             int n_words, int at)
 {
     int id = option_find(words[at]);
-    if (id < 0 || (command_line_options(verb) & (UINT64_C(1) << id)) == 0) {
+    if (id < 0 || (command_line_options(verb) & OPTION_BIT_OF(id)) == 0) {
         return false;
     }
     return option_value((enum option_id)id) == NULL || at + 1 < n_words ||

@@ -26,7 +26,7 @@ void former_translate(struct invocation *in)
     struct options *o = &in->options;
 
     for (size_t i = 0; i < sizeof formers / sizeof *formers; i++) {
-        uint64_t bit = UINT64_C(1) << formers[i].option;
+        option_mask bit = OPTION_BIT_OF(formers[i].option);
 
         if ((o->seen & bit) == 0 || in->verb == NULL ||
             strcmp(in->verb->name, formers[i].verb) != 0) {

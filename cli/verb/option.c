@@ -132,7 +132,7 @@ int option_take(struct options *o, char **args, int n_args, int at,
         return option_fail_unknown(arg, size, info);
     }
     const struct option_spec *spec = &specs[id];
-    o->seen |= UINT64_C(1) << id;
+    o->seen |= OPTION_BIT_OF(id);
     if (value != NULL) {
         value++;
     } else if (spec->type == FLAG) {
@@ -169,11 +169,11 @@ static void print_wrapped(FILE *out, const char *text, int indent)
     putc('\n', out);
 }
 
-void option_print_help(FILE *out, uint64_t mask)
+void option_print_help(FILE *out, option_mask mask)
 {
     enum { INDENT = 30 };
     for (int i = 0; i < OPTION_N; i++) {
-        if ((mask & (UINT64_C(1) << i)) == 0) {
+        if ((mask & OPTION_BIT_OF(i)) == 0) {
             continue;
         }
         int n = i < (int)sizeof(letters) - 1

@@ -129,6 +129,28 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
       "use TLS and expect this name in the certificates of the nodes, "        \
       "instead "                                                               \
       "of their hosts; default: CONCORDKV_TLS_NAME")                           \
+    X(FOLLOW, "follow", FLAG, follow, NULL, 0, 0,                              \
+      "continue with what is written later, until Ctrl-C")                     \
+    X(EVERY, "every", TIME, every_ms, "TIME", 0, 0,                            \
+      "with --follow: time between two copies of the log; default 5s")         \
+    X(EXEC, "exec", TEXT, exec, "COMMAND", 0, 0,                               \
+      "with --follow: run this shell command when DIR has changed")            \
+    X(FINISH, "finish", FLAG, finish, NULL, 0, 0,                              \
+      "end a move: stop writes on the source, wait, compare, and open the "    \
+      "cluster")                                                               \
+    X(ABORT, "abort", FLAG, abort, NULL, 0, 0,                                 \
+      "give up a move, and leave source and cluster as they were before")      \
+    X(SOURCE_USER, "source-user", TEXT, source_user, "NAME", 0, 0,             \
+      "log in to the source as this user")                                     \
+    X(SOURCE_PASSWORD_FILE, "source-password-file", TEXT,                      \
+      source_password_file, "FILE", 0, 0,                                      \
+      "log in to the source with the password in this file")                   \
+    X(SOURCE_CACERT, "source-cacert", TEXT, source_cacert, "FILE", 0, 0,       \
+      "use TLS for the source and trust these CAs")                            \
+    X(SOURCE_CERT, "source-cert", TEXT, source_cert, "FILE", 0, 0,             \
+      "use TLS for the source with this client certificate")                   \
+    X(SOURCE_KEY, "source-key", TEXT, source_key, "FILE", 0, 0,                \
+      "key of --source-cert")                                                  \
     /* Of release 0.1 (former.h); in the help of no present verb. */           \
     X(SERVER, "server", TEXT, server, "FILE", 0, 0, "")                        \
     X(NODE, "node", TEXT, node, "NODE", 0, 0, "")                              \
@@ -138,9 +160,7 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
     X(COUNT, "count", COUNT, count, "N", 1, 1000000,                           \
       "number of rounds; default 100")                                         \
     X(LINES, "lines", COUNT, lines, "N", 1, 1000000,                           \
-      "number of last lines; default 20")                                      \
-    X(FOLLOW, "follow", FLAG, follow, NULL, 0, 0,                              \
-      "print new lines until Ctrl-C")
+      "number of last lines; default 20")
 
 enum option_id {
 #define OPTION_ENUM(id, name, type, field, value, min, max, help) OPTION_##id,
@@ -149,7 +169,12 @@ enum option_id {
         OPTION_N
 };
 
-#define OPTION_BIT(id) (UINT64_C(1) << OPTION_##id)
+/* A bit for each option. */
+__extension__ typedef unsigned __int128 option_mask;
+typedef char option_mask_has_all_bits[OPTION_N <= 128 ? 1 : -1];
+
+#define OPTION_BIT_OF(number) ((option_mask)1 << (number))
+#define OPTION_BIT(id) OPTION_BIT_OF(OPTION_##id)
 /* The options of every verb that may connect to a node. */
 #define OPTION_CREDENTIALS                                                     \
     (OPTION_BIT(USER) | OPTION_BIT(PASSWORD_FILE) | OPTION_BIT(TLS) |          \
@@ -163,7 +188,7 @@ enum option_id {
 #define OPTION_TYPE_CHOICE int
 
 struct options {
-    uint64_t seen; /* a bit for each option that was given */
+    option_mask seen; /* a bit for each option that was given */
 #define OPTION_FIELD(id, name, type, field, value, min, max, help)             \
     OPTION_TYPE_##type field;
     OPTION_LIST(OPTION_FIELD)
@@ -184,6 +209,6 @@ bool option_is_choice(enum option_id id);
  * it is none. */
 int option_find(const char *word);
 /* Print the help of the options in the mask. */
-void option_print_help(FILE *out, uint64_t mask);
+void option_print_help(FILE *out, option_mask mask);
 
 #endif

@@ -40,7 +40,7 @@ struct verb {
     const char *summary;
     const char *details; /* NULL: none */
     const char *example; /* without "concordctl" */
-    uint64_t options;    /* besides those that every verb takes */
+    option_mask options; /* besides those that every verb takes */
     int64_t timeout_ms;  /* default of --timeout; 0: no such option */
     bool verbatim;       /* words after the first argument are never options */
     /* Whether this verb can be left out before a command, as `exec` can. The
