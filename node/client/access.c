@@ -199,16 +199,17 @@ static void audit_refusal(const struct session *session, struct bytes user,
     char name[64];
     struct bytes rules;
     s->stats.n_denied_auth++;
+    if (client_of(session)->login.certificate[0] == '\0' &&
+        !access_find_rules(s, user, &rules)) {
+        user = bytes_of("?"); /* it may be a password in the wrong place */
+    }
+    denial_add(session, "auth", bytes_of("AUTH"), user);
     if (a->logged_until_s < second) {
         a->logged_until_s = second;
     }
     if (a->logged_until_s - second >= ACCESS_REFUSALS_LOGGED_MAX) {
         a->n_unlogged++;
         return;
-    }
-    if (client_of(session)->login.certificate[0] == '\0' &&
-        !access_find_rules(s, user, &rules)) {
-        user = bytes_of("?"); /* it may be a password in the wrong place */
     }
     node_io_event(&s->io, EVENT_AUDIT,
                   "login_refused user=%s address=%s reason=%s skipped=%" PRIu64,
@@ -291,6 +292,15 @@ static enum rights_result check_rights(struct session *session,
     core_spend(s, n);
     login->n_steps = login->budget == s->n_budgets ? login->n_steps + n : n;
     login->budget = s->n_budgets;
+    if (result == RIGHTS_NO_COMMAND) {
+        char name[COMMAND_FULL_NAME_MAX];
+        denial_add(session, "command",
+                   bytes_of(command_called_name(command, argc, argv, name)),
+                   access_user_name(session));
+    } else if (result == RIGHTS_NO_KEY || result == RIGHTS_NO_CHANNEL) {
+        denial_add(session, result == RIGHTS_NO_KEY ? "key" : "channel", key,
+                   access_user_name(session));
+    }
     return result;
 }
 

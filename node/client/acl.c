@@ -410,6 +410,8 @@ static void acl_begin(struct request *r)
         resp_bulk(&r->reply, name.data, name.size);
     } else if (command_is(r->argv[1], "CAT")) {
         categories(r->argc, r->argv, &r->reply);
+    } else if (command_is(r->argv[1], "LOG")) {
+        denial_command(r);
     } else if (command_is(r->argv[1], "HELP")) {
         help(&r->reply);
     } else {

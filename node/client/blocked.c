@@ -17,9 +17,10 @@ struct blocked {
     struct blocking_call call;
     struct waiter *waiter;   /* NULL: it has left its queues */
     struct attempt *attempt; /* or NULL */
-    uint64_t due_ms;         /* 0: no timeout */
-    bool is_counted;         /* in blocked_clients.n */
-    bool has_waited;         /* its attempts name one key */
+    struct turn turn;
+    uint64_t due_ms;                            /* 0: no timeout */
+    bool is_counted;                            /* in blocked_clients.n */
+    bool has_waited;                            /* its attempts name one key */
     enum { END_NONE, END_NULL, END_ERROR } end; /* after the attempt */
 };
 
@@ -71,6 +72,13 @@ static bool may_claim(const struct waiter_queue *q, uint64_t n_elements)
     return n_elements > q->n_claimed && q->n_claims < BLOCKED_CLAIMS_MAX;
 }
 
+static bool has_turn(struct blocked *b, const struct waiter_queue *q,
+                     uint64_t n_elements)
+{
+    return turn_has_come(b->request->core, &b->turn, q,
+                         n_elements - q->n_claimed);
+}
+
 /* ---- the end ---- */
 
 static void leave(struct blocked *b)
@@ -82,6 +90,7 @@ static void leave(struct blocked *b)
         b->attempt = NULL;
     }
     if (b->waiter != NULL) {
+        turn_leave(s, &b->turn, false);
         waiter_free(waiters_of(s), b->waiter);
         b->waiter = NULL;
         core_remove_listener(s);
@@ -177,12 +186,16 @@ static void attempted(void *ctx, struct buffer *reply)
     bool is_empty = attempt_is_empty(text) || has_missed(b, text);
 
     b->attempt = NULL;
+    if (!is_empty) {
+        turn_leave(s, &b->turn, attempt_has_elements(text));
+    }
     waiter_unclaim(waiters_of(s), b->waiter);
     if (!has_client(b)) {
         return;
     }
     if (is_empty) {
         b->has_waited = true;
+        turn_announce(s, &b->turn);
         core_spend(s, (uint64_t)b->call.n_keys * PLACE_STEPS);
         waiter_mark_own(waiters_of(s), b->waiter);
         end_if_due(b);
@@ -269,6 +282,9 @@ static bool serve_takers(struct core *s, struct waiter_queue *q)
     bool is_gone =
         q->kind == BLOCKING_GROUP && supply.state != BLOCKING_PRESENT;
 
+    if (supply.n == 0) {
+        turn_rest(s, q);
+    }
     LIST_FOR_EACH (struct waiter_place, place, &q->places, link) {
         struct blocked *b = place->waiter->ctx;
 
@@ -278,6 +294,9 @@ static bool serve_takers(struct core *s, struct waiter_queue *q)
         core_spend(s, PLACE_STEPS);
         if (!is_idle(b)) {
             continue;
+        }
+        if (!is_gone && !has_turn(b, q, supply.n)) {
+            break;
         }
         if (!is_gone) {
             wake(place);
@@ -295,10 +314,15 @@ static bool serve_takers(struct core *s, struct waiter_queue *q)
     return true;
 }
 
+static bool may_serve(const struct core *s)
+{
+    return !s->stopping && machine_is_committed(s->machine) &&
+           forward_has_ids(s);
+}
+
 static bool has_work(const struct core *s)
 {
-    return waiter_any_marked(waiters_of(s)) && !s->stopping &&
-           machine_is_committed(s->machine) && forward_has_ids(s);
+    return waiter_any_marked(waiters_of(s)) && may_serve(s);
 }
 
 void blocked_serve(struct core *s)
@@ -352,7 +376,8 @@ static bool attempt_at_once(struct blocked *b)
         }
         supply = supply_of(r->core, q);
         /* A token may have a reply already. */
-        if (r->trial != NULL || may_claim(q, supply.n) ||
+        if (r->trial != NULL ||
+            (may_claim(q, supply.n) && has_turn(b, q, supply.n)) ||
             supply.state == BLOCKING_OTHER_TYPE ||
             (q->kind == BLOCKING_GROUP && supply.state != BLOCKING_PRESENT)) {
             block(b);
@@ -447,6 +472,7 @@ static struct blocked *join(struct request *r, const struct blocking_call *call)
         /* The clock is truncated, and the reply must not be early. */
         b->due_ms = core_now_ms(s) + call->timeout_ms + 1;
     }
+    turn_init(s, &b->turn, b->waiter, call->count);
     request_set_ctx(r, b, false);
     request_count(r, size);
     core_add_listener(s);
@@ -465,7 +491,10 @@ static void begin(struct request *r)
     }
     request_time(r);
     b = join(r, &call);
-    if (b != NULL && (call.kind == BLOCKING_READ || !attempt_at_once(b))) {
+    if (b != NULL && call.kind == BLOCKING_READ) {
+        request_ask(r);
+    } else if (b != NULL && !attempt_at_once(b)) {
+        turn_announce(r->core, &b->turn);
         request_ask(r);
     }
 }
@@ -513,6 +542,20 @@ uint64_t blocked_deadline_ms(const struct core *s)
                                              : deadline;
 }
 
+/* A client must not get null while its key has an element for it. */
+static void attempt_out_of_turn(struct blocked *b)
+{
+    for (uint32_t i = 0; i < b->waiter->n_places && is_idle(b); i++) {
+        const struct waiter_place *place = &b->waiter->places[i];
+
+        if (place->queue != NULL &&
+            may_claim(place->queue,
+                      supply_of(b->request->core, place->queue).n)) {
+            wake(place);
+        }
+    }
+}
+
 void blocked_timer(struct core *s)
 {
     struct blocked_clients *all = &s->clients->blocked;
@@ -524,6 +567,9 @@ void blocked_timer(struct core *s)
         struct blocked *b = w->ctx;
 
         b->end = b->end == END_NONE ? END_NULL : b->end;
+        if (turn_is_awaited(s) && may_serve(s)) {
+            attempt_out_of_turn(b);
+        }
         end_if_due(b);
     }
 }

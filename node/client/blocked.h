@@ -6,13 +6,16 @@
  * the read barrier and checks again. After that, each change of a key lets the
  * oldest waiters send attempts, at most one for each element. A waiter whose
  * attempt was empty keeps its place. XREAD reads the local state instead.
+ * Older waiters of other nodes come first (turn.h).
  *
  * No wake-up is lost, by this invariant: if a queue has elements and a waiter
- * without an attempt, then its key is marked or an attempt has a claim on it.
- * The end of a claim marks the key, and an empty attempt marks all its keys.
+ * without an attempt, then its key is marked, an attempt has a claim on it, or
+ * the waiter defers to a place of turn.h, which ends in bounded time. The end
+ * of a claim or place marks the key, and an empty attempt marks all its keys.
  *
  * Failure cases:
  * - Timeout or CLIENT UNBLOCK during an attempt: its result comes first.
+ * - Timeout while it defers: it sends an attempt, as the peer may have failed.
  * - The input of the client ends, or the node shuts down: the connection is
  *   closed without a reply, and its later requests never run, as in Redis.
  * - This node cannot follow the log for request_timeout_ms: -CLUSTERDOWN.

@@ -180,6 +180,7 @@ static struct subscription *add(struct session *session, enum channel_kind kind,
     list_append(&own->subscriptions[kind], &s->session_link);
     x->n_subscribers += subscriber_count(own) == 0;
     c->n++;
+    c->n_shared += scope_is_shared(session);
     own->n[kind]++;
     own->bytes += memory_of(name);
     core->stats.transaction_bytes += memory_of(name);
@@ -221,6 +222,7 @@ void channel_unsubscribe(struct subscription *s)
     list_remove(&c->subscriptions, &s->channel_link);
     list_remove(&own->subscriptions[c->kind], &s->session_link);
     c->n--;
+    c->n_shared -= scope_is_shared(s->session);
     own->n[c->kind]--;
     x->n_subscribers -= subscriber_count(own) == 0;
     own->bytes -= memory_of(c->name);
@@ -229,8 +231,7 @@ void channel_unsubscribe(struct subscription *s)
     free_if_unused(x, c);
 }
 
-/* End at most CHANNEL_STEP subscriptions. Returns whether none is left. */
-static bool unsubscribe_some(struct session *session)
+bool channel_unsubscribe_some(struct session *session)
 {
     struct subscriber *own = &client_of(session)->subscriber;
     unsigned n = 0;
@@ -247,15 +248,9 @@ static bool unsubscribe_some(struct session *session)
     return subscriber_count(own) == 0;
 }
 
-void channel_unsubscribe_all(struct session *session)
-{
-    while (!unsubscribe_some(session)) {
-    }
-}
-
 void channel_free_client(struct session *session)
 {
-    if (unsubscribe_some(session)) {
+    if (channel_unsubscribe_some(session)) {
         free(client_of(session));
     } else {
         list_append(&index_of(session)->closed,

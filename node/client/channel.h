@@ -21,6 +21,7 @@ struct channel {
     enum channel_kind kind;
     struct list subscriptions; /* oldest first */
     uint64_t n;                /* of them */
+    uint64_t n_shared;         /* of them, see scope_is_shared */
     struct bytes name;         /* in the same allocation */
 };
 
@@ -67,7 +68,8 @@ bool channel_has_space(const struct session *session, enum channel_kind kind,
 bool channel_subscribe(struct session *session, enum channel_kind kind,
                        struct bytes name, bool is_for_sentinel);
 void channel_unsubscribe(struct subscription *subscription);
-void channel_unsubscribe_all(struct session *session);
+/* End at most CHANNEL_STEP subscriptions. Returns whether none is left. */
+bool channel_unsubscribe_some(struct session *session);
 /* End the subscriptions of a closed session, and free its client. One with more
  * than CHANNEL_STEP remains in `closed`. */
 void channel_free_client(struct session *session);

@@ -11,9 +11,16 @@
 #include "node/client/blocked.h"
 #include "node/client/changes.h"
 #include "node/client/channel.h"
+#include "node/client/denial.h"
+#include "node/client/monitor.h"
+#include "node/client/pause.h"
 #include "node/client/publish.h"
 #include "node/client/pubsub.h"
+#include "node/client/scope.h"
+#include "node/client/survey.h"
+#include "node/client/tally.h"
 #include "node/client/transaction.h"
+#include "node/client/turn.h"
 #include "node/client/wait.h"
 #include "node/client/watch.h"
 #include "node/session/core.h"
@@ -25,6 +32,9 @@ struct client {
     struct watch_set watches;
     struct subscriber subscriber;
     struct pubsub_progress pubsub;
+    struct scope scope;
+    struct pause_hold hold;
+    struct monitor monitor;
 };
 
 /* What all clients share; core.clients points to it. */
@@ -37,11 +47,28 @@ struct clients {
     struct wait_list waits;
     struct blocked_clients blocked;
     struct attempt_list attempts;
+    struct peers peers;
+    struct survey_list surveys;
+    struct tally tally;
+    struct turn_index turns;
+    struct pause pause;
+    struct monitor_list monitors;
+    struct denial_log denials;
 };
 
 static inline struct client *client_of(const struct session *session)
 {
     return (struct client *)(uintptr_t)session;
+}
+
+/* The id that clients see. Each node has a range of 10^12, so ids are unique in
+ * the cluster. Up to node 9,000, a double holds them exactly. */
+static inline uint64_t client_id(const struct session *session)
+{
+    uint64_t number = member_number(session->core->self_id);
+
+    return (number > 0 ? (number - 1) % 9000000 : 0) * 1000000000000 +
+           session->id;
 }
 
 #endif

@@ -63,7 +63,7 @@ static void hello(struct session *session, uint32_t argc,
     resp_text(reply, "proto");
     resp_integer(reply, version);
     resp_text(reply, "id");
-    resp_integer(reply, (int64_t)session->id);
+    resp_integer(reply, (int64_t)client_id(session));
     resp_text(reply, "mode");
     resp_text(reply, is_sentinel                       ? "sentinel"
                      : session->core->options.redirect ? "cluster"
@@ -83,7 +83,8 @@ static void reset(struct session *session, struct buffer *reply)
     session_set_resp3(session, false);
     session_set_readonly(session, false);
     access_reset(session);
-    channel_unsubscribe_all(session);
+    pubsub_reset(session);
+    monitor_end(session);
     session_select(session, 0, 0);
     (void)session_set_label(session, SESSION_NAME, none);
     resp_simple(reply, "RESET");
@@ -143,8 +144,13 @@ static bool has_type(const struct session *of, struct bytes type)
 static const char *flags_of(const struct session *of)
 {
     const struct request *r = session_first(of);
-    if (r != NULL &&
-        (r->state == REQUEST_BLOCKED || r->state == REQUEST_OPERATING)) {
+    if (client_of(of)->monitor.command != NULL) {
+        return "O";
+    }
+    if (client_of(of)->hold.is_held ||
+        (r != NULL && r->command != NULL &&
+         r->command->code != COMMAND_CODE_CLIENT &&
+         (r->state == REQUEST_BLOCKED || r->state == REQUEST_OPERATING))) {
         return "b";
     }
     return client_of(of)->transaction.queue != NULL ? "x"
@@ -161,7 +167,7 @@ static void put_client(struct buffer *b, const struct session *of)
     if (of->last_command != NULL) {
         (void)command_name_lower(of->last_command->name, command);
     }
-    buffer_printf(b, "id=%" PRIu64, of->id);
+    buffer_printf(b, "id=%" PRIu64, client_id(of));
     if (of->address[0] != '\0') {
         buffer_printf(b, " addr=%s", of->address);
     }
@@ -193,7 +199,8 @@ static bool is_listed(const struct session *at, uint32_t argc,
         return has_type(at, argv[3]);
     }
     for (uint32_t i = 3; i < argc; i++) {
-        if (number_parse(argv[i], &n) && n > 0 && (uint64_t)n == at->id) {
+        if (number_parse(argv[i], &n) && n > 0 &&
+            (uint64_t)n == client_id(at)) {
             return true;
         }
     }
@@ -206,31 +213,48 @@ bool session_client_searches(const struct bytes *argv)
            command_is(argv[1], "UNBLOCK");
 }
 
-/* Reply to CLIENT LIST, oldest client first, or to CLIENT INFO. */
+static bool is_in_scope(const struct session *at, const struct session *caller)
+{
+    return caller != NULL || scope_is_shared(at);
+}
+
+/* The oldest client comes first. */
+void connection_list(struct core *s, const struct session *caller,
+                     uint32_t argc, const struct bytes *argv,
+                     struct buffer *text)
+{
+    for (struct list_link *link = s->sessions.all.last; link != NULL;
+         link = link->previous) {
+        struct session *at = LIST_ITEM(link, struct session, link);
+        core_spend(s, SEARCH_STEPS * argc);
+        if (is_in_scope(at, caller) && is_listed(at, argc, argv)) {
+            core_spend(s, LINE_STEPS);
+            put_client(text, at);
+        }
+    }
+}
+
+void connection_reply_text(const struct buffer *text, struct buffer *reply)
+{
+    if (text->failed) {
+        resp_error(reply, "ERR out of memory");
+    } else {
+        resp_bulk(reply, buffer_data(text), buffer_size(text));
+    }
+}
+
+/* Reply to CLIENT LIST or CLIENT INFO. */
 static void list(struct session *session, uint32_t argc,
                  const struct bytes *argv, struct buffer *reply)
 {
-    struct core *s = session->core;
     struct buffer text;
     buffer_init(&text);
     if (command_is(argv[1], "INFO")) {
         put_client(&text, session);
     } else {
-        for (struct list_link *link = s->sessions.all.last; link != NULL;
-             link = link->previous) {
-            struct session *at = LIST_ITEM(link, struct session, link);
-            core_spend(s, SEARCH_STEPS * argc);
-            if (is_listed(at, argc, argv)) {
-                core_spend(s, LINE_STEPS);
-                put_client(&text, at);
-            }
-        }
+        connection_list(session->core, session, argc, argv, &text);
     }
-    if (text.failed) {
-        resp_error(reply, "ERR out of memory");
-    } else {
-        resp_bulk(reply, buffer_data(&text), buffer_size(&text));
-    }
+    connection_reply_text(&text, reply);
     buffer_close(&text);
 }
 
@@ -244,7 +268,7 @@ struct kill_filter {
 
 static bool is_meant(const struct session *at, const struct kill_filter *f)
 {
-    return (f->id == 0 || (uint64_t)f->id == at->id) &&
+    return (f->id == 0 || (uint64_t)f->id == client_id(at)) &&
            (f->address.data == NULL || bytes_is(f->address, at->address)) &&
            (f->local.data == NULL || bytes_is(f->local, at->local)) &&
            (f->user.data == NULL ||
@@ -280,34 +304,47 @@ static void read_filter(uint32_t argc, const struct bytes *argv,
     }
 }
 
-static void kill_clients(struct session *session, uint32_t argc,
+bool connection_may_kill(struct core *s, uint32_t argc,
                          const struct bytes *argv, struct buffer *reply)
 {
     struct kill_filter filter;
-    int64_t n = 0;
     struct bytes rules;
     read_filter(argc, argv, &filter);
     if (filter.user.data != NULL &&
-        !access_find_rules(session->core, filter.user, &rules)) {
+        !access_find_rules(s, filter.user, &rules)) {
         struct resp_shown shown = resp_shown(filter.user);
         resp_errorf(reply, "ERR No such user '%.*s'", shown.size, shown.text);
-        return;
+        return false;
     }
-    core_spend(session->core, SEARCH_STEPS * session->core->stats.n_sessions);
-    LIST_FOR_EACH (struct session, at, &session->core->sessions.all, link) {
-        if (!is_meant(at, &filter) || at->failed ||
-            (at == session && filter.skip_me)) {
+    return true;
+}
+
+uint64_t connection_kill(struct core *s, const struct session *caller,
+                         uint32_t argc, const struct bytes *argv)
+{
+    struct kill_filter filter;
+    uint64_t n = 0;
+    read_filter(argc, argv, &filter);
+    core_spend(s, SEARCH_STEPS * s->stats.n_sessions);
+    LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
+        if (!is_in_scope(at, caller) || !is_meant(at, &filter) || at->failed ||
+            (at == caller && filter.skip_me)) {
             continue;
         }
         n++;
-        if (at == session) {
-            session_set_ending(session); /* closes after this reply */
+        if (at == caller) {
+            session_set_ending(at); /* closes after this reply */
         } else {
             session_kill(at);
         }
     }
+    return n;
+}
+
+void connection_reply_killed(uint32_t argc, uint64_t n, struct buffer *reply)
+{
     if (argc > 3) {
-        resp_integer(reply, n);
+        resp_integer(reply, (int64_t)n);
     } else if (n > 0) {
         resp_simple(reply, "OK");
     } else {
@@ -315,19 +352,28 @@ static void kill_clients(struct session *session, uint32_t argc,
     }
 }
 
-static void unblock(struct core *s, uint32_t argc, const struct bytes *argv,
-                    struct buffer *reply)
+static void kill_clients(struct session *session, uint32_t argc,
+                         const struct bytes *argv, struct buffer *reply)
+{
+    if (connection_may_kill(session->core, argc, argv, reply)) {
+        connection_reply_killed(
+            argc, connection_kill(session->core, session, argc, argv), reply);
+    }
+}
+
+uint64_t connection_unblock(struct core *s, const struct session *caller,
+                            uint32_t argc, const struct bytes *argv)
 {
     bool with_error = argc > 3 && command_is(argv[3], "ERROR");
     struct session *at = session_newest(s);
     int64_t id = 0;
     (void)number_parse(argv[2], &id);
     core_spend(s, SEARCH_STEPS * s->stats.n_sessions);
-    while (at != NULL && at->id != (uint64_t)id) {
+    while (at != NULL && client_id(at) != (uint64_t)id) {
         at = session_older(at);
     }
-    resp_integer(reply, at != NULL && (blocked_unblock(at, with_error) ||
-                                       wait_unblock(at, with_error)));
+    return at != NULL && is_in_scope(at, caller) &&
+           (blocked_unblock(at, with_error) || wait_unblock(at, with_error));
 }
 
 static void client_help(struct buffer *reply)
@@ -356,7 +402,7 @@ static void client_help(struct buffer *reply)
         "SETNAME <name>",
         "    Assign the name <name> to the current connection.",
         "UNBLOCK <id> [TIMEOUT|ERROR]",
-        "    End the blocking command of a client of this node.",
+        "    End the blocking command of a client.",
         "HELP",
         "    Prints this help.",
     };
@@ -368,7 +414,7 @@ static void client(struct session *session, uint32_t argc,
                    const struct bytes *argv, struct buffer *reply)
 {
     if (command_is(argv[1], "ID")) {
-        resp_integer(reply, (int64_t)session->id);
+        resp_integer(reply, (int64_t)client_id(session));
     } else if (command_is(argv[1], "SETNAME")) {
         reply_set(reply, session_set_label(session, SESSION_NAME, argv[2]));
     } else if (command_is(argv[1], "GETNAME")) {
@@ -387,7 +433,8 @@ static void client(struct session *session, uint32_t argc,
     } else if (command_is(argv[1], "KILL")) {
         kill_clients(session, argc, argv, reply);
     } else if (command_is(argv[1], "UNBLOCK")) {
-        unblock(session->core, argc, argv, reply);
+        resp_integer(reply, (int64_t)connection_unblock(session->core, session,
+                                                        argc, argv));
     } else if (command_is(argv[1], "HELP")) {
         client_help(reply);
     } else if (command_is(argv[1], "NO-EVICT") ||

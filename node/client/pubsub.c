@@ -9,8 +9,6 @@
 #include "node/session/queue.h"
 #include "node/session/reply.h"
 
-enum { LIST_STEPS_MAX = 16 * 1000 * 1000 }; /* as for KEYS */
-
 /* ---- subscribing ---- */
 
 /* left: subscriptions that are about to end. name.data NULL: none. */
@@ -138,6 +136,7 @@ static bool confirmed(struct request *r)
         : r->argc > 1                   ? unsubscribe(r, first)
                                         : unsubscribe_all(r)) {
         own->n_changed = 0;
+        tally_flush(r->core);
         request_done(r);
         return true;
     }
@@ -154,6 +153,33 @@ const struct handler pubsub_handler = {
     .confirmed = confirmed,
     .passes_snapshot = true,
 };
+
+static bool continue_reset(struct request *r)
+{
+    core_spend(r->core, (uint64_t)CHANNEL_STEP * 4 * SERVICE_ARGUMENT_STEPS);
+    if (!channel_unsubscribe_some(r->session)) {
+        session_activate(r->session);
+        return false;
+    }
+    request_done(r);
+    return true;
+}
+
+/* Its request has an empty reply. */
+static const struct handler reset_handler = {
+    .begin = request_skip_barrier,
+    .confirmed = continue_reset,
+    .passes_snapshot = true,
+    .passes_work = true,
+};
+
+void pubsub_reset(struct session *session)
+{
+    if (!channel_unsubscribe_some(session)) {
+        session_submit_gate(session, command_by_code(COMMAND_CODE_RESET),
+                            REQUEST_LATER, &reset_handler, 0, NULL);
+    }
+}
 
 bool session_subscribed(struct session *session, const struct command *command,
                         uint32_t argc, const struct bytes *argv,
@@ -229,13 +255,14 @@ static void list_channels(struct core *s, enum channel_kind kind,
             n++;
         }
         n_steps += COMMAND_VISIT_STEPS;
-        if (n_steps > LIST_STEPS_MAX) {
+        if (n_steps > PUBSUB_LIST_STEPS_MAX) {
             break;
         }
     }
-    core_spend(s, n_steps < LIST_STEPS_MAX ? n_steps : LIST_STEPS_MAX);
-    if (n_steps > LIST_STEPS_MAX) {
-        resp_error(reply, "ERR too many channels; use PUBSUB NUMSUB");
+    core_spend(s, n_steps < PUBSUB_LIST_STEPS_MAX ? n_steps
+                                                  : PUBSUB_LIST_STEPS_MAX);
+    if (n_steps > PUBSUB_LIST_STEPS_MAX) {
+        resp_error(reply, PUBSUB_ERROR_TOO_MANY);
     } else {
         resp_array(reply, n);
         buffer_move(reply, &names);
@@ -261,11 +288,11 @@ static void help(struct buffer *reply)
     static const char *const lines[] = {
         "PUBSUB <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
         "CHANNELS [<pattern>]",
-        "    List the channels that have subscribers on this node.",
+        "    List the channels that have subscribers.",
         "NUMPAT",
         "    Return the number of patterns that have some.",
         "NUMSUB [<channel> ...]",
-        "    Count the subscribers of channels on this node.",
+        "    Count the subscribers of channels.",
         "SHARDCHANNELS [<pattern>]",
         "    As CHANNELS, for SSUBSCRIBE.",
         "SHARDNUMSUB [<shardchannel> ...]",

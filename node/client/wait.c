@@ -1,4 +1,5 @@
-/* WAIT: waits until N other nodes have persisted the writes of the session.
+/* WAIT: waits until N other nodes have persisted and applied the writes of the
+ * session. WAITAOF: until they are durable on this node, and on N others.
  *
  * A write is acknowledged when a majority has persisted it, so WAIT is about
  * further nodes. Only the leader knows the progress of each follower. Another
@@ -10,8 +11,14 @@
  * writes of other sessions, so the reply is never too early. For a session that
  * has not written, the target is index 1.
  *
- * As in Redis, the leader is not counted. The count never decreases, because
- * persisted entries up to the target are not lost.
+ * The leader does not know what a follower has applied, which decides what it
+ * shows after READONLY. So from LEVEL_4 on, each node is asked for its
+ * progress. One that lacks the target passes the read barrier, and thereby
+ * learns of the commit at once. The number of the question is the target; the
+ * body of the answer is a struct wait_progress, as two u64.
+ *
+ * As in Redis, WAIT does not count the leader. The count never decreases,
+ * because persisted entries up to the target are not lost.
  *
  * Failure cases:
  * - No leader, a leader that has committed nothing in its term, or a lost
@@ -35,6 +42,8 @@ struct wait {
     uint64_t index; /* target index; 0: not known yet */
     uint64_t term;  /* in which the leader gave it */
     bool wrote;
+    bool needs_sync;             /* WAITAOF */
+    bool wants_local, has_local; /* WAITAOF */
     uint64_t after_id; /* use only results of requests with a higher id */
     uint64_t deadline_ms;
 };
@@ -45,6 +54,109 @@ static struct wait *wait_of(struct operation *o)
 }
 
 /* ---- progress of the other nodes ---- */
+
+/* Whether the count comes from the nodes themselves, and not from the leader.
+ */
+static bool asks_each(const struct wait *w)
+{
+    return w->needs_sync ||
+           (w->wrote && core_level(w->operation.request->core) >= LEVEL_4);
+}
+
+static bool is_reached(const struct wait *w)
+{
+    return w->index != 0 && w->n_reached >= w->n_wanted &&
+           (w->has_local || !w->wants_local);
+}
+
+static struct wait_progress progress_in(const struct replica_status *status)
+{
+    uint64_t applied = status->applied_index;
+    return (struct wait_progress){
+        status->persisted_index < applied ? status->persisted_index : applied,
+        status->durable_index < applied ? status->durable_index : applied};
+}
+
+static void count_progress(struct wait *w)
+{
+    struct core *s = w->operation.request->core;
+    struct replica_status status;
+    int64_t n_reached = 0;
+    if (w->index == 0 || !asks_each(w)) {
+        return;
+    }
+    replica_status(s->replica, &status);
+    w->has_local |= progress_in(&status).durable >= w->index;
+    for (unsigned i = 0; i < status.n_servers; i++) {
+        uint64_t id = status.servers[i].id;
+        unsigned slot = peers_find(s, id);
+        struct wait_progress p = slot < PEERS_MAX
+                                     ? s->clients->waits.progress[slot]
+                                     : (struct wait_progress){0, 0};
+        if (w->needs_sync) {
+            n_reached += p.durable >= w->index;
+        } else if (id != status.leader_id && status.leader_id != 0) {
+            p = id == s->self_id ? progress_in(&status) : p;
+            n_reached += p.persisted >= w->index;
+        }
+    }
+    if (n_reached > w->n_reached) {
+        w->n_reached = n_reached;
+    }
+}
+
+static void send_progress(struct core *s, uint32_t peers)
+{
+    struct replica_status status;
+    uint8_t body[2 * sizeof(uint64_t)];
+    struct byte_writer w = byte_writer(body, sizeof body);
+    replica_status(s->replica, &status);
+    byte_put_u64(&w, progress_in(&status).persisted);
+    byte_put_u64(&w, progress_in(&status).durable);
+    for (unsigned slot = 0; slot < PEERS_MAX; slot++) {
+        if ((peers & peers_bit(slot)) != 0) {
+            (void)peers_send(s, slot, PEERS_PROGRESS, 0,
+                             (struct bytes){body, sizeof body});
+        }
+    }
+}
+
+/* replica_read_cb */
+static void caught_up(void *ctx, int status, uint64_t clock_ms)
+{
+    struct core *s = ctx;
+    (void)clock_ms;
+    if (status == 0) {
+        send_progress(s, s->clients->waits.askers);
+    }
+    s->clients->waits.askers = 0;
+    s->clients->waits.is_reading = false;
+}
+
+static void catch_up(struct core *s, uint64_t index)
+{
+    if (replica_applied(s->replica) < index && !s->clients->waits.is_reading) {
+        s->clients->waits.is_reading =
+            replica_read(s->replica, false, caught_up, s) == 0;
+    }
+}
+
+static void ask_peers(const struct wait *w, uint64_t now)
+{
+    struct core *s = w->operation.request->core;
+    if (w->index == 0 || !asks_each(w) ||
+        now < s->clients->waits.peers_asked_ms + WAIT_ASK_MS) {
+        return;
+    }
+    s->clients->waits.peers_asked_ms = now;
+    catch_up(s, w->index);
+    for (unsigned slot = 0; slot < PEERS_MAX; slot++) {
+        if (!peers_is_congested(s, slot)) {
+            (void)peers_send(s, slot, PEERS_PROGRESS_WANTED, w->index,
+                             (struct bytes){NULL, 0});
+        }
+    }
+}
 
 /* Update the count from the leader's state, which must not be older than the
  * operation. */
@@ -58,7 +170,7 @@ static void learn(struct operation *o, uint64_t commit, const uint64_t *match,
         w->term = term;
         w->index = w->wrote ? commit : 1;
     }
-    for (unsigned i = 0; i < n; i++) {
+    for (unsigned i = 0; i < n && !asks_each(w); i++) {
         n_reached += match[i] >= w->index;
     }
     if (n_reached > w->n_reached) {
@@ -68,6 +180,10 @@ static void learn(struct operation *o, uint64_t commit, const uint64_t *match,
 
 static void answer(struct operation *o)
 {
+    if (wait_of(o)->needs_sync) {
+        resp_array(&o->request->reply, 2);
+        resp_integer(&o->request->reply, wait_of(o)->has_local);
+    }
     resp_integer(&o->request->reply, wait_of(o)->n_reached);
     operation_done(o);
 }
@@ -105,11 +221,12 @@ static void wait_poll(struct operation *o)
     } else {
         ask_leader(s, now);
     }
-    if ((w->index != 0 && w->n_reached >= w->n_wanted) ||
-        now >= w->deadline_ms || s->drained) {
+    count_progress(w);
+    if (is_reached(w) || now >= w->deadline_ms || s->drained) {
         answer(o);
         return;
     }
+    ask_peers(w, now);
     operation_due(o, again < w->deadline_ms ? again : w->deadline_ms);
 }
 
@@ -123,18 +240,21 @@ static void wait_begin(struct request *r)
 {
     struct core *s = r->core;
     struct operation *o;
-    int64_t n_wanted = 0, timeout_ms = 0;
-    /* command_check has validated both. */
-    (void)number_parse(r->argv[1], &n_wanted);
-    (void)number_parse(r->argv[2], &timeout_ms);
+    int64_t n_local = 0, n_wanted = 0, timeout_ms = 0;
+    /* command_check has validated them. */
+    (void)number_parse(r->argv[1], &n_local);
+    (void)number_parse(r->argv[r->argc - 2], &n_wanted);
+    (void)number_parse(r->argv[r->argc - 1], &timeout_ms);
     o = operation_new(r, sizeof(struct wait), wait_poll, NULL);
     if (o == NULL) {
         return;
     }
     wait_of(o)->n_wanted = n_wanted;
+    wait_of(o)->needs_sync = r->argc == 4;
+    wait_of(o)->wants_local = r->argc == 4 && n_local > 0;
     wait_of(o)->wrote = r->session->requests.wrote;
     wait_of(o)->after_id = s->clients->waits.last_id;
-    if (timeout_ms == 0 && n_wanted <= 0) {
+    if (timeout_ms == 0 && n_wanted <= 0 && !wait_of(o)->wants_local) {
         timeout_ms = s->options.request_timeout_ms; /* avoid an endless wait */
     }
     wait_of(o)->deadline_ms =
@@ -208,10 +328,42 @@ static void receive_answer(struct core *s, const struct wire_message *m)
             continue;
         }
         learn(o, m->as.match.commit, match, n);
-        if (w->n_reached >= w->n_wanted) {
+        count_progress(w);
+        if (is_reached(w)) {
+            answer(o);
+        } else {
+            ask_peers(w, core_now_ms(s));
+        }
+    }
+}
+
+void wait_note(struct core *s, unsigned slot, const struct wire_message *m)
+{
+    struct wait_list *list = &s->clients->waits;
+    struct byte_reader r =
+        byte_reader(m->as.note.body.data, m->as.note.body.size);
+    struct operation *next;
+    if (m->as.note.topic == PEERS_PROGRESS_WANTED) {
+        send_progress(s, peers_bit(slot));
+        catch_up(s, m->as.note.number);
+        list->askers |= list->is_reading ? peers_bit(slot) : 0;
+        return;
+    }
+    list->progress[slot].persisted = byte_get_u64(&r);
+    list->progress[slot].durable = byte_get_u64(&r);
+    for (struct operation *o = operation_find(s, NULL, wait_poll); o != NULL;
+         o = next) {
+        next = operation_find(s, o, wait_poll);
+        count_progress(wait_of(o));
+        if (is_reached(wait_of(o))) {
             answer(o);
         }
     }
+}
+
+void wait_peer(struct core *s, unsigned slot)
+{
+    s->clients->waits.progress[slot] = (struct wait_progress){0, 0};
 }
 
 void wait_message(struct core *s, const struct wire_message *m)

@@ -1,9 +1,10 @@
-/* The command WAIT, and the messages that it needs.
+/* The commands WAIT and WAITAOF, and the messages that they need.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_WAIT_H
 #define NODE_CLIENT_WAIT_H
 
+#include "node/client/peers.h"
 #include "node/replica/replica.h"
 #include "node/session/request.h"
 
@@ -12,15 +13,28 @@ enum {
     WAIT_ASK_MS = 2    /* minimum interval of requests to the leader */
 };
 
-/* The last request to the leader. */
+/* Through which index a node has applied the log, and has also persisted it, or
+ * made it durable. */
+struct wait_progress {
+    uint64_t persisted, durable;
+};
+
 struct wait_list {
-    uint64_t last_id, asked_ms;
+    uint64_t last_id, asked_ms; /* of the last request to the leader */
+    struct wait_progress progress[PEERS_MAX];
+    uint64_t peers_asked_ms;
+    uint32_t askers; /* peers that get the progress after the read barrier */
+    bool is_reading;
 };
 
 extern const struct handler wait_handler;
 
 void wait_init(struct core *s);
 void wait_message(struct core *s, const struct wire_message *m);
+/* A PEERS_PROGRESS or PEERS_PROGRESS_WANTED. */
+void wait_note(struct core *s, unsigned slot, const struct wire_message *m);
+/* The connection of this slot was opened or has closed. */
+void wait_peer(struct core *s, unsigned slot);
 /* CLIENT UNBLOCK. False: the session is not in WAIT. */
 bool wait_unblock(struct session *session, bool with_error);
 

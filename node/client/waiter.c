@@ -89,6 +89,16 @@ void waiter_mark(struct waiter_index *x, unsigned db, const struct bytes *key)
     }
 }
 
+void waiter_mark_hash(struct waiter_index *x, uint64_t hash)
+{
+    LIST_FOR_EACH (struct waiter_key, k, table_chain(&x->keys, hash),
+                   link.chain) {
+        if (k->link.hash == hash) {
+            mark_key(x, k);
+        }
+    }
+}
+
 void waiter_mark_own(struct waiter_index *x, const struct waiter *w)
 {
     for (uint32_t i = 0; i < w->n_places; i++) {

@@ -72,6 +72,8 @@ void waiter_free(struct waiter_index *x, struct waiter *w);
 
 /* key NULL: all keys. Does not use the store. */
 void waiter_mark(struct waiter_index *x, unsigned db, const struct bytes *key);
+/* The keys whose link has this hash, which is the same on all nodes. */
+void waiter_mark_hash(struct waiter_index *x, uint64_t hash);
 void waiter_mark_own(struct waiter_index *x, const struct waiter *w);
 static inline bool waiter_any_marked(const struct waiter_index *x)
 {

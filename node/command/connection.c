@@ -38,17 +38,11 @@ void command_echo(struct command_env *env, uint32_t argc,
     resp_bulk(reply, argv[1].data, argv[1].size);
 }
 
-bool command_check_wait(uint32_t argc, const struct bytes *argv,
-                        struct buffer *reply)
+static bool check_timeout(struct bytes milliseconds, struct buffer *reply)
 {
     int64_t n;
 
-    (void)argc;
-    if (!number_parse(argv[1], &n)) {
-        resp_error(reply, command_error_integer);
-        return false;
-    }
-    if (!number_parse(argv[2], &n) || n > INT64_MAX / 2) {
+    if (!number_parse(milliseconds, &n) || n > INT64_MAX / 2) {
         resp_error(reply, "ERR timeout is not an integer or out of range");
         return false;
     }
@@ -57,6 +51,30 @@ bool command_check_wait(uint32_t argc, const struct bytes *argv,
         return false;
     }
     return true;
+}
+
+/* WAIT numreplicas timeout
+ * WAITAOF numlocal numreplicas timeout */
+bool command_check_wait(uint32_t argc, const struct bytes *argv,
+                        struct buffer *reply)
+{
+    int64_t n_local = 0, n;
+
+    if ((argc == 4 && !number_parse(argv[1], &n_local)) ||
+        !number_parse(argv[argc - 2], &n)) {
+        resp_error(reply, command_error_integer);
+        return false;
+    }
+    if (n_local < 0 || n_local > 1) {
+        resp_error(reply,
+                   "ERR value is out of range, value must between 0 and 1");
+        return false;
+    }
+    if (argc == 4 && n < 0) {
+        resp_error(reply, "ERR value is out of range, must be positive");
+        return false;
+    }
+    return check_timeout(argv[argc - 1], reply);
 }
 
 /* In whole milliseconds. */
@@ -349,6 +367,22 @@ static bool check_client_unblock(uint32_t argc, const struct bytes *argv,
     return false;
 }
 
+/* CLIENT PAUSE timeout [WRITE | ALL] */
+static bool check_client_pause(uint32_t argc, const struct bytes *argv,
+                               struct buffer *reply)
+{
+    if (argc > 4) {
+        resp_error(reply, command_error_syntax);
+        return false;
+    }
+    if (argc == 4 && !command_is(argv[3], "WRITE") &&
+        !command_is(argv[3], "ALL")) {
+        resp_error(reply, "ERR CLIENT PAUSE mode must be WRITE or ALL");
+        return false;
+    }
+    return check_timeout(argv[2], reply);
+}
+
 bool command_check_client(uint32_t argc, const struct bytes *argv,
                           struct buffer *reply)
 {
@@ -364,6 +398,14 @@ bool command_check_client(uint32_t argc, const struct bytes *argv,
     if (command_is(argv[1], "NO-EVICT") || command_is(argv[1], "NO-TOUCH") ||
         command_is(argv[1], "TRACKING")) {
         return check_client_switch(argv, reply);
+    }
+    if (command_is(argv[1], "PAUSE")) {
+        return check_client_pause(argc, argv, reply);
+    }
+    if (command_is(argv[1], "REPLY") && !command_is(argv[2], "ON") &&
+        !command_is(argv[2], "OFF") && !command_is(argv[2], "SKIP")) {
+        resp_error(reply, command_error_syntax);
+        return false;
     }
     if (command_is(argv[1], "UNBLOCK")) {
         return check_client_unblock(argc, argv, reply);

@@ -231,6 +231,7 @@ static void dispatch(struct replica *r, struct wire_message *m, void *block)
     case WIRE_RECALL_RESULT:
     case WIRE_KILL:
     case WIRE_KILL_RESULT:
+    case WIRE_NOTE:
         r->events.message(r->events.ctx, m, block);
         break;
     case WIRE_MEMORY_MAX:

@@ -110,6 +110,9 @@ struct replica_events {
      * entry of a later request. is_applying: an entry is about to be applied,
      * so no task may begin before `applied`. */
     void (*unlogged)(void *ctx, const struct proposal *p, bool is_applying);
+    /* A trial has run this request (borrowed) for so long. The callback must
+     * not use the store, and may be NULL. */
+    void (*tried)(void *ctx, const struct proposal *request, uint64_t us);
     /* A snapshot through index (of term) replaced the state, without applied()
      * for its entries. */
     void (*snapshot_installed)(void *ctx, uint64_t index, uint64_t term);
@@ -118,8 +121,8 @@ struct replica_events {
     /* Proposals refused with ERR_BUSY or ERR_NOSPACE may be accepted now, or a
      * task that had paused has ended. */
     void (*room)(void *ctx);
-    /* BUSY; FORWARD, TRANSFER, MATCH, MEMBER, RECALL, KILL and their results. m
-     * is borrowed; its pointers are in payload_block. */
+    /* BUSY, NOTE; FORWARD, TRANSFER, MATCH, MEMBER, RECALL, KILL and their
+     * results. m is borrowed; its pointers are in payload_block. */
     void (*message)(void *ctx, const struct wire_message *m,
                     void *payload_block);
     /* A connection to a peer was opened or has closed. */

@@ -11,8 +11,10 @@
 
 #include "node/admin/admin.h"
 #include "node/admin/script_kill.h"
+#include "node/client/census.h"
 #include "node/client/client.h"
 #include "node/client/login.h"
+#include "node/client/roster.h"
 #include "node/report/info.h"
 #include "node/session/advance.h"
 #include "node/session/errors.h"
@@ -88,7 +90,8 @@ int service_new(const struct service_options *options, const struct node_io *io,
     operation_init(s);
     transfer_init(s);
     wait_init(s);
-    forward_init(s);
+    survey_init(s);
+    forward_init(s, tally_settle);
     *out = service;
     return 0;
 }
@@ -109,6 +112,10 @@ void service_free(struct service *service)
     slowlog_trim(s, 0);
     assert(s->requests.n == 0);
     publish_close(s);
+    survey_close(s);
+    tally_close(s);
+    turn_close(s);
+    denial_clear(s);
     changes_close(s);
     core_close(s);
     free(service);
@@ -169,6 +176,8 @@ static void on_applied(void *ctx, uint64_t index, uint64_t term,
             upgrade_reached(s, p->level);
             p = NULL; /* it has no client */
         }
+        tally_applied(s, index, p, reply);
+        turn_applied(s);
         forward_applied(s, index, term, p, reply);
         upgrade_poll(s);
         if (p != NULL && proposal_changes_users(p)) {
@@ -196,6 +205,11 @@ static void on_unlogged(void *ctx, const struct proposal *p, bool is_applying)
     }
 }
 
+static void on_tried(void *ctx, const struct proposal *request, uint64_t us)
+{
+    slowlog_add_script(ctx, request, us);
+}
+
 static void on_snapshot_installed(void *ctx, uint64_t index, uint64_t term)
 {
     struct core *s = ctx;
@@ -206,6 +220,7 @@ static void on_snapshot_installed(void *ctx, uint64_t index, uint64_t term)
     watch_snapshot_installed(s);
     upgrade_reached(s, level_get(machine_store(s->machine)));
     blocked_touched(s, 0, NULL);
+    turn_applied(s);
     changes_installed(s);
     login_users_changed(s, true);
     publish_close_all(s, "snapshot");
@@ -232,6 +247,33 @@ static void on_space(void *ctx)
     advance_all(s);
 }
 
+static void receive_note(struct core *s, const struct wire_message *m)
+{
+    unsigned slot = peers_heard(s, m->from);
+    if (slot == PEERS_MAX || s->replica == NULL || s->stopping) {
+        return;
+    }
+    switch (m->as.note.topic) {
+    case PEERS_QUESTION:
+    case PEERS_ANSWER:
+        survey_note(s, slot, m);
+        break;
+    case PEERS_RECEIVERS:
+        tally_note(s, slot, m);
+        break;
+    case PEERS_TURNS:
+    case PEERS_TURNS_WANTED:
+        turn_note(s, slot, m);
+        break;
+    case PEERS_PROGRESS:
+    case PEERS_PROGRESS_WANTED:
+        wait_note(s, slot, m);
+        break;
+    default:
+        break;
+    }
+}
+
 static void on_message(void *ctx, const struct wire_message *m,
                        void *payload_block)
 {
@@ -248,7 +290,12 @@ static void on_message(void *ctx, const struct wire_message *m,
     } else if (m->type == WIRE_BUSY || m->type == WIRE_RECALL ||
                m->type == WIRE_RECALL_RESULT) {
         busy_message(s, m);
+    } else if (m->type == WIRE_NOTE) {
+        receive_note(s, m);
     } else {
+        if (m->type == WIRE_FORWARD_RESULT && m->as.forward.status == 0) {
+            turn_result(s, m->as.forward.index);
+        }
         forward_message(s, m);
     }
     advance_all(s);
@@ -257,6 +304,13 @@ static void on_message(void *ctx, const struct wire_message *m,
 static void on_peer(void *ctx, uint64_t id, bool connected)
 {
     struct core *s = ctx;
+    unsigned slot = peers_set(s, id, connected);
+    if (slot < PEERS_MAX) {
+        survey_peer(s, slot);
+        tally_peer(s, slot);
+        turn_peer(s, slot);
+        wait_peer(s, slot);
+    }
     sentinel_peer(s, id, connected);
     forward_peer(s, id); /* unanswered writes are sent again in both cases */
     advance_all(s);
@@ -296,6 +350,7 @@ void service_events(struct service *service, struct replica_events *out)
     out->applying = on_applying;
     out->applied = on_applied;
     out->may_skip_log = on_may_skip_log;
+    out->tried = on_tried;
     out->unlogged = on_unlogged;
     out->snapshot_installed = on_snapshot_installed;
     out->changed = on_changed;
@@ -309,6 +364,23 @@ void service_events(struct service *service, struct replica_events *out)
 }
 
 /* ---- time ---- */
+
+static uint64_t earlier(uint64_t a_ms, uint64_t b_ms)
+{
+    return a_ms < b_ms ? a_ms : b_ms;
+}
+
+/* survey_answer_cb */
+static void answer_peer(struct core *s, const struct command *command,
+                        uint32_t argc, const struct bytes *argv,
+                        struct buffer *answer)
+{
+    if (command->code == COMMAND_CODE_PUBSUB) {
+        census_answer(s, argc, argv, answer);
+    } else if (command->code == COMMAND_CODE_CLIENT) {
+        roster_answer(s, argc, argv, answer);
+    }
+}
 
 uint64_t service_deadline_ms(const struct service *service)
 {
@@ -326,14 +398,13 @@ uint64_t service_deadline_ms(const struct service *service)
     if (s->n_listeners > 0 && s->follow_check_ms < deadline) {
         deadline = s->follow_check_ms;
     }
-    if (busy_deadline_ms(s) < deadline) {
-        deadline = busy_deadline_ms(s);
-    }
-    if (s->operations.due_ms < deadline) {
-        deadline = s->operations.due_ms;
-    }
-    return blocked_deadline_ms(s) < deadline ? blocked_deadline_ms(s)
-                                             : deadline;
+    deadline = earlier(deadline, busy_deadline_ms(s));
+    deadline = earlier(deadline, s->operations.due_ms);
+    deadline = earlier(deadline, survey_deadline_ms(s));
+    deadline = earlier(deadline, tally_deadline_ms(s));
+    deadline = earlier(deadline, turn_deadline_ms(s));
+    deadline = earlier(deadline, pause_deadline_ms(s));
+    return earlier(deadline, blocked_deadline_ms(s));
 }
 
 void service_timer(struct service *service)
@@ -343,7 +414,11 @@ void service_timer(struct service *service)
     core_new_budget(s);
     busy_timer(s);
     request_expire_due(s);
+    turn_timer(s);
     blocked_timer(s);
+    tally_flush(s);
+    pause_timer(s);
+    survey_timer(s, answer_peer);
     (void)channel_continue_closed(&s->clients->channels);
     if (core_has_lost_log(s) && !busy_delays_log(s)) {
         blocked_give_up(s);
@@ -382,7 +457,7 @@ void service_get_stats(const struct service *service, struct service_stats *out)
     *out = s->stats;
     out->n_watching = s->clients->watches.n_sessions;
     out->n_watched = s->clients->watches.by_key.n;
-    out->n_blocked = s->clients->blocked.n;
+    out->n_blocked = s->clients->blocked.n + pause_count(s);
     out->n_subscribers = s->clients->channels.n_subscribers;
     out->n_channels = s->clients->channels.n[CHANNEL_PLAIN];
     out->n_patterns = s->clients->channels.n[CHANNEL_PATTERN];

@@ -100,10 +100,16 @@ static bool start_more(struct session *session)
     return progress;
 }
 
+static bool first_is_settled(struct session *session)
+{
+    struct request *r = session_first(session);
+    return r == NULL || forward_is_settled(&session->core->forward, r, true);
+}
+
 /* Execute requests and deliver replies as far as possible. */
 static void session_advance(struct session *session)
 {
-    bool progress = true;
+    bool progress = true, is_settled = true;
     if (session->failed) {
         return; /* its user may have lost the rights to its requests */
     }
@@ -120,7 +126,8 @@ static void session_advance(struct session *session)
     session_set_stalled(session, false);
     while (progress) {
         progress = false;
-        while (session_first(session) != NULL && session_emit_first(session)) {
+        while ((is_settled = first_is_settled(session)) &&
+               session_first(session) != NULL && session_emit_first(session)) {
             progress = true;
             if (core_budget_spent(session->core)) {
                 session_activate(session); /* after the other sessions */
@@ -131,6 +138,10 @@ static void session_advance(struct session *session)
             break;
         }
         progress |= start_more(session);
+    }
+    if (!is_settled) {
+        session_set_stalled(session, true);
+        core_arm_retry(session->core);
     }
 }
 

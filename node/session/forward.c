@@ -51,8 +51,9 @@ static void start_epoch(struct core *s)
     s->forward.orphan_id = 0;
 }
 
-void forward_init(struct core *s)
+void forward_init(struct core *s, forward_settle_cb *settle)
 {
+    s->forward.settle = settle;
     start_epoch(s);
     s->forward.window_bytes = FORWARD_WINDOW_MAX;
 }
@@ -501,6 +502,16 @@ static void refuse_skipped(struct core *s, uint64_t applied_id)
     }
 }
 
+/* The replies before a read are delivered with it, so they cannot wait. */
+static void settle_before_reads(struct session *session)
+{
+    for (struct request *r = session_first(session);
+         session->requests.n_reads > 0 && r->state == REQUEST_DONE;
+         r = request_after(r)) {
+        (void)forward_is_settled(&session->core->forward, r, false);
+    }
+}
+
 void forward_applying(struct core *s, const struct proposal *p)
 {
     struct write *w;
@@ -514,6 +525,7 @@ void forward_applying(struct core *s, const struct proposal *p)
     }
     w = find(s, p->request_id);
     if (w != NULL && w->request->session != NULL) {
+        settle_before_reads(w->request->session);
         session_answer_reads_before(w->request);
     }
 }

@@ -31,6 +31,10 @@ struct write {
     bool shared;    /* payload may have other references: do not modify it */
 };
 
+/* Complete the reply of a PUBLISH that is REQUEST_DONE, before it is delivered.
+ * False, only if may_wait: it must wait for other nodes. */
+typedef bool forward_settle_cb(struct request *r, bool may_wait);
+
 /* The writes first_id .. end_id - 1. Those below next_id were sent
  * in sent_term to sent_to; the others are queued. */
 struct forward {
@@ -46,9 +50,10 @@ struct forward {
     uint64_t orphan_id;     /* see forward_orphan; 0: none may still run */
     bool id_wait;           /* low half of the ids used up: drain first */
     struct busy busy;       /* changed by busy.c */
+    forward_settle_cb *settle;
 };
 
-void forward_init(struct core *s);
+void forward_init(struct core *s, forward_settle_cb *settle);
 void forward_close(struct core *s);
 /* Queue a write. p is borrowed; its origin and request_id are set. Sets
  * request->write_id. Errors: ERR_NOMEM; ERR_TOOBIG; ERR_AGAIN no ids are free,
@@ -81,6 +86,14 @@ const struct write *forward_find(const struct core *s, uint64_t id);
 bool forward_may_run(const struct core *s, uint64_t id);
 /* No client waits for this write any more, but it may yet be executed. */
 void forward_orphan(struct core *s, uint64_t id);
+/* Whether the reply of r, if it has one, needs nothing from other nodes. */
+static inline bool forward_is_settled(const struct forward *f,
+                                      struct request *r, bool may_wait)
+{
+    return r->state != REQUEST_DONE || r->kind != REQUEST_WRITE ||
+           (r->command->flags & COMMAND_PUBLISHES) == 0 ||
+           f->settle(r, may_wait);
+}
 void forward_dispatch(struct core *s);
 void forward_applying(struct core *s, const struct proposal *p);
 void forward_applied(struct core *s, uint64_t index, uint64_t term,

@@ -91,20 +91,40 @@ static bool exceeds_burst(struct core *s, uint64_t us)
     return ++s->slowlog.n_burst > BURST_MAX && s->options.slowlog_us > 0;
 }
 
-void slowlog_add(const struct request *r, uint64_t us)
+/* Count a slow request, and begin its entry in b. False: it gets none. */
+static bool begin_entry(struct core *s, uint64_t us, struct buffer *b)
 {
-    struct core *s = r->core;
-    struct buffer b;
-
     s->stats.n_slow++;
     if (s->options.slowlog_max == 0 || exceeds_burst(s, us)) {
+        return false;
+    }
+    buffer_init(b);
+    resp_array(b, 6);
+    resp_integer(b, (int64_t)s->slowlog.next_id);
+    resp_integer(b, (int64_t)(s->io.clock_ms(s->io.ctx) / 1000));
+    resp_integer(b, (int64_t)us);
+    return true;
+}
+
+/* Takes ownership of b. */
+static void end_entry(struct core *s, struct buffer *b)
+{
+    if (b->failed) {
+        buffer_close(b);
         return;
     }
-    buffer_init(&b);
-    resp_array(&b, 6);
-    resp_integer(&b, (int64_t)s->slowlog.next_id);
-    resp_integer(&b, (int64_t)(s->io.clock_ms(s->io.ctx) / 1000));
-    resp_integer(&b, (int64_t)us);
+    slowlog_trim(s, s->options.slowlog_max - 1);
+    *entry(s, s->slowlog.next_id++) = *b;
+    s->slowlog.n++;
+}
+
+void slowlog_add(const struct request *r, uint64_t us)
+{
+    struct buffer b;
+
+    if (!begin_entry(r->core, us, &b)) {
+        return;
+    }
     put_command(&b, r);
     if (r->session != NULL) {
         struct bytes name = r->session->labels[SESSION_NAME];
@@ -114,13 +134,37 @@ void slowlog_add(const struct request *r, uint64_t us)
         resp_text(&b, "");
         resp_text(&b, "");
     }
-    if (b.failed) {
-        buffer_close(&b);
+    end_entry(r->core, &b);
+}
+
+/* proposal_visit_cb: write the first script into an empty buffer. */
+static void put_script(void *script, const struct command *c, uint32_t argc,
+                       const struct bytes *argv)
+{
+    if ((c->flags & COMMAND_TRIAL) != 0 && buffer_size(script) == 0) {
+        put_arguments(script, argc, argv);
+    }
+}
+
+void slowlog_add_script(struct core *s, const struct proposal *p, uint64_t us)
+{
+    char origin[NUMBER_TEXT_MAX + sizeof "node:"];
+    struct buffer script, b;
+
+    if (us < s->options.slowlog_us || p->origin == s->self_id) {
         return;
     }
-    slowlog_trim(s, s->options.slowlog_max - 1);
-    *entry(s, s->slowlog.next_id++) = b;
-    s->slowlog.n++;
+    buffer_init(&script);
+    proposal_visit(p, put_script, &script);
+    if (buffer_size(&script) > 0 && begin_entry(s, us, &b)) {
+        (void)snprintf(origin, sizeof origin, "node:%llu",
+                       member_number(p->origin));
+        buffer_move(&b, &script);
+        resp_text(&b, origin);
+        resp_text(&b, "");
+        end_entry(s, &b);
+    }
+    buffer_close(&script);
 }
 
 static void get(struct core *s, uint32_t argc, const struct bytes *argv,

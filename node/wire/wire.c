@@ -29,6 +29,7 @@
  *   Busy                 term, work ms
  *   Recall, Result, Kill  request id, term
  *   KillResult           request id, term, u8 -status
+ *   Note                 u8 topic, number; (body)
  * The candidate of a RequestVote is its sender. */
 #include "node/wire/wire.h"
 
@@ -479,6 +480,11 @@ static void decode_own(struct byte_reader *r, struct wire_message *m)
         m->as.busy.term = get_number(r);
         m->as.busy.work_ms = get_number(r);
         break;
+    case WIRE_NOTE:
+        m->as.note.topic = byte_get_u8(r);
+        m->as.note.number = byte_get_u64(r);
+        get_body(r, &m->as.note.body);
+        break;
     default:
         decode_request(r, m);
         break;
@@ -711,6 +717,10 @@ static void encode_own(struct byte_writer *w, const struct wire_message *m)
     case WIRE_BUSY:
         byte_put_u64(w, m->as.busy.term);
         byte_put_u64(w, m->as.busy.work_ms);
+        break;
+    case WIRE_NOTE:
+        byte_put_u8(w, m->as.note.topic);
+        byte_put_u64(w, m->as.note.number);
         break;
     default:
         encode_request(w, m);

@@ -71,7 +71,8 @@ enum wire_type {
     WIRE_RECALL_RESULT = 35, /* only if it was dropped */
     WIRE_KILL = 36,          /* to the leader: SCRIPT KILL */
     WIRE_KILL_RESULT = 37,
-    WIRE_TYPE_MAX = 37
+    WIRE_NOTE = 38, /* about clients: node/client/peers.h */
+    WIRE_TYPE_MAX = 38
 };
 
 /* Order is kept within a lane. Each has its own connection: no other message
@@ -189,6 +190,11 @@ struct wire_message {
             uint64_t term; /* of the leader that it is for */
             int status;    /* KILL_RESULT: 0 or ERR_ code */
         } stop;            /* RECALL, KILL and their results */
+        struct {
+            uint8_t topic;
+            uint64_t number;
+            struct bytes body;
+        } note;
     } as;
     struct bytes manifest;
 };

@@ -121,6 +121,7 @@
     X(install_in_entry) \
     X(elements_installed) \
     X(attempt_empty) \
+    X(waiter_defers) \
     X(waiter_timed_out) \
     X(waiter_served_in_new_term) \
     X(waiter_at_install) \

@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/client/turn.h"
 #include "node/session/core.h"
 
 /* The numbers of the jobs, keys or workers in a reply. */
@@ -389,6 +390,10 @@ void sim_queue_check_node(struct sim_node *n)
             (w->asks == SIM_WORKER_READ ||
              writes_of(n)->first_id == writes_of(n)->end_id) &&
             has_work(n, w)) {
+            if (turn_is_awaited(service_core(n->service))) {
+                COVER(waiter_defers);
+                continue;
+            }
             sim_fail(n->sim, "node %u has a job for worker %u, and sleeps",
                      n->id, w->number);
         }

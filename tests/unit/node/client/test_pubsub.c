@@ -47,6 +47,24 @@ static void test_pubsub_subscription_begins_after_the_barrier(void **state)
     expect(n->b, ":0\r\n");
 }
 
+static void test_pubsub_reset_ends_many_subscriptions_in_steps(void **state)
+{
+    struct node *n = open_leader(state);
+    for (unsigned i = 0; i < 8 * CHANNEL_STEP; i++) {
+        assert_true(channel_subscribe(n->a->session, CHANNEL_PLAIN,
+                                      (struct bytes){(uint8_t *)&i, sizeof i},
+                                      false));
+    }
+    assert_false(submit(n->a, "RESET"));
+    assert_true(stats_of(n).n_channels > 0);
+    expect(n->a, "");
+    for (unsigned i = 0; i < 8; i++) {
+        pass(n, 0);
+    }
+    assert_int_equal(stats_of(n).n_channels, 0);
+    say(n->a, "PING", "+RESET\r\n" PONG);
+}
+
 static void test_pubsub_follower_counts_its_own_subscribers(void **state)
 {
     struct node *n = open_follower(state);
@@ -315,6 +333,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_pubsub_message_follows_its_entry),
+        TEST(test_pubsub_reset_ends_many_subscriptions_in_steps),
         TEST(test_pubsub_subscription_begins_after_the_barrier),
         TEST(test_pubsub_follower_counts_its_own_subscribers),
         TEST(test_pubsub_kinds_are_separate),

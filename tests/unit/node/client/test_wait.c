@@ -121,6 +121,23 @@ static void test_wait_end_of_node_answers(void **state)
     expect(n->a, ":1\r\n");
 }
 
+static void test_wait_counts_a_follower_when_it_has_applied(void **state)
+{
+    struct node *n = open_leader(state), *follower = open_follower(state);
+    n->replica.members[n->replica.n_members++] = 1;
+    n->replica.members[n->replica.n_members++] = 2;
+    meet(n, follower);
+    others(n, 1, 0);
+    run(n->a, "SET k v", OK);
+    submit(n->a, "WAIT 1 0");
+    exchange_notes(n, follower);
+    expect(n->a, "");
+    apply_of(follower, n, 0);
+    confirm(follower, 0);
+    exchange_notes(n, follower);
+    expect(n->a, ":1\r\n");
+}
+
 /* ---- through another node ---- */
 
 /* The leader's answer: how far it has committed, and the disks of two. */
@@ -266,6 +283,7 @@ int main(void)
         TEST(test_wait_holds_its_own_session_only),
         TEST(test_wait_client_gone_ends_it),
         TEST(test_wait_end_of_node_answers),
+        TEST(test_wait_counts_a_follower_when_it_has_applied),
         TEST(test_wait_follower_asks_the_leader),
         TEST(test_wait_follower_keeps_the_index_of_the_first_answer),
         TEST(test_wait_answer_to_an_older_question_does_not_count),

@@ -246,7 +246,8 @@ void replica_status(struct replica *r, struct replica_status *out)
     out->leader_id = r->leader_id;
     out->term = r->term;
     out->clock_ms = machine_clock(r->machine);
-    out->applied_index = r->index;
+    out->applied_index = out->persisted_index = r->index;
+    out->durable_index = r->durable_index;
     out->snapshot_index = r->compacted;
     for (; out->n_servers < r->n_members; out->n_servers++) {
         out->servers[out->n_servers].id = r->members[out->n_servers];
@@ -266,6 +267,11 @@ uint64_t replica_leader(const struct replica *r)
 uint64_t replica_term(const struct replica *r)
 {
     return r->term;
+}
+
+uint64_t replica_applied(const struct replica *r)
+{
+    return r->index;
 }
 
 bool replica_is_behind(const struct replica *r)

@@ -59,7 +59,7 @@ struct replica {
     unsigned n_reads, n_called;
     struct fake_frame *frames;
     unsigned n_frames;
-    uint64_t index;
+    uint64_t index, durable_index;
     uint64_t transfer_to; /* of the last replica_transfer taken */
     unsigned n_transfers;
     uint64_t compacted; /* index of the snapshot */

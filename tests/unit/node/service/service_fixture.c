@@ -25,6 +25,13 @@ static uint64_t io_clock_ms(void *ctx)
 }
 
 /* Each another epoch of request ids. */
+static uint64_t io_queued_bytes(void *ctx, uint64_t to, enum wire_lane lane)
+{
+    (void)to;
+    (void)lane;
+    return ((struct node *)ctx)->queued_bytes;
+}
+
 static uint64_t io_random(void *ctx)
 {
     struct node *n = ctx;
@@ -86,6 +93,7 @@ struct node *open_detached(void **state, uint64_t id, uint64_t random,
     io.now_us = io_now_us;
     io.clock_ms = io_clock_ms;
     io.random = io_random;
+    io.queued_bytes = io_queued_bytes;
     io.event = io_event;
     io.event_level_max = EVENT_AUDIT;
     fake_open(&n->replica, id);
@@ -369,6 +377,39 @@ void deliver(const struct node *from, unsigned i, struct node *to)
     assert_true(i < from->replica.n_frames);
     assert_int_equal(f->to, to->replica.id);
     to->events.message(to->events.ctx, &f->m, f->block);
+}
+
+/* Returns whether there is more to do. */
+static bool deliver_notes(struct node *from, struct node *to)
+{
+    bool any = service_deadline_ms(from->service) <= from->now_ms;
+    pass(from, 0);
+    for (; from->n_exchanged < from->replica.n_frames; from->n_exchanged++) {
+        if (from->replica.frames[from->n_exchanged].m.type == WIRE_NOTE) {
+            deliver(from, from->n_exchanged, to);
+            any = true;
+        }
+    }
+    return any;
+}
+
+void exchange_notes(struct node *one, struct node *other)
+{
+    bool more = true;
+    for (unsigned i = 0; more; i++) {
+        assert_true(i < FAKE_MAX);
+        more = deliver_notes(one, other);
+        more |= deliver_notes(other, one);
+    }
+}
+
+void meet(struct node *one, struct node *other)
+{
+    upgrade_reached(service_core(one->service), LEVEL_4);
+    upgrade_reached(service_core(other->service), LEVEL_4);
+    one->events.peer(one->events.ctx, other->replica.id, true);
+    other->events.peer(other->events.ctx, one->replica.id, true);
+    exchange_notes(one, other);
 }
 
 void receive(struct node *n, const struct wire_message *m)

@@ -37,8 +37,10 @@ struct node {
     struct replica_events events;
     uint64_t now_ms, random;
     uint64_t leader_ms; /* the leader's clock, as confirmed reads receive it */
-    char audit[1024];   /* the last audit line */
+    uint64_t queued_bytes; /* to each peer */
+    char audit[1024];      /* the last audit line */
     unsigned n_audit;
+    unsigned n_exchanged; /* frames that exchange_notes has seen */
     struct client *a, *b, clients[2];
 };
 
@@ -122,6 +124,10 @@ const struct wire_message *last_frame(const struct node *n, uint64_t to,
 uint64_t frame_id(const struct node *n, unsigned i);
 /* Deliver frame i of one node to another. */
 void deliver(const struct node *from, unsigned i, struct node *to);
+/* Connect two nodes at LEVEL_4, and exchange their notes. */
+void meet(struct node *one, struct node *other);
+/* Run the timers that are due and deliver notes, until there are no more. */
+void exchange_notes(struct node *one, struct node *other);
 /* A message that the test has made. */
 void receive(struct node *n, const struct wire_message *m);
 /* The leader's answer to a forwarded write. */

@@ -515,12 +515,28 @@ static void test_wire_busy_recall_and_kill_round_trip(void **state)
     }
 }
 
+static void test_wire_note_round_trips(void **state)
+{
+    struct wire_message m = harness_message(WIRE_NOTE);
+    (void)state;
+    m.as.note.topic = 200;
+    m.as.note.number = UINT64_MAX - 1;
+    encode(&m, "body", 4);
+    check_golden(WIRE_NOTE);
+    assert_int_equal(decode(9, &m), ERR_PROTOCOL);
+    assert_int_equal(wire_decode(2, bytes, n_bytes, &m, NULL), 0);
+    assert_int_equal(m.as.note.topic, 200);
+    assert_int_equal(m.as.note.number, UINT64_MAX - 1);
+    assert_true(bytes_is(m.as.note.body, "body"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_wire_small_raft_messages_round_trip),
         cmocka_unit_test(test_wire_own_messages_round_trip),
         cmocka_unit_test(test_wire_match_round_trips),
+        cmocka_unit_test(test_wire_note_round_trips),
         cmocka_unit_test(test_wire_transfer_round_trips),
         cmocka_unit_test(test_wire_member_round_trips),
         cmocka_unit_test(test_wire_chunk_of_another_size_is_rejected),

@@ -1,0 +1,28 @@
+/* ACL LOG: the last refused logins and commands of this node's clients.
+ *
+ * As in Redis, a refusal that equals one of the last DENIAL_GROUPED within a
+ * minute only updates that entry. Texts are truncated, so the size is fixed.
+ *
+ * Thread: the loop. */
+#ifndef NODE_CLIENT_DENIAL_H
+#define NODE_CLIENT_DENIAL_H
+
+#include "node/session/request.h"
+
+enum { DENIALS_MAX = 128, DENIAL_GROUPED = 10, DENIAL_TEXT_MAX = 128 };
+
+/* A zeroed one is empty. */
+struct denial_log {
+    struct list entries; /* newest first */
+    uint64_t n, next_id;
+};
+
+/* reason: "auth", "command", "key" or "channel"; retained. The others are
+ * borrowed. */
+void denial_add(const struct session *session, const char *reason,
+                struct bytes object, struct bytes user);
+/* Execute ACL LOG. */
+void denial_command(struct request *r);
+void denial_clear(struct core *s);
+
+#endif

@@ -1,0 +1,89 @@
+#include "node/client/pause.h"
+
+#include "node/client/client.h"
+#include "node/resp/number.h"
+
+static void end_pause(struct core *s)
+{
+    s->clients->pause = (struct pause){0};
+    LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
+        if (client_of(at)->hold.is_held) {
+            client_of(at)->hold.is_held = false;
+            session_mark_dirty(at); /* its owner submits again */
+        }
+    }
+}
+
+/* As in Redis, the later end and the stricter mode of two pauses apply. */
+void pause_command(struct core *s, uint32_t argc, const struct bytes *argv)
+{
+    struct pause *p = &s->clients->pause;
+    int64_t ms = 0;
+
+    if (argc == 2) {
+        end_pause(s);
+        return;
+    }
+    (void)number_parse(argv[2], &ms);
+    if (core_now_ms(s) + (uint64_t)ms >= p->until_ms) {
+        p->until_ms = core_now_ms(s) + (uint64_t)ms + 1;
+    }
+    p->holds_reads |= argc == 3 || command_is(argv[3], "ALL");
+}
+
+static bool must_wait(const struct session *session, const struct command *c,
+                      uint32_t argc)
+{
+    const struct command_queue *q = client_of(session)->transaction.queue;
+
+    if ((c->flags & COMMAND_NO_AUTH) != 0 || c->code == COMMAND_CODE_CLIENT) {
+        return false;
+    }
+    if (session->core->clients->pause.holds_reads) {
+        return true;
+    }
+    if (q != NULL) {
+        return c->code == COMMAND_CODE_EXEC && (q->flags & COMMAND_WRITE) != 0;
+    }
+    return c->code == COMMAND_CODE_ONCE ||
+           (command_writes(c, argc) && c->code != COMMAND_CODE_EVAL_RO &&
+            c->code != COMMAND_CODE_EVALSHA_RO);
+}
+
+void pause_check(struct session *session, uint32_t argc,
+                 const struct bytes *argv)
+{
+    const struct command *c;
+
+    if (session->core->clients->pause.until_ms == 0 || argc == 0 ||
+        session->face == FACE_SENTINEL || !access_is_authenticated(session)) {
+        return;
+    }
+    c = command_find(argv[0]);
+    client_of(session)->hold.is_held = c != NULL && must_wait(session, c, argc);
+}
+
+uint64_t pause_count(const struct core *s)
+{
+    uint64_t n = 0;
+
+    if (s->clients->pause.until_ms != 0) {
+        LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
+            n += client_of(at)->hold.is_held;
+        }
+    }
+    return n;
+}
+
+void pause_timer(struct core *s)
+{
+    if (pause_deadline_ms(s) <= core_now_ms(s)) {
+        end_pause(s);
+    }
+}
+
+uint64_t pause_deadline_ms(const struct core *s)
+{
+    return s->clients->pause.until_ms != 0 ? s->clients->pause.until_ms
+                                           : UINT64_MAX;
+}

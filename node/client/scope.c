@@ -1,0 +1,35 @@
+#include "node/client/scope.h"
+
+#include "node/client/client.h"
+
+static bool leads(const struct core *s)
+{
+    return s->replica != NULL && replica_is_leader(s->replica);
+}
+
+void scope_open(struct session *session)
+{
+    client_of(session)->scope.began_at_leader =
+        leads(session->core) && !session->core->options.redirect;
+}
+
+bool scope_is_shared(const struct session *session)
+{
+    return session->face == FACE_STANDALONE ||
+           (session->face == FACE_DEFAULT &&
+            client_of(session)->scope.began_at_leader);
+}
+
+bool scope_is_wide(const struct session *session)
+{
+    if (session->face != FACE_DEFAULT || session->core->options.redirect) {
+        return session->face == FACE_STANDALONE;
+    }
+    return leads(session->core) ||
+           (scope_is_shared(session) && !session->readonly);
+}
+
+bool scope_omits_shared(const struct session *session)
+{
+    return session->readonly && !scope_is_wide(session);
+}

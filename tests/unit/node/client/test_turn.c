@@ -1,0 +1,189 @@
+/* The order of waiters on two nodes, and what happens if one of them fails. */
+#include "tests/unit/node/service/service_fixture.h"
+
+#include "node/client/turn.h"
+
+#define POPPED(element) "*2\r\n$1\r\nl\r\n$1\r\n" element "\r\n"
+
+enum { TURN_MS = TIMEOUT_MS / 20 + 1 };
+
+struct pair {
+    struct node *leader, *follower;
+};
+
+/* Each node has a waiter, and that of the follower is older. */
+static struct pair open_waiting(void **state, const char *line)
+{
+    struct pair p = {open_leader(state), open_follower(state)};
+
+    meet(p.leader, p.follower);
+    run(p.follower->a, "BLPOP l 0", "");
+    exchange_notes(p.leader, p.follower);
+    run(p.leader->a, line, "");
+    exchange_notes(p.leader, p.follower);
+    return p;
+}
+
+static void assert_pops_nothing(struct node *leader)
+{
+    assert_int_equal(leader->replica.n_entries, leader->replica.n_applied);
+}
+
+static void test_turn_oldest_waiter_of_any_node_is_served(void **state)
+{
+    struct pair p = open_waiting(state, "BLPOP l 0");
+
+    run(p.leader->b, "RPUSH l x", ":1\r\n");
+    assert_int_equal(p.leader->replica.n_entries, 1);
+    apply_of(p.follower, p.leader, 0);
+    deliver(p.follower, p.follower->replica.n_frames - 1, p.leader);
+    apply(p.leader, 1);
+    apply_of(p.follower, p.leader, 1);
+    expect(p.follower->a, POPPED("x"));
+
+    run(p.follower->a, "BLPOP l 0", "");
+    exchange_notes(p.leader, p.follower);
+    run(p.leader->b, "RPUSH l y", ":1\r\n");
+    expect(p.leader->a, POPPED("y"));
+    apply_of(p.follower, p.leader, 2);
+    assert_int_equal(stats_of(p.follower).n_forwarded, 1);
+}
+
+static void test_turn_enough_elements_delay_nobody(void **state)
+{
+    struct pair p = open_waiting(state, "BLPOP l 0");
+
+    run(p.leader->b, "RPUSH l x y", ":2\r\n");
+    expect(p.leader->a, POPPED("x"));
+}
+
+static void test_turn_pop_that_is_not_applied_here_still_counts(void **state)
+{
+    struct pair p = {open_leader(state), open_follower(state)};
+
+    meet(p.leader, p.follower);
+    run(p.leader->a, "BLPOP l 0", "");
+    exchange_notes(p.leader, p.follower);
+    run(p.follower->a, "BLPOP l 0", "");
+    run(p.leader->b, "RPUSH l x", ":1\r\n");
+    exchange_notes(p.leader, p.follower);
+    apply_of(p.follower, p.leader, 0);
+    apply_of(p.follower, p.leader, 1);
+    assert_int_equal(stats_of(p.follower).n_forwarded, 0);
+    assert_false(turn_is_awaited(service_core(p.follower->service)));
+}
+
+static void test_turn_early_result_causes_no_futile_pop(void **state)
+{
+    struct pair p = {open_leader(state), open_follower(state)};
+
+    run(p.follower->a, "BLPOP l 0", "");
+    run(p.follower->b, "BLPOP l 0", "");
+    run(p.leader->b, "RPUSH l x", ":1\r\n");
+    apply_of(p.follower, p.leader, 0);
+    deliver(p.follower, 0, p.leader);
+    apply(p.leader, 1);
+    deliver(p.leader, 0, p.follower);
+    expect(p.follower->a, POPPED("x"));
+    apply_of(p.follower, p.leader, 1);
+    assert_int_equal(stats_of(p.follower).n_forwarded, 1);
+}
+
+static void test_turn_frozen_peer_delays_only_one_element(void **state)
+{
+    struct pair p = open_waiting(state, "BLPOP l 0");
+
+    run(p.leader->b, "RPUSH l x", ":1\r\n");
+    pass(p.leader, TURN_MS - 1);
+    assert_pops_nothing(p.leader);
+    pass(p.leader, 1);
+    run(p.leader->a, "BLPOP l 0", POPPED("x"));
+    exchange_notes(p.leader, p.follower); /* it has not caught up */
+    run(p.leader->b, "RPUSH l y", ":1\r\n");
+    run(p.leader->a, "BLPOP l 0", POPPED("y"));
+
+    for (unsigned i = 0; i < 4; i++) {
+        apply_barrier(p.follower, 5);
+    }
+    pass(p.follower, SERVICE_RETRY_MS);
+    exchange_notes(p.leader, p.follower);
+    run(p.leader->b, "RPUSH l z", ":1\r\n");
+    expect(p.leader->a, "");
+}
+
+static void test_turn_disconnected_peer_delays_nothing(void **state)
+{
+    struct pair p = open_waiting(state, "BLPOP l 0");
+
+    run(p.leader->b, "RPUSH l x", ":1\r\n");
+    p.leader->events.peer(p.leader->events.ctx, 2, false);
+    settle(p.leader);
+    expect(p.leader->a, POPPED("x"));
+}
+
+static void test_turn_waiter_that_leaves_passes_it_on(void **state)
+{
+    struct pair p = open_waiting(state, "BLPOP l 0");
+
+    run(p.leader->b, "RPUSH l x", ":1\r\n");
+    hang_up(p.follower->a);
+    exchange_notes(p.leader, p.follower);
+    settle(p.leader);
+    expect(p.leader->a, POPPED("x"));
+}
+
+static void test_turn_timeout_takes_the_element(void **state)
+{
+    struct pair p = open_waiting(state, "BLPOP l 0.01");
+
+    run(p.leader->b, "RPUSH l x", ":1\r\n");
+    pass(p.leader, 11);
+    settle(p.leader);
+    expect(p.leader->a, POPPED("x"));
+}
+
+static void test_turn_lost_note_is_repaired(void **state)
+{
+    struct pair p = {open_leader(state), open_follower(state)};
+
+    meet(p.leader, p.follower);
+    p.follower->replica.cut = 1 << 1;
+    run(p.follower->a, "BLPOP l 0", "");
+    pass(p.follower, 0);
+    p.follower->replica.cut = 0;
+    pass(p.follower, SERVICE_RETRY_MS);
+    exchange_notes(p.leader, p.follower);
+    run(p.leader->a, "BLPOP l 0", "");
+    run(p.leader->b, "RPUSH l x", ":1\r\n");
+    expect(p.leader->a, "");
+}
+
+static void test_turn_older_release_gets_no_notes(void **state)
+{
+    struct node *n = open_leader(state);
+
+    n->events.peer(n->events.ctx, 2, true);
+    run(n->a, "BLPOP l 0", "");
+    submit(n->b, "PUBSUB NUMPAT");
+    run(n->b, "SUBSCRIBE c",
+        ":0\r\n*3\r\n$9\r\nsubscribe\r\n$1\r\nc\r\n:1\r\n");
+    pass(n, TIMEOUT_MS);
+    assert_int_equal(n->replica.n_frames, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_turn_oldest_waiter_of_any_node_is_served),
+        TEST(test_turn_enough_elements_delay_nobody),
+        TEST(test_turn_pop_that_is_not_applied_here_still_counts),
+        TEST(test_turn_early_result_causes_no_futile_pop),
+        TEST(test_turn_frozen_peer_delays_only_one_element),
+        TEST(test_turn_disconnected_peer_delays_nothing),
+        TEST(test_turn_waiter_that_leaves_passes_it_on),
+        TEST(test_turn_timeout_takes_the_element),
+        TEST(test_turn_lost_note_is_repaired),
+        TEST(test_turn_older_release_gets_no_notes),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
