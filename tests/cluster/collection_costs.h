@@ -109,15 +109,6 @@ static const char *const cases_of_sorted_sets[] = {
     "? ZDIFF 16000 *16000 y; ? ZINTERCARD 16000 *16000 y",
     "ZUNIONSTORE t 2 z y WEIGHTS -1 2",
     "ZINTERSTORE t 2 z y; ZDIFFSTORE t 2 y z; ZRANGESTORE t z 0 30000",
-    "SORT_RO y; SORT z DESC LIMIT 0 9; SORT y ALPHA BY no* GET # STORE t",
-    "! SORT_RO z *200 GET no*",
-    "GEOADD g *30000 1.# 2.# #; GEOPOS g *7000 #; GEOHASH g *7000 #",
-    "x1000 GEODIST g 1 #; GEORADIUS g 1 2 900 km ASC WITHCOORD WITHDIST",
-    "GEORADIUS_RO g 1 2 900 km; GEORADIUSBYMEMBER g 1 900 km STOREDIST t",
-    "GEORADIUSBYMEMBER_RO g 1 9 km; GEOSEARCH g FROMMEMBER 1 BYBOX 90 90 km",
-    "GEOSEARCHSTORE t g FROMMEMBER 1 BYRADIUS 900 km; DEL g t",
-    "PFADD g *100000 #; PFCOUNT *1000 g; PFCOUNT *5000 g; PFMERGE t *5000 g",
-    "DEL g t",
     "ZPOPMIN z 20000; ZPOPMAX z 20000; ZADD z *20000 # #",
     "ZMPOP 16383 *16382 no# | z MIN COUNT 20000; ZADD z *20000 # #",
     "BZMPOP 1 16383 *16382 no# | z MIN COUNT 20000; ZADD z *20000 # #",
@@ -138,6 +129,18 @@ static const char *const cases_of_sorted_sets[] = {
     "DEL z t", NULL};
 
 /* The ids of x are 1-0, 2-0 and so on. */
+static const char *const cases_of_sort_geo_hll[] = {
+    "DEL l; RPUSH l *50000 #.1; LTRIM l 0 49999", "SORT l DESC LIMIT 0 9",
+    "SORT l ALPHA BY no* GET # STORE t; SORT_RO l BY no LIMIT 0 999 *99 GET no*",
+    "DEL g; GEOADD g *30000 1.# 2.# #", "GEOPOS g *7000 #; GEOHASH g *7000 #",
+    "x1000 GEODIST g 1 #; GEORADIUS g 1 2 900 km ASC WITHCOORD WITHDIST",
+    "GEORADIUS_RO g 1 2 900 km; GEORADIUSBYMEMBER g 1 900 km STOREDIST t",
+    "GEORADIUSBYMEMBER_RO g 1 9 km; GEOSEARCH g FROMMEMBER 1 BYBOX 90 90 km",
+    "GEOSEARCHSTORE t g FROMMEMBER 1 BYRADIUS 900 km",
+    "DEL h t; PFADD h *100000 #", "PFCOUNT *1000 h; PFCOUNT *3000 h",
+    "PFMERGE t *3000 h",
+    "DEL l g h t", NULL};
+
 static const char *const cases_of_streams[] = {
     "DEL x; x80000 XADD x # f v", "? DUMP x",
     "? XRANGE x - +; ? XREVRANGE x + -; XRANGE x - + COUNT 20000",

@@ -430,10 +430,9 @@ static void test_command_cost_is_limited(void **state)
 }
 
 static const char *const *const all_cases[] = {
-    cases_of_hashes,    cases_of_lists,
-    cases_of_sets,      cases_of_sorted_sets,
-    cases_of_streams,   cases_of_scripts,
-    cases_of_arguments, NULL};
+    cases_of_hashes,      cases_of_lists,        cases_of_sets,
+    cases_of_sorted_sets, cases_of_streams,      cases_of_scripts,
+    cases_of_arguments,   cases_of_sort_geo_hll, NULL};
 
 static bool has_case(const char *name)
 {
