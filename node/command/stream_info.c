@@ -97,26 +97,41 @@ static bool put_pendings(struct info *in, const struct stream_group *g,
     return true;
 }
 
+/* When a consumer last got an entry, or how long ago; -1: never. */
+static void put_activity(struct info *in, const struct stream_consumer *c,
+                         bool full)
+{
+    resp_text(in->reply, full ? "active-time" : "inactive");
+    resp_integer(in->reply, c->active_ms == 0 ? -1
+                            : full            ? (int64_t)c->active_ms
+                                   : stream_idle_ms(in->env, c->active_ms));
+}
+
 static bool reply_consumers(struct info *in, const struct stream_group *g,
                             bool full)
 {
+    /* In an old entry, the size of a reply counts for later commands. */
+    bool has_activity = in->env->limits != NULL;
     struct stream_consumer consumer;
     struct stream_iter it;
     bool ok = true;
 
     begin_array(in, &it, stream_consumers(&in->s, g));
     while (ok && stream_next_consumer(&it, &consumer)) {
-        put_name(in, full ? 4 : 3, consumer.name);
+        put_name(in, (full ? 4U : 3U) + has_activity, consumer.name);
         if (full) {
             put_number(in, "seen-time", consumer.seen_ms);
-            ok = put_pendings(in, g, consumer.number);
         } else {
             put_number(in, "pending",
                        stream_all_pendings(&in->s, g, consumer.number).n);
             put_number(in, "idle",
                        (uint64_t)stream_idle_ms(in->env, consumer.seen_ms));
         }
-        ok = ok && fits(in, stream_name_work(consumer.name));
+        if (has_activity) {
+            put_activity(in, &consumer, full);
+        }
+        ok = (!full || put_pendings(in, g, consumer.number)) &&
+             fits(in, stream_name_work(consumer.name));
     }
     return ok;
 }

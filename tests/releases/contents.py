@@ -29,6 +29,8 @@ def describe(client, key, is_exported=False):
     kind = client('TYPE', key)
     value = read_value(client, kind, key)
     data = value if kind == 'string' else repr(value).encode()
+    if kind == 'stream':  # release 0.3 did not show this field
+        data = re.sub(rb"b'active-time', -?\d+, ", b'', data)
     if is_exported and kind == 'stream':  # an export lacks the idle times of consumers
         data = re.sub(rb"b'seen-time', \d+", b'', data)
     text = (repr(value) if len(data) <= TEXT_MAX else

@@ -62,5 +62,6 @@ def comparable(line, reply):
     if line.startswith("XPENDING"):
         return re.sub(r":\d+(, :\d+\])", r"\1", reply)
     if line.startswith("XINFO"):
+        reply = re.sub(r', "(inactive|active-time)", :-?\d+', "", reply)  # of Redis 7.2
         return re.sub(r'("idle"|"radix-tree-\w+"), :\d+|:\d{13}\b', r"\1", reply)
     return reply

@@ -41,6 +41,26 @@ static void check_unchanged(struct fixture *f, const char *line,
     store_check(f->env.store);
 }
 
+static void test_stream_activity_is_shown_except_in_old_entries(void **state)
+{
+#define CONSUMER "$4\r\nname\r\n$1\r\nc\r\n$7\r\npending\r\n"
+    struct fixture *f = *state;
+
+    fill(f, 1);
+    check(f, "XGROUP CREATECONSUMER s g c", ":1\r\n");
+    check(f, "XINFO CONSUMERS s g",
+          "*1\r\n*6\r\n" CONSUMER ":0\r\n$4\r\nidle\r\n:0\r\n");
+    f->env.limits = &command_limits_none;
+    check(f, "XINFO CONSUMERS s g",
+          "*1\r\n*8\r\n" CONSUMER
+          ":0\r\n$4\r\nidle\r\n:0\r\n$8\r\ninactive\r\n:-1\r\n");
+    run(f, "XREADGROUP GROUP g c STREAMS s >");
+    f->env.now_ms += 7;
+    check(f, "XINFO CONSUMERS s g",
+          "*1\r\n*8\r\n" CONSUMER
+          ":1\r\n$4\r\nidle\r\n:7\r\n$8\r\ninactive\r\n:7\r\n");
+}
+
 static void test_stream_stored_form_never_changes(void **state)
 {
 #define B(text) {(const uint8_t *)(text), sizeof(text) - 1}
@@ -246,6 +266,7 @@ static void test_stream_only_growth_is_refused_above_memory_limit(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(test_stream_activity_is_shown_except_in_old_entries),
         TEST(test_stream_stored_form_never_changes),
         TEST(test_stream_ids_and_idle_times_follow_the_clock),
         TEST(test_stream_read_of_nothing_changes_nothing),
