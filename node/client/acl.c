@@ -370,6 +370,8 @@ static void help(struct buffer *reply)
         "    Return the rules of a user.",
         "LIST",
         "    Return all users with their rules.",
+        "LOG [<count> | RESET]",
+        "    Return or delete the last refusals of this node.",
         "SETUSER <username> [<rule> ...]",
         "    Create or change a user on all nodes.",
         "USERS",

@@ -85,6 +85,7 @@ static void reset(struct session *session, struct buffer *reply)
     access_reset(session);
     pubsub_reset(session);
     monitor_end(session);
+    session_set_muted(session, false, 0);
     session_select(session, 0, 0);
     (void)session_set_label(session, SESSION_NAME, none);
     resp_simple(reply, "RESET");
@@ -397,17 +398,33 @@ static void client_help(struct buffer *reply)
         "    Accepted without effect: clients are not evicted.",
         "NO-TOUCH (ON|OFF)",
         "    Accepted without effect: keys have no time of last access.",
+        "PAUSE <timeout> [WRITE|ALL]",
+        "    Hold back writes or all commands on all nodes, for milliseconds.",
+        "REPLY (ON|OFF|SKIP)",
+        "    Drop the replies to this connection, or only the next one.",
         "SETINFO <LIB-NAME|LIB-VER> <value>",
         "    Set the name or version of the client library.",
         "SETNAME <name>",
         "    Assign the name <name> to the current connection.",
         "UNBLOCK <id> [TIMEOUT|ERROR]",
         "    End the blocking command of a client.",
+        "UNPAUSE",
+        "    End a pause on all nodes.",
         "HELP",
         "    Prints this help.",
     };
 
     resp_lines(reply, lines, sizeof lines / sizeof *lines);
+}
+
+/* The reply to CLIENT REPLY itself is dropped too, unless the mode is ON. */
+static void set_replies(struct session *session, struct bytes mode)
+{
+    if (command_is(mode, "SKIP")) {
+        session_set_muted(session, session->is_muted, 2);
+    } else {
+        session_set_muted(session, command_is(mode, "OFF"), 0);
+    }
 }
 
 static void client(struct session *session, uint32_t argc,
@@ -435,6 +452,9 @@ static void client(struct session *session, uint32_t argc,
     } else if (command_is(argv[1], "UNBLOCK")) {
         resp_integer(reply, (int64_t)connection_unblock(session->core, session,
                                                         argc, argv));
+    } else if (command_is(argv[1], "REPLY")) {
+        set_replies(session, argv[2]);
+        resp_simple(reply, "OK");
     } else if (command_is(argv[1], "HELP")) {
         client_help(reply);
     } else if (command_is(argv[1], "NO-EVICT") ||

@@ -7,7 +7,7 @@
  *           summary [, .effects = function] [, .subcommands = array])
  *
  * code    the command in log entries. Never change or reuse a code, even if its
- *         command is removed. Next: 253.
+ *         command is removed. Next: 255.
  * arity   the number of arguments with the name; negative: the minimum
  * flags   those of command.h; NEW_READ, NEW_WRITE, SCRIPTING and PUBLISHING
  *         include COMMAND_NEW; READ_4, WRITE_4 and MAY_STORE also
@@ -111,7 +111,7 @@ COMMAND(235, CHANGES, -4, COMMAND_LOCAL, CATEGORY_KEYSPACE | CATEGORY_READ,
         "some")
 COMMAND(43, CLIENT, -2, COMMAND_LOCAL, CATEGORY_CONNECTION,
         NO_KEYS, SMALL, NOTHING, client, none, "connection", "2.4.0",
-        "Name, list and close connections to this node",
+        "Name, list and close connections",
         .subcommands = command_subcommands_client)
 COMMAND(202, CLUSTER, -2, COMMAND_LOCAL, 0,
         NO_KEYS, SMALL, NOTHING, subcommand, none, "cluster", "3.0.0",
@@ -395,6 +395,9 @@ COMMAND(72, MEMORY, -2, COMMAND_READ, 0,
 COMMAND(18, MGET, -2, COMMAND_READ, CATEGORY_STRING | CATEGORY_FAST,
         KEYS(1, -1, 1, R, R), VALUES, NOTHING, none, mget, "string", "1.0.0",
         "Read several strings at once")
+COMMAND(253, MONITOR, 1, COMMAND_LOCAL | COMMAND_ADMIN | COMMAND_READS_ALL, 0,
+        NO_KEYS, SMALL, NOTHING, none, none, "server", "1.0.0",
+        "Show the commands of this node's clients as they arrive")
 COMMAND(57, MOVE, 3, COMMAND_WRITE | COMMAND_LONG,
         CATEGORY_KEYSPACE | CATEGORY_FAST,
         KEY(RW), SMALL, NOTHING, move, move, "generic", "1.0.0",
@@ -472,7 +475,7 @@ COMMAND(189, PUBLISH, 3, PUBLISHING, CATEGORY_PUBSUB | CATEGORY_FAST,
         "Send a message to the subscribers on all nodes")
 COMMAND(234, PUBSUB, -2, COMMAND_LOCAL | COMMAND_AFTER_EXEC, CATEGORY_PUBSUB,
         NO_KEYS, SMALL, NOTHING, pubsub, none, "pubsub", "2.8.0",
-        "Show the channels and subscribers of this node",
+        "Show channels and count their subscribers",
         .subcommands = command_subcommands_pubsub)
 COMMAND(219, PUNSUBSCRIBE, -1, COMMAND_LOCAL, CATEGORY_PUBSUB,
         NO_KEYS, SMALL, NOTHING, none, none, "pubsub", "2.0.0",
@@ -696,6 +699,10 @@ COMMAND(205, WAIT, 3, COMMAND_LOCAL, CATEGORY_CONNECTION,
         NO_KEYS, SMALL, NOTHING, wait, none, "generic", "3.0.0",
         "Wait until a number of other nodes have stored the writes of this "
         "connection")
+COMMAND(254, WAITAOF, 4, COMMAND_LOCAL, CATEGORY_CONNECTION,
+        NO_KEYS, SMALL, NOTHING, wait, none, "generic", "7.2.0",
+        "Wait until this node and a number of others have synced the writes of "
+        "this connection")
 COMMAND(213, WATCH, -2, COMMAND_LOCAL | COMMAND_TRANSACTION, CATEGORY_FAST,
         KEYS(1, -1, 1, META, META), SMALL, NOTHING, none, none, "transactions",
         "2.2.0",

@@ -8,12 +8,14 @@
 const struct command_subcommand command_subcommands_acl[] = {
     {"CAT", -2, 0}, {"DELUSER", -3, ADMIN}, {"DRYRUN", -4, ADMIN},
     {"GETUSER", 3, ADMIN}, {"HELP", 2, 0}, {"LIST", 2, ADMIN},
+    {"LOG", -2, ADMIN},
     {"SETUSER", -3, ADMIN}, {"USERS", 2, ADMIN}, {"WHOAMI", 2, 0}, {0}};
 const struct command_subcommand command_subcommands_client[] = {
     {"GETNAME", 2, 0}, {"HELP", 2, 0}, {"ID", 2, 0}, {"INFO", 2, 0},
     {"KILL", -3, ADMIN}, {"LIST", -2, ADMIN}, {"NO-EVICT", 3, ADMIN},
-    {"NO-TOUCH", 3, 0}, {"SETINFO", 4, 0}, {"SETNAME", 3, 0},
-    {"TRACKING", -3, 0}, {"UNBLOCK", -3, ADMIN}, {0}};
+    {"NO-TOUCH", 3, 0}, {"PAUSE", -3, ADMIN}, {"REPLY", 3, 0},
+    {"SETINFO", 4, 0}, {"SETNAME", 3, 0},
+    {"TRACKING", -3, 0}, {"UNBLOCK", -3, ADMIN}, {"UNPAUSE", 2, ADMIN}, {0}};
 const struct command_subcommand command_subcommands_cluster[] = {
     {"COUNTKEYSINSLOT", 3, 0}, {"HELP", 2, 0}, {"INFO", 2, 0},
     {"KEYSLOT", 3, 0}, {"MYID", 2, 0}, {"NODES", 2, 0}, {"SHARDS", 2, 0},

@@ -140,10 +140,14 @@ static bool run_killable(struct replica *r, const struct proposal *p,
                          struct effects *effects)
 {
     struct trial *t = &r->trial;
+    uint64_t from_us = node_io_now_us(&r->io);
     bool more;
     t->is_killed = false;
     t->runs_script = !t->overtakes && proposal_calls(p, COMMAND_TRIAL);
     more = eval_run(t->eval, p, env, host, effects);
+    if (t->runs_script && r->events.tried != NULL) {
+        r->events.tried(r->events.ctx, p, node_io_now_us(&r->io) - from_us);
+    }
     t->runs_script = false;
     if (!t->is_killed) {
         return more;

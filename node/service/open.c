@@ -17,6 +17,7 @@ int session_open(struct service *s, session_output_cb output, void *ctx,
     }
     session_init(&client->session, service_core(s), output, ctx);
     access_reset(&client->session);
+    scope_open(&client->session);
     *out = &client->session;
     return 0;
 }
@@ -70,7 +71,7 @@ bool session_ready(const struct session *session)
     }
     return !session->ending && !session->failed &&
            session->requests.gate == NULL && session->next_db == session->db &&
-           !access_must_wait(session) &&
+           !access_must_wait(session) && !client_of(session)->hold.is_held &&
            session->requests.n < o->session_pending_max &&
            session->requests.bytes + buffer_size(&session->output) <
                o->session_bytes_max &&
@@ -83,6 +84,7 @@ bool session_admit(struct session *session, size_t size, uint32_t argc,
 {
     bool ready;
     login_use_certificate(session, argc, argv);
+    pause_check(session, argc, argv);
     session_set_next_bytes(session, size);
     ready = session_ready(session);
     if (ready) {
@@ -108,7 +110,8 @@ bool session_is_blocked(const struct session *session)
 
 bool session_is_subscriber(const struct session *session)
 {
-    return subscriber_count(&client_of(session)->subscriber) > 0;
+    return subscriber_count(&client_of(session)->subscriber) > 0 ||
+           client_of(session)->monitor.command != NULL;
 }
 
 bool session_is_stranded(const struct session *session)
@@ -141,6 +144,7 @@ void session_close(struct session *session)
     session_drop_requests(session);
     session_kill(session); /* it gets no more messages */
     session_remove(session);
+    monitor_end(session);
     access_close(session);
     session_transaction_close(session);
     channel_free_client(session);

@@ -11,6 +11,7 @@
 #include "node/admin/script_kill.h"
 #include "node/admin/sentinel.h"
 #include "node/client/acl.h"
+#include "node/client/census.h"
 #include "node/client/client.h"
 #include "node/client/connection.h"
 #include "node/client/face.h"
@@ -18,6 +19,7 @@
 #include "node/client/login.h"
 #include "node/client/once.h"
 #include "node/client/pubsub.h"
+#include "node/client/roster.h"
 #include "node/command/key_slot.h"
 #include "node/resp/resp.h"
 #include "node/session/advance.h"
@@ -30,13 +32,16 @@ static const struct handler *const handlers[COMMAND_CODES] = {
     [COMMAND_CODE_ACL] = &acl_handler,
     [COMMAND_CODE_AUTH] = &login_handler,
     [COMMAND_CODE_CHANGES] = &changes_handler,
+    [COMMAND_CODE_CLIENT] = &roster_handler,
     [COMMAND_CODE_CLUSTER] = &count_handler,
     [COMMAND_CODE_CONCORDKV] = &operator_handler,
     [COMMAND_CODE_DISCARD] = &transaction_handler,
     [COMMAND_CODE_EXEC] = &transaction_handler,
     [COMMAND_CODE_HELLO] = &login_handler,
+    [COMMAND_CODE_MONITOR] = &monitor_handler,
     [COMMAND_CODE_MULTI] = &transaction_handler,
     [COMMAND_CODE_PSUBSCRIBE] = &pubsub_handler,
+    [COMMAND_CODE_PUBSUB] = &census_handler,
     [COMMAND_CODE_PUNSUBSCRIBE] = &pubsub_handler,
     [COMMAND_CODE_QUIT] = &connection_handler,
     [COMMAND_CODE_READONLY] = &connection_handler,
@@ -51,6 +56,7 @@ static const struct handler *const handlers[COMMAND_CODES] = {
     [COMMAND_CODE_UNSUBSCRIBE] = &pubsub_handler,
     [COMMAND_CODE_UNWATCH] = &transaction_handler,
     [COMMAND_CODE_WAIT] = &wait_handler,
+    [COMMAND_CODE_WAITAOF] = &wait_handler,
     [COMMAND_CODE_WATCH] = &transaction_handler,
 };
 
@@ -299,6 +305,9 @@ bool session_submit(struct session *session, uint32_t argc,
     if (command != NULL) {
         core_calls(s, command)->n++;
         expect_stall(s, command);
+        if (!list_is_empty(&s->clients->monitors.all)) {
+            monitor_show(session, command, argc, argv);
+        }
     }
     if (command == NULL && is_http(argv[0])) {
         session_fail(session, "ERR Protocol error: this port speaks the Redis "
@@ -331,6 +340,7 @@ bool session_submit(struct session *session, uint32_t argc,
         command != NULL) {
         errors_count_call(core_calls(s, command), buffer_bytes(&s->scratch));
     }
+    session_count_reply(session);
     ready = session_ready(session);
     advance_all(s);
     return ready;
@@ -346,6 +356,7 @@ void session_refuse(struct session *session, const char *error)
     resp_error(&s->scratch, error);
     session_abort_queue(session);
     session_reply_scratch(session);
+    session_count_reply(session);
     advance_all(s);
 }
 

@@ -15,7 +15,8 @@ bool session_reply_scratch_with(struct session *session,
     }
     if (session_first(session) == NULL) {
         core_count_reply(s, (struct bytes){data, size});
-        buffer_append(&session->output, data, size);
+        buffer_append(&session->output, data,
+                      session_drops_reply(session) ? 0 : size);
         session_output_added(session);
         return false;
     }

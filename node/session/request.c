@@ -249,6 +249,7 @@ struct request *request_new(struct session *session,
     r->handler = handler;
     r->db = session->db;
     r->resp3 = session->resp3;
+    r->drops_reply = session_drops_reply(session);
     r->readonly = session->readonly && handler == NULL;
     if (argv != NULL) {
         r->argc = argc;

@@ -58,6 +58,7 @@ struct request {
     bool prefetched;   /* read: its key was passed to store_prefetch */
     bool resp3;        /* protocol of the session when it arrived */
     bool readonly;     /* READONLY was set when it arrived */
+    bool drops_reply;  /* by CLIENT REPLY, when it arrived */
     uint8_t db;        /* selected when it arrived */
     bool holds_later;  /* later requests begin after its reply is delivered */
     bool awaits_apply; /* see request_await_apply */

@@ -197,6 +197,13 @@ void session_set_readonly(struct session *session, bool readonly)
     session->readonly = readonly;
 }
 
+void session_set_muted(struct session *session, bool is_muted,
+                       uint8_t n_skipped)
+{
+    session->is_muted = is_muted;
+    session->n_skipped = n_skipped;
+}
+
 void session_select(struct session *session, unsigned db, unsigned next_db)
 {
     session->db = (uint8_t)db;

@@ -46,8 +46,10 @@ struct session {
     uint8_t next_db;
     /* Set by HELLO and CLIENT. Never part of a log entry. */
     bool resp3;
-    bool readonly; /* READONLY: reads may be stale */
-    uint64_t id;   /* unique in this process */
+    bool readonly;     /* READONLY: reads may be stale */
+    bool is_muted;     /* CLIENT REPLY OFF */
+    uint8_t n_skipped; /* commands that get no reply, with the present one */
+    uint64_t id;       /* unique in this process */
     uint64_t opened_ms, used_ms;
     const struct command *last_command;  /* or NULL */
     struct bytes labels[SESSION_LABELS]; /* allocated with malloc */
@@ -119,6 +121,8 @@ bool session_set_label(struct session *session, enum session_label label,
                        struct bytes to);
 void session_set_resp3(struct session *session, bool resp3);
 void session_set_readonly(struct session *session, bool readonly);
+void session_set_muted(struct session *session, bool is_muted,
+                       uint8_t n_skipped);
 void session_select(struct session *session, unsigned db, unsigned next_db);
 
 /* resp3: the protocol of the request, which may be older than the session's. */
@@ -131,6 +135,19 @@ static inline struct audience session_audience(const struct session *session,
 static inline void session_set_next_bytes(struct session *session, size_t size)
 {
     session->next_bytes = size;
+}
+
+/* Whether the reply to the command that is being submitted is dropped. */
+static inline bool session_drops_reply(const struct session *session)
+{
+    return session->is_muted || session->n_skipped > 0;
+}
+
+/* That command is submitted. */
+static inline void session_count_reply(struct session *session)
+{
+    session->n_skipped =
+        (uint8_t)(session->n_skipped - (session->n_skipped > 0));
 }
 
 /* Record the arrival of a command; NULL: it was refused. */

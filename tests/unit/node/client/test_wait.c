@@ -138,6 +138,28 @@ static void test_wait_counts_a_follower_when_it_has_applied(void **state)
     expect(n->a, ":1\r\n");
 }
 
+static void test_waitaof_counts_only_what_is_synced(void **state)
+{
+    struct node *n = open_leader(state), *follower = open_follower(state);
+    n->replica.members[n->replica.n_members++] = 1;
+    n->replica.members[n->replica.n_members++] = 2;
+    meet(n, follower);
+    run(n->a, "SET k v", OK);
+    apply_of(follower, n, 0);
+    submit(n->a, "WAITAOF 1 1 5");
+    exchange_notes(n, follower);
+    pass(n, 5);
+    expect(n->a, "*2\r\n:0\r\n:0\r\n");
+    n->replica.durable_index = 1;
+    say(n->a, "WAITAOF 1 0 0", "*2\r\n:1\r\n:0\r\n");
+    follower->replica.durable_index = 1;
+    submit(n->a, "WAITAOF 1 1 0");
+    exchange_notes(n, follower);
+    expect(n->a, "*2\r\n:1\r\n:1\r\n");
+    submit(n->a, "WAITAOF 2 0 0");
+    expect_prefix(n->a, "-ERR value is out of range");
+}
+
 /* ---- through another node ---- */
 
 /* The leader's answer: how far it has committed, and the disks of two. */
@@ -283,6 +305,7 @@ int main(void)
         TEST(test_wait_holds_its_own_session_only),
         TEST(test_wait_client_gone_ends_it),
         TEST(test_wait_end_of_node_answers),
+        TEST(test_waitaof_counts_only_what_is_synced),
         TEST(test_wait_counts_a_follower_when_it_has_applied),
         TEST(test_wait_follower_asks_the_leader),
         TEST(test_wait_follower_keeps_the_index_of_the_first_answer),

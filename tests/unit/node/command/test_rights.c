@@ -81,7 +81,9 @@ static void test_rights_other_key_in_any_command_is_rejected(void **state)
         struct bytes argv[] = {bytes_of(c->name), a, a, a, a, a, a, a};
         uint32_t argc = c->arity > 0 ? (uint32_t)c->arity : 8;
         struct command_keys keys = command_effects(c, argc, argv).keys;
-        assert_int_equal(result_of("~a &a +@all", argc, argv), RIGHTS_ALLOWED);
+        assert_int_equal(result_of("~a &a +@all", argc, argv),
+                         (c->flags & COMMAND_READS_ALL) != 0 ? RIGHTS_NO_KEY
+                                                             : RIGHTS_ALLOWED);
         assert_int_equal(result_of("%R~* +@all", argc, argv) == RIGHTS_NO_KEY,
                          c->first_key > 0 && (c->flags & COMMAND_WRITE) != 0 &&
                              (c->flags & COMMAND_MAY_STORE) == 0);
