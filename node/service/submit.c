@@ -133,8 +133,8 @@ static void submit_queued(struct session *session,
                           const struct bytes *argv)
 {
     struct core *s = session->core;
-    bool write =
-        command_writes(command, argc) || core_must_log(s, command->flags);
+    bool write = command_call_writes(command, argc, argv) ||
+                 core_must_log(s, command->flags);
     /* A write that can begin now is encoded from the caller's arguments. */
     bool now = write && session->requests.unstarted == NULL &&
                s->replica != NULL && !s->stopping && forward_has_ids(s) &&
@@ -324,7 +324,8 @@ bool session_submit(struct session *session, uint32_t argc,
     } else if (script_kill_is_called(command, argv)) {
         session_submit_in_line(session, command, REQUEST_LATER,
                                &script_kill_handler, argc, argv);
-    } else if (once.token.size > 0 && command_writes(command, argc)) {
+    } else if (once.token.size > 0 &&
+               command_call_writes(command, argc, argv)) {
         submit_for_trial(session, command, &once, argc, argv);
     } else if ((command->flags & COMMAND_TRIAL) != 0) {
         submit_for_trial(session, command, NULL, argc, argv);

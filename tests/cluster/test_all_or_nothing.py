@@ -181,6 +181,7 @@ class BelowLevel4(Case):
             script = f"redis.call('incr', 'n') redis.pcall({call})"
             self.assert_refused('level', lambda: self.pipeline(['EVAL', script, 0])[0])
         self.assertEqual(self.c.call('EXISTS', 'h', 'd', 'n'), 0)
+        self.assertEqual(self.c.call('SORT', 'z', 'ALPHA'), ['m'])
         script = "return redis.call('incr', 'n') + #redis.call('sort', 'z', 'alpha')"
         self.assertEqual(self.c.call('EVAL', script, 0), 2)
         self.assertEqual(self.transaction(['PFCOUNT', 'h'], rank)[0], 0)
