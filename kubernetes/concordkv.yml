@@ -14,10 +14,12 @@ spec:
   selector: {app.kubernetes.io/name: concordkv}
   ports:
     - {name: client, port: 6379, targetPort: client}
+    - {name: sentinel, port: 26379, targetPort: sentinel}
     - {name: peer, port: 7379, targetPort: peer}
     - {name: http, port: 8379, targetPort: http}
 ---
-# One address for plain clients. It leads to any node that is ready.
+# One address for plain clients, and one for Sentinel clients. They lead to any
+# node that is ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -27,6 +29,7 @@ spec:
   selector: {app.kubernetes.io/name: concordkv}
   ports:
     - {name: client, port: 6379, targetPort: client}
+    - {name: sentinel, port: 26379, targetPort: sentinel}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -48,7 +51,9 @@ spec:
   replicas: 3
   # One node alone is never ready, so OrderedReady would not start the second.
   podManagementPolicy: Parallel
-  minReadySeconds: 5
+  # With Parallel, a rolling update stops a pod even while another one is down.
+  # docs/KUBERNETES.md has the loop that replaces the pods safely.
+  updateStrategy: {type: OnDelete}
   selector:
     matchLabels: {app.kubernetes.io/name: concordkv}
   template:
@@ -66,13 +71,13 @@ spec:
         fsGroup: 999
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
-      topologySpreadConstraints:
-        - topologyKey: kubernetes.io/hostname
-          maxSkew: 1
-          whenUnsatisfiable: DoNotSchedule
-          nodeTaintsPolicy: Honor
-          labelSelector:
-            matchLabels: {app.kubernetes.io/name: concordkv}
+      # One pod on each machine. Two on one would lose the majority with it.
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {app.kubernetes.io/name: concordkv}
       containers:
         - name: concordkv
           image: concordkv:0.4.0-dev
@@ -89,6 +94,9 @@ spec:
                 2=concordkv-1.$(DOMAIN):7379,
                 3=concordkv-2.$(DOMAIN):7379
             - {name: CONCORDKV_ADVERTISE_CLIENT, value: "$(POD).$(DOMAIN):6379"}
+            # Set standalone unless you have clients of Redis Cluster.
+            - {name: CONCORDKV_PRESENT_AS, value: default}
+            - {name: CONCORDKV_LISTEN_SENTINEL, value: "0.0.0.0:26379"}
             - {name: CONCORDKV_LISTEN_HTTP, value: "0.0.0.0:8379"}
             - {name: CONCORDKV_DATA_DIR, value: /var/lib/concordkv/data}
             - {name: CONCORDKV_PASSWORD_FILE, value: /etc/concordkv/password}
@@ -101,6 +109,7 @@ spec:
                 concordkv-2.$(DOMAIN):6379
           ports:
             - {name: client, containerPort: 6379}
+            - {name: sentinel, containerPort: 26379}
             - {name: peer, containerPort: 7379}
             - {name: http, containerPort: 8379}
           # A node answers nothing while it loads its data: allow 30 minutes.

@@ -82,8 +82,10 @@ func (p *pods) grow() {
 	p.roll()
 }
 
+// roll replaces the first three pods, as the loop of docs/KUBERNETES.md does.
 func (p *pods) roll() {
 	for i := 2; i >= 0; i-- {
+		p.ctl("wait-healthy")
 		p.delete(i)
 		p.start(i)
 		p.awaitReady(i)
@@ -104,6 +106,9 @@ func TestLifeLosesNoWrite(t *testing.T) {
 		if !strings.Contains(info, fmt.Sprintf("node_id:%d", i+1)) {
 			t.Fatalf("pod %d is not node %d:\n%s", i, i+1, info)
 		}
+	}
+	if master := p.ctl("exec --endpoints " + p.host(0) + ":26379 PING"); !strings.Contains(master, "PONG") {
+		t.Fatalf("the Sentinel port leads to no node: %s", master)
 	}
 	p.during("rolling-restart", 3, &acked, p.roll)
 	p.during("volume-lost", 3, &acked, func() {

@@ -93,8 +93,11 @@ func TestObjectsFitTogether(t *testing.T) {
 	must(t, err)
 	spec := m.set.Spec
 	pod := labels.Set(spec.Template.Labels)
-	selectors := []*meta.LabelSelector{spec.Selector, m.budget.Spec.Selector,
-		spec.Template.Spec.TopologySpreadConstraints[0].LabelSelector}
+	apart := spec.Template.Spec.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution[0]
+	if apart.TopologyKey != core.LabelHostname {
+		t.Error("two pods may share a machine")
+	}
+	selectors := []*meta.LabelSelector{spec.Selector, m.budget.Spec.Selector, apart.LabelSelector}
 	for _, service := range m.services {
 		selectors = append(selectors, &meta.LabelSelector{MatchLabels: service.Spec.Selector})
 		for _, port := range service.Spec.Ports {
@@ -117,6 +120,9 @@ func TestObjectsFitTogether(t *testing.T) {
 	}
 	if spec.PodManagementPolicy != apps.ParallelPodManagement {
 		t.Error("the second pod waits for the first")
+	}
+	if spec.UpdateStrategy.Type != apps.OnDeleteStatefulSetStrategyType {
+		t.Error("an update may stop a pod while another is down")
 	}
 	if n := m.budget.Spec.MaxUnavailable.IntValue(); n < 1 || 2*n >= int(*spec.Replicas) {
 		t.Errorf("the budget allows %d of %d pods to stop", n, *spec.Replicas)
