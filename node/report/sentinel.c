@@ -132,9 +132,8 @@ static bool is_up(const struct cluster_facts *f,
     return kind == SENTINEL ? node->connected : cluster_node_serves(f, node);
 }
 
-/* Clients ignore instances that are "s_down" or "disconnected". Some, such as
- * Spring Data Redis, require fields about pings and links; these are 0, because
- * no node pings another as a Sentinel does. */
+/* Clients ignore instances that are "s_down" or "disconnected". The times of
+ * pings are 0, because no node pings another as a Sentinel does. */
 static void put_instance(const struct cluster_facts *f,
                          const struct cluster_node *node, enum instance kind,
                          struct buffer *reply)

@@ -493,9 +493,36 @@ def frozen(args):
             os.kill(pid, signal.SIGCONT)
 
 
+def connect_to_any(nodes):
+    """A client of Redis Cluster with the settings of docs/CLIENTS.md."""
+    class AnyNode(redis.Connection):
+        def connect(self):
+            for other in nodes:
+                try:
+                    return super().connect()
+                except redis.ConnectionError:
+                    self.host, self.port = other
+            return super().connect()
+
+    url = 'redis://%s:%d' % nodes[0]
+    client = RedisCluster.from_url(url, connection_class=AnyNode, socket_timeout=6)
+    return client
+
+
+def killed(args):
+    """Kill the leader, and print the milliseconds until a cluster client has written again."""
+    client = connect_to_any([(host, int(port)) for host, port in
+                             (a.rsplit(":", 1) for a in args.addresses)])
+    write_until_acked(client)
+    os.kill(connect_sentinel(args.addresses, 2).info("server")["process_id"], signal.SIGKILL)
+    begin = time.monotonic()
+    write_until_acked(client)
+    print(round((time.monotonic() - begin) * 1000))
+
+
 def main():
     p = argparse.ArgumentParser()
-    p.add_argument("what", choices=("version", "tour", "load", "frozen"))
+    p.add_argument("what", choices=("version", "tour", "load", "frozen", "killed"))
     p.add_argument("--resp", type=int, choices=(2, 3), default=2)
     p.add_argument("--cluster", action="store_true")
     p.add_argument("--sentinel", action="store_true")
@@ -513,6 +540,8 @@ def main():
         tour(args)
     elif args.what == "frozen":
         frozen(args)
+    elif args.what == "killed":
+        killed(args)
     else:
         Load(args).run()
     return 0

@@ -81,16 +81,32 @@ load_with_kills() {
     load_end
 }
 
-# The Sentinel settings of the manual must be those of the program, and take at most
-# 2 s with the default election timeout. Other processes can only add time, so one of
-# several attempts suffices.
-leave_frozen_leader() {
-    sed -n '/^## A frozen leader/,/^## N/p' "$here/../../docs/CLIENTS.md" |
+# The settings in section $1 of the manual must be those of the program.
+check_settings() {
+    sed -n "/^## $1/,/^## /p" "$here/../../docs/CLIENTS.md" |
         sed -n "/^\`\`\`$LIBRARY/,/^\`\`\`\$/p" | grep -v '^`\|^$\|^login' >"$DIR/settings"
     while read -r line; do
-        grep -qF -- "$line" "$here/client.py" "$here/go/frozen.go" ||
+        grep -qF -- "$line" "$here/client.py" "$here"/go/*.go ||
             fail "docs/CLIENTS.md has a line that is not tested: $line"
     done <"$DIR/settings"
+}
+
+# The manual's client of Redis Cluster must take at most 1 s. Other processes can only
+# add time, so one of several attempts suffices.
+leave_killed_leader() {
+    check_settings 'Clients of Redis Cluster'
+    for _ in $(seq 20); do
+        ms=$(client killed "$A" "$B" "$C" 2>"$DIR/out") || fail "$ms$(cat "$DIR/out")"
+        echo "the client for clusters has left a killed leader after $ms ms"
+        "$CTL" local up --dir "$DIR/forward" >/dev/null
+        [ "$ms" -gt 1000 ] || return 0
+    done
+    fail 'the client for clusters stays with a killed leader'
+}
+
+# The same for its Sentinel clients, in 2 s with the default election timeout.
+leave_frozen_leader() {
+    check_settings 'A frozen leader'
     "$CTL" local down --dir "$DIR/secure" >/dev/null
     (unset CONCORDKV_ELECTION_TIMEOUT_MS && "$CTL" local up --dir "$DIR/secure" >/dev/null)
     for _ in $(seq 20); do
@@ -162,6 +178,7 @@ echo "RESP$RESP, load on the cluster, two kills of the leader:"
 KILLS='1 2'
 load_with_kills forward "$A" "$B" "$C"
 "$CTL" wait-healthy --nodes 3 --same-hash --timeout 60 --endpoints "$ENDPOINTS"
+[ "$LIBRARY" = hiredis ] || leave_killed_leader
 "$CTL" local down --dir "$DIR/forward" >/dev/null
 
 secure

@@ -42,7 +42,7 @@ func connectQuick(nodes []string) *redis.Client {
 }
 
 // write repeats a write until it is acknowledged.
-func write(ctx context.Context, client *redis.Client) {
+func write(ctx context.Context, client redis.Cmdable) {
 	end := time.Now().Add(pollMax)
 	for client.Set(ctx, "frozen", "x", 0).Err() != nil {
 		if time.Now().After(end) {

@@ -102,7 +102,7 @@ func main() {
 	var o options
 
 	if len(os.Args) < 2 {
-		die("usage: client tour|load|frozen [flags] HOST:PORT...")
+		die("usage: client tour|load|frozen|killed [flags] HOST:PORT...")
 	}
 	flags := flag.NewFlagSet("client", flag.ExitOnError)
 	flags.IntVar(&o.resp, "resp", 2, "protocol version, 2 or 3")
@@ -131,7 +131,9 @@ func main() {
 		runLoad(ctx, &o)
 	case "frozen":
 		runFrozen(ctx, &o)
+	case "killed":
+		runKilled(ctx, &o)
 	default:
-		die("no '%s'; there are version, tour, load and frozen", os.Args[1])
+		die("no '%s'; there are version, tour, load, frozen and killed", os.Args[1])
 	}
 }
