@@ -18,7 +18,7 @@
 #include "util/checksum.h"
 
 /* The Redis version whose commands are supported, for tools that check it. */
-#define INFO_REDIS_VERSION "7.0.0"
+#define INFO_REDIS_VERSION "7.2.4"
 
 enum { INFO_RUN_ID_SIZE = 20 };
 
