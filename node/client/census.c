@@ -124,6 +124,9 @@ static void begin_round(struct census *c)
     bool omits_shared = scope_omits_shared(r->session);
     size_t bytes = 0;
 
+    if (c->first > 2) {
+        replica_expect_stall(r->core->replica); /* a large reply may double */
+    }
     while (c->first + c->n < r->argc && c->n < CHANNEL_STEP &&
            bytes < ROUND_BYTES) {
         struct bytes name = r->argv[c->first + c->n];

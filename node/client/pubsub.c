@@ -156,6 +156,7 @@ const struct handler pubsub_handler = {
 
 static bool continue_reset(struct request *r)
 {
+    replica_expect_stall(r->core->replica); /* large tables are freed */
     core_spend(r->core, (uint64_t)CHANNEL_STEP * 4 * SERVICE_ARGUMENT_STEPS);
     if (!channel_unsubscribe_some(r->session)) {
         session_activate(r->session);
