@@ -570,6 +570,7 @@ void driver_timer(struct replica *r)
     if (trial_is_active(r)) {
         replica_expect_bytes(r, eval_recorded_bytes(r->trial.eval));
     }
+    pulse_expect_work(r, machine_work_us(r->machine) / 1000);
     trial_timer(r);
     continue_task(r);
     apply_continue(r);

@@ -15,7 +15,9 @@ enum {
     STALL_MS = 1000, /* an expected one begins within this time */
     GRACE_BYTES_MIN = 4 * 1024 * 1024,
     GRACE_BYTES_PER_MS = 64 * 1024,
-    GRACE_MS_MAX = 5000,
+    GRACE_WORK_MS_MIN = 200,
+    GRACE_WORK_MS_MAX = 10000,
+    GRACE_MS_MAX = 16384, /* for the largest entry */
     MINUTE_MS = 60000
 };
 
@@ -116,25 +118,36 @@ uint64_t pulse_grace_ms(const struct replica *r)
     return r->driver.now_ms < r->pulse.grace_until_ms ? r->pulse.grace_ms : 0;
 }
 
+static void ask_for_grace(struct replica *r, uint64_t wanted_ms)
+{
+    uint64_t ms = min(wanted_ms, GRACE_MS_MAX), before_ms = pulse_grace_ms(r);
+
+    /* Smaller requests must not prolong a longer period. */
+    if (ms >= before_ms) {
+        r->pulse.grace_ms = ms;
+        r->pulse.grace_until_ms = r->driver.now_ms + STALL_MS + ms;
+    }
+    if (ms > 2 * before_ms && replica_is_leader(r)) {
+        pulse_send(r, replica_term(r));
+    }
+}
+
 void replica_expect_bytes(struct replica *r, uint64_t size)
 {
-    uint64_t ms = min(size / GRACE_BYTES_PER_MS, GRACE_MS_MAX);
-
-    if (size < REPLICA_STALL_BYTES) {
-        return;
+    if (size >= REPLICA_STALL_BYTES) {
+        replica_expect_stall(r);
     }
-    replica_expect_stall(r);
     if (size >= GRACE_BYTES_MIN) {
-        uint64_t before_ms = pulse_grace_ms(r);
+        ask_for_grace(r, size / GRACE_BYTES_PER_MS);
+    }
+}
 
-        /* Smaller requests must not prolong a longer period. */
-        if (ms >= before_ms) {
-            r->pulse.grace_ms = ms;
-            r->pulse.grace_until_ms = r->driver.now_ms + STALL_MS + ms;
-        }
-        if (ms > 2 * before_ms && replica_is_leader(r)) {
-            pulse_send(r, replica_term(r));
-        }
+/* Long work builds large tables and buffers. Growing or freeing one cannot
+ * pause, and takes a part of the time that building it has taken. */
+void pulse_expect_work(struct replica *r, uint64_t work_ms)
+{
+    if (work_ms >= GRACE_WORK_MS_MIN && replica_is_leader(r)) {
+        ask_for_grace(r, min(work_ms, GRACE_WORK_MS_MAX) / 2);
     }
 }
 

@@ -70,6 +70,8 @@ struct pulse_link {
 void pulse_send(struct replica *r, uint64_t term);
 /* The grace period for the large entries in progress; 0: there are none. */
 uint64_t pulse_grace_ms(const struct replica *r);
+/* Lengthen that period for paused work that has run this long. */
+void pulse_expect_work(struct replica *r, uint64_t work_ms);
 /* Restart libraft's timer during a grace period. Call before other timers. */
 void pulse_hold_timer(struct replica *r);
 uint64_t pulse_deadline_ms(const struct replica *r);

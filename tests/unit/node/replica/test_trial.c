@@ -85,7 +85,7 @@ static void pause_in(const char *script)
     assert_int_equal(replica_deadline_ms(s.r), 0);
 }
 
-/* The followers get the longer time before KEYS runs, and only once. */
+/* The followers get the longer time before LCS runs, and only once. */
 static void test_trial_announces_a_stall_before_lcs(void **state)
 {
     struct wire_message m = harness_message(WIRE_HEALTH);
@@ -152,6 +152,18 @@ static void test_trial_after_a_limit_starts_again(void **state)
     commit();
     commit();
     assert_n("1");
+}
+
+static void test_trial_that_runs_long_asks_for_a_grace_period(void **state)
+{
+    uint64_t grace_ms = 0;
+    (void)state;
+    pause_in(ENDLESS);
+    for (unsigned i = 0; i < 500 && grace_ms == 0; i++) {
+        harness_iterate(&s);
+        grace_ms = pulse_grace_ms(s.r);
+    }
+    assert_in_range(grace_ms, 100, machine_work_us(s.r->machine) / 2000);
 }
 
 static void test_trial_pauses_for_heartbeats(void **state)
@@ -263,6 +275,7 @@ int main(void)
         TEST(test_trial_ends_before_a_flush),
         TEST(test_trial_after_a_limit_starts_again),
         TEST(test_trial_pauses_for_heartbeats),
+        TEST(test_trial_that_runs_long_asks_for_a_grace_period),
         TEST(test_trial_is_undone_when_the_leader_steps_down),
         TEST(test_trial_delays_a_snapshot),
         TEST(test_trial_killed_script_has_no_effect),
