@@ -90,9 +90,7 @@ class Release:
             try:
                 conf = self.dir / 'local/cluster.conf'
                 conf.write_text(conf.read_text().replace('/usr/bin/', '/moved/'))
-                moved = subprocess.run([CTL, 'local', 'up', '--dir', conf.parent],
-                                       capture_output=True, text=True)
-                self.assertRegex(moved.stderr, '/moved/.*--binary')
+                local('up')  # finds the program next to concordctl
                 local('up', '--server', PROGRAMS / 'concordkv')
                 with Client('127.0.0.1', LOCAL_PORT) as client:
                     self.assert_reads(client, self.expected['local'])
