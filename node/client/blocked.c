@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "node/client/client.h"
+#include "node/command/once.h"
 #include "node/resp/resp.h"
 #include "node/session/long_read.h"
 #include "node/session/reply.h"
@@ -18,6 +19,9 @@ struct blocked {
     struct waiter *waiter;   /* NULL: it has left its queues */
     struct attempt *attempt; /* or NULL */
     struct turn turn;
+    struct table_link token_link;   /* while has_token */
+    struct list_link answered_link; /* while is_answered */
+    bool has_token, is_answered;
     uint64_t due_ms;                            /* 0: no timeout */
     bool is_counted;                            /* in blocked_clients.n */
     bool has_waited;                            /* its attempts name one key */
@@ -79,6 +83,51 @@ static bool has_turn(struct blocked *b, const struct waiter_queue *q,
                          n_elements - q->n_claimed);
 }
 
+/* ---- waiters with a token ---- */
+
+static uint64_t token_hash(struct bytes key)
+{
+    return checksum(key.data, key.size, 0);
+}
+
+/* False: out of memory. */
+static bool add_token(struct blocked *b)
+{
+    const struct proposal_trial *t = b->request->trial;
+    uint8_t space[ONCE_KEY_MAX];
+
+    b->has_token =
+        table_add(&b->request->core->clients->blocked.by_token, &b->token_link,
+                  token_hash(once_key(t->user, t->token, space)));
+    return b->has_token;
+}
+
+static void set_answered(struct blocked *b, bool is_answered)
+{
+    struct list *list = &b->request->core->clients->blocked.answered;
+
+    if (b->is_answered != is_answered) {
+        b->is_answered = is_answered;
+        (is_answered ? list_append : list_remove)(list, &b->answered_link);
+    }
+}
+
+/* key NULL: any token may have been stored. */
+static void token_stored(struct core *s, const struct bytes *key)
+{
+    const struct table *table = &s->clients->blocked.by_token;
+    uint64_t hash = key != NULL ? token_hash(*key) : 0;
+
+    for (uint64_t i = 0; i < (key != NULL ? 1 : table->n_chains); i++) {
+        LIST_FOR_EACH (struct blocked, b, table_chain(table, hash + i),
+                       token_link.chain) {
+            if (key == NULL || b->token_link.hash == hash) {
+                set_answered(b, true);
+            }
+        }
+    }
+}
+
 /* ---- the end ---- */
 
 static void leave(struct blocked *b)
@@ -94,6 +143,11 @@ static void leave(struct blocked *b)
         waiter_free(waiters_of(s), b->waiter);
         b->waiter = NULL;
         core_remove_listener(s);
+    }
+    if (b->has_token) {
+        set_answered(b, false);
+        table_remove(&s->clients->blocked.by_token, &b->token_link);
+        b->has_token = false;
     }
     s->clients->blocked.n -= b->is_counted;
     b->is_counted = false;
@@ -322,7 +376,25 @@ static bool may_serve(const struct core *s)
 
 static bool has_work(const struct core *s)
 {
-    return waiter_any_marked(waiters_of(s)) && may_serve(s);
+    return (waiter_any_marked(waiters_of(s)) ||
+            !list_is_empty(&s->clients->blocked.answered)) &&
+           may_serve(s);
+}
+
+/* An attempt in progress follows the token in the log, so it gets the reply. */
+static void serve_answered(struct core *s)
+{
+    const struct list *answered = &s->clients->blocked.answered;
+
+    while (!list_is_empty(answered) && may_serve(s) && !core_budget_spent(s)) {
+        struct blocked *b =
+            LIST_ITEM(answered->first, struct blocked, answered_link);
+
+        set_answered(b, false);
+        if (is_idle(b)) {
+            wake(&b->waiter->places[0]);
+        }
+    }
 }
 
 void blocked_serve(struct core *s)
@@ -330,6 +402,7 @@ void blocked_serve(struct core *s)
     struct waiter_key *k;
 
     attempt_flush(s);
+    serve_answered(s);
     while (has_work(s) && !core_budget_spent(s) &&
            (k = waiter_take_marked(waiters_of(s))) != NULL) {
         LIST_FOR_EACH (struct waiter_queue, q, &k->queues, link) {
@@ -344,6 +417,10 @@ void blocked_serve(struct core *s)
 
 void blocked_touched(struct core *s, unsigned db, const struct bytes *key)
 {
+    if (s->clients->blocked.by_token.n > 0 &&
+        (db == STORE_TOKENS || key == NULL)) {
+        token_stored(s, key);
+    }
     waiter_mark(waiters_of(s), db, key);
 }
 
@@ -476,6 +553,10 @@ static struct blocked *join(struct request *r, const struct blocking_call *call)
     request_set_ctx(r, b, false);
     request_count(r, size);
     core_add_listener(s);
+    if (r->trial != NULL && !add_token(b)) {
+        request_error(r, "ERR out of memory");
+        return NULL;
+    }
     return b;
 }
 

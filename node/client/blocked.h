@@ -14,6 +14,9 @@
  * of a claim or place marks the key, and an empty attempt marks all its keys.
  *
  * Failure cases:
+ * - A client repeats ONCE while its first try still waits, on any node: when
+ *   one try stores the token, the others send an attempt, which returns that
+ *   reply. So the client gets the element, and no try takes a second one.
  * - Timeout or CLIENT UNBLOCK during an attempt: its result comes first.
  * - Timeout while it defers: it sends an attempt, as the peer may have failed.
  * - The input of the client ends, or the node shuts down: the connection is
@@ -33,7 +36,9 @@ enum { BLOCKED_CLAIMS_MAX = 256 }; /* attempts in progress for one queue */
 
 struct blocked_clients {
     struct waiter_index waiters;
-    uint64_t n; /* in REQUEST_BLOCKED */
+    uint64_t n;            /* in REQUEST_BLOCKED */
+    struct table by_token; /* the waiters with ONCE */
+    struct list answered;  /* those whose token may have got a reply */
 };
 
 extern const struct handler blocked_handler;

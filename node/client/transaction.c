@@ -362,7 +362,9 @@ static void exec_begin(struct request *r)
 static bool exec_confirmed(struct request *r)
 {
     int rv;
-    if (client_of(r->session)->watches.broken) {
+    /* Only the leader knows whether an earlier try has stored the token. */
+    if (client_of(r->session)->watches.broken &&
+        (r->trial == NULL || r->trial->token.size == 0)) {
         resp_null_array(&r->reply);
         request_done(r);
         return true;

@@ -242,6 +242,12 @@ void watch_put(const struct session *session, struct transaction *t,
         transaction_put_watch(out, &w->was);
     }
     t->n_watches = client_of(session)->watches.n;
+    /* No state has a key both absent and present. */
+    for (int i = 0; i < 2 && client_of(session)->watches.broken; i++) {
+        transaction_put_watch(out, &(struct transaction_watch){
+                                       .key = bytes_of(""), .present = i == 1});
+        t->n_watches++;
+    }
     t->watches.data = buffer_data(out);
     t->watches.size = buffer_size(out);
 }

@@ -32,6 +32,17 @@ bool once_parse(uint32_t argc, const struct bytes *argv, struct once_call *out,
     return error == NULL;
 }
 
+struct bytes once_key(struct bytes user, struct bytes token,
+                      uint8_t space[ONCE_KEY_MAX])
+{
+    struct byte_writer w = byte_writer(space, ONCE_KEY_MAX);
+
+    byte_put_u8(&w, (uint8_t)user.size);
+    byte_put(&w, user.data, user.size);
+    byte_put(&w, token.data, token.size);
+    return (struct bytes){space, (size_t)(w.at - space)};
+}
+
 /* The keys are those of its command, for COMMAND GETKEYS. */
 void command_effects_once(uint32_t argc, const struct bytes *argv,
                           struct command_effects *effects)

@@ -3,9 +3,11 @@
 #define NODE_COMMAND_ONCE_H
 
 #include "node/command/command.h"
+#include "node/command/user.h"
 
 enum {
     ONCE_TOKEN_MAX = 128, /* bytes */
+    ONCE_KEY_MAX = 1 + USER_NAME_MAX + ONCE_TOKEN_MAX,
     ONCE_KEEP_MS = 60 * 1000,
     ONCE_KEEP_MS_MAX = 24 * 3600 * 1000
 };
@@ -19,5 +21,8 @@ struct once_call {
 /* False after writing an error reply. */
 bool once_parse(uint32_t argc, const struct bytes *argv, struct once_call *out,
                 struct buffer *reply);
+/* The key of a token in STORE_TOKENS. It borrows from `space`. */
+struct bytes once_key(struct bytes user, struct bytes token,
+                      uint8_t space[ONCE_KEY_MAX]);
 
 #endif

@@ -4,32 +4,18 @@
  *   value   u64 fingerprint of the request | its reply */
 #include "node/command/category.h"
 #include "node/command/once.h"
-#include "node/command/user.h"
 #include "node/eval/state.h"
 #include "node/resp/resp.h"
 
-enum {
-    KEY_BYTES_MAX = 1 + USER_NAME_MAX + ONCE_TOKEN_MAX,
-    REPLY_BYTES_MAX = 1024 * 1024
-};
-
-static struct bytes key_of(const struct proposal *p,
-                           uint8_t space[KEY_BYTES_MAX])
-{
-    struct byte_writer w = byte_writer(space, KEY_BYTES_MAX);
-
-    byte_put_u8(&w, (uint8_t)p->trial.user.size);
-    byte_put(&w, p->trial.user.data, p->trial.user.size);
-    byte_put(&w, p->trial.token.data, p->trial.token.size);
-    return (struct bytes){space, (size_t)(w.at - space)};
-}
+enum { REPLY_BYTES_MAX = 1024 * 1024 };
 
 bool tokens_answer(struct eval *e, const struct proposal *p)
 {
     const struct command_env *env = e->request.env;
-    uint8_t space[KEY_BYTES_MAX];
+    uint8_t space[ONCE_KEY_MAX];
     const struct store_item *item =
-        store_get(env->store, STORE_TOKENS, key_of(p, space));
+        store_get(env->store, STORE_TOKENS,
+                  once_key(p->trial.user, p->trial.token, space));
     struct byte_reader r;
 
     if (item == NULL || store_item_expire_ms(item) <= env->now_ms) {
@@ -76,7 +62,7 @@ void tokens_keep(struct eval *e, const struct proposal *p)
 {
     const struct command_env *env = e->request.env;
     struct bytes reply = {buffer_data(&e->reply), buffer_size(&e->reply)};
-    uint8_t space[KEY_BYTES_MAX];
+    uint8_t space[ONCE_KEY_MAX];
 
     if (is_tried_again(e, p, reply)) {
         return;
@@ -90,11 +76,12 @@ void tokens_keep(struct eval *e, const struct proposal *p)
                                               env->store, STORE_TOKENS)})) {
         record_limit(e, COMMAND_ERROR_MEMORY);
     } else {
-        record_item(
-            e, &(struct effect){.kind = EFFECT_KEEP_TOKEN,
-                                .key = key_of(p, space),
-                                .value = reply,
-                                .fingerprint = p->trial.fingerprint,
-                                .expire_ms = env->now_ms + p->trial.keep_ms});
+        record_item(e,
+                    &(struct effect){
+                        .kind = EFFECT_KEEP_TOKEN,
+                        .key = once_key(p->trial.user, p->trial.token, space),
+                        .value = reply,
+                        .fingerprint = p->trial.fingerprint,
+                        .expire_ms = env->now_ms + p->trial.keep_ms});
     }
 }

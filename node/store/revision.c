@@ -77,10 +77,13 @@ static int raise_minimums(struct store *s, unsigned dbs, uint64_t revision)
 int store_begin_revisions(struct store *s, uint64_t now_ms)
 {
     uint64_t last = store_revision(s);
-    uint64_t first = last != 0 ? last + (UINT64_C(1) << 32) : 1;
+    /* Revisions rise more slowly than the microseconds. So the time exceeds all
+     * that any earlier cluster has given out, unless a clock was wrong. */
+    uint64_t first = now_ms * 1000 > last ? now_ms * 1000
+                     : last != 0          ? last + (UINT64_C(1) << 32)
+                                          : 1;
     int rc;
 
-    first = now_ms * 1000 > first ? now_ms * 1000 : first;
     store_next_change(s);
     s->may_have_revisions = true;
     rc = put(s, revision_key, &first, 1);
