@@ -66,11 +66,20 @@ class Released implements Contracts\Queue\ShouldQueue
     }
 }
 
+// Predis 1.1 never asks a Sentinel again that has failed once.
+function renew_client(Throwable $e): void
+{
+    if ($e instanceof Predis\ClientException) {
+        Container::getInstance()->make('redis')->purge();
+    }
+}
+
 class Reporter implements Contracts\Debug\ExceptionHandler
 {
     public function report(Throwable $e)
     {
         note('error', '-', describe($e));
+        renew_client($e);
     }
 
     public function shouldReport(Throwable $e)
@@ -101,7 +110,7 @@ function application(): Manager
         ],
     ];
     $connection = ['driver' => 'redis', 'queue' => 'default', 'retry_after' => 90, 'migration_batch_size' => 100000];
-    $app = new Container();
+    $app = Container::getInstance();
     $app->instance('redis', new RedisManager($app, $redis['client'], $redis));
     $app->instance(Contracts\Container\Container::class, $app);
     $app->instance(Contracts\Bus\Dispatcher::class, new Illuminate\Bus\Dispatcher($app));
@@ -128,6 +137,7 @@ function produce(Contracts\Queue\Queue $queue): void
             note($queue->push(new Job($number)) ? 'ok' : 'no', $number);
         } catch (Exception $error) {
             note('error', $number, describe($error));
+            renew_client($error);
         }
     }
 }
