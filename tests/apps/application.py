@@ -15,7 +15,8 @@ TOUR_S, TOURS_MAX = 15, 4  # the time of the first attempt, which then doubles
 PROGRESS = 10  # operations that show that an application works
 # Replies that no failover explains, as the libraries print them.
 BAD_REPLY = re.compile(r'\bERR |WRONGTYPE|NOPERM|ResponseError[:(]')
-FAILOVER_REPLY = re.compile(r'CLUSTERDOWN|UNKNOWN')
+# Predis words the last one itself, if a Sentinel knows no leader.
+FAILOVER_REPLY = re.compile(r'CLUSTERDOWN|UNKNOWN|No such master')
 
 Event = collections.namedtuple('Event', 'kind client key value')
 
