@@ -240,10 +240,17 @@ void command_lcs(struct command_env *env, uint32_t argc,
     struct store_item *a, *b;
     struct options o;
     struct lcs l;
+    size_t start = buffer_size(reply);
 
     (void)parse_options(argc, argv, &o, reply);
     if (!command_lookup_string(env, argv[1], &a, reply) ||
         !command_lookup_string(env, argv[2], &b, reply)) {
+        /* In an old entry, the size of an error counts for later commands. */
+        if (env->limits != NULL) {
+            buffer_truncate(reply, start);
+            resp_error(reply,
+                       "ERR The specified keys must contain string values");
+        }
         return;
     }
     l.a = value_of(a);

@@ -90,9 +90,10 @@ class WithinLimits(Case):
     def test_errors_of_redis_leave_the_other_commands(self):
         self.fill_queue()
         replies = self.transaction(['INCR', 'q'], ['LREM', 'q', 0, 'x'],
-                                   ['SSCAN', 's', 0, 'COUNT', 1], *DRAIN)
+                                   ['SSCAN', 's', 0, 'COUNT', 1], ['LCS', 'q', 'k'], *DRAIN)
         self.assertIsInstance(replies, list)
         self.assertRegex(str(replies[0]), '^WRONGTYPE')
+        self.assertRegex(str(replies[3]), '^ERR The specified keys must contain string values$')
         self.assertEqual(replies[-1], 1)
 
 
