@@ -115,6 +115,7 @@ static void flush(uv_prepare_t *prepare)
     if (d->phase == DAEMON_STOPPED) {
         return;
     }
+    service_note_running(d->service);
     for (int i = 0; again && i < DAEMON_FLUSHES_MAX; i++) {
         if (d->phase == DAEMON_RUNNING &&
             (d->peers_changed ||

@@ -50,6 +50,12 @@ unsigned service_level(const struct service *service)
     return core_level(&service->core);
 }
 
+void service_note_running(struct service *service)
+{
+    once_note_running(&service->core.clients->freeze,
+                      core_now_ms(&service->core));
+}
+
 void service_expect_input(struct service *service, size_t size)
 {
     if (size >= REPLICA_STALL_BYTES && service->core.replica != NULL) {

@@ -69,6 +69,8 @@ struct cluster_facts;
 void service_observe(struct service *s, const struct cluster_facts *f);
 /* As core_level. */
 unsigned service_level(const struct service *s);
+/* Call in each iteration of the loop, so that a freeze is noticed. */
+void service_note_running(struct service *s);
 /* A client has sent this many bytes that are not submitted yet. */
 void service_expect_input(struct service *s, size_t size);
 

@@ -128,6 +128,28 @@ static bool refuse_outside(struct session *session,
     return true;
 }
 
+/* Write an error into scratch if a request may have outlived its token. The
+ * connection ends, because the requests behind it may be as old. */
+static bool refuse_late(struct session *session, const struct command *command,
+                        const struct once_call *once)
+{
+    const struct command_queue *q = client_of(session)->transaction.queue;
+    uint64_t keep_ms = once->token.size > 0 ? once->keep_ms : 0;
+
+    if (command->code == COMMAND_CODE_EXEC && q != NULL && q->trial != NULL) {
+        keep_ms = q->trial->keep_ms;
+    }
+    if (keep_ms == 0 || !once_may_be_late(session, keep_ms)) {
+        return false;
+    }
+    session->core->stats.n_clusterdown++;
+    resp_error(&session->core->scratch,
+               "CLUSTERDOWN this node was frozen, so the request may be older "
+               "than its token; retry on a new connection");
+    session_set_stranded(session);
+    return true;
+}
+
 static void submit_queued(struct session *session,
                           const struct command *command, uint32_t argc,
                           const struct bytes *argv)
@@ -315,6 +337,7 @@ bool session_submit(struct session *session, uint32_t argc,
     } else if (command == NULL) {
         session_refused(session, argv[0]);
     } else if (refuse_outside(session, command) ||
+               refuse_late(session, command, &once) ||
                redirect(session, command, argc, argv)) {
         session_refused(session, argv[0]);
     } else if (session_subscribed(session, command, argc, argv, &s->scratch)) {

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Repeated requests with a token, and fences after restores. Arguments: concordctl, concordkv."""
+import time
 import unittest
 
 from testbed import Cluster, Connection, Ctl, Node, member_list, take_programs, until
@@ -43,6 +44,21 @@ class Repeated(unittest.TestCase):
                 self.assertEqual(transaction(key, True), ['OK', 1])
                 self.assertIsNone(transaction('unused', True))
                 self.assertEqual(c.call('GET', key), '1')
+
+    def test_try_that_has_waited_in_a_frozen_node_is_refused(self):
+        node = next(n for n in self.nodes if n is not self.cluster.leader())
+        request = ['ONCE', 'late', 'PX', 1000, 'INCR', 'paid']
+        with Connection(node.port) as single, Connection(node.port) as multi:
+            single.call('PING')
+            node.freeze()
+            single.send(request)
+            multi.send(['MULTI'], request[:4], request[4:], ['EXEC'])
+            time.sleep(1)
+            node.resume()
+            for reply in single.receive(), [multi.receive() for _ in range(4)][-1]:
+                self.assertRegex(str(reply), '^CLUSTERDOWN this node was frozen')
+        self.assertIsNone(node.call('GET', 'paid'))
+        self.assertEqual(until(lambda: node.call(*request), 'a new connection is served'), 1)
 
 
 class Restored(unittest.TestCase):
