@@ -15,6 +15,7 @@ struct backup_request {
     enum { BACKUP_LIST, BACKUP_READ, BACKUP_LOG } kind;
     struct snapshot_range range; /* READ */
     uint64_t first;              /* LOG */
+    int64_t offset;              /* LOG; -1: none was given */
 };
 
 static const char *const not_found[] = {
@@ -51,7 +52,10 @@ static int start_job(struct operation *o)
     case BACKUP_READ:
         return snapshots_backup_read(s, &b->asked.range, &b->job);
     default:
-        return snapshots_backup_log(s, b->asked.first, &b->job);
+        return b->asked.offset < 0
+                   ? snapshots_backup_log(s, b->asked.first, &b->job)
+                   : snapshots_backup_piece(s, b->asked.first,
+                                            (uint64_t)b->asked.offset, &b->job);
     }
 }
 
@@ -76,6 +80,8 @@ static void backup_poll(struct operation *o)
         resp_bulk(reply, data.data, data.size);
     } else if (rv == ERR_NOTFOUND) {
         resp_error(reply, not_found[b->asked.kind]);
+    } else if (rv == ERR_RANGE && b->asked.kind == BACKUP_LOG) {
+        resp_error(reply, "ERR not an offset in a large entry");
     } else {
         char text[128];
         (void)snprintf(text, sizeof text, "ERR cannot read a snapshot: %s",
@@ -133,15 +139,40 @@ void backup_read_begin(struct request *r, uint32_t argc,
 void backup_log_begin(struct request *r, uint32_t argc,
                       const struct bytes *argv)
 {
-    struct backup_request asked = {.kind = BACKUP_LOG};
+    struct backup_request asked = {.kind = BACKUP_LOG, .offset = -1};
     int64_t first;
-    (void)argc;
     if (!number_parse(argv[3], &first) || first < 0) {
         request_error(r, "ERR not the index of an entry");
         return;
     }
+    if (argc > 4 &&
+        (!number_parse(argv[4], &asked.offset) || asked.offset < 0)) {
+        request_error(r, "ERR not an offset in a large entry");
+        return;
+    }
     asked.first = (uint64_t)first;
     begin(r, &asked);
+}
+
+void backup_stored(struct request *r, uint32_t argc, const struct bytes *argv)
+{
+    int64_t reader, index, age_ms = -1;
+    if (!number_parse(argv[3], &reader) || !number_parse(argv[4], &index) ||
+        index < 0 ||
+        (argc > 5 && (!number_parse(argv[5], &age_ms) || age_ms < 0))) {
+        request_error(r, "ERR not the number of a reader, the index of an "
+                         "entry and an age in milliseconds");
+        return;
+    }
+    if (r->core->refusal[0] != '\0') {
+        request_error(r, "CLUSTERDOWN %s", r->core->refusal);
+        return;
+    }
+    snapshots_backup_stored(replica_snapshots(r->core->replica),
+                            (uint64_t)reader, (uint64_t)index,
+                            age_ms < 0 ? UINT64_MAX : (uint64_t)age_ms);
+    resp_simple(&r->reply, "OK");
+    request_done(r);
 }
 
 void backup_done(struct request *r, uint32_t argc, const struct bytes *argv)

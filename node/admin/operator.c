@@ -175,9 +175,13 @@ static const struct subcommand {
      "BACKUP READ <id> <offset> "
      "<size>",
      "A range of a listed file."},
-    {"BACKUP", "LOG", 4, 4, backup_log_begin, "BACKUP LOG <index>",
+    {"BACKUP", "LOG", 4, 5, backup_log_begin, "BACKUP LOG <index> [<offset>]",
      "The applied index and state hash, and entries from this index on; 0: "
-     "none."},
+     "none. With an offset, a large entry comes in pieces."},
+    {"BACKUP", "STORED", 5, 6, backup_stored,
+     "BACKUP STORED <reader> <index> [<age-ms>]",
+     "Retain the log from this index on for a continuous backup, for 10 "
+     "minutes."},
     {"BACKUP", "DONE", 3, 3, backup_done, "BACKUP DONE",
      "Record that a backup was completed now, for INFO and the metrics."},
     {"HELP", NULL, 2, 2, help, "HELP", "Print this help."},
@@ -228,8 +232,11 @@ static void operator_begin(struct request *r)
         request_error(r, "ERR wrong number of arguments; it is CONCORDKV %s",
                       c->syntax);
     } else {
+        /* A continuous backup repeats its commands every few seconds. It
+         * begins each connection with a BACKUP LOG that has no offset. */
         if (c->run != help && c->run != log_list &&
-            c->run != backup_read_begin) {
+            c->run != backup_read_begin && c->run != backup_stored &&
+            !(c->run == backup_log_begin && argc == 5)) {
             access_audit(r->session, argc, argv);
         }
         c->run(r, argc, argv);

@@ -18,7 +18,7 @@
 #include "util/block.h"
 #include "util/file.h"
 
-enum { IDLE_MS = 60 * 1000 };
+enum { IDLE_MS = 60 * 1000, LARGE_TURN_MS = 2000, LARGE_IDLE_MS = 10 * 1000 };
 
 /* A listed chain. Its files are only read, so any thread may use them. */
 struct backup_chain {
@@ -34,6 +34,8 @@ struct backup_job {
     char *dir;                   /* to open the files in; NULL: they are open */
     struct snapshot_range range; /* to read, unless the chain is listed */
     struct backup_log_head head; /* of a job that reads the log */
+    struct snapshots *loader;    /* if it is backups.loading; else NULL */
+    uint64_t offset;             /* in a large entry */
     void *data;                  /* a block */
     size_t size;
     bool working; /* a pool thread has it */
@@ -243,32 +245,80 @@ int snapshots_backup_read(struct snapshots *s,
     return start(s, job, out);
 }
 
+/* ---- the log ---- */
+
+static void drop_large(struct snapshots *s)
+{
+    if (s->backups.large_index != 0) {
+        snapshots_dispose(&s->io, block_unref, s->backups.large.block);
+        s->backups.large_index = 0;
+    }
+}
+
+static int encode_piece(struct snapshots *s, struct backup_job *job)
+{
+    const struct raftlog_entry *e = &s->backups.large;
+    if (job->offset >= e->size) {
+        return ERR_RANGE;
+    }
+    job->data = backup_log_encode_piece(&job->head, e, (size_t)job->offset,
+                                        SNAPSHOTS_BACKUP_READ_MAX, &job->size);
+    s->backups.large_used_ms = snapshots_now_ms(s);
+    if (e->size - job->offset <= SNAPSHOTS_BACKUP_READ_MAX) {
+        drop_large(s);
+    }
+    return job->data == NULL ? ERR_NOMEM : 0;
+}
+
 /* raftlog_read_cb */
 static void log_read(void *ctx, int status, uint64_t first,
                      const struct raftlog_entry *entries, size_t n)
 {
     struct backup_job *job = ctx;
-    (void)first;
-    if (status == 0) {
+    struct snapshots *s = job->loader;
+    if (status == 0 && s != NULL &&
+        entries[0].size > SNAPSHOTS_BACKUP_READ_MAX) {
+        drop_large(s);
+        s->backups.large = entries[0];
+        s->backups.large_index = first;
+        (void)block_ref(entries[0].block);
+        status = encode_piece(s, job);
+    } else if (status == 0 && job->offset > 0) {
+        status = ERR_RANGE;
+    } else if (status == 0) {
         job->data = backup_log_encode(&job->head, entries, n, &job->size);
         status = job->data == NULL ? ERR_NOMEM : 0;
+    }
+    if (s != NULL) {
+        s->backups.loading = NULL;
     }
     job->status = status;
     done(job);
 }
 
-int snapshots_backup_log(struct snapshots *s, uint64_t first,
-                         struct backup_job **out)
+/* Readers of pieces take turns, so that all together hold one large entry. */
+static bool must_wait(const struct snapshots *s, uint64_t first)
+{
+    const struct backups *b = &s->backups;
+    return b->loading != NULL ||
+           (b->large_index != 0 && b->large_index != first &&
+            snapshots_now_ms(s) - b->large_used_ms < LARGE_TURN_MS);
+}
+
+/* offset NULL: send a large entry at once, as release 0.3 expects. */
+static int start_log(struct snapshots *s, uint64_t first,
+                     const uint64_t *offset, struct backup_job **out)
 {
     struct snapshots_view v = snapshots_view(s);
     bool has_entries = first > 0 && first <= v.applied_index;
+    bool in_pieces = has_entries && offset != NULL;
     struct backup_job *job;
     int rv = 0;
 
     if (snapshots_is_receiving(s)) {
         return ERR_NOTFOUND;
     }
-    if (v.store == NULL ||
+    if (v.store == NULL || (in_pieces && must_wait(s, first)) ||
         (has_entries &&
          !credit_take(s, &s->backups.credit, SNAPSHOTS_BACKUP_READ_MAX))) {
         return ERR_AGAIN;
@@ -282,8 +332,11 @@ int snapshots_backup_log(struct snapshots *s, uint64_t first,
     job->head.index = v.applied_index;
     job->head.term = v.applied_term;
     job->head.state_hash = store_hash(v.store);
-    job->working = true;
-    if (has_entries) {
+    job->offset = in_pieces ? *offset : 0;
+    if (in_pieces && first == s->backups.large_index) {
+        job->status = encode_piece(s, job);
+    } else if (has_entries) {
+        job->working = true;
         rv = raftlog_read(s->log, first, v.applied_index,
                           SNAPSHOTS_BACKUP_READ_MAX, log_read, job);
     } else {
@@ -293,9 +346,27 @@ int snapshots_backup_log(struct snapshots *s, uint64_t first,
         job_free(job);
         return rv == ERR_BUSY ? ERR_AGAIN : rv;
     }
+    if (in_pieces && job->working) {
+        job->loader = s;
+        s->backups.loading = job;
+    }
     *out = job;
     return 0;
 }
+
+int snapshots_backup_log(struct snapshots *s, uint64_t first,
+                         struct backup_job **out)
+{
+    return start_log(s, first, NULL, out);
+}
+
+int snapshots_backup_piece(struct snapshots *s, uint64_t first, uint64_t offset,
+                           struct backup_job **out)
+{
+    return start_log(s, first, &offset, out);
+}
+
+/* ---- all jobs ---- */
 
 int snapshots_backup_result(const struct backup_job *job, struct bytes *out)
 {
@@ -346,12 +417,20 @@ void backups_tick(struct snapshots *s)
             release(s, i);
         }
     }
+    if (snapshots_now_ms(s) - s->backups.large_used_ms >= LARGE_IDLE_MS) {
+        drop_large(s);
+    }
 }
 
 void backups_close(struct snapshots *s)
 {
     for (unsigned i = 0; i < BACKUP_CHAINS_MAX; i++) {
         release(s, i);
+    }
+    drop_large(s);
+    if (s->backups.loading != NULL) {
+        s->backups.loading->loader = NULL;
+        s->backups.loading = NULL;
     }
     if (s->backups.listing != NULL) {
         s->backups.listing->owner = NULL;

@@ -8,6 +8,42 @@
 
 enum { VERSION = 1, HEAD_SIZE = 1 + SNAPSHOT_CLUSTER_ID_SIZE + 4 * 8 };
 
+static void put_head(struct byte_writer *w, const struct backup_log_head *head)
+{
+    byte_put_u8(w, VERSION);
+    byte_put(w, head->cluster_id, sizeof head->cluster_id);
+    byte_put_u64(w, head->index);
+    byte_put_u64(w, head->term);
+    byte_put_u64(w, head->state_hash.low);
+    byte_put_u64(w, head->state_hash.high);
+}
+
+void backup_log_put_label(struct byte_writer *w, const struct raftlog_entry *e)
+{
+    byte_put_u8(w, e->kind);
+    byte_put_varint(w, e->term);
+    byte_put_varint(w, e->size);
+}
+
+void *backup_log_encode_piece(const struct backup_log_head *head,
+                              const struct raftlog_entry *e, size_t offset,
+                              size_t size_max, size_t *size)
+{
+    size_t n = e->size - offset < size_max ? e->size - offset : size_max;
+    size_t total = HEAD_SIZE + BACKUP_LOG_LABEL_MAX + n;
+    uint8_t *block = block_new(total);
+    struct byte_writer w;
+    if (block == NULL) {
+        return NULL;
+    }
+    w = byte_writer(block, total);
+    put_head(&w, head);
+    backup_log_put_label(&w, e);
+    byte_put(&w, (const uint8_t *)e->data + offset, n);
+    *size = (size_t)(w.at - block);
+    return block;
+}
+
 void *backup_log_encode(const struct backup_log_head *head,
                         const struct raftlog_entry *entries, size_t n,
                         size_t *size)
@@ -23,12 +59,7 @@ void *backup_log_encode(const struct backup_log_head *head,
         return NULL;
     }
     w = byte_writer(block, total);
-    byte_put_u8(&w, VERSION);
-    byte_put(&w, head->cluster_id, sizeof head->cluster_id);
-    byte_put_u64(&w, head->index);
-    byte_put_u64(&w, head->term);
-    byte_put_u64(&w, head->state_hash.low);
-    byte_put_u64(&w, head->state_hash.high);
+    put_head(&w, head);
     for (size_t i = 0; i < n; i++) {
         const struct raftlog_entry *e = &entries[i];
         wire_entry_put(&w, e->kind, e->term, e->data, e->size);
@@ -54,17 +85,27 @@ int backup_log_get_head(struct byte_reader *r, struct backup_log_head *out)
     return 0;
 }
 
-int backup_log_get_entry(struct byte_reader *r, struct raftlog_entry *out)
+int backup_log_get_label(struct byte_reader *r, struct raftlog_entry *out)
 {
     struct raftlog_entry e = {0};
     uint64_t size;
     e.kind = byte_get_u8(r);
     e.term = byte_get_varint(r);
     size = byte_get_varint(r);
-    if (r->failed || size > RAFTLOG_ENTRY_BYTES_MAX || size > byte_left(r)) {
+    if (r->failed || size > RAFTLOG_ENTRY_BYTES_MAX) {
         return ERR_PROTOCOL;
     }
     e.size = (uint32_t)size;
+    *out = e;
+    return 0;
+}
+
+int backup_log_get_entry(struct byte_reader *r, struct raftlog_entry *out)
+{
+    struct raftlog_entry e;
+    if (backup_log_get_label(r, &e) != 0 || e.size > byte_left(r)) {
+        return ERR_PROTOCOL;
+    }
     e.data = byte_get(r, e.size);
     *out = e;
     return 0;

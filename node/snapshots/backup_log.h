@@ -1,9 +1,13 @@
 /* The reply to CONCORDKV BACKUP LOG: the applied state of a node, and entries
- * that lead to it. A backup needs them if the node cannot take a snapshot.
+ * that lead to it. A continuous backup stores them, and an ordinary one needs
+ * them if the node cannot take a snapshot.
  *
  * Layout (little-endian integers, LEB128 varints):
  *   u8 version = 1 | cluster id 16 | u64 index | u64 term | state hash 16 |
  *   for each entry: u8 kind | varint term | varint size | data
+ *
+ * If the command has an offset, a large entry is sent alone and in pieces: the
+ * size is that of the whole entry, and the data are a part from that offset on.
  *
  * Pure: no I/O. */
 #ifndef NODE_SNAPSHOTS_BACKUP_LOG_H
@@ -22,9 +26,17 @@ struct backup_log_head {
 void *backup_log_encode(const struct backup_log_head *head,
                         const struct raftlog_entry *entries, size_t n,
                         size_t *size);
+/* The same with size_max bytes at most of one entry, from offset on. */
+void *backup_log_encode_piece(const struct backup_log_head *head,
+                              const struct raftlog_entry *e, size_t offset,
+                              size_t size_max, size_t *size);
 /* Read the head, then entries while r has bytes left; their data borrow from r.
  * Errors: ERR_PROTOCOL; ERR_VERSION. */
 int backup_log_get_head(struct byte_reader *r, struct backup_log_head *out);
 int backup_log_get_entry(struct byte_reader *r, struct raftlog_entry *out);
+/* Read only kind, term and size of an entry; its data follow in r. */
+int backup_log_get_label(struct byte_reader *r, struct raftlog_entry *out);
+enum { BACKUP_LOG_LABEL_MAX = 1 + 2 * BYTE_VARINT_MAX };
+void backup_log_put_label(struct byte_writer *w, const struct raftlog_entry *e);
 
 #endif

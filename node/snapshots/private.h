@@ -28,7 +28,15 @@ struct compaction {
 };
 
 /* retention.c */
+enum { RETENTION_READERS_MAX = 4 };
 struct retention {
+    struct retention_reader {
+        uint64_t id;
+        uint64_t index; /* the last entry that it has stored; 0: free */
+        uint64_t until_ms;
+    } readers[RETENTION_READERS_MAX];
+    uint64_t stored_ms;       /* see snapshots_backup_stored_ms */
+    uint64_t hold_until_ms;   /* no tick releases before; 0: no tick yet */
     uint64_t written_at_tick; /* raftlog_stats.written_bytes */
     /* Entries below the snapshot that connected peers lacked when it was taken:
      * a connection that is lost for a moment changes nothing. */
@@ -59,6 +67,11 @@ struct backups {
     struct backup_chain *chains[BACKUP_CHAINS_MAX]; /* NULL: free */
     struct backup_job *listing; /* its files are being opened; NULL: none */
     struct credit credit;
+    /* The entry that is being sent in pieces, so that it is read only once. */
+    struct backup_job *loading; /* it may set `large`; NULL: none */
+    struct raftlog_entry large; /* holds a reference */
+    uint64_t large_index;       /* 0: none */
+    uint64_t large_used_ms;
 };
 
 struct snapshots {

@@ -7,6 +7,10 @@
  * (serve.c). The log records the age of a file, so it survives a restart. Each
  * tick releases what is no longer covered by these rules.
  *
+ * Every node also retains what a continuous backup has not stored yet, within
+ * log_retention_bytes, until READER_MS after its last report. A restart loses
+ * these reports, so no tick releases entries until the backups can repeat them.
+ *
  * If the disk has little more space than the next base and the log of the next
  * ticks need, retained files are released early, the oldest first and no more
  * than necessary. */
@@ -14,9 +18,58 @@
 
 enum {
     TRAILING_BYTES_MAX = 256 * 1024 * 1024,
+    READER_MS = 10 * 60 * 1000,
+    START_HOLD_MS = 30 * 1000,
     SPARE_SEGMENTS = 2,
     SPARE_TICKS = 2 /* at the write rate of the last one */
 };
+
+/* ---- continuous backups ---- */
+
+void snapshots_backup_stored(struct snapshots *s, uint64_t reader_id,
+                             uint64_t index, uint64_t age_ms)
+{
+    struct retention *t = &s->retention;
+    struct retention_reader *place = &t->readers[0];
+    uint64_t wall_ms = s->io.clock_ms(s->io.ctx);
+    for (unsigned i = 0; i < RETENTION_READERS_MAX; i++) {
+        if (t->readers[i].id == reader_id) {
+            place = &t->readers[i];
+            break;
+        }
+        if (t->readers[i].until_ms < place->until_ms) {
+            place = &t->readers[i];
+        }
+    }
+    *place = (struct retention_reader){reader_id, index,
+                                       snapshots_now_ms(s) + READER_MS};
+    if (age_ms < wall_ms && wall_ms - age_ms > t->stored_ms) {
+        t->stored_ms = wall_ms - age_ms;
+    }
+}
+
+uint64_t snapshots_backup_stored_ms(const struct snapshots *s)
+{
+    return s->retention.stored_ms;
+}
+
+/* keep, raised to what the readers need. One that already lacks a released
+ * entry has no use for the others. */
+static uint64_t add_readers(const struct snapshots *s, uint64_t index,
+                            uint64_t keep)
+{
+    for (unsigned i = 0; i < RETENTION_READERS_MAX; i++) {
+        const struct retention_reader *r = &s->retention.readers[i];
+        if (snapshots_now_ms(s) < r->until_ms && r->index <= index &&
+            r->index >= raftlog_first_index(s->log) &&
+            index - r->index >= keep) {
+            keep = index - r->index + 1;
+        }
+    }
+    return keep;
+}
+
+/* ---- what to retain ---- */
 
 /* keep, reduced so that the files stay within limit; 0: none. */
 static uint64_t limit_bytes(const struct snapshots *s, uint64_t index,
@@ -44,6 +97,7 @@ static uint64_t entries_to_keep(const struct snapshots *s, uint64_t index)
         recent = old < index ? index - old : 0;
         keep = recent > keep ? recent : keep;
     }
+    keep = add_readers(s, index, keep);
     keep = limit_bytes(s, index, keep, s->options->log_retention_bytes);
     return keep > s->retention.needed_by_peers ? keep
                                                : s->retention.needed_by_peers;
@@ -51,6 +105,7 @@ static uint64_t entries_to_keep(const struct snapshots *s, uint64_t index)
 
 uint64_t retention_plan(struct snapshots *s, uint64_t index)
 {
+    s->retention.hold_until_ms = 1;
     s->retention.needed_by_peers = serve_needed_entries(s, index);
     return entries_to_keep(s, index);
 }
@@ -128,7 +183,12 @@ void retention_tick(struct snapshots *s)
     if (s->index == 0 || s->installer != NULL) {
         return;
     }
-    retention_release(s);
+    if (s->retention.hold_until_ms == 0) {
+        s->retention.hold_until_ms = snapshots_now_ms(s) + START_HOLD_MS;
+    }
+    if (snapshots_now_ms(s) >= s->retention.hold_until_ms) {
+        retention_release(s);
+    }
     missing = compaction_missing_bytes(s, spare_bytes(s));
     if (missing > 0 && retention_can_release_early(s)) {
         release_early(s, missing);

@@ -153,12 +153,24 @@ int snapshots_backup_read(struct snapshots *s,
  * snapshot has replaced them. */
 int snapshots_backup_log(struct snapshots *s, uint64_t first,
                          struct backup_job **out);
+/* The same, but of a larger entry only the piece that begins at `offset` of its
+ * data. The result of the job can be ERR_RANGE. */
+int snapshots_backup_piece(struct snapshots *s, uint64_t first, uint64_t offset,
+                           struct backup_job **out);
 /* The encoded manifest, the range or the entries; borrowed until free. Errors:
  * ERR_BUSY not ready; ERR_AGAIN list again; ERR_NOTFOUND, ERR_IO, ERR_CORRUPT.
  */
 int snapshots_backup_result(const struct backup_job *job, struct bytes *out);
 /* At any time, also after snapshots_close. */
 void snapshots_backup_free(struct backup_job *job);
+
+/* A continuous backup has stored the log through `index`: retain that entry and
+ * the later ones for it. It can restore all writes that were acknowledged until
+ * age_ms ago; UINT64_MAX: it cannot tell. */
+void snapshots_backup_stored(struct snapshots *s, uint64_t reader_id,
+                             uint64_t index, uint64_t age_ms);
+/* The latest such moment, by the wall clock; 0: none since the start. */
+uint64_t snapshots_backup_stored_ms(const struct snapshots *s);
 
 struct snapshots_status {
     uint64_t index; /* last entry that is covered; 0: no snapshot */

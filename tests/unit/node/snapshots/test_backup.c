@@ -192,6 +192,62 @@ static void test_backup_log_has_only_applied_entries(void **state)
     teardown();
 }
 
+enum { LARGE = SNAPSHOTS_BACKUP_READ_MAX + 1000 };
+
+/* Returns the size of the piece, which must consist of `letter`, or an error.
+ */
+static int read_piece(uint64_t index, uint64_t offset, char letter)
+{
+    struct backup_log_head head;
+    struct raftlog_entry e;
+    struct backup_job *job;
+    struct bytes data;
+    int rv = snapshots_backup_piece(n.s, index, offset, &job);
+    if (rv != 0) {
+        return rv;
+    }
+    fake_settle(&n);
+    rv = snapshots_backup_result(job, &data);
+    if (rv == 0) {
+        struct byte_reader r = byte_reader(data.data, data.size);
+        assert_int_equal(backup_log_get_head(&r, &head), 0);
+        assert_int_equal(backup_log_get_label(&r, &e), 0);
+        assert_int_equal(e.size, LARGE);
+        assert_int_equal(*r.at, letter);
+        rv = (int)byte_left(&r);
+    }
+    snapshots_backup_free(job);
+    return rv;
+}
+
+static void test_backup_large_entries_come_in_pieces_and_in_turn(void **state)
+{
+    enum { PIECE = SNAPSHOTS_BACKUP_READ_MAX };
+    static char value[LARGE + 1];
+    struct backup_job *job;
+    (void)state;
+    setup();
+    memset(value, 'a', PIECE);
+    memset(value + PIECE, 'b', LARGE - PIECE);
+    n.options.trailing_entries = 10;
+    for (int i = 0; i < 2; i++) {
+        fake_set(&n, "k", value);
+        fake_settle(&n);
+    }
+    fake_advance(&n, 1000);
+    assert_int_equal(read_piece(2, 0, 'a'), PIECE);
+    assert_int_equal(read_piece(3, 0, 'a'), ERR_AGAIN);
+    assert_int_equal(read_piece(2, LARGE, 0), ERR_RANGE);
+    assert_int_equal(read_piece(2, PIECE, 'b'), LARGE - PIECE);
+    assert_int_equal(read_piece(1, 1, 0), ERR_RANGE);
+    assert_int_equal(read_piece(3, 0, 'a'), PIECE);
+    fake_advance(&n, 11 * 1000); /* its reader has gone */
+    assert_int_equal(n.s->backups.large_index, 0);
+    assert_int_equal(snapshots_backup_piece(n.s, 2, 0, &job), 0);
+    snapshots_backup_free(job);
+    teardown();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -201,6 +257,7 @@ int main(void)
         cmocka_unit_test(test_backup_job_outlives_the_node),
         cmocka_unit_test(test_backup_on_a_full_disk_keeps_only_present_files),
         cmocka_unit_test(test_backup_log_has_only_applied_entries),
+        cmocka_unit_test(test_backup_large_entries_come_in_pieces_and_in_turn),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

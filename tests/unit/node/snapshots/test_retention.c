@@ -123,13 +123,67 @@ static void test_retention_by_age_survives_restart(void **state)
     assert_int_equal(n_files(), 6);
     fake_stop(&n);
     n.now_ms = 1000;
-    n.clock_ms += 56 * MINUTE;
+    n.clock_ms += 56 * MINUTE - MINUTE / 2;
     fake_start(&n);
     pass(0);
+    assert_int_equal(n_files(), 6); /* until a backup can have reported */
+    pass(MINUTE / 2);
     /* 61, 60, 59, 58 and 57 minutes. */
     assert_int_equal(n_files(), 4);
     pass(MINUTE);
     assert_int_equal(n_files(), 3);
+    fake_close(&n);
+}
+
+static void write_for_readers(void)
+{
+    open_node();
+    n.options.log_retention_ms = 0;
+    write_minutes();
+}
+
+static void test_retention_follows_the_slowest_reader(void **state)
+{
+    uint64_t middle;
+    (void)state;
+    write_for_readers();
+    middle = n.view.applied_index / 2;
+    snapshots_backup_stored(n.s, 7, 1, UINT64_MAX);
+    snapshots_backup_stored(n.s, 8, middle, UINT64_MAX);
+    compact();
+    assert_int_equal(raftlog_first_index(n.log), 1);
+    snapshots_backup_stored(n.s, 7, n.view.applied_index, UINT64_MAX);
+    pass(9 * MINUTE);
+    assert_in_range(raftlog_first_index(n.log), 2, middle);
+    pass(MINUTE);
+    assert_true(raftlog_first_index(n.log) > middle);
+    fake_close(&n);
+}
+
+static void test_retention_bytes_limit_a_reader(void **state)
+{
+    (void)state;
+    write_for_readers();
+    n.options.log_retention_bytes = 3 * SEGMENT;
+    snapshots_backup_stored(n.s, 7, 1, UINT64_MAX);
+    compact();
+    assert_true(raftlog_first_index(n.log) > 1);
+    fake_close(&n);
+}
+
+static void test_retention_of_too_many_readers_drops_the_oldest(void **state)
+{
+    (void)state;
+    write_for_readers();
+    snapshots_backup_stored(n.s, 7, 1, 5000);
+    assert_int_equal(snapshots_backup_stored_ms(n.s), n.clock_ms - 5000);
+    for (uint64_t id = 1; id <= RETENTION_READERS_MAX; id++) {
+        n.now_ms++;
+        snapshots_backup_stored(n.s, id, n.view.applied_index, UINT64_MAX);
+    }
+    assert_int_equal(snapshots_backup_stored_ms(n.s), n.clock_ms - 5000);
+    compact();
+    assert_true(raftlog_first_index(n.log) > 1);
     fake_close(&n);
 }
 
@@ -211,6 +265,9 @@ int main(void)
         cmocka_unit_test(test_retention_without_a_snapshot_releases_nothing),
         cmocka_unit_test(test_retention_options_apply_at_the_next_tick),
         cmocka_unit_test(test_retention_by_age_survives_restart),
+        cmocka_unit_test(test_retention_follows_the_slowest_reader),
+        cmocka_unit_test(test_retention_bytes_limit_a_reader),
+        cmocka_unit_test(test_retention_of_too_many_readers_drops_the_oldest),
         cmocka_unit_test(test_retention_bytes_limit_retention_by_age),
         cmocka_unit_test(test_retention_bytes_limit_trailing_entries),
         cmocka_unit_test(test_retention_on_a_full_disk_releases_early),
