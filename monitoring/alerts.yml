@@ -113,3 +113,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: No backup was completed for 26 hours. Read 'journalctl -u concordkv-backup', or schedule one (docs/BACKUP.md).
+      # Only where a continuous backup has run during the last day.
+      - alert: ConcordKVLogBackupBehind
+        expr: time() - (max by (job) (max_over_time(concordkv_log_backup_timestamp_seconds[1d])) > 0) > 600
+        labels: {severity: warning}
+        annotations:
+          summary: The continuous backup lacks the last 10 minutes. Read the output of 'concordctl backup --follow' (docs/BACKUP.md).

@@ -153,3 +153,12 @@ tests:
       - expr: sum by (job) (ALERTS{alertname="ConcordKVStateUndecided",alertstate="firing"})
         eval_time: 20m
         exp_samples: [{labels: '{job="concordkv-bad"}', value: 1}]
+  - interval: 15s
+    input_series:
+      - {series: 'concordkv_log_backup_timestamp_seconds{job="concordkv-bad"}', values: 0+15x20 0+0x59}
+      - {series: 'concordkv_log_backup_timestamp_seconds{job="concordkv-good"}', values: 0+15x75 0+0x4}
+      - {series: 'concordkv_log_backup_timestamp_seconds{job="concordkv-never"}', values: 0+0x80}
+    promql_expr_test:
+      - expr: sum by (job) (ALERTS{alertname="ConcordKVLogBackupBehind",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="concordkv-bad"}', value: 1}]

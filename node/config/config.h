@@ -61,6 +61,7 @@ struct config {
     uint64_t log_retention_bytes;
     /* Clients. */
     char present_as[12];
+    char hide_learners[4];
     char redirect[8];
     uint64_t stale_read_max_ms;
     uint64_t request_timeout_ms;

@@ -204,6 +204,9 @@ const struct config_option config_options[] = {
             "Set what clients see. By default, a node is a master or replica, "
             "a node of Redis Cluster and a Sentinel at once. With standalone, "
             "every node is a plain master, without CLUSTER and SENTINEL.")},
+    {CHOICE(LIVE, "hide-learners", hide_learners, "yes|no", "no",
+            "Leave learners out of the nodes that CLUSTER, SENTINEL, ROLE and "
+            "connected_slaves offer to clients. Set it on every node.")},
     {CHOICE(LIVE, "redirect", redirect, "forward|moved", "forward",
             "Set what a follower does with a command that names keys: forward "
             "it to the leader, or reply -MOVED with the address of the leader, "

@@ -106,6 +106,8 @@ static void fill_process(struct daemon *d, uint64_t leader,
     p->loop_stall_us_max = d->iteration_us_max;
     p->loop_cpu_us_max = d->iteration_cpu_us_max;
     p->loop_us = &d->iteration_us;
+    p->log_backup_ms =
+        snapshots_backup_stored_ms(replica_snapshots(d->replica));
 }
 
 static void fill_membership(struct daemon *d, struct info_process *p)
@@ -216,6 +218,20 @@ static void cluster_nodes(struct daemon *d, const struct replica_status *st,
     }
 }
 
+/* Move the other learners after the nodes that clients see. */
+static void hide_learners(struct cluster_facts *f)
+{
+    for (unsigned i = f->n; i-- > 0;) {
+        struct cluster_node node = f->nodes[i];
+        if (!node.voter && node.id != f->self_id && node.id != f->leader_id) {
+            memmove(&f->nodes[i], &f->nodes[i + 1],
+                    (f->n - i - 1) * sizeof node);
+            f->nodes[--f->n] = node;
+            f->n_hidden++;
+        }
+    }
+}
+
 static void describe_cluster(struct daemon *d, struct audience to,
                              struct cluster_facts *f)
 {
@@ -237,6 +253,9 @@ static void describe_cluster(struct daemon *d, struct audience to,
             daemon_sentinel_port(d->config, to.external).distance;
     }
     cluster_nodes(d, &status, to.external, f);
+    if (strcmp(d->config->hide_learners, "yes") == 0) {
+        hide_learners(f);
+    }
 }
 
 void daemon_observe(struct daemon *d)

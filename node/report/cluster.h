@@ -29,6 +29,7 @@ struct cluster_facts {
     uint64_t term, applied_index;
     uint64_t n_sent, n_received; /* frames between nodes */
     unsigned n;
+    unsigned n_hidden; /* further nodes, which clients are not offered */
     struct cluster_node nodes[CLUSTER_MEMBERS_MAX];
     uint64_t election_timeout_ms;
     bool resp3; /* reply with maps */

@@ -85,11 +85,23 @@ static void put_waiting(struct report *r, const struct info_process *p)
 static void put_client_addresses(struct report *r,
                                  const struct cluster_facts *c)
 {
-    for (unsigned i = 0; c != NULL && i < c->n; i++) {
+    for (unsigned i = 0; c != NULL && i < c->n + c->n_hidden; i++) {
         report_printf(r, "raft_client%u:id=%llu,address=%s,connected=%d\r\n", i,
                       member_number(c->nodes[i].id), c->nodes[i].client_address,
                       c->nodes[i].connected);
     }
+}
+
+static bool is_hidden(const struct info_facts *f, uint64_t id)
+{
+    const struct cluster_facts *c =
+        f->process != NULL ? f->process->cluster : NULL;
+    for (unsigned i = 0; c != NULL && i < c->n_hidden; i++) {
+        if (c->nodes[c->n + i].id == id) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* The role in the fields that Redis tools expect. */
@@ -113,7 +125,8 @@ static void put_redis_role(struct report *r, const struct info_facts *f)
     }
     for (unsigned i = 0; i < st->n_servers && i < CLUSTER_MEMBERS_MAX; i++) {
         n_online += st->role == REPLICA_LEADER && st->match[i] > 0 &&
-                    st->servers[i].id != st->id;
+                    st->servers[i].id != st->id &&
+                    !is_hidden(f, st->servers[i].id);
     }
     report_field(r, "connected_slaves", is_alone ? 0 : n_online);
     report_field(r, "master_repl_offset", st->applied_index);

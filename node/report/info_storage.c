@@ -198,6 +198,13 @@ void info_put_persistence(struct report *r, const struct info_facts *f)
                       "backup_timestamp_seconds",
                       "Time of the last backup; 0: none since the start.");
     }
+    if (f->process != NULL) {
+        report_number(r, "last_log_backup_time",
+                      f->process->log_backup_ms / 1000,
+                      "log_backup_timestamp_seconds",
+                      "Last moment that a continuous backup can restore; 0: "
+                      "none since the start.");
+    }
     if (f->compaction != NULL) {
         put_compaction(r, f->compaction);
     }
