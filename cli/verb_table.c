@@ -374,12 +374,15 @@ static const struct verb verbs[] = {
      .group = "backup",
      .usage = "DIR",
      .summary = "copy the state of the cluster, or what has changed since",
-     .details = "It has every write that was acknowledged before it began. A "
-                "backup into the same\nDIR receives only later changes, and "
-                "keeps the earlier states. After an\ninterruption, the next "
-                "one continues.",
+     .details =
+         "It has every write that was acknowledged before it began. A "
+         "backup into the same\nDIR receives only later changes, and "
+         "keeps the earlier states. After an\ninterruption, the next "
+         "one continues. With --follow it keeps running: it stores the\nlog, "
+         "so that any moment can be restored, and takes a backup each hour.",
      .example = "backup /var/backups/concordkv --endpoints 10.0.0.1:6379",
-     .options = OPTION_BIT(ENDPOINTS) | OPTION_BIT(QUIET) | OPTION_BIT(KEEP),
+     .options = OPTION_BIT(ENDPOINTS) | OPTION_BIT(QUIET) | OPTION_BIT(KEEP) |
+                OPTION_BIT(FOLLOW) | OPTION_BIT(EVERY) | OPTION_BIT(EXEC),
      .timeout_ms = 30000,
      .run = verb_backup},
     {.name = "restore",
@@ -389,7 +392,9 @@ static const struct verb verbs[] = {
      .details = "DIR can also be one chain of a backup, or the data directory "
                 "of a stopped node, to\ncontinue when a majority of the nodes "
                 "is lost. Nothing is changed there. Nodes of\nthe old cluster "
-                "cannot join the new one.",
+                "cannot join the new one. A time without a zone is "
+                "local:\n'2026-12-26 12:41', 12:41:30, '10m ago' and "
+                "2026-12-26T12:41:00Z all work.",
      .example = "restore /var/backups/concordkv --data-dir /var/lib/concordkv "
                 "--cluster-name concordkv --initial-cluster 1=10.0.0.1:7379",
      .options = OPTION_BIT(DATA_DIR) | OPTION_BIT(CLUSTER_NAME) |
@@ -401,7 +406,8 @@ static const struct verb verbs[] = {
      .summary = "check a backup or a stopped node, and list its states",
      .details = "Reads every file and compares the state with its hash. Needs "
                 "as much memory as a\nnode. Exit code 3 if anything is damaged "
-                "or missing. Never writes.",
+                "or missing. Never writes. Of a continuous\nbackup, it also "
+                "lists the ranges in which any moment can be restored.",
      .example = "verify /var/backups/concordkv",
      .run = verb_verify},
 
@@ -409,13 +415,17 @@ static const struct verb verbs[] = {
      .group = "files of a node",
      .usage = "FILE|DIR",
      .summary = "check log segments and list their entries",
-     .details = "DIR is a data directory or its log/. Reports each damaged "
-                "place with file and\noffset, exit code 3. Never writes. While "
-                "a node is running, its last frame may\nappear torn.",
+     .details = "DIR is a data directory, its log/, or a continuous backup. "
+                "Reports each damaged\n"
+                "place with file and offset, exit code 3. Never writes. While "
+                "a node is running,\nits last frame may appear torn. --since, "
+                "--until, --command and --match imply\n--entries. --match also "
+                "finds FLUSHALL, FLUSHDB and SWAPDB.",
      .example = "inspect log /var/lib/concordkv --entries --limit 10",
-     .options =
-         OPTION_BIT(ENTRIES) | OPTION_BIT(FROM_INDEX) | OPTION_BIT(LIMIT),
-     .run = verb_inspect_log},
+     .options = OPTION_BIT(ENTRIES) | OPTION_BIT(FROM_INDEX) |
+                OPTION_BIT(LIMIT) | OPTION_BIT(SINCE) | OPTION_BIT(UNTIL) |
+                OPTION_BIT(COMMAND) | OPTION_BIT(MATCH),
+     .run = verb_inspect_any_log},
     {.name = "inspect snapshot",
      .group = "files of a node",
      .usage = "FILE|DIR",

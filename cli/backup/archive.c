@@ -34,7 +34,8 @@ static int find_number(const char *dir, unsigned before, unsigned *out)
     return rv;
 }
 
-static int chain_path(char out[FILE_PATH_MAX], const char *dir, unsigned number)
+int archive_chain_path(char out[FILE_PATH_MAX], const char *dir,
+                       unsigned number)
 {
     char name[32];
     (void)snprintf(name, sizeof name, "chain-%04u", number);
@@ -65,7 +66,7 @@ static bool walk_any(struct archive_walk *w)
 {
     w->status = find_number(w->dir, w->number, &w->number);
     if (w->number > 0) {
-        w->status = chain_path(w->path, w->dir, w->number);
+        w->status = archive_chain_path(w->path, w->dir, w->number);
     }
     return w->status == 0 && w->number > 0;
 }
@@ -133,12 +134,8 @@ static int check_chain(const char *chain, const uint8_t *cluster_id,
         rv = snapshot_manifest_read(incoming, cluster_id, &m, NULL);
     }
     snapshot_manifest_clear(&m);
-    return rv != ERR_CLUSTER
-               ? 0
-               : err_set(info, rv,
-                         "%.300s is a backup of another cluster: use another "
-                         "directory, or move this one away",
-                         chain);
+    return rv != ERR_CLUSTER ? 0
+                             : err_set(info, rv, ARCHIVE_OTHER_CLUSTER, chain);
 }
 
 int archive_check_cluster(const char *dir, const uint8_t *cluster_id,
@@ -186,7 +183,7 @@ int archive_finish_chain(const char *dir, struct err_info *info)
     unsigned number;
     int rv = find_number(dir, UINT_MAX, &number);
     rv = rv == 0 ? file_path(from, dir, ARCHIVE_UNFINISHED) : rv;
-    rv = rv == 0 ? chain_path(to, dir, number + 1) : rv;
+    rv = rv == 0 ? archive_chain_path(to, dir, number + 1) : rv;
     rv = rv == 0 ? file_rename(from, to) : rv;
     rv = rv == 0 ? file_sync_dir(dir) : rv;
     return rv == 0 ? 0

@@ -15,6 +15,10 @@
 #include "util/file.h"
 
 #define ARCHIVE_UNFINISHED "unfinished"
+/* A message, with the directory as its argument. */
+#define ARCHIVE_OTHER_CLUSTER                                                  \
+    "%.300s is a backup of another cluster: use another directory, or move "   \
+    "this one away"
 
 /* Visits the chains from the newest to the oldest. */
 struct archive_walk {
@@ -27,6 +31,9 @@ void archive_walk_init(struct archive_walk *w, const char *dir);
 /* Go to the next chain. False: there is none. */
 bool archive_walk_next(struct archive_walk *w);
 
+/* Errors: those of file_path. */
+int archive_chain_path(char out[FILE_PATH_MAX], const char *dir,
+                       unsigned number);
 /* Whether dir is a single chain. */
 bool archive_is_chain(const char *dir);
 /* Read the manifest in a directory of snapshots, without changing it; the

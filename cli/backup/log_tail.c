@@ -29,26 +29,54 @@ static int set_configuration(struct snapshot_manifest *chain, uint64_t index,
     return 0;
 }
 
+/* Take the entry with this index. A large one is collected in `whole`. */
+static int take_entry(struct source *source, struct source_log *log,
+                      uint64_t index, struct buffer *whole,
+                      struct raftlog_entry *e, struct err_info *info)
+{
+    struct bytes piece;
+    int rv = source_take_entry(source, log, e, &piece, info);
+    if (rv != 0 || piece.size == e->size) {
+        return rv;
+    }
+    buffer_clear(whole);
+    if (buffer_reserve(whole, e->size) == NULL) {
+        return err_set(info, ERR_NOMEM, "no memory for entry %" PRIu64, index);
+    }
+    for (buffer_append(whole, piece.data, piece.size);
+         buffer_size(whole) < e->size;
+         buffer_append(whole, piece.data, piece.size)) {
+        rv = source_read_piece(source, index, e, buffer_size(whole), log,
+                               &piece, info);
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    e->data = buffer_data(whole);
+    return 0;
+}
+
 /* Apply those through `last`; there must be at least one. */
-static int apply_entries(struct byte_reader *entries, uint64_t last,
-                         struct state *s, struct snapshot_manifest *chain,
+static int apply_entries(struct source *source, struct source_log *log,
+                         uint64_t last, struct state *s,
+                         struct snapshot_manifest *chain, uint64_t *received,
                          struct err_info *info)
 {
     struct raftlog_entry e;
-    struct buffer reply;
+    struct buffer reply, whole;
     int rv;
     buffer_init(&reply);
+    buffer_init(&whole);
     do {
-        rv =
-            backup_log_get_entry(entries, &e) == 0
-                ? replay_entry(s, &e, &reply, info)
-                : err_set(info, ERR_PROTOCOL,
-                          "the node did not send entry %" PRIu64, s->index + 1);
+        rv = take_entry(source, log, s->index + 1, &whole, &e, info);
+        rv = rv == 0 ? replay_entry(s, &e, &reply, info) : rv;
+        *received += rv == 0 ? e.size : 0;
         if (rv == 0 && e.kind == REPLAY_CONFIGURATION) {
             rv = set_configuration(chain, s->index, &e, info);
         }
-    } while (rv == 0 && s->index < last && byte_left(entries) > 0);
+    } while (rv == 0 && s->index < last && byte_left(&log->entries) > 0);
     buffer_close(&reply);
+    buffer_close(&whole);
     return rv;
 }
 
@@ -65,8 +93,7 @@ static int apply_log(struct source *source, const struct backup_log_head *to,
         if (rv != 0) {
             return rv;
         }
-        *received += log.reply->len;
-        rv = apply_entries(&log.entries, to->index, s, chain, info);
+        rv = apply_entries(source, &log, to->index, s, chain, received, info);
         freeReplyObject(log.reply);
         if (rv != 0) {
             return rv;

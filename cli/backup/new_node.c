@@ -195,6 +195,20 @@ static int write_identity(const char *dir, const struct new_node *node,
     return rv;
 }
 
+/* The new node then refuses to start with less protection than the old one. */
+static int write_protection(const char *dir, const char *text,
+                            struct err_info *info)
+{
+    char path[FILE_PATH_MAX];
+    int rv = file_path(path, dir, "protection");
+    if (rv == 0 && text[0] != '\0') {
+        rv = file_replace(path, text, strlen(text));
+    }
+    return rv == 0 ? 0
+                   : err_set(info, rv, "cannot write %s/protection: %s", dir,
+                             err_text(rv));
+}
+
 static int is_used(void *ctx, const char *name)
 {
     (void)ctx;
@@ -222,5 +236,6 @@ int new_node_write(const char *dir, const struct new_node *node,
     }
     rv = write_snapshots(snapshots, node, s, info);
     rv = rv == 0 ? write_log(dir, node, s, info) : rv;
+    rv = rv == 0 ? write_protection(dir, s->protection, info) : rv;
     return rv == 0 ? write_identity(dir, node, info) : rv;
 }

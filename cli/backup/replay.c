@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "cli/inspect/entry.h"
 #include "cli/inspect/log_walk.h"
 #include "node/command/command.h"
 #include "node/command/proposal.h"
@@ -14,7 +15,7 @@
 struct log_replay {
     struct state *state;
     uint64_t first; /* the entry after the state */
-    uint64_t at;
+    uint64_t at, until_ms;
     /* For each index from first on: the number of its last entry, counted over
      * the whole log. */
     uint64_t *last_entry;
@@ -125,7 +126,9 @@ static void apply_entry(void *ctx, const struct log_segment *s, uint64_t offset,
         r->last_entry[index - r->first] != r->n_entries) {
         return;
     }
-    r->status = replay_entry(r->state, e, &r->reply, r->info);
+    if (inspect_entry_clock(e, 0) <= r->until_ms) {
+        r->status = replay_entry(r->state, e, &r->reply, r->info);
+    }
 }
 
 /* ---- both ---- */
@@ -160,11 +163,14 @@ static int run_pass(struct log_replay *r, struct log_walk *walk,
     return rv != 0 ? rv : r->status;
 }
 
-int replay_log(const char *data_dir, uint64_t at, struct state *s,
+int replay_log(const char *data_dir, struct state_limit limit, struct state *s,
                struct err_info *info)
 {
-    struct log_replay r = {
-        .state = s, .first = s->index + 1, .at = at, .info = info};
+    struct log_replay r = {.state = s,
+                           .first = s->index + 1,
+                           .at = limit.index,
+                           .until_ms = limit.clock_ms,
+                           .info = info};
     struct log_walk find = {.on_frame = truncate_entries,
                             .on_entry = find_entry};
     struct log_walk run = {.on_entry = apply_entry};

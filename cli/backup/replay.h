@@ -14,10 +14,10 @@ enum { REPLAY_COMMAND = 1, REPLAY_CONFIGURATION = 3 }; /* kinds, of raft.h */
 int replay_entry(struct state *s, const struct raftlog_entry *e,
                  struct buffer *reply, struct err_info *info);
 
-/* Apply the entries after s->index through `at`. If the log does not continue
- * the state, nothing is applied. Errors: ERR_CORRUPT the log is damaged;
- * ERR_VERSION; ERR_IO; ERR_NOMEM. */
-int replay_log(const char *data_dir, uint64_t at, struct state *s,
+/* Apply the entries after s->index up to the limit. If the log does not
+ * continue the state, nothing is applied. Errors: ERR_CORRUPT the log is
+ * damaged; ERR_VERSION; ERR_IO; ERR_NOMEM. */
+int replay_log(const char *data_dir, struct state_limit limit, struct state *s,
                struct err_info *info);
 
 #endif

@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "cli/backup/archive.h"
+#include "cli/backup/log_dir.h"
 #include "util/value.h"
 
 enum {
@@ -87,6 +88,23 @@ static void skip_kept(const struct retention *r, struct archive_walk *w)
     }
 }
 
+/* The lowest index of a state; 0: unknown. */
+static uint64_t oldest_state(const char *dir)
+{
+    uint64_t oldest = UINT64_MAX;
+    struct archive_walk w;
+    archive_walk_init(&w, dir);
+    while (archive_walk_next(&w)) {
+        struct snapshot_manifest m = {.n_files = 0};
+        bool is_known =
+            archive_read_manifest(w.path, &m, NULL) == 0 && m.n_files > 0;
+        uint64_t index = is_known ? m.files[0].to : 0;
+        oldest = index < oldest ? index : oldest;
+        snapshot_manifest_clear(&m);
+    }
+    return w.status != 0 || oldest == UINT64_MAX ? 0 : oldest;
+}
+
 int retention_apply(const struct retention *r, const char *dir,
                     unsigned *n_deleted, struct err_info *info)
 {
@@ -107,6 +125,9 @@ int retention_apply(const struct retention *r, const char *dir,
                      : err_set(info, rv, "cannot delete %.300s: %s", w.path,
                                err_text(rv));
         *n_deleted += rv == 0;
+    }
+    if (rv == 0 && w.status == 0) {
+        rv = log_dir_delete_through(dir, oldest_state(dir), info);
     }
     return rv != 0 || w.status == 0
                ? rv

@@ -1,4 +1,5 @@
-/* Deletes the old chains of a backup directory (archive.h), for --keep.
+/* Deletes the old chains of a backup directory (archive.h), for --keep, and the
+ * log files (log_dir.h) that precede all remaining states.
  *
  * A chain is renamed before its files are deleted, so an interruption never
  * leaves one that resembles damage. */

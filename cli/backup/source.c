@@ -32,6 +32,7 @@ static int call(struct source *s, const struct request *request, int type,
         s->cannot_compact |= is_error(reply, "NOSPACE ") ||
                              is_error(reply, "ERR the snapshot failed");
         s->has_no_log_command |= is_error(reply, "ERR unknown subcommand");
+        s->has_no_pieces |= is_error(reply, "ERR wrong number of arguments");
         rv = is_error(reply, "NOTFOUND ") ? ERR_NOTFOUND : ERR_PROTOCOL;
         rv = conn_fail_reply(&s->conn, rv, failure, reply, info);
     }
@@ -41,6 +42,30 @@ static int call(struct source *s, const struct request *request, int type,
         freeReplyObject(reply);
     }
     return rv;
+}
+
+/* Only nodes that know a leader: others give no backup. */
+bool source_has_two_clusters(const struct cluster_view *view,
+                             struct err_info *info)
+{
+    const struct cluster_node *first = NULL;
+    char a[ENDPOINT_TEXT_MAX], b[ENDPOINT_TEXT_MAX];
+    for (size_t i = 0; i < view->n_nodes; i++) {
+        const struct cluster_node *n = &view->nodes[i];
+        if (n->info.leader_id == 0 || n->info.refusal[0] != '\0') {
+            continue;
+        }
+        first = first != NULL ? first : n;
+        if (strcmp(first->info.cluster_id, n->info.cluster_id) != 0) {
+            err_set(
+                info, ERR_CLUSTER,
+                "%s and %s belong to different clusters: correct --endpoints",
+                endpoint_format(a, &first->endpoint),
+                endpoint_format(b, &n->endpoint));
+            return true;
+        }
+    }
+    return false;
 }
 
 int source_catch_up(struct source *s, struct err_info *info)
@@ -106,16 +131,37 @@ int source_done(struct source *s, struct err_info *info)
     return call(s, &request, REDIS_REPLY_STATUS, s->timeout_ms, NULL, info);
 }
 
-int source_read_log(struct source *s, uint64_t first, struct source_log *out,
-                    struct err_info *info)
+int source_stored(struct source *s, uint64_t reader_id, uint64_t index,
+                  int64_t age_ms, struct err_info *info)
 {
-    char index[NUMBER_TEXT_MAX];
-    const char *words[] = {"CONCORDKV", "BACKUP", "LOG", index};
-    struct request request = {4, words, NULL};
+    char id[NUMBER_TEXT_MAX], last[NUMBER_TEXT_MAX], age[NUMBER_TEXT_MAX];
+    const char *words[] = {"CONCORDKV", "BACKUP", "STORED", id, last, age};
+    struct request request = {age_ms < 0 ? 5 : 6, words, NULL};
+    (void)snprintf(id, sizeof id, "%" PRIu64, reader_id);
+    (void)snprintf(last, sizeof last, "%" PRIu64, index);
+    (void)snprintf(age, sizeof age, "%" PRId64, age_ms);
+    s->has_no_log_command = false;
+    int rv = call(s, &request, REDIS_REPLY_STATUS, s->timeout_ms, NULL, info);
+    return s->has_no_log_command ? 0 : rv;
+}
+
+static int read_log(struct source *s, uint64_t first, size_t offset,
+                    struct source_log *out, struct err_info *info)
+{
+    char index[NUMBER_TEXT_MAX], from[NUMBER_TEXT_MAX];
+    const char *words[] = {"CONCORDKV", "BACKUP", "LOG", index, from};
+    struct request request = {first == 0 || s->has_no_pieces ? 4 : 5, words,
+                              NULL};
     redisReply *reply = NULL;
     int rv;
     (void)snprintf(index, sizeof index, "%" PRIu64, first);
+    (void)snprintf(from, sizeof from, "%zu", offset);
     rv = call(s, &request, REDIS_REPLY_STRING, s->timeout_ms, &reply, info);
+    if (rv == ERR_PROTOCOL && s->has_no_pieces && request.n_args == 5 &&
+        offset == 0) {
+        request.n_args = 4;
+        rv = call(s, &request, REDIS_REPLY_STRING, s->timeout_ms, &reply, info);
+    }
     if (reply == NULL) {
         return rv;
     }
@@ -127,4 +173,54 @@ int source_read_log(struct source *s, uint64_t first, struct source_log *out,
     }
     out->reply = reply;
     return 0;
+}
+
+int source_read_log(struct source *s, uint64_t first, struct source_log *out,
+                    struct err_info *info)
+{
+    return read_log(s, first, 0, out, info);
+}
+
+static int take_piece(struct source *s, struct source_log *log, size_t offset,
+                      struct raftlog_entry *e, struct bytes *piece,
+                      struct err_info *info)
+{
+    struct byte_reader *r = &log->entries;
+    if (backup_log_get_label(r, e) != 0 || offset > e->size ||
+        (e->size > 0 && byte_left(r) == 0)) {
+        return conn_fail(&s->conn, ERR_PROTOCOL, failure, "an entry is missing",
+                         info);
+    }
+    piece->size =
+        e->size - offset < byte_left(r) ? e->size - offset : byte_left(r);
+    piece->data = byte_get(r, piece->size);
+    e->data = piece->data;
+    return 0;
+}
+
+int source_take_entry(struct source *s, struct source_log *log,
+                      struct raftlog_entry *e, struct bytes *piece,
+                      struct err_info *info)
+{
+    return take_piece(s, log, 0, e, piece, info);
+}
+
+int source_read_piece(struct source *s, uint64_t index,
+                      const struct raftlog_entry *e, size_t offset,
+                      struct source_log *log, struct bytes *piece,
+                      struct err_info *info)
+{
+    struct source_log next;
+    struct raftlog_entry same;
+    int rv = read_log(s, index, offset, &next, info);
+    if (rv != 0) {
+        return rv;
+    }
+    freeReplyObject(log->reply);
+    *log = next;
+    rv = take_piece(s, log, offset, &same, piece, info);
+    return rv == 0 && (same.size != e->size || same.term != e->term)
+               ? conn_fail(&s->conn, ERR_PROTOCOL, failure,
+                           "a piece of another entry", info)
+               : rv;
 }

@@ -7,6 +7,7 @@
 #define CLI_BACKUP_SOURCE_H
 
 #include "cli/cluster/conn.h"
+#include "cli/cluster/view.h"
 #include "node/snapshots/backup_log.h"
 
 struct source {
@@ -14,7 +15,12 @@ struct source {
     int64_t timeout_ms; /* of a command */
     /* Set by an error reply with this cause; the caller resets them. */
     bool cannot_compact, has_no_log_command;
+    bool has_no_pieces; /* release 0.3: BACKUP LOG takes no offset */
 };
+
+/* Whether nodes of different clusters work; if so, info names two. */
+bool source_has_two_clusters(const struct cluster_view *view,
+                             struct err_info *info);
 
 /* Wait until the node has applied every write that was acknowledged. */
 int source_catch_up(struct source *s, struct err_info *info);
@@ -30,14 +36,28 @@ int source_read(struct source *s, const struct snapshot_range *range,
 
 /* Report a complete backup, for the node's metrics. */
 int source_done(struct source *s, struct err_info *info);
+/* Report the position of a continuous backup, and the age of the last moment
+ * that it can restore; -1: none. Release 0.3 ignores it. */
+int source_stored(struct source *s, uint64_t reader_id, uint64_t index,
+                  int64_t age_ms, struct err_info *info);
 
 struct source_log {
     redisReply *reply; /* the caller frees it */
     struct backup_log_head head;
-    struct byte_reader entries; /* for backup_log_get_entry */
+    struct byte_reader entries; /* for source_take_entry */
 };
 /* Read entries from `first` on; 0: only the head. Also ERR_VERSION. */
 int source_read_log(struct source *s, uint64_t first, struct source_log *out,
                     struct err_info *info);
+/* Take the next entry. *piece has its data, or their start if it is large, and
+ * borrows from the reply. So does e->data. */
+int source_take_entry(struct source *s, struct source_log *log,
+                      struct raftlog_entry *e, struct bytes *piece,
+                      struct err_info *info);
+/* Read more of that large entry, from offset on. Replaces the reply in *log. */
+int source_read_piece(struct source *s, uint64_t index,
+                      const struct raftlog_entry *e, size_t offset,
+                      struct source_log *log, struct bytes *piece,
+                      struct err_info *info);
 
 #endif

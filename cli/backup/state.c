@@ -7,6 +7,7 @@
 
 #include "cli/backup/archive.h"
 #include "cli/backup/replay.h"
+#include "cli/verb/moment.h"
 #include "node/snapshots/restore.h"
 #include "raftlog/identity.h"
 
@@ -38,10 +39,32 @@ static int missing_is_damage(int rv, struct err_info *info)
     return rv;
 }
 
-/* Load the files of a chain that end at or before `at`. */
-static int load_chain(const char *dir, uint64_t at, struct state *out,
-                      struct err_info *info)
+/* Leave out the files that end after a time. Errors: ERR_NOTFOUND all do. */
+static int cut_at_time(const char *dir, uint64_t clock_ms,
+                       struct snapshot_manifest *m, struct err_info *info)
 {
+    char time[MOMENT_TEXT_MAX];
+    struct snapshot_meta meta = {.clock_ms = 0};
+    for (; m->n_files > 0; m->n_files--) {
+        int rv = missing_is_damage(restore_meta(dir, m, &meta, info), info);
+        if (rv != 0 || meta.clock_ms <= clock_ms) {
+            return rv;
+        }
+    }
+    return err_set(info, ERR_NOTFOUND, "%s has no state before %s", dir,
+                   moment_format(time, meta.clock_ms));
+}
+
+static struct state_limit limit_of(uint64_t index)
+{
+    return (struct state_limit){index, UINT64_MAX};
+}
+
+/* Load the files of a chain that end at or before the limit. */
+static int load_chain(const char *dir, struct state_limit limit,
+                      struct state *out, struct err_info *info)
+{
+    uint64_t at = limit.index;
     struct snapshot_manifest m;
     struct snapshot_meta meta;
     int rv;
@@ -56,8 +79,13 @@ static int load_chain(const char *dir, uint64_t at, struct state *out,
     rv = m.n_files == 0
              ? err_set(info, ERR_NOTFOUND,
                        "%s has no state at or before index %" PRIu64, dir, at)
-             : missing_is_damage(
-                   restore_chain(dir, &m, &out->store, &meta, info), info);
+         : limit.clock_ms != UINT64_MAX
+             ? cut_at_time(dir, limit.clock_ms, &m, info)
+             : 0;
+    if (rv == 0) {
+        rv = missing_is_damage(restore_chain(dir, &m, &out->store, &meta, info),
+                               info);
+    }
     if (rv == 0) {
         memcpy(out->cluster_id, m.cluster_id, sizeof out->cluster_id);
         out->index = meta.to;
@@ -91,7 +119,7 @@ static int load_last(const char *source, struct state *out,
 {
     struct archive_walk w;
     archive_walk_init(&w, source);
-    return archive_walk_next(&w) ? load_chain(w.path, UINT64_MAX, out, info)
+    return archive_walk_next(&w) ? load_chain(w.path, STATE_NO_LIMIT, out, info)
                                  : no_state(&w, UINT64_MAX, info);
 }
 
@@ -177,7 +205,7 @@ static int load_at(const char *source, uint64_t at, struct state *out,
             out->is_ambiguous = out->is_ambiguous || other;
             if (rv == ERR_CORRUPT && !other && file != NULL &&
                 file->to == c.file.to) {
-                rv = load_chain(w.path, at, out, info);
+                rv = load_chain(w.path, limit_of(at), out, info);
             }
         }
         snapshot_manifest_clear(&m);
@@ -236,8 +264,26 @@ static int note_damaged(void *state, const char *name)
     return 0;
 }
 
-static int load_node(const char *source, uint64_t at, struct state *out,
-                     struct err_info *info)
+static int read_protection(const char *source, struct state *out,
+                           struct err_info *info)
+{
+    char path[FILE_PATH_MAX];
+    void *text = NULL;
+    size_t size = 0;
+    int rv = file_path(path, source, "protection");
+    rv = rv == 0 ? file_read_all(path, STATE_PROTECTION_MAX, &text, &size) : rv;
+    if (rv == 0) {
+        memcpy(out->protection, text, size);
+        free(text);
+    }
+    return rv == 0 || rv == ERR_NOTFOUND
+               ? 0
+               : err_set(info, rv, "cannot read %s/protection: %s", source,
+                         err_text(rv));
+}
+
+static int load_node(const char *source, struct state_limit limit,
+                     struct state *out, struct err_info *info)
 {
     char dir[FILE_PATH_MAX];
     char path[FILE_PATH_MAX];
@@ -250,13 +296,14 @@ static int load_node(const char *source, uint64_t at, struct state *out,
     }
     out->is_node = true;
     rv = check_not_diverged(source, info);
+    rv = rv == 0 ? read_protection(source, out, info) : rv;
     if (rv != 0) {
         return rv;
     }
-    rv =
-        exists ? load_chain(dir, at, out, info) : load_first(source, out, info);
-    rv = rv == 0 ? replay_log(source, at, out, info) : rv;
-    if (rv == 0 && out->index == 0 && at == UINT64_MAX) {
+    rv = exists ? load_chain(dir, limit, out, info)
+                : load_first(source, out, info);
+    rv = rv == 0 ? replay_log(source, limit, out, info) : rv;
+    if (rv == 0 && out->index == 0 && limit.index == UINT64_MAX) {
         return err_set(info, ERR_NOTFOUND,
                        "%s has no data: its node waits for a cluster, or has "
                        "discarded its log",
@@ -291,10 +338,17 @@ int state_lock(const char *source, struct file **out, struct err_info *info)
 int state_load(const char *source, uint64_t at, struct state *out,
                struct err_info *info)
 {
+    return state_load_until(source, limit_of(at), out, info);
+}
+
+int state_load_until(const char *source, struct state_limit limit,
+                     struct state *out, struct err_info *info)
+{
+    uint64_t at = limit.index;
     int rv;
     memset(out, 0, sizeof *out);
-    rv = state_is_node(source)      ? load_node(source, at, out, info)
-         : archive_is_chain(source) ? load_chain(source, at, out, info)
+    rv = state_is_node(source)      ? load_node(source, limit, out, info)
+         : archive_is_chain(source) ? load_chain(source, limit, out, info)
          : at == UINT64_MAX         ? load_last(source, out, info)
                                     : load_at(source, at, out, info);
     if (rv != 0) {

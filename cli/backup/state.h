@@ -12,6 +12,14 @@
 #include "util/err.h"
 #include "util/file.h"
 
+enum { STATE_PROTECTION_MAX = 1024 };
+
+/* The last entry that a state may have, by index and by replicated clock. */
+struct state_limit {
+    uint64_t index, clock_ms;
+};
+#define STATE_NO_LIMIT ((struct state_limit){UINT64_MAX, UINT64_MAX})
+
 struct state {
     struct store *store; /* owned */
     uint8_t cluster_id[SNAPSHOT_CLUSTER_ID_SIZE];
@@ -21,6 +29,8 @@ struct state {
     char chain[FILE_PATH_MAX]; /* that was loaded; "": none */
     bool is_under_repair;      /* it has set damaged files aside */
     bool is_ambiguous; /* another chain has another history or cluster */
+    /* The file of a data directory (node/daemon/protection.h); "": none. */
+    char protection[STATE_PROTECTION_MAX + 1];
 };
 
 /* Lock a directory until the caller closes *out, which may be NULL. Errors:
@@ -32,6 +42,9 @@ int state_lock(const char *source, struct file **out, struct err_info *info);
  * no such state; those of restore_chain. */
 int state_load(const char *source, uint64_t at, struct state *out,
                struct err_info *info);
+/* The same for a data directory or one chain, also limited by time. */
+int state_load_until(const char *source, struct state_limit limit,
+                     struct state *out, struct err_info *info);
 void state_close(struct state *s);
 
 /* A warning for the user, with the source as its argument. */

@@ -15,6 +15,8 @@
 #include <string.h>
 
 #include "cli/backup/archive.h"
+#include "cli/backup/follow.h"
+#include "cli/backup/log_dir.h"
 #include "cli/backup/log_tail.h"
 #include "cli/backup/retention.h"
 #include "cli/backup/state.h"
@@ -253,12 +255,22 @@ static int begin_chain(struct backup_run *b, struct err_info *info)
     return rv;
 }
 
+/* The log of a continuous backup can exist before the first chain. */
+static int check_cluster(const struct backup_run *b, struct err_info *info)
+{
+    const uint8_t *id = b->offered.cluster_id;
+    struct log_mark end;
+    return log_dir_read_end(b->dir, &end, NULL) == 0 &&
+                   memcmp(end.cluster_id, id, sizeof end.cluster_id) != 0
+               ? err_set(info, ERR_CLUSTER, ARCHIVE_OTHER_CLUSTER, b->dir)
+               : archive_check_cluster(b->dir, id, info);
+}
+
 /* Back up from the node at b->source. */
 static int back_up(struct backup_run *b, struct err_info *info)
 {
     int rv = ask_node(b, info);
-    rv = rv == 0 ? archive_check_cluster(b->dir, b->offered.cluster_id, info)
-                 : rv;
+    rv = rv == 0 ? check_cluster(b, info) : rv;
     rv = rv == 0 ? continue_chain(b, info) : rv;
     rv = rv == ERR_GAP ? begin_chain(b, info) : rv;
     snapshot_manifest_clear(&b->offered);
@@ -332,30 +344,6 @@ static int try_last_snapshot(struct backup_run *b,
                      "too old to send their log: free space on one of them");
 }
 
-/* Only nodes that know a leader: others give no backup. */
-static bool has_two_clusters(const struct cluster_view *view,
-                             struct err_info *info)
-{
-    const struct cluster_node *first = NULL;
-    char a[ENDPOINT_TEXT_MAX], b[ENDPOINT_TEXT_MAX];
-    for (size_t i = 0; i < view->n_nodes; i++) {
-        const struct cluster_node *n = &view->nodes[i];
-        if (n->info.leader_id == 0 || n->info.refusal[0] != '\0') {
-            continue;
-        }
-        first = first != NULL ? first : n;
-        if (strcmp(first->info.cluster_id, n->info.cluster_id) != 0) {
-            err_set(
-                info, ERR_CLUSTER,
-                "%s and %s belong to different clusters: correct --endpoints",
-                endpoint_format(a, &first->endpoint),
-                endpoint_format(b, &n->endpoint));
-            return true;
-        }
-    }
-    return false;
-}
-
 static int try_nodes(struct backup_run *b, struct err_info *info)
 {
     struct cluster_view *view = &b->view;
@@ -364,7 +352,7 @@ static int try_nodes(struct backup_run *b, struct err_info *info)
     if (cluster_view_refused(view, info)) {
         return ERR_ACCESS;
     }
-    if (has_two_clusters(view, info)) {
+    if (source_has_two_clusters(view, info)) {
         return ERR_CLUSTER;
     }
     b->source.cannot_compact = b->source.has_no_log_command = false;
@@ -480,12 +468,6 @@ static int open_directory(const char *dir, struct file **lock)
 {
     char path[FILE_PATH_MAX];
     int rv;
-    if (state_is_node(dir) || archive_is_chain(dir)) {
-        return verb_fail(EXIT_CODE_REFUSED,
-                         "cannot use %s: it is %s; use another directory", dir,
-                         state_is_node(dir) ? "the data directory of a node"
-                                            : "a chain of snapshots");
-    }
     rv = file_make_dir_durable(dir);
     rv = rv == 0 ? file_path(path, dir, "LOCK") : rv;
     rv = rv == 0 ? file_lock(path, lock) : rv;
@@ -496,16 +478,16 @@ static int open_directory(const char *dir, struct file **lock)
                                    : err_text(rv));
 }
 
-int verb_backup(const struct invocation *in)
+/* verb_backup has checked the options. */
+static int back_up_once(const struct invocation *in)
 {
     static struct backup_run b; /* large */
     struct err_info info = {0, ""};
     struct file *lock = NULL;
     struct retention keep = {0, 0};
     int code, rv;
-    if (in->options.keep != NULL &&
-        retention_parse(in->options.keep, &keep, &info) != 0) {
-        return verb_fail(EXIT_CODE_USAGE, "%s", info.message);
+    if (in->options.keep != NULL) {
+        (void)retention_parse(in->options.keep, &keep, &info);
     }
     code = open_directory(in->args[0], &lock);
     if (code != EXIT_CODE_OK) {
@@ -531,4 +513,25 @@ int verb_backup(const struct invocation *in)
     file_close(lock);
     snapshot_manifest_clear(&b.chain);
     return code;
+}
+
+int verb_backup(const struct invocation *in)
+{
+    const struct options *o = &in->options;
+    const char *dir = in->args[0];
+    struct err_info info;
+    struct retention keep;
+    if (o->keep != NULL && retention_parse(o->keep, &keep, &info) != 0) {
+        return verb_fail(EXIT_CODE_USAGE, "%s", info.message);
+    }
+    if (!o->follow && (o->every_ms != 0 || o->exec != NULL)) {
+        return verb_fail(EXIT_CODE_USAGE, "--every and --exec need --follow");
+    }
+    if (state_is_node(dir) || archive_is_chain(dir)) {
+        return verb_fail(EXIT_CODE_REFUSED,
+                         "cannot use %s: it is %s; use another directory", dir,
+                         state_is_node(dir) ? "the data directory of a node"
+                                            : "a chain of snapshots");
+    }
+    return o->follow ? follow_run(in, back_up_once) : back_up_once(in);
 }

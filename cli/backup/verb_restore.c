@@ -5,10 +5,14 @@
 #include <sys/random.h>
 #include <time.h>
 
+#include "cli/backup/archive.h"
 #include "cli/backup/new_node.h"
+#include "cli/backup/timeline.h"
 #include "cli/backup/utc.h"
 #include "cli/output/json_write.h"
+#include "cli/verb/moment.h"
 #include "cli/verb/verb.h"
+#include "util/value.h"
 
 static int parse_member(const char *text, struct cluster_member *out,
                         struct err_info *info)
@@ -66,15 +70,67 @@ static int make_ids(struct new_node *node, struct err_info *info)
     return 0;
 }
 
-static int restore(const struct invocation *in, struct new_node *node,
-                   struct state *s, struct err_info *info)
+/* A number is an index, in any form that an option takes. */
+static int parse_limit(const char *text, struct state_limit *out,
+                       struct err_info *info)
+{
+    struct err_info why;
+    uint64_t number;
+    int rv = 0;
+    *out = STATE_NO_LIMIT;
+    if (text != NULL && value_parse(bytes_of(text), VALUE_NUMBER, 0, UINT64_MAX,
+                                    &number, &why) == 0) {
+        rv = value_parse(bytes_of(text), VALUE_NUMBER, 1, UINT64_MAX,
+                         &out->index, &why);
+    } else if (text != NULL) {
+        rv = moment_parse(text, moment_now_ms(), &out->clock_ms, &why);
+    }
+    return rv == 0 ? 0
+                   : err_set(info, ERR_INVALID, "--at: %.300s", why.message);
+}
+
+static int load(const char *source, struct state_limit limit, struct state *s,
+                struct err_info *info)
+{
+    bool has_time = limit.clock_ms != UINT64_MAX, is_exact = true;
+    struct timeline t;
+    int rv;
+    if (state_is_node(source) || archive_is_chain(source)) {
+        rv = state_load_until(source, limit, s, info);
+        is_exact = !has_time || s->is_node;
+    } else {
+        rv = timeline_open(&t, source, info);
+        if (rv == 0 && !has_time && log_dir_is_empty(&t.log)) {
+            rv = state_load(source, limit.index, s, info);
+        } else if (rv == 0) {
+            rv = timeline_restore(&t, limit, s, &is_exact, info);
+            if (rv == 0 && t.damage.code != 0) {
+                verb_fail(0,
+                          "warning: the state comes from other files than this "
+                          "one: %s",
+                          t.damage.message);
+            }
+        }
+        timeline_close(&t);
+    }
+    if (rv == 0 && !is_exact) {
+        verb_fail(0,
+                  "warning: %s has no log for that %s, so this is the last "
+                  "state before it",
+                  source, has_time ? "time" : "index");
+    }
+    return rv;
+}
+
+static int restore(const struct invocation *in, struct state_limit limit,
+                   struct new_node *node, struct state *s,
+                   struct err_info *info)
 {
     const struct options *o = &in->options;
-    uint64_t at = o->at != 0 ? o->at : UINT64_MAX;
     struct file *lock;
     int rv = state_lock(in->args[0], &lock, info);
     if (rv == 0) {
-        rv = state_load(in->args[0], at, s, info);
+        rv = load(in->args[0], limit, s, info);
         file_close(lock);
     }
     if (rv != 0) {
@@ -84,10 +140,11 @@ static int restore(const struct invocation *in, struct new_node *node,
     return rv == 0 ? new_node_write(o->data_dir, node, s, info) : rv;
 }
 
-static void report(const struct invocation *in, const struct state *s)
+static void report(const struct invocation *in, struct state_limit limit,
+                   const struct state *s)
 {
     const struct options *o = &in->options;
-    char time[UTC_TEXT_MAX];
+    char time[UTC_TEXT_MAX], at[MOMENT_TEXT_MAX];
     if (s->is_under_repair) {
         verb_fail(0, STATE_UNDER_REPAIR, in->args[0]);
     }
@@ -104,8 +161,14 @@ static void report(const struct invocation *in, const struct state *s)
         json_uint(&w, "term", s->term);
         json_uint(&w, "clock_ms", s->clock_ms);
         json_uint(&w, "keys", store_count(s->store));
+        if (limit.clock_ms != UINT64_MAX) {
+            json_uint(&w, "at_ms", limit.clock_ms);
+        }
         json_close(&w, '}');
         return;
+    }
+    if (limit.clock_ms != UINT64_MAX) {
+        printf("--at means %s\n", moment_format(at, limit.clock_ms));
     }
     printf("restored %" PRIu64 " keys: the state at index %" PRIu64
            ", term %" PRIu64 ", last write %s\n",
@@ -115,6 +178,10 @@ static void report(const struct invocation *in, const struct state *s)
         printf("writes that this node had not received are missing, also if "
                "they were acknowledged\n");
     }
+    if (s->protection[strspn(s->protection, "\r\n")] != '\0') {
+        printf("the node needs the options for passwords and TLS that the old "
+               "one had\n");
+    }
     printf("start the node with its usual addresses and:\n  --data-dir %s "
            "--cluster-name %s --initial-cluster %s\n",
            o->data_dir, o->cluster_name, o->initial_cluster);
@@ -123,15 +190,17 @@ static void report(const struct invocation *in, const struct state *s)
 int verb_restore(const struct invocation *in)
 {
     struct err_info info = {0, ""};
+    struct state_limit limit;
     struct new_node node;
     struct state s;
     int code = EXIT_CODE_OK;
     memset(&s, 0, sizeof s);
-    if (parse_node(in, &node, &info) != 0) {
+    if (parse_node(in, &node, &info) != 0 ||
+        parse_limit(in->options.at, &limit, &info) != 0) {
         return verb_fail(EXIT_CODE_USAGE, "%s", info.message);
     }
-    if (restore(in, &node, &s, &info) == 0) {
-        report(in, &s);
+    if (restore(in, limit, &node, &s, &info) == 0) {
+        report(in, limit, &s);
     } else {
         code = verb_fail(info.code == ERR_NOTFOUND  ? EXIT_CODE_NOT_FOUND
                          : info.code == ERR_INVALID ? EXIT_CODE_USAGE

@@ -6,6 +6,7 @@
 #include "cli/backup/archive.h"
 #include "cli/backup/state.h"
 #include "cli/backup/utc.h"
+#include "cli/backup/verify_log.h"
 #include "cli/inspect/inspect.h"
 #include "node/snapshots/restore.h"
 
@@ -176,6 +177,10 @@ int verb_verify(const struct invocation *in)
         rv = verify_backup(&inspect, &l, source);
     }
     listing_close(&l);
+    if (!state_is_node(source) && (rv == 0 || rv == ERR_NOTFOUND) &&
+        inspect_is_dir(source)) {
+        verify_log(&inspect, source);
+    }
     file_close(lock);
     if (rv == ERR_NOTFOUND) {
         inspect_problem_add(

@@ -39,6 +39,13 @@ static const char *operation_name(enum entry_kind kind)
     return "?";
 }
 
+uint64_t inspect_entry_clock(const struct raftlog_entry *e, uint64_t before_ms)
+{
+    uint64_t ms =
+        e->kind == KIND_COMMAND ? proposal_clock(e->data, e->size) : 0;
+    return ms > before_ms ? ms : before_ms;
+}
+
 /* ---- text -----------------------------------------------------------------*/
 
 /* SET "key" "value" */

@@ -61,9 +61,15 @@ void inspect_open(struct inspect *i, const struct invocation *in)
     inspect_problems_init(&i->problems);
 }
 
+bool inspect_wants_entries(const struct inspect *i)
+{
+    const struct options *o = &i->in->options;
+    return o->entries || (o->seen & INSPECT_FILTER_OPTIONS) != 0;
+}
+
 void inspect_begin_entries(struct inspect *i)
 {
-    if (verb_wants_json(i->in) && i->in->options.entries) {
+    if (verb_wants_json(i->in) && inspect_wants_entries(i)) {
         json_open(&i->writer, NULL, '{');
         json_open(&i->writer, "entries", '[');
     }
@@ -72,7 +78,8 @@ void inspect_begin_entries(struct inspect *i)
 bool inspect_take_entry(struct inspect *i)
 {
     const struct options *o = &i->in->options;
-    if (!o->entries || (o->limit != 0 && i->n_listed >= o->limit)) {
+    if (!inspect_wants_entries(i) ||
+        (o->limit != 0 && i->n_listed >= o->limit)) {
         return false;
     }
     i->n_listed++;

@@ -9,6 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "cli/inspect/filter.h"
 #include "cli/output/listing.h"
 #include "cli/verb/verb.h"
 #include "util/err.h"
@@ -49,11 +50,15 @@ struct inspect {
     const struct invocation *in;
     struct json_writer writer;
     struct inspect_problems problems;
-    uint64_t n_listed;  /* entries */
-    const char *advice; /* in case of damage; borrowed */
+    struct inspect_filter filter; /* only of inspect log */
+    uint64_t clock_ms;            /* after the last entry */
+    uint64_t n_listed;            /* entries */
+    const char *advice;           /* in case of damage; borrowed */
 };
 
 void inspect_open(struct inspect *i, const struct invocation *in);
+/* Whether the options ask for entries. */
+bool inspect_wants_entries(const struct inspect *i);
 /* Begin the entries, if the verb has any. */
 void inspect_begin_entries(struct inspect *i);
 /* Whether to list the next entry, which is then counted. */

@@ -5,13 +5,22 @@
 
 #include "cli/inspect/entry.h"
 #include "cli/inspect/log_walk.h"
+#include "cli/verb/moment.h"
+
+/* A search also shows the time of each entry. */
+static bool is_search(const struct inspect *inspect)
+{
+    return (inspect->in->options.seen & INSPECT_FILTER_OPTIONS) != 0;
+}
 
 static void on_entry(void *ctx, const struct log_segment *s, uint64_t offset,
                      uint64_t index, const struct raftlog_entry *e)
 {
     struct inspect *inspect = ctx;
     struct json_writer *w = &inspect->writer;
-    if (index < inspect->in->options.from_index ||
+    char time[MOMENT_TEXT_MAX];
+    inspect->clock_ms = inspect_entry_clock(e, inspect->clock_ms);
+    if (!inspect_filter_takes(&inspect->filter, index, inspect->clock_ms, e) ||
         !inspect_take_entry(inspect)) {
         return;
     }
@@ -26,6 +35,9 @@ static void on_entry(void *ctx, const struct log_segment *s, uint64_t offset,
     } else {
         printf("%10" PRIu64 "  %6" PRIu64 "  %10" PRIu64 "  %8" PRIu32 "  ",
                index, e->term, offset, e->size);
+        if (is_search(inspect)) {
+            printf("%-24s  ", moment_format(time, inspect->clock_ms));
+        }
         inspect_entry_print(stdout, e);
         putchar('\n');
     }
@@ -37,7 +49,7 @@ static void on_frame(void *ctx, const struct log_segment *s, uint64_t offset,
 {
     const struct inspect *inspect = ctx;
     (void)s;
-    if (verb_wants_json(inspect->in) || !inspect->in->options.entries ||
+    if (verb_wants_json(inspect->in) || !inspect_wants_entries(inspect) ||
         h->first_index < inspect->in->options.from_index) {
         return;
     }
@@ -54,9 +66,10 @@ static void on_frame(void *ctx, const struct log_segment *s, uint64_t offset,
 static void on_segment(void *ctx, const struct log_segment *s)
 {
     const struct inspect *inspect = ctx;
-    if (inspect->in->options.entries && !verb_wants_json(inspect->in)) {
-        printf("%s\n%10s  %6s  %10s  %8s  ENTRY\n", s->path, "INDEX", "TERM",
-               "OFFSET", "BYTES");
+    if (inspect_wants_entries(inspect) && !verb_wants_json(inspect->in)) {
+        printf("%s\n%10s  %6s  %10s  %8s  %-*sENTRY\n", s->path, "INDEX",
+               "TERM", "OFFSET", "BYTES", is_search(inspect) ? 26 : 0,
+               is_search(inspect) ? "TIME" : "");
     }
 }
 
@@ -122,8 +135,13 @@ int verb_inspect_log(const struct invocation *in)
                             .on_entry = on_entry,
                             .ctx = &inspect,
                             .watermark = log_walk_watermark(path)};
+    struct err_info info;
     int code;
     inspect_open(&inspect, in);
+    if (inspect_filter_init(&inspect.filter, &in->options, &info) != 0) {
+        inspect_problems_close(&inspect.problems);
+        return verb_fail(EXIT_CODE_USAGE, "%s", info.message);
+    }
     int rc = log_walk_open(&walk, path);
     if (rc == ERR_NOTFOUND && inspect_is_dir(path)) {
         inspect_problems_close(&inspect.problems);

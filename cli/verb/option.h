@@ -77,6 +77,12 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
       "list every entry of a log or record of a snapshot")                     \
     X(FROM_INDEX, "from-index", COUNT, from_index, "N", 1, UINT64_MAX,         \
       "list entries from this index on")                                       \
+    X(SINCE, "since", TEXT, since, "TIME", 0, 0,                               \
+      "list entries from this time on: 12:40, '1h ago', 2026-12-26T12:40Z")    \
+    X(UNTIL, "until", TEXT, until, "TIME", 0, 0,                               \
+      "list entries up to this time")                                          \
+    X(COMMAND, "command", TEXT, command, "NAME,...", 0, 0,                     \
+      "list entries that have one of these commands")                          \
     X(HASH, "hash", FLAG, hash, NULL, 0, 0, "show the state hash")             \
     X(ADDRESS, "address", FLAG, address, NULL, 0, 0,                           \
       "print only the client address")                                         \
@@ -107,8 +113,8 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
       "name of the new cluster; keep the old name for clients of Sentinel")    \
     X(INITIAL_CLUSTER, "initial-cluster", TEXT, initial_cluster,               \
       "ID=HOST:PORT", 0, 0, "id and peer address of the new node")             \
-    X(AT, "at", COUNT, at, "INDEX", 1, UINT64_MAX,                             \
-      "the newest state at or before this log index")                          \
+    X(AT, "at", TEXT, at, "TIME|INDEX", 0, 0,                                  \
+      "the state at this time, or the newest at or before this log index")     \
     X(KEEP, "keep", TEXT, keep, "TIME|N", 0, 0,                                \
       "then delete the chains that are not needed to go back this far (7d), "  \
       "or all but the newest N")                                               \
@@ -134,7 +140,7 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
     X(EVERY, "every", TIME, every_ms, "TIME", 0, 0,                            \
       "with --follow: time between two copies of the log; default 5s")         \
     X(EXEC, "exec", TEXT, exec, "COMMAND", 0, 0,                               \
-      "with --follow: run this shell command when DIR has changed")            \
+      "with --follow: run this shell command after each copy of the log")      \
     X(FINISH, "finish", FLAG, finish, NULL, 0, 0,                              \
       "end a move: stop writes on the source, wait, compare, and open the "    \
       "cluster")                                                               \

@@ -105,6 +105,8 @@ int verb_backup(const struct invocation *in);
 int verb_restore(const struct invocation *in);
 int verb_verify(const struct invocation *in);
 int verb_inspect_log(const struct invocation *in);
+/* inspect log, also of a continuous backup */
+int verb_inspect_any_log(const struct invocation *in);
 int verb_inspect_snapshot(const struct invocation *in);
 int verb_inspect_hardstate(const struct invocation *in);
 int verb_local_up(const struct invocation *in);

@@ -11,13 +11,14 @@ set_tests_properties(crash/raftlog PROPERTIES LABELS crash TIMEOUT 300)
 add_executable(crash_enumerate enumerate.c crash_states.c log_model.c
                chain_model.c crash_log.c crash_snapshot.c crash_receive.c
                crash_install.c crash_data_dir.c crash_persist.c persist_model.c
-               crash_restore.c)
+               crash_restore.c crash_follow.c)
 target_link_libraries(crash_enumerate PRIVATE cli_backup node_daemon sim_disk)
 set(crash_bounds --whole 7 --random 12 --second 128)
 if(CONCORDKV_SANITIZE OR CMAKE_BUILD_TYPE STREQUAL "Coverage")
   list(APPEND crash_bounds --every 9)
 endif()
-foreach(workload log snapshot receive install data_dir persist streams restore)
+foreach(workload log snapshot receive install data_dir persist streams restore
+        follow)
   add_test(NAME crash/states/${workload}
            COMMAND crash_enumerate ${crash_bounds} ${workload})
   set_tests_properties(crash/states/${workload} PROPERTIES LABELS crash

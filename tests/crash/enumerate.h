@@ -38,6 +38,7 @@ extern const struct crash_workload crash_data_dir;
 extern const struct crash_workload crash_persist;
 extern const struct crash_workload crash_streams;
 extern const struct crash_workload crash_restore;
+extern const struct crash_workload crash_follow;
 
 /* Called by `recover`: the recovery has reported the results in the model. */
 void crash_guarantee(const void *after);

@@ -37,7 +37,7 @@ expect UnitFileState disabled
 (cd /usr/share && ls man/man8/concordkv.8.gz man/man1/concordctl.1.gz \
     bash-completion/completions/concordctl zsh/vendor-completions/_concordctl \
     fish/vendor_completions.d/concordctl.fish >/dev/null)
-systemd-analyze verify --man=no concordkv.service concordkv-backup.timer
+systemd-analyze verify --man=no concordkv.service concordkv-backup.timer concordkv-follow.service
 [ "$(systemctl is-enabled concordkv-backup.timer)" = disabled ] || fail 'the timer is on'
 systemd-analyze security --threshold=20 concordkv >/tmp/security
 tail -n 1 /tmp/security
@@ -71,6 +71,14 @@ systemctl -q enable --now concordkv-backup.timer
 systemctl start concordkv-backup.service || fail "$(journalctl -u concordkv-backup)"
 concordctl verify /var/backups/concordkv >/dev/null
 concordctl exec INFO persistence | grep -q 'last_backup_time:[1-9]' || fail 'no time of backup'
+
+echo 'follow: the continuous backup works in its sandbox'
+[ "$(systemctl is-enabled concordkv-follow)" = disabled ] || fail 'the continuous backup is on'
+systemctl start concordkv-follow
+timeout 60 sh -c 'until concordctl exec INFO persistence | grep -q "last_log_backup_time:[1-9]"; do sleep 0.2; done' ||
+    fail "$(journalctl -u concordkv-follow)"
+systemctl stop concordkv-follow
+! systemctl -q is-failed concordkv-follow || fail 'a stop counts as a failure'
 
 echo 'kill: the node restarts'
 kill -KILL "$pid"

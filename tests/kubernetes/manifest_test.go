@@ -22,6 +22,8 @@ type manifest struct {
 	set      *apps.StatefulSet
 	budget   *policy.PodDisruptionBudget
 	services map[string]*core.Service
+	backup   *apps.Deployment
+	claim    *core.PersistentVolumeClaim
 }
 
 func must(t *testing.T, err error) {
@@ -58,6 +60,10 @@ func decode(text string) (*manifest, error) {
 			m.budget = o
 		case *core.Service:
 			m.services[o.Name] = o
+		case *apps.Deployment:
+			m.backup = o
+		case *core.PersistentVolumeClaim:
+			m.claim = o
 		default:
 			return nil, fmt.Errorf("no test knows %T", o)
 		}
@@ -77,6 +83,21 @@ func (m *manifest) port(name intstr.IntOrString) int32 {
 		}
 	}
 	return 0
+}
+
+// The services and the budget of the nodes must not select the backup.
+func TestBackupIsNoNode(t *testing.T) {
+	data, err := os.ReadFile("../../kubernetes/backup.yml")
+	must(t, err)
+	m, err := decode(text(t) + "\n---\n" + string(data))
+	must(t, err)
+	pod := m.backup.Spec.Template
+	if labels.SelectorFromSet(m.set.Spec.Selector.MatchLabels).Matches(labels.Set(pod.Labels)) {
+		t.Error("the backup has the labels of a node")
+	}
+	if name := pod.Spec.Volumes[0].PersistentVolumeClaim.ClaimName; name != m.claim.Name {
+		t.Errorf("no claim %s", name)
+	}
 }
 
 func TestMistakesAreRejected(t *testing.T) {

@@ -6,9 +6,11 @@ order of all writes. So a second cluster shows in its first reply, and the ledge
 value of every other key."""
 import collections
 import itertools
+import math
 import random
 import re
 import threading
+import time
 
 from testbed import Connection, Failure, Refusal, expect
 
@@ -17,6 +19,7 @@ TOKEN_SIZE = 10
 KEYS = [f'key{i}' for i in range(61)]
 BULK_BYTES = 150_000
 PAUSE_S = 0.1  # between the requests of one client
+CLOCK_ERROR_S = 0.003  # the replicated clock counts whole milliseconds
 
 serials = itertools.count(1)
 
@@ -48,6 +51,7 @@ class History:
         self.known = {}  # position, from 1: the token that was acknowledged or read there
         self.n_writes = 0  # the highest of these positions
         self.n_acknowledged = 0
+        self.times = {}  # position of an acknowledged write: when it was sent and acknowledged
         self.has_ended = False  # its majority is lost, so that nothing may be served
         if origin is not None:
             self.n_writes = origin.n_writes
@@ -60,6 +64,7 @@ class History:
             self.sent.add(token)
             before, had_ended = self.n_writes, self.has_ended
         key, value = effect_of(token)
+        sent = time.time()
         connection.send(['MULTI'], ['APPEND', 'ledger', token],
                         ['DEL', key] if value is None else ['SET', key, value], ['EXEC'])
         replies = [connection.receive() for _ in range(4)]
@@ -76,6 +81,7 @@ class History:
                                       f'{position}, after write {before} was acknowledged')
             self.record(position, token, who)
             self.n_acknowledged += 1
+            self.times[position] = sent, time.time()
 
     def record(self, position, token, who):
         first = self.known.setdefault(position, token)
@@ -91,14 +97,24 @@ class History:
                               'although the majority of its cluster is lost')
         expect(n >= before, f'split or loss: {who} has {n} of {before} acknowledged writes')
 
-    def audit(self, connection, who):
-        """Read all data at once, and check it against all replies. Errors as for write."""
-        before = self.n_writes
+    def writes_at(self, moment):
+        """Return the least and the most writes that the state of a past moment can have."""
+        with self.lock:
+            times = self.times.items()
+            return (max((p for p, (_, end) in times if end < moment - CLOCK_ERROR_S), default=0),
+                    min((p - 1 for p, (sent, _) in times if sent > moment + CLOCK_ERROR_S),
+                        default=math.inf))
+
+    def audit(self, connection, who, moment=None):
+        """Read all data at once, and check it against all replies, or as the state of a past
+        moment. Errors as for write."""
+        before, most = (self.n_writes, math.inf) if moment is None else self.writes_at(moment)
         ledger, *values = connection.call('MGET', 'ledger', *KEYS)
         ledger = ledger or ''
         tokens = [ledger[i:i + TOKEN_SIZE] for i in range(0, len(ledger), TOKEN_SIZE)]
         expect(len(tokens) >= before,
                f'loss: {who} has {len(tokens)} of {before} acknowledged writes')
+        expect(len(tokens) <= most, f'{who} has {len(tokens)} writes, but only {most} were sent')
         expect(len(set(tokens)) == len(tokens), f'{who} has applied a write twice')
         with self.lock:
             for position, token in enumerate(tokens, 1):

@@ -64,6 +64,7 @@ class Cluster(contextlib.AbstractContextManager):
         self.members = []  # the voters
         self.strays = []  # no members, but with the data of one
         self.backups = []
+        self.follower = None  # of the present history; see follower.py
         self.clients = {}
         self.ctl = Operator(self)
         self.failures = []  # found by the clients
@@ -76,6 +77,7 @@ class Cluster(contextlib.AbstractContextManager):
                 machine.resume()
                 (self.root / f'{machine.label}.info').write_text(
                     ''.join(f'{k}:{v}\n' for k, v in machine.info().items()))
+        self.stop_follower()
         for command in self.ctl.running:
             command.kill()
             command.communicate()
@@ -258,8 +260,14 @@ class Cluster(contextlib.AbstractContextManager):
                                    self.programs))
         return self.backups[-1]
 
+    def stop_follower(self):
+        if self.follower is not None:
+            self.follower.stop()
+            self.follower = None
+
     def restore(self, source, origin, machine, *words):
         """Make a stopped machine the only member of a new cluster. `source` may be its disk."""
+        self.stop_follower()
         if source == machine.dir:
             source = source.rename(self.root / f'{machine.label}.before{len(self.histories)}')
         self.history = History(origin)

@@ -16,6 +16,7 @@ import traceback
 sys.dont_write_bytecode = True
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), '../lib'))
 
+import follower  # noqa: E402
 import steps  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from machines import Programs  # noqa: E402
@@ -23,6 +24,7 @@ from testbed import Failure  # noqa: E402
 
 STEPS_PER_LIFE = 20
 STEPS_FOR_ALL_KINDS = 1000  # a run of this length must contain every kind
+STEPS_FOR_RESTORE = 13
 STEP_S_MAX = 30  # on average, in a run of --seconds
 WRITES_PER_STEP_MIN = 2
 
@@ -72,6 +74,7 @@ class Run:
                                                 os.path.join(options.old_bin, 'concordkv'))
         self.began = time.monotonic()
         self.counts = collections.Counter()
+        self.moments = collections.Counter()  # of the continuous backups
         self.n_lives = self.n_writes = self.n_failed = 0
 
     def elapsed(self):
@@ -99,7 +102,11 @@ class Run:
                     self.counts[name] += 1
                     function(c, random.Random(f'{seed} {n}'))
                     c.settle()
-                    if n == STEPS_PER_LIFE or self.is_over():
+                    is_last = n == STEPS_PER_LIFE or self.is_over()
+                    if c.programs is self.programs:
+                        self.moments.update(follower.after_step(
+                            c, random.Random(f'{seed} {n} follow'), is_last))
+                    if is_last:
                         break
         except Exception as error:
             if not isinstance(error, Failure):
@@ -126,6 +133,8 @@ class Run:
             return f'only {n} steps'
         if self.n_writes < n * WRITES_PER_STEP_MIN:
             return f'only {self.n_writes} acknowledged writes in {n} steps'
+        if n >= STEPS_FOR_RESTORE and not self.old and not self.moments['restores']:
+            return 'no restore from a continuous backup'
         if n >= STEPS_FOR_ALL_KINDS and kinds - set(self.counts):
             return 'no step of the kinds ' + ', '.join(sorted(kinds - set(self.counts)))
         return None
@@ -171,6 +180,8 @@ def main(arguments):
     except KeyboardInterrupt:
         return 130
     print(', '.join(f'{name} {n}' for name, n in sorted(run.counts.items())))
+    print('continuous backup: ' + ', '.join(f'{name} {run.moments[name]}'
+                                            for name in ('kills', 'restores', 'gaps')))
     problem = f'{run.n_failed} failed' if run.n_failed else run.shortfall()
     print(f'{run.n_lives} lives, {run.counts.total()} steps and {run.n_writes} acknowledged '
           f'writes in {run.elapsed():.0f} s: {problem or "no failure"}')

@@ -506,6 +506,25 @@ def lose_majority(c, rng):
     rebuild(c, rng, lost[:2])
 
 
+@step(lambda c: not c.programs.is_old and len(c.members) < VOTERS_MAX, weight=0.7)
+def lose_region(c, rng):
+    """All voters are lost. The cluster continues from a learner in another region."""
+    standby = new_machine(c, rng, free_number(c, rng))
+    c.start(standby)
+    c.until(standby.info, f'{standby} answers')
+    c.ctl('member', 'add', standby.peer)
+    c.write(rng.choice(c.members), 3)
+    n_writes = c.history.n_writes
+    c.request(standby, c.history.read)  # so it has received these
+    c.idle(0.2)
+    lost = shuffled(rng, c.members)
+    c.lose_disk(*lost)
+    end_history(c)
+    c.stop(standby, how=any_signal(rng))
+    c.restore(standby.dir, c.history.as_origin(n_writes), standby)
+    rebuild(c, rng, [m for m in lost if m.number != standby.number][:2])
+
+
 def upgrade_rolling(c, rng, programs):
     """One node at a time, and the leader last. Nodes of either version lead in between."""
     leader = pick(c, rng)

@@ -1,0 +1,363 @@
+/* The loop of a continuous backup; see follow.h.
+ *
+ * A round makes a linearizable read at a node, so that one that is cut off does
+ * not look idle, and then stores what that node has applied. If it fails, the
+ * next node is used. Failures are reported and retried without end, with these
+ * exceptions: another cluster or history, and any failure of the first round
+ * that lasts for --timeout.
+ *
+ * If all nodes have released the next entry, the log continues at their present
+ * state. A state at or after that gap is then needed to restore anything later.
+ * So an ordinary backup is taken: then, at the first start, and each hour. */
+#include "cli/backup/follow.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "cli/backup/archive.h"
+#include "cli/backup/follow_job.h"
+#include "cli/backup/follow_nodes.h"
+#include "cli/backup/log_copy.h"
+#include "cli/output/clock.h"
+#include "cli/verb/moment.h"
+
+enum {
+    EVERY_MS = 5000,
+    EVERY_MS_MAX = 5 * 60 * 1000, /* nodes retain entries for twice as long */
+    RETRY_MS = 500,
+    LOCK_MS = 2000,
+    CATCH_UP_MS = 5000,
+    RECONNECT_MS = 10 * 1000,
+    BACKUP_EVERY_MS = 3600 * 1000
+};
+
+/* Times are those of clock_now_ms(). */
+struct follow {
+    const struct invocation *in;
+    verb_run_cb back_up;
+    int64_t every_ms;
+    uint64_t reader_id;
+    struct log_copy copy;
+    struct follow_nodes nodes;
+    int64_t connected_ms;
+    bool has_begun;              /* a round has succeeded */
+    char shown[ERR_MESSAGE_MAX]; /* the present failure; "": none */
+    int64_t released_ms;         /* since when only a gap is found; 0: no */
+    uint64_t gap_index;          /* a state at or after it is needed */
+    bool has_state;
+    struct follow_job backup, exec;
+    int64_t backup_due_ms;
+    /* The start of the last round that can be restored; 0: none. */
+    int64_t stored_ms;
+    int64_t exec_covers_ms; /* the same when --exec began its last run */
+    int64_t copied_ms;      /* the same for its last successful run */
+    bool has_changed;       /* since --exec began its last run */
+};
+
+/* ---- rounds ---- */
+
+static int begin_log(struct follow *f, const struct backup_log_head *head,
+                     struct err_info *info)
+{
+    uint64_t last = f->copy.end.index;
+    int rv = log_copy_skip_to(&f->copy, head, info);
+    if (rv != 0) {
+        return rv;
+    }
+    if (last != 0) {
+        verb_fail(0,
+                  "warning: a gap: no node has the entries after %" PRIu64
+                  "; the log continues after %" PRIu64 ", with a new backup",
+                  last, head->index);
+    }
+    f->gap_index = head->index;
+    f->has_state = false;
+    f->backup_due_ms = 0;
+    return 0;
+}
+
+/* With may_skip, released entries become a gap. */
+static int try_node(struct follow *f, struct follow_node *node, bool may_skip,
+                    struct err_info *info)
+{
+    struct source *s = &node->source;
+    struct backup_log_head head;
+    uint64_t began_ms = moment_now_ms();
+    s->timeout_ms = CATCH_UP_MS;
+    int rv = source_catch_up(s, info);
+    s->timeout_ms = verb_timeout_ms(f->in);
+    if (rv == 0 && !node->is_checked) {
+        rv = log_copy_check(&f->copy, s, &head, info);
+        if ((rv == 0 && f->copy.end.index == 0) ||
+            (rv == ERR_NOTFOUND && may_skip)) {
+            rv = begin_log(f, &head, info);
+        }
+    }
+    rv = rv == 0 ? log_copy_round(&f->copy, s, began_ms, info) : rv;
+    node->is_checked = rv == 0;
+    return rv;
+}
+
+static bool is_final(int rv)
+{
+    return rv == ERR_CLUSTER || rv == ERR_GAP;
+}
+
+/* A node that is down may have the entries, so it gets --timeout to return. */
+static int try_nodes(struct follow *f, struct err_info *info)
+{
+    struct follow_nodes *nodes = &f->nodes;
+    struct follow_node *released = NULL;
+    int rv = err_set(info, ERR_IO, "no node of the cluster is reachable");
+    f->copy.cannot_write = false;
+    for (size_t i = 0; i < nodes->n_items; i++) {
+        struct follow_node *node = &nodes->items[i];
+        if (!conn_is_open(&node->source.conn)) {
+            continue;
+        }
+        rv = try_node(f, node, false, info);
+        if (rv == 0 || is_final(rv) || f->copy.cannot_write) {
+            return rv;
+        }
+        if (rv == ERR_NOTFOUND) {
+            released = released != NULL ? released : node;
+        } else {
+            conn_close(&node->source.conn);
+            nodes->lacks_member = true;
+        }
+    }
+    if (released == NULL) {
+        f->released_ms = 0;
+        return rv;
+    }
+    f->released_ms = f->released_ms != 0 ? f->released_ms : clock_now_ms();
+    if (nodes->lacks_member &&
+        clock_now_ms() - f->released_ms < verb_timeout_ms(f->in)) {
+        return err_set(info, ERR_AGAIN,
+                       "the nodes that answer have released entry %" PRIu64
+                       "; waiting for the others",
+                       f->copy.end.index);
+    }
+    return try_node(f, released, true, info);
+}
+
+static int run_round(struct follow *f, struct err_info *info)
+{
+    int64_t now = clock_now_ms();
+    int64_t again_ms =
+        10 * f->every_ms < RECONNECT_MS ? 10 * f->every_ms : RECONNECT_MS;
+    int rv = 0;
+    if (!f->has_begun || f->shown[0] != '\0' || f->copy.has_new_members ||
+        (f->nodes.lacks_member && now - f->connected_ms >= again_ms)) {
+        rv = follow_nodes_connect(&f->nodes, &f->copy.end, f->copy.dir, info);
+        f->copy.has_new_members = false;
+        f->connected_ms = now;
+        follow_nodes_report(&f->nodes, f->reader_id, f->copy.end.index, -1);
+    }
+    return rv == 0 ? try_nodes(f, info) : rv;
+}
+
+/* ---- jobs ---- */
+
+/* The index of the newest backup, and when it was taken; else zeroes. */
+static uint64_t find_backup(const char *dir, uint64_t *taken_ms)
+{
+    struct snapshot_manifest m = {.n_files = 0};
+    char path[FILE_PATH_MAX];
+    struct archive_walk w;
+    struct stat st;
+    uint64_t index = 0;
+    *taken_ms = 0;
+    archive_walk_init(&w, dir);
+    if (archive_walk_next(&w) && archive_read_manifest(w.path, &m, NULL) == 0 &&
+        m.n_files > 0 && file_path(path, w.path, "MANIFEST") == 0 &&
+        stat(path, &st) == 0) {
+        index = m.files[m.n_files - 1].to;
+        *taken_ms = (uint64_t)st.st_mtime * 1000;
+    }
+    snapshot_manifest_clear(&m);
+    return index;
+}
+
+/* follow_job_cb */
+static int take_backup(const void *arg)
+{
+    const struct follow *f = arg;
+    struct invocation in = *f->in;
+    in.endpoints = f->nodes.members;
+    in.options.quiet = true;
+    return f->back_up(&in);
+}
+
+/* A backup that another process has taken counts too. */
+static void plan_backup(struct follow *f)
+{
+    uint64_t taken_ms, now_ms = moment_now_ms();
+    if (f->backup.pid != 0 || clock_now_ms() < f->backup_due_ms) {
+        return;
+    }
+    f->has_state = find_backup(f->copy.dir, &taken_ms) >= f->gap_index;
+    if (f->has_state && taken_ms <= now_ms &&
+        now_ms - taken_ms < BACKUP_EVERY_MS) {
+        f->backup_due_ms =
+            clock_now_ms() + BACKUP_EVERY_MS - (int64_t)(now_ms - taken_ms);
+    } else {
+        (void)follow_job_start(&f->backup, take_backup, f);
+    }
+}
+
+static void poll_jobs(struct follow *f)
+{
+    uint64_t taken_ms;
+    if (follow_job_poll(&f->backup)) {
+        f->has_state = find_backup(f->copy.dir, &taken_ms) >= f->gap_index;
+        f->backup_due_ms = f->has_state ? clock_now_ms() + BACKUP_EVERY_MS : 0;
+    }
+    if (follow_job_poll(&f->exec)) {
+        f->copied_ms = f->exec_covers_ms;
+    }
+    if (f->in->options.exec != NULL &&
+        (f->has_changed || f->exec.pause_ms != 0) &&
+        follow_job_start(&f->exec, follow_job_shell, f->in->options.exec)) {
+        f->exec_covers_ms = f->stored_ms;
+        f->has_changed = false;
+    }
+}
+
+/* ---- the loop ---- */
+
+static void succeed(struct follow *f, int64_t began_ms)
+{
+    if (f->shown[0] != '\0' || (!f->has_begun && !f->in->options.quiet)) {
+        verb_fail(0, "following: the log is stored through index %" PRIu64,
+                  f->copy.end.index);
+    }
+    f->shown[0] = '\0';
+    f->released_ms = 0;
+    f->has_begun = f->has_changed = true;
+    plan_backup(f);
+    f->stored_ms = f->has_state && !f->copy.is_behind ? began_ms : f->stored_ms;
+}
+
+static void report(struct follow *f)
+{
+    int64_t safe_ms = f->in->options.exec != NULL ? f->copied_ms : f->stored_ms;
+    follow_nodes_report(&f->nodes, f->reader_id, f->copy.end.index,
+                        safe_ms != 0 ? clock_now_ms() - safe_ms : -1);
+}
+
+/* Returns the error that ends it, or ERR_STOPPED. */
+static int loop(struct follow *f, struct err_info *info)
+{
+    int64_t deadline = verb_deadline_ms(f->in);
+    while (!clock_interrupted()) {
+        int64_t began_ms = clock_now_ms(), next_ms = began_ms + f->every_ms;
+        int rv = run_round(f, info);
+        if (clock_interrupted()) {
+            break;
+        }
+        if (is_final(rv) ||
+            (rv != 0 && !f->has_begun && f->released_ms == 0 &&
+             (rv == ERR_ACCESS || clock_now_ms() >= deadline))) {
+            return rv;
+        }
+        if (rv == 0) {
+            succeed(f, began_ms);
+            next_ms = f->copy.is_behind ? began_ms : next_ms;
+        } else {
+            if (strcmp(f->shown, info->message) != 0) {
+                verb_fail(0, "%s; retrying", info->message);
+                memcpy(f->shown, info->message, sizeof f->shown);
+            }
+            if (!f->copy.cannot_write && f->every_ms > RETRY_MS) {
+                next_ms = clock_now_ms() + RETRY_MS;
+            }
+        }
+        report(f);
+        do {
+            poll_jobs(f);
+            clock_pause(CLOCK_WAIT_MAX_MS, next_ms);
+        } while (clock_now_ms() < next_ms && !clock_interrupted());
+    }
+    return ERR_STOPPED;
+}
+
+/* The id is the same after a restart, which so replaces its earlier report. */
+static int find_position(struct follow *f, struct err_info *info)
+{
+    struct log_dir log;
+    struct stat st;
+    int rv = log_dir_open(&log, f->copy.dir, info);
+    if (rv == 0 && log.end_damage.code != 0) {
+        verb_fail(0, "warning: %s", log.end_damage.message);
+    }
+    if (rv == 0 && (log.end_damage.code == ERR_VERSION ||
+                    (log.end.index == 0 && log.n_files > 0))) {
+        rv = err_set(info, ERR_CORRUPT,
+                     "cannot find the end of %.300s; follow into a new "
+                     "directory",
+                     log.path);
+    }
+    if (rv == 0) {
+        char *path = realpath(log.path, NULL);
+        struct bytes name = bytes_of(path != NULL ? path : log.path);
+        uint64_t inode = stat(log.path, &st) == 0 ? st.st_ino : 0;
+        f->reader_id = checksum(name.data, name.size, inode) >> 1;
+        free(path);
+        f->copy.end = log.end;
+        f->gap_index = log_dir_last_gap(&log);
+    }
+    log_dir_close(&log);
+    return rv;
+}
+
+/* The child of a killed predecessor can hold the lock for a moment. */
+static int lock_log(const char *dir, struct file **lock, struct err_info *info)
+{
+    int64_t deadline = clock_now_ms() + LOCK_MS;
+    int rv;
+    while ((rv = log_dir_lock(dir, lock, info)) == ERR_LOCKED &&
+           clock_now_ms() < deadline && !clock_interrupted()) {
+        clock_pause(CLOCK_WAIT_MAX_MS, deadline);
+    }
+    return rv;
+}
+
+int follow_run(const struct invocation *in, verb_run_cb back_up)
+{
+    static struct follow f; /* large */
+    struct err_info info = {0, ""};
+    struct file *lock = NULL;
+    if (in->options.every_ms > EVERY_MS_MAX) {
+        return verb_fail(EXIT_CODE_USAGE, "--every must be at most 5m");
+    }
+    memset(&f, 0, sizeof f);
+    f.in = in;
+    f.back_up = back_up;
+    f.every_ms = in->options.every_ms != 0 ? in->options.every_ms : EVERY_MS;
+    f.copy.dir = in->args[0];
+    f.nodes.given = &in->endpoints;
+    f.backup.name = "the backup";
+    f.exec.name = "--exec";
+    int rv = lock_log(f.copy.dir, &lock, &info);
+    rv = rv == 0 ? find_position(&f, &info) : rv;
+    bool is_local = rv != 0;
+    clock_catch_signals();
+    rv = rv == 0 ? loop(&f, &info) : rv;
+    follow_job_stop(&f.backup);
+    follow_job_stop(&f.exec);
+    follow_nodes_close(&f.nodes);
+    file_close(lock);
+    if (rv == ERR_STOPPED) {
+        return verb_fail(EXIT_CODE_INTERRUPTED,
+                         "stopped; the log is stored through index %" PRIu64,
+                         f.copy.end.index);
+    }
+    return verb_fail(is_local || f.copy.cannot_write || is_final(rv) ||
+                             rv == ERR_ACCESS
+                         ? EXIT_CODE_REFUSED
+                         : EXIT_CODE_UNREACHABLE,
+                     "backup stopped: %s", info.message);
+}

@@ -1,0 +1,35 @@
+/* Work that a continuous backup does in a child process, so that it never
+ * delays the log: an ordinary backup, or the command of --exec.
+ *
+ * A job has its own process group, and gets SIGTERM if its parent dies. After a
+ * failure, the pause before the next run doubles from 1 s to 1 minute. */
+#ifndef CLI_BACKUP_FOLLOW_JOB_H
+#define CLI_BACKUP_FOLLOW_JOB_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+/* Begin with zeroes and a name. */
+struct follow_job {
+    const char *name; /* for messages; retained */
+    pid_t pid;        /* 0: it does not run */
+    int64_t pause_ms, retry_ms;
+};
+
+/* Runs in the child, which shares only stdout and stderr. Returns its exit
+ * code. */
+typedef int follow_job_cb(const void *arg);
+
+/* False: it runs already, pauses after a failure, or cannot be started. */
+bool follow_job_start(struct follow_job *job, follow_job_cb *run,
+                      const void *arg);
+/* Whether it has just ended with success. A failure is reported on stderr. */
+bool follow_job_poll(struct follow_job *job);
+/* End it with SIGTERM, or after 5 s with SIGKILL. */
+void follow_job_stop(struct follow_job *job);
+
+/* A follow_job_cb that executes a text with /bin/sh. */
+int follow_job_shell(const void *command);
+
+#endif

@@ -1,0 +1,272 @@
+/* The log of a backup directory; see log_dir.h. */
+#include "cli/backup/log_dir.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/verb/moment.h"
+#include "util/array.h"
+
+enum { NAME_SIZE = 80 };
+
+static const char incoming[] = "log/incoming.tmp";
+
+static void name_file(char out[NAME_SIZE], uint64_t first, uint64_t last)
+{
+    (void)snprintf(out, NAME_SIZE, "%016" PRIu64 "-%016" PRIu64 ".lz4", first,
+                   last);
+}
+
+static int path_of(char out[FILE_PATH_MAX], const char *log,
+                   const struct log_dir_file *f)
+{
+    char hour[FILE_PATH_MAX], name[NAME_SIZE];
+    int rv = file_path(hour, log, f->hour);
+    name_file(name, f->first, f->last);
+    return rv == 0 ? file_path(out, hour, name) : rv;
+}
+
+/* ---- reading ---- */
+
+struct search {
+    struct log_dir *dir;
+    struct log_dir_file file;
+};
+
+/* Other names, such as the temporary files of a copy, are ignored. */
+static int take_file(void *ctx, const char *name)
+{
+    struct search *s = ctx;
+    struct log_dir *d = s->dir;
+    char expected[NAME_SIZE], *rest;
+    s->file.first = strtoull(name, &rest, 10);
+    s->file.last = *rest == '-' ? strtoull(rest + 1, NULL, 10) : 0;
+    name_file(expected, s->file.first, s->file.last);
+    if (strcmp(name, expected) != 0 || s->file.first == 0 ||
+        s->file.first > s->file.last || s->file.last > INT64_MAX) {
+        return 0;
+    }
+    if (array_reserve(&d->files, &d->capacity, d->n_files + 1,
+                      sizeof *d->files) != 0) {
+        return ERR_NOMEM;
+    }
+    d->files[d->n_files++] = s->file;
+    return 0;
+}
+
+static int take_hour(void *ctx, const char *name)
+{
+    struct search s = {.dir = ctx};
+    char path[FILE_PATH_MAX];
+    if (strlen(name) != LOG_DIR_HOUR_SIZE - 1 ||
+        name[strspn(name, "0123456789-T")] != '\0') {
+        return 0;
+    }
+    memcpy(s.file.hour, name, LOG_DIR_HOUR_SIZE);
+    int rv = file_path(path, s.dir->path, name);
+    rv = rv == 0 ? file_list(path, take_file, &s) : rv;
+    return rv == ERR_NOTFOUND ? 0 : rv; /* --keep has just deleted it */
+}
+
+static int by_index(const void *x, const void *y)
+{
+    const struct log_dir_file *a = x, *b = y;
+    return a->first != b->first ? (a->first > b->first) - (a->first < b->first)
+                                : (a->last > b->last) - (a->last < b->last);
+}
+
+int log_dir_read_end(const char *backup, struct log_mark *out,
+                     struct err_info *info)
+{
+    char path[FILE_PATH_MAX];
+    struct log_reader r;
+    if (file_path(path, backup, "log/END") != 0) {
+        return err_set(info, ERR_INVALID, "the path is too long");
+    }
+    int rv = log_reader_open(&r, path, info);
+    if (rv == 0) {
+        *out = r.meta.end;
+    }
+    log_reader_close(&r);
+    return rv;
+}
+
+int log_dir_open_file(const struct log_dir *d, size_t i,
+                      char path[FILE_PATH_MAX], struct log_reader *r,
+                      struct err_info *info)
+{
+    const struct log_dir_file *f = &d->files[i];
+    if (path_of(path, d->path, f) != 0) {
+        path[0] = '\0';
+    }
+    int rv = log_reader_open(r, path, info);
+    if (rv == 0 &&
+        (r->meta.first != f->first || r->meta.end.index != f->last)) {
+        return err_set(info, ERR_CORRUPT,
+                       "%.300s has other entries than its name says", path);
+    }
+    return rv;
+}
+
+int log_dir_open(struct log_dir *d, const char *backup, struct err_info *info)
+{
+    memset(d, 0, sizeof *d);
+    /* END first: the files that it covers are then in the listing. */
+    (void)log_dir_read_end(backup, &d->end, &d->end_damage);
+    int rv = file_path(d->path, backup, "log");
+    rv = rv == 0 ? file_list(d->path, take_hour, d) : rv;
+    if (rv != 0 && rv != ERR_NOTFOUND) {
+        return err_set(info, rv, "cannot read %.300s/log: %s", backup,
+                       err_text(rv));
+    }
+    if (d->n_files == 0) {
+        if (d->end_damage.code == ERR_NOTFOUND) {
+            d->end_damage.code = 0;
+        }
+        return 0;
+    }
+    qsort(d->files, d->n_files, sizeof *d->files, by_index);
+    if (d->files[d->n_files - 1].last > d->end.index) {
+        char path[FILE_PATH_MAX];
+        struct log_reader r;
+        if (log_dir_open_file(d, d->n_files - 1, path, &r, NULL) == 0) {
+            d->end = r.meta.end;
+        }
+        log_reader_close(&r);
+    }
+    return 0;
+}
+
+void log_dir_close(struct log_dir *d)
+{
+    free(d->files);
+    memset(d, 0, sizeof *d);
+}
+
+bool log_dir_is_empty(const struct log_dir *d)
+{
+    return d->n_files == 0 && d->end.index == 0 && d->end_damage.code == 0;
+}
+
+uint64_t log_dir_last_gap(const struct log_dir *d)
+{
+    uint64_t index = d->end.index;
+    for (size_t i = d->n_files; i-- > 0;) {
+        if (d->files[i].first <= index && d->files[i].last >= index) {
+            index = d->files[i].first - 1;
+        }
+    }
+    return index;
+}
+
+/* ---- writing ---- */
+
+static int fail_write(const char *backup, int rv, struct err_info *info)
+{
+    return rv == 0
+               ? 0
+               : err_set(info, rv, "cannot write to %.300s/log: %s", backup,
+                         rv == ERR_LOCKED ? "another 'backup --follow' uses it"
+                                          : err_text(rv));
+}
+
+/* A killed writer may have renamed its last file without a sync. END must not
+ * become durable before that file. */
+static int sync_last_hour(const char *backup, struct err_info *info)
+{
+    char path[FILE_PATH_MAX];
+    struct log_dir d;
+    int rv = log_dir_open(&d, backup, info);
+    if (rv == 0 && d.n_files > 0) {
+        rv = file_path(path, d.path, d.files[d.n_files - 1].hour);
+        rv = fail_write(backup, rv == 0 ? file_sync_dir(path) : rv, info);
+    }
+    log_dir_close(&d);
+    return rv;
+}
+
+int log_dir_lock(const char *backup, struct file **lock, struct err_info *info)
+{
+    char path[FILE_PATH_MAX];
+    int rv = file_make_dir_durable(backup);
+    rv = rv == 0 ? file_path(path, backup, "log") : rv;
+    rv = rv == 0 ? file_make_dir_durable(path) : rv;
+    rv = rv == 0 ? file_path(path, backup, "log/LOCK") : rv;
+    rv = fail_write(backup, rv == 0 ? file_lock(path, lock) : rv, info);
+    return rv == 0 ? sync_last_hour(backup, info) : rv;
+}
+
+void log_dir_begin(const char *backup, const struct log_mark *before,
+                   struct log_writer *w)
+{
+    char path[FILE_PATH_MAX];
+    log_writer_open(w, file_path(path, backup, incoming) == 0 ? path : "",
+                    before);
+}
+
+/* Finish the incoming file, and rename it to `to` in the folder `dir`. */
+static int place(const char *backup, struct log_writer *w,
+                 const struct log_mark *end, const char *dir, const char *to)
+{
+    char from[FILE_PATH_MAX];
+    int rv = log_writer_finish(w, end);
+    rv = rv == 0 ? file_path(from, backup, incoming) : rv;
+    rv = rv == 0 ? file_rename(from, to) : rv;
+    return rv == 0 ? file_sync_dir(dir) : rv;
+}
+
+int log_dir_commit(const char *backup, struct log_writer *w,
+                   const struct log_mark *end, uint64_t now_ms,
+                   struct err_info *info)
+{
+    struct log_dir_file f = {w->before.index + 1, end->index, ""};
+    char log[FILE_PATH_MAX], hour[FILE_PATH_MAX], path[FILE_PATH_MAX];
+    char now[MOMENT_TEXT_MAX] = "";
+    memcpy(f.hour, moment_format(now, now_ms), sizeof f.hour - 1);
+    int rv = file_path(log, backup, "log");
+    rv = rv == 0 ? file_path(hour, log, f.hour) : rv;
+    rv = rv == 0 ? path_of(path, log, &f) : rv;
+    rv = rv == 0 ? file_make_dir_durable(hour) : rv;
+    rv = rv == 0 ? place(backup, w, end, hour, path) : rv;
+    return fail_write(backup, rv, info);
+}
+
+int log_dir_write_end(const char *backup, const struct log_mark *end,
+                      struct err_info *info)
+{
+    char log[FILE_PATH_MAX], path[FILE_PATH_MAX];
+    struct log_writer w;
+    log_dir_begin(backup, end, &w);
+    int rv = file_path(log, backup, "log");
+    rv = rv == 0 ? file_path(path, log, "END") : rv;
+    rv = rv == 0 ? place(backup, &w, end, log, path) : rv;
+    log_writer_close(&w);
+    return fail_write(backup, rv, info);
+}
+
+/* From the oldest on, so that an interruption leaves no gap. */
+int log_dir_delete_through(const char *backup, uint64_t index,
+                           struct err_info *info)
+{
+    char path[FILE_PATH_MAX];
+    struct log_dir d;
+    int rv = log_dir_open(&d, backup, info);
+    for (size_t i = 0; rv == 0 && i < d.n_files; i++) {
+        const struct log_dir_file *f = &d.files[i];
+        if (f->last > index ||
+            strcmp(f->hour, d.files[d.n_files - 1].hour) == 0) {
+            break;
+        }
+        rv = path_of(path, d.path, f);
+        rv = fail_write(backup, rv == 0 ? file_unlink(path) : rv, info);
+        if (strcmp(f->hour, f[1].hour) != 0 &&
+            file_path(path, d.path, f->hour) == 0) {
+            (void)rmdir(path);
+        }
+    }
+    log_dir_close(&d);
+    return rv;
+}

@@ -1,0 +1,67 @@
+/* The folder log/ of a backup directory, which `backup --follow` writes:
+ *
+ *   LOCK                          excludes a second writer
+ *   <hour>/<first>-<last>.lz4     entries (log_file.h); never changed
+ *   END                           a file without entries: how far the log goes
+ *   incoming.tmp                  the file that is being written
+ *
+ * END is replaced after the files that it covers are durable. So it shows a
+ * reader that the last files of a copy are missing, and until when a cluster
+ * without writes was followed. Readers need no lock. */
+#ifndef CLI_BACKUP_LOG_DIR_H
+#define CLI_BACKUP_LOG_DIR_H
+
+#include "cli/backup/log_file.h"
+
+enum { LOG_DIR_HOUR_SIZE = sizeof "2026-12-26T12" };
+
+struct log_dir_file {
+    uint64_t first, last;
+    char hour[LOG_DIR_HOUR_SIZE];
+};
+
+struct log_dir {
+    char path[FILE_PATH_MAX];
+    struct log_dir_file *files; /* by their first index; they may overlap */
+    size_t n_files, capacity;
+    struct log_mark end;        /* the latest valid one; index 0: none */
+    struct err_info end_damage; /* code 0: END is valid, or there is no log */
+};
+
+/* List the log of a backup directory, which may have none. The caller calls
+ * log_dir_close, also after an error. Errors: those of file_list. */
+int log_dir_open(struct log_dir *d, const char *backup, struct err_info *info);
+void log_dir_close(struct log_dir *d);
+bool log_dir_is_empty(const struct log_dir *d);
+/* Read only END. Errors: those of log_reader_open. */
+int log_dir_read_end(const char *backup, struct log_mark *out,
+                     struct err_info *info);
+/* Open file i as log_reader_open does, and check it against its name. path is
+ * retained by the reader. */
+int log_dir_open_file(const struct log_dir *d, size_t i,
+                      char path[FILE_PATH_MAX], struct log_reader *r,
+                      struct err_info *info);
+/* The lowest index after which no entry is missing, up to d->end. */
+uint64_t log_dir_last_gap(const struct log_dir *d);
+
+/* ---- writing. Errors: those of file.h ---- */
+
+/* Create the folder, and lock it until the caller closes *lock, which it also
+ * does after an error. */
+int log_dir_lock(const char *backup, struct file **lock, struct err_info *info);
+/* Call log_writer_open for the next file. */
+void log_dir_begin(const char *backup, const struct log_mark *before,
+                   struct log_writer *w);
+/* Finish that file and put it in its place, durably. now_ms selects the hour.
+ */
+int log_dir_commit(const char *backup, struct log_writer *w,
+                   const struct log_mark *end, uint64_t now_ms,
+                   struct err_info *info);
+int log_dir_write_end(const char *backup, const struct log_mark *end,
+                      struct err_info *info);
+/* Delete the files that end at or before the index, except those of the newest
+ * hour. The writer may run. */
+int log_dir_delete_through(const char *backup, uint64_t index,
+                           struct err_info *info);
+
+#endif

@@ -1,0 +1,76 @@
+/* A file of a continuous backup: consecutive log entries in LZ4 frames, and a
+ * trailer that describes them. README.md has the layout.
+ *
+ * Writing: open, add the bytes of the entries in pieces of any size, finish.
+ * Reading: open, then next until it returns 0. The writer needs the memory of
+ * one block, and the reader that of the largest entry. All functions block. */
+#ifndef CLI_BACKUP_LOG_FILE_H
+#define CLI_BACKUP_LOG_FILE_H
+
+#include "node/resp/buffer.h"
+#include "raftlog/raftlog.h"
+#include "snapshot/block.h"
+#include "util/file.h"
+
+/* A position in the log of a cluster. Fields that are not known are 0. */
+struct log_mark {
+    uint8_t cluster_id[SNAPSHOT_CLUSTER_ID_SIZE];
+    uint64_t index, term;
+    uint64_t clock_ms;  /* replicated clock after the entry */
+    uint64_t entry_sum; /* of the entry's first bytes; see log_copy.c */
+    struct checksum128 state_hash;
+    /* Each write that was acknowledged by then is at or before the index. */
+    uint64_t complete_ms;
+};
+
+struct log_file_meta {
+    uint64_t first;                            /* end.index + 1: no entries */
+    uint64_t previous_term, previous_clock_ms; /* of the entry before it */
+    struct log_mark end;
+};
+
+struct log_writer {
+    struct file *file;
+    struct log_mark before;
+    struct buffer raw;
+    struct snapshot_buffer stored;
+    uint64_t offset, sum;
+    uint64_t raw_bytes; /* that were added */
+    int status;         /* the first error */
+};
+
+/* Begin the entries after a position, in a file that is emptied if it exists.
+ * Errors are returned by finish. The caller calls log_writer_close. */
+void log_writer_open(struct log_writer *w, const char *path,
+                     const struct log_mark *before);
+/* Add kind, term and size of an entry. Its data must follow. */
+void log_writer_begin_entry(struct log_writer *w,
+                            const struct raftlog_entry *e);
+void log_writer_add(struct log_writer *w, struct bytes data);
+/* Write the trailer and sync. Errors: those of file.h; ERR_NOMEM. */
+int log_writer_finish(struct log_writer *w, const struct log_mark *end);
+void log_writer_close(struct log_writer *w);
+
+struct log_reader {
+    struct log_file_meta meta;
+    uint64_t index;  /* of the entry that was returned last */
+    uint64_t offset; /* of the next block, or of the damage */
+    const char *path;
+    struct file *file;
+    struct snapshot_decoder *decoder;
+    struct buffer raw, stored;
+    size_t n_returned; /* bytes at the start of raw */
+    uint64_t sum, last_sum, blocks_end;
+};
+
+/* Read the trailer. path is retained. The caller calls log_reader_close, also
+ * after an error. Errors: ERR_CORRUPT; ERR_VERSION; those of file.h. */
+int log_reader_open(struct log_reader *r, const char *path,
+                    struct err_info *info);
+/* Returns 1 with an entry that is borrowed until the next call, or 0 at the
+ * end. Errors: ERR_CORRUPT; ERR_IO; ERR_NOMEM. */
+int log_reader_next(struct log_reader *r, struct raftlog_entry *out,
+                    struct err_info *info);
+void log_reader_close(struct log_reader *r);
+
+#endif

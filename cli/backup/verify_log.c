@@ -1,0 +1,168 @@
+/* Checks the log of a continuous backup; see verify_log.h. */
+#include "cli/backup/verify_log.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "cli/backup/timeline.h"
+#include "cli/verb/moment.h"
+
+static const struct column columns[] = {
+    {"first_index", "RESTORABLE FROM", COLUMN_NUMBER},
+    {"first_time", "TIME", COLUMN_TEXT},
+    {"last_index", "TO", COLUMN_NUMBER},
+    {"last_time", "TIME", COLUMN_TEXT},
+    {0}};
+
+static void add_gap(struct inspect_problems *p, const struct log_dir *log,
+                    uint64_t before, uint64_t last)
+{
+    inspect_problem_add(p, log->path, 0,
+                        "a gap: the entries %" PRIu64 " to %" PRIu64
+                        " are missing",
+                        before + 1, last);
+}
+
+void verify_log_names(struct inspect_problems *p, const struct log_dir *log)
+{
+    uint64_t last = log->n_files > 0 ? log->files[0].last : log->end.index;
+    for (size_t i = 0; i < log->n_files; i++) {
+        if (log->files[i].first > last + 1) {
+            add_gap(p, log, last, log->files[i].first - 1);
+        }
+        last = log->files[i].last > last ? log->files[i].last : last;
+    }
+    if (log->end.index > last) {
+        add_gap(p, log, last, log->end.index);
+    }
+    if (log->end_damage.code != 0) {
+        inspect_problem_report(p, log->path, &log->end_damage);
+    }
+}
+
+/* Also the files that no replay reaches. */
+static void read_files(struct inspect_problems *p, const struct log_dir *log)
+{
+    for (size_t i = 0; i < log->n_files; i++) {
+        char path[FILE_PATH_MAX];
+        struct raftlog_entry e;
+        struct err_info info;
+        struct log_reader r;
+        int rv = log_dir_open_file(log, i, path, &r, &info);
+        for (bool more = rv == 0; more; more = rv == 1) {
+            rv = log_reader_next(&r, &e, &info);
+        }
+        if (rv != 0) {
+            inspect_problem_report(p, path, &info);
+        }
+        log_reader_close(&r);
+    }
+}
+
+static bool is_in_log(const struct log_dir *log, uint64_t index)
+{
+    for (size_t i = 0; i < log->n_files; i++) {
+        if (log->files[i].first <= index + 1 && index < log->files[i].last) {
+            return true;
+        }
+    }
+    return index == log->end.index;
+}
+
+static void report_once(struct inspect_problems *p, const char *path,
+                        const struct err_info *info)
+{
+    for (size_t i = 0; i < p->n_items; i++) {
+        if (strncmp(p->items[i].what, info->message, INSPECT_WHAT_MAX - 1) ==
+            0) {
+            return;
+        }
+    }
+    inspect_problem_report(p, path, info);
+}
+
+/* Replay from a loaded state as far as possible, and compare the later states
+ * on the way. Returns the last index that can be restored. */
+static uint64_t list_range(struct inspect_problems *p, struct listing *l,
+                           const struct timeline *t, struct state *s)
+{
+    struct timeline_replay r = {.limit = STATE_NO_LIMIT,
+                                .checked_index = s->index,
+                                .checked_clock_ms = s->clock_ms};
+    char time[MOMENT_TEXT_MAX];
+    struct err_info info;
+    int rv = 0;
+    listing_number(l, s->index);
+    listing_text(l, moment_format(time, s->clock_ms));
+    for (size_t i = 0; rv == 0 && i < t->n_states; i++) {
+        const struct timeline_state *next = &t->states[i];
+        if (next->index < s->index) {
+            continue;
+        }
+        r.limit.index = next->index;
+        rv = timeline_replay(t, s, &r, &info);
+        if (rv == 0 && r.is_at_limit &&
+            !checksum128_equal(next->hash, store_hash(s->store))) {
+            inspect_problem_add(
+                p, t->log.path, 0,
+                "chain %u has another history at index %" PRIu64, next->chain,
+                next->index);
+        }
+    }
+    r.limit.index = UINT64_MAX;
+    rv = rv == 0 ? timeline_replay(t, s, &r, &info) : rv;
+    if (rv != 0) {
+        report_once(p, t->log.path, &info);
+    }
+    listing_number(l, r.checked_index);
+    listing_text(l, moment_format(time, r.complete_ms > r.checked_clock_ms
+                                            ? r.complete_ms
+                                            : r.checked_clock_ms));
+    return r.checked_index;
+}
+
+static void list_ranges(struct inspect *inspect, struct timeline *t)
+{
+    struct inspect_problems *p = &inspect->problems;
+    bool json = verb_wants_json(inspect->in);
+    uint64_t reached = 0;
+    struct listing l;
+    if (!json) {
+        putchar('\n');
+    }
+    listing_open(&l, &inspect->writer, "ranges", json, columns);
+    for (size_t i = 0; i < t->n_states; i++) {
+        struct err_info info;
+        struct state s;
+        if (t->states[i].index <= reached || t->states[i].is_unusable ||
+            !is_in_log(&t->log, t->states[i].index)) {
+            continue;
+        }
+        if (timeline_load(t, i, &s, &info) == 0) {
+            reached = list_range(p, &l, t, &s);
+            state_close(&s);
+        } else if (p->n_all == 0) { /* else its chain has reported it */
+            inspect_problem_report(p, t->dir, &info);
+        }
+    }
+    listing_close(&l);
+    if (p->n_all == 0 && t->n_states > 0 && reached < t->log.end.index &&
+        t->states[t->n_states - 1].index < t->log.end.index) {
+        add_gap(p, &t->log, t->states[t->n_states - 1].index,
+                log_dir_last_gap(&t->log));
+    }
+}
+
+void verify_log(struct inspect *inspect, const char *dir)
+{
+    struct err_info info;
+    struct timeline t;
+    if (timeline_open(&t, dir, &info) != 0) {
+        inspect_problem_report(&inspect->problems, dir, &info);
+    } else if (!log_dir_is_empty(&t.log)) {
+        verify_log_names(&inspect->problems, &t.log);
+        read_files(&inspect->problems, &t.log);
+        list_ranges(inspect, &t);
+    }
+    timeline_close(&t);
+}

@@ -1,0 +1,31 @@
+/* Selects log entries by the options of `inspect log`: index, time, command and
+ * key. */
+#ifndef CLI_INSPECT_FILTER_H
+#define CLI_INSPECT_FILTER_H
+
+#include "cli/verb/option.h"
+#include "raftlog/raftlog.h"
+
+#define INSPECT_FILTER_OPTIONS                                                 \
+    (OPTION_BIT(SINCE) | OPTION_BIT(UNTIL) | OPTION_BIT(COMMAND) |             \
+     OPTION_BIT(MATCH))
+
+enum { INSPECT_FILTER_COMMANDS_MAX = 32 };
+
+struct inspect_filter {
+    uint64_t from_index;
+    uint64_t since_ms, until_ms; /* both included */
+    const char *pattern;         /* borrowed; NULL: any key */
+    uint16_t commands[INSPECT_FILTER_COMMANDS_MAX]; /* their codes */
+    unsigned n_commands;                            /* 0: any */
+};
+
+/* Errors: ERR_INVALID. */
+int inspect_filter_init(struct inspect_filter *f, const struct options *o,
+                        struct err_info *info);
+/* Command and key must match in the same command of a transaction or script.
+ * time_ms is the replicated clock after the entry. */
+bool inspect_filter_takes(const struct inspect_filter *f, uint64_t index,
+                          uint64_t time_ms, const struct raftlog_entry *e);
+
+#endif

@@ -1,0 +1,27 @@
+# Adds a continuous backup to docker-compose.yml; see docs/BACKUP.md. It writes
+# to backups/ in the directory of the cli service.
+#
+#   docker-compose -f docker-compose.yml -f docker-compose.backup.yml up -d
+#   docker-compose run --rm cli verify backups
+#
+# With docker-compose.secure.yml, also give this service the volume and the
+# variables that the cli service has there.
+
+services:
+  backup:
+    image: ${CONCORDKV_IMAGE:-concordkv:0.4.0-dev}
+    depends_on: [node1, node2, node3]
+    restart: unless-stopped
+    # It runs concordctl as the owner of /files; see scripts/image-cli.
+    entrypoint: [/usr/libexec/concordkv/image-cli]
+    command: [backup, backups, --follow, --keep, "${CONCORDKV_KEEP:-7d}"]
+    user: root
+    read_only: true
+    cap_drop: [ALL]
+    cap_add: [SETUID, SETGID, DAC_OVERRIDE]
+    security_opt: ["no-new-privileges:true"]
+    working_dir: /files
+    volumes: ["${CONCORDKV_FILES:-.}:/files"]
+    environment:
+      CONCORDKV_ENDPOINTS: node1:6379,node2:6379,node3:6379
+    healthcheck: {disable: true}

@@ -1,0 +1,314 @@
+#!/usr/bin/env python3
+"""Continuous backups, restores to a moment, and a learner as a standby.
+Arguments: concordctl, concordkv, names of tests."""
+import datetime
+import itertools
+import json
+import os
+import random
+import shutil
+import subprocess
+import time
+import unittest
+
+from testbed import WAIT_S, Cluster, Ctl, Node, member_list, take_programs, until
+
+CTL, SERVER = take_programs()
+os.environ['CONCORDKV_ELECTION_TIMEOUT_MS'] = '2000'  # a busy machine causes no election
+MIB = 1 << 20
+
+
+def flip(path):
+    data = bytearray(path.read_bytes())
+    data[30] ^= 1
+    path.write_bytes(data)
+
+
+def moment():
+    """Return a time after all earlier writes, and before all later ones."""
+    time.sleep(0.01)
+    now = datetime.datetime.now(datetime.timezone.utc)
+    time.sleep(0.01)
+    return now
+
+
+class Follow(unittest.TestCase):
+    ctl = Ctl(CTL)
+    numbers = itertools.count()
+
+    def cluster(self, n, *options):
+        self.c = self.enterContext(Cluster(CTL, SERVER, n, '--trailing-entries', 1,
+                                           '--request-timeout-ms', 60000, *options)).start()
+        self.dir, self.log = self.c.dir / 'backup', self.c.dir / 'follow.log'
+        return self.c.nodes
+
+    def follow(self, *words, at=None):
+        with open(self.log, 'a') as log:
+            self.tool = self.ctl.start('backup --follow --every 50ms', self.dir, '--timeout',
+                                       WAIT_S, *words, at=at or self.c.nodes, stdout=log,
+                                       stderr=log, stdin=subprocess.DEVNULL)
+        self.addCleanup(self.tool.wait)
+        self.addCleanup(self.tool.kill)
+
+    def stop(self):
+        self.tool.terminate()
+        self.assertEqual(self.tool.wait(WAIT_S), 130, self.log.read_text())
+
+    def until_stored(self):
+        """Wait until the backup can restore the present moment."""
+        now = moment().timestamp()
+
+        def is_stored():
+            self.assertIsNone(self.tool.poll(), self.log.read_text())
+            done = self.ctl.run('verify -o json', self.dir, code=None)
+            ranges = json.loads(done.stdout or '{}').get('ranges')
+            if ranges and ranges[-1]['last_time'] != 'unknown':
+                return datetime.datetime.fromisoformat(ranges[-1]['last_time']).timestamp() > now
+            time.sleep(0.2)  # the first backup needs the lock
+        until(is_stored, 'the backup is up to date')
+
+    def restore(self, *words, source=None, code=0, **how):
+        self.restored_dir = self.c.dir / f'restored{next(self.numbers)}'
+        return self.ctl.run('restore', source or self.dir, '--data-dir', self.restored_dir,
+                            '--cluster-name', 'new', '--initial-cluster', '1=127.0.0.1:1', *words,
+                            code=code, **how)
+
+    def restored(self, *words, **how):
+        return json.loads(self.restore('-o', 'json', *words, **how).stdout)
+
+    def restored_hash(self, *words):
+        self.restore(*words)
+        return self.verify(self.restored_dir)['states'][-1]['state_hash']
+
+    def verify(self, source=None, code=0):
+        return json.loads(self.ctl.run('verify -o json', source or self.dir, code=code).stdout)
+
+    def entries(self, *words, source=None):
+        return json.loads(self.ctl('inspect log -o json', source or self.dir, *words))['entries']
+
+    def files(self):
+        return sorted(self.dir.glob('log/*/*.lz4'), key=lambda path: path.name)
+
+    def write_rounds(self, node, n):
+        """Write a key in each of n rounds, and return the moment after each."""
+        moments = []
+        for _ in range(n):
+            node.call('SET', f'key{next(self.numbers)}', 'value')
+            moments.append(moment().isoformat())
+            self.until_stored()
+        return moments
+
+    def test_mistake_after_a_failover_is_undone(self):
+        nodes = self.cluster(3)
+        self.follow(at=nodes[:1])
+        self.until_stored()
+        nodes[0].inline(*(f'SET user:{i} {i}' for i in range(100)), 'HSET h f v')
+        nodes[0].kill()  # its only endpoint
+        self.c.ctl('exec', 'EVAL', 'return redis.call("DEL", KEYS[1])', 1, 'user:7')
+        before, state = moment(), self.c.leader().info()
+        self.c.ctl('exec FLUSHALL')
+        self.c.ctl('put later 1')
+        self.until_stored()
+        self.assertIn('another \'backup --follow\'', self.c.ctl('backup --follow', self.dir, code=3))
+        for node in nodes[1:]:
+            until(lambda: int(node.info()['last_log_backup_time']) >= int(before.timestamp()))
+        self.assertIn('concordkv_log_backup_timestamp_seconds 1', nodes[1].page('/metrics')[2])
+        self.assertLess(sum(node.logged().count('BACKUP LOG') for node in nodes), 10)
+        self.stop()
+
+        mistake, = self.entries('--command', 'flushall,flushdb')
+        self.assertEqual(len(self.entries('--match', 'user:7')), 3)  # SET, the script, FLUSHALL
+        self.assertEqual(len(self.entries('--match', 'user:7', '--command', 'del')), 1)
+        self.assertEqual(self.entries('--since', before.isoformat(), '--limit', 1), [mistake])
+        self.assertEqual(self.entries('--until', before.isoformat(), '--match', 'later'), [])
+        self.assertEqual(self.entries('--command', 'FLUSHALL', source=nodes[1].dir)[0]['index'],
+                         mistake['index'])
+        self.assertRegex(self.ctl('inspect log --command flushall', self.dir / 'log'),
+                         rf'{mistake["index"]}  {mistake["time"]}  .*FLUSHALL')
+        self.assertIn('not a command', self.ctl('inspect log --command flush', self.dir, code=2))
+
+        self.assertEqual(self.restored('--at', mistake['index'] - 1)['keys'], 100)
+        self.assertEqual(self.restored('--at', mistake['index'])['keys'], 0)
+        self.assertEqual(self.restored('--at', before.isoformat())['index'],
+                         int(state['raft_applied_index']))
+        self.assertEqual(self.restored()['keys'], 1)
+        local = (before + datetime.timedelta(hours=5)).strftime('%Y-%m-%d %H:%M:%S.%f')
+        self.assertIn(f'means {before.isoformat()[:23]}Z\nrestored 100 keys',
+                      self.restore('--at', local, env={'TZ': 'EAST-5'}).stdout)
+        self.assertIn('ends earlier', self.restore('--at', '2099-01-01', code=1).stderr)
+        self.assertIn('no state that early', self.restore('--at', '1d ago', code=1).stderr)
+        self.assertIn('is not a time', self.restore('--at', 'noonish', code=2).stderr)
+        nodes[1].stop()
+        self.assertEqual(self.restored('--at', before.isoformat(), source=nodes[1].dir)['keys'], 100)
+
+    def test_large_entry_passes_in_pieces(self):
+        node, = self.cluster(1)
+        self.follow()
+        self.until_stored()
+        node.call('SET', 'large', random.randbytes(3 * MIB))
+        node.call('SET', 'small', 1)
+        self.until_stored()
+        self.stop()
+        self.assertEqual(self.restored_hash(), node.info()['state_hash'])
+
+    def test_node_retains_entries_until_a_gap_is_unavoidable(self):
+        node, = self.cluster(1)
+
+        def write_and_compact():
+            for _ in range(3):
+                node.inline(*(f'SET key{i} {"x" * 30000}' for i in range(30)))
+                self.c.ctl('compact')
+
+        self.follow()
+        self.until_stored()
+        self.stop()
+        write_and_compact()
+        self.follow()
+        self.until_stored()
+        self.stop()
+        self.assertEqual(len(self.verify()['ranges']), 1)
+
+        node.call('CONFIG', 'SET', 'log-retention-bytes', '1m')
+        stored = int(node.info()['raft_applied_index'])
+        node.call('SET', 'lost', 1)
+        in_gap = moment().isoformat()
+        write_and_compact()
+        until(lambda: node.inline(f'CONCORDKV BACKUP LOG {stored}').startswith('-NOTFOUND'))
+        self.follow()
+        self.until_stored()
+        after, = self.write_rounds(node, 1)
+        self.stop()
+        self.assertIn('a gap', self.log.read_text())
+        report = self.verify(code=3)
+        self.assertIn(f'a gap: the entries {stored + 1} to', report['problems'][0]['problem'])
+        first, second = report['ranges']
+        self.assertEqual(first['last_index'], stored)
+        following = min(state['index'] for state in report['states'] if state['index'] > stored)
+        self.assertLessEqual(following, second['first_index'])
+        for at in (in_gap, stored + 1):
+            self.assertRegex(self.restore('--at', at, code=1).stderr,
+                             f'--at {stored},.*--at {following},')
+        self.assertEqual(self.restored_hash('--at', after), node.info()['state_hash'])
+
+    def test_damaged_and_missing_files_are_named(self):
+        node, = self.cluster(1)
+        self.follow()
+        self.until_stored()
+        moments = self.write_rounds(node, 3)
+        self.stop()
+        middle, last = self.files()[-2:]
+        original = middle.read_bytes()
+        flip(middle)
+        self.assertIn(middle.name, self.verify(code=3)['problems'][0]['file'])
+        self.assertIn(middle.name, self.restore(code=3).stderr)
+        self.assertIn(middle.name, self.ctl('inspect log', self.dir, code=3))
+        middle.unlink()
+        self.assertIn('lacks entries', self.restore(code=3).stderr)
+        self.restore('--at', moments[2], code=1)
+        self.assertEqual(self.restored('--at', int(middle.name[:16]) - 1)['keys'], 1)
+        middle.write_bytes(original)
+        aside = last.rename(self.c.dir / 'aside')
+        self.assertIn(f'--at {int(last.name[:16]) - 1},', self.restore(code=3).stderr)
+        aside.rename(last)
+        (self.dir / 'log/END').rename(aside)
+        self.assertIn('may be incomplete', self.restore(code=3).stderr)
+        aside.rename(self.dir / 'log/END')
+
+        self.c.ctl('backup', self.dir)
+        delta, = self.dir.glob('chain-0001/delta-*')
+        flip(delta)
+        self.assertIn(delta.name, self.restore().stderr)  # the log replaces it
+        self.assertEqual(self.restored()['keys'], 3)
+
+    def test_another_history_or_cluster_is_refused(self):
+        node, = self.cluster(1)
+        self.follow()
+        self.until_stored()
+        node.stop()
+        shutil.copytree(node.dir, self.c.dir / 'old')
+        self.c.start()
+        self.write_rounds(node, 1)
+        self.stop()
+        files = self.files()
+        node.stop()
+        shutil.rmtree(node.dir)
+        (self.c.dir / 'old').rename(node.dir)
+        self.c.start()
+        node.inline(*['INCR other'] * 5)  # the same term and index as the stored entry
+        self.assertIn('another history', self.c.ctl('backup --follow', self.dir, code=3))
+        node.stop()
+        shutil.rmtree(node.dir)
+        self.c.start()
+        self.assertIn('another cluster', self.c.ctl('backup --follow', self.dir, code=3))
+        self.assertEqual(self.files(), files)
+
+    def test_failing_exec_holds_back_only_the_metric(self):
+        node, = self.cluster(1)
+        works, copy = self.c.dir / 'works', self.c.dir / 'copy'
+        self.follow('--exec', f'test -e {works} && cp {self.dir}/log/END {copy}')
+        self.until_stored()
+        self.write_rounds(node, 1)
+        until(lambda: '--exec failed with exit code 1' in self.log.read_text())
+        self.assertEqual(node.info()['last_log_backup_time'], '0')
+        works.touch()
+        until(lambda: node.info()['last_log_backup_time'] != '0')
+        self.assertTrue(copy.exists())
+        self.assertIn('need --follow', self.c.ctl('backup --every 1s', self.dir, code=2))
+
+    def test_keep_deletes_the_log_before_the_oldest_state(self):
+        node, = self.cluster(1)
+        self.follow()
+        self.until_stored()
+        self.write_rounds(node, 2)
+        self.stop()
+        for i, hour in enumerate(sorted(self.dir.glob('log/2*'))):
+            hour.rename(self.dir / f'log/2001-01-01T0{i}')
+        node.call('FLUSHALL')  # the next backup begins a chain
+        self.c.ctl('backup --keep 2', self.dir)
+        self.follow()
+        last, = self.write_rounds(node, 1)
+        self.stop()
+        self.assertEqual(len(self.entries('--command', 'set')), 3)
+        self.c.ctl('backup --keep 1', self.dir)
+        self.assertEqual(list(self.dir.glob('log/2001*')), [])
+        self.assertEqual(len(self.verify()['ranges']), 1)
+        self.assertEqual(self.restored('--at', last)['keys'], 1)
+
+    def test_hidden_learner_continues_a_lost_cluster(self):
+        voter, = self.cluster(1)
+        secret = self.c.dir / 'secret'
+        secret.write_text(os.urandom(32).hex())
+        voter.stop()
+        voter.options += ['--cluster-secret-file', secret]
+        self.c.start()
+        standby = self.enterContext(Node(SERVER, self.c.dir, 2, '--join', voter.peer,
+                                         '--cluster-secret-file', secret)).start()
+        until(standby.info)
+        self.c.ctl('member add', standby.peer)
+        self.c.ctl('wait-healthy --nodes 2')
+
+        def offers():
+            name = voter.call('SENTINEL', 'MASTERS')[0][1]
+            return [str(standby.port) in voter.inline(command) for command in (
+                'ROLE', 'CLUSTER NODES', 'CLUSTER SLOTS', 'CLUSTER SHARDS',
+                f'SENTINEL REPLICAS {name}', f'SENTINEL SENTINELS {name}')] + [
+                    voter.info()['connected_slaves'] != '0']
+        until(lambda: all(offers()), 'the learner is offered')
+        voter.call('CONFIG', 'SET', 'hide-learners', 'yes')
+        self.assertEqual(offers(), [False] * 7)
+        self.c.ctl('wait-healthy --nodes 2', at=[voter, standby])  # operators still see it
+
+        voter.inline(*['INCR n'] * 50)
+        self.assertEqual(standby.call('GET', 'n'), '50')
+        voter.kill()
+        standby.stop()
+        new = self.enterContext(Node(SERVER, self.c.dir, 1, '--cluster-name', 'new', label='new'))
+        new.options += ['--initial-cluster', member_list([new])]
+        self.ctl('restore', standby.dir, '--data-dir', new.dir, *new.options)
+        self.assertNotEqual(new.start().process.wait(WAIT_S), 0)
+        self.assertIn('last served with --cluster-secret-file', new.logged())
+        new.start('--cluster-secret-file', secret)
+        self.assertEqual(until(lambda: new.call('GET', 'n')), '50')
+
+
+unittest.main()
