@@ -33,14 +33,16 @@ fail() {
 }
 
 # start_cluster NAME [OPTION...]: in $DIR/NAME, with these options of concordkv.
-# Tries other ports if one is in use.
+# Tries other ports if one is in use. If SENTINEL_DISTANCE is set, each node has a
+# Sentinel port that much above its client port.
 start_cluster() {
     name=$1
     shift
     PORT=$((12000 + $$ % 8000))
     tries=0
     until "$CTL" local up --nodes 3 --dir "$DIR/$name" --binary "$SERVER" \
-        --port "$PORT" --peer-port $((PORT + 100)) -- "$@" \
+        --port "$PORT" --peer-port $((PORT + 100)) \
+        ${SENTINEL_DISTANCE:+--sentinel-port $((PORT + SENTINEL_DISTANCE))} -- "$@" \
         >"$DIR/up.log" 2>&1; do
         tries=$((tries + 1))
         [ "$tries" -lt 5 ] || { cat "$DIR/up.log" && exit 1; }
