@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 """Compares the replies of a cluster with those of Redis.
 
-  conformance.py list                        print docs/COMMANDS.md
+  conformance.py list                        print docs/COMMANDS.md; fail if the end of
+                                             docs/DIFFERENCES.md is out of date
+  conformance.py differences                 write the end of docs/DIFFERENCES.md
   conformance.py compare REDIS_PORT LEADER_PORT FOLLOWER_PORT [N_RANDOM [SEED]]
 
 compare deletes all keys of both servers, which must run on this machine. It
@@ -23,11 +25,13 @@ from collections import Counter
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 RECORDED_VERSION = "7.0.15"
+DIFFERENCES = os.path.join(ROOT, "docs", "DIFFERENCES.md")
+GENERATED = "## Single commands\n"
 HEAD = """\
 # Commands
 
-Semantics, replies and error texts are those of Redis, whose documentation
-describes each command. *Since* is the version of Redis or Valkey that introduced it;
+The documentation of Redis describes each command, and [DIFFERENCES.md](DIFFERENCES.md) lists
+what differs. *Since* is the version of Redis or Valkey that introduced it;
 a command that only ConcordKV has links to its page instead.
 The node answers the cases in [tests/conformance](../tests/conformance/README.md) like
 redis-server 7.0.15, byte for byte, in RESP2 and RESP3. `make conformance`
@@ -95,7 +99,7 @@ def differences():
             yield fields
 
 
-# ---- docs/COMMANDS.md
+# ---- docs/COMMANDS.md and docs/DIFFERENCES.md
 
 COMMAND = re.compile(r'^COMMAND(?:_ROW)?\(\d+, (?:\w+, ")?([\w-]+)"?,.*?"[\w-]+",\s*'
                      r'"([\d.]+)",\s*((?:"[^"]*"\s*)+)[,)]', re.S | re.M)
@@ -138,24 +142,37 @@ def listing():
         out += [row("`%s`" % (full + " " + arguments).strip(), since, text or summary)
                 for full, arguments, text in forms
                 if full.split()[0] == name and not full.endswith(" HELP")]
-    out += ["", "## Intended differences", "",
-            row("command", "Redis " + RECORDED_VERSION, "ConcordKV", "reason"),
-            "|---|---|---|---|"]
-    for s in differences():
-        if "line" in s:
-            line = (s["setup"] + "; " if "setup" in s else "") + s["line"]
-            out.append(row(*("`%s`" % text for text in (
-                line, s["redis"], s["node"])), s["why"]))
-    out += ["", "## Replies specific to ConcordKV", "",
-            "These replies describe the node, or have no fixed value. Only "
-            "their errors are compared with Redis.", "",
-            "| command | reply |", "|---|---|"]
-    for name in sorted(own):
-        out.append(row(name, own[name]["why"]))
+    for name in own:
         if not os.path.exists(os.path.join(ROOT, own[name]["tested"])):
             raise SystemExit("%s does not exist" % own[name]["tested"])
         if name not in known:
             raise SystemExit("differences.txt: unknown command %s" % name)
+    return "\n".join(out) + "\n"
+
+
+def differences_page():
+    """docs/DIFFERENCES.md, with its last section made from differences.txt."""
+    text = read(DIFFERENCES).partition(GENERATED)[0]
+    for s in differences():
+        if s.get("see", "Redis 7.2") != "Redis 7.2" and "# %s\n" % s["see"] not in text:
+            raise SystemExit("differences.txt: no heading '%s'" % s["see"])
+    shown = [s for s in differences() if "see" not in s]
+    out = [text + GENERATED,
+           "<!-- Generated from tests/clients/differences.txt. -->", "",
+           "The replies are those of the default [face](CLIENTS.md#faces).", "",
+           row("example", "Redis " + RECORDED_VERSION, "ConcordKV", "reason"),
+           "|---|---|---|---|"]
+    for s in shown:
+        if "line" in s:
+            line = (s["setup"] + "; " if "setup" in s else "") + s["line"]
+            out.append(row(*("`%s`" % cell for cell in (
+                line, s["redis"], s["node"])), s["why"]))
+    out += ["", "These commands describe the node, or are not in Redis 7.2:", "",
+            "| command | reply |", "|---|---|"]
+    for s in sorted((s for s in shown if "own" in s), key=lambda s: s["own"]):
+        name = "`%s`" % s["own"]
+        out.append(row("[%s](%s)" % (name, s["page"]) if "page" in s else name,
+                       s["why"]))
     return "\n".join(out) + "\n"
 
 
@@ -433,6 +450,14 @@ class Comparison:
 def main():
     if sys.argv[1:] == ["list"]:
         sys.stdout.write(listing())
+        if differences_page() != read(DIFFERENCES):
+            raise SystemExit("docs/DIFFERENCES.md is out of date: run "
+                             "tests/clients/conformance.py differences")
+        return 0
+    if sys.argv[1:] == ["differences"]:
+        page = differences_page()
+        with open(DIFFERENCES, "w", encoding="latin1") as f:
+            f.write(page)
         return 0
     if len(sys.argv) < 5 or sys.argv[1] != "compare":
         raise SystemExit(__doc__)
