@@ -116,8 +116,8 @@ static bool admits_record(const struct oom_memory *memory,
 {
     uint64_t share = reserve_bytes(memory) / 4;
 
-    return memory->borrowed_by_workers + memory->unapplied <= share &&
-           bytes <= share && is_record(memory, p);
+    return memory->borrowed_by_workers <= share && bytes <= share &&
+           is_record(memory, p);
 }
 
 /* A transaction may add data if it also takes an element. Whether it finds one

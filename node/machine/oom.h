@@ -17,8 +17,7 @@ struct oom_memory {
     /* What requests have added above the limit, less what was freed since. */
     uint64_t borrowed_by_groups;  /* those with COMMAND_DRAINS */
     uint64_t borrowed_by_workers; /* others for which oom_is_of_worker holds */
-    uint64_t unapplied; /* what the entries that are not applied may add */
-    bool has_queues;    /* the store has held a list */
+    bool has_queues;              /* the store has held a list */
 };
 
 /* What a request is about to do, and the fields that describe it. */

@@ -118,7 +118,6 @@ struct oom_memory replica_memory(const struct replica *r)
         .used = data_bytes(&size) + queued_bytes(r),
         .borrowed_by_groups = r->memory.borrowed_by_groups,
         .borrowed_by_workers = r->memory.borrowed_by_workers,
-        .unapplied = queued_bytes(r) + r->memory.growth,
         .has_queues = size.counts.has_held_list};
 }
 
@@ -157,6 +156,23 @@ static bool must_wait(const struct replica *r, const struct oom_memory *memory,
     return growth_bytes(growth) + growth->n_copies > 0 &&
            r->memory.growth + r->memory.n_copies > 0 &&
            oom_exceeds(memory, unapplied_growth(r));
+}
+
+/* The reserve of workers counts only applied entries. So above the limit, one
+ * plain request at a time may add to it. Returns false if p must wait. */
+static bool take_reserve(struct replica *r, const struct oom_memory *memory,
+                         const struct proposal *p)
+{
+    if (!oom_exceeds(memory, 0) || p->needs_trial ||
+        !proposal_calls(p, COMMAND_DENYOOM)) {
+        return true;
+    }
+    if (r->apply.index < r->memory.borrower_index && queued_bytes(r) > 0) {
+        return false;
+    }
+    r->memory.borrower_index =
+        raftlog_last_index(r->log) + r->proposals.n_pending + 1;
+    return true;
 }
 
 /* Lower a debt, and return what is left of the freed bytes. */
@@ -281,7 +297,7 @@ int memory_admit(struct replica *r, const struct proposal *p, uint32_t size,
                                  .bytes = size + growth_bytes(&growth)})) {
         return ERR_MEMORY;
     }
-    if (must_wait(r, &memory, &growth)) {
+    if (must_wait(r, &memory, &growth) || !take_reserve(r, &memory, p)) {
         return ERR_BUSY;
     }
     /* No entry is on its way that a trial has seen making a large key. */
@@ -323,4 +339,5 @@ void memory_reset(struct replica *r)
 {
     r->memory.growth = 0;
     r->memory.n_copies = 0;
+    r->memory.borrower_index = 0;
 }

@@ -143,6 +143,19 @@ static void test_memory_reserve_for_records_is_bounded(void **state)
     harness_close(&s);
 }
 
+static void test_memory_reserve_is_free_of_messages_in_progress(void **state)
+{
+    (void)state;
+    fill_memory("RPUSH queue %u");
+    for (unsigned i = 0; i < 500; i++) {
+        assert_int_equal(propose("PUBLISH channel %01000u", i), 0);
+    }
+    assert_int_equal(propose("SET lock%u held NX", 1), 0);
+    assert_int_equal(apply("SET lock%u held NX", 2), ERR_BUSY);
+    assert_int_equal(apply("SET lock%u held NX", 2), 0);
+    harness_close(&s);
+}
+
 static void test_memory_reserve_without_a_list_admits_no_record(void **state)
 {
     (void)state;
@@ -238,6 +251,7 @@ int main(void)
         cmocka_unit_test(test_memory_reserve_of_a_lowered_limit_lets_it_drain),
         cmocka_unit_test(test_memory_reserve_for_claims_is_bounded),
         cmocka_unit_test(test_memory_reserve_for_records_is_bounded),
+        cmocka_unit_test(test_memory_reserve_is_free_of_messages_in_progress),
         cmocka_unit_test(test_memory_reserve_without_a_list_admits_no_record),
         cmocka_unit_test(test_memory_reserve_for_workers_is_bounded),
     };
