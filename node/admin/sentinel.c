@@ -71,12 +71,25 @@ static bool is_failover(const struct request *r)
            bytes_is(r->argv[2], r->core->options.cluster_name);
 }
 
+/* Applications have the right to SENTINEL only to find the leader. */
+static void begin_failover(struct request *r)
+{
+    const struct bytes transfer[] = {bytes_of("CONCORDKV"), bytes_of("LEADER"),
+                                     bytes_of("TRANSFER")};
+    if (!access_allows(r->session, command_by_code(COMMAND_CODE_CONCORDKV), 3,
+                       transfer, &r->reply)) {
+        request_done(r);
+        return;
+    }
+    access_audit(r->session, r->argc, r->argv);
+    transfer_begin(r, r->argc, r->argv); /* has no target */
+}
+
 static void sentinel_begin(struct request *r)
 {
     struct operation *o;
     if (is_failover(r)) {
-        access_audit(r->session, r->argc, r->argv);
-        transfer_begin(r, r->argc, r->argv); /* has no target */
+        begin_failover(r);
         return;
     }
     note_leader(r->core);

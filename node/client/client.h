@@ -12,8 +12,8 @@
 #include "node/client/changes.h"
 #include "node/client/channel.h"
 #include "node/client/denial.h"
+#include "node/client/freeze.h"
 #include "node/client/monitor.h"
-#include "node/client/once.h"
 #include "node/client/pause.h"
 #include "node/client/publish.h"
 #include "node/client/pubsub.h"
@@ -53,7 +53,7 @@ struct clients {
     struct tally tally;
     struct turn_index turns;
     struct pause pause;
-    struct once_freeze freeze;
+    struct freeze freeze;
     struct monitor_list monitors;
     struct denial_log denials;
 };

@@ -214,9 +214,12 @@ bool session_client_searches(const struct bytes *argv)
            command_is(argv[1], "UNBLOCK");
 }
 
+/* A Sentinel port and a port with data look like separate servers. */
 static bool is_in_scope(const struct session *at, const struct session *caller)
 {
-    return caller != NULL || scope_is_shared(at);
+    return caller != NULL
+               ? (at->face == FACE_SENTINEL) == (caller->face == FACE_SENTINEL)
+               : scope_is_shared(at);
 }
 
 /* The oldest client comes first. */

@@ -108,7 +108,9 @@ void monitor_show(const struct session *from, const struct command *command,
     }
     buffer_append(&line, "\r\n", 2);
     LIST_FOR_EACH (struct client, to, &s->clients->monitors.all, monitor.link) {
-        send_line(to, &line);
+        if (&to->session != from || command->code != COMMAND_CODE_RESET) {
+            send_line(to, &line);
+        }
     }
     buffer_close(&line);
 }

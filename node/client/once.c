@@ -6,34 +6,6 @@
 #include "node/client/client.h"
 #include "node/script/script.h"
 
-enum {
-    FREEZE_MS_MIN = 500,
-    BACKLOG_MS = 500, /* to accept the connections that have waited */
-    FREEZE_MEMORY_MS = 10 * 60 * 1000 /* a shorter one replaces it after this */
-};
-
-void once_note_running(struct once_freeze *f, uint64_t now_ms)
-{
-    uint64_t gap_ms = f->running_ms != 0 ? now_ms - f->running_ms : 0;
-
-    if (gap_ms >= FREEZE_MS_MIN) {
-        if (gap_ms > f->length_ms || now_ms - f->end_ms > FREEZE_MEMORY_MS) {
-            f->length_ms = gap_ms;
-        }
-        f->end_ms = now_ms;
-    }
-    f->running_ms = now_ms;
-}
-
-bool once_may_be_late(const struct session *session, uint64_t keep_ms)
-{
-    struct once_freeze f = session->core->clients->freeze;
-
-    once_note_running(&f, core_now_ms(session->core));
-    return f.length_ms > keep_ms / 2 &&
-           session->opened_ms <= f.end_ms + BACKLOG_MS;
-}
-
 struct proposal_trial *once_trial_new(struct session *session,
                                       const struct once_call *once)
 {

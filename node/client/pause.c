@@ -32,11 +32,13 @@ void pause_command(struct core *s, uint32_t argc, const struct bytes *argv)
 }
 
 static bool must_wait(const struct session *session, const struct command *c,
-                      uint32_t argc)
+                      uint32_t argc, const struct bytes *argv)
 {
     const struct command_queue *q = client_of(session)->transaction.queue;
+    bool is_script = c->code == COMMAND_CODE_SCRIPT && argc > 1;
 
-    if ((c->flags & COMMAND_NO_AUTH) != 0 || c->code == COMMAND_CODE_CLIENT) {
+    if ((c->flags & COMMAND_NO_AUTH) != 0 || c->code == COMMAND_CODE_CLIENT ||
+        (is_script && command_is(argv[1], "KILL"))) {
         return false;
     }
     if (session->core->clients->pause.holds_reads) {
@@ -44,6 +46,9 @@ static bool must_wait(const struct session *session, const struct command *c,
     }
     if (q != NULL) {
         return c->code == COMMAND_CODE_EXEC && (q->flags & COMMAND_WRITE) != 0;
+    }
+    if (is_script && command_is(argv[1], "EXISTS")) {
+        return false;
     }
     return c->code == COMMAND_CODE_ONCE ||
            (command_writes(c, argc) && c->code != COMMAND_CODE_EVAL_RO &&
@@ -60,7 +65,8 @@ void pause_check(struct session *session, uint32_t argc,
         return;
     }
     c = command_find(argv[0]);
-    client_of(session)->hold.is_held = c != NULL && must_wait(session, c, argc);
+    client_of(session)->hold.is_held =
+        c != NULL && must_wait(session, c, argc, argv);
 }
 
 uint64_t pause_count(const struct core *s)

@@ -1,9 +1,9 @@
 /* CLIENT PAUSE: holds back the commands of this node's clients, or their
  * writes. roster.h passes it to all nodes, because each accepts writes.
  *
- * A held command stays in the input of its connection, so it has no time limit.
- * Logins and CLIENT always pass, so that a pause can be ended. Commands that
- * were accepted before the pause are completed.
+ * A held command stays in the input of its connection, so it has no time limit,
+ * and is dropped if the client leaves. Logins, CLIENT and SCRIPT KILL always
+ * pass. Commands that were accepted before the pause are completed.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_PAUSE_H

@@ -152,6 +152,7 @@ const struct handler pubsub_handler = {
     .begin = begin,
     .confirmed = confirmed,
     .passes_snapshot = true,
+    .pushes = true,
 };
 
 static bool continue_reset(struct request *r)

@@ -42,7 +42,11 @@ static uint64_t run_here(struct core *s, struct session *caller, uint32_t argc,
 void roster_answer(struct core *s, uint32_t argc, const struct bytes *argv,
                    struct buffer *answer)
 {
-    uint64_t n = run_here(s, NULL, argc, argv, answer);
+    uint64_t now_ms = core_now_ms(s);
+    /* After a freeze, the pause may have ended on the other nodes. */
+    bool is_stale = command_is(argv[1], "PAUSE") &&
+                    freeze_delay_ms(&s->clients->freeze, now_ms, now_ms) > 0;
+    uint64_t n = is_stale ? 0 : run_here(s, NULL, argc, argv, answer);
 
     if (!command_is(argv[1], "LIST")) {
         peers_put(answer, n);

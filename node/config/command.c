@@ -38,6 +38,7 @@ static const struct {
     {"stream-node-max-bytes", "0"},       {"stream-node-max-entries", "1"},
     {"zset-max-listpack-entries", "128"}, {"zset-max-listpack-value", "4096"},
     {"zset-max-ziplist-entries", "128"},  {"zset-max-ziplist-value", "4096"},
+    {"set-max-listpack-entries", "128"},  {"set-max-listpack-value", "4096"},
     {"hll-sparse-max-bytes", "3000"},
 };
 

@@ -105,7 +105,8 @@ bool session_is_idle(const struct session *session)
 
 bool session_is_blocked(const struct session *session)
 {
-    return blocked_is_waiting(session) || changes_is_waiting(session);
+    return blocked_is_waiting(session) || changes_is_waiting(session) ||
+           client_of(session)->hold.is_held;
 }
 
 bool session_is_subscriber(const struct session *session)

@@ -52,8 +52,8 @@ unsigned service_level(const struct service *service)
 
 void service_note_running(struct service *service)
 {
-    once_note_running(&service->core.clients->freeze,
-                      core_now_ms(&service->core));
+    freeze_note_running(&service->core.clients->freeze,
+                        core_now_ms(&service->core));
 }
 
 void service_expect_input(struct service *service, size_t size)

@@ -139,7 +139,9 @@ static bool refuse_late(struct session *session, const struct command *command,
     if (command->code == COMMAND_CODE_EXEC && q != NULL && q->trial != NULL) {
         keep_ms = q->trial->keep_ms;
     }
-    if (keep_ms == 0 || !once_may_be_late(session, keep_ms)) {
+    if (keep_ms == 0 ||
+        freeze_delay_ms(&session->core->clients->freeze, session->opened_ms,
+                        core_now_ms(session->core)) <= keep_ms / 2) {
         return false;
     }
     session->core->stats.n_clusterdown++;

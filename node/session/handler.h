@@ -65,6 +65,7 @@ struct handler {
     /* Answer also while a script, an entry or a read has paused. The callbacks
      * must not use machine_store. */
     bool passes_work;
+    bool pushes; /* its replies are sent also after CLIENT REPLY OFF */
 };
 
 #endif

@@ -239,7 +239,7 @@ bool session_emit_first(struct session *session)
         r->handler->delivered(r, from);
     }
     count_errors(r, bytes_after(buffer_bytes(&session->output), from));
-    if (r->drops_reply) {
+    if (r->drops_reply && (r->handler == NULL || !r->handler->pushes)) {
         buffer_truncate(&session->output, from);
     } else if (r->resp3) {
         resp3_convert(&session->output, from);

@@ -139,6 +139,21 @@ class Faces(unittest.TestCase):
         self.assertEqual(self.follower.ask('SENTINEL', 'FAILOVER', 'concordkv'), 'OK')
         self.assertIsNot(self.cluster.leader(), self.leader)
 
+    def test_application_cannot_cause_a_failover(self):
+        self.leader.call(*'ACL SETUSER app on >pw ~* +@all -@dangerous +sentinel'.split())
+        self.addCleanup(self.leader.call, 'ACL', 'DELUSER', 'app')
+        with Connection(self.leader.port + SENTINEL) as c:
+            c.call('AUTH', 'app', 'pw')
+            with self.assertRaisesRegex(Refusal, '^NOPERM'):
+                c.call('SENTINEL', 'FAILOVER', 'concordkv')
+
+    def test_sentinel_port_has_only_its_own_clients(self):
+        with Connection(self.leader.port) as c:
+            c.call('CLIENT', 'SETNAME', 'worker')
+            self.assertNotIn('worker', self.leader.ask('CLIENT', 'LIST'))
+            self.leader.ask('CLIENT', 'KILL', 'TYPE', 'normal')
+            self.assertEqual(c.call('PING'), 'PONG')
+
     def test_tools_find_the_cluster_from_one_port(self):
         for at in 0, SENTINEL:
             address = f'{HOST}:{self.follower.port + at}'

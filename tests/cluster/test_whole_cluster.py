@@ -5,7 +5,7 @@ Arguments: concordctl, concordkv."""
 import select
 import unittest
 
-from testbed import Cluster, Connection, take_programs, until
+from testbed import Cluster, Connection, Refusal, take_programs, until
 
 CTL, PROGRAM = take_programs()
 
@@ -37,6 +37,24 @@ class WholeCluster(unittest.TestCase):
         for node in self.cluster.nodes:
             self.assertEqual(node.call('PUBLISH', 'servers', 'x'), 2)
         self.assertEqual(first.call('CLIENT', 'KILL', 'TYPE', 'pubsub'), 2)
+
+    def test_pause_drops_the_command_of_a_client_that_has_left(self):
+        node, admin = self.leader, self.connect(self.leader)
+        admin.call('CLIENT', 'PAUSE', 600000, 'WRITE')
+        self.addCleanup(admin.call, 'CLIENT', 'UNPAUSE')
+        with Connection(node.port) as leaving:
+            leaving.send(['INCR', 'paid'])
+            until(lambda: node.info()['blocked_clients'] == '1', 'the write is held')
+        until(lambda: node.info()['blocked_clients'] == '0', 'the client is gone')
+        with self.assertRaisesRegex(Refusal, '^NOTBUSY'):
+            admin.call('SCRIPT', 'KILL')
+        admin.call('CLIENT', 'UNPAUSE')
+        self.assertEqual(admin.call('INCR', 'paid'), 1)
+
+    def test_subscription_is_confirmed_without_replies(self):
+        c = self.connect(self.leader)
+        c.send(['CLIENT', 'REPLY', 'OFF'], ['SUBSCRIBE', 'quiet'])
+        self.assertEqual(c.receive(), ['subscribe', 'quiet', 1])
 
     def test_workers_on_all_nodes_get_jobs(self):
         workers = {c.socket: c for c in map(self.connect, self.cluster.nodes)}

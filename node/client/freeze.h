@@ -1,0 +1,24 @@
+/* Notices that this process did not run for a while, as when it was frozen.
+ *
+ * What the process reads afterwards may have waited in a socket for that long.
+ * Meanwhile, its sender may have given up or turned to another node.
+ *
+ * Thread: the loop. */
+#ifndef NODE_CLIENT_FREEZE_H
+#define NODE_CLIENT_FREEZE_H
+
+#include <stdint.h>
+
+struct freeze {
+    uint64_t running_ms; /* the last iteration of the loop; 0: unknown */
+    uint64_t length_ms, end_ms;
+};
+
+/* The loop runs at this time. Call it at least every REPLICA_TICK_MS. */
+void freeze_note_running(struct freeze *f, uint64_t now_ms);
+/* The length of a freeze that may have delayed the input of a connection which
+ * was opened at opened_ms; 0: there was none. */
+uint64_t freeze_delay_ms(const struct freeze *f, uint64_t opened_ms,
+                         uint64_t now_ms);
+
+#endif
