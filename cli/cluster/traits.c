@@ -46,7 +46,8 @@ struct traits traits_of(const struct request *command)
     if (c == NULL) {
         return t;
     }
-    t.takes_token = command_writes(c, argc);
+    t.takes_token =
+        command_writes(c, argc) && (c->flags & COMMAND_IMPORTS) == 0;
     t.is_script = (c->flags & COMMAND_TRIAL) != 0;
     argv = (c->categories & CATEGORY_BLOCKING) != 0 ||
                    c->code == COMMAND_CODE_CHANGES

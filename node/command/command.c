@@ -9,6 +9,7 @@
 #include "node/command/blocking.h"
 #include "node/command/category.h"
 #include "node/command/elements.h"
+#include "node/command/source.h"
 #include "util/err.h"
 
 /* The words of list.h. */
@@ -397,7 +398,9 @@ void command_run(const struct command *c, struct command_env *env,
     if ((c->check == NULL || c->check(argc, argv, reply)) &&
         ((c->flags & COMMAND_NEW) == 0 ||
          (fits_trial(c, env, argc, argv, reply) &&
-          command_may_work(env, 0, reply)))) {
+          command_may_work(env, 0, reply))) &&
+        ((c->flags & COMMAND_WRITE) == 0 ||
+         source_admit(c, env, argc, argv, reply))) {
         c->run(env, argc, argv, reply);
     }
     /* In an old entry, the size of an error counts for later commands. */
@@ -443,11 +446,17 @@ void command_reply_item(const struct command_env *env,
 
 /* ---- the store ---- */
 
+bool command_has_passed(const struct command_env *env, uint64_t expire_ms)
+{
+    return expire_ms != 0 && expire_ms <= env->now_ms &&
+           !store_is_copy(env->store);
+}
+
 bool command_is_live(struct command_env *env, const struct store_item *item)
 {
     uint64_t expire_ms = store_item_expire_ms(item);
 
-    if (expire_ms == 0) {
+    if (expire_ms == 0 || store_is_copy(env->store)) {
         return true;
     }
     if (expire_ms > env->now_ms && expire_ms <= env->leader_ms) {

@@ -75,6 +75,8 @@
 #define COMMAND_LEVEL_4 COMMAND_FLAG(31)
 /* A write that only reads unless an option names a second key. */
 #define COMMAND_MAY_STORE COMMAND_FLAG(32)
+/* Controls a move from Redis; its transaction is a batch (source.h). */
+#define COMMAND_IMPORTS COMMAND_FLAG(33)
 
 /* What a command does with a key. 0: it reads only facts about the value. */
 enum command_access { COMMAND_ACCESS_READ = 1, COMMAND_ACCESS_WRITE = 2 };
@@ -175,6 +177,7 @@ struct command_env {
     bool is_unlogged;  /* a read outside the log */
     bool may_pause;    /* such a read has the limits of an entry */
     bool is_old_entry; /* in an entry of version 1, whose meaning must stay */
+    bool is_of_source; /* in a batch of a move (source.h) */
     uint64_t n_work;   /* see work_max. Added to. */
     /* Out: the work done, in steps of matching a byte. Added to. */
     uint64_t n_steps;

@@ -1,4 +1,4 @@
-/* DUMP and RESTORE, as MIGRATE and tools like RedisShake use them. */
+/* DUMP and RESTORE, as MIGRATE and tools that copy keys use them. */
 #include <stdlib.h>
 
 #include "node/command/dumped.h"
@@ -325,7 +325,7 @@ static void restore_collection(struct command_env *env,
     dumped_open(&r.dumped);
     if (!decode_collection(&r)) {
         collection_discard(c);
-    } else if (at_ms > 0 && at_ms <= env->now_ms) {
+    } else if (command_has_passed(env, at_ms)) {
         collection_discard(c);
         if (command_remove_key(env, argv[1], reply)) {
             resp_simple(reply, "OK");
@@ -396,7 +396,7 @@ void command_restore(struct command_env *env, uint32_t argc,
         restore_collection(env, argv, at_ms, reply);
         return;
     }
-    if (at_ms > 0 && at_ms <= env->now_ms) { /* it has already expired */
+    if (command_has_passed(env, at_ms)) { /* it has already expired */
         if (command_remove_key(env, argv[1], reply)) {
             resp_simple(reply, "OK");
         }

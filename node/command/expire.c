@@ -67,7 +67,7 @@ bool command_expiry_at(const struct command_expiry *e, uint64_t now_ms,
 bool command_expire_item(struct command_env *env, const struct store_item *item,
                          uint64_t at_ms, struct buffer *reply)
 {
-    if (at_ms != 0 && at_ms <= env->now_ms) {
+    if (command_has_passed(env, at_ms)) {
         return command_remove_key(env, store_item_key(item), reply);
     }
     command_notify(env, NOTIFY_GENERIC, at_ms != 0 ? "expire" : "persist",

@@ -66,6 +66,9 @@ extern const struct command_subcommand command_subcommands_function[],
 /* The item of a key, borrowed until the next change of the store; NULL if the
  * key does not exist or has expired. */
 struct store_item *command_lookup(struct command_env *env, struct bytes key);
+/* Whether a key that gets this expiry (0: none) is deleted at once. During a
+ * move, only the source deletes keys. */
+bool command_has_passed(const struct command_env *env, uint64_t expire_ms);
 /* False if the item has expired. For items that command_lookup did not return.
  */
 bool command_is_live(struct command_env *env, const struct store_item *item);

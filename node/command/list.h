@@ -7,7 +7,7 @@
  *           summary [, .effects = function] [, .subcommands = array])
  *
  * code    the command in log entries. Never change or reuse a code, even if its
- *         command is removed. Next: 255.
+ *         command is removed. Next: 256.
  * arity   the number of arguments with the name; negative: the minimum
  * flags   those of command.h; NEW_READ, NEW_WRITE, SCRIPTING and PUBLISHING
  *         include COMMAND_NEW; READ_4, WRITE_4 and MAY_STORE also
@@ -313,6 +313,11 @@ COMMAND(88, HSTRLEN, 3, NEW_READ, CATEGORY_HASH | CATEGORY_FAST,
 COMMAND(89, HVALS, 2, NEW_READ, CATEGORY_HASH,
         KEY(R), VALUES, NOTHING, none, hgetall, "hash", "2.0.0",
         "List the values of a hash")
+COMMAND(255, IMPORT, -1,
+        WRITE_4 | COMMAND_BARE_READ | COMMAND_IMPORTS | COMMAND_NO_TRIAL |
+        COMMAND_ADMIN, 0,
+        NO_KEYS, KEY, NOTHING, import, import, "server", "1.0.0",
+        "Show or control a move from a running Redis")
 COMMAND(14, INCR, 2, COMMAND_WRITE, CATEGORY_STRING | CATEGORY_FAST,
         KEY(RW), SMALL, ARGS, none, incr, "string", "1.0.0",
         "Add 1 to an integer")

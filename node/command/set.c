@@ -120,7 +120,7 @@ static bool set_value(struct command_env *env, struct bytes key,
     if (is_new_time) {
         command_notify(env, NOTIFY_GENERIC, "expire", key);
     }
-    if (expire_ms == 0 || expire_ms > env->now_ms) {
+    if (!command_has_passed(env, expire_ms)) {
         return command_store(env, key, value, STORE_STRING, expire_ms, reply);
     }
     command_notify(env, NOTIFY_EXPIRED, "expired", key);

@@ -186,6 +186,10 @@ static const struct syntax table[] = {
     {"HSETNX", "key field value", NULL},
     {"HSTRLEN", "key field", NULL},
     {"HVALS", "key", NULL},
+    {"IMPORT",
+     "[BEGIN run new-run | CLAIM run new-run | AT run step position | FAIL run "
+     "reason | STOP finisher new-finisher undo | OPEN run finisher | RELEASE | "
+     "CANCEL run | DROP run]", NULL},
     {"INCR", "key", NULL},
     {"INCRBY", "key increment", NULL},
     {"INCRBYFLOAT", "key increment", NULL},

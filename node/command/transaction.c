@@ -6,6 +6,7 @@
 
 #include "node/command/encoding.h"
 #include "node/command/internal.h"
+#include "node/command/source.h"
 #include "util/err.h"
 
 /* ---- encoding ---- */
@@ -236,6 +237,10 @@ void transaction_run(const struct transaction *t, struct command_env *env,
 
     if (!watches_hold(t, env)) {
         resp_null_array(reply);
+        return;
+    }
+    if ((t->flags & COMMAND_IMPORTS) != 0) {
+        source_run_batch(t, env, argv, reply);
         return;
     }
     resp_array(reply, t->n_commands);

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "node/command/internal.h"
+#include "node/command/source.h"
 #include "node/eval/state.h"
 #include "node/resp/resp.h"
 #include "util/err.h"
@@ -153,8 +154,13 @@ void record_command(struct eval *e, const struct command *c, bool resp3,
     uint64_t before = n_changes(env->store);
     size_t start = buffer_size(reply);
 
+    if ((c->flags & COMMAND_IMPORTS) != 0) {
+        resp_error(reply, "ERR IMPORT can be repeated, and takes no token");
+        return;
+    }
     if ((c->flags & COMMAND_NO_TRIAL) != 0) { /* alone in its request */
-        q->ends_trial = c->check(argc, argv, reply);
+        q->ends_trial = c->check(argc, argv, reply) &&
+                        source_admit(c, env, argc, argv, reply);
         if (q->ends_trial) {
             resp_simple(reply, "OK");
             record(e, &effect);

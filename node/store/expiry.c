@@ -41,7 +41,8 @@ static struct store_item *index_first(const struct store *s, unsigned *db)
 {
     struct store_item *first = NULL;
 
-    for (unsigned i = 0; i <= STORE_TOKENS; i++) {
+    for (unsigned i = store_is_copy(s) ? STORE_DATABASES : 0; i <= STORE_TOKENS;
+         i++) {
         struct store_item *item = tree_first(&s->dbs[i].expiry);
         if (item != NULL && (first == NULL || index_item_number(item) <
                                                   index_item_number(first))) {

@@ -2,6 +2,7 @@
 #ifndef NODE_STORE_INTERNAL_H
 #define NODE_STORE_INTERNAL_H
 
+#include "node/store/source.h"
 #include "node/store/tree.h"
 
 enum {
@@ -64,6 +65,7 @@ struct store {
     struct store_largest largest; /* a trial does not undo it */
     bool has_large_elements;
     bool may_have_revisions; /* false spares each change a lookup */
+    enum store_source move;  /* as its item says */
     uint64_t used_maps;      /* bit n: map n may have memory */
     struct store_scratch element_key, order_key;
     uint64_t work; /* since the last call of pace */

@@ -104,9 +104,26 @@ void store_on_touch(struct store *s, store_touch_cb cb, void *ctx)
     s->touch_ctx = ctx;
 }
 
+enum store_source store_source(const struct store *s)
+{
+    return s->move;
+}
+
+static void note_source(struct store *s, struct bytes key)
+{
+    struct store_item **slot = tree_find(&s->dbs[STORE_SETTINGS].tree, key, 0);
+
+    s->move = slot != NULL && store_item_value(*slot).size > 0
+                  ? (enum store_source)store_item_value(*slot).data[0]
+                  : STORE_SOURCE_NONE;
+}
+
 static void store_touched(struct store *s, const struct store_db *db,
                           struct bytes key, bool present)
 {
+    if (db == &s->dbs[STORE_SETTINGS] && bytes_is(key, STORE_SOURCE_KEY)) {
+        note_source(s, key);
+    }
     s->counts.n_changes++;
     if (s->touch != NULL && has_keys(s, db) && !s->in_trial) {
         s->touch(s->touch_ctx, (unsigned)(db - s->dbs), &key, present);

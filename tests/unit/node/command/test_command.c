@@ -449,7 +449,7 @@ static void test_command_codes_never_change(void **state)
          "GEOHASH GEOPOS GEORADIUS GEORADIUSBYMEMBER GEORADIUSBYMEMBER_RO "
          "GEORADIUS_RO GEOSEARCH GEOSEARCHSTORE",
          236},
-        {"MONITOR WAITAOF", 253},
+        {"MONITOR WAITAOF IMPORT", 253},
     };
     unsigned n, n_found = sizeof codes / sizeof codes[0];
 
