@@ -104,6 +104,21 @@ int conn_fill(struct conn *c, struct err_info *info)
     return 0;
 }
 
+int conn_read(struct conn *c, void *out, size_t size, size_t *n,
+              struct err_info *info)
+{
+    if (c->ssl != NULL) {
+        return conn_tls_read(c, out, size, n, info);
+    }
+    ssize_t got = recv(c->redis->fd, out, size, 0);
+    *n = got > 0 ? (size_t)got : 0;
+    if (got > 0 || (got < 0 && (errno == EAGAIN || errno == EINTR))) {
+        return 0;
+    }
+    return conn_fail(c, ERR_IO, "lost the connection to",
+                     got == 0 ? "closed by the server" : strerror(errno), info);
+}
+
 int conn_take_reply(struct conn *c, redisReply **reply, struct err_info *info)
 {
     void *parsed = NULL;

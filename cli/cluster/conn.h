@@ -38,6 +38,11 @@ struct request {
  * Errors: as conn_call; ERR_ACCESS a certificate or the login is rejected. */
 int conn_open(struct conn *c, const struct endpoint *peer, int64_t deadline_ms,
               struct err_info *info);
+/* The same with other credentials, which are borrowed. Any thread. */
+struct credentials;
+int conn_open_as(struct conn *c, const struct endpoint *peer,
+                 const struct credentials *own, int64_t deadline_ms,
+                 struct err_info *info);
 /* Set info to "<what> <peer>: <why>". Returns code. */
 int conn_fail(const struct conn *c, int code, const char *what, const char *why,
               struct err_info *info);
@@ -57,6 +62,11 @@ int conn_write(struct conn *c, const struct iovec *parts, int n_parts,
 
 /* Read without blocking. Errors: ERR_IO, also if the peer has closed. */
 int conn_fill(struct conn *c, struct err_info *info);
+
+/* The same for bytes that are no replies; *n may be 0. Poll the socket only
+ * after that result, because TLS can hold further bytes. */
+int conn_read(struct conn *c, void *out, size_t size, size_t *n,
+              struct err_info *info);
 
 /* Take the next complete reply (caller frees), or NULL. Errors: ERR_PROTOCOL.
  */

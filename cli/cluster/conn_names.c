@@ -2,6 +2,7 @@
 
 #include <netdb.h>
 #include <poll.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -111,12 +112,9 @@ int conn_names_prepare(const struct endpoint_list *endpoints,
     }
 }
 
-int conn_names_get(const char *host, int64_t deadline_ms,
+static int resolve(const char *host, int64_t deadline_ms,
                    struct lookup_result *out, struct err_info *info)
 {
-    if (lookup_numeric(host, out)) {
-        return 0;
-    }
     struct name *name = find(host);
     refresh(name);
     if (name->known.n_addresses > 0 &&
@@ -136,4 +134,17 @@ int conn_names_get(const char *host, int64_t deadline_ms,
     return name->known.error == 0
                ? too_slow(name, info)
                : err_set(info, ERR_IO, "%s", gai_strerror(name->known.error));
+}
+
+int conn_names_get(const char *host, int64_t deadline_ms,
+                   struct lookup_result *out, struct err_info *info)
+{
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    if (lookup_numeric(host, out)) {
+        return 0;
+    }
+    pthread_mutex_lock(&lock);
+    int rc = resolve(host, deadline_ms, out, info);
+    pthread_mutex_unlock(&lock);
+    return rc;
 }

@@ -2,7 +2,7 @@
  *
  * A lookup outlives the attempt that has started it, so a later attempt gets
  * its result. Known addresses are used while a slow lookup is in progress.
- * Thread: the main one. */
+ * Any thread, except for conn_names_prepare, which must precede the others. */
 #ifndef CLI_CLUSTER_CONN_NAMES_H
 #define CLI_CLUSTER_CONN_NAMES_H
 

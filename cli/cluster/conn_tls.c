@@ -160,15 +160,25 @@ int conn_tls_write(struct conn *c, const struct iovec *parts, int n_parts,
     return fail(c, status, info);
 }
 
+int conn_tls_read(struct conn *c, void *out, size_t size, size_t *n,
+                  struct err_info *info)
+{
+    int status = call(c, READ, out, &size);
+    *n = status == SSL_ERROR_NONE ? size : 0;
+    c->is_admitted |= status == SSL_ERROR_NONE;
+    return status == SSL_ERROR_NONE || must_wait(status)
+               ? 0
+               : fail(c, status, info);
+}
+
 int conn_tls_fill(struct conn *c, struct err_info *info)
 {
     char record[RECORD_BYTES];
-    size_t size = sizeof(record);
-    int status = call(c, READ, record, &size);
-    if (status != SSL_ERROR_NONE) {
-        return must_wait(status) ? 0 : fail(c, status, info);
+    size_t size;
+    int rc = conn_tls_read(c, record, sizeof(record), &size, info);
+    if (size == 0) {
+        return rc;
     }
-    c->is_admitted = true;
     if (redisReaderFeed(c->redis->reader, record, size) != REDIS_OK) {
         return conn_fail(c, ERR_IO, "cannot read from", "out of memory", info);
     }

@@ -19,6 +19,11 @@ struct credentials {
  * environment. Call it once. Errors: ERR_INVALID. */
 int credentials_load(const struct options *o, const struct endpoint_login *url,
                      struct err_info *info);
+/* Set c->tls from these files, each of which may be NULL. Messages put `prefix`
+ * before the names of their options. Errors: ERR_INVALID. */
+int credentials_use_tls(struct credentials *c, const char *prefix,
+                        const char *ca, const char *cert, const char *key,
+                        struct err_info *info);
 /* Use this login from now on; both are copied. Errors: ERR_NOMEM. */
 int credentials_set_login(const char *user, const char *password);
 /* Borrowed; empty before credentials_load. */

@@ -42,14 +42,63 @@ bool aof_command_is_ignored(struct bytes name)
 
 uint32_t aof_command_written_key(uint32_t argc, const struct bytes *argv)
 {
-    if (argc < 2) {
-        return 0;
+    return argc > 1 && is_one_of(argv[0], "H* X*");
+}
+
+/* Remove n arguments. Returns the number of the others. */
+static uint32_t remove_arguments(uint32_t argc, struct bytes *argv, uint32_t at,
+                                 uint32_t n)
+{
+    memmove(argv + at, argv + at + n, (argc - at - n) * sizeof(*argv));
+    return argc - n;
+}
+
+/* Redis replaces "~" by "=" and the exact result, but leaves LIMIT, which only
+ * a replica accepts then. KEEPREF of Redis 8.2 is what a node always does. */
+static uint32_t simplify_trim(uint32_t argc, struct bytes *argv)
+{
+    uint32_t i = 2, limit = 0;
+    bool is_exact = false;
+    while (i < argc) {
+        if (command_is(argv[i], "KEEPREF")) {
+            argc = remove_arguments(argc, argv, i, 1);
+        } else if (command_is(argv[i], "NOMKSTREAM")) {
+            i++;
+        } else if (i + 1 < argc && command_is(argv[i], "LIMIT")) {
+            limit = i;
+            i += 2;
+        } else if (i + 1 < argc && is_one_of(argv[i], "MAXLEN MINID")) {
+            is_exact = bytes_is(argv[i + 1], "=");
+            i += is_exact || bytes_is(argv[i + 1], "~") ? 3 : 2;
+        } else {
+            break;
+        }
     }
-    if (is_one_of(argv[0], "SORT GEORADIUS GEORADIUSBYMEMBER")) {
-        uint32_t at = find_option(argc - 1, argv, 2, "STORE STOREDIST");
-        return at == 0 ? 0 : at + 1;
+    return is_exact && limit != 0 ? remove_arguments(argc, argv, limit, 2)
+                                  : argc;
+}
+
+/* Redis 8 logs HINCRBYFLOAT as HSETEX. Its conditions have held, or else it
+ * would not be logged. */
+static uint32_t simplify_hsetex(uint32_t argc, struct bytes *argv)
+{
+    uint32_t i = 2;
+    while (i < argc && is_one_of(argv[i], "KEEPTTL FNX FXX")) {
+        i++;
     }
-    return is_one_of(argv[0], "H* X* GEOADD GEOSEARCHSTORE PFADD PFMERGE");
+    if (i + 2 >= argc || !command_is(argv[i], "FIELDS")) {
+        return argc;
+    }
+    argv[0] = bytes_of("HSET");
+    return remove_arguments(argc, argv, 2, i);
+}
+
+uint32_t aof_command_simplify(uint32_t argc, struct bytes *argv)
+{
+    if (command_is(argv[0], "XADD") || command_is(argv[0], "XTRIM")) {
+        return simplify_trim(argc, argv);
+    }
+    return command_is(argv[0], "HSETEX") ? simplify_hsetex(argc, argv) : argc;
 }
 
 bool aof_command_restores_module(uint32_t argc, const struct bytes *argv)

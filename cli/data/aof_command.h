@@ -14,6 +14,9 @@ bool aof_command_is_ignored(struct bytes name);
 /* The position of the only key that another such command writes; 0 if that is
  * not known. */
 uint32_t aof_command_written_key(uint32_t argc, const struct bytes *argv);
+/* Rewrite a form that Redis sends to its AOF and replicas, but that a node does
+ * not accept. Returns the new number of arguments. */
+uint32_t aof_command_simplify(uint32_t argc, struct bytes *argv);
 /* Whether it is RESTORE of a type that no node has. */
 bool aof_command_restores_module(uint32_t argc, const struct bytes *argv);
 /* Whether the command sets an expiry that counts from the present, or a time in

@@ -274,14 +274,16 @@ static void drop_pending(struct aof *a)
 
 static void execute_pending(struct aof *a)
 {
-    const struct bytes *argv = a->argv;
+    struct bytes *argv = a->argv;
     size_t used = 0; /* the data no longer moves */
     for (size_t i = 0; i < a->n_args; i++) {
         a->argv[i].data = a->data + used;
         used += a->argv[i].size;
     }
     for (size_t i = 0; i < a->n_commands; i++) {
-        execute(a, &a->commands[i], argv);
+        struct pending p = a->commands[i];
+        p.argc = aof_command_simplify(p.argc, argv);
+        execute(a, &p, argv);
         argv += a->commands[i].argc;
     }
     drop_pending(a);

@@ -135,7 +135,10 @@ static bool take_key(struct rdb_file *r, uint8_t type, struct rdb_key *key)
         r->unread_type = own;
     } else if (type != RDB_STRING) {
         skip_foreign(r, type);
-        return false;
+        if (!r->names_modules) {
+            return false;
+        }
+        key->excess = "values of modules";
     } else if (!rdb_reader_string(&r->reader, STORE_VALUE_MAX, &r->value,
                                   &key->value) &&
                key->excess == NULL) {

@@ -32,6 +32,7 @@ struct rdb_file {
     unsigned unread_type; /* of the last key, if its parts follow; else 0 */
     bool is_valkey;
     bool at_end;
+    bool names_modules;  /* set by the owner: return their keys, with excess */
     struct rdb_key next; /* database and expiry of the next key */
     struct rdb_text key, value;
 };

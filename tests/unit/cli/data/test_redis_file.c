@@ -311,6 +311,17 @@ static void test_redis_file_missing_key_is_a_loss(void **state)
     }
 }
 
+static void test_redis_file_forms_for_replicas_succeed(void **state)
+{
+    (void)state;
+    assert_string_equal(
+        commands_of_aof("HSETEX h KEEPTTL FIELDS 1 f v;"
+                        "XADD s KEEPREF MAXLEN = 1 LIMIT 5 1-1 LIMIT v;"
+                        "XTRIM s MINID = 1-0 LIMIT 5;DEL s"),
+        "*4 $4 HSET $1 h $1 f $1 v ");
+    assert_int_equal(file.skipped.n_losses, 0);
+}
+
 #define OLD_HASH "*4 $4 HSET $1 h $1 f $1 v "
 #define OLD_ZSET "*6 $4 ZADD $1 z $3 1.5 $1 a $3 inf $1 b "
 
@@ -452,6 +463,7 @@ int main(void)
         cmocka_unit_test(test_redis_file_keepttl_over_a_list_keeps_the_expiry),
         cmocka_unit_test(test_redis_file_aof_keeps_the_times_of_a_stream),
         cmocka_unit_test(test_redis_file_missing_key_is_a_loss),
+        cmocka_unit_test(test_redis_file_forms_for_replicas_succeed),
         cmocka_unit_test(test_redis_file_old_types_are_read),
         cmocka_unit_test(test_redis_file_damage_is_reported),
         cmocka_unit_test(test_redis_file_aof_is_executed),
