@@ -378,7 +378,7 @@ static const struct verb verbs[] = {
          "It has every write that was acknowledged before it began. A "
          "backup into the same\nDIR receives only later changes, and "
          "keeps the earlier states. After an\ninterruption, the next "
-         "one continues. With --follow it keeps running: it stores the\nlog, "
+         "one continues. With --follow it keeps running: it stores\nthe log, "
          "so that any moment can be restored, and takes a backup each hour.",
      .example = "backup /var/backups/concordkv --endpoints 10.0.0.1:6379",
      .options = OPTION_BIT(ENDPOINTS) | OPTION_BIT(QUIET) | OPTION_BIT(KEEP) |

@@ -52,7 +52,7 @@ def following(cluster: common.Cluster, folder: Path, every_s: int) -> Iterator[i
     with subprocess.Popen(
             [common.BIN / 'concordctl', 'backup', folder, '--follow', '--quiet', '--every',
              str(every_s), '--endpoints', ','.join(node.address for node in cluster.nodes)],
-            stdout=subprocess.DEVNULL) as tool:
+            stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as tool:
         try:
             until_stored(cluster)
             yield tool.pid

@@ -56,6 +56,17 @@ static void update_members(struct follow_nodes *f)
     }
 }
 
+/* The message if no node can be used. */
+static void explain(const struct cluster_view *view, struct err_info *info)
+{
+    const struct cluster_node *first = &view->nodes[0];
+    const char *why = view->n_nodes == 0 ? ""
+                      : first->reachable ? first->info.refusal
+                                         : first->error.message;
+    err_set(info, ERR_IO, "no node of the cluster is reachable%s%.400s",
+            why[0] != '\0' ? ": " : "", why);
+}
+
 int follow_nodes_connect(struct follow_nodes *f, const struct log_mark *end,
                          const char *dir, struct err_info *info)
 {
@@ -74,7 +85,7 @@ int follow_nodes_connect(struct follow_nodes *f, const struct log_mark *end,
     if (end->index == 0 && source_has_two_clusters(&f->view, info)) {
         return ERR_CLUSTER;
     }
-    err_set(info, ERR_IO, "no node of the cluster is reachable");
+    explain(&f->view, info);
     inspect_hex(id, end->cluster_id, sizeof end->cluster_id);
     for (size_t k = 0; k < N_RANKS * f->view.n_nodes; k++) {
         const struct cluster_node *n = &f->view.nodes[k % f->view.n_nodes];

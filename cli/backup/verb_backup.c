@@ -463,14 +463,19 @@ static int conclude(struct backup_run *b, const struct retention *keep)
                                info.message);
 }
 
-/* Returns an exit code; the caller closes *lock. */
-static int open_directory(const char *dir, struct file **lock)
+/* Returns an exit code; the caller closes *lock. With `waits`, a verify or a
+ * restore only delays the backup. */
+static int open_directory(const char *dir, bool waits, struct file **lock)
 {
     char path[FILE_PATH_MAX];
     int rv;
     rv = file_make_dir_durable(dir);
     rv = rv == 0 ? file_path(path, dir, "LOCK") : rv;
     rv = rv == 0 ? file_lock(path, lock) : rv;
+    while (rv == ERR_LOCKED && waits && !clock_interrupted()) {
+        clock_pause(CLOCK_WAIT_MAX_MS, INT64_MAX);
+        rv = file_lock(path, lock);
+    }
     return rv == 0 ? EXIT_CODE_OK
                    : verb_fail(EXIT_CODE_REFUSED, "cannot use %s: %s", dir,
                                rv == ERR_LOCKED
@@ -489,7 +494,7 @@ static int back_up_once(const struct invocation *in)
     if (in->options.keep != NULL) {
         (void)retention_parse(in->options.keep, &keep, &info);
     }
-    code = open_directory(in->args[0], &lock);
+    code = open_directory(in->args[0], in->options.follow, &lock);
     if (code != EXIT_CODE_OK) {
         return code;
     }

@@ -101,7 +101,7 @@ class Follow(unittest.TestCase):
     def test_mistake_after_a_failover_is_undone(self):
         nodes = self.cluster(3)
         self.follow(at=nodes[:1])
-        self.until_stored()
+        until(lambda: all(node.info()['last_log_backup_time'] != '0' for node in nodes))
         nodes[0].inline(*(f'SET user:{i} {i}' for i in range(100)), 'HSET h f v')
         nodes[0].kill()  # its only endpoint
         self.c.ctl('exec', 'EVAL', 'return redis.call("DEL", KEYS[1])', 1, 'user:7')
@@ -109,11 +109,11 @@ class Follow(unittest.TestCase):
         self.c.ctl('exec FLUSHALL')
         self.c.ctl('put later 1')
         self.until_stored()
-        self.assertIn('another \'backup --follow\'', self.c.ctl('backup --follow', self.dir, code=3))
+        self.assertIn("--follow' uses it", self.c.ctl('backup --follow', self.dir, code=3))
         for node in nodes[1:]:
             until(lambda: int(node.info()['last_log_backup_time']) >= int(before.timestamp()))
         self.assertIn('concordkv_log_backup_timestamp_seconds 1', nodes[1].page('/metrics')[2])
-        self.assertLess(sum(node.logged().count('BACKUP LOG') for node in nodes), 10)
+        self.assertNotRegex(''.join(node.logged() for node in nodes), 'BACKUP (LOG [1-9]|STORED)')
         self.stop()
 
         mistake, = self.entries('--command', 'flushall,flushdb')
@@ -139,7 +139,8 @@ class Follow(unittest.TestCase):
         self.assertIn('no state that early', self.restore('--at', '1d ago', code=1).stderr)
         self.assertIn('is not a time', self.restore('--at', 'noonish', code=2).stderr)
         nodes[1].stop()
-        self.assertEqual(self.restored('--at', before.isoformat(), source=nodes[1].dir)['keys'], 100)
+        from_node = self.restored('--at', before.isoformat(), source=nodes[1].dir)
+        self.assertEqual(from_node['keys'], 100)
 
     def test_large_entry_passes_in_pieces(self):
         node, = self.cluster(1)
@@ -192,6 +193,7 @@ class Follow(unittest.TestCase):
 
     def test_damaged_and_missing_files_are_named(self):
         node, = self.cluster(1)
+        node.call('SET', 'base', random.randbytes(20000))  # so that no delta is merged into it
         self.follow()
         self.until_stored()
         moments = self.write_rounds(node, 3)
@@ -205,7 +207,7 @@ class Follow(unittest.TestCase):
         middle.unlink()
         self.assertIn('lacks entries', self.restore(code=3).stderr)
         self.restore('--at', moments[2], code=1)
-        self.assertEqual(self.restored('--at', int(middle.name[:16]) - 1)['keys'], 1)
+        self.assertEqual(self.restored('--at', int(middle.name[:16]) - 1)['keys'], 2)
         middle.write_bytes(original)
         aside = last.rename(self.c.dir / 'aside')
         self.assertIn(f'--at {int(last.name[:16]) - 1},', self.restore(code=3).stderr)
@@ -218,7 +220,7 @@ class Follow(unittest.TestCase):
         delta, = self.dir.glob('chain-0001/delta-*')
         flip(delta)
         self.assertIn(delta.name, self.restore().stderr)  # the log replaces it
-        self.assertEqual(self.restored()['keys'], 3)
+        self.assertEqual(self.restored()['keys'], 4)
 
     def test_another_history_or_cluster_is_refused(self):
         node, = self.cluster(1)

@@ -66,14 +66,17 @@ def seconds_of(text):
 def restorable_ranges(c):
     """Wait until the backup has all writes so far. Return its ranges and its number of gaps."""
     now = time.time()
-    c.until(lambda: any(int(m.info().get('last_log_backup_time', 0)) > now for m in c.members),
-            'the continuous backup is up to date')
-    report = json.loads(when_unlocked(c, 'verify', c.follower.dir).stdout)
-    for problem in report['problems']:
-        expect(problem['problem'].startswith('a gap'), f'verify reports: {problem}')
-    ranges = report['ranges']
-    expect(ranges and seconds_of(ranges[-1]['last_time']) > now, f'verify lists only {ranges}')
-    return ranges, len(report['problems'])
+
+    def verified():
+        if all(int(m.info().get('last_log_backup_time', 0)) < now for m in c.members):
+            return None
+        report = json.loads(when_unlocked(c, 'verify', c.follower.dir).stdout)
+        for problem in report['problems']:
+            expect(problem['problem'].startswith('a gap'), f'verify reports: {problem}')
+        ranges = report['ranges']
+        expect(ranges, 'verify lists no range')
+        return seconds_of(ranges[-1]['last_time']) > now and (ranges, len(report['problems']))
+    return c.until(verified, 'the continuous backup is up to date')
 
 
 def restore_moment(c, rng, ranges):

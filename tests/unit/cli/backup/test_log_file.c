@@ -37,7 +37,7 @@ static void write_entries(uint32_t unit)
 {
     struct log_writer w;
     log_writer_open(&w, path, &before);
-    for (uint8_t i = 0; i < N_ENTRIES; i++) {
+    for (uint8_t i = 0; i < (uint8_t)N_ENTRIES; i++) {
         struct raftlog_entry e = {.term = 7, .kind = i, .size = i * unit};
         log_writer_begin_entry(&w, &e);
         for (uint32_t k = 0; k < e.size; k++) {
