@@ -126,7 +126,7 @@ static const struct verb verbs[] = {
     {.name = "import",
      .group = "keys",
      .usage = "[FILE]",
-     .summary = "write many keys from a file or stdin",
+     .summary = "write many keys from a file, stdin or a running Redis",
      .details =
          "The content decides the format: TSV, CSV, JSON lines or array, "
          "commands "
@@ -135,12 +135,19 @@ static const struct verb verbs[] = {
          "also with gzip.\nA file is checked before anything is written. Of a "
          "file of "
          "Redis, --db imports\nonly that database. A failover only delays the "
-         "import, which fails after\n--timeout without any acknowledgement.",
+         "import, which fails after\n--timeout without any acknowledgement.\n"
+         "With redis://HOST:PORT as FILE, --follow copies a running Redis into "
+         "an empty\ncluster and passes its writes on, until --finish or "
+         "--abort.",
      .example = "import packages.tsv",
      .options = WRITE_OPTIONS | OPTION_BIT(FORMAT) | OPTION_BIT(FROM_LINE) |
                 OPTION_BIT(HEADER) | OPTION_BIT(DELIMITER) |
                 OPTION_BIT(ENCODING) | OPTION_BIT(PARTIAL) |
-                OPTION_BIT(LAST_WINS) | OPTION_BIT(QUIET),
+                OPTION_BIT(LAST_WINS) | OPTION_BIT(QUIET) | OPTION_BIT(FOLLOW) |
+                OPTION_BIT(FINISH) | OPTION_BIT(ABORT) |
+                OPTION_BIT(SOURCE_USER) | OPTION_BIT(SOURCE_PASSWORD_FILE) |
+                OPTION_BIT(SOURCE_CACERT) | OPTION_BIT(SOURCE_CERT) |
+                OPTION_BIT(SOURCE_KEY),
      .timeout_ms = 60000,
      .run = verb_import},
     {.name = "export",

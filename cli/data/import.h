@@ -66,6 +66,8 @@ struct import {
     int64_t connected_ms;
 };
 
+/* The verb import, for a file or stdin. Returns an exit code. */
+int import_file(const struct invocation *in);
 /* Run until the end. Returns an exit code. */
 int import_run(struct import *im);
 /* What the numbers of lines count. */

@@ -1,4 +1,4 @@
-/* The verb import. */
+/* The verb import, for a file or stdin. */
 #include <inttypes.h>
 #include <string.h>
 #include <time.h>
@@ -183,7 +183,7 @@ static int import_input(const struct invocation *in, struct import *im,
     return report(in, im);
 }
 
-int verb_import(const struct invocation *in)
+int import_file(const struct invocation *in)
 {
     const char *path = in->n_args > 0 ? in->args[0] : "-";
     static struct import im; /* large */

@@ -1,0 +1,302 @@
+#include "cli/move/compare.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "cli/output/clock.h"
+
+enum { SAMPLE_MS = 100, ROUNDS_MIN = 3, ROUNDS_MAX = 200, WORDS_MAX = 20 };
+
+struct compare {
+    struct move *move;
+    struct conn *master;
+    int code; /* after a failure, calls return NULL */
+    struct bytes key;
+    const char *args[WORDS_MAX];
+    size_t sizes[WORDS_MAX];
+    struct request request;
+};
+
+/* ---- calls ---- */
+
+static void add_word(struct compare *c, const void *data, size_t size)
+{
+    c->args[c->request.n_args] = data;
+    c->sizes[c->request.n_args++] = size;
+}
+
+/* Words that one space separates; "@" is the key. */
+static void set_request(struct compare *c, const char *words)
+{
+    c->request = (struct request){0, c->args, c->sizes};
+    while (*words != '\0') {
+        size_t size = strcspn(words, " ");
+
+        if (*words == '@') {
+            add_word(c, c->key.data, c->key.size);
+        } else {
+            add_word(c, words, size);
+        }
+        words += size + (words[size] == ' ');
+    }
+}
+
+/* Send the request to the source or the cluster. Caller frees. */
+static redisReply *ask(struct compare *c, bool of_source)
+{
+    struct transfer *t = &c->move->transfer;
+    redisReply *reply = NULL;
+    char name[COMMAND_NAME_MAX];
+
+    if (c->code != EXIT_CODE_OK) {
+        return NULL;
+    }
+    /* Both callees read the name as a string. */
+    const char *word = c->args[0];
+    (void)snprintf(name, sizeof(name), "%.*s", (int)c->sizes[0], word);
+    c->args[0] = name;
+    c->code = of_source ? move_code_of(origin_call(c->master, &c->request,
+                                                   &reply, &t->info))
+                        : client_call(&t->client, CLIENT_READ, &c->request,
+                                      clock_now_ms() + t->timeout_ms, &reply,
+                                      &t->info);
+    c->args[0] = word;
+    return reply;
+}
+
+static redisReply *ask_source(struct compare *c, const char *words)
+{
+    set_request(c, words);
+    return ask(c, true);
+}
+
+/* Versions print a score differently, and compute distances with other
+ * roundings. */
+static bool is_same_score(const char *a, const char *b)
+{
+    double x = strtod(a, NULL), y = strtod(b, NULL);
+    double margin = (x < 0 ? -x : x) * 1e-9;
+
+    return (x <= y && x >= y) || (x - y <= margin && y - x <= margin);
+}
+
+static bool is_same(const redisReply *a, const redisReply *b, bool has_scores)
+{
+    if (a->type != b->type || a->elements != b->elements) {
+        return false;
+    }
+    for (size_t i = 0; i < a->elements; i++) {
+        const redisReply *x = a->element[i], *y = b->element[i];
+
+        if (has_scores && i % 2 == 1 && x->str != NULL && y->str != NULL
+                ? !is_same_score(x->str, y->str)
+                : !is_same(x, y, false)) {
+            return false;
+        }
+    }
+    return a->type == REDIS_REPLY_INTEGER
+               ? a->integer == b->integer
+               : a->len == b->len &&
+                     (a->len == 0 || memcmp(a->str, b->str, a->len) == 0);
+}
+
+/* Whether both stores reply the same to the request. True after a failure. */
+static bool agree(struct compare *c, bool has_scores)
+{
+    redisReply *theirs = ask(c, true), *ours = ask(c, false);
+    bool same = ours == NULL || is_same(theirs, ours, has_scores);
+
+    freeReplyObject(theirs);
+    freeReplyObject(ours);
+    return same;
+}
+
+static bool agree_on(struct compare *c, const char *words)
+{
+    set_request(c, words);
+    return agree(c, false);
+}
+
+/* ---- values ---- */
+
+/* The two stores order a hash or set differently, so look up random names. */
+static bool agree_on_names(struct compare *c, const char *draw,
+                           const char *look_up)
+{
+    redisReply *names = ask_source(c, draw);
+
+    set_request(c, look_up);
+    for (size_t i = 0;
+         names != NULL && i < names->elements && c->request.n_args < WORDS_MAX;
+         i++) {
+        add_word(c, names->element[i]->str, names->element[i]->len);
+    }
+    bool same = c->request.n_args == 2 || agree(c, false);
+    freeReplyObject(names);
+    return same;
+}
+
+/* Redis caches the count of a HyperLogLog in its value, and may choose another
+ * encoding. A string that only looks like one has the same bytes. */
+static bool agree_on_string(struct compare *c)
+{
+    if (agree_on(c, "STRLEN @") && agree_on(c, "GETRANGE @ 0 4095") &&
+        agree_on(c, "GETRANGE @ -4096 -1")) {
+        return true;
+    }
+    redisReply *head = ask_source(c, "GETRANGE @ 0 3");
+    bool counts =
+        head != NULL && head->str != NULL && strcmp(head->str, "HYLL") == 0;
+
+    freeReplyObject(head);
+    return counts && agree_on(c, "GETRANGE @ 0 3") &&
+           agree_on(c, "PFCOUNT @ @");
+}
+
+/* Redis 7 does not send the number of entries that a group has read. */
+static bool agree_on_groups(struct compare *c)
+{
+    enum { COMPARED = 8 }; /* name, consumers, pending, last-delivered-id */
+    redisReply *theirs = ask_source(c, "XINFO GROUPS @"), *ours = ask(c, false);
+    bool same = ours == NULL || theirs->elements == ours->elements;
+
+    for (size_t g = 0; ours != NULL && same && g < ours->elements; g++) {
+        const redisReply *a = theirs->element[g], *b = ours->element[g];
+
+        same = a->elements >= COMPARED && b->elements >= COMPARED;
+        for (size_t i = 0; same && i < COMPARED; i++) {
+            /* Nor a consumer that has only found nothing to read. */
+            same = i == 3 || is_same(a->element[i], b->element[i], false);
+        }
+    }
+    freeReplyObject(theirs);
+    freeReplyObject(ours);
+    return same;
+}
+
+static bool agree_on_value(struct compare *c, const char *type)
+{
+    if (strcmp(type, "string") == 0) {
+        return agree_on_string(c);
+    }
+    if (strcmp(type, "list") == 0) {
+        return agree_on(c, "LLEN @") && agree_on(c, "LRANGE @ 0 7") &&
+               agree_on(c, "LRANGE @ -8 -1");
+    }
+    if (strcmp(type, "hash") == 0) {
+        return agree_on(c, "HLEN @") &&
+               agree_on_names(c, "HRANDFIELD @ 16", "HMGET @");
+    }
+    if (strcmp(type, "set") == 0) {
+        return agree_on(c, "SCARD @") &&
+               agree_on_names(c, "SRANDMEMBER @ 16", "SMISMEMBER @");
+    }
+    if (strcmp(type, "zset") == 0) {
+        set_request(c, "ZRANGE @ 0 15 WITHSCORES");
+        return agree(c, true) && agree_on(c, "ZCARD @");
+    }
+    return strcmp(type, "stream") != 0 ||
+           (agree_on(c, "XLEN @") && agree_on(c, "XREVRANGE @ + - COUNT 8") &&
+            agree_on_groups(c));
+}
+
+static void compare_key(struct compare *c, unsigned db, struct comparison *out)
+{
+    redisReply *type = ask_source(c, "TYPE @");
+    char shown[160];
+
+    if (type == NULL || type->str == NULL ||
+        (agree_on(c, "TYPE @") && agree_on(c, "PEXPIRETIME @") &&
+         agree_on_value(c, type->str))) {
+        freeReplyObject(type);
+        out->n_sampled++;
+        return;
+    }
+    freeReplyObject(type);
+    redisReply *exists = ask_source(c, "EXISTS @");
+    if (exists != NULL && exists->integer != 0) {
+        out->differs = true;
+        c->code = move_fail(
+            c->move, EXIT_CODE_REFUSED,
+            "key '%s' of database %u differs from the source",
+            err_escape(shown, sizeof(shown), c->key.data, c->key.size), db);
+    }
+    freeReplyObject(exists);
+}
+
+static void compare_random_key(struct compare *c, unsigned db,
+                               struct comparison *out)
+{
+    char select[16];
+
+    (void)snprintf(select, sizeof(select), "SELECT %u", db);
+    if (c->move->transfer.client.db != db || out->n_sampled == 0) {
+        (void)agree_on(c, select);
+    }
+    redisReply *key = ask_source(c, "RANDOMKEY");
+    if (key != NULL && key->type == REDIS_REPLY_STRING) {
+        c->key = (struct bytes){(const uint8_t *)key->str, key->len};
+        compare_key(c, db, out);
+    }
+    freeReplyObject(key);
+}
+
+/* ---- numbers of keys ---- */
+
+static bool is_between(uint64_t low, uint64_t n, uint64_t high)
+{
+    return low <= n && n <= high;
+}
+
+static void compare_counts(struct compare *c, const struct key_counts *before,
+                           struct comparison *out)
+{
+    struct origin_facts after;
+    struct key_counts ours;
+
+    set_request(c, "INFO keyspace");
+    redisReply *text = ask(c, false);
+    key_counts_parse(&ours, text != NULL && text->str != NULL ? text->str : "");
+    freeReplyObject(text);
+    if (c->code == EXIT_CODE_OK) {
+        c->code = move_code_of(
+            origin_ask(c->master, &after, &c->move->transfer.info));
+    }
+    for (unsigned db = 0; c->code == EXIT_CODE_OK && db < STORE_DATABASES;
+         db++) {
+        out->n_keys += ours.all[db];
+        if (!is_between(after.counts.all[db], ours.all[db], before->all[db]) ||
+            !is_between(after.counts.lasting[db], ours.lasting[db],
+                        before->lasting[db])) {
+            out->differs = true;
+            c->code = move_fail(c->move, EXIT_CODE_REFUSED,
+                                "database %u has %" PRIu64 " keys, %" PRIu64
+                                " without expiry; on the source it has %" PRIu64
+                                " and %" PRIu64,
+                                db, ours.all[db], ours.lasting[db],
+                                after.counts.all[db], after.counts.lasting[db]);
+        }
+    }
+}
+
+int compare_stores(struct move *m, struct conn *master,
+                   const struct origin_facts *before, struct comparison *out)
+{
+    struct compare c = {.move = m, .master = master};
+    int64_t end_ms = clock_now_ms() + SAMPLE_MS;
+
+    *out = (struct comparison){0, 0, false};
+    compare_counts(&c, &before->counts, out);
+    for (uint64_t round = 0;
+         round < ROUNDS_MAX && (round < ROUNDS_MIN || clock_now_ms() < end_ms);
+         round++) {
+        for (unsigned db = 0; db < STORE_DATABASES; db++) {
+            /* Random draws need several times the number of keys to find all.
+             */
+            if (round < 8 * before->counts.all[db] && c.code == EXIT_CODE_OK) {
+                compare_random_key(&c, db, out);
+            }
+        }
+    }
+    return c.code;
+}

@@ -1,0 +1,14 @@
+/* The first phase of a move: the keys of the RDB file that the source has sent.
+ * Keys whose expiry has passed are copied too, because the stream can renew
+ * them. The functions return an exit code; fd is borrowed. */
+#ifndef CLI_MOVE_COPY_H
+#define CLI_MOVE_COPY_H
+
+#include "cli/move/batch.h"
+
+/* Read the whole file, count its keys, and name those that a node cannot take.
+ */
+int copy_check(struct move *m, int fd, uint64_t *n_keys);
+int copy_keys(struct batch *b, int fd, uint64_t n_keys);
+
+#endif

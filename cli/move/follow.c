@@ -1,0 +1,195 @@
+/* import --follow: runs a follower until the move ends, and shows its lag. */
+#include <inttypes.h>
+
+#include "cli/move/follower.h"
+#include "cli/output/clock.h"
+#include "cli/output/json_write.h"
+#include "cli/output/text.h"
+
+enum {
+    IDLE_MS = 250, /* without a batch; then ask whether the move has ended */
+    NEAR_MS = 1000,
+    RATE_MS = 5000, /* over which the size of the stream is measured */
+    BACKLOG_S = 60  /* that the backlog of the source should cover */
+};
+
+/* The lag is the time that a sampled offset takes into the cluster. */
+struct meter {
+    uint64_t sample, rate_offset;
+    int64_t sample_ms, lag_ms, rate_ms;
+    bool is_near, has_warned;
+    char label[64];
+};
+
+static void check_backlog(struct meter *e, const struct follower *f,
+                          int64_t now_ms)
+{
+    uint64_t wanted = (f->status.end.offset - e->rate_offset) * 1000 *
+                      BACKLOG_S / (uint64_t)(now_ms - e->rate_ms);
+
+    if (wanted > f->status.backlog_bytes && !e->has_warned) {
+        e->has_warned = true;
+        progress_note(&f->move->transfer.progress,
+                      "import: the backlog of the source covers less than a "
+                      "minute, and a longer outage needs a new copy; run "
+                      "CONFIG SET repl-backlog-size %" PRIu64 "mb there",
+                      (wanted >> 20) + 1);
+    }
+    e->rate_offset = f->status.end.offset;
+    e->rate_ms = now_ms;
+}
+
+static void show(struct meter *e, const struct follower *f)
+{
+    struct progress *p = &f->move->transfer.progress;
+    char time[TEXT_NUMBER_MAX], bytes[TEXT_NUMBER_MAX];
+    uint64_t end = f->status.end.offset;
+    int64_t now_ms = clock_now_ms(), waited_ms = now_ms - e->sample_ms;
+
+    if (f->stored.offset >= e->sample) {
+        e->lag_ms = f->stored.offset >= end ? 0 : waited_ms;
+        e->sample = end;
+        e->sample_ms = now_ms;
+        if (e->lag_ms < NEAR_MS && !e->is_near && !f->is_down) {
+            e->is_near = true;
+            progress_note(p, "import: the cluster has caught up; switch with "
+                             "--finish");
+        }
+    } else if (waited_ms > e->lag_ms) {
+        e->lag_ms = waited_ms;
+    }
+    if (now_ms - e->rate_ms >= RATE_MS) {
+        check_backlog(e, f, now_ms);
+    }
+    (void)snprintf(
+        e->label, sizeof(e->label), "%s, lag %.12s (%.12s),",
+        f->is_down ? "no source" : "following", text_duration(time, e->lag_ms),
+        text_bytes(bytes, end > f->stored.offset ? end - f->stored.offset : 0));
+    p->n_items = f->n_commands;
+    progress_update(p, now_ms);
+}
+
+/* Returns EXIT_CODE_OK once the move is no longer that of this run. */
+static int follow_stream(struct follower *f)
+{
+    static struct meter e; /* the progress retains its label */
+    struct move *m = f->move;
+    int64_t idle_ms = clock_now_ms();
+    int code = EXIT_CODE_OK;
+
+    e = (struct meter){.sample = f->status.end.offset,
+                       .rate_offset = f->status.end.offset,
+                       .sample_ms = idle_ms,
+                       .rate_ms = idle_ms};
+    progress_init(&m->transfer.progress, stderr, e.label, "writes", idle_ms);
+    m->transfer.progress.quiet = m->in->options.quiet;
+    while (code == EXIT_CODE_OK) {
+        uint64_t step = f->batch.step;
+
+        code = follower_step(f);
+        if (code != EXIT_CODE_OK) {
+            break;
+        }
+        show(&e, f);
+        if (step != f->batch.step) {
+            idle_ms = clock_now_ms();
+        } else if (clock_now_ms() - idle_ms >= IDLE_MS) {
+            code = move_read(m);
+            idle_ms = clock_now_ms();
+            if (m->state.run != f->batch.run || m->state.failure[0] != '\0' ||
+                m->state.phase != STORE_SOURCE_FOLLOWING) {
+                break;
+            }
+        }
+    }
+    return code;
+}
+
+static int report_finished(const struct move *m)
+{
+    if (verb_wants_json(m->in)) {
+        struct json_writer w = json_writer(stdout);
+        json_open(&w, NULL, '{');
+        json_bool(&w, "finished", true);
+        json_close(&w, '}');
+    } else {
+        puts("the move is finished");
+    }
+    return EXIT_CODE_OK;
+}
+
+/* The follower has stopped with this code; the cluster may know why. */
+static int conclude(struct move *m, const struct follower *f, int code)
+{
+    struct err_info why = m->transfer.info;
+
+    progress_finish(&m->transfer.progress);
+    if ((code != EXIT_CODE_OK && code != EXIT_CODE_REFUSED) ||
+        f->batch.step + f->stored.offset == 0 || move_read(m) != EXIT_CODE_OK) {
+        m->transfer.info = why;
+        return code != EXIT_CODE_OK ? code : EXIT_CODE_UNREACHABLE;
+    }
+    if (move_is_finished(m)) {
+        return report_finished(m);
+    }
+    if (m->state.phase == STORE_SOURCE_NONE ||
+        m->state.phase == STORE_SOURCE_ABORTING) {
+        return move_fail(m, EXIT_CODE_REFUSED, "the move was given up");
+    }
+    if (m->state.run != f->batch.run) {
+        return move_fail(m, EXIT_CODE_REFUSED,
+                         "another concordctl has taken the move over");
+    }
+    if (m->state.failure[0] != '\0' && strstr(why.message, "--abort") == NULL) {
+        move_fail(m, 0, "%s",
+                  code == EXIT_CODE_OK ? m->state.failure : why.message);
+        return move_diverge(m, f->batch.run);
+    }
+    return EXIT_CODE_REFUSED;
+}
+
+static int check_cluster(struct move *m)
+{
+    const struct move_state *s = &m->state;
+
+    if (s->phase == STORE_SOURCE_ABORTING) {
+        return move_fail(
+            m, EXIT_CODE_REFUSED,
+            "an earlier move is being given up; run --abort again");
+    }
+    if (s->phase == STORE_SOURCE_OPEN ||
+        (s->phase == STORE_SOURCE_DONE && s->n_keys > 0)) {
+        return move_fail(m, EXIT_CODE_REFUSED,
+                         "a move into this cluster is finished already");
+    }
+    if (s->phase == STORE_SOURCE_NONE && s->n_keys > 0) {
+        return move_fail(m, EXIT_CODE_REFUSED,
+                         "the cluster has keys; a move needs an empty cluster");
+    }
+    return EXIT_CODE_OK;
+}
+
+int move_follow(struct move *m)
+{
+    struct follower f = {0};
+    int code = check_cluster(m);
+
+    while (code == EXIT_CODE_OK) {
+        code = follower_start(&f, m, true);
+        code = code == EXIT_CODE_OK ? follow_stream(&f) : code;
+        if (code == EXIT_CODE_OK || !follower_has_gap(&f)) {
+            break;
+        }
+        progress_note(&m->transfer.progress, "import: %s",
+                      m->transfer.info.message);
+        code = move_read(m);
+        if (m->state.run != f.batch.run ||
+            m->state.phase != STORE_SOURCE_FOLLOWING) {
+            break;
+        }
+        follower_close(&f);
+    }
+    code = conclude(m, &f, code);
+    follower_close(&f);
+    return code;
+}

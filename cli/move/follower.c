@@ -1,0 +1,326 @@
+#include "cli/move/follower.h"
+
+#include <inttypes.h>
+
+#include "cli/data/aof_command.h"
+#include "cli/move/copy.h"
+#include "cli/output/clock.h"
+#include "cli/output/text.h"
+#include "node/resp/number.h"
+
+enum {
+    READ_BYTES = 512 * 1024,
+    /* A transaction is split when its batch has this many times the usual size.
+     */
+    TRANSACTION_FACTOR = 16
+};
+
+/* Above those of a node, so that it can name what it does not take. */
+static const struct resp_limits stream_limits = {.n_args_max = 1 << 26,
+                                                 .inline_max = 1024,
+                                                 .bulk_max = 1 << 30,
+                                                 .request_max = UINT32_MAX};
+
+/* Update the status, and report outages of the source. */
+static int watch_link(struct follower *f, uint64_t offset)
+{
+    struct transfer *t = &f->move->transfer;
+    struct link_status *s = &f->status;
+    char peer[ENDPOINT_TEXT_MAX];
+
+    link_wait(f->link, offset, s);
+    if (clock_interrupted()) {
+        return move_fail(f->move, EXIT_CODE_INTERRUPTED, "interrupted");
+    }
+    /* What has arrived before the end is still passed on. */
+    if (s->has_ended && (!s->is_streaming || s->end.offset <= offset)) {
+        t->info = s->info;
+        return move_code_of(s->info.code);
+    }
+    if (s->is_down && !f->is_down && !s->has_ended) {
+        progress_note(&t->progress, "import: %s; waiting for the source",
+                      s->info.message);
+    } else if (!s->is_down && f->is_down) {
+        progress_note(&t->progress, "import: connected to %s",
+                      endpoint_format(peer, &s->peer));
+    }
+    f->is_down = s->is_down;
+    return EXIT_CODE_OK;
+}
+
+bool follower_has_gap(const struct follower *f)
+{
+    return f->status.has_ended && f->status.info.code == ERR_GAP &&
+           f->move->transfer.info.code == ERR_GAP;
+}
+
+/* ---- the start ---- */
+
+static int await_stream(struct follower *f)
+{
+    struct progress *p = &f->move->transfer.progress;
+    int code = EXIT_CODE_OK;
+
+    progress_finish(p);
+    progress_init(p, stderr, "receiving", "KiB", clock_now_ms());
+    p->quiet = f->move->in->options.quiet;
+    while (code == EXIT_CODE_OK && !f->status.is_streaming) {
+        code = watch_link(f, 0);
+        if (f->status.has_rdb && f->status.rdb_bytes >= p->done) {
+            p->total = f->status.rdb_bytes_max;
+            p->done = f->status.rdb_bytes;
+            p->n_items = p->done / 1024;
+            progress_update(p, clock_now_ms());
+        }
+    }
+    /* The end of a link that had a stream is reported after that stream. */
+    return f->status.is_streaming && !clock_interrupted() ? EXIT_CODE_OK : code;
+}
+
+/* A Redis without persistence restarts empty. The cluster may then have the
+ * only copy of its keys. */
+static int check_loss(struct follower *f, uint64_t n_keys)
+{
+    const struct move_state *s = &f->move->state;
+
+    if (s->phase != STORE_SOURCE_FOLLOWING || n_keys >= (s->n_keys + 1) / 2 ||
+        strcmp(s->position.id, f->status.end.id) == 0) {
+        return EXIT_CODE_OK;
+    }
+    return move_fail(f->move, EXIT_CODE_REFUSED,
+                     "the source has another history, and only %" PRIu64
+                     " keys instead of %" PRIu64 "; open the cluster with its "
+                     "copy by `concordctl exec IMPORT RELEASE`, or delete that "
+                     "copy with --abort",
+                     n_keys, s->n_keys);
+}
+
+static int copy_all(struct follower *f)
+{
+    struct move *m = f->move;
+    const uint64_t runs[] = {m->state.run, f->batch.run};
+    char count[TEXT_NUMBER_MAX];
+    uint64_t n_keys = 0;
+    int code = copy_check(m, link_rdb(f->link), &n_keys);
+
+    code = code == EXIT_CODE_OK ? check_loss(f, n_keys) : code;
+    if (code == EXIT_CODE_OK && m->state.phase >= STORE_SOURCE_COPYING) {
+        progress_note(&m->transfer.progress,
+                      "import: the earlier copy cannot be continued, so it is "
+                      "replaced");
+    }
+    code = code == EXIT_CODE_OK ? move_call(m, "BEGIN", 2, runs, NULL) : code;
+    code = code == EXIT_CODE_OK
+               ? copy_keys(&f->batch, link_rdb(f->link), n_keys)
+               : code;
+    f->parsed = f->status.end;
+    f->parsed.offset = f->status.first;
+    f->parsed.db = 0;
+    code = code == EXIT_CODE_OK ? batch_send(&f->batch, &f->parsed) : code;
+    if (code == EXIT_CODE_OK) {
+        progress_note(&m->transfer.progress, "import: copied %s keys",
+                      text_count(count, n_keys));
+    }
+    return code;
+}
+
+/* Until now, another program may have passed on more. */
+static int take_over(struct follower *f)
+{
+    struct move *m = f->move;
+    const struct position before = m->state.position;
+    const uint64_t runs[] = {m->state.run, f->batch.run};
+    int code = move_call(m, "CLAIM", 2, runs, NULL);
+
+    f->parsed = m->state.position;
+    if (code == EXIT_CODE_OK && strcmp(f->parsed.id, before.id) != 0 &&
+        strcmp(f->parsed.id, f->status.end.id) != 0) {
+        code = move_fail(m, EXIT_CODE_REFUSED,
+                         "another program has followed another master; run the "
+                         "command again");
+    }
+    return code;
+}
+
+int follower_start(struct follower *f, struct move *m, bool may_copy)
+{
+    bool continues =
+        m->state.phase == STORE_SOURCE_FOLLOWING && m->state.failure[0] == '\0';
+    const struct position none = {"", 0, 0};
+    struct transfer *t = &m->transfer;
+
+    f->move = f->batch.move = m;
+    f->batch.run = move_random();
+    resp_parser_init(&f->parser, &stream_limits);
+    if (link_start(&m->origin, continues ? &m->state.position : &none, may_copy,
+                   t->timeout_ms, &f->link, &t->info) != 0) {
+        return EXIT_CODE_REFUSED;
+    }
+    int code = await_stream(f);
+    if (code == EXIT_CODE_OK) {
+        code = f->status.has_rdb ? copy_all(f) : take_over(f);
+    }
+    if (code == EXIT_CODE_OK) {
+        f->stored = f->parsed;
+        link_acknowledge(f->link, f->stored.offset);
+    }
+    return code;
+}
+
+void follower_close(struct follower *f)
+{
+    link_stop(f->link);
+    batch_close(&f->batch);
+    resp_parser_close(&f->parser);
+    buffer_close(&f->input);
+    memset(f, 0, sizeof(*f));
+}
+
+/* ---- the stream ---- */
+
+/* Whether a command of the stream changes no key. */
+static bool take_other(struct follower *f, uint32_t argc,
+                       const struct bytes *argv)
+{
+    const struct command *c = command_find(argv[0]);
+    int64_t db;
+
+    if (c == NULL) {
+        return command_is(argv[0], "REPLCONF");
+    }
+    if (c->code == COMMAND_CODE_MULTI || c->code == COMMAND_CODE_EXEC) {
+        f->in_transaction = c->code == COMMAND_CODE_MULTI;
+    } else if (c->code == COMMAND_CODE_SELECT && argc == 2 &&
+               number_parse(argv[1], &db)) {
+        f->parsed.db = (uint64_t)db;
+    } else if (c->code == COMMAND_CODE_FUNCTION && !f->has_named_functions) {
+        f->has_named_functions = true;
+        progress_note(&f->move->transfer.progress,
+                      "import: the functions of the source are not moved; a "
+                      "node has no FCALL");
+    }
+    if (c->code == COMMAND_CODE_FLUSHDB) {
+        return f->parsed.db >= STORE_DATABASES;
+    }
+    /* Redis sends the effects of scripts, and PFCOUNT for its cached count. */
+    return !command_changes_keys(c) && c->code != COMMAND_CODE_EVAL &&
+           c->code != COMMAND_CODE_EVALSHA;
+}
+
+/* False after setting `info`. */
+static bool node_takes(struct follower *f, uint32_t argc,
+                       const struct bytes *argv)
+{
+    struct buffer error = {0};
+    const struct command *c = command_check(argc, argv, &error);
+    char text[200] = "";
+
+    if (c == NULL && command_find(argv[0]) != NULL && buffer_size(&error) > 3) {
+        err_escape(text, sizeof(text), buffer_data(&error) + 1,
+                   buffer_size(&error) - 3);
+    } else if (c == NULL ||
+               (c->flags & (COMMAND_TRIAL | COMMAND_IMPORTS)) != 0) {
+        (void)snprintf(text, sizeof(text), "a node lacks that command");
+    } else if (f->parsed.db >= STORE_DATABASES &&
+               c->code != COMMAND_CODE_FLUSHALL &&
+               c->code != COMMAND_CODE_SWAPDB) {
+        (void)snprintf(text, sizeof(text), "a node has the databases 0 to 15");
+    }
+    buffer_close(&error);
+    if (text[0] != '\0') {
+        batch_name(f->move, argc, argv, f->parsed.db, text);
+    }
+    return text[0] == '\0';
+}
+
+static bool is_full(const struct follower *f)
+{
+    return batch_is_full(&f->batch, f->in_transaction ? TRANSACTION_FACTOR : 1);
+}
+
+/* Move the complete commands of the input into the batch, until it is full. */
+static int parse(struct follower *f)
+{
+    while (buffer_size(&f->input) > 0 && !is_full(f)) {
+        const struct bytes *argv;
+        uint32_t argc;
+        size_t used;
+        enum resp_status status =
+            resp_parse(&f->parser, buffer_data(&f->input),
+                       buffer_size(&f->input), &used, &argc, &argv);
+
+        if (status == RESP_MORE) {
+            break;
+        }
+        if (status != RESP_REQUEST) {
+            move_fail(f->move, 0,
+                      "cannot read the write of the source at offset %" PRIu64
+                      ": %s",
+                      f->parsed.offset, f->parser.error);
+            return move_diverge(f->move, f->batch.run);
+        }
+        f->parsed.offset += used;
+        if (argc > 0 && !take_other(f, argc, argv)) {
+            argc = aof_command_simplify(argc, f->parser.argv);
+            if (!node_takes(f, argc, argv)) {
+                return move_diverge(f->move, f->batch.run);
+            }
+            batch_add(&f->batch, argc, argv, &f->parsed);
+            f->n_commands++;
+        }
+        buffer_consume(&f->input, used);
+    }
+    return EXIT_CODE_OK;
+}
+
+static uint64_t read_offset(const struct follower *f)
+{
+    return f->parsed.offset + buffer_size(&f->input);
+}
+
+static int read_more(struct follower *f)
+{
+    uint64_t left = f->status.end.offset - read_offset(f);
+    size_t size = left < READ_BYTES ? (size_t)left : READ_BYTES;
+    uint8_t *space = buffer_reserve(&f->input, size);
+
+    if (space == NULL) {
+        return move_fail(f->move, EXIT_CODE_REFUSED, "out of memory");
+    }
+    if (link_read(f->link, read_offset(f), space, size,
+                  &f->move->transfer.info) != 0) {
+        return EXIT_CODE_REFUSED;
+    }
+    buffer_commit(&f->input, size);
+    return EXIT_CODE_OK;
+}
+
+int follower_step(struct follower *f)
+{
+    int code = parse(f); /* what the last batch had no space for */
+    bool has_work = f->parsed.offset != f->stored.offset &&
+                    (!f->in_transaction || is_full(f));
+
+    if (code == EXIT_CODE_OK) {
+        code = watch_link(f, has_work ? f->stored.offset : read_offset(f));
+    }
+    while (code == EXIT_CODE_OK && !is_full(f) &&
+           read_offset(f) < f->status.end.offset) {
+        code = read_more(f);
+        code = code == EXIT_CODE_OK ? parse(f) : code;
+    }
+    if (f->parsed.offset <= f->status.end.offset) {
+        memcpy(f->parsed.id, f->status.end.id, ORIGIN_ID_SIZE);
+    }
+    if (code != EXIT_CODE_OK || (f->in_transaction && !is_full(f)) ||
+        (f->parsed.offset == f->stored.offset &&
+         strcmp(f->parsed.id, f->stored.id) == 0)) {
+        return code;
+    }
+    code = batch_send(&f->batch, &f->parsed);
+    if (code == EXIT_CODE_OK) {
+        f->stored = f->parsed;
+        link_acknowledge(f->link, f->stored.offset);
+    }
+    return code;
+}

@@ -1,0 +1,39 @@
+/* Keeps the cluster equal to the source: copies its keys if necessary, and then
+ * passes on its writes.
+ *
+ *   follower_start; follower_step until it fails; follower_close
+ *
+ * The functions return an exit code. */
+#ifndef CLI_MOVE_FOLLOWER_H
+#define CLI_MOVE_FOLLOWER_H
+
+#include "cli/move/batch.h"
+#include "cli/move/link.h"
+#include "node/resp/resp.h"
+
+/* Zeroed at first. */
+struct follower {
+    struct move *move;
+    struct link *link; /* NULL: not started */
+    struct link_status status;
+    struct batch batch;
+    struct resp_parser parser;
+    struct buffer input;    /* the bytes after `parsed` */
+    struct position parsed; /* after the last command in the batch */
+    struct position stored; /* in the cluster */
+    bool in_transaction;
+    bool is_down, has_named_functions; /* as reported */
+    uint64_t n_commands;               /* passed on */
+};
+
+/* Continue the move in m->state, which must be current. If the source cannot,
+ * copy all keys again, or without may_copy fail. */
+int follower_start(struct follower *f, struct move *m, bool may_copy);
+/* Wait a moment for writes, and send at most one batch. */
+int follower_step(struct follower *f);
+/* After a failure: whether only a new copy can help. */
+bool follower_has_gap(const struct follower *f);
+/* It is zeroed again. */
+void follower_close(struct follower *f);
+
+#endif

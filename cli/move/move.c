@@ -1,0 +1,152 @@
+#include "cli/move/move.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <sys/random.h>
+#include <unistd.h>
+
+#include "cli/output/clock.h"
+
+char *position_format(const struct position *p, char out[POSITION_TEXT_MAX])
+{
+    out[0] = '\0';
+    if (p->id[0] != '\0') {
+        (void)snprintf(out, POSITION_TEXT_MAX, "%s %" PRIu64 " %" PRIu64, p->id,
+                       p->offset, p->db);
+    }
+    return out;
+}
+
+static struct position position_parse(const char *text)
+{
+    struct position p = {"", 0, 0};
+    char *end;
+
+    if (strcspn(text, " ") == ORIGIN_ID_SIZE - 1) {
+        memcpy(p.id, text, ORIGIN_ID_SIZE - 1);
+        p.offset = strtoull(text + ORIGIN_ID_SIZE - 1, &end, 10);
+        p.db = strtoull(end, NULL, 10);
+    }
+    return p;
+}
+
+static const char *text_of(const redisReply *state, enum source_field field)
+{
+    const redisReply *value = state->element[2 * field + 1];
+
+    return value->type == REDIS_REPLY_STRING ? value->str : "";
+}
+
+static uint64_t number_of(const redisReply *state, enum source_field field)
+{
+    return (uint64_t)state->element[2 * field + 1]->integer;
+}
+
+static bool parse_state(struct move_state *s, const redisReply *reply)
+{
+    if (reply->type != REDIS_REPLY_ARRAY ||
+        reply->elements < (size_t)2 * SOURCE_FIELDS) {
+        return false;
+    }
+    s->run = number_of(reply, SOURCE_RUN);
+    s->step = number_of(reply, SOURCE_STEP);
+    s->finisher = number_of(reply, SOURCE_FINISHER);
+    s->was_open = number_of(reply, SOURCE_WAS_OPEN) != 0;
+    s->n_keys = number_of(reply, SOURCE_KEYS);
+    s->position = position_parse(text_of(reply, SOURCE_POSITION));
+    (void)snprintf(s->undo, sizeof(s->undo), "%s", text_of(reply, SOURCE_UNDO));
+    (void)snprintf(s->failure, sizeof(s->failure), "%s",
+                   text_of(reply, SOURCE_FAILURE));
+    for (unsigned i = 0; i <= STORE_SOURCE_ABORTING; i++) {
+        s->phase = (enum store_source)i;
+        if (strcmp(text_of(reply, SOURCE_PHASE), source_phase_name(s->phase)) ==
+            0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int move_call(struct move *m, const char *verb, unsigned n_numbers,
+              const uint64_t numbers[], const char *text)
+{
+    struct transfer *t = &m->transfer;
+    const char *args[5] = {"IMPORT", verb};
+    struct request command = {verb != NULL ? 2 : 1, args, NULL};
+    struct err_info why = {0, ""};
+    redisReply *reply = NULL;
+    char words[2][24];
+
+    for (unsigned i = 0; i < n_numbers; i++) {
+        (void)snprintf(words[i], sizeof(words[i]), "%" PRIu64, numbers[i]);
+        args[command.n_args++] = words[i];
+    }
+    if (text != NULL) {
+        args[command.n_args++] = text;
+    }
+    /* Each call can be repeated, like a read. */
+    int code = client_call(&t->client, CLIENT_READ, &command,
+                           clock_now_ms() + t->timeout_ms, &reply, &why);
+    if (code != EXIT_CODE_OK) {
+        t->info = why;
+        if (strstr(why.message, "unknown command") != NULL) {
+            move_fail(m, code,
+                      "--endpoints must name a cluster of ConcordKV 0.4 or "
+                      "later");
+        }
+    } else if (!parse_state(&m->state, reply)) {
+        code = move_fail(m, EXIT_CODE_REFUSED,
+                         "cannot understand the reply to IMPORT; use the "
+                         "concordctl of the nodes' release");
+    }
+    freeReplyObject(reply);
+    return code;
+}
+
+int move_diverge(struct move *m, uint64_t run)
+{
+    struct err_info why = m->transfer.info;
+
+    /* If this is not recorded, the next run meets the same cause. */
+    (void)move_call(m, "FAIL", 1, &run, why.message);
+    return move_fail(m, EXIT_CODE_REFUSED,
+                     "%s; remove the cause on the source and run --follow "
+                     "again, which copies all keys again, or run --abort",
+                     why.message);
+}
+
+int move_fail(struct move *m, int code, const char *format, ...)
+{
+    char text[ERR_MESSAGE_MAX];
+    va_list args;
+
+    va_start(args, format);
+    (void)vsnprintf(text, sizeof(text), format, args);
+    va_end(args);
+    err_set(&m->transfer.info, ERR_INVALID, "%s", text);
+    return code;
+}
+
+int move_code_of(int error)
+{
+    if (error == 0) {
+        return EXIT_CODE_OK;
+    }
+    if (clock_interrupted()) {
+        return EXIT_CODE_INTERRUPTED;
+    }
+    return error == ERR_IO || error == ERR_AGAIN || error == ERR_BUSY
+               ? EXIT_CODE_UNREACHABLE
+               : EXIT_CODE_REFUSED;
+}
+
+uint64_t move_random(void)
+{
+    uint64_t n;
+
+    if (getrandom(&n, sizeof(n), 0) != (ssize_t)sizeof(n)) {
+        n = (uint64_t)clock_now_us() * (uint64_t)getpid();
+    }
+    return n >> 1 | 1;
+}

@@ -1,0 +1,65 @@
+/* A move from a running Redis: what its three verbs share, and their calls of
+ * IMPORT. The cluster has the whole state of a move (node/command/source.h), so
+ * any of them can be killed and run again, also on another machine.
+ *
+ * Functions that return an exit code put the cause of a failure into `info`. */
+#ifndef CLI_MOVE_MOVE_H
+#define CLI_MOVE_MOVE_H
+
+#include "cli/data/transfer.h"
+#include "cli/move/origin.h"
+#include "node/command/source.h"
+
+/* As the last call of IMPORT has returned it. */
+struct move_state {
+    enum store_source phase;
+    uint64_t run, step, finisher, n_keys;
+    bool was_open;
+    struct position position;
+    char undo[SOURCE_TEXT_MAX + 1]; /* see gate.h */
+    char failure[ERR_MESSAGE_MAX];
+};
+
+struct move {
+    const struct invocation *in;
+    struct origin origin;
+    struct transfer transfer; /* the client of the cluster; progress; `info` */
+    struct move_state state;
+};
+
+/* The verbs. m->state is current. */
+int move_follow(struct move *m);
+int move_finish(struct move *m);
+int move_abort(struct move *m);
+
+/* Call IMPORT, and update m->state. verb NULL: only read it. text may be NULL.
+ * It is repeated for --timeout. */
+int move_call(struct move *m, const char *verb, unsigned n_numbers,
+              const uint64_t numbers[], const char *text);
+static inline int move_read(struct move *m)
+{
+    return move_call(m, NULL, 0, NULL, NULL);
+}
+/* Record that the copy has diverged for the reason in `info`. Returns
+ * EXIT_CODE_REFUSED. */
+int move_diverge(struct move *m, uint64_t run);
+
+static inline bool move_is_finished(const struct move *m)
+{
+    return m->state.phase == STORE_SOURCE_OPEN ||
+           m->state.phase == STORE_SOURCE_DONE;
+}
+
+/* Set `info`. Returns code. */
+int move_fail(struct move *m, int code, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* The exit code for an error of the source or of this machine. */
+int move_code_of(int error);
+/* For a run or a finisher; not 0. */
+uint64_t move_random(void);
+
+enum { POSITION_TEXT_MAX = ORIGIN_ID_SIZE + 2 * 21 };
+/* "" if it has no id. Returns out. */
+char *position_format(const struct position *p, char out[POSITION_TEXT_MAX]);
+
+#endif

@@ -1,0 +1,349 @@
+#!/usr/bin/python3
+"""A move from a running Redis: import --follow, --finish and --abort.
+Arguments: concordctl concordkv. tests/apps/move.py does the same with real applications."""
+import contextlib
+import itertools
+import json
+import signal
+import socket
+import subprocess
+import threading
+import time
+import unittest
+
+import redis
+
+from redis_data import Redis, connect, contents, fill
+from testbed import HOST, WAIT_S, Cluster, Refusal, free_port, take_programs, until
+
+CTL, PROGRAM = take_programs()
+SCRIPT = "redis.call('RPUSH', KEYS[1], redis.call('TIME')[2]) return redis.call('INCR', KEYS[2])"
+# What Redis rewrites for its replicas, and what must not run twice.
+WRITES = """INCR n | APPEND text {i} | RPUSH l {i} a b | BLPOP l 1 | BLMOVE l m LEFT RIGHT 1 |
+    LMPOP 1 l RIGHT | SADD s {i} a{i} b{i} | SPOP s | SPOP s 1 | ZINCRBY z 0.1 a | ZADD z {i} {i} |
+    BZPOPMIN z 1 | INCRBYFLOAT f 0.1 | HINCRBYFLOAT h f 0.1 | SETEX e 9999 {i} | GETEX e EX 8888 |
+    SET g {i} GET | GETSET g 1 | GETDEL g | EXPIRE n 7777 | SET short {i} PX 5 | PUBLISH c m |
+    XADD x MAXLEN ~ 5 LIMIT 200 * f {i} | XADD x * f v | XREADGROUP GROUP g c COUNT 1 STREAMS x > |
+    XREADGROUP GROUP g c NOACK STREAMS x > | XAUTOCLAIM x g d 0 0 COUNT 1 |
+    XTRIM x MINID ~ 0 LIMIT 10 | GEOADD geo 13.{i} 38 {i} | SORT m ALPHA LIMIT 0 3 STORE sorted |
+    GEOSEARCHSTORE near geo FROMLONLAT 13 38 BYRADIUS 500 km | PFADD hll {i} | PFCOUNT hll |
+    COPY text text DB 3 REPLACE | SETBIT bits {i} 1 | SWAPDB 4 5"""
+
+
+class Tap(contextlib.AbstractContextManager):
+    """A proxy that holds back the first request with the bytes of `word`."""
+
+    def __init__(self, port):
+        self.target, self.word, self.held = port, None, None
+        self.listener = socket.create_server((HOST, 0))
+        self.address = f'{HOST}:{self.listener.getsockname()[1]}'
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def __exit__(self, *_):
+        self.listener.close()
+
+    def accept(self):
+        with contextlib.suppress(OSError):
+            while True:
+                client, server = self.listener.accept()[0], socket.socket()
+                server.connect((HOST, self.target))
+                for end in client, server:
+                    end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                threading.Thread(target=self.relay, args=(client, server), daemon=True).start()
+
+    def relay(self, client, server):
+        def reply():
+            with contextlib.suppress(OSError):
+                while data := server.recv(1 << 16):
+                    if self.held and self.held[0] is server:
+                        self.answered.set()
+                    else:
+                        client.sendall(data)
+
+        threading.Thread(target=reply, daemon=True).start()
+        with client, contextlib.suppress(OSError):
+            while data := client.recv(1 << 16):
+                if self.word and self.word in data:
+                    self.word, self.held = None, (server, data)
+                    return client.recv(1)
+                server.sendall(data)
+            server.shutdown(socket.SHUT_RDWR)
+        server.close()
+
+    def hold(self, word):
+        self.held, self.answered, self.word = None, threading.Event(), word
+
+    def deliver(self):
+        server, data = self.held
+        server.sendall(data)
+        assert self.answered.wait(WAIT_S)
+        server.shutdown(socket.SHUT_RDWR)
+        server.close()
+
+
+class Case(unittest.TestCase):
+    def begin(self, n_nodes, *lines, options=()):
+        self.cluster = self.enterContext(
+            Cluster(CTL, PROGRAM, n_nodes, '--election-timeout-ms', '2s', *options)).start()
+        self.ctl, self.node = self.cluster.ctl, self.cluster.nodes[0]
+        self.redis = self.enterContext(Redis(self.cluster.dir, 'repl-backlog-size 64mb', *lines))
+        self.source = [self.redis.url]
+
+    def start(self, verb, *words, **how):
+        process = self.ctl.start(f'import --quiet {verb}', *self.source, *words, **how)
+        self.addCleanup(process.__exit__, None, None, None)
+        self.addCleanup(process.kill)
+        return process
+
+    def move(self, verb, *words, code=0, **how):
+        """Return both outputs."""
+        done = self.ctl.finish(self.start(verb, *words, **how), code)
+        return done.stdout + done.stderr
+
+    def state(self):
+        flat = self.node.call('IMPORT')
+        return dict(zip(flat[::2], flat[1::2]))
+
+    def catch_up(self, follow):
+        def has_caught_up():
+            self.assertIsNone(follow.poll(), follow.returncode is not None and follow.communicate())
+            wanted, state = self.redis.info(), self.state()
+            position = [] if state['failure'] else state['position'].split()
+            return position[:1] == [wanted['master_replid']] and int(position[1]) >= offset
+
+        offset = int(self.redis.info()['master_repl_offset'])
+        until(has_caught_up, 'the cluster has caught up')
+        return follow
+
+    def writable(self):
+        """Whether the source and the cluster accept writes; this changes nothing."""
+        try:
+            self.redis.call('DEL', 'absent')
+            source = True
+        except redis.ResponseError as error:
+            source = 'NOREPLICAS' not in str(error)
+        return source, self.state()['phase'] in ('none', 'open', 'done')
+
+
+class Failures(Case):
+    def write(self, stop):
+        for i in itertools.count():
+            with contextlib.suppress(redis.ConnectionError, redis.ResponseError):
+                pipe = redis.Redis(HOST, self.redis.port).pipeline(transaction=False)
+                pipe.response_callbacks = {}
+                for line in WRITES.format(i=i).split('|'):
+                    pipe.execute_command(*line.split())
+                pipe.execute_command('EVAL', SCRIPT, 2, 'times', 'scripts').execute()
+                self.n_rounds += 1
+            if stop.wait(0.01):
+                return
+
+    def go_on(self, follow):
+        goal = self.n_rounds + 3
+        until(lambda: self.n_rounds >= goal, 'Redis gets writes')
+        return self.catch_up(follow)
+
+    def test_each_write_takes_effect_once(self):
+        self.begin(3)
+        first, second = self.redis, self.enterContext(Redis(
+            self.cluster.dir, f'replicaof {HOST} {self.redis.port}', 'repl-backlog-size 64mb'))
+        until(lambda: second.info()['master_link_status'] == 'up', 'the replica is connected')
+        self.source = [f'{second.url},{first.url}']
+        fill(first.call)
+        first.call('XGROUP', 'CREATE', 'x', 'g', 0, 'MKSTREAM')
+        connect(first.port, 4)('SET', 'swapped', 1)
+        stop, self.n_rounds = threading.Event(), 0
+        writer = threading.Thread(target=self.write, args=(stop,))
+        writer.start()
+        self.addCleanup(stop.set)
+
+        follow = self.go_on(self.start('--follow'))
+        with self.assertRaisesRegex(Refusal, '^READONLY'):
+            self.node.call('EVAL', "return redis.call('SET', 'k', 'v')", 0)
+        self.assertIn('READONLY', self.ctl('FLUSHALL', code=3))
+        self.assertIn('READONLY', self.ctl('BLPOP list:small 0', code=3))
+        self.ctl('compact')
+        n_copies = int(first.info()['sync_full'])
+
+        # The cluster gets this lease after its first expiry.
+        follow.send_signal(signal.SIGSTOP)
+        first.call('EVAL', "redis.call('SET', 'lease', 1, 'PX', 50) redis.call('INCR', 'lease') "
+                   "redis.call('PEXPIRE', 'lease', 9999999)", 0)
+        time.sleep(0.1)
+        follow.kill()
+        follow = self.go_on(self.start('--follow'))
+        self.cluster.leader().kill()
+        self.cluster.start()
+        self.go_on(follow)
+        for line in first.call('CLIENT', 'LIST', 'TYPE', 'replica').decode().splitlines():
+            first.call('CLIENT', 'KILL', 'ID', line.split()[0][3:])
+        self.go_on(follow)
+        self.assertEqual(int(first.info()['sync_full']), n_copies)
+
+        until(lambda: second.info()['master_link_status'] == 'up', 'the replica is connected')
+        first.call('FAILOVER', 'TO', HOST, second.port)
+        until(lambda: first.info()['master_failover_state'] == 'no-failover'
+              and first.info().get('master_link_status') == 'up', 'the roles are exchanged')
+        self.redis = second
+        self.go_on(follow)
+        self.assertEqual(second.info()['sync_full'], '0')
+
+        self.source = [second.url]
+        self.assertIn('name all of them', self.move('--finish', code=3))
+        self.source = [f'{second.url},{first.url}']
+        self.assertIn('writes paused', self.move('--finish'))
+        self.assertIn('finished', self.ctl.finish(follow).stdout)
+        stop.set()
+        writer.join()
+        self.assertEqual(self.writable(), (False, True))
+        self.assertEqual(first.call('CONFIG', 'GET', 'min-replicas-to-write')[1], b'1000')
+        until(lambda: not second.call('EXISTS', 'short') and not self.node.call('EXISTS', 'short'))
+        self.assertEqual(self.node.call('GET', 'lease'), '2')
+        self.assertEqual(self.node.call('PFCOUNT', 'hll'), second.call('PFCOUNT', 'hll'))
+        for db in 0, 3, 4, 5:
+            found, wanted = ({**contents(connect(port, db), False, False), b'hll': None}
+                             for port in (self.node.port, second.port))
+            self.assertEqual(found.keys(), wanted.keys())
+            self.assertEqual([key for key in wanted if found[key] != wanted[key]], [])
+        self.ctl('wait-healthy --nodes 3 --same-hash')
+
+        self.node.call('SET', 'new', 1)
+        self.assertIn('clients have written', self.move('--abort', code=3))
+        self.assertIn('finished already', self.move('--follow', code=3))
+        second.kill()
+        second.start()
+        self.assertEqual(self.writable(), (False, True))
+
+
+class OneNode(Case):
+    def test_killed_finish_can_be_given_up_or_repeated(self):
+        self.begin(1, 'min-replicas-max-lag 0', 'repl-diskless-sync no')
+        self.redis.call('SET', 'k', 'v')
+        settings = self.redis.call('CONFIG', 'GET', 'min-replicas-*')
+        node, source = (self.enterContext(Tap(end.port)) for end in (self.node, self.redis))
+        self.source = [f'redis://{source.address}']
+
+        # After Ctrl-C, the source accepts writes, and the late OPEN is refused.
+        follow = self.catch_up(self.start('--follow'))
+        node.hold(b'OPEN')
+        finish = self.start('--finish', at=[node.address])
+        until(lambda: node.held, '--finish sends OPEN')
+        self.assertEqual(self.writable(), (False, False))
+        finish.send_signal(signal.SIGINT)
+        self.assertIn('the source accepts writes', self.ctl.finish(finish, 130).stderr)
+        node.deliver()
+        self.assertEqual(self.writable(), (True, False))
+        follow.kill()
+
+        for tap, word, is_late, verb in (
+                (node, b'STOP', False, '--abort'), (source, b'\nSET\r', False, '--abort'),
+                (node, b'OPEN', True, '--abort'), (node, b'OPEN', False, '--abort'),
+                (source, b'REWRITE', False, '--abort'), (node, b'keyspace', False, '--finish')):
+            follow = self.catch_up(self.start('--follow'))
+            tap.hold(word)
+            finish = self.start('--finish', at=[node.address])
+            until(lambda: tap.held, f'--finish sends {word}')
+            finish.kill()
+            follow.kill()
+            if not is_late:
+                tap.deliver()
+            self.assertNotEqual(self.writable(), (True, True))
+            self.move(verb)
+            if is_late:
+                tap.deliver()
+            if verb == '--abort':
+                self.assertEqual(self.redis.call('CONFIG', 'GET', 'min-replicas-*'), settings)
+                self.assertNotIn('1000', (self.redis.dir / 'redis.conf').read_text().split())
+                self.assertEqual((self.state()['phase'], self.node.call('DBSIZE')), ('none', 0))
+        self.assertEqual((self.writable(), self.node.call('GET', 'k')), ((False, True), 'v'))
+        self.assertEqual(json.loads(self.ctl('import --finish -o json', *self.source))['keys'], 1)
+
+    def test_what_a_node_cannot_take_is_named(self):
+        self.begin(1, 'databases 20', 'enable-debug-command yes', 'repl-backlog-size 16kb')
+        high = connect(self.redis.port, 17)
+        high('SET', 'far', 1)
+        self.assertIn("key 'far' of database 17", self.move('--follow', code=3))
+        self.assertEqual(self.state()['phase'], 'none')
+        high('FLUSHDB')
+        follow = self.catch_up(self.start('--follow'))
+        high('SET', 'later', 1)
+        self.assertIn("SET on key 'later' of database 17", self.ctl.finish(follow, 3).stderr)
+        self.assertIn("'later'", self.move('--finish', code=3))
+        high('FLUSHDB')
+
+        # The backlog is overrun while no program follows.
+        self.catch_up(self.start('--follow')).kill()
+        for i in range(50):
+            self.redis.call('SET', 'k', str(i) * 2000)
+        follow = self.catch_up(self.start('--follow'))
+        self.assertEqual(self.node.call('GET', 'k'), '49' * 2000)
+
+        # DEBUG POPULATE sends nothing to replicas.
+        self.redis.call('DEBUG', 'POPULATE', 1, 'hidden')
+        self.assertIn('database 0 has 1 keys', self.move('--finish', code=3))
+        self.assertEqual(self.writable(), (True, False))
+        self.ctl.finish(follow, 3)
+        self.redis.call('SET', 'k', 'v')
+        follow = self.catch_up(self.start('--follow'))
+        self.redis.call('EVAL', "redis.set_repl(redis.REPL_NONE) redis.call('MSET', 'k', 'w', "
+                        "'hidden:0', 'w')", 0)
+        self.assertIn('differs from the source', self.move('--finish', code=3))
+        self.ctl.finish(follow, 3)
+
+        follow = self.catch_up(self.start('--follow'))
+        self.redis.call('EVAL', "redis.call('SET', 'a', 1) redis.call('XGROUP', 'CREATE', 'queue', "
+                        "ARGV[1], 0, 'MKSTREAM') redis.call('SET', 'b', 1)", 0, 'g' * 5000)
+        self.assertIn("XGROUP on key 'queue'", self.ctl.finish(follow, 3).stderr)
+        self.move('--abort')
+        self.node.call('SET', 'own', 1)
+        self.assertIn('needs an empty cluster', self.move('--follow', code=3))
+
+    def test_full_memory_and_empty_source_lose_no_write(self):
+        self.begin(1)
+        follow = self.catch_up(self.start('--follow'))
+        self.ctl('config set memory-max 1m')
+        for _ in range(3):
+            self.redis.call('APPEND', 'k', 'x' * 1500000)
+            self.redis.call('INCR', 'n')
+        self.assertIn('OOM', next(line for line in follow.stderr if 'for the cluster' in line))
+        self.ctl('config set memory-max 100m')
+        self.catch_up(follow)
+
+        # Redis restarts without its keys.
+        self.redis.kill()
+        self.redis.start()
+        self.assertIn('IMPORT RELEASE', self.ctl.finish(follow, 3).stderr)
+        self.ctl('exec IMPORT RELEASE')
+        self.assertEqual((self.node.call('STRLEN', 'k'), self.node.call('INCR', 'n')), (4500000, 4))
+
+    def test_login_and_tls_succeed(self):
+        self.begin(1)
+        folder, port = self.cluster.dir, free_port()
+        key, cert, password = (folder / name for name in ('key', 'cert', 'password'))
+        subprocess.run([*'openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes '
+                        f'-subj /CN=old -addext subjectAltName=IP:{HOST}'.split(),
+                        '-keyout', key, '-out', cert], check=True, capture_output=True)
+        password.write_text('secret\n')
+        self.redis = self.enterContext(Redis(
+            folder, f'tls-port {port}', f'tls-cert-file {cert}', f'tls-key-file {key}',
+            f'tls-ca-cert-file {cert}', 'user reader on >secret ~* +@read +@connection +info',
+            'user mover on >secret ~* +@read +@connection +info +psync +replconf +config'))
+        self.redis.call('SET', 'k', 'v' * 100000)
+
+        self.source = [f'redis://reader:secret@{HOST}:{self.redis.port}']
+        self.assertIn('concordctl export', self.move('--follow', code=3))
+        self.ctl('import', data=self.ctl('export --all-dbs', at=self.source))
+        self.assertEqual(self.node.call('DEL', 'k'), 1)
+
+        self.source = [f'rediss://{HOST}:{port}', '--source-user', 'mover',
+                       '--source-password-file', password, '--source-cert', cert,
+                       '--source-key', key]
+        self.assertIn('--source-cacert', self.move('--follow', code=3))
+        self.source += ['--source-cacert', cert]
+        self.catch_up(self.start('--follow')).kill()
+        self.redis.call('APPEND', 'k', 'w' * 100000)
+        self.move('--finish')
+        self.assertEqual(self.node.call('GET', 'k'), 'v' * 100000 + 'w' * 100000)
+
+
+unittest.main()
