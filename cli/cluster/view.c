@@ -164,6 +164,17 @@ static void merge_missing(struct cluster_view *view, size_t first_member)
     view->n_nodes = n_kept;
 }
 
+/* As with --present-as standalone, or with --hide-learners. */
+static bool lacks_members(const redisReply *nodes, uint64_t n_members)
+{
+    uint64_t n_lines = 0;
+    for (size_t i = 0; nodes->type == REDIS_REPLY_STRING && i < nodes->len;
+         i++) {
+        n_lines += nodes->str[i] == '\n';
+    }
+    return n_lines < n_members;
+}
+
 /* Ask the members that this node reports and that are not in the view. */
 static void ask_members(struct cluster_view *view,
                         const struct cluster_node *from,
@@ -180,8 +191,8 @@ static void ask_members(struct cluster_view *view,
         return;
     }
     (void)conn_call(&conn, &command, deadline, &reply, &sent, NULL);
-    if (reply != NULL && reply->type == REDIS_REPLY_ERROR) {
-        args[0] = "INFO"; /* as with --present-as standalone */
+    if (reply != NULL && lacks_members(reply, from->info.n_members)) {
+        args[0] = "INFO";
         args[1] = "replication";
         freeReplyObject(reply);
         reply = NULL;

@@ -298,7 +298,7 @@ class Follow(unittest.TestCase):
         until(lambda: all(offers()), 'the learner is offered')
         voter.call('CONFIG', 'SET', 'hide-learners', 'yes')
         self.assertEqual(offers(), [False] * 7)
-        self.c.ctl('wait-healthy --nodes 2', at=[voter, standby])  # operators still see it
+        self.c.ctl('wait-healthy --nodes 2')  # operators still see it
 
         voter.inline(*['INCR n'] * 50)
         self.assertEqual(standby.call('GET', 'n'), '50')
