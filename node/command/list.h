@@ -338,7 +338,8 @@ COMMAND(35, KEYS, 2, COMMAND_READ | COMMAND_NO_MULTI,
 COMMAND(201, LASTSAVE, 1, COMMAND_LOCAL | COMMAND_ADMIN | COMMAND_AFTER_EXEC,
         CATEGORY_FAST,
         NO_KEYS, SMALL, NOTHING, none, none, "server", "1.0.0",
-        "Return the Unix time of the last snapshot of this node")
+        "Return the Unix time of the last snapshot of this node, or of "
+        "its start")
 COMMAND(220, LATENCY, -2, COMMAND_LOCAL, 0,
         NO_KEYS, SMALL, NOTHING, subcommand, latency, "server", "2.8.13",
         "Answer monitoring tools; no latency events are recorded",

@@ -214,9 +214,9 @@ class NextRelease(unittest.TestCase):
             cluster.start(1, '--bootstrap-wait-ms=0')
             cluster.wait_healthy()
             with cluster.client(1) as client:
-                client('SETRANGE', 'padding', 16000000, 'x')  # with less data, a snapshot is due
+                client('CONFIG', 'SET', 'trailing-entries', 1000000)  # the whole log stays
                 writes.write(client, 'new:', 'KEA')
-                writes.send(client, writes.DATABASES + writes.FLUSHES, 'new:')
+                writes.send(client, writes.DATABASES + writes.FLUSHES.lstrip(), 'new:')
                 wanted = writes.of_table(client)
             cluster.stop(1)
         logged = writes.of_entries(inspect(CTL, 'log', directory / '1', '--entries')['entries'])

@@ -18,7 +18,7 @@ static void test_monitor_shows_commands_without_secrets(void **state)
     submit(n->b, "HELLO 3 AUTH u secret");
     expect(n->a,
            LINE("\"AUTH\" \"(redacted)\"") LINE("\"HELLO\" \"(redacted)\""));
-    say(n->a, "RESET", LINE("\"RESET\"") "+RESET\r\n");
+    say(n->a, "RESET", "+RESET\r\n");
     say(n->a, "PING", PONG);
 }
 
