@@ -216,7 +216,7 @@ class NextRelease(unittest.TestCase):
             with cluster.client(1) as client:
                 client('CONFIG', 'SET', 'trailing-entries', 1000000)  # the whole log stays
                 writes.write(client, 'new:', 'KEA')
-                writes.send(client, writes.DATABASES + writes.FLUSHES.lstrip(), 'new:')
+                writes.send(client, writes.DATABASES + writes.FLUSHES, 'new:')
                 wanted = writes.of_table(client)
             cluster.stop(1)
         logged = writes.of_entries(inspect(CTL, 'log', directory / '1', '--entries')['entries'])

@@ -34,7 +34,7 @@ SELECT 6; SET Kflushed 1; RPUSH Kflushed-list a; FLUSHDB; SET Kkept 1; SELECT 0;
 FLUSHES = '''
 FLUSHALL; SCRIPT FLUSH; IMPORT BEGIN 0 7; MULTI; IMPORT AT 7 1 position; SET Kmoved 1; EXEC
 IMPORT CANCEL 7; IMPORT DROP 7
-'''
+'''.strip()
 USERS = '''
 ACL SETUSER Kuser on >secret ~K* +@read
 ACL SETUSER Kworker on >one >two %R~K* %W~Kjobs:* &Knews &Kjobs.* +@all -@admin +config|get
