@@ -320,8 +320,8 @@ static int give_up(struct move *m)
     if (m->state.phase == STORE_SOURCE_DONE) {
         return move_fail(m, EXIT_CODE_REFUSED,
                          "clients have written to the cluster since --finish, "
-                         "and the source lacks those writes; move them back "
-                         "with concordctl export");
+                         "and the source lacks those writes; see \"Move back\" "
+                         "in MIGRATION.md");
     }
     if (gate_check_note(&m->origin, m->state.undo, info) != 0) {
         return EXIT_CODE_REFUSED;

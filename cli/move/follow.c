@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "cli/move/follower.h"
+#include "cli/move/gate.h"
 #include "cli/output/clock.h"
 #include "cli/output/json_write.h"
 #include "cli/output/text.h"
@@ -148,6 +149,23 @@ static int conclude(struct move *m, const struct follower *f, int code)
     return EXIT_CODE_REFUSED;
 }
 
+/* A queue may have drained the cluster, and a supervisor may start --follow
+ * again. The source still has the old jobs then. */
+static int check_second_move(struct move *m)
+{
+    static struct gate gate;
+    int rc = gate_connect(&gate, &m->origin, &m->transfer.info);
+    bool was_shut = rc == 0 && gate_was_shut(&gate);
+
+    gate_disconnect(&gate);
+    if (was_shut) {
+        return move_fail(m, EXIT_CODE_REFUSED,
+                         "the move from this source is finished already, and "
+                         "its keys are outdated");
+    }
+    return rc != 0 ? move_code_of(rc) : EXIT_CODE_OK;
+}
+
 static int check_cluster(struct move *m)
 {
     const struct move_state *s = &m->state;
@@ -166,7 +184,7 @@ static int check_cluster(struct move *m)
         return move_fail(m, EXIT_CODE_REFUSED,
                          "the cluster has keys; a move needs an empty cluster");
     }
-    return EXIT_CODE_OK;
+    return s->phase == STORE_SOURCE_DONE ? check_second_move(m) : EXIT_CODE_OK;
 }
 
 int move_follow(struct move *m)

@@ -104,12 +104,14 @@ static int copy_all(struct follower *f)
     int code = copy_check(m, link_rdb(f->link), &n_keys);
 
     code = code == EXIT_CODE_OK ? check_loss(f, n_keys) : code;
-    if (code == EXIT_CODE_OK && m->state.phase >= STORE_SOURCE_COPYING) {
+    if (code == EXIT_CODE_OK && m->state.phase >= STORE_SOURCE_COPYING &&
+        m->state.run != f->batch.run) {
         progress_note(&m->transfer.progress,
                       "import: the earlier copy cannot be continued, so it is "
                       "replaced");
     }
     code = code == EXIT_CODE_OK ? move_call(m, "BEGIN", 2, runs, NULL) : code;
+    f->has_begun_copy = code == EXIT_CODE_OK;
     code = code == EXIT_CODE_OK
                ? copy_keys(&f->batch, link_rdb(f->link), n_keys)
                : code;
@@ -142,16 +144,14 @@ static int take_over(struct follower *f)
     return code;
 }
 
-int follower_start(struct follower *f, struct move *m, bool may_copy)
+static int connect_and_copy(struct follower *f, bool may_copy)
 {
+    struct move *m = f->move;
     bool continues =
         m->state.phase == STORE_SOURCE_FOLLOWING && m->state.failure[0] == '\0';
     const struct position none = {"", 0, 0};
     struct transfer *t = &m->transfer;
 
-    f->move = f->batch.move = m;
-    f->batch.run = move_random();
-    resp_parser_init(&f->parser, &stream_limits);
     if (link_start(&m->origin, continues ? &m->state.position : &none, may_copy,
                    t->timeout_ms, &f->link, &t->info) != 0) {
         return EXIT_CODE_REFUSED;
@@ -162,7 +162,33 @@ int follower_start(struct follower *f, struct move *m, bool may_copy)
     }
     if (code == EXIT_CODE_OK) {
         f->stored = f->parsed;
-        link_acknowledge(f->link, f->stored.offset);
+        link_release(f->link, f->stored.offset);
+    }
+    return code;
+}
+
+/* A new move is recorded before the source sends its keys, which can take
+ * minutes, so that --abort finds it. If no key arrives, it is dropped again. */
+int follower_start(struct follower *f, struct move *m, bool may_copy)
+{
+    const uint64_t runs[] = {m->state.run, move_random()};
+    bool is_new = may_copy && m->state.phase <= STORE_SOURCE_DONE;
+
+    f->move = f->batch.move = m;
+    f->batch.run = runs[1];
+    resp_parser_init(&f->parser, &stream_limits);
+    int code = is_new ? move_call(m, "BEGIN", 2, runs, NULL) : EXIT_CODE_OK;
+    if (code != EXIT_CODE_OK) {
+        return code;
+    }
+    code = connect_and_copy(f, may_copy);
+    if (code != EXIT_CODE_OK && is_new && !f->has_begun_copy) {
+        struct err_info why = m->transfer.info;
+
+        if (move_call(m, "CANCEL", 1, &runs[1], NULL) == EXIT_CODE_OK) {
+            (void)move_call(m, "DROP", 1, &runs[1], NULL);
+        }
+        m->transfer.info = why;
     }
     return code;
 }
@@ -233,6 +259,30 @@ static bool node_takes(struct follower *f, uint32_t argc,
     return text[0] == '\0';
 }
 
+/* Redis sends SORT itself, and leaves the order of equal ALPHA weights open. */
+static void name_unstable_sort(struct follower *f, uint32_t argc,
+                               const struct bytes *argv)
+{
+    bool has_by = false, has_alpha = false;
+    char shown[120];
+
+    if (f->has_named_sort || !command_is(argv[0], "SORT")) {
+        return;
+    }
+    for (uint32_t i = 2; i < argc; i++) {
+        has_by |= command_is(argv[i], "BY");
+        has_alpha |= command_is(argv[i], "ALPHA");
+    }
+    f->has_named_sort = has_by && has_alpha;
+    if (f->has_named_sort) {
+        progress_note(
+            &f->move->transfer.progress,
+            "import: SORT BY ALPHA of key '%s' can store elements "
+            "with equal weights in another order than the source",
+            err_escape(shown, sizeof(shown), argv[1].data, argv[1].size));
+    }
+}
+
 static bool is_full(const struct follower *f)
 {
     return batch_is_full(&f->batch, f->in_transaction ? TRANSACTION_FACTOR : 1);
@@ -265,6 +315,7 @@ static int parse(struct follower *f)
             if (!node_takes(f, argc, argv)) {
                 return move_diverge(f->move, f->batch.run);
             }
+            name_unstable_sort(f, argc, argv);
             batch_add(&f->batch, argc, argv, &f->parsed);
             f->n_commands++;
         }
@@ -320,7 +371,7 @@ int follower_step(struct follower *f)
     code = batch_send(&f->batch, &f->parsed);
     if (code == EXIT_CODE_OK) {
         f->stored = f->parsed;
-        link_acknowledge(f->link, f->stored.offset);
+        link_release(f->link, f->stored.offset);
     }
     return code;
 }

@@ -21,9 +21,9 @@ struct follower {
     struct buffer input;    /* the bytes after `parsed` */
     struct position parsed; /* after the last command in the batch */
     struct position stored; /* in the cluster */
-    bool in_transaction;
-    bool is_down, has_named_functions; /* as reported */
-    uint64_t n_commands;               /* passed on */
+    bool in_transaction, has_begun_copy;
+    bool is_down, has_named_functions, has_named_sort; /* as reported */
+    uint64_t n_commands;                               /* passed on */
 };
 
 /* Continue the move in m->state, which must be current. If the source cannot,

@@ -184,6 +184,11 @@ static int shut(struct gate_server *s, struct err_info *info)
                         info);
 }
 
+bool gate_was_shut(const struct gate *g)
+{
+    return g->master->settings.n_replicas == SHUT_REPLICAS;
+}
+
 int gate_shut(struct gate *g, struct err_info *info)
 {
     int rc = 0;

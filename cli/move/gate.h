@@ -39,6 +39,9 @@ void gate_note(const struct gate *g, char undo[SOURCE_TEXT_MAX + 1]);
 int gate_check_note(const struct origin *o, const char *undo,
                     struct err_info *info);
 
+/* Whether gate_connect has found the master refusing writes, as gate_shut
+ * leaves it. */
+bool gate_was_shut(const struct gate *g);
 int gate_shut(struct gate *g, struct err_info *info);
 /* Whether all servers still refuse writes, and have the same roles. */
 int gate_verify(struct gate *g, struct err_info *info);

@@ -51,7 +51,6 @@ struct link {
     pthread_mutex_t lock;
     pthread_cond_t changed;
     struct link_status status;
-    uint64_t acknowledged;
     bool is_stopping;
 };
 
@@ -296,10 +295,9 @@ static int receive_stream(struct link *l)
         size_t n = 0;
 
         if (clock_now_ms() >= ack_ms) {
-            pthread_mutex_lock(&l->lock);
-            uint64_t offset = l->acknowledged;
-            pthread_mutex_unlock(&l->lock);
-            rc = send_words(l, "REPLCONF", "ACK", offset);
+            /* With the real offset, WAIT would count this link as a replica,
+             * and FAILOVER would choose it as the next master. */
+            rc = send_words(l, "REPLCONF", "ACK", 0);
             ack_ms = clock_now_ms() + ACK_MS;
         }
         rc = rc == 0 ? receive(l, l->data, READ_BYTES, &n) : rc;
@@ -449,13 +447,10 @@ int link_read(struct link *l, uint64_t offset, void *out, size_t size,
                          l->folder, strerror(n < 0 ? errno : EIO));
 }
 
-void link_acknowledge(struct link *l, uint64_t offset)
+void link_release(struct link *l, uint64_t offset)
 {
     uint64_t done = offset - first_offset(l);
 
-    pthread_mutex_lock(&l->lock);
-    l->acknowledged = offset;
-    pthread_mutex_unlock(&l->lock);
     if (!l->has_released_rdb) {
         l->has_released_rdb = ftruncate(l->rdb_fd, 0) == 0;
     }

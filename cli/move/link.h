@@ -6,7 +6,7 @@
  * after a failure, also to a new master, and continues the stream.
  *
  *   link_start; link_wait until is_streaming; link_rdb if has_rdb;
- *   link_wait, link_read and link_acknowledge in a loop; link_stop
+ *   link_wait, link_read and link_release in a loop; link_stop
  *
  * A link has one history. If the source cannot continue it, the link ends with
  * ERR_GAP. Source: replication.c of Redis. */
@@ -46,8 +46,7 @@ int link_rdb(const struct link *l);
 /* Read bytes that were received. Errors: ERR_IO. */
 int link_read(struct link *l, uint64_t offset, void *out, size_t size,
               struct err_info *info);
-/* The cluster has everything before this offset. The source learns that, and
- * the disk space is freed. */
-void link_acknowledge(struct link *l, uint64_t offset);
+/* The cluster has everything before this offset, so free its disk space. */
+void link_release(struct link *l, uint64_t offset);
 
 #endif

@@ -6,6 +6,7 @@
 #include "node/command/once.h"
 #include "node/eval/state.h"
 #include "node/resp/resp.h"
+#include "node/store/source.h"
 
 enum { REPLY_BYTES_MAX = 1024 * 1024 };
 
@@ -38,6 +39,9 @@ static bool is_tried_again(const struct eval *e, const struct proposal *p,
 {
     bool is_null = bytes_is(reply, "*-1\r\n") || bytes_is(reply, "$-1\r\n");
 
+    if (store_is_copy(e->request.env->store) && !e->request.has_effect) {
+        return true; /* after -READONLY */
+    }
     if (p->kind == PROPOSAL_TRANSACTION) {
         return is_null;
     }

@@ -298,6 +298,31 @@ class OneNode(Case):
         self.node.call('SET', 'own', 1)
         self.assertIn('needs an empty cluster', self.move('--follow', code=3))
 
+    def test_early_abort_ends_the_move(self):
+        self.begin(1)
+        self.redis.call('SET', 'k', 'v')
+        self.redis.process.send_signal(signal.SIGSTOP)
+        follow = self.start('--follow')
+        until(lambda: self.state()['phase'] == 'copying', '--follow waits for the keys')
+        self.assertIn('is given up', self.move('--abort'))
+        self.redis.process.send_signal(signal.SIGCONT)
+        self.ctl.finish(follow, 3)
+        self.assertEqual((self.state()['phase'], self.node.call('DBSIZE')), ('none', 0))
+
+    def test_move_is_no_replica_and_happens_once(self):
+        self.begin(1)
+        follow = self.catch_up(self.start('--follow'))
+        self.redis.call('RPUSH', 'jobs', 'job')
+        self.catch_up(follow)
+        self.assertEqual(self.redis.call('WAIT', 1, 300), 0)
+        take = 'ONCE', 'token', 'LPOP', 'jobs'
+        with self.assertRaisesRegex(Refusal, '^READONLY'):
+            self.node.call(*take)
+        self.move('--finish')
+        self.assertEqual(self.node.call(*take), 'job')
+        self.assertIn('finished already', self.move('--follow', code=3))
+        self.assertEqual(self.node.call('DBSIZE'), 0)
+
     def test_full_memory_and_empty_source_lose_no_write(self):
         self.begin(1)
         follow = self.catch_up(self.start('--follow'))
