@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 struct search {
     unsigned before;
@@ -116,6 +117,21 @@ bool archive_contradicts(const struct snapshot_file *a,
     }
     return a->to_term != b->to_term ||
            memcmp(&a->state_hash, &b->state_hash, sizeof a->state_hash) != 0;
+}
+
+bool archive_is_complete(const char *chain, time_t *begun)
+{
+    struct snapshot_manifest m = {.n_files = 0};
+    char path[FILE_PATH_MAX];
+    struct stat st;
+    bool ok = archive_read_manifest(chain, &m, NULL) == 0 && m.n_files > 0;
+    for (unsigned i = m.n_files; ok && i-- > 0;) {
+        ok = file_path(path, chain, m.files[i].name) == 0 &&
+             stat(path, &st) == 0 && (uint64_t)st.st_size == m.files[i].size;
+        *begun = ok ? st.st_mtime : 0;
+    }
+    snapshot_manifest_clear(&m);
+    return ok;
 }
 
 /* ---- writing ---- */

@@ -9,6 +9,7 @@
 #define CLI_BACKUP_ARCHIVE_H
 
 #include <stdint.h>
+#include <time.h>
 
 #include "snapshot/snapshot.h"
 #include "util/err.h"
@@ -41,6 +42,9 @@ bool archive_is_chain(const char *dir);
  * ERR_NOMEM. */
 int archive_read_manifest(const char *dir, struct snapshot_manifest *out,
                           struct err_info *info);
+/* Whether a chain has all its files. *begun is when the first was received: the
+ * time in a snapshot is that of its last write, which may be much earlier. */
+bool archive_is_complete(const char *chain, time_t *begun);
 /* Whether two states of a cluster cannot be part of one history. Uses only
  * `to`, to_term and state_hash. */
 bool archive_contradicts(const struct snapshot_file *a,

@@ -161,7 +161,8 @@ static int run_round(struct follow *f, struct err_info *info)
 
 /* ---- jobs ---- */
 
-/* The index of the newest backup, and when it was taken; else zeroes. */
+/* The index of the newest backup, and when it was taken; zeroes if there is
+ * none, or it lacks a file. */
 static uint64_t find_backup(const char *dir, uint64_t *taken_ms)
 {
     struct snapshot_manifest m = {.n_files = 0};
@@ -169,11 +170,12 @@ static uint64_t find_backup(const char *dir, uint64_t *taken_ms)
     struct archive_walk w;
     struct stat st;
     uint64_t index = 0;
+    time_t begun;
     *taken_ms = 0;
     archive_walk_init(&w, dir);
-    if (archive_walk_next(&w) && archive_read_manifest(w.path, &m, NULL) == 0 &&
-        m.n_files > 0 && file_path(path, w.path, "MANIFEST") == 0 &&
-        stat(path, &st) == 0) {
+    if (archive_walk_next(&w) && archive_is_complete(w.path, &begun) &&
+        archive_read_manifest(w.path, &m, NULL) == 0 && m.n_files > 0 &&
+        file_path(path, w.path, "MANIFEST") == 0 && stat(path, &st) == 0) {
         index = m.files[m.n_files - 1].to;
         *taken_ms = (uint64_t)st.st_mtime * 1000;
     }
@@ -284,6 +286,22 @@ static int loop(struct follow *f, struct err_info *info)
     return ERR_STOPPED;
 }
 
+/* A damaged file after the newest state is like a gap. */
+static void find_damage(struct follow *f, const struct log_dir *log)
+{
+    uint64_t taken_ms, index = find_backup(f->copy.dir, &taken_ms);
+    for (size_t i = log->n_files; i-- > 0 && index >= f->gap_index;) {
+        char path[FILE_PATH_MAX];
+        struct err_info why;
+        if (log->files[i].last > index &&
+            log_dir_check_file(log, i, path, &why) != 0) {
+            verb_fail(0, "warning: %s; the log continues with a new backup",
+                      why.message);
+            f->gap_index = log->files[i].last;
+        }
+    }
+}
+
 /* The id is the same after a restart, which so replaces its earlier report. */
 static int find_position(struct follow *f, struct err_info *info)
 {
@@ -308,6 +326,7 @@ static int find_position(struct follow *f, struct err_info *info)
         free(path);
         f->copy.end = log.end;
         f->gap_index = log_dir_last_gap(&log);
+        find_damage(f, &log);
     }
     log_dir_close(&log);
     return rv;

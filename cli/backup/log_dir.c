@@ -13,11 +13,17 @@
 enum { NAME_SIZE = 80 };
 
 static const char incoming[] = "log/incoming.tmp";
+static const char kept_end[] = "END-";
 
 static void name_file(char out[NAME_SIZE], uint64_t first, uint64_t last)
 {
     (void)snprintf(out, NAME_SIZE, "%016" PRIu64 "-%016" PRIu64 ".lz4", first,
                    last);
+}
+
+static void name_kept_end(char out[NAME_SIZE], uint64_t index)
+{
+    (void)snprintf(out, NAME_SIZE, "%s%016" PRIu64, kept_end, index);
 }
 
 static int path_of(char out[FILE_PATH_MAX], const char *log,
@@ -94,6 +100,22 @@ int log_dir_read_end(const char *backup, struct log_mark *out,
     return rv;
 }
 
+bool log_dir_end_at(const struct log_dir *d, uint64_t index,
+                    struct log_mark *out)
+{
+    char name[NAME_SIZE], path[FILE_PATH_MAX];
+    struct log_reader r;
+    *out = d->end;
+    name_kept_end(name, index);
+    if (index < d->end.index && file_path(path, d->path, name) == 0) {
+        if (log_reader_open(&r, path, NULL) == 0) {
+            *out = r.meta.end;
+        }
+        log_reader_close(&r);
+    }
+    return out->index == index;
+}
+
 int log_dir_open_file(const struct log_dir *d, size_t i,
                       char path[FILE_PATH_MAX], struct log_reader *r,
                       struct err_info *info)
@@ -108,6 +130,19 @@ int log_dir_open_file(const struct log_dir *d, size_t i,
         return err_set(info, ERR_CORRUPT,
                        "%.300s has other entries than its name says", path);
     }
+    return rv;
+}
+
+int log_dir_check_file(const struct log_dir *d, size_t i,
+                       char path[FILE_PATH_MAX], struct err_info *info)
+{
+    struct raftlog_entry e;
+    struct log_reader r;
+    int rv = log_dir_open_file(d, i, path, &r, info);
+    for (bool more = rv == 0; more; more = rv == 1) {
+        rv = log_reader_next(&r, &e, info);
+    }
+    log_reader_close(&r);
     return rv;
 }
 
@@ -234,17 +269,49 @@ int log_dir_commit(const char *backup, struct log_writer *w,
     return fail_write(backup, rv, info);
 }
 
-int log_dir_write_end(const char *backup, const struct log_mark *end,
-                      struct err_info *info)
+static int write_mark(const char *backup, const char *name,
+                      const struct log_mark *end, struct err_info *info)
 {
     char log[FILE_PATH_MAX], path[FILE_PATH_MAX];
     struct log_writer w;
     log_dir_begin(backup, end, &w);
     int rv = file_path(log, backup, "log");
-    rv = rv == 0 ? file_path(path, log, "END") : rv;
+    rv = rv == 0 ? file_path(path, log, name) : rv;
     rv = rv == 0 ? place(backup, &w, end, log, path) : rv;
     log_writer_close(&w);
     return fail_write(backup, rv, info);
+}
+
+int log_dir_write_end(const char *backup, const struct log_mark *end,
+                      struct err_info *info)
+{
+    return write_mark(backup, "END", end, info);
+}
+
+int log_dir_keep_end(const char *backup, const struct log_mark *end,
+                     struct err_info *info)
+{
+    char name[NAME_SIZE];
+    name_kept_end(name, end->index);
+    return write_mark(backup, name, end, info);
+}
+
+struct sweep {
+    const char *log;
+    char first_kept[NAME_SIZE];
+};
+
+static int delete_kept_end(void *ctx, const char *name)
+{
+    const struct sweep *s = ctx;
+    char path[FILE_PATH_MAX];
+    if (strncmp(name, kept_end, strlen(kept_end)) != 0 ||
+        strlen(name) != strlen(s->first_kept) ||
+        strcmp(name, s->first_kept) >= 0) {
+        return 0;
+    }
+    int rv = file_path(path, s->log, name);
+    return rv == 0 ? file_unlink(path) : rv;
 }
 
 /* From the oldest on, so that an interruption leaves no gap. */
@@ -266,6 +333,11 @@ int log_dir_delete_through(const char *backup, uint64_t index,
             file_path(path, d.path, f->hour) == 0) {
             (void)rmdir(path);
         }
+    }
+    if (rv == 0 && !log_dir_is_empty(&d)) {
+        struct sweep s = {.log = d.path};
+        name_kept_end(s.first_kept, index);
+        rv = fail_write(backup, file_list(d.path, delete_kept_end, &s), info);
     }
     log_dir_close(&d);
     return rv;

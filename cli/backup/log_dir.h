@@ -3,6 +3,7 @@
  *   LOCK                          excludes a second writer
  *   <hour>/<first>-<last>.lz4     entries (log_file.h); never changed
  *   END                           a file without entries: how far the log goes
+ *   END-<index>                   the last END before a gap
  *   incoming.tmp                  the file that is being written
  *
  * END is replaced after the files that it covers are durable. So it shows a
@@ -36,11 +37,19 @@ bool log_dir_is_empty(const struct log_dir *d);
 /* Read only END. Errors: those of log_reader_open. */
 int log_dir_read_end(const char *backup, struct log_mark *out,
                      struct err_info *info);
+/* Find the mark with which the log ends at an index, for good or before a gap.
+ */
+bool log_dir_end_at(const struct log_dir *d, uint64_t index,
+                    struct log_mark *out);
 /* Open file i as log_reader_open does, and check it against its name. path is
  * retained by the reader. */
 int log_dir_open_file(const struct log_dir *d, size_t i,
                       char path[FILE_PATH_MAX], struct log_reader *r,
                       struct err_info *info);
+/* Read all of file i. Errors: those of log_dir_open_file and log_reader_next.
+ */
+int log_dir_check_file(const struct log_dir *d, size_t i,
+                       char path[FILE_PATH_MAX], struct err_info *info);
 /* The lowest index after which no entry is missing, up to d->end. */
 uint64_t log_dir_last_gap(const struct log_dir *d);
 
@@ -59,6 +68,9 @@ int log_dir_commit(const char *backup, struct log_writer *w,
                    struct err_info *info);
 int log_dir_write_end(const char *backup, const struct log_mark *end,
                       struct err_info *info);
+/* Keep the present end, before END moves past a gap. */
+int log_dir_keep_end(const char *backup, const struct log_mark *end,
+                     struct err_info *info);
 /* Delete the files that end at or before the index, except those of the newest
  * hour. The writer may run. */
 int log_dir_delete_through(const char *backup, uint64_t index,

@@ -8,6 +8,7 @@
 
 #include "cli/output/clock.h"
 #include "node/snapshots/restore.h"
+#include "node/store/source.h"
 #include "raftlog/identity.h"
 
 /* ---- snapshot ---- */
@@ -209,6 +210,27 @@ static int write_protection(const char *dir, const char *text,
                              err_text(rv));
 }
 
+/* Clients may have written to the old cluster after this state. So the new one
+ * must not give up a finished move, which would open its source again. */
+static int end_move(struct store *store)
+{
+    const struct bytes key = bytes_of(STORE_SOURCE_KEY);
+    if (store_source(store) != STORE_SOURCE_OPEN) {
+        return 0;
+    }
+    struct bytes old = store_item_value(store_get(store, STORE_SETTINGS, key));
+    uint8_t *value = malloc(old.size);
+    if (value == NULL) {
+        return ERR_NOMEM;
+    }
+    memcpy(value, old.data, old.size);
+    value[0] = STORE_SOURCE_DONE;
+    int rv = store_set(store, STORE_SETTINGS, key,
+                       (struct bytes){value, old.size}, STORE_STRING, 0);
+    free(value);
+    return rv;
+}
+
 static int is_used(void *ctx, const char *name)
 {
     (void)ctx;
@@ -232,6 +254,9 @@ int new_node_write(const char *dir, const struct new_node *node,
     /* Clients may hold the revisions of writes that the source lacks. */
     if (store_revision(s->store) != 0 &&
         store_begin_revisions(s->store, node->restored_ms) != 0) {
+        return err_set(info, ERR_NOMEM, "no memory for the state");
+    }
+    if (end_move(s->store) != 0) {
         return err_set(info, ERR_NOMEM, "no memory for the state");
     }
     rv = write_snapshots(snapshots, node, s, info);

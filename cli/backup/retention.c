@@ -37,23 +37,6 @@ int retention_parse(const char *text, struct retention *out,
     return 0;
 }
 
-/* Whether a chain has all its files. *begun is when the first was received: the
- * time in a snapshot is that of its last write, which may be much earlier. */
-static bool is_complete(const char *chain, time_t *begun)
-{
-    struct snapshot_manifest m = {.n_files = 0};
-    char path[FILE_PATH_MAX];
-    struct stat st;
-    bool ok = archive_read_manifest(chain, &m, NULL) == 0 && m.n_files > 0;
-    for (unsigned i = m.n_files; ok && i-- > 0;) {
-        ok = file_path(path, chain, m.files[i].name) == 0 &&
-             stat(path, &st) == 0 && (uint64_t)st.st_size == m.files[i].size;
-        *begun = ok ? st.st_mtime : 0;
-    }
-    snapshot_manifest_clear(&m);
-    return ok;
-}
-
 static int delete_entry(const char *path, const struct stat *st, int type,
                         struct FTW *place)
 {
@@ -77,12 +60,16 @@ static int delete_tree(const char *path, struct err_info *info)
 /* Walk to the oldest chain that is kept. */
 static void skip_kept(const struct retention *r, struct archive_walk *w)
 {
-    time_t limit = time(NULL) - (time_t)((r->age_ms + 999) / 1000);
+    struct log_mark end;
+    /* A FLUSHALL begins a chain, and only the one before can undo it. */
+    bool has_log = log_dir_read_end(w->dir, &end, NULL) != ERR_NOTFOUND;
+    uint64_t age_ms = r->age_ms == 0 && has_log ? AGE_MS_MIN : r->age_ms;
+    time_t limit = time(NULL) - (time_t)((age_ms + 999) / 1000);
     time_t begun = 0;
     uint64_t n_kept = 0;
     while (archive_walk_next(w)) {
-        if (is_complete(w->path, &begun) &&
-            (r->age_ms > 0 ? begun < limit : ++n_kept == r->n_chains)) {
+        if (archive_is_complete(w->path, &begun) && ++n_kept >= r->n_chains &&
+            (age_ms == 0 || begun < limit)) {
             return;
         }
     }

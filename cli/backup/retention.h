@@ -12,7 +12,7 @@
 
 /* At most one is set; if none, everything is kept. */
 struct retention {
-    uint64_t n_chains; /* keep the newest ones */
+    uint64_t n_chains; /* keep the newest ones; with a log, also an hour */
     uint64_t age_ms;   /* keep the chains back to one that is this old */
 };
 

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "cli/backup/archive.h"
+#include "cli/backup/lineage.h"
 #include "cli/backup/replay.h"
 #include "cli/inspect/entry.h"
 #include "cli/output/clock.h"
@@ -40,7 +41,8 @@ static int add_chain(struct timeline *t, const struct archive_walk *w)
         rv = restore_meta(w->path, &m, &meta, &why);
         if (rv == 0) {
             t->states[t->n_states++] = (struct timeline_state){
-                meta.to, meta.clock_ms, meta.state_hash, w->number, false};
+                meta.to,         meta.to_term, meta.clock_ms,
+                meta.state_hash, w->number,    false};
         }
     }
     if (rv != 0) {
@@ -114,11 +116,12 @@ int timeline_load(struct timeline *t, size_t i, struct state *out,
     struct timeline_state *wanted = &t->states[i];
     int rv = state_load(t->dir, wanted->index, out, info);
     if (rv == 0 && !checksum128_equal(store_hash(out->store), wanted->hash)) {
+        char chain[FILE_PATH_MAX];
         state_close(out);
-        rv = err_set(info, ERR_CORRUPT,
-                     "%.300s has two histories at index %" PRIu64
-                     "; to choose, name a chain as the source",
-                     t->dir, wanted->index);
+        rv = archive_chain_path(chain, t->dir, wanted->chain);
+        rv = rv == 0 ? state_load(chain, wanted->index, out, info)
+                     : err_set(info, rv, "the path is too long");
+        out->is_ambiguous = rv == 0;
     }
     if (rv == ERR_CORRUPT) {
         uint64_t from = find_damage(t->dir, wanted->chain);
@@ -208,8 +211,9 @@ int timeline_replay(const struct timeline *t, struct state *s,
             log_reader_close(&file);
         }
     }
-    if (rv == 0 && s->index == log->end.index && s->term == log->end.term) {
-        r->complete_ms = log->end.complete_ms;
+    struct log_mark end;
+    if (rv == 0 && log_dir_end_at(log, s->index, &end) && s->term == end.term) {
+        r->complete_ms = end.complete_ms;
     }
     buffer_close(&reply);
     return rv;
@@ -234,13 +238,31 @@ static void add_next(const struct timeline *t, uint64_t index,
     }
 }
 
+/* False, and the state becomes unusable, if it has another history. */
+static bool fits_log(struct timeline *t, size_t i)
+{
+    struct timeline_state *s = &t->states[i];
+    enum lineage found = lineage_of(t, i);
+    char chain[FILE_PATH_MAX] = "";
+    if (found >= LINEAGE_DOUBTFUL &&
+        (t->history.code == 0 || found == LINEAGE_DOUBTFUL)) {
+        (void)archive_chain_path(chain, t->dir, s->chain);
+        err_set(&t->history, ERR_CLUSTER,
+                "the state at index %" PRIu64 " %s another history than the "
+                "log; to restore it without the log, name %.200s as the source",
+                s->index, found == LINEAGE_OTHER ? "has" : "may have", chain);
+    }
+    s->is_unusable |= found == LINEAGE_OTHER;
+    return !s->is_unusable;
+}
+
 static int load_before(struct timeline *t, struct state_limit limit,
                        struct state *out, struct err_info *info)
 {
     for (size_t i = t->n_states; i-- > 0;) {
         const struct timeline_state *s = &t->states[i];
         if (!s->is_unusable && s->index <= limit.index &&
-            s->clock_ms <= limit.clock_ms) {
+            s->clock_ms <= limit.clock_ms && fits_log(t, i)) {
             int rv = timeline_load(t, i, out, info);
             if (rv != ERR_CORRUPT) {
                 return rv;
@@ -249,6 +271,10 @@ static int load_before(struct timeline *t, struct state_limit limit,
     }
     if (t->damage.code != 0) {
         return err_set(info, ERR_CORRUPT, "%s", t->damage.message);
+    }
+    if (t->history.code != 0) {
+        return err_set(info, ERR_CLUSTER, "%.300s has no state for its log",
+                       t->dir);
     }
     err_set(info, ERR_NOTFOUND, "%.300s has no %s", t->dir,
             t->n_states == 0 ? "complete backup" : "state that early");
@@ -265,6 +291,24 @@ static uint64_t newest_index(const struct timeline *t)
     return last > index ? last : index;
 }
 
+/* Whether the index precedes the start of the log, and not only the files that
+ * remain of it. A log starts without a clock, and a backup follows at once. */
+static bool is_before_log(const struct timeline *t, uint64_t index)
+{
+    const struct log_dir *log = &t->log;
+    uint64_t start = log->end.index, clock_ms = log->end.clock_ms;
+    if (log->n_files > 0) {
+        char path[FILE_PATH_MAX];
+        struct log_reader file;
+        (void)log_dir_open_file(log, 0, path, &file, NULL);
+        start = log->files[0].first - 1;
+        clock_ms = file.meta.previous_clock_ms;
+        log_reader_close(&file);
+    }
+    return index < start && clock_ms == 0 &&
+           t->states[t->n_states - 1].index >= start;
+}
+
 /* Whether the state before the limit may stand for it, as in a backup without a
  * log. */
 static bool is_outside_log(const struct timeline *t, struct state_limit limit,
@@ -277,9 +321,8 @@ static bool is_outside_log(const struct timeline *t, struct state_limit limit,
     if (limit.index == UINT64_MAX) {
         return log_dir_is_empty(log);
     }
-    return reached >= log->end.index ||
-           limit.index <
-               (log->n_files > 0 ? log->files[0].first - 1 : log->end.index);
+    return limit.index <= newest_index(t) &&
+           (reached >= log->end.index || is_before_log(t, limit.index));
 }
 
 static int fail_short(const struct timeline *t, const struct state *s,
@@ -299,6 +342,9 @@ static int fail_short(const struct timeline *t, const struct state *s,
             moment_format(time, r->complete_ms > s->clock_ms ? r->complete_ms
                                                              : s->clock_ms));
     add_next(t, s->index, info);
+    if (r->limit.index != UINT64_MAX && r->limit.index > newest_index(t)) {
+        err_add(info, "; a number is an index, and a Unix time begins with @");
+    }
     if (damage->code != 0) {
         err_add(info, "; ");
         err_add(info, damage->message);

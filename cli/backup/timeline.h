@@ -3,7 +3,8 @@
  *
  * A restore loads the newest state at or before its target and replays the
  * entries after it. If that state is damaged, an older one with a longer replay
- * gives the same result. The caller holds the lock of the directory. */
+ * gives the same result. One of another history than the log is passed over
+ * too (lineage.h). The caller holds the lock of the directory. */
 #ifndef CLI_BACKUP_TIMELINE_H
 #define CLI_BACKUP_TIMELINE_H
 
@@ -11,7 +12,7 @@
 #include "cli/backup/state.h"
 
 struct timeline_state {
-    uint64_t index, clock_ms;
+    uint64_t index, term, clock_ms;
     struct checksum128 hash;
     unsigned chain;
     bool is_unusable;
@@ -22,7 +23,8 @@ struct timeline {
     struct log_dir log;
     struct timeline_state *states; /* by index */
     size_t n_states, capacity;
-    struct err_info damage; /* the first that was passed; code 0: none */
+    struct err_info damage;  /* the first that was passed; code 0: none */
+    struct err_info history; /* the same for states of another history */
 };
 
 /* The caller calls timeline_close, also after an error. Errors: those of
@@ -52,10 +54,10 @@ int timeline_replay(const struct timeline *t, struct state *s,
                     struct timeline_replay *r, struct err_info *info);
 
 /* Load the state at the limit; without one, the newest. *is_exact is false if
- * an earlier one was taken: for an index outside the log, or for a time if
- * there is no log. Errors: ERR_NOTFOUND, and the message names the nearest
- * states; ERR_GAP there is no limit, and the newest cannot be reached; those
- * of the functions above. */
+ * an earlier one was taken: for an index outside the log but not above all
+ * states, or for a time if there is no log. Errors: ERR_NOTFOUND, and the
+ * message names the nearest states; ERR_GAP there is no limit, and the newest
+ * cannot be reached; those of the functions above. */
 int timeline_restore(struct timeline *t, struct state_limit limit,
                      struct state *out, bool *is_exact, struct err_info *info);
 

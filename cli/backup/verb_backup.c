@@ -16,7 +16,7 @@
 
 #include "cli/backup/archive.h"
 #include "cli/backup/follow.h"
-#include "cli/backup/log_dir.h"
+#include "cli/backup/log_copy.h"
 #include "cli/backup/log_tail.h"
 #include "cli/backup/retention.h"
 #include "cli/backup/state.h"
@@ -44,6 +44,7 @@ struct backup_run {
     uint64_t received; /* bytes, of all attempts */
     uint64_t reached;  /* most bytes that one had in the directory */
     bool went_back;    /* the directory has a state that the cluster has lost */
+    bool lacks_log;    /* the same for entries of its log */
     unsigned n_deleted; /* chains */
     /* Of the present attempt. */
     struct cluster_view view;
@@ -58,11 +59,33 @@ static const struct snapshot_file *last_file(const struct snapshot_manifest *m)
     return &m->files[m->n_files - 1];
 }
 
+/* Let the node catch up, and compare it with the log of a continuous backup.
+ * That may be running, so its end is read first. A node that has released the
+ * entry, or cannot send it, gives no evidence. */
+static int catch_up(struct backup_run *b, struct err_info *info)
+{
+    struct log_copy stored = {.dir = b->dir};
+    struct backup_log_head head;
+    struct err_info ignored;
+    bool has_log = log_dir_read_end(b->dir, &stored.end, NULL) == 0;
+    int rv = source_catch_up(&b->source, info);
+    if (rv == 0 && has_log && !b->lacks_log &&
+        log_copy_check(&stored, &b->source, &head, &ignored) == ERR_GAP) {
+        progress_note(&b->progress,
+                      "warning: the history has gone back: the cluster lacks "
+                      "entry %" PRIu64 " of the log in %s; keep that directory "
+                      "for the lost writes, and back up into a new one",
+                      stored.end.index, b->dir);
+        b->lacks_log = true;
+    }
+    return rv;
+}
+
 /* Set b->offered and b->head. */
 static int ask_node(struct backup_run *b, struct err_info *info)
 {
     struct source_log log;
-    int rv = source_catch_up(&b->source, info);
+    int rv = catch_up(b, info);
     if (rv == 0 && b->method == NEW_SNAPSHOT) {
         rv = source_compact(&b->source, info);
     }
@@ -421,7 +444,7 @@ static int report(const struct backup_run *b)
         json_uint(&w, "files", b->chain.n_files);
         json_bool(&w, "complete", b->method != LAST_SNAPSHOT);
         json_bool(&w, "from_log", b->method == SNAPSHOT_AND_LOG);
-        json_bool(&w, "history_went_back", b->went_back);
+        json_bool(&w, "history_went_back", b->went_back || b->lacks_log);
         json_uint(&w, "deleted_chains", b->n_deleted);
         json_close(&w, '}');
     } else {
@@ -453,8 +476,9 @@ static int conclude(struct backup_run *b, const struct retention *keep)
     if (b->method != LAST_SNAPSHOT) {
         announce(b);
         /* Earlier chains may have the only copy of the lost writes. */
-        rv = b->went_back ? 0
-                          : retention_apply(keep, b->dir, &b->n_deleted, &info);
+        rv = b->went_back || b->lacks_log
+                 ? 0
+                 : retention_apply(keep, b->dir, &b->n_deleted, &info);
     }
     int code = verb_finish(report(b));
     return rv == 0 ? code

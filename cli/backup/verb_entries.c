@@ -113,6 +113,13 @@ static int inspect_backup(const struct invocation *in,
     for (size_t i = 0; i < log->n_files && !is_done(&inspect); i++) {
         read_file(&inspect, log, i, &last);
     }
+    if (inspect.n_listed == 0 && log->end.complete_ms != 0 &&
+        (in->options.command != NULL || in->options.match != NULL ||
+         in->options.since != NULL)) {
+        char time[MOMENT_TEXT_MAX];
+        verb_fail(0, "no entry matches; the log has the writes until %s",
+                  moment_format(time, log->end.complete_ms));
+    }
     list_runs(&inspect, log);
     int code = inspect_finish(&inspect);
     return clock_interrupted() ? EXIT_CODE_INTERRUPTED : code;

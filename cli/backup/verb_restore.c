@@ -12,6 +12,7 @@
 #include "cli/output/json_write.h"
 #include "cli/verb/moment.h"
 #include "cli/verb/verb.h"
+#include "node/store/source.h"
 #include "util/value.h"
 
 static int parse_member(const char *text, struct cluster_member *out,
@@ -110,6 +111,9 @@ static int load(const char *source, struct state_limit limit, struct state *s,
                           "one: %s",
                           t.damage.message);
             }
+            if (t.history.code != 0) {
+                verb_fail(0, "warning: %s", t.history.message);
+            }
         }
         timeline_close(&t);
     }
@@ -153,6 +157,12 @@ static void report(const struct invocation *in, struct state_limit limit,
                   "warning: %s has more than one history, and this state is "
                   "from %s; to choose, name a chain as the source",
                   in->args[0], s->chain);
+    }
+    if (store_is_copy(s->store)) {
+        verb_fail(0, "warning: this state is in the middle of a move from "
+                     "Redis, and refuses writes; if that move was finished "
+                     "since, do not use 'import --abort' here, which can open "
+                     "the source again; see BACKUP.md");
     }
     if (verb_wants_json(in)) {
         struct json_writer w = json_writer(stdout);
@@ -202,6 +212,10 @@ int verb_restore(const struct invocation *in)
     if (restore(in, limit, &node, &s, &info) == 0) {
         report(in, limit, &s);
     } else {
+        char at[MOMENT_TEXT_MAX];
+        if (limit.clock_ms != UINT64_MAX) {
+            verb_fail(0, "--at means %s", moment_format(at, limit.clock_ms));
+        }
         code = verb_fail(info.code == ERR_NOTFOUND  ? EXIT_CODE_NOT_FOUND
                          : info.code == ERR_INVALID ? EXIT_CODE_USAGE
                                                     : EXIT_CODE_REFUSED,

@@ -45,17 +45,10 @@ static void read_files(struct inspect_problems *p, const struct log_dir *log)
 {
     for (size_t i = 0; i < log->n_files; i++) {
         char path[FILE_PATH_MAX];
-        struct raftlog_entry e;
         struct err_info info;
-        struct log_reader r;
-        int rv = log_dir_open_file(log, i, path, &r, &info);
-        for (bool more = rv == 0; more; more = rv == 1) {
-            rv = log_reader_next(&r, &e, &info);
-        }
-        if (rv != 0) {
+        if (log_dir_check_file(log, i, path, &info) != 0) {
             inspect_problem_report(p, path, &info);
         }
-        log_reader_close(&r);
     }
 }
 

@@ -89,6 +89,10 @@ class Follow(unittest.TestCase):
     def files(self):
         return sorted(self.dir.glob('log/*/*.lz4'), key=lambda path: path.name)
 
+    def age_chains(self):
+        for path in self.dir.glob('chain-*/*'):
+            os.utime(path, (time.time() - 4000,) * 2)
+
     def write_rounds(self, node, n):
         """Write a key in each of n rounds, and return the moment after each."""
         moments = []
@@ -136,7 +140,11 @@ class Follow(unittest.TestCase):
         self.assertIn(f'means {before.isoformat()[:23]}Z\nrestored 100 keys',
                       self.restore('--at', local, env={'TZ': 'EAST-5'}).stdout)
         self.assertIn('ends earlier', self.restore('--at', '2099-01-01', code=1).stderr)
-        self.assertIn('no state that early', self.restore('--at', '1d ago', code=1).stderr)
+        self.assertRegex(self.restore('--at', '2001-02-03T04:05:06Z', code=1).stderr,
+                         'means 2001-02-03T04:05:06.*\n.*no state that early')
+        self.assertIn('begins with @', self.restore('--at', int(time.time()), code=1).stderr)
+        self.assertIn('no entry matches; the log has the writes until 2',
+                      self.ctl.run('inspect log --command swapdb', self.dir).stderr)
         self.assertIn('is not a time', self.restore('--at', 'noonish', code=2).stderr)
         nodes[1].stop()
         from_node = self.restored('--at', before.isoformat(), source=nodes[1].dir)
@@ -166,6 +174,8 @@ class Follow(unittest.TestCase):
         write_and_compact()
         self.follow()
         self.until_stored()
+        idle = moment().isoformat()
+        self.until_stored()
         self.stop()
         self.assertEqual(len(self.verify()['ranges']), 1)
 
@@ -184,12 +194,20 @@ class Follow(unittest.TestCase):
         self.assertIn(f'a gap: the entries {stored + 1} to', report['problems'][0]['problem'])
         first, second = report['ranges']
         self.assertEqual(first['last_index'], stored)
+        self.assertEqual(self.restored('--at', idle)['index'], stored)
         following = min(state['index'] for state in report['states'] if state['index'] > stored)
         self.assertLessEqual(following, second['first_index'])
         for at in (in_gap, stored + 1):
             self.assertRegex(self.restore('--at', at, code=1).stderr,
                              f'--at {stored},.*--at {following},')
         self.assertEqual(self.restored_hash('--at', after), node.info()['state_hash'])
+
+        self.assertEqual(len(list(self.dir.glob('log/END-*'))), 1)
+        node.call('FLUSHALL')
+        self.c.ctl('backup', self.dir)
+        self.age_chains()
+        self.c.ctl('backup --keep 1', self.dir)
+        self.assertEqual(list(self.dir.glob('log/END-*')), [])
 
     def test_damaged_and_missing_files_are_named(self):
         node, = self.cluster(1)
@@ -221,6 +239,89 @@ class Follow(unittest.TestCase):
         flip(delta)
         self.assertIn(delta.name, self.restore().stderr)  # the log replaces it
         self.assertEqual(self.restored()['keys'], 4)
+
+    def test_missing_first_files_are_a_gap(self):
+        node, = self.cluster(1)
+        node.call('SET', 'early', random.randbytes(20000))
+        self.c.ctl('backup', self.dir)
+        early = self.restored('--at', 1 << 40)['index']  # without a log, any index will do
+        node.inline('SET a 1', 'SET b 1')
+        self.follow()
+        self.until_stored()
+        self.write_rounds(node, 2)
+        self.stop()
+        self.assertIn('no log for that index', self.restore('--at', early + 1).stderr)
+        missing = int(self.files()[-2].name[17:33])
+        for gone in (self.files()[:-1], self.files()[-1:]):
+            for path in gone:
+                path.unlink()
+            self.assertIn('lacks entries', self.restore('--at', missing, code=1).stderr)
+            self.c.ctl('backup', self.dir)  # a later state does not hide it
+
+    def test_damage_before_a_restart_causes_a_backup(self):
+        node, = self.cluster(1)
+        self.follow()
+        self.until_stored()
+        for damage in (lambda: os.truncate(self.files()[-1], 50), lambda: flip(self.files()[-1]),
+                       lambda: os.truncate(max(self.dir.glob('chain-*/base-*')), 50)):
+            self.write_rounds(node, 1)
+            self.stop()
+            damage()
+            self.follow()
+            self.write_rounds(node, 1)
+            self.assertEqual(self.restored_hash(), node.info()['state_hash'])
+        self.assertEqual(self.log.read_text().count('the log continues with a new backup'), 2)
+
+    def test_state_of_another_history_gets_no_entries(self):
+        node, = self.cluster(1)
+        node.call('SET', 'base', 1)
+        node.stop()
+        shutil.copytree(node.dir, self.c.dir / 'old')
+        self.c.start()
+        self.follow()
+        self.until_stored()
+        self.stop()
+        node.inline(*(f'SET lost{i} 1' for i in range(20)))
+        lost = node.info()
+        index = int(lost['raft_applied_index'])
+        node.call('SET', 'last', 1)
+        self.follow()  # one file, with a hash only at its end
+        self.until_stored()
+        self.stop()
+        node.stop()
+        shutil.rmtree(node.dir)
+        (self.c.dir / 'old').rename(node.dir)
+        self.c.start()
+        node.inline('FLUSHALL', *['INCR other'] * 5)
+        self.c.ctl('backup', self.dir)
+        self.age_chains()
+        report = json.loads(self.ctl.run('backup --keep 1 -o json', self.dir, at=[node]).stdout)
+        self.assertEqual((report['history_went_back'], report['deleted_chains']), (True, 0))
+
+        self.assertEqual(self.restored_hash('--at', index), lost['state_hash'])
+        self.assertRegex(self.restore().stderr, 'has another history than the log.*chain-0002')
+        self.assertEqual(self.restored()['keys'], 22)
+        self.assertEqual(self.restored('--at', report['index'])['keys'],
+                         21 - (index - report['index']))
+        shutil.rmtree(self.dir / 'chain-0001')
+        self.assertIn('chain-0002 as the source', self.restore('--at', index, code=3).stderr)
+        self.assertEqual(self.restored(source=self.dir / 'chain-0002')['keys'], 1)
+
+    def test_restored_cluster_cannot_give_up_a_finished_move(self):
+        node, = self.cluster(1)
+        node.inline('IMPORT BEGIN 0 7', 'MULTI', 'IMPORT AT 7 1 position', 'SET a 1', 'EXEC')
+        self.c.ctl('backup', self.dir)
+        self.assertIn('middle of a move', self.restore().stderr)
+        node.call('IMPORT', 'RELEASE')
+        self.assertEqual(node.call('IMPORT')[1], 'open')
+        self.c.ctl('backup', self.dir)
+        new = self.enterContext(Node(SERVER, self.c.dir, 1, '--cluster-name', 'new', label='new'))
+        new.options += ['--initial-cluster', member_list([new])]
+        self.ctl('restore', self.dir, '--data-dir', new.dir, *new.options)
+        new.start()
+        self.assertEqual(until(lambda: new.call('IMPORT'))[1], 'done')
+        self.assertTrue(new.inline('IMPORT CANCEL 7').startswith('-'))
+        self.assertEqual(new.call('GET', 'a'), '1')
 
     def test_another_history_or_cluster_is_refused(self):
         node, = self.cluster(1)
@@ -271,6 +372,10 @@ class Follow(unittest.TestCase):
         last, = self.write_rounds(node, 1)
         self.stop()
         self.assertEqual(len(self.entries('--command', 'set')), 3)
+        self.c.ctl('backup --keep 1', self.dir)  # the mistake is too recent
+        flush, = self.entries('--command', 'flushall')
+        self.assertEqual(self.restored('--at', flush['index'] - 1)['keys'], 2)
+        self.age_chains()
         self.c.ctl('backup --keep 1', self.dir)
         self.assertEqual(list(self.dir.glob('log/2001*')), [])
         self.assertEqual(len(self.verify()['ranges']), 1)
