@@ -12,6 +12,7 @@ data that the request needs.
 Exit code: 0 if each request had the expected outcome, caused no election, and left a peak
 below 4 GiB; else 1.
 """
+import contextlib
 import re
 import resource
 import socket
@@ -28,6 +29,7 @@ MIB = 1 << 20
 MEMORY = 4096 * MIB
 MILLION = 1000000
 VALUE = b'v' * MIB
+REDIS_LIMIT_S = 15  # its WATCH takes quadratic time
 END = b'end-of-replies'
 
 
@@ -85,9 +87,9 @@ KINDS = (
 )
 
 
-def exchange(server: Server, request: bytes) -> tuple[float, str]:
+def exchange(server: Server, request: bytes, limit_s: int = common.TIMEOUT_S) -> tuple[float, str]:
     """Send a request and then a PING. Return the seconds, and the first error or ''."""
-    with socket.create_connection((server.host, int(server.port)), common.TIMEOUT_S) as s:
+    with socket.create_connection((server.host, int(server.port)), limit_s) as s:
         data = request + command('PING', END)
         start, error, tail = time.monotonic(), '', b'\r\n'
         threading.Thread(target=s.sendall, args=[data], daemon=True).start()
@@ -133,7 +135,9 @@ def measure(kind: Kind, size: int, port: int, through_follower: bool, table: Tab
     else:
         with common.redis(port + 6) as redis:
             prepare(redis, kind, size)
-            is_right, beside = not error, f'{exchange(redis, request)[0]:.2f} s'
+            is_right, beside = not error, f'> {REDIS_LIMIT_S} s'
+            with contextlib.suppress(TimeoutError):
+                beside = f'{exchange(redis, request, REDIS_LIMIT_S)[0]:.2f} s'
     table.row(kind.title.format(f'{size:,}'), f'{seconds:.2f} s', beside,
               f'{peak // MIB:,} MiB', n_elections)
     if not is_right:
