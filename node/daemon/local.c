@@ -232,19 +232,19 @@ static void hide_learners(struct cluster_facts *f)
     }
 }
 
+/* *f borrows the peer addresses from *status. */
 static void describe_cluster(struct daemon *d, struct audience to,
+                             struct replica_status *status,
                              struct cluster_facts *f)
 {
-    struct replica_status status;
-
-    replica_status(d->replica, &status);
+    replica_status(d->replica, status);
     memset(f, 0, sizeof *f);
     f->name = d->config->cluster_name;
     f->cluster_id = d->self.cluster_id;
-    f->self_id = status.id;
-    f->leader_id = status.leader_id;
-    f->term = status.term;
-    f->applied_index = status.applied_index;
+    f->self_id = status->id;
+    f->leader_id = status->leader_id;
+    f->term = status->term;
+    f->applied_index = status->applied_index;
     f->election_timeout_ms = d->config->election_timeout_ms;
     f->resp3 = to.resp3;
     f->face = to.face;
@@ -252,7 +252,7 @@ static void describe_cluster(struct daemon *d, struct audience to,
         f->sentinel_distance =
             daemon_sentinel_port(d->config, to.external).distance;
     }
-    cluster_nodes(d, &status, to.external, f);
+    cluster_nodes(d, status, to.external, f);
     if (strcmp(d->config->hide_learners, "yes") == 0) {
         hide_learners(f);
     }
@@ -260,9 +260,11 @@ static void describe_cluster(struct daemon *d, struct audience to,
 
 void daemon_observe(struct daemon *d)
 {
+    struct replica_status status;
     struct cluster_facts facts;
 
-    describe_cluster(d, (struct audience){.face = FACE_DEFAULT}, &facts);
+    describe_cluster(d, (struct audience){.face = FACE_DEFAULT}, &status,
+                     &facts);
     service_observe(d->service, &facts);
 }
 
@@ -270,10 +272,11 @@ static void info_command(struct daemon *d, struct audience to, uint32_t argc,
                          const struct bytes *argv, struct buffer *reply)
 {
     struct info_process process;
+    struct replica_status status;
     struct cluster_facts facts;
 
     daemon_describe(d, &process);
-    describe_cluster(d, to, &facts);
+    describe_cluster(d, to, &status, &facts);
     process.face = to.face;
     process.cluster = &facts;
     if (facts.leader_id != 0) {
@@ -294,9 +297,10 @@ static void cluster(struct daemon *d, const struct command *command,
                     struct audience to, uint32_t argc, const struct bytes *argv,
                     struct buffer *reply)
 {
+    struct replica_status status;
     struct cluster_facts facts;
 
-    describe_cluster(d, to, &facts);
+    describe_cluster(d, to, &status, &facts);
     if (command->code == COMMAND_CODE_ROLE) {
         role_command(&facts, reply);
     } else if (command->code == COMMAND_CODE_SENTINEL) {

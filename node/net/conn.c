@@ -554,8 +554,15 @@ static void read_done(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
     if ((uint8_t *)buf->base == s->scratch) {
         take_from_scratch(c, s->scratch, (size_t)n);
     } else {
+        bool was_small = buffer_size(&c->in) < REPLICA_STALL_BYTES;
+
         buffer_commit(&c->in, (size_t)n);
         take_from_in(c);
+        /* The followers must hear of a large request before its end arrives. */
+        if (was_small && c->state == CONN_OPEN &&
+            buffer_size(&c->in) >= REPLICA_STALL_BYTES) {
+            conn_defer_read(c);
+        }
     }
     if (c->stream.ssl != NULL && buffer_size(&c->in) > 0) {
         acknowledge_now(c);

@@ -115,6 +115,8 @@ void conn_update_reading(struct conn *c);
 /* ---- conn_anonymous.c ---- */
 /* Apply the limits before a login, or those after it. */
 void conn_set_anonymous(struct conn *c, bool anonymous);
+/* Read no more in this iteration of the loop. Call conn_update_reading next. */
+void conn_defer_read(struct conn *c);
 /* For stream.may_read. */
 bool conn_may_read_before_login(struct stream *stream);
 /* Whether it has reached CONN_LOGIN_BYTES_MAX. */

@@ -18,6 +18,15 @@ static void grant_reads(uv_idle_t *idle)
     }
 }
 
+void conn_defer_read(struct conn *c)
+{
+    if (c->next_read != CONN_READ_DEFERRED) {
+        c->next_read = CONN_READ_DEFERRED;
+        TAILQ_INSERT_TAIL(&c->server->deferred, c, deferred_entry);
+        uv_idle_start(&c->server->grant, grant_reads);
+    }
+}
+
 bool conn_has_sent_too_much(const struct conn *c)
 {
     return c->stream.may_read != NULL &&
@@ -38,9 +47,7 @@ bool conn_may_read_before_login(struct stream *stream)
         c->next_read = CONN_READ_SHARED;
         return true;
     }
-    c->next_read = CONN_READ_DEFERRED;
-    TAILQ_INSERT_TAIL(&s->deferred, c, deferred_entry);
-    uv_idle_start(&s->grant, grant_reads);
+    conn_defer_read(c);
     return false;
 }
 

@@ -298,8 +298,14 @@ static const struct command *unwrap(struct session *session, uint32_t *argc,
 }
 
 /* Reads run after a round, and so after a flush. */
-static void expect_stall(struct core *s, const struct command *command)
+static void expect_stall(struct core *s, const struct command *command,
+                         uint32_t argc)
 {
+    enum { KEY_COST_BYTES = 128 }; /* take as long to copy as a key to watch */
+
+    if (argc > COMMAND_SHORT_KEYS_MAX && s->replica != NULL) {
+        replica_expect_bytes(s->replica, (uint64_t)argc * KEY_COST_BYTES);
+    }
     if (command_may_stall(command) && s->replica != NULL) {
         replica_expect_stall(s->replica);
     }
@@ -328,7 +334,7 @@ bool session_submit(struct session *session, uint32_t argc,
     session_used(session, command, core_count_command(s));
     if (command != NULL) {
         core_calls(s, command)->n++;
-        expect_stall(s, command);
+        expect_stall(s, command, argc);
         if (!list_is_empty(&s->clients->monitors.all)) {
             monitor_show(session, command, argc, argv);
         }
