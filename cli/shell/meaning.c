@@ -37,7 +37,8 @@ bool meaning_is_verb(const struct verb_table *table, const struct words *w,
     const struct command *command = command_find(bytes_of(w->words[0]));
     char name[64];
 
-    if (command == NULL) {
+    /* The command IMPORT serves the verb, and is written in capitals. */
+    if (command == NULL || command->code == COMMAND_CODE_IMPORT) {
         return begins_verb(table, w->words[0]);
     }
     (void)snprintf(name, sizeof name, "%s %s", w->words[0],
