@@ -37,8 +37,7 @@ bool log_dir_is_empty(const struct log_dir *d);
 /* Read only END. Errors: those of log_reader_open. */
 int log_dir_read_end(const char *backup, struct log_mark *out,
                      struct err_info *info);
-/* Find the mark with which the log ends at an index, for good or before a gap.
- */
+/* Find the mark at an index where the log ends, or where a gap begins. */
 bool log_dir_end_at(const struct log_dir *d, uint64_t index,
                     struct log_mark *out);
 /* Open file i as log_reader_open does, and check it against its name. path is
