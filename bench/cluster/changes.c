@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "bench/cluster/faults.h"
+#include "bench/cluster/history.h"
 #include "bench/cluster/live.h"
 #include "bench/cluster/load.h"
 #include "bench/cluster/monitor.h"
@@ -18,10 +19,57 @@ static struct {
     uint64_t begin;
     struct fault last; /* the one that has not ended, if it has a name */
     bool was_healthy;
+    const char *cause_file;
+    /* The word of the file, once it has named a change; else "". */
+    char used_cause[FAULT_NAME_MAX];
+    uint64_t cause_read_at;
 } changes;
 
-void changes_begin(uint64_t now)
+/* The word is "" if the file is missing or does not begin with a name. */
+static void read_cause(char word[FAULT_NAME_MAX])
 {
+    FILE *f =
+        changes.cause_file != NULL ? fopen(changes.cause_file, "re") : NULL;
+    if (f == NULL || fgets(word, FAULT_NAME_MAX, f) == NULL) {
+        word[0] = '\0';
+    }
+    word[strcspn(word, "\r\n")] = '\0';
+    if (!name_is_plain(word, strlen(word))) {
+        word[0] = '\0';
+    }
+    if (f != NULL) {
+        (void)fclose(f);
+    }
+}
+
+/* One word names one change, so a second election keeps its own name. */
+static void take_cause(struct fault *f)
+{
+    char word[FAULT_NAME_MAX];
+    read_cause(word);
+    if (strcmp(word, changes.used_cause) != 0) {
+        memcpy(f->cause, word, sizeof word);
+        memcpy(changes.used_cause, word, sizeof word);
+    }
+}
+
+static void watch_used_cause(uint64_t now)
+{
+    char word[FAULT_NAME_MAX];
+    if (changes.used_cause[0] == '\0' ||
+        now < changes.cause_read_at + MONITOR_INTERVAL_NS) {
+        return;
+    }
+    changes.cause_read_at = now;
+    read_cause(word);
+    if (strcmp(word, changes.used_cause) != 0) {
+        changes.used_cause[0] = '\0';
+    }
+}
+
+void changes_begin(uint64_t now, const char *cause_file)
+{
+    changes.cause_file = cause_file;
     changes.reign = *monitor_reign();
     changes.begin = now;
     changes.was_healthy = true;
@@ -68,8 +116,10 @@ static void take_change(const struct monitor_reign *reign)
 {
     const char *name = "transfer";
     if (!faults_claim(reign->leader, reign->seen_at)) {
-        name = name_of(monitor_find(changes.reign.leader), reign->seen_at);
-        begin_fault(name, reign->seen_at);
+        begin_fault(name_of(monitor_find(changes.reign.leader), reign->seen_at),
+                    reign->seen_at);
+        take_cause(&changes.last);
+        name = fault_cause(&changes.last);
         changes.last.leader_from = changes.last.begin;
         changes.last.leader_at = reign->seen_at;
         changes.last.successor = reign->leader;
@@ -87,7 +137,9 @@ void changes_step(uint64_t now)
         take_change(reign);
     }
     changes.reign = *reign;
-    if (changes.last.name[0] != '\0') {
+    watch_used_cause(now);
+    if (changes.last.name[0] != '\0' &&
+        (changes.last.cause[0] == '\0' || changes.used_cause[0] == '\0')) {
         const struct monitor_node *old = monitor_find(changes.last.node + 1);
         if (old == NULL || old->answered_at >= changes.last.leader_at) {
             end_last(now);

@@ -7,14 +7,19 @@
  *   leader-changed  it still answers, or it is none of the endpoints
  *   no-leader       no successor was seen until the end of the run
  *
- * Such a fault lasts until the old leader answers again. */
+ * Such a fault lasts until the old leader answers again.
+ *
+ * The benchmark cannot see why a leader fails. So the program that causes a
+ * fault can first write a word, such as "kill", into the cause file. The next
+ * change of leader gets that word as its cause, and lasts at least until the
+ * word is removed. */
 #ifndef BENCH_CLUSTER_CHANGES_H
 #define BENCH_CLUSTER_CHANGES_H
 
 #include <stdint.h>
 
-/* The monitor is open. */
-void changes_begin(uint64_t now);
+/* The monitor is open. cause_file is retained; NULL: there is none. */
+void changes_begin(uint64_t now, const char *cause_file);
 void changes_step(uint64_t now);
 /* Pass the faults to faults_add_observed. */
 void changes_end(uint64_t now);

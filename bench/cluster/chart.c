@@ -14,18 +14,19 @@
 /* Positions in a row count from the top of its rate panel. */
 enum {
     POINTS = 180,
-    WIDTH = 900,
+    WIDTH = 720, /* narrow, so that the text is readable on a phone */
     LEFT = 76,
-    RIGHT = 30,
+    RIGHT = 24,
     PLOT_WIDTH = WIDTH - LEFT - RIGHT,
-    HEAD_HEIGHT = 44,
+    HEAD_HEIGHT = 52, /* without the lines of the legend */
+    LEGEND_HEIGHT = 19,
     RATE_BOTTOM = 130,
     LATENCY_TOP = 176,
     LATENCY_BOTTOM = 276,
     ROW_BOTTOM = 312,
     POINTER_HEIGHT = 18, /* of the line from a label to its fault */
-    LINE_HEIGHT = 15,
-    LETTER_WIDTH = 8, /* more than the mean of a wide font */
+    LINE_HEIGHT = 17,
+    LETTER_WIDTH = 9, /* more than the mean of a wide font */
     ROW_FAULTS_MAX = PLOT_WIDTH / LINE_HEIGHT,
     LABEL_MAX = 64
 };
@@ -49,6 +50,7 @@ struct chart {
     struct row *rows;
     unsigned n_rows;
     double rate_max, latency_max_ms; /* of the axes */
+    double rate_peak;                /* of the points; may exceed the axis */
     bool is_vertical;                /* the labels */
     int label_width, label_height;
 };
@@ -58,10 +60,11 @@ static const struct {
 } texts[] = {{"none", "no fault"},
              {"kill", "leader killed"},
              {"terminate", "leader shut down"},
-             {"pause", "leader frozen"},
+             {"stop", "leader stopped"},
+             {"pause", "leader paused"},
              {"partition", "leader cut off"},
-             {"partition-in", "leader is deaf"},
-             {"partition-out", "leader is mute"},
+             {"partition-in", "leader cannot receive"},
+             {"partition-out", "leader cannot send"},
              {"transfer", "transfer"},
              {"rolling-restart", "node restarted"},
              {"slow-sync", "leader's disk slow"},
@@ -76,24 +79,20 @@ static const struct {
 static const char *text_of(const struct fault *f, char out[LABEL_MAX])
 {
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
-        if (strcmp(texts[i].fault, f->name) == 0) {
+        if (strcmp(texts[i].fault, fault_cause(f)) == 0) {
             return texts[i].text;
         }
     }
-    (void)snprintf(out, LABEL_MAX, "%s, node %u", f->name, f->node + 1);
+    (void)snprintf(out, LABEL_MAX, "%s, node %u", fault_cause(f), f->node + 1);
     return out;
 }
 
 static const char *outage_of(const struct chart *c, unsigned fault,
                              char out[LABEL_MAX])
 {
-    uint64_t writes = c->report->writes.outage[fault];
-    uint64_t ns = writes > 0 ? writes : c->report->reads.outage[fault];
-    (void)snprintf(out, LABEL_MAX, "%s%.*f ms",
-                   c->is_vertical ? ""
-                   : writes > 0   ? "no write for "
-                                  : "no read for ",
-                   ns < 10 * NS_PER_MS, (double)ns / 1e6);
+    uint64_t ns = report_outages(c->report)->outage[fault];
+    (void)snprintf(out, LABEL_MAX, "%.*f ms", ns < 10 * NS_PER_MS,
+                   (double)ns / 1e6);
     return out;
 }
 
@@ -170,8 +169,13 @@ static void make_rows(struct chart *c, const struct history *h)
         row->seconds = fmax(seconds_of(c, to) - from, 0.001);
         from += row->seconds;
         collect(c, row, h, &next);
+        for (unsigned p = 0; p < row->n_points; p++) {
+            c->rate_peak =
+                fmax(row->points[p].n / row->point_seconds, c->rate_peak);
+        }
     }
-    /* Requests that waited for the end of an outage may exceed it. */
+    /* The requests that waited in an outage end in a burst. An axis that held
+     * the burst would flatten the other bars, so draw_cuts marks it instead. */
     c->rate_max =
         round_up(fmax(1.4 * (double)c->report->all.latency.n / from, 2));
 }
@@ -256,9 +260,8 @@ static void draw_axes(const struct chart *c, const struct row *row, FILE *out)
     (void)fprintf(
         out,
         "<text x=\"%d\" y=\"%d\">Latency: <tspan font-weight=\"bold\">"
-        "half</tspan> and <tspan fill=\"#2f81f7\" "
-        "font-weight=\"bold\">99%%</tspan> of the requests took no "
-        "longer</text>\n",
+        "median</tspan> and <tspan fill=\"#2f81f7\" "
+        "font-weight=\"bold\">p99</tspan></text>\n",
         LEFT, LATENCY_TOP - 14);
 }
 
@@ -323,6 +326,24 @@ static void draw_rate(const struct chart *c, const struct row *row, FILE *out)
     (void)fprintf(out, "V%dz\"/>\n", RATE_BOTTOM);
 }
 
+/* A triangle whose base has its middle at x and y. */
+static void draw_cut(double x, int y, FILE *out)
+{
+    (void)fprintf(out, "<path class=\"cut\" d=\"M%.1f %dh12l-6 -10z\"/>\n",
+                  x - 6, y);
+}
+
+/* Mark the bars that are higher than the axis. */
+static void draw_cuts(const struct chart *c, const struct row *row, FILE *out)
+{
+    for (unsigned i = 0; i < row->n_points; i++) {
+        if (row->points[i].n / row->point_seconds > c->rate_max) {
+            draw_cut(x_of(row, row->from + (i + 0.5) * row->point_seconds), 0,
+                     out);
+        }
+    }
+}
+
 static void draw_latency(const struct chart *c, const struct row *row,
                          bool is_p99, FILE *out)
 {
@@ -342,29 +363,63 @@ static void draw_latency(const struct chart *c, const struct row *row,
 
 static void draw_head(const struct chart *c, int height, FILE *out)
 {
+    char name[LABEL_MAX], outage[LABEL_MAX];
     const struct report *r = c->report;
     (void)fprintf(
         out,
         "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 %d %d\" "
-        "font-family=\"sans-serif\" font-size=\"12\" fill=\"#7a7f87\">\n"
+        "font-family=\"sans-serif\" font-size=\"14\" fill=\"#7a7f87\">\n"
         "<title>Throughput and latency while nodes fail</title>\n"
         "<style>path{fill:none;stroke-width:1.5}.grid{stroke:#7a7f87;"
         "stroke-width:.4}.fault{fill:#e5534b;fill-opacity:.18}"
         ".pointer{stroke:#e5534b;stroke-width:.6}"
         ".name{fill:#e5534b;font-weight:bold}.rate{fill:#2f81f7;fill-opacity:"
-        ".7}.p99{stroke:#2f81f7}.p50{stroke:#7a7f87}</style>\n",
+        ".7}.cut{fill:#2f81f7}.p99{stroke:#2f81f7}.p50{stroke:#7a7f87}</"
+        "style>\n",
         WIDTH, height);
+    (void)fprintf(out,
+                  "<g font-size=\"18\" font-weight=\"bold\"><text x=\"%d\" "
+                  "y=\"18\">%s</text>\n",
+                  LEFT, report_verdict(r));
+    if (faults_count() > 0) {
+        unsigned worst = report_worst_fault(r);
+        (void)fprintf(
+            out, "<text x=\"%d\" y=\"40\">Longest outage: %s (%s)</text>", LEFT,
+            outage_of(c, worst, outage), text_of(faults_at(worst), name));
+    }
+    (void)fputs("</g>\n", out);
+}
+
+/* Draw a square of this class, and begin the text beside it. */
+static void begin_legend(const char *class_name, int y, FILE *out)
+{
     (void)fprintf(
         out,
-        "<text x=\"%d\" y=\"16\" font-weight=\"bold\">%s</text>\n"
-        "<text x=\"%d\" y=\"32\">Requests answered per second.%s%s"
-        "</text>\n",
-        LEFT,
-        r->is_valid ? "Linearizable: no acknowledged write was lost."
-                    : "The history failed its check: see the report.",
-        LEFT,
-        faults_count() > 0 ? " Red: from a fault until the node is back." : "",
-        c->is_vertical ? " Times: the outage of each." : "");
+        "<path class=\"%s\" d=\"M%d %dh12v-12h-12z\"/><text x=\"%d\" y=\"%d\">",
+        class_name, LEFT, y + 1, LEFT + 20, y);
+}
+
+static void draw_legend(const struct chart *c, FILE *out)
+{
+    int y = HEAD_HEIGHT + 12;
+    begin_legend("rate", y, out);
+    (void)fputs("Successful requests per second</text>\n", out);
+    if (c->rate_peak > c->rate_max) {
+        y += LEGEND_HEIGHT;
+        draw_cut(LEFT + 6, y, out);
+        (void)fprintf(
+            out,
+            "<text x=\"%d\" y=\"%d\">The bar is higher than the axis; the "
+            "highest is %.0f/s</text>\n",
+            LEFT + 20, y, c->rate_peak);
+    }
+    if (faults_count() > 0) {
+        begin_legend("fault", y + LEGEND_HEIGHT, out);
+        (void)fprintf(out,
+                      "A fault, until the node is back. Its label says how "
+                      "long no %s succeeded</text>\n",
+                      c->report->has_writes ? "write" : "read");
+    }
 }
 
 void report_draw(const struct report *r, const struct history *h, FILE *out)
@@ -373,13 +428,17 @@ void report_draw(const struct report *r, const struct history *h, FILE *out)
     make_rows(&c, h);
     measure_labels(&c);
     int row_height = c.label_height + 8 + ROW_BOTTOM;
-    draw_head(&c, HEAD_HEIGHT + (int)c.n_rows * row_height, out);
+    int n_legends = 1 + (faults_count() > 0) + (c.rate_peak > c.rate_max);
+    int head_height = HEAD_HEIGHT + n_legends * LEGEND_HEIGHT;
+    draw_head(&c, head_height + (int)c.n_rows * row_height, out);
+    draw_legend(&c, out);
     for (unsigned i = 0; i < c.n_rows; i++) {
         (void)fprintf(out, "<g transform=\"translate(0 %d)\">\n",
-                      HEAD_HEIGHT + (int)(i + 1) * row_height - ROW_BOTTOM);
+                      head_height + (int)(i + 1) * row_height - ROW_BOTTOM);
         draw_faults(&c, &c.rows[i], out);
         draw_axes(&c, &c.rows[i], out);
         draw_rate(&c, &c.rows[i], out);
+        draw_cuts(&c, &c.rows[i], out);
         draw_latency(&c, &c.rows[i], false, out);
         draw_latency(&c, &c.rows[i], true, out);
         (void)fputs("</g>\n", out);

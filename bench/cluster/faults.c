@@ -292,6 +292,11 @@ const struct fault *faults_at(unsigned i)
     return &faults.items[i];
 }
 
+const char *fault_cause(const struct fault *f)
+{
+    return f->cause[0] != '\0' ? f->cause : f->name;
+}
+
 void fault_print(FILE *out, const struct fault *f)
 {
     (void)fprintf(out,

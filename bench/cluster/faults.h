@@ -13,6 +13,7 @@ enum { FAULTS_MAX = 10000, FAULT_NAME_MAX = 32 };
 
 struct fault {
     char name[FAULT_NAME_MAX];
+    char cause[FAULT_NAME_MAX]; /* from --cause-file; "": none */
     uint64_t at;   /* after the begin of the load; 0: after the previous one */
     int target;    /* node, counted from 0; -1: the leader */
     unsigned node; /* the one that was affected */
@@ -51,6 +52,8 @@ const char *faults_now(void);
 
 unsigned faults_count(void);
 const struct fault *faults_at(unsigned i);
+/* The name that people read: the cause, if it is known, else the name. */
+const char *fault_cause(const struct fault *f);
 void fault_print(FILE *out, const struct fault *f); /* a line of the history */
 
 #endif

@@ -95,7 +95,7 @@ static void measure(void)
                   key_get_prefix());
     }
     faults_begin(&options.faults, (unsigned)options.nodes.n_items);
-    changes_begin(report.begin);
+    changes_begin(report.begin, options.cause_file);
     while (now_ns() < end && failure == NULL && step()) {
         if (is_observing) {
             changes_step(now_ns());
@@ -238,6 +238,10 @@ static int conclude(void)
     report_compute(&report, &history);
     report.has_retries = options.load.retry != LOAD_RETRY_NONE;
     report.n_retries = load_count_retries();
+    if (failure == NULL && report.all.latency.n == 0 && report.n_refused == 0) {
+        failure = "no request succeeded";
+    }
+    report.failure = failure;
     if (options.out != NULL) {
         chart = results_write(&report, &history);
     }
@@ -248,9 +252,6 @@ static int conclude(void)
     }
     if (fflush(stdout) != 0) {
         failure = "cannot write the report to the standard output";
-    }
-    if (failure == NULL && report.all.latency.n == 0 && report.n_refused == 0) {
-        failure = "no request succeeded";
     }
     warn_of_backlog();
     if (report.n_refused > 0) {

@@ -37,6 +37,8 @@ static const char help_target[] =
     "                         deleted after the run; default bench:\n"
     "  --db N                 database; default 0\n"
     "  --no-watch             do not ask the nodes for their leader\n"
+    "  --cause-file FILE      name the next change of leader by the word that you\n"
+    "                         write into FILE before a fault, such as kill\n"
     "\n"
     "login and TLS, with the variables of concordctl as defaults:\n"
     "  --user NAME            CONCORDKV_USER\n"
@@ -123,6 +125,7 @@ enum { /* options without a letter */
        PREFIX,
        DB,
        NO_WATCH,
+       CAUSE_FILE,
        USER,
        PASSWORD_FILE,
        TLS,
@@ -161,6 +164,7 @@ static const struct option table[] = {
     {"prefix", required_argument, NULL, PREFIX},
     {"db", required_argument, NULL, DB},
     {"no-watch", no_argument, NULL, NO_WATCH},
+    {"cause-file", required_argument, NULL, CAUSE_FILE},
     {"user", required_argument, NULL, USER},
     {"password-file", required_argument, NULL, PASSWORD_FILE},
     {"tls", no_argument, NULL, TLS},
@@ -299,6 +303,9 @@ static void parse_target_option(struct run_options *o, int option, char *value)
     case NO_WATCH:
         o->no_watch = true;
         break;
+    case CAUSE_FILE:
+        o->cause_file = value;
+        break;
     case USER:
         o->login.user = value;
         break;
@@ -404,6 +411,9 @@ static void check_target(const struct run_options *o)
     }
     if (o->until_stopped && (o->cluster != NULL || o->duration_ns > 0)) {
         die("--until-stopped cannot be used with --cluster or --duration");
+    }
+    if (o->cause_file != NULL && (o->cluster != NULL || o->no_watch)) {
+        die("--cause-file cannot be used with --cluster or --no-watch");
     }
     if (o->no_watch && (faults_count() > 0 || o->load.leader_only)) {
         die("--no-watch cannot be used with --fault or --leader-only");

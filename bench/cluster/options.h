@@ -14,8 +14,9 @@ struct run_options {
     const char *out;        /* directory of the results; NULL: none */
     char fault_names[1024]; /* for the driver, with spaces */
     uint64_t warm_up_ns;
-    uint64_t duration_ns; /* 0: until the last fault has ended */
-    const char *prefix;   /* of the keys; NULL: none */
+    uint64_t duration_ns;   /* 0: until the last fault has ended */
+    const char *prefix;     /* of the keys; NULL: none */
+    const char *cause_file; /* see changes.h; NULL: none */
     uint64_t db;
     unsigned port, peer_port; /* for the driver; 0: its choice */
     struct options login;     /* only those of OPTION_CREDENTIALS */

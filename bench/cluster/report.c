@@ -11,19 +11,21 @@ static const uint64_t around_ns = NS_PER_S / 2;
 /* The time without a leader is known only this exactly. */
 static const uint64_t margin_ns = 3 * NS_PER_MS;
 
-static struct report_fault *fault_of(struct report *r, const char *name)
+static struct report_fault *group_of(struct report_groups *g,
+                                     const struct fault *f)
 {
+    const char *name = g->is_by_cause ? fault_cause(f) : f->name;
     unsigned i = 0;
-    while (i < r->n_faults && strcmp(r->faults[i].name, name) != 0) {
+    while (i < g->n && strcmp(g->items[i].name, name) != 0) {
         i++;
     }
     if (i == REPORT_FAULTS_MAX) {
         die("more than %d kinds of faults", REPORT_FAULTS_MAX);
     }
-    if (i == r->n_faults) {
-        r->faults[r->n_faults++].name = name;
+    if (i == g->n) {
+        g->items[g->n++].name = name;
     }
-    return &r->faults[i];
+    return &g->items[i];
 }
 
 static void add_time(struct report_times *t, uint64_t ns)
@@ -60,14 +62,15 @@ static void add_latency(struct report_part *part, const struct op *op)
 
 /* Count a request for the fault that began before its end, and for the next
  * one. */
-static void add_to_faults(struct report *r, const struct op *op, int current)
+static void add_to_faults(struct report_groups *g, const struct op *op,
+                          int current)
 {
     const struct fault *f = current >= 0 ? faults_at((unsigned)current) : NULL;
     const struct fault *next = (unsigned)(current + 1) < faults_count()
                                    ? faults_at((unsigned)(current + 1))
                                    : NULL;
     if (f != NULL) {
-        struct report_fault *of = fault_of(r, f->name);
+        struct report_fault *of = group_of(g, f);
         of->outcomes[op->outcome]++;
         if (op->outcome == OUTCOME_OK && op->end < f->ended) {
             add_latency(&of->phases[PHASE_DURING], op);
@@ -79,7 +82,7 @@ static void add_to_faults(struct report *r, const struct op *op, int current)
     if (next != NULL && op->outcome == OUTCOME_OK &&
         (f == NULL || op->end >= f->ended) &&
         op->end + around_ns >= next->begin) {
-        add_latency(&fault_of(r, next->name)->phases[PHASE_BEFORE], op);
+        add_latency(&group_of(g, next)->phases[PHASE_BEFORE], op);
     }
 }
 
@@ -116,12 +119,12 @@ static uint64_t shorter(uint64_t ns)
     return ns < around_ns ? ns : around_ns;
 }
 
-static void summarize_faults(struct report *r)
+static void summarize_faults(const struct report *r, struct report_groups *g)
 {
     uint64_t healthy_from = r->begin;
     for (unsigned i = 0; i < faults_count(); i++) {
         const struct fault *f = faults_at(i);
-        struct report_fault *of = fault_of(r, f->name);
+        struct report_fault *of = group_of(g, f);
         add_time(&of->writes, r->writes.outage[i]);
         add_time(&of->writes_other, r->writes.other[i]);
         add_time(&of->reads, r->reads.outage[i]);
@@ -150,9 +153,10 @@ static bool is_refused(const struct op *op, int current)
 void report_compute(struct report *r, const struct history *h)
 {
     uint64_t last_write = r->begin, last_read = r->begin;
-    bool has_writes = false, has_reads = false;
+    bool has_reads = false;
     int current = -1; /* the last fault that has begun */
     r->all.ns = r->end - r->begin;
+    r->causes.is_by_cause = true;
     for (size_t i = 0; i < h->n_ops; i++) {
         const struct op *op = history_at(h, i);
         while ((unsigned)(current + 1) < faults_count() &&
@@ -164,7 +168,7 @@ void report_compute(struct report *r, const struct history *h)
             continue;
         }
         r->outcomes[op->outcome]++;
-        has_writes |= op_is_write(op);
+        r->has_writes |= op_is_write(op);
         has_reads |= !op_is_write(op);
         if (op->outcome == OUTCOME_OK) {
             add_latency(&r->all, op);
@@ -175,13 +179,41 @@ void report_compute(struct report *r, const struct history *h)
                 close_gap(&r->reads, &last_read, current, op->end);
             }
         }
-        add_to_faults(r, op, current);
+        add_to_faults(&r->faults, op, current);
+        add_to_faults(&r->causes, op, current);
     }
-    if (has_writes) {
+    if (r->has_writes) {
         close_gap(&r->writes, &last_write, current, r->end);
     }
     if (has_reads) {
         close_gap(&r->reads, &last_read, current, r->end);
     }
-    summarize_faults(r);
+    summarize_faults(r, &r->faults);
+    summarize_faults(r, &r->causes);
+}
+
+const char *report_verdict(const struct report *r)
+{
+    return r->verdict[0] == '\0'
+               ? "Not checked: add --out DIR to check for lost writes"
+           : r->is_undecided ? "Undecided: the check took too many steps"
+           : !r->is_valid    ? "FAILED: the history did not pass its check"
+           : r->failure != NULL
+               ? "Incomplete run, but the recorded history is linearizable"
+               : "Linearizable: no acknowledged write was lost";
+}
+
+const struct report_gaps *report_outages(const struct report *r)
+{
+    return r->has_writes ? &r->writes : &r->reads;
+}
+
+unsigned report_worst_fault(const struct report *r)
+{
+    const uint64_t *outages = report_outages(r)->outage;
+    unsigned worst = 0;
+    for (unsigned i = 1; i < faults_count(); i++) {
+        worst = outages[i] > outages[worst] ? i : worst;
+    }
+    return worst;
 }

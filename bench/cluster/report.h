@@ -43,6 +43,12 @@ struct report_fault {
     uint64_t outcomes[OUTCOMES];
 };
 
+struct report_groups {
+    struct report_fault items[REPORT_FAULTS_MAX];
+    unsigned n;
+    bool is_by_cause; /* fault_cause() is the name of a fault */
+};
+
 struct report {
     uint64_t begin, end; /* without filling and warm-up */
     struct report_part kinds[OP_KINDS], all;
@@ -50,20 +56,29 @@ struct report {
     /* Error replies and timeouts that no fault explains, filling and warm-up
      * included. */
     uint64_t n_refused;
-    bool has_retries;
+    bool has_writes, has_retries;
     uint64_t n_retries; /* of writes, in the complete run */
     bool is_watched;    /* each change of leader is a fault; see changes.h */
-    struct report_fault faults[REPORT_FAULTS_MAX];
-    unsigned n_faults;
+    /* People read the causes. The two differ only with --cause-file. */
+    struct report_groups faults, causes;
     struct report_gaps writes, reads;
     char verdict[REPORT_TEXT_MAX]; /* of the checker; "": not checked */
     int is_valid;                  /* its result */
+    bool is_undecided;             /* it took too many steps */
+    const char *failure; /* why the run is incomplete; NULL: it is not */
 };
 
 /* begin, end and is_watched are set. */
 void report_compute(struct report *r, const struct history *h);
 /* q from 0 to 1; 0 if there is no value. Sorts the values. */
 uint64_t report_quantile(struct report_times *t, double q);
+
+/* The result of the check, as a sentence without its period. */
+const char *report_verdict(const struct report *r);
+/* The outage of a fault is that of the writes; without writes, of the reads. */
+const struct report_gaps *report_outages(const struct report *r);
+/* The fault with the longest outage. faults_count() must not be 0. */
+unsigned report_worst_fault(const struct report *r);
 
 void report_print_table(struct report *r, FILE *out);
 void report_print_json(struct report *r, FILE *out);

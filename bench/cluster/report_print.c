@@ -52,8 +52,8 @@ static void print_outages(struct report *r, FILE *out)
                 "fault            times | median    p99    max | median    "
                 "p99    max | median    max | median    max\n",
                 out);
-    for (unsigned i = 0; i < r->n_faults; i++) {
-        struct report_fault *f = &r->faults[i];
+    for (unsigned i = 0; i < r->causes.n; i++) {
+        struct report_fault *f = &r->causes.items[i];
         (void)fprintf(out, "%-16s %5u", f->name, f->writes.n);
         print_times(&f->writes, true, out);
         print_times(&f->reads, true, out);
@@ -74,8 +74,8 @@ static void print_outages(struct report *r, FILE *out)
 static unsigned count_changes(const struct report *r)
 {
     unsigned n = 0;
-    for (unsigned i = 0; i < r->n_faults; i++) {
-        n += r->faults[i].n_changes;
+    for (unsigned i = 0; i < r->causes.n; i++) {
+        n += r->causes.items[i].n_changes;
     }
     return n;
 }
@@ -93,9 +93,10 @@ static void print_changes(const struct report *r, FILE *out)
         if (f->leader_at != 0) {
             (void)snprintf(successor, sizeof successor, "%u", f->successor);
         }
-        (void)fprintf(out, "%-16s %8.2f %10u %10s %13.1f %13.1f\n", f->name,
-                      ms(f->begin - r->begin) / 1000, f->node + 1, successor,
-                      ms(r->writes.outage[i]), ms(r->reads.outage[i]));
+        (void)fprintf(out, "%-16s %8.2f %10u %10s %13.1f %13.1f\n",
+                      fault_cause(f), ms(f->begin - r->begin) / 1000,
+                      f->node + 1, successor, ms(r->writes.outage[i]),
+                      ms(r->reads.outage[i]));
     }
 }
 
@@ -107,8 +108,8 @@ static void print_phases(struct report *r, FILE *out)
                   "", "requests/s", "p99, ms", "requests", "fault", "before",
                   "during", "after", "before", "during", "after", "ok", "error",
                   "unknown");
-    for (unsigned i = 0; i < r->n_faults; i++) {
-        const struct report_fault *f = &r->faults[i];
+    for (unsigned i = 0; i < r->causes.n; i++) {
+        const struct report_fault *f = &r->causes.items[i];
         (void)fprintf(out, "%-16s |", f->name);
         for (int p = 0; p < PHASES; p++) {
             (void)fprintf(out, " %8.0f", per_second(&f->phases[p]));
@@ -127,27 +128,48 @@ static void print_phases(struct report *r, FILE *out)
     }
 }
 
+/* The lines that are enough for most readers. */
+static void print_summary(const struct report *r, FILE *out)
+{
+    (void)fprintf(out, "%s.\n", report_verdict(r));
+    if (faults_count() > 0) {
+        unsigned worst = report_worst_fault(r);
+        (void)fprintf(
+            out, "Longest outage: no %s succeeded for %.1f ms (%s, node %u).\n",
+            r->has_writes ? "write" : "read",
+            ms(report_outages(r)->outage[worst]), fault_cause(faults_at(worst)),
+            faults_at(worst)->node + 1);
+    }
+    (void)fprintf(out,
+                  "Requests: %" PRIu64 " ok, %" PRIu64
+                  " errors (not executed), %" PRIu64
+                  " unknown (maybe executed).\n",
+                  r->outcomes[OUTCOME_OK], r->outcomes[OUTCOME_ERROR],
+                  r->outcomes[OUTCOME_UNKNOWN]);
+    (void)fprintf(out, "Latency: median %.2f ms, slowest request %.1f ms.\n",
+                  quantile(&r->all, 0.5), ms(r->all.latency.max));
+    if (r->has_retries) {
+        (void)fprintf(out, "Retries of writes: %" PRIu64 ".\n", r->n_retries);
+    }
+}
+
 void report_print_table(struct report *r, FILE *out)
 {
-    (void)fprintf(out, "%-16s %10s %9s %8s %8s %8s %8s\n", "request", "ok",
+    print_summary(r, out);
+    if (r->causes.n > 0) {
+        print_outages(r, out);
+    }
+    if (r->is_watched) {
+        print_changes(r, out);
+    }
+    (void)fprintf(out, "\n%-16s %10s %9s %8s %8s %8s %8s\n", "request", "ok",
                   "per s", "p50 ms", "p99 ms", "p99.9 ms", "max ms");
     for (int i = 0; i < OP_KINDS; i++) {
         r->kinds[i].ns = r->all.ns;
         print_latency(op_names[i], &r->kinds[i], out);
     }
     print_latency("all", &r->all, out);
-    (void)fprintf(out,
-                  "%" PRIu64 " errors (not executed), %" PRIu64
-                  " unknown (maybe executed)\n",
-                  r->outcomes[OUTCOME_ERROR], r->outcomes[OUTCOME_UNKNOWN]);
-    if (r->has_retries) {
-        (void)fprintf(out, "%" PRIu64 " retries of writes\n", r->n_retries);
-    }
-    if (r->is_watched) {
-        print_changes(r, out);
-    }
-    if (r->n_faults > 0) {
-        print_outages(r, out);
+    if (r->causes.n > 0) {
         print_phases(r, out);
     }
     if (r->verdict[0] != '\0') {
@@ -212,6 +234,7 @@ static void json_occurrence(struct json_writer *w, const struct report *r,
     const struct fault *f = faults_at(i);
     json_open(w, NULL, '{');
     json_text(w, "fault", f->name);
+    json_text(w, "cause", fault_cause(f));
     json_uint(w, "node", f->node + 1);
     json_real(w, "at_s", ms(f->begin - r->begin) / 1000);
     json_real(w, "ended_s", ms(f->ended - r->begin) / 1000);
@@ -251,8 +274,8 @@ void report_print_json(struct report *r, FILE *out)
         json_uint(&w, "leader_changes", count_changes(r));
     }
     json_open(&w, "faults", '[');
-    for (unsigned i = 0; i < r->n_faults; i++) {
-        json_fault(&w, &r->faults[i]);
+    for (unsigned i = 0; i < r->faults.n; i++) {
+        json_fault(&w, &r->faults.items[i]);
     }
     json_close(&w, ']');
     json_open(&w, "occurrences", '[');

@@ -109,6 +109,7 @@ static void check_history(struct report *r, const struct history *h)
             code < 0 ? "it was killed" : r->verdict);
     }
     r->is_valid = code == 0;
+    r->is_undecided = code == CHECK_UNDECIDED;
 }
 
 static const char *draw_chart(const struct report *r, const struct history *h)

@@ -4,6 +4,7 @@ requests, and finds the history valid; with --retry once also exact.
 Argument: the program."""
 import json
 import pathlib
+import re
 import socketserver
 import subprocess
 import sys
@@ -38,6 +39,8 @@ with tempfile.TemporaryDirectory() as folder:
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     print(done.stdout)
     assert done.returncode == 0
+    assert re.search(r'^Linearizable: .*\nLongest outage: .* ms \(kill, node \d\)', done.stdout,
+                     re.M)
 
     report = json.loads((out / 'report.json').read_text())
     lines = [json.loads(line) for line in (out / 'history.jsonl').open()]

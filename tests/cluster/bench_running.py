@@ -74,11 +74,14 @@ class Running(unittest.TestCase):
         return changes
 
     def test_leader_killed_and_frozen_by_hand_is_reported(self):
-        bench = self.begin('--until-stopped', '--out', self.out, '--mix', 'get=1,set=1,incr=1')
+        cause = self.dir / 'cause'
+        bench = self.begin('--until-stopped', '--out', self.out, '--mix', 'get=1,set=1,incr=1',
+                           '--cause-file', cause)
         self.await_line(bench, 'measuring')
         killed = self.cluster.leader()
+        cause.write_text('kill\n')  # it stays, but names only the first change
         killed.kill()
-        self.await_line(bench, f'leads after node {killed.number}')
+        self.await_line(bench, 's: kill: node')
         killed.start(env=self.plain)
         self.ctl('wait-healthy', '--nodes', '3')
         frozen = self.cluster.leader()
@@ -89,6 +92,9 @@ class Running(unittest.TestCase):
         bench.send_signal(signal.SIGINT)
         self.finish(bench, 0, 'changes of leader: ')
         outages = {(c['fault'], c['node']): c['write_outage_ms'] for c in self.changes()}
+        self.assertEqual([c['fault'] for c in self.changes() if c['cause'] == 'kill'],
+                         ['leader-lost'])
+        self.assertIn('leader killed', (self.out / 'chart.svg').read_text())
         self.assertGreater(outages['leader-lost', killed.number], 0)
         self.assertGreater(outages['leader-silent', frozen.number], 100)
 
