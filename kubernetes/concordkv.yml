@@ -1,5 +1,5 @@
 # Three nodes for Kubernetes 1.26 or later. It needs the image and the secret
-# `concordkv`; see docs/KUBERNETES.md.
+# `concordkv`; see docs/CONTAINERS.md.
 
 # Gives each pod a name, such as concordkv-0.concordkv-nodes.
 apiVersion: v1
@@ -52,7 +52,7 @@ spec:
   # One node alone is never ready, so OrderedReady would not start the second.
   podManagementPolicy: Parallel
   # With Parallel, a rolling update stops a pod even while another one is down.
-  # docs/KUBERNETES.md has the loop that replaces the pods safely.
+  # docs/CONTAINERS.md has the loop that replaces the pods safely.
   updateStrategy: {type: OnDelete}
   selector:
     matchLabels: {app.kubernetes.io/name: concordkv}
