@@ -8,6 +8,7 @@
 #include <assert.h>
 #include <pthread.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -19,7 +20,12 @@ enum {
     CHUNK_SLABS = 32, /* the bits of a mask */
     SLAB_BYTES = CHUNK_BYTES / CHUNK_SLABS,
     CHUNK_HEAD_BYTES = 2048,
-    TRIM_SLABS_MIN = CHUNK_SLABS
+    TRIM_SLABS_MIN = CHUNK_SLABS,
+    /* Above this size, there is one size for each number of objects in a slab.
+     */
+    STEPPED_MAX = 1024,
+    STEPPED_SIZES = STEPPED_MAX / SLAB_STEP,
+    N_SIZES = STEPPED_SIZES + SLAB_BYTES / STEPPED_MAX
 };
 
 struct slab {
@@ -38,11 +44,17 @@ struct chunk {
     struct slab slabs[CHUNK_SLABS];
 };
 
+/* The slabs of one size. */
+struct pool {
+    struct list with_space; /* the first one gets the next object */
+    uint64_t gap_bytes;     /* of the objects that they have space for */
+};
+
 static bool is_enabled;
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static struct {
-    struct list with_space[SLAB_OBJECT_MAX / SLAB_STEP]; /* slabs, by size */
-    struct list with_free, with_unused;                  /* chunks */
+    struct pool pools[N_SIZES];
+    struct list with_free, with_unused; /* chunks */
     uint64_t n_chunks, n_unused, object_bytes;
     bool is_trim_planned;
 } heap;
@@ -59,14 +71,35 @@ void slab_enable(void)
                  space.rlim_cur == RLIM_INFINITY;
 }
 
-static struct list *with_space(size_t size)
+static size_t round_to_step(size_t size)
 {
-    return &heap.with_space[(size - 1) / SLAB_STEP];
+    return (size + SLAB_STEP - 1) / SLAB_STEP * SLAB_STEP;
+}
+
+size_t slab_space(size_t size)
+{
+    size = round_to_step(size);
+    return size <= STEPPED_MAX || size > SLAB_OBJECT_MAX
+               ? size
+               : SLAB_BYTES / (SLAB_BYTES / size) / SLAB_STEP * SLAB_STEP;
+}
+
+static struct pool *pool_of(size_t size)
+{
+    return &heap.pools[size <= STEPPED_MAX
+                           ? (size - 1) / SLAB_STEP
+                           : STEPPED_SIZES + SLAB_BYTES / round_to_step(size)];
 }
 
 static struct chunk *chunk_of(void *address)
 {
     return (void *)((char *)address - (uintptr_t)address % CHUNK_BYTES);
+}
+
+static struct slab *slab_of(void *object)
+{
+    return &chunk_of(object)
+                ->slabs[(uintptr_t)object % CHUNK_BYTES / SLAB_BYTES];
 }
 
 static void keep_listed(struct list *list, struct list_link *link,
@@ -129,15 +162,16 @@ static bool add_slab(size_t size)
     slab = &c->slabs[i];
     slab->freed = NULL;
     slab->fresh = (char *)c + (size_t)i * SLAB_BYTES + head_bytes;
-    slab->size = (uint32_t)(size + SLAB_STEP - 1) / SLAB_STEP * SLAB_STEP;
+    slab->size = (uint32_t)slab_space(size);
     slab->n_objects_max = (SLAB_BYTES - head_bytes) / slab->size;
-    list_prepend(with_space(size), &slab->link);
+    list_prepend(&pool_of(size)->with_space, &slab->link);
+    pool_of(size)->gap_bytes += (uint64_t)slab->n_objects_max * slab->size;
     return true;
 }
 
-static void *take_object(struct list *slabs)
+static void *take_object(struct pool *pool)
 {
-    struct slab *slab = LIST_ITEM(slabs->first, struct slab, link);
+    struct slab *slab = LIST_ITEM(pool->with_space.first, struct slab, link);
     void *object = slab->freed;
 
     if (object != NULL) {
@@ -148,8 +182,9 @@ static void *take_object(struct list *slabs)
         slab->fresh += slab->size;
     }
     if (++slab->n_objects == slab->n_objects_max) {
-        list_remove(slabs, &slab->link);
+        list_remove(&pool->with_space, &slab->link);
     }
+    pool->gap_bytes -= slab->size;
     heap.object_bytes += slab->size;
     return object;
 }
@@ -162,38 +197,69 @@ void *slab_alloc(size_t size)
         return malloc(size);
     }
     pthread_mutex_lock(&mutex);
-    if (!list_is_empty(with_space(size)) || add_slab(size)) {
-        object = take_object(with_space(size));
+    if (!list_is_empty(&pool_of(size)->with_space) || add_slab(size)) {
+        object = take_object(pool_of(size));
     }
     pthread_mutex_unlock(&mutex);
     return object;
 }
 
 /* A slab that was full is used first, so that emptier ones can become free. */
+static void put_object(struct pool *pool, void *object)
+{
+    struct chunk *c = chunk_of(object);
+    struct slab *slab = slab_of(object);
+
+    assert(slab->n_objects > 0 && pool == pool_of(slab->size));
+    *(void **)object = slab->freed;
+    slab->freed = object;
+    heap.object_bytes -= slab->size;
+    pool->gap_bytes += slab->size;
+    if (slab->n_objects-- == slab->n_objects_max) {
+        list_prepend(&pool->with_space, &slab->link);
+    } else if (slab->n_objects == 0) {
+        uint32_t bit = 1U << (slab - c->slabs);
+        list_remove(&pool->with_space, &slab->link);
+        pool->gap_bytes -= (uint64_t)slab->n_objects_max * slab->size;
+        chunk_set(c, c->free | bit, c->unused | bit);
+    }
+}
+
 void slab_free(void *object, size_t size)
 {
-    unsigned i = (unsigned)((uintptr_t)object % CHUNK_BYTES / SLAB_BYTES);
-    struct chunk *c;
-    struct slab *slab;
-
     if (!is_enabled || size > SLAB_OBJECT_MAX) {
         free(object);
         return;
     }
-    c = chunk_of(object);
-    slab = &c->slabs[i];
     pthread_mutex_lock(&mutex);
-    assert(slab->n_objects > 0 && slab->size - size < SLAB_STEP);
-    *(void **)object = slab->freed;
-    slab->freed = object;
-    heap.object_bytes -= slab->size;
-    if (slab->n_objects-- == slab->n_objects_max) {
-        list_prepend(with_space(size), &slab->link);
-    } else if (slab->n_objects == 0) {
-        list_remove(with_space(size), &slab->link);
-        chunk_set(c, c->free | 1U << i, c->unused | 1U << i);
+    put_object(pool_of(size), object);
+    pthread_mutex_unlock(&mutex);
+}
+
+/* The first slab with space is filled from all others that have gaps. So an
+ * object that has been passed is in a full slab, or in the one being filled. */
+void *slab_move(void *object, size_t size)
+{
+    struct pool *pool;
+    struct slab *slab;
+    void *moved = NULL;
+
+    if (!is_enabled || size > SLAB_OBJECT_MAX) {
+        return NULL;
+    }
+    pool = pool_of(size);
+    slab = slab_of(object);
+    pthread_mutex_lock(&mutex);
+    if (slab->n_objects < slab->n_objects_max &&
+        &slab->link != pool->with_space.first) {
+        moved = take_object(pool);
     }
     pthread_mutex_unlock(&mutex);
+    if (moved != NULL) {
+        memcpy(moved, object, size);
+        slab_free(object, size);
+    }
+    return moved;
 }
 
 struct slab_stats slab_get_stats(void)
@@ -201,7 +267,11 @@ struct slab_stats slab_get_stats(void)
     struct slab_stats stats;
 
     pthread_mutex_lock(&mutex);
-    stats = (struct slab_stats){heap.object_bytes, heap.n_unused * SLAB_BYTES};
+    stats =
+        (struct slab_stats){heap.object_bytes, heap.n_unused * SLAB_BYTES, 0};
+    for (unsigned i = 0; i < N_SIZES; i++) {
+        stats.sparse_bytes += heap.pools[i].gap_bytes / SLAB_BYTES * SLAB_BYTES;
+    }
     pthread_mutex_unlock(&mutex);
     return stats;
 }
@@ -218,10 +288,11 @@ bool slab_plan_trim(void)
 }
 
 /* Releases the mutex for a while, during which the slabs do not count as free.
- * The first slab is returned only with the complete chunk. */
+ * The page with the struct chunk is returned only with the complete chunk. */
 static void trim_chunk(struct chunk *c)
 {
     uint32_t taken = c->free == UINT32_MAX ? UINT32_MAX : c->unused;
+    size_t page = (size_t)sysconf(_SC_PAGESIZE);
 
     chunk_set(c, c->free & ~taken, 0);
     pthread_mutex_unlock(&mutex);
@@ -232,9 +303,10 @@ static void trim_chunk(struct chunk *c)
         return;
     }
     memory_prefer_small_pages(c, CHUNK_BYTES);
-    for (unsigned i = 1; i < CHUNK_SLABS; i++) {
+    for (size_t i = 0; i < CHUNK_SLABS; i++) {
+        size_t kept = i == 0 ? page : 0;
         if ((taken >> i & 1) != 0) {
-            memory_return((char *)c + (size_t)i * SLAB_BYTES, SLAB_BYTES);
+            memory_return((char *)c + i * SLAB_BYTES + kept, SLAB_BYTES - kept);
         }
     }
     pthread_mutex_lock(&mutex);

@@ -1,8 +1,9 @@
-/* An allocator of small objects, for the items and tree leaves of the store.
+/* An allocator of small objects, for the items and tree nodes of the store.
  *
- * Its sizes have steps of SLAB_STEP bytes. Those of jemalloc have up to a
- * quarter of the size, so that an item of 132 bytes would take 160. Its memory
- * has pages of 2 MiB, which saves most page faults while a store grows.
+ * Up to 1 KiB, its sizes have steps of SLAB_STEP bytes. Those of jemalloc have
+ * up to a quarter of the size, so that an item of 132 bytes would take 160. Its
+ * memory has pages of 2 MiB, which saves most page faults while a store grows.
+ * And the owner of the objects can move them together, with slab_move.
  *
  * Until slab_enable it passes each call to malloc and free, so that tests can
  * inject failures and a sanitizer sees each object. Threads: any. */
@@ -15,7 +16,8 @@
 
 enum {
     SLAB_STEP = 16,
-    SLAB_OBJECT_MAX = 1024 /* larger objects come from malloc */
+    /* Larger objects come from malloc, which gives each its own pages. */
+    SLAB_OBJECT_MAX = 16 * 1024
 };
 
 /* Before the first slab_alloc of the process, and before its second thread.
@@ -25,10 +27,17 @@ void slab_enable(void);
 void *slab_alloc(size_t size);
 /* size is that of the allocation. */
 void slab_free(void *object, size_t size);
+/* The bytes that an object of this size takes. */
+size_t slab_space(size_t size);
+/* Move an object into a gap of another slab, and return its new address. NULL:
+ * it stays. After a call for each object, each size has only one slab with
+ * gaps. Takes no more memory. size is that of the allocation. */
+void *slab_move(void *object, size_t size);
 
 struct slab_stats {
     uint64_t object_bytes; /* of the objects that are not from malloc */
     uint64_t unused_bytes; /* that slab_trim would return */
+    uint64_t sparse_bytes; /* of the slabs that slab_move can make free */
 };
 struct slab_stats slab_get_stats(void);
 /* True if enough is unused: the caller must then cause a call of slab_trim.

@@ -9,6 +9,7 @@
 #include "node/config/former.h"
 #include "node/net/server_log.h"
 #include "node/session/forward_leader.h"
+#include "util/slab.h"
 
 /* Shares of --client-memory-bytes, named in its help. */
 enum { QUERY_SHARE = 2, PENDING_SHARE = 8, TRANSACTION_SHARE = 8 };
@@ -79,21 +80,38 @@ static void follow_memory_limit(struct daemon *d)
     daemon_configure(d);
 }
 
+static uint64_t reserve_bytes(const struct daemon *d)
+{
+    return d->memory_limit / 4 < RESERVE_BYTES ? d->memory_limit / 4
+                                               : RESERVE_BYTES;
+}
+
+/* Resident memory that the node is about to return does not count. Until then
+ * the process can grow, so this is limited to half of the reserve. */
+static uint64_t returning_bytes(const struct daemon *d)
+{
+    struct slab_stats heap = slab_get_stats();
+    uint64_t bytes = heap.sparse_bytes + heap.unused_bytes;
+    uint64_t max = reserve_bytes(d) / 2;
+
+    return bytes < max ? bytes : max;
+}
+
 void daemon_check_memory(struct daemon *d)
 {
     size_t resident;
+    uint64_t max;
 
     follow_memory_limit(d);
     if (d->resident_max == 0) {
-        d->resident_max = memory_limit() - at_most_share(RESERVE_BYTES, 4);
+        d->resident_max = d->memory_limit - reserve_bytes(d);
     }
     if (uv_resident_set_memory(&resident) != 0) {
         return;
     }
-    replica_set_free_memory(d->replica, resident < d->resident_max
-                                            ? d->resident_max - resident
-                                            : 0);
-    server_set_short_of_memory(d->server, resident >= d->resident_max);
+    max = d->resident_max + returning_bytes(d);
+    replica_set_free_memory(d->replica, resident < max ? max - resident : 0);
+    server_set_short_of_memory(d->server, resident >= max);
 }
 
 struct sentinel_port daemon_sentinel_port(const struct config *c, bool external)

@@ -41,12 +41,19 @@ static void run_request(struct machine_entry *e)
 
 static void run(void *ctx)
 {
-    struct machine_entry *e = &((struct machine *)ctx)->entry;
+    struct machine *m = ctx;
+    struct machine_entry *e = &m->entry;
+    struct store_counts after;
 
     if (e->proposal->kind == PROPOSAL_SWEEP) {
         sweep(e);
     } else {
         run_request(e);
+    }
+    if (e->env.error == 0) {
+        store_get_counts(e->env.store, &after);
+        defrag_keep_up(&m->defrag, e->env.store,
+                       after.n_changes - e->outcome.before.n_changes);
     }
 }
 

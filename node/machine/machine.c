@@ -45,6 +45,23 @@ void machine_on_touch(struct machine *m, store_touch_cb cb, void *ctx)
     store_on_touch(m->store, cb, ctx);
 }
 
+bool machine_defragment(struct machine *m, bool is_short)
+{
+    enum { STEP_ITEMS = 1024, SLOW_US = 1000, URGENT_US = 5000 };
+    enum defrag_need need = defrag_check(&m->defrag, is_short);
+    uint64_t end_us;
+
+    if (need == DEFRAG_NONE) {
+        return false;
+    }
+    end_us = m->host.now_us(m->host.ctx) +
+             (need == DEFRAG_URGENT ? URGENT_US : SLOW_US);
+    while (defrag_step(&m->defrag, machine_store(m), STEP_ITEMS) &&
+           m->host.now_us(m->host.ctx) < end_us) {
+    }
+    return true;
+}
+
 /* store_visit_cb. Without memory, the store is freed and set to NULL. */
 static bool copy_user(void *ctx, struct store_item *user)
 {

@@ -73,7 +73,8 @@ void machine_get_size(const struct machine *m, struct store_size *out);
 /* store_memory with uncommitted changes; 0 while it loads. */
 uint64_t machine_allocated_bytes(const struct machine *m);
 /* Users and settings change only in entries of their own, and in one step. The
- * item is borrowed until the next entry; NULL: there is no such user. */
+ * item is borrowed until the caller returns to the loop; NULL: there is none.
+ */
 struct store_item *machine_find_user(struct machine *m, struct bytes name);
 unsigned machine_notify_flags(struct machine *m); /* notify_setting */
 
@@ -91,6 +92,10 @@ struct store_largest machine_estimate_largest(const struct machine *m);
 
 /* store_on_touch, also for the stores of later snapshots. */
 void machine_on_touch(struct machine *m, store_touch_cb cb, void *ctx);
+
+/* Continue to defragment the committed store for at most a few milliseconds.
+ * is_short: see defrag_check. True if there is more to do. */
+bool machine_defragment(struct machine *m, bool is_short);
 
 /* ---- entries ---- */
 

@@ -4,6 +4,7 @@
 
 #include "node/machine/fiber.h"
 #include "node/machine/machine.h"
+#include "node/store/defrag.h"
 
 /* The entry or task that runs or has paused. */
 struct machine_work {
@@ -36,6 +37,7 @@ struct machine {
     void *touch_ctx;
     struct machine_work work;
     struct machine_entry entry;
+    struct defrag defrag;
     struct machine_task task;
     int task_error;
 };

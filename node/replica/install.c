@@ -193,6 +193,15 @@ static bool reclaim(struct replica *r)
     return false;
 }
 
+/* Whether the data have nearly reached what the process has memory for. */
+static bool is_short_of_memory(const struct replica *r)
+{
+    uint64_t fitting = r->memory.fitting_bytes;
+
+    return fitting > 0 &&
+           machine_allocated_bytes(r->machine) > fitting - fitting / 32;
+}
+
 static void trim(void *arg)
 {
     (void)arg;
@@ -206,7 +215,8 @@ static void trimmed(void *arg)
 
 void install_tick(struct replica *r)
 {
-    bool more = !machine_is_committed(r->machine) || reclaim(r);
+    bool more = !machine_is_committed(r->machine) || reclaim(r) ||
+                machine_defragment(r->machine, is_short_of_memory(r));
     r->install.reclaim_ms = more ? replica_now(r) + RECLAIM_INTERVAL_MS : 0;
     if (slab_plan_trim()) {
         r->io.work(r->io.ctx, trim, trimmed, NULL);

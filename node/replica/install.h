@@ -20,8 +20,8 @@ struct snapshots_node install_node(struct replica *r);
 /* RAFT_UPDATE_SNAPSHOT. Takes ownership of the configuration in metadata. */
 void install_accepted(struct replica *r,
                       struct raft_snapshot_metadata *metadata);
-/* Free a part of what the store no longer holds. Call it at the deadline too.
- */
+/* Free a part of what the store no longer holds, or else defragment it. Call it
+ * at the deadline too. */
 void install_tick(struct replica *r);
 uint64_t install_deadline_ms(const struct replica *r);
 void install_close(struct replica *r);

@@ -122,8 +122,7 @@ static void item_set_large(struct store_item *item, struct value *v)
  * changes of the value's size in place without storing the capacity. */
 static size_t item_space(size_t body_size)
 {
-    return (sizeof(struct store_item) + body_size + SLAB_STEP - 1) / SLAB_STEP *
-           SLAB_STEP;
+    return slab_space(sizeof(struct store_item) + body_size);
 }
 
 static void item_free(struct store_item *item)

@@ -13,7 +13,7 @@
 #include "util/slab.h"
 #include "tests/unit/node/store/store_model.h"
 
-enum { N_OBJECTS = 8000, N_THREADS = 3 };
+enum { N_OBJECTS = 8000, N_THREADS = 3, SMALL = 1024 };
 
 static int assert_all_freed(void **state)
 {
@@ -41,8 +41,10 @@ static void test_slab_size_is_rounded_to_a_step(void **state)
         uint64_t bytes = slab_get_stats().object_bytes;
         assert_int_equal((uintptr_t)object % SLAB_STEP, 0);
         assert_int_equal(bytes % SLAB_STEP, 0);
-        assert_true(size > SLAB_OBJECT_MAX ? bytes == 0
-                                           : bytes - size < SLAB_STEP);
+        assert_int_equal(bytes, size > SLAB_OBJECT_MAX ? 0 : slab_space(size));
+        assert_int_equal(slab_space(slab_space(size)), slab_space(size));
+        assert_true(slab_space(size) - size <
+                    (size <= SMALL ? SLAB_STEP : size / 4 + SLAB_STEP));
         slab_free(object, size);
     }
 }
@@ -55,12 +57,12 @@ static void test_slab_trim_returns_all_but_the_used_slabs(void **state)
 
     (void)state;
     for (unsigned i = 0; i < N_OBJECTS; i++) {
-        objects[i] = memset(slab_alloc(SLAB_OBJECT_MAX), 'x', SLAB_OBJECT_MAX);
+        objects[i] = memset(slab_alloc(SMALL), 'x', SMALL);
     }
     assert_false(slab_plan_trim());
     for (unsigned i = 0; i < N_OBJECTS; i++) {
         if (i % KEPT != 0) {
-            slab_free(objects[i], SLAB_OBJECT_MAX);
+            slab_free(objects[i], SMALL);
         }
     }
     assert_true(slab_plan_trim());
@@ -71,9 +73,8 @@ static void test_slab_trim_returns_all_but_the_used_slabs(void **state)
     }
     assert_in_range(n_resident, N_OBJECTS / KEPT, N_OBJECTS / 8);
     for (unsigned i = 0; i < N_OBJECTS; i += KEPT) {
-        assert_true(objects[i][0] == 'x' &&
-                    objects[i][SLAB_OBJECT_MAX - 1] == 'x');
-        slab_free(objects[i], SLAB_OBJECT_MAX);
+        assert_true(objects[i][0] == 'x' && objects[i][SMALL - 1] == 'x');
+        slab_free(objects[i], SMALL);
     }
     slab_trim();
     assert_false(is_resident(objects[N_OBJECTS - KEPT]));
@@ -111,7 +112,8 @@ static void *work(void *arg)
     for (unsigned round = 0; round < 4; round++) {
         for (unsigned i = 0; i < 2 * N_OBJECTS; i++) {
             replace(w, model_random(&w->random) % N_OBJECTS,
-                    model_random(&w->random) % SLAB_OBJECT_MAX);
+                    model_random(&w->random) %
+                        (i % 16 != 0 ? SMALL : SLAB_OBJECT_MAX));
         }
         for (unsigned i = 0; i < N_OBJECTS; i++) {
             replace(w, i, 0);
