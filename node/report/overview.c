@@ -133,6 +133,53 @@ static void describe_state(struct summary *s, const struct info_facts *f)
     summary_set_lags(s, st);
 }
 
+static void describe_refusals(struct overview *o, const struct info_facts *f,
+                              uint64_t now_ms)
+{
+    struct summary *s = &o->own.summary;
+    uint64_t total = 0;
+
+    for (unsigned i = 0; i < N_LIMITS; i++) {
+        uint64_t n = f->service->n_limited[i];
+
+        /* A counter that has decreased was reset before its last refusal. */
+        if (n != o->n_limited[i] && n > 0) {
+            snprintf(s->limit, sizeof s->limit, "%s",
+                     limit_label((enum limit)i));
+            o->limited_ms = now_ms;
+        }
+        o->n_limited[i] = n;
+        total += n;
+    }
+    if (total == 0) {
+        s->limit[0] = '\0';
+    }
+    s->numbers[SUMMARY_limit_refusals] = total;
+    s->numbers[SUMMARY_limit_refusal_age_s] =
+        total > 0 ? (now_ms - o->limited_ms) / 1000 : 0;
+}
+
+/* Only the node that was backed up records the time, and only until it stops.
+ * So each node repeats the latest time of its peers. It ignores a time in its
+ * future: that of a wrong clock would hide missing backups. */
+static void describe_backup(struct overview *o, const struct info_facts *f,
+                            enum summary_number kind, uint64_t own_ms)
+{
+    uint64_t now_s = (f->process->started_ms + f->process->uptime_ms) / 1000;
+    uint64_t latest_s = own_ms / 1000;
+
+    for (unsigned i = 0; i <= CLUSTER_MEMBERS_MAX; i++) {
+        const struct overview_member *m =
+            i < CLUSTER_MEMBERS_MAX ? &o->peers[i] : &o->own;
+        uint64_t time_s = m->summary.numbers[kind];
+
+        if (time_s > latest_s && time_s <= now_s) {
+            latest_s = time_s;
+        }
+    }
+    o->own.summary.numbers[kind] = latest_s;
+}
+
 void overview_update(struct overview *o, const struct overview_self *self,
                      const struct info_facts *f)
 {
@@ -143,6 +190,9 @@ void overview_update(struct overview *o, const struct overview_self *self,
     o->own.id = f->status->id;
     o->own.heard_ms = now_ms;
     describe_state(s, f);
+    describe_refusals(o, f, now_ms);
+    describe_backup(o, f, SUMMARY_backup_time, f->service->backup_ms);
+    describe_backup(o, f, SUMMARY_log_backup_time, f->process->log_backup_ms);
     snprintf(s->state, sizeof s->state, "%.*s", (int)strcspn(state, ":"),
              state);
     snprintf(s->version, sizeof s->version, "%s", f->process->version);
@@ -300,6 +350,7 @@ static void put_member(struct buffer *b, const struct overview *o,
     if (m != NULL) {
         put_number(b, "age_ms", self->now_ms - m->heard_ms);
         put_text(b, "version", m->summary.version);
+        put_text(b, "limit", m->summary.limit);
         if (overview_is_page(m->summary.page)) {
             put_text(b, "page", m->summary.page);
         }

@@ -35,6 +35,8 @@ struct overview {
     /* The counters at the last sample. */
     uint64_t sampled_ms, n_writes, n_reads, n_failures;
     struct histogram write_us, read_us;
+    /* The refusals at the last update, and when one of them last rose. */
+    uint64_t n_limited[N_LIMITS], limited_ms;
     /* Two rings, each with the number of items ever added. */
     struct overview_sample {
         uint64_t at_ms;

@@ -41,6 +41,7 @@ size_t summary_encode(const struct summary *s, uint8_t out[SUMMARY_BYTES_MAX])
     put_text(&w, s->state);
     put_text(&w, s->version);
     put_text(&w, s->page);
+    put_text(&w, s->limit);
     assert(!w.failed);
     return (size_t)(w.at - out);
 }
@@ -80,6 +81,9 @@ int summary_decode(struct bytes body, struct summary *out)
     get_text(&r, s.state, sizeof s.state);
     get_text(&r, s.version, sizeof s.version);
     get_text(&r, s.page, sizeof s.page);
+    if (byte_left(&r) > 0) {
+        get_text(&r, s.limit, sizeof s.limit);
+    }
     if (r.failed) {
         return ERR_PROTOCOL;
     }

@@ -6,6 +6,7 @@
  *   u8 n, n * varint                   the numbers of SUMMARY_NUMBERS
  *   u8 n, n * (varint id, varint lag)  of members; only from a leader
  *   3 * (u8 size, text)                state, version, page
+ *   u8 size, text                      limit; release 0.3 omits it
  * A later release may append numbers, and bytes at the end. They are ignored,
  * and missing numbers are 0. */
 #ifndef NODE_REPORT_SUMMARY_H
@@ -37,7 +38,11 @@
     X(data_bytes_max)                                                          \
     X(resident_bytes)                                                          \
     X(clients)                                                                 \
-    X(uptime_s)
+    X(uptime_s)                                                                \
+    X(backup_time) /* Unix time, of any member; 0: none is known */            \
+    X(log_backup_time)                                                         \
+    X(limit_refusals)                                                          \
+    X(limit_refusal_age_s) /* of the last one */
 
 enum summary_number {
 #define SUMMARY_ENUM(name) SUMMARY_##name,
@@ -50,8 +55,8 @@ enum {
     SUMMARY_N_TRAFFIC = SUMMARY_read_us_p99 + 1, /* the first numbers */
     SUMMARY_WORD_MAX = 32,
     SUMMARY_BYTES_MAX =
-        5 + (SUMMARY_N + 2 * CLUSTER_MEMBERS_MAX) * BYTE_VARINT_MAX +
-        2 * SUMMARY_WORD_MAX + ADDRESS_TEXT_MAX
+        6 + (SUMMARY_N + 2 * CLUSTER_MEMBERS_MAX) * BYTE_VARINT_MAX +
+        3 * SUMMARY_WORD_MAX + ADDRESS_TEXT_MAX
 };
 
 struct summary {
@@ -64,6 +69,7 @@ struct summary {
     char state[SUMMARY_WORD_MAX]; /* "ready", or the reason of /readyz */
     char version[SUMMARY_WORD_MAX];
     char page[ADDRESS_TEXT_MAX + 1]; /* host:port; "": it serves none */
+    char limit[SUMMARY_WORD_MAX];    /* label of the last refusal; "": none */
 };
 
 void summary_set_lags(struct summary *s, const struct replica_status *st);

@@ -143,8 +143,21 @@ class Page(unittest.TestCase):
         self.tab.resize(360, 700)
         self.show(self.leader)
         self.assertEqual(self.tab.evaluate('document.documentElement.scrollWidth'), 360)
+        self.assertEqual(self.tab.evaluate(
+            '[...document.querySelectorAll(".scroll, td")]'
+            '.filter(e => e.scrollWidth > e.clientWidth).map(e => e.textContent)'), [])
+
+    def test_backup_and_refusal_of_another_member_are_shown(self):
+        self.show(self.follower)
+        self.cluster.call(self.leader, 'CONCORDKV BACKUP DONE')
+        self.tab.expect('#tiles', ' agono continuous backup')
+        self.addCleanup(self.cluster.call, self.other, 'CONFIG RESETSTAT')
+        self.cluster.call(self.other, 'SETRANGE large 100000000 x')
+        self.tab.expect('#tiles', f'Refused at limits1last: limit "value", node {self.other}')
+        self.tab.expect('#banner', 'Requests were refused')
 
     def test_page_of_killed_leader_continues_from_another_member(self):
+        until(lambda: len(self.cluster.status(self.other)['history']['age_ms']) >= 4)
         self.show(self.leader)
         self.cluster.node(self.leader).kill()
         self.tab.expect('#source', f'as node {self.leader} does not answer')
@@ -153,7 +166,15 @@ class Page(unittest.TestCase):
         self.tab.expect('#changes tr:nth-child(2)', f'node {self.leader} →')
         self.cluster.heal()
         self.tab.expect('#source', f'Reported by node {self.leader}')
-        self.tab.expect('#banner', 'Healthy')
+        for _ in 'as it is', 'opened again':
+            self.tab.expect('#banner', 'Healthy')
+            self.tab.expect('#changes', f'node {self.leader} →')
+            until(lambda: self.tab.evaluate(
+                'data.history.age_ms[0] > '
+                f'1000 * data.members[{self.leader - 1}].uptime_s + 1000'))
+            self.tab.call('Page.navigate', url='about:blank')
+            until(lambda: self.tab.text('#banner') == '')
+            self.show(self.leader)
 
     def test_page_of_frozen_leader_continues_from_another_member(self):
         self.show(self.leader)
@@ -193,7 +214,9 @@ def take_pictures(folder):
             threading.Thread(target=load, args=(cluster, node, stop)).start()
         tab = cluster.enter_context(Browser())
         tab.open(cluster.node(leader).http)
-        time.sleep(65)
+        time.sleep(40)
+        cluster.call(leader, 'CONCORDKV BACKUP DONE')
+        time.sleep(25)
         tab.expect('#banner', 'Healthy')
         tab.picture(folder / 'page.png')
         time.sleep(10)
@@ -201,6 +224,18 @@ def take_pictures(folder):
         time.sleep(25)
         tab.expect('#banner', 'took over')
         tab.picture(folder / 'page-failover.png')
+        if os.environ.get('PAGE_ALL'):
+            tab.resize(360, 700)
+            tab.picture(folder / 'page-failover-narrow.png')
+            cluster.heal()
+            tab.expect('#banner', 'Healthy')
+            tab.resize(1200, 800)
+            time.sleep(10)
+            tab.picture(folder / 'page-returned.png')
+            cluster.call(leader, 'SETRANGE large 100000000 x')
+            tab.expect('#banner', 'refused')
+            tab.resize(360, 700)
+            tab.picture(folder / 'page-refused-narrow.png')
 
 
 if len(sys.argv) > 1 and os.path.isdir(sys.argv[1]):

@@ -5,6 +5,9 @@
 const POLL_MS = 1000;
 const TIMEOUT_MS = 1500;
 const GAP_MS = 3000; // a line is interrupted where samples are further apart
+const SPAN_MS = 3e5; // of the charts
+const CHANGES_MAX = 12;
+const RECENT_CHANGE_MS = 36e5, RECENT_REFUSAL_S = 60; // the banner mentions them
 const ABSENT = ['unreachable', 'silent'];
 const AGREES = 0, UNDECIDED = 1, DIVERGED = 2;
 
@@ -13,6 +16,7 @@ let answeredAt = 0;
 let ownNode = null; // the one that served this page
 let substitute = null; // the URL of another member, while that one is away
 let isStale = false;
+let past = {}; // see remember()
 
 // ---- formats
 
@@ -79,8 +83,11 @@ function link(member) {
 // columns: [title, class, function of an item that returns the content of its cell]
 function table(id, items, columns) {
   const head = element('tr', '', ...columns.map(([title, classes]) => element('th', classes, title)));
-  const row = item => element('tr', isAbsent(item) ? 'stale' : '',
-    ...columns.map(([, classes, cell]) => element('td', classes, ...[cell(item)].flat())));
+  const row = item => element('tr', isAbsent(item) ? 'stale' : '', ...columns.map(([title, classes, cell]) => {
+    const td = element('td', classes, ...[cell(item)].flat());
+    td.dataset.title = title;
+    return td;
+  }));
   fill(byId(id), [head, ...items.map(row)]);
 }
 
@@ -126,7 +133,6 @@ function hashCell(m) {
 function drawTables() {
   table('members', data.members, [
     ['Node', '', nameCell],
-    ['Peer address', '', m => m.address],
     ['Role', '', m => m.role === 'leader' ? badge('first', m.role) : isAbsent(m) ? '–' : m.role],
     ['State', '', stateCell],
     ['State hash', '', hashCell],
@@ -134,7 +140,8 @@ function drawTables() {
     ['Requests/s', 'number', current(m => count(m.writes_per_s + m.reads_per_s))],
     ['Clients', 'number', current(m => count(m.clients))],
     ['Uptime', 'number', current(m => duration(m.uptime_s * 1000))],
-    ['Version', 'number', reported(m => m.version)]]);
+    ['Version', 'number', reported(m => m.version)],
+    ['Peer address', 'number', m => m.address]]);
   table('storage', data.members, [
     ['Node', '', m => `node ${m.id}`],
     ['Log', 'number', reported(m => bytes(m.log_used_bytes))],
@@ -164,6 +171,30 @@ function hashTile() {
     : ['good', 'agree', `up to entry ${count(Math.max(...confirmed.map(m => m.verified_index)))}`];
 }
 
+function backupTile() {
+  const age = name => {
+    const time = Math.max(0, ...data.members.map(m => m[name] ?? 0));
+    return time ? `${duration(Math.max(0, answeredAt - time * 1000))} ago` : '';
+  };
+  const full = age('backup_time'), continuous = age('log_backup_time');
+  return continuous ? ['', continuous, `continuous${full ? `; snapshot ${full}` : ''}`]
+    : full ? ['', full, 'no continuous backup'] : ['', 'none', 'since the cluster started'];
+}
+
+// The member that refused a request at a limit most recently, if any did.
+function lastRefusal() {
+  return data.members.filter(m => m.limit_refusals > 0)
+    .map(m => ({ id: m.id, limit: m.limit, age_s: m.limit_refusal_age_s + m.age_ms / 1000 }))
+    .sort((a, b) => a.age_s - b.age_s)[0];
+}
+
+function refusalTile() {
+  const last = lastRefusal();
+  return !last ? ['', '0', 'requests'] : [last.age_s < RECENT_REFUSAL_S ? 'warn' : '',
+    count(data.members.reduce((sum, m) => sum + (m.limit_refusals ?? 0), 0)),
+    `last: limit "${last.limit}", node ${last.id}, ${duration(last.age_s * 1000)} ago`];
+}
+
 function drawTiles() {
   const last = name => data.history[name].at(-1) ?? 0;
   const own = data.members.find(m => m.id === data.node);
@@ -178,7 +209,9 @@ function drawTiles() {
     ['Requests per second', '', count(last('writes_per_s') + last('reads_per_s')), plural(last('writes_per_s'), 'write')],
     ['Write latency, p99', '', measured(last('write_us_p99')), `median ${measured(last('write_us_p50'))}`],
     ['Keys', '', own ? count(own.keys) : '–', own ? `${bytes(own.data_bytes)} in memory` : ''],
-    ['State hashes', ...hashTile()]];
+    ['State hashes', ...hashTile()],
+    ['Last backup', ...backupTile()],
+    ['Refused at limits', ...refusalTile()]];
   fill(byId('tiles'), tiles.map(([label, tone, value, note]) => element('div', 'card',
     element('span', 'label', label), element('b', tone, value), element('small', '', note))));
 }
@@ -189,7 +222,7 @@ function verdict() {
   const unready = data.members.filter(m => !isAbsent(m) && !['ready', 'connected'].includes(m.state));
   const full = data.members.filter(m => m.log_no_space && !isAbsent(m));
   const away = absent.length > 0 ? `Node ${data.node} does not hear from ${names(absent)}.` : '';
-  const change = data.changes.at(-1);
+  const change = data.changes.at(-1), refusal = lastRefusal();
   if (isStale) {
     const others = data.members.filter(m => m.page && m.id !== data.node);
     return ['bad', `Node ${data.node} does not answer.`, `This is the state of ${clock(answeredAt)}.`,
@@ -213,7 +246,12 @@ function verdict() {
   if (absent.length > 0 || unready.length > 0) {
     return ['warn', 'Degraded.', unready.length > 0 ? `Not ready: ${names(unready)}. ` : '', away];
   }
-  return ['good', 'Healthy.', `All members are ready, and node ${data.leader} leads.`];
+  if (refusal?.age_s < RECENT_REFUSAL_S) {
+    return ['warn', 'Requests were refused.', `They reached the limit "${refusal.limit}"; see docs/LIMITS.md.`];
+  }
+  const isNew = change?.before && change.before !== change.leader && change.age_ms < RECENT_CHANGE_MS;
+  return ['good', 'Healthy.', `All members are ready, and node ${data.leader} leads.`,
+    isNew ? ` It took over from node ${change.before} at ${clock(answeredAt - change.age_ms)}.` : ''];
 }
 
 // ---- charts
@@ -239,7 +277,7 @@ function logarithmic(values) {
 function chart(id, series, format, makeScale) {
   const { width, height } = byId(id).getBoundingClientRect();
   const ages = data.history.age_ms;
-  const span = Math.min(3e5, Math.max(6e4, ages[0] ?? 0)), left = 52, top = 18, bottom = height - 20;
+  const span = Math.min(SPAN_MS, Math.max(6e4, ages[0] ?? 0)), left = 52, top = 18, bottom = height - 20;
   const scale = makeScale(series.flatMap(([name]) => data.history[name].filter((_, i) => ages[i] <= span)));
   const x = age => Math.round(10 * (width - (width - left) * age / span)) / 10;
   const y = value => Math.round(10 * (bottom - (bottom - top) * scale.share(value))) / 10;
@@ -289,13 +327,59 @@ function draw() {
   fill(byId('cluster'), [data.cluster]);
   fill(byId('source'), [`Reported by node ${data.node} at ${clock(answeredAt)}`,
     substitute && data.node !== ownNode ? `, as node ${ownNode} does not answer` : '']);
-  fill(byId('witness'), [`as node ${data.node} saw them`]);
   drawTiles();
   drawTables();
   chart('requests', [['writes_per_s', 'writes', 'first'], ['reads_per_s', 'reads', 'second'],
     ['failures_per_s', 'failed', 'bad']], rate, linear);
   chart('latency', [['write_us_p50', 'writes, median', 'first'], ['write_us_p99', 'writes, p99', 'third'],
     ['read_us_p99', 'reads, p99', 'second']], measured, logarithmic);
+}
+
+// ---- the past
+
+// A node knows nothing of the time in which it was dead or frozen, which is the time of its
+// failover. So the page collects the changes of the leader and the samples of all answers.
+function remember(answer, now) {
+  if (past.share !== answer.share) { // another cluster, as after a restore
+    past = { share: answer.share, changes: new Map(), samples: [], asked: new Set() };
+  }
+  for (const c of answer.changes) {
+    const known = past.changes.get(c.term), at = now - c.age_ms;
+    // A node that saw the change knows the leader before it. One that was frozen saw it late.
+    if (!known || (c.before && !known.before) || (!c.before === !known.before && at < known.at - GAP_MS)) {
+      past.changes.set(c.term, { ...c, at });
+    }
+  }
+  past.changes = new Map([...past.changes].sort(([a], [b]) => a - b).slice(-CHANGES_MAX));
+  const columns = Object.entries(answer.history);
+  const fresh = answer.history.age_ms.map((age, i) =>
+    ({ ...Object.fromEntries(columns.map(([name, values]) => [name, values[i]])), at: now - age }));
+  const isMissing = old => old.at > now - SPAN_MS && old.at < now &&
+    !fresh.some(s => Math.abs(s.at - old.at) < GAP_MS / 2);
+  past.samples = [...past.samples.filter(isMissing), ...fresh].sort((a, b) => a.at - b.at);
+}
+
+// Returns the answer with all that the page has collected.
+function withPast(answer, now) {
+  remember(answer, now);
+  const aged = item => ({ ...item, age_ms: now - item.at });
+  const samples = past.samples.map(aged);
+  return {
+    ...answer,
+    changes: [...past.changes.values()].map(aged),
+    history: Object.fromEntries(Object.keys(answer.history).map(name => [name, samples.map(s => s[name] ?? 0)])),
+  };
+}
+
+// Ask each other member once for what happened before this page was opened.
+function askOthers() {
+  for (const m of data.share ? data.members : []) {
+    if (m.page && m.id !== data.node && !isAbsent(m) && !past.asked.has(m.id)) {
+      past.asked.add(m.id);
+      read(`http://${m.page}${data.share}`)
+        .then(answer => answer?.share === past.share && remember(answer, Date.now()));
+    }
+  }
 }
 
 // ---- reading
@@ -334,8 +418,9 @@ async function poll() {
   }
   isStale = !answer;
   if (answer) {
-    data = answer;
     answeredAt = Date.now();
+    data = withPast(answer, answeredAt);
+    askOthers();
   }
   setTimeout(poll, POLL_MS);
   draw();

@@ -169,6 +169,36 @@ static void test_overview_texts_of_a_peer_are_escaped(void **state)
     assert_true(overview_is_page("[::1]:80") && overview_is_page("a-1.b:80"));
 }
 
+static void test_overview_refusals_name_the_last_limit(void **state)
+{
+    (void)state;
+    service.n_limited[LIMIT_VALUE] = 5;
+    pass(1000);
+    service.n_limited[LIMIT_MEMORY] = 2;
+    pass(1000);
+    pass(3000);
+    assert_true(shows("'limit':'memory'"));
+    assert_true(shows("'limit_refusals':7,'limit_refusal_age_s':3"));
+    memset(&service, 0, sizeof service); /* CONFIG RESETSTAT */
+    pass(1000);
+    assert_false(shows("'limit':'memory'"));
+    assert_true(shows("'limit_refusals':0,"));
+}
+
+static void test_overview_backup_time_is_the_latest_in_the_past(void **state)
+{
+    uint64_t *own = o.own.summary.numbers;
+    (void)state;
+    process.started_ms = 900000;
+    process.log_backup_ms = 800000;
+    service.backup_ms = 500000;
+    receive(2, &(struct summary){.numbers = {[SUMMARY_backup_time] = 600}});
+    receive(3, &(struct summary){.numbers = {[SUMMARY_backup_time] = 950}});
+    pass(1000);
+    assert_int_equal(own[SUMMARY_backup_time], 600);
+    assert_int_equal(own[SUMMARY_log_backup_time], 800);
+}
+
 static void test_summary_of_other_release_is_read(void **state)
 {
     struct summary s = {.numbers = {1, 300, [SUMMARY_uptime_s] = UINT64_MAX},
@@ -176,12 +206,21 @@ static void test_summary_of_other_release_is_read(void **state)
                         .lags = {{3, 4}},
                         .state = "ready",
                         .version = "0.3.0",
-                        .page = "a:1"};
+                        .page = "a:1",
+                        .limit = "key"};
     uint8_t body[SUMMARY_BYTES_MAX] = {SUMMARY_N + 1, 7};
     uint8_t golden[SUMMARY_BYTES_MAX];
     size_t size = summary_encode(&s, golden);
     (void)state;
-    golden_check(__FILE__, "summary-v1", golden, size);
+    golden_check(__FILE__, "summary-v2", golden, size);
+    /* Release 0.3 has fewer numbers, and no limit at the end. */
+    struct bytes old;
+    old.data = golden_read(__FILE__, "summary-v1", &old.size);
+    assert_int_equal(summary_decode(old, &s), 0);
+    assert_int_equal(s.numbers[SUMMARY_uptime_s], UINT64_MAX);
+    assert_string_equal(s.page, "a:1");
+    assert_string_equal(s.limit, "");
+    size -= 1 + strlen("key");
     while (size-- > 0) {
         assert_int_equal(summary_decode((struct bytes){golden, size}, &s),
                          ERR_PROTOCOL);
@@ -198,6 +237,8 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup(name, setup)
     const struct CMUnitTest tests[] = {
         TEST(test_overview_sample_covers_only_its_interval),
+        TEST(test_overview_refusals_name_the_last_limit),
+        TEST(test_overview_backup_time_is_the_latest_in_the_past),
         TEST(test_overview_sample_has_only_present_members),
         TEST(test_overview_lag_is_the_leaders_if_it_knows),
         TEST(test_overview_change_has_the_time_without_leader),
