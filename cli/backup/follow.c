@@ -1,14 +1,16 @@
 /* The loop of a continuous backup; see follow.h.
  *
- * A round makes a linearizable read at a node, so that one that is cut off does
- * not look idle, and then stores what that node has applied. If it fails, the
- * next node is used. Failures are reported and retried without end, with these
- * exceptions: another cluster or history, and any failure of the first round
- * that lasts for --timeout.
+ * Each round first makes a linearizable read at a node, so that a node that is
+ * cut off does not look idle. It then stores the entries that this node has
+ * applied. If the round fails, the next node is used.
  *
- * If all nodes have released the next entry, the log continues at their present
- * state. A state at or after that gap is then needed to restore anything later.
- * So an ordinary backup is taken: then, at the first start, and each hour. */
+ * Failures are reported and retried without end. The backup stops only if it
+ * finds another cluster or history, or if its first round fails for --timeout.
+ *
+ * If all nodes have released the next entry, the stored log gets a gap and
+ * continues at their present state. Moments after a gap can be restored only
+ * from a state at or after the gap. So the loop takes an ordinary backup after
+ * each gap, and also at the first start and each hour. */
 #include "cli/backup/follow.h"
 
 #include <inttypes.h>
@@ -42,18 +44,22 @@ struct follow {
     struct log_copy copy;
     struct follow_nodes nodes;
     int64_t connected_ms;
-    bool has_begun;              /* a round has succeeded */
-    char shown[ERR_MESSAGE_MAX]; /* the present failure; "": none */
-    int64_t released_ms;         /* since when only a gap is found; 0: no */
-    uint64_t gap_index;          /* a state at or after it is needed */
+    bool has_begun; /* a round has succeeded */
+    /* The failure that was last printed; "": none. */
+    char shown[ERR_MESSAGE_MAX];
+    /* Since when no node offers the next entry; 0: one does. */
+    int64_t released_ms;
+    /* A restore of the newest entries needs a state at or after this index. */
+    uint64_t gap_index;
     bool has_state;
     struct follow_job backup, exec;
     int64_t backup_due_ms;
     /* The start of the last round that can be restored; 0: none. */
     int64_t stored_ms;
-    int64_t exec_covers_ms; /* the same when --exec began its last run */
-    int64_t copied_ms;      /* the same for its last successful run */
-    bool has_changed;       /* since --exec began its last run */
+    int64_t exec_covers_ms; /* stored_ms when the last run of --exec began */
+    int64_t copied_ms;      /* exec_covers_ms of the last successful run */
+    /* A round has succeeded since the last run of --exec began. */
+    bool has_changed;
 };
 
 /* ---- rounds ---- */
@@ -78,7 +84,8 @@ static int begin_log(struct follow *f, const struct backup_log_head *head,
     return 0;
 }
 
-/* With may_skip, released entries become a gap. */
+/* Run a round at one node. If the node has released the next entry and may_skip
+ * is set, continue the log after a gap. */
 static int try_node(struct follow *f, struct follow_node *node, bool may_skip,
                     struct err_info *info)
 {
@@ -105,7 +112,8 @@ static bool is_final(int rv)
     return rv == ERR_CLUSTER || rv == ERR_GAP;
 }
 
-/* A node that is down may have the entries, so it gets --timeout to return. */
+/* Try the nodes in turn until a round succeeds. Before accepting a gap, wait up
+ * to --timeout for nodes that are down, because they may have the entries. */
 static int try_nodes(struct follow *f, struct err_info *info)
 {
     struct follow_nodes *nodes = &f->nodes;
@@ -161,8 +169,8 @@ static int run_round(struct follow *f, struct err_info *info)
 
 /* ---- jobs ---- */
 
-/* The index of the newest backup, and when it was taken; zeroes if there is
- * none, or it lacks a file. */
+/* Return the index of the newest backup, and set *taken_ms to its time. Both
+ * are 0 if there is no backup, or if the newest lacks a file. */
 static uint64_t find_backup(const char *dir, uint64_t *taken_ms)
 {
     struct snapshot_manifest m = {.n_files = 0};
@@ -193,7 +201,8 @@ static int take_backup(const void *arg)
     return f->back_up(&in);
 }
 
-/* A backup that another process has taken counts too. */
+/* Start an ordinary backup if one is due. A backup that another process has
+ * taken in the last hour postpones it. */
 static void plan_backup(struct follow *f)
 {
     uint64_t taken_ms, now_ms = moment_now_ms();
@@ -250,7 +259,7 @@ static void report(struct follow *f)
                         safe_ms != 0 ? clock_now_ms() - safe_ms : -1);
 }
 
-/* Returns the error that ends it, or ERR_STOPPED. */
+/* Run rounds until an error or a signal. Returns that error, or ERR_STOPPED. */
 static int loop(struct follow *f, struct err_info *info)
 {
     int64_t deadline = verb_deadline_ms(f->in);
@@ -286,7 +295,8 @@ static int loop(struct follow *f, struct err_info *info)
     return ERR_STOPPED;
 }
 
-/* A damaged file after the newest state is like a gap. */
+/* Check the log files after the newest state. Treat a damaged one like a gap,
+ * so that a new backup is taken. */
 static void find_damage(struct follow *f, const struct log_dir *log)
 {
     uint64_t taken_ms, index = find_backup(f->copy.dir, &taken_ms);
@@ -302,7 +312,9 @@ static void find_damage(struct follow *f, const struct log_dir *log)
     }
 }
 
-/* The id is the same after a restart, which so replaces its earlier report. */
+/* Find the end of the stored log, and derive reader_id from its folder. A
+ * restarted backup thus has the same id, and replaces the position that it
+ * reported to the nodes before. */
 static int find_position(struct follow *f, struct err_info *info)
 {
     struct log_dir log;
@@ -332,7 +344,8 @@ static int find_position(struct follow *f, struct err_info *info)
     return rv;
 }
 
-/* The child of a killed predecessor can hold the lock for a moment. */
+/* Lock the log folder, waiting up to LOCK_MS. The child of a backup that was
+ * just killed can still hold the lock. */
 static int lock_log(const char *dir, struct file **lock, struct err_info *info)
 {
     int64_t deadline = clock_now_ms() + LOCK_MS;
@@ -346,7 +359,7 @@ static int lock_log(const char *dir, struct file **lock, struct err_info *info)
 
 int follow_run(const struct invocation *in, verb_run_cb back_up)
 {
-    static struct follow f; /* large */
+    static struct follow f; /* too large for the stack */
     struct err_info info = {0, ""};
     struct file *lock = NULL;
     if (in->options.every_ms > EVERY_MS_MAX) {

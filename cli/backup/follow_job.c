@@ -32,8 +32,9 @@ static void fail(struct follow_job *job, const char *why, int number)
               number, (int)(job->pause_ms / 1000));
 }
 
-/* The child must not keep the lock or the connections of its parent. Their
- * numbers stay in use, because conn_names.c may still read from one. */
+/* Prepare the child process. Replace the inherited lock and connections by
+ * /dev/null instead of closing them, because conn_names.c may still read from
+ * one of these descriptors. */
 static void enter_child(pid_t parent)
 {
     (void)setpgid(0, 0);
@@ -59,7 +60,8 @@ bool follow_job_start(struct follow_job *job, follow_job_cb *run,
     if (job->pid != 0 || clock_now_ms() < job->retry_ms) {
         return false;
     }
-    (void)signal(SIGCHLD, SIG_DFL); /* if it is ignored, no status is kept */
+    /* waitpid gets no status while SIGCHLD is ignored. */
+    (void)signal(SIGCHLD, SIG_DFL);
     (void)fflush(NULL);
     pid_t pid = fork();
     if (pid == 0) {

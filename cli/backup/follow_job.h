@@ -10,10 +10,10 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-/* Begin with zeroes and a name. */
+/* The caller zeroes this struct and sets name. */
 struct follow_job {
     const char *name; /* for messages; retained */
-    pid_t pid;        /* 0: it does not run */
+    pid_t pid;        /* 0: the job is not running */
     int64_t pause_ms, retry_ms;
 };
 
@@ -21,12 +21,14 @@ struct follow_job {
  * code. */
 typedef int follow_job_cb(const void *arg);
 
-/* False: it runs already, pauses after a failure, or cannot be started. */
+/* Start the job. Returns false if it is already running, is pausing after a
+ * failure, or cannot be started. */
 bool follow_job_start(struct follow_job *job, follow_job_cb *run,
                       const void *arg);
-/* Whether it has just ended with success. A failure is reported on stderr. */
+/* Return true if the job has succeeded since the last call. A failure is
+ * reported on stderr. */
 bool follow_job_poll(struct follow_job *job);
-/* End it with SIGTERM, or after 5 s with SIGKILL. */
+/* Stop the job with SIGTERM, and with SIGKILL if it still runs after 5 s. */
 void follow_job_stop(struct follow_job *job);
 
 /* A follow_job_cb that executes a text with /bin/sh. */

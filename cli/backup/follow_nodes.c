@@ -16,7 +16,9 @@ static void add_endpoint(struct endpoint_list *list, const struct endpoint *e)
     }
 }
 
-/* The leader has more to do, and a learner may be far away. */
+/* Return the order in which to read from nodes; lower is better. Followers come
+ * before the leader, which is busier, and before learners, which may be far
+ * away. Nodes whose state hash is disputed come last. */
 static int rank(const struct node_info *n)
 {
     return n->divergence != INFO_AGREES    ? 3
@@ -43,7 +45,8 @@ static bool takes_part(const struct cluster_node *n)
     return n->reachable && n->info.refusal[0] == '\0';
 }
 
-/* With an incomplete view, earlier members are kept too. */
+/* Set f->members to the connected nodes. If a member could not be reached, also
+ * keep the earlier addresses. */
 static void update_members(struct follow_nodes *f)
 {
     struct endpoint_list before = f->members;
@@ -56,7 +59,7 @@ static void update_members(struct follow_nodes *f)
     }
 }
 
-/* The message if no node can be used. */
+/* Write the error message for the case that no node can be used. */
 static void explain(const struct cluster_view *view, struct err_info *info)
 {
     const struct cluster_node *first = &view->nodes[0];

@@ -1,8 +1,9 @@
-/* The connections of a continuous backup: one to each node that is reachable.
+/* The connections of a continuous backup: one to each reachable node.
  *
- * It reads entries from one node, and reports its position to all of them, so
- * that each can take over. Members are found as `status` finds them and are
- * kept as endpoints, so the backup outlives those that it was given. */
+ * The backup reads entries from one node, and reports its position to all
+ * nodes, so that any of them can take over. It finds the members as `status`
+ * does and keeps their addresses. So it continues even after all nodes of
+ * --endpoints have been replaced. */
 #ifndef CLI_BACKUP_FOLLOW_NODES_H
 #define CLI_BACKUP_FOLLOW_NODES_H
 
@@ -12,24 +13,24 @@
 
 struct follow_node {
     struct source source; /* its connection is closed after an error */
-    bool is_checked;      /* by log_copy_check, over this connection */
+    bool is_checked;      /* log_copy_check has passed on this connection */
 };
 
-/* Begin with zeroes and `given`. */
+/* The caller zeroes this struct and sets `given`. */
 struct follow_nodes {
     const struct endpoint_list *given; /* retained */
-    struct endpoint_list members;      /* that were last seen */
+    struct endpoint_list members;      /* the members that were last seen */
     struct cluster_view view;
     /* In the order in which to read from them: followers first. */
     struct follow_node items[2 * ENDPOINT_LIST_MAX];
     size_t n_items;
-    bool lacks_member; /* one could not be reached */
+    bool lacks_member; /* a member could not be reached */
 };
 
-/* Close all connections, find the nodes, and connect to those of the cluster of
- * `end`, or of any if its index is 0. Errors: ERR_IO there is none; ERR_ACCESS;
- * ERR_CLUSTER only another cluster works, or two do and `end` does not decide.
- */
+/* Close all connections, find the nodes, and connect to those of the cluster
+ * that `end` names. If end->index is 0, accept any cluster. Errors: ERR_IO no
+ * node is reachable; ERR_ACCESS; ERR_CLUSTER only another cluster answers, or
+ * two clusters answer and end->index is 0. */
 int follow_nodes_connect(struct follow_nodes *f, const struct log_mark *end,
                          const char *dir, struct err_info *info);
 /* Call source_stored on each connection. */

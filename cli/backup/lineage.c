@@ -8,7 +8,7 @@ static bool has_hash(const struct log_mark *m)
     return m->state_hash.low != 0 || m->state_hash.high != 0;
 }
 
-/* The mark has the index of the state. */
+/* Compare a state with the mark that the log has at the same index. */
 static enum lineage compare_mark(const struct log_mark *m,
                                  const struct timeline_state *s)
 {
@@ -24,7 +24,8 @@ static enum lineage compare_mark(const struct log_mark *m,
                                         : LINEAGE_DOUBTFUL;
 }
 
-/* What file i records of an index in it, or of the one before its first. */
+/* Read the term and clock that log file i records for an index. The index may
+ * also be the one before the first entry of the file. */
 static bool read_mark(const struct log_dir *log, size_t i, uint64_t index,
                       struct log_mark *out)
 {
@@ -63,7 +64,8 @@ static enum lineage compare(const struct log_dir *log,
     return LINEAGE_SAME;
 }
 
-/* The first index after this one with a recorded hash; 0: none. */
+/* Return the first index after `index` at which the log records a state hash;
+ * 0: none. */
 static uint64_t next_hash(const struct log_dir *log, uint64_t index)
 {
     struct log_mark m;
@@ -76,8 +78,9 @@ static uint64_t next_hash(const struct log_dir *log, uint64_t index)
     return 0;
 }
 
-/* Replay from state i to an index. Errors: ERR_GAP it is not reached; those of
- * timeline_load and timeline_replay. */
+/* Load state i, replay the log up to `index`, and return the state hash.
+ * Errors: ERR_GAP the log does not reach that index; those of timeline_load and
+ * timeline_replay. */
 static int hash_at(struct timeline *t, size_t i, uint64_t index,
                    struct checksum128 *out)
 {
@@ -94,7 +97,8 @@ static int hash_at(struct timeline *t, size_t i, uint64_t index,
     return rv == 0 && !r.is_at_limit ? ERR_GAP : rv;
 }
 
-/* Replay to state i from the nearest earlier one that raises no doubt. */
+/* Judge state i by its hash: replay the log up to it from the nearest earlier
+ * state that matches the log. */
 static enum lineage compare_from_earlier(struct timeline *t, size_t i)
 {
     const struct timeline_state *s = &t->states[i];
@@ -109,7 +113,8 @@ static enum lineage compare_from_earlier(struct timeline *t, size_t i)
                                                     : LINEAGE_OTHER;
         }
         if (!t->states[k].is_unusable) {
-            break; /* the log is at fault, also for older states */
+            /* The log itself has failed, so older states would fail too. */
+            break;
         }
     }
     return LINEAGE_DOUBTFUL;
@@ -125,7 +130,8 @@ enum lineage lineage_of(struct timeline *t, size_t i)
     if (found == LINEAGE_SAME || found == LINEAGE_OTHER) {
         return found;
     }
-    /* A later hash can only refute: after a FLUSHALL, all histories agree. */
+    /* A later hash that differs proves another history. An equal one proves
+     * nothing, because all histories agree after a FLUSHALL. */
     uint64_t index = next_hash(&t->log, t->states[i].index);
     return index != 0 && hash_at(t, i, index, &hash) == ERR_CLUSTER
                ? LINEAGE_OTHER

@@ -1,10 +1,14 @@
-/* Whether a state of a backup belongs to the history of its log.
+/* Checks whether a state of a backup belongs to the same history as the log of
+ * that backup.
  *
- * A cluster that starts from older disks uses indexes and terms again, and an
- * ordinary backup can put its states next to the log of the lost writes. The
- * log has a hash only at the end of a file, but a clock at each entry. If the
- * clock is that of the state, nothing is loaded. Otherwise a replay decides:
- * only a term or a hash that differs counts as another history. Blocks. */
+ * They can differ because a cluster that starts from older disks uses indexes
+ * and terms again. An ordinary backup of that cluster can then put its states
+ * next to the log of the lost writes.
+ *
+ * The log records a state hash only at the end of each file, but a clock with
+ * each entry. If the clock equals that of the state, the histories count as the
+ * same and nothing is loaded. Otherwise the log is replayed, and only a
+ * different term or hash proves another history. The check blocks. */
 #ifndef CLI_BACKUP_LINEAGE_H
 #define CLI_BACKUP_LINEAGE_H
 
@@ -13,12 +17,12 @@
 enum lineage {
     LINEAGE_SAME,     /* also if the log does not have that index */
     LINEAGE_UNKNOWN,  /* the log has no clock there, as at its start */
-    LINEAGE_DOUBTFUL, /* the clocks differ, and no hash settles it */
+    LINEAGE_DOUBTFUL, /* the clocks differ, and no hash can decide */
     LINEAGE_OTHER
 };
 
-/* Judge state i. May load states, one at a time, and so mark damaged ones.
- * Files that cannot be read give no evidence. */
+/* Compare state i with the log. This may load other states, one at a time, and
+ * marks those that are damaged. Files that cannot be read are ignored. */
 enum lineage lineage_of(struct timeline *t, size_t i);
 
 #endif

@@ -10,12 +10,14 @@
 #include "cli/verb/moment.h"
 
 enum {
-    FILE_BYTES = 64 * 1024 * 1024, /* a round ends after this many */
+    /* A round ends after this many bytes of entries. */
+    FILE_BYTES = 64 * 1024 * 1024,
     SUMMED_BYTES = 256
 };
 
-/* Index and term identify an entry, unless a cluster has lost entries and used
- * them again. The first bytes of an entry have its request id and its clock. */
+/* Return a checksum that identifies an entry; never 0. Index and term are not
+ * enough, because a cluster that has lost entries uses them again. The first
+ * bytes suffice, because they hold the request id and the clock. */
 static uint64_t sum_entry(const struct raftlog_entry *e, struct bytes piece)
 {
     return checksum(piece.data,
@@ -61,7 +63,7 @@ int log_copy_check(const struct log_copy *c, struct source *s,
     struct source_log log;
     int rv = source_read_log(s, 0, &log, info);
     if (rv != 0) {
-        /* ERR_NOTFOUND: it is receiving a snapshot. */
+        /* ERR_NOTFOUND here means that the node is receiving a snapshot. */
         return rv == ERR_NOTFOUND ? ERR_AGAIN : rv;
     }
     *head = log.head;
@@ -110,9 +112,11 @@ int log_copy_skip_to(struct log_copy *c, const struct backup_log_head *head,
 struct round {
     struct log_copy *copy;
     struct source *source;
-    struct source_log log; /* reply NULL: none */
+    /* The last reply of the node; log.reply is NULL if there is none. */
+    struct source_log log;
     struct log_writer writer;
-    struct log_mark at; /* after the last entry in the writer */
+    /* The position of the last entry that was added to the writer. */
+    struct log_mark at;
 };
 
 static int copy_entry(struct round *r, struct err_info *info)
@@ -150,7 +154,8 @@ static int copy_entry(struct round *r, struct err_info *info)
     return 0;
 }
 
-/* The hash of the state is known only if the file reaches the goal. */
+/* Copy entries into one new file, up to the goal or FILE_BYTES. The file
+ * records a state hash only if it reaches the goal. */
 static int copy_file(struct round *r, const struct backup_log_head *goal,
                      uint64_t complete_ms, struct err_info *info)
 {

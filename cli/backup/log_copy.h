@@ -9,26 +9,29 @@
 
 struct log_copy {
     const char *dir;     /* retained; the caller has called log_dir_lock */
-    struct log_mark end; /* of what is stored; index 0: nothing yet */
+    struct log_mark end; /* the last stored entry; index 0: none yet */
     bool is_behind;      /* the last round has left entries for the next */
-    /* Set when they apply; the caller resets them. */
-    bool has_new_members; /* a configuration was copied */
-    bool cannot_write;    /* the error is one of this machine */
+    /* The functions below set these flags; the caller clears them. */
+    bool has_new_members; /* an entry that changes the members was copied */
+    /* The last error came from the local disk, not from the node. */
+    bool cannot_write;
 };
 
-/* Check that a node which has caught up continues the stored log. *head becomes
- * its state. Errors: those of source.h; ERR_NOTFOUND the node has released the
- * entries, and *head is set; ERR_CLUSTER it has another cluster; ERR_GAP it has
- * another history. */
+/* Check that the log of a node continues the stored log, and set *head to the
+ * node's state. The node must have caught up. Errors: those of source.h;
+ * ERR_NOTFOUND the node has released the next entry (*head is still set);
+ * ERR_CLUSTER the node belongs to another cluster; ERR_GAP it has another
+ * history. */
 int log_copy_check(const struct log_copy *c, struct source *s,
                    struct backup_log_head *head, struct err_info *info);
-/* Continue the log after this state, at the first start or after a gap. Errors:
- * those of log_dir_write_end. */
+/* Move the end of the stored log to *head without copying entries, at the first
+ * start or after a gap. Errors: those of log_dir_write_end. */
 int log_copy_skip_to(struct log_copy *c, const struct backup_log_head *head,
                      struct err_info *info);
-/* Store the entries that a checked node has applied, or about 64 MiB of them.
- * The node must have the writes that were acknowledged by complete_ms. Errors:
- * those of source.h and log_dir.h. */
+/* Store the new entries that the node has applied, up to about 64 MiB. The node
+ * must have passed log_copy_check, and must have all writes that were
+ * acknowledged before the time complete_ms. Errors: those of source.h and
+ * log_dir.h. */
 int log_copy_round(struct log_copy *c, struct source *s, uint64_t complete_ms,
                    struct err_info *info);
 

@@ -42,7 +42,8 @@ struct search {
     struct log_dir_file file;
 };
 
-/* Other names, such as the temporary files of a copy, are ignored. */
+/* Add a file to the list if its name is <first>-<last>.lz4. Ignore other names,
+ * such as the temporary files of a tool that copies the backup. */
 static int take_file(void *ctx, const char *name)
 {
     struct search *s = ctx;
@@ -74,7 +75,7 @@ static int take_hour(void *ctx, const char *name)
     memcpy(s.file.hour, name, LOG_DIR_HOUR_SIZE);
     int rv = file_path(path, s.dir->path, name);
     rv = rv == 0 ? file_list(path, take_file, &s) : rv;
-    return rv == ERR_NOTFOUND ? 0 : rv; /* --keep has just deleted it */
+    return rv == ERR_NOTFOUND ? 0 : rv; /* --keep has just deleted the folder */
 }
 
 static int by_index(const void *x, const void *y)
@@ -149,7 +150,8 @@ int log_dir_check_file(const struct log_dir *d, size_t i,
 int log_dir_open(struct log_dir *d, const char *backup, struct err_info *info)
 {
     memset(d, 0, sizeof *d);
-    /* END first: the files that it covers are then in the listing. */
+    /* Read END before listing the files, so that a running writer cannot make
+     * END cover a file that the list lacks. */
     (void)log_dir_read_end(backup, &d->end, &d->end_damage);
     int rv = file_path(d->path, backup, "log");
     rv = rv == 0 ? file_list(d->path, take_hour, d) : rv;
@@ -208,8 +210,8 @@ static int fail_write(const char *backup, int rv, struct err_info *info)
                                           : err_text(rv));
 }
 
-/* A killed writer may have renamed its last file without a sync. END must not
- * become durable before that file. */
+/* Sync the folder of the newest log file. A killed writer may have renamed that
+ * file without a sync, and END must not become durable before it. */
 static int sync_last_hour(const char *backup, struct err_info *info)
 {
     char path[FILE_PATH_MAX];
@@ -314,7 +316,7 @@ static int delete_kept_end(void *ctx, const char *name)
     return rv == 0 ? file_unlink(path) : rv;
 }
 
-/* From the oldest on, so that an interruption leaves no gap. */
+/* Delete the oldest files first, so that an interruption leaves no gap. */
 int log_dir_delete_through(const char *backup, uint64_t index,
                            struct err_info *info)
 {

@@ -6,9 +6,10 @@
  *   END-<index>                   the last END before a gap
  *   incoming.tmp                  the file that is being written
  *
- * END is replaced after the files that it covers are durable. So it shows a
- * reader that the last files of a copy are missing, and until when a cluster
- * without writes was followed. Readers need no lock. */
+ * END is replaced after the files that it covers are durable. A reader can
+ * therefore tell from END whether a copy of the backup lacks its last files.
+ * END also records the time of the last round, even if that round stored no
+ * entry. Readers need no lock. */
 #ifndef CLI_BACKUP_LOG_DIR_H
 #define CLI_BACKUP_LOG_DIR_H
 
@@ -25,7 +26,7 @@ struct log_dir {
     char path[FILE_PATH_MAX];
     struct log_dir_file *files; /* by their first index; they may overlap */
     size_t n_files, capacity;
-    struct log_mark end;        /* the latest valid one; index 0: none */
+    struct log_mark end; /* the latest valid end of the log; index 0: none */
     struct err_info end_damage; /* code 0: END is valid, or there is no log */
 };
 
@@ -37,7 +38,8 @@ bool log_dir_is_empty(const struct log_dir *d);
 /* Read only END. Errors: those of log_reader_open. */
 int log_dir_read_end(const char *backup, struct log_mark *out,
                      struct err_info *info);
-/* Find the mark at an index where the log ends, or where a gap begins. */
+/* Read the mark that END or END-<index> records for this index. Returns false
+ * if the log neither ends there nor has a gap after it. */
 bool log_dir_end_at(const struct log_dir *d, uint64_t index,
                     struct log_mark *out);
 /* Open file i as log_reader_open does, and check it against its name. path is
@@ -49,29 +51,30 @@ int log_dir_open_file(const struct log_dir *d, size_t i,
  */
 int log_dir_check_file(const struct log_dir *d, size_t i,
                        char path[FILE_PATH_MAX], struct err_info *info);
-/* The lowest index after which no entry is missing, up to d->end. */
+/* Return the index at which the last gap ends, or else the index before the
+ * first entry. No entry is missing between it and d->end. */
 uint64_t log_dir_last_gap(const struct log_dir *d);
 
 /* ---- writing. Errors: those of file.h ---- */
 
-/* Create the folder, and lock it until the caller closes *lock, which it also
- * does after an error. */
+/* Create the log folder and lock it. The caller closes *lock to unlock it, also
+ * after an error. */
 int log_dir_lock(const char *backup, struct file **lock, struct err_info *info);
 /* Call log_writer_open for the next file. */
 void log_dir_begin(const char *backup, const struct log_mark *before,
                    struct log_writer *w);
-/* Finish that file and put it in its place, durably. now_ms selects the hour.
- */
+/* Finish the file of log_dir_begin, and durably rename it into the folder for
+ * the hour of now_ms. */
 int log_dir_commit(const char *backup, struct log_writer *w,
                    const struct log_mark *end, uint64_t now_ms,
                    struct err_info *info);
 int log_dir_write_end(const char *backup, const struct log_mark *end,
                       struct err_info *info);
-/* Keep the present end, before END moves past a gap. */
+/* Save the present end as END-<index>. Call it before END moves past a gap. */
 int log_dir_keep_end(const char *backup, const struct log_mark *end,
                      struct err_info *info);
 /* Delete the files that end at or before the index, except those of the newest
- * hour. The writer may run. */
+ * hour. This is safe while `backup --follow` writes. */
 int log_dir_delete_through(const char *backup, uint64_t index,
                            struct err_info *info);
 

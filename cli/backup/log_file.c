@@ -18,7 +18,8 @@ enum {
 static const uint32_t block_magic = 0x184D2A5A, trailer_magic = 0x184D2A5B;
 static const char magic[8] = {'C', 'K', 'V', 'B', 'K', 'L', 'O', 'G'};
 
-/* Each checksum seeds the next, so a block is valid only in its place. */
+/* Return the seed of the checksum of the first block. Each checksum seeds the
+ * next one, so a block is valid only at its own position. */
 static uint64_t first_seed(const uint8_t *cluster_id, uint64_t first)
 {
     return checksum(cluster_id, SNAPSHOT_CLUSTER_ID_SIZE, first);

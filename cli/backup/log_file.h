@@ -19,13 +19,15 @@ struct log_mark {
     uint64_t clock_ms;  /* replicated clock after the entry */
     uint64_t entry_sum; /* of the entry's first bytes; see log_copy.c */
     struct checksum128 state_hash;
-    /* Each write that was acknowledged by then is at or before the index. */
+    /* The log up to this index has every write that was acknowledged before
+     * this time. */
     uint64_t complete_ms;
 };
 
 struct log_file_meta {
-    uint64_t first;                            /* end.index + 1: no entries */
-    uint64_t previous_term, previous_clock_ms; /* of the entry before it */
+    /* Index of the first entry; end.index + 1 if there is none. */
+    uint64_t first;
+    uint64_t previous_term, previous_clock_ms; /* of the entry before `first` */
     struct log_mark end;
 };
 
@@ -35,12 +37,13 @@ struct log_writer {
     struct buffer raw;
     struct snapshot_buffer stored;
     uint64_t offset, sum;
-    uint64_t raw_bytes; /* that were added */
+    uint64_t raw_bytes; /* bytes added so far, before compression */
     int status;         /* the first error */
 };
 
-/* Begin the entries after a position, in a file that is emptied if it exists.
- * Errors are returned by finish. The caller calls log_writer_close. */
+/* Create or empty a file for the entries that follow the position `before`.
+ * Errors are returned later, by log_writer_finish. The caller calls
+ * log_writer_close. */
 void log_writer_open(struct log_writer *w, const char *path,
                      const struct log_mark *before);
 /* Add kind, term and size of an entry. Its data must follow. */
@@ -59,7 +62,8 @@ struct log_reader {
     struct file *file;
     struct snapshot_decoder *decoder;
     struct buffer raw, stored;
-    size_t n_returned; /* bytes at the start of raw */
+    /* Bytes at the start of raw that the last returned entry takes. */
+    size_t n_returned;
     uint64_t sum, last_sum, blocks_end;
 };
 

@@ -29,7 +29,8 @@ static int set_configuration(struct snapshot_manifest *chain, uint64_t index,
     return 0;
 }
 
-/* Take the entry with this index. A large one is collected in `whole`. */
+/* Take the entry with this index from the reply. If the entry comes in pieces,
+ * read them all into `whole`. */
 static int take_entry(struct source *source, struct source_log *log,
                       uint64_t index, struct buffer *whole,
                       struct raftlog_entry *e, struct err_info *info)
@@ -56,7 +57,8 @@ static int take_entry(struct source *source, struct source_log *log,
     return 0;
 }
 
-/* Apply those through `last`; there must be at least one. */
+/* Apply the entries of one reply, up to the index `last`. The reply must have
+ * at least one entry. */
 static int apply_entries(struct source *source, struct source_log *log,
                          uint64_t last, struct state *s,
                          struct snapshot_manifest *chain, uint64_t *received,
@@ -110,8 +112,8 @@ static int apply_log(struct source *source, const struct backup_log_head *to,
 
 /* ---- writing ---- */
 
-/* The writer keeps its own first error for snapshot_writer_finish. False: out
- * of memory. */
+/* Write all items of the view. Returns false if memory has run out;
+ * snapshot_writer_finish reports any other error. */
 static bool write_view(struct store_view *view, struct snapshot_writer *writer)
 {
     struct store_item *items[SLICE_ITEMS];
@@ -128,7 +130,8 @@ static bool write_view(struct store_view *view, struct snapshot_writer *writer)
     return has_memory;
 }
 
-/* from 0: a base. */
+/* Write the state as a delta after the index `from`, or as a base if `from` is
+ * 0. */
 static int write_file(const char *dir, const struct state *s, uint64_t from,
                       struct snapshot_manifest *chain, struct err_info *info)
 {

@@ -6,12 +6,14 @@
 
 #include "cli/backup/source.h"
 
-/* Bring *chain, which may be empty, to the state `to`, and check its hash. The
- * new file is in dir, ready for snapshot_chain_adopt. It is a delta if
- * possible; else, if may_replace, a base that replaces the others in *chain.
- * *received grows by the bytes read. After an error the caller can only clear
- * *chain. Errors: ERR_GAP it needs a base; ERR_CORRUPT the chain is damaged or
- * has another history; those of source.h and snapshot_writer_new. */
+/* Extend *chain, which may be empty, to the state `to`, and check the state
+ * hash. Write the new file into dir, ready for snapshot_chain_adopt. The file
+ * is a delta if possible. Otherwise, if may_replace is set, it is a base that
+ * replaces the other files of *chain. Add the bytes read to *received.
+ *
+ * After an error the caller may only clear *chain. Errors: ERR_GAP a base is
+ * needed but not allowed; ERR_CORRUPT the chain is damaged or has another
+ * history; those of source.h and snapshot_writer_new. */
 int log_tail_append(struct source *source, const struct backup_log_head *to,
                     const char *dir, bool may_replace,
                     struct snapshot_manifest *chain, uint64_t *received,

@@ -13,7 +13,7 @@
 
 enum {
     CHAINS_MAX = 1000000,
-    AGE_MS_MIN = 3600 * 1000, /* "3m" may be meant as months */
+    AGE_MS_MIN = 3600 * 1000, /* refuse "3m", which may be meant as months */
     OPEN_DIRS_MAX = 8
 };
 
@@ -24,7 +24,8 @@ int retention_parse(const char *text, struct retention *out,
 {
     struct retention r = {0, 0};
     struct err_info why;
-    /* Without a unit it is never a time: "7" must not keep 7 seconds. */
+    /* Read a number without a unit as a count of chains, so that "7" does not
+     * keep only 7 seconds. */
     bool has_unit = text[strspn(text, "0123456789.,+- \t")] != '\0';
     int rv = has_unit ? value_parse(bytes_of(text), VALUE_TIME, AGE_MS_MIN,
                                     VALUE_TIME_MAX, &r.age_ms, &why)
@@ -46,7 +47,7 @@ static int delete_entry(const char *path, const struct stat *st, int type,
     return remove(path);
 }
 
-/* Follows no links. */
+/* Delete a folder with its contents, without following links. */
 static int delete_tree(const char *path, struct err_info *info)
 {
     int flags = FTW_DEPTH | FTW_PHYS | FTW_MOUNT;
@@ -61,7 +62,8 @@ static int delete_tree(const char *path, struct err_info *info)
 static void skip_kept(const struct retention *r, struct archive_walk *w)
 {
     struct log_mark end;
-    /* A FLUSHALL begins a chain, and only the one before can undo it. */
+    /* With a log, keep at least an hour: a FLUSHALL begins a new chain, and
+     * undoing it needs the chain before. */
     bool has_log = log_dir_read_end(w->dir, &end, NULL) != ERR_NOTFOUND;
     uint64_t age_ms = r->age_ms == 0 && has_log ? AGE_MS_MIN : r->age_ms;
     time_t limit = time(NULL) - (time_t)((age_ms + 999) / 1000);
@@ -75,7 +77,7 @@ static void skip_kept(const struct retention *r, struct archive_walk *w)
     }
 }
 
-/* The lowest index of a state; 0: unknown. */
+/* Return the index of the oldest state in all chains; 0: unknown. */
 static uint64_t oldest_state(const char *dir)
 {
     uint64_t oldest = UINT64_MAX;

@@ -10,10 +10,11 @@
 
 #include "util/err.h"
 
-/* At most one is set; if none, everything is kept. */
+/* At most one field is set. If both are 0, everything is kept. */
 struct retention {
-    uint64_t n_chains; /* keep the newest ones; with a log, also an hour */
-    uint64_t age_ms;   /* keep the chains back to one that is this old */
+    /* Keep this many chains; with a log, at least the last hour too. */
+    uint64_t n_chains;
+    uint64_t age_ms; /* keep the chains back to one that is this old */
 };
 
 /* Parse a number of chains, or a time with a unit. Errors: ERR_INVALID. */

@@ -17,7 +17,8 @@ static bool is_error(const redisReply *reply, const char *prefix)
            strncmp(reply->str, prefix, strlen(prefix)) == 0;
 }
 
-/* The reply must have this type. out NULL: it is not needed. */
+/* Send a request, and fail unless the reply has this type. The caller frees
+ * *out; out may be NULL if the reply is not needed. */
 static int call(struct source *s, const struct request *request, int type,
                 int64_t timeout_ms, redisReply **out, struct err_info *info)
 {
@@ -44,7 +45,7 @@ static int call(struct source *s, const struct request *request, int type,
     return rv;
 }
 
-/* Only nodes that know a leader: others give no backup. */
+/* Nodes without a leader are ignored, because no backup is read from them. */
 bool source_has_two_clusters(const struct cluster_view *view,
                              struct err_info *info)
 {

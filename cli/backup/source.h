@@ -13,12 +13,13 @@
 struct source {
     struct conn conn;   /* the caller opens and closes it */
     int64_t timeout_ms; /* of a command */
-    /* Set by an error reply with this cause; the caller resets them. */
+    /* An error reply with this cause sets the flag; the caller clears it. */
     bool cannot_compact, has_no_log_command;
     bool has_no_pieces; /* release 0.3: BACKUP LOG takes no offset */
 };
 
-/* Whether nodes of different clusters work; if so, info names two. */
+/* Return true if the view has working nodes of different clusters; info then
+ * names two of them. */
 bool source_has_two_clusters(const struct cluster_view *view,
                              struct err_info *info);
 
@@ -26,8 +27,8 @@ bool source_has_two_clusters(const struct cluster_view *view,
 int source_catch_up(struct source *s, struct err_info *info);
 /* Let the node take a snapshot of what it has applied. */
 int source_compact(struct source *s, struct err_info *info);
-/* List its snapshot files, which then stay readable. The caller clears *out.
- * ERR_NOTFOUND: it has none. */
+/* List the snapshot files of the node, which then keeps them readable. The
+ * caller clears *out. ERR_NOTFOUND: the node has no snapshot. */
 int source_list(struct source *s, struct snapshot_manifest *out,
                 struct err_info *info);
 /* Read a range of a listed file. The caller frees *out. */
@@ -36,8 +37,9 @@ int source_read(struct source *s, const struct snapshot_range *range,
 
 /* Report a complete backup, for the node's metrics. */
 int source_done(struct source *s, struct err_info *info);
-/* Report the position of a continuous backup, and the age of the last moment
- * that it can restore; -1: none. Release 0.3 ignores it. */
+/* Report to the node the last index that a continuous backup has stored. age_ms
+ * is the age of the last moment that the backup can restore; -1: none. A node
+ * of release 0.3 ignores the report. */
 int source_stored(struct source *s, uint64_t reader_id, uint64_t index,
                   int64_t age_ms, struct err_info *info);
 
@@ -46,11 +48,12 @@ struct source_log {
     struct backup_log_head head;
     struct byte_reader entries; /* for source_take_entry */
 };
-/* Read entries from `first` on; 0: only the head. Also ERR_VERSION. */
+/* Read entries from the index `first` on, or only the head if it is 0. Can also
+ * fail with ERR_VERSION. */
 int source_read_log(struct source *s, uint64_t first, struct source_log *out,
                     struct err_info *info);
-/* Take the next entry. *piece has its data, or their start if it is large, and
- * borrows from the reply. So does e->data. */
+/* Take the next entry of the reply. *piece is its data, or only the first part
+ * of a large entry. *piece and e->data borrow from the reply. */
 int source_take_entry(struct source *s, struct source_log *log,
                       struct raftlog_entry *e, struct bytes *piece,
                       struct err_info *info);

@@ -145,7 +145,8 @@ static int fail_history(const struct log_reader *file, const struct state *s,
                    file->path, s->chain, s->index);
 }
 
-/* A file that has the entry after the state. */
+/* Apply the entries of one file, which must contain the entry that follows the
+ * state. */
 static int replay_file(struct log_reader *file, struct state *s,
                        struct timeline_replay *r, struct buffer *reply,
                        struct err_info *info)
@@ -221,7 +222,8 @@ int timeline_replay(const struct timeline *t, struct state *s,
 
 /* ---- a restore ---- */
 
-/* Name the first state after the index. */
+/* Append to the message the first usable state after the index, as a value for
+ * --at. */
 static void add_next(const struct timeline *t, uint64_t index,
                      struct err_info *info)
 {
@@ -238,7 +240,8 @@ static void add_next(const struct timeline *t, uint64_t index,
     }
 }
 
-/* False, and the state becomes unusable, if it has another history. */
+/* Return whether state i may belong to the history of the log. If not, mark the
+ * state as unusable. */
 static bool fits_log(struct timeline *t, size_t i)
 {
     struct timeline_state *s = &t->states[i];
@@ -291,8 +294,9 @@ static uint64_t newest_index(const struct timeline *t)
     return last > index ? last : index;
 }
 
-/* Whether the index precedes the start of the log, and not only the files that
- * remain of it. A log starts without a clock, and a backup follows at once. */
+/* Return true if the index is older than the continuous backup itself, and
+ * false if only the first files of the log are missing. At its true start, a
+ * log has no clock, and a backup is taken right after that start. */
 static bool is_before_log(const struct timeline *t, uint64_t index)
 {
     const struct log_dir *log = &t->log;
@@ -309,8 +313,8 @@ static bool is_before_log(const struct timeline *t, uint64_t index)
            t->states[t->n_states - 1].index >= start;
 }
 
-/* Whether the state before the limit may stand for it, as in a backup without a
- * log. */
+/* Return true if the limit lies outside the log. An earlier state may then be
+ * restored in its place, as from a backup without a log. */
 static bool is_outside_log(const struct timeline *t, struct state_limit limit,
                            uint64_t reached)
 {

@@ -1,10 +1,10 @@
-/* The moments that a backup directory can restore: the states of its chains,
- * and from each of them on the entries of its log (log_dir.h).
+/* The moments that a backup directory can restore: each state of its chains,
+ * and each entry of its log (log_dir.h) that follows such a state.
  *
- * A restore loads the newest state at or before its target and replays the
- * entries after it. If that state is damaged, an older one with a longer replay
- * gives the same result. One of another history than the log is passed over
- * too (lineage.h). The caller holds the lock of the directory. */
+ * A restore loads the newest state at or before its target, and replays the
+ * entries after that state. It skips a state that is damaged or has another
+ * history than the log (lineage.h): an older state with a longer replay gives
+ * the same result. The caller holds the lock of the directory. */
 #ifndef CLI_BACKUP_TIMELINE_H
 #define CLI_BACKUP_TIMELINE_H
 
@@ -23,8 +23,9 @@ struct timeline {
     struct log_dir log;
     struct timeline_state *states; /* by index */
     size_t n_states, capacity;
-    struct err_info damage;  /* the first that was passed; code 0: none */
-    struct err_info history; /* the same for states of another history */
+    struct err_info damage; /* the first damage that was found; code 0: none */
+    /* A state of another history that was found; code 0: none. */
+    struct err_info history;
 };
 
 /* The caller calls timeline_close, also after an error. Errors: those of
@@ -39,10 +40,12 @@ int timeline_load(struct timeline *t, size_t i, struct state *out,
 
 struct timeline_replay {
     struct state_limit limit;
-    /* Results, also after an error. */
+    /* The results of timeline_replay; it also sets them after an error. */
     bool is_at_limit;
-    uint64_t complete_ms; /* the state lacks no write up to then; 0: unknown */
-    /* The last end of a file that was passed; unchanged if there was none. */
+    /* The state has all writes up to this time; 0: unknown. */
+    uint64_t complete_ms;
+    /* The end of the last file that was replayed completely; unchanged if there
+     * was none. */
     uint64_t checked_index, checked_clock_ms;
 };
 
@@ -53,11 +56,14 @@ struct timeline_replay {
 int timeline_replay(const struct timeline *t, struct state *s,
                     struct timeline_replay *r, struct err_info *info);
 
-/* Load the state at the limit; without one, the newest. *is_exact is false if
- * an earlier one was taken: for an index outside the log but not above all
- * states, or for a time if there is no log. Errors: ERR_NOTFOUND, and the
- * message names the nearest states; ERR_GAP there is no limit, and the newest
- * cannot be reached; those of the functions above. */
+/* Load the state at the limit, or the newest state if there is no limit.
+ * *is_exact is false if an earlier state was loaded instead. That happens for a
+ * time if there is no log, and for an index that is outside the log but not
+ * above all states.
+ *
+ * Errors: ERR_NOTFOUND the limit cannot be reached, and the message names the
+ * nearest states; ERR_GAP there is no limit, and the newest entry cannot be
+ * reached; those of the functions above. */
 int timeline_restore(struct timeline *t, struct state_limit limit,
                      struct state *out, bool *is_exact, struct err_info *info);
 

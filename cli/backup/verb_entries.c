@@ -41,7 +41,8 @@ static bool is_done(const struct inspect *inspect)
            (limit != 0 && inspect->n_listed >= limit) || clock_interrupted();
 }
 
-/* *last is the highest index that was read, because files may overlap. */
+/* List the entries of file i that pass the filter. Files may overlap, so skip
+ * the entries up to *last, the highest index read so far, and update it. */
 static void read_file(struct inspect *inspect, const struct log_dir *log,
                       size_t i, uint64_t *last)
 {
@@ -125,7 +126,8 @@ static int inspect_backup(const struct invocation *in,
     return clock_interrupted() ? EXIT_CODE_INTERRUPTED : code;
 }
 
-/* The path may be the backup, or its log/. */
+/* Open the log of a continuous backup. The path may name the backup directory
+ * or its folder log/. */
 static bool open_backup(const char *path, struct log_dir *log)
 {
     char end[FILE_PATH_MAX], parent[FILE_PATH_MAX];

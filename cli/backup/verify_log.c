@@ -40,7 +40,8 @@ void verify_log_names(struct inspect_problems *p, const struct log_dir *log)
     }
 }
 
-/* Also the files that no replay reaches. */
+/* Read every file and report damage. This also covers files that no replay
+ * reaches. */
 static void read_files(struct inspect_problems *p, const struct log_dir *log)
 {
     for (size_t i = 0; i < log->n_files; i++) {
@@ -134,7 +135,8 @@ static void list_ranges(struct inspect *inspect, struct timeline *t)
         if (timeline_load(t, i, &s, &info) == 0) {
             reached = list_range(p, &l, t, &s);
             state_close(&s);
-        } else if (p->n_all == 0) { /* else its chain has reported it */
+            /* Otherwise the check of the chains has reported the damage. */
+        } else if (p->n_all == 0) {
             inspect_problem_report(p, t->dir, &info);
         }
     }

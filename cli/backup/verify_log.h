@@ -6,7 +6,7 @@
 #include "cli/inspect/inspect.h"
 
 /* Read each log file of a backup directory, replay the entries, and list the
- * ranges that can be restored. Does nothing if it has no log. */
+ * ranges that can be restored. Does nothing if the backup has no log. */
 void verify_log(struct inspect *inspect, const char *dir);
 
 /* Add a problem for each gap, and for a damaged END. */

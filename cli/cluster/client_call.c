@@ -10,11 +10,12 @@
 #include "cli/output/clock.h"
 
 enum {
-    /* Instead of an exit code. */
+    /* Results of a try that are not exit codes: repeat the request, or repeat
+     * it without its token. */
     TRY_AGAIN = -1,
     TRY_PLAINLY = -2,
-    /* A write that waits without a limit is sent again after this time, so that
-     * its token need not be kept without a limit. */
+    /* A blocking write without a timeout is sent again after this time. Its
+     * token can then have a finite lifetime. */
     ENDLESS_TRY_MS = 30000
 };
 
@@ -22,12 +23,14 @@ struct call {
     struct client *client;
     enum client_kind kind;
     const struct request *command;
-    struct bytes queued; /* if the command is EXEC; else empty */
+    /* The commands of the transaction if command is EXEC; else empty. */
+    struct bytes queued;
     size_t n_queued;
     struct traits traits;
     struct once once;
-    struct request *wrapped; /* with the token; NULL: there is none */
-    bool is_doubtful;        /* a try may have been executed */
+    /* The command with its token; NULL: it has no token. */
+    struct request *wrapped;
+    bool is_doubtful; /* a try may have been executed */
     bool has_failed;
     int64_t timeout_ms;
     int64_t deadline_ms;
@@ -38,7 +41,7 @@ static void choose_token(struct call *k)
     int64_t wait_ms = k->traits.wait_ms;
 
     if (wait_ms == TRAITS_FOREVER_MS) {
-        /* The node of the next try can hang too. */
+        /* Allow for two tries, because the node of the second can hang too. */
         wait_ms = (int64_t)2 * ENDLESS_TRY_MS;
     }
     if (k->kind == CLIENT_WRITE && k->client->uses_once &&
@@ -64,7 +67,7 @@ static bool may_repeat(const struct call *k)
     return k->kind == CLIENT_READ || k->wrapped != NULL;
 }
 
-/* When to give up the try that begins now. */
+/* Return the time at which to give up a try that begins now. */
 static int64_t try_deadline_ms(const struct call *k)
 {
     int64_t now = clock_now_ms();
@@ -96,7 +99,8 @@ static int take_error(struct call *k, const redisReply *reply,
                                ? once_classify(reply, k->traits.is_script)
                                : ONCE_RESULT;
 
-    /* No error of a transaction is stored. */
+    /* A node never stores the error of a transaction under its token, so this
+     * error is not the result of an earlier try. */
     if (k->n_queued > 0 && k->wrapped != NULL) {
         once = ONCE_UNFIT;
     }
@@ -116,8 +120,10 @@ static int take_error(struct call *k, const redisReply *reply,
     return once == ONCE_UNFIT ? TRY_PLAINLY : EXIT_CODE_REFUSED;
 }
 
-/* The wait of a blocking command does not count towards the timeout. But a node
- * without a leader holds each try for some seconds, which must count. */
+/* After a failed try of a blocking command, restart the timeout, because
+ * waiting for elements does not count towards it. Do not restart it after
+ * further short tries: a node without a leader holds each try for some seconds,
+ * and that time must count. */
 static void note_wait(struct call *k, int64_t begin_ms)
 {
     int64_t now = clock_now_ms();
@@ -129,8 +135,9 @@ static void note_wait(struct call *k, int64_t begin_ms)
     k->has_failed = true;
 }
 
-/* As conn_call, but *sent is about EXEC, and the reply is the first error or
- * that of EXEC. */
+/* Send MULTI, the token, the queued commands and EXEC. Like conn_call, but
+ * *sent says whether EXEC was sent, and *reply is the first error or else the
+ * reply to EXEC. */
 static int send_transaction(struct call *k, redisReply **reply, bool *sent,
                             struct err_info *why)
 {
@@ -157,7 +164,8 @@ static int send_transaction(struct call *k, redisReply **reply, bool *sent,
     if (rc == 0 && k->wrapped != NULL && (*reply)->type == REDIS_REPLY_ARRAY &&
         (*reply)->elements > 0) {
         redisReply **results = (*reply)->element;
-        freeReplyObject(results[0]); /* that of ONCE */
+        /* The caller does not expect the reply to ONCE. */
+        freeReplyObject(results[0]);
         memmove(results, results + 1,
                 --(*reply)->elements * sizeof(redisReply *));
     }
@@ -224,7 +232,8 @@ static int try_until_deadline(struct call *k, redisReply **reply,
         if (code != TRY_AGAIN) {
             return code;
         }
-        /* A write without time for its reply would have an unknown outcome. */
+        /* Start no try right before the deadline: a write that has no time for
+         * its reply would end with an unknown outcome. */
         clock_back_off(begin_ms, CLIENT_PAUSE_MS, k->deadline_ms);
         if (clock_now_ms() + CLIENT_PAUSE_MS >= k->deadline_ms) {
             return EXIT_CODE_UNREACHABLE;

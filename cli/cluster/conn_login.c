@@ -10,8 +10,9 @@
 #include "cli/cluster/conn_tls.h"
 #include "cli/cluster/credentials.h"
 
-/* Without a password, PING finds out whether the node accepts the client
- * certificate: TLS 1.3 reports that only after the handshake. */
+/* Send AUTH. Without a password, send PING to find out whether the node accepts
+ * the client certificate: TLS 1.3 reports a rejection only after the
+ * handshake. */
 static int log_in(struct conn *c, const struct credentials *own,
                   int64_t deadline_ms, struct err_info *info)
 {
@@ -83,9 +84,9 @@ static int connect_to(struct conn *c, const union lookup_address *address,
     return 0;
 }
 
-/* Try the addresses of the peer, IPv4 first. The lookup gets half of the time,
- * so that a slow name leaves some to other endpoints; the addresses share the
- * rest. */
+/* Try the addresses of the peer, IPv4 first. The lookup may take half of the
+ * time, so that a slow name leaves time for other endpoints. The addresses
+ * share the remaining time equally. */
 static int connect_any(struct conn *c, int64_t deadline_ms,
                        struct err_info *info)
 {

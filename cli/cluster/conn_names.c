@@ -10,9 +10,11 @@
 #include "cli/output/clock.h"
 
 enum {
-    NAMES_MAX = 2 * ENDPOINT_LIST_MAX, /* then the oldest is evicted */
-    FRESH_MS = 200,  /* no further lookup for this long after one has ended */
-    REFRESH_MS = 50, /* wait for a lookup although addresses are known */
+    /* Beyond this, the oldest name is evicted. */
+    NAMES_MAX = 2 * ENDPOINT_LIST_MAX,
+    FRESH_MS = 200, /* no further lookup for this long after one has ended */
+    /* If addresses are known, wait only this long for newer ones. */
+    REFRESH_MS = 50,
     STRAGGLER_MS = 250, /* see conn_names_prepare */
 };
 
@@ -20,8 +22,9 @@ struct name {
     char host[ENDPOINT_HOST_MAX + 1];
     struct lookup_result known;
     bool is_pending;
-    int fd;           /* of the lookup */
-    int64_t since_ms; /* when it has started, or ended */
+    int fd; /* becomes readable when the pending lookup ends */
+    /* When the pending lookup started, or the last one ended. */
+    int64_t since_ms;
 };
 
 static struct name names[NAMES_MAX];
@@ -57,7 +60,8 @@ static void refresh(struct name *name)
 {
     bool is_due = clock_now_ms() - name->since_ms >= FRESH_MS;
     collect(name);
-    /* A result that has waited here may be old. */
+    /* Look the name up again even if a result has just been collected: that
+     * result may have been ready for a long time. */
     if (!name->is_pending && is_due) {
         name->is_pending = lookup_start(name->host, &name->fd) == 0;
         name->since_ms = clock_now_ms();

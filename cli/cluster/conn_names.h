@@ -1,17 +1,19 @@
-/* The addresses of the host names that this process connects to.
+/* A cache of the addresses of the host names that this process connects to.
  *
- * A lookup outlives the attempt that has started it, so a later attempt gets
- * its result. Known addresses are used while a slow lookup is in progress.
- * Any thread, except for conn_names_prepare, which must precede the others. */
+ * A lookup continues after the connection attempt that started it has given up,
+ * so a later attempt gets its result. Known addresses are used while a slow
+ * lookup is in progress. Any thread may call conn_names_get, but not while
+ * conn_names_prepare runs. */
 #ifndef CLI_CLUSTER_CONN_NAMES_H
 #define CLI_CLUSTER_CONN_NAMES_H
 
 #include "cli/verb/endpoint.h"
 #include "util/lookup.h"
 
-/* Look up all endpoints at once, before the short limits for single nodes
- * begin. Once one has an address, the others get only a moment more.
- * Errors: ERR_AGAIN no lookup has ended by the deadline. */
+/* Look up all endpoints in parallel. Call it before connecting, because the
+ * timeout for a single node may be too short for a lookup. Once one endpoint
+ * has an address, wait only 250 ms more for the others. Errors: ERR_AGAIN no
+ * lookup has ended by the deadline. */
 int conn_names_prepare(const struct endpoint_list *endpoints,
                        int64_t deadline_ms, struct err_info *info);
 

@@ -94,7 +94,8 @@ int member_call_change(struct member_call *c, const char *verb, uint64_t id,
     (void)snprintf(number, sizeof(number), "%" PRIu64, id);
     int64_t limit = clock_now_ms() + APPEND_MS;
     int code;
-    /* A voter that has just started needs a moment. */
+    /* Retry while too few voters can append: a voter that has just started
+     * needs a moment to catch up. */
     while ((code = call(c, CLIENT_READ, args, address != NULL ? 5 : 4)) ==
                EXIT_CODE_REFUSED &&
            strstr(c->info.message, "can append") != NULL &&
@@ -107,7 +108,8 @@ int member_call_change(struct member_call *c, const char *verb, uint64_t id,
 
 int member_call_add(struct member_call *c, const struct member *node)
 {
-    const struct member added = *node; /* asking replaces the list */
+    /* A copy, because member_call_ask replaces the list. */
+    const struct member added = *node;
     int64_t limit = clock_now_ms() + REACH_MS;
     int code = member_call_change(c, "ADD", added.id, added.address);
     while (code == EXIT_CODE_OK &&
@@ -132,7 +134,8 @@ int member_call_add(struct member_call *c, const struct member *node)
     return code;
 }
 
-/* The node, if it fetched or loaded a snapshot when it was last asked. */
+/* Return the node's info if the node was fetching or loading a snapshot when it
+ * was last asked; else NULL. */
 static const struct node_info *find_installing(const struct member_call *c,
                                                uint64_t id)
 {
@@ -140,7 +143,8 @@ static const struct node_info *find_installing(const struct member_call *c,
     return n != NULL && n->install_total > 0 ? n : NULL;
 }
 
-/* A part of a snapshot counts as the same part of the entries. */
+/* Estimate how many entries the learner has. While it fetches a snapshot, half
+ * of the bytes count as half of the entries. */
 static uint64_t copied_entries(const struct member_call *c, uint64_t id)
 {
     const struct node_info *n = find_installing(c, id);
@@ -184,10 +188,11 @@ int member_call_promote(struct member_call *c, uint64_t id)
     }
     if (code != EXIT_CODE_OK && refusal.message[0] != '\0' &&
         clock_now_ms() >= c->deadline_ms) {
-        c->info = refusal; /* the cause, not the timeout */
+        c->info = refusal; /* report the last refusal instead of the timeout */
         code = EXIT_CODE_REFUSED;
     }
-    /* A node votes while it loads the snapshot, but serves no client yet. */
+    /* Wait until the node has loaded its snapshot. It can be a voter before
+     * then, but cannot serve clients. */
     while (code == EXIT_CODE_OK && has_time(c) &&
            member_call_ask(c, NULL) == EXIT_CODE_OK &&
            find_installing(c, id) != NULL) {

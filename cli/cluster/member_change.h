@@ -11,7 +11,7 @@ struct member_call {
     const struct invocation *in;
     int64_t deadline_ms;
     struct cluster_view view; /* as last seen */
-    struct members members;   /* likewise */
+    struct members members;   /* as last seen */
     struct err_info info;     /* why a step has failed */
 };
 
@@ -22,10 +22,11 @@ int member_call_finish(const struct member_call *c, int code);
 int member_parse_id(const char *text, uint64_t *id);
 int member_check_address(const char *address);
 
-/* Update view and members. address, unless NULL: make the leader look for an
- * empty node there, which a later call then lists. */
+/* Update c->view and c->members. If address is not NULL, also make the leader
+ * look for an empty node there; a later call lists that node. */
 int member_call_ask(struct member_call *c, const char *address);
-/* The node of a member in the view, if it follows the leader; else NULL. */
+/* Return the info of a member if it is reachable and follows the leader; else
+ * NULL. */
 const struct node_info *member_call_node(const struct member_call *c,
                                          uint64_t id);
 
@@ -34,9 +35,10 @@ int member_call_change(struct member_call *c, const char *verb, uint64_t id,
                        const char *address);
 /* Add an empty node, and wait until the leader has reached it. */
 int member_call_add(struct member_call *c, const struct member *node);
-/* Promote a learner when it has caught up, and show how far it is. */
+/* Promote a learner once it has caught up, and show its progress until then. */
 int member_call_promote(struct member_call *c, uint64_t id);
-/* Ask the leader to hand over; a failure shows in the next step. */
+/* Ask the leader to transfer its leadership. A failure is ignored; the next
+ * step reports it if it matters. */
 void member_call_transfer(struct member_call *c);
 
 #endif

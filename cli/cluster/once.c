@@ -52,11 +52,13 @@ enum once_reply once_classify(const redisReply *reply, bool is_script)
         {"ERR unknown command", ONCE_UNFIT, ONCE_UNFIT},
         {"ERR a node runs an older version", ONCE_UNFIT, ONCE_UNFIT},
         {"ERR the reply is too long for ONCE", ONCE_UNFIT, ONCE_UNFIT},
-        /* With a token, each write has the limits of a script. */
+        /* A write with a token runs like a script, so it can reach the limits
+         * of scripts. */
         {"ERR script exceeded ", ONCE_UNFIT, ONCE_REFUSED},
         {"ERR script found no free memory", ONCE_UNFIT, ONCE_REFUSED},
         {"ERR script wrote ", ONCE_UNFIT, ONCE_REFUSED},
-        /* DEL must work even if there is no memory for its token. */
+        /* Retry without the token, so that DEL works even if the token does not
+         * fit in memory. */
         {"OOM ", ONCE_UNFIT, ONCE_REFUSED},
         {"ERR the write was ", ONCE_REFUSED, ONCE_REFUSED},
         {"ERR out of memory", ONCE_REFUSED, ONCE_REFUSED},

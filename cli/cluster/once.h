@@ -1,5 +1,5 @@
-/* Tokens for ONCE, which makes a write safe to repeat, and what its refusals
- * mean. No state. */
+/* Creates tokens for ONCE, which makes a write safe to repeat, and classifies
+ * the errors that such a write can get. No state. */
 #ifndef CLI_CLUSTER_ONCE_H
 #define CLI_CLUSTER_ONCE_H
 
@@ -8,14 +8,15 @@
 
 enum {
     ONCE_WORDS = 4, /* ONCE token PX milliseconds */
-    /* A token outlives the last try by this time, for a copy that is late. */
+    /* The cluster keeps a token this long after the last try, in case a delayed
+     * try still arrives. */
     ONCE_MARGIN_MS = 60 * 1000,
     /* Repeat no longer than this: a node keeps a token for at most 24 h. */
     ONCE_RETRY_MS_MAX = 23 * 3600 * 1000
 };
 
 struct once {
-    const char *words[ONCE_WORDS]; /* borrow from this struct */
+    const char *words[ONCE_WORDS]; /* they point into this struct */
     char token[33];
     char keep_ms[TEXT_NUMBER_MAX];
 };
@@ -24,17 +25,20 @@ struct once {
  * system has no random numbers. */
 bool once_init(struct once *o, int64_t retry_ms);
 
-/* The command after the words of ONCE. It borrows from both arguments; the
- * caller frees it. NULL: out of memory. */
+/* Return the command with "ONCE token PX milliseconds" in front. The result
+ * borrows from both arguments, and the caller frees it. NULL: out of memory. */
 struct request *once_wrap(const struct once *o, const struct request *command);
 
 enum once_reply {
-    ONCE_RESULT,  /* of the write, in this try or an earlier one */
-    ONCE_REFUSED, /* this try had no effect; an earlier one may have had */
-    ONCE_UNFIT    /* likewise, but the write may succeed without a token */
+    ONCE_RESULT, /* the result of the write, from this try or an earlier one */
+    /* This try had no effect, but an earlier one may have had one. */
+    ONCE_REFUSED,
+    /* Like ONCE_REFUSED, but the write may succeed without a token. */
+    ONCE_UNFIT
 };
 
-/* is_script: the write can return any error after it has had an effect. */
+/* Classify the reply to a write with a token. is_script: the write is a script,
+ * so it is subject to the limits of scripts even without a token. */
 enum once_reply once_classify(const redisReply *reply, bool is_script);
 
 #endif

@@ -1,20 +1,24 @@
-/* What decides how long a command is awaited, and how it is repeated. Pure. */
+/* The properties of a command that decide how long to wait for its reply, and
+ * how to repeat it. Pure. */
 #ifndef CLI_CLUSTER_TRAITS_H
 #define CLI_CLUSTER_TRAITS_H
 
 #include "cli/cluster/conn.h"
 
-/* The wait of a command without a limit. Times can be added to it. */
+/* wait_ms of a command that blocks without a timeout. It is small enough that
+ * adding a time cannot overflow. */
 #define TRAITS_FOREVER_MS (INT64_MAX / 4)
 
 struct traits {
     bool takes_token; /* a write that ONCE accepts */
     bool is_script;
-    bool reads_from_now; /* it waits at "$", which each try resolves again */
-    int64_t wait_ms;     /* for which the node may hold it; 0: not blocking */
+    /* It reads a stream from "$", so a retry would skip entries. */
+    bool reads_from_now;
+    int64_t wait_ms; /* how long the command may block; 0: it does not block */
 };
 
-/* All are false and 0 for a command that this release lacks. */
+/* Return the traits of a command; all are zero if this release does not know
+ * it. */
 struct traits traits_of(const struct request *command);
 
 #endif

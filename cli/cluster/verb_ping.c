@@ -18,7 +18,8 @@ struct target {
     struct err_info error; /* of the last lost PING */
     uint64_t n_sent;
     struct histogram us;
-    uint64_t buckets[N_BUCKETS]; /* their bounds double */
+    /* Counts of PINGs by latency; each bound is twice the one before. */
+    uint64_t buckets[N_BUCKETS];
 };
 
 static void ping(struct target *t, const struct endpoint *peer,
@@ -77,7 +78,8 @@ static const struct column columns[] = {{"node_id", "ID", COLUMN_NUMBER},
                                         {"max_us", "MAX US", COLUMN_NUMBER},
                                         {0}};
 
-/* As a row of the table, or without one as an object in w. */
+/* Print one endpoint as a row of the table, or into w as JSON if table is
+ * NULL. */
 static void print_target(struct listing *table, struct json_writer *w,
                          const struct endpoint *peer, const struct target *t)
 {

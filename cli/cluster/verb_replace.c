@@ -1,7 +1,7 @@
 /* The verb member replace: remove a member, add an empty node, promote it.
  *
- * It keeps no state. A repeated call finds from the members how far the last
- * one came:
+ * The verb keeps no state. If it is repeated, the list of members shows which
+ * step comes next:
  *
  *   an empty node waits            remove the old member if it is still there
  *   the new node is a learner      promote it
@@ -14,20 +14,22 @@
 #include "cli/output/clock.h"
 #include "node/wire/member_id.h"
 
-enum { START_MS = 60000 /* how long it waits for the new node */ };
+enum { START_MS = 60000 /* how long to wait for the new node to start */ };
 
 struct replacement {
     struct member_call call;
     uint64_t number;
     const char *address; /* of the new node; NULL: not given */
-    struct member old;   /* id 0: it is removed */
+    struct member old;   /* id 0: it is no longer a member */
     struct member new;
-    bool was_complete; /* before this call */
+    /* An earlier call had already finished the replacement. */
+    bool was_complete;
 };
 
-/* Release 0.2 gave the machine a higher number when it replaced it. Another
- * machine can have such a number too, so its address must match or it must not
- * work. */
+/* Find the member to replace. Release 0.2 gave a replaced node a higher number,
+ * such as 102 for node 2. An unrelated machine can have such a number too. So
+ * accept that member only if an empty node waits at its address, or if it is
+ * not working. */
 static const struct member *find_old(const struct replacement *r)
 {
     const struct members *m = &r->call.members;
@@ -42,8 +44,9 @@ static const struct member *find_old(const struct replacement *r)
                : NULL;
 }
 
-/* A node with the number or address of the old member may have started a moment
- * ago, so another is taken only if has_waited. */
+/* Find the empty node that replaces `old`. Prefer one with the number or
+ * address of `old`. That node may still be starting, so accept any other only
+ * if has_waited is set. */
 static const struct member *find_waiting(const struct replacement *r,
                                          const struct member *old,
                                          bool has_waited)
@@ -60,20 +63,23 @@ static const struct member *find_waiting(const struct replacement *r,
         return new;
     }
     new = members_only_waiting(m, r->number);
-    /* Unless this call repeats one that has succeeded, any node will do. */
+    /* Accept any waiting node, unless `old` is itself the result of an earlier
+     * replacement, which this call only repeats. */
     const struct node_info *works =
         old != NULL ? member_call_node(&r->call, old->id) : NULL;
     if (new == NULL && old != NULL &&has_waited && !member_is_learner(old) &&
         (works == NULL || !works->is_replacement)) {
         new = members_only_waiting(m, 0);
-        /* One with the number of another member has lost that one's disk. */
+        /* Skip an empty node with the number of another member: it waits to
+         * replace that member. */
         new = new != NULL &&members_find(m, new->id) == NULL ? new : NULL;
     }
     return new;
 }
 
-/* An earlier call has removed a member with a number of release 0.2, such as
- * 102. The new node has the number of the machine, 2: continue with that. */
+/* Correct r->number if an earlier call has removed a member that release 0.2
+ * had renumbered. For example, after member 102 was removed, continue with the
+ * new node 2. */
 static void follow_machine(struct replacement *r)
 {
     const struct members *m = &r->call.members;
@@ -92,7 +98,8 @@ static void follow_machine(struct replacement *r)
     }
 }
 
-/* The member that an earlier call has added. */
+/* Find the new member that an earlier, interrupted call has added; NULL:
+ * none. */
 static const struct member *find_added(const struct replacement *r,
                                        const struct member *old)
 {
@@ -127,8 +134,9 @@ static int refuse_missing(struct replacement *r, const struct member *old)
     return clock_interrupted() ? EXIT_CODE_INTERRUPTED : EXIT_CODE_NOT_FOUND;
 }
 
-/* An earlier call has added it. It must not be removed: the leader may give it
- * to the new node at any moment. */
+/* Return true if `old` is only the member that an earlier call has added for
+ * `new`, and that the leader has not reached yet. Do not remove such a member:
+ * the leader may assign it to the new node at any moment. */
 static bool is_seat_of(const struct member *old, const struct member *new)
 {
     return member_is_unreached(old) &&
@@ -152,7 +160,9 @@ static int find_nodes(struct replacement *r)
         bool has_waited = waited >= MEMBERS_FIND_MS / 2 || is_late;
         const struct member *new = find_waiting(r, old, has_waited);
         new = new != NULL ? new : find_added(r, old);
-        /* Its successor may have started a moment ago. */
+        /* The member looks replaced already. Wait a little before accepting
+         * that, because another empty node may be starting to replace it
+         * again. */
         if (new != NULL &&new == old && strcmp(new->role, "voter") == 0 &&
             r->address == NULL && !has_waited) {
             clock_pause(CLUSTER_POLL_MS, c->deadline_ms);
@@ -185,7 +195,8 @@ static int find_nodes(struct replacement *r)
     }
 }
 
-/* A member of release 0.2, which prevents additions; 0: none. */
+/* Return the id of a member that runs release 0.2, which prevents adding nodes;
+ * 0: none. */
 static uint64_t find_outdated(const struct replacement *r)
 {
     const struct members *m = &r->call.members;
@@ -199,7 +210,8 @@ static uint64_t find_outdated(const struct replacement *r)
     return 0;
 }
 
-/* Refuse before the old member is removed what would fail after that. */
+/* Refuse a replacement that would fail later, while the old member has not been
+ * removed yet. */
 static int check_nodes(struct replacement *r)
 {
     const struct members *m = &r->call.members;
@@ -213,7 +225,7 @@ static int check_nodes(struct replacement *r)
         strcmp(r->old.address, r->new.address) != 0) {
         err_set(&r->call.info, ERR_NOTFOUND,
                 "node %" PRIu64 " is not a member; if node %" PRIu64
-                " took its place, name that one",
+                " took its place, replace that node instead",
                 r->number, r->old.id);
         return EXIT_CODE_NOT_FOUND;
     }
@@ -221,11 +233,13 @@ static int check_nodes(struct replacement *r)
         !member_is_unreached(other)) {
         err_set(&r->call.info, ERR_EXISTS,
                 "the empty node at %s has the id or address of node %" PRIu64
-                "; replace that one, or start it with others",
+                "; replace that node, or start the empty node with another id "
+                "and address",
                 r->new.address, other->id);
         return EXIT_CODE_REFUSED;
     }
-    /* An interrupted call looks the same as a mistaken address. */
+    /* Do not remove the old member: an interrupted replacement looks the same
+     * as the address of a wrong voter. */
     if (strcmp(r->new.role, "voter") == 0 && r->old.id != 0) {
         err_set(&r->call.info, ERR_EXISTS,
                 "%s is node %" PRIu64
@@ -266,15 +280,18 @@ static int replace(struct replacement *r)
         return code;
     }
     r->was_complete = r->old.id == 0 && strcmp(r->new.role, "voter") == 0;
-    /* A voter that works stays until the new node has caught up, unless its
-     * number or address is needed. A dead one would delay the promotion. */
+    /* Keep a working old voter until the new node has caught up, unless the new
+     * node needs its number or address. Remove a dead one first, because it
+     * would delay the promotion. */
     bool keep_old =
         r->old.id != r->new.id &&strcmp(r->old.address, r->new.address) != 0 &&
         member_call_node(c, r->old.id) != NULL;
     if (r->old.id != 0 && !keep_old) {
         code = remove_old(r);
     } else if (keep_old && c->members.leader_id == r->old.id) {
-        member_call_transfer(c); /* its disk may be full */
+        /* The old node may have a full disk, and so be unable to log the
+         * changes. */
+        member_call_transfer(c);
     }
     if (code == EXIT_CODE_OK && member_is_waiting(&r->new)) {
         code = member_call_add(c, &r->new);
@@ -285,7 +302,7 @@ static int replace(struct replacement *r)
 
 int verb_member_replace(const struct invocation *in)
 {
-    static struct replacement r; /* large */
+    static struct replacement r; /* too large for the stack */
     int64_t begin = clock_now_ms();
     memset(&r, 0, sizeof(r));
     member_call_init(&r.call, in);

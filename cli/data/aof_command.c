@@ -21,7 +21,8 @@ static bool is_one_of(struct bytes word, const char *list)
     return false;
 }
 
-/* The position of one of the options from first on; 0 if there is none. */
+/* Return the position of the last argument, from `first` on, that is one of the
+ * options; 0: none. */
 static uint32_t find_option(uint32_t argc, const struct bytes *argv,
                             uint32_t first, const char *options)
 {
@@ -45,7 +46,8 @@ uint32_t aof_command_written_key(uint32_t argc, const struct bytes *argv)
     return argc > 1 && is_one_of(argv[0], "H* X*");
 }
 
-/* Remove n arguments. Returns the number of the others. */
+/* Remove n arguments at the position `at`. Returns the new number of
+ * arguments. */
 static uint32_t remove_arguments(uint32_t argc, struct bytes *argv, uint32_t at,
                                  uint32_t n)
 {
@@ -53,8 +55,9 @@ static uint32_t remove_arguments(uint32_t argc, struct bytes *argv, uint32_t at,
     return argc - n;
 }
 
-/* Redis replaces "~" by "=" and the exact result, but leaves LIMIT, which only
- * a replica accepts then. KEEPREF of Redis 8.2 is what a node always does. */
+/* Remove the options of XADD and XTRIM that a node refuses. Redis logs "~" as
+ * "=" with the exact result, but keeps LIMIT, which is invalid with "=".
+ * KEEPREF of Redis 8.2 only names what a node always does. */
 static uint32_t simplify_trim(uint32_t argc, struct bytes *argv)
 {
     uint32_t i = 2, limit = 0;
@@ -78,8 +81,9 @@ static uint32_t simplify_trim(uint32_t argc, struct bytes *argv)
                                   : argc;
 }
 
-/* Redis 8 logs HINCRBYFLOAT as HSETEX. Its conditions have held, or else it
- * would not be logged. */
+/* Rewrite HSETEX without an expiry as HSET; Redis 8 logs HINCRBYFLOAT in that
+ * form. The conditions FNX and FXX can be dropped, because Redis logs the
+ * command only if they held. */
 static uint32_t simplify_hsetex(uint32_t argc, struct bytes *argv)
 {
     uint32_t i = 2;

@@ -8,11 +8,12 @@
 
 #include "util/byte.h"
 
-/* Whether a command that no node knows belongs to a module or to a type that no
- * node has, or writes no key. False for scripts. */
+/* Return true if an unknown command can be skipped, because it belongs to a
+ * module or a type that nodes lack, or because it writes no key. Returns false
+ * for scripts. */
 bool aof_command_is_ignored(struct bytes name);
-/* The position of the only key that another such command writes; 0 if that is
- * not known. */
+/* Return the position of the only key that an unknown command writes; 0 if the
+ * position is not known. */
 uint32_t aof_command_written_key(uint32_t argc, const struct bytes *argv);
 /* Rewrite a form that Redis sends to its AOF and replicas, but that a node does
  * not accept. Returns the new number of arguments. */

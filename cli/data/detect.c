@@ -13,7 +13,8 @@ struct sample {
     bool at_end;
     bool complete; /* nothing more will be added */
     char newline;
-    const char *line; /* the first that is not empty, without its end */
+    /* The first line that is not empty, without its line end. */
+    const char *line;
     size_t line_size;
 };
 
@@ -51,7 +52,8 @@ static bool has_cr_lines(const char *data, size_t size)
                       memchr(data, '\r', size) != NULL);
 }
 
-/* False if the line is incomplete. */
+/* Find the first line and the kind of line end. Returns false if more data is
+ * needed. */
 static bool find_first_line(struct sample *s)
 {
     size_t skipped = span(s->data, s->size, "\r\n");
@@ -90,7 +92,9 @@ static bool is_json(const struct sample *s, bool one_tab)
            span(s->line + at, 1, is_array ? "{[]\"" : "\"}'") == 1;
 }
 
-/* The name of a write in one letter case, as a title is not written. */
+/* Return true if the line begins with a write command in all capitals or all
+ * lower case. Mixed case, as in "Set of prices", is taken for the title of a
+ * table. */
 static bool is_inline_command(const struct sample *s)
 {
     size_t size = span(s->line, s->line_size, "ABCDEFGHIJKLMNOPQRSTUVWXYZ");
@@ -108,7 +112,8 @@ static bool is_inline_command(const struct sample *s)
            c->code == COMMAND_CODE_MULTI;
 }
 
-/* A tab that is not inside a quoted cell of CSV. */
+/* Return the first tab of the first line; NULL if there is none, or if it is
+ * inside a quoted cell of CSV. */
 static const char *find_tab(const struct sample *s)
 {
     const char *tab = memchr(s->line, '\t', s->line_size);
@@ -139,16 +144,19 @@ static enum record_format format_of_first_line(const struct sample *s)
 /* The first rows, read with one delimiter. */
 struct survey {
     struct table table;
-    uint64_t header_end; /* its last line; 0: there is none */
-    uint64_t first_end;  /* the same of the first row with several cells */
-    bool first_is_data;  /* row 1 has two filled cells, and is no header */
+    uint64_t header_end; /* the last line of the header; 0: no header */
+    /* The last line of the first row with several filled cells. */
+    uint64_t first_end;
+    bool first_is_data; /* row 1 has two filled cells, and is no header */
     unsigned n_rows;
     unsigned n_pairs; /* rows of two columns */
     unsigned n_split; /* rows of two or more */
 };
 
-/* A header may follow titles, and also other rows if an empty row or the option
- * sets it apart. A tab needs the option: any row is a valid record of TSV. */
+/* Return whether the next row may be a header. A header may follow title rows.
+ * It may follow data rows only with --header yes, or after an empty row. With
+ * tabs, an empty row is not enough, because any row is a valid record of
+ * TSV. */
 static bool may_be_header(const struct sample *s, const struct survey *v,
                           bool after_empty)
 {
@@ -276,7 +284,8 @@ static int detect_table(const struct sample *s, char *copy,
         table_init(&v[i].table, delimiters[i], style_of(h, delimiters[i]));
         v[i].table.newline = s->newline;
         survey_rows(s, copy, &v[i]);
-        /* A pipe of TSV need not deliver more than its first record. */
+        /* Accept TSV after its first record, so that a slow pipe need not
+         * deliver more before the import begins. */
         bool has_tab = delimiters[i] == '\t' && find_tab(s) != NULL;
         if (v[i].header_end != 0 ||
             (has_tab && v[i].first_is_data && h->header != DETECT_HEADER_YES)) {

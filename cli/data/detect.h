@@ -1,9 +1,10 @@
-/* Finds the format of a text input from its first lines. Pure.
+/* Detects the format of a text input from its first lines. Pure.
  *
- * JSON and commands are known by their first line. Anything else is a table.
- * Its header may follow title rows, and decides the delimiter. Without a
- * header, a tab means TSV with escapes, and otherwise the delimiter is the one
- * that gives two columns. The file name only settles what reads both ways. */
+ * JSON and commands are recognized by their first line. Any other input is a
+ * table. If the table has a header, which may follow title rows, the header
+ * decides the delimiter. Without a header, a tab means TSV with escapes;
+ * otherwise the delimiter is the one that gives two columns. The file name
+ * counts only if the content fits two formats. */
 #ifndef CLI_DATA_DETECT_H
 #define CLI_DATA_DETECT_H
 
@@ -16,7 +17,8 @@ enum {
 
 enum detect_header { DETECT_HEADER_AUTO, DETECT_HEADER_YES, DETECT_HEADER_NO };
 
-/* What is known besides the content. All zero: nothing. */
+/* What the options and the file name say about the input. All fields may be
+ * 0. */
 struct detect_hints {
     enum record_format format; /* --format */
     enum record_format named;  /* by the file name */

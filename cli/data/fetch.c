@@ -11,12 +11,12 @@
 
 enum { PAGE_MAX = 1000, WORDS_MAX = 8 };
 
-/* The reading of one key. */
+/* The state of reading one key. */
 struct reading {
     struct fetch *fetch;
     struct value_writer *writer;
-    int64_t page;  /* elements; halved while a reply is too long */
-    int64_t start; /* of a list: the index of the page */
+    int64_t page;  /* elements per request; halved when a reply is too long */
+    int64_t start; /* for a list: the index at which the next page begins */
     struct bytes group;
     char cursor[PART_ID_TEXT_MAX + 1];
     uint64_t n_elements;
@@ -50,7 +50,8 @@ static bool write_of_pass(void *ctx, const struct rdb_part *part)
     return true;
 }
 
-/* A stream is decoded twice, to write its groups first. */
+/* Decode a reply to DUMP and write its value. A stream is decoded twice,
+ * because the writer needs its groups before its entries. */
 static void write_dump(struct fetch *f, struct bytes dump)
 {
     struct value_writer *w = f->writer;
@@ -79,8 +80,9 @@ static void write_dump(struct fetch *f, struct bytes dump)
 
 /* ---- requests and replies ---- */
 
-/* In the pattern of a command, k stands for the key, g the group, c the cursor,
- * n the size of a page, and s and e its first and last index. */
+/* Send a command that is given as a pattern, such as "HSCAN k c COUNT n". k
+ * stands for the key, g for the group, c for the cursor, n for the size of a
+ * page, and s and e for the first and last index of the page. */
 static int send_pattern(struct reading *r, const char *pattern,
                         redisReply **reply)
 {
@@ -157,7 +159,8 @@ static size_t size_of(const redisReply *array)
                                                              : 0;
 }
 
-/* An element that must exist; else a null, after a failure. */
+/* Return element i of a reply. If it is missing, fail the fetch and return a
+ * null reply. */
 static const redisReply *at(struct reading *r, const redisReply *array,
                             size_t i)
 {
@@ -177,7 +180,8 @@ static struct bytes text_of(const redisReply *reply)
                : bytes_of("");
 }
 
-/* Of an array of names and values; NULL if it is absent or null. */
+/* Look up a name in an array of names and values; NULL if it is absent or
+ * null. */
 static const redisReply *named(const redisReply *array, const char *name)
 {
     for (size_t i = 0; i + 1 < size_of(array); i += 2) {
@@ -189,7 +193,7 @@ static const redisReply *named(const redisReply *array, const char *name)
     return NULL;
 }
 
-/* 0-0 for NULL. */
+/* Parse a stream id; 0-0 if reply is NULL. */
 static struct rdb_id id_of(struct reading *r, const redisReply *reply)
 {
     struct rdb_id id = {0, 0};
@@ -237,9 +241,9 @@ static void read_scanned(struct reading *r, const char *pattern)
     }
 }
 
-/* Pages overlap by one element, which shows if the indexes have moved. Elements
- * beyond the first length are left out, or a fast writer could keep it going.
- */
+/* Read a list in pages that overlap by one element; a different element there
+ * shows that the list has shifted. Stop at the initial length, so that a fast
+ * writer cannot make the export endless. */
 static void read_list(struct reading *r, uint64_t length)
 {
     redisReply *reply, *before = NULL;
@@ -265,7 +269,8 @@ static void read_list(struct reading *r, uint64_t length)
     freeReplyObject(before);
 }
 
-/* False if no id follows. */
+/* Set the cursor to continue after this id. Returns false if the id is the
+ * highest possible one. */
 static bool continue_after(struct reading *r, struct rdb_id id)
 {
     r->cursor[0] = '(';
@@ -350,7 +355,8 @@ static void emit_entry(struct reading *r, struct rdb_id id,
                                .n_pairs = n / 2});
 }
 
-/* The groups are read first, so they have delivered no more than is read. */
+/* Read a stream in pages. Read its groups before its entries, so that no group
+ * has delivered an entry that is newer than the exported ones. */
 static void read_stream(struct reading *r)
 {
     struct rdb_part state = {.kind = RDB_PART_STATE};

@@ -1,8 +1,8 @@
 /* Reads the value of a key of any type, and passes it to a writer.
  *
- * A node is first asked for DUMP, which shows one moment and has a bounded
- * size. A larger collection, and any of a Redis, is read in pages, between
- * which it can change. Reads are retried as in client.h. */
+ * A node is first asked for DUMP, which returns the value at one moment but has
+ * a size limit. A larger collection, and every collection of a Redis, is read
+ * in pages; it can change between them. Reads are retried as in client.h. */
 #ifndef CLI_DATA_FETCH_H
 #define CLI_DATA_FETCH_H
 
@@ -13,15 +13,17 @@ struct fetch {
     struct client *client;       /* retained */
     struct value_writer *writer; /* retained */
     int64_t timeout_ms;          /* of each read */
-    /* Out, added to: keys that changed while their pages were read, as far as
-     * that shows; keys of the types of modules, which are left out. */
+    /* Counters that fetch_value raises: keys that were seen to change while
+     * their pages were read, and keys that were skipped because they belong to
+     * a module. */
     uint64_t n_changed, n_foreign;
     int code;             /* exit code; nothing is read after a failure */
     struct err_info info; /* the failure */
 };
 
-/* Write a key, unless it is absent. dump: its reply to DUMP from a node, which
- * may be a refusal; NULL: not asked yet. All are borrowed. Returns f->code. */
+/* Write a key, unless it is absent. dump is the node's reply to DUMP of this
+ * key, which may be an error, or NULL if DUMP was not sent yet. All arguments
+ * are borrowed. Returns f->code. */
 int fetch_value(struct fetch *f, struct bytes key, uint64_t expire_at_ms,
                 const redisReply *dump);
 

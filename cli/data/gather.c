@@ -76,10 +76,10 @@ int gather_record(struct gather *g, struct record *record, uint64_t line,
         return continue_open(g, record, line, info);
     }
     if (record->role == RECORD_APPENDS) {
-        return err_set(info, ERR_INVALID,
-                       "the command cannot be repeated, so DEL of its key must "
-                       "precede it; --format aof executes commands first, "
-                       "redis-cli --pipe sends any");
+        return err_set(
+            info, ERR_INVALID,
+            "the command cannot be repeated safely, so DEL of its key must "
+            "precede it; or use --format aof, or redis-cli --pipe");
     }
     if (record->role != RECORD_DELETES) {
         return GATHER_PASS;

@@ -1,6 +1,6 @@
-/* A collection as JSON; see gather.h, and "Collections" in cli/README.md.
- *
- * Members may have any order, so an object is first parsed to tokens. */
+/* Reads a collection from JSON; see gather.h, and "Collections" in
+ * docs/CONCORDCTL.md. The members of an object may have any order, so the
+ * object is first parsed into tokens. */
 #include <stdlib.h>
 
 #include "cli/data/gather.h"
@@ -15,9 +15,11 @@ enum { DEPTH_MAX = 8 };
 
 struct token {
     char kind;       /* '[', '{', 's' string or other scalar, '0' null */
-    bool is_used;    /* of the name of a member */
+    bool is_used;    /* for the name of a member: it was looked up */
     uint32_t offset; /* of its text in the line */
-    uint32_t size;   /* of its text; else the number of tokens inside it */
+    /* Bytes of a scalar; for an array or object, the number of tokens inside
+     * it. */
+    uint32_t size;
 };
 
 struct parsing {
@@ -61,7 +63,8 @@ static int add_token(struct parsing *p, char kind, const void *text,
     }
     p->tokens[p->n_tokens++] =
         (struct token){kind, false, (uint32_t)p->n_decoded, (uint32_t)size};
-    memmove(p->line + p->n_decoded, text, size); /* never ahead of the parser */
+    /* In place: this overwrites only text that was already parsed. */
+    memmove(p->line + p->n_decoded, text, size);
     p->n_decoded += size;
     return 1;
 }
@@ -116,7 +119,7 @@ static int take_close(void *ctx)
     return 1;
 }
 
-/* The token after this one and all inside it. */
+/* Return the token that follows t and everything inside t. */
 static struct token *after(struct token *t)
 {
     return t + 1 + (t->kind == '[' || t->kind == '{' ? t->size : 0);
@@ -130,7 +133,7 @@ static struct bytes text_of(const struct parsing *p, const struct token *t)
 
 /* ---- members ---- */
 
-/* NULL if it is absent or null. */
+/* Return the value of a member of the object; NULL if it is absent or null. */
 static struct token *member(struct parsing *p, struct token *object,
                             const char *name)
 {
@@ -166,7 +169,8 @@ static struct bytes decode(struct parsing *p, const struct token *t)
     return text;
 }
 
-/* A string, or {"base64": string}. Call it once for a token. */
+/* Return the bytes of a string or of {"base64": string}. Call it only once for
+ * a token, because it decodes in place. */
 static struct bytes get_bytes(struct parsing *p, struct token *t)
 {
     struct token *encoded =
@@ -181,7 +185,8 @@ static struct bytes get_bytes(struct parsing *p, struct token *t)
     return text;
 }
 
-/* The member `name` or `name`_base64; data NULL: neither is there. */
+/* Return the bytes of the member `name` or `name`_base64. data is NULL if the
+ * object has neither. */
 static struct bytes get_named(struct parsing *p, struct token *object,
                               const char *name)
 {
@@ -208,7 +213,7 @@ static int64_t get_count(struct parsing *p, struct token *object,
     return n;
 }
 
-/* False if it is absent. */
+/* Parse the member `name` as a stream id. Returns false if it is absent. */
 static bool get_id(struct parsing *p, struct token *object, const char *name,
                    struct rdb_id *out)
 {
@@ -279,7 +284,8 @@ static void read_of_stream(struct parsing *p, struct token *object,
     }
 }
 
-/* t: a name, which its value or score follows. */
+/* Read a field and its value, or a member and its score. t is the first of the
+ * two tokens. */
 static void read_pair(struct parsing *p, struct token *t, struct rdb_part *part)
 {
     part->name = get_bytes(p, t);

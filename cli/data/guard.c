@@ -17,13 +17,15 @@
 
 enum {
     TICK_MS = 20,
-    KILL_WAIT_MS = 5000, /* for a process that SIGKILL does not end */
+    /* How long to wait for processes that survive SIGKILL. */
+    KILL_WAIT_MS = 5000,
     CODE_CANNOT_RUN = 126,
     CODE_NOT_FOUND = 127,
     CODE_SIGNAL = 128
 };
 
-/* All but the first are forwarded. */
+/* The signals that the caller catches. All except SIGTSTP are forwarded to the
+ * command. */
 static const int caught[] = {SIGTSTP, SIGHUP,  SIGINT, SIGQUIT,
                              SIGTERM, SIGUSR1, SIGUSR2};
 enum { N_CAUGHT = sizeof caught / sizeof *caught };
@@ -45,7 +47,7 @@ struct watched {
     pid_t caller_group;
     int caller_fd, signal_fd, terminal_fd; /* -1: none */
     int64_t deadline_ms, grace_ms;
-    int code; /* -1: the command runs */
+    int code; /* exit code of the command; -1: it is still running */
     bool is_stopping, wants_terminal;
 };
 
@@ -96,7 +98,8 @@ static void take_signals(const struct watched *w)
     }
 }
 
-/* Orphans of the command are children of the guard too. */
+/* Collect the status of the command and of its orphans, which the guard adopts.
+ * Resume a command after Ctrl-Z, and give it the terminal when it needs one. */
 static void take_children(struct watched *w)
 {
     int status;
@@ -146,7 +149,8 @@ static void watch_command(struct watched *w)
     }
 }
 
-/* blocked: the caught signals. mask: what the command should block. */
+/* Start the command, watch it and exit. `blocked` has the caught signals, and
+ * `mask` is the signal mask for the command. */
 static void become_guard(struct watched *w, char *const *argv, sigset_t blocked,
                          const sigset_t *mask)
 {
@@ -174,7 +178,8 @@ static void become_guard(struct watched *w, char *const *argv, sigset_t blocked,
     if (w->pid > 0 && tcgetpgrp(w->terminal_fd) == w->pid) {
         (void)tcsetpgrp(w->terminal_fd, w->caller_group);
     }
-    /* An unread deadline would make the caller's next read fail. */
+    /* Read all remaining deadlines. If the socket were closed with unread data,
+     * the caller could not read the outcome. */
     (void)shutdown(w->caller_fd, SHUT_RD);
     int fd = w->caller_fd;
     take_deadlines(w);
@@ -205,7 +210,8 @@ int guard_start(struct guard *g, char *const *argv, int64_t deadline_ms,
                        strerror(errno));
     }
     (void)fflush(NULL);
-    (void)signal(SIGCHLD, SIG_DFL); /* if ignored, no exit code is kept */
+    /* waitpid gets no status while SIGCHLD is ignored. */
+    (void)signal(SIGCHLD, SIG_DFL);
     sigemptyset(&blocked);
     for (size_t i = 0; i < N_CAUGHT; i++) {
         sigaddset(&blocked, caught[i]);
@@ -229,7 +235,8 @@ int guard_start(struct guard *g, char *const *argv, int64_t deadline_ms,
                            strerror(errno));
     guard_pid = g->pid;
     for (size_t i = 0; rc == 0 && i < N_CAUGHT; i++) {
-        if (earlier_actions[i].sa_handler != SIG_IGN) { /* as under nohup */
+        /* An ignored signal stays ignored, as nohup expects. */
+        if (earlier_actions[i].sa_handler != SIG_IGN) {
             (void)sigaction(caught[i], &action, NULL);
         }
     }
@@ -266,7 +273,8 @@ enum guard_outcome guard_finish(struct guard *g, int *code)
     char outcome = GUARD_KILLED;
     int status = 0;
 
-    /* First, because the pid can be reused after waitpid. */
+    /* Stop forwarding signals before waitpid, because the pid can be reused
+     * after it. */
     for (size_t i = 0; i < N_CAUGHT; i++) {
         (void)sigaction(caught[i], &earlier_actions[i], NULL);
     }

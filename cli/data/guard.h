@@ -38,10 +38,12 @@ int guard_start(struct guard *g, char *const *argv, int64_t deadline_ms,
                 int64_t grace_ms, struct err_info *info);
 /* No effect once the guard has begun to stop the command. */
 void guard_set_deadline(const struct guard *g, int64_t deadline_ms);
-/* Wait for the end of the guard, at most until_ms. Returns whether it ended. */
+/* Wait until the guard exits or until_ms is reached. Returns whether the guard
+ * has exited. */
 bool guard_wait(const struct guard *g, int64_t until_ms);
-/* Call it after the end. *code is that of the command, as a shell gives it: 126
- * or 127 if it could not be started, or 128 plus the signal that ended it. */
+/* Call it after guard_wait has returned true. *code is the exit code of the
+ * command as a shell reports it: 126 or 127 if the command could not be
+ * started, or 128 plus the signal that ended it. */
 enum guard_outcome guard_finish(struct guard *g, int *code);
 
 #endif

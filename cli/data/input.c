@@ -14,7 +14,7 @@
 
 enum { SELECT_BYTES = 16 /* see redis_file_may_be_aof */ };
 
-/* Begin to read, for a regular file at its start. */
+/* Start or restart the reader. A regular file is read again from its start. */
 static int start_reader(struct input *in, struct err_info *info)
 {
     struct record_reader *r = in->reader;
@@ -94,13 +94,19 @@ static int open_redis(struct input *in, struct err_info *info)
 
 struct expiries {
     bool seen;
-    uint64_t fresh_key; /* checksum, if the last command left it no expiry */
+    /* Checksum of the key of the last command, if that command replaced the key
+     * without an expiry; else 0. */
+    uint64_t fresh_key;
 };
 
-/* Whether this command may amend a key that an earlier one gave an expiry time.
- * A node deletes the key once that time has passed; Redis, while it loads an
- * AOF, does not. The clock must not decide: --from-line counts commands in one
- * case and keys in the other, also when the import is resumed later. */
+/* Return true if this command may modify a key that an earlier command gave an
+ * expiry time. Such a file must be executed as an AOF: a node would delete the
+ * expired key before the second command, which Redis does not do while it loads
+ * an AOF.
+ *
+ * The result does not depend on the present time. --from-line counts commands
+ * for RESP but keys for an AOF, so a resumed import must choose the same
+ * format. */
 static bool amends_expiring(struct expiries *e, const struct record *r)
 {
     uint64_t key = rdb_checksum(1, r->key, r->key_size);
@@ -110,8 +116,9 @@ static bool amends_expiring(struct expiries *e, const struct record *r)
     return found;
 }
 
-/* Read all records of a regular file, and return to its start. Errors: also
- * ERR_INVALID if it may be an AOF, and only then gives the right keys. */
+/* Check all records of a regular file, and return to its start. Also fails with
+ * ERR_INVALID if may_be_aof is set and the commands give the right keys only
+ * when they are executed as an AOF. */
 static int check_records(struct input *in, bool may_be_aof,
                          struct err_info *info)
 {
@@ -162,8 +169,9 @@ static int open_content(struct input *in, struct err_info *info)
     if (rc != 0 || is_redis) {
         return rc != 0 ? rc : open_redis(in, info);
     }
-    /* Commands that can all be repeated are sent as they are: a DEL among them
-     * also deletes a key that the cluster had before. */
+    /* If all commands are safe to repeat, send them as they are instead of
+     * executing them as an AOF. A DEL among them then also deletes a key that
+     * the cluster had before. */
     rc = check_records(in, may_be_aof, info);
     return may_be_aof && (rc == ERR_INVALID || rc == ERR_TOOBIG)
                ? open_redis(in, info)

@@ -12,7 +12,7 @@
 #include "cli/data/record_reader.h"
 #include "cli/data/redis_file.h"
 
-/* JSON may need 6 bytes for each of the largest value. */
+/* The longest line. In JSON, each byte of the largest value can take 6. */
 enum { INPUT_LINE_BYTES_MAX = 512 * 1024 * 1024 };
 
 struct input_options {
@@ -20,7 +20,8 @@ struct input_options {
     const char *encoding;      /* retained; NULL: detect it */
     uint64_t from_line;
     bool last_wins; /* accept any table that repeats a key */
-    uint64_t db;    /* of a file of Redis; SKIPPED_ANY_DB: all */
+    /* The database to take from a file of Redis; SKIPPED_ANY_DB: all. */
+    uint64_t db;
     uint64_t now_ms;
 };
 
@@ -29,14 +30,18 @@ struct input {
     struct input_options options;
     int fd;
     bool owns_fd;
-    off_t start;                  /* in a regular file; -1: a pipe */
+    /* Offset at which the input begins in a regular file; -1: a pipe. */
+    off_t start;
     struct record_reader *reader; /* retained */
     struct redis_file *redis;     /* NULL: text */
-    uint64_t size; /* in keys of redis, or offsets of reader; 0: unknown */
+    /* For the progress: keys in a file of Redis, else the last offset of the
+     * reader; 0: unknown. */
+    uint64_t size;
 };
 
-/* path is retained; "-" is stdin. reader is zeroed, and is closed with the
- * input. Errors: those of record_reader.h and redis_file.h; ERR_NOTFOUND. */
+/* Open the input. path is retained; "-" is stdin. The caller zeroes *reader,
+ * and input_close closes it. Errors: those of record_reader.h and redis_file.h;
+ * ERR_NOTFOUND. */
 int input_open(struct input *in, const char *path,
                const struct input_options *options,
                struct record_reader *reader, struct err_info *info);

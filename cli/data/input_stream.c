@@ -55,7 +55,7 @@ static void compact(struct input_stream_buffer *b)
     b->begin = 0;
 }
 
-/* Whether enough has arrived to compare it with every magic number. */
+/* Return true if enough bytes have arrived to check for every magic number. */
 static bool has_head(const struct input_stream_buffer *b)
 {
     return b->at_end || b->end >= MAGIC_BYTES ||

@@ -4,7 +4,8 @@
  *
  * The first bytes decide: gzip is unpacked, UTF-16 and UTF-32 are converted,
  * and a byte order mark is dropped. All other bytes pass unchanged. Archives
- * and other compressions are refused by name. Memory is constant. */
+ * and other compressions are refused with a message that names the format.
+ * Memory is constant. */
 #ifndef CLI_DATA_INPUT_STREAM_H
 #define CLI_DATA_INPUT_STREAM_H
 
@@ -38,8 +39,8 @@ struct input_stream {
     struct input_stream_buffer raw, plain;
     bool knows_packing, knows_encoding;
     struct z_stream_s *gzip; /* NULL: not compressed */
-    bool in_member;          /* of gzip, whose checksum is still to come */
-    bool has_mark;           /* a byte order mark was dropped */
+    bool in_member; /* inside a gzip member, whose checksum is still to come */
+    bool has_mark;  /* a byte order mark was dropped */
     bool converts;
     iconv_t converter;
 };
@@ -47,17 +48,17 @@ struct input_stream {
 void input_stream_init(struct input_stream *s, int fd);
 void input_stream_close(struct input_stream *s);
 
-/* Get up to size bytes, at least INPUT_STREAM_READ_MIN, with at most one
- * read(2). *n may be 0 before the end. Errors: ERR_IO, ERR_NOMEM, ERR_INVALID.
- */
+/* Read up to `size` bytes with at most one read(2). size must be at least
+ * INPUT_STREAM_READ_MIN. *n can be 0 even before the end. Errors: ERR_IO,
+ * ERR_NOMEM, ERR_INVALID. */
 int input_stream_read(struct input_stream *s, void *out, size_t size, size_t *n,
                       struct err_info *info);
 /* The same, but wait for a byte or the end. Errors: also ERR_STOPPED. */
 int input_stream_read_wait(struct input_stream *s, void *out, size_t size,
                            size_t *n, struct err_info *info);
-/* Wait for the first line and size_min bytes, or the end, and return them
- * unconverted and borrowed. They stay unread. Errors: as
- * input_stream_read_wait. */
+/* Wait until the first line and at least size_min bytes have arrived, or the
+ * input ends. Return these bytes in *head, unconverted and borrowed; the next
+ * read returns them again. Errors: as for input_stream_read_wait. */
 int input_stream_peek(struct input_stream *s, size_t size_min,
                       struct bytes *head, struct err_info *info);
 

@@ -1,4 +1,6 @@
-/* A command in a spool is the sizes of its two parts, and their bytes. */
+/* Stores the commands of one collection; see parcel.h. In a spool, a command is
+ * the sizes of its parts before and after the key, followed by the bytes of
+ * both. */
 #include "cli/data/parcel.h"
 
 #include <errno.h>
@@ -135,7 +137,8 @@ void parcel_rewind(struct parcel *p)
     }
 }
 
-/* False at the end. The file ends between two commands. */
+/* Read `size` bytes, first from the file and then from memory. Returns false at
+ * the end. No read spans both, because the file ends between two commands. */
 static bool read_spool(struct parcel *p, struct parcel_spool *s, void *out,
                        size_t size)
 {

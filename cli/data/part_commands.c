@@ -48,7 +48,8 @@ static void add(struct part_commands *c, struct bytes arg)
     c->n_args++;
 }
 
-/* Words that one space separates. */
+/* Add each of the words, which are separated by single spaces, as an
+ * argument. */
 static void add_words(struct part_commands *c, const char *words)
 {
     while (*words != '\0') {
@@ -74,7 +75,8 @@ static void add_option(struct part_commands *c, const char *name, int64_t n)
     add_words(c, text);
 }
 
-/* End the command that has the arguments added so far. sub may be NULL. */
+/* Emit a command with the arguments added so far. sub is its subcommand, or
+ * NULL. */
 static void emit(struct part_commands *c, const char *name, const char *sub,
                  bool early)
 {
@@ -127,7 +129,8 @@ static void add_element(struct part_commands *c, const struct rdb_part *part)
     }
 }
 
-/* Trimming, unlike XDEL, leaves no trace that XSETID cannot remove. */
+/* Remove the placeholder entry by XTRIM, and reset the counters of the stream.
+ * XDEL would raise the largest deleted id, which XSETID cannot reset. */
 static void remove_placeholder(struct part_commands *c)
 {
     if (rdb_id_less(no_id, c->placeholder_id)) {

@@ -1,10 +1,11 @@
-/* The commands that build a collection from its parts, on a key that does not
- * exist. They work on a node and on Redis 7.0.
+/* Turns the parts of a collection into commands that build it under a key that
+ * does not exist yet. The commands work on a node and on Redis 7.0.
  *
- * A pending entry can outlive its entry, but XCLAIM needs one. So the commands
- * for groups are `early`: they must run before the others, while the stream is
- * empty. They add a placeholder for each pending entry, and remove it again.
- * No command sets the idle time of a consumer, so that starts again. */
+ * A stream can have a pending entry whose data were deleted, but XCLAIM needs
+ * an entry that exists. So the commands for groups add a placeholder for each
+ * pending entry, and remove it again. They are marked `early`, and must run
+ * before the others, while the stream is empty. No command can set the idle
+ * time of a consumer, so that time restarts at 0. */
 #ifndef CLI_DATA_PART_COMMANDS_H
 #define CLI_DATA_PART_COMMANDS_H
 
@@ -20,12 +21,13 @@ struct keyless_command {
 };
 typedef void part_command_cb(void *ctx, const struct keyless_command *command);
 
-/* Zeroed before the first part_commands_begin. */
+/* The caller zeroes this struct before the first part_commands_begin. */
 struct part_commands {
     part_command_cb *on_command;
     void *ctx;
     enum rdb_kind kind;
-    struct buffer args; /* after the key; `failed`: out of memory */
+    /* The arguments after the key; args.failed: out of memory. */
+    struct buffer args;
     size_t n_args;
     struct rdb_id placeholder_id, entry_id; /* the last ones; 0-0: none */
 };
@@ -33,7 +35,8 @@ struct part_commands {
 void part_commands_begin(struct part_commands *c, enum rdb_kind kind,
                          part_command_cb *on_command, void *ctx);
 void part_commands_add(struct part_commands *c, const struct rdb_part *part);
-/* Errors: ERR_NOMEM, also of an earlier call. */
+/* Emit the remaining commands. Errors: ERR_NOMEM, which also reports the
+ * failure of an earlier call. */
 int part_commands_end(struct part_commands *c);
 void part_commands_close(struct part_commands *c);
 

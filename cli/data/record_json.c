@@ -11,7 +11,8 @@ enum member { KEY, VALUE, EXPIRY, TYPE, DB, N_MEMBERS };
 
 struct parsing {
     struct record *record;
-    char *to; /* for decoded strings; never ahead of the parser */
+    /* Where decoded strings go: in place, behind the position of the parser. */
+    char *to;
     bool in_object;
     enum member member; /* whose value is next */
     bool base64;

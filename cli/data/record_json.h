@@ -6,8 +6,9 @@
 
 #include "util/err.h"
 
-/* Parse one value. A callback that stops has set info. Strings are not checked
- * to be UTF-8. Errors: ERR_INVALID, ERR_NOMEM. */
+/* Parse one JSON value with these callbacks. A callback that stops the parser
+ * must set info. Strings are not checked to be UTF-8. Errors: ERR_INVALID,
+ * ERR_NOMEM. */
 int record_json_run(const yajl_callbacks *callbacks, void *ctx, char *text,
                     size_t size, struct err_info *info);
 

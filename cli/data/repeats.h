@@ -1,7 +1,8 @@
-/* Finds the records of an input that repeat the key of an earlier one. Pure.
+/* Finds the records of an input that repeat the key of an earlier record. Pure.
  *
- * Keys are compared by a 64-bit hash. To bound the memory at 16 MiB, a record
- * is compared with the first REPEATS_KEYS_MAX keys and with its predecessor. */
+ * Keys are compared by a 64-bit hash. To bound the memory at 16 MiB, each key
+ * is compared only with the first REPEATS_KEYS_MAX keys and with the key of the
+ * record before it. */
 #ifndef CLI_DATA_REPEATS_H
 #define CLI_DATA_REPEATS_H
 
@@ -12,7 +13,7 @@ enum { REPEATS_KEYS_MAX = 1 << 20 };
 
 enum repeat { REPEAT_NONE, REPEAT_EARLIER, REPEAT_PREVIOUS };
 
-/* Zeroed at first. */
+/* The caller zeroes this struct. */
 struct repeats {
     uint64_t *slots; /* open addressing; 0 is a free slot */
     size_t n_slots, n_keys;

@@ -1,7 +1,8 @@
-/* What a file of Redis contains besides the keys that are imported. Pure.
+/* Counts the contents of a file of Redis that are not imported. Pure.
  *
- * Values of modules and expired keys are only counted. A key that Redis would
- * load, but that cannot be imported, is a loss: it fails the import. */
+ * Values of modules and expired keys are only counted. Any other key that Redis
+ * would load, but that cannot be imported, is a loss. A loss fails the import
+ * unless it has --partial. */
 #ifndef CLI_DATA_SKIPPED_H
 #define CLI_DATA_SKIPPED_H
 
@@ -16,11 +17,12 @@ enum { SKIPPED_NAMES_MAX = 64, SKIPPED_NAME_SIZE = 40 };
 #define SKIPPED_ANY_DB UINT64_MAX
 
 struct skipped {
-    uint64_t db; /* the one that is imported, or SKIPPED_ANY_DB */
+    uint64_t db; /* the database that is imported, or SKIPPED_ANY_DB */
     struct {
         char name[SKIPPED_NAME_SIZE];
         uint64_t n;
-    } rows[SKIPPED_NAMES_MAX]; /* the last one counts what does not fit */
+        /* The last row, "other", counts all further names. */
+    } rows[SKIPPED_NAMES_MAX];
     size_t n_rows;
     uint64_t n_losses;
     struct err_info first_loss;
@@ -28,7 +30,8 @@ struct skipped {
 
 void skipped_add(struct skipped *s, const char *name, uint64_t n);
 void skipped_count(struct skipped *s, const char *name);
-/* Count a loss in a database, which may be SKIPPED_ANY_DB. key.data may be
+/* Count a key that cannot be imported, unless its database is not imported
+ * anyway. db may be SKIPPED_ANY_DB if it is unknown, and key.data may be
  * NULL. */
 void skipped_lose(struct skipped *s, const char *name, uint64_t db,
                   struct bytes key, uint64_t offset);

@@ -53,7 +53,8 @@ int table_scan_row(const struct table *t, struct table_scan *scan,
 
 struct splitting {
     struct table_row *row;
-    char *to; /* never ahead of the parser */
+    /* Where decoded cells go: in place, behind the position of the parser. */
+    char *to;
     bool overflows;
 };
 
@@ -94,7 +95,8 @@ int table_split(const struct table *t, char *data, size_t size,
     size -= size > 0 && data[size - 1] == '\r';
     (void)csv_init(&parser, 0);
     csv_set_delim(&parser, (unsigned char)t->delimiter);
-    /* A row with escapes contains no newline, so nothing is quoted. */
+    /* To turn quoting off for TABLE_ESCAPES, use the newline as the quote
+     * character: such a row contains none. */
     csv_set_quote(
         &parser, (unsigned char)(t->style == TABLE_ESCAPES ? t->newline : '"'));
     csv_set_term_func(&parser, is_nothing);
@@ -111,7 +113,7 @@ int table_split(const struct table *t, char *data, size_t size,
                        : 0;
 }
 
-/* In any letter case, and with spaces around it. */
+/* Compare a cell with a word, ignoring letter case and surrounding spaces. */
 static bool cell_is(struct table_cell cell, const char *word)
 {
     while (cell.size > 0 && cell.data[0] == ' ') {

@@ -1,11 +1,11 @@
-/* Rows of CSV (RFC 4180) with any delimiter, and their header. Pure; a row is
- * decoded in place.
+/* Parses rows of CSV (RFC 4180) with any delimiter, and their header. Pure; a
+ * row is decoded in place.
  *
- * Without a header a row is a key and a value. A header names the columns key,
- * value, and optionally expire_at_ms and escaped, in any order and letter
- * case. With a column field, each row is a field of a hash. In a row whose
- * column `escaped` is "yes", key and value have the escapes of TSV (record.h).
- */
+ * Without a header, a row is a key and a value. A header names the columns
+ * `key` and `value`, and optionally `expire_at_ms` and `escaped`, in any order
+ * and letter case. If it also has the column `field`, each row is one field of
+ * a hash. If the column `escaped` of a row is "yes", its key and value use the
+ * escapes of TSV (record.h). */
 #ifndef CLI_DATA_TABLE_H
 #define CLI_DATA_TABLE_H
 
@@ -47,9 +47,12 @@ struct table_row {
     size_t n_filled; /* cells that are not empty */
 };
 
-/* The search for the end of a row; zeroed at its start. */
+/* The state of the search for the end of a row. The caller zeroes it for each
+ * row. */
 struct table_scan {
-    size_t size; /* examined bytes; in the end those before the newline */
+    /* Bytes examined so far; finally the size of the row without its
+     * newline. */
+    size_t size;
     uint64_t n_newlines; /* inside quotes */
     enum { TABLE_START, TABLE_PLAIN, TABLE_QUOTED, TABLE_CLOSED } state;
 };
@@ -68,8 +71,8 @@ int table_split(const struct table *t, char *data, size_t size,
 
 /* Whether these cells are the names "key" and "value". */
 bool table_is_header_pair(const struct record *r);
-/* Whether a first row is more likely a title or a header than a record: it has
- * no value, or one of those names. */
+/* Return true if a first row is more likely a title or a header than a record:
+ * it has no value, its key is "key", or its value is "value". */
 bool table_may_be_heading(const struct record *r);
 /* Whether key and value are both common names of columns, such as "id". */
 bool table_has_column_names(const struct record *r);

@@ -36,7 +36,8 @@ static void add_expiry(struct upload *u, const struct record *collection,
     }
 }
 
-/* It begins with the key, so that access rules for a prefix cover it. */
+/* Begin an upload in pieces. The temporary key starts with the real key, so
+ * that an access rule for a prefix covers both. */
 static void start_pieces(struct upload *u, struct bytes key)
 {
     size_t size_max = STORE_KEY_MAX - strlen(UPLOAD_SUFFIX) - 1;

@@ -1,14 +1,17 @@
-/* The transactions that replace a key with the collection of a parcel.
+/* Builds the transactions that replace a key with the collection of a parcel.
  *
- * A small collection is one transaction, which can be repeated. A large one is
- * built in pieces under a temporary key, which the last piece renames. Only one
- * piece is in transit. Each reads the number of elements before and after its
- * commands. The upload starts again if that number has changed between two
- * pieces, as by a late copy of one, or if a piece may have run twice.
+ * A small collection is one transaction, which is safe to repeat. A large one
+ * is built in pieces under a temporary key, and the last piece renames that
+ * key. Only one piece is in flight at a time.
  *
- * Each piece renews the expiry time of the temporary key, so the key of a
- * killed run expires. A run that imports the same collection deletes it
- * earlier. */
+ * Each piece reads the number of elements before and after its commands. The
+ * upload starts again if that number has changed between two pieces, for
+ * example because a delayed copy of a piece has run. It also starts again if a
+ * piece may have run twice.
+ *
+ * Each piece renews the expiry time of the temporary key, so the key expires if
+ * the import is killed. A new import of the same collection deletes it at
+ * once. */
 #ifndef CLI_DATA_UPLOAD_H
 #define CLI_DATA_UPLOAD_H
 
@@ -20,11 +23,11 @@
 #define UPLOAD_SUFFIX ":concordctl-import"
 enum { UPLOAD_ATTEMPTS_MAX = 20, UPLOAD_KEEP_MS = 10 * 60 * 1000 };
 
-/* Zeroed at first. */
+/* The caller zeroes this struct. */
 struct upload {
-    int64_t keep_ms;  /* set by the owner: lifetime of the temporary key */
-    bool is_active;   /* in pieces, and not complete */
-    bool is_doubtful; /* set by the owner: the piece may run twice */
+    int64_t keep_ms;  /* set by the caller: lifetime of the temporary key */
+    bool is_active;   /* an upload in pieces is in progress */
+    bool is_doubtful; /* set by the caller: the last piece may have run twice */
     bool is_first, is_last;
     unsigned n_attempts;
     long long n_elements; /* after the last piece */
@@ -36,13 +39,14 @@ static inline bool upload_has_pieces(const struct record *collection)
     return collection->parcel->size > PARCEL_PIECE_BYTES;
 }
 
-/* The transaction of a small collection, or the next piece of a large one. *out
- * is valid until the next call. Errors: those of parcel_take; ERR_AGAIN there
- * were too many attempts. */
+/* Build the transaction of a small collection, or the next piece of a large
+ * one. *out is valid until the next call. Errors: those of parcel_take;
+ * ERR_AGAIN the upload was started too often. */
 int upload_next(struct upload *u, const struct record *collection,
                 struct record *out, struct err_info *info);
-/* Take the array that EXEC of a piece has returned. False: it says nothing, not
- * even by its errors, because the upload starts again. */
+/* Check the array that EXEC of a piece has returned. Returns false if the
+ * upload must start again; the caller then ignores the reply, including its
+ * errors. */
 bool upload_take_reply(struct upload *u, const redisReply *reply);
 void upload_close(struct upload *u);
 

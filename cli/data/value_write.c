@@ -9,11 +9,14 @@
 #include "node/store/store.h"
 
 enum {
-    LINE_BYTES = 64 * 1024, /* of the texts in a line of JSON, about */
-    PART_BYTES = 16         /* that a part counts besides its texts */
+    /* A line of JSON ends after about this many bytes of data. */
+    LINE_BYTES = 64 * 1024,
+    /* Added for each part, so that lines of tiny parts end too. */
+    PART_BYTES = 16
 };
 
-/* 0.1 rather than 0.10000000000000001, if that is the same number. */
+/* Format a score with 15 digits if that is exact: 0.1 instead of
+ * 0.10000000000000001. */
 static const char *short_score(double score, char text[SCORE_TEXT_MAX])
 {
     (void)snprintf(text, SCORE_TEXT_MAX, "%.15g", score);

@@ -14,10 +14,10 @@
 #include "cli/data/record_write.h"
 #include "cli/output/json_write.h"
 
-/* Zeroed at first, except for the first three fields. */
+/* The caller sets the first three fields and zeroes the others. */
 struct value_writer {
     FILE *out;                 /* borrowed */
-    enum record_format format; /* not CSV, except for strings */
+    enum record_format format; /* CSV can hold only strings */
     bool is_alone;      /* for `get`: one line of JSON, or TSV without keys */
     uint64_t n_written; /* keys */
     bool has_db;        /* see value_write_select */
@@ -32,9 +32,9 @@ struct value_writer {
     struct part_commands commands;
 };
 
-/* Name the database of the keys that follow; only in RESP and JSON. */
+/* Set the database of the keys that follow. Only RESP and JSON record it. */
 void value_write_select(struct value_writer *w, uint64_t db);
-/* key is retained until the end. */
+/* key is retained until value_write_end. */
 void value_write_begin(struct value_writer *w, struct bytes key,
                        uint64_t expire_at_ms);
 void value_write_string(struct value_writer *w, struct bytes value);

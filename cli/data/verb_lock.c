@@ -1,14 +1,15 @@
-/* The verb lock: run a command while a key is held.
+/* The verb lock: run a command while holding a key as a lock.
  *
- * The value of the key names this process and is unique. Each step is one
- * transaction: a conditional write, GET and REVISION. If the write has no
- * effect but the value is still that of this process, an earlier try was
- * executed, and the step is repeated with the new revision. So no step needs a
- * token of ONCE.
+ * The value of the key is unique and names this process. Each step (acquire,
+ * renew, release) is one transaction of a conditional write, GET and REVISION.
+ * If the write has no effect but the key still has this value, an earlier try
+ * was executed; the step is then repeated with the new revision. So no step
+ * needs a token of ONCE.
  *
- * A lease counts from the time at which its acknowledged write was sent, which
- * is before the cluster starts to count. The fence is a revision of the key
- * while this process holds it, so each later holder gets a higher one. */
+ * This process counts a lease from the moment it sent the acknowledged write,
+ * so the lease ends here before the key expires in the cluster. The fence is a
+ * revision that the key had while this process held it, so each later holder
+ * gets a higher fence. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -39,7 +40,7 @@ struct lock {
     struct client client;
     char owner[160];
     int64_t ttl_ms;
-    /* After a step: */
+    /* The results of the last step. */
     bool is_done;     /* its write had an effect */
     bool is_owner;    /* the key has the value `owner` */
     char holder[200]; /* the value, escaped */
@@ -93,7 +94,8 @@ static int take_results(struct lock *l, const redisReply *reply)
     l->is_owner = is_own_value(l, results[1]);
     err_escape(l->holder, sizeof l->holder,
                results[1]->len > 0 ? results[1]->str : "", results[1]->len);
-    /* A later IFREV must never match the key of another holder. */
+    /* Keep the revision only while this process holds the key, so that a later
+     * IFREV can never match the key of another holder. */
     if (l->is_owner) {
         (void)snprintf(l->revision, sizeof l->revision, "%lld",
                        results[2]->integer);
@@ -158,7 +160,8 @@ static int run_step(struct lock *l, enum step step, bool *is_doubtful)
     }
 }
 
-/* Wait with reads, which cost no log entry, until no other process holds it. */
+/* Wait until no other process holds the lock. Poll with GET, which needs no log
+ * entry. */
 static int wait_until_free(struct lock *l)
 {
     const char *args[] = {"GET", l->in->args[0]};
@@ -178,7 +181,8 @@ static int wait_until_free(struct lock *l)
     return code;
 }
 
-/* Returns OK only with a lease that needs no renewal yet. */
+/* Take the lock. Returns EXIT_CODE_OK only if the lease is so fresh that its
+ * first renewal is not due yet. */
 static int acquire(struct lock *l, bool *is_doubtful)
 {
     int64_t deadline_ms = verb_deadline_ms(l->in);
@@ -215,7 +219,8 @@ static int acquire(struct lock *l, bool *is_doubtful)
     }
 }
 
-/* Renew the lease until the guard ends. Returns false if the key was lost. */
+/* Renew the lease until the guard exits. Returns false if the key was deleted
+ * or taken by another process. */
 static bool keep(struct lock *l, const struct guard *g)
 {
     int64_t due_ms = lease_time_ms(l, RENEW_AT);
@@ -239,7 +244,8 @@ static bool keep(struct lock *l, const struct guard *g)
     return true;
 }
 
-/* Returns false if the key was certainly lost before. */
+/* Delete the key. Returns false if this process had certainly lost the lock
+ * already. */
 static bool release(struct lock *l)
 {
     enum { TRIES_MAX = 3 };

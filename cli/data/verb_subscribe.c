@@ -12,7 +12,8 @@
 #include "cli/output/text.h"
 #include "cli/verb/verb.h"
 
-enum { IDLE_MS = 1000 /* then PING shows whether the node hangs */ };
+/* After this much silence, send PING to find out whether the node hangs. */
+enum { IDLE_MS = 1000 };
 
 struct subscription {
     const struct invocation *in;

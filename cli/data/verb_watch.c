@@ -13,7 +13,8 @@
 #include "cli/verb/verb.h"
 #include "util/byte.h"
 
-/* Short, so that a node that hangs is noticed, and `after` stays recent. */
+/* The timeout of each CHANGES. It is short, so that a hanging node is noticed
+ * soon and `after` stays recent. */
 #define WATCH_BLOCK_MS "1000"
 
 struct watch {
@@ -67,8 +68,8 @@ static int ask_page(struct watch *w, struct client *client, int64_t deadline_ms,
  * Returns OK, NOT_FOUND if all have refused, or UNREACHABLE. */
 static int ask_members(struct watch *w, redisReply **reply)
 {
-    static struct cluster_view view; /* large */
-    static struct client other;      /* likewise */
+    static struct cluster_view view; /* too large for the stack */
+    static struct client other;      /* too large for the stack */
     struct endpoint_list one = {.n_items = 1};
     bool all_refuse = true;
 
@@ -91,7 +92,8 @@ static int ask_members(struct watch *w, redisReply **reply)
     return all_refuse ? EXIT_CODE_NOT_FOUND : EXIT_CODE_UNREACHABLE;
 }
 
-/* A member that does not answer may have the page when it returns. */
+/* Ask all members for the page until --timeout. Keep trying while a member does
+ * not answer, because it may have the page when it returns. */
 static int search_page(struct watch *w, redisReply **reply)
 {
     int64_t deadline_ms = verb_deadline_ms(w->in);
@@ -161,7 +163,8 @@ static void print_change(const redisReply *change, bool json)
     }
 }
 
-/* --limit ends after a complete revision, from which --after can continue. */
+/* Print a page. At --limit, finish the present revision first, so that --after
+ * can continue from it. */
 static void print_page(struct watch *w, const redisReply *page)
 {
     for (size_t i = 0; i < page->element[1]->elements; i++) {
@@ -177,7 +180,8 @@ static void print_page(struct watch *w, const redisReply *page)
     w->after = (uint64_t)page->element[0]->integer;
 }
 
-/* NOT_FOUND: no node has the page. */
+/* Get and print the next page. Returns EXIT_CODE_NOT_FOUND if no node has it
+ * any more. */
 static int follow_page(struct watch *w)
 {
     redisReply *reply = NULL;

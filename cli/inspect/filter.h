@@ -23,8 +23,9 @@ struct inspect_filter {
 /* Errors: ERR_INVALID. */
 int inspect_filter_init(struct inspect_filter *f, const struct options *o,
                         struct err_info *info);
-/* Command and key must match in the same command of a transaction or script.
- * time_ms is the replicated clock after the entry. */
+/* Return true if the entry passes the filter. In a transaction or script, one
+ * and the same command must match both --command and --match. time_ms is the
+ * replicated clock after the entry. */
 bool inspect_filter_takes(const struct inspect_filter *f, uint64_t index,
                           uint64_t time_ms, const struct raftlog_entry *e);
 

@@ -11,9 +11,11 @@
 enum {
     FULL_BYTES = 512 * 1024,
     FULL_COMMANDS = 4096,
-    BYTES_PER_MS = 8 * 1024, /* that a try may take in addition */
+    /* A try gets 1 ms more for each 8 KiB of its request. */
+    BYTES_PER_MS = 8 * 1024,
     RETRY_MS = 100,
-    /* Instead of an exit code. */
+    /* Results of a try that are not exit codes: repeat the batch, or split
+     * it. */
     TRY_AGAIN = -1,
     TRY_SMALLER = -2
 };
@@ -25,7 +27,8 @@ static void put_number(struct buffer *out, uint64_t n)
     resp_bulk(out, text, number_format(text, (int64_t)n));
 }
 
-/* Only FLUSHALL and SWAPDB get here from a database that a node lacks. */
+/* Append SELECT. Database 0 replaces one that nodes lack; only FLUSHALL and
+ * SWAPDB can come from there, and they ignore the selected database. */
 static void put_select(struct buffer *out, uint64_t db)
 {
     resp_array(out, 2);
@@ -108,7 +111,8 @@ static struct bytes text_of(const struct batch *b, size_t first, size_t n)
                                    b->parts[first + n - 1].end - begin};
 }
 
-/* Returns the number of replies. */
+/* Encode n parts as one transaction in b->request. Returns the number of
+ * replies to expect. */
 static size_t encode(struct batch *b, size_t first, size_t n,
                      const struct position *end)
 {
@@ -136,8 +140,9 @@ static size_t encode(struct batch *b, size_t first, size_t n,
     return n_replies;
 }
 
-/* None of these errors has changed anything, except that of a command which has
- * failed: the cluster has recorded that one. */
+/* Decide what to do after an error reply. The batch has changed nothing, unless
+ * one of its commands failed while it ran; the cluster has then recorded that
+ * failure. */
 static int take_error(struct batch *b, const redisReply *reply)
 {
     struct err_info *info = &b->move->transfer.info;
@@ -181,8 +186,9 @@ static int try_request(struct batch *b, size_t n_replies, int64_t try_ms,
     return code;
 }
 
-/* The step cannot be reused for fewer commands: the earlier try may still run.
- * Only a new run excludes that. */
+/* Fail instead of splitting a batch whose earlier try may still run. A smaller
+ * batch would reuse its step number, so the cluster could apply either one.
+ * Only a new run makes the cluster refuse the old try. */
 static int fail_doubtful(struct batch *b)
 {
     return move_fail(b->move, EXIT_CODE_REFUSED,

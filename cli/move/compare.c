@@ -25,7 +25,8 @@ static void add_word(struct compare *c, const void *data, size_t size)
     c->sizes[c->request.n_args++] = size;
 }
 
-/* Words that one space separates; "@" is the key. */
+/* Build the request from words that are separated by single spaces. "@" stands
+ * for the key. */
 static void set_request(struct compare *c, const char *words)
 {
     c->request = (struct request){0, c->args, c->sizes};
@@ -51,7 +52,8 @@ static redisReply *ask(struct compare *c, bool of_source)
     if (c->code != EXIT_CODE_OK) {
         return NULL;
     }
-    /* Both callees read the name as a string. */
+    /* Terminate the command name with NUL, because origin_call and client_call
+     * read it as a string. */
     const char *word = c->args[0];
     (void)snprintf(name, sizeof(name), "%.*s", (int)c->sizes[0], word);
     c->args[0] = name;
@@ -70,8 +72,8 @@ static redisReply *ask_source(struct compare *c, const char *words)
     return ask(c, true);
 }
 
-/* Versions print a score differently, and compute distances with other
- * roundings. */
+/* Compare scores with a small tolerance. Versions of Redis print scores
+ * differently, and round GEO distances differently. */
 static bool is_same_score(const char *a, const char *b)
 {
     double x = strtod(a, NULL), y = strtod(b, NULL);
@@ -100,7 +102,8 @@ static bool is_same(const redisReply *a, const redisReply *b, bool has_scores)
                      (a->len == 0 || memcmp(a->str, b->str, a->len) == 0);
 }
 
-/* Whether both stores reply the same to the request. True after a failure. */
+/* Return true if the source and the cluster give the same reply to the request.
+ * Also returns true after a failure, which c->code reports. */
 static bool agree(struct compare *c, bool has_scores)
 {
     redisReply *theirs = ask(c, true), *ours = ask(c, false);
@@ -119,7 +122,9 @@ static bool agree_on(struct compare *c, const char *words)
 
 /* ---- values ---- */
 
-/* The two stores order a hash or set differently, so look up random names. */
+/* Draw random fields or members at the source, and look them up in both stores.
+ * Their first elements cannot be compared, because the stores order them
+ * differently. */
 static bool agree_on_names(struct compare *c, const char *draw,
                            const char *look_up)
 {
@@ -136,8 +141,9 @@ static bool agree_on_names(struct compare *c, const char *draw,
     return same;
 }
 
-/* Redis caches the count of a HyperLogLog in its value, and may choose another
- * encoding. A string that only looks like one has the same bytes. */
+/* Compare the length and both ends of a string. If they differ and the value is
+ * a HyperLogLog, compare its count instead: Redis caches the count in the
+ * value, and may choose another encoding. */
 static bool agree_on_string(struct compare *c)
 {
     if (agree_on(c, "STRLEN @") && agree_on(c, "GETRANGE @ 0 4095") &&
@@ -153,7 +159,8 @@ static bool agree_on_string(struct compare *c)
            agree_on(c, "PFCOUNT @ @");
 }
 
-/* Redis 7 does not send the number of entries that a group has read. */
+/* Compare the consumer groups of a stream, except `entries-read` and `lag`,
+ * which Redis 7 does not replicate. */
 static bool agree_on_groups(struct compare *c)
 {
     enum { COMPARED = 8 }; /* name, consumers, pending, last-delivered-id */
@@ -165,7 +172,8 @@ static bool agree_on_groups(struct compare *c)
 
         same = a->elements >= COMPARED && b->elements >= COMPARED;
         for (size_t i = 0; same && i < COMPARED; i++) {
-            /* Nor a consumer that has only found nothing to read. */
+            /* Skip the number of consumers: Redis does not replicate a consumer
+             * that has never read an entry. */
             same = i == 3 || is_same(a->element[i], b->element[i], false);
         }
     }
@@ -291,8 +299,8 @@ int compare_stores(struct move *m, struct conn *master,
          round < ROUNDS_MAX && (round < ROUNDS_MIN || clock_now_ms() < end_ms);
          round++) {
         for (unsigned db = 0; db < STORE_DATABASES; db++) {
-            /* Random draws need several times the number of keys to find all.
-             */
+            /* Draw up to eight times as many keys as there are, because random
+             * draws repeat keys. */
             if (round < 8 * before->counts.all[db] && c.code == EXIT_CODE_OK) {
                 compare_random_key(&c, db, out);
             }

@@ -1,10 +1,11 @@
-/* Compares the cluster with a source that refuses writes: the numbers of keys,
- * and as many random keys as 100 ms allow. Of a large value, it compares the
- * size and a part.
+/* Compares the cluster with a source that no longer accepts writes. It checks
+ * the number of keys in each database, and as many random keys as 100 ms allow.
+ * Of a large value, it compares the size and a part.
  *
- * The source still deletes expired keys, and the cluster learns that later. So
- * a number may lie between two of the source, and a key may be missing there.
- */
+ * The source still deletes expired keys, and these deletions reach the cluster
+ * later. So the cluster's number of keys may be anywhere between the source's
+ * numbers before and after the comparison, and a key that the source no longer
+ * has is ignored. */
 #ifndef CLI_MOVE_COMPARE_H
 #define CLI_MOVE_COMPARE_H
 
@@ -12,7 +13,7 @@
 
 struct comparison {
     uint64_t n_keys, n_sampled;
-    bool differs; /* the cause of the failure */
+    bool differs; /* the comparison failed because the data differ */
 };
 
 /* The cluster must have reached the offset of `before`. Returns an exit code.

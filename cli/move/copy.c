@@ -31,7 +31,9 @@ static void copy_open(struct copy *c, struct move *m, int fd, const char *label,
     c->progress->total = n_keys;
     (void)lseek(fd, 0, SEEK_SET);
     redis_input_init(&c->input, fd, "the RDB file of the source", &c->error);
-    /* With the time 0, each field that has an expiry is an excess. */
+    /* Pass 0 as the present time, so that no hash field counts as expired.
+     * Every field with an expiry is then reported as something that a node
+     * cannot take. */
     rdb_file_open(&c->rdb, &c->input, &c->skipped, 0);
     c->rdb.names_modules = true;
 }
@@ -48,7 +50,8 @@ static bool copy_next(struct copy *c)
     return true;
 }
 
-/* Returns code, or the failure of the file. */
+/* Close the file. Returns `code`, or a failure if the file could not be
+ * read. */
 static int copy_close(struct copy *c, struct move *m, int code)
 {
     if (code == EXIT_CODE_OK && c->error.code != 0) {
@@ -104,7 +107,7 @@ static bool add_part(void *parcel, const struct rdb_part *part)
     return true;
 }
 
-/* A large collection takes several batches. */
+/* Add a collection to the batch, and send the batch whenever it is full. */
 static int add_collection(struct copy *c, struct batch *b,
                           const struct position *at)
 {

@@ -1,6 +1,9 @@
-/* The first phase of a move: the keys of the RDB file that the source has sent.
- * Keys whose expiry has passed are copied too, because the stream can renew
- * them. The functions return an exit code; fd is borrowed. */
+/* The first phase of a move: copies the keys of the RDB file that the source
+ * has sent.
+ *
+ * Keys whose expiry time has passed are copied too, because a later write of
+ * the source can extend that time. The functions return an exit code; fd is
+ * borrowed. */
 #ifndef CLI_MOVE_COPY_H
 #define CLI_MOVE_COPY_H
 

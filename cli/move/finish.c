@@ -1,13 +1,22 @@
-/* import --finish and --abort. Their order of steps keeps the two stores from
- * both accepting writes, wherever the program is killed:
+/* import --finish and --abort. The order of their steps ensures that the source
+ * and the cluster never both accept writes, wherever the program is killed.
+ * Words in capitals are subcommands of IMPORT (node/command/source.h).
  *
- *   finish  note the settings in the cluster (STOP), shut the gate, wait for
- * the last write, compare, OPEN undo    STOP with a new finisher, so that no
- * OPEN can arrive late; restore the settings; STOP without a note abort CANCEL,
- * which closes the cluster; restore the settings; DROP
+ * finish:
+ *   1. STOP stores the settings of the source in the cluster.
+ *   2. Make the source refuse writes (gate.h), and wait for its last write.
+ *   3. Compare both stores, and OPEN the cluster.
+ * undo, if finish fails:
+ *   1. STOP with a new finisher id, so that a delayed OPEN is refused.
+ *   2. Restore the settings of the source.
+ *   3. STOP again, to delete the stored settings.
+ * abort:
+ *   1. CANCEL makes the cluster refuse writes.
+ *   2. Restore the settings of the source.
+ *   3. DROP deletes the copy.
  *
- * Each of them continues what a killed one has begun. --follow passes the last
- * writes on; if none runs, --finish does so itself. */
+ * Each verb continues the work of a killed one. --follow passes the last writes
+ * on; if it is not running, --finish does that itself. */
 #include <inttypes.h>
 
 #include "cli/move/compare.h"
@@ -18,10 +27,12 @@
 #include "cli/output/text.h"
 
 enum {
-    NEAR_MS = 100, /* a lag at which the writes are stopped */
+    NEAR_MS = 100, /* stop the writes once the lag is below this */
     NEAR_ROUNDS_MAX = 10,
-    PAUSE_MS = 10000, /* the limit of the wait without writes */
-    STALL_MS = 5000,  /* then --follow is taken for dead */
+    /* The longest time for which the source may refuse writes. */
+    PAUSE_MS = 10000,
+    /* After this long without progress, assume that --follow has died. */
+    STALL_MS = 5000,
     FENCE_MS = 2000,
     POLL_MS = 2
 };
@@ -29,7 +40,7 @@ enum {
 struct finish {
     struct move *move;
     struct gate gate;
-    struct follower follower; /* if no other program follows */
+    struct follower follower; /* used only if no --follow is running */
     uint64_t finisher;
     bool may_be_open; /* OPEN was sent */
     struct comparison comparison;
@@ -112,7 +123,8 @@ static int catch_up(struct finish *f, int64_t deadline_ms)
     return code;
 }
 
-/* The time that catching up takes is about that of the later pause. */
+/* Catch up repeatedly until that takes little time. The later pause of the
+ * writes lasts about as long as the last round. */
 static int come_near(struct finish *f)
 {
     int64_t deadline_ms = verb_deadline_ms(f->move->in);
@@ -131,7 +143,8 @@ static int come_near(struct finish *f)
 
 /* ---- the switch ---- */
 
-/* Whatever happens, the source may refuse writes afterwards. */
+/* Stop the writes on the source, compare, and open the cluster. The source may
+ * still refuse writes after a failure, so the caller must undo the switch. */
 static int switch_stores(struct finish *f)
 {
     struct move *m = f->move;
@@ -157,8 +170,9 @@ static int switch_stores(struct finish *f)
     return code;
 }
 
-/* After a failure with this code, let the source accept writes again. Returns
- * EXIT_CODE_OK if the cluster turns out to be open. */
+/* Make the source accept writes again after the switch has failed with `code`.
+ * Returns EXIT_CODE_OK, and leaves the source as it is, if the cluster turns
+ * out to be open. */
 static int undo(struct finish *f, int code)
 {
     struct move *m = f->move;
@@ -228,7 +242,8 @@ static int open_cluster(struct finish *f)
     return code == EXIT_CODE_OK ? code : undo(f, code);
 }
 
-/* Also when the cluster was open before: a killed run may have left this. */
+/* Make the source refuse writes permanently. Do this even if the cluster was
+ * already open, because a killed --finish may not have got this far. */
 static int keep_source_shut(struct finish *f)
 {
     struct move *m = f->move;
@@ -276,7 +291,7 @@ static void report(const struct finish *f)
 
 int move_finish(struct move *m)
 {
-    static struct finish f; /* large */
+    static struct finish f; /* too large for the stack */
     struct err_info *info = &m->transfer.info;
     bool was_finished = move_is_finished(m);
     bool was_shut = !was_finished && m->state.undo[0] != '\0';

@@ -8,13 +8,17 @@
 #include "cli/output/text.h"
 
 enum {
-    IDLE_MS = 250, /* without a batch; then ask whether the move has ended */
+    /* After this long without a batch, ask whether the move has ended. */
+    IDLE_MS = 250,
     NEAR_MS = 1000,
-    RATE_MS = 5000, /* over which the size of the stream is measured */
-    BACKLOG_S = 60  /* that the backlog of the source should cover */
+    /* The interval over which the rate of the stream is measured. */
+    RATE_MS = 5000,
+    /* Warn if the backlog of the source holds fewer seconds of writes. */
+    BACKLOG_S = 60
 };
 
-/* The lag is the time that a sampled offset takes into the cluster. */
+/* Measures the lag: the time from receiving an offset of the stream until the
+ * cluster has stored it. */
 struct meter {
     uint64_t sample, rate_offset;
     int64_t sample_ms, lag_ms, rate_ms;
@@ -70,10 +74,11 @@ static void show(struct meter *e, const struct follower *f)
     progress_update(p, now_ms);
 }
 
-/* Returns EXIT_CODE_OK once the move is no longer that of this run. */
+/* Pass writes on. Returns EXIT_CODE_OK once the move has ended, has failed, or
+ * was taken over by another run. */
 static int follow_stream(struct follower *f)
 {
-    static struct meter e; /* the progress retains its label */
+    static struct meter e; /* static, because the progress retains e.label */
     struct move *m = f->move;
     int64_t idle_ms = clock_now_ms();
     int code = EXIT_CODE_OK;
@@ -119,7 +124,8 @@ static int report_finished(const struct move *m)
     return EXIT_CODE_OK;
 }
 
-/* The follower has stopped with this code; the cluster may know why. */
+/* Report why the follower has stopped with this code. Ask the cluster first,
+ * because the move may have been finished, given up or taken over. */
 static int conclude(struct move *m, const struct follower *f, int code)
 {
     struct err_info why = m->transfer.info;
@@ -149,8 +155,9 @@ static int conclude(struct move *m, const struct follower *f, int code)
     return EXIT_CODE_REFUSED;
 }
 
-/* A queue may have drained the cluster, and a supervisor may start --follow
- * again. The source still has the old jobs then. */
+/* Refuse to follow a source whose move is already finished. Workers may have
+ * emptied the cluster since, and a supervisor may restart --follow; the source
+ * would then bring back its old jobs. */
 static int check_second_move(struct move *m)
 {
     static struct gate gate;
@@ -160,8 +167,8 @@ static int check_second_move(struct move *m)
     gate_disconnect(&gate);
     if (was_shut) {
         return move_fail(m, EXIT_CODE_REFUSED,
-                         "the move from this source is finished already, and "
-                         "its keys are outdated");
+                         "the move from this source is finished already, so "
+                         "the keys of the source are outdated");
     }
     return rc != 0 ? move_code_of(rc) : EXIT_CODE_OK;
 }

@@ -15,7 +15,8 @@ enum {
     TRANSACTION_FACTOR = 16
 };
 
-/* Above those of a node, so that it can name what it does not take. */
+/* These limits are higher than those of a node, so that an oversized command
+ * can still be parsed and named in the error. */
 static const struct resp_limits stream_limits = {.n_args_max = 1 << 26,
                                                  .inline_max = 1024,
                                                  .bulk_max = 1 << 30,
@@ -32,7 +33,7 @@ static int watch_link(struct follower *f, uint64_t offset)
     if (clock_interrupted()) {
         return move_fail(f->move, EXIT_CODE_INTERRUPTED, "interrupted");
     }
-    /* What has arrived before the end is still passed on. */
+    /* If the link has ended, first pass on the writes that it has received. */
     if (s->has_ended && (!s->is_streaming || s->end.offset <= offset)) {
         t->info = s->info;
         return move_code_of(s->info.code);
@@ -73,12 +74,14 @@ static int await_stream(struct follower *f)
             progress_update(p, clock_now_ms());
         }
     }
-    /* The end of a link that had a stream is reported after that stream. */
+    /* If the link has received a stream and then ended, return success. A later
+     * step reports the end, after it has passed that stream on. */
     return f->status.is_streaming && !clock_interrupted() ? EXIT_CODE_OK : code;
 }
 
-/* A Redis without persistence restarts empty. The cluster may then have the
- * only copy of its keys. */
+/* Refuse to replace the copy if the source has another history and less than
+ * half of the keys. A Redis without persistence restarts empty, and the cluster
+ * then has the only copy. */
 static int check_loss(struct follower *f, uint64_t n_keys)
 {
     const struct move_state *s = &f->move->state;
@@ -89,9 +92,9 @@ static int check_loss(struct follower *f, uint64_t n_keys)
     }
     return move_fail(f->move, EXIT_CODE_REFUSED,
                      "the source has another history, and only %" PRIu64
-                     " keys instead of %" PRIu64 "; open the cluster with its "
-                     "copy by `concordctl exec IMPORT RELEASE`, or delete that "
-                     "copy with --abort",
+                     " keys instead of %" PRIu64
+                     "; to keep the copy in the cluster, run `concordctl exec "
+                     "IMPORT RELEASE`; to delete it, run --abort",
                      n_keys, s->n_keys);
 }
 
@@ -126,7 +129,8 @@ static int copy_all(struct follower *f)
     return code;
 }
 
-/* Until now, another program may have passed on more. */
+/* Claim the move, and continue from the position that the claim returns:
+ * another --follow may have advanced it until this moment. */
 static int take_over(struct follower *f)
 {
     struct move *m = f->move;
@@ -138,8 +142,8 @@ static int take_over(struct follower *f)
     if (code == EXIT_CODE_OK && strcmp(f->parsed.id, before.id) != 0 &&
         strcmp(f->parsed.id, f->status.end.id) != 0) {
         code = move_fail(m, EXIT_CODE_REFUSED,
-                         "another program has followed another master; run the "
-                         "command again");
+                         "another concordctl has followed a different master "
+                         "since this one started; run the command again");
     }
     return code;
 }
@@ -167,8 +171,9 @@ static int connect_and_copy(struct follower *f, bool may_copy)
     return code;
 }
 
-/* A new move is recorded before the source sends its keys, which can take
- * minutes, so that --abort finds it. If no key arrives, it is dropped again. */
+/* A new move is recorded in the cluster before the source sends its keys, which
+ * can take minutes, so that --abort can find it. If the copy never begins, the
+ * record is dropped again. */
 int follower_start(struct follower *f, struct move *m, bool may_copy)
 {
     const uint64_t runs[] = {m->state.run, move_random()};
@@ -204,7 +209,8 @@ void follower_close(struct follower *f)
 
 /* ---- the stream ---- */
 
-/* Whether a command of the stream changes no key. */
+/* Handle a command of the stream that changes no key, such as SELECT or MULTI.
+ * Returns false for a command that must be passed on. */
 static bool take_other(struct follower *f, uint32_t argc,
                        const struct bytes *argv)
 {
@@ -228,12 +234,15 @@ static bool take_other(struct follower *f, uint32_t argc,
     if (c->code == COMMAND_CODE_FLUSHDB) {
         return f->parsed.db >= STORE_DATABASES;
     }
-    /* Redis sends the effects of scripts, and PFCOUNT for its cached count. */
+    /* Skip commands that change no key, such as PFCOUNT, which Redis sends only
+     * for its cached count. Do not skip EVAL: Redis sends the effects of
+     * scripts, so node_takes must refuse it. */
     return !command_changes_keys(c) && c->code != COMMAND_CODE_EVAL &&
            c->code != COMMAND_CODE_EVALSHA;
 }
 
-/* False after setting `info`. */
+/* Return true if a node can execute the command; otherwise set the error of the
+ * move. */
 static bool node_takes(struct follower *f, uint32_t argc,
                        const struct bytes *argv)
 {
@@ -259,7 +268,8 @@ static bool node_takes(struct follower *f, uint32_t argc,
     return text[0] == '\0';
 }
 
-/* Redis sends SORT itself, and leaves the order of equal ALPHA weights open. */
+/* Warn once about SORT BY ALPHA. Redis replicates the command instead of its
+ * result, and does not define the order of equal weights. */
 static void name_unstable_sort(struct follower *f, uint32_t argc,
                                const struct bytes *argv)
 {
@@ -348,7 +358,8 @@ static int read_more(struct follower *f)
 
 int follower_step(struct follower *f)
 {
-    int code = parse(f); /* what the last batch had no space for */
+    /* First the commands that did not fit into the last batch. */
+    int code = parse(f);
     bool has_work = f->parsed.offset != f->stored.offset &&
                     (!f->in_transaction || is_full(f));
 

@@ -11,7 +11,7 @@
 #include "cli/move/link.h"
 #include "node/resp/resp.h"
 
-/* Zeroed at first. */
+/* The caller zeroes this struct. */
 struct follower {
     struct move *move;
     struct link *link; /* NULL: not started */
@@ -22,18 +22,21 @@ struct follower {
     struct position parsed; /* after the last command in the batch */
     struct position stored; /* in the cluster */
     bool in_transaction, has_begun_copy;
-    bool is_down, has_named_functions, has_named_sort; /* as reported */
-    uint64_t n_commands;                               /* passed on */
+    /* Each was already reported to the user. */
+    bool is_down, has_named_functions, has_named_sort;
+    uint64_t n_commands; /* commands passed on so far */
 };
 
-/* Continue the move in m->state, which must be current. If the source cannot,
- * copy all keys again, or without may_copy fail. */
+/* Continue the move that m->state describes; the state must be current. If the
+ * source cannot continue from the stored position, copy all keys again, or fail
+ * if may_copy is false. */
 int follower_start(struct follower *f, struct move *m, bool may_copy);
 /* Wait a moment for writes, and send at most one batch. */
 int follower_step(struct follower *f);
-/* After a failure: whether only a new copy can help. */
+/* After a failure: return true if the source cannot continue its stream, so
+ * that a new copy is needed. */
 bool follower_has_gap(const struct follower *f);
-/* It is zeroed again. */
+/* Stop the link, free the follower's memory and zero it. */
 void follower_close(struct follower *f);
 
 #endif

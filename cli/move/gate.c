@@ -62,7 +62,7 @@ static int save_settings(struct gate_server *s, struct err_info *info)
                            "it has no configuration file", info);
 }
 
-/* ---- the note ---- */
+/* ---- the note: the text `undo`, with the earlier settings ---- */
 
 /* Read a line, and advance *text. False at the end. */
 static bool next_line(const char **text, struct endpoint *address,
@@ -104,7 +104,8 @@ void gate_note(const struct gate *g, char undo[SOURCE_TEXT_MAX + 1])
     }
 }
 
-/* The password of the source goes only to the addresses that the user names. */
+/* Addresses from the note are never used unless the user has named them too,
+ * because they get the password of the source. */
 int gate_check_note(const struct origin *o, const char *undo,
                     struct err_info *info)
 {
@@ -143,9 +144,10 @@ static int check_roles(struct gate *g, struct err_info *info)
                        n_masters);
     }
     if (n_replicas >= g->n_servers) {
-        return err_set(info, ERR_INVALID,
-                       "the source has a replica that a failover could open to "
-                       "writes; name all of them, as in redis://A,redis://B");
+        return err_set(
+            info, ERR_INVALID,
+            "the URL lacks replicas of the source, which could accept writes "
+            "after a failover; name all of them, as in redis://A,redis://B");
     }
     return 0;
 }
@@ -175,7 +177,8 @@ void gate_disconnect(struct gate *g)
     }
 }
 
-/* A lag of 0 would turn the other setting off. */
+/* Make one server refuse writes. min-replicas-max-lag must not be 0, because
+ * that disables min-replicas-to-write. */
 static int shut(struct gate_server *s, struct err_info *info)
 {
     uint64_t lag_s = s->settings.lag_s != 0 ? s->settings.lag_s : SHUT_LAG_S;
@@ -243,7 +246,8 @@ static int restore(const struct origin *o, const struct endpoint *address,
         rc = set_settings(&s.conn, was, info);
     }
     if (rc == 0 && saves) {
-        /* A server that refuses this has refused it to --finish too. */
+        /* Ignore a refusal to rewrite the file: the server has then refused
+         * --finish too, so its file is unchanged. */
         rc = save_settings(&s, info);
         rc = rc == ERR_NOTFOUND || origin_is_permanent(rc) ? 0 : rc;
     }

@@ -1,12 +1,14 @@
-/* Stops and restores the writes on the source.
+/* Makes the source of a move refuse writes ("shuts the gate"), and accept them
+ * again.
  *
- * With min-replicas-to-write at 1000, Redis refuses every write, also pops and
- * those of scripts, and still serves reads. The replicas get that setting too,
- * so a failover does not undo it.
+ * With min-replicas-to-write at 1000, Redis refuses every write, including pops
+ * and the writes of scripts, but still serves reads. The replicas get that
+ * setting too, so that a failover does not undo it.
  *
- * The earlier settings are kept in the cluster before any is changed. That text
- * has a line for each server: its address, min-replicas-to-write and
- * min-replicas-max-lag. Errors are those of origin.h. */
+ * Before any setting is changed, the earlier values are stored in the cluster
+ * as the text `undo`. It has a line for each server: its address,
+ * min-replicas-to-write and min-replicas-max-lag. Errors are those of
+ * origin.h. */
 #ifndef CLI_MOVE_GATE_H
 #define CLI_MOVE_GATE_H
 
@@ -33,23 +35,24 @@ struct gate {
  * gate_disconnect also after an error. */
 int gate_connect(struct gate *g, const struct origin *o, struct err_info *info);
 void gate_disconnect(struct gate *g);
-/* Add the servers that `undo` lacks. */
+/* Append a line to `undo` for each server that is not in it yet. */
 void gate_note(const struct gate *g, char undo[SOURCE_TEXT_MAX + 1]);
-/* Errors: ERR_INVALID, `undo` has a server that o lacks. */
+/* Check that the user has named every server of `undo`. Errors: ERR_INVALID. */
 int gate_check_note(const struct origin *o, const char *undo,
                     struct err_info *info);
 
-/* Whether gate_connect has found the master refusing writes, as gate_shut
- * leaves it. */
+/* Return true if the master already refused writes by this setting when
+ * gate_connect read it. */
 bool gate_was_shut(const struct gate *g);
 int gate_shut(struct gate *g, struct err_info *info);
-/* Whether all servers still refuse writes, and have the same roles. */
+/* Check that all servers still refuse writes and still have the same roles. */
 int gate_verify(struct gate *g, struct err_info *info);
-/* Let the configuration files keep the settings through a restart. */
+/* Run CONFIG REWRITE on all servers, so that the settings survive a restart. */
 int gate_save(struct gate *g, struct err_info *info);
 
-/* Give each server of `undo` its settings back, and if `saves` rewrite its
- * file. Tries all of them, until the deadline. */
+/* Restore the settings of each server in `undo`, and if `saves` is set, also
+ * rewrite its configuration file. Retries until all have succeeded or the
+ * deadline has passed. */
 int gate_restore(const struct origin *o, const char *undo, bool saves,
                  int64_t deadline_ms, struct err_info *info);
 

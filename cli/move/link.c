@@ -13,7 +13,8 @@
 #include "cli/data/parcel.h"
 #include "cli/output/clock.h"
 
-/* redis-cli --rdb needs the same rights as a link. */
+/* Advice for a source that forbids PSYNC. It does not suggest redis-cli --rdb,
+ * which needs the same rights. */
 #define WITHOUT_PSYNC                                                          \
     "; if it cannot allow PSYNC and REPLCONF, stop its writes and run "        \
     "`concordctl export --endpoints URL --all-dbs | concordctl import`"
@@ -39,15 +40,16 @@ struct link {
     int rdb_fd, stream_fd;
     const char *folder;
     pthread_t thread;
-    /* Of the caller's thread. */
-    uint64_t released; /* bytes of the stream's file */
+    /* Used only by the caller's thread. */
+    /* Bytes of the stream's file whose disk space was freed. */
+    uint64_t released;
     bool has_released_rdb;
-    /* Of the link's thread. */
+    /* Used only by the link's thread. */
     struct conn conn;
     struct link_status own;
     int64_t heard_ms, down_ms;
     uint8_t data[READ_BYTES];
-    /* Shared. */
+    /* Shared by both threads, under the lock. */
     pthread_mutex_t lock;
     pthread_cond_t changed;
     struct link_status status;
@@ -72,7 +74,8 @@ static bool is_stopping(struct link *l)
     return stops;
 }
 
-/* Wait for a moment; *n may be 0. */
+/* Read up to `size` bytes, or wait up to POLL_MS if there are none. *n may be
+ * 0. */
 static int receive(struct link *l, void *out, size_t size, size_t *n)
 {
     struct pollfd ready = {l->conn.redis->fd, POLLIN, 0};
@@ -113,7 +116,8 @@ static int receive_line(struct link *l, char line[LINE_MAX_BYTES])
     return 0;
 }
 
-/* For the short commands that have no ordinary reply. */
+/* Send a command of three words without reading a reply; for PSYNC and REPLCONF
+ * ACK. */
 static int send_words(struct link *l, const char *first, const char *second,
                       uint64_t number)
 {
@@ -165,8 +169,9 @@ static int fail_line(struct link *l, const char *line)
     return ERR_INVALID;
 }
 
-/* "$<size>" and the file, or "$EOF:<mark>", the file and the mark. Nothing
- * follows a mark before the first ACK. */
+/* Receive the RDB file. It comes as "$<size>" and the file, or as
+ * "$EOF:<mark>", the file and the mark again. In the second form, the master
+ * sends nothing after the mark until it gets the first ACK. */
 static int receive_file(struct link *l)
 {
     struct link_status *s = &l->own;
@@ -248,7 +253,8 @@ static int handshake(struct link *l)
     }
     s->peer = l->conn.peer;
     s->backlog_bytes = facts.backlog_bytes;
-    /* Otherwise the source would save a file in vain. */
+    /* Fail before PSYNC if the source cannot continue. It would otherwise save
+     * an RDB file that this link does not use. */
     if ((s->is_streaming || !l->may_copy) &&
         !origin_continues(&facts, &s->end)) {
         return fail_gap(l);
@@ -279,7 +285,7 @@ static int handshake(struct link *l)
     return 0;
 }
 
-/* Until a failure. */
+/* Receive the stream of writes until the connection fails. */
 static int receive_stream(struct link *l)
 {
     struct link_status *s = &l->own;
@@ -295,8 +301,9 @@ static int receive_stream(struct link *l)
         size_t n = 0;
 
         if (clock_now_ms() >= ack_ms) {
-            /* With the real offset, WAIT would count this link as a replica,
-             * and FAILOVER would choose it as the next master. */
+            /* Always acknowledge offset 0. With the real offset, WAIT would
+             * count this link as a replica, and FAILOVER would choose it as the
+             * next master. */
             rc = send_words(l, "REPLCONF", "ACK", 0);
             ack_ms = clock_now_ms() + ACK_MS;
         }

@@ -8,45 +8,49 @@
  *   link_start; link_wait until is_streaming; link_rdb if has_rdb;
  *   link_wait, link_read and link_release in a loop; link_stop
  *
- * A link has one history. If the source cannot continue it, the link ends with
- * ERR_GAP. Source: replication.c of Redis. */
+ * A link copies the keys at most once. If the source cannot continue the stream
+ * after that, the link ends with ERR_GAP. Source: replication.c of Redis. */
 #ifndef CLI_MOVE_LINK_H
 #define CLI_MOVE_LINK_H
 
 #include "cli/move/origin.h"
 
 struct link_status {
-    bool has_rdb;      /* the stream follows a file, which may be incomplete */
-    bool is_streaming; /* from then on, `first` is valid */
-    bool is_down;      /* `info` says why */
-    bool has_ended;    /* likewise */
+    /* An RDB file precedes the stream; it may still be arriving. */
+    bool has_rdb;
+    bool is_streaming; /* the stream has begun, and `first` is valid */
+    bool is_down;      /* not connected; `info` says why */
+    bool has_ended;    /* the link has given up; `info` says why */
     uint64_t rdb_bytes, rdb_bytes_max; /* the latter is 0 if it is unknown */
     uint64_t first;                    /* the offset where the stream begins */
-    struct position end;               /* of what was received; without db */
-    uint64_t backlog_bytes;            /* of the source */
+    /* The position after the last byte received; db is not set. */
+    struct position end;
+    uint64_t backlog_bytes; /* of the source */
     struct endpoint peer;
     struct err_info info;
 };
 
 struct link;
 
-/* Continue from a position, or else, if may_copy, fetch all keys. o is
- * retained. The link ends after an outage of timeout_ms. Errors: ERR_IO,
- * ERR_NOMEM. */
+/* Start the thread. It continues the stream at `from`; if the source cannot do
+ * that and may_copy is set, it fetches all keys. o is retained. The link ends
+ * after timeout_ms without a connection. Errors: ERR_IO, ERR_NOMEM. */
 int link_start(const struct origin *o, const struct position *from,
                bool may_copy, int64_t timeout_ms, struct link **out,
                struct err_info *info);
 /* NULL is allowed. */
 void link_stop(struct link *l);
 
-/* Wait for a moment, unless the stream has bytes after this offset. */
+/* Get the status. If the stream has no bytes after this offset, first wait up
+ * to 50 ms for a change. */
 void link_wait(struct link *l, uint64_t offset, struct link_status *out);
 /* The descriptor of the RDB file; borrowed. */
 int link_rdb(const struct link *l);
 /* Read bytes that were received. Errors: ERR_IO. */
 int link_read(struct link *l, uint64_t offset, void *out, size_t size,
               struct err_info *info);
-/* The cluster has everything before this offset, so free its disk space. */
+/* Free the disk space of the stream before this offset, which the cluster has
+ * stored. */
 void link_release(struct link *l, uint64_t offset);
 
 #endif

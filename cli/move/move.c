@@ -85,7 +85,8 @@ int move_call(struct move *m, const char *verb, unsigned n_numbers,
     if (text != NULL) {
         args[command.n_args++] = text;
     }
-    /* Each call can be repeated, like a read. */
+    /* Send it as a read, because every subcommand of IMPORT is safe to
+     * repeat. */
     int code = client_call(&t->client, CLIENT_READ, &command,
                            clock_now_ms() + t->timeout_ms, &reply, &why);
     if (code != EXIT_CODE_OK) {
@@ -108,7 +109,8 @@ int move_diverge(struct move *m, uint64_t run)
 {
     struct err_info why = m->transfer.info;
 
-    /* If this is not recorded, the next run meets the same cause. */
+    /* Ignore a failure to record this: the next run would stop for the same
+     * cause. */
     (void)move_call(m, "FAIL", 1, &run, why.message);
     return move_fail(m, EXIT_CODE_REFUSED,
                      "%s; remove the cause on the source and run --follow "

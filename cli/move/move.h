@@ -1,8 +1,10 @@
-/* A move from a running Redis: what its three verbs share, and their calls of
- * IMPORT. The cluster has the whole state of a move (node/command/source.h), so
- * any of them can be killed and run again, also on another machine.
+/* A move from a running Redis: the state that --follow, --finish and --abort
+ * share, and their calls of the command IMPORT.
  *
- * Functions that return an exit code put the cause of a failure into `info`. */
+ * The cluster stores the complete state of a move (node/command/source.h). So
+ * each of the three can be killed and run again, also on another machine.
+ * Functions that return an exit code put the cause of a failure into
+ * transfer.info. */
 #ifndef CLI_MOVE_MOVE_H
 #define CLI_MOVE_MOVE_H
 
@@ -10,7 +12,7 @@
 #include "cli/move/origin.h"
 #include "node/command/source.h"
 
-/* As the last call of IMPORT has returned it. */
+/* The state of the move, from the last reply to IMPORT. */
 struct move_state {
     enum store_source phase;
     uint64_t run, step, finisher, n_keys;
@@ -27,13 +29,13 @@ struct move {
     struct move_state state;
 };
 
-/* The verbs. m->state is current. */
+/* The three options of import. m->state must be current. */
 int move_follow(struct move *m);
 int move_finish(struct move *m);
 int move_abort(struct move *m);
 
-/* Call IMPORT, and update m->state. verb NULL: only read it. text may be NULL.
- * It is repeated for --timeout. */
+/* Send IMPORT <verb> <numbers> [<text>], and update m->state from the reply.
+ * With verb NULL, only read the state. The call is retried until --timeout. */
 int move_call(struct move *m, const char *verb, unsigned n_numbers,
               const uint64_t numbers[], const char *text);
 static inline int move_read(struct move *m)
@@ -55,11 +57,11 @@ int move_fail(struct move *m, int code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* The exit code for an error of the source or of this machine. */
 int move_code_of(int error);
-/* For a run or a finisher; not 0. */
+/* Return a random id for a run or a finisher; never 0. */
 uint64_t move_random(void);
 
 enum { POSITION_TEXT_MAX = ORIGIN_ID_SIZE + 2 * 21 };
-/* "" if it has no id. Returns out. */
+/* Write the position as text, or "" if it has no id. Returns out. */
 char *position_format(const struct position *p, char out[POSITION_TEXT_MAX]);
 
 #endif

@@ -52,7 +52,8 @@ int origin_init(struct origin *o, const char *urls,
                                options->source_key, info);
 }
 
-/* Replace a remedy that names the options for nodes. */
+/* Correct the advice in a login or TLS error: it must name the --source-
+ * options, not the options for the cluster. */
 static int fail_access(int rc, struct err_info *info)
 {
     static const char *const remedies[] = {" (set --",    " (check --",
@@ -117,7 +118,7 @@ int origin_call(struct conn *c, const struct request *command,
 
 /* ---- INFO ---- */
 
-/* 0 if it is missing or negative. */
+/* Return a number of INFO; 0 if it is missing or negative. */
 static uint64_t number_of(const char *text, const char *name)
 {
     char value[INFO_TEXT_MAX];
@@ -127,7 +128,7 @@ static uint64_t number_of(const char *text, const char *name)
     return n > 0 ? (uint64_t)n : 0;
 }
 
-/* Of "name=1,other=2". */
+/* Return the number after `prefix` in a value such as "keys=1,expires=2". */
 static uint64_t member_of(const char *value, const char *prefix)
 {
     const char *at = strstr(value, prefix);
@@ -163,7 +164,8 @@ static void parse_facts(struct origin_facts *f, const char *text)
     f->backlog_first = number_of(text, "repl_backlog_first_byte_offset");
     f->backlog_bytes = number_of(text, "repl_backlog_size");
     key_counts_parse(&f->counts, text);
-    /* A link announces no port, so no Sentinel can promote it. */
+    /* Count links of concordctl apart from real replicas. A link announces no
+     * port, so that no Sentinel can promote it. */
     for (unsigned i = 0;; i++) {
         (void)snprintf(name, sizeof(name), "slave%u", i);
         if (*info_text(text, name, value, sizeof(value)) == '\0') {
@@ -173,7 +175,8 @@ static void parse_facts(struct origin_facts *f, const char *text)
     }
 }
 
-/* NULL: a move can follow it. */
+/* Return the reason why a move cannot follow the server with this INFO; NULL:
+ * it can. */
 static const char *obstacle(const char *text)
 {
     char value[INFO_TEXT_MAX];

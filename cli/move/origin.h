@@ -1,8 +1,9 @@
 /* The Redis from which a move takes its keys: the addresses of its master and
- * its replicas, their login, and what their INFO says.
+ * replicas, their login, and the facts in their INFO.
  *
  * An origin does not change after origin_init, so any thread may use it.
- * ERR_ACCESS and ERR_INVALID are permanent; other errors may pass. */
+ * ERR_ACCESS and ERR_INVALID are permanent errors; after any other, a retry may
+ * succeed. */
 #ifndef CLI_MOVE_ORIGIN_H
 #define CLI_MOVE_ORIGIN_H
 
@@ -21,9 +22,9 @@ struct origin {
 
 /* A place in the stream that a master sends to its replicas. */
 struct position {
-    char id[ORIGIN_ID_SIZE]; /* of the history; "": none */
-    uint64_t offset;         /* bytes before it */
-    uint64_t db;             /* selected there */
+    char id[ORIGIN_ID_SIZE]; /* the replication id; "": none */
+    uint64_t offset;         /* bytes of the stream before this place */
+    uint64_t db;             /* the database that is selected at this place */
 };
 
 struct key_counts {
@@ -33,7 +34,8 @@ struct key_counts {
 struct origin_facts {
     bool is_master, has_config_file;
     char id[ORIGIN_ID_SIZE];
-    char old_id[ORIGIN_ID_SIZE]; /* before a failover, up to old_end */
+    /* The id before the last failover; valid up to the offset old_end. */
+    char old_id[ORIGIN_ID_SIZE];
     uint64_t offset, old_end;
     uint64_t backlog_first, backlog_bytes;
     uint64_t n_replicas; /* connected, without the links of this program */
@@ -55,22 +57,25 @@ static inline bool origin_is_permanent(int code)
 int origin_open(const struct origin *o, const struct endpoint *address,
                 struct conn *c, struct origin_facts *facts,
                 struct err_info *info);
-/* The same for the master. Of several, one that knows this history wins. */
+/* Like origin_open, for the address that is a master. If several are, prefer
+ * one that has or had the replication id `id`. */
 int origin_open_master(const struct origin *o, const char *id, struct conn *c,
                        struct origin_facts *facts, struct err_info *info);
 int origin_ask(struct conn *c, struct origin_facts *facts,
                struct err_info *info);
-/* *reply is no error; caller frees. reply may be NULL. Errors: as conn_call;
- * ERR_INVALID or ERR_BUSY for an error reply. */
+/* Send a command. On success the caller frees *reply, which is never an error
+ * reply; reply may be NULL. Errors: as for conn_call; ERR_INVALID or ERR_BUSY
+ * for an error reply. */
 int origin_call(struct conn *c, const struct request *command,
                 redisReply **reply, struct err_info *info);
-/* Whether an error reply, without its "-", may pass by itself. */
+/* Return true if an error reply, given without its "-", is temporary. */
 bool origin_is_busy(const char *error);
 
-/* Whether PSYNC would continue from there. */
+/* Return true if the server could continue its stream at `from`, without a new
+ * copy. */
 bool origin_continues(const struct origin_facts *facts,
                       const struct position *from);
-/* From the text of INFO, also that of a node. */
+/* Parse the numbers of keys from the INFO of a Redis or of a node. */
 void key_counts_parse(struct key_counts *out, const char *text);
 
 #endif

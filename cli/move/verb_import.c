@@ -44,7 +44,7 @@ static int check_options(const struct invocation *in, const char *source)
 int verb_import(const struct invocation *in)
 {
     const char *source = in->n_args > 0 ? in->args[0] : "";
-    static struct move m; /* large */
+    static struct move m; /* too large for the stack */
     struct transfer *t = &m.transfer;
 
     if (!is_url(source) &&
@@ -60,7 +60,8 @@ int verb_import(const struct invocation *in)
     if (origin_init(&m.origin, source, &in->options, &t->info) != 0) {
         return verb_fail(EXIT_CODE_USAGE, "%s", t->info.message);
     }
-    /* A closed terminal or pipe must not end --finish in its middle. */
+    /* Ignore SIGPIPE, so that a closed output cannot kill --finish halfway
+     * through the switch. */
     (void)signal(SIGPIPE, SIG_IGN);
     code = move_read(&m);
     if (code == EXIT_CODE_OK) {

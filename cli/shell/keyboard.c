@@ -10,18 +10,21 @@
 
 #include "cli/output/clock.h"
 
-static int unread = EOF; /* a byte that has ended an incomplete character */
+/* A byte to read again, because it cut a UTF-8 sequence short. */
+static int unread = EOF;
 static bool has_replaced;
 static volatile sig_atomic_t was_resized, was_continued;
-static sigset_t open_mask; /* of the caller; see keyboard_read_line */
+/* The caller's signal mask; see keyboard_read_line. */
+static sigset_t open_mask;
 
 static void on_signal(int number)
 {
     *(number == SIGWINCH ? &was_resized : &was_continued) = 1;
 }
 
-/* libedit handles each signal once in a line, and then passes it on. Its reader
- * would enable that again. */
+/* Redraw after a resize, and set the terminal up again after SIGCONT. libedit
+ * handles each signal only once in a line; its own reader, which this file
+ * replaces, would install the handler again. */
 static void restore_terminal(EditLine *edit)
 {
     if (was_resized) {
@@ -37,8 +40,9 @@ static void restore_terminal(EditLine *edit)
     }
 }
 
-/* Wait for input or a signal. ppoll delivers no signal if there is input, and
- * libedit raises each signal again. */
+/* Wait for input or a signal. Then unblock the signals once more: ppoll
+ * delivers none if input is ready, and the handlers of libedit raise each
+ * signal again. */
 static int wait_for_input(void)
 {
     struct pollfd ready = {STDIN_FILENO, POLLIN, 0};
@@ -101,8 +105,9 @@ void keyboard_attach(EditLine *edit)
     (void)el_wset(edit, EL_GETCFN, read_key);
 }
 
-/* The signal handlers of libedit draw with stdio, so they may run only while
- * nothing else draws: in wait_for_input. */
+/* Block the signals while the line is read, except in wait_for_input. The
+ * signal handlers of libedit draw with stdio, so they must not interrupt other
+ * drawing. */
 const char *keyboard_read_line(EditLine *edit, int *size)
 {
     struct sigaction own = {.sa_handler = on_signal, .sa_flags = SA_RESTART};

@@ -1,5 +1,6 @@
-/* Reads the keys for libedit, whose own reader silently drops bytes that are
- * not UTF-8. Here they become U+FFFD, so that the line can be refused. */
+/* Reads the keyboard for libedit, whose own reader silently drops bytes that
+ * are not UTF-8. This reader replaces them by U+FFFD, so that the shell can
+ * refuse the line. */
 #ifndef CLI_SHELL_KEYBOARD_H
 #define CLI_SHELL_KEYBOARD_H
 

@@ -37,7 +37,8 @@ bool meaning_is_verb(const struct verb_table *table, const struct words *w,
     const struct command *command = command_find(bytes_of(w->words[0]));
     char name[64];
 
-    /* The command IMPORT serves the verb, and is written in capitals. */
+    /* Lower-case `import` is always the verb. The command IMPORT exists only to
+     * support that verb, and must be typed in capitals. */
     if (command == NULL || command->code == COMMAND_CODE_IMPORT) {
         return begins_verb(table, w->words[0]);
     }

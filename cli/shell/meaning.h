@@ -1,9 +1,10 @@
 /* Decides whether a line of the shell is a verb or a Redis command. Pure.
  *
- * Some words are both: get, del, incr, scan, watch, exec, config. Such a line
- * is the verb if it has an option of the verb, or if only the verb takes its
- * arguments. `config get`, `config set` and `subscribe` are the verbs too. In
- * capitals, and in a transaction without an option, a line is the command. */
+ * Some words are both: get, del, incr, scan, watch, exec and config. Such a
+ * line is the verb if it has an option of the verb, or if only the verb accepts
+ * its arguments. `config get`, `config set` and `subscribe` are verbs too. A
+ * name in capitals is the Redis command, and so is a line without an option
+ * inside a transaction. */
 #ifndef CLI_SHELL_MEANING_H
 #define CLI_SHELL_MEANING_H
 

@@ -6,19 +6,21 @@
 #include "cli/cluster/conn.h"
 #include "node/resp/buffer.h"
 
-/* Zeroed at first. */
+/* The caller zeroes this struct. */
 struct shell_queue {
     struct buffer commands; /* encoded */
     size_t n_commands;
     bool has_write;
-    bool is_incomplete; /* it lacks a command, and takes no more */
+    /* A command could not be copied, so the copy is unusable. */
+    bool is_incomplete;
 };
 
-/* Copy a command, which has sizes, and to which the node has given this reply.
- */
+/* Copy a command to which the node has given this reply. command->sizes must be
+ * set. */
 void shell_queue_add(struct shell_queue *q, const struct request *command,
                      const redisReply *reply);
-/* Whether it holds a complete transaction that can take a token. */
+/* Return true if the queue holds a complete transaction with a write, which can
+ * be sent with a token. */
 bool shell_queue_takes_token(const struct shell_queue *q);
 void shell_queue_clear(struct shell_queue *q);
 

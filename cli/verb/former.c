@@ -43,7 +43,8 @@ void former_translate(struct invocation *in)
             o->seen |= OPTION_BIT(BINARY);
             break;
         case ARGUMENT:
-            /* The option has left a place in argv. */
+            /* Removing the option has freed a slot of argv, so `args` cannot
+             * overflow. */
             in->args[in->n_args++] = (char *)o->node;
             break;
         }

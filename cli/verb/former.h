@@ -5,8 +5,8 @@
 
 #include "cli/verb/verb.h"
 
-/* Replace those that the verb once took by their successors, or drop them with
- * a warning on stderr. Call it after parsing, before command_line_check. */
+/* Replace each former option of the verb by its successor, or drop it with a
+ * warning on stderr. Call this after parsing, before command_line_check. */
 void former_translate(struct invocation *in);
 
 #endif

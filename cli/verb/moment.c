@@ -23,7 +23,8 @@ static const char unknown_form[] =
     "is not a time; write '2026-12-26 12:41:00', 2026-12-26T12:41:00Z, 12:41 "
     "or '10m ago'";
 
-/* The parts of a text. Those of the first three lines may be UNSET. */
+/* The parts of a typed time. The fields from year to is_dst are UNSET if the
+ * text lacks them. */
 struct parts {
     int year, month, day, days_back;
     int hour, is_pm;
@@ -81,7 +82,8 @@ static bool take_char(const char **at, char c)
     return found;
 }
 
-/* Digits after the third are dropped. */
+/* Take an optional fraction of a second, and return it in milliseconds. Digits
+ * after the third are dropped. */
 static int take_fraction(const char **at)
 {
     int ms = 0;
@@ -111,7 +113,8 @@ static bool take_time(const char **at, struct parts *p)
     return count_digits(*at) == 0;
 }
 
-/* 2026-12-26, 2026/12/26 or 26.12.2026. "1/2/2026" has two meanings. */
+/* Take a date such as 2026-12-26, 2026/12/26 or 26.12.2026. "1/2/2026" is
+ * refused, because it has two meanings. */
 static bool take_date(const char **at, struct parts *p)
 {
     size_t n = count_digits(*at);
@@ -222,7 +225,8 @@ static bool split(const char *at, struct parts *p)
         return ok && p->month != UNSET && p->day != UNSET &&
                p->days_back == UNSET;
     }
-    /* "Friday 12:41" must not mean today. */
+    /* Refuse a weekday without a date, so that "Friday 12:41" is not taken for
+     * today. */
     return ok && !p->has_weekday && (p->hour != UNSET || p->days_back != UNSET);
 }
 
@@ -235,7 +239,9 @@ static bool is_same(const struct tm *a, const struct tm *b)
            a->tm_min == b->tm_min && a->tm_sec == b->tm_sec;
 }
 
-/* Returns the number of moments at which a clock shows `wanted`. */
+/* Convert a date and time to Unix time. Returns the number of matches: 1
+ * normally, 0 if that time does not exist, and 2 if a change of the clocks
+ * repeats it. */
 static int convert(const struct parts *p, const struct tm *wanted, time_t *out)
 {
     struct tm tm = *wanted;
@@ -257,8 +263,8 @@ static int convert(const struct parts *p, const struct tm *wanted, time_t *out)
     return n;
 }
 
-/* The date and time of the parts. What they lack is taken from `now`, less
- * `back` days or years. */
+/* Return the date and time of the parts. Take a missing date or year from
+ * `now`, minus `back` days or years. */
 static struct tm complete(const struct parts *p, time_t now, int back)
 {
     time_t shifted = now + p->zone_s;
@@ -278,7 +284,8 @@ static struct tm complete(const struct parts *p, time_t now, int back)
     return tm;
 }
 
-/* These functions return NULL, or the problem. */
+/* This function and the next two return NULL on success, or else a description
+ * of the problem. */
 static const char *parse_calendar(const char *text, uint64_t now_ms,
                                   uint64_t *out)
 {
@@ -320,7 +327,7 @@ static const char *parse_unix(const char *at, uint64_t *out)
     return n > 0 && *at == '\0' ? NULL : unknown_form;
 }
 
-/* A number needs a unit. */
+/* Parse the duration of "10m ago". A number without a unit is refused. */
 static const char *parse_age(struct bytes text, uint64_t now_ms, uint64_t *out)
 {
     struct err_info ignored;

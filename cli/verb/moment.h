@@ -17,9 +17,9 @@
 /* Milliseconds since 1970, by the clock of this machine. */
 uint64_t moment_now_ms(void);
 
-/* The result is above 0. A message begins with the quoted text. Errors:
- * ERR_INVALID, also for a local time that a change of the clocks skips or
- * repeats. */
+/* Parse a time into milliseconds since 1970, which are above 0. An error
+ * message begins with the quoted text. Errors: ERR_INVALID, also for a local
+ * time that a change of the clocks skips or repeats. */
 int moment_parse(const char *text, uint64_t now_ms, uint64_t *out,
                  struct err_info *info);
 
