@@ -198,8 +198,8 @@ struct command_env {
      * Its reply is invalid; run it again when now_ms has reached leader_ms.
      * Never cleared. */
     bool due;
-    /* Out: a reply shows that the clock has reached now_ms, by the time or by
-     * a key that has expired. Never cleared. */
+    /* Out: a key was found expired by now_ms, and is not deleted yet. Never
+     * cleared. */
     bool shows_clock;
     /* Out: a command was refused for its work. Never cleared. */
     bool is_too_long;

@@ -86,7 +86,6 @@ void command_time(struct command_env *env, uint32_t argc,
 
     (void)argc;
     (void)argv;
-    env->shows_clock = true;
     resp_array(reply, 2);
     resp_bulk(reply, text, size);
     size = number_format(text, (int64_t)(env->now_ms % 1000 * 1000));

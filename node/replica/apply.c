@@ -85,6 +85,8 @@ static void entry_applied(struct replica *r,
         p = NULL; /* it has no client */
     } else {
         memory_applied(r, a->entry.term, p);
+        polls_note(&r->polls, p,
+                   outcome->after.n_changes != outcome->before.n_changes);
         trial_applied(r, a->entry.term, p);
     }
     a->index++;

@@ -48,7 +48,7 @@ static bool others_lack_space(const struct replica *r, const void *payload,
 static int check_limits(struct replica *r, const void *payload, uint32_t size)
 {
     const struct proposals *p = &r->proposals;
-    size_t bytes = p->pending_bytes + size + 64;
+    size_t bytes = p->pending_bytes + r->receipts.bytes + size + 64;
     struct raftlog_stats log;
     if (others_lack_space(r, payload, size, bytes)) {
         return refuse(r, ERR_NOSPACE);
@@ -76,7 +76,8 @@ static int check_limits(struct replica *r, const void *payload, uint32_t size)
 int proposals_space_for(struct replica *r, size_t i, uint64_t size)
 {
     const struct proposals *p = &r->proposals;
-    uint64_t bytes = p->pending_bytes + size + USERS_RESERVE_BYTES;
+    uint64_t bytes =
+        p->pending_bytes + r->receipts.bytes + size + USERS_RESERVE_BYTES;
     struct raftlog_stats log;
     if (size <= p->pending[i].size) {
         return 0;
@@ -104,6 +105,9 @@ static int admit(struct replica *r, struct pending_proposal *pending)
     pending->request_id = p.request_id;
     rv = memory_admit(r, &p, pending->size, &pending->is_untried);
     pending->is_untried |= p.needs_trial;
+    if (!pending->is_untried) {
+        pending->poll = polls_predict(&r->polls, &p, pending->size);
+    }
     proposal_clear(&p);
     return rv == ERR_BUSY ? refuse(r, rv) : rv;
 }
@@ -148,10 +152,11 @@ void proposals_replace(struct replica *r, size_t i,
 {
     struct proposals *p = &r->proposals;
     p->pending_bytes = p->pending_bytes - p->pending[i].size + result.size;
+    p->n_untried -= p->pending[i].is_untried;
     block_unref(p->pending[i].block);
     p->pending[i] = result;
     p->pending[i].was_tried = true;
-    p->n_untried--;
+    p->pending[i].poll = POLL_UNLIKELY;
 }
 
 /* False: out of memory. */
@@ -215,29 +220,33 @@ static bool should_wait(struct replica *r)
             replica_now(r) - p->pending_since_ms < BATCH_DELAY_MS);
 }
 
-/* Submit the first n pending proposals. They leave the queue first, as the step
- * may apply entries, which leads to further ones. */
-static void submit(struct replica *r, size_t n)
+/* Make the entries for n proposals. NULL after a fatal error. */
+static struct raft_entry *
+entries_of(struct replica *r, const struct pending_proposal *from, size_t n)
 {
-    struct proposals *p = &r->proposals;
     struct raft_entry *entries = malloc(n * sizeof *entries);
-    struct raft_event event;
 
     if (entries == NULL) {
         driver_fatal(r, ERR_NOMEM, "no memory to submit %zu entries", n);
-        return;
+        return NULL;
     }
     for (size_t i = 0; i < n; i++) {
         entries[i].term = raft_current_term(&r->raft);
         entries[i].type = RAFT_COMMAND;
-        entries[i].buf.base = p->pending[i].block;
-        entries[i].buf.len = p->pending[i].size;
-        entries[i].batch = p->pending[i].block;
-        p->uncommitted_bytes += p->pending[i].size;
-        p->pending_bytes -= p->pending[i].size;
+        entries[i].buf.base = from[i].block;
+        entries[i].buf.len = from[i].size;
+        entries[i].batch = from[i].block;
+        r->proposals.uncommitted_bytes += from[i].size;
     }
-    p->n_pending -= n;
-    memmove(p->pending, p->pending + n, p->n_pending * sizeof *p->pending);
+    return entries;
+}
+
+/* Takes ownership of the entries and their blocks. */
+static void submit_entries(struct replica *r, struct raft_entry *entries,
+                           size_t n)
+{
+    struct raft_event event;
+
     memset(&event, 0, sizeof event);
     event.type = RAFT_SUBMIT;
     event.submit.entries = entries;
@@ -252,33 +261,83 @@ static void submit(struct replica *r, size_t n)
     free(entries);
 }
 
-/* The number of proposals before the first that needs an entry or a trial. */
-static size_t n_skipping(const struct proposals *p)
+/* Submit the first n pending proposals. They leave the queue first, as the step
+ * may apply entries, which leads to further ones. */
+static void submit(struct replica *r, size_t n)
 {
-    size_t n = 0;
-    while (n < p->n_pending && p->pending[n].skips_log) {
-        n++;
+    struct proposals *p = &r->proposals;
+    struct raft_entry *entries = entries_of(r, p->pending, n);
+
+    if (entries == NULL) {
+        return;
     }
-    return n;
+    for (size_t i = 0; i < n; i++) {
+        p->pending_bytes -= p->pending[i].size;
+    }
+    p->n_pending -= n;
+    memmove(p->pending, p->pending + n, p->n_pending * sizeof *p->pending);
+    submit_entries(r, entries, n);
+}
+
+/* Log the results for which other nodes have sent no receipt. */
+static void submit_unreceived(struct replica *r)
+{
+    struct pending_proposal *results;
+    struct raft_entry *entries;
+    size_t n;
+
+    if (r->receipts.bytes == 0) {
+        return;
+    }
+    n = receipts_take(r, &results);
+    entries = entries_of(r, results, n);
+    free(results);
+    if (entries != NULL) {
+        submit_entries(r, entries, n);
+    }
+}
+
+static bool is_forwarded(const struct replica *r, size_t i)
+{
+    return r->proposals.pending[i].origin != r->options.id;
+}
+
+/* Whether none of the first n pending proposals needs an entry. */
+static bool all_skip_log(const struct replica *r, size_t n)
+{
+    const struct proposals *p = &r->proposals;
+    uint64_t kept_bytes = r->receipts.bytes;
+
+    for (size_t i = 0; i < n; i++) {
+        if (!p->pending[i].skips_log) {
+            return false;
+        }
+        kept_bytes += is_forwarded(r, i) ? p->pending[i].size : 0;
+    }
+    return kept_bytes <= RECEIPTS_BYTES_MAX;
 }
 
 /* Of the first n pending proposals, move those that need no entry to
  * unlogged.c. Returns the number of the others, which are submitted next. Each
  * waits for the entry before it, or else for the first. A round for the latter
- * would be sooner, but delays the commit. */
-static size_t remove_unlogged(struct replica *r, size_t n)
+ * would be sooner, but delays the commit. If the batch has entries, the results
+ * for other nodes are logged too, which costs no further sync. */
+static size_t remove_unlogged(struct replica *r, size_t n, bool has_entries)
 {
     struct proposals *p = &r->proposals;
-    size_t n_kept = 0, place = n_skipping(p) < n ? 1 : 0;
+    size_t n_kept = 0, place = has_entries ? 1 : 0;
 
     for (size_t i = 0; i < n; i++) {
-        if (p->pending[i].skips_log) {
-            p->pending_bytes -= p->pending[i].size;
-            unlogged_add(r, p->pending[i].block, p->pending[i].size, place);
-        } else {
+        if (!p->pending[i].skips_log || (has_entries && is_forwarded(r, i))) {
             p->pending[n_kept] = p->pending[i];
             place = ++n_kept;
+            continue;
         }
+        if (is_forwarded(r, i)) {
+            receipts_expect(r, &p->pending[i]);
+        }
+        p->pending_bytes -= p->pending[i].size;
+        unlogged_add(r, p->pending[i].block, p->pending[i].size, place);
     }
     memmove(p->pending + n_kept, p->pending + n,
             (p->n_pending - n) * sizeof *p->pending);
@@ -290,13 +349,34 @@ static size_t remove_unlogged(struct replica *r, size_t n)
  */
 static void overtake(struct replica *r)
 {
+    const struct proposals *p = &r->proposals;
+    size_t n = 0;
+
     if (!trial_may_overtake(r)) {
         return;
     }
     trial_begin(r, true);
-    if (!trial_is_active(r) && !r->failed) {
-        (void)remove_unlogged(r, n_skipping(&r->proposals));
+    if (trial_is_active(r) || r->failed) {
+        return;
     }
+    while (n < p->n_pending && p->pending[n].skips_log && !is_forwarded(r, n)) {
+        n++;
+    }
+    (void)remove_unlogged(r, n, false);
+}
+
+/* Whether the queue waits until a trial can begin. If it has only polls,
+ * logging them would make the log busy for the next ones, and so on forever. */
+static bool awaits_trial(const struct replica *r)
+{
+    const struct proposals *p = &r->proposals;
+    size_t n_polls = 0;
+
+    while (n_polls < p->n_pending && p->pending[n_polls].poll == POLL_LIKELY) {
+        n_polls++;
+    }
+    return (p->n_untried > 0 || (n_polls > 0 && n_polls == p->n_pending)) &&
+           !trial_is_possible(r);
 }
 
 /* The number of proposals before the first that needs a trial. */
@@ -312,25 +392,36 @@ static size_t n_ready(const struct proposals *p)
 void proposals_submit(struct replica *r, bool force)
 {
     struct proposals *p = &r->proposals;
+    bool has_entries;
     size_t n;
 
-    if (p->n_pending == 0 || r->failed || trial_is_active(r)) {
+    if ((p->n_pending == 0 && r->receipts.bytes == 0) || r->failed ||
+        trial_is_active(r)) {
         return;
     }
     assert(raft_state(&r->raft) == RAFT_LEADER);
     if (raft_transferee(&r->raft) != 0) {
         return; /* during a transfer libraft refuses submits */
     }
+    if (replica_now(r) >= receipts_deadline_ms(r)) {
+        submit_unreceived(r);
+    }
+    if (p->n_pending == 0 || r->failed) {
+        return;
+    }
     if (!force) {
-        if (p->n_untried > 0 && !trial_is_possible(r)) {
-            overtake(r);
+        if (awaits_trial(r)) {
+            if (p->n_untried > 0) {
+                overtake(r);
+            }
             batch_delay_raise_peak(&p->delay, n_outstanding(r));
             return;
         }
         if (should_wait(r)) {
             return;
         }
-        if (p->n_untried > 0) {
+        if (p->n_untried > 0 ||
+            (p->pending[0].poll != POLL_UNLIKELY && trial_is_possible(r))) {
             trial_begin(r, false);
         }
     }
@@ -338,17 +429,21 @@ void proposals_submit(struct replica *r, bool force)
     if (n == 0) {
         return;
     }
-    n = remove_unlogged(r, n);
+    has_entries = !all_skip_log(r, n);
+    if (has_entries) {
+        submit_unreceived(r);
+    }
+    n = remove_unlogged(r, n, has_entries);
     if (n > 0 && !r->failed) {
         submit(r, n);
     }
     batch_delay_end(&p->delay);
 }
 
-uint64_t proposals_deadline_ms(const struct replica *r)
+static uint64_t queue_deadline_ms(const struct replica *r)
 {
     const struct proposals *p = &r->proposals;
-    if (p->n_untried > 0 && !trial_is_possible(r)) {
+    if (awaits_trial(r)) {
         return r->trial.retry_ms != 0 ? r->trial.retry_ms : UINT64_MAX;
     }
     if (p->n_pending == 0) {
@@ -356,6 +451,14 @@ uint64_t proposals_deadline_ms(const struct replica *r)
     }
     return batch_delay_waits(&p->delay) ? p->delay.check_ms
                                         : p->pending_since_ms + BATCH_DELAY_MS;
+}
+
+uint64_t proposals_deadline_ms(const struct replica *r)
+{
+    uint64_t queue_ms = queue_deadline_ms(r);
+
+    return queue_ms < receipts_deadline_ms(r) ? queue_ms
+                                              : receipts_deadline_ms(r);
 }
 
 void proposals_committed(struct replica *r, uint32_t size)
@@ -368,6 +471,7 @@ void proposals_committed(struct replica *r, uint32_t size)
 void proposals_reset(struct replica *r)
 {
     drop_pending(&r->proposals);
+    receipts_reset(r);
     memset(&r->proposals.delay, 0, sizeof r->proposals.delay);
     r->proposals.uncommitted_bytes = 0;
     memory_reset(r);
@@ -384,5 +488,6 @@ void proposals_report_space(struct replica *r)
 void proposals_close(struct replica *r)
 {
     drop_pending(&r->proposals);
+    receipts_reset(r);
     free(r->proposals.pending);
 }

@@ -11,17 +11,19 @@
 #include <stdint.h>
 
 #include "node/replica/batch_delay.h"
+#include "node/replica/polls.h"
 
 struct replica;
-struct proposal;
+struct wire_message;
 
 struct pending_proposal {
     void *block;
     uint32_t size;
-    bool is_untried;             /* it needs a trial, or a check in one */
-    bool skips_log;              /* a result for unlogged.h */
-    bool was_tried;              /* after all proposals before it */
-    uint64_t origin, request_id; /* unless was_tried */
+    bool is_untried;       /* it needs a trial, or a check in one */
+    bool skips_log;        /* a result for unlogged.h */
+    bool was_tried;        /* after all proposals before it */
+    enum poll_chance poll; /* POLL_UNLIKELY once it was tried */
+    uint64_t origin, request_id;
 };
 
 struct proposals {
@@ -41,7 +43,7 @@ void proposals_submit(struct replica *r, bool force);
 /* Whether the disks have space if pending proposal i grows to about this size.
  * Errors: ERR_NOSPACE; ERR_BUSY not now. */
 int proposals_space_for(struct replica *r, size_t i, uint64_t size);
-/* Replace a request that needs a trial. Takes ownership of the block. */
+/* Replace a request that was tried. Takes ownership of the block. */
 void proposals_replace(struct replica *r, size_t i,
                        struct pending_proposal result);
 uint64_t proposals_deadline_ms(const struct replica *r);

@@ -180,7 +180,7 @@ static void receive_forward(struct replica *r, const struct wire_message *m,
         if (m->as.forward.body.size >= REPLICA_STALL_BYTES) {
             replica_expect_stall(r);
         }
-    } else if (m->as.forward.status == 0) {
+    } else if (m->as.forward.status == 0 && m->as.forward.index != 0) {
         notice_result(r, m->as.forward.term, m->as.forward.index);
     }
     r->events.message(r->events.ctx, m, block);
@@ -233,6 +233,9 @@ static void dispatch(struct replica *r, struct wire_message *m, void *block)
     case WIRE_KILL_RESULT:
     case WIRE_NOTE:
         r->events.message(r->events.ctx, m, block);
+        break;
+    case WIRE_RECEIPT:
+        receipts_message(r, m);
         break;
     case WIRE_MEMORY_MAX:
         memory_peer_limit(r, m->from, m->as.memory_max);

@@ -101,14 +101,15 @@ struct replica_events {
      * it is not a client's command. The callback may empty reply. */
     void (*applied)(void *ctx, uint64_t index, uint64_t term,
                     const struct proposal *p, struct buffer *reply);
-    /* Whether a request with a script needs no entry if it changes nothing.
+    /* Whether a request needs no entry if it changes nothing.
      * overtakes: it would run before entries that are not applied yet. The
      * callback changes nothing, and may be NULL: none is answered that way. */
     bool (*may_skip_log)(void *ctx, const struct proposal *request,
                          bool overtakes);
     /* Such a request is done; p (borrowed) has its reply. This precedes any
      * entry of a later request. is_applying: an entry is about to be applied,
-     * so no task may begin before `applied`. */
+     * so no task may begin before `applied`; a request of another node has got
+     * an entry by then (receipts.h). */
     void (*unlogged)(void *ctx, const struct proposal *p, bool is_applying);
     /* A trial has run this request (borrowed) for so long. The callback must
      * not use the store, and may be NULL. */

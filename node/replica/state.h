@@ -29,6 +29,7 @@
 #include "node/replica/proposals.h"
 #include "node/replica/pulse.h"
 #include "node/replica/read_barrier.h"
+#include "node/replica/receipts.h"
 #include "node/replica/replica.h"
 #include "node/replica/replication.h"
 #include "node/replica/trial.h"
@@ -93,6 +94,8 @@ struct replica {
     struct proposals proposals;
     struct trial trial;
     struct unlogged unlogged;
+    struct receipts receipts;
+    struct polls polls;
     struct memory memory;
     struct apply apply;
     struct configurations configurations;

@@ -10,6 +10,7 @@ enum {
     /* The client of an older entry may have given up, and now undoes it. */
     OVERTAKEN_AGE_MS = 20,
     RETRY_MS = 5,
+    POLL_REPLY_MAX = 64 * 1024, /* a larger reply is not kept for a round */
     /* redis.log writes 100 lines at once, and then 10 in a second. */
     LOG_LINE_MS = 100,
     LOG_BURST_MS = 100 * LOG_LINE_MS,
@@ -97,8 +98,11 @@ static bool replace(struct replica *r, size_t i, const struct proposal *request,
                          .request_id = request->request_id,
                          .clock_ms = request->clock_ms,
                          .effects = *effects};
-    struct pending_proposal result = {.skips_log = skips_log};
-    int rv = skips_log ? 0 : proposals_space_for(r, i, effects_size(effects));
+    struct pending_proposal result = {
+        .skips_log = skips_log, .origin = p.origin, .request_id = p.request_id};
+    int rv = skips_log && p.origin == r->options.id
+                 ? 0
+                 : proposals_space_for(r, i, effects_size(effects));
     if (rv == ERR_NOSPACE) {
         p.effects = (struct effects){
             .reply = bytes_of("-" REPLICA_ERROR_NOSPACE "\r\n")};
@@ -112,7 +116,7 @@ static bool replace(struct replica *r, size_t i, const struct proposal *request,
     return rv == 0;
 }
 
-/* Request i of the queue has reached no limit. */
+/* Request i of the queue is logged as it is. */
 static void pass(struct replica *r, size_t i)
 {
     struct pending_proposal passed = r->proposals.pending[i];
@@ -129,7 +133,7 @@ static bool may_skip_log(const struct replica *r, const struct proposal *p)
         p->clock_ms > machine_clock(r->machine) + OVERTAKEN_AGE_MS) {
         return false;
     }
-    return p->needs_trial && r->events.may_skip_log != NULL && is_current(r) &&
+    return r->events.may_skip_log != NULL && is_current(r) &&
            r->events.may_skip_log(r->events.ctx, p, r->trial.overtakes);
 }
 
@@ -210,12 +214,50 @@ static bool try_and_replace(struct replica *r, size_t i,
     return more;
 }
 
+static uint64_t n_changes(const struct store *store)
+{
+    struct store_counts counts;
+
+    store_get_counts(store, &counts);
+    return counts.n_changes;
+}
+
+/* Run a plain write that may change nothing, and then needs no entry. Returns
+ * whether the trial may continue. */
+static bool try_poll(struct replica *r, size_t i, const struct proposal *p,
+                     struct command_env *env)
+{
+    struct trial *t = &r->trial;
+    uint64_t before = n_changes(env->store);
+    bool more = true;
+
+    proposal_run(p, env, &t->reply);
+    if (env->error != 0 || t->cancelled) {
+        more = false;
+    } else if (n_changes(env->store) != before || env->shows_clock ||
+               t->reply.failed || buffer_size(&t->reply) > POLL_REPLY_MAX) {
+        pass(r, i);
+    } else {
+        more = replace(
+            r, i, p, &(struct effects){.reply = buffer_bytes(&t->reply)}, true);
+        polls_note(&r->polls, p, false);
+        if (r->proposals.pending[i].skips_log) {
+            memory_dropped(r, p);
+        }
+    }
+    buffer_clear(&t->reply);
+    return more;
+}
+
 /* Run request i of the queue. Returns whether the trial may continue. */
 static bool try_request(struct replica *r, size_t i, const struct proposal *p)
 {
     struct trial *t = &r->trial;
     struct command_env env = {.store = machine_store(r->machine)};
-    bool may_skip = may_skip_log(r, p), more = true;
+    bool is_poll =
+        !t->overtakes && r->proposals.pending[i].poll != POLL_UNLIKELY;
+    bool may_skip = (p->needs_trial || is_poll) && may_skip_log(r, p);
+    bool more = true;
     if ((t->overtakes && !may_skip) || (!r->proposals.pending[i].is_untried &&
                                         proposal_calls(p, COMMAND_NO_TRIAL))) {
         return false;
@@ -223,6 +265,10 @@ static bool try_request(struct replica *r, size_t i, const struct proposal *p)
     env.now_ms = p->clock_ms > t->clock_ms ? p->clock_ms : t->clock_ms;
     if (r->proposals.pending[i].is_untried) {
         more = try_and_replace(r, i, p, &env, may_skip);
+    } else if (may_skip) {
+        more = try_poll(r, i, p, &env);
+    } else if (r->proposals.n_untried == 0) {
+        more = false; /* no later request needs its changes */
     } else if (p->kind == PROPOSAL_SWEEP) {
         size_t n;
         env.error = store_expire(env.store, env.now_ms, p->sweep_max, &n);
@@ -237,6 +283,15 @@ static bool try_request(struct replica *r, size_t i, const struct proposal *p)
     return more && env.error == 0;
 }
 
+/* Whether the trial must run request i of the queue. After a request that needs
+ * an entry, a poll shares the sync of that entry and is not worth a trial. */
+static bool must_try(const struct proposals *queue, size_t i)
+{
+    return queue->n_untried > 0 ||
+           (i < queue->n_pending && queue->pending[i].poll != POLL_UNLIKELY &&
+            (i == 0 || queue->pending[i - 1].skips_log));
+}
+
 /* Requests that arrive meanwhile may be tried too. */
 static void try_queue(void *ctx)
 {
@@ -245,7 +300,7 @@ static void try_queue(void *ctx)
     const struct proposals *queue = &r->proposals;
     uint64_t bytes_max = queue->pending_bytes + BATCH_BYTES;
     bool more = true;
-    for (size_t i = 0; more && queue->n_untried > 0; i++) {
+    for (size_t i = 0; more && must_try(queue, i); i++) {
         void *block = block_ref(queue->pending[i].block);
         struct proposal p;
         t->n_begun = i + 1;

@@ -9,7 +9,8 @@
  * A plain write that may reach a limit (node/command/bound.h) is tried too. It
  * is logged as it is, or else replaced by its error.
  *
- * A script that changes nothing needs no entry (unlogged.h). So while entries
+ * A request that changes nothing needs no entry (unlogged.h), so the polls at
+ * the head of the queue are tried too (polls.h). While entries
  * are not applied, a trial may overtake them with the scripts at the head of
  * the queue. It ends at the first one that needs an entry, takes long or writes
  * to the server log; that one runs again in its turn. None overtakes until

@@ -22,7 +22,7 @@ void unlogged_add(struct replica *r, void *block, uint32_t size, size_t place)
     assert(u->term == replica_term(r) || u->reads.n + u->batched.n == 0);
     if (result == NULL) {
         block_unref(block);
-        driver_fatal(r, ERR_NOMEM, "no memory for the reply of a script");
+        driver_fatal(r, ERR_NOMEM, "no memory for the reply to a write");
         return;
     }
     *result = (struct result){.index = raftlog_last_index(r->log) +
@@ -78,7 +78,7 @@ static void answer_first(struct replica *r, struct unlogged_queue *q,
         r->events.unlogged(r->events.ctx, &p, is_applying);
         proposal_clear(&p);
     } else {
-        driver_fatal(r, rv, "cannot decode the reply of a script: %s",
+        driver_fatal(r, rv, "cannot decode the reply to a write: %s",
                      err_text(rv));
     }
     result_free(result);
@@ -91,7 +91,7 @@ static bool still_leads(const struct replica *r)
 }
 
 /* read_barrier_cb. After a change of leader, the round may have been one of the
- * next leader, which says nothing about the state that the scripts saw. */
+ * next leader, which says nothing about the state that the requests saw. */
 static void round_ended(void *ctx, int status, uint64_t clock_ms)
 {
     struct replica *r = ctx;

@@ -1,7 +1,7 @@
-/* Answers scripts that have changed nothing, without an entry.
+/* Answers writes and scripts that have changed nothing, without an entry.
  *
  * Their trial gives a result: a proposal with a reply and no effects. It waits
- * here until the state that the script saw is confirmed, by an entry of the
+ * here until the state that the request saw is confirmed, by an entry of the
  * same term or by a round of the read barrier. If an entry of a later term is
  * applied first, the result is dropped, and the service sends the request
  * again. README.md has the proof.

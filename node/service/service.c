@@ -205,7 +205,11 @@ static void on_unlogged(void *ctx, const struct proposal *p, bool is_applying)
     if (s->replica == NULL || s->stopping) {
         return;
     }
-    forward_unlogged(s, p);
+    if (p->origin == s->self_id) {
+        forward_unlogged(s, p);
+    } else if (!is_applying) {
+        forward_send_unlogged(s, p);
+    }
     if (!is_applying) {
         advance_all(s);
     }
@@ -299,7 +303,8 @@ static void on_message(void *ctx, const struct wire_message *m,
     } else if (m->type == WIRE_NOTE) {
         receive_note(s, m);
     } else {
-        if (m->type == WIRE_FORWARD_RESULT && m->as.forward.status == 0) {
+        if (m->type == WIRE_FORWARD_RESULT && m->as.forward.status == 0 &&
+            m->as.forward.index != 0) {
             turn_result(s, m->as.forward.index);
         }
         forward_message(s, m);

@@ -2,8 +2,8 @@
  * node leads. Writes have consecutive ids and are sent in that order. Those
  * below next_id were sent in sent_term, the others are pending; to send a
  * write again, next_id moves back to it. A write is answered when its entry is
- * applied here, or earlier by the leader's result. On the leader, a script that
- * changes nothing is answered without an entry.
+ * applied here, or earlier by the leader's result. A write that changes
+ * nothing may be answered without an entry (node/replica/unlogged.h).
  *
  * No write is executed twice:
  * - Connection to the leader lost: all unanswered writes are sent again in the
@@ -210,6 +210,8 @@ int forward_add(struct core *s, struct request *request, struct proposal *p)
     w->request = request;
     w->payload = payload;
     w->size = size;
+    w->follows_reads =
+        request->session != NULL && request->session->requests.n_reads > 0;
     request_set_write_id(request, s->forward.end_id++);
     return 0;
 }
@@ -546,21 +548,32 @@ void forward_applied(struct core *s, uint64_t index, uint64_t term,
     }
 }
 
-/* Other nodes need the entry if a result is lost, and earlier reads of the
- * session run at its place in the log. A script must not overtake what its
- * client has sent before, even if that has given up on it. */
+/* Whether a write needs no entry on this node. Earlier reads of its session run
+ * at its place in the log, and so does the handler of an attempt. */
+static bool accepts_unlogged(const struct write *w)
+{
+    const struct request *r = w->request;
+    return r->session != NULL && !r->awaits_apply && !w->follows_reads;
+}
+
+/* A script must not overtake what its client has sent before, even if the
+ * client has given up on that. Only the client's node knows of such writes. */
 bool forward_may_skip_log(const struct core *s, const struct proposal *p,
                           bool overtakes)
 {
-    const struct write *w =
-        p->origin == s->self_id ? find(s, p->request_id) : NULL;
-    const struct request *r = w != NULL ? w->request : NULL;
-    if (r == NULL || r->session == NULL || r->handler != NULL ||
-        p->trial.token.size > 0 || r->session->requests.n_reads > 0) {
+    const struct write *w;
+    if (p->needs_trial && p->trial.token.size > 0) {
         return false;
     }
-    return !overtakes ||
-           (session_first(r->session) == r && s->forward.orphan_id == 0);
+    if (p->origin != s->self_id) {
+        return !overtakes && upgrade_logged_level(s) >= LEVEL_4;
+    }
+    w = find(s, p->request_id);
+    if (w == NULL || !accepts_unlogged(w)) {
+        return false;
+    }
+    return !overtakes || (session_first(w->request->session) == w->request &&
+                          s->forward.orphan_id == 0);
 }
 
 void forward_unlogged(struct core *s, const struct proposal *p)
@@ -656,11 +669,29 @@ static bool awaits_apply(const struct request *r, struct bytes reply)
            (r->session != NULL && r->session->requests.n_reads > 0);
 }
 
+/* A result without an entry counts only in its term: in a later one, the write
+ * is sent again and may have an effect. */
+static void receive_unlogged(struct core *s, const struct wire_message *m)
+{
+    uint64_t id = m->as.forward.request_id, term = m->as.forward.term;
+    const struct write *w = find(s, id);
+    struct wire_message receipt = {.type = WIRE_RECEIPT,
+                                   .as.stop = {id, term, 0}};
+    if (w != NULL && (term != s->forward.sent_term || !accepts_unlogged(w))) {
+        receipt.as.stop.status = ERR_AGAIN;
+    } else if (w != NULL) {
+        answer(s, id, m->as.forward.body.data, m->as.forward.body.size, NULL);
+    }
+    (void)core_send(s, m->from, &receipt, NULL, 0);
+}
+
 static void receive_result(struct core *s, const struct wire_message *m)
 {
     uint64_t id = m->as.forward.request_id;
     if (m->as.forward.status != 0) {
         receive_refusal(s, m);
+    } else if (m->as.forward.index == 0) {
+        receive_unlogged(s, m);
     } else if (find(s, id) != NULL &&
                !awaits_apply(find(s, id)->request, m->as.forward.body)) {
         answer(s, id, m->as.forward.body.data, m->as.forward.body.size, NULL);

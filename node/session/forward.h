@@ -28,7 +28,8 @@ struct write {
     uint32_t n_in_flight;
     bool withdrawn; /* see forward_withdraw */
     bool recalled;  /* the leader was asked to drop it, over this connection */
-    bool shared;    /* payload may have other references: do not modify it */
+    bool follows_reads; /* of its session, unanswered when it was added */
+    bool shared; /* payload may have other references: do not modify it */
 };
 
 /* Complete the reply of a PUBLISH that is REQUEST_DONE, before it is delivered.

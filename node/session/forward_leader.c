@@ -39,31 +39,40 @@ bool forward_send(struct core *s, uint64_t to, enum wire_type type, uint64_t id,
     return core_send(s, to, &m, body, body_size);
 }
 
+static void send_reply(struct core *s, uint64_t index, uint64_t term,
+                       const struct proposal *p, struct bytes reply)
+{
+    struct wire_message m = {.type = WIRE_FORWARD_RESULT, .from = s->self_id};
+    void *body = block_new(reply.size);
+    if (body == NULL) {
+        return;
+    }
+    if (reply.size > 0) {
+        memcpy(body, reply.data, reply.size);
+    }
+    m.as.forward.request_id = p->request_id;
+    m.as.forward.term = term;
+    m.as.forward.index = index;
+    (void)core_send(s, p->origin, &m, body, (uint32_t)reply.size);
+    block_unref(body);
+}
+
 /* Send the result to the origin, which can then answer before it applies the
  * entry. A lost result costs only this time. A change of users must be in
  * effect on the origin when it answers. */
 void forward_send_result(struct core *s, uint64_t index, uint64_t term,
                          const struct proposal *p, const struct buffer *reply)
 {
-    size_t size = buffer_size(reply);
-    struct wire_message m = {.type = WIRE_FORWARD_RESULT, .from = s->self_id};
-    void *body;
-    if (!replica_is_leader(s->replica) || size > FORWARD_REPLY_MAX ||
-        reply->failed || proposal_changes_users(p)) {
-        return;
+    if (replica_is_leader(s->replica) &&
+        buffer_size(reply) <= FORWARD_REPLY_MAX && !reply->failed &&
+        !proposal_changes_users(p)) {
+        send_reply(s, index, term, p, buffer_bytes(reply));
     }
-    body = block_new(size);
-    if (body == NULL) {
-        return;
-    }
-    if (size > 0) {
-        memcpy(body, buffer_data(reply), size);
-    }
-    m.as.forward.request_id = p->request_id;
-    m.as.forward.term = term;
-    m.as.forward.index = index;
-    (void)core_send(s, p->origin, &m, body, (uint32_t)size);
-    block_unref(body);
+}
+
+void forward_send_unlogged(struct core *s, const struct proposal *p)
+{
+    send_reply(s, 0, replica_term(s->replica), p, p->effects.reply);
 }
 
 static bool is_member(const struct replica_status *status, uint64_t id)

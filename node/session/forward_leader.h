@@ -59,6 +59,8 @@ bool forward_send(struct core *s, uint64_t to, enum wire_type type, uint64_t id,
 /* Send the result of an applied entry to the node that forwarded it. */
 void forward_send_result(struct core *s, uint64_t index, uint64_t term,
                          const struct proposal *p, const struct buffer *reply);
+/* The same for a result without an entry (node/replica/receipts.h). */
+void forward_send_unlogged(struct core *s, const struct proposal *p);
 /* Handle a write that another node has forwarded. */
 void forward_receive(struct core *s, const struct wire_message *m);
 

@@ -28,7 +28,8 @@ static uint64_t get(struct store *s, const char *key, unsigned i)
     return byte_get_u64(&r);
 }
 
-/* It is part of another change, so it is not counted or copied like that. */
+/* Write a setting without changing n_replaced, and without using the source of
+ * store_copy. */
 static int put(struct store *s, const char *key, const uint64_t *numbers,
                size_t n)
 {

@@ -404,9 +404,10 @@ static void decode_request(struct byte_reader *r, struct wire_message *m)
     case WIRE_RECALL_RESULT:
     case WIRE_KILL:
     case WIRE_KILL_RESULT:
+    case WIRE_RECEIPT:
         m->as.stop.request_id = byte_get_u64(r);
         m->as.stop.term = get_number(r);
-        m->as.stop.status = m->type == WIRE_KILL_RESULT ? get_status(r) : 0;
+        m->as.stop.status = m->type >= WIRE_KILL_RESULT ? get_status(r) : 0;
         break;
     default: /* MEMBER, MEMBER_RESULT */
         m->as.member.request_id = byte_get_u64(r);
@@ -648,9 +649,10 @@ static void encode_request(struct byte_writer *w, const struct wire_message *m)
     case WIRE_RECALL_RESULT:
     case WIRE_KILL:
     case WIRE_KILL_RESULT:
+    case WIRE_RECEIPT:
         byte_put_u64(w, m->as.stop.request_id);
         byte_put_u64(w, m->as.stop.term);
-        if (m->type == WIRE_KILL_RESULT) {
+        if (m->type >= WIRE_KILL_RESULT) {
             byte_put_u8(w, (uint8_t)-m->as.stop.status);
         }
         break;

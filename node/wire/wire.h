@@ -71,8 +71,9 @@ enum wire_type {
     WIRE_RECALL_RESULT = 35, /* only if it was dropped */
     WIRE_KILL = 36,          /* to the leader: SCRIPT KILL */
     WIRE_KILL_RESULT = 37,
-    WIRE_NOTE = 38, /* about clients: node/client/peers.h */
-    WIRE_TYPE_MAX = 38
+    WIRE_NOTE = 38,    /* about clients: node/client/peers.h */
+    WIRE_RECEIPT = 39, /* to the leader: node/replica/receipts.h */
+    WIRE_TYPE_MAX = 39
 };
 
 /* Order is kept within a lane. Each has its own connection: no other message
@@ -126,7 +127,7 @@ struct wire_message {
             uint64_t request_id;
             uint64_t term;  /* of the leader that it is for */
             int status;     /* RESULT: 0 or ERR_ code */
-            uint64_t index; /* RESULT of status 0: of the committed entry */
+            uint64_t index; /* RESULT of status 0: of the entry; 0: none */
             struct bytes body;
         } forward; /* FORWARD, FORWARD_RESULT */
         struct {
@@ -188,8 +189,8 @@ struct wire_message {
         struct {
             uint64_t request_id;
             uint64_t term; /* of the leader that it is for */
-            int status;    /* KILL_RESULT: 0 or ERR_ code */
-        } stop;            /* RECALL, KILL and their results */
+            int status;    /* KILL_RESULT, RECEIPT: 0 or ERR_ code */
+        } stop;            /* RECALL, KILL and their results; RECEIPT */
         struct {
             uint8_t topic;
             uint64_t number;

@@ -141,6 +141,8 @@
     X(script_overtakes) \
     X(script_confirmed_by_round) \
     X(script_confirmed_by_entry) \
+    X(poll_tried) \
+    X(unlogged_result_forwarded) \
     X(leader_changed_in_trial) \
     X(message_delivered) \
     X(subscriber_closed) \

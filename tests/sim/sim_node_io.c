@@ -256,6 +256,9 @@ static bool on_may_skip_log(void *ctx, const struct proposal *request,
     if (may && overtakes) {
         COVER(script_overtakes);
     }
+    if (may && !request->needs_trial) {
+        COVER(poll_tried);
+    }
     return may;
 }
 
@@ -263,6 +266,9 @@ static void on_unlogged(void *ctx, const struct proposal *p, bool is_applying)
 {
     struct sim_node *n = ctx;
 
+    if (!is_applying && p->origin != service_core(n->service)->self_id) {
+        COVER(unlogged_result_forwarded);
+    }
     sim_script_unlogged(n, p, is_applying);
     n->service_events.unlogged(n->service_events.ctx, p, is_applying);
 }

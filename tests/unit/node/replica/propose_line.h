@@ -7,12 +7,14 @@
 #include "util/block.h"
 
 /* EVAL needs a trial. Returns as replica_propose. */
-static inline int propose_line(struct replica *r, const char *text,
-                               uint64_t clock_ms)
+static inline int propose_line_of(struct replica *r, uint64_t origin,
+                                  uint64_t id, const char *text,
+                                  uint64_t clock_ms)
 {
-    static uint64_t id;
-    struct proposal p = {
-        .kind = PROPOSAL_COMMAND, .request_id = ++id, .clock_ms = clock_ms};
+    struct proposal p = {.kind = PROPOSAL_COMMAND,
+                         .origin = origin,
+                         .request_id = id,
+                         .clock_ms = clock_ms};
     struct line l;
     uint32_t size;
     void *block;
@@ -27,6 +29,14 @@ static inline int propose_line(struct replica *r, const char *text,
     block_unref(block);
     line_clear(&l);
     return rv;
+}
+
+/* The same for a client of node 1. */
+static inline int propose_line(struct replica *r, const char *text,
+                               uint64_t clock_ms)
+{
+    static uint64_t id;
+    return propose_line_of(r, 1, ++id, text, clock_ms);
 }
 
 #endif

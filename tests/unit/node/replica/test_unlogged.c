@@ -1,5 +1,5 @@
-/* Scripts that change nothing: when they need no entry, when they overtake the
- * log, and what confirms them. */
+/* Writes and scripts that change nothing: when they need no entry, when they
+ * overtake the log, and what confirms them. */
 #include "tests/lib/harness.h"
 #include "tests/unit/node/replica/propose_line.h"
 
@@ -252,7 +252,7 @@ static void test_unlogged_large_replies_delay_the_next_trial(void **state)
 }
 
 /* The clock of a later leader may be behind, unless an entry has it. */
-static void test_unlogged_is_not_for_scripts_that_show_the_clock(void **state)
+static void test_unlogged_is_not_for_an_expired_key(void **state)
 {
     uint64_t last;
     (void)state;
@@ -264,9 +264,225 @@ static void test_unlogged_is_not_for_scripts_that_show_the_clock(void **state)
     expect(ONE);
     s.clock_ms += 20;
     propose(READ);
-    propose(TIME);
     replica_flush(s.r);
+    assert_int_equal(last_index(), last + 1);
+}
+
+static void test_unlogged_script_may_read_the_time(void **state)
+{
+    uint64_t last = last_index();
+    (void)state;
+    submit(TIME);
+    answer_round();
+    expect(":2\r\n");
+    assert_int_equal(last_index(), last);
+}
+
+/* ---- plain writes ---- */
+
+static void repeat(const char *text, unsigned n)
+{
+    submit(text);
+    commit();
+    for (unsigned i = 1; i < n; i++) {
+        submit(text);
+        answer_round();
+    }
+    buffer_clear(&replies);
+}
+
+static void test_unlogged_poll_needs_one_entry_at_first(void **state)
+{
+    uint64_t last = last_index();
+    (void)state;
+    repeat("LPOP q", 20);
+    submit("LPOP q");
+    expect("");
+    answer_round();
+    expect(NONE);
+    assert_int_equal(last_index(), last + 1);
+}
+
+static void test_unlogged_poll_with_an_effect_is_logged_once(void **state)
+{
+    uint64_t last;
+    (void)state;
+    repeat("LPOP q", 20);
+    submit("RPUSH q a b c");
+    commit();
+    last = last_index();
+    submit("LPOP q");
+    assert_int_equal(last_index(), last + 1);
+    commit();
+    expect("");
+    submit("EVAL \"return redis.call('llen', 'q')\" 0");
+    commit();
+    submit("EVAL \"return redis.call('llen', 'q')\" 0");
+    answer_round();
+    expect(":2\r\n");
+}
+
+static void test_unlogged_poll_of_an_expired_key_is_logged(void **state)
+{
+    uint64_t last;
+    (void)state;
+    repeat("PERSIST other", 2);
+    submit("SET n 1 PX 20");
+    commit();
+    last = last_index();
+    s.clock_ms += 20;
+    propose("PERSIST n");
+    replica_flush(s.r);
+    assert_int_equal(last_index(), last + 1);
+}
+
+static void test_unlogged_polls_wait_for_a_busy_log(void **state)
+{
+    uint64_t last;
+    (void)state;
+    repeat("LPOP q", 16);
+    submit("SET n 1");
+    last = last_index();
+    submit("LPOP q");
+    submit("LPOP q");
+    assert_true(replica_deadline_ms(s.r) > s.now_ms);
+    commit();
+    answer_round();
+    expect(NONE NONE);
+    assert_int_equal(last_index(), last);
+}
+
+static void test_unlogged_poll_delays_no_other_write(void **state)
+{
+    uint64_t last;
+    (void)state;
+    repeat("LPOP q", 16);
+    submit("SET n 1");
+    last = last_index();
+    submit("LPOP q");
+    submit("SET n 2");
     assert_int_equal(last_index(), last + 2);
+}
+
+static void test_unlogged_message_is_no_poll(void **state)
+{
+    uint64_t last = last_index();
+    (void)state;
+    for (int i = 0; i < 3; i++) {
+        submit("PUBLISH c m");
+        commit();
+    }
+    assert_int_equal(last_index(), last + 3);
+}
+
+/* ---- writes of other nodes ---- */
+
+static void forward(uint64_t id, const char *text)
+{
+    assert_int_equal(
+        propose_line_of(s.r, 2, id, text, replica_leader_clock(s.r)), 0);
+    harness_advance(&s, 3);
+}
+
+static void receipt(uint64_t from, uint64_t id, int status)
+{
+    struct wire_message m = harness_message(WIRE_RECEIPT);
+
+    m.as.stop.request_id = id;
+    m.as.stop.term = replica_term(s.r);
+    m.as.stop.status = status;
+    harness_receive(&s, from, &m);
+    harness_advance(&s, 3);
+}
+
+/* Let time pass, while node 2 confirms the leader. */
+static void wait_for_receipts(void)
+{
+    for (int i = 0; i < RECEIPTS_WAIT_MS / 20 + 1; i++) {
+        harness_advance(&s, 17);
+        commit();
+    }
+}
+
+static void expect_entry(uint64_t index, uint64_t id, uint8_t kind)
+{
+    struct raftlog_entry entry;
+    struct proposal p;
+
+    assert_int_equal(raftlog_get(s.r->log, index, &entry), 0);
+    assert_int_equal(proposal_decode_entry(entry.data, entry.size, &p), 0);
+    assert_int_equal(p.request_id, id);
+    assert_int_equal(p.kind, kind);
+    proposal_clear(&p);
+}
+
+static void test_unlogged_result_with_a_receipt_is_never_logged(void **state)
+{
+    uint64_t last = last_index();
+    (void)state;
+    for (uint64_t id = 1; id < 100; id++) {
+        forward(id, READ);
+        answer_round();
+        expect(NONE);
+        receipt(2, id - 1, 0);
+        commit();
+    }
+    receipt(2, 99, 0);
+    wait_for_receipts();
+    assert_int_equal(last_index(), last);
+}
+
+static void
+test_unlogged_result_without_a_receipt_is_logged_in_time(void **state)
+{
+    uint64_t last = last_index();
+    (void)state;
+    forward(7, READ);
+    answer_round();
+    receipt(3, 7, 0); /* of another node */
+    assert_int_equal(last_index(), last);
+    wait_for_receipts();
+    assert_int_equal(last_index(), last + 1);
+    expect_entry(last + 1, 7, PROPOSAL_EFFECTS);
+}
+
+static void test_unlogged_result_is_logged_before_a_later_write(void **state)
+{
+    uint64_t last = last_index();
+    (void)state;
+    forward(7, READ);
+    forward(8, READ);
+    forward(9, READ);
+    receipt(2, 8, 0);
+    forward(10, "SET n 1");
+    assert_int_equal(last_index(), last + 3);
+    expect_entry(last + 1, 7, PROPOSAL_EFFECTS);
+    expect_entry(last + 2, 9, PROPOSAL_EFFECTS);
+    expect_entry(last + 3, 10, PROPOSAL_COMMAND);
+}
+
+static void test_unlogged_result_is_logged_on_request(void **state)
+{
+    uint64_t last = last_index();
+    (void)state;
+    forward(7, READ);
+    answer_round();
+    receipt(2, 7, ERR_AGAIN);
+    expect_entry(last + 1, 7, PROPOSAL_EFFECTS);
+}
+
+static void test_unlogged_results_for_other_nodes_are_bounded(void **state)
+{
+    uint64_t last;
+    (void)state;
+    submit("SETRANGE n 600000 x");
+    commit();
+    last = last_index();
+    forward(7, READ);
+    assert_int_equal(last_index(), last);
+    forward(8, READ);
+    assert_int_equal(last_index(), last + 2);
+    assert_int_equal(s.r->receipts.bytes, 0);
 }
 
 /* ---- overtaking ---- */
@@ -379,7 +595,19 @@ int main(void)
         TEST(test_unlogged_ignores_a_round_of_the_next_leader),
         TEST(test_unlogged_results_count_as_uncommitted),
         TEST(test_unlogged_large_replies_delay_the_next_trial),
-        TEST(test_unlogged_is_not_for_scripts_that_show_the_clock),
+        TEST(test_unlogged_is_not_for_an_expired_key),
+        TEST(test_unlogged_script_may_read_the_time),
+        TEST(test_unlogged_poll_needs_one_entry_at_first),
+        TEST(test_unlogged_poll_with_an_effect_is_logged_once),
+        TEST(test_unlogged_poll_of_an_expired_key_is_logged),
+        TEST(test_unlogged_polls_wait_for_a_busy_log),
+        TEST(test_unlogged_poll_delays_no_other_write),
+        TEST(test_unlogged_message_is_no_poll),
+        TEST(test_unlogged_result_with_a_receipt_is_never_logged),
+        TEST(test_unlogged_result_without_a_receipt_is_logged_in_time),
+        TEST(test_unlogged_result_is_logged_before_a_later_write),
+        TEST(test_unlogged_result_is_logged_on_request),
+        TEST(test_unlogged_results_for_other_nodes_are_bounded),
         TEST(test_unlogged_overtakes_uncommitted_entries),
         TEST(test_unlogged_script_with_an_effect_waits),
         TEST(test_unlogged_script_waits_for_its_session),

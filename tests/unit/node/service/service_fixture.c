@@ -425,6 +425,7 @@ void answer(struct node *n, uint64_t id, uint64_t term, int status,
     m.as.forward.request_id = id;
     m.as.forward.term = term;
     m.as.forward.status = status;
+    m.as.forward.index = status == 0;
     m.as.forward.body = bytes_of(reply);
     receive(n, &m);
 }

@@ -3,6 +3,8 @@
  * test_forward_leader.c. */
 #include "tests/unit/node/service/service_fixture.h"
 
+#include "node/session/core.h"
+
 /* ---- one leader ---- */
 
 static void test_forward_follower_write_is_forwarded(void **state)
@@ -259,7 +261,7 @@ static void test_forward_ring_grows_with_holes(void **state)
     assert_int_equal(service_pending(n->service), 0);
 }
 
-/* ---- scripts without an entry ---- */
+/* ---- writes without an entry ---- */
 
 #define SCRIPT "EVAL return 0"
 
@@ -308,8 +310,61 @@ static void test_forward_script_in_company_needs_an_entry(void **state)
     assert_false(may_skip_log(n, 0, false));
     submit(n->b, "ONCE t " SCRIPT);
     assert_false(may_skip_log(n, 1, false));
-    pipeline(n->b, "MULTI", SCRIPT, "EXEC");
+    pipeline(n->b, "MULTI", SCRIPT, "PUBLISH c m", "EXEC");
     assert_false(may_skip_log(n, 2, false));
+}
+
+static void test_forward_other_node_needs_no_entry_from_level_4(void **state)
+{
+    struct node *n = open_leader(state);
+    const struct proposal p = {.kind = PROPOSAL_COMMAND, .origin = 2};
+    assert_false(n->events.may_skip_log(n->events.ctx, &p, false));
+    upgrade_reached(service_core(n->service), LEVEL_4);
+    assert_true(n->events.may_skip_log(n->events.ctx, &p, false));
+    assert_false(n->events.may_skip_log(n->events.ctx, &p, true));
+}
+
+/* Returns the status of the receipt. */
+static int answer_unlogged(struct node *n, uint64_t id, uint64_t term)
+{
+    struct wire_message m = {.type = WIRE_FORWARD_RESULT, .from = 1};
+    const struct wire_message *receipt;
+    m.as.forward.request_id = id;
+    m.as.forward.term = term;
+    m.as.forward.body = bytes_of("$-1\r\n");
+    receive(n, &m);
+    receipt = last_frame(n, 1, WIRE_RECEIPT);
+    assert_int_equal(receipt->as.stop.request_id, id);
+    assert_int_equal(receipt->as.stop.term, term);
+    return receipt->as.stop.status;
+}
+
+static void test_forward_unlogged_result_gets_a_receipt(void **state)
+{
+    struct node *n = open_follower(state);
+    submit(n->a, "LPOP q");
+    assert_int_equal(answer_unlogged(n, frame_id(n, 0), 5), 0);
+    expect(n->a, "$-1\r\n");
+}
+
+/* The next leader may give the same write an element. */
+static void
+test_forward_unlogged_result_of_another_term_is_ignored(void **state)
+{
+    struct node *n = open_follower(state);
+    submit(n->a, "LPOP q");
+    assert_int_equal(answer_unlogged(n, frame_id(n, 0), 4), ERR_AGAIN);
+    expect(n->a, "");
+}
+
+static void
+test_forward_unlogged_result_after_a_read_needs_an_entry(void **state)
+{
+    struct node *n = open_follower(state);
+    pipeline(n->a, "LLEN q", "LPOP q");
+    assert_int_equal(answer_unlogged(n, frame_id(n, 0), 5), ERR_AGAIN);
+    apply_forwarded(n, 0, 5);
+    expect(n->a, ":0\r\n$-1\r\n");
 }
 
 static void test_forward_unlogged_script_is_answered_once(void **state)
@@ -348,6 +403,10 @@ int main(void)
         TEST(test_forward_script_overtakes_no_orphan),
         TEST(test_forward_script_in_company_needs_an_entry),
         TEST(test_forward_unlogged_script_is_answered_once),
+        TEST(test_forward_other_node_needs_no_entry_from_level_4),
+        TEST(test_forward_unlogged_result_gets_a_receipt),
+        TEST(test_forward_unlogged_result_of_another_term_is_ignored),
+        TEST(test_forward_unlogged_result_after_a_read_needs_an_entry),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -513,6 +513,9 @@ static void test_wire_busy_recall_and_kill_round_trip(void **state)
         assert_int_equal(round_trip(&m).as.stop.term, 7);
         assert_int_equal(round_trip(&m).as.stop.status, m.as.stop.status);
     }
+    m.type = WIRE_RECEIPT;
+    assert_int_equal(round_trip(&m).as.stop.request_id, UINT64_MAX - 1);
+    assert_int_equal(round_trip(&m).as.stop.status, ERR_NOTFOUND);
 }
 
 static void test_wire_note_round_trips(void **state)

@@ -1,0 +1,40 @@
+#include "node/replica/polls.h"
+
+enum { POLL_BYTES_MAX = 16 * 1024 };
+
+/* These commands have effects outside the keys, or cannot run in a trial. */
+#define NEEDS_ENTRY                                                            \
+    (COMMAND_PUBLISHES | COMMAND_USERS | COMMAND_REVISES | COMMAND_IMPORTS |   \
+     COMMAND_NO_TRIAL)
+
+static bool is_plain_write(const struct proposal *p)
+{
+    return (p->kind == PROPOSAL_COMMAND || p->kind == PROPOSAL_TRANSACTION) &&
+           !p->needs_trial;
+}
+
+static uint16_t code_of(const struct proposal *p)
+{
+    return p->kind == PROPOSAL_COMMAND ? p->code : COMMAND_CODE_EXEC;
+}
+
+void polls_note(struct polls *polls, const struct proposal *p, bool has_changed)
+{
+    if (is_plain_write(p)) {
+        uint16_t *history = &polls->history[code_of(p)];
+
+        *history = (uint16_t)(*history << 1 | !has_changed);
+    }
+}
+
+enum poll_chance polls_predict(const struct polls *polls,
+                               const struct proposal *p, uint32_t size)
+{
+    uint16_t history = is_plain_write(p) ? polls->history[code_of(p)] : 0;
+
+    if (history == 0 || size > POLL_BYTES_MAX ||
+        proposal_calls(p, NEEDS_ENTRY)) {
+        return POLL_UNLIKELY;
+    }
+    return history == UINT16_MAX ? POLL_LIKELY : POLL_POSSIBLE;
+}
