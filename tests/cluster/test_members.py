@@ -16,7 +16,7 @@ from checks import History  # noqa: E402
 from cluster import peer_list  # noqa: E402
 from machines import LONG_WAIT_MS  # noqa: E402
 from steps import copy_disk, damage_entry, move_disk  # noqa: E402
-from testbed import Connection, expect, member_list  # noqa: E402
+from testbed import Connection, expect, member_list, until  # noqa: E402
 
 HOLD_MS = 500  # for requests that arrive while a cluster forms
 ELECTIONS_S = 1  # enough for a node to elect itself, if it would
@@ -210,8 +210,12 @@ def test_join_by_a_snapshot_with_former_addresses_succeeds(c):
     c.write(first, 10, bulk=True)
     c.ctl('compact')
     c.stop(first)
-    c.start(move_disk(c, first))
+    moved = move_disk(c, first)
+    c.start(moved)
     c.settle()
+    # If the kill came before the segments were deleted, the node keeps them for 30 s.
+    until(lambda: int(moved.call('CONCORDKV', 'LOG', 'LIST')[0].split()[1][6:]) > 1,
+          'the first segment is released', 60)
     new, = c.grow(2)
     c.settle()
     expect('snapshot_installed' in new.log.read_text(), 'the new node has needed no snapshot')
