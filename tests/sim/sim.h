@@ -118,7 +118,8 @@ struct sim_node {
     /* The process is to end when the current event is over. */
     bool dying;
     bool dying_by_power;
-    bool stopping; /* inside replica_close: nothing is sent */
+    uint64_t drained_lifetime; /* the last one in which it was asked to stop */
+    bool stopping;             /* inside replica_close: nothing is sent */
     struct sim_failpoint failpoint;
     uint64_t errors_before; /* injected ones before this lifetime */
     bool data_was_lost;     /* its disk was wiped */

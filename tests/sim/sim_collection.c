@@ -6,6 +6,8 @@
  *   - a write is applied at most once, and never if it was refused;
  *   - a client gets the reply of an entry with its commands that was applied
  *     after it sent them, and no two clients get that of the same entry;
+ *   - or else its commands change nothing, and give that reply, in a state that
+ *     was the latest at some time between its invocation and its reply;
  *   - a read returns a version of the key that was the latest at some time
  *     between its invocation and its reply.
  * Together, the history of all these keys is linearizable. Equal writes cannot
@@ -22,11 +24,12 @@
 struct version {
     uint64_t since; /* timestamp */
     uint64_t digest;
-    uint64_t expire_ms;
+    struct model_key key; /* a copy */
 };
 
 struct write {
     uint64_t sum;
+    struct buffer commands; /* as sim_collections.drawn */
     bool is_refused;
 };
 
@@ -46,7 +49,14 @@ void sim_collections_close(struct sim *sim)
 
     model_close(&s->model);
     for (unsigned key = 0; key < MODEL_KEYS; key++) {
+        for (size_t i = 0; i < N_ITEMS(struct version, &s->versions[key]);
+             i++) {
+            free(ITEMS(struct version, &s->versions[key])[i].key.at);
+        }
         buffer_close(&s->versions[key]);
+    }
+    for (size_t i = 0; i < N_ITEMS(struct write, &s->writes); i++) {
+        buffer_close(&ITEMS(struct write, &s->writes)[i].commands);
     }
     buffer_close(&s->writes);
     buffer_close(&s->results);
@@ -67,8 +77,10 @@ uint64_t sim_collection_sum(uint64_t sum, uint32_t argc,
 int64_t sim_collection_sent(struct sim *sim, uint64_t sum)
 {
     struct buffer *writes = &sim->collections.writes;
-    struct write w = {sum, false};
+    const struct buffer *drawn = &sim->collections.drawn;
+    struct write w = {.sum = sum};
 
+    buffer_append(&w.commands, buffer_data(drawn), buffer_size(drawn));
     buffer_append(writes, &w, sizeof w);
     return (int64_t)N_ITEMS(struct write, writes) - 1;
 }
@@ -106,20 +118,103 @@ void sim_collection_failed(struct sim *sim, const struct sim_op *op)
     }
 }
 
+static struct model_key copy_of(const struct model_key *k)
+{
+    struct model_key copy = *k;
+
+    copy.capacity = k->n;
+    copy.at = k->n > 0 ? malloc(k->n * sizeof *k->at) : NULL;
+    if (k->n > 0) {
+        memcpy(copy.at, k->at, k->n * sizeof *k->at);
+    }
+    return copy;
+}
+
+static bool is_same(const struct model_key *a, const struct model_key *b)
+{
+    return a->holds == b->holds && a->expire_ms == b->expire_ms &&
+           model_digest(a) == model_digest(b);
+}
+
+/* The last version of a key from before a time. */
+static const struct version *version_before(const struct sim *sim, unsigned key,
+                                            uint64_t time)
+{
+    static const struct version absent;
+    const struct buffer *b = &sim->collections.versions[key];
+    size_t n = N_ITEMS(struct version, b);
+
+    while (n > 0 && ITEMS(struct version, b)[n - 1].since >= time) {
+        n--;
+    }
+    return n > 0 ? &ITEMS(struct version, b)[n - 1] : &absent;
+}
+
+/* Whether a write gives this reply in the state before *time, and leaves that
+ * state as it is. Sets *time to the beginning of the state. */
+static bool is_idle_before(struct sim *sim, const struct sim_op *op,
+                           struct bytes reply, uint64_t *time)
+{
+    const struct buffer *commands = &write_of(sim, op)->commands;
+    const uint8_t *at = reply.data, *end = at + reply.size;
+    const struct version *versions[MODEL_KEYS];
+    struct bytes argv[SIM_COLLECTION_ARGS_MAX];
+    struct sim_reply head;
+    struct model model;
+    uint64_t since = 0;
+    size_t offset = 0;
+    bool is_idle = op->n_commands == 1 || sim_reply_parse(&at, end, &head);
+    uint32_t argc;
+
+    for (unsigned key = 0; key < MODEL_KEYS; key++) {
+        versions[key] = version_before(sim, key, *time);
+        model.keys[key] = copy_of(&versions[key]->key);
+        since = versions[key]->since > since ? versions[key]->since : since;
+    }
+    while (is_idle &&
+           (argc = sim_collection_next(commands, &offset, argv)) > 0) {
+        is_idle =
+            model_write(&model, sim_clock_bound_ms(sim), argc, argv, &at, end);
+    }
+    for (unsigned key = 0; key < MODEL_KEYS; key++) {
+        is_idle = is_idle && is_same(&model.keys[key], &versions[key]->key);
+    }
+    model_close(&model);
+    *time = since;
+    return is_idle;
+}
+
+static bool was_idle(struct sim *sim, const struct sim_op *op,
+                     struct bytes reply)
+{
+    for (uint64_t time = UINT64_MAX; time > op->invoked;) {
+        if (is_idle_before(sim, op, reply, &time)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void check_write(struct sim_client *c, const struct sim_op *op,
                         struct bytes reply)
 {
     struct buffer *results = &c->sim->collections.results;
     uint64_t sum = write_of(c->sim, op)->sum;
     uint64_t reply_sum = checksum(reply.data, reply.size, 0);
+    bool is_idle = was_idle(c->sim, op, reply);
 
     for (size_t i = 0; i < N_ITEMS(struct result, results); i++) {
         struct result *r = &ITEMS(struct result, results)[i];
         if (r->sum == sum && r->reply_sum == reply_sum && !r->is_answered &&
             r->timestamp > op->invoked) {
-            r->is_answered = true;
+            r->is_answered = !is_idle; /* it may be that of another client */
             return;
         }
+    }
+    if (is_idle) {
+        COVER(collection_poll_checked);
+        sim_collection_failed(c->sim, op); /* it must never be applied */
+        return;
     }
     sim_fail(c->sim,
              "client %u got a reply to a write of a collection that no applied "
@@ -132,16 +227,13 @@ static void check_write(struct sim_client *c, const struct sim_op *op,
 static void note_versions(struct sim *sim)
 {
     struct sim_collections *s = &sim->collections;
+    uint64_t now = sim_timestamp_next(sim);
 
     for (unsigned key = 0; key < MODEL_KEYS; key++) {
         const struct model_key *k = &s->model.keys[key];
-        struct buffer *b = &s->versions[key];
-        size_t n = N_ITEMS(struct version, b);
-        struct version v = {0, model_digest(k), k->expire_ms};
-        if (n == 0 || ITEMS(struct version, b)[n - 1].digest != v.digest ||
-            ITEMS(struct version, b)[n - 1].expire_ms != v.expire_ms) {
-            v.since = sim_timestamp_next(sim);
-            buffer_append(b, &v, sizeof v);
+        if (!is_same(k, &version_before(sim, key, now)->key)) {
+            struct version v = {now, model_digest(k), copy_of(k)};
+            buffer_append(&s->versions[key], &v, sizeof v);
         }
     }
 }
@@ -154,8 +246,9 @@ static bool was_current(struct sim *sim, unsigned key, uint64_t digest,
 
     for (size_t i = N_ITEMS(struct version, b); i > 0; i--) {
         const struct version *v = &ITEMS(struct version, b)[i - 1];
-        if (v->digest == digest || (digest == 0 && v->expire_ms != 0 &&
-                                    v->expire_ms <= sim_clock_bound_ms(sim))) {
+        if (v->digest == digest ||
+            (digest == 0 && v->key.expire_ms != 0 &&
+             v->key.expire_ms <= sim_clock_bound_ms(sim))) {
             return true;
         }
         if (v->since < invoked) {

@@ -30,11 +30,16 @@ bool sim_collection_is_used(const struct sim *sim, unsigned key);
 /* A write must be submitted before the next one is drawn. */
 struct sim_op sim_collection_draw(struct sim *sim);
 void sim_collection_submit(struct sim_client *c, const struct sim_op *op);
+enum { SIM_COLLECTION_ARGS_MAX = 142 };
+/* Split the line of drawn commands at *offset, which moves on. Returns argc; 0
+ * at the end. */
+uint32_t sim_collection_next(const struct buffer *text, size_t *offset,
+                             struct bytes argv[SIM_COLLECTION_ARGS_MAX]);
 /* Add a command to the checksum that identifies a write. */
 uint64_t sim_collection_sum(uint64_t sum, uint32_t argc,
                             const struct bytes *argv);
 
-/* A write with this checksum is sent; returns its number. */
+/* The drawn write, which has this checksum, is sent; returns its number. */
 int64_t sim_collection_sent(struct sim *sim, uint64_t sum);
 /* The last reply of an operation. False: it is an error of the cluster, not a
  * result of the command. */

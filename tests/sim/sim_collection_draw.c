@@ -10,8 +10,8 @@
 enum {
     NAMES = 200,
     MANY_MIN = 33, /* elements that pause a long command */
-    MANY_MAX = 70,
-    ARGS_MAX = 2 + 2 * MANY_MAX,
+    MANY_MAX = (SIM_COLLECTION_ARGS_MAX - 2) / 2,
+    ARGS_MAX = SIM_COLLECTION_ARGS_MAX,
     SCORE_STEP = 7919,
     SCORES = 1000003 /* a prime: no score is repeated */
 };
@@ -135,8 +135,7 @@ static void put_form(struct sim *sim, unsigned key)
     }
 }
 
-/* Split the line at *offset, which moves on. Returns argc; 0 at the end. */
-static uint32_t next_command(const struct buffer *text, size_t *offset,
+uint32_t sim_collection_next(const struct buffer *text, size_t *offset,
                              struct bytes argv[ARGS_MAX])
 {
     const uint8_t *data = buffer_data(text);
@@ -178,7 +177,7 @@ struct sim_op sim_collection_draw(struct sim *sim)
     for (; n_forms > 0; n_forms--) {
         put_form(sim, draw_key(sim));
     }
-    while ((argc = next_command(drawn, &offset, argv)) > 0) {
+    while ((argc = sim_collection_next(drawn, &offset, argv)) > 0) {
         sum = sim_collection_sum(sum, argc, argv);
         op.n_commands++;
     }
@@ -212,8 +211,8 @@ void sim_collection_submit(struct sim_client *c, const struct sim_op *op)
         argv[0] = bytes_of("MULTI");
         submit(c, 1, argv);
     }
-    while ((argc = next_command(&c->sim->collections.drawn, &offset, argv)) >
-           0) {
+    while ((argc = sim_collection_next(&c->sim->collections.drawn, &offset,
+                                       argv)) > 0) {
         submit(c, argc, argv);
     }
     if (op->n_commands > 1) {

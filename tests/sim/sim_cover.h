@@ -115,6 +115,7 @@
     X(tree_expired) \
     X(tree_overwritten) \
     X(collection_read) \
+    X(collection_poll_checked) \
     X(store_checked) \
     X(entry_paused) \
     X(crash_in_entry) \

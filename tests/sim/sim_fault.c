@@ -479,6 +479,7 @@ static void fault_ask(struct sim *sim, struct sim_node *n, enum fault_kind kind)
     }
     if (kind == FAULT_DRAIN) {
         sim_trace(sim, "n%u is asked to transfer leadership", n->id);
+        n->drained_lifetime = n->lifetime;
         sim_failpoint_provoke(n, 50, "timeout-now", 0);
         replica_drain(n->replica, 0);
         sim_clock_after(&sim->clock, 3000000, stop_due, n, n->lifetime, 0);

@@ -5,6 +5,8 @@
 #include "tests/sim/sim_daemon.h"
 #include "tests/sim/sim_node_private.h"
 
+#include "node/session/core.h"
+
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>

@@ -312,6 +312,17 @@ static void prove_wait(struct sim *sim, unsigned node, uint64_t limit_us)
     }
 }
 
+static bool has_stopping_node(const struct sim *sim)
+{
+    for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
+        const struct sim_node *n = &sim->nodes[id];
+        if (n->up && n->drained_lifetime == n->lifetime) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* To one, then to anybody: writes do not wait longer than for an election. */
 static void prove_leader_transfer(struct sim *sim, uint64_t limit_us)
 {
@@ -320,7 +331,7 @@ static void prove_leader_transfer(struct sim *sim, uint64_t limit_us)
     const struct sim_node *leader;
 
     while (!sim->failed && sim->clock.now_us < limit_us &&
-           !sim_takes_writes(sim)) {
+           (!sim_takes_writes(sim) || has_stopping_node(sim))) {
         sim_advance(sim, 1000);
     }
     leader = sim_leader(sim);

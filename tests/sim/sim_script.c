@@ -75,7 +75,9 @@ static void check_reply(struct sim_node *n, struct bytes reply)
     } else if (limit_of_reply(reply) == LIMIT_REPLY ||
                limit_of_reply(reply) == LIMIT_REQUEST) {
         COVER(script_refused_at_limit);
-    } else if (reply.size > 4 && memcmp(reply.data, "-ERR", 4) == 0) {
+    } else if (reply.size > 4 && memcmp(reply.data, "-ERR", 4) == 0 &&
+               !bytes_is(reply,
+                         "-ERR no such key\r\n") /* of a plain write */) {
         sim_fail(n->sim, "a script fails: %.*s", (int)reply.size,
                  (const char *)reply.data);
     }
