@@ -11,11 +11,9 @@
 
 /* Options of jemalloc(3). Its own thread returns freed pages within a second;
  * with the allocator of the C library that stalls the loop. There is one arena,
- * also for large blocks, so that each thread reuses what another has freed. A
- * large block begins at a page, so it takes no additional one. */
-const char *malloc_conf =
-    "background_thread:true,dirty_decay_ms:1000,"
-    "narenas:1,oversize_threshold:0,cache_oblivious:false";
+ * also for large blocks, so that each thread reuses what another has freed. */
+const char *malloc_conf = "background_thread:true,dirty_decay_ms:1000,"
+                          "narenas:1,oversize_threshold:0";
 
 static const char *environment(const char *name)
 {
