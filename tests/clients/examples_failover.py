@@ -12,7 +12,6 @@ import subprocess
 import sys
 import uuid
 from pathlib import Path
-from types import SimpleNamespace
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
@@ -132,9 +131,8 @@ def check_lock_of_the_manual():
                    re.S)[1], lock)
 
     def acquire():
-        token = uuid.uuid4()  # the same in each try
-        lock['uuid'] = SimpleNamespace(uuid4=lambda: token)
-        return store.run(lock['acquire'])
+        token = uuid.uuid4().hex  # the same in each try
+        return store.run(lambda node: lock['acquire'](node, token))
 
     old = acquire()
     assert old and acquire() is None
