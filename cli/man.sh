@@ -1,7 +1,8 @@
 #!/bin/sh
 # Print a manual page in mdoc. Arguments: the program, the section, a description.
-# The verbs and options come from --help. The sections after them are in
-# man/NAME.mdoc, if the program has that file.
+# The verbs and options come from --help. The sections before them are in
+# man/NAME-head.mdoc, and those after them in man/NAME.mdoc. A program without
+# these files gets its help as it is.
 set -eu
 program=$1
 name=${1##*/}
@@ -36,6 +37,9 @@ if [ "$name" = concordctl ]; then
     cat "$here/man/concordctl-head.mdoc"
     { help_of_verbs && echo verb && "$program" --help; } | escape |
         awk -v files="$here/man/concordctl-files.mdoc" -f "$here/man/verbs.awk"
+elif [ -f "$here/man/$name-head.mdoc" ]; then
+    cat "$here/man/$name-head.mdoc"
+    "$program" --help | escape | awk -f "$here/man/options.awk"
 else
     printf '.Sh DESCRIPTION\n.Bd -literal\n'
     "$program" --help | escape | sed 's/^$/\\\&/'

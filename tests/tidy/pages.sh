@@ -15,7 +15,10 @@ mandoc -T lint -W warning "$pages/concordctl.1" "$pages/concordkv.8" \
     "$pages/concordkv-bench.1" "$pages/concordkv-check.1"
 grep -q '^\.Ss local restart$' "$pages/concordctl.1"
 [ "$(grep -c 'client addresses or redis' "$pages/concordctl.1")" = 1 ]
-grep -q 'data\\-dir' "$pages/concordkv.8"
+grep -q '^\.It .*data\\-dir' "$pages/concordkv.8"
+for page in concordkv.8 concordkv-bench.1 concordkv-check.1; do
+    grep -q '^\.Sh EXIT STATUS$' "$pages/$page"
+done
 
 # Each script prints the candidates for the last argument.
 cat >"$dir/bash" <<'END'
