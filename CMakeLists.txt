@@ -153,5 +153,11 @@ endif()
 
 install(TARGETS concordkv concordctl concordkv-bench concordkv-check
         RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT programs)
-install(FILES README.md ARCHITECTURE.md LICENSE
+install(FILES README.md ARCHITECTURE.md CHANGELOG.md SECURITY.md LICENSE
         DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(DIRECTORY docs examples DESTINATION ${CMAKE_INSTALL_DOCDIR}
+        USE_SOURCE_PERMISSIONS)
+install(CODE "
+  cmake_path(APPEND CMAKE_INSTALL_PREFIX \"${CMAKE_INSTALL_DOCDIR}\" OUTPUT_VARIABLE pages)
+  execute_process(COMMAND \"${PROJECT_SOURCE_DIR}/scripts/unlink-docs\"
+                          \"\$ENV{DESTDIR}\${pages}\" COMMAND_ERROR_IS_FATAL ANY)")

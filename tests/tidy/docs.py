@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """What the documentation names must exist: linked files and headings, paths,
-options, and identifiers such as functions, events and INFO fields."""
+options, and identifiers such as functions, events and INFO fields.
+With a directory as its argument, it checks only the links of the pages there."""
 import pathlib
 import re
 import sys
@@ -68,7 +69,22 @@ def check_places(page, text, problems):
             problems.append(f'{page}: {name} is not in {path}')
 
 
+def check_installed(folder):
+    problems = []
+    pages = list(folder.rglob('*.md'))
+    for page in pages:
+        check_links(page, page.read_text(), problems)
+    finish(pages, problems)
+
+
+def finish(pages, problems):
+    print('\n'.join([*problems, f'{len(pages)} pages, {len(problems)} problems']))
+    sys.exit(len(problems) > 0 or len(pages) < 10)
+
+
 def main():
+    if len(sys.argv) > 1:
+        check_installed(pathlib.Path(sys.argv[1]))
     files = [f for f in pathlib.Path().rglob('*') if f.is_file() and
              f.parts[0] not in ('.git', 'build', 'demo-data')]
     source = '\n'.join(f.read_text(errors='replace') for f in files
@@ -87,8 +103,7 @@ def main():
         path = pathlib.Path(name)
         if not path.exists() or slug(heading) not in anchors(path):
             problems.append(f"a message names '{heading}' in {name}")
-    print('\n'.join([*problems, f'{len(pages)} pages, {len(problems)} problems']))
-    sys.exit(len(problems) > 0 or len(pages) < 10)
+    finish(pages, problems)
 
 
 main()

@@ -22,6 +22,7 @@ for file in share/man/man1/concordctl.1 share/man/man8/concordkv.8 \
     share/fish/vendor_completions.d/concordctl.fish; do
     [ -s "$dir/$file" ] || { echo "$file is missing" && exit 1; }
 done
+tests/tidy/docs.py "$dir/share/doc/concordkv"
 
 # Without a preset, a distribution chooses its own flags and can omit the tests.
 CFLAGS='' cmake -S . -B "$dir/build" -G Ninja -DBUILD_TESTING=OFF >"$dir/log" ||
