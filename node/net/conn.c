@@ -326,7 +326,9 @@ static size_t submit_requests(struct conn *c, const uint8_t *data, size_t size)
             c->state = CONN_FINISHING;
             return size;
         }
-        if (!c->paused && !may_read(c)) {
+        /* Input that was read ahead continues after the next flush. */
+        if (!may_read(c) ||
+            (done >= CONN_TURN_BYTES && size - done > CONN_TURN_BYTES)) {
             conn_pause(c);
         }
     }
@@ -564,6 +566,7 @@ static void read_done(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
             conn_defer_read(c);
         }
     }
+    conn_count_read(c, (size_t)n);
     if (c->stream.ssl != NULL && buffer_size(&c->in) > 0) {
         acknowledge_now(c);
     }

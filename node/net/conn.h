@@ -24,6 +24,10 @@ enum {
     CONN_TURN_BYTES = 1024 * 1024,        /* written at once by conn_flush */
     CONN_AHEAD_BYTES = 32 * 1024 * 1024,  /* read ahead without delay */
     CONN_RELEASE_BYTES = 4 * 1024 * 1024, /* of consumed input are freed */
+    /* Once clients have sent CONN_SHARED_BYTES in a loop iteration, those with
+     * a read of CONN_BULK_BYTES take turns. */
+    CONN_SHARED_BYTES = 2 * 1024 * 1024,
+    CONN_BULK_BYTES = 16 * 1024,
     /* Before a login: reads of all clients in one loop iteration, without
      * waiting and again after it; the total input of one client. */
     CONN_LOGIN_READS = 16,
@@ -81,10 +85,11 @@ struct server {
     struct conn_list all, dirty, paused;
     /* Clients that may not have logged in, oldest first. */
     TAILQ_HEAD(, conn) anonymous;
-    /* Those of them that wait for a read, in order. */
+    /* Clients that wait for a read, in order. */
     TAILQ_HEAD(, conn) deferred;
     uv_idle_t grant;          /* active while there are some */
     unsigned n_login_reads;   /* without waiting, in this loop iteration */
+    size_t read_bytes;        /* of all clients, in this loop iteration */
     uint64_t unchecked_bytes; /* replies since the last check, at most */
     struct server_stats stats;
     bool stopped_accepting, finishing, closing, short_of_memory;
@@ -117,6 +122,8 @@ void conn_update_reading(struct conn *c);
 void conn_set_anonymous(struct conn *c, bool anonymous);
 /* Read no more in this iteration of the loop. Call conn_update_reading next. */
 void conn_defer_read(struct conn *c);
+/* Count a read of n bytes, and defer the next one if others must come first. */
+void conn_count_read(struct conn *c, size_t n);
 /* For stream.may_read. */
 bool conn_may_read_before_login(struct stream *stream);
 /* Whether it has reached CONN_LOGIN_BYTES_MAX. */

@@ -1,11 +1,22 @@
-/* Limits what clients can take before their login. */
+/* Lets clients take turns at reading, and limits what they can take before
+ * their login. */
 #include "node/net/conn.h"
+
+/* The next read may complete a request, which is then copied as a whole. */
+static size_t read_cost(const struct conn *c)
+{
+    enum { COST_MIN = CONN_SHARED_BYTES / CONN_LOGIN_READS };
+    size_t size = buffer_size(&c->in), wanted = resp_wanted(&c->parser);
+
+    size = wanted > size ? wanted : size;
+    return size > COST_MIN ? size : COST_MIN;
+}
 
 static void grant_reads(uv_idle_t *idle)
 {
     struct server *s = idle->data;
 
-    for (unsigned i = 0; i < CONN_LOGIN_READS; i++) {
+    for (size_t granted = 0; granted < CONN_SHARED_BYTES;) {
         struct conn *c = TAILQ_FIRST(&s->deferred);
 
         if (c == NULL) {
@@ -13,6 +24,7 @@ static void grant_reads(uv_idle_t *idle)
             return;
         }
         TAILQ_REMOVE(&s->deferred, c, deferred_entry);
+        granted += read_cost(c);
         c->next_read = CONN_READ_GRANTED;
         conn_update_reading(c);
     }
@@ -24,6 +36,16 @@ void conn_defer_read(struct conn *c)
         c->next_read = CONN_READ_DEFERRED;
         TAILQ_INSERT_TAIL(&c->server->deferred, c, deferred_entry);
         uv_idle_start(&c->server->grant, grant_reads);
+    }
+}
+
+void conn_count_read(struct conn *c, size_t n)
+{
+    c->server->read_bytes += n;
+    if (n >= CONN_BULK_BYTES && c->state == CONN_OPEN &&
+        (c->server->read_bytes >= CONN_SHARED_BYTES ||
+         !TAILQ_EMPTY(&c->server->deferred))) {
+        conn_defer_read(c);
     }
 }
 

@@ -170,6 +170,7 @@ bool server_flush(struct server *s)
 
     s->resumed = false;
     s->n_login_reads = 0;
+    s->read_bytes = 0;
     while ((c = LIST_FIRST(&s->dirty)) != NULL) {
         LIST_REMOVE(c, dirty_entry);
         c->dirty = false;

@@ -300,12 +300,16 @@ static void decrypt_all(struct stream *s, ssize_t n, const uv_buf_t *buf)
     }
 }
 
+/* While a socket has data, libuv reads up to 32 times in a row, whatever the
+ * size of the buffers is. An empty buffer ends that, and the next poll reports
+ * the socket again. */
 static void read_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 {
     static char scratch[STREAM_BATCH_BYTES];
     struct stream *s = (struct stream *)handle;
 
-    if (s->may_read != NULL && !s->may_read(s)) {
+    if (s->turn_bytes >= STREAM_TURN_BYTES ||
+        (s->may_read != NULL && !s->may_read(s))) {
         *buf = uv_buf_init(NULL, 0);
     } else if (s->ssl != NULL) {
         *buf = uv_buf_init(scratch, sizeof scratch);
@@ -321,6 +325,12 @@ static void read_done(uv_stream_t *tcp, ssize_t n, const uv_buf_t *buf)
 {
     struct stream *s = (struct stream *)tcp;
 
+    if (s->turn_bytes >= STREAM_TURN_BYTES) {
+        s->turn_bytes = 0;
+        return;
+    }
+    s->turn_bytes =
+        n > 0 && (size_t)n == buf->len ? s->turn_bytes + buf->len : 0;
     s->n_read += n > 0 ? (uint64_t)n : 0;
     if (s->ssl != NULL) {
         decrypt_all(s, n, buf);

@@ -21,6 +21,8 @@
 enum {
     STREAM_BATCH_BYTES = 64 * 1024,
     STREAM_LIMITED_READ_BYTES = 4096,
+    /* After these, a stream reads on in the next iteration of the loop. */
+    STREAM_TURN_BYTES = 2 * 1024 * 1024,
     /* Sent with one key of TLS 1.3; RFC 8446, 5.5 allows 2^24.5. */
     STREAM_KEY_RECORDS = 1 << 22
 };
@@ -41,6 +43,7 @@ struct stream {
     uv_alloc_cb alloc;
     uv_read_cb read;
     uv_write_cb written;
+    size_t turn_bytes;     /* read since the socket was last empty */
     uv_buf_t in;           /* received, not yet decrypted */
     struct buffer out;     /* encrypted, not yet written */
     struct buffer writing; /* by uv_write */

@@ -77,6 +77,14 @@ bool session_start(struct session *session, struct request *r, uint32_t argc,
     return true;
 }
 
+/* Beginning a write copies it into new pages, which takes a step for each byte.
+ * Small writes do not count. */
+static uint64_t copy_steps(const struct request *r)
+{
+    enum { LARGE_BYTES = 16 * 1024 };
+    return r->kind == REQUEST_WRITE && r->bytes >= LARGE_BYTES ? r->bytes : 0;
+}
+
 static bool start_more(struct session *session)
 {
     bool progress = false;
@@ -87,9 +95,15 @@ static bool start_more(struct session *session)
             break; /* begins when it is first in the session */
         }
         if (r->state == REQUEST_WAITING) {
+            uint64_t n_steps = copy_steps(r);
+            if (n_steps > 0 && core_budget_spent(session->core)) {
+                session_activate(session); /* in the next iteration */
+                break;
+            }
             if (!session_start(session, r, r->argc, r->argv)) {
                 break;
             }
+            core_spend(session->core, n_steps);
             progress = true;
         }
         if (r->holds_later) {

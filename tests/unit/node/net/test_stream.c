@@ -170,11 +170,29 @@ static void test_stream_forged_record_is_rejected(void **state)
     assert_int_equal(f.n_received, 1);
 }
 
+/* The socket holds less than a turn, so the turn begins near its end. */
+static void test_stream_busy_socket_leaves_the_loop_after_a_turn(void **state)
+{
+    uv_buf_t buf = uv_buf_init(f.sent, STREAM_BATCH_BYTES + 1000);
+    int space = 4 * STREAM_BATCH_BYTES;
+
+    (void)state;
+    setsockopt(f.fds[0], SOL_SOCKET, SO_SNDBUF, &space, sizeof space);
+    assert_int_equal(stream_try_write(&f.from, &buf, 1), buf.len);
+    f.to.turn_bytes = STREAM_TURN_BYTES - 1;
+    uv_run(&f.loop, UV_RUN_NOWAIT);
+    assert_in_range(f.n_received, 1, STREAM_BATCH_BYTES);
+    uv_run(&f.loop, UV_RUN_NOWAIT);
+    assert_int_equal(f.n_received, buf.len);
+    assert_int_equal(f.error, 0);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(test_stream_write_to_full_socket_succeeds),
+        TEST(test_stream_busy_socket_leaves_the_loop_after_a_turn),
         TEST(test_stream_key_at_its_limit_is_replaced),
         TEST(test_stream_flood_of_key_updates_is_rejected),
         TEST(test_stream_forged_record_is_rejected),

@@ -89,6 +89,25 @@ static void test_step_budget_large_replies_take_turns(void **state)
     assert_int_equal(n_lines(n->a) + n_lines(n->b), 4);
 }
 
+static void test_step_budget_large_writes_begin_in_turns(void **state)
+{
+    enum { N_WRITES = 12 };
+    static uint8_t value[1024 * 1024];
+    const struct bytes argv[] = {
+        bytes_of("SET"), bytes_of("k"), {value, sizeof value}};
+    struct node *n = open_leader(state);
+    submit(n->a, "BLPOP q 0.1");
+    for (unsigned i = 0; i < N_WRITES; i++) {
+        assert_true(session_submit(n->a->session, 3, argv));
+    }
+    settle(n);
+    assert_int_equal(n->replica.n_entries, 0);
+    pass(n, 101);
+    assert_in_range(n->replica.n_entries, 1, N_WRITES / 2);
+    run_turns(n);
+    assert_int_equal(n->replica.n_entries, N_WRITES);
+}
+
 static void test_step_budget_writes_go_on_while_reads_wait(void **state)
 {
     struct node *n = open_with_keys(state, N_KEYS);
@@ -200,6 +219,7 @@ int main(void)
         TEST(test_step_budget_pipelined_keys_do_not_run_in_one_go),
         TEST(test_step_budget_others_are_served_between),
         TEST(test_step_budget_large_replies_take_turns),
+        TEST(test_step_budget_large_writes_begin_in_turns),
         TEST(test_step_budget_writes_go_on_while_reads_wait),
         TEST(test_step_budget_session_closed_while_it_waits),
         TEST(test_step_budget_count_of_a_slot_takes_several),
