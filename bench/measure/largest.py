@@ -71,7 +71,7 @@ KINDS = (
     Kind('the same with DEL, {} MiB', 256,
          lambda _: transaction(command('LRANGE', 'q', 0, -1), command('DEL', 'q')), 274, long_list),
     Kind('script that writes {} MiB', 256, lambda n: command(
-        'EVAL', "for i = 1, ARGV[1] do redis.call('set', i, ARGV[2]) end", 0, n, VALUE), 274),
+        'EVAL', "for i = 1, ARGV[1] do redis.call('set', i, ARGV[2]) end", 0, n, VALUE), 1025),
     Kind('script of {} million steps', 1000,
          lambda n: command('EVAL', 'for i = 1, ARGV[1] * 1e6 do end', 0, n), MILLION),
     Kind('MSET of {} keys', MILLION, small_keys, 1 << 20),

@@ -39,7 +39,6 @@
 #include "node/session/reads.h"
 
 enum { LOCAL_REPLY_BYTES = 16 * 1024 }; /* about those of INFO everything */
-enum { KEY_COST_BYTES = 64 }; /* take as long to copy as a key to check */
 
 /* ---- the queue ---- */
 
@@ -204,8 +203,8 @@ static const char *queue_add(struct session *session,
     q->counted += size;
     /* The followers must know before EXEC stalls the loop. */
     if (s->replica != NULL) {
-        replica_expect_bytes(s->replica,
-                             q->counted + (uint64_t)q->n_keys * KEY_COST_BYTES);
+        replica_expect_bytes(s->replica, q->counted + (uint64_t)q->n_keys *
+                                                          REPLICA_KEY_BYTES);
     }
     s->stats.transaction_bytes += size;
     return NULL;

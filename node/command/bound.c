@@ -7,7 +7,6 @@ enum {
     SMALL_REPLY_BYTES = 128,
     LENGTH_BYTES = 4,      /* before each field of a stream entry */
     FRAME_BYTES = 512,     /* of an element in a reply; a stream has most */
-    ELEMENT_BYTES = 192,   /* in the store, beyond its name and value */
     DUMP_RATIO_MAX = 4096, /* of a restored collection to its payload */
     /* A unit of work is the visit of an element, which counts with more bytes
      * than this, or the search for it, which takes 16 units. */
@@ -77,7 +76,7 @@ static uint64_t created_bytes(const struct command *c,
     if (e->growth.n_copies > 0 && e->keys.n > 0) {
         return keys / e->keys.n;
     }
-    return e->growth.bytes + times(e->growth.n_elements, ELEMENT_BYTES);
+    return e->growth.bytes + times(e->growth.n_elements, BOUND_ELEMENT_BYTES);
 }
 
 /* proposal_visit_cb */

@@ -12,6 +12,9 @@
 
 #include "node/command/proposal.h"
 
+/* What an element takes in the store beyond its name and value, at most. */
+enum { BOUND_ELEMENT_BYTES = 192 };
+
 /* The state that the request will find, with all writes before it. */
 struct bound_state {
     struct store_largest largest;

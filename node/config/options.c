@@ -225,11 +225,12 @@ const struct config_option config_options[] = {
     {BYTES(LIVE, "script-memory-max", script_memory_max, "0", 0, 64 * GIB,
            "End a script whose Lua values take more memory than this, and undo "
            "its writes. 0 sets an eighth of the memory of the machine or "
-           "container.")},
+           "container, and more while the data leave memory free.")},
     {BYTES(LIVE, "request-bytes-max", request_bytes_max, "0", 0, GIB,
            "Refuse a command, transaction or script whose arguments, writes or "
            "reply are larger than this. 0 sets a fifteenth of the memory of "
-           "the machine or container, at most 1 GiB. At least 32 MiB count.")},
+           "the machine or container, at most 1 GiB; a script then gets more "
+           "while the data leave memory free. At least 32 MiB count.")},
     {TIME(LIVE, "slowlog-log-slower-than", slowlog_us, US, "10000", 0,
           UINT64_C(3600000000),
           "Record a request in SLOWLOG if its reply takes this long, "

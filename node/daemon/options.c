@@ -159,6 +159,8 @@ void daemon_replica_options(const struct config *c, struct replica_options *out)
     out->script_memory_max =
         c->script_memory_max > 0 ? c->script_memory_max : memory_limit() / 8;
     out->request_bytes_max = request_bytes(c);
+    out->entry_may_grow = c->request_bytes_max == 0;
+    out->lua_may_grow = c->script_memory_max == 0;
     out->segment_bytes = c->segment_bytes;
     out->cache_bytes = at_most_share(CACHE_BYTES, 16);
     out->memory_max =

@@ -87,7 +87,9 @@ static void run_request(struct eval *e, const struct proposal *p)
         record_limit(e, COMMAND_ERROR_MEMORY);
         return;
     }
-    if (p->needs_trial) {
+    if (oom_is_record_of_worker(p)) {
+        e->request.is_record = true;
+    } else if (p->needs_trial) {
         e->request.has_pushed = oom_exceeds(&q->host->memory, 0) &&
                                 proposal_calls(p, COMMAND_DENYOOM);
     } else if (oom_is_of_worker(&q->host->memory, p)) {
@@ -126,12 +128,13 @@ bool eval_run(struct eval *e, const struct proposal *p, struct command_env *env,
     uint64_t entry_max =
         env->limits != NULL ? env->limits->reply_max : OLD_ENTRY_MAX;
 
-    e->request = (struct eval_request){
-        .host = host,
-        .entry_max = entry_max < EVAL_ENTRY_MAX ? entry_max : EVAL_ENTRY_MAX,
-        .env = env,
-        .seed = proposal_seed(p),
-        .memory_before = store_memory(env->store)};
+    e->request =
+        (struct eval_request){.host = host,
+                              .entry_max = entry_max,
+                              .env = env,
+                              .seed = proposal_seed(p),
+                              .memory_before = store_memory(env->store)};
+    e->request.memory_last = e->request.memory_before;
     if (p->trial.user.size > 0) {
         take_rights(e, p->trial.user);
     }

@@ -27,6 +27,9 @@ struct eval_host {
     struct oom_memory memory; /* before the request */
     uint64_t lua_bytes_max;   /* 0: 128 MiB */
     const bool *is_cancelled; /* `pace` then fails, and no script is at fault */
+    /* Whether a script may exceed the limit of its writes and its reply, and
+     * lua_bytes_max, by what is free below memory.max (allowance.c). */
+    bool entry_may_grow, lua_may_grow;
 };
 
 struct eval;

@@ -35,12 +35,14 @@ static bool ends_at_level_4(const struct command_env *env, enum limit limit)
 
 void record_check(struct eval *e, struct buffer *reply, size_t start)
 {
-    const struct eval_request *q = &e->request;
+    struct eval_request *q = &e->request;
     struct bytes error = bytes_after(buffer_bytes(reply), start);
     enum limit limit = limit_of_reply(error);
     uint64_t memory = store_memory(q->env->store);
     char text[ERR_MESSAGE_MAX];
 
+    q->added_bytes += memory > q->memory_last ? memory - q->memory_last : 0;
+    q->memory_last = memory;
     if (limit != LIMIT_NONE) {
         error = limit_text(error, limit);
         (void)snprintf(
@@ -59,13 +61,14 @@ void record_check(struct eval *e, struct buffer *reply, size_t start)
 
 void record_check_size(struct eval *e, uint64_t reply_bytes)
 {
+    uint64_t max = allowance_entry_max(e);
     char text[ERR_MESSAGE_MAX];
 
-    if (reply_bytes + buffer_size(&e->effects) > e->request.entry_max) {
+    if (reply_bytes + buffer_size(&e->effects) > max) {
         (void)snprintf(text, sizeof text,
                        "ERR script exceeded the limit of %llu bytes for its "
                        "writes and its reply, and had no effect%s",
-                       (unsigned long long)e->request.entry_max,
+                       (unsigned long long)max,
                        e->request.env->limits != NULL ? LIMIT_MARK_REQUEST
                                                       : LIMIT_MARK_LEVEL);
         record_limit(e, text);

@@ -91,6 +91,12 @@ static bool host_pace(void *ctx)
 {
     struct eval *e = ((struct call *)ctx)->eval;
 
+    if (allowance_lua_is_exceeded(e)) {
+        record_limit(e,
+                     "ERR script exceeded its memory limit, which its "
+                     "writes have lowered, and had no effect" LIMIT_MARK_LUA);
+        return false;
+    }
     e->is_late = !e->request.host->pace(e->request.host->ctx);
     return !e->is_late;
 }
@@ -136,6 +142,25 @@ static void note_reply(struct call *call, const struct buffer *reply,
     }
 }
 
+/* The reply of a command may take what the effects so far leave. */
+static void run_command(struct eval *e, const struct command *c, bool resp3,
+                        uint32_t argc, const struct bytes *argv,
+                        struct buffer *reply)
+{
+    struct command_env *env = e->request.env;
+    const struct command_limits *limits = env->limits;
+    uint64_t max = allowance_entry_max(e), used = buffer_size(&e->effects);
+    struct command_limits wider;
+
+    if (limits != NULL && max > used + limits->reply_max) {
+        wider = *limits;
+        wider.reply_max = max - used;
+        env->limits = &wider;
+    }
+    record_command(e, c, resp3, argc, argv, reply);
+    env->limits = limits;
+}
+
 static bool host_call(void *ctx, uint32_t argc, const struct bytes *argv,
                       bool resp3, struct buffer *reply)
 {
@@ -152,7 +177,7 @@ static bool host_call(void *ctx, uint32_t argc, const struct bytes *argv,
         record_check(e, reply, start);
     } else if ((error = refusal(ctx, c, argc, argv)) == NULL &&
                fits_level(e, argc, argv)) {
-        record_command(e, c, resp3, argc, argv, reply);
+        run_command(e, c, resp3, argc, argv, reply);
     }
     if (error != NULL) {
         resp_error(reply, error);
@@ -193,9 +218,8 @@ static struct script_host host_of(struct call *call)
                                 .may_call = host_may_call,
                                 .pace = host_pace,
                                 .log = host_log,
-                                .reply_max = call->eval->request.entry_max,
-                                .heap_max =
-                                    call->eval->request.host->lua_bytes_max,
+                                .reply_max = allowance_entry_max(call->eval),
+                                .heap_max = allowance_lua_max(call->eval),
                                 .random = call->eval->request.seed};
 }
 
@@ -369,6 +393,7 @@ void scripts_run(struct eval *e, const struct command *c, uint32_t argc,
         return;
     }
     if (c->code != COMMAND_CODE_SCRIPT) {
+        e->request.has_script = true;
         eval(e, c, argc, argv, reply);
     } else if (command_is(argv[1], "LOAD")) {
         load(e, argv[2], reply);

@@ -18,12 +18,16 @@ struct eval_request {
     uint64_t n_calls, n_effects;
     uint64_t n_work, n_processed; /* of the effects; see struct command_env */
     uint64_t memory_before;       /* store_memory */
+    uint64_t memory_last;         /* the same, after the last command */
+    uint64_t added_bytes;         /* by the commands that made it larger */
     uint64_t entry_max;           /* bytes of the effects and the reply */
+    bool has_script;              /* one has begun */
     bool has_effect;              /* a command was recorded */
     uint64_t written_flags;       /* of the commands that have changed keys */
     uint64_t argument_bytes;      /* of a plain request, so far */
     bool ends_trial;              /* it has a command with COMMAND_NO_TRIAL */
     bool has_pushed;              /* above the limit, so it must take too */
+    bool is_record;               /* oom_is_record_of_worker */
     const struct rights *rights;  /* NULL: all */
 };
 
@@ -43,6 +47,7 @@ static inline bool eval_lacks_memory(struct eval *e, struct oom_demand demand)
 {
     bool lacks;
 
+    demand.is_record = e->request.is_record;
     if (demand.step == OOM_KEEP && e->request.has_pushed) {
         demand.flags |= COMMAND_TAKES; /* or OOM_PUSHED refuses it */
     }
@@ -53,6 +58,15 @@ static inline bool eval_lacks_memory(struct eval *e, struct oom_demand demand)
     }
     return lacks;
 }
+
+/* ---- allowance.c ---- */
+
+/* The bytes that the effects and the reply may have now. */
+uint64_t allowance_entry_max(const struct eval *e);
+/* The bytes of the heap of a script that begins now. */
+uint64_t allowance_lua_max(const struct eval *e);
+/* Whether the heap has more than the data that the script has added leave. */
+bool allowance_lua_is_exceeded(const struct eval *e);
 
 /* ---- record.c ---- */
 

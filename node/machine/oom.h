@@ -16,6 +16,7 @@ struct oom_memory {
     uint64_t used; /* by the data, and by entries that are not applied */
     /* What requests have added above the limit, less what was freed since. */
     uint64_t borrowed_by_groups;  /* those with COMMAND_DRAINS */
+    uint64_t borrowed_by_records; /* those with oom_is_record_of_worker */
     uint64_t borrowed_by_workers; /* others for which oom_is_of_worker holds */
     bool has_queues;              /* the store has held a list */
 };
@@ -29,20 +30,25 @@ struct oom_demand {
         OOM_SCRIPT,  /* allows_oom: begin a script that declares its writes */
         OOM_CALL,    /* flags, allows_oom, has_written: a command of a script */
         OOM_PUSHED,  /* flags: end a trial that had to take an element */
-        OOM_KEEP,    /* flags, bytes: keep what a trial has added to the data */
+        OOM_KEEP,    /* flags, bytes, is_record: keep what a trial has added */
         OOM_TOKEN    /* bytes, of all tokens: store one more */
     } step;
     const struct proposal *proposal; /* borrowed; its argv may be changed */
     uint64_t flags;                  /* of the commands */
     uint64_t bytes;
-    bool allows_oom, has_written;
+    bool allows_oom, has_written, is_record;
 };
 
 bool oom_refuses(const struct oom_memory *memory,
                  const struct oom_demand *demand);
 
-/* Whether a request uses the reserve of workers above the limit: it takes an
- * element, or it may be the record that a worker keeps of a job. */
+/* Whether a request writes a key that only the workers of RQ, Celery or Sidekiq
+ * write. They pop a job and record it with a second request, so they lose it if
+ * that one is refused. Such requests have a reserve of their own. */
+bool oom_is_record_of_worker(const struct proposal *p);
+
+/* Whether another request uses the reserve of workers above the limit: it takes
+ * an element, or it has the form of a record. */
 bool oom_is_of_worker(const struct oom_memory *memory,
                       const struct proposal *p);
 

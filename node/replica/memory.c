@@ -4,7 +4,6 @@
 #include "node/replica/state.h"
 
 enum { SHARE_MS = 500, REPORT_MS = 60000 };
-enum { ELEMENT_BYTES = 192 }; /* in the store, beyond those in its entry */
 
 /* ---- the limit ---- */
 
@@ -110,13 +109,18 @@ static uint64_t queued_bytes(const struct replica *r)
 
 struct oom_memory replica_memory(const struct replica *r)
 {
+    uint64_t max = memory_shared_max(r);
     struct store_size size;
 
+    if (max == 0) {
+        return (struct oom_memory){.max = 0};
+    }
     machine_get_size(r->machine, &size);
     return (struct oom_memory){
-        .max = memory_shared_max(r),
+        .max = max,
         .used = data_bytes(&size) + queued_bytes(r),
         .borrowed_by_groups = r->memory.borrowed_by_groups,
+        .borrowed_by_records = r->memory.borrowed_by_records,
         .borrowed_by_workers = r->memory.borrowed_by_workers,
         .has_queues = size.counts.has_held_list};
 }
@@ -140,39 +144,28 @@ static uint64_t unapplied_growth(const struct replica *r)
 
 static uint64_t growth_bytes(const struct command_growth *growth)
 {
-    return growth->bytes + growth->n_elements * ELEMENT_BYTES;
+    return growth->bytes + growth->n_elements * BOUND_ELEMENT_BYTES;
 }
 
-/* A few bytes can create a large value. Such a proposal waits while those
- * before it may reach the limit; what earlier leaders accepted is not known.
- * Elements that a proposal names cost too little to delay a failover. */
+/* Whether the decision about a proposal depends on entries that are not applied
+ * yet. borrows: it adds data above the limit. */
 static bool must_wait(const struct replica *r, const struct oom_memory *memory,
-                      const struct command_growth *growth)
+                      const struct command_growth *growth, bool borrows)
 {
+    /* A few bytes can create a large value, and what earlier leaders accepted
+     * is not known. Elements cost too little to delay a failover. */
     if (growth->bytes + growth->n_copies > 0 &&
         r->apply.term != replica_term(r)) {
+        return true;
+    }
+    /* The reserves count only applied entries. */
+    if (borrows && r->apply.index < r->memory.borrower_index &&
+        queued_bytes(r) > 0) {
         return true;
     }
     return growth_bytes(growth) + growth->n_copies > 0 &&
            r->memory.growth + r->memory.n_copies > 0 &&
            oom_exceeds(memory, unapplied_growth(r));
-}
-
-/* The reserve of workers counts only applied entries. So above the limit, one
- * plain request at a time may add to it. Returns false if p must wait. */
-static bool take_reserve(struct replica *r, const struct oom_memory *memory,
-                         const struct proposal *p)
-{
-    if (!oom_exceeds(memory, 0) || p->needs_trial ||
-        !proposal_calls(p, COMMAND_DENYOOM)) {
-        return true;
-    }
-    if (r->apply.index < r->memory.borrower_index && queued_bytes(r) > 0) {
-        return false;
-    }
-    r->memory.borrower_index =
-        raftlog_last_index(r->log) + r->proposals.n_pending + 1;
-    return true;
 }
 
 /* Lower a debt, and return what is left of the freed bytes. */
@@ -193,7 +186,8 @@ static bool is_of_worker(const struct replica *r, const struct proposal *p)
 
 /* The reserves count what their requests have added, not the size of the data,
  * which can be far above a limit that was lowered. Whatever is freed pays them
- * back. Tokens have a reserve of their own. Each node counts, so a new leader
+ * back, first that of records: no other request may take what a finished job
+ * frees. Tokens have a reserve of their own. Each node counts, so a new leader
  * grants no second reserve. applied: NULL between entries. */
 static void count_borrowed(struct replica *r, const struct proposal *applied)
 {
@@ -206,17 +200,22 @@ static void count_borrowed(struct replica *r, const struct proposal *applied)
     now = m->data_bytes = max > 0 ? data_bytes(&size) : 0;
     m->token_bytes = store_map_memory(machine_store(r->machine), STORE_TOKENS);
     if (now <= max || before == 0) {
-        m->borrowed_by_groups = m->borrowed_by_workers = 0;
+        m->borrowed_by_groups = m->borrowed_by_records = 0;
+        m->borrowed_by_workers = 0;
         return;
     }
     before = before - tokens_before + m->token_bytes;
     if (now < before) {
-        (void)pay_back(&m->borrowed_by_workers,
-                       pay_back(&m->borrowed_by_groups, before - now));
+        uint64_t freed = pay_back(&m->borrowed_by_records, before - now);
+
+        freed = pay_back(&m->borrowed_by_groups, freed);
+        (void)pay_back(&m->borrowed_by_workers, freed);
         return;
     }
     added = applied != NULL ? now - (before > max ? before : max) : 0;
-    if (added > 0 && proposal_calls(applied, COMMAND_DRAINS)) {
+    if (added > 0 && oom_is_record_of_worker(applied)) {
+        m->borrowed_by_records += added;
+    } else if (added > 0 && proposal_calls(applied, COMMAND_DRAINS)) {
         m->borrowed_by_groups += added;
     } else if (added > 0 && is_of_worker(r, applied)) {
         m->borrowed_by_workers += added;
@@ -226,7 +225,10 @@ static void count_borrowed(struct replica *r, const struct proposal *applied)
 /* Keys expire and deleted elements are freed without a command. */
 static void count_freed(struct replica *r)
 {
-    if (r->memory.borrowed_by_groups + r->memory.borrowed_by_workers > 0 &&
+    const struct memory *m = &r->memory;
+
+    if ((m->borrowed_by_groups | m->borrowed_by_records |
+         m->borrowed_by_workers) != 0 &&
         machine_is_committed(r->machine)) {
         count_borrowed(r, NULL);
     }
@@ -288,6 +290,7 @@ int memory_admit(struct replica *r, const struct proposal *p, uint32_t size,
     struct command_growth growth;
     bool is_small = bound_is_small(p, size, &growth);
     struct oom_memory memory;
+    bool borrows;
 
     growth = is_small ? growth : proposal_growth(p);
     count_freed(r);
@@ -297,8 +300,14 @@ int memory_admit(struct replica *r, const struct proposal *p, uint32_t size,
                                  .bytes = size + growth_bytes(&growth)})) {
         return ERR_MEMORY;
     }
-    if (must_wait(r, &memory, &growth) || !take_reserve(r, &memory, p)) {
+    borrows = oom_exceeds(&memory, 0) && !p->needs_trial &&
+              proposal_calls(p, COMMAND_DENYOOM);
+    if (must_wait(r, &memory, &growth, borrows)) {
         return ERR_BUSY;
+    }
+    if (borrows) {
+        r->memory.borrower_index =
+            raftlog_last_index(r->log) + r->proposals.n_pending + 1;
     }
     /* No entry is on its way that a trial has seen making a large key. */
     if (!is_small && r->apply.index == raftlog_last_index(r->log) &&

@@ -18,8 +18,9 @@ struct memory {
     uint64_t fitting_bytes; /* see replica_set_free_memory; 0: unknown */
     uint64_t data_bytes;    /* after the last entry; 0: unknown */
     uint64_t token_bytes;   /* the part of data_bytes that tokens take */
-    uint64_t borrowed_by_groups, borrowed_by_workers; /* see oom_memory */
-    uint64_t borrower_index; /* of the last entry that may use that reserve */
+    /* See oom_memory. */
+    uint64_t borrowed_by_groups, borrowed_by_records, borrowed_by_workers;
+    uint64_t borrower_index; /* of the last entry that may use a reserve */
     uint64_t report_ms;      /* earliest time of the next memory_full */
     uint64_t shared_ms;      /* when this node sent its own limit */
 };

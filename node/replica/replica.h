@@ -35,6 +35,7 @@ struct replica;
 
 enum { REPLICA_TICK_MS = 100 };             /* interval of periodic work */
 enum { REPLICA_STALL_BYTES = 1024 * 1024 }; /* a request may block the loop */
+enum { REPLICA_KEY_BYTES = 128 }; /* take as long to copy as a key to look up */
 
 #define REPLICA_ERROR_NOSPACE                                                  \
     "NOSPACE the disk of the leader is full, or those of too many followers; " \
@@ -71,6 +72,7 @@ struct replica_options {
     uint64_t script_memory_max; /* of Lua; 0: 128 MiB */
     uint64_t request_bytes_max; /* of a reply, or the writes of a script; 0: 32
                                    MiB */
+    bool entry_may_grow, lua_may_grow; /* as in struct eval_host */
     struct raftlog_sync_policy sync;
     /* 0: as in open.c. segment_bytes is the one above. */
     struct snapshots_options snapshots;

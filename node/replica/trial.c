@@ -177,7 +177,9 @@ static bool try_and_replace(struct replica *r, size_t i,
                                    .memory = replica_memory(r),
                                    .lua_bytes_max =
                                        r->options.script_memory_max,
-                                   .is_cancelled = &t->is_stopped};
+                                   .is_cancelled = &t->is_stopped,
+                                   .entry_may_grow = r->options.entry_may_grow,
+                                   .lua_may_grow = r->options.lua_may_grow};
     const struct command_limits limits = memory_request_limits(r, &host.memory);
     struct effects effects;
     bool more;

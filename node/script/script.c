@@ -67,6 +67,11 @@ size_t script_engine_memory(const struct script_engine *e)
     return e->images.bytes + e->vm.arena.touched;
 }
 
+size_t script_engine_heap(const struct script_engine *e)
+{
+    return e->vm.arena.touched;
+}
+
 void script_engine_clear(struct script_engine *e)
 {
     assert(!e->is_busy);

@@ -5,7 +5,7 @@
  * survives it. README.md describes the design.
  *
  * An engine runs one call at a time, on one thread. A call may be paused inside
- * a callback of the host; until it returns, only script_engine_memory may be
+ * a callback of the host; until it returns, only the sizes of the engine may be
  * used on that engine. All arguments are borrowed until the call returns, also
  * during a pause. */
 #ifndef NODE_SCRIPT_SCRIPT_H
@@ -109,6 +109,8 @@ struct script_engine *script_engine_new(void);
 void script_engine_free(struct script_engine *e);
 /* Bytes of the images and of the heap that is in memory. */
 size_t script_engine_memory(const struct script_engine *e);
+/* Bytes of that heap alone. */
+size_t script_engine_heap(const struct script_engine *e);
 /* Drop the images, for SCRIPT FLUSH. This only frees memory. */
 void script_engine_clear(struct script_engine *e);
 

@@ -301,10 +301,8 @@ static const struct command *unwrap(struct session *session, uint32_t *argc,
 static void expect_stall(struct core *s, const struct command *command,
                          uint32_t argc)
 {
-    enum { KEY_COST_BYTES = 128 }; /* take as long to copy as a key to watch */
-
     if (argc > COMMAND_SHORT_KEYS_MAX && s->replica != NULL) {
-        replica_expect_bytes(s->replica, (uint64_t)argc * KEY_COST_BYTES);
+        replica_expect_bytes(s->replica, (uint64_t)argc * REPLICA_KEY_BYTES);
     }
     if (command_may_stall(command) && s->replica != NULL) {
         replica_expect_stall(s->replica);

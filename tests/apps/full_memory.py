@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """Workers of RQ and Celery start above --memory-max and finish every job, while producers
-are refused.
+are refused, and another application takes all memory that it can get.
 
 Arguments: concordctl, concordkv."""
 import json
@@ -15,7 +15,14 @@ from testbed import Cluster, take_programs, until
 
 CTL, PROGRAM = take_programs()
 N_JOBS = 20
+N_FLOODED_MAX = 10000
 os.environ['C_FORCE_ROOT'] = '1'
+
+
+class Worker(rq.SimpleWorker):
+    def execute_job(self, job, queue):
+        self.after_pop()
+        super().execute_job(job, queue)
 
 
 class FullMemory(unittest.TestCase):
@@ -26,6 +33,16 @@ class FullMemory(unittest.TestCase):
     def fill_memory(self):
         self.node.call('SETRANGE', 'ballast', 4 << 20, 'x')
         self.node.call('CONFIG', 'SET', 'memory-max', '1m')
+        self.flood()
+
+    def flood(self):
+        """Write hashes, alone and beside a removal, until both forms are refused."""
+        client = redis.Redis.from_url(self.url)
+        for removes in False, True:
+            with self.assertRaisesRegex(redis.ResponseError, 'maxmemory'):
+                for _ in range(N_FLOODED_MAX):
+                    writes = client.pipeline().hset(os.urandom(8).hex(), 'text', 'x' * 4000)
+                    (writes.hdel('none', 'none') if removes else writes).execute()
 
     def test_rq_finishes_its_jobs(self):
         queue = rq.Queue(connection=redis.Redis.from_url(self.url))
@@ -33,7 +50,8 @@ class FullMemory(unittest.TestCase):
         self.fill_memory()
         with self.assertRaisesRegex(redis.ResponseError, 'maxmemory'):
             queue.enqueue('math.factorial', 0)
-        worker = rq.SimpleWorker([queue], connection=queue.connection)
+        worker = Worker([queue], connection=queue.connection)
+        worker.after_pop = self.flood
         worker.work(burst=True, logging_level='ERROR')
         self.assertEqual([job.get_status() for job in jobs], ['finished'] * N_JOBS)
 
@@ -43,6 +61,7 @@ class FullMemory(unittest.TestCase):
 
         @app.task(name='double')
         def double(n):
+            self.flood()
             return 2 * n
         keys = [f'celery-task-meta-{double.delay(n).id}' for n in range(N_JOBS)]
         self.fill_memory()

@@ -19,6 +19,7 @@ struct fixture {
     struct eval_host host;
     struct command_events events;
     struct buffer reply;
+    const struct command_limits *limits; /* of a trial */
     const char *user, *token;
     uint64_t now_ms, fingerprint;
     bool resp3, is_cancelled;
@@ -93,6 +94,7 @@ static void *try(struct fixture *f, const struct proposal *request,
     struct command_env env = env_of(f);
     void *block;
 
+    env.limits = f->limits;
     store_trial_begin(f->store);
     *hash = eval_run(f->eval, request, &env, &f->host, &p.effects)
                 ? store_hash(f->store)
@@ -347,6 +349,89 @@ static void test_eval_limit_undoes_all_writes(void **state)
     assert_int_equal(f->n_published, 0);
 }
 
+/* It reads, writes and returns 2 MB, as Laravel does with its due jobs. */
+static void test_eval_large_script_borrows_free_memory(void **state)
+{
+    enum { MIB = 1 << 20 };
+    static const char move[] =
+        "local v = redis.call('lrange', 'from', 0, -1) "
+        "redis.call('del', 'from') redis.call('rpush', 'to', unpack(v)) "
+        "return v";
+    const struct command_limits limits = command_limits_for(MIB, 1000, 0);
+    struct fixture *f = *state;
+
+    check_eval(f,
+               "for i = 1, 20 do redis.call('rpush', 'from', ('x'):rep(1e5)) "
+               "end",
+               "$-1");
+    f->limits = &limits;
+    f->host.memory = (struct oom_memory){.max = 100 * MIB, .used = 90 * MIB};
+    check_eval(f, move, "-ERR reply is longer than the limit of 1048576 ");
+    f->host.entry_may_grow = true;
+    f->host.memory.used = 100 * MIB;
+    check_eval(f, move, "-ERR reply is longer than the limit of 1048576 ");
+    /* Enough for the entry and its copy, but not also for the added data. */
+    f->host.memory.used = 93 * MIB;
+    check_eval(f, move, "-ERR script exceeded the limit of ");
+    check(f, "LLEN from", ":20");
+    f->host.memory.used = 90 * MIB;
+    f->token = "a request without a script borrows nothing";
+    check(f, "LPOP from 20", "-ERR reply is longer than the limit of 1048576 ");
+    f->token = "";
+    f->limits = NULL;
+    f->host.memory.used = 0;
+    check_eval(f, "local v = ('x'):rep(8e6) return {v, v, v, v, v}",
+               "-ERR script exceeded its reply limit of 32505856 ");
+    f->limits = &limits;
+    f->host.memory.used = 90 * MIB;
+    check_eval(f, move, "*20\r\n");
+    check(f, "LLEN to", ":20");
+}
+
+static void test_eval_heap_borrows_what_the_data_leave(void **state)
+{
+    enum { MIB = 1 << 20 };
+    static const char hoard[] = "local v = ('x'):rep(1e6) local t = {} "
+                                "for i = 1, 20 do t[i] = v .. i end return #t";
+    const struct command_limits limits = command_limits_for(MIB, 1000, 0);
+    struct fixture *f = *state;
+
+    f->host.lua_bytes_max = 10 * MIB;
+    f->host.memory = (struct oom_memory){.max = 300 * MIB};
+    check_eval(f, hoard, "-ERR script exceeded its memory limit of 10485760 ");
+    f->host.lua_may_grow = true;
+    check_eval(f, hoard, ":20");
+    /* Each new value counts: the trial may have to keep the one before. */
+    f->limits = &limits;
+    check_eval(f,
+               "local v = ('x'):rep(1e6) local t = {} for i = 1, 36 do "
+               "redis.call('setrange', 'k', 8e6, 'x') redis.call('del', 'k') "
+               "end for i = 1, 60 do t[i] = v .. i end",
+               "-ERR script exceeded its memory limit, which its writes");
+    f->host.memory.used = f->host.memory.max;
+    check_eval(f, hoard, "-ERR script exceeded its memory limit of 10485760 ");
+}
+
+static void test_eval_token_keeps_the_reserve_of_records(void **state)
+{
+    struct fixture *f = *state;
+
+    check(f, "RPUSH celery a b", ":2");
+    f->host.memory = beyond_reserve;
+    f->host.memory.borrowed_by_workers = 1 << 30;
+    f->token = "1";
+    check(f, "ZADD other 1 job", "-OOM");
+    check(f, "ZADD unacked_index 1 job", ":1");
+    f->token = "2";
+    f->host.memory.borrowed_by_records = 100 << 20;
+    check(f, "BRPOP celery 0", "-OOM");
+    check(f, "ZADD unacked_index 1 next", ":1");
+    f->token = "3";
+    f->host.memory.borrowed_by_records = 1 << 30;
+    check(f, "ZADD unacked_index 1 last", "-OOM");
+    check(f, "ZREM unacked_index job", ":1");
+}
+
 static void test_eval_slow_script_is_logged_and_runs_again(void **state)
 {
     struct fixture *f = *state;
@@ -585,6 +670,9 @@ int main(void)
         TEST(test_eval_runs_in_a_transaction),
         TEST(test_eval_cannot_flush_or_swap),
         TEST(test_eval_limit_undoes_all_writes),
+        TEST(test_eval_large_script_borrows_free_memory),
+        TEST(test_eval_heap_borrows_what_the_data_leave),
+        TEST(test_eval_token_keeps_the_reserve_of_records),
         TEST(test_eval_slow_script_is_logged_and_runs_again),
         TEST(test_eval_cancelled_script_is_not_logged),
         TEST(test_eval_full_memory_lets_a_queue_drain),

@@ -143,6 +143,76 @@ static void test_memory_reserve_for_records_is_bounded(void **state)
     harness_close(&s);
 }
 
+/* Another application takes whatever it can get. */
+static void flood(void)
+{
+    static unsigned n;
+
+    for (unsigned i = 0; i < 1000; i++) {
+        if (apply("HSET %01000u state started", n++) == ERR_MEMORY) {
+            return;
+        }
+    }
+    fail_msg("the reserve has no end");
+}
+
+static void test_memory_reserve_of_workers_survives_a_flood(void **state)
+{
+    static const char *const records[] = {"HSET rq:worker:w beat %u",
+                                          "ZADD rq:wip:default 1 %u",
+                                          "ZADD app-unacked_index 1 %u",
+                                          "SET unacked_mutex %u NX",
+                                          "SETEX celery-task-meta-1 99 %u",
+                                          "SADD _kombu.binding.celery %u",
+                                          "ZADD retry 1 %u",
+                                          "ZADD app:dead 1 %u"};
+
+    (void)state;
+    fill_memory("RPUSH queue %u");
+    flood();
+    for (size_t i = 0; i < sizeof records / sizeof *records; i++) {
+        assert_int_equal(apply("HSET rq:job:1 f %u", 1), ERR_MEMORY);
+        assert_int_equal(apply(records[i], 1), 0);
+    }
+    assert_int_equal(apply("HSET user:retry f %u", 1), ERR_MEMORY);
+    assert_int_equal(apply("ZADD rq:scheduled:default 1 %u", 1), ERR_MEMORY);
+    /* What a finished job frees is left for the next one. */
+    for (unsigned i = 0; i < 20; i++) {
+        uint64_t before = s.r->memory.borrowed_by_records;
+
+        assert_int_equal(apply("SET celery-task-meta-2 %01000u", i), 0);
+        assert_int_equal(apply("DEL celery-task-meta-%u", 2), 0);
+        flood();
+        assert_in_range(s.r->memory.borrowed_by_records, 0, before + 500);
+    }
+    harness_close(&s);
+}
+
+static void test_memory_reserve_stops_pops_before_records(void **state)
+{
+    unsigned n = 0;
+
+    (void)state;
+    fill_memory("RPUSH celery a b c d e f g h i j k %u");
+    while (n < 10 && apply("BRPOP celery %u", 0) == 0) {
+        assert_int_equal(apply("SETRANGE celery-task-meta-%u 300000 x", n++),
+                         0);
+    }
+    assert_in_range(n, 3, 4);
+    assert_int_equal(apply("BLPOP rq:queue:default %u", 0), ERR_MEMORY);
+    assert_int_equal(apply("LPOP rq:queue:%u", 0), ERR_MEMORY);
+    assert_int_equal(apply("LPOP celery %u", 1), 0);
+    assert_int_equal(apply("ZADD unacked_index 1 %u", 1), 0);
+    assert_int_equal(apply("DEL celery-task-meta-0 celery-task-meta-%u", 1), 0);
+    assert_int_equal(apply("BRPOP celery %u", 0), 0);
+
+    s.r->memory.borrowed_by_records += (uint64_t)256 * MIB;
+    s.r->memory.borrowed_by_workers += MIB;
+    assert_int_equal(apply("ZADD unacked_index 1 %u", 2), ERR_MEMORY);
+    assert_int_equal(apply("ZREM unacked_index %u", 1), 0);
+    harness_close(&s);
+}
+
 static void test_memory_reserve_is_free_of_messages_in_progress(void **state)
 {
     (void)state;
@@ -251,6 +321,8 @@ int main(void)
         cmocka_unit_test(test_memory_reserve_of_a_lowered_limit_lets_it_drain),
         cmocka_unit_test(test_memory_reserve_for_claims_is_bounded),
         cmocka_unit_test(test_memory_reserve_for_records_is_bounded),
+        cmocka_unit_test(test_memory_reserve_of_workers_survives_a_flood),
+        cmocka_unit_test(test_memory_reserve_stops_pops_before_records),
         cmocka_unit_test(test_memory_reserve_is_free_of_messages_in_progress),
         cmocka_unit_test(test_memory_reserve_without_a_list_admits_no_record),
         cmocka_unit_test(test_memory_reserve_for_workers_is_bounded),
