@@ -116,7 +116,7 @@ void daemon_refused(void *ctx, const struct transport_refused *r)
 
 /* ---- standing ---- */
 
-/* A learner that was removed still names the last leader. */
+/* A node that was removed names the last leader until its election timeout. */
 static bool has_leader(const struct daemon *d, const struct replica_status *s)
 {
     struct transport_peer peer;

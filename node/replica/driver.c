@@ -515,6 +515,10 @@ static void fire_timeout(struct replica *r, uint64_t now)
         r->driver.timeout_ms = retry_ms;
         return;
     }
+    if (leader_loss_is_silent(r) && !r->loss.campaigning) {
+        /* B23: libraft clears the leader only if it can campaign. */
+        libraft_clear_leader(&r->raft);
+    }
     memset(&event, 0, sizeof event);
     event.type = RAFT_TIMEOUT;
     driver_step(r, &event);

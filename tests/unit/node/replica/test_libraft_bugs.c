@@ -483,6 +483,43 @@ static void test_b20_follower_that_lost_entries_is_notified(void **state)
     harness_close(&s);
 }
 
+/* The node does not campaign, so libraft would name the leader forever. */
+static void expect_leader_only_while_heard(void)
+{
+    harness_advance(&s, 290);
+    assert_int_equal(replica_leader(s.r), 2);
+    harness_advance(&s, 320);
+    assert_int_equal(raft_state(&s.r->raft), RAFT_FOLLOWER);
+    assert_int_equal(replica_leader(s.r), 0);
+    harness_append(&s, 2, 2, 3, 2, 3, "", 2, 0);
+    assert_int_equal(replica_leader(s.r), 2);
+    harness_close(&s);
+}
+
+static void test_b23_learner_clears_a_silent_leader(void **state)
+{
+    (void)state;
+    harness_follow(&s, 3);
+    s.r->raft.configuration.servers[0].role = RAFT_STANDBY;
+    expect_leader_only_while_heard();
+}
+
+static void test_b23_removed_node_clears_a_silent_leader(void **state)
+{
+    (void)state;
+    harness_follow(&s, 3);
+    s.r->raft.configuration.servers[0].id = 9;
+    expect_leader_only_while_heard();
+}
+
+static void test_b23_installing_voter_clears_a_silent_leader(void **state)
+{
+    (void)state;
+    harness_follow(&s, 3);
+    s.r->raft.snapshot.installing = true;
+    expect_leader_only_while_heard();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -509,6 +546,9 @@ int main(void)
         cmocka_unit_test(test_b13_reply_to_lower_term_is_initialized),
         cmocka_unit_test(test_b15_late_rejection_is_ignored),
         cmocka_unit_test(test_b20_follower_that_lost_entries_is_notified),
+        cmocka_unit_test(test_b23_learner_clears_a_silent_leader),
+        cmocka_unit_test(test_b23_removed_node_clears_a_silent_leader),
+        cmocka_unit_test(test_b23_installing_voter_clears_a_silent_leader),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
