@@ -29,7 +29,7 @@ import sys
 import tempfile
 import time
 from pathlib import Path
-from typing import Union
+from typing import Callable, Optional, Union
 
 import common
 from common import Node, Server, Table, number, wait
@@ -106,10 +106,10 @@ class RdbRedis(Server):
         self.process.wait()
 
 
-def restart(server: Union[Node, RdbRedis]) -> float:
+def restart(server: Union[Node, RdbRedis], stop: Optional[Callable[[], None]] = None) -> float:
     """Both kinds of server start right after their stop: in a virtual machine, page faults
     are cheaper in memory that was just in use."""
-    server.stop()
+    (stop or server.stop)()
     started = time.monotonic()
     server.start()
     return await_read(server, started)
@@ -129,7 +129,7 @@ def measure_restart(node: Node, redis: Server, rounds: int, ours: Figures,
                     theirs: Figures) -> None:
     redis.call((b'SAVE',))
     folder = redis.call((b'CONFIG', b'GET', b'dir')).splitlines()[-1]
-    ours.restart_with_log_s = restart(node)
+    ours.restart_with_log_s = restart(node, node.kill)  # a clean stop may take a snapshot
     snapshot(node)
     loaded = RdbRedis(int(redis.port) + 1, folder)
     try:

@@ -195,6 +195,13 @@ static void close_handles(struct daemon *d)
     }
 }
 
+/* The data of a halted node stay as they are. */
+static bool waits_for_snapshot(struct daemon *d)
+{
+    return d->halt[0] == '\0' &&
+           snapshots_prepare_stop(replica_snapshots(d->replica));
+}
+
 static void end_waiting(struct daemon *d)
 {
     if (d->is_cut_off != replica_is_cut_off(d->replica)) {
@@ -206,7 +213,8 @@ static void end_waiting(struct daemon *d)
         d->phase = DAEMON_ENDING;
     }
     if (d->phase == DAEMON_ENDING &&
-        ((server_finish(d->server) && service_pending(d->service) == 0) ||
+        ((server_finish(d->server) && service_pending(d->service) == 0 &&
+          !waits_for_snapshot(d)) ||
          daemon_now_ms() >= d->end_ms)) {
         server_log_event(EVENT_INFO, "node_stopping unanswered=%llu",
                          (unsigned long long)service_pending(d->service));

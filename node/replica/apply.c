@@ -17,6 +17,12 @@ static bool step_is_over(const struct replica *r, uint64_t started_us)
     return node_io_coarse_us(&r->io) - started_us >= STEP_US;
 }
 
+static void report_step(struct replica *r, uint64_t started_us)
+{
+    snapshots_worked(r->snapshots, node_io_coarse_us(&r->io) - started_us,
+                     r->apply.index, r->apply.commit);
+}
+
 static bool is_in_entry(const struct replica *r)
 {
     return machine_state(r->machine) == MACHINE_APPLYING;
@@ -225,6 +231,9 @@ static void read_done(void *ctx, int status, uint64_t first,
             apply_entry(r, first + i, &entries[i]);
         }
     }
+    if (may_begin_entry(r) || is_in_entry(r)) {
+        report_step(r, started_us);
+    }
     if (is_in_entry(r) || step_is_over(r, started_us)) {
         r->apply.more = true;
     } else {
@@ -267,11 +276,12 @@ static void apply_entries(struct replica *r)
 {
     struct apply *a = &r->apply;
     uint64_t started_us = node_io_coarse_us(&r->io);
+    bool continues = is_in_entry(r) && !r->install.active;
     size_t bytes = 0;
     unsigned n = 0;
 
     a->more = false;
-    if (is_in_entry(r) && !r->install.active) {
+    if (continues) {
         machine_continue(r->machine);
     }
     while (a->index < a->commit && may_begin_entry(r) && !a->reading) {
@@ -286,6 +296,9 @@ static void apply_entries(struct replica *r)
         if (apply_next(r, &bytes) != 0) {
             break;
         }
+    }
+    if (continues || n > 0) {
+        report_step(r, started_us);
     }
     a->more |= is_in_entry(r) && !r->install.active;
     read_barrier_applied(r->barrier);
@@ -308,6 +321,12 @@ void apply_committed(struct replica *r)
     if (!r->opening && !r->apply.more) {
         apply_entries(r);
     }
+}
+
+bool apply_is_far_from(const struct replica *r, uint64_t index)
+{
+    return snapshots_backlog_us(r->snapshots, index) >=
+           r->options.snapshots.snapshot_work_us / 2;
 }
 
 void apply_continue(struct replica *r)

@@ -30,6 +30,9 @@ struct apply {
 void apply_committed(struct replica *r);
 /* A new loop iteration: continue if there is more. */
 void apply_continue(struct replica *r);
+/* Whether applying the entries through `index` is expected to take at least
+ * half of snapshot_work_us, by default 1 s. */
+bool apply_is_far_from(const struct replica *r, uint64_t index);
 /* A snapshot is on disk, so its entries are committed. Errors: ERR_NOMEM. */
 int apply_snapshot_adopted(struct replica *r, const struct snapshot_meta *meta);
 /* Takes ownership of a store with its state. */

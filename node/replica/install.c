@@ -120,6 +120,19 @@ void install_accepted(struct replica *r,
     configuration_truncate(&r->configurations, 0); /* the log is replaced */
 }
 
+/* libraft has all entries of the snapshot, and knows that they are committed.
+ */
+static int skip_entries(struct replica *r, const struct snapshot_meta *meta,
+                        struct store **store)
+{
+    node_io_event(&r->io, EVENT_INFO, "backlog_skipped applied=%llu index=%llu",
+                  (unsigned long long)r->apply.index,
+                  (unsigned long long)meta->to);
+    trial_cancel(r);
+    configuration_applied(&r->configurations, meta->to);
+    return machine_unload(r->machine, store);
+}
+
 /* For libraft the installation ends here: it needs only what is on disk. To
  * Raft, a node that loads is one that applies slowly. */
 static int node_adopted(void *ctx, const struct snapshot_meta *meta,
@@ -127,8 +140,12 @@ static int node_adopted(void *ctx, const struct snapshot_meta *meta,
 {
     struct replica *r = ctx;
     struct raft_event event;
-    int rv = apply_snapshot_adopted(r, meta);
+    int rv;
 
+    if (!r->install.active) {
+        return skip_entries(r, meta, store);
+    }
+    rv = apply_snapshot_adopted(r, meta);
     trial_cancel(r);
     rv = rv == 0 ? raftlog_reset(r->log, meta->to, meta->to_term) : rv;
     rv = rv == 0 ? machine_unload(r->machine, store) : rv;

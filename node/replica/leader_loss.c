@@ -28,12 +28,19 @@ static unsigned n_reports(const struct replica *r)
     return n;
 }
 
+static void reported_log_end(const struct replica *r, uint64_t *index,
+                             uint64_t *term)
+{
+    replica_log_end(r, index, term);
+    *index -= r->loss.has_backlog && *index > 0;
+}
+
 /* Whether this node has the longest log of those that lost the leader. */
 static bool is_best_candidate(const struct replica *r)
 {
     uint64_t index;
     uint64_t term;
-    replica_log_end(r, &index, &term);
+    reported_log_end(r, &index, &term);
     for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
         const struct replica_peer *peer = &r->peers[i];
         const struct leader_loss_report *other = &peer->loss;
@@ -209,8 +216,8 @@ static void send_report(struct replica *r)
     m.as.leader_lost.term = r->loss.term;
     m.as.leader_lost.leader_id = r->loss.leader;
     if (voting_may_campaign(r)) { /* otherwise report an empty log */
-        replica_log_end(r, &m.as.leader_lost.last_index,
-                        &m.as.leader_lost.last_term);
+        reported_log_end(r, &m.as.leader_lost.last_index,
+                         &m.as.leader_lost.last_term);
     }
     for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
         if (r->peers[i].id != 0 && r->peers[i].id != r->loss.leader) {
@@ -224,6 +231,8 @@ static void report_loss(struct replica *r, bool silent)
     r->loss.term = raft_current_term(&r->raft);
     r->loss.leader = replica_leader(r);
     r->loss.silent = silent;
+    r->loss.has_backlog =
+        replica_is_loading(r) || apply_is_far_from(r, r->apply.commit);
     send_report(r);
     consider_campaign(r);
 }

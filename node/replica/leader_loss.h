@@ -11,6 +11,9 @@
  * 0: at the next loss, the old end of its log would make a second voter
  * campaign.
  *
+ * A voter that loads a snapshot, or has a long backlog to apply, reports one
+ * entry less than it has. So of equal logs, an applied one is preferred.
+ *
  * Connection closed: it steps the TimeoutNow that the leader can no longer
  * send. It may fail, or lose because a report was outdated. Therefore, for one
  * election timeout or until a leader is known, every voter uses a third of the
@@ -37,6 +40,7 @@ struct leader_loss {
     uint64_t term, leader; /* lost by this node; 0: none */
     bool silent;           /* lost by silence */
     uint64_t silent_ms;    /* start of the silence that was reported last */
+    bool has_backlog;      /* when the loss was reported */
     bool campaigning;
     uint64_t next_ms, deadline_ms; /* of the campaign */
     uint64_t fast_until_ms;        /* shorter timeouts until then; 0: normal */

@@ -4,8 +4,8 @@
 
 const char *leader_transfer_reason_name(enum leader_transfer_reason reason)
 {
-    static const char *const names[] = {"none", "request", "shutdown",
-                                        "disk_stall", "loading"};
+    static const char *const names[] = {"none",       "request", "shutdown",
+                                        "disk_stall", "loading", "backlog"};
     return names[reason];
 }
 
@@ -65,6 +65,34 @@ static uint64_t lag_of(struct replica *r, uint64_t id, uint64_t last)
     return last > match ? last - match : 0;
 }
 
+static bool is_connected_voter(const struct replica *r,
+                               const struct replica_peer *peer)
+{
+    return peer->id != 0 && peer->connected && replica_is_voter(r, peer->id);
+}
+
+static bool is_late(const struct replica *r)
+{
+    return r->driver.now_ms + 2 * (uint64_t)r->options.election_timeout_ms >=
+           r->transfer.deadline_ms;
+}
+
+static bool is_wanted(const struct replica *r, const struct replica_peer *peer)
+{
+    if (r->transfer.target != 0) {
+        return r->transfer.target == peer->id;
+    }
+    if (peer->health.ready || !peer->health.known || is_late(r)) {
+        return true;
+    }
+    for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
+        if (r->peers[i].health.ready && is_connected_voter(r, &r->peers[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* A connected voter that has persisted the log through `last`; 0: none. Each
  * attempt begins after the target of the previous one, which may hang. */
 static uint64_t find_target(struct replica *r, uint64_t last)
@@ -72,8 +100,7 @@ static uint64_t find_target(struct replica *r, uint64_t last)
     for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
         const struct replica_peer *peer =
             &r->peers[(r->transfer.first_peer + i) % CLUSTER_MEMBERS_MAX];
-        if (peer->id != 0 && peer->connected && replica_is_voter(r, peer->id) &&
-            (r->transfer.target == 0 || r->transfer.target == peer->id) &&
+        if (is_connected_voter(r, peer) && is_wanted(r, peer) &&
             lag_of(r, peer->id, last) == 0) {
             return peer->id;
         }
@@ -87,11 +114,10 @@ static bool target_is_close(struct replica *r, uint64_t now)
 {
     struct leader_transfer *t = &r->transfer;
     uint64_t timeout = r->options.election_timeout_ms;
-    bool late = now + 2 * timeout >= t->deadline_ms;
     if (now < t->retry_ms || find_target(r, t->round_index) == 0) {
         return false;
     }
-    if (now - t->round_ms > (late ? timeout / 2 : timeout / 8)) {
+    if (now - t->round_ms > (is_late(r) ? timeout / 2 : timeout / 8)) {
         begin_round(r);
     }
     return find_target(r, t->round_index) != 0;
@@ -253,16 +279,34 @@ uint64_t leader_transfer_deadline_ms(const struct replica *r)
                : t->deadline_ms;
 }
 
+/* The voter that has applied the most, if this node is far from that; else 0.
+ * The other voter is ahead, so it does not give the leadership back. */
+static uint64_t find_voter_ahead(const struct replica *r)
+{
+    uint64_t id = 0, index = 0;
+    for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
+        const struct replica_peer *peer = &r->peers[i];
+        if (peer->hashes.applied_index > index && is_connected_voter(r, peer)) {
+            id = peer->id;
+            index = peer->hashes.applied_index;
+        }
+    }
+    return apply_is_far_from(r, index) ? id : 0;
+}
+
 /* A leader whose disk stalls would stay leader: it sends heartbeats and commits
- * through the other nodes. So would one that loads a snapshot. */
+ * through the other nodes. So would one that loads a snapshot, or that has a
+ * long backlog to apply before it can answer. */
 void leader_transfer_tick(struct replica *r)
 {
     struct raftlog_stats stats;
+    uint64_t ahead;
     if (raft_state(&r->raft) != RAFT_LEADER || r->transfer.active ||
         replica_n_voters(r) < 2) {
         return;
     }
     raftlog_get_stats(r->log, &stats);
+    ahead = find_voter_ahead(r);
     if (replica_now(r) >= r->transfer.stall_retry_ms &&
         stats.oldest_write_ms >
             3 * (uint64_t)r->options.election_timeout_ms + pulse_grace_ms(r)) {
@@ -271,5 +315,7 @@ void leader_transfer_tick(struct replica *r)
         begin(r, 0, LEADER_TRANSFER_DISK_STALL);
     } else if (replica_is_loading(r)) {
         begin(r, 0, LEADER_TRANSFER_LOADING);
+    } else if (ahead != 0 && replica_now(r) >= r->transfer.stall_retry_ms) {
+        begin(r, ahead, LEADER_TRANSFER_BACKLOG);
     }
 }

@@ -1,5 +1,6 @@
 /* Leadership transfer (Raft thesis, 3.10): on request, before the process ends,
- * and when the leader's disk stalls.
+ * when the leader's disk stalls, and when it is far from having applied its
+ * log.
  *
  * Proposals are accepted until a target is close: it has just persisted, within
  * an eighth of an election timeout, all that the log had (as in the rounds of
@@ -8,6 +9,9 @@
  * pending ones submitted. When the log of the target is as long as the
  * leader's, RAFT_TRANSFER is stepped (B8: libraft sends TimeoutNow only once,
  * and the target ignores it unless the logs end equally).
+ *
+ * For the first two timeouts, a voter that reports that it is not ready is no
+ * target if another one is ready: it may have a long backlog to apply.
  *
  * If this node still leads after half an election timeout, it accepts proposals
  * for one timeout and tries again. After four timeouts the transfer fails;
@@ -26,7 +30,8 @@ enum leader_transfer_reason {
     LEADER_TRANSFER_REQUEST,
     LEADER_TRANSFER_SHUTDOWN,
     LEADER_TRANSFER_DISK_STALL,
-    LEADER_TRANSFER_LOADING
+    LEADER_TRANSFER_LOADING,
+    LEADER_TRANSFER_BACKLOG
 };
 
 struct leader_transfer {
@@ -42,14 +47,14 @@ struct leader_transfer {
     uint64_t retry_ms; /* no attempt before */
     /* The last entry of the log at round_ms. */
     uint64_t round_index, round_ms;
-    uint64_t stall_retry_ms; /* no transfer for a stalled disk before */
+    uint64_t stall_retry_ms; /* none for a disk or backlog before */
 };
 
 /* Take the next step of a transfer. Called after each event. */
 void leader_transfer_poll(struct replica *r);
 uint64_t leader_transfer_deadline_ms(const struct replica *r);
 const char *leader_transfer_reason_name(enum leader_transfer_reason reason);
-/* Start one if the disk of the leader stalls. */
+/* Start one if another voter would serve better than the leader. */
 void leader_transfer_tick(struct replica *r);
 
 #endif

@@ -46,6 +46,7 @@ static void fill_options(struct replica_options *o)
     s->segment_bytes = o->segment_bytes;
     default_u64(&s->snapshot_log_bytes, (uint64_t)256 << 20);
     default_u64(&s->snapshot_entries, 1000000);
+    default_u64(&s->snapshot_work_us, 2000000);
     default_u64(&s->snapshot_rate_bytes, (uint64_t)128 << 20);
     default_u64(&s->trailing_entries, 16384);
     if (s->trailing_entries > UINT32_MAX) {

@@ -296,7 +296,7 @@ struct replica_status {
     uint64_t election_timeout_ms; /* at present; see pulse.h */
     uint64_t n_elections_started, n_elections_won;
     /* Why this node last transferred leadership, or does now: none, request,
-     * shutdown, disk_stall or loading. */
+     * shutdown, disk_stall, loading or backlog. */
     const char *transfer_reason;
     uint64_t n_dropped_frames;    /* invalid */
     uint64_t configuration_index; /* of the entry with these servers; 0: none */

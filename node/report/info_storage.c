@@ -76,6 +76,10 @@ static void put_compaction(struct report *r, const struct compaction_stats *c)
     report_number(r, "compaction_pending_bytes", c->pending_bytes,
                   "snapshot_pending_bytes",
                   "Log written since the last snapshot.");
+    report_field(r, "compaction_pending_work_ms", c->pending_work_ms);
+    report_ms(r, "restart_estimate_ms", c->restart_ms,
+              "restart_estimate_seconds",
+              "Estimated time to load the snapshot and apply the log.");
     report_field(r, "compaction_superseded_percent", c->superseded_percent);
     report_number(r, "compactions", c->n_done, "snapshots_total{result=\"ok\"}",
                   "Snapshots that were due.");

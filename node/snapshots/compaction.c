@@ -7,6 +7,8 @@
  *              least a segment (the smallest unit of release), or
  *              snapshot_log_bytes
  *   entries    snapshot_entries were logged since the last one
+ *   work       applying them again would take too long (replay.c)
+ *   stop       the node stops, and a snapshot is quick (replay.c)
  *   deleted    the store can record only as many deleted keys again; beyond
  *              that, the next snapshot would be a base
  *
@@ -56,6 +58,10 @@ void snapshots_applied(struct snapshots *s, uint32_t size,
     /* By the next tick, the log could have taken the space for these data. */
     if (after->data_bytes > c->reserved_data_bytes + RESERVE_STEP_BYTES) {
         update_reserve(s);
+    }
+    /* While long entries follow each other, no tick finds the store at rest. */
+    if (c->is_due) {
+        compaction_tick(s);
     }
 }
 
@@ -166,14 +172,18 @@ bool compaction_needs_base(const struct snapshots *s)
             s->merger != NULL);
 }
 
+/* A delta takes about the space of the log that it replaces. */
+static uint64_t next_file_bytes(const struct snapshots *s)
+{
+    uint64_t base = next_base_bytes(s);
+    uint64_t delta = s->compaction.pending_bytes;
+    return snapshotter_takes_changes(s) && delta < base ? delta : base;
+}
+
 bool compaction_has_space(struct snapshots *s)
 {
-    uint64_t need = next_base_bytes(s);
+    uint64_t need = next_file_bytes(s);
     uint64_t available;
-    /* A delta takes about the space of the log that it replaces. */
-    if (snapshotter_takes_changes(s) && s->compaction.pending_bytes < need) {
-        need = s->compaction.pending_bytes;
-    }
     if (file_free_bytes(s->dir, &available) != 0 || available >= need) {
         return true; /* if unknown, the write reports it */
     }
@@ -230,6 +240,12 @@ static const char *find_reason(const struct snapshots *s,
     if (entries >= o->snapshot_entries) {
         return "entries";
     }
+    if (replay_is_long(s)) {
+        return "work";
+    }
+    if (s->replay.is_stopping) {
+        return "stop";
+    }
     return stats.has_many_deleted ? "deleted" : NULL;
 }
 
@@ -254,6 +270,13 @@ bool compaction_must_wait(const struct snapshots *s)
            log.written_bytes - s->log_written < serve_log_max(s);
 }
 
+bool compaction_is_quick(const struct snapshots *s, uint64_t ms)
+{
+    return !snapshots_is_receiving(s) &&
+           snapshots_now_ms(s) >= s->compaction.retry_ms &&
+           next_file_bytes(s) <= s->options->compact_rate_bytes / 1000 * ms;
+}
+
 void compaction_tick(struct snapshots *s)
 {
     struct snapshots_view v = snapshots_view(s);
@@ -261,6 +284,7 @@ void compaction_tick(struct snapshots *s)
     const char *reason;
 
     update_reserve(s);
+    s->compaction.is_due = false;
     if (s->snapshotter != NULL || snapshots_is_receiving(s) ||
         snapshots_now_ms(s) < s->compaction.retry_ms ||
         (v.applied_index <= s->index && !s->damaged)) {
@@ -270,6 +294,7 @@ void compaction_tick(struct snapshots *s)
     reason = find_reason(s, &v, &log);
     if (reason != NULL &&
         (snapshotter_takes_changes(s) || !compaction_must_wait(s))) {
+        s->compaction.is_due = v.store == NULL;
         (void)snapshotter_start(s, reason, s->compaction.requested);
     }
 }
@@ -298,6 +323,8 @@ void snapshots_get_compaction(const struct snapshots *s,
     out->pending_bytes = s->compaction.pending_bytes;
     out->pending_entries = applied > s->index ? applied - s->index : 0;
     out->superseded_percent = superseded_percent(&s->compaction);
+    out->pending_work_ms = s->replay.pending_us / 1000;
+    out->restart_ms = replay_restart_us(s) / 1000;
     out->first_index = raftlog_first_index(s->log);
     out->frame_bytes = raftlog_frame_bytes(s->log, out->first_index);
     out->kept_bytes = raftlog_kept_bytes(s->log, s->index, &out->kept_ms);

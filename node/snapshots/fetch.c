@@ -3,7 +3,8 @@
  * Happy path: the leader offers its manifest; the missing files are requested
  * in a window of chunks and written to incoming/; a pool thread verifies them
  * and their state hash; only then is the offer passed to Raft. If Raft accepts
- * it, installer.c continues.
+ * it, installer.c continues. If the log here has the entries and they are
+ * committed, Raft is not asked: the chain only saves applying them (replay.c).
  *
  * If the deltas of the leader reach back to the chain of this node, only these
  * are fetched, and they continue the chain that is here. In the same way they
@@ -23,6 +24,7 @@
  */
 #include "node/snapshots/private.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -504,6 +506,9 @@ bool fetch_offered(struct snapshots *s, const struct wire_message *m)
                       member_number(m->from));
     } else if (is_known) {
         answer_offer(s, m, &manifest);
+        if (s->fetch == NULL && replay_should_fetch(s, &manifest)) {
+            fetch_start(s, m, &manifest);
+        }
     } else {
         if (s->fetch != NULL) {
             fetch_end(s, "replaced by a newer one");
@@ -514,14 +519,24 @@ bool fetch_offered(struct snapshots *s, const struct wire_message *m)
     return is_valid;
 }
 
+/* Whether applying the log is as fast as installing the chain. */
+static bool log_has_caught_up(const struct snapshots *s)
+{
+    /* The pool thread may replace `wanted`. */
+    assert(!s->fetch->working);
+    return last_wanted(s->fetch)->to <= snapshots_view(s).commit_index &&
+           !replay_should_install(s, &s->fetch->wanted);
+}
+
 /* Pass the offer to Raft in the name of the current leader: the snapshot covers
  * only committed entries, which every later leader has as well. */
 static void install_verified(struct snapshots *s)
 {
     struct fetch *f = s->fetch;
     struct snapshots_view v = snapshots_view(s);
+    bool skips = last_wanted(f)->to <= v.commit_index;
 
-    if (last_wanted(f)->to <= v.commit_index) {
+    if (log_has_caught_up(s)) {
         fetch_end(s, "the log has caught up");
         return;
     }
@@ -534,8 +549,9 @@ static void install_verified(struct snapshots *s)
         fetch_end(s, "this node has taken a new base");
         return;
     }
-    if (s->node.offered(s->node.ctx, v.leader_id, v.term, &f->wanted)) {
-        installer_start(s, &f->wanted, f->total_bytes);
+    if (skips ||
+        s->node.offered(s->node.ctx, v.leader_id, v.term, &f->wanted)) {
+        installer_start(s, &f->wanted, f->total_bytes, skips);
         fetch_close(s);
     } else {
         fetch_end(s, "no longer needed");
@@ -547,15 +563,13 @@ static void install_verified(struct snapshots *s)
 void fetch_tick(struct snapshots *s)
 {
     struct fetch *f = s->fetch;
-    struct snapshots_view v;
     bool is_late;
     if (f == NULL || f->working) {
         return;
     }
     is_late = snapshots_now_ms(s) - f->asked_ms >= f->timeout_ms &&
               snapshots_now_ms(s) - f->arrived_ms >= f->timeout_ms;
-    v = snapshots_view(s);
-    if (last_wanted(f)->to <= v.commit_index) {
+    if (log_has_caught_up(s)) {
         /* Also as leader, which gets no further offer: a fetch that does not
          * end would prevent snapshots of its own. */
         fetch_end(s, "the log has caught up");

@@ -6,8 +6,12 @@
  *    the node. If that is older than the base, it is freed first: the data are
  *    never in memory twice.
  *
+ * A chain that skips committed entries (replay.c) is to Raft like a snapshot
+ * that this node has taken. The log stays, and entries are applied until
+ * step 2. That step is omitted if the node has applied all of them by then.
+ *
  * Failure cases:
- *   no space to adopt      retried: Raft has dropped its log
+ *   no space to adopt      retried if Raft has dropped its log
  *   another error          fatal: the node restarts from its disk
  *   crash after adopting   node/replica/load.c resets the log if necessary
  *   the node stops         loading is canceled */
@@ -23,6 +27,7 @@ struct installer {
     bool working;            /* a pool thread has the fields from dir on */
     uint64_t retry_ms;
     uint64_t fetched_bytes;
+    bool skips;
     bool canceled; /* atomic */
     char *dir;
     struct snapshot_manifest previous, chain;
@@ -112,6 +117,7 @@ static void load_done(void *arg)
 static void load_start(struct snapshots *s, struct installer *t)
 {
     uint64_t applied = snapshots_view(s).applied_index;
+    bool needs_loading = applied < t->meta.to;
     struct snapshot_manifest chain = {.n_files = 0};
     struct raftlog_stats log;
     int rv = snapshot_manifest_copy(&chain, &t->chain);
@@ -123,10 +129,21 @@ static void load_start(struct snapshots *s, struct installer *t)
         s->damaged = false;
         compaction_reset(&s->compaction);
         retention_reset(&s->retention);
+    }
+    if (rv == 0 && needs_loading) {
         rv = s->node.adopted(s->node.ctx, &t->meta, &t->store);
+        replay_reset(&s->replay, t->meta.to);
     }
     if (rv != 0) {
         fail(s, rv, err_text(rv));
+        return;
+    }
+    if (t->skips) {
+        s->node.taken(s->node.ctx, &t->meta, retention_plan(s, t->meta.to));
+    }
+    if (!needs_loading) {
+        /* The next delta also repeats changes from before this chain's end. */
+        installer_close(s);
         return;
     }
     while (t->chain.files[t->n_applied].to <= applied) {
@@ -150,6 +167,9 @@ static void adopt_done(void *arg)
         node_io_event(&s->io, EVENT_WARN,
                       "snapshot_install_delayed error=\"%s\"", t->info.message);
         t->retry_ms = snapshots_now_ms(s) + RETRY_MS;
+        if (t->skips) {
+            installer_close(s); /* it would prevent this node's snapshots */
+        }
     } else if (t->status != 0) {
         fail(s, t->status, t->info.message);
     } else {
@@ -167,7 +187,7 @@ void installer_tick(struct snapshots *s)
 }
 
 void installer_start(struct snapshots *s, const struct snapshot_manifest *chain,
-                     uint64_t fetched_bytes)
+                     uint64_t fetched_bytes, bool skips)
 {
     struct installer *t = calloc(1, sizeof *t);
     s->installer = t;
@@ -179,6 +199,7 @@ void installer_start(struct snapshots *s, const struct snapshot_manifest *chain,
     }
     t->owner = s;
     t->fetched_bytes = fetched_bytes;
+    t->skips = skips;
     installer_tick(s);
 }
 

@@ -22,9 +22,24 @@ struct compaction {
     uint64_t reserved_data_bytes;        /* when the log's reserve was set */
     uint64_t retry_ms;                   /* none before */
     bool requested;
+    bool is_due;     /* it starts when the paused entry has been applied */
     bool has_failed; /* the last one */
     struct compaction_stats stats;
     struct compaction_histograms histograms;
+};
+
+/* replay.c */
+struct replay {
+    /* Time spent applying entries: since the start; since the last snapshot;
+     * the latter when the one being taken was started. */
+    uint64_t total_us, pending_us, pending_at_start_us;
+    bool was_long;    /* at that start */
+    uint64_t wear_us; /* less work than this causes no snapshot */
+    uint64_t sample_us, sample_index; /* work since that entry */
+    uint64_t entry_ns; /* mean of the last sample; 0: no backlog */
+    uint64_t ask_ms;   /* the leader is not asked for its chain before */
+    uint64_t stop_ms;  /* a stop waits until then at most; 0: no stop */
+    bool is_stopping;  /* it waits for a snapshot */
 };
 
 /* retention.c */
@@ -89,6 +104,7 @@ struct snapshots {
     bool damaged;         /* the next snapshot replaces all files */
 
     struct compaction compaction;
+    struct replay replay;
     struct retention retention;
     struct serve_peer peers[CLUSTER_MEMBERS_MAX];
     struct snapshotter *snapshotter; /* snapshotter.c; NULL: taking none */
@@ -139,8 +155,29 @@ bool compaction_must_wait(const struct snapshots *s);
 /* Whether more than compact_rate_bytes was processed. */
 bool compaction_is_too_fast(const struct snapshots *s, uint64_t bytes,
                             uint64_t started_ms);
+/* Whether a snapshot can start now, and is expected to take at most `ms`. */
+bool compaction_is_quick(const struct snapshots *s, uint64_t ms);
 /* Take a snapshot if one is due. */
 void compaction_tick(struct snapshots *s);
+
+/* ---- replay.c ---- */
+/* Whether the work since the last snapshot calls for the next one. */
+bool replay_is_long(const struct snapshots *s);
+void replay_snapshot_started(struct snapshots *s);
+/* log_bytes: of the entries that the file replaces. */
+void replay_snapshot_done(struct snapshots *s, uint64_t file_bytes,
+                          uint64_t log_bytes);
+/* The state is that of a chain which was loaded. */
+void replay_reset(struct replay *p, uint64_t applied_index);
+uint64_t replay_restart_us(const struct snapshots *s);
+/* Whether it is faster to fetch a chain of committed entries than to apply
+ * them; whether that still holds once the fetch has begun. */
+bool replay_should_fetch(const struct snapshots *s,
+                         const struct snapshot_manifest *chain);
+bool replay_should_install(const struct snapshots *s,
+                           const struct snapshot_manifest *chain);
+/* Ask the leader for its chain if the backlog is long. */
+void replay_tick(struct snapshots *s);
 
 /* ---- retention.c ---- */
 /* A snapshot through index is complete: how many entries at and below it to
@@ -210,9 +247,10 @@ void fetch_tick(struct snapshots *s);
 void fetch_close(struct snapshots *s);
 
 /* ---- installer.c ---- */
-/* Raft has accepted this chain, which is borrowed. Errors are fatal. */
+/* Raft has accepted this chain, or it skips entries that are committed here.
+ * chain is borrowed. Errors are fatal. */
 void installer_start(struct snapshots *s, const struct snapshot_manifest *chain,
-                     uint64_t fetched_bytes);
+                     uint64_t fetched_bytes, bool skips);
 uint64_t installer_fetched_bytes(const struct snapshots *s);
 void installer_tick(struct snapshots *s);
 void installer_close(struct snapshots *s);

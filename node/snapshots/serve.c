@@ -7,6 +7,10 @@
  * new one has the same files. Raft repeats its request with each rejected
  * heartbeat; while the peer fetches, repeated offers are dropped.
  *
+ * A follower whose backlog is long asks for an offer (replay.c). It requests
+ * the file whose id is all zeros; the offset is the lowest index that helps it.
+ * Release 0.3 answers that it has no such file.
+ *
  * While a peer fetches the chain, the next snapshot does not replace it
  * (compaction_must_wait), and the leader retains the log that the peer needs
  * after the installation. Otherwise it would never catch up while there are
@@ -302,10 +306,19 @@ static bool is_last_chunk(const struct snapshots *s,
 
 void serve_request(struct snapshots *s, const struct wire_message *m)
 {
+    static const uint8_t no_file[SNAPSHOT_ID_SIZE];
     struct serve_peer *peer = find_or_add_peer(s, m->from);
     struct chunk_job *job;
 
     if (peer == NULL || s->node.is_disputed(s->node.ctx)) {
+        return;
+    }
+    if (m->as.snapshot.range.offset != 0 &&
+        memcmp(m->as.snapshot.range.id, no_file, sizeof no_file) == 0) {
+        struct snapshots_view v = snapshots_view(s);
+        if (v.is_leader && s->index >= m->as.snapshot.range.offset) {
+            snapshots_offer(s, m->from, v.term);
+        }
         return;
     }
     peer->fetched_ms = snapshots_now_ms(s);

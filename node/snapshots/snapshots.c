@@ -93,6 +93,7 @@ void snapshots_start(struct snapshots *s, struct raftlog *log,
     s->checked_ms = snapshots_now_ms(s);
     s->log_written = 0 - uncovered_bytes; /* unsigned: differences are right */
     compaction_reset(&s->compaction);
+    replay_reset(&s->replay, s->index);
 }
 
 void snapshots_close(struct snapshots *s)
@@ -134,6 +135,7 @@ void snapshots_tick(struct snapshots *s)
     merger_tick(s);
     retention_tick(s);
     compaction_tick(s);
+    replay_tick(s);
     serve_tick(s);
     backups_tick(s);
     fetch_tick(s);

@@ -5,10 +5,12 @@
  *   snapshots_open          blocking: loads the chain on disk into a store
  *   snapshots_start         the log is open too
  *   snapshots_applied       after each applied command
+ *   snapshots_worked        after each step of applying entries
  *   snapshots_receive       for each frame about a snapshot
  *   snapshots_offer         when a follower needs entries that the log released
  *   snapshots_log_progress  when a write of the log has completed
  *   snapshots_tick          about every 100 ms
+ *   snapshots_prepare_stop  before a clean stop
  *   snapshots_close
  *
  * Uses the log, the store and the snapshot files. Everything else about the
@@ -38,6 +40,7 @@ struct snapshots_options {
     uint64_t segment_bytes;       /* of the log */
     uint64_t snapshot_log_bytes;  /* take one after this much log */
     uint64_t snapshot_entries;    /* or after this many entries */
+    uint64_t snapshot_work_us;    /* or this much applying (replay.c) */
     uint64_t snapshot_rate_bytes; /* sent per second and peer */
     /* Log retained below a snapshot (retention.c). */
     uint64_t trailing_entries;
@@ -81,7 +84,8 @@ struct snapshots_node {
                     const struct snapshot_manifest *chain);
     /* An accepted snapshot is on disk: continue the log after it. Give up the
      * store, which the caller then owns, and neither read nor apply anything
-     * until installed(). meta is borrowed. An error is fatal. */
+     * until installed(). meta is borrowed. An error is fatal. Without
+     * offered(), the snapshot skips committed entries, and the log stays. */
     int (*adopted)(void *ctx, const struct snapshot_meta *meta,
                    struct store **store);
     /* An accepted snapshot is on disk and loaded: continue from it. Takes
@@ -111,6 +115,9 @@ void snapshots_set_cluster(struct snapshots *s, const uint8_t *cluster_id);
  * that no snapshot covers; they count towards the next one. */
 void snapshots_start(struct snapshots *s, struct raftlog *log,
                      uint64_t uncovered_bytes);
+/* Take a snapshot if that is quick and shortens the next start. Call it every
+ * few ms until it returns false, which takes at most snapshot_work_us. */
+bool snapshots_prepare_stop(struct snapshots *s);
 /* Stop everything. Jobs in progress free their memory when they are done. */
 void snapshots_close(struct snapshots *s);
 
@@ -118,6 +125,12 @@ void snapshots_close(struct snapshots *s);
 void snapshots_applied(struct snapshots *s, uint32_t size,
                        const struct store_counts *before,
                        const struct store_counts *after);
+/* A step of applying entries has taken `us`; the indexes are those after it. */
+void snapshots_worked(struct snapshots *s, uint64_t us, uint64_t applied_index,
+                      uint64_t commit_index);
+/* Estimate the time to apply the entries through `index`. It is 0 unless the
+ * node has had a backlog for a quarter of snapshot_work_us. */
+uint64_t snapshots_backlog_us(const struct snapshots *s, uint64_t index);
 /* INSTALL_SNAPSHOT, SNAPSHOT_FETCH or SNAPSHOT_CHUNK; m is borrowed, block is
  * what its pointers are in. False: the message is invalid. */
 bool snapshots_receive(struct snapshots *s, const struct wire_message *m,
@@ -189,6 +202,9 @@ void snapshots_get_status(const struct snapshots *s,
 struct compaction_stats {
     uint64_t pending_entries, pending_bytes; /* since the last snapshot */
     unsigned superseded_percent;             /* of these bytes */
+    uint64_t pending_work_ms;                /* spent applying these entries */
+    uint64_t
+        restart_ms; /* estimated time to load the chain and apply the log */
     uint64_t n_done, n_failed, n_without_space;
     uint64_t log_bytes;     /* of entries that were compacted */
     uint64_t saved_bytes;   /* of these, superseded */

@@ -3,10 +3,11 @@
  *
  * The store is frozen at the applied index (O(1)). Then the loop collects a
  * slice of items (references, no copies) and a pool thread writes it, in turn,
- * so the loop stalls for one slice at a time. The memory needed is one slice
- * and what writes replace while the snapshot is taken. When the file is
- * complete the pool thread makes it the chain; only then is Raft informed and
- * the log released.
+ * so the loop stalls for one slice at a time. A loop that is busy applying
+ * entries has few iterations, and collects larger slices. The memory needed is
+ * one slice and what writes replace while the snapshot is taken. When the file
+ * is complete the pool thread makes it the chain; only then is Raft informed
+ * and the log released.
  *
  * Failure cases:
  *   I/O error, disk full     the file is removed, the chain stays; retried
@@ -22,6 +23,8 @@
 enum {
     SLICE_ITEMS = 256, /* about 0.2 ms of the loop */
     SLICE_BYTES = 512 * 1024,
+    SLICE_WORK_US = 2000, /* applying for this long adds one such slice */
+    SLICES_MAX = 8,
     RECORD_OVERHEAD = 64 /* in a snapshot file, uncompressed */
 };
 
@@ -34,10 +37,11 @@ struct snapshotter {
     char *dir;
     struct snapshot_manifest previous;
     struct snapshot_manifest next;
-    struct store_item *items[SLICE_ITEMS];
+    struct store_item *items[SLICES_MAX * SLICE_ITEMS];
     unsigned db; /* of the items */
     size_t n_items;
     uint64_t started_ms, started_us;
+    uint64_t work_us;     /* replay.total_us at the last slice */
     uint64_t log_written; /* of the log at the start */
     uint64_t raw_bytes;   /* keys and values collected so far */
     bool requested;       /* by an operator */
@@ -157,13 +161,16 @@ static void next_slice(struct snapshotter *t)
 {
     struct snapshots *s = t->owner;
     uint64_t start = node_io_now_us(&s->io);
+    uint64_t n_more = (s->replay.total_us - t->work_us) / SLICE_WORK_US;
+    size_t n = n_more < SLICES_MAX ? (size_t)n_more + 1 : SLICES_MAX;
     uint64_t used;
     t->paused = snapshots_view(s).is_in_trial;
     if (t->paused) {
         return;
     }
-    t->finishing = !store_view_next(t->view, &t->db, t->items, SLICE_ITEMS,
-                                    SLICE_BYTES, &t->n_items);
+    t->work_us = s->replay.total_us;
+    t->finishing = !store_view_next(t->view, &t->db, t->items, n * SLICE_ITEMS,
+                                    n * SLICE_BYTES, &t->n_items);
     for (size_t i = 0; i < t->n_items; i++) {
         t->raw_bytes += store_item_key(t->items[i]).size +
                         store_item_value(t->items[i]).size;
@@ -205,6 +212,7 @@ static void complete(struct snapshots *s, struct snapshotter *t)
         s->node.taken(s->node.ctx, &t->meta, trailing);
     }
     retention_release(s);
+    replay_snapshot_done(s, file->size, s->compaction.pending_at_start);
     compaction_done(&s->compaction, node_io_now_us(&s->io) - t->started_us,
                     file->size,
                     t->raw_bytes + file->n_records * RECORD_OVERHEAD);
@@ -313,7 +321,9 @@ int snapshotter_start(struct snapshots *s, const char *reason, bool requested)
     t->started_us = node_io_now_us(&s->io);
     t->log_written = log.written_bytes;
     s->snapshotter = t;
+    t->work_us = s->replay.total_us;
     compaction_started(&s->compaction);
+    replay_snapshot_started(s);
     node_io_event(&s->io, EVENT_INFO,
                   "snapshot_started index=%llu keys=%llu reason=%s",
                   (unsigned long long)t->meta.to,

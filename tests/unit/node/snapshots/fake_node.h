@@ -285,6 +285,7 @@ static inline void fake_open(struct fake_node *n, uint64_t id,
     n->options.segment_bytes = segment_bytes;
     n->options.snapshot_log_bytes = UINT64_MAX / 8;
     n->options.snapshot_entries = UINT64_MAX / 8;
+    n->options.snapshot_work_us = 2000000;
     n->options.snapshot_rate_bytes = 1 << 30;
     n->options.trailing_entries = 1;
     n->options.compact_rate_bytes = 1 << 30;

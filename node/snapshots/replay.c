@@ -1,0 +1,202 @@
+/* Keeps the work of a replay small, whatever the entries cost to apply.
+ *
+ * The node reports the time that it spends applying entries. A restart repeats
+ * that work from the last snapshot on, and a follower that lags has the work of
+ * its backlog before it. Three rules bound both; W is snapshot_work_us.
+ *
+ * - A snapshot is due after W of work. A few bytes of log can change many data,
+ *   so the next one waits longer if these snapshots would otherwise write more
+ *   than the log that they replace, plus a quarter of compact_rate_bytes.
+ * - A node that stops takes a snapshot after W / 4 of work. It waits for that
+ *   no longer than the work has taken, and at most W.
+ * - A follower asks the leader for its chain if loading that saves W of work.
+ *   fetch.c and installer.c then skip the entries that the chain covers.
+ *
+ * The time of the backlog is an estimate from the last entries. A wrong one
+ * costs a needless fetch or a longer replay, never data. */
+#include "node/snapshots/private.h"
+
+enum {
+    /* A step pauses after 10 ms, so a far longer one is mostly a stall of the
+     * process. */
+    STEP_US_MAX = 200000,
+    ASK_MS = 1000,
+    /* Costs of a start on one core of 3 GHz, with the files in the page cache.
+     */
+    LOAD_NS_PER_RECORD = 350,
+    LOAD_BYTES_PER_US = 500,
+    LOG_BYTES_PER_US = 1000
+};
+
+static uint64_t min(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* ---- work since the last snapshot ---- */
+
+/* A sample has at least two entries, and the node never caught up during it. */
+static void sample_backlog(struct snapshots *s, uint64_t us, uint64_t applied,
+                           uint64_t commit)
+{
+    struct replay *p = &s->replay;
+    uint64_t n_entries = applied - p->sample_index;
+
+    p->sample_us += us;
+    if (applied >= commit) {
+        p->entry_ns = 0;
+    } else if (p->sample_us >= s->options->snapshot_work_us / 4 &&
+               n_entries >= 2) {
+        p->entry_ns = p->sample_us * 1000 / n_entries;
+    } else {
+        return;
+    }
+    p->sample_us = 0;
+    p->sample_index = applied;
+}
+
+void snapshots_worked(struct snapshots *s, uint64_t us, uint64_t applied_index,
+                      uint64_t commit_index)
+{
+    us = min(us, STEP_US_MAX);
+    s->replay.pending_us += us;
+    s->replay.total_us += us;
+    sample_backlog(s, us, applied_index, commit_index);
+}
+
+bool replay_is_long(const struct snapshots *s)
+{
+    const struct replay *p = &s->replay;
+
+    return p->pending_us >= s->options->snapshot_work_us &&
+           p->pending_us >= p->wear_us;
+}
+
+void replay_snapshot_started(struct snapshots *s)
+{
+    s->replay.was_long = replay_is_long(s);
+    s->replay.pending_at_start_us = s->replay.pending_us;
+}
+
+void replay_snapshot_done(struct snapshots *s, uint64_t file_bytes,
+                          uint64_t log_bytes)
+{
+    struct replay *p = &s->replay;
+    uint64_t bytes_per_ms = s->options->compact_rate_bytes / 4 / 1000 + 1;
+
+    p->pending_us -= p->pending_at_start_us;
+    p->wear_us = p->was_long && file_bytes > log_bytes
+                     ? (file_bytes - log_bytes) / bytes_per_ms * 1000
+                     : 0;
+}
+
+void replay_reset(struct replay *p, uint64_t applied_index)
+{
+    *p = (struct replay){.total_us = p->total_us,
+                         .stop_ms = p->stop_ms,
+                         .sample_index = applied_index};
+}
+
+/* ---- estimates ---- */
+
+static uint64_t load_us(const struct snapshot_manifest *chain)
+{
+    uint64_t n_records = 0;
+
+    for (unsigned i = 0; i < chain->n_files; i++) {
+        n_records += chain->files[i].n_records;
+    }
+    return n_records * LOAD_NS_PER_RECORD / 1000 +
+           snapshot_chain_bytes(chain, 0) / LOAD_BYTES_PER_US;
+}
+
+uint64_t snapshots_backlog_us(const struct snapshots *s, uint64_t index)
+{
+    uint64_t applied = snapshots_view(s).applied_index;
+    double us = index > applied ? (double)(index - applied) *
+                                      (double)s->replay.entry_ns / 1000
+                                : 0;
+
+    return us < (double)(UINT64_MAX / 4) ? (uint64_t)us : UINT64_MAX / 4;
+}
+
+uint64_t replay_restart_us(const struct snapshots *s)
+{
+    uint64_t log_bytes =
+        raftlog_frame_bytes(s->log, raftlog_first_index(s->log));
+
+    return load_us(&s->chain) + log_bytes / LOG_BYTES_PER_US +
+           s->replay.pending_us +
+           snapshots_backlog_us(s, snapshots_view(s).commit_index);
+}
+
+/* ---- a follower with a backlog ---- */
+
+/* The chain is read twice: to check it, and to load it. */
+static uint64_t skip_us_min(const struct snapshots *s,
+                            const struct snapshot_manifest *chain)
+{
+    return s->options->snapshot_work_us + 2 * load_us(chain);
+}
+
+static uint64_t last_index(const struct snapshot_manifest *chain)
+{
+    return chain->files[chain->n_files - 1].to;
+}
+
+bool replay_should_fetch(const struct snapshots *s,
+                         const struct snapshot_manifest *chain)
+{
+    return snapshots_backlog_us(s, last_index(chain)) >= skip_us_min(s, chain);
+}
+
+bool replay_should_install(const struct snapshots *s,
+                           const struct snapshot_manifest *chain)
+{
+    return !snapshots_view(s).is_leader &&
+           snapshots_backlog_us(s, last_index(chain)) >
+               s->options->snapshot_work_us / 2;
+}
+
+void replay_tick(struct snapshots *s)
+{
+    struct replay *p = &s->replay;
+    struct snapshots_view v = snapshots_view(s);
+    struct wire_message m = {.type = WIRE_SNAPSHOT_FETCH};
+    struct wire_frame frame;
+    uint64_t index;
+
+    if (p->entry_ns == 0 || v.is_leader || v.leader_id == 0 ||
+        snapshots_is_receiving(s) || snapshots_now_ms(s) < p->ask_ms) {
+        return;
+    }
+    index =
+        v.applied_index + skip_us_min(s, &s->chain) * 1000 / p->entry_ns + 1;
+    if (index <= v.commit_index) {
+        p->ask_ms = snapshots_now_ms(s) + ASK_MS;
+        m.as.snapshot.range.offset = index; /* see serve_request */
+        m.as.snapshot.range.size = 1;
+        wire_encode(&m, &frame);
+        s->node.send(s->node.ctx, v.leader_id, &frame);
+    }
+}
+
+/* ---- a node that stops ---- */
+
+bool snapshots_prepare_stop(struct snapshots *s)
+{
+    struct replay *p = &s->replay;
+    uint64_t work_us = s->options->snapshot_work_us;
+    uint64_t now = snapshots_now_ms(s);
+
+    if (p->stop_ms == 0) {
+        p->stop_ms = now + min(p->pending_us, work_us) / 1000;
+    }
+    p->is_stopping =
+        now < p->stop_ms && p->pending_us >= work_us / 4 &&
+        (s->snapshotter != NULL || compaction_is_quick(s, p->stop_ms - now));
+    if (p->is_stopping) {
+        compaction_tick(s);
+    }
+    return p->is_stopping;
+}
