@@ -46,6 +46,7 @@ struct sim_options {
     uint64_t segment_bytes, cache_bytes;
     uint64_t snapshot_log_bytes, snapshot_entries, trailing_entries;
     uint64_t compact_rate_bytes;
+    uint64_t snapshot_work_us; /* 0: applying takes almost no time */
     uint64_t log_retention_bytes, log_retention_ms;
     unsigned inflight_entries;
     unsigned request_timeout_ms;

@@ -74,6 +74,7 @@
     X(vote_while_loading) \
     X(snapshot_installed) \
     X(snapshot_fetch_ended) \
+    X(backlog_skipped) \
     X(write_forwarded) \
     X(write_retried) \
     X(read_on_follower) \

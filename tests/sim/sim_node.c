@@ -59,6 +59,7 @@ static void make_options(struct sim_node *n, struct replica_options *o,
     o->cache_bytes = s->cache_bytes;
     o->snapshots.snapshot_log_bytes = s->snapshot_log_bytes;
     o->snapshots.snapshot_entries = s->snapshot_entries;
+    o->snapshots.snapshot_work_us = s->snapshot_work_us;
     o->snapshots.trailing_entries = s->trailing_entries;
     o->snapshots.log_retention_bytes = s->log_retention_bytes;
     o->snapshots.log_retention_ms = s->log_retention_ms;
@@ -416,7 +417,10 @@ static uint64_t wake_us(const struct sim_node *n, uint64_t at_ms)
     uint64_t wait_ms;
 
     if (at_ms <= now_ms) {
-        return n->sim->clock.now_us + 20;
+        bool is_slow =
+            n->sim->options.snapshot_work_us != 0 &&
+            n->applied_seen + 10 < replica_inspect(n->replica).commit;
+        return n->sim->clock.now_us + (is_slow ? 20000 : 20);
     }
     wait_ms = at_ms - now_ms;
     if (wait_ms > 3600 * 1000) {

@@ -38,6 +38,16 @@ static uint64_t io_now_us(void *ctx)
            n->n_clock_reads++;
 }
 
+/* With snapshot_work_us, applying seems slow: 1 ms for each reading. */
+static uint64_t io_coarse_us(void *ctx)
+{
+    struct sim_node *n = ctx;
+    uint64_t us = io_now_us(n);
+
+    return us +
+           (n->sim->options.snapshot_work_us != 0 ? 999 * n->n_clock_reads : 0);
+}
+
 uint64_t sim_node_wall_ms(const struct sim_node *n)
 {
     return (uint64_t)((int64_t)(1700000000000 + n->sim->clock.now_us / 1000) +
@@ -143,6 +153,7 @@ static void cover_line(const char *line)
         {"snapshot_taken", SIM_COVER_snapshot_taken},
         {"snapshots_merged", SIM_COVER_snapshots_merged},
         {"snapshot_fetch_ended", SIM_COVER_snapshot_fetch_ended},
+        {"backlog_skipped", SIM_COVER_backlog_skipped},
         {"log_reset", SIM_COVER_log_reset},
         {"voting_suspended", SIM_COVER_voting_suspended},
         {"voting_resumed ", SIM_COVER_voting_resumed},
@@ -200,6 +211,7 @@ void sim_node_make_io(struct sim_node *n, struct node_io *io)
         .event = io_event,
         .event_level_max = n->sim->options.trace ? EVENT_DEBUG : EVENT_INFO,
         .now_us = io_now_us,
+        .coarse_us = io_coarse_us,
     };
 }
 

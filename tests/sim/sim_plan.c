@@ -41,6 +41,9 @@ static void draw_options(struct sim_options *o)
     o->cache_bytes = sim_random_range(&r, 4, 128) * 1024;
     o->snapshot_log_bytes = sim_random_range(&r, 64, 512) * 1024;
     o->snapshot_entries = sim_random_range(&r, 20, 600);
+    if (o->snapshot_entries % 4 == 0) {
+        o->snapshot_work_us = o->snapshot_entries * 100;
+    }
     o->trailing_entries = sim_random_range(&r, 8, 100);
     o->inflight_entries = (unsigned)sim_random_range(&r, 4, 64);
     if (o->trailing_entries < o->inflight_entries) {
