@@ -116,6 +116,9 @@ static void flush(uv_prepare_t *prepare)
         return;
     }
     service_note_running(d->service);
+    if (d->phase == DAEMON_RUNNING) {
+        daemon_follow_data(d);
+    }
     for (int i = 0; again && i < DAEMON_FLUSHES_MAX; i++) {
         if (d->phase == DAEMON_RUNNING &&
             (d->peers_changed ||

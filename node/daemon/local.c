@@ -31,10 +31,6 @@ static uint64_t time_us(const struct timeval *t)
     return (uint64_t)t->tv_sec * 1000000 + (uint64_t)t->tv_usec;
 }
 
-/* Of jemalloc(3); NULL under a sanitizer, which has its own allocator. */
-int mallctl(const char *name, void *old, size_t *old_size, void *new,
-            size_t new_size) __attribute__((weak));
-
 /* Renewing the statistics takes the locks of the allocator, and clients may
  * send INFO often. */
 static uint64_t allocated_bytes(struct daemon *d)

@@ -97,6 +97,23 @@ static uint64_t returning_bytes(const struct daemon *d)
     return bytes < max ? bytes : max;
 }
 
+/* On the thread pool. 4096 stands for all arenas. */
+static void purge(void *arg)
+{
+    (void)arg;
+    (void)mallctl("arena.4096.purge", NULL, NULL, NULL, 0);
+}
+
+static void purged(void *arg)
+{
+    ((struct daemon *)arg)->is_purging = false;
+}
+
+static uint64_t data_bytes(const struct daemon *d)
+{
+    return machine_allocated_bytes(replica_machine(d->replica));
+}
+
 void daemon_check_memory(struct daemon *d)
 {
     size_t resident;
@@ -109,9 +126,26 @@ void daemon_check_memory(struct daemon *d)
     if (uv_resident_set_memory(&resident) != 0) {
         return;
     }
+    d->checked_bytes = data_bytes(d);
+    /* jemalloc would keep the pages of deleted values for up to a second. */
+    if (resident > d->resident_max - reserve_bytes(d) / 2 && !d->is_purging &&
+        mallctl != NULL) {
+        d->is_purging = true;
+        d->io.work(d->io.ctx, purge, purged, d);
+    }
     max = d->resident_max + returning_bytes(d);
     replica_set_free_memory(d->replica, resident < max ? max - resident : 0);
     server_set_short_of_memory(d->server, resident >= max);
+}
+
+void daemon_follow_data(struct daemon *d)
+{
+    uint64_t now = data_bytes(d), before = d->checked_bytes;
+
+    if ((now > before ? now - before : before - now) > reserve_bytes(d) / 8) {
+        daemon_check_memory(d);
+        replica_share_memory_max(d->replica);
+    }
 }
 
 struct sentinel_port daemon_sentinel_port(const struct config *c, bool external)

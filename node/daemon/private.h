@@ -56,6 +56,10 @@ struct waiting {
     uint64_t search_until_ms;
 };
 
+/* Of jemalloc(3); NULL under a sanitizer, which has its own allocator. */
+int mallctl(const char *name, void *old, size_t *old_size, void *new,
+            size_t new_size) __attribute__((weak));
+
 struct daemon {
     uv_loop_t loop;
     struct config *config;
@@ -75,6 +79,8 @@ struct daemon {
     uint64_t resident_max;   /* above it, no data is added; 0: not computed */
     uint64_t memory_limit;   /* as last read; 0: not yet */
     uint64_t memory_limit_due_ms;
+    uint64_t checked_bytes; /* of the data, at the last daemon_check_memory */
+    bool is_purging;        /* the thread pool returns the pages of jemalloc */
     uint64_t allocated_bytes, allocated_due_ms; /* as last read */
     /* Busy time of loop iterations. */
     struct histogram iteration_us;
@@ -127,9 +133,12 @@ void daemon_replica_options(const struct config *c,
 void daemon_server_options(const struct daemon *d, struct server_options *out);
 /* Report to the replica how much more memory the process may use. */
 void daemon_check_memory(struct daemon *d);
-/* Log a warning if the sync policy is relaxed. */
+/* The same, and to the peers, if the size of the data has changed much since.
+ */
+void daemon_follow_data(struct daemon *d);
 struct sentinel_port daemon_sentinel_port(const struct config *c,
                                           bool external);
+/* Log a warning if the sync policy is relaxed. */
 void daemon_warn_relaxed_sync(const struct config *c);
 /* Apply changed options; ctx is the daemon. */
 void daemon_configure(void *ctx);

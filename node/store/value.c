@@ -15,7 +15,10 @@ size_t value_space(size_t size)
     while (step * 16 <= size) {
         step *= 2;
     }
-    return sizeof(struct value) + (size + step - 1) / step * step;
+    /* The head must not cost a step for the frequent powers of 2. */
+    return step > VALUE_CHUNK
+               ? sizeof(struct value) + (size + step - 1) / step * step
+               : (sizeof(struct value) + size + step - 1) / step * step;
 }
 
 /* The sum over the chunks from..to, of which the last one may end early. */
@@ -32,14 +35,19 @@ static struct checksum128 hash_chunks(const struct value *v, size_t size,
     return sum;
 }
 
+/* Without the alignment, jemalloc begins at a random offset in a page, and the
+ * value takes one page more than value_space. */
 static struct value *value_alloc(size_t size)
 {
-    struct value *v = malloc(value_space(size));
+    void *memory;
+    struct value *v;
 
-    memory_prefer_large_pages(v, size);
-    if (v != NULL) {
-        v->refs = 1;
+    if (posix_memalign(&memory, VALUE_CHUNK, value_space(size)) != 0) {
+        return NULL;
     }
+    memory_prefer_large_pages(memory, size);
+    v = memory;
+    v->refs = 1;
     return v;
 }
 
