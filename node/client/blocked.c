@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "node/client/client.h"
+#include "node/client/groups.h"
 #include "node/command/once.h"
 #include "node/resp/resp.h"
 #include "node/session/long_read.h"
@@ -10,6 +11,7 @@
 
 /* The work of looking at a key and at a waiter, see SERVICE_STEP_BUDGET. */
 enum { KEY_STEPS = 4 * SERVICE_ARGUMENT_STEPS, PLACE_STEPS = 4 };
+enum { LATE_MS = 50 }; /* see is_about_to_wake */
 
 /* The state of a request. Answering it frees nothing, so queues do not change
  * while they are served. */
@@ -18,6 +20,7 @@ struct blocked {
     struct blocking_call call;
     struct waiter *waiter;   /* NULL: it has left its queues */
     struct attempt *attempt; /* or NULL */
+    uint64_t reserved;       /* bytes for the reply of that attempt */
     struct turn turn;
     struct table_link token_link;   /* while has_token */
     struct list_link answered_link; /* while is_answered */
@@ -69,6 +72,21 @@ static struct blocking_supply supply_of(struct core *s,
 
     core_spend(s, KEY_STEPS);
     return blocking_supply(&env, q->kind, q->key->name, q->group);
+}
+
+/* For the reply that b would get while a queue has n elements. */
+static uint64_t estimate_reply(const struct blocked *b,
+                               const struct waiter_queue *q, uint64_t n)
+{
+    return reply_space_estimate(b->request->core, q->key->db, q->key->name,
+                                n < b->call.count ? n : b->call.count);
+}
+
+static void end_attempt(struct blocked *b)
+{
+    reply_space_release(b->request->core, b->reserved);
+    b->reserved = 0;
+    b->attempt = NULL;
 }
 
 static bool may_claim(const struct waiter_queue *q, uint64_t n_elements)
@@ -136,7 +154,7 @@ static void leave(struct blocked *b)
 
     if (b->attempt != NULL) {
         attempt_abandon(b->attempt);
-        b->attempt = NULL;
+        end_attempt(b);
     }
     if (b->waiter != NULL) {
         turn_leave(s, &b->turn, false);
@@ -239,7 +257,7 @@ static void attempted(void *ctx, struct buffer *reply)
     struct bytes text = {buffer_data(reply), buffer_size(reply)};
     bool is_empty = attempt_is_empty(text) || has_missed(b, text);
 
-    b->attempt = NULL;
+    end_attempt(b);
     if (!is_empty) {
         turn_leave(s, &b->turn, attempt_has_elements(text));
     }
@@ -258,12 +276,15 @@ static void attempted(void *ctx, struct buffer *reply)
     if (!attempt_has_elements(text) && !core_can_serve(s)) {
         session_set_stranded(r->session);
     }
+    reply_space_add(s, text.size);
     buffer_move(&r->reply, reply);
     request_done(r);
 }
 
+/* bytes: see estimate_reply. */
 static void send_attempt(struct blocked *b, struct waiter_queue *q,
-                         uint32_t argc, const struct bytes *argv)
+                         uint64_t bytes, uint32_t argc,
+                         const struct bytes *argv)
 {
     struct request *r = b->request;
     int rv = attempt_send(r, argc, argv, b->call.undo_code, attempted, b,
@@ -272,6 +293,8 @@ static void send_attempt(struct blocked *b, struct waiter_queue *q,
     session_count_work(r, 0);
     if (rv == 0) {
         r->core->stats.n_writes++;
+        b->reserved = bytes;
+        reply_space_reserve(r->core, bytes);
         waiter_claim(b->waiter, q,
                      b->call.count < UINT32_MAX ? b->call.count : UINT32_MAX);
     } else if (rv == ERR_AGAIN) {
@@ -283,34 +306,59 @@ static void send_attempt(struct blocked *b, struct waiter_queue *q,
 
 /* ---- serving ---- */
 
-/* Read for a waiter, or send its attempt. */
-static void wake(const struct waiter_place *place)
+static void narrow(const struct waiter_place *place,
+                   struct blocking_narrowed *call)
 {
     struct blocked *b = place->waiter->ctx;
-    struct request *r = b->request;
+
+    blocking_narrow(&b->call, b->request->argc, b->request->argv,
+                    place->queue->key->name, place->after, call);
+    b->has_waited = true;
+}
+
+/* Send the attempt of a waiter. bytes: see estimate_reply. */
+static void wake_taker(const struct waiter_place *place, uint64_t bytes)
+{
     struct blocking_narrowed call;
 
-    blocking_narrow(&b->call, r->argc, r->argv, place->queue->key->name,
-                    place->after, &call);
-    b->has_waited = true;
-    if (b->call.kind != BLOCKING_READ) {
-        send_attempt(b, place->queue, call.argc, call.argv);
-        return;
-    }
+    narrow(place, &call);
+    send_attempt(place->waiter->ctx, place->queue, bytes, call.argc, call.argv);
+}
+
+/* False: there is no memory for the reply, so the client goes on waiting. */
+static bool wake_reader(const struct waiter_place *place)
+{
+    struct request *r = ((struct blocked *)place->waiter->ctx)->request;
+    struct blocking_narrowed call;
+
+    narrow(place, &call);
     (void)session_run_command(r->core, r->command, call.argc, call.argv, r->db,
                               0, r->resp3, &r->reply);
     session_count_work(r, buffer_size(&r->reply));
+    if (!reply_space_admits(r->core, buffer_size(&r->reply))) {
+        buffer_close(&r->reply);
+        return false;
+    }
+    reply_space_add(r->core, buffer_size(&r->reply));
     request_done(r);
+    return true;
 }
 
-/* These return false if the step budget has interrupted them. */
+enum outcome {
+    SERVED,
+    INTERRUPTED, /* by the step budget */
+    DELAYED      /* by reply_space_admits */
+};
 
-static bool serve_readers(struct core *s, struct waiter_queue *q)
+static enum outcome serve_readers(struct core *s, struct waiter_queue *q)
 {
     struct stream_id last = supply_of(s, q).last_id, lowest = STREAM_ID_MAX;
 
     if (stream_id_compare(last, q->lowest) <= 0) {
-        return true;
+        return SERVED;
+    }
+    if (q->is_delayed && !reply_space_is_open(s)) {
+        return DELAYED;
     }
     LIST_FOR_EACH (struct waiter_place, place, &q->places, link) {
         core_spend(s, PLACE_STEPS);
@@ -318,29 +366,42 @@ static bool serve_readers(struct core *s, struct waiter_queue *q)
             continue;
         }
         if (stream_id_compare(last, place->after) > 0) {
-            wake(place);
+            if (!wake_reader(place)) {
+                return DELAYED;
+            }
             if (core_budget_spent(s)) {
-                return false;
+                return INTERRUPTED;
             }
         } else if (stream_id_compare(place->after, lowest) < 0) {
             lowest = place->after;
         }
     }
     waiter_set_lowest(q, lowest);
-    return true;
+    return SERVED;
 }
 
-static bool serve_takers(struct core *s, struct waiter_queue *q)
+static void end_with_group(struct request *r, bool has_key)
+{
+    request_error(r, has_key ? "NOGROUP the consumer group this client was "
+                               "blocked on no longer exists"
+                             : "UNBLOCKED the stream key no longer exists");
+}
+
+static enum outcome serve_takers(struct core *s, struct waiter_queue *q)
 {
     struct blocking_supply supply = supply_of(s, q);
     bool is_gone =
         q->kind == BLOCKING_GROUP && supply.state != BLOCKING_PRESENT;
 
+    if (q->kind == BLOCKING_GROUP && !is_gone) {
+        waiter_set_served(q, &supply);
+    }
     if (supply.n == 0) {
         turn_rest(s, q);
     }
     LIST_FOR_EACH (struct waiter_place, place, &q->places, link) {
         struct blocked *b = place->waiter->ctx;
+        uint64_t bytes;
 
         if (!is_gone && !may_claim(q, supply.n)) {
             break;
@@ -349,23 +410,41 @@ static bool serve_takers(struct core *s, struct waiter_queue *q)
         if (!is_idle(b)) {
             continue;
         }
-        if (!is_gone && !has_turn(b, q, supply.n)) {
+        if (is_gone) {
+            end_with_group(b->request, supply.state == BLOCKING_NO_GROUP);
+        } else if (has_turn(b, q, supply.n)) {
+            bytes = estimate_reply(b, q, supply.n);
+            if (!reply_space_admits(s, bytes)) {
+                return DELAYED;
+            }
+            wake_taker(place, bytes);
+        } else {
             break;
         }
-        if (!is_gone) {
-            wake(place);
-        } else if (supply.state == BLOCKING_NO_GROUP) {
-            request_error(b->request, "NOGROUP the consumer group this client "
-                                      "was blocked on no longer exists");
-        } else {
-            request_error(b->request,
-                          "UNBLOCKED the stream key no longer exists");
-        }
         if (core_budget_spent(s)) {
-            return false;
+            return INTERRUPTED;
         }
     }
-    return true;
+    return SERVED;
+}
+
+static void serve_queue(struct core *s, struct waiter_queue *q)
+{
+    enum outcome outcome =
+        q->kind == BLOCKING_READ ? serve_readers(s, q) : serve_takers(s, q);
+
+    if (outcome == INTERRUPTED) {
+        waiter_mark_queue(waiters_of(s), q);
+    }
+    waiter_set_delayed(waiters_of(s), q, outcome == DELAYED);
+}
+
+/* The oldest delayed queue, if it may try again; else NULL. */
+static struct waiter_queue *next_delayed(const struct core *s)
+{
+    return reply_space_is_open(s) ? LIST_ITEM(waiters_of(s)->delayed.first,
+                                              struct waiter_queue, delayed_link)
+                                  : NULL;
 }
 
 static bool may_serve(const struct core *s)
@@ -376,7 +455,7 @@ static bool may_serve(const struct core *s)
 
 static bool has_work(const struct core *s)
 {
-    return (waiter_any_marked(waiters_of(s)) ||
+    return (waiter_any_marked(waiters_of(s)) || next_delayed(s) != NULL ||
             !list_is_empty(&s->clients->blocked.answered)) &&
            may_serve(s);
 }
@@ -392,36 +471,42 @@ static void serve_answered(struct core *s)
 
         set_answered(b, false);
         if (is_idle(b)) {
-            wake(&b->waiter->places[0]);
+            wake_taker(&b->waiter->places[0], 0);
         }
     }
 }
 
 void blocked_serve(struct core *s)
 {
-    struct waiter_key *k;
+    struct waiter_index *x = waiters_of(s);
 
     attempt_flush(s);
     serve_answered(s);
-    while (has_work(s) && !core_budget_spent(s) &&
-           (k = waiter_take_marked(waiters_of(s))) != NULL) {
-        LIST_FOR_EACH (struct waiter_queue, q, &k->queues, link) {
-            if (!(q->kind == BLOCKING_READ ? serve_readers(s, q)
-                                           : serve_takers(s, q))) {
-                waiter_mark(waiters_of(s), k->db, &k->name);
-                break;
-            }
+    while (has_work(s) && reply_space_may_wake(s)) {
+        struct waiter_key *k = waiter_take_marked_key(x);
+        struct waiter_queue *q = next_delayed(s);
+
+        if (k != NULL) {
+            groups_check(s, k);
+        } else if (q != NULL) {
+            waiter_set_delayed(x, q, false); /* it may return, as the last */
+            serve_queue(s, q);
+        } else if ((q = waiter_take_marked(x)) != NULL) {
+            serve_queue(s, q);
+        } else {
+            break;
         }
     }
 }
 
-void blocked_touched(struct core *s, unsigned db, const struct bytes *key)
+void blocked_touched(struct core *s, unsigned db, const struct bytes *key,
+                     bool present)
 {
     if (s->clients->blocked.by_token.n > 0 &&
         (db == STORE_TOKENS || key == NULL)) {
         token_stored(s, key);
     }
-    waiter_mark(waiters_of(s), db, key);
+    waiter_mark(waiters_of(s), db, key, present);
 }
 
 /* ---- the beginning ---- */
@@ -439,7 +524,8 @@ static void block(struct blocked *b)
     }
 }
 
-/* Send the command as it is if it would return elements or an error here. */
+/* Send the command as it is if it would return elements or an error here.
+ * Without memory for that reply, the client waits like any other. */
 static bool attempt_at_once(struct blocked *b)
 {
     struct request *r = b->request;
@@ -447,20 +533,31 @@ static bool attempt_at_once(struct blocked *b)
     for (uint32_t i = 0; i < b->waiter->n_places; i++) {
         struct waiter_queue *q = b->waiter->places[i].queue;
         struct blocking_supply supply;
+        bool is_gone, is_due;
+        uint64_t bytes;
 
         if (q == NULL) {
             continue;
         }
         supply = supply_of(r->core, q);
-        /* A token may have a reply already. */
-        if (r->trial != NULL ||
-            (may_claim(q, supply.n) && has_turn(b, q, supply.n)) ||
-            supply.state == BLOCKING_OTHER_TYPE ||
-            (q->kind == BLOCKING_GROUP && supply.state != BLOCKING_PRESENT)) {
-            block(b);
-            send_attempt(b, q, r->argc, r->argv);
-            return true;
+        is_gone = q->kind == BLOCKING_GROUP && supply.state != BLOCKING_PRESENT;
+        if (q->kind == BLOCKING_GROUP && !is_gone) {
+            waiter_set_served(q, &supply);
         }
+        /* A token may have a reply already. */
+        is_due =
+            r->trial != NULL || is_gone || supply.state == BLOCKING_OTHER_TYPE;
+        if (!is_due && !(may_claim(q, supply.n) && has_turn(b, q, supply.n))) {
+            continue;
+        }
+        bytes = estimate_reply(b, q, supply.n);
+        if (!is_due && (q->is_delayed || !reply_space_admits(r->core, bytes))) {
+            waiter_mark_own(waiters_of(r->core), b->waiter);
+            return false;
+        }
+        block(b);
+        send_attempt(b, q, bytes, r->argc, r->argv);
+        return true;
     }
     return false;
 }
@@ -619,8 +716,29 @@ uint64_t blocked_deadline_ms(const struct core *s)
     const struct blocked_clients *all = &s->clients->blocked;
     uint64_t deadline = has_work(s) ? 0 : waiter_due_ms(&all->waiters);
 
+    if (reply_space_deadline_ms(s) < deadline) {
+        deadline = reply_space_deadline_ms(s);
+    }
     return attempt_deadline_ms(s) < deadline ? attempt_deadline_ms(s)
                                              : deadline;
+}
+
+/* Whether a queue has something for a waiter, which only lacks memory or time
+ * so far. After a null, XREAD with $ would skip those entries. */
+static bool is_about_to_wake(struct core *s, const struct waiter_place *place)
+{
+    const struct waiter_queue *q = place->queue;
+
+    if (q == NULL || !(q->is_delayed || q->is_marked)) {
+        return false;
+    }
+    if (!may_serve(s)) {
+        return q->is_delayed;
+    }
+    if (q->kind != BLOCKING_READ) {
+        return may_claim(q, supply_of(s, q).n);
+    }
+    return stream_id_compare(supply_of(s, q).last_id, place->after) > 0;
 }
 
 /* A client must not get null while its key has an element for it. */
@@ -628,29 +746,37 @@ static void attempt_out_of_turn(struct blocked *b)
 {
     for (uint32_t i = 0; i < b->waiter->n_places && is_idle(b); i++) {
         const struct waiter_place *place = &b->waiter->places[i];
+        const struct waiter_queue *q = place->queue;
+        uint64_t n = q != NULL ? supply_of(b->request->core, q).n : 0;
 
-        if (place->queue != NULL &&
-            may_claim(place->queue,
-                      supply_of(b->request->core, place->queue).n)) {
-            wake(place);
+        if (q != NULL && may_claim(q, n)) {
+            wake_taker(place, estimate_reply(b, q, n));
         }
     }
 }
 
+static void time_out(struct core *s, struct blocked *b)
+{
+    for (uint32_t i = 0; i < b->waiter->n_places && is_idle(b); i++) {
+        if (is_about_to_wake(s, &b->waiter->places[i])) {
+            waiter_time(waiters_of(s), b->waiter, core_now_ms(s) + LATE_MS);
+            return;
+        }
+    }
+    b->end = b->end == END_NONE ? END_NULL : b->end;
+    if (turn_is_awaited(s) && may_serve(s)) {
+        attempt_out_of_turn(b);
+    }
+    end_if_due(b);
+}
+
 void blocked_timer(struct core *s)
 {
-    struct blocked_clients *all = &s->clients->blocked;
     uint64_t now_ms = core_now_ms(s);
 
+    reply_space_timer(s);
     blocked_serve(s); /* elements that have arrived come first */
-    while (waiter_due_ms(&all->waiters) <= now_ms) {
-        const struct waiter *w = waiter_take_due(&all->waiters);
-        struct blocked *b = w->ctx;
-
-        b->end = b->end == END_NONE ? END_NULL : b->end;
-        if (turn_is_awaited(s) && may_serve(s)) {
-            attempt_out_of_turn(b);
-        }
-        end_if_due(b);
+    while (waiter_due_ms(waiters_of(s)) <= now_ms) {
+        time_out(s, waiter_take_due(waiters_of(s))->ctx);
     }
 }

@@ -9,9 +9,10 @@
  * Older waiters of other nodes come first (turn.h).
  *
  * No wake-up is lost, by this invariant: if a queue has elements and a waiter
- * without an attempt, then its key is marked, an attempt has a claim on it, or
- * the waiter defers to a place of turn.h, which ends in bounded time. The end
- * of a claim or place marks the key, and an empty attempt marks all its keys.
+ * without an attempt, then it is marked, an attempt has a claim on it, it is
+ * delayed by reply_space.h, or the waiter defers to a place of turn.h, which
+ * ends in bounded time. The end of a claim or place marks the queue, and an
+ * empty attempt marks all queues of its waiter.
  *
  * Failure cases:
  * - A client repeats ONCE while its first try still waits, on any node: when
@@ -19,6 +20,7 @@
  *   reply. So the client gets the element, and no try takes a second one.
  * - Timeout or CLIENT UNBLOCK during an attempt: its result comes first.
  * - Timeout while it defers: it sends an attempt, as the peer may have failed.
+ * - Timeout while its queue is delayed: it waits on, and gets its elements.
  * - The input of the client ends, or the node shuts down: the connection is
  *   closed without a reply, and its later requests never run, as in Redis.
  * - This node cannot follow the log for request_timeout_ms: -CLUSTERDOWN.
@@ -54,7 +56,8 @@ bool blocked_unblock(struct session *session, bool with_error);
 void blocked_end_session(struct session *session);
 
 /* As store_touch_cb. */
-void blocked_touched(struct core *s, unsigned db, const struct bytes *key);
+void blocked_touched(struct core *s, unsigned db, const struct bytes *key,
+                     bool present);
 /* This node has not followed the log for too long. */
 void blocked_give_up(struct core *s);
 /* The node shuts down. */

@@ -21,9 +21,14 @@ enum {
 struct watcher {
     struct operation operation;
     struct changes_call call;
-    enum { WATCHER_IDLE, WATCHER_WAITING, WATCHER_WOKEN } state;
+    enum {
+        WATCHER_IDLE,
+        WATCHER_WAITING,
+        WATCHER_WOKEN,
+        WATCHER_DELAYED
+    } state;
     struct table_link link;      /* WAITING */
-    struct list_link woken_link; /* WOKEN */
+    struct list_link woken_link; /* WOKEN, DELAYED */
     uint64_t due_ms;             /* 0: no timeout */
 };
 
@@ -172,6 +177,8 @@ static void make_idle(struct watcher *w)
         all->n_by_head[head_size(w)]--;
     } else if (w->state == WATCHER_WOKEN) {
         list_remove(&all->woken, &w->woken_link);
+    } else if (w->state == WATCHER_DELAYED) {
+        list_remove(&all->delayed, &w->woken_link);
     }
     w->state = WATCHER_IDLE;
 }
@@ -232,23 +239,54 @@ static void wait_for_change(struct watcher *w)
     poll_watcher(&w->operation);
 }
 
+/* The next watcher to serve; NULL: there is none. */
+static struct watcher *next_woken(const struct core *s)
+{
+    const struct changes *all = changes_of(s);
+    struct list_link *delayed =
+        reply_space_is_open(s) ? all->delayed.first : NULL;
+
+    return LIST_ITEM(delayed != NULL ? delayed : all->woken.first,
+                     struct watcher, woken_link);
+}
+
 bool changes_have_work(const struct core *s)
 {
-    return !list_is_empty(&changes_of(s)->woken) && !s->stopping &&
+    return next_woken(s) != NULL && !s->stopping &&
            machine_is_committed(s->machine);
+}
+
+/* Only the page shows its size. Without memory for it, it is made again later.
+ */
+static void serve(struct core *s, struct watcher *w)
+{
+    struct request *r = w->operation.request;
+    struct changes_call call = w->call;
+
+    if (!put_page(r, &call, !is_due(w))) {
+        make_idle(w);
+        w->call = call;
+        wait_for_change(w);
+        return;
+    }
+    session_count_work(r, buffer_size(&r->reply));
+    if (reply_space_admits(s, buffer_size(&r->reply))) {
+        reply_space_add(s, buffer_size(&r->reply));
+        operation_done(&w->operation);
+    } else {
+        buffer_close(&r->reply);
+        if (w->state != WATCHER_DELAYED) {
+            make_idle(w);
+            w->state = WATCHER_DELAYED;
+            list_append(&changes_of(s)->delayed, &w->woken_link);
+        }
+    }
 }
 
 void changes_serve(struct core *s)
 {
-    while (changes_have_work(s) && !core_budget_spent(s)) {
-        struct watcher *w =
-            LIST_ITEM(changes_of(s)->woken.first, struct watcher, woken_link);
-        make_idle(w);
-        if (put_page(w->operation.request, &w->call, !is_due(w))) {
-            operation_done(&w->operation);
-        } else {
-            wait_for_change(w);
-        }
+    while (changes_have_work(s) && reply_space_may_wake(s)) {
+        serve(s, next_woken(s));
     }
 }
 

@@ -11,7 +11,7 @@
 #include "node/client/table.h"
 #include "node/session/request.h"
 
-enum { CHANGES_HEAD_MAX = 48 }; /* bytes of a prefix that are hashed */
+enum { CHANGES_HEAD_MAX = 256 }; /* bytes of a prefix that are hashed */
 
 /* Of all sessions. */
 struct changes {
@@ -20,6 +20,7 @@ struct changes {
     struct table waiting;
     uint32_t n_by_head[CHANGES_HEAD_MAX + 1]; /* waiting, by that size */
     struct list woken;
+    struct list delayed; /* woken, but without memory for their replies */
 };
 
 extern const struct handler changes_handler;

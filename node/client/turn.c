@@ -1,5 +1,5 @@
 /* The number of PEERS_TURNS is 1 if it replaces all places of its sender, else
- * 0. Its body has five u64 for each change: the hash of the key; that of the
+ * 0. Its body has four u64 for each change: the hash of the
  * queue; the ticket; the count, or 0 if the waiter has left; the index of an
  * entry that includes its pop, or 0. Equal hashes only cost time.
  *
@@ -12,7 +12,7 @@
 
 enum {
     OWN = PEERS_MAX,
-    CHANGE_BYTES = 5 * sizeof(uint64_t),
+    CHANGE_BYTES = 4 * sizeof(uint64_t),
     CHANGES_BYTES_MAX = TURN_PLACES_MAX * CHANGE_BYTES,
     PLACE_STEPS = 4
 };
@@ -22,7 +22,7 @@ struct line {
     struct table_link link;
     struct list_link peer_link;
     struct list places; /* by ticket */
-    uint64_t key, queue;
+    uint64_t queue;
     unsigned slot;
 };
 
@@ -37,7 +37,7 @@ struct place {
 };
 
 struct change {
-    uint64_t key, queue, ticket, count, index;
+    uint64_t queue, ticket, count, index;
 };
 
 static struct turn_index *turns_of(const struct core *s)
@@ -52,7 +52,7 @@ static uint64_t hash_of(uint64_t hash, uint64_t more)
 
 static uint64_t queue_hash(const struct waiter_queue *q)
 {
-    return checksum(q->group.data, q->group.size, q->key->link.hash + q->kind);
+    return q->table_link.hash;
 }
 
 /* ---- the places of peers ---- */
@@ -96,7 +96,7 @@ static struct line *line_for(struct turn_index *x, unsigned slot,
     if (l == NULL) {
         return NULL;
     }
-    *l = (struct line){.key = c->key, .queue = c->queue, .slot = slot};
+    *l = (struct line){.queue = c->queue, .slot = slot};
     if (!table_add(&x->lines, &l->link, c->queue + slot)) {
         free(l);
         return NULL;
@@ -154,7 +154,7 @@ static void drop_place(struct core *s, struct place *p)
     if (p->index != 0) {
         list_remove(&x->gone, &p->wait_link);
     }
-    waiter_mark_hash(&s->clients->blocked.waiters, l->key);
+    waiter_mark_hash(&s->clients->blocked.waiters, l->queue);
     table_remove(&x->places, &p->link);
     list_remove(&l->places, &p->line_link);
     x->n_places[l->slot]--;
@@ -302,7 +302,6 @@ static void put_changes(struct buffer *out, const struct turn *t,
         const struct waiter_queue *q = t->waiter->places[i].queue;
 
         if (q != NULL && buffer_size(out) < CHANGES_BYTES_MAX) {
-            peers_put(out, q->key->link.hash);
             peers_put(out, queue_hash(q));
             peers_put(out, t->ticket);
             peers_put(out, count);
@@ -348,8 +347,7 @@ static void hide_taken(struct core *s, const struct turn *t, uint64_t index)
         return;
     }
     p = add_place(turns_of(s), OWN,
-                  &(struct change){q->key->link.hash, queue_hash(q), t->ticket,
-                                   t->count, 0});
+                  &(struct change){queue_hash(q), t->ticket, t->count, 0});
     if (p != NULL) {
         drop_place_at(s, p, index);
     }
@@ -459,7 +457,6 @@ static void take_change(struct core *s, unsigned slot, struct byte_reader *r)
     struct change c;
     struct place *p;
 
-    c.key = byte_get_u64(r);
     c.queue = byte_get_u64(r);
     c.ticket = byte_get_u64(r);
     c.count = (uint32_t)byte_get_u64(r);

@@ -10,7 +10,7 @@
  * its pop, as the local store has these elements until then.
  *
  * Invariant: while a waiter defers, a place that it defers to has a time limit
- * or awaits a committed entry. The end of a place marks its key.
+ * or awaits a committed entry. The end of a place marks its queue.
  *
  * Failure cases:
  * - A peer disconnects: its places are dropped.

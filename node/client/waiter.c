@@ -54,78 +54,50 @@ static struct waiter_key *add_key(struct waiter_index *x, unsigned db,
     }
     k->db = (uint8_t)db;
     k->name = copy;
+    k->served = STREAM_ID_MAX;
     return k;
 }
 
 static void drop_key_if_unused(struct waiter_index *x, struct waiter_key *k)
 {
-    if (!list_is_empty(&k->queues)) {
+    if (!list_is_empty(&k->queues) || !list_is_empty(&k->groups)) {
         return;
     }
-    if (k->marked) {
-        list_remove(&x->marked, &k->marked_link);
+    if (k->is_marked) {
+        list_remove(&x->marked_keys, &k->marked_link);
     }
     table_remove(&x->keys, &k->link);
     free(k);
 }
 
-static void mark_key(struct waiter_index *x, struct waiter_key *k)
-{
-    if (k != NULL && !k->marked) {
-        k->marked = true;
-        list_append(&x->marked, &k->marked_link);
-    }
-}
-
-void waiter_mark(struct waiter_index *x, unsigned db, const struct bytes *key)
-{
-    if (x->n == 0) {
-        return;
-    }
-    if (key == NULL) {
-        x->all_marked = true; /* one transaction may swap many times */
-    } else {
-        mark_key(x, find_key(x, db, *key));
-    }
-}
-
-void waiter_mark_hash(struct waiter_index *x, uint64_t hash)
-{
-    LIST_FOR_EACH (struct waiter_key, k, table_chain(&x->keys, hash),
-                   link.chain) {
-        if (k->link.hash == hash) {
-            mark_key(x, k);
-        }
-    }
-}
-
-void waiter_mark_own(struct waiter_index *x, const struct waiter *w)
-{
-    for (uint32_t i = 0; i < w->n_places; i++) {
-        if (w->places[i].queue != NULL) {
-            mark_key(x, w->places[i].queue->key);
-        }
-    }
-}
-
-struct waiter_key *waiter_take_marked(struct waiter_index *x)
-{
-    struct waiter_key *k;
-
-    for (uint64_t i = 0; x->all_marked && i < x->keys.n_chains; i++) {
-        LIST_FOR_EACH (struct waiter_key, at, &x->keys.chains[i], link.chain) {
-            mark_key(x, at);
-        }
-    }
-    x->all_marked = false;
-    k = LIST_ITEM(list_pop(&x->marked), struct waiter_key, marked_link);
-    if (k != NULL) {
-        k->marked = false;
-    }
-    return k;
-}
-
 /* ---- queues ---- */
+
+static uint64_t queue_hash(const struct waiter_key *k, enum blocking_kind kind,
+                           struct bytes group)
+{
+    return checksum(group.data, group.size, k->link.hash + kind);
+}
+
+static struct waiter_queue *find_queue(const struct waiter_index *x,
+                                       const struct waiter_key *k,
+                                       enum blocking_kind kind,
+                                       struct bytes group)
+{
+    LIST_FOR_EACH (struct waiter_queue, q,
+                   table_chain(&x->queues, queue_hash(k, kind, group)),
+                   table_link.chain) {
+        if (q->key == k && q->kind == kind &&
+            bytes_compare(q->group, group) == 0) {
+            return q;
+        }
+    }
+    return NULL;
+}
+
+static struct list *list_of(const struct waiter_queue *q)
+{
+    return q->kind == BLOCKING_GROUP ? &q->key->groups : &q->key->queues;
+}
 
 /* Find or add the queue of a call. NULL: out of memory. */
 static struct waiter_queue *queue_for(struct waiter_index *x, unsigned db,
@@ -140,14 +112,14 @@ static struct waiter_queue *queue_for(struct waiter_index *x, unsigned db,
     if (k == NULL) {
         return NULL;
     }
-    LIST_FOR_EACH (struct waiter_queue, at, &k->queues, link) {
-        if (at->kind == call->kind &&
-            bytes_compare(at->group, call->group) == 0) {
-            return at;
-        }
+    q = find_queue(x, k, call->kind, call->group);
+    if (q != NULL) {
+        return q;
     }
     q = new_with_text(sizeof *q, call->group, &group);
-    if (q == NULL) {
+    if (q == NULL || !table_add(&x->queues, &q->table_link,
+                                queue_hash(k, call->kind, group))) {
+        free(q);
         drop_key_if_unused(x, k);
         return NULL;
     }
@@ -155,7 +127,8 @@ static struct waiter_queue *queue_for(struct waiter_index *x, unsigned db,
     q->kind = call->kind;
     q->group = group;
     q->lowest = STREAM_ID_MAX;
-    list_append(&k->queues, &q->link);
+    list_append(list_of(q), &q->link);
+    x->n_groups += q->kind == BLOCKING_GROUP;
     return q;
 }
 
@@ -165,11 +138,18 @@ static void leave_queue(struct waiter_index *x, struct waiter_place *place)
     struct waiter_key *k = q->key;
 
     list_remove(&q->places, &place->link);
-    if (list_is_empty(&q->places)) {
-        list_remove(&k->queues, &q->link);
-        free(q);
-        drop_key_if_unused(x, k);
+    if (!list_is_empty(&q->places)) {
+        return;
     }
+    if (q->is_marked) {
+        list_remove(&x->marked, &q->marked_link);
+    }
+    waiter_set_delayed(x, q, false);
+    list_remove(list_of(q), &q->link);
+    table_remove(&x->queues, &q->table_link);
+    x->n_groups -= q->kind == BLOCKING_GROUP;
+    free(q);
+    drop_key_if_unused(x, k);
 }
 
 void waiter_claim(struct waiter *w, struct waiter_queue *q, uint64_t n)
@@ -185,7 +165,7 @@ void waiter_unclaim(struct waiter_index *x, struct waiter *w)
     if (w->claim != NULL) {
         w->claim->n_claims--;
         w->claim->n_claimed -= w->n_claimed;
-        mark_key(x, w->claim->key);
+        waiter_mark_queue(x, w->claim);
         w->claim = NULL;
     }
 }
@@ -201,6 +181,141 @@ void waiter_set_after(struct waiter_place *place, struct stream_id after)
 void waiter_set_lowest(struct waiter_queue *q, struct stream_id lowest)
 {
     q->lowest = lowest;
+}
+
+/* ---- marks ---- */
+
+void waiter_mark_queue(struct waiter_index *x, struct waiter_queue *q)
+{
+    if (q != NULL && !q->is_marked) {
+        q->is_marked = true;
+        list_append(&x->marked, &q->marked_link);
+    }
+}
+
+static void mark_list(struct waiter_index *x, const struct list *queues)
+{
+    LIST_FOR_EACH (struct waiter_queue, q, queues, link) {
+        waiter_mark_queue(x, q);
+    }
+}
+
+/* is_replaced: its stream may return with changed groups, as by RENAME. */
+static void mark_key(struct waiter_index *x, struct waiter_key *k,
+                     bool is_replaced)
+{
+    if (k == NULL) {
+        return;
+    }
+    mark_list(x, &k->queues);
+    k->stream = is_replaced ? 0 : k->stream;
+    if (!k->is_marked && !list_is_empty(&k->groups)) {
+        k->is_marked = true;
+        list_append(&x->marked_keys, &k->marked_link);
+    }
+}
+
+void waiter_mark(struct waiter_index *x, unsigned db, const struct bytes *key,
+                 bool present)
+{
+    if (x->n == 0) {
+        return;
+    }
+    if (key == NULL) {
+        x->all_marked = true; /* one transaction may swap many times */
+    } else {
+        mark_key(x, find_key(x, db, *key), !present);
+    }
+}
+
+void waiter_mark_group(struct waiter_index *x, unsigned db, struct bytes key,
+                       struct bytes group)
+{
+    const struct waiter_key *k = find_key(x, db, key);
+
+    if (k != NULL) {
+        waiter_mark_queue(x, find_queue(x, k, BLOCKING_GROUP, group));
+    }
+}
+
+void waiter_mark_hash(struct waiter_index *x, uint64_t hash)
+{
+    LIST_FOR_EACH (struct waiter_queue, q, table_chain(&x->queues, hash),
+                   table_link.chain) {
+        if (q->table_link.hash == hash) {
+            waiter_mark_queue(x, q);
+        }
+    }
+}
+
+void waiter_mark_own(struct waiter_index *x, const struct waiter *w)
+{
+    for (uint32_t i = 0; i < w->n_places; i++) {
+        waiter_mark_queue(x, w->places[i].queue);
+    }
+}
+
+struct waiter_key *waiter_take_marked_key(struct waiter_index *x)
+{
+    struct waiter_key *k;
+
+    for (uint64_t i = 0; x->all_marked && i < x->keys.n_chains; i++) {
+        LIST_FOR_EACH (struct waiter_key, at, &x->keys.chains[i], link.chain) {
+            mark_key(x, at, true);
+        }
+    }
+    x->all_marked = false;
+    k = LIST_ITEM(list_pop(&x->marked_keys), struct waiter_key, marked_link);
+    if (k != NULL) {
+        k->is_marked = false;
+    }
+    return k;
+}
+
+struct waiter_queue *waiter_take_marked(struct waiter_index *x)
+{
+    struct waiter_queue *q =
+        LIST_ITEM(list_pop(&x->marked), struct waiter_queue, marked_link);
+
+    if (q != NULL) {
+        q->is_marked = false;
+    }
+    return q;
+}
+
+void waiter_mark_groups(struct waiter_index *x, struct waiter_key *k,
+                        const struct blocking_supply *now)
+{
+    if (now->stream == 0 || now->stream != k->stream ||
+        stream_id_compare(now->last_id, k->served) > 0) {
+        mark_list(x, &k->groups);
+        k->stream = now->stream;
+        k->served = STREAM_ID_MAX;
+    }
+}
+
+void waiter_set_served(struct waiter_queue *q,
+                       const struct blocking_supply *supply)
+{
+    struct waiter_key *k = q->key;
+
+    if (k->groups.first == k->groups.last && !k->is_marked) {
+        k->stream = supply->stream;
+        k->served = supply->last_id;
+    } else if (k->stream != supply->stream) {
+        k->stream = 0;
+    } else if (stream_id_compare(supply->last_id, k->served) < 0) {
+        k->served = supply->last_id;
+    }
+}
+
+void waiter_set_delayed(struct waiter_index *x, struct waiter_queue *q,
+                        bool is_delayed)
+{
+    if (q->is_delayed != is_delayed) {
+        q->is_delayed = is_delayed;
+        (is_delayed ? list_append : list_remove)(&x->delayed, &q->delayed_link);
+    }
 }
 
 /* ---- timeouts ---- */
@@ -266,7 +381,7 @@ uint64_t waiter_size(const struct blocking_call *call)
 
     for (uint32_t i = 0; i < call->n_keys; i++) {
         size += sizeof(struct waiter_place) + sizeof(struct waiter_queue) +
-                sizeof(struct waiter_key) + 2 * sizeof(struct list) +
+                sizeof(struct waiter_key) + 4 * sizeof(struct list) +
                 call->keys[i].size + call->group.size;
     }
     return size;

@@ -3,7 +3,11 @@
  * A key has a queue for each kind of call and each consumer group. A waiter has
  * a place in one queue of each of its keys, oldest first. Keys and queues exist
  * while they have waiters. A change of the store costs one lookup, and only
- * marks its key: blocked.c serves the marked keys later.
+ * marks queues: blocked.c serves them later.
+ *
+ * A stream can have thousands of groups, and most changes concern none of them.
+ * So a change only marks the key for its groups. Their queues are marked later,
+ * if the key then has another stream, or an entry that is new to one of them.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_WAITER_H
@@ -14,15 +18,23 @@
 
 struct waiter_key {
     struct table_link link;
-    struct list_link marked_link; /* while `marked` */
-    bool marked;
+    struct list_link marked_link; /* while is_marked */
+    bool is_marked;
     uint8_t db;
-    struct list queues;
+    struct list queues, groups; /* the latter are the queues of groups */
     struct bytes name;
+    /* Each group that is not marked has been served for this stream (0: some
+     * have not), and for all entries through `served`. */
+    uint64_t stream;
+    struct stream_id served;
 };
 
 struct waiter_queue {
-    struct list_link link; /* in its key */
+    struct list_link link;        /* in its key */
+    struct table_link table_link; /* its hash is the same on all nodes */
+    struct list_link marked_link, delayed_link;
+    bool is_marked;
+    bool is_delayed; /* a waiter lacks the memory for its reply */
     struct waiter_key *key;
     struct list places;
     enum blocking_kind kind;
@@ -51,12 +63,14 @@ struct waiter {
 
 /* A zeroed index is empty. */
 struct waiter_index {
-    struct table keys;
-    struct list marked;
+    struct table keys, queues;
+    struct list marked_keys;
+    struct list marked, delayed; /* queues */
     bool all_marked;
     struct waiter **heap; /* by due_ms, from position 1 */
     size_t n_timed, heap_capacity;
-    size_t n; /* waiters */
+    size_t n;        /* waiters */
+    size_t n_groups; /* queues of groups */
 };
 
 /* The memory of a waiter for this call, if it shares no key. */
@@ -68,23 +82,40 @@ struct waiter *waiter_new(struct waiter_index *x, unsigned db,
 /* Also ends its claim and its timeout. */
 void waiter_free(struct waiter_index *x, struct waiter *w);
 
-/* ---- keys that may have something for their waiters ---- */
+/* ---- queues that may have something for their waiters ---- */
 
-/* key NULL: all keys. Does not use the store. */
-void waiter_mark(struct waiter_index *x, unsigned db, const struct bytes *key);
-/* The keys whose link has this hash, which is the same on all nodes. */
+/* A key has changed; NULL: all keys. Does not use the store. */
+void waiter_mark(struct waiter_index *x, unsigned db, const struct bytes *key,
+                 bool present);
+void waiter_mark_group(struct waiter_index *x, unsigned db, struct bytes key,
+                       struct bytes group);
+/* The queues whose table_link has this hash. */
 void waiter_mark_hash(struct waiter_index *x, uint64_t hash);
 void waiter_mark_own(struct waiter_index *x, const struct waiter *w);
+void waiter_mark_queue(struct waiter_index *x, struct waiter_queue *q);
 static inline bool waiter_any_marked(const struct waiter_index *x)
 {
-    return x->all_marked || !list_is_empty(&x->marked);
+    return x->all_marked || !list_is_empty(&x->marked) ||
+           !list_is_empty(&x->marked_keys);
 }
-/* Unmark and return the key that was marked first; NULL: there is none. */
-struct waiter_key *waiter_take_marked(struct waiter_index *x);
+/* Unmark and return the queue that was marked first; NULL: there is none. */
+struct waiter_queue *waiter_take_marked(struct waiter_index *x);
+/* The same for a key with groups. Call waiter_mark_groups next. */
+struct waiter_key *waiter_take_marked_key(struct waiter_index *x);
+/* Mark the groups of a key, unless all have been served for what it now holds.
+ * now: its supply for BLOCKING_READ. */
+void waiter_mark_groups(struct waiter_index *x, struct waiter_key *k,
+                        const struct blocking_supply *now);
+/* Note the supply for which a group is being served. */
+void waiter_set_served(struct waiter_queue *q,
+                       const struct blocking_supply *supply);
+/* A queue keeps its place among the delayed ones until this is set to false. */
+void waiter_set_delayed(struct waiter_index *x, struct waiter_queue *q,
+                        bool is_delayed);
 
 /* Note that w, which has no claim, is about to take n elements from a queue. */
 void waiter_claim(struct waiter *w, struct waiter_queue *q, uint64_t n);
-/* End its claim, if it has one, and mark that key. */
+/* End its claim, if it has one, and mark that queue. */
 void waiter_unclaim(struct waiter_index *x, struct waiter *w);
 
 /* BLOCKING_READ */

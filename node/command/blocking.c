@@ -351,12 +351,17 @@ struct blocking_supply blocking_supply(struct command_env *env,
         return supply;
     }
     stream_load(&s);
-    if (kind == BLOCKING_READ) {
-        supply.last_id = stream_end_id(&s, true);
-    } else if (!stream_get_group(&s, group, &g)) {
+    supply.stream = s.c.head.id;
+    if (kind == BLOCKING_GROUP && !stream_get_group(&s, group, &g)) {
         supply.state = BLOCKING_NO_GROUP;
-    } else if (stream_id_advance(&g.last_id)) {
-        supply.n = stream_entries(&s, g.last_id, STREAM_ID_MAX).n;
+    } else if (kind == BLOCKING_GROUP) {
+        supply.last_id = g.last_id;
+        supply.n = stream_id_advance(&g.last_id)
+                       ? stream_entries(&s, g.last_id, STREAM_ID_MAX).n
+                       : 0;
+    }
+    if (kind == BLOCKING_READ || supply.n > 0) {
+        supply.last_id = stream_end_id(&s, true);
     }
     return supply;
 }

@@ -45,8 +45,11 @@ struct blocking_supply {
         BLOCKING_OTHER_TYPE,
         BLOCKING_NO_GROUP
     } state;
-    uint64_t n;               /* elements to take; 0 unless it is present */
-    struct stream_id last_id; /* BLOCKING_READ: of the last entry */
+    uint64_t n; /* elements to take; 0 unless it is present */
+    /* Of a stream: the id of its last entry, or that which the group has read
+     * if it is higher; and the id of its collection, else 0. */
+    struct stream_id last_id;
+    uint64_t stream;
 };
 
 struct blocking_supply blocking_supply(struct command_env *env,

@@ -166,6 +166,7 @@ void daemon_service_options(const struct config *c, struct service_options *out)
     out->request_timeout_ms = (unsigned)c->request_timeout_ms;
     out->request_bytes_max = request_bytes(c);
     out->script_timeout_ms = (unsigned)c->script_timeout_ms;
+    out->total_output_bytes = client_bytes;
     out->total_pending_bytes = client_bytes / PENDING_SHARE;
     out->total_transaction_bytes = share_for_requests(c, TRANSACTION_SHARE);
     out->protected_mode = strcmp(c->protected_mode, "yes") == 0;

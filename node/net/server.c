@@ -177,7 +177,8 @@ bool server_flush(struct server *s)
         conn_flush(c);
         s->unchecked_bytes += conn_reply_memory(c);
     }
-    if (s->unchecked_bytes >= CONN_EVICT_BYTES) {
+    if (s->unchecked_bytes >= CONN_EVICT_BYTES ||
+        s->unchecked_bytes >= s->options.total_output_bytes / 2) {
         evict(s);
     }
     /* A connection that pauses again moves to the front, so this loop visits it

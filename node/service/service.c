@@ -13,6 +13,7 @@
 #include "node/admin/script_kill.h"
 #include "node/client/census.h"
 #include "node/client/client.h"
+#include "node/client/groups.h"
 #include "node/client/login.h"
 #include "node/client/roster.h"
 #include "node/report/info.h"
@@ -132,7 +133,7 @@ static void on_touch(void *ctx, unsigned db, const struct bytes *key,
                      bool present)
 {
     watch_touched(ctx, db, key, present);
-    blocked_touched(ctx, db, key);
+    blocked_touched(ctx, db, key, present);
     changes_touched(ctx, db, key, present);
 }
 
@@ -184,6 +185,7 @@ static void on_applied(void *ctx, uint64_t index, uint64_t term,
         }
         tally_applied(s, index, p, reply);
         turn_applied(s);
+        groups_applied(s, p);
         forward_applied(s, index, term, p, reply);
         upgrade_poll(s);
         if (p != NULL && proposal_changes_users(p)) {
@@ -229,7 +231,7 @@ static void on_snapshot_installed(void *ctx, uint64_t index, uint64_t term)
     }
     watch_snapshot_installed(s);
     upgrade_reached(s, level_get(machine_store(s->machine)));
-    blocked_touched(s, 0, NULL);
+    blocked_touched(s, 0, NULL, true);
     turn_applied(s);
     changes_installed(s);
     login_users_changed(s, true);

@@ -41,6 +41,7 @@ struct service_options {
     uint64_t session_pending_max; /* requests per session; 0: 16384 */
     uint64_t session_bytes_max;   /* 0: request_bytes_max + 64 MiB */
     uint64_t total_pending_bytes; /* all waiting requests; 0: 256 MiB */
+    uint64_t total_output_bytes;  /* all unsent replies; 0: no limit */
     uint64_t request_bytes_max;   /* 0: 32 MiB */
     uint64_t reply_bytes_max;     /* reply of a read; 0: request_bytes_max */
     unsigned script_timeout_ms;   /* also bounds the work of a read */

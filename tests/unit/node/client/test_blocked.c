@@ -351,6 +351,8 @@ static void test_blocked_serving_continues_after_the_budget(void **state)
     assert_int_equal(session_first(n->b->session)->state, REQUEST_BLOCKED);
     pass(n, 0);
     expect(n->a, READ("s", "1-0"));
+    expect(n->b, ""); /* replies are delivered before more are made */
+    pass(n, 0);
     expect(n->b, READ("s", "1-0"));
     hang_up(&c);
 }

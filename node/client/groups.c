@@ -1,0 +1,55 @@
+#include "node/client/groups.h"
+
+#include "node/client/client.h"
+#include "node/command/stream_read.h"
+
+static struct waiter_index *waiters_of(const struct core *s)
+{
+    return &s->clients->blocked.waiters;
+}
+
+void groups_check(struct core *s, struct waiter_key *k)
+{
+    struct command_env env = {.store = machine_store(s->machine),
+                              .db = k->db,
+                              .now_ms = machine_clock(s->machine)};
+    struct blocking_supply now =
+        blocking_supply(&env, BLOCKING_READ, k->name, (struct bytes){NULL, 0});
+
+    core_spend(s, (uint64_t)4 * SERVICE_ARGUMENT_STEPS);
+    waiter_mark_groups(waiters_of(s), k, &now);
+}
+
+/* A transaction may have selected any database. */
+static void mark_group(struct core *s, struct bytes key, struct bytes group)
+{
+    for (unsigned db = 0; db < STORE_DATABASES; db++) {
+        waiter_mark_group(waiters_of(s), db, key, group);
+    }
+}
+
+/* proposal_visit_cb. XGROUP can wake a group without a new entry. And after
+ * XREADGROUP, the waiter whose turn it was may have nothing left to take. */
+static void note_command(void *ctx, const struct command *c, uint32_t argc,
+                         const struct bytes *argv)
+{
+    struct buffer ignored = {0};
+    struct stream_read r;
+
+    if (c->code == COMMAND_CODE_XGROUP && argc > 3) {
+        mark_group(ctx, argv[2], argv[3]);
+    } else if (c->code == COMMAND_CODE_XREADGROUP && turn_is_awaited(ctx) &&
+               stream_read_parse(argc, argv, &r, &ignored)) {
+        for (uint32_t i = 0; i < r.n_keys && i < TURN_KEYS_MAX; i++) {
+            mark_group(ctx, r.keys[i], r.group);
+        }
+    }
+    buffer_close(&ignored);
+}
+
+void groups_applied(struct core *s, const struct proposal *p)
+{
+    if (p != NULL && waiters_of(s)->n_groups > 0) {
+        proposal_visit(p, note_command, s);
+    }
+}
