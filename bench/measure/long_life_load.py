@@ -208,8 +208,8 @@ class Application:
         """Work that leaves the number of sessions and jobs as it is."""
         steps = self.lock()
         for _ in range(10):
-            steps += [self.log_in(), self.extend_session(), self.random.choice(self.sessions).read(),
-                      self.log_out(), self.push_job()]
+            steps += [self.log_in(), self.extend_session(),
+                      self.random.choice(self.sessions).read(), self.log_out(), self.push_job()]
         return [*steps, *self.finish_jobs(5)]
 
     def n_keys(self) -> int:
