@@ -118,6 +118,11 @@ uint64_t pulse_grace_ms(const struct replica *r)
     return r->driver.now_ms < r->pulse.grace_until_ms ? r->pulse.grace_ms : 0;
 }
 
+uint64_t replica_grace_ms(const struct replica *r)
+{
+    return pulse_grace_ms(r);
+}
+
 static void ask_for_grace(struct replica *r, uint64_t wanted_ms)
 {
     uint64_t ms = min(wanted_ms, GRACE_MS_MAX), before_ms = pulse_grace_ms(r);

@@ -331,6 +331,9 @@ bool replica_peer_is_ready(struct replica *r, uint64_t id);
 /* Whether this node knows of committed entries, and has not applied them within
  * LAG_MS_MAX. Unlike status.lagging, a silent leader does not cause it. */
 bool replica_is_behind(const struct replica *r);
+/* The silence that this node tolerates for a large entry or long work in
+ * progress; 0: there is none. */
+uint64_t replica_grace_ms(const struct replica *r);
 /* Clock that a leader writes into an entry (expiry.h). */
 uint64_t replica_leader_clock(struct replica *r);
 void replica_log_stats(struct replica *r, struct raftlog_stats *out);

@@ -88,10 +88,15 @@ static void leader_is_busy(struct core *s, uint64_t work_ms)
 
 /* ---- time limits ---- */
 
-/* Until when work that was seen at busy_ms excuses a delay. */
+/* Until when work that was seen at busy_ms excuses a delay. A small script can
+ * leave a large entry, which gets as much time as a request of its size. */
 static uint64_t excused_until_ms(const struct core *s, uint64_t busy_ms)
 {
-    return busy_ms != 0 ? busy_ms + s->options.request_timeout_ms : 0;
+    enum { TIME_PER_GRACE = 4 }; /* see request_deadline_ms */
+
+    return busy_ms != 0 ? busy_ms + s->options.request_timeout_ms +
+                              TIME_PER_GRACE * replica_grace_ms(s->replica)
+                        : 0;
 }
 
 bool busy_handle_overdue(struct request *r)

@@ -279,6 +279,11 @@ bool replica_is_behind(const struct replica *r)
     return r->behind;
 }
 
+uint64_t replica_grace_ms(const struct replica *r)
+{
+    return r->grace_ms;
+}
+
 struct oom_memory replica_memory(const struct replica *r)
 {
     return (struct oom_memory){.max = 1, .used = r->over_memory ? 2 : 0};

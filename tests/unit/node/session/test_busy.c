@@ -66,6 +66,21 @@ static void test_busy_time_limit_returns_after_the_work(void **state)
     expect_prefix(n->a, "-UNKNOWN");
 }
 
+static void test_busy_large_result_gets_more_time(void **state)
+{
+    struct node *n = open_leader(state);
+
+    submit(n->a, "SET k v");
+    fake_pause_trial(&n->replica, 10);
+    pass_in_steps(n, 2 * (uint64_t)TIMEOUT_MS);
+    fake_finish_task(&n->replica, &n->events);
+    n->replica.grace_ms = TIMEOUT_MS;
+    pass_in_steps(n, 4 * (uint64_t)TIMEOUT_MS);
+    expect(n->a, "");
+    pass(n, TIMEOUT_MS);
+    expect_prefix(n->a, "-UNKNOWN");
+}
+
 static void test_busy_wait_is_limited(void **state)
 {
     struct node *n = open_leader(state);
@@ -245,6 +260,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_busy_begun_write_gets_its_reply),
         TEST(test_busy_time_limit_returns_after_the_work),
+        TEST(test_busy_large_result_gets_more_time),
         TEST(test_busy_wait_is_limited),
         TEST(test_busy_queued_write_is_refused_with_later_ones),
         TEST(test_busy_queued_write_is_never_unknown),
