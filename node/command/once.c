@@ -43,6 +43,33 @@ struct bytes once_key(struct bytes user, struct bytes token,
     return (struct bytes){space, (size_t)(w.at - space)};
 }
 
+/* store_visit_cb */
+static bool take_first(void *ctx, struct store_item *item)
+{
+    *(struct store_item **)ctx = item;
+    return false;
+}
+
+int once_delete_all(struct store *store, struct bytes user)
+{
+    const struct bytes none = {NULL, 0};
+    uint8_t space[ONCE_KEY_MAX];
+    struct bytes prefix = once_key(user, none, space);
+    struct store_item *item;
+    int rv = 0;
+
+    do {
+        item = NULL;
+        store_pace(store, 2 * STORE_WORK_SEARCH);
+        store_visit_prefix(store, STORE_TOKENS, prefix, none, take_first,
+                           &item);
+        if (item != NULL) {
+            rv = store_delete(store, STORE_TOKENS, store_item_key(item));
+        }
+    } while (item != NULL && rv == 0);
+    return rv;
+}
+
 /* The keys are those of its command, for COMMAND GETKEYS. */
 void command_effects_once(uint32_t argc, const struct bytes *argv,
                           struct command_effects *effects)

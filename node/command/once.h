@@ -24,5 +24,7 @@ bool once_parse(uint32_t argc, const struct bytes *argv, struct once_call *out,
 /* The key of a token in STORE_TOKENS. It borrows from `space`. */
 struct bytes once_key(struct bytes user, struct bytes token,
                       uint8_t space[ONCE_KEY_MAX]);
+/* Delete the tokens of a user. Calls store_pace. Errors: ERR_NOMEM. */
+int once_delete_all(struct store *store, struct bytes user);
 
 #endif

@@ -459,8 +459,8 @@ struct command_growth proposal_growth(const struct proposal *p)
 static bool is_long(const struct command *c, uint32_t argc,
                     const struct bytes *argv)
 {
-    bool may_be_long =
-        (c->flags & (COMMAND_NEW | COMMAND_LONG | COMMAND_DUMPED)) != 0;
+    bool may_be_long = (c->flags & (COMMAND_NEW | COMMAND_LONG |
+                                    COMMAND_DUMPED | COMMAND_USERS)) != 0;
 
     return argc > SHORT_ARGS_MAX ||
            ((may_be_long || c->last_key < 0) &&

@@ -312,3 +312,17 @@ enum rights_result rights_check(const struct rights *r, const struct command *c,
            : steps < GLOB_STEPS_MAX ? RIGHTS_NO_KEY
                                     : RIGHTS_TOO_SLOW;
 }
+
+bool rights_allow_writes(const struct rights *r)
+{
+    unsigned n;
+    const struct command *table = command_table(&n);
+
+    for (unsigned i = 0; i < n; i++) {
+        if (r->commands[table[i].code] != 0 &&
+            command_changes_keys(&table[i])) {
+            return true;
+        }
+    }
+    return r->has_arguments;
+}

@@ -41,6 +41,8 @@ bool rights_allow_key(const struct rights *r, struct bytes key, unsigned access,
 /* As in Redis, a pattern must be equal to that of a rule, unless that is *. */
 bool rights_allow_channel(const struct rights *r, struct bytes name,
                           bool is_pattern, uint64_t *n_steps);
+/* Whether r may allow any command that changes keys. */
+bool rights_allow_writes(const struct rights *r);
 /* Whether r has each command and each pattern that `other` has. */
 bool rights_include(const struct rights *r, const struct rights *other);
 

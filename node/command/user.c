@@ -1,6 +1,7 @@
 #include "node/command/user.h"
 
 #include "node/command/internal.h"
+#include "node/command/once.h"
 
 static const char new_user[] = "off -@all";
 
@@ -238,6 +239,14 @@ static void delete_users(struct command_env *env, uint32_t argc,
 {
     int64_t n = 0;
 
+    /* Delete the tokens first: that may pause, and users change in one step.
+     * Entries of release 0.3 keep the tokens. */
+    for (uint32_t i = 2; i < argc && env->limits != NULL; i++) {
+        if (command_lookup(env, argv[i]) != NULL &&
+            !command_stored(env, once_delete_all(env->store, argv[i]), reply)) {
+            return;
+        }
+    }
     for (uint32_t i = 2; i < argc; i++) {
         n += command_lookup(env, argv[i]) != NULL;
         if (!command_delete(env, argv[i], reply)) {
@@ -250,6 +259,7 @@ static void delete_users(struct command_env *env, uint32_t argc,
 void command_effects_acl(uint32_t argc, const struct bytes *argv,
                          struct command_effects *effects)
 {
+    effects->is_long = command_is(argv[1], "DELUSER");
     for (uint32_t i = 3; i < argc && command_is(argv[1], "SETUSER"); i++) {
         effects->is_new |= is_about_channels(argv[i]);
     }

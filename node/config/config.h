@@ -65,7 +65,7 @@ struct config {
     char redirect[8];
     uint64_t stale_read_max_ms;
     uint64_t request_timeout_ms;
-    uint64_t script_timeout_ms, script_memory_max;
+    uint64_t script_timeout_ms, script_memory_max, token_memory_max;
     uint64_t request_bytes_max;
     uint64_t max_clients;
     uint64_t client_idle_timeout_ms;

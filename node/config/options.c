@@ -226,6 +226,10 @@ const struct config_option config_options[] = {
            "End a script whose Lua values take more memory than this, and undo "
            "its writes. 0 sets an eighth of the memory of the machine or "
            "container, and more while the data leave memory free.")},
+    {BYTES(LIVE, "token-memory-max", token_memory_max, "0", 0, 64 * GIB,
+           "Refuse writes with ONCE while the stored tokens take more memory "
+           "than this. Tokens do not count towards --memory-max. 0 sets an "
+           "eighth of that limit, at least 4 MiB.")},
     {BYTES(LIVE, "request-bytes-max", request_bytes_max, "0", 0, GIB,
            "Refuse a command, transaction or script whose arguments, writes or "
            "reply are larger than this. 0 sets a fifteenth of the memory of "

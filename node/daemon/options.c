@@ -193,6 +193,7 @@ void daemon_replica_options(const struct config *c, struct replica_options *out)
     out->script_timeout_ms = (unsigned)c->script_timeout_ms;
     out->script_memory_max =
         c->script_memory_max > 0 ? c->script_memory_max : memory_limit() / 8;
+    out->token_memory_max = c->token_memory_max;
     out->request_bytes_max = request_bytes(c);
     out->entry_may_grow = c->request_bytes_max == 0;
     out->lua_may_grow = c->script_memory_max == 0;

@@ -26,6 +26,7 @@ struct eval_host {
     void (*caught)(void *ctx, struct bytes error);
     struct oom_memory memory; /* before the request */
     uint64_t lua_bytes_max;   /* 0: 128 MiB */
+    uint64_t token_bytes_max; /* of all tokens; 0: a share of memory.max */
     const bool *is_cancelled; /* `pace` then fails, and no script is at fault */
     /* Whether a script may exceed the limit of its writes and its reply, and
      * lua_bytes_max, by what is free below memory.max (allowance.c). */

@@ -8,7 +8,12 @@
 #include "node/resp/resp.h"
 #include "node/store/source.h"
 
-enum { REPLY_BYTES_MAX = 1024 * 1024 };
+enum {
+    REPLY_BYTES_MAX = 1024 * 1024,
+    /* The default limit of all tokens, by the limit of the data. */
+    MEMORY_SHARE = 8,
+    MEMORY_BYTES_MIN = 4 * 1024 * 1024
+};
 
 bool tokens_answer(struct eval *e, const struct proposal *p)
 {
@@ -62,23 +67,43 @@ static uint64_t reply_bytes_max(const struct eval_request *q)
                : REPLY_BYTES_MAX;
 }
 
+static uint64_t memory_max(const struct eval_host *host)
+{
+    uint64_t share = host->memory.max / MEMORY_SHARE;
+
+    if (host->token_bytes_max != 0) {
+        return host->token_bytes_max;
+    }
+    if (host->memory.max == 0) {
+        return UINT64_MAX;
+    }
+    return share > MEMORY_BYTES_MIN ? share : MEMORY_BYTES_MIN;
+}
+
+/* A user who may not write must not use up the memory for the tokens of others.
+ * Such a request is safe to repeat without a token. */
+static bool is_of_reader(const struct eval_request *q)
+{
+    return !q->has_effect && q->rights != NULL &&
+           !rights_allow_writes(q->rights);
+}
+
 void tokens_keep(struct eval *e, const struct proposal *p)
 {
     const struct command_env *env = e->request.env;
     struct bytes reply = {buffer_data(&e->reply), buffer_size(&e->reply)};
     uint8_t space[ONCE_KEY_MAX];
 
-    if (is_tried_again(e, p, reply)) {
+    if (is_tried_again(e, p, reply) || is_of_reader(&e->request)) {
         return;
     }
     if (reply.size > reply_bytes_max(&e->request)) {
         record_limit(e, "ERR the reply is too long for ONCE, which keeps 1 "
                         "MiB; the request had no effect" LIMIT_MARK_VALUE);
-    } else if (eval_lacks_memory(
-                   e, (struct oom_demand){OOM_TOKEN,
-                                          .bytes = store_map_memory(
-                                              env->store, STORE_TOKENS)})) {
-        record_limit(e, COMMAND_ERROR_MEMORY);
+    } else if (store_map_memory(env->store, STORE_TOKENS) >=
+               memory_max(e->request.host)) {
+        record_limit(e, "OOM the tokens of ONCE fill their memory until some "
+                        "expire; the request had no effect" LIMIT_MARK_TOKENS);
     } else {
         record_item(e,
                     &(struct effect){

@@ -14,8 +14,7 @@ enum {
     CROSSING_BYTES_MAX = 64 * 1024 * 1024,
     /* For claims, moves and the records of jobs that are taken: more than the
        request that crossed has added. */
-    LAST_RESERVE_BYTES = 2 * CROSSING_BYTES_MAX,
-    TOKENS_RESERVE_BYTES = 64 * 1024 * 1024
+    LAST_RESERVE_BYTES = 2 * CROSSING_BYTES_MAX
 };
 
 static uint64_t reserve_bytes(const struct oom_memory *memory)
@@ -294,8 +293,6 @@ bool oom_refuses(const struct oom_memory *memory,
                    ? adds && demand->bytes > oom_free_bytes(memory) &&
                          !admits_record(memory, demand->bytes)
                    : refuses_growth(memory, demand->flags, demand->bytes);
-    case OOM_TOKEN:
-        return is_over && demand->bytes > TOKENS_RESERVE_BYTES;
     }
     return false;
 }

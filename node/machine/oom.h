@@ -13,7 +13,7 @@
 /* The memory of the cluster, as the leader counts it. */
 struct oom_memory {
     uint64_t max;  /* the limit of the smallest voter; 0: none */
-    uint64_t used; /* by the data, and by entries that are not applied */
+    uint64_t used; /* by the data without tokens, and by unapplied entries */
     /* What requests have added above the limit, less what was freed since. */
     uint64_t borrowed_by_groups;  /* those with COMMAND_DRAINS */
     uint64_t borrowed_by_records; /* those with oom_is_record_of_worker */
@@ -30,8 +30,7 @@ struct oom_demand {
         OOM_SCRIPT,  /* allows_oom: begin a script that declares its writes */
         OOM_CALL,    /* flags, allows_oom, has_written: a command of a script */
         OOM_PUSHED,  /* flags: end a trial that had to take an element */
-        OOM_KEEP,    /* flags, bytes, is_record: keep what a trial has added */
-        OOM_TOKEN    /* bytes, of all tokens: store one more */
+        OOM_KEEP     /* flags, bytes, is_record: keep what a trial has added */
     } step;
     const struct proposal *proposal; /* borrowed; its argv may be changed */
     uint64_t flags;                  /* of the commands */

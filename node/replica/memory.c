@@ -13,6 +13,11 @@ static uint64_t lower_limit(uint64_t a, uint64_t b)
     return a != 0 && (b == 0 || a < b) ? a : b;
 }
 
+static uint64_t less(uint64_t a, uint64_t b)
+{
+    return a > b ? a - b : 0;
+}
+
 void replica_set_free_memory(struct replica *r, uint64_t free_bytes)
 {
     uint64_t allocated = machine_allocated_bytes(r->machine);
@@ -22,12 +27,11 @@ void replica_set_free_memory(struct replica *r, uint64_t free_bytes)
         return; /* the data are in memory, but not in the store */
     }
     machine_get_size(r->machine, &size);
-    allocated -= size.counts.deleted_bytes < allocated
-                     ? size.counts.deleted_bytes
-                     : allocated;
+    allocated = less(allocated, size.counts.deleted_bytes + size.token_memory);
     /* data_bytes is below store_memory on every node. */
     r->memory.fitting_bytes =
-        free_bytes > 0 ? allocated + free_bytes : size.counts.data_bytes + 1;
+        free_bytes > 0 ? allocated + free_bytes
+                       : less(size.counts.data_bytes, size.token_memory) + 1;
 }
 
 static uint64_t own_limit(const struct replica *r)
@@ -96,10 +100,10 @@ void replica_share_memory_max(struct replica *r)
 
 /* ---- the use ---- */
 
-/* Deleted keys have their own limit: no command could free them. */
+/* Deleted keys and tokens have their own limits: no command can free them. */
 static uint64_t data_bytes(const struct store_size *size)
 {
-    return size->memory - size->counts.deleted_bytes;
+    return size->memory - size->counts.deleted_bytes - size->token_memory;
 }
 
 static uint64_t queued_bytes(const struct replica *r)
@@ -187,24 +191,22 @@ static bool is_of_worker(const struct replica *r, const struct proposal *p)
 /* The reserves count what their requests have added, not the size of the data,
  * which can be far above a limit that was lowered. Whatever is freed pays them
  * back, first that of records: no other request may take what a finished job
- * frees. Tokens have a reserve of their own. Each node counts, so a new leader
+ * frees. Each node counts, so a new leader
  * grants no second reserve. applied: NULL between entries. */
 static void count_borrowed(struct replica *r, const struct proposal *applied)
 {
     struct memory *m = &r->memory;
     uint64_t max = memory_shared_max(r), before = m->data_bytes;
-    uint64_t tokens_before = m->token_bytes, now, added;
+    uint64_t now, added;
     struct store_size size;
 
     machine_get_size(r->machine, &size);
     now = m->data_bytes = max > 0 ? data_bytes(&size) : 0;
-    m->token_bytes = store_map_memory(machine_store(r->machine), STORE_TOKENS);
     if (now <= max || before == 0) {
         m->borrowed_by_groups = m->borrowed_by_records = 0;
         m->borrowed_by_workers = 0;
         return;
     }
-    before = before - tokens_before + m->token_bytes;
     if (now < before) {
         uint64_t freed = pay_back(&m->borrowed_by_records, before - now);
 

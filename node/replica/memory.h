@@ -17,7 +17,6 @@ struct memory {
     uint64_t voters_max;    /* the lowest limit of the others; 0: none */
     uint64_t fitting_bytes; /* see replica_set_free_memory; 0: unknown */
     uint64_t data_bytes;    /* after the last entry; 0: unknown */
-    uint64_t token_bytes;   /* the part of data_bytes that tokens take */
     /* See oom_memory. */
     uint64_t borrowed_by_groups, borrowed_by_records, borrowed_by_workers;
     uint64_t borrower_index; /* of the last entry that may use a reserve */

@@ -70,6 +70,7 @@ struct replica_options {
     unsigned transaction_step_us;
     unsigned script_timeout_ms; /* for the scripts of a request; 0: 30000 */
     uint64_t script_memory_max; /* of Lua; 0: 128 MiB */
+    uint64_t token_memory_max;  /* 0: a share of memory_max */
     uint64_t request_bytes_max; /* of a reply, or the writes of a script; 0: 32
                                    MiB */
     bool entry_may_grow, lua_may_grow; /* as in struct eval_host */

@@ -169,17 +169,18 @@ static bool try_and_replace(struct replica *r, size_t i,
                             bool skips_log)
 {
     struct trial *t = &r->trial;
-    const struct eval_host host = {.ctx = r,
-                                   .pace = pace_script,
-                                   .log = log_script,
-                                   .expect_stall = expect_stall,
-                                   .caught = caught,
-                                   .memory = replica_memory(r),
-                                   .lua_bytes_max =
-                                       r->options.script_memory_max,
-                                   .is_cancelled = &t->is_stopped,
-                                   .entry_may_grow = r->options.entry_may_grow,
-                                   .lua_may_grow = r->options.lua_may_grow};
+    const struct eval_host host = {
+        .ctx = r,
+        .pace = pace_script,
+        .log = log_script,
+        .expect_stall = expect_stall,
+        .caught = caught,
+        .memory = replica_memory(r),
+        .lua_bytes_max = r->options.script_memory_max,
+        .token_bytes_max = r->options.token_memory_max,
+        .is_cancelled = &t->is_stopped,
+        .entry_may_grow = r->options.entry_may_grow,
+        .lua_may_grow = r->options.lua_may_grow};
     const struct command_limits limits = memory_request_limits(r, &host.memory);
     struct effects effects;
     bool more;

@@ -13,6 +13,7 @@
 #define LIMIT_MARK_MEMORY " (limit memory: --memory-max)"
 #define LIMIT_MARK_TIME " (limit time: --script-timeout-ms)"
 #define LIMIT_MARK_LUA " (limit lua: --script-memory-max)"
+#define LIMIT_MARK_TOKENS " (limit tokens: --token-memory-max)"
 #define LIMIT_MARK_CLIENTS " (limit clients: --client-memory-bytes)"
 /* One of release 0.3, which holds below feature level 4. */
 #define LIMIT_MARK_LEVEL " (limit level: --feature-level-max)"
@@ -29,6 +30,7 @@
     X(MEMORY, "memory")                                                        \
     X(TIME, "time")                                                            \
     X(LUA, "lua")                                                              \
+    X(TOKENS, "tokens")                                                        \
     X(CLIENTS, "clients")                                                      \
     X(LEVEL, "level")                                                          \
     X(KEY, "key")                                                              \

@@ -191,6 +191,13 @@ static void submit_queued(struct session *session,
     }
 }
 
+/* Such a script ignores its token, as any read does. */
+static bool is_read_only_script(const struct command *command)
+{
+    return command->code == COMMAND_CODE_EVAL_RO ||
+           command->code == COMMAND_CODE_EVALSHA_RO;
+}
+
 /* A write with a script or a token. once may be NULL. */
 static void submit_for_trial(struct session *session,
                              const struct command *command,
@@ -353,7 +360,7 @@ bool session_submit(struct session *session, uint32_t argc,
     } else if (script_kill_is_called(command, argv)) {
         session_submit_in_line(session, command, REQUEST_LATER,
                                &script_kill_handler, argc, argv);
-    } else if (once.token.size > 0 &&
+    } else if (once.token.size > 0 && !is_read_only_script(command) &&
                command_call_writes(command, argc, argv)) {
         submit_for_trial(session, command, &once, argc, argv);
     } else if ((command->flags & COMMAND_TRIAL) != 0) {

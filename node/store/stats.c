@@ -10,6 +10,7 @@ void store_get_size(const struct store *s, struct store_size *out)
 {
     store_get_counts(s, &out->counts);
     out->memory = store_memory(s);
+    out->token_memory = store_map_memory(s, STORE_TOKENS);
 }
 
 void largest_note_head(struct store *s, uint8_t kind, const struct head *head)

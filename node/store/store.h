@@ -271,6 +271,7 @@ uint64_t store_map_memory(const struct store *s, unsigned map); /* of one */
 struct store_size {
     struct store_counts counts;
     uint64_t memory;
+    uint64_t token_memory; /* the part of memory that STORE_TOKENS takes */
 };
 void store_get_size(const struct store *s, struct store_size *out);
 struct store_map_stats {

@@ -651,6 +651,62 @@ static void test_eval_token_stays_free_for_the_next_try(void **state)
     check(f, "DEL large", ":1");
 }
 
+static void test_eval_full_tokens_refuse_only_new_tokens(void **state)
+{
+    struct fixture *f = *state;
+
+    f->host.token_bytes_max = 1;
+    f->token = "first";
+    check(f, "INCR n", ":1");
+    f->token = "second";
+    check(f, "INCR n", "-OOM the tokens of ONCE fill their memory");
+    f->token = "first";
+    check(f, "INCR n", ":1");
+    f->token = "";
+    check(f, "INCR n", ":2");
+}
+
+static void test_eval_user_who_cannot_write_stores_no_token(void **state)
+{
+    struct fixture *f = *state;
+
+    check(f, "ACL SETUSER u on ~* +@all -@write", OK);
+    f->user = "u";
+    f->token = "t";
+    check_eval(f, "return 1", ":1");
+    assert_int_equal(store_map_memory(f->store, STORE_TOKENS), 0);
+}
+
+static void test_eval_tokens_are_deleted_with_their_user(void **state)
+{
+    static const char *const users[] = {"u", "u2", ""}, *const tokens[] = {
+                                                            "a", "2b"};
+    const struct bytes deluser[] = {bytes_of("ACL"), bytes_of("DELUSER"),
+                                    bytes_of("u")};
+    struct fixture *f = *state;
+    struct store_stats stats;
+
+    for (unsigned level = LEVEL_MIN; level <= LEVEL_4; level++) {
+        check(f, "ACL SETUSER u on ~* +@all", OK);
+        check(f, "ACL SETUSER u2 on ~* +@all", OK);
+        for (unsigned i = 0; i < 6; i++) {
+            f->user = users[i / 2];
+            f->token = tokens[i % 2];
+            check(f, "INCR n", ":");
+        }
+        f->token = "";
+        execute(f,
+                &(struct proposal){.kind = PROPOSAL_COMMAND,
+                                   .level = (uint8_t)level,
+                                   .code = COMMAND_CODE_ACL,
+                                   .argc = 3,
+                                   .argv = (struct bytes *)(uintptr_t)deluser});
+        store_get_stats(f->store, &stats);
+        assert_int_equal(stats.maps[STORE_TOKENS].n_keys,
+                         level == LEVEL_4 ? 4 : 6);
+    }
+}
+
 static void test_eval_script_has_one_revision(void **state)
 {
     check_eval(*state,
@@ -683,6 +739,9 @@ int main(void)
         TEST(test_eval_has_the_rights_of_its_user),
         TEST(test_eval_token_repeats_the_first_reply),
         TEST(test_eval_token_belongs_to_its_user),
+        TEST(test_eval_full_tokens_refuse_only_new_tokens),
+        TEST(test_eval_user_who_cannot_write_stores_no_token),
+        TEST(test_eval_tokens_are_deleted_with_their_user),
         TEST(test_eval_token_stays_free_for_the_next_try),
         TEST(test_eval_script_has_one_revision),
     };
