@@ -46,7 +46,8 @@ def check_names(page, text, source, problems):
         if option not in FOREIGN and option[2:] not in source:
             problems.append(f'{page}: no option {option}')
     for verb in set(re.findall(r'(?:`|    |\$ )concordctl ([a-z-]+)', text)):
-        if f'"{verb}' not in source:
+        # Any Redis command is a verb too.
+        if f'"{verb}' not in source and f'"{verb.upper()}"' not in source:
             problems.append(f'{page}: no verb {verb}')
     for name in set(re.findall(r'`([^`\n]+)`', text)):
         if re.fullmatch(r'[a-z0-9]+(_[a-z0-9]+)+', name):
