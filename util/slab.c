@@ -238,6 +238,25 @@ void slab_free(void *object, size_t size)
 
 /* The first slab with space is filled from all others that have gaps. So an
  * object that has been passed is in a full slab, or in the one being filled. */
+static bool is_emptied(const struct pool *pool, const struct slab *slab)
+{
+    return slab->n_objects < slab->n_objects_max &&
+           &slab->link != pool->with_space.first;
+}
+
+bool slab_would_move(void *object, size_t size)
+{
+    bool would_move;
+
+    if (!is_enabled || size > SLAB_OBJECT_MAX) {
+        return false;
+    }
+    pthread_mutex_lock(&mutex);
+    would_move = is_emptied(pool_of(size), slab_of(object));
+    pthread_mutex_unlock(&mutex);
+    return would_move;
+}
+
 void *slab_move(void *object, size_t size)
 {
     struct pool *pool;
@@ -250,8 +269,7 @@ void *slab_move(void *object, size_t size)
     pool = pool_of(size);
     slab = slab_of(object);
     pthread_mutex_lock(&mutex);
-    if (slab->n_objects < slab->n_objects_max &&
-        &slab->link != pool->with_space.first) {
+    if (is_emptied(pool, slab)) {
         moved = take_object(pool);
     }
     pthread_mutex_unlock(&mutex);

@@ -33,6 +33,8 @@ size_t slab_space(size_t size);
  * it stays. After a call for each object, each size has only one slab with
  * gaps. Takes no more memory. size is that of the allocation. */
 void *slab_move(void *object, size_t size);
+/* Would slab_move move it now? */
+bool slab_would_move(void *object, size_t size);
 
 struct slab_stats {
     uint64_t object_bytes; /* of the objects that are not from malloc */

@@ -1,8 +1,11 @@
 #!/usr/bin/env python3
-"""Measure hashes, lists, sets, sorted sets and streams on three local nodes.
+"""Measure hashes, lists, sets, sorted sets and streams on local nodes.
 
-  memory  growth of the resident memory of a new follower and of a new Redis, for
-          --elements elements. Names and values have 14 bytes; a small hash has 10 fields.
+  memory  for --elements elements and for ten times as many: the growth of the resident
+          memory of a new node and of a new Redis, the size of an RDB file and of a base,
+          and the delta after 1% changed. Names and values have 14 bytes; a small hash has
+          10 fields. It needs 3 GiB of memory.
+  bulk    LTRIM, XTRIM, COPY and MOVE on one node and on Redis, as a client sees them.
   delta   a hash of --elements fields with 100 random bytes each, of which 1% change: the
           delta at rest and as a lagging follower receives it. Then the hash is deleted.
   queue   jobs of 100 bytes pass for --seconds through a backlog of --elements / 5: a list
@@ -10,16 +13,17 @@
   large   RENAME and DEL of a sorted set of 10 * --elements members, then RENAME and expiry
           of such a hash. It runs only if it is named, and needs 6 GiB of memory.
 
-Run scripts/build first. Data goes to $TMPDIR. The default parts take about 3 minutes.
+Run scripts/build first. Data goes to $TMPDIR. The default parts take about 10 minutes.
 """
 import argparse
 import contextlib
 import itertools
 import random
 import sys
+import tempfile
 import time
 from pathlib import Path
-from typing import Callable, Iterable, Sequence
+from typing import Callable, Iterable, Iterator, Sequence
 
 import common
 from common import Node, Server, Table, a_follower, answers, events, number, redis, wait
@@ -72,27 +76,119 @@ SHAPES: dict[str, tuple[Command, Callable[[int], Command], int]] = {
     'one stream': ((b'XADD', b'key', b'*'), lambda n: (text(0), text(n)), 1)}
 
 
+@contextlib.contextmanager
+def single_node(port: int) -> Iterator[Node]:
+    peer = f'127.0.0.1:{port + 1}'
+    with tempfile.TemporaryDirectory(prefix='concordkv-bench-') as folder:
+        node = Node(f'127.0.0.1:{port}', Path(folder) / 'n1', (),
+                    (common.BIN / 'concordkv', '--id', 1, '--initial-cluster', f'1={peer}',
+                     '--listen-peer', peer, *SMALL_LOG))
+        try:
+            wait_serving(node)
+            yield node
+        finally:
+            node.kill()
+
+
+def wait_serving(node: Node) -> None:
+    wait(lambda: 'raft_role:leader' in listening(node), 'leader')
+    node.call((b'SET', b'ready', b'1'))
+
+
+def listening(node: Node) -> str:
+    with contextlib.suppress(ConnectionError):
+        return node.call((b'INFO', b'everything'))
+    return ''
+
+
+def snapshot_bytes(node: Node, n_old: int) -> float:
+    """Take a snapshot. Return the bytes of the files after the first n_old, from the last base."""
+    snapshot(node)
+    total = 0.0
+    for taken in events(node, 'snapshot_taken')[n_old:]:  # some are automatic
+        total = taken['bytes'] + (total if taken['from'] > 0 else 0)
+    return total
+
+
+def change_one_percent(node: Node, shape: str, size: int) -> None:
+    """A queue gets new elements and loses its oldest; other types change at random."""
+    start, element, per_command = SHAPES[shape]
+    n = size // 100
+    numbers = random.sample(range(size), n)
+    if shape in ('one list', 'one stream'):
+        fill(node, start, range(size, size + n), element, per_command)
+        node.call((b'LTRIM', b'key', b'%d' % n, b'-1') if shape == 'one list' else
+                  (b'XTRIM', b'key', b'MAXLEN', b'%d' % size))
+    elif shape == 'small hashes':
+        send(node, ((b'HSET', b'key:%08d' % (k - k % 10), text(k % 10), text(size + k))
+                    for k in numbers))
+    elif shape == 'one set':
+        fill(node, (b'SREM', b'key'), numbers, element)
+        fill(node, start, range(size, size + n), element)
+    else:
+        fill(node, start, numbers, lambda k: (text(k), text(size + k)) if shape == 'one hash' else
+             (b'%d' % (size + k), text(k)))
+
+
 def memory(args: argparse.Namespace) -> None:
     """A node that was loaded also holds its log cache; one that restarted does not."""
-    table = Table('resident MiB    ', 'Redis', 'ConcordKV', 'ratio', 'restarted', 'ratio',
-                  'counted for --memory-max')
-    for name, (start, element, per_command) in SHAPES.items():
-        with common.cluster(args.port, SMALL_LOG) as cluster, redis(args.port + 6) as other:
-            leader = cluster.leader()
-            node = a_follower(cluster, leader)
-            empty = {s: number(s, 'used_memory_rss') for s in (other, node)}
-            for server in (other, leader):
-                fill(server, start, range(args.elements), element, per_command)
-            wait_applied(node, leader)
-            time.sleep(0.2)  # Redis samples its resident memory every 100 ms
-            theirs, ours = (max(1, number(s, 'used_memory_rss') - empty[s]) for s in empty)
-            snapshot(node)
-            node.stop()
-            node.start()
-            wait_applied(node, leader)
-            restarted = number(node, 'used_memory_rss') - empty[node]
-            table.row(name, mib(theirs), mib(ours), f'{ours / theirs:.2f}', mib(restarted),
-                      f'{restarted / theirs:.2f}', mib(number(node, 'used_memory_dataset')))
+    for size in (args.elements, 10 * args.elements):
+        table = Table(f'{size:,} elements, MiB', 'Redis', 'ConcordKV', 'ratio', 'restarted',
+                      'ratio', 'counted', 'RDB file', 'base', '1% changed')
+        for name, (start, element, per_command) in SHAPES.items():
+            with single_node(args.port) as node, redis(args.port + 6) as other:
+                empty = {s: number(s, 'used_memory_rss') for s in (other, node)}
+                for server in empty:
+                    fill(server, start, range(size), element, per_command)
+                time.sleep(0.2)  # Redis samples its resident memory every 100 ms
+                theirs, ours = (max(1, number(s, 'used_memory_rss') - empty[s]) for s in empty)
+                folder = other.call((b'CONFIG', b'GET', b'dir'), (b'SAVE',)).split('\r\n')[4]
+                node.call((b'SWAPDB', b'0', b'1'), (b'SWAPDB', b'1', b'0'))  # causes a base
+                base = snapshot_bytes(node, 0)
+                node.stop()
+                node.start()
+                wait_serving(node)
+                restarted = number(node, 'used_memory_rss') - empty[node]
+                counted = number(node, 'used_memory_dataset')
+                n_old = len(events(node, 'snapshot_taken'))
+                change_one_percent(node, name, size)
+                table.row(name, mib(theirs), mib(ours), f'{ours / theirs:.2f}', mib(restarted),
+                          f'{restarted / theirs:.2f}', mib(counted),
+                          mib((Path(folder) / 'dump.rdb').stat().st_size), mib(base),
+                          mib(snapshot_bytes(node, n_old)))
+        print()
+
+
+def best_ms(server: Server, command: Command) -> float:
+    """The shortest of five runs on a new copy of `key`, which is called `copy`."""
+    times = []
+    for _ in range(5):
+        server.call((b'DEL', b'copy', b'other'), (b'COPY', b'key', b'copy'), (b'SELECT', b'1'),
+                    (b'DEL', b'copy'))
+        if isinstance(server, Node):
+            snapshot(server)  # so that it records what is deleted
+            time.sleep(0.1)  # for the memory of the last copy to be freed
+        start = time.monotonic()
+        server.call(command)
+        times.append((time.monotonic() - start) * 1000)
+    return min(times)
+
+
+def bulk(args: argparse.Namespace) -> None:
+    table = Table('elements, command, ms' + ' ' * 28, 'Redis', 'ConcordKV', 'ratio')
+    for size, shape in itertools.product((args.elements // 100, args.elements),
+                                         ('one list', 'one stream')):
+        kept = [size - size // 100, size // 2, size // 10]
+        lines = [f'LTRIM copy -{n} -1' if shape == 'one list' else f'XTRIM copy MAXLEN {n}'
+                 for n in kept]
+        start, element, per_command = SHAPES[shape]
+        with single_node(args.port) as node, redis(args.port + 6) as other:
+            for server in (other, node):
+                fill(server, start, range(size), element, per_command)
+            for line in (*lines, 'COPY copy other', 'MOVE copy 1'):
+                theirs, ours = (best_ms(s, line.encode().split()) for s in (other, node))
+                table.row(f'{shape[4:]} of {size:,}: {line}', f'{theirs:.2f}', f'{ours:.2f}',
+                          f'{ours / theirs:.1f}')
 
 
 def change_while_stopped(follower: Node, leader: Node, fields: Sequence[int],
@@ -106,10 +202,7 @@ def change_while_stopped(follower: Node, leader: Node, fields: Sequence[int],
     # Only full segments are released; until then the follower would get entries.
     for _ in range(3):
         leader.call((b'SET', b'padding', bytes(2**20)), (b'DEL', b'padding'))
-    snapshot(leader)
-    at_rest = 0.0
-    for taken in events(leader, 'snapshot_taken')[n_old:]:  # some are automatic
-        at_rest = taken['bytes'] + (at_rest if taken['from'] > 0 else 0)
+    at_rest = snapshot_bytes(leader, n_old)
     n_installed = len(events(follower, 'snapshot_installed'))
     follower.start()
     wait(lambda: len(events(follower, 'snapshot_installed')) > n_installed, 'installation')
@@ -237,7 +330,7 @@ def queue(args: argparse.Namespace) -> None:
 
 
 def main() -> None:
-    parts = {part.__name__: part for part in (memory, delta, queue, large)}
+    parts = {part.__name__: part for part in (memory, bulk, delta, queue, large)}
     parser = common.parts_parser(
         __doc__, 'all but large', ('elements', 1000000, 'size of the collections'),
         ('seconds', 40, 'duration of each queue'), ('port', 17961, 'first of seven ports'))

@@ -1,6 +1,7 @@
 /* FUNCTION, LATENCY, MEMORY and OBJECT, as far as tools use them, and the
  * arguments of SLOWLOG and SHUTDOWN. */
 #include "node/command/elements.h"
+#include "node/command/level.h"
 #include "node/resp/number.h"
 
 /* ---- FUNCTION ---- */
@@ -96,10 +97,13 @@ static void reply_usage(struct command_env *env, struct bytes key,
     if (item == NULL) {
         resp_null(reply);
     } else if (store_type_is_tree(store_item_type(item))) {
+        /* A token of ONCE stores the reply, also on nodes of release 0.3. */
+        bool with_runs = env->is_unlogged || level_get(env->store) >= LEVEL_4;
+
         collection_open(&c, env->store, env->db, key, store_item_kind(item),
                         item);
-        resp_integer(reply,
-                     (int64_t)(store_item_bytes(item) + collection_memory(&c)));
+        resp_integer(reply, (int64_t)(store_item_bytes(item) +
+                                      collection_memory(&c, with_runs)));
     } else {
         resp_integer(reply, (int64_t)store_item_bytes(item));
     }

@@ -124,6 +124,8 @@ void command_ltrim(struct command_env *env, uint32_t argc,
                    const struct bytes *argv, struct buffer *reply)
 {
     struct collection c, copy, *result = &c;
+    struct collection_iter it;
+    struct element e;
     uint64_t rank, n;
 
     (void)argc;
@@ -137,11 +139,11 @@ void command_ltrim(struct command_env *env, uint32_t argc,
         result = &copy;
         collection_create(&copy, env->store, env->db, argv[1], STORE_LIST);
         copy.expire_ms = c.expire_ms;
-        for (uint64_t i = 0; i < n; i++) {
-            struct element e = collection_at(&c, rank + i);
+        collection_seek(&it, &c, rank, false);
+        for (uint64_t i = 0; i < n && collection_next(&it, &e); i++) {
             command_did_work(env, COMMAND_WORK_SEARCH + command_visit_work(&e));
-            collection_insert(&copy, copy.count, e.value);
         }
+        collection_append(&copy, &c, rank, n);
     } else {
         command_remove_range(env, &c, rank + n, c.count - rank - n);
         command_remove_range(env, &c, 0, rank);

@@ -7,7 +7,7 @@
 #include "util/memory.h"
 
 enum {
-    TAG_ENTRY = 'e',
+    TAG_ENTRY = COLLECTION_ENTRY_TAG,
     TAG_SHARED = 'f',
     TAG_GROUP = 'g',
     TAG_CONSUMER = 'm',

@@ -4,6 +4,7 @@
 #include "node/replica/state.h"
 
 enum { SHARE_MS = 500, REPORT_MS = 60000 };
+enum { FRAME_BYTES = 512 }; /* of an element in a reply, at most */
 
 /* ---- the limit ---- */
 
@@ -28,10 +29,10 @@ void replica_set_free_memory(struct replica *r, uint64_t free_bytes)
     }
     machine_get_size(r->machine, &size);
     allocated = less(allocated, size.counts.deleted_bytes + size.token_memory);
-    /* data_bytes is below store_memory on every node. */
     r->memory.fitting_bytes =
-        free_bytes > 0 ? allocated + free_bytes
-                       : less(size.counts.data_bytes, size.token_memory) + 1;
+        free_bytes > 0
+            ? allocated + free_bytes
+            : less(store_memory_min(&size.counts), size.token_memory) + 1;
 }
 
 static uint64_t own_limit(const struct replica *r)
@@ -280,7 +281,8 @@ static bool may_reach_limit(const struct replica *r,
     }
     machine_get_size(r->machine, &size);
     /* An element takes less in the store than in a reply. */
-    state.all_bytes = state.largest.key_bytes + 8 * size.memory + more;
+    state.all_bytes = state.largest.key_bytes + 8 * size.memory +
+                      FRAME_BYTES * size.counts.n_elements + more;
     state.largest.key_bytes += more;
     state.largest.value_bytes += more;
     return bound_may_exceed(p, &state, &limits);

@@ -2,6 +2,7 @@
 #include <assert.h>
 
 #include "node/store/elements.h"
+#include "node/store/runs.h"
 
 static void check_db(const struct store_db *db, bool has_marks)
 {
@@ -15,11 +16,13 @@ static void check_db(const struct store_db *db, bool has_marks)
     tree_check(&db->marks);
     tree_check(&db->deleted);
     tree_check(&db->unsaved);
+    runs_check(&db->tree, true);
+    runs_check(&db->deleted, false);
     expiry_index_check(db);
     tree_seek(&it, &db->tree, NULL, false);
     while ((item = tree_next(&it)) != NULL) {
-        hash_add(&sum, store_item_hash(item));
-        n_bytes += store_item_key(item).size + store_item_value(item).size;
+        hash_add(&sum, item_hash_sum(item));
+        n_bytes += item_data_bytes(item);
         n_marks += has_marks && store_mark_number(store_item_key(item)) != 0;
     }
     assert(n_marks == db->marks.n_items);
@@ -37,6 +40,7 @@ void store_check(const struct store *s)
         if (s->view != NULL) {
             tree_check(&s->view->dbs[i].base);
             tree_check(&s->view->dbs[i].aside);
+            runs_check(&s->view->dbs[i].aside, true);
         }
     }
 }

@@ -126,12 +126,23 @@ uint64_t collection_element_max(const struct collection *c)
     return is_packed(c) ? c->packed.data.size : c->head.element_max;
 }
 
-uint64_t collection_memory(const struct collection *c)
+uint64_t collection_memory(const struct collection *c, bool with_runs)
 {
-    enum { ITEM_BYTES = 44 }; /* head, rounding, and its share of the tree */
+    enum {
+        ITEM_BYTES = 44,  /* head, rounding, and its share of the tree */
+        INDEX_BYTES = 18, /* the share of a member in the tree of scores */
+        RUN_SAVES = 10    /* of the bytes of a key */
+    };
+    uint64_t count = c->head.count, bytes = c->head.bytes;
+    uint64_t as_items = bytes + count * ITEM_BYTES;
 
-    return (c->head.bytes + c->head.count * ITEM_BYTES) *
-           (c->type == STORE_ZSET ? 2 : 1);
+    if (c->type == STORE_ZSET) {
+        return with_runs ? as_items + count * INDEX_BYTES : 2 * as_items;
+    }
+    return with_runs && (c->type == STORE_LIST || c->type == STORE_STREAM) &&
+                   bytes > count * RUN_SAVES && bytes <= count * RUN_VALUE_MAX
+               ? bytes - count * RUN_SAVES
+               : as_items;
 }
 
 const uint8_t *collection_state(const struct collection *c)
@@ -380,6 +391,7 @@ struct element collection_at(const struct collection *c, uint64_t rank)
     struct element e = {none, {zero, c->type == STORE_ZSET ? sizeof zero : 0}};
     struct collection_iter it;
 
+    assert(c->type != STORE_STREAM);
     assert(rank < c->count || c->store->has_failed);
     collection_seek(&it, c, rank, rank + 1 == c->count);
     (void)collection_next(&it, &e);
@@ -433,6 +445,21 @@ static void put_at(struct collection *c, uint64_t rank, unsigned n_old,
 void collection_insert(struct collection *c, uint64_t rank, struct bytes value)
 {
     put_at(c, rank, 0, value);
+}
+
+void collection_append(struct collection *c, const struct collection *from,
+                       uint64_t rank, uint64_t n)
+{
+    while (n > 0 && !c->store->has_failed) {
+        uint64_t n_added = is_packed(c) ? 0 : unpacked_append(c, from, rank, n);
+
+        if (n_added == 0) {
+            collection_insert(c, c->count, collection_at(from, rank).value);
+            n_added = 1;
+        }
+        rank += n_added;
+        n -= n_added;
+    }
 }
 
 void collection_replace(struct collection *c, uint64_t rank, struct bytes value)

@@ -28,9 +28,15 @@
 
 #include "node/store/head.h"
 #include "node/store/packed.h"
+#include "node/store/run.h"
 #include "node/store/tree.h"
 
-enum { COLLECTION_NUMBER_SIZE = 8 };
+enum {
+    COLLECTION_NUMBER_SIZE = 8,
+    /* The first byte of the names of the entries of a stream. Short entries are
+     * stored in runs (run.h), which hold only a part of each name. */
+    COLLECTION_ENTRY_TAG = 'e'
+};
 
 struct collection {
     /* For the caller to read. */
@@ -72,8 +78,9 @@ bool collection_exists(const struct collection *c);
 /* Of all names and values, and of the largest element; both at most. */
 uint64_t collection_bytes(const struct collection *c);
 uint64_t collection_element_max(const struct collection *c);
-/* About the bytes that its elements take, in addition to the head. */
-uint64_t collection_memory(const struct collection *c);
+/* About the bytes that its elements take, in addition to the head; without
+ * with_runs, what they took in release 0.3. The same on every node. */
+uint64_t collection_memory(const struct collection *c, bool with_runs);
 /* Add all elements and the state of `from` to an empty collection. */
 void collection_copy(struct collection *to, const struct collection *from);
 
@@ -106,14 +113,18 @@ struct collection_iter {
     uint64_t n_left;
     struct packed_iter packed;
     struct tree_iter tree;
+    const struct store_item *run; /* that is being visited; NULL: none */
+    unsigned at;                  /* the elements of it before the iterator */
+    struct run_key key;
 };
 /* Start at a rank, towards the end, or with `reverse` towards rank 0. With a
  * rank of `count` or more there are no elements. */
 void collection_seek(struct collection_iter *it, const struct collection *c,
                      uint64_t rank, bool reverse);
-/* False at the end. *e is borrowed until the next change of its collection. */
+/* False at the end. *e is borrowed until the next change of its collection, but
+ * the name of a stream's entry only until the next use of the iterator. */
 bool collection_next(struct collection_iter *it, struct element *e);
-/* The element of a rank, which must exist. */
+/* The element of a rank, which must exist. Not for streams. */
 struct element collection_at(const struct collection *c, uint64_t rank);
 /* Remove n elements from a rank on; they must exist. O(1) if they are all,
  * except in a stream. */
@@ -121,6 +132,10 @@ void collection_remove_range(struct collection *c, uint64_t rank, uint64_t n);
 
 /* Lists: add an element, which gets this rank, at most `count`. */
 void collection_insert(struct collection *c, uint64_t rank, struct bytes value);
+/* Lists: add n elements of another list, from a rank on, at the end of one
+ * from collection_create that has only grown at its end. */
+void collection_append(struct collection *c, const struct collection *from,
+                       uint64_t rank, uint64_t n);
 /* Lists: replace the value of an element. */
 void collection_replace(struct collection *c, uint64_t rank,
                         struct bytes value);

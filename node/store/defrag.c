@@ -4,7 +4,7 @@
 
 #include <assert.h>
 
-#include "node/store/internal.h"
+#include "node/store/elements.h"
 #include "node/store/node.h"
 #include "util/slab.h"
 
@@ -93,9 +93,27 @@ static struct store_item *move_item(struct step *step, struct store_item *item)
     return move(step, item, size);
 }
 
+/* The index by number has the second reference to a member of a sorted set. */
+static struct store_item *move_member(struct step *step, struct store_db *map,
+                                      struct store_item *item)
+{
+    size_t size = store_item_bytes(item);
+    struct store_item **slot;
+
+    step->work += STORE_WORK_VISIT;
+    if (store_item_refs(item) != 2 || store_item_is_large(item) ||
+        !slab_would_move(item, size)) {
+        return item;
+    }
+    step->work += STORE_WORK_SEARCH;
+    slot = elements_order_slot(map, item);
+    return slot != NULL ? *slot = move(step, item, size) : item;
+}
+
 /* Move the leaf with the item of a rank, all its items, and the nodes and
  * separators above it. Returns the rank after that leaf. */
-static uint64_t move_leaf(struct step *step, struct tree *t, uint64_t rank)
+static uint64_t move_leaf(struct step *step, struct store_db *db,
+                          struct tree *t, uint64_t rank)
 {
     struct tree_node *n = t->root = move(step, t->root, node_bytes(t->root));
     uint64_t first = 0; /* the rank of the first item below n */
@@ -116,7 +134,12 @@ static uint64_t move_leaf(struct step *step, struct tree *t, uint64_t rank)
         __builtin_prefetch(n->keys[i]);
     }
     for (unsigned i = 0; i < n->n; i++) {
-        n->keys[i] = move_item(step, n->keys[i]);
+        struct store_item *item = n->keys[i];
+
+        n->keys[i] =
+            t == &db->tree && db->order.root != NULL && store_item_shared(item)
+                ? move_member(step, db, item)
+                : move_item(step, item);
     }
     return first + node_total(n);
 }
@@ -140,7 +163,8 @@ bool defrag_step(struct defrag *d, struct store *s, size_t n)
         struct tree *t = find_tree(s, d->tree);
 
         if (t != NULL && d->rank < t->n_items) {
-            d->rank = move_leaf(&step, t, d->rank);
+            d->rank =
+                move_leaf(&step, &s->dbs[d->tree / MAP_TREES], t, d->rank);
         } else {
             d->tree++;
             d->rank = 0;

@@ -9,16 +9,25 @@
 #include <assert.h>
 #include <string.h>
 
-#include "node/store/internal.h"
+#include "node/store/runs.h"
+#include "util/err.h"
 
 bool store_knows_changes(const struct store *s)
 {
     return s->saved_epoch > 0 && s->saved_epoch >= s->known_epoch;
 }
 
+/* Keys in runs take little memory, but each is a record of the next delta. */
+static uint64_t deleted_cost(const struct store *s)
+{
+    uint64_t as_items = s->n_deleted * DELETED_KEY_BYTES;
+
+    return s->deleted_bytes > as_items ? s->deleted_bytes : as_items;
+}
+
 bool store_has_many_deleted(const struct store *s)
 {
-    return s->deleted_bytes >= s->deleted_bytes_max / 2;
+    return deleted_cost(s) >= s->deleted_bytes_max / 2;
 }
 
 static void deleted_discard(struct store *s)
@@ -27,7 +36,7 @@ static void deleted_discard(struct store *s)
         tree_discard(&s->dbs[i].deleted, &s->garbage);
         tree_discard(&s->dbs[i].unsaved, &s->garbage);
     }
-    s->deleted_bytes = 0;
+    s->deleted_bytes = s->n_deleted = 0;
 }
 
 void deleted_lose(struct store *s)
@@ -36,38 +45,60 @@ void deleted_lose(struct store *s)
     deleted_discard(s);
 }
 
-/* Takes ownership of the item. */
-static void deleted_insert(struct store *s, struct store_db *db,
-                           struct store_item *item)
+static int insert_key(struct store *s, struct store_db *db, struct bytes key)
 {
-    uint64_t before = db->deleted.n_bytes;
+    static const struct bytes none = {NULL, 0};
+    struct store_item *item;
 
-    if (tree_find(&db->deleted, store_item_key(item), 0) != NULL) {
-        store_item_unref(item);
-    } else if (s->deleted_bytes >= s->deleted_bytes_max ||
-               tree_insert(&db->deleted, item) != 0) {
-        store_item_unref(item);
-        deleted_lose(s);
-    } else {
-        s->deleted_bytes += db->deleted.n_bytes - before;
+    if (db >= &s->dbs[STORE_ELEMENTS] && runs_may_span(key)) {
+        return runs_add_key(s, &db->deleted, key);
     }
+    if (tree_find(&db->deleted, key, 0) != NULL) {
+        return 0;
+    }
+    item = store_item_new(key, none, STORE_DELETED, 0, s->epoch);
+    if (item != NULL && tree_insert(&db->deleted, item) != 0) {
+        store_item_unref(item);
+        item = NULL;
+    }
+    return item != NULL ? 0 : ERR_NOMEM;
+}
+
+/* Add a key, or if run is not NULL the keys of n of its elements. */
+static void deleted_insert(struct store *s, struct store_db *db,
+                           struct bytes key, struct store_item *run, unsigned i,
+                           unsigned n)
+{
+    struct tree before = db->deleted;
+
+    if (deleted_cost(s) >= s->deleted_bytes_max ||
+        (run != NULL ? runs_add_keys(s, &db->deleted, run, i, n)
+                     : insert_key(s, db, key)) != 0) {
+        deleted_lose(s);
+        return;
+    }
+    s->deleted_bytes += db->deleted.n_bytes - before.n_bytes;
+    s->n_deleted += db->deleted.n_items - before.n_items;
+}
+
+static bool is_recording(const struct store *s)
+{
+    return s->epoch >= s->known_epoch && !s->in_trial;
 }
 
 void deleted_add(struct store *s, struct store_db *db,
                  const struct store_item *item)
 {
-    static const struct bytes none = {NULL, 0};
-    struct store_item *key;
-
-    if (s->epoch < s->known_epoch || s->in_trial) {
-        return;
+    if (is_recording(s)) {
+        deleted_insert(s, db, store_item_key(item), NULL, 0, 0);
     }
-    key =
-        store_item_new(store_item_key(item), none, STORE_DELETED, 0, s->epoch);
-    if (key != NULL) {
-        deleted_insert(s, db, key);
-    } else {
-        deleted_lose(s);
+}
+
+void deleted_add_run(struct store *s, struct store_db *db,
+                     struct store_item *run, unsigned i, unsigned n)
+{
+    if (is_recording(s)) {
+        deleted_insert(s, db, store_item_key(run), run, i, n);
     }
 }
 
@@ -77,13 +108,13 @@ void deleted_begin(struct store *s, struct store_view *v)
         v->dbs[i].deleted = s->dbs[i].deleted;
         memset(&s->dbs[i].deleted, 0, sizeof s->dbs[i].deleted);
     }
-    s->deleted_bytes = 0;
+    s->deleted_bytes = s->n_deleted = 0;
 }
 
 /* The databases have the numbers of the opening, or the changes are lost. */
 void deleted_return(struct store *s, struct store_view *v)
 {
-    s->deleted_bytes = 0;
+    s->deleted_bytes = s->n_deleted = 0;
     for (unsigned i = 0; i < STORE_MAPS && store_knows_changes(s); i++) {
         struct store_db *db = &s->dbs[i];
         struct tree *keys = &v->dbs[i].deleted;
@@ -96,6 +127,7 @@ void deleted_return(struct store *s, struct store_view *v)
             db->deleted = *keys;
         }
         s->deleted_bytes += db->deleted.n_bytes;
+        s->n_deleted += db->deleted.n_items;
         memset(keys, 0, sizeof *keys);
     }
 }
@@ -109,9 +141,12 @@ bool deleted_reclaim(struct store *s, size_t n)
             if (n == 0) {
                 return true;
             }
-            n--;
-            deleted_insert(s, db,
-                           tree_remove(&db->unsaved, store_item_key(first)));
+            n -= n < item_weight(first) ? n : item_weight(first);
+            (void)tree_remove(&db->unsaved, store_item_key(first));
+            deleted_insert(s, db, store_item_key(first),
+                           item_is_run(first) ? first : NULL, 0,
+                           item_weight(first));
+            store_item_unref(first);
         }
     }
     return false;

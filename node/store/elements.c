@@ -5,6 +5,7 @@
 
 #include "node/store/head.h"
 #include "node/store/place.h"
+#include "node/store/runs.h"
 #include "util/array.h"
 #include "util/err.h"
 
@@ -81,6 +82,35 @@ static size_t name_offset(uint8_t type)
     return ELEMENTS_ID_SIZE + (type == STORE_SCORED ? ELEMENTS_HASH_SIZE : 0);
 }
 
+/* Does the index point to the element itself? */
+static bool is_own_entry(struct bytes key, uint8_t type)
+{
+    return type == STORE_SCORED &&
+           key.size <= name_offset(type) + TREE_NAME_MAX;
+}
+
+struct store_item **elements_order_slot(const struct store_db *map,
+                                        const struct store_item *element)
+{
+    struct tree_key_space space;
+    struct store_item **slot =
+        is_own_entry(store_item_key(element), store_item_type(element))
+            ? tree_find(&map->order, tree_key(&map->order, element, &space), 0)
+            : NULL;
+
+    return slot != NULL && *slot == element ? slot : NULL;
+}
+
+/* Takes ownership of the item. NULL: out of memory. */
+static int order_insert(struct store_db *map, struct store_item *item)
+{
+    if (item != NULL && tree_insert(&map->order, item) != 0) {
+        store_item_unref(item);
+        item = NULL;
+    }
+    return item != NULL ? 0 : ERR_NOMEM;
+}
+
 static int order_key(struct store *s, struct bytes key, struct bytes value,
                      uint8_t type, struct bytes *out)
 {
@@ -103,14 +133,7 @@ static int order_add(struct store *s, struct store_db *map, struct bytes key,
     }
     item = store_item_new(key, none, 0, 0, 0);
     store_pace(s, key.size / STORE_WORK_BYTES);
-    if (item == NULL) {
-        return ERR_NOMEM;
-    }
-    if (tree_insert(&map->order, item) != 0) {
-        store_item_unref(item);
-        return ERR_NOMEM;
-    }
-    return 0;
+    return order_insert(map, item);
 }
 
 static int order_remove(struct store *s, struct store_db *map,
@@ -144,17 +167,49 @@ static bool keeps_order(const struct store_item *old, struct bytes value,
                                         ELEMENTS_NUMBER_SIZE) == 0);
 }
 
-int elements_set(struct store *s, struct store_db *map, struct bytes key,
-                 struct bytes value, uint8_t type)
+int elements_restore(struct store *s, struct store_db *map,
+                     struct store_item *item)
 {
-    struct store_item **slot;
+    struct bytes key = store_item_key(item);
+    uint8_t type = store_item_type(item);
+    int rc = is_own_entry(key, type)
+                 ? order_insert(map, store_item_ref(item))
+                 : order_add(s, map, key, store_item_value(item), type);
+
+    return rc == 0 ? store_restore(s, map, item) : rc;
+}
+
+int elements_add(struct store *s, struct store_db *map, struct store_item *item)
+{
     int rc = 0;
 
-    if (key.size <= ELEMENTS_ID_SIZE || key.size < name_offset(type) ||
-        (is_ordered(type) && value.size < ELEMENTS_NUMBER_SIZE)) {
-        return ERR_INVALID;
+    if (item == NULL) {
+        return ERR_NOMEM;
     }
-    slot = tree_find(&map->tree, key, s->epoch);
+    if (s->in_trial) {
+        rc = trial_save(s, map, store_item_key(item), NULL);
+    }
+    rc = rc == 0 ? elements_restore(s, map, item) : rc;
+    store_item_unref(item);
+    return rc;
+}
+
+/* Set an element as an item of its own. No run spans its key. */
+static int set_item(struct store *s, struct store_db *map, struct bytes key,
+                    struct bytes value, uint8_t type)
+{
+    struct store_item **slot = tree_find(&map->tree, key, s->epoch);
+    int rc = 0;
+
+    if (is_own_entry(key, type) && slot == NULL) {
+        return elements_add(s, map,
+                            store_item_new(key, value, type, 0, s->epoch));
+    }
+    if (is_own_entry(key, type)) { /* the item may be replaced */
+        rc = order_remove(s, map, *slot);
+        rc = rc == 0 ? store_put(s, map, slot, key, value, type, 0) : rc;
+        return rc == 0 ? order_insert(map, store_item_ref(*slot)) : rc;
+    }
     if (slot == NULL || !keeps_order(*slot, value, type)) {
         rc = slot != NULL ? order_remove(s, map, *slot) : 0;
         rc = rc == 0 ? order_add(s, map, key, value, type) : rc;
@@ -162,21 +217,60 @@ int elements_set(struct store *s, struct store_db *map, struct bytes key,
     return rc == 0 ? store_put(s, map, slot, key, value, type, 0) : rc;
 }
 
-int elements_delete(struct store *s, struct store_db *map, struct bytes key)
+/* A short value may belong to a run that is replaced, so it is copied. */
+static int set_among_runs(struct store *s, struct store_db *map,
+                          struct bytes key, struct bytes value, uint8_t type)
 {
-    struct store_item **slot = tree_find(&map->tree, key, 0);
-    int rc = slot != NULL ? order_remove(s, map, *slot) : ERR_NOTFOUND;
+    uint8_t copy[RUN_VALUE_MAX];
+    bool is_set;
+    int rc;
 
-    return rc == 0 ? store_take(s, map, *slot) : rc;
+    if (value.size > 0 && value.size <= sizeof copy) {
+        value.data = memcpy(copy, value.data, value.size);
+    }
+    rc = runs_set(s, map, key, value, type, &is_set);
+    return rc == 0 && !is_set ? set_item(s, map, key, value, type) : rc;
 }
 
-int elements_restore(struct store *s, struct store_db *map,
-                     struct store_item *item)
+int elements_set(struct store *s, struct store_db *map, struct bytes key,
+                 struct bytes value, uint8_t type)
 {
-    int rc = order_add(s, map, store_item_key(item), store_item_value(item),
-                       store_item_type(item));
+    if (key.size <= ELEMENTS_ID_SIZE || key.size < name_offset(type) ||
+        (is_ordered(type) && value.size < ELEMENTS_NUMBER_SIZE)) {
+        return ERR_INVALID;
+    }
+    return (runs_may_span(key) ? set_among_runs : set_item)(s, map, key, value,
+                                                            type);
+}
 
-    return rc == 0 ? store_restore(s, map, item) : rc;
+static int delete_item(struct store *s, struct store_db *map,
+                       struct store_item *item)
+{
+    int rc = order_remove(s, map, item);
+
+    return rc == 0 ? store_take(s, map, item) : rc;
+}
+
+int elements_delete_item(struct store *s, struct store_db *map,
+                         struct bytes key)
+{
+    struct store_item **slot = tree_find(&map->tree, key, 0);
+
+    return slot != NULL ? delete_item(s, map, *slot) : ERR_NOTFOUND;
+}
+
+int elements_delete(struct store *s, struct store_db *map, struct bytes key)
+{
+    struct runs_spot spot;
+
+    if (!runs_may_span(key)) {
+        return elements_delete_item(s, map, key);
+    }
+    if (!runs_find(&map->tree, key, &spot)) {
+        return ERR_NOTFOUND;
+    }
+    return item_is_run(spot.item) ? runs_remove(s, map, &spot, 1)
+                                  : delete_item(s, map, spot.item);
 }
 
 /* ---- dropped ids ---- */
@@ -280,8 +374,10 @@ static size_t reclaim_batch(struct store *s, struct store_db *map,
     for (size_t i = 0; i < n && (i == 0 || work < n_max); i++) {
         work += 1 + store_item_bytes(items[i]) / PAGE_BYTES;
         if (is_index) {
-            store_item_unref(
-                tree_remove(&map->order, store_item_key(items[i])));
+            struct tree_key_space space;
+
+            store_item_unref(tree_remove(
+                &map->order, tree_key(&map->order, items[i], &space)));
         } else if (!reclaim_element(s, map, dropped, items[i])) {
             return n_max;
         }
@@ -321,9 +417,11 @@ static uint64_t check_head(const struct store_db *map, const struct head *head)
     assert(tree_find(&map->dropped, from, 0) == NULL);
     tree_seek(&it, &map->tree, &from, true);
     while ((item = tree_next(&it)) != NULL && id_of(item) == head->id) {
-        found.count++;
-        found.bytes += store_item_key(item).size + store_item_value(item).size;
-        hash_add(&found.sum, store_item_hash(item));
+        found.count += item_weight(item);
+        found.bytes += item_data_bytes(item);
+        hash_add(&found.sum, item_hash_sum(item));
+        assert(!is_own_entry(store_item_key(item), store_item_type(item)) ||
+               elements_order_slot(map, item) != NULL);
         n_ordered += is_ordered(store_item_type(item));
     }
     assert(found.count == head->count && found.bytes == head->bytes);
@@ -354,7 +452,9 @@ void elements_check(const struct store_db *db, const struct store_db *map)
     assert(checksum128_equal(sum, db->heads_sum));
     tree_seek(&it, &map->tree, NULL, false);
     while ((item = tree_next(&it)) != NULL) {
-        n += elements_were_dropped(&map->dropped, item, UINT32_MAX);
+        if (elements_were_dropped(&map->dropped, item, UINT32_MAX)) {
+            n += item_weight(item);
+        }
     }
     assert(n == map->tree.n_items);
 }

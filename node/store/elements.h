@@ -2,8 +2,10 @@
  * collections in the tree form. For the files of this folder.
  *
  * key    the id of the collection, big-endian, and the place of the element
- * order  an index without values, for elements that begin with a number:
- *        id, number, name. It is derived, so it is in no hash, view or file.
+ * order  an index of the elements that begin with a number, by id, number and
+ *        name. It is derived, so it is in no hash, view or file. It points to
+ *        the members of sorted sets themselves. Other elements, and members
+ *        above TREE_NAME_MAX, have an item without a value in it.
  *
  * Dropping an id deletes its elements in O(1). They stay in the map until
  * elements_reclaim removes them; ids are never used again. */
@@ -42,7 +44,17 @@ int elements_set(struct store *s, struct store_db *map, struct bytes key,
 int elements_delete(struct store *s, struct store_db *map, struct bytes key);
 /* Errors: ERR_NOMEM. */
 int elements_drop(struct store *s, struct store_db *map, uint64_t id);
-/* For the undo of a trial: take back a drop; see store_restore. */
+/* Add a new item, such as a run, and take ownership of it. NULL means a lack of
+ * memory. Errors: ERR_NOMEM. */
+int elements_add(struct store *s, struct store_db *map,
+                 struct store_item *item);
+/* The slot of `order` that points to this element; NULL if there is none. */
+struct store_item **elements_order_slot(const struct store_db *map,
+                                        const struct store_item *element);
+/* For the undo of a trial: delete the item with this key, which may be a whole
+ * run; take back a drop; see store_restore. */
+int elements_delete_item(struct store *s, struct store_db *map,
+                         struct bytes key);
 void elements_undrop(struct store_db *map, struct bytes id);
 int elements_restore(struct store *s, struct store_db *map,
                      struct store_item *item);

@@ -30,7 +30,7 @@ void tree_release(struct store_item *item, struct tree_garbage *g)
         store_item_unref(item);
         return;
     }
-    if (n == NULL || !n->leaf || n->n == TREE_WIDTH) {
+    if (n == NULL || !n->leaf || n->n == TREE_WIDTH || n->flags != 0) {
         n = node_new(true);
         if (n == NULL) {
             store_item_unref(item);
@@ -60,7 +60,7 @@ static size_t garbage_free_last(struct tree_garbage *g, size_t n_max)
     while (n->leaf && n->n > 0 && freed < n_max) {
         struct store_item *item = n->keys[--n->n];
         size_t size = store_item_bytes(item);
-        g->n_bytes -= size;
+        g->n_bytes -= node_borrows(n, item) ? 0 : size;
         store_item_unref(item);
         freed += 1 + size / PAGE_BYTES;
     }
@@ -113,14 +113,16 @@ static void tree_check_leaf(const struct tree_node *n, const struct bytes *low,
     sum->leaf_depth = depth;
     for (unsigned i = 0; i < n->n; i++) {
         const struct store_item *item = n->keys[i];
+        struct tree_key_space space;
+        struct bytes key = node_key(n, i, &space);
         bool found;
-        tree_check_key(node_key(n, i), low, high);
-        assert(i == 0 || bytes_compare(node_key(n, i - 1), node_key(n, i)) < 0);
-        assert(node_lower(n, node_key(n, i), &found) == i && found);
+        tree_check_key(key, low, high);
+        assert(i == 0 || node_compare(n, i - 1, key) < 0);
+        assert(node_lower(n, key, &found) == i && found);
         assert(item->epoch >= n->oldest && item->epoch <= n->newest);
-        sum->n_bytes += store_item_bytes(item);
+        sum->n_bytes += node_item_bytes(n, item);
+        sum->n_items += item_weight(item);
     }
-    sum->n_items += n->n;
 }
 
 static void tree_check_node(const struct tree_node *n, const struct bytes *low,
@@ -141,12 +143,12 @@ static void tree_check_node(const struct tree_node *n, const struct bytes *low,
         struct bytes left = {NULL, 0};
         struct bytes right = {NULL, 0};
         if (i > 0) {
-            left = node_key(n, i);
+            left = node_key(n, i, NULL);
             tree_check_key(left, low, high);
             sum->n_bytes += separator_bytes(n->keys[i]);
         }
         if (i + 1u < n->n) {
-            right = node_key(n, i + 1);
+            right = node_key(n, i + 1, NULL);
             assert(i == 0 || bytes_compare(left, right) < 0);
         }
         assert(node_children_const(n)[i]->newest <= n->newest);

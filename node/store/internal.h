@@ -7,6 +7,7 @@
 
 enum {
     INDEX_KEY_HEAD = 8,
+    DELETED_KEY_BYTES = 48, /* about what one takes as an item in a tree */
     LOOKUP_CACHE_SIZE = 128,
     STORE_OLD_MARKS = 4096 /* deleted marks that are kept */
 };
@@ -52,6 +53,7 @@ struct store {
      * from which all changes are known. */
     uint32_t saved_epoch, known_epoch;
     uint64_t deleted_bytes, deleted_bytes_max; /* of the deleted keys */
+    uint64_t n_deleted;
     /* During store_copy: the item whose value is being set. */
     const struct store_item *source;
     bool keeps_elements; /* of the heads that are replaced or deleted */
@@ -114,10 +116,11 @@ struct store_view {
 int store_put(struct store *s, struct store_db *db, struct store_item **slot,
               struct bytes key, struct bytes value, uint8_t type,
               uint64_t expire_ms);
-/* Add an item that a trial has replaced or deleted. Errors: ERR_NOMEM. */
+/* Add an item, with a new reference and without trial_save. Errors: ERR_NOMEM.
+ */
 int store_restore(struct store *s, struct store_db *db,
                   struct store_item *item);
-/* Delete an item. Errors: ERR_NOMEM. */
+/* Delete an item; a run only in the undo of a trial. Errors: ERR_NOMEM. */
 int store_take(struct store *s, struct store_db *db, struct store_item *item);
 /* Subtract an item that has left its tree from the hash and the counts. */
 void store_uncount(struct store *s, struct store_db *db,
@@ -172,7 +175,7 @@ void trial_swap(struct store *s, unsigned a, unsigned b);
 /* The tree to which an item must be moved before it is replaced or deleted;
  * NULL if the view does not need it. */
 struct tree *store_view_aside(struct store_view *v, const struct store_db *db,
-                              const struct store_item *item);
+                              struct store_item *item);
 /* Move the tree of a database that is being cleared into the view. False if the
  * view does not need it. */
 bool store_view_detach(struct store_view *v, struct store_db *db);
@@ -208,6 +211,9 @@ void mark_free_old(struct store *s);
 /* An item is about to be deleted. */
 void deleted_add(struct store *s, struct store_db *db,
                  const struct store_item *item);
+/* The same for n elements of a run, from i on. */
+void deleted_add_run(struct store *s, struct store_db *db,
+                     struct store_item *run, unsigned i, unsigned n);
 /* The changes of this epoch are not known any more. */
 void deleted_lose(struct store *s);
 /* The keys of an open view, whose epoch begins now. */

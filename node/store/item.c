@@ -187,6 +187,13 @@ struct store_item *store_item_new(struct bytes key, struct bytes value,
     return store_item_revised(key, value, type, expire_ms, epoch, 0);
 }
 
+struct store_item *store_item_blank(struct bytes key, size_t value_size,
+                                    uint8_t type, uint32_t epoch)
+{
+    assert(value_size <= STORE_ITEM_INLINE_MAX);
+    return item_alloc(key, value_size, type, 0, epoch, 0);
+}
+
 struct store_item *store_item_revised(struct bytes key, struct bytes value,
                                       uint8_t type, uint64_t expire_ms,
                                       uint32_t epoch, uint64_t revision)
@@ -268,10 +275,15 @@ int store_item_write(struct store_item *item, size_t offset, struct bytes part,
     return rc;
 }
 
-bool store_item_shared(const struct store_item *item)
+uint32_t store_item_refs(const struct store_item *item)
 {
     /* Acquire: the accesses of another thread come before its release. */
-    return __atomic_load_n(&item->refs, __ATOMIC_ACQUIRE) != 1;
+    return __atomic_load_n(&item->refs, __ATOMIC_ACQUIRE);
+}
+
+bool store_item_shared(const struct store_item *item)
+{
+    return store_item_refs(item) != 1;
 }
 
 struct checksum128 store_item_hash(const struct store_item *item)

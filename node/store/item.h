@@ -37,6 +37,9 @@ struct store_item *store_item_new(struct bytes key, struct bytes value,
 struct store_item *store_item_revised(struct bytes key, struct bytes value,
                                       uint8_t type, uint64_t expire_ms,
                                       uint32_t epoch, uint64_t revision);
+/* With a value of at most STORE_ITEM_INLINE_MAX that the caller writes. */
+struct store_item *store_item_blank(struct bytes key, size_t value_size,
+                                    uint8_t type, uint32_t epoch);
 /* With the type and value of another item, which are shared if large. */
 struct store_item *store_item_copy(struct bytes key,
                                    const struct store_item *from,
@@ -52,6 +55,7 @@ bool store_item_overwrite(struct store_item *item, struct bytes value,
  * ERR_NOMEM. */
 int store_item_write(struct store_item *item, size_t offset, struct bytes part,
                      uint64_t revision);
+uint32_t store_item_refs(const struct store_item *item);
 bool store_item_shared(const struct store_item *item);
 /* Allocated bytes. A shared value counts for each of its items. */
 size_t store_item_bytes(const struct store_item *item);

@@ -20,6 +20,9 @@ int store_new(struct store **out)
     if (s == NULL) {
         return ERR_NOMEM;
     }
+    for (unsigned i = 0; i < STORE_DATABASES; i++) {
+        elements_of(s, i)->order.by_number = true;
+    }
     s->known_epoch = 1;
     s->deleted_bytes_max = DELETED_BYTES_MAX;
     *out = s;

@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "node/store/elements.h"
 #include "util/slab.h"
 
 static size_t common_prefix(struct bytes a, struct bytes b, size_t max)
@@ -53,6 +54,7 @@ struct tree_node *node_new(bool leaf)
         n->next = NULL;
         n->n = 0;
         n->leaf = leaf;
+        n->flags = 0;
         n->skip = 0;
         /* 0: visits must not skip inner nodes, which have no items. */
         n->oldest = leaf ? UINT32_MAX : 0;
@@ -74,9 +76,22 @@ void node_free(struct tree_node *n)
     slab_free(n, node_bytes(n));
 }
 
+unsigned node_rank(const struct tree_node *n, unsigned i)
+{
+    unsigned rank = 0;
+
+    if ((n->flags & NODE_MAY_HAVE_RUNS) == 0) {
+        return i;
+    }
+    while (i > 0) {
+        rank += item_weight(n->keys[--i]);
+    }
+    return rank;
+}
+
 uint64_t node_total(const struct tree_node *n)
 {
-    uint64_t total = n->leaf ? n->n : 0;
+    uint64_t total = n->leaf ? node_rank(n, n->n) : 0;
 
     for (unsigned i = 0; !n->leaf && i < n->n; i++) {
         total += node_counts_const(n)[i];
@@ -84,7 +99,31 @@ uint64_t node_total(const struct tree_node *n)
     return total;
 }
 
-struct bytes node_key(const struct tree_node *n, unsigned i)
+static struct bytes key_by_number(const struct store_item *item,
+                                  struct tree_key_space *space)
+{
+    enum { NAME_AT = ELEMENTS_ID_SIZE + ELEMENTS_NUMBER_SIZE };
+    struct bytes key = store_item_key(item);
+    struct bytes name = bytes_after(key, ELEMENTS_ID_SIZE + ELEMENTS_HASH_SIZE);
+
+    if (store_item_type(item) != STORE_SCORED) {
+        return key;
+    }
+    assert(name.size <= TREE_NAME_MAX);
+    memcpy(space->data, key.data, ELEMENTS_ID_SIZE);
+    memcpy(space->data + ELEMENTS_ID_SIZE, store_item_value(item).data,
+           ELEMENTS_NUMBER_SIZE);
+    memmove(space->data + NAME_AT, name.data, name.size);
+    return (struct bytes){space->data, NAME_AT + name.size};
+}
+
+struct bytes tree_key(const struct tree *t, const struct store_item *item,
+                      struct tree_key_space *space)
+{
+    return t->by_number ? key_by_number(item, space) : store_item_key(item);
+}
+
+static inline struct bytes node_own_key(const struct tree_node *n, unsigned i)
 {
     if (n->leaf) {
         return store_item_key(n->keys[i]);
@@ -93,6 +132,13 @@ struct bytes node_key(const struct tree_node *n, unsigned i)
         struct bytes key = {s->data, s->size};
         return key;
     }
+}
+
+struct bytes node_key(const struct tree_node *n, unsigned i,
+                      struct tree_key_space *space)
+{
+    return (n->flags & NODE_BY_NUMBER) != 0 ? key_by_number(n->keys[i], space)
+                                            : node_own_key(n, i);
 }
 
 /* The index of the first key. */
@@ -117,11 +163,37 @@ static uint32_t key_head(struct bytes key, size_t skip)
     return head;
 }
 
-/* The node must have a key. */
-static const uint8_t *node_prefix(const struct tree_node *n)
+/* Compare the first bytes of a key with a prefix of more than
+ * NODE_PREFIX_BYTES. The node must have a key. */
+static __attribute__((noinline)) int
+compare_long_prefix(const struct tree_node *n, struct bytes key, size_t size)
 {
-    return n->skip <= NODE_PREFIX_BYTES ? n->prefix
-                                        : node_key(n, node_first(n)).data;
+    struct tree_key_space space;
+
+    return memcmp(key.data, node_key(n, node_first(n), &space).data, size);
+}
+
+/* Compare key i with another one. Only an index by number pays for the space.
+ */
+static __attribute__((noinline)) int
+compare_by_number(const struct tree_node *n, unsigned i, struct bytes key)
+{
+    struct tree_key_space space;
+
+    return bytes_compare(node_key(n, i, &space), key);
+}
+
+static inline __attribute__((always_inline)) int
+compare(const struct tree_node *n, unsigned i, struct bytes key)
+{
+    return (n->flags & NODE_BY_NUMBER) != 0
+               ? compare_by_number(n, i, key)
+               : bytes_compare(node_own_key(n, i), key);
+}
+
+int node_compare(const struct tree_node *n, unsigned i, struct bytes key)
+{
+    return compare(n, i, key);
 }
 
 /* Update the shared prefix and the heads. As the keys are in order, all share
@@ -129,6 +201,7 @@ static const uint8_t *node_prefix(const struct tree_node *n)
 static void node_set_heads(struct tree_node *n, size_t skip_max)
 {
     unsigned first = node_first(n);
+    struct tree_key_space space, other;
 
     /* Load all keys at the same time, as most are not in the cache. */
     for (unsigned i = first; i < n->n; i++) {
@@ -136,18 +209,23 @@ static void node_set_heads(struct tree_node *n, size_t skip_max)
     }
     n->skip = 0;
     if (n->n > first + 1) {
-        n->skip = (uint32_t)common_prefix(node_key(n, first),
-                                          node_key(n, n->n - 1u), skip_max);
-        memcpy(n->prefix, node_key(n, first).data,
+        struct bytes key = node_key(n, first, &space);
+
+        n->skip = (uint32_t)common_prefix(key, node_key(n, n->n - 1u, &other),
+                                          skip_max);
+        memcpy(n->prefix, key.data,
                n->skip < NODE_PREFIX_BYTES ? n->skip : NODE_PREFIX_BYTES);
     }
     for (unsigned i = first; i < TREE_WIDTH; i++) {
-        n->heads[i] = i < n->n ? key_head(node_key(n, i), n->skip) : UINT32_MAX;
+        n->heads[i] =
+            i < n->n ? key_head(node_key(n, i, &space), n->skip) : UINT32_MAX;
     }
 }
 
+/* Also notes whether the leaf has runs. */
 static void node_set_epochs(struct tree_node *n)
 {
+    n->flags &= (uint8_t)~NODE_MAY_HAVE_RUNS;
     n->oldest = UINT32_MAX;
     n->newest = 0;
     for (unsigned i = 0; i < n->n; i++) {
@@ -156,6 +234,7 @@ static void node_set_epochs(struct tree_node *n)
             n->oldest = item->epoch;
         }
         node_mark(n, item->epoch);
+        n->flags |= item_is_run(item) ? NODE_MAY_HAVE_RUNS : 0;
     }
 }
 
@@ -197,7 +276,7 @@ static unsigned node_search(const struct tree_node *n, struct bytes key,
     }
     while (lo < hi) {
         unsigned mid = (lo + hi) / 2;
-        int c = bytes_compare(node_key(n, mid), key);
+        int c = compare(n, mid, key);
         if (c == 0) {
             *found = true;
             return mid;
@@ -215,7 +294,9 @@ unsigned node_lower(const struct tree_node *n, struct bytes key, bool *found)
 {
     if (n->skip > 0 && n->n > node_first(n)) {
         size_t m = key.size < n->skip ? key.size : n->skip;
-        int c = m > 0 ? memcmp(key.data, node_prefix(n), m) : 0;
+        int c = m == 0                         ? 0
+                : n->skip <= NODE_PREFIX_BYTES ? memcmp(key.data, n->prefix, m)
+                                               : compare_long_prefix(n, key, m);
         if (c != 0 || m < n->skip) {
             *found = false;
             return c > 0 ? n->n : node_first(n);
@@ -250,6 +331,7 @@ void node_add(struct tree_node *n, unsigned i, void *key,
               struct tree_node *child)
 {
     unsigned first = node_first(n);
+    struct tree_key_space space, other;
     struct bytes bytes;
 
     assert(n->n < TREE_WIDTH && i >= first && i <= n->n);
@@ -262,11 +344,12 @@ void node_add(struct tree_node *n, unsigned i, void *key,
             n->oldest = item->epoch;
         }
         node_mark(n, item->epoch);
+        n->flags |= item_is_run(item) ? NODE_MAY_HAVE_RUNS : 0;
     } else {
         node_children(n)[i] = child;
         node_counts(n)[i] = node_total(child);
     }
-    bytes = node_key(n, i);
+    bytes = node_key(n, i, &space);
     if (n->n == first + 1) {
         n->skip = 0;
     }
@@ -275,7 +358,8 @@ void node_add(struct tree_node *n, unsigned i, void *key,
          * in the life of a node costs little. */
         node_set_heads(n, SIZE_MAX);
     } else if (n->skip > 0 && (i == first || i == n->n - 1U) &&
-               common_prefix(bytes, node_key(n, i > first ? i - 1 : first + 1),
+               common_prefix(bytes,
+                             node_key(n, i > first ? i - 1 : first + 1, &other),
                              n->skip) < n->skip) {
         /* Only a new first or last key can lack the prefix. */
         node_set_heads(n, n->skip);
@@ -314,6 +398,7 @@ void node_move_tail(struct tree_node *n, unsigned at, struct tree_node *right)
                count * sizeof(uint64_t));
         right->keys[0] = NULL;
     }
+    right->flags = n->flags;
     right->n = (uint16_t)count;
     n->n = (uint16_t)at;
     node_set_heads(n, SIZE_MAX);
@@ -339,6 +424,7 @@ void node_append_all(struct tree_node *n, struct tree_node *right)
         n->oldest = right->oldest;
     }
     node_mark(n, right->newest);
+    n->flags |= right->flags;
     n->n = (uint16_t)(n->n + right->n);
     right->n = 0;
     node_set_heads(n, SIZE_MAX);

@@ -6,6 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "node/store/run.h"
 #include "node/store/tree.h"
 
 /* The shortest byte string that is greater than every key to its left, and not
@@ -21,12 +22,18 @@ enum {
     NODE_PREFIX_BYTES = 40 /* fill the first line of a node */
 };
 
+enum {
+    NODE_MAY_HAVE_RUNS = 1, /* else each item counts as one */
+    NODE_BY_NUMBER = 2      /* as its tree */
+};
+
 /* A leaf, or the first part of an inner node, whose keys[0] is NULL and means
  * "less than every key". */
 struct tree_node {
     struct tree_node *next; /* in the garbage list */
     uint16_t n;             /* keys of a leaf, children of an inner node */
     bool leaf;
+    uint8_t flags; /* of a leaf */
     uint32_t skip; /* length of a prefix that all keys share */
     /* Bounds of the epochs of all items below; those of a leaf are exact after
      * a split. oldest is 0 in an inner node. */
@@ -72,7 +79,26 @@ void node_free(struct tree_node *n); /* without its keys and children */
 /* The number of items below a node. */
 uint64_t node_total(const struct tree_node *n);
 size_t node_bytes(const struct tree_node *n);
-struct bytes node_key(const struct tree_node *n, unsigned i);
+/* The number of items before index i of a leaf. */
+unsigned node_rank(const struct tree_node *n, unsigned i);
+/* Does the item belong to another tree than this leaf? */
+static inline bool node_borrows(const struct tree_node *n,
+                                const struct store_item *item)
+{
+    return (n->flags & NODE_BY_NUMBER) != 0 &&
+           store_item_type(item) == STORE_SCORED;
+}
+/* The bytes that the tree of a leaf counts for an item. */
+static inline size_t node_item_bytes(const struct tree_node *n,
+                                     const struct store_item *item)
+{
+    return node_borrows(n, item) ? 0 : store_item_bytes(item);
+}
+/* As tree_key. An inner node needs no space. */
+struct bytes node_key(const struct tree_node *n, unsigned i,
+                      struct tree_key_space *space);
+/* Compare key i with another key, as bytes_compare does. */
+int node_compare(const struct tree_node *n, unsigned i, struct bytes key);
 /* The index of the first key that is not less than key, n->n if there is none.
  * *found: it is equal. */
 unsigned node_lower(const struct tree_node *n, struct bytes key, bool *found);

@@ -3,18 +3,16 @@
 
 #include "node/store/node.h"
 
-uint64_t tree_rank(const struct tree *t, struct bytes key)
+uint64_t tree_iter_rank(const struct tree_iter *it)
 {
-    struct tree_iter it;
     uint64_t rank = 0;
 
-    tree_seek(&it, t, &key, true);
-    for (unsigned depth = 0; depth < it.depth; depth++) {
-        const struct tree_node *n = it.path[depth].node;
-        unsigned at = it.path[depth].at;
+    for (unsigned depth = 0; depth < it->depth; depth++) {
+        const struct tree_node *n = it->path[depth].node;
+        unsigned at = it->path[depth].at;
 
         if (n->leaf) {
-            return rank + at;
+            return rank + node_rank(n, at);
         }
         for (unsigned i = 0; i < at; i++) {
             rank += node_counts_const(n)[i];
@@ -23,13 +21,37 @@ uint64_t tree_rank(const struct tree *t, struct bytes key)
     return 0;
 }
 
-void tree_seek_rank(struct tree_iter *it, const struct tree *t, uint64_t rank)
+uint64_t tree_rank(const struct tree *t, struct bytes key)
 {
-    const struct tree_node *n = t->root;
+    struct tree_iter it;
+
+    tree_seek(&it, t, &key, true);
+    return tree_iter_rank(&it);
+}
+
+/* The index in a leaf that has this rank, which it lowers to the rest. */
+static unsigned leaf_index(const struct tree_node *n, uint64_t *rank)
+{
+    unsigned at = 0;
+
+    if ((n->flags & NODE_MAY_HAVE_RUNS) == 0) {
+        at = (unsigned)*rank;
+        *rank = 0;
+    }
+    while (*rank > 0 && *rank >= item_weight(n->keys[at])) {
+        *rank -= item_weight(n->keys[at++]);
+    }
+    return at;
+}
+
+unsigned tree_seek_rank(struct tree_iter *it, const struct tree *t,
+                        uint64_t rank)
+{
+    struct tree_node *n = t->root;
 
     assert(rank <= t->n_items);
     for (it->depth = 0; n != NULL; it->depth++) {
-        unsigned at = n->leaf ? (unsigned)rank : 0;
+        unsigned at = n->leaf ? leaf_index(n, &rank) : 0;
 
         while (!n->leaf && at + 1U < n->n && rank >= node_counts_const(n)[at]) {
             rank -= node_counts_const(n)[at++];
@@ -38,6 +60,29 @@ void tree_seek_rank(struct tree_iter *it, const struct tree *t, uint64_t rank)
         it->path[it->depth].at = at;
         n = n->leaf ? NULL : node_children_const(n)[at];
     }
+    return (unsigned)rank;
+}
+
+struct store_item **tree_slot(const struct tree_iter *it)
+{
+    struct tree_node *leaf = it->path[it->depth - 1].node;
+
+    return (struct store_item **)&leaf->keys[it->path[it->depth - 1].at];
+}
+
+void tree_recount(struct tree *t, const struct tree_iter *it, int n)
+{
+    uint32_t epoch = (*tree_slot(it))->epoch;
+
+    for (unsigned depth = 0; depth < it->depth; depth++) {
+        struct tree_node *node = it->path[depth].node;
+
+        node_mark(node, epoch);
+        if (!node->leaf) {
+            node_counts(node)[it->path[depth].at] += (uint64_t)n;
+        }
+    }
+    t->n_items += (uint64_t)n;
 }
 
 struct store_item *tree_previous(struct tree_iter *it)
@@ -48,7 +93,7 @@ struct store_item *tree_previous(struct tree_iter *it)
         it->depth--;
     }
     while (it->depth > 0) {
-        const struct tree_node *n = it->path[it->depth - 1].node;
+        struct tree_node *n = it->path[it->depth - 1].node;
         unsigned at = --it->path[it->depth - 1].at;
 
         if (n->leaf) {

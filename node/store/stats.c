@@ -1,6 +1,7 @@
 /* Numbers about a store that stay valid while it changes. */
 #include "node/store/head.h"
 #include "node/store/internal.h"
+#include "node/store/run.h"
 
 /* Beyond name and value. An entry may share its fields, which a reply repeats.
  */
@@ -11,6 +12,15 @@ void store_get_size(const struct store *s, struct store_size *out)
     store_get_counts(s, &out->counts);
     out->memory = store_memory(s);
     out->token_memory = store_map_memory(s, STORE_TOKENS);
+}
+
+/* A run need not store any byte of the key of an element, but takes 4 more. */
+uint64_t store_memory_min(const struct store_counts *counts)
+{
+    uint64_t keys = counts->n_elements * RUN_KEY_MAX;
+
+    return (counts->data_bytes > keys ? counts->data_bytes - keys : 0) +
+           4 * counts->n_elements;
 }
 
 void largest_note_head(struct store *s, uint8_t kind, const struct head *head)

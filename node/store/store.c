@@ -8,6 +8,7 @@
 #include "node/store/elements.h"
 #include "node/store/head.h"
 #include "node/store/place.h"
+#include "node/store/run.h"
 #include "util/err.h"
 
 enum { LARGE_ELEMENT_BYTES = 1024 * 1024 };
@@ -19,7 +20,7 @@ struct store_item *store_at(struct store *s, unsigned db, uint64_t rank)
     if (rank >= s->dbs[db].tree.n_items) {
         return NULL;
     }
-    tree_seek_rank(&it, &s->dbs[db].tree, rank);
+    (void)tree_seek_rank(&it, &s->dbs[db].tree, rank);
     return tree_next(&it);
 }
 
@@ -130,11 +131,6 @@ static void store_touched(struct store *s, const struct store_db *db,
     }
 }
 
-static uint64_t data_bytes(const struct store_item *item)
-{
-    return store_item_key(item).size + store_item_value(item).size;
-}
-
 void store_get_counts(const struct store *s, struct store_counts *out)
 {
     *out = s->counts;
@@ -148,13 +144,16 @@ static void count_data(struct store *s, struct store_db *db, uint64_t n_bytes)
     db->data_bytes += n_bytes;
 }
 
-/* before: data_bytes of the item before its change. */
+/* before: the bytes of the item before its change. */
 static void count_item(struct store *s, struct store_db *db,
                        const struct store_item *item, uint64_t before)
 {
-    uint64_t n_bytes = data_bytes(item);
+    uint64_t n_bytes = item_data_bytes(item);
 
     count_data(s, db, n_bytes - before);
+    if (item_is_run(item)) {
+        return; /* a copy or an undo, which brings no larger element */
+    }
     if (n_bytes > s->counts.item_bytes_max && has_keys(s, db)) {
         s->counts.item_bytes_max = n_bytes;
     }
@@ -193,7 +192,7 @@ static int change_head(struct store *s, struct store_db *db,
 /* See store_view_aside. */
 static struct tree *store_aside(const struct store *s,
                                 const struct store_db *db,
-                                const struct store_item *item)
+                                struct store_item *item)
 {
     return s->view != NULL && !s->in_trial ? store_view_aside(s->view, db, item)
                                            : NULL;
@@ -298,9 +297,9 @@ static int store_add(struct store *s, struct store_db *db,
     if (rc != 0) {
         goto err_mark;
     }
-    hash_add(&db->hash, store_item_hash(item));
-    s->counts.n_added++;
-    s->counts.n_elements += !has_keys(s, db);
+    hash_add(&db->hash, item_hash_sum(item));
+    s->counts.n_added += item_weight(item);
+    s->counts.n_elements += has_keys(s, db) ? 0 : item_weight(item);
     count_item(s, db, item, 0);
     store_touched(s, db, store_item_key(item), true);
     return 0;
@@ -328,7 +327,7 @@ int store_put(struct store *s, struct store_db *db, struct store_item **slot,
               uint64_t expire_ms)
 {
     struct store_item *old = slot != NULL ? *slot : NULL;
-    int rc = prepare(s, db, key, old);
+    int rc = type != STORE_RUN ? prepare(s, db, key, old) : ERR_INVALID;
     uint64_t before;
 
     rc = rc == 0 ? change_head(s, db, old, value, type) : rc;
@@ -338,7 +337,7 @@ int store_put(struct store *s, struct store_db *db, struct store_item **slot,
     if (slot == NULL) {
         return store_add(s, db, new_item(s, db, key, value, type, expire_ms));
     }
-    before = data_bytes(*slot);
+    before = item_data_bytes(*slot);
     rc = store_replace(s, db, slot, value, type, expire_ms);
     if (rc == 0) {
         s->counts.n_replaced += !store_type_is_tree(type); /* its element is */
@@ -462,7 +461,7 @@ int store_write(struct store *s, unsigned number, struct bytes key,
         }
     }
     old_hash = store_item_hash(*slot);
-    n_data = data_bytes(*slot);
+    n_data = item_data_bytes(*slot);
     n_allocated = store_item_bytes(*slot);
     rc = store_item_write(*slot, offset, part, s->change.revision);
     if (rc != 0) {
@@ -481,9 +480,9 @@ int store_write(struct store *s, unsigned number, struct bytes key,
 void store_uncount(struct store *s, struct store_db *db,
                    const struct store_item *item)
 {
-    hash_subtract(&db->hash, store_item_hash(item));
-    count_data(s, db, 0 - data_bytes(item));
-    s->counts.n_elements -= !has_keys(s, db);
+    hash_subtract(&db->hash, item_hash_sum(item));
+    count_data(s, db, 0 - item_data_bytes(item));
+    s->counts.n_elements -= has_keys(s, db) ? 0 : item_weight(item);
 }
 
 int store_take(struct store *s, struct store_db *db, struct store_item *item)

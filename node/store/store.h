@@ -58,6 +58,7 @@ enum store_type {
     STORE_ELEMENT = 32,
     STORE_SCORED = 33,
     STORE_OWNED = 34,
+    STORE_RUN = 35, /* only in memory: many short elements (run.h) */
     /* Added in a snapshot: the value is followed by its u64 revision. */
     STORE_REVISED = 64,
     STORE_DELETED = 255
@@ -264,6 +265,8 @@ struct store_largest store_get_largest(const struct store *s);
 void store_lower_largest(struct store *s);
 /* Bytes allocated for items, index and tree nodes. */
 uint64_t store_memory(const struct store *s);
+/* Less than store_memory on every node that has these data. */
+uint64_t store_memory_min(const struct store_counts *counts);
 uint64_t store_map_memory(const struct store *s, unsigned map); /* of one */
 
 /* ---- copies of those numbers (stats.c) ---- */

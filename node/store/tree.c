@@ -57,7 +57,7 @@ struct store_item **tree_find_at(struct tree_position p, struct bytes key,
                                  uint32_t epoch)
 {
     return p.node != NULL && p.at < p.node->n && p.node->newest >= epoch &&
-                   bytes_compare(node_key(p.node, p.at), key) == 0
+                   node_compare(p.node, p.at, key) == 0
                ? (struct store_item **)&p.node->keys[p.at]
                : NULL;
 }
@@ -124,17 +124,19 @@ static int tree_split(struct tree *t, struct tree_node *parent, unsigned i,
 {
     struct tree_node *left = node_children(parent)[i];
     struct tree_node *right = node_new(left->leaf);
-    struct bytes last = node_key(left, left->n - 1u);
-    unsigned at = bytes_compare(key, last) > 0 ? TREE_WIDTH * 7 / 8
-                  : bytes_compare(key, node_key(left, 1)) < 0 ? TREE_WIDTH / 8
-                                                              : TREE_WIDTH / 2;
+    unsigned at = node_compare(left, left->n - 1u, key) < 0 ? TREE_WIDTH * 7 / 8
+                  : node_compare(left, 1, key) > 0          ? TREE_WIDTH / 8
+                                                            : TREE_WIDTH / 2;
     struct separator *sep;
 
     if (right == NULL) {
         return ERR_NOMEM;
     }
     if (left->leaf) {
-        sep = separator_new(node_key(left, at - 1), node_key(left, at));
+        struct tree_key_space space, other;
+
+        sep = separator_new(node_key(left, at - 1, &space),
+                            node_key(left, at, &other));
         if (sep == NULL) {
             node_free(right);
             return ERR_NOMEM;
@@ -167,6 +169,8 @@ static int tree_prepare_root(struct tree *t)
         node_counts(root)[0] = t->n_items;
         root->n = 1;
         root->newest = t->root->newest;
+    } else if (t->by_number) {
+        root->flags = NODE_BY_NUMBER;
     }
     t->n_bytes += node_bytes(root);
     t->root = root;
@@ -181,12 +185,14 @@ static bool tree_ends_before(const struct tree *t, struct bytes key)
     while (!n->leaf) {
         n = node_children_const(n)[n->n - 1];
     }
-    return n->n == 0 || bytes_compare(node_key(n, n->n - 1U), key) < 0;
+    return n->n == 0 || node_compare(n, n->n - 1U, key) < 0;
 }
 
 int tree_insert(struct tree *t, struct store_item *item)
 {
-    struct bytes key = store_item_key(item);
+    struct tree_key_space space;
+    struct bytes key = tree_key(t, item, &space);
+    unsigned weight = item_weight(item);
     uint64_t *counts[TREE_DEPTH_MAX];
     struct tree_node *n, *child;
     unsigned depth = 0;
@@ -209,7 +215,7 @@ int tree_insert(struct tree *t, struct store_item *item)
             if (rc != 0) {
                 return rc;
             }
-            i += bytes_compare(key, node_key(n, i + 1)) >= 0;
+            i += node_compare(n, i + 1, key) <= 0;
         }
         assert(depth < TREE_DEPTH_MAX);
         counts[depth++] = &node_counts(n)[i];
@@ -219,10 +225,10 @@ int tree_insert(struct tree *t, struct store_item *item)
     assert(!found);
     node_add(n, i, item, NULL);
     while (depth > 0) {
-        (*counts[--depth])++;
+        *counts[--depth] += weight;
     }
-    t->n_items++;
-    t->n_bytes += store_item_bytes(item);
+    t->n_items += weight;
+    t->n_bytes += node_item_bytes(n, item);
     return 0;
 }
 
@@ -327,10 +333,10 @@ struct store_item *tree_remove(struct tree *t, struct bytes key)
     item = n->keys[i];
     node_remove_key(n, i);
     for (unsigned level = 0; level < depth; level++) {
-        node_counts(path[level])[at[level]]--;
+        node_counts(path[level])[at[level]] -= item_weight(item);
     }
-    t->n_items--;
-    t->n_bytes -= store_item_bytes(item);
+    t->n_items -= item_weight(item);
+    t->n_bytes -= node_item_bytes(n, item);
     while (depth > 0 && tree_shrink_child(t, path[depth - 1], at[depth - 1])) {
         depth--;
     }
@@ -342,7 +348,7 @@ struct store_item *tree_remove(struct tree *t, struct bytes key)
 
 enum { TREE_PREFETCH = 8 }; /* items that a visit loads ahead */
 
-static void tree_iter_push(struct tree_iter *it, const struct tree_node *n,
+static void tree_iter_push(struct tree_iter *it, struct tree_node *n,
                            unsigned at)
 {
     assert(it->depth < TREE_DEPTH_MAX);
@@ -354,7 +360,7 @@ static void tree_iter_push(struct tree_iter *it, const struct tree_node *n,
 void tree_seek(struct tree_iter *it, const struct tree *t,
                const struct bytes *from, bool inclusive)
 {
-    const struct tree_node *n = t->root;
+    struct tree_node *n = t->root;
     unsigned i = 0;
     bool found;
 
@@ -381,7 +387,7 @@ static void tree_iter_climb(struct tree_iter *it, uint32_t since, size_t *steps)
 {
     it->depth--;
     while (it->depth > 0) {
-        const struct tree_node *n = it->path[it->depth - 1].node;
+        struct tree_node *n = it->path[it->depth - 1].node;
         unsigned at = ++it->path[it->depth - 1].at;
 
         if (at >= n->n) {
@@ -415,6 +421,21 @@ struct store_item *tree_next(struct tree_iter *it)
                 __builtin_prefetch(n->keys[*at + TREE_PREFETCH]);
             }
             return n->keys[(*at)++];
+        }
+        tree_iter_climb(it, 0, &steps);
+    }
+    return NULL;
+}
+
+struct store_item *tree_here(struct tree_iter *it)
+{
+    size_t steps = 0;
+
+    while (it->depth > 0) {
+        const struct tree_node *n = it->path[it->depth - 1].node;
+
+        if (it->path[it->depth - 1].at < n->n) {
+            return n->keys[it->path[it->depth - 1].at];
         }
         tree_iter_climb(it, 0, &steps);
     }

@@ -6,7 +6,8 @@
  *
  * A node holds up to TREE_WIDTH keys. It also stores the prefix that all of
  * them share and the next 4 bytes of each, so a search reads hardly any key but
- * the one that it finds. An inner node counts the items below each child.
+ * the one that it finds. An inner node counts the items below each child;
+ * in all counts and ranks, a run (run.h) counts as its elements.
  *
  * Insertion splits full nodes on the way down, so a failed allocation leaves a
  * valid tree. Deletion joins siblings that together fill at most three quarters
@@ -21,8 +22,9 @@
 #include "node/store/item.h"
 
 enum {
-    TREE_WIDTH = 64,    /* keys of a node */
-    TREE_DEPTH_MAX = 24 /* more than fits in memory */
+    TREE_WIDTH = 64,     /* keys of a node */
+    TREE_DEPTH_MAX = 24, /* more than fits in memory */
+    TREE_NAME_MAX = 496  /* of a member in a tree by_number */
 };
 
 struct tree_node;
@@ -31,6 +33,14 @@ struct tree {
     struct tree_node *root; /* NULL: empty */
     uint64_t n_items;
     uint64_t n_bytes; /* of nodes, separators and items */
+    /* An item of the type STORE_SCORED belongs to another tree, which counts
+     * its bytes. Its key in this tree is its id, its number and its name. */
+    bool by_number;
+};
+
+/* For a key that is put together from the parts of an item. */
+struct tree_key_space {
+    uint8_t data[16 + TREE_NAME_MAX];
 };
 
 /* Valid until an item is removed from the tree. An insertion can give the
@@ -42,12 +52,15 @@ struct tree_position {
 
 struct tree_iter {
     struct {
-        const struct tree_node *node;
+        struct tree_node *node;
         unsigned at;
     } path[TREE_DEPTH_MAX];
     unsigned depth; /* 0: at the end */
 };
 
+/* The key of an item in this tree; it borrows from the item or from `space`. */
+struct bytes tree_key(const struct tree *t, const struct store_item *item,
+                      struct tree_key_space *space);
 /* The slot with the pointer to the item of a key; NULL if there is none. epoch:
  * the item is about to change in it; 0: it is only read. */
 struct store_item **tree_find(const struct tree *t, struct bytes key,
@@ -83,10 +96,28 @@ struct store_item *tree_next(struct tree_iter *it);
 /* The item before the one that tree_next would return; the iterator moves
  * before it. NULL at the start. Not after tree_next has returned NULL. */
 struct store_item *tree_previous(struct tree_iter *it);
+/* The item that tree_next would return. The iterator stays at it, as it does
+ * after tree_previous. */
+struct store_item *tree_here(struct tree_iter *it);
+static inline void tree_iter_copy(struct tree_iter *to,
+                                  const struct tree_iter *from)
+{
+    for (to->depth = 0; to->depth < from->depth; to->depth++) {
+        to->path[to->depth] = from->path[to->depth];
+    }
+}
+/* The slot of the item at which an iterator is. */
+struct store_item **tree_slot(const struct tree_iter *it);
+/* The run at which an iterator is has a new epoch, and n elements more. */
+void tree_recount(struct tree *t, const struct tree_iter *it, int n);
+/* The number of items before an iterator that is not at the end. */
+uint64_t tree_iter_rank(const struct tree_iter *it);
 /* The number of items with a smaller key. */
 uint64_t tree_rank(const struct tree *t, struct bytes key);
-/* Start at the item that has `rank` items before it, at most n_items. */
-void tree_seek_rank(struct tree_iter *it, const struct tree *t, uint64_t rank);
+/* Start at the item that has `rank` items before it, at most n_items. If the
+ * rank is within a run, start at that, and return the rank within it. */
+unsigned tree_seek_rank(struct tree_iter *it, const struct tree *t,
+                        uint64_t rank);
 /* The next item of the epochs since..before-1, borrowed; the iterator stays at
  * it. Each item or node that is skipped takes one from *steps. When they are
  * used up, returns the item reached, of any epoch. NULL: the end. */

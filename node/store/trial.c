@@ -3,8 +3,8 @@
  * Before the first change of a key, its item goes into the tree `saved` of its
  * map, or an item of the type STORE_DELETED if it has none. That reference
  * keeps the item from being changed in place. A dropped id is saved like an
- * absent key. The undo removes and inserts, so indexes, hashes and the epochs
- * in the tree follow as for any change. */
+ * absent key, and a run as one item. The undo removes and inserts, so indexes,
+ * hashes and the epochs in the tree follow as for any change. */
 #include <assert.h>
 
 #include "node/store/elements.h"
@@ -82,7 +82,7 @@ static int undo_item(struct store *s, struct store_db *db,
         elements_undrop(db, key);
         return 0;
     }
-    rc = has_elements ? elements_delete(s, db, key)
+    rc = has_elements ? elements_delete_item(s, db, key)
                       : store_delete(s, (unsigned)(db - s->dbs), key);
     rc = rc == ERR_NOTFOUND ? 0 : rc;
     if (rc != 0 || store_item_type(saved) == STORE_DELETED) {

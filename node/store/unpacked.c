@@ -5,6 +5,7 @@
 
 #include "node/store/elements.h"
 #include "node/store/place.h"
+#include "node/store/runs.h"
 #include "util/err.h"
 
 enum { BATCH = 64 }; /* items that are collected before the tree changes */
@@ -133,13 +134,21 @@ bool unpacked_get(const struct collection *c, struct bytes name,
                   struct bytes *value)
 {
     struct store_item **slot = NULL;
+    struct runs_spot spot;
     struct bytes key;
 
-    if (key_of_name(c, name, &key)) {
+    spot.at = 0;
+    if (!key_of_name(c, name, &key)) {
+        return false;
+    }
+    if (has_hashes(c) || !runs_may_span(key)) {
         slot = tree_find(&map_of(c)->tree, key, 0);
+    } else if (runs_find(&map_of(c)->tree, key, &spot)) {
+        slot = &spot.item;
     }
     if (slot != NULL && value != NULL) {
-        *value = store_item_value(*slot);
+        *value = item_is_run(*slot) ? run_value(*slot, spot.at)
+                                    : store_item_value(*slot);
     }
     return slot != NULL;
 }
@@ -221,9 +230,10 @@ static uint64_t first_rank(const struct tree *t, uint64_t id)
     return tree_rank(t, (struct bytes){encoded, sizeof encoded});
 }
 
-/* Move to the gap before the item of a rank. The ends need one search. */
-static void seek_gap(struct tree_iter *it, const struct collection *c,
-                     const struct tree *t, uint64_t rank)
+/* Move to the gap before the item of a rank, and return the rank within that
+ * item if it is a run. The ends need one search. */
+static unsigned seek_gap(struct tree_iter *it, const struct collection *c,
+                         const struct tree *t, uint64_t rank)
 {
     bool is_end = rank == c->count && rank > 0;
     uint8_t encoded[ELEMENTS_ID_SIZE];
@@ -232,87 +242,183 @@ static void seek_gap(struct tree_iter *it, const struct collection *c,
     if (rank == 0 || is_end) {
         place_put_number(encoded, c->head.id + is_end);
         tree_seek(it, t, &id, true);
-    } else {
-        tree_seek_rank(it, t, first_rank(t, c->head.id) + rank);
+        return 0;
     }
+    return tree_seek_rank(it, t, first_rank(t, c->head.id) + rank);
 }
 
 void unpacked_seek(struct collection_iter *it, uint64_t rank)
 {
     const struct store_db *map = map_of(it->collection);
 
-    seek_gap(&it->tree, it->collection,
-             it->by_number ? &map->order : &map->tree, rank + it->reverse);
+    it->at =
+        seek_gap(&it->tree, it->collection,
+                 it->by_number ? &map->order : &map->tree, rank + it->reverse);
+    it->run = it->at == 0   ? NULL
+              : it->reverse ? tree_here(&it->tree)
+                            : tree_next(&it->tree);
+}
+
+/* An entry of the index: a member, or an item with a number and a name. */
+static void element_by_number(const struct store_item *item, struct element *e)
+{
+    if (store_item_type(item) == STORE_SCORED) {
+        e->name = bytes_after(place_of(item), ELEMENTS_HASH_SIZE);
+        e->value = store_item_value(item);
+    } else {
+        e->value = (struct bytes){place_of(item).data, ELEMENTS_NUMBER_SIZE};
+        e->name = bytes_after(place_of(item), ELEMENTS_NUMBER_SIZE);
+    }
 }
 
 void unpacked_next(struct collection_iter *it, struct element *e)
 {
-    const struct store_item *item =
-        it->reverse ? tree_previous(&it->tree) : tree_next(&it->tree);
+    unsigned at;
 
-    assert(item != NULL);
-    if (it->by_number) {
-        e->value = (struct bytes){place_of(item).data, ELEMENTS_NUMBER_SIZE};
-        e->name = bytes_after(place_of(item), ELEMENTS_NUMBER_SIZE);
+    if (it->run == NULL ||
+        it->at == (it->reverse ? 0 : run_of(it->run)->count)) {
+        const struct store_item *item =
+            it->reverse ? tree_previous(&it->tree) : tree_next(&it->tree);
+
+        assert(item != NULL);
+        if (!item_is_run(item)) {
+            it->run = NULL;
+            if (it->by_number) {
+                element_by_number(item, e);
+            } else {
+                element_of(it->collection, item, e);
+            }
+            return;
+        }
+        it->run = item;
+        it->at = it->reverse ? run_of(item)->count : 0;
+    }
+    at = it->reverse ? --it->at : it->at++;
+    e->value = run_value(it->run, at);
+    e->name =
+        it->collection->type == STORE_LIST
+            ? none
+            : bytes_after(run_key(it->run, at, &it->key), ELEMENTS_ID_SIZE);
+}
+
+/* Find the element of a rank. One near either end needs one search. */
+static void seek_spot(const struct collection *c, const struct tree *t,
+                      uint64_t rank, struct runs_spot *spot)
+{
+    if (c->count - rank <= (rank < BATCH ? rank : BATCH)) {
+        uint64_t n_after = c->count - rank;
+
+        (void)seek_gap(&spot->it, c, t, c->count);
+        spot->item = tree_previous(&spot->it);
+        while (item_weight(spot->item) < n_after) {
+            n_after -= item_weight(spot->item);
+            spot->item = tree_previous(&spot->it);
+        }
+        spot->at = item_weight(spot->item) - (unsigned)n_after;
     } else {
-        element_of(it->collection, item, e);
+        spot->at = seek_gap(&spot->it, c, t, rank);
+        spot->item = tree_here(&spot->it);
     }
 }
 
-/* Get n items from a rank on. They stay valid while others change. */
-static void collect(const struct collection *c, const struct tree *t,
-                    uint64_t rank, struct store_item **items, size_t n)
+/* The place of the element at a spot; it borrows from the item or `space`. */
+static struct bytes place_at(const struct runs_spot *spot,
+                             struct run_key *space)
 {
-    struct tree_iter it;
+    return bytes_after(item_is_run(spot->item)
+                           ? run_key(spot->item, spot->at, space)
+                           : store_item_key(spot->item),
+                       ELEMENTS_ID_SIZE);
+}
 
-    if (rank > 0 && rank + n == c->count) {
-        seek_gap(&it, c, t, c->count);
-        for (size_t i = n; i > 0; i--) {
-            items[i - 1] = tree_previous(&it);
+/* Remove up to n elements of the run at a spot. Returns their number. */
+static uint64_t remove_in_run(struct collection *c, struct runs_spot *spot,
+                              uint64_t n)
+{
+    unsigned n_left = run_of(spot->item)->count - spot->at;
+    unsigned n_removed = n < n_left ? (unsigned)n : n_left;
+    bool is_all = n_removed == run_of(spot->item)->count;
+    struct totals before = totals_of(map_of(c));
+
+    account(c, &before, runs_remove(c->store, map_of(c), spot, n_removed));
+    store_pace(c->store,
+               STORE_WORK_SEARCH + (is_all ? n_removed / 4 : n_removed));
+    return n_removed;
+}
+
+/* Remove up to n items from a spot on, until a run. Returns their number. */
+static uint64_t remove_items(struct collection *c, struct runs_spot *spot,
+                             uint64_t n)
+{
+    struct store_item *items[BATCH];
+    size_t n_items = 0;
+
+    while (n_items < n && n_items < BATCH &&
+           !item_is_run(items[n_items] = tree_next(&spot->it))) {
+        n_items++;
+    }
+    for (size_t i = 0; i < n_items; i++) {
+        struct element e;
+
+        store_pace(c->store, STORE_WORK_SEARCH +
+                                 store_item_bytes(items[i]) / STORE_WORK_BYTES);
+        if (c->type == STORE_ZSET) {
+            element_by_number(items[i], &e);
+            unpacked_remove(c, e.name);
+        } else {
+            struct totals before = totals_of(map_of(c));
+
+            account(c, &before,
+                    elements_delete_item(c->store, map_of(c),
+                                         store_item_key(items[i])));
         }
-        return;
     }
-    seek_gap(&it, c, t, rank);
-    for (size_t i = 0; i < n; i++) {
-        items[i] = tree_next(&it);
-    }
+    return n_items;
 }
 
 void unpacked_remove_range(struct collection *c, uint64_t rank, uint64_t n)
 {
     struct store_db *map = map_of(c);
-    bool by_number = c->type == STORE_ZSET;
 
     while (n > 0 && !c->store->has_failed) {
-        struct store_item *items[BATCH];
-        size_t n_items = n < BATCH ? (size_t)n : BATCH;
+        struct runs_spot spot;
 
-        collect(c, by_number ? &map->order : &map->tree, rank, items, n_items);
-        for (size_t i = 0; i < n_items; i++) {
-            store_pace(c->store,
-                       STORE_WORK_SEARCH +
-                           store_item_bytes(items[i]) / STORE_WORK_BYTES);
-            if (by_number) {
-                unpacked_remove(
-                    c, bytes_after(place_of(items[i]), ELEMENTS_NUMBER_SIZE));
-            } else {
-                delete_item(c, store_item_key(items[i]));
-            }
-        }
-        n -= n_items;
+        seek_spot(c, c->type == STORE_ZSET ? &map->order : &map->tree, rank,
+                  &spot);
+        n -= (item_is_run(spot.item) ? remove_in_run : remove_items)(c, &spot,
+                                                                     n);
     }
+}
+
+/* Takes ownership of the run. NULL: out of memory. */
+static void add_run(struct collection *c, struct store_item *run)
+{
+    struct totals before = totals_of(map_of(c));
+    unsigned n = run != NULL ? run_of(run)->count : 0;
+
+    account(c, &before, elements_add(c->store, map_of(c), run));
+    store_pace(c->store, STORE_WORK_SEARCH + n / 2);
 }
 
 void unpacked_copy(struct collection *to, const struct collection *from)
 {
-    for (uint64_t rank = 0; rank < from->count && !to->store->has_failed;
-         rank += BATCH) {
-        struct store_item *items[BATCH];
-        size_t n = from->count - rank < BATCH ? from->count - rank : BATCH;
+    for (uint64_t rank = 0; rank < from->count && !to->store->has_failed;) {
+        struct store_item *items[BATCH]; /* stay valid while others change */
+        struct tree_iter it;
+        size_t n = 0;
 
-        collect(from, &map_of(from)->tree, rank, items, n);
+        (void)seek_gap(&it, from, &map_of(from)->tree, rank);
+        for (; n < BATCH && rank < from->count; n++) {
+            items[n] = tree_next(&it);
+            rank += item_weight(items[n]);
+        }
         for (size_t i = 0; i < n; i++) {
-            copy_item(to, place_of(items[i]), items[i]);
+            if (item_is_run(items[i])) {
+                add_run(to, run_copy(items[i], to->head.id, to->store->epoch,
+                                     &to->head.element_max));
+            } else {
+                copy_item(to, place_of(items[i]), items[i]);
+            }
         }
     }
 }
@@ -324,7 +430,8 @@ static uint64_t rank_in(const struct collection *c, const struct tree *t,
 
     return succeeded(c, elements_key(c->store, &c->store->element_key,
                                      c->head.id, a, b, &key))
-               ? tree_rank(t, key) - first_rank(t, c->head.id)
+               ? (t->by_number ? tree_rank : runs_rank)(t, key) -
+                     first_rank(t, c->head.id)
                : 0;
 }
 
@@ -353,8 +460,8 @@ static void spread(struct collection *c, uint64_t first)
     uint8_t number[PLACE_NUMBER_SIZE];
     struct bytes prefix = {number, sizeof number};
     struct store_item **items;
+    struct runs_spot spot;
     struct place place;
-    struct tree_iter it;
     uint64_t rank, n;
 
     place_put_number(number, first);
@@ -367,16 +474,21 @@ static void spread(struct collection *c, uint64_t first)
         (void)succeeded(c, ERR_NOMEM);
         return;
     }
-    seek_gap(&it, c, t, rank);
     for (uint64_t i = 0; i < n; i++) {
-        store_pace(c->store, STORE_WORK_VISIT);
-        items[i] = store_item_ref(tree_next(&it));
+        store_pace(c->store, STORE_WORK_SEARCH);
+        seek_spot(c, t, rank + i, &spot);
+        items[i] = item_is_run(spot.item)
+                       ? run_element(spot.item, spot.at, STORE_ELEMENT)
+                       : store_item_ref(spot.item);
+        (void)succeeded(c, items[i] != NULL ? 0 : ERR_NOMEM);
     }
     unpacked_remove_range(c, rank, n);
     for (uint64_t i = 0; i < n; i++) {
-        place_spread(first, i, n, &place);
-        copy_item(c, (struct bytes){place.data, place.size}, items[i]);
-        store_item_unref(items[i]);
+        if (items[i] != NULL) {
+            place_spread(first, i, n, &place);
+            copy_item(c, (struct bytes){place.data, place.size}, items[i]);
+            store_item_unref(items[i]);
+        }
     }
     free(items);
 }
@@ -385,18 +497,19 @@ static void spread(struct collection *c, uint64_t first)
 static bool find_place(const struct collection *c, uint64_t rank,
                        struct place *out, uint64_t *first)
 {
-    struct store_item *items[2];
-    bool has_before = rank > 0, has_after = rank < c->count;
+    const struct tree *t = &map_of(c)->tree;
     struct bytes before = none, after = none;
+    struct run_key spaces[2];
+    struct runs_spot spot;
 
-    collect(c, &map_of(c)->tree, rank - has_before, items,
-            (size_t)has_before + has_after);
-    if (has_before) {
-        before = place_of(items[0]);
+    if (rank > 0) {
+        seek_spot(c, t, rank - 1, &spot);
+        before = place_at(&spot, &spaces[0]);
         *first = place_get_number(before.data);
     }
-    if (has_after) {
-        after = place_of(items[has_before]);
+    if (rank < c->count) {
+        seek_spot(c, t, rank, &spot);
+        after = place_at(&spot, &spaces[1]);
     }
     return place_between(before, after, out);
 }
@@ -429,10 +542,39 @@ void unpacked_insert(struct collection *c, uint64_t rank, struct bytes value)
     }
 }
 
+/* No run reaches beyond the last element, as the list has only grown there. */
+uint64_t unpacked_append(struct collection *c, const struct collection *from,
+                         uint64_t rank, uint64_t n)
+{
+    enum { RUN_MIN = 8 };
+    struct bytes values[RUN_COUNT_MAX];
+    struct collection_iter it;
+    struct place place;
+    struct element e;
+    uint64_t first = 0;
+    unsigned n_values = 0;
+    size_t n_bytes = 0;
+
+    collection_seek(&it, from, rank, false);
+    while (n_values < n && collection_next(&it, &e) &&
+           e.value.size <= RUN_VALUE_MAX &&
+           run_list_fits(n_values + 1, n_bytes += e.value.size)) {
+        values[n_values++] = e.value;
+    }
+    if (n_values < RUN_MIN || !find_place(c, c->count, &place, &first)) {
+        return 0;
+    }
+    add_run(c, run_of_list(c->head.id, place_get_number(place.data), values,
+                           n_values, c->store->epoch, &c->head.element_max));
+    return n_values;
+}
+
 void unpacked_replace(struct collection *c, uint64_t rank, struct bytes value)
 {
-    struct store_item *item;
+    struct runs_spot spot;
+    struct run_key space;
 
-    collect(c, &map_of(c)->tree, rank, &item, 1);
-    unpacked_put(c, &(struct element){place_of(item), value}, STORE_ELEMENT);
+    seek_spot(c, &map_of(c)->tree, rank, &spot);
+    unpacked_put(c, &(struct element){place_at(&spot, &space), value},
+                 STORE_ELEMENT);
 }

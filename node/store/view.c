@@ -13,6 +13,9 @@
  * A view of changes shows only items from the epoch `since` on, and a key in
  * `deleted` unless there is such an item: it was added again.
  *
+ * A run (run.h) is kept or moved aside whole. The view shows its elements as
+ * items of their own, and in a view of changes only those that have changed.
+ *
  * Elements whose id was dropped before the opening are skipped.
  *
  * Databases are shown in the order of the numbers that they had at the opening
@@ -22,6 +25,7 @@
 
 #include "node/store/elements.h"
 #include "node/store/place.h"
+#include "node/store/run.h"
 #include "util/err.h"
 
 /* The items and tree nodes that a slice may skip: less than 1 ms. */
@@ -73,13 +77,66 @@ static bool view_shows(const struct store_view *v, const struct store_item *it)
     return it->epoch >= v->since && it->epoch < v->store->epoch;
 }
 
+/* A key, or an element of a run, in one of the sources of a view. */
+struct cursor {
+    struct store_item *item; /* NULL: the end */
+    unsigned at;             /* in a run */
+    struct bytes key;
+    struct run_key space;
+};
+
+/* Move to the first element of a run from `at` on that has changed `since`.
+ * False if there is none; the key is then that of the item. */
+static bool cursor_move(struct cursor *c, unsigned at, uint32_t since)
+{
+    bool is_left;
+
+    c->at = run_next_change(c->item, at, since);
+    is_left = c->at < run_of(c->item)->count;
+    c->key =
+        is_left ? run_key(c->item, c->at, &c->space) : store_item_key(c->item);
+    return is_left;
+}
+
+/* Start at an item or at the end. False for a run that has no such element
+ * after `last`, which may be NULL. */
+static bool cursor_enter(struct cursor *c, struct store_item *item,
+                         const struct store_item *last, uint32_t since)
+{
+    unsigned at = 0;
+    bool found = false;
+
+    c->item = item;
+    if (item == NULL || !item_is_run(item)) {
+        c->key = item != NULL ? store_item_key(item) : (struct bytes){NULL, 0};
+        return true;
+    }
+    if (last != NULL) {
+        at = run_find(item, store_item_key(last), &found);
+    }
+    return cursor_move(c, at + found, since);
+}
+
+/* Move to the next element of the same item. False if there is none. */
+static bool cursor_advance(struct cursor *c, uint32_t since)
+{
+    return item_is_run(c->item) && cursor_move(c, c->at + 1, since);
+}
+
 struct tree *store_view_aside(struct store_view *v, const struct store_db *db,
-                              const struct store_item *item)
+                              struct store_item *item)
 {
     struct tree *aside = &v->dbs[db->viewed_as].aside;
+    struct cursor c;
 
     if (!view_shows(v, item) || db->viewed_as < v->db) {
         return NULL;
+    }
+    if (item_is_run(item)) {
+        return cursor_enter(&c, item, db->viewed_as == v->db ? v->last : NULL,
+                            v->since)
+                   ? aside
+                   : NULL;
     }
     return db->viewed_as > v->db || v->last == NULL ||
                    bytes_compare(store_item_key(item),
@@ -98,7 +155,7 @@ bool store_view_detach(struct store_view *v, struct store_db *db)
     to->base = db->tree;
     to->detached = true;
     to->dropped = db->dropped;
-    db->tree = db->dropped = (struct tree){NULL, 0, 0};
+    db->tree = db->dropped = (struct tree){.root = NULL};
     return true;
 }
 
@@ -107,11 +164,12 @@ struct view_merge {
     const struct tree *tree, *dropped;
     struct tree_iter it;
     /* The next item of the tree: one to show, or the one at which the search
-     * was paused. NULL: the end. */
-    struct store_item *ahead;
+     * was paused. */
+    struct cursor ahead;
+    bool shows_ahead;
     size_t *steps; /* items and nodes that may still be skipped */
     struct tree_iter deleted_it;
-    struct store_item *deleted; /* NULL: the end */
+    struct cursor deleted, aside;
 };
 
 static bool is_dropped(const struct store_view *v, const struct view_merge *m,
@@ -127,14 +185,66 @@ static void view_search(struct store_view *v, struct view_merge *m)
     uint8_t id[ELEMENTS_ID_SIZE];
     struct bytes next = {id, sizeof id};
 
-    m->ahead = tree_peek(&m->it, v->since, v->store->epoch, m->steps);
-    while (m->ahead != NULL && *m->steps > 0 && is_dropped(v, m, m->ahead)) {
+    for (;;) {
+        struct store_item *item =
+            tree_peek(&m->it, v->since, v->store->epoch, m->steps);
+        bool is_gone = item != NULL && is_dropped(v, m, item);
+
+        m->shows_ahead = item != NULL && !is_gone && view_shows(v, item) &&
+                         cursor_enter(&m->ahead, item, v->last, v->since);
+        m->ahead.item = item;
+        if (item == NULL || m->shows_ahead) {
+            return;
+        }
+        m->ahead.key = store_item_key(item);
+        if (*m->steps == 0) {
+            return;
+        }
         *m->steps -= *m->steps < SEEK_STEPS ? *m->steps : SEEK_STEPS;
-        place_put_number(id,
-                         place_get_number(store_item_key(m->ahead).data) + 1);
-        tree_seek(&m->it, m->tree, &next, true);
-        m->ahead = tree_peek(&m->it, v->since, v->store->epoch, m->steps);
+        if (is_gone) {
+            place_put_number(id, place_get_number(m->ahead.key.data) + 1);
+            tree_seek(&m->it, m->tree, &next, true);
+        } else {
+            (void)tree_next(&m->it);
+        }
     }
+}
+
+static void next_deleted(const struct store_view *v, struct view_merge *m)
+{
+    while (!cursor_enter(&m->deleted, tree_next(&m->deleted_it), v->last, 0)) {
+    }
+}
+
+static void begin_deleted(const struct store_view *v, struct view_merge *m)
+{
+    const struct tree *t = &v->dbs[v->db].deleted;
+    struct store_item *before;
+    struct tree_iter it;
+    struct bytes from;
+
+    if (v->last == NULL) {
+        tree_seek(&m->deleted_it, t, NULL, false);
+        next_deleted(v, m);
+        return;
+    }
+    from = store_item_key(v->last);
+    tree_seek(&m->deleted_it, t, &from, false);
+    tree_iter_copy(&it, &m->deleted_it);
+    before = tree_previous(&it); /* a run may reach beyond its key */
+    if (before == NULL || !item_is_run(before) ||
+        !cursor_enter(&m->deleted, before, v->last, 0)) {
+        next_deleted(v, m);
+    }
+}
+
+/* Only a run with elements to show is moved aside. */
+static void next_aside(const struct store_view *v, struct view_merge *m)
+{
+    bool is_left = cursor_enter(&m->aside, tree_first(&v->dbs[v->db].aside),
+                                v->last, v->since);
+
+    assert(is_left);
 }
 
 /* Find the trees with the remaining items of the database being shown. */
@@ -154,16 +264,10 @@ static void view_begin(struct store_view *v, struct view_merge *m)
 {
     struct bytes from;
 
-    m->ahead = NULL;
-    m->deleted = NULL;
     view_find_trees(v, m);
+    next_aside(v, m);
     if (v->since > 0) {
-        if (v->last != NULL) {
-            from = store_item_key(v->last);
-        }
-        tree_seek(&m->deleted_it, &v->dbs[v->db].deleted,
-                  v->last != NULL ? &from : NULL, false);
-        m->deleted = tree_next(&m->deleted_it);
+        begin_deleted(v, m);
     }
     if (v->tree_done) {
         return;
@@ -185,41 +289,56 @@ static void view_replace(struct store_item **held, struct store_item *item)
     }
 }
 
-/* Of two items, NULL if there is none: does the first one come before the
- * other, or has the same key? */
-static bool is_first(const struct store_item *a, const struct store_item *b)
+/* Does the first cursor come before the other, or has the same key? */
+static bool is_first(const struct cursor *a, const struct cursor *b)
 {
-    return a != NULL && (b == NULL || bytes_compare(store_item_key(a),
-                                                    store_item_key(b)) <= 0);
+    return a->item != NULL &&
+           (b->item == NULL || bytes_compare(a->key, b->key) <= 0);
+}
+
+/* The source of the next item; NULL at the end, or if the search has paused. */
+static struct cursor *view_choose(struct view_merge *m)
+{
+    if (is_first(&m->aside, &m->ahead) && is_first(&m->aside, &m->deleted)) {
+        return &m->aside;
+    }
+    if (m->shows_ahead && is_first(&m->ahead, &m->deleted)) {
+        return &m->ahead;
+    }
+    return is_first(&m->deleted, &m->ahead) ? &m->deleted : NULL;
 }
 
 /* The next item, which the caller releases. NULL: the end, or *pause: the
- * search has skipped too much. */
+ * search has skipped too much, or memory is short. */
 static struct store_item *view_take(struct store_view *v, struct view_merge *m,
                                     bool *pause)
 {
-    struct tree *asides = &v->dbs[v->db].aside;
-    struct store_item *aside = tree_first(asides);
-    struct store_item *ahead = m->ahead;
+    struct cursor *c = view_choose(m);
     struct store_item *item;
 
-    *pause = false;
-    if (is_first(aside, ahead) && is_first(aside, m->deleted)) {
-        item = tree_remove(asides, store_item_key(aside));
-    } else if (ahead != NULL && view_shows(v, ahead) &&
-               !is_dropped(v, m, ahead) && is_first(ahead, m->deleted)) {
-        item = store_item_ref(ahead);
-        (void)tree_next(&m->it);
-        view_search(v, m);
-    } else if (is_first(m->deleted, ahead)) {
-        item = store_item_ref(m->deleted);
-    } else {
-        *pause = ahead != NULL;
+    if (c == NULL) {
+        *pause = m->ahead.item != NULL;
         return NULL;
     }
-    if (m->deleted != NULL &&
-        bytes_compare(store_item_key(m->deleted), store_item_key(item)) == 0) {
-        m->deleted = tree_next(&m->deleted_it);
+    item = !item_is_run(c->item) ? store_item_ref(c->item)
+           : c == &m->deleted    ? run_element(c->item, c->at, STORE_DELETED)
+                                 : run_element(c->item, c->at, STORE_ELEMENT);
+    *pause = item == NULL;
+    if (item == NULL) {
+        return NULL;
+    }
+    if (c == &m->aside && !cursor_advance(c, v->since)) {
+        store_item_unref(
+            tree_remove(&v->dbs[v->db].aside, store_item_key(c->item)));
+        next_aside(v, m);
+    } else if (c == &m->ahead && !cursor_advance(c, v->since)) {
+        (void)tree_next(&m->it);
+        view_search(v, m);
+    }
+    if (m->deleted.item != NULL &&
+        bytes_compare(m->deleted.key, store_item_key(item)) == 0 &&
+        !cursor_advance(&m->deleted, 0)) {
+        next_deleted(v, m);
     }
     return item;
 }
@@ -248,8 +367,8 @@ static bool view_slice(struct store_view *v, struct store_item **items,
     if (*n > 0) {
         view_replace(&v->last, items[*n - 1]);
     }
-    view_replace(&v->ahead, m.ahead);
-    v->tree_done = m.ahead == NULL;
+    view_replace(&v->ahead, m.ahead.item);
+    v->tree_done = m.ahead.item == NULL;
     return at_end;
 }
 

@@ -88,7 +88,11 @@ static void test_stream_stored_form_never_changes(void **state)
     open_stream(f, &s);
     assert_int_equal(s.c.count, sizeof want / sizeof *want);
     for (uint64_t i = 0; i < s.c.count; i++) {
-        struct element e = collection_at(&s.c, i);
+        struct collection_iter it;
+        struct element e;
+
+        collection_seek(&it, &s.c, i, false);
+        assert_true(collection_next(&it, &e));
         assert_int_equal(bytes_compare(e.name, want[i].name), 0);
         assert_int_equal(bytes_compare(e.value, want[i].value), 0);
     }

@@ -53,13 +53,38 @@ static struct bytes name_of(unsigned name, struct text *t)
                           (size_t)sprintf((char *)t->data, "n%04u", name)};
 }
 
-/* Begins with a number of 8 bytes. A few are large. */
+/* In a stream, most names are those of entries, and a few of them are too long
+ * for a run. */
+static struct bytes name_for(uint8_t type, unsigned name, struct text *t)
+{
+    struct bytes text = name_of(name, t);
+
+    if (type == STORE_ZSET && name % 61 < 2) { /* at the limit of the index */
+        memset(t->data + text.size, 'x', TREE_NAME_MAX);
+        text.size = TREE_NAME_MAX + name % 61;
+    }
+    if (type == STORE_STREAM && name < N_NAMES * 7 / 8) {
+        t->data[0] = COLLECTION_ENTRY_TAG;
+        memset(t->data + text.size, 'x', 11);
+        text.size += name % 61 == 0 ? 11 : name % 7 == 0 ? 10 : 0;
+    }
+    return text;
+}
+
+static bool is_owned(unsigned name)
+{
+    return name % (name < N_NAMES * 7 / 8 ? 50 : 2) == 0;
+}
+
+/* Begins with a number of 8 bytes. A few are large, or at the limit of a run.
+ */
 static struct bytes value_of(uint8_t type, unsigned value, struct text *t)
 {
-    size_t size = type == STORE_SET    ? 0
-                  : type == STORE_ZSET ? 8
-                  : value % 499 == 0   ? sizeof t->data
-                                       : 8 + value % 20;
+    size_t size = type == STORE_SET                ? 0
+                  : type == STORE_ZSET             ? 8
+                  : value % 499 == 0               ? sizeof t->data
+                  : value > 200 && value % 41 == 0 ? RUN_VALUE_MAX + value % 2
+                                                   : 8 + value % 20;
 
     memset(t->data, (int)(value & 255), size);
     place_put_number(t->data, value % 50);
@@ -110,7 +135,7 @@ static unsigned name_in(struct bytes name)
 {
     unsigned n = 0;
 
-    assert_int_equal(name.size, 5);
+    assert_true(name.size >= 5);
     for (unsigned i = 1; i < 5; i++) {
         n = n * 10 + name.data[i] - '0';
     }
@@ -153,7 +178,6 @@ static void assert_scan(const struct collection *c, const struct model_key *m)
     }
 }
 
-/* Elements with an even name are owned. */
 static void assert_owned(const struct collection *c, const struct model_key *m)
 {
     struct collection_iter it;
@@ -161,7 +185,7 @@ static void assert_owned(const struct collection *c, const struct model_key *m)
     unsigned n = 0, n_owned = 0;
 
     for (unsigned i = 0; i < m->n; i++) {
-        n_owned += m->entries[i].name % 2 == 0;
+        n_owned += is_owned(m->entries[i].name);
     }
     collection_seek_owned(&it, c, 0);
     while (collection_next(&it, &e)) {
@@ -195,7 +219,10 @@ static void assert_key(struct store *s, unsigned db, unsigned key,
                 collection_rank_of_number(&c, e.value.data, e.name), rank);
         }
         if (m->type == STORE_STREAM) {
+            struct bytes value;
             assert_int_equal(collection_rank_of_name(&c, e.name), rank);
+            assert_true(collection_get(&c, e.name, &value));
+            assert_ptr_equal(value.data, e.value.data);
         }
         if (rank > 0 && draw(8) == 0) {
             struct element other;
@@ -203,7 +230,7 @@ static void assert_key(struct store *s, unsigned db, unsigned key,
             assert_true(collection_next(&back, &other));
             assert_ptr_equal(other.value.data, e.value.data);
             assert_true(collection_next(&back, &other));
-            assert_ptr_equal(other.name.data, before.name.data);
+            assert_ptr_equal(other.value.data, before.value.data);
         }
         before = e;
     }
@@ -244,9 +271,9 @@ static void put_one(struct collection *c, struct model_key *m)
     } else if (m->type != STORE_LIST) {
         found = find_entry(m, e.name, &at);
         assert_int_equal(
-            (m->type == STORE_STREAM && e.name % 2 == 0
+            (m->type == STORE_STREAM && is_owned(e.name)
                  ? collection_put_owned
-                 : collection_put)(c, name_of(e.name, &name), value),
+                 : collection_put)(c, name_for(m->type, e.name, &name), value),
             !found);
         remove_entries(m, at, found);
         insert_entry(m, at, e);
@@ -264,14 +291,16 @@ static void remove_some(struct collection *c, struct model_key *m)
         n = m->n;
     } else if (m->type != STORE_LIST && draw(2) == 0) {
         bool found = find_entry(m, name, &at);
-        assert_int_equal(collection_get(c, name_of(name, &text), NULL), found);
-        assert_int_equal(collection_remove(c, name_of(name, &text)), found);
+        assert_int_equal(
+            collection_get(c, name_for(m->type, name, &text), NULL), found);
+        assert_int_equal(collection_remove(c, name_for(m->type, name, &text)),
+                         found);
         remove_entries(m, at, found);
         return;
     }
     for (unsigned i = 0; i < n; i++) {
         at = rank;
-        if (m->type != STORE_LIST) {
+        if (m->type != STORE_LIST && m->type != STORE_STREAM) {
             assert_true(
                 find_entry(m, name_in(collection_at(c, rank + i).name), &at));
         }

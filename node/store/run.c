@@ -1,0 +1,569 @@
+#include "node/store/run.h"
+
+#include <assert.h>
+#include <string.h>
+
+#include "node/store/place.h"
+#include "node/store/value.h"
+#include "util/slab.h"
+
+enum {
+    BODY_HEAD = 8, /* the two size words of an item */
+    HEAD_BYTES = sizeof(struct store_item) + RUN_BODY_OFFSET +
+                 offsetof(struct run, slots),
+    SLOT_BYTES = sizeof(uint16_t),
+    BODY_MAX = BODY_HEAD + RUN_KEY_MAX + RUN_VALUE_MAX,
+    /* A run grows to this size. A slice has another anchor, so each of its
+     * places may take 15 bytes more: that still fits an offset. */
+    BYTES_MAX = 4096,
+    SLACK_SHARE = 8, /* of a clone is free, so that the next one is not near */
+    OFFSET_MASK = 0x3fff,
+    MARK_EARLIER = 0x4000,
+    MARK_NOW = 0x8000,
+    MARKS = MARK_EARLIER | MARK_NOW
+};
+
+static const struct bytes none = {NULL, 0};
+
+static struct run *writable(struct store_item *item)
+{
+    return (void *)(item->body + RUN_BODY_OFFSET);
+}
+
+static const uint8_t *anchor_of(const struct store_item *item)
+{
+    return item->body + BODY_HEAD;
+}
+
+static size_t used_bytes(const struct run *r)
+{
+    return HEAD_BYTES + (size_t)r->count * SLOT_BYTES + r->record_bytes;
+}
+
+/* ---- records ---- */
+
+static const uint8_t *record_at(const struct store_item *item, unsigned i)
+{
+    const struct run *r = run_of(item);
+
+    return (const uint8_t *)item + r->size - (r->slots[i] & OFFSET_MASK);
+}
+
+static size_t record_shared(const uint8_t *record)
+{
+    return RUN_ID_SIZE + (record[0] >> 4U);
+}
+
+static size_t record_suffix(const uint8_t *record)
+{
+    return record[0] & 15U;
+}
+
+static struct bytes record_value(const uint8_t *record)
+{
+    const uint8_t *size = record + 1 + record_suffix(record);
+
+    return (struct bytes){size + 1, *size};
+}
+
+static size_t record_size(const uint8_t *record)
+{
+    return 2 + record_suffix(record) + record_value(record).size;
+}
+
+/* Write the key into the space of a struct run_key, and return its size. */
+static inline size_t record_key(const struct store_item *item,
+                                const uint8_t *record, uint8_t *out)
+{
+    size_t shared = record_shared(record), n = record_suffix(record);
+
+    memcpy(out, anchor_of(item), sizeof(struct run_key));
+    for (size_t i = 0; i < n; i++) {
+        out[shared + i] = record[1 + i];
+    }
+    return shared + n;
+}
+
+/* The bytes of the key that equal those of the anchor. The ids are equal. */
+static size_t shared_with(const struct store_item *item, struct bytes key)
+{
+    const uint8_t *anchor = anchor_of(item);
+    size_t size = item->body[0] < key.size ? item->body[0] : key.size;
+    size_t n = RUN_ID_SIZE;
+
+    while (n < size && anchor[n] == key.data[n]) {
+        n++;
+    }
+    return n;
+}
+
+/* Write the body that an element would have as an item (item.h), and return its
+ * size. The hash of the element is that of this body. */
+static inline size_t body_of(const struct store_item *item, unsigned i,
+                             uint8_t out[BODY_MAX + 1])
+{
+    const uint8_t *record = record_at(item, i);
+    struct bytes value = record_value(record);
+    size_t key_size = record_key(item, record, out + BODY_HEAD);
+    uint64_t words = htole64(key_size | (uint64_t)STORE_ELEMENT << 24U |
+                             (uint64_t)value.size << 32U);
+
+    memcpy(out, &words, sizeof words);
+    memmove(out + BODY_HEAD + key_size, value.data, value.size);
+    return BODY_HEAD + key_size + value.size;
+}
+
+struct totals {
+    struct checksum128 sum;
+    size_t data_bytes, element_max;
+};
+
+/* Bodies are hashed in batches: a processor stalls if it reads words that it
+ * has just written in parts. */
+static struct totals totals_of(const struct store_item *item, unsigned i,
+                               unsigned n)
+{
+    enum { BATCH = 8 };
+    uint8_t bodies[BATCH][BODY_MAX + 1];
+    struct totals t = {{0, 0}, 0, 0};
+    size_t sizes[BATCH];
+
+    while (n > 0) {
+        unsigned n_batch = n < BATCH ? n : BATCH;
+
+        for (unsigned k = 0; k < n_batch; k++) {
+            sizes[k] = body_of(item, i++, bodies[k]);
+        }
+        for (unsigned k = 0; k < n_batch; k++) {
+            size_t size = sizes[k] - BODY_HEAD;
+
+            hash_add(&t.sum, checksum128(bodies[k], sizes[k], 0));
+            t.data_bytes += size;
+            t.element_max = size > t.element_max ? size : t.element_max;
+        }
+        n -= n_batch;
+    }
+    return t;
+}
+
+/* ---- reading ---- */
+
+struct bytes run_key(const struct store_item *item, unsigned i,
+                     struct run_key *space)
+{
+    return (struct bytes){space->data,
+                          record_key(item, record_at(item, i), space->data)};
+}
+
+struct bytes run_value(const struct store_item *item, unsigned i)
+{
+    return record_value(record_at(item, i));
+}
+
+/* Compare element i with a key that shares `shared` bytes with the anchor. */
+static inline int compare_at(const struct store_item *item, unsigned i,
+                             struct bytes key, size_t shared)
+{
+    const uint8_t *record = record_at(item, i);
+    size_t own = record_shared(record), size = own + record_suffix(record);
+    size_t at = own < shared ? own : shared;
+
+    for (; at < size && at < key.size; at++) {
+        int byte = at < own ? anchor_of(item)[at] : record[1 + at - own];
+
+        if (byte != key.data[at]) {
+            return byte - key.data[at];
+        }
+    }
+    return size < key.size ? -1 : size > key.size;
+}
+
+/* Tries the last and the first element before the others. */
+unsigned run_find(const struct store_item *item, struct bytes key, bool *found)
+{
+    unsigned count = run_of(item)->count, low = 0, high = count;
+    size_t shared;
+
+    *found = false;
+    if (key.size < RUN_ID_SIZE ||
+        memcmp(key.data, anchor_of(item), RUN_ID_SIZE) != 0) {
+        return bytes_compare(key, store_item_key(item)) < 0 ? 0 : count;
+    }
+    shared = shared_with(item, key);
+    while (low < high) {
+        unsigned i = high == count ? high - 1 : low == 0 ? 0 : (low + high) / 2;
+        int order = compare_at(item, i, key, shared);
+
+        if (order == 0) {
+            *found = true;
+            return i;
+        }
+        if (order < 0) {
+            low = i + 1;
+        } else {
+            high = i;
+        }
+    }
+    return low;
+}
+
+unsigned run_next_change(const struct store_item *item, unsigned i,
+                         uint32_t since)
+{
+    const struct run *r = run_of(item);
+    unsigned marks = (item->epoch >= since ? MARK_NOW : 0) |
+                     (r->earlier_epoch >= since ? MARK_EARLIER : 0);
+
+    while (since > 0 && i < r->count && (r->slots[i] & marks) == 0) {
+        i++;
+    }
+    return i;
+}
+
+struct store_item *run_element(const struct store_item *item, unsigned i,
+                               uint8_t type)
+{
+    struct run_key space;
+
+    return store_item_new(run_key(item, i, &space),
+                          type == STORE_DELETED ? none : run_value(item, i),
+                          type, 0, item->epoch);
+}
+
+/* ---- changing ---- */
+
+size_t run_bytes_for(const struct store_item *item, struct bytes key,
+                     size_t value_size)
+{
+    return SLOT_BYTES + 2 + key.size - shared_with(item, key) + value_size;
+}
+
+static size_t free_bytes(const struct run *r)
+{
+    return r->size - HEAD_BYTES - (size_t)r->count * SLOT_BYTES - r->heap_bytes;
+}
+
+bool run_may_grow(const struct store_item *item, size_t extra)
+{
+    const struct run *r = run_of(item);
+    bool has_holes = r->heap_bytes > r->record_bytes;
+    size_t size = used_bytes(r) + extra;
+
+    return r->count < RUN_COUNT_MAX &&
+           (has_holes && free_bytes(r) < extra ? size + size / SLACK_SHARE
+                                               : size) <= BYTES_MAX;
+}
+
+bool run_needs_clone(const struct store_item *item, size_t extra)
+{
+    const struct run *r = run_of(item);
+
+    return extra > 0 ? free_bytes(r) < extra : used_bytes(r) < r->size / 2U;
+}
+
+void run_touch(struct store_item *item, uint32_t epoch, uint32_t saved_epoch)
+{
+    struct run *r = writable(item);
+    unsigned unsaved;
+
+    if (item->epoch == epoch) {
+        return;
+    }
+    unsaved = (item->epoch >= saved_epoch ? MARK_NOW : 0) |
+              (r->earlier_epoch >= saved_epoch ? MARK_EARLIER : 0);
+    for (unsigned i = 0; i < r->count; i++) {
+        r->slots[i] = (uint16_t)((r->slots[i] & OFFSET_MASK) |
+                                 (r->slots[i] & unsaved ? MARK_EARLIER : 0));
+    }
+    r->earlier_epoch = item->epoch;
+    item->epoch = epoch;
+}
+
+/* Add slot i, and return the space for its record. */
+static inline uint8_t *add_slot(struct store_item *item, unsigned i,
+                                size_t record_bytes, unsigned marks)
+{
+    struct run *r = writable(item);
+
+    assert(free_bytes(r) >= SLOT_BYTES + record_bytes);
+    if (i < r->count) {
+        memmove(&r->slots[i + 1], &r->slots[i],
+                (size_t)(r->count - i) * SLOT_BYTES);
+    }
+    r->count++;
+    r->heap_bytes = (uint16_t)(r->heap_bytes + record_bytes);
+    r->record_bytes = (uint16_t)(r->record_bytes + record_bytes);
+    r->slots[i] = (uint16_t)(r->heap_bytes | marks);
+    return (uint8_t *)item + r->size - r->heap_bytes;
+}
+
+static void add_element(struct store_item *item, unsigned i, struct bytes key,
+                        struct bytes value, unsigned marks)
+{
+    struct run *r = writable(item);
+    size_t shared = shared_with(item, key), suffix = key.size - shared;
+    uint8_t *at = add_slot(item, i, 2 + suffix + value.size, marks);
+
+    *at++ = (uint8_t)((shared - RUN_ID_SIZE) << 4U | suffix);
+    for (size_t k = shared; k < key.size; k++) {
+        *at++ = key.data[k];
+    }
+    *at++ = (uint8_t)value.size;
+    if (value.size > 0) {
+        memcpy(at, value.data, value.size);
+    }
+    r->data_bytes = (uint16_t)(r->data_bytes + key.size + value.size);
+}
+
+struct checksum128 run_insert(struct store_item *item, unsigned i,
+                              struct bytes key, struct bytes value,
+                              bool is_hashed)
+{
+    struct checksum128 hash = {0, 0};
+    uint8_t body[BODY_MAX + 1];
+
+    assert(key.size <= RUN_KEY_MAX && value.size <= RUN_VALUE_MAX);
+    add_element(item, i, key, value, MARK_NOW);
+    if (is_hashed) {
+        hash = checksum128(body, body_of(item, i, body), 0);
+        hash_add(&writable(item)->sum, hash);
+    }
+    return hash;
+}
+
+void run_overwrite(struct store_item *item, unsigned i, struct bytes value)
+{
+    struct run *r = writable(item);
+    struct bytes old = run_value(item, i);
+
+    assert(value.size == old.size);
+    hash_subtract(&r->sum, totals_of(item, i, 1).sum);
+    if (value.size > 0) {
+        memcpy(item->body + (old.data - item->body), value.data, value.size);
+    }
+    hash_add(&r->sum, totals_of(item, i, 1).sum);
+    r->slots[i] |= MARK_NOW;
+}
+
+void run_erase(struct store_item *item, unsigned i, unsigned n)
+{
+    struct run *r = writable(item);
+    struct totals t = totals_of(item, i, n);
+
+    for (unsigned k = i; k < i + n; k++) {
+        r->record_bytes =
+            (uint16_t)(r->record_bytes - record_size(record_at(item, k)));
+    }
+    hash_subtract(&r->sum, t.sum);
+    r->data_bytes = (uint16_t)(r->data_bytes - t.data_bytes);
+    r->count = (uint16_t)(r->count - n);
+    memmove(&r->slots[i], &r->slots[i + n],
+            (size_t)(r->count - i) * SLOT_BYTES);
+}
+
+/* ---- new runs ---- */
+
+/* An empty run. Sizes have only four steps for each doubling, so that growing
+ * runs share few slabs. */
+static struct store_item *allocate(struct bytes anchor, size_t size,
+                                   uint32_t epoch)
+{
+    size_t step = SLAB_STEP;
+    struct store_item *item;
+
+    while (8 * step < size) {
+        step *= 2;
+    }
+    size = slab_space((size + step - 1) / step * step);
+    item =
+        store_item_blank(anchor, size - sizeof *item - BODY_HEAD - anchor.size,
+                         STORE_RUN, epoch);
+    if (item != NULL) {
+        memset(item->body + BODY_HEAD + anchor.size, 0,
+               HEAD_BYTES - sizeof *item - BODY_HEAD - anchor.size);
+        writable(item)->size = (uint16_t)size;
+    }
+    return item;
+}
+
+struct store_item *run_new(struct bytes key, size_t value_size, uint32_t epoch)
+{
+    return allocate(key, HEAD_BYTES + SLOT_BYTES + 2 + value_size, epoch);
+}
+
+static struct store_item *clone_as(const struct store_item *item,
+                                   struct bytes anchor, size_t size)
+{
+    struct store_item *clone = allocate(anchor, size, item->epoch);
+    const struct run *from = run_of(item);
+    struct run *r;
+
+    if (clone == NULL) {
+        return NULL;
+    }
+    r = writable(clone);
+    r->sum = from->sum;
+    r->earlier_epoch = from->earlier_epoch;
+    r->data_bytes = from->data_bytes;
+    if (from->heap_bytes > from->record_bytes) {
+        for (unsigned i = 0; i < from->count; i++) {
+            const uint8_t *record = record_at(item, i);
+            size_t n = record_size(record);
+
+            memcpy(add_slot(clone, i, n, from->slots[i] & MARKS), record, n);
+        }
+        return clone;
+    }
+    r->count = from->count;
+    r->heap_bytes = r->record_bytes = from->heap_bytes;
+    memcpy(r->slots, from->slots, (size_t)r->count * SLOT_BYTES);
+    memcpy((uint8_t *)clone + r->size - r->heap_bytes,
+           (const uint8_t *)item + from->size - r->heap_bytes, r->heap_bytes);
+    return clone;
+}
+
+struct store_item *run_clone(const struct store_item *item, size_t extra)
+{
+    size_t size = used_bytes(run_of(item)) + extra;
+
+    if (extra > 0) {
+        assert(size <= BYTES_MAX);
+        size += size / SLACK_SHARE;
+        size = size < BYTES_MAX ? size : BYTES_MAX;
+    }
+    return clone_as(item, store_item_key(item), size);
+}
+
+struct store_item *run_slice(const struct store_item *item, unsigned i,
+                             unsigned n, bool with_values)
+{
+    struct run_key first_space, space;
+    struct bytes first = run_key(item, i, &first_space);
+    struct bytes last = run_key(item, i + n - 1, &space);
+    size_t shared = 0, size = HEAD_BYTES;
+    struct store_item *slice;
+
+    /* All keys begin with what the first and the last one share. */
+    while (shared < first.size && shared < last.size &&
+           first.data[shared] == last.data[shared]) {
+        shared++;
+    }
+    for (unsigned k = i; k < i + n; k++) {
+        const uint8_t *record = record_at(item, k);
+
+        size += SLOT_BYTES + 2 + record_shared(record) + record_suffix(record) -
+                shared + (with_values ? record_value(record).size : 0);
+    }
+    slice = allocate(first, size, item->epoch);
+    if (slice == NULL) {
+        return NULL;
+    }
+    writable(slice)->earlier_epoch = run_of(item)->earlier_epoch;
+    for (unsigned k = 0; k < n; k++) {
+        add_element(slice, k, run_key(item, i + k, &space),
+                    with_values ? run_value(item, i + k) : none,
+                    run_of(item)->slots[i + k] & MARKS);
+    }
+    if (with_values) {
+        writable(slice)->sum = totals_of(slice, 0, n).sum;
+    }
+    return slice;
+}
+
+/* Compute the sum of a new run. */
+static void finish(struct store_item *item, uint32_t *element_max)
+{
+    struct totals t = totals_of(item, 0, run_of(item)->count);
+
+    writable(item)->sum = t.sum;
+    if (t.element_max > *element_max) {
+        *element_max = (uint32_t)t.element_max;
+    }
+}
+
+struct store_item *run_copy(const struct store_item *item, uint64_t id,
+                            uint32_t epoch, uint32_t *element_max)
+{
+    struct run_key anchor;
+    struct store_item *copy;
+    struct run *r;
+
+    memcpy(anchor.data, anchor_of(item), sizeof anchor.data);
+    place_put_number(anchor.data, id);
+    copy =
+        clone_as(item, (struct bytes){anchor.data, store_item_key(item).size},
+                 used_bytes(run_of(item)));
+    if (copy == NULL) {
+        return NULL;
+    }
+    copy->epoch = epoch;
+    r = writable(copy);
+    for (unsigned i = 0; i < r->count; i++) {
+        r->slots[i] |= MARK_NOW;
+    }
+    finish(copy, element_max);
+    return copy;
+}
+
+/* Places nearly always differ in their last two bytes only. */
+bool run_list_fits(unsigned n, size_t value_bytes)
+{
+    return n <= RUN_COUNT_MAX &&
+           HEAD_BYTES + (size_t)n * (SLOT_BYTES + 2 + 2) + value_bytes <=
+               BYTES_MAX;
+}
+
+struct store_item *run_of_list(uint64_t id, uint64_t first,
+                               const struct bytes *values, unsigned n,
+                               uint32_t epoch, uint32_t *element_max)
+{
+    uint8_t data[RUN_ID_SIZE + PLACE_NUMBER_SIZE];
+    struct bytes key = {data, sizeof data};
+    size_t suffix_max = 0, size = HEAD_BYTES;
+    struct store_item *item;
+
+    for (uint64_t bits = first ^ (first + n - 1); bits != 0; bits >>= 8U) {
+        suffix_max++;
+    }
+    for (unsigned i = 0; i < n; i++) {
+        size += SLOT_BYTES + 2 + suffix_max + values[i].size;
+    }
+    place_put_number(data, id);
+    place_put_number(data + RUN_ID_SIZE, first);
+    item = allocate(key, size, epoch);
+    if (item == NULL) {
+        return NULL;
+    }
+    for (unsigned i = 0; i < n; i++) {
+        place_put_number(data + RUN_ID_SIZE, first + i);
+        add_element(item, i, key, values[i], MARK_NOW);
+    }
+    finish(item, element_max);
+    return item;
+}
+
+/* ---- invariants ---- */
+
+void run_check(const struct store_item *item, bool is_hashed)
+{
+    const struct run *r = run_of(item);
+    struct checksum128 sum = {0, 0};
+    size_t record_bytes = 0, data_bytes = 0;
+
+    assert(r->count > 0 && r->count <= RUN_COUNT_MAX);
+    assert(r->size == store_item_bytes(item) && r->size <= OFFSET_MASK);
+    assert(r->record_bytes <= r->heap_bytes && free_bytes(r) < r->size);
+    for (unsigned i = 0; i < r->count; i++) {
+        struct store_item *element = run_element(item, i, STORE_ELEMENT);
+        bool found;
+
+        assert(element != NULL);
+        assert(run_find(item, store_item_key(element), &found) == i && found);
+        hash_add(&sum, store_item_hash(element));
+        data_bytes += item_data_bytes(element);
+        record_bytes += record_size(record_at(item, i));
+        store_item_unref(element);
+    }
+    assert(record_bytes == r->record_bytes && data_bytes == r->data_bytes);
+    assert(!is_hashed || checksum128_equal(sum, r->sum));
+}

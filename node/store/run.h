@@ -1,0 +1,137 @@
+/* A run: one item that holds many short, neighboring elements of a list or a
+ * stream. Runs exist only in memory; hashes, views and files have the elements.
+ *
+ *   item head | key | struct run | slots, in key order -> free <- records
+ *
+ * slot    u16: the distance of a record from the end of the item, and two marks
+ * record  u8 bytes that its place shares with the anchor << 4 | bytes that
+ *         follow | those bytes | u8 size of the value | value
+ *
+ * The key of the item is the anchor: the key of the element with which the run
+ * began. The anchor never changes, also if that element is removed.
+ *
+ * The marks tell which elements have changed in the epoch of the item, and
+ * which in `earlier_epoch` or shortly before. So a view of changes shows only
+ * those, and not the whole run. */
+#ifndef NODE_STORE_RUN_H
+#define NODE_STORE_RUN_H
+
+#include "node/store/item.h"
+
+enum {
+    RUN_ID_SIZE = 8,
+    RUN_KEY_MAX = RUN_ID_SIZE + 15,
+    RUN_VALUE_MAX = 255,
+    RUN_COUNT_MAX = 512,
+    RUN_BODY_OFFSET = 8 + RUN_KEY_MAX + 1 /* of struct run in the body */
+};
+
+struct run {
+    struct checksum128 sum; /* of the hashes of the elements */
+    uint32_t earlier_epoch;
+    uint16_t count;
+    uint16_t data_bytes;   /* of the keys and values of the elements */
+    uint16_t size;         /* of the item */
+    uint16_t heap_bytes;   /* of all records, also those that were removed */
+    uint16_t record_bytes; /* of the present ones */
+    uint16_t slots[];
+};
+
+/* Space for the key of an element of a run. */
+struct run_key {
+    uint8_t data[RUN_KEY_MAX + 1];
+};
+
+static inline bool item_is_run(const struct store_item *item)
+{
+    return item->body[3] == STORE_RUN; /* its type, see item.h */
+}
+
+static inline const struct run *run_of(const struct store_item *item)
+{
+    return (const void *)(item->body + RUN_BODY_OFFSET);
+}
+
+/* The number of keys or elements that an item stands for. */
+static inline unsigned item_weight(const struct store_item *item)
+{
+    return item_is_run(item) ? run_of(item)->count : 1;
+}
+
+/* As store_item_hash, and the bytes of key and value; of a run, the sums over
+ * its elements. */
+static inline struct checksum128 item_hash_sum(const struct store_item *item)
+{
+    return item_is_run(item) ? run_of(item)->sum : store_item_hash(item);
+}
+
+static inline uint64_t item_data_bytes(const struct store_item *item)
+{
+    return item_is_run(item)
+               ? run_of(item)->data_bytes
+               : store_item_key(item).size + store_item_value(item).size;
+}
+
+/* ---- reading. i is below the count. ---- */
+
+/* The result borrows from `space`. */
+struct bytes run_key(const struct store_item *item, unsigned i,
+                     struct run_key *space);
+struct bytes run_value(const struct store_item *item, unsigned i);
+/* The number of elements with a smaller key. *found: the next one has it. */
+unsigned run_find(const struct store_item *item, struct bytes key, bool *found);
+/* The first element from i on that has changed in the epoch `since` or later,
+ * or the count. since is 0 for all, or the saved epoch of the store. */
+unsigned run_next_change(const struct store_item *item, unsigned i,
+                         uint32_t since);
+/* An element as an item of its own, for the caller to release. With the type
+ * STORE_DELETED it has no value. NULL: out of memory. */
+struct store_item *run_element(const struct store_item *item, unsigned i,
+                               uint8_t type);
+
+/* ---- new runs, with one reference. NULL: out of memory. ---- */
+
+/* Empty, with space for the element that gives it its anchor. */
+struct store_item *run_new(struct bytes key, size_t value_size, uint32_t epoch);
+/* With the same anchor and elements, and `extra` free bytes. */
+struct store_item *run_clone(const struct store_item *item, size_t extra);
+/* Of n elements from i on, with the first one as its anchor. Without values, it
+ * has no sum of hashes either. */
+struct store_item *run_slice(const struct store_item *item, unsigned i,
+                             unsigned n, bool with_values);
+/* The same elements under another id, all changed in this epoch. Raises
+ * *element_max to the bytes of the largest key with its value. */
+struct store_item *run_copy(const struct store_item *item, uint64_t id,
+                            uint32_t epoch, uint32_t *element_max);
+/* Of a list, with places that count up from `first`; likewise. The elements
+ * must satisfy run_list_fits. */
+struct store_item *run_of_list(uint64_t id, uint64_t first,
+                               const struct bytes *values, unsigned n,
+                               uint32_t epoch, uint32_t *element_max);
+bool run_list_fits(unsigned n, size_t value_bytes);
+
+/* ---- changing. The caller holds the only reference. ---- */
+
+/* The bytes that an element would take. */
+size_t run_bytes_for(const struct store_item *item, struct bytes key,
+                     size_t value_size);
+/* May the run, or a clone of it, take an element of so many bytes? */
+bool run_may_grow(const struct store_item *item, size_t extra);
+/* Does it need a clone for `extra` bytes, or to free unused memory? */
+bool run_needs_clone(const struct store_item *item, size_t extra);
+/* Call before a change. Drops the marks of changes before saved_epoch. */
+void run_touch(struct store_item *item, uint32_t epoch, uint32_t saved_epoch);
+/* Add an element as number i; there must be space. Returns its hash, or 0
+ * unless is_hashed. */
+struct checksum128 run_insert(struct store_item *item, unsigned i,
+                              struct bytes key, struct bytes value,
+                              bool is_hashed);
+/* Replace the value of an element by one of the same size. */
+void run_overwrite(struct store_item *item, unsigned i, struct bytes value);
+/* Remove n elements from i on. */
+void run_erase(struct store_item *item, unsigned i, unsigned n);
+
+/* Assert all invariants, for tests. */
+void run_check(const struct store_item *item, bool is_hashed);
+
+#endif

@@ -1,0 +1,503 @@
+#include "node/store/runs.h"
+
+#include <assert.h>
+
+#include "node/store/elements.h"
+#include "util/err.h"
+
+static const struct bytes none = {NULL, 0};
+
+/* The tree that changes. */
+struct target {
+    struct store *store;
+    struct tree *tree;
+    struct store_db *map; /* NULL: the tree has deleted keys */
+};
+
+/* ---- searching ---- */
+
+static bool has_id_of(const struct store_item *item, struct bytes key)
+{
+    return memcmp(store_item_key(item).data, key.data, RUN_ID_SIZE) == 0;
+}
+
+/* The items around a key. `before` may have that key. */
+struct around {
+    struct runs_spot before, after;
+    struct runs_spot *owner; /* that of the two which spans the key, or NULL */
+    bool found;              /* the owner has an element with that key */
+};
+
+static void look_around(const struct tree *t, struct bytes key,
+                        struct around *a)
+{
+    struct runs_spot *before = &a->before, *after = &a->after;
+
+    tree_seek(&before->it, t, &key, false);
+    tree_iter_copy(&after->it, &before->it);
+    before->item = tree_previous(&before->it);
+    after->item = tree_here(&after->it);
+    before->at = after->at = 0;
+    a->owner = NULL;
+    a->found = false;
+    if (before->item != NULL) {
+        bool is_key = bytes_compare(store_item_key(before->item), key) == 0;
+
+        if (item_is_run(before->item)) {
+            before->at = run_find(before->item, key, &a->found);
+        } else {
+            a->found = is_key;
+            before->at = !is_key;
+        }
+        if (is_key || before->at < item_weight(before->item)) {
+            a->owner = before;
+            return;
+        }
+    }
+    if (after->item != NULL && item_is_run(after->item)) {
+        after->at = run_find(after->item, key, &a->found);
+        a->owner = after->at > 0 || a->found ? after : NULL;
+    }
+}
+
+bool runs_find(const struct tree *t, struct bytes key, struct runs_spot *out)
+{
+    struct around a;
+
+    look_around(t, key, &a);
+    if (a.found) {
+        tree_iter_copy(&out->it, &a.owner->it);
+        out->item = a.owner->item;
+        out->at = a.owner->at;
+    }
+    return a.found;
+}
+
+uint64_t runs_rank(const struct tree *t, struct bytes key)
+{
+    const struct runs_spot *spot;
+    struct around a;
+
+    look_around(t, key, &a);
+    spot = a.owner != NULL ? a.owner : &a.before;
+    return spot->item != NULL ? tree_iter_rank(&spot->it) + spot->at : 0;
+}
+
+/* ---- changing items ---- */
+
+/* A trial and a view must keep a run that is about to change or to leave. */
+static int preserve(const struct target *t, struct store_item *run)
+{
+    struct store *s = t->store;
+    struct tree *aside;
+
+    if (t->map == NULL) {
+        return 0;
+    }
+    if (s->in_trial) {
+        return trial_save(s, t->map, store_item_key(run), run);
+    }
+    aside = s->view != NULL ? store_view_aside(s->view, t->map, run) : NULL;
+    if (aside != NULL) {
+        if (tree_insert(aside, run) != 0) {
+            return ERR_NOMEM;
+        }
+        (void)store_item_ref(run);
+    }
+    return 0;
+}
+
+/* Replace the run of a spot by a clone. */
+static int renew(const struct target *t, struct runs_spot *spot, size_t extra)
+{
+    struct store_item *clone = run_clone(spot->item, extra);
+
+    if (clone == NULL) {
+        return ERR_NOMEM;
+    }
+    store_item_unref(tree_swap(t->tree, tree_slot(&spot->it), clone));
+    spot->item = clone;
+    return 0;
+}
+
+/* Let the run of a spot be changed in place, and have `extra` free bytes. */
+static int prepare(const struct target *t, struct runs_spot *spot, size_t extra)
+{
+    int rc = preserve(t, spot->item);
+
+    if (rc == 0 && (store_item_shared(spot->item) ||
+                    (extra > 0 && run_needs_clone(spot->item, extra)))) {
+        rc = renew(t, spot, extra);
+    }
+    if (rc == 0) {
+        run_touch(spot->item, t->store->epoch, t->store->saved_epoch);
+    }
+    return rc;
+}
+
+/* Add a new run to the tree, but not to the counts. Takes ownership of it; NULL
+ * means a lack of memory. */
+static int attach(const struct target *t, struct store_item *run)
+{
+    struct store *s = t->store;
+    int rc = 0;
+
+    if (run == NULL) {
+        return ERR_NOMEM;
+    }
+    run_touch(run, s->epoch, s->saved_epoch);
+    if (t->map != NULL) {
+        store_use(s, t->map);
+        rc = s->in_trial ? trial_save(s, t->map, store_item_key(run), NULL) : 0;
+    }
+    rc = rc == 0 ? tree_insert(t->tree, run) : rc;
+    if (rc != 0) {
+        store_item_unref(run);
+    }
+    return rc;
+}
+
+/* Replace a run by its elements before a spot and those after it. */
+static int split(const struct target *t, const struct runs_spot *spot)
+{
+    struct store_item *run = spot->item;
+    unsigned n_after = run_of(run)->count - spot->at;
+    int rc = preserve(t, run);
+
+    if (rc != 0) {
+        return rc;
+    }
+    (void)tree_remove(t->tree, store_item_key(run));
+    lookup_invalidate(t->store);
+    if (spot->at > 0) {
+        rc = attach(t, run_slice(run, 0, spot->at, t->map != NULL));
+    }
+    if (rc == 0 && n_after > 0) {
+        rc = attach(t, run_slice(run, spot->at, n_after, t->map != NULL));
+    }
+    store_item_unref(run);
+    return rc;
+}
+
+/* ---- adding an element ---- */
+
+/* Does the key begin with the hash of a name, as in a hash or a set? Those are
+ * changed at random, and their names are borrowed for longer. */
+static bool has_hashed_name(struct bytes key)
+{
+    struct bytes name = bytes_after(key, ELEMENTS_ID_SIZE + ELEMENTS_HASH_SIZE);
+    uint32_t hash = htobe32((uint32_t)checksum(name.data, name.size, 0));
+
+    return key.size >= ELEMENTS_ID_SIZE + sizeof hash &&
+           memcmp(key.data + ELEMENTS_ID_SIZE, &hash, sizeof hash) == 0;
+}
+
+/* A run has either entries or places of a list, so it spans no other key. */
+static bool may_join(const struct store_item *item, struct bytes key)
+{
+    return item != NULL && item_is_run(item) && has_id_of(item, key) &&
+           (store_item_key(item).data[RUN_ID_SIZE] == COLLECTION_ENTRY_TAG) ==
+               (key.data[RUN_ID_SIZE] == COLLECTION_ENTRY_TAG);
+}
+
+/* Is a key between two runs closer to the second one? If keys that descend
+ * joined the first one, it would have to be split again and again. */
+static bool is_closer_to_after(const struct around *a, struct bytes key)
+{
+    struct run_key low_space, high_space;
+    struct bytes low = run_key(a->before.item, a->before.at - 1, &low_space);
+    struct bytes high = run_key(a->after.item, 0, &high_space);
+    const struct bytes keys[3] = {low, key, high};
+    uint64_t numbers[3] = {0, 0, 0};
+    size_t skip = RUN_ID_SIZE;
+
+    while (skip < low.size && skip < high.size &&
+           low.data[skip] == high.data[skip]) {
+        skip++;
+    }
+    for (unsigned k = 0; k < 3; k++) {
+        for (size_t i = skip; i < skip + sizeof numbers[k]; i++) {
+            numbers[k] =
+                numbers[k] << 8U | (i < keys[k].size ? keys[k].data[i] : 0);
+        }
+    }
+    return numbers[2] - numbers[1] < numbers[1] - numbers[0];
+}
+
+/* Returns the spot of the run that takes the element, or NULL. *extra: the
+ * bytes that it needs there. */
+static struct runs_spot *choose_run(struct around *a, struct bytes key,
+                                    size_t value_size, size_t *extra)
+{
+    struct runs_spot *spot = a->owner;
+
+    if (spot == NULL) {
+        spot =
+            may_join(a->after.item, key) && (!may_join(a->before.item, key) ||
+                                             is_closer_to_after(a, key))
+                ? &a->after
+                : &a->before;
+    }
+    if (!may_join(spot->item, key)) {
+        return NULL;
+    }
+    *extra = run_bytes_for(spot->item, key, value_size);
+    return run_may_grow(spot->item, *extra) ? spot : NULL;
+}
+
+/* Put a new element into a run, and set *hash. Unless *is_added, only ensure
+ * that no run spans its key. is_short: it may be in a run. */
+static int add(const struct target *t, struct around *a, struct bytes key,
+               struct bytes value, bool is_short, struct checksum128 *hash,
+               bool *is_added)
+{
+    size_t extra = 0;
+    struct runs_spot *spot =
+        is_short ? choose_run(a, key, value.size, &extra) : NULL;
+    struct store_item *run;
+    int rc;
+
+    *is_added = false;
+    if (spot == NULL && a->owner != NULL) {
+        rc = split(t, a->owner);
+        if (rc != 0) {
+            return rc;
+        }
+        look_around(t->tree, key, a);
+        spot = is_short ? choose_run(a, key, value.size, &extra) : NULL;
+    }
+    if (spot != NULL) {
+        rc = prepare(t, spot, extra);
+        if (rc == 0) {
+            *hash =
+                run_insert(spot->item, spot->at, key, value, t->map != NULL);
+            tree_recount(t->tree, &spot->it, 1);
+            *is_added = true;
+        }
+        return rc;
+    }
+    if (!is_short || has_hashed_name(key)) {
+        return 0;
+    }
+    run = run_new(key, value.size, t->store->epoch);
+    if (run != NULL) {
+        *hash = run_insert(run, 0, key, value, t->map != NULL);
+    }
+    rc = attach(t, run);
+    *is_added = rc == 0;
+    return rc;
+}
+
+/* ---- the elements of a map ---- */
+
+/* As runs_remove, without the deleted keys and the counts of changes. */
+static int erase(const struct target *t, struct runs_spot *spot, unsigned n)
+{
+    struct store *s = t->store;
+    bool is_all = n == run_of(spot->item)->count;
+    int rc = is_all ? preserve(t, spot->item) : prepare(t, spot, 0);
+    struct checksum128 sum;
+    uint64_t n_bytes;
+
+    if (rc != 0) {
+        return rc;
+    }
+    if (is_all) {
+        (void)tree_remove(t->tree, store_item_key(spot->item));
+        lookup_invalidate(s);
+        store_uncount(s, t->map, spot->item);
+        store_item_unref(spot->item);
+        return 0;
+    }
+    sum = run_of(spot->item)->sum;
+    n_bytes = run_of(spot->item)->data_bytes;
+    run_erase(spot->item, spot->at, n);
+    tree_recount(t->tree, &spot->it, -(int)n);
+    hash_subtract(&t->map->hash, sum);
+    hash_add(&t->map->hash, run_of(spot->item)->sum);
+    n_bytes -= run_of(spot->item)->data_bytes;
+    t->map->data_bytes -= n_bytes;
+    s->counts.data_bytes -= n_bytes;
+    s->counts.n_elements -= n;
+    if (run_needs_clone(spot->item, 0)) {
+        (void)renew(t, spot, 0); /* without memory it stays larger */
+    }
+    return 0;
+}
+
+int runs_remove(struct store *s, struct store_db *map, struct runs_spot *spot,
+                unsigned n)
+{
+    struct target t = {s, &map->tree, map};
+
+    deleted_add_run(s, map, spot->item, spot->at, n);
+    s->counts.n_replaced += n;
+    s->counts.n_changes += n;
+    return erase(&t, spot, n);
+}
+
+/* Replace a value by one of the same size. */
+static int overwrite(const struct target *t, struct runs_spot *spot,
+                     struct bytes value)
+{
+    int rc = prepare(t, spot, 0);
+
+    if (rc == 0) {
+        hash_subtract(&t->map->hash, run_of(spot->item)->sum);
+        run_overwrite(spot->item, spot->at, value);
+        hash_add(&t->map->hash, run_of(spot->item)->sum);
+        tree_recount(t->tree, &spot->it, 0);
+        t->store->counts.n_replaced++;
+        t->store->counts.n_changes++;
+    }
+    return rc;
+}
+
+int runs_set(struct store *s, struct store_db *map, struct bytes key,
+             struct bytes value, uint8_t type, bool *is_set)
+{
+    bool is_short = type == STORE_ELEMENT && key.size <= RUN_KEY_MAX &&
+                    value.size <= RUN_VALUE_MAX;
+    struct target t = {s, &map->tree, map};
+    uint64_t n_bytes = key.size + value.size;
+    struct checksum128 hash;
+    struct around a;
+    bool replaces;
+    int rc = 0;
+
+    *is_set = false;
+    look_around(t.tree, key, &a);
+    replaces = a.found;
+    if (replaces && !item_is_run(a.owner->item)) {
+        return 0;
+    }
+    if (replaces && is_short &&
+        run_value(a.owner->item, a.owner->at).size == value.size) {
+        *is_set = true;
+        return overwrite(&t, a.owner, value);
+    }
+    if (replaces) {
+        rc = erase(&t, a.owner, 1);
+        look_around(t.tree, key, &a);
+    }
+    rc = rc == 0 ? add(&t, &a, key, value, is_short, &hash, is_set) : rc;
+    s->counts.n_replaced += replaces;
+    if (*is_set) {
+        hash_add(&map->hash, hash);
+        map->data_bytes += n_bytes;
+        s->counts.data_bytes += n_bytes;
+        s->counts.n_elements++;
+        s->counts.n_added += !replaces;
+        s->counts.n_changes++;
+        if (n_bytes > s->largest.value_bytes) {
+            s->largest.value_bytes = n_bytes;
+        }
+    }
+    return rc;
+}
+
+/* ---- deleted keys ---- */
+
+int runs_add_key(struct store *s, struct tree *t, struct bytes key)
+{
+    struct target target = {s, t, NULL};
+    struct store_item *item;
+    struct checksum128 hash;
+    struct around a;
+    bool is_added;
+    int rc;
+
+    look_around(t, key, &a);
+    if (a.found) {
+        return 0;
+    }
+    rc = add(&target, &a, key, none, key.size <= RUN_KEY_MAX, &hash, &is_added);
+    if (rc != 0 || is_added) {
+        return rc;
+    }
+    item = store_item_new(key, none, STORE_DELETED, 0, s->epoch);
+    rc = item != NULL ? tree_insert(t, item) : ERR_NOMEM;
+    if (rc != 0 && item != NULL) {
+        store_item_unref(item);
+    }
+    return rc;
+}
+
+/* The first or the last key that an item spans. */
+static struct bytes span_end(const struct store_item *item, bool is_last,
+                             struct run_key *space)
+{
+    struct bytes anchor = store_item_key(item), key;
+
+    if (!item_is_run(item)) {
+        return anchor;
+    }
+    key = run_key(item, is_last ? run_of(item)->count - 1U : 0, space);
+    return (bytes_compare(key, anchor) > 0) == is_last ? key : anchor;
+}
+
+static bool ends_before(const struct store_item *a, const struct store_item *b)
+{
+    struct run_key a_space, b_space;
+
+    return a == NULL || b == NULL ||
+           bytes_compare(span_end(a, true, &a_space),
+                         span_end(b, false, &b_space)) < 0;
+}
+
+/* Add a run with a new reference, unless an item reaches into its span. */
+static bool try_run(struct tree *t, struct store_item *run)
+{
+    struct around a;
+
+    look_around(t, store_item_key(run), &a);
+    if (!ends_before(a.before.item, run) || !ends_before(run, a.after.item) ||
+        tree_insert(t, run) != 0) {
+        return false;
+    }
+    (void)store_item_ref(run);
+    return true;
+}
+
+/* A whole run of short values stands for its own keys, which takes O(1). */
+int runs_add_keys(struct store *s, struct tree *t, struct store_item *run,
+                  unsigned i, unsigned n)
+{
+    enum { SLICE_MIN = 8 };
+    bool is_added = n == run_of(run)->count &&
+                    run_of(run)->size <= n * DELETED_KEY_BYTES &&
+                    try_run(t, run);
+    struct run_key space;
+    int rc = 0;
+
+    if (!is_added && n >= SLICE_MIN) {
+        struct store_item *slice = run_slice(run, i, n, false);
+
+        if (slice == NULL) {
+            return ERR_NOMEM;
+        }
+        is_added = try_run(t, slice);
+        store_item_unref(slice);
+    }
+    for (unsigned k = i; !is_added && rc == 0 && k < i + n; k++) {
+        rc = runs_add_key(s, t, run_key(run, k, &space));
+    }
+    return rc;
+}
+
+/* ---- invariants ---- */
+
+void runs_check(const struct tree *t, bool is_hashed)
+{
+    const struct store_item *before = NULL, *item;
+    struct tree_iter it;
+
+    tree_seek(&it, t, NULL, false);
+    while ((item = tree_next(&it)) != NULL) {
+        if (item_is_run(item)) {
+            run_check(item, is_hashed);
+        }
+        assert(ends_before(before, item));
+        before = item;
+    }
+}

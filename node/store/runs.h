@@ -1,0 +1,61 @@
+/* Runs (run.h) among the other items of a tree: the elements of a map, or its
+ * deleted keys. For the files of this folder.
+ *
+ * A run spans the keys from its first element or its anchor through its last
+ * element or its anchor. No other item of the tree reaches into that span, so a
+ * key belongs to one of the two items around it, or to none.
+ *
+ * Whether an element is in a run never changes a result. After ERR_NOMEM from a
+ * change, the tree may have lost elements. */
+#ifndef NODE_STORE_RUNS_H
+#define NODE_STORE_RUNS_H
+
+#include "node/store/collection.h"
+#include "node/store/internal.h"
+#include "node/store/run.h"
+
+/* Can a run span this key? The places of a list begin with 0x7f or 0x80. */
+static inline bool runs_may_span(struct bytes key)
+{
+    return key.size > RUN_ID_SIZE &&
+           (key.data[RUN_ID_SIZE] == COLLECTION_ENTRY_TAG ||
+            key.data[RUN_ID_SIZE] == 0x7f || key.data[RUN_ID_SIZE] == 0x80);
+}
+
+/* A position in a tree of elements. */
+struct runs_spot {
+    struct tree_iter it;     /* is at the item */
+    struct store_item *item; /* NULL: none */
+    unsigned at;             /* in a run: the elements before the position */
+};
+
+/* Find the element with this key. False if there is none. */
+bool runs_find(const struct tree *t, struct bytes key, struct runs_spot *out);
+/* The number of elements with a smaller key. */
+uint64_t runs_rank(const struct tree *t, struct bytes key);
+
+/* ---- the elements of a map, with its counts and its hash, an open view, a
+ * trial, and the deleted keys. Errors: ERR_NOMEM. ---- */
+
+/* Set an element for which runs_may_span holds; key and value must not belong
+ * to a run. Unless *is_set, no run spans the key any more, and the caller
+ * stores the element as an item. */
+int runs_set(struct store *s, struct store_db *map, struct bytes key,
+             struct bytes value, uint8_t type, bool *is_set);
+/* Remove n elements of one run, from the spot on. */
+int runs_remove(struct store *s, struct store_db *map, struct runs_spot *spot,
+                unsigned n);
+
+/* ---- the deleted keys of a map. Errors: ERR_NOMEM. ---- */
+
+/* Add a key unless it is there. */
+int runs_add_key(struct store *s, struct tree *t, struct bytes key);
+/* The same for the keys of n elements of a run, from i on. The tree may keep a
+ * reference to the run. */
+int runs_add_keys(struct store *s, struct tree *t, struct store_item *run,
+                  unsigned i, unsigned n);
+
+/* Assert all invariants, for tests. */
+void runs_check(const struct tree *t, bool is_hashed);
+
+#endif
