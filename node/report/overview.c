@@ -136,7 +136,7 @@ static void describe_state(struct summary *s, const struct info_facts *f)
 static void describe_refusals(struct overview *o, const struct info_facts *f,
                               uint64_t now_ms)
 {
-    struct summary *s = &o->own.summary;
+    const char *label = NULL;
     uint64_t total = 0;
 
     for (unsigned i = 0; i < N_LIMITS; i++) {
@@ -144,19 +144,14 @@ static void describe_refusals(struct overview *o, const struct info_facts *f,
 
         /* A counter that has decreased was reset before its last refusal. */
         if (n != o->n_limited[i] && n > 0) {
-            snprintf(s->limit, sizeof s->limit, "%s",
-                     limit_label((enum limit)i));
+            label = limit_label((enum limit)i);
             o->limited_ms = now_ms;
         }
         o->n_limited[i] = n;
         total += n;
     }
-    if (total == 0) {
-        s->limit[0] = '\0';
-    }
-    s->numbers[SUMMARY_limit_refusals] = total;
-    s->numbers[SUMMARY_limit_refusal_age_s] =
-        total > 0 ? (now_ms - o->limited_ms) / 1000 : 0;
+    summary_set_refusals(&o->own.summary, total, label,
+                         (now_ms - o->limited_ms) / 1000);
 }
 
 /* Only the node that was backed up records the time, and only until it stops.
@@ -177,7 +172,7 @@ static void describe_backup(struct overview *o, const struct info_facts *f,
             latest_s = time_s;
         }
     }
-    o->own.summary.numbers[kind] = latest_s;
+    summary_set_backup_time(&o->own.summary, kind, latest_s);
 }
 
 void overview_update(struct overview *o, const struct overview_self *self,

@@ -4,6 +4,22 @@
 
 #include "util/err.h"
 
+void summary_set_refusals(struct summary *s, uint64_t n, const char *label,
+                          uint64_t age_s)
+{
+    if (n == 0 || label != NULL) {
+        (void)snprintf(s->limit, sizeof s->limit, "%s", n > 0 ? label : "");
+    }
+    s->numbers[SUMMARY_limit_refusals] = n;
+    s->numbers[SUMMARY_limit_refusal_age_s] = n > 0 ? age_s : 0;
+}
+
+void summary_set_backup_time(struct summary *s, enum summary_number kind,
+                             uint64_t time_s)
+{
+    s->numbers[kind] = time_s;
+}
+
 void summary_set_lags(struct summary *s, const struct replica_status *st)
 {
     s->n_lags = 0;

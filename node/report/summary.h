@@ -73,6 +73,11 @@ struct summary {
 };
 
 void summary_set_lags(struct summary *s, const struct replica_status *st);
+/* label: of the limit that has refused last; NULL keeps the present one. */
+void summary_set_refusals(struct summary *s, uint64_t n, const char *label,
+                          uint64_t age_s);
+void summary_set_backup_time(struct summary *s, enum summary_number kind,
+                             uint64_t time_s);
 /* Returns the size. */
 size_t summary_encode(const struct summary *s, uint8_t out[SUMMARY_BYTES_MAX]);
 /* Texts that are too long are cut. Errors: ERR_PROTOCOL. */
