@@ -1,5 +1,5 @@
 # Three nodes on this machine and the command line tool, for docker-compose v1
-# (from 1.28) and Compose v2. `make cluster` brings it up, also without a
+# (from 1.28) and Compose v2. `scripts/cluster up` starts it, also without a
 # registry; see docs/CONTAINERS.md.
 #
 #   docker-compose up -d

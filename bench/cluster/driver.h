@@ -1,4 +1,5 @@
-/* The program that controls a cluster: see "Fault drivers" in bench/README.md.
+/* The program that controls a cluster: see "Fault drivers" in
+ * docs/MEASURING.md.
  */
 #ifndef BENCH_CLUSTER_DRIVER_H
 #define BENCH_CLUSTER_DRIVER_H

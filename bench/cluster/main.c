@@ -1,5 +1,5 @@
 /* concordkv-bench: load on a cluster, faults while it runs, and a report. See
- * bench/README.md. */
+ * docs/MEASURING.md. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>

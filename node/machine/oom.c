@@ -57,7 +57,7 @@ static bool refuses_moves(const struct oom_memory *memory)
 /* ---- workers that pop a job and then record it ----
  *
  * Only the keys tell their requests from those of other applications: a worker
- * records a job on another connection than it has popped it, and a gateway
+ * records a job on another connection than it has popped it, and a proxy
  * gives all clients one address. Their pops stop when the reserve is used up,
  * and their records only LAST_RESERVE_BYTES later. */
 
