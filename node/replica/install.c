@@ -120,6 +120,13 @@ void install_accepted(struct replica *r,
     configuration_truncate(&r->configurations, 0); /* the log is replaced */
 }
 
+static bool node_is_awaited(void *ctx, uint64_t index)
+{
+    struct replica *r = ctx;
+    return r->events.is_awaited != NULL &&
+           r->events.is_awaited(r->events.ctx, index);
+}
+
 /* libraft has all entries of the snapshot, and knows that they are committed.
  */
 static int skip_entries(struct replica *r, const struct snapshot_meta *meta,
@@ -190,6 +197,7 @@ struct snapshots_node install_node(struct replica *r)
                                   node_send,
                                   node_taken,
                                   node_offered,
+                                  node_is_awaited,
                                   node_adopted,
                                   node_installed,
                                   node_fatal,

@@ -562,6 +562,11 @@ uint64_t replica_applied(const struct replica *r)
     return r->apply.index;
 }
 
+uint64_t replica_committed(const struct replica *r)
+{
+    return r->apply.commit;
+}
+
 void replica_log_stats(struct replica *r, struct raftlog_stats *out)
 {
     raftlog_get_stats(r->log, out);

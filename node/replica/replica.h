@@ -117,6 +117,9 @@ struct replica_events {
     /* A trial has run this request (borrowed) for so long. The callback must
      * not use the store, and may be NULL. */
     void (*tried)(void *ctx, const struct proposal *request, uint64_t us);
+    /* Whether a write of this node may have an entry through this index, and
+     * has no reply yet. The callback changes nothing, and may be NULL. */
+    bool (*is_awaited)(void *ctx, uint64_t index);
     /* A snapshot through index (of term) replaced the state, without applied()
      * for its entries. */
     void (*snapshot_installed)(void *ctx, uint64_t index, uint64_t term);
@@ -312,6 +315,8 @@ bool replica_is_leader(const struct replica *r);
 uint64_t replica_leader(const struct replica *r);
 uint64_t replica_term(const struct replica *r);
 uint64_t replica_applied(const struct replica *r);
+/* The highest index that this node knows to be committed. */
+uint64_t replica_committed(const struct replica *r);
 /* Changes when a configuration is appended, committed or rolled back. */
 uint64_t replica_members_version(const struct replica *r);
 /* For oom_refuses. Only that of the leader is complete. */

@@ -222,10 +222,14 @@ static void on_tried(void *ctx, const struct proposal *request, uint64_t us)
     slowlog_add_script(ctx, request, us);
 }
 
+static bool on_is_awaited(void *ctx, uint64_t index)
+{
+    return forward_awaits(ctx, index);
+}
+
 static void on_snapshot_installed(void *ctx, uint64_t index, uint64_t term)
 {
     struct core *s = ctx;
-    (void)index;
     if (s->replica == NULL || s->stopping) {
         return;
     }
@@ -236,7 +240,7 @@ static void on_snapshot_installed(void *ctx, uint64_t index, uint64_t term)
     changes_installed(s);
     login_users_changed(s, true);
     publish_close_all(s, "snapshot");
-    forward_snapshot_installed(s, term);
+    forward_snapshot_installed(s, index, term);
     advance_all(s);
 }
 
@@ -365,6 +369,7 @@ void service_events(struct service *service, struct replica_events *out)
     out->may_skip_log = on_may_skip_log;
     out->tried = on_tried;
     out->unlogged = on_unlogged;
+    out->is_awaited = on_is_awaited;
     out->snapshot_installed = on_snapshot_installed;
     out->changed = on_changed;
     out->room = on_space;

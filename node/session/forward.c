@@ -20,7 +20,7 @@
  *   of this node is applied.
  * - Recall: the leader drops a write from its queue. It still ignores that id
  *   in this term, so a lost reply is like a lost permanent refusal.
- * - Snapshot installed: it may contain the write. The client gets -UNKNOWN.
+ * - Snapshot installed: the client gets -UNKNOWN if it may contain the write.
  * - Restart of this node: ids get a new high half (epoch), which resets the
  *   leader's record of this node.
  *
@@ -342,6 +342,7 @@ static void refuse_finally(struct core *s, uint64_t id, int status,
 static void mark_sent(struct core *s, struct write *w)
 {
     if (w->n_out++ == 0) {
+        w->index_min = replica_committed(s->replica) + 1;
         s->forward.n_live++;
     }
     w->n_in_flight++;
@@ -584,31 +585,53 @@ void forward_unlogged(struct core *s, const struct proposal *p)
     }
 }
 
-void forward_snapshot_installed(struct core *s, uint64_t term)
+/* The oldest write that may be executed; NULL: none. All others that may be
+ * executed follow it in the log. */
+static struct write *first_live(const struct core *s)
 {
-    uint64_t id = s->forward.first_id;
+    for (uint64_t id = s->forward.first_id; id != s->forward.end_id; id++) {
+        if (slot(s, id)->request != NULL && slot(s, id)->n_out > 0) {
+            return slot(s, id);
+        }
+    }
+    return NULL;
+}
+
+bool forward_awaits(const struct core *s, uint64_t index)
+{
+    const struct write *w = first_live(s);
+    return w != NULL && w->index_min <= index;
+}
+
+void forward_snapshot_installed(struct core *s, uint64_t index, uint64_t term)
+{
     if (term > s->forward.applied_term) {
         s->forward.applied_term = term;
     }
     if (s->forward.sent_term > term) {
         return;
     }
-    while (id != s->forward.end_id) {
+    for (uint64_t id = s->forward.first_id; id != s->forward.end_id; id++) {
         struct write *w = slot(s, id);
-        if (w->request != NULL && w->n_out > 0) {
-            struct request *request = take(s, id);
-            s->stats.n_unknown++;
-            if (request->session != NULL) {
-                session_refuse_reads_before(request);
-            }
-            request_error(request, "UNKNOWN the write may or may not have been "
-                                   "applied: this node lagged and installed a "
-                                   "snapshot");
+        struct request *request;
+        if (w->request == NULL || w->n_out == 0) {
+            continue;
         }
-        id++;
+        if (w->index_min > index) {
+            break; /* the snapshot has neither this write nor a later one */
+        }
+        request = take(s, id);
+        s->stats.n_unknown++;
+        if (request->session != NULL) {
+            session_refuse_reads_before(request);
+        }
+        request_error(request, "UNKNOWN the write may or may not have been "
+                               "applied: this node lagged and installed a "
+                               "snapshot");
     }
-    s->forward.write_hold_ms = 0;
-    send_from(s, s->forward.first_id);
+    if (s->forward.n_live == 0 || term > s->forward.sent_term) {
+        abandon_term(s);
+    }
 }
 
 void forward_peer(struct core *s, uint64_t id)
@@ -695,6 +718,8 @@ static void receive_result(struct core *s, const struct wire_message *m)
     } else if (find(s, id) != NULL &&
                !awaits_apply(find(s, id)->request, m->as.forward.body)) {
         answer(s, id, m->as.forward.body.data, m->as.forward.body.size, NULL);
+    } else if (find(s, id) != NULL) {
+        find(s, id)->index_min = m->as.forward.index;
     }
 }
 

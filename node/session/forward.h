@@ -26,8 +26,9 @@ struct write {
     uint32_t n_out;
     /* Sends among them that this connection to the leader may still answer. */
     uint32_t n_in_flight;
-    bool withdrawn; /* see forward_withdraw */
-    bool recalled;  /* the leader was asked to drop it, over this connection */
+    uint64_t index_min; /* of its entry, while n_out is not 0 */
+    bool withdrawn;     /* see forward_withdraw */
+    bool recalled; /* the leader was asked to drop it, over this connection */
     bool follows_reads; /* of its session, unanswered when it was added */
     bool shared; /* payload may have other references: do not modify it */
 };
@@ -102,7 +103,9 @@ void forward_applied(struct core *s, uint64_t index, uint64_t term,
 bool forward_may_skip_log(const struct core *s, const struct proposal *p,
                           bool overtakes);
 void forward_unlogged(struct core *s, const struct proposal *p);
-void forward_snapshot_installed(struct core *s, uint64_t term);
+/* Whether an unanswered write may have an entry through this index. */
+bool forward_awaits(const struct core *s, uint64_t index);
+void forward_snapshot_installed(struct core *s, uint64_t index, uint64_t term);
 void forward_message(struct core *s, const struct wire_message *m);
 void forward_peer(struct core *s, uint64_t id);
 

@@ -549,6 +549,9 @@ static void install_verified(struct snapshots *s)
         fetch_end(s, "this node has taken a new base");
         return;
     }
+    if (skips && s->node.is_awaited(s->node.ctx, last_wanted(f)->to)) {
+        return; /* the tick retries; later writes follow the chain */
+    }
     if (skips ||
         s->node.offered(s->node.ctx, v.leader_id, v.term, &f->wanted)) {
         installer_start(s, &f->wanted, f->total_bytes, skips);

@@ -82,6 +82,9 @@ struct snapshots_node {
      * waits for adopted(). chain is borrowed. */
     bool (*offered)(void *ctx, uint64_t from, uint64_t term,
                     const struct snapshot_manifest *chain);
+    /* Whether a client of this node may wait for the reply of an entry through
+     * this index. Such entries are not skipped. */
+    bool (*is_awaited)(void *ctx, uint64_t index);
     /* An accepted snapshot is on disk: continue the log after it. Give up the
      * store, which the caller then owns, and neither read nor apply anything
      * until installed(). meta is borrowed. An error is fatal. Without

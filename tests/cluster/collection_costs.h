@@ -185,7 +185,7 @@ static const char *const cases_of_arguments[] = {
 
 /* Each exceeds GROWTH_MAX; r is a set of 4,000 members. */
 static const char *const cases_of_growth[] = {
-    "x40 HSET t# *4000 # v", "x40 RPUSH t# *4000 #", "x40 SADD t# *4000 #",
+    "x40 HSET t# *4000 # v", "x300 RPUSH t# *4000 #", "x40 SADD t# *4000 #",
     "x40 ZADD t# *4000 1 #", "x100 XADD t# * *16000 f v", "x40 COPY r t#",
     "x40 SUNIONSTORE t# r", "x40 ZUNIONSTORE t# 1 r", NULL};
 /* clang-format on */

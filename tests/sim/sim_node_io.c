@@ -358,6 +358,13 @@ static void on_diverged(void *ctx, const char *text)
     sim_node_crash(n, false, "diverged");
 }
 
+static bool on_is_awaited(void *ctx, uint64_t index)
+{
+    struct sim_node *n = ctx;
+
+    return n->service_events.is_awaited(n->service_events.ctx, index);
+}
+
 void sim_node_make_events(struct sim_node *n, struct replica_events *events)
 {
     *events = (struct replica_events){
@@ -366,6 +373,7 @@ void sim_node_make_events(struct sim_node *n, struct replica_events *events)
         .may_skip_log = on_may_skip_log,
         .unlogged = on_unlogged,
         .applied = on_applied,
+        .is_awaited = on_is_awaited,
         .snapshot_installed = on_snapshot_installed,
         .changed = on_changed,
         .room = on_space,

@@ -136,6 +136,23 @@ static void test_backlog_long_one_is_skipped_and_the_log_stays(void **state)
     restart_and_close();
 }
 
+static bool is_awaited(void *ctx, uint64_t index)
+{
+    (void)ctx;
+    return index > 0;
+}
+
+static void test_backlog_that_a_client_awaits_is_applied(void **state)
+{
+    (void)state;
+    fall_behind(N_ENTRIES);
+    b.r->events.is_awaited = is_awaited;
+    catch_up();
+    assert_int_equal(b.installed_index, 0);
+    assert_int_equal(b.n_applied, N_ENTRIES + 3);
+    restart_and_close();
+}
+
 static void test_backlog_short_one_is_applied(void **state)
 {
     (void)state;
@@ -274,6 +291,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_backlog_long_one_is_skipped_and_the_log_stays),
         cmocka_unit_test(test_backlog_short_one_is_applied),
+        cmocka_unit_test(test_backlog_that_a_client_awaits_is_applied),
         cmocka_unit_test(
             test_backlog_applied_during_the_adoption_is_not_loaded),
         cmocka_unit_test(test_backlog_equal_log_that_is_applied_is_preferred),

@@ -274,6 +274,11 @@ uint64_t replica_applied(const struct replica *r)
     return r->index;
 }
 
+uint64_t replica_committed(const struct replica *r)
+{
+    return r->index;
+}
+
 bool replica_is_behind(const struct replica *r)
 {
     return r->behind;

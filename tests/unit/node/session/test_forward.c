@@ -169,6 +169,32 @@ static void test_forward_jump_makes_sent_writes_unknown(void **state)
     expect(n->b, ":3\r\n");
 }
 
+static void test_forward_jump_keeps_writes_that_follow_it(void **state)
+{
+    struct node *n = open_follower(state);
+    n->replica.index = 100;
+    submit(n->a, "INCR n");
+    assert_true(n->events.is_awaited(n->events.ctx, 101));
+    assert_false(n->events.is_awaited(n->events.ctx, 100));
+    n->events.snapshot_installed(n->events.ctx, 100, 5);
+    expect(n->a, "");
+    assert_int_equal(n->replica.n_frames, 1);
+    apply_forwarded(n, 0, 5);
+    expect(n->a, ":1\r\n");
+}
+
+static void
+test_forward_jump_of_later_term_sends_such_writes_again(void **state)
+{
+    struct node *n = open_follower(state);
+    n->replica.index = 100;
+    submit(n->a, "INCR n");
+    changed(n, 6, 1);
+    n->events.snapshot_installed(n->events.ctx, 100, 6);
+    assert_int_equal(frame(n, 1, 1, WIRE_FORWARD)->as.forward.term, 6);
+    expect(n->a, "");
+}
+
 static void test_forward_jump_of_older_term_keeps_writes(void **state)
 {
     struct node *n = open_follower(state);
@@ -395,6 +421,8 @@ int main(void)
         TEST(test_forward_same_term_again_sends_nothing_twice),
         TEST(test_forward_jump_makes_sent_writes_unknown),
         TEST(test_forward_jump_of_older_term_keeps_writes),
+        TEST(test_forward_jump_keeps_writes_that_follow_it),
+        TEST(test_forward_jump_of_later_term_sends_such_writes_again),
         TEST(test_forward_busy_leader_goes_on_with_space),
         TEST(test_forward_keeps_to_its_window),
         TEST(test_forward_used_up_ids_start_an_epoch),

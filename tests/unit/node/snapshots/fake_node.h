@@ -95,6 +95,13 @@ static inline void fake_fatal(void *ctx, const struct err_info *info)
     n->failed = true;
 }
 
+static inline bool fake_is_awaited(void *ctx, uint64_t index)
+{
+    (void)ctx;
+    (void)index;
+    return false;
+}
+
 static inline bool fake_is_disputed(void *ctx)
 {
     return ((struct fake_node *)ctx)->is_disputed;
@@ -233,6 +240,7 @@ static inline void fake_start(struct fake_node *n)
                                   fake_send,
                                   fake_taken,
                                   fake_offered,
+                                  fake_is_awaited,
                                   fake_adopted,
                                   fake_installed,
                                   fake_fatal,
