@@ -13,40 +13,49 @@
 
 /* ---- snapshot ---- */
 
-struct base {
-    struct snapshot_writer *writer;
-    uint8_t db;
-    int status;
-};
+enum { BATCH_ITEMS = 256, BATCH_BYTES = 1024 * 1024 };
 
-static bool write_item(void *ctx, struct store_item *item)
+/* Only a view shows each element as the record that a snapshot has for it. */
+static int write_items(struct snapshot_writer *writer, struct store *store)
 {
-    struct base *b = ctx;
-    b->status = restore_write_item(b->writer, b->db, item);
-    return b->status == 0;
+    struct store_item *items[BATCH_ITEMS];
+    struct store_view *view = NULL;
+    bool more = true;
+    int rv;
+
+    (void)store_reclaim(store, SIZE_MAX); /* elements of deleted collections */
+    rv = store_view_open(store, false, &view);
+    while (rv == 0 && more) {
+        unsigned db = 0;
+        size_t n = 0;
+
+        more = store_view_next(view, &db, items, BATCH_ITEMS, BATCH_BYTES, &n);
+        for (size_t i = 0; i < n; i++) {
+            rv = rv == 0 ? restore_write_item(writer, (uint8_t)db, items[i])
+                         : rv;
+            store_item_unref(items[i]);
+        }
+    }
+    store_view_close(view, false);
+    return rv;
 }
 
 static int write_base(const char *dir, const struct snapshot_meta *meta,
                       struct store *store, struct snapshot_file *file,
                       struct err_info *info)
 {
-    const struct bytes first = {NULL, 0};
-    struct base b = {NULL, 0, 0};
-    int rv = snapshot_writer_new(dir, meta, &b.writer, info);
+    struct snapshot_writer *writer;
+    int rv = snapshot_writer_new(dir, meta, &writer, info);
     if (rv != 0) {
         return rv;
     }
-    (void)store_reclaim(store, SIZE_MAX); /* elements of deleted collections */
-    for (unsigned db = 0; db < STORE_MAPS && b.status == 0; db++) {
-        b.db = (uint8_t)db;
-        store_visit(store, db, first, write_item, &b);
+    rv = write_items(writer, store);
+    if (rv != 0) {
+        snapshot_writer_abort(writer);
+        return err_set(info, rv, "cannot write a snapshot in %s: %s", dir,
+                       err_text(rv));
     }
-    if (b.status != 0) {
-        snapshot_writer_abort(b.writer);
-        return err_set(info, b.status, "cannot write a snapshot in %s: %s", dir,
-                       err_text(b.status));
-    }
-    return snapshot_writer_finish(b.writer, file, info);
+    return snapshot_writer_finish(writer, file, info);
 }
 
 static int write_snapshots(const char *dir, const struct new_node *node,

@@ -296,7 +296,8 @@ struct store_keyspace store_map_keyspace(const struct store_map_stats *map,
 /* ---- visits ---- */
 
 /* Visit the items of a database with a key greater than after (data NULL: all)
- * in order, until cb returns false. Items are borrowed. */
+ * in order, until cb returns false. Items are borrowed. To read a map of
+ * elements, use a view: its items may be runs. */
 typedef bool (*store_visit_cb)(void *ctx, struct store_item *item);
 void store_visit(struct store *s, unsigned db, struct bytes after,
                  store_visit_cb cb, void *ctx);
