@@ -173,7 +173,8 @@ def write_scripts(client, prefix):
     client('EVALSHA', hashes[0], *keys, 'EVALSHA')
     client('EVAL', evaluated, *keys, 'EVAL')
     client('EVAL_RO', reading, 0, 'EVAL_RO')
-    client('EVALSHA_RO', hashes[2], 0, 'EVALSHA_RO')
+    # A script that changes nothing is logged only with a command that has an effect.
+    send(client, f'MULTI; PUBLISH c m; EVALSHA_RO {hashes[2]} 0 EVALSHA_RO; EXEC', prefix)
     send(client, f'MULTI; INCR Kcalls; EVALSHA {hashes[0]} 2 Kscripted Kscripted-set MULTI; EXEC\n'
          '''!EVAL "redis.call('incr', KEYS[1]) error('kept')" 1 Kcalls''', prefix)
     return hashes
