@@ -11,7 +11,7 @@ from pathlib import Path
 
 import redis
 
-from testbed import Ctl, free_range, take_programs
+from testbed import Ctl, free_range, take_programs, until
 
 CTL, PROGRAM = take_programs()
 PASSWORD = os.environ['CONCORDKV_PASSWORD'] = 'password-of-operators'
@@ -43,6 +43,10 @@ def add_user(name, rules):
     ctl(f'exec -- ACL SETUSER {name} on >{USER_PASSWORD} {rules}')
 
 
+def first_stored_index(node):
+    return int(client(node).execute_command('CONCORDKV LOG LIST')[0].split()[1].partition(b'=')[2])
+
+
 def log(node):
     return Path(f'c/node-{node}/log').read_text()
 
@@ -63,13 +67,15 @@ class Access(unittest.TestCase):
     def test_users_survive_snapshot_restart_and_restore(self):
         add_user('former', '+@all')
         ctl('local kill 3 --dir c')
-        client(1).execute_command('CONCORDKV COMPACT')
+        killed_at = client(1).execute_command('CONCORDKV COMPACT')
         add_user('shop', '~shop:* +@all -@dangerous')
         client(2).acl_deluser('former')
         for _ in range(8):
             client(1).set('filler', os.urandom(500000))
         for node in 1, 2:
             client(node).execute_command('CONCORDKV COMPACT')
+            # Segments are deleted in the background, and a restart would keep them.
+            until(lambda: first_stored_index(node) > killed_at + 1, 'the log is released')
         ctl('local down --dir c')
         ctl('local up --dir c')
         for node in 1, 2, 3:
