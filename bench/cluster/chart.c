@@ -390,7 +390,7 @@ static void draw_head(const struct chart *c, int height, FILE *out)
     (void)fputs("</g>\n", out);
 }
 
-/* Draw a square of this class, and begin the text beside it. */
+/* Draw a square of this class, and begin the text to its right. */
 static void begin_legend(const char *class_name, int y, FILE *out)
 {
     (void)fprintf(

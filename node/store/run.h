@@ -115,7 +115,7 @@ bool run_list_fits(unsigned n, size_t value_bytes);
 /* The bytes that an element would take. */
 size_t run_bytes_for(const struct store_item *item, struct bytes key,
                      size_t value_size);
-/* May the run, or a clone of it, take an element of so many bytes? */
+/* May the run, or a clone of it, take an element of `extra` bytes? */
 bool run_may_grow(const struct store_item *item, size_t extra);
 /* Does it need a clone for `extra` bytes, or to free unused memory? */
 bool run_needs_clone(const struct store_item *item, size_t extra);
