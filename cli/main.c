@@ -48,9 +48,9 @@ static int find_endpoints(struct invocation *in, struct endpoint_login *url)
         return verb_fail(EXIT_CODE_USAGE, "%s: %s", source, info.message);
     }
     /* Many URLs end with /0, which must not limit an import to database 0. */
-    if (url->db != 0 && (in->options.seen & OPTION_BIT(DB)) == 0) {
+    if (url->db != 0 && !in->options.seen.has[OPTION_DB]) {
         in->options.db = url->db;
-        in->options.seen |= OPTION_BIT(DB);
+        in->options.seen.has[OPTION_DB] = true;
     }
     return EXIT_CODE_OK;
 }
@@ -60,8 +60,7 @@ static int find_no_once(struct options *o)
 {
     const char *text = getenv("CONCORDKV_NO_ONCE");
     struct err_info info;
-    if ((o->seen & OPTION_BIT(NO_ONCE)) != 0 || text == NULL ||
-        text[0] == '\0') {
+    if (o->seen.has[OPTION_NO_ONCE] || text == NULL || text[0] == '\0') {
         return EXIT_CODE_OK;
     }
     int choice = value_choose(bytes_of(text), "no|yes", NULL, &info);
@@ -93,17 +92,18 @@ int main(int argc, char **argv)
     if (rc != 0) {
         return verb_fail(EXIT_CODE_USAGE, "%s", info.message);
     }
-    if ((in.verb->options & OPTION_BIT(ENDPOINTS)) != 0) {
+    if (in.verb->options.has[OPTION_ENDPOINTS]) {
         rc = find_endpoints(&in, &url);
         if (rc != EXIT_CODE_OK) {
             return rc;
         }
     }
-    if ((in.verb->options & OPTION_BIT(NO_ONCE)) != 0 &&
+    if (in.verb->options.has[OPTION_NO_ONCE] &&
         find_no_once(&in.options) != EXIT_CODE_OK) {
         return EXIT_CODE_USAGE;
     }
-    if ((command_line_options(in.verb) & OPTION_CREDENTIALS) != 0 &&
+    struct option_set taken = command_line_options(in.verb);
+    if (option_set_overlaps(&taken, &option_credentials) &&
         credentials_load(&in.options, &url, &info) != 0) {
         return verb_fail(EXIT_CODE_USAGE, "%s", info.message);
     }

@@ -1,9 +1,8 @@
 /* The table of verbs; see verb_table.h. */
 #include "cli/verb_table.h"
 
-#define CLIENT_OPTIONS                                                         \
-    (OPTION_BIT(ENDPOINTS) | OPTION_BIT(DIRECT) | OPTION_BIT(DB))
-#define WRITE_OPTIONS (CLIENT_OPTIONS | OPTION_BIT(NO_ONCE))
+#define CLIENT_OPTIONS OPTION(ENDPOINTS), OPTION(DIRECT), OPTION(DB)
+#define WRITE_OPTIONS CLIENT_OPTIONS, OPTION(NO_ONCE)
 #define LOCAL_NODE "NODE is a number as in `local status`, or the word leader."
 
 static const struct verb verbs[] = {
@@ -14,7 +13,7 @@ static const struct verb verbs[] = {
      .details = "A terminal shows control and non-UTF-8 bytes as \\t \\n \\r "
                 "\\\\ \\xNN; a pipe or\nfile gets the bytes themselves.",
      .example = "get greeting",
-     .options = CLIENT_OPTIONS | OPTION_BIT(RAW),
+     .options = {CLIENT_OPTIONS, OPTION(RAW)},
      .timeout_ms = 10000,
      .run = verb_get},
     {.name = "put",
@@ -23,7 +22,7 @@ static const struct verb verbs[] = {
      .summary = "set a key to a value",
      .details = "Without VALUE, --value-file is required.",
      .example = "put session:17 alice --ttl 30m",
-     .options = WRITE_OPTIONS | OPTION_BIT(VALUE_FILE) | OPTION_BIT(TTL),
+     .options = {WRITE_OPTIONS, OPTION(VALUE_FILE), OPTION(TTL)},
      .timeout_ms = 10000,
      .run = verb_put},
     {.name = "del",
@@ -34,7 +33,7 @@ static const struct verb verbs[] = {
                 "can see a part\nof the keys gone. A key that is created "
                 "during the deletion may remain.",
      .example = "del greeting session:17",
-     .options = WRITE_OPTIONS | OPTION_BIT(PREFIX),
+     .options = {WRITE_OPTIONS, OPTION(PREFIX)},
      .timeout_ms = 10000,
      .run = verb_del},
     {.name = "incr",
@@ -42,7 +41,7 @@ static const struct verb verbs[] = {
      .usage = "KEY [N]",
      .summary = "add N, by default 1, to a number and print the sum",
      .example = "incr visits -5",
-     .options = WRITE_OPTIONS,
+     .options = {WRITE_OPTIONS},
      .timeout_ms = 10000,
      .run = verb_incr},
     {.name = "scan",
@@ -54,8 +53,8 @@ static const struct verb verbs[] = {
                 "To copy keys, use `export`:\n`import` cannot rebuild "
                 "collections or expiry times from the output of scan.",
      .example = "scan session: --values",
-     .options = CLIENT_OPTIONS | OPTION_BIT(MATCH) | OPTION_BIT(LIMIT) |
-                OPTION_BIT(VALUES) | OPTION_BIT(LONG),
+     .options = {CLIENT_OPTIONS, OPTION(MATCH), OPTION(LIMIT), OPTION(VALUES),
+                 OPTION(LONG)},
      .timeout_ms = 10000,
      .run = verb_scan},
     {.name = "watch",
@@ -69,8 +68,7 @@ static const struct verb verbs[] = {
                 "fails after --timeout without a leader. A value is printed "
                 "only for a string\nthat has not changed again.",
      .example = "watch config: --values",
-     .options = CLIENT_OPTIONS | OPTION_BIT(AFTER) | OPTION_BIT(LIMIT) |
-                OPTION_BIT(VALUES),
+     .options = {CLIENT_OPTIONS, OPTION(AFTER), OPTION(LIMIT), OPTION(VALUES)},
      .timeout_ms = 60000,
      .run = verb_watch},
     {.name = "subscribe",
@@ -82,7 +80,7 @@ static const struct verb verbs[] = {
          "--limit. If its\nnode fails, it subscribes at another one, and "
          "warns that messages may be lost.",
      .example = "subscribe news",
-     .options = OPTION_BIT(ENDPOINTS) | OPTION_BIT(DIRECT) | OPTION_BIT(LIMIT),
+     .options = {OPTION(ENDPOINTS), OPTION(DIRECT), OPTION(LIMIT)},
      .timeout_ms = 60000,
      .run = verb_subscribe},
     {.name = "psubscribe",
@@ -90,7 +88,7 @@ static const struct verb verbs[] = {
      .usage = "PATTERN...",
      .summary = "subscribe to all channels that match a glob pattern",
      .example = "psubscribe 'news:*'",
-     .options = OPTION_BIT(ENDPOINTS) | OPTION_BIT(DIRECT) | OPTION_BIT(LIMIT),
+     .options = {OPTION(ENDPOINTS), OPTION(DIRECT), OPTION(LIMIT)},
      .timeout_ms = 60000,
      .run = verb_subscribe},
     {.name = "lock",
@@ -103,8 +101,7 @@ static const struct verb verbs[] = {
                 "the lock is lost, COMMAND is stopped and the exit code is 3.\n"
                 "The default of --ttl is 10 s.",
      .example = "lock nightly -- printenv CONCORDCTL_FENCE",
-     .options = CLIENT_OPTIONS | OPTION_BIT(TTL) | OPTION_BIT(NO_WAIT) |
-                OPTION_BIT(QUIET),
+     .options = {CLIENT_OPTIONS, OPTION(TTL), OPTION(NO_WAIT), OPTION(QUIET)},
      .timeout_ms = 10000,
      .run = verb_lock},
     {.name = "exec",
@@ -118,7 +115,7 @@ static const struct verb verbs[] = {
                 "'exec', and takes options anywhere:\n'concordctl hgetall "
                 "user:1 --db 2'.",
      .example = "exec SET greeting hello NX",
-     .options = WRITE_OPTIONS,
+     .options = {WRITE_OPTIONS},
      .timeout_ms = 10000,
      .verbatim = true,
      .is_implied_by = verb_exec_knows,
@@ -140,14 +137,13 @@ static const struct verb verbs[] = {
          "an empty\ncluster and passes its writes on, until --finish or "
          "--abort.",
      .example = "import packages.tsv",
-     .options = WRITE_OPTIONS | OPTION_BIT(FORMAT) | OPTION_BIT(FROM_LINE) |
-                OPTION_BIT(HEADER) | OPTION_BIT(DELIMITER) |
-                OPTION_BIT(ENCODING) | OPTION_BIT(PARTIAL) |
-                OPTION_BIT(LAST_WINS) | OPTION_BIT(QUIET) | OPTION_BIT(FOLLOW) |
-                OPTION_BIT(FINISH) | OPTION_BIT(ABORT) |
-                OPTION_BIT(SOURCE_USER) | OPTION_BIT(SOURCE_PASSWORD_FILE) |
-                OPTION_BIT(SOURCE_CACERT) | OPTION_BIT(SOURCE_CERT) |
-                OPTION_BIT(SOURCE_KEY),
+     .options = {WRITE_OPTIONS, OPTION(FORMAT), OPTION(FROM_LINE),
+                 OPTION(HEADER), OPTION(DELIMITER), OPTION(ENCODING),
+                 OPTION(PARTIAL), OPTION(LAST_WINS), OPTION(QUIET),
+                 OPTION(FOLLOW), OPTION(FINISH), OPTION(ABORT),
+                 OPTION(SOURCE_USER), OPTION(SOURCE_PASSWORD_FILE),
+                 OPTION(SOURCE_CACERT), OPTION(SOURCE_CERT),
+                 OPTION(SOURCE_KEY)},
      .timeout_ms = 60000,
      .run = verb_import},
     {.name = "export",
@@ -159,8 +155,8 @@ static const struct verb verbs[] = {
                 "is not a point-in-time snapshot. All\nformats but tsv "
                 "keep expiry times. csv and tsv hold only strings.",
      .example = "export all.jsonl",
-     .options = CLIENT_OPTIONS | OPTION_BIT(FORMAT) | OPTION_BIT(MATCH) |
-                OPTION_BIT(PARTIAL) | OPTION_BIT(ALL_DBS) | OPTION_BIT(QUIET),
+     .options = {CLIENT_OPTIONS, OPTION(FORMAT), OPTION(MATCH), OPTION(PARTIAL),
+                 OPTION(ALL_DBS), OPTION(QUIET)},
      .timeout_ms = 60000,
      .run = verb_export},
 
@@ -171,7 +167,7 @@ static const struct verb verbs[] = {
                 "applied yet. Fails if\nno node leads, or if nodes follow "
                 "different leaders or belong to different clusters.",
      .example = "status --endpoints 10.0.0.1:6379",
-     .options = OPTION_BIT(ENDPOINTS) | OPTION_BIT(HASH),
+     .options = {OPTION(ENDPOINTS), OPTION(HASH)},
      .timeout_ms = 1000,
      .run = verb_status},
     {.name = "stats",
@@ -182,8 +178,7 @@ static const struct verb verbs[] = {
                 "RESETSTAT. BATCH is the number of entries\nin one log write, "
                 "and WAIT the time until that write begins.",
      .example = "stats --watch",
-     .options =
-         OPTION_BIT(ENDPOINTS) | OPTION_BIT(WATCH) | OPTION_BIT(INTERVAL),
+     .options = {OPTION(ENDPOINTS), OPTION(WATCH), OPTION(INTERVAL)},
      .timeout_ms = 2000,
      .run = verb_stats},
     {.name = "wait-healthy",
@@ -193,15 +188,14 @@ static const struct verb verbs[] = {
                 "members. Nodes whose\ndata differ at the same entry are an "
                 "immediate failure with --same-hash.",
      .example = "wait-healthy --nodes 3 --timeout 60",
-     .options =
-         OPTION_BIT(ENDPOINTS) | OPTION_BIT(NODES) | OPTION_BIT(SAME_HASH),
+     .options = {OPTION(ENDPOINTS), OPTION(NODES), OPTION(SAME_HASH)},
      .timeout_ms = 30000,
      .run = verb_wait_healthy},
     {.name = "leader",
      .group = "cluster",
      .summary = "show the leader; wait until there is one",
      .example = "leader --address",
-     .options = OPTION_BIT(ENDPOINTS) | OPTION_BIT(ADDRESS),
+     .options = {OPTION(ENDPOINTS), OPTION(ADDRESS)},
      .timeout_ms = 10000,
      .run = verb_leader},
     {.name = "leader transfer",
@@ -210,7 +204,7 @@ static const struct verb verbs[] = {
      .summary = "transfer leadership to a node, or to any other one",
      .details = "NODE is an id as in `status`.",
      .example = "leader transfer 2",
-     .options = OPTION_BIT(ENDPOINTS),
+     .options = {OPTION(ENDPOINTS)},
      .timeout_ms = 10000,
      .run = verb_leader_transfer},
     {.name = "member list",
@@ -219,7 +213,7 @@ static const struct verb verbs[] = {
      .details = "LAG is the number of committed entries that a member lacks. "
                 "DISK tells its\ndata directory from any other.",
      .example = "member list",
-     .options = OPTION_BIT(ENDPOINTS),
+     .options = {OPTION(ENDPOINTS)},
      .timeout_ms = 5000,
      .run = verb_member_list},
     {.name = "member add",
@@ -230,7 +224,7 @@ static const struct verb verbs[] = {
          "ADDRESS is its peer address; it is needed if several nodes "
          "wait. Start the node\nwith an empty data directory and --join first.",
      .example = "member add kv4:7379",
-     .options = OPTION_BIT(ENDPOINTS),
+     .options = {OPTION(ENDPOINTS)},
      .timeout_ms = 10000,
      .run = verb_member_add},
     {.name = "member promote",
@@ -238,7 +232,7 @@ static const struct verb verbs[] = {
      .usage = "NODE",
      .summary = "make a learner a voter, once it has caught up",
      .example = "member promote 4",
-     .options = OPTION_BIT(ENDPOINTS),
+     .options = {OPTION(ENDPOINTS)},
      .timeout_ms = 60000,
      .run = verb_member_promote},
     {.name = "member demote",
@@ -246,7 +240,7 @@ static const struct verb verbs[] = {
      .usage = "NODE",
      .summary = "make a voter a learner",
      .example = "member demote 4",
-     .options = OPTION_BIT(ENDPOINTS),
+     .options = {OPTION(ENDPOINTS)},
      .timeout_ms = 10000,
      .run = verb_member_demote},
     {.name = "member remove",
@@ -256,7 +250,7 @@ static const struct verb verbs[] = {
      .details =
          "Refused unless a majority of the voters that remain can append.",
      .example = "member remove 4",
-     .options = OPTION_BIT(ENDPOINTS),
+     .options = {OPTION(ENDPOINTS)},
      .timeout_ms = 10000,
      .run = verb_member_remove},
     {.name = "member replace",
@@ -268,7 +262,7 @@ static const struct verb verbs[] = {
                 "copies the data and becomes a voter.\nRepeat "
                 "the command if it was interrupted.",
      .example = "member replace 2",
-     .options = OPTION_BIT(ENDPOINTS),
+     .options = {OPTION(ENDPOINTS)},
      .timeout_ms = 3600000,
      .run = verb_member_replace},
     {.name = "config get",
@@ -276,7 +270,7 @@ static const struct verb verbs[] = {
      .usage = "[PATTERN]",
      .summary = "show the options of all endpoints",
      .example = "config get '*-timeout-ms'",
-     .options = OPTION_BIT(ENDPOINTS),
+     .options = {OPTION(ENDPOINTS)},
      .timeout_ms = 5000,
      .run = verb_config_get},
     {.name = "config set",
@@ -284,7 +278,7 @@ static const struct verb verbs[] = {
      .usage = "NAME VALUE",
      .summary = "change an option of all endpoints until they restart",
      .example = "config set request-timeout-ms 4000",
-     .options = OPTION_BIT(ENDPOINTS),
+     .options = {OPTION(ENDPOINTS)},
      .timeout_ms = 5000,
      .run = verb_config_set},
     {.name = "compact",
@@ -292,14 +286,14 @@ static const struct verb verbs[] = {
      .summary = "compact the log of each endpoint, one after another",
      .details = "Nodes compact automatically.",
      .example = "compact --endpoints 127.0.0.1:7002",
-     .options = OPTION_BIT(ENDPOINTS),
+     .options = {OPTION(ENDPOINTS)},
      .timeout_ms = 600000,
      .run = verb_compact},
     {.name = "log list",
      .group = "cluster",
      .summary = "list the log segments of each endpoint",
      .example = "log list --output json",
-     .options = OPTION_BIT(ENDPOINTS),
+     .options = {OPTION(ENDPOINTS)},
      .timeout_ms = 5000,
      .run = verb_log_list},
 
@@ -312,10 +306,9 @@ static const struct verb verbs[] = {
                 "each concordkv, now and at every later start.\nA password "
                 "file becomes that of the nodes, also for later starts.",
      .example = "local up --http-port 8001 -- --election-timeout-ms 500",
-     .options = OPTION_BIT(DIR) | OPTION_BIT(BINARY) | OPTION_BIT(NODES) |
-                OPTION_BIT(PORT) | OPTION_BIT(PEER_PORT) |
-                OPTION_BIT(HTTP_PORT) | OPTION_BIT(SENTINEL_PORT) |
-                OPTION_BIT(NO_WAIT),
+     .options = {OPTION(DIR), OPTION(BINARY), OPTION(NODES), OPTION(PORT),
+                 OPTION(PEER_PORT), OPTION(HTTP_PORT), OPTION(SENTINEL_PORT),
+                 OPTION(NO_WAIT)},
      .timeout_ms = 30000,
      .run = verb_local_up},
     {.name = "local down",
@@ -323,7 +316,7 @@ static const struct verb verbs[] = {
      .summary = "stop all nodes and keep their data",
      .details = "A node that still runs after --timeout is killed.",
      .example = "local down",
-     .options = OPTION_BIT(DIR),
+     .options = {OPTION(DIR)},
      .timeout_ms = 15000,
      .run = verb_local_down},
     {.name = "local delete",
@@ -331,14 +324,14 @@ static const struct verb verbs[] = {
      .summary = "stop all nodes and delete their data",
      .details = "Other files in --dir are kept.",
      .example = "local delete",
-     .options = OPTION_BIT(DIR),
+     .options = {OPTION(DIR)},
      .timeout_ms = 15000,
      .run = verb_local_delete},
     {.name = "local status",
      .group = "local cluster",
      .summary = "show the processes and ports of all nodes",
      .example = "local status",
-     .options = OPTION_BIT(DIR),
+     .options = {OPTION(DIR)},
      .run = verb_local_status},
     {.name = "local kill",
      .group = "local cluster",
@@ -346,7 +339,7 @@ static const struct verb verbs[] = {
      .summary = "kill a node with SIGKILL",
      .details = LOCAL_NODE,
      .example = "local kill leader",
-     .options = OPTION_BIT(DIR),
+     .options = {OPTION(DIR)},
      .timeout_ms = 10000,
      .run = verb_local_kill},
     {.name = "local pause",
@@ -355,7 +348,7 @@ static const struct verb verbs[] = {
      .summary = "stop a node with SIGSTOP, as if its machine hung",
      .details = LOCAL_NODE,
      .example = "local pause 2",
-     .options = OPTION_BIT(DIR),
+     .options = {OPTION(DIR)},
      .timeout_ms = 10000,
      .run = verb_local_pause},
     {.name = "local resume",
@@ -364,7 +357,7 @@ static const struct verb verbs[] = {
      .summary = "resume a paused node, or all of them",
      .details = LOCAL_NODE,
      .example = "local resume",
-     .options = OPTION_BIT(DIR),
+     .options = {OPTION(DIR)},
      .timeout_ms = 10000,
      .run = verb_local_resume},
     {.name = "local restart",
@@ -373,7 +366,7 @@ static const struct verb verbs[] = {
      .summary = "restart a node, or all of them one by one",
      .details = LOCAL_NODE,
      .example = "local restart leader",
-     .options = OPTION_BIT(DIR) | OPTION_BIT(NO_WAIT),
+     .options = {OPTION(DIR), OPTION(NO_WAIT)},
      .timeout_ms = 30000,
      .run = verb_local_restart},
 
@@ -388,8 +381,8 @@ static const struct verb verbs[] = {
          "one continues. With --follow it keeps running: it stores\nthe log, "
          "so that any moment can be restored, and takes a backup each hour.",
      .example = "backup /var/backups/concordkv --endpoints 10.0.0.1:6379",
-     .options = OPTION_BIT(ENDPOINTS) | OPTION_BIT(QUIET) | OPTION_BIT(KEEP) |
-                OPTION_BIT(FOLLOW) | OPTION_BIT(EVERY) | OPTION_BIT(EXEC),
+     .options = {OPTION(ENDPOINTS), OPTION(QUIET), OPTION(KEEP), OPTION(FOLLOW),
+                 OPTION(EVERY), OPTION(EXEC)},
      .timeout_ms = 30000,
      .run = verb_backup},
     {.name = "restore",
@@ -404,8 +397,8 @@ static const struct verb verbs[] = {
                 "2026-12-26T12:41:00Z all work.",
      .example = "restore /var/backups/concordkv --data-dir /var/lib/concordkv "
                 "--cluster-name concordkv --initial-cluster 1=10.0.0.1:7379",
-     .options = OPTION_BIT(DATA_DIR) | OPTION_BIT(CLUSTER_NAME) |
-                OPTION_BIT(INITIAL_CLUSTER) | OPTION_BIT(AT),
+     .options = {OPTION(DATA_DIR), OPTION(CLUSTER_NAME),
+                 OPTION(INITIAL_CLUSTER), OPTION(AT)},
      .run = verb_restore},
     {.name = "verify",
      .group = "backup",
@@ -429,9 +422,8 @@ static const struct verb verbs[] = {
                 "--until, --command and --match imply\n--entries. --match also "
                 "finds FLUSHALL, FLUSHDB and SWAPDB.",
      .example = "inspect log /var/lib/concordkv --entries --limit 10",
-     .options = OPTION_BIT(ENTRIES) | OPTION_BIT(FROM_INDEX) |
-                OPTION_BIT(LIMIT) | OPTION_BIT(SINCE) | OPTION_BIT(UNTIL) |
-                OPTION_BIT(COMMAND) | OPTION_BIT(MATCH),
+     .options = {OPTION(ENTRIES), OPTION(FROM_INDEX), OPTION(LIMIT),
+                 OPTION(SINCE), OPTION(UNTIL), OPTION(COMMAND), OPTION(MATCH)},
      .run = verb_inspect_any_log},
     {.name = "inspect snapshot",
      .group = "files of a node",
@@ -441,7 +433,7 @@ static const struct verb verbs[] = {
                 "that MANIFEST names.\nExit code 3 if one is damaged or "
                 "missing. Never writes.",
      .example = "inspect snapshot /var/lib/concordkv",
-     .options = OPTION_BIT(ENTRIES) | OPTION_BIT(LIMIT),
+     .options = {OPTION(ENTRIES), OPTION(LIMIT)},
      .run = verb_inspect_snapshot},
     {.name = "inspect hardstate",
      .group = "files of a node",
@@ -458,7 +450,7 @@ static const struct verb verbs[] = {
      .details = "Lines from a pipe are run one by one; the exit code is that "
                 "of the last failure.",
      .example = "shell --endpoints 127.0.0.1:7001",
-     .options = WRITE_OPTIONS,
+     .options = {WRITE_OPTIONS},
      .timeout_ms = 10000,
      .run = verb_shell},
     {.name = "completion",
@@ -478,7 +470,7 @@ static const struct verb verbs[] = {
      .summary = "print several keys with their values",
      .details = "Exit code 1 if one is missing.",
      .example = "mget greeting visits",
-     .options = CLIENT_OPTIONS,
+     .options = {CLIENT_OPTIONS},
      .timeout_ms = 10000,
      .run = verb_mget},
     {.name = "ping",
@@ -486,21 +478,20 @@ static const struct verb verbs[] = {
      .details =
          "--timeout applies to each PING; --interval is 20ms by default.",
      .example = "ping --count 10",
-     .options =
-         OPTION_BIT(ENDPOINTS) | OPTION_BIT(COUNT) | OPTION_BIT(INTERVAL),
+     .options = {OPTION(ENDPOINTS), OPTION(COUNT), OPTION(INTERVAL)},
      .timeout_ms = 1000,
      .run = verb_ping},
     {.name = "prompt",
      .summary = "the same as shell",
      .example = "prompt",
-     .options = WRITE_OPTIONS,
+     .options = {WRITE_OPTIONS},
      .timeout_ms = 10000,
      .run = verb_shell},
     {.name = "local logs",
      .usage = "[NODE]",
      .summary = "print the end of the server log of a node, or of all",
      .example = "local logs 2 --follow",
-     .options = OPTION_BIT(DIR) | OPTION_BIT(FOLLOW) | OPTION_BIT(LINES),
+     .options = {OPTION(DIR), OPTION(FOLLOW), OPTION(LINES)},
      .run = verb_local_logs},
 };
 

@@ -298,7 +298,7 @@ static void parse_target_option(struct run_options *o, int option, char *value)
         break;
     case DB:
         o->db = count(value, 0, 15);
-        o->login.seen |= OPTION_BIT(DB);
+        o->login.seen.has[OPTION_DB] = true;
         break;
     case NO_WATCH:
         o->no_watch = true;
@@ -445,7 +445,7 @@ static void complete(struct run_options *o)
         endpoints[0] != '\0') {
         parse_endpoints(o, "CONCORDKV_ENDPOINTS", endpoints);
     }
-    if ((o->login.seen & OPTION_BIT(DB)) == 0) {
+    if (!o->login.seen.has[OPTION_DB]) {
         o->db = o->url.db;
     }
     o->faults.seed = o->load.seed;

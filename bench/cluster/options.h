@@ -19,7 +19,7 @@ struct run_options {
     const char *cause_file; /* see changes.h; NULL: none */
     uint64_t db;
     unsigned port, peer_port; /* for the driver; 0: its choice */
-    struct options login;     /* only those of OPTION_CREDENTIALS */
+    struct options login;     /* only those of option_credentials */
     struct endpoint_login url;
     bool is_json, until_stopped, no_watch;
 };

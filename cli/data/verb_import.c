@@ -10,7 +10,7 @@
 
 static bool has_db(const struct invocation *in)
 {
-    return (in->options.seen & OPTION_BIT(DB)) != 0;
+    return in->options.seen.has[OPTION_DB];
 }
 
 static int take_options(const struct invocation *in, struct input_options *o)

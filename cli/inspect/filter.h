@@ -6,9 +6,12 @@
 #include "cli/verb/option.h"
 #include "raftlog/raftlog.h"
 
-#define INSPECT_FILTER_OPTIONS                                                 \
-    (OPTION_BIT(SINCE) | OPTION_BIT(UNTIL) | OPTION_BIT(COMMAND) |             \
-     OPTION_BIT(MATCH))
+/* Whether one of --since, --until, --command and --match is given. */
+static inline bool inspect_filter_is_given(const struct options *o)
+{
+    return o->since != NULL || o->until != NULL || o->command != NULL ||
+           o->match != NULL;
+}
 
 enum { INSPECT_FILTER_COMMANDS_MAX = 32 };
 

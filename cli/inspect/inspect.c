@@ -64,7 +64,7 @@ void inspect_open(struct inspect *i, const struct invocation *in)
 bool inspect_wants_entries(const struct inspect *i)
 {
     const struct options *o = &i->in->options;
-    return o->entries || (o->seen & INSPECT_FILTER_OPTIONS) != 0;
+    return o->entries || inspect_filter_is_given(o);
 }
 
 void inspect_begin_entries(struct inspect *i)

@@ -10,7 +10,7 @@
 /* A search also shows the time of each entry. */
 static bool is_search(const struct inspect *inspect)
 {
-    return (inspect->in->options.seen & INSPECT_FILTER_OPTIONS) != 0;
+    return inspect_filter_is_given(&inspect->in->options);
 }
 
 static void on_entry(void *ctx, const struct log_segment *s, uint64_t offset,

@@ -235,7 +235,7 @@ static int open_cluster(struct finish *f)
     if (code != EXIT_CODE_OK) {
         return code;
     }
-    if ((m->in->options.seen & OPTION_BIT(TIMEOUT)) == 0) {
+    if (!m->in->options.seen.has[OPTION_TIMEOUT]) {
         m->transfer.timeout_ms = PAUSE_MS;
     }
     code = switch_stores(f);

@@ -4,16 +4,17 @@
 #include "cli/data/import.h"
 #include "cli/move/move.h"
 
-#define VERB_OPTIONS                                                           \
-    (OPTION_BIT(FOLLOW) | OPTION_BIT(FINISH) | OPTION_BIT(ABORT))
-#define SOURCE_OPTIONS                                                         \
-    (OPTION_BIT(SOURCE_USER) | OPTION_BIT(SOURCE_PASSWORD_FILE) |              \
-     OPTION_BIT(SOURCE_CACERT) | OPTION_BIT(SOURCE_CERT) |                     \
-     OPTION_BIT(SOURCE_KEY))
-#define FILE_OPTIONS                                                           \
-    (OPTION_BIT(DB) | OPTION_BIT(FORMAT) | OPTION_BIT(FROM_LINE) |             \
-     OPTION_BIT(HEADER) | OPTION_BIT(DELIMITER) | OPTION_BIT(ENCODING) |       \
-     OPTION_BIT(PARTIAL) | OPTION_BIT(LAST_WINS))
+static const struct option_set move_options = {OPTION(FOLLOW),
+                                               OPTION(FINISH),
+                                               OPTION(ABORT),
+                                               OPTION(SOURCE_USER),
+                                               OPTION(SOURCE_PASSWORD_FILE),
+                                               OPTION(SOURCE_CACERT),
+                                               OPTION(SOURCE_CERT),
+                                               OPTION(SOURCE_KEY)};
+static const struct option_set file_options = {
+    OPTION(DB),        OPTION(FORMAT),   OPTION(FROM_LINE), OPTION(HEADER),
+    OPTION(DELIMITER), OPTION(ENCODING), OPTION(PARTIAL),   OPTION(LAST_WINS)};
 
 static bool is_url(const char *text)
 {
@@ -32,7 +33,7 @@ static int check_options(const struct invocation *in, const char *source)
             "and one of --follow, --finish and --abort");
     }
     for (int id = 0; id < OPTION_N; id++) {
-        if ((o->seen & FILE_OPTIONS & OPTION_BIT_OF(id)) != 0) {
+        if (o->seen.has[id] && file_options.has[id]) {
             return verb_fail(EXIT_CODE_USAGE,
                              "--%s is for files; a move takes all keys",
                              option_name((enum option_id)id));
@@ -48,7 +49,7 @@ int verb_import(const struct invocation *in)
     struct transfer *t = &m.transfer;
 
     if (!is_url(source) &&
-        (in->options.seen & (VERB_OPTIONS | SOURCE_OPTIONS)) == 0) {
+        !option_set_overlaps(&in->options.seen, &move_options)) {
         return import_file(in);
     }
     int code = check_options(in, source);

@@ -95,13 +95,18 @@ static void add_verbs(struct completion *c, const struct verb_table *table,
 }
 
 static void add_options(struct completion *c, const struct verb *verb,
-                        option_mask excluded)
+                        bool has_credentials)
 {
-    option_mask mask = verb != NULL ? command_line_options(verb)
-                                    : OPTION_BIT(HELP) | OPTION_BIT(VERSION);
+    struct option_set set = {OPTION(HELP), OPTION(VERSION)};
+    if (verb != NULL) {
+        set = command_line_options(verb);
+    }
+    if (!has_credentials) {
+        option_set_remove(&set, &option_credentials);
+    }
     for (int i = 0; i < OPTION_N; i++) {
         char word[COMPLETE_WORD_MAX];
-        if ((mask & ~excluded & OPTION_BIT_OF(i)) != 0) {
+        if (set.has[i]) {
             int size = snprintf(word, sizeof(word), "--%s",
                                 option_name((enum option_id)i));
             add(c, word, (size_t)size, "");
@@ -153,14 +158,13 @@ static void add_fitting_options(struct completion *c,
                                 const struct verb_table *table,
                                 const struct context *x)
 {
-    option_mask excluded = x->in_shell ? OPTION_CREDENTIALS : 0;
     if (x->verb == NULL && x->first != NULL &&
         command_find(bytes_of(x->first)) != NULL) {
         if (!x->in_shell) { /* the shell would send them to the node */
-            add_options(c, verb_find(table, "exec"), 0);
+            add_options(c, verb_find(table, "exec"), true);
         }
     } else if (x->verb == NULL || !x->verb->verbatim || x->n_args == 0) {
-        add_options(c, x->verb, excluded);
+        add_options(c, x->verb, !x->in_shell);
     }
 }
 
@@ -172,8 +176,7 @@ static void add_first_argument(struct completion *c, const struct verb *verb)
         add_commands(c);
     } else if (islower((unsigned char)usage[0])) {
         add_choices(c, usage);
-    } else if (strstr(usage, "NODE") != NULL &&
-               (verb->options & OPTION_BIT(DIR)) != 0) {
+    } else if (strstr(usage, "NODE") != NULL && verb->options.has[OPTION_DIR]) {
         add_choices(c, "leader");
     }
 }

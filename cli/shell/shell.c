@@ -370,23 +370,23 @@ static int inherit(const struct shell *p, struct invocation *in,
                    struct err_info *info)
 {
     struct options *o = &in->options;
-    if ((o->seen & OPTION_CREDENTIALS) != 0) {
+    if (option_set_overlaps(&o->seen, &option_credentials)) {
         return err_set(
             info, ERR_INVALID,
             "login and TLS are options of the shell itself; use AUTH "
             "to change the user");
     }
-    if ((o->seen & OPTION_BIT(DB)) == 0 && p->client.db != 0) {
+    if (!o->seen.has[OPTION_DB] && p->client.db != 0) {
         o->db = p->client.db;
-        o->seen |= OPTION_BIT(DB);
+        o->seen.has[OPTION_DB] = true;
     }
-    if ((o->seen & OPTION_BIT(DIRECT)) == 0) {
+    if (!o->seen.has[OPTION_DIRECT]) {
         o->direct = p->in->options.direct;
     }
-    if ((o->seen & OPTION_BIT(NO_ONCE)) == 0) {
+    if (!o->seen.has[OPTION_NO_ONCE]) {
         o->no_once = p->in->options.no_once;
     }
-    if ((o->seen & OPTION_BIT(OUTPUT)) == 0) {
+    if (!o->seen.has[OPTION_OUTPUT]) {
         o->output = p->in->options.output;
     }
     in->endpoints = p->in->endpoints;
@@ -402,7 +402,7 @@ static int check_verb(const struct shell *p, const struct invocation *in,
     if (in->verb->run == verb_shell) {
         return err_set(info, ERR_INVALID, "this is the shell already");
     }
-    if ((p->multi || p->aborted) && (in->verb->options & OPTION_BIT(DB)) != 0) {
+    if ((p->multi || p->aborted) && in->verb->options.has[OPTION_DB]) {
         return err_set(info, ERR_INVALID,
                        "'%s' would run outside the transaction; use Redis "
                        "commands",

@@ -11,7 +11,7 @@
 enum { VERBS_MAX = 64 };
 
 /* Options that every verb takes. */
-static const option_mask common_options = OPTION_BIT(HELP) | OPTION_BIT(OUTPUT);
+static const struct option_set common_options = {OPTION(HELP), OPTION(OUTPUT)};
 
 /* Names that other tools use for these verbs. */
 static const char *const synonyms[][2] = {
@@ -39,12 +39,15 @@ static const char *const synonyms[][2] = {
     {"resume", "local resume"},
 };
 
-option_mask command_line_options(const struct verb *verb)
+struct option_set command_line_options(const struct verb *verb)
 {
-    option_mask connects = OPTION_BIT(ENDPOINTS) | OPTION_BIT(DIR);
-    return common_options | verb->options |
-           ((verb->options & connects) != 0 ? OPTION_CREDENTIALS : 0) |
-           (verb->timeout_ms > 0 ? OPTION_BIT(TIMEOUT) : 0);
+    struct option_set set = verb->options;
+    option_set_add(&set, &common_options);
+    if (set.has[OPTION_ENDPOINTS] || set.has[OPTION_DIR]) {
+        option_set_add(&set, &option_credentials);
+    }
+    set.has[OPTION_TIMEOUT] = verb->timeout_ms > 0;
+    return set;
 }
 
 static int fail_verb(const struct verb_table *table, const char *name,
@@ -208,12 +211,12 @@ int command_line_check(const struct invocation *in, struct err_info *info)
 {
     const struct verb *verb = in->verb;
     const char *usage = verb->usage == NULL ? "" : verb->usage;
-    option_mask wrong = in->options.seen & ~command_line_options(verb);
+    struct option_set taken = command_line_options(verb);
     int min;
     int max;
     bool extra = read_usage(usage, &min, &max);
     for (int i = 0; i < OPTION_N; i++) {
-        if ((wrong & OPTION_BIT_OF(i)) != 0) {
+        if (in->options.seen.has[i] && !taken.has[i]) {
             return err_set(
                 info, ERR_INVALID,
                 "'%s' has no option --%s; see 'concordctl %s --help'",
@@ -257,7 +260,8 @@ bool command_line_is_option(const struct verb *verb, char *const *words,
                             int n_words, int at)
 {
     int id = option_find(words[at]);
-    if (id < 0 || (command_line_options(verb) & OPTION_BIT_OF(id)) == 0) {
+    struct option_set taken = command_line_options(verb);
+    if (id < 0 || !taken.has[id]) {
         return false;
     }
     return option_value((enum option_id)id) == NULL || at + 1 < n_words ||
@@ -269,7 +273,7 @@ bool command_line_is_option(const struct verb *verb, char *const *words,
 static int check_verbatim(const struct verb *verb, char **argv, int argc,
                           int at, struct err_info *info)
 {
-    if ((verb->options & OPTION_BIT(ENDPOINTS)) == 0 ||
+    if (!verb->options.has[OPTION_ENDPOINTS] ||
         !command_line_is_option(verb, argv, argc, at)) {
         return 0;
     }
@@ -342,7 +346,10 @@ int command_line_parse(struct invocation *in, int argc, char **argv,
 
 static void print_verbs(FILE *out, const struct verb_table *table)
 {
+    struct option_set common = {OPTION(ENDPOINTS), OPTION(TIMEOUT),
+                                OPTION(VERSION)};
     const char *group = "";
+    option_set_add(&common, &common_options);
     fputs("Command line tool of ConcordKV.\n\n"
           "usage: concordctl VERB [ARGUMENT...] [OPTION...]\n"
           "       concordctl COMMAND [ARGUMENT...] [OPTION...]    send a Redis "
@@ -359,10 +366,9 @@ static void print_verbs(FILE *out, const struct verb_table *table)
         fprintf(out, "  %-17s  %s\n", verb->name, verb->summary);
     }
     fputs("\ncommon options:\n", out);
-    option_print_help(out, common_options | OPTION_BIT(ENDPOINTS) |
-                               OPTION_BIT(TIMEOUT) | OPTION_BIT(VERSION));
+    option_print_help(out, &common);
     fputs("\nlogin and TLS:\n", out);
-    option_print_help(out, OPTION_CREDENTIALS);
+    option_print_help(out, &option_credentials);
     fputs("\nexit codes:\n", out);
 #define EXIT_CODE_LINE(name, number, text)                                     \
     fprintf(out, "  %-4d  %s\n", number, text);
@@ -394,8 +400,11 @@ void command_line_print_help(FILE *out, const struct invocation *in)
         fprintf(out, "\n%s\n", verb->details);
     }
     fprintf(out, "\nexample:\n  concordctl %s\n\noptions:\n", verb->example);
-    option_print_help(out, command_line_options(verb) & ~OPTION_CREDENTIALS);
-    if ((command_line_options(verb) & OPTION_CREDENTIALS) != 0) {
+    struct option_set taken = command_line_options(verb);
+    bool connects = option_set_overlaps(&taken, &option_credentials);
+    option_set_remove(&taken, &option_credentials);
+    option_print_help(out, &taken);
+    if (connects) {
         fputs("\nFor login and TLS, see 'concordctl --help'.\n", out);
     }
     if (verb->timeout_ms > 0) {

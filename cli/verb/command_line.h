@@ -18,7 +18,7 @@ int command_line_check(const struct invocation *in, struct err_info *info);
 bool command_line_fits(const struct verb *verb, int n_args);
 
 /* The options that a verb takes, including those of every verb. */
-option_mask command_line_options(const struct verb *verb);
+struct option_set command_line_options(const struct verb *verb);
 
 /* Whether the verb would take words[at] as one of its options. */
 bool command_line_is_option(const struct verb *verb, char *const *words,

@@ -26,13 +26,13 @@ void former_translate(struct invocation *in)
     struct options *o = &in->options;
 
     for (size_t i = 0; i < sizeof formers / sizeof *formers; i++) {
-        option_mask bit = OPTION_BIT_OF(formers[i].option);
+        bool *is_seen = &o->seen.has[formers[i].option];
 
-        if ((o->seen & bit) == 0 || in->verb == NULL ||
+        if (!*is_seen || in->verb == NULL ||
             strcmp(in->verb->name, formers[i].verb) != 0) {
             continue;
         }
-        o->seen &= ~bit;
+        *is_seen = false;
         switch (formers[i].successor) {
         case NO_EFFECT:
             verb_fail(EXIT_CODE_OK, "--%s has no effect any more; remove it",
@@ -40,7 +40,7 @@ void former_translate(struct invocation *in)
             break;
         case BINARY:
             o->binary = o->binary != NULL ? o->binary : o->server;
-            o->seen |= OPTION_BIT(BINARY);
+            o->seen.has[OPTION_BINARY] = true;
             break;
         case ARGUMENT:
             /* Removing the option has freed a slot of argv, so `args` cannot

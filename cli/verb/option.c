@@ -132,7 +132,7 @@ int option_take(struct options *o, char **args, int n_args, int at,
         return option_fail_unknown(arg, size, info);
     }
     const struct option_spec *spec = &specs[id];
-    o->seen |= OPTION_BIT_OF(id);
+    o->seen.has[id] = true;
     if (value != NULL) {
         value++;
     } else if (spec->type == FLAG) {
@@ -146,6 +146,34 @@ int option_take(struct options *o, char **args, int n_args, int at,
     }
     int rc = option_set_value(o, spec, value, info);
     return rc != 0 ? rc : used;
+}
+
+const struct option_set option_credentials = {
+    OPTION(USER), OPTION(PASSWORD_FILE), OPTION(TLS),     OPTION(CACERT),
+    OPTION(CERT), OPTION(KEY),           OPTION(TLS_NAME)};
+
+void option_set_add(struct option_set *s, const struct option_set *added)
+{
+    for (int i = 0; i < OPTION_N; i++) {
+        s->has[i] = s->has[i] || added->has[i];
+    }
+}
+
+void option_set_remove(struct option_set *s, const struct option_set *removed)
+{
+    for (int i = 0; i < OPTION_N; i++) {
+        s->has[i] = s->has[i] && !removed->has[i];
+    }
+}
+
+bool option_set_overlaps(const struct option_set *a, const struct option_set *b)
+{
+    for (int i = 0; i < OPTION_N; i++) {
+        if (a->has[i] && b->has[i]) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Print text from a column on, wrapped before column 80. */
@@ -169,11 +197,11 @@ static void print_wrapped(FILE *out, const char *text, int indent)
     putc('\n', out);
 }
 
-void option_print_help(FILE *out, option_mask mask)
+void option_print_help(FILE *out, const struct option_set *set)
 {
     enum { INDENT = 30 };
     for (int i = 0; i < OPTION_N; i++) {
-        if ((mask & OPTION_BIT_OF(i)) == 0) {
+        if (!set->has[i]) {
             continue;
         }
         int n = i < (int)sizeof(letters) - 1

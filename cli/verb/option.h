@@ -1,6 +1,6 @@
 /* Options of concordctl: one table for parsing, --help and completion.
  *
- * An option may precede or follow its verb. Each verb has a bit mask of the
+ * An option may precede or follow its verb. Each verb has the set of
  * options that it takes. */
 #ifndef CLI_VERB_OPTION_H
 #define CLI_VERB_OPTION_H
@@ -175,17 +175,20 @@ enum option_id {
         OPTION_N
 };
 
-/* A bit for each option. */
-__extension__ typedef unsigned __int128 option_mask;
-typedef char option_mask_has_all_bits[OPTION_N <= 128 ? 1 : -1];
+/* A set of options. {OPTION(DB), OPTION(RAW)} initializes one. */
+struct option_set {
+    bool has[OPTION_N];
+};
 
-#define OPTION_BIT_OF(number) ((option_mask)1 << (number))
-#define OPTION_BIT(id) OPTION_BIT_OF(OPTION_##id)
+#define OPTION(id) .has[OPTION_##id] = true
+
 /* The options of every verb that may connect to a node. */
-#define OPTION_CREDENTIALS                                                     \
-    (OPTION_BIT(USER) | OPTION_BIT(PASSWORD_FILE) | OPTION_BIT(TLS) |          \
-     OPTION_BIT(CACERT) | OPTION_BIT(CERT) | OPTION_BIT(KEY) |                 \
-     OPTION_BIT(TLS_NAME))
+extern const struct option_set option_credentials;
+
+void option_set_add(struct option_set *s, const struct option_set *added);
+void option_set_remove(struct option_set *s, const struct option_set *removed);
+bool option_set_overlaps(const struct option_set *a,
+                         const struct option_set *b);
 
 #define OPTION_TYPE_FLAG bool
 #define OPTION_TYPE_TEXT const char *
@@ -194,7 +197,7 @@ typedef char option_mask_has_all_bits[OPTION_N <= 128 ? 1 : -1];
 #define OPTION_TYPE_CHOICE int
 
 struct options {
-    option_mask seen; /* a bit for each option that was given */
+    struct option_set seen; /* the options that were given */
 #define OPTION_FIELD(id, name, type, field, value, min, max, help)             \
     OPTION_TYPE_##type field;
     OPTION_LIST(OPTION_FIELD)
@@ -214,7 +217,7 @@ bool option_is_choice(enum option_id id);
 /* The option that the word names, in any form that option_take accepts; -1 if
  * it is none. */
 int option_find(const char *word);
-/* Print the help of the options in the mask. */
-void option_print_help(FILE *out, option_mask mask);
+/* Print the help of the options in the set. */
+void option_print_help(FILE *out, const struct option_set *set);
 
 #endif

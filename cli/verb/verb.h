@@ -38,11 +38,11 @@ struct verb {
      * "[-- OPTION...]", "NAME -- COMMAND"; NULL: none. */
     const char *usage;
     const char *summary;
-    const char *details; /* NULL: none */
-    const char *example; /* without "concordctl" */
-    option_mask options; /* besides those that every verb takes */
-    int64_t timeout_ms;  /* default of --timeout; 0: no such option */
-    bool verbatim;       /* words after the first argument are never options */
+    const char *details;       /* NULL: none */
+    const char *example;       /* without "concordctl" */
+    struct option_set options; /* besides those that every verb takes */
+    int64_t timeout_ms;        /* default of --timeout; 0: no such option */
+    bool verbatim; /* words after the first argument are never options */
     /* Whether this verb can be left out before a command, as `exec` can. The
      * subcommand may be NULL. NULL: never. */
     bool (*is_implied_by)(const char *command, const char *subcommand);

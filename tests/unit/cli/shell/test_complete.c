@@ -10,15 +10,15 @@
 #include "cli/shell/complete.h"
 
 static const struct verb verbs[] = {
-    {.name = "get", .usage = "KEY", .options = OPTION_BIT(RAW)},
+    {.name = "get", .usage = "KEY", .options = {OPTION(RAW)}},
     {.name = "exec", .usage = "COMMAND [ARGUMENT...]", .verbatim = true},
-    {.name = "export", .usage = "[FILE]", .options = OPTION_BIT(FORMAT)},
-    {.name = "status", .summary = "s", .options = OPTION_BIT(HASH)},
+    {.name = "export", .usage = "[FILE]", .options = {OPTION(FORMAT)}},
+    {.name = "status", .summary = "s", .options = {OPTION(HASH)}},
     {.name = "stats"},
     {.name = "leader"},
-    {.name = "leader transfer", .options = OPTION_BIT(ENDPOINTS)},
-    {.name = "local restart", .options = OPTION_BIT(DIR)},
-    {.name = "local resume", .usage = "[NODE]", .options = OPTION_BIT(DIR)},
+    {.name = "leader transfer", .options = {OPTION(ENDPOINTS)}},
+    {.name = "local restart", .options = {OPTION(DIR)}},
+    {.name = "local resume", .usage = "[NODE]", .options = {OPTION(DIR)}},
     {.name = "verify", .usage = "DIR"},
     {.name = "completion", .usage = "bash|zsh|fish [WORD...]"}};
 static const struct verb_table table = {verbs, sizeof(verbs) / sizeof(*verbs),

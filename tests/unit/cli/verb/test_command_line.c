@@ -9,7 +9,7 @@ static const struct verb verbs[] = {
      .usage = "KEY",
      .summary = "print a value",
      .example = "get k",
-     .options = OPTION_BIT(RAW) | OPTION_BIT(ENDPOINTS),
+     .options = {OPTION(RAW), OPTION(ENDPOINTS)},
      .timeout_ms = 1000},
     {.name = "incr", .group = "keys", .usage = "KEY [BY]", .summary = "s"},
     {.name = "del", .group = "keys", .usage = "KEY...", .summary = "s"},
@@ -18,7 +18,7 @@ static const struct verb verbs[] = {
      .usage = "COMMAND [ARGUMENT...]",
      .summary = "s",
      .verbatim = true,
-     .options = OPTION_BIT(DIRECT)},
+     .options = {OPTION(DIRECT)}},
     {.name = "leader", .group = "cluster", .summary = "s"},
     {.name = "leader transfer",
      .group = "cluster",
@@ -28,7 +28,7 @@ static const struct verb verbs[] = {
      .group = "local",
      .usage = "[-- OPTION...]",
      .summary = "s",
-     .options = OPTION_BIT(NODES)},
+     .options = {OPTION(NODES)}},
     {.name = "local status", .group = "local", .summary = "s"},
 };
 
