@@ -9,7 +9,9 @@ enum {
     BYTES_PER_STEP = 4 * 1024 * 1024,
     /* A few bytes can be expensive: SETRANGE may create a value of 8 MiB. */
     STEP_US = 10000,
-    READ_BYTES = 1024 * 1024
+    READ_BYTES = 1024 * 1024,
+    /* No further read starts while this much waits to be applied. */
+    AHEAD_BYTES = 4 * 1024 * 1024
 };
 
 static bool step_is_over(const struct replica *r, uint64_t started_us)
@@ -174,16 +176,30 @@ static void apply_entry(struct replica *r, uint64_t index,
     r->events.applied(r->events.ctx, index, entry->term, NULL, NULL);
 }
 
-/* Prefetch the keys of the first entries, in the database of the first key. */
-static void prefetch(struct replica *r, const struct raftlog_entry *entries,
-                     size_t n)
+/* As raftlog_get, but also finds the entries that were read from disk. */
+static int get_entry(struct replica *r, uint64_t index,
+                     struct raftlog_entry *out)
+{
+    const struct raftlog_entry *entry = cache_get(&r->apply.ahead, index);
+    if (entry == NULL) {
+        return raftlog_get(r->log, index, out);
+    }
+    *out = *entry;
+    return 0;
+}
+
+/* Prefetch the keys of the next entries, in the database of the first key. */
+static void prefetch(struct replica *r)
 {
     struct bytes keys[STORE_PREFETCH_MAX];
+    struct raftlog_entry entry;
     unsigned n_keys = 0, first_db = 0, db;
-    for (size_t i = 0; i < n && i < STORE_PREFETCH_MAX; i++) {
-        if (entries[i].kind == RAFT_COMMAND &&
-            proposal_first_key(entries[i].data, entries[i].size, &db,
-                               &keys[n_keys]) &&
+    for (uint64_t i = r->apply.index + 1;
+         i <= r->apply.index + STORE_PREFETCH_MAX && i <= r->apply.commit &&
+         get_entry(r, i, &entry) == 0;
+         i++) {
+        if (entry.kind == RAFT_COMMAND &&
+            proposal_first_key(entry.data, entry.size, &db, &keys[n_keys]) &&
             (n_keys == 0 || db == first_db)) {
             first_db = db;
             n_keys++;
@@ -192,62 +208,88 @@ static void prefetch(struct replica *r, const struct raftlog_entry *entries,
     store_prefetch(machine_store(r->machine), first_db, keys, n_keys);
 }
 
-static void prefetch_cached(struct replica *r)
-{
-    struct raftlog_entry entries[STORE_PREFETCH_MAX];
-    size_t n = 0;
-    while (n < STORE_PREFETCH_MAX && r->apply.index + n < r->apply.commit &&
-           raftlog_get(r->log, r->apply.index + n + 1, &entries[n]) == 0) {
-        n++;
-    }
-    prefetch(r, entries, n);
-}
-
 static void apply_entries(struct replica *r);
+static void read_ahead(struct replica *r);
+
+/* Committed entries never change, so those in `ahead` stay valid even if the
+ * log releases them. Errors: ERR_NOMEM. */
+static int keep_entries(struct cache *ahead, uint64_t first,
+                        const struct raftlog_entry *entries, size_t n)
+{
+    int rv;
+    if (first != ahead->first + ahead->n) {
+        cache_clear(ahead, first);
+    }
+    rv = cache_reserve(ahead, n);
+    for (size_t i = 0; rv == 0 && i < n; i++) {
+        cache_push(ahead, &entries[i]);
+    }
+    return rv;
+}
 
 static void read_done(void *ctx, int status, uint64_t first,
                       const struct raftlog_entry *entries, size_t n)
 {
     struct replica *r = ctx;
-    uint64_t started_us = node_io_coarse_us(&r->io);
     r->apply.reading = false;
     if (status == ERR_STOPPED || r->failed) {
         return;
+    }
+    if (status == 0) {
+        status = keep_entries(&r->apply.ahead, first, entries, n);
     }
     if (status == ERR_NOMEM) {
         driver_fatal(r, status, "no memory to read entries from %llu on",
                      (unsigned long long)first);
         return;
     }
-    /* An installed snapshot may have replaced the state since the request.
-     * Entries that are left are read again. */
-    for (size_t i = 0; status == 0 && i < n && may_begin_entry(r) &&
-                       !step_is_over(r, started_us);
-         i++) {
-        if (first + i == r->apply.index + 1 && first + i <= r->apply.commit) {
-            if (i % STORE_PREFETCH_MAX == 0) {
-                prefetch(r, entries + i, n - i);
-            }
-            apply_entry(r, first + i, &entries[i]);
-        }
-    }
-    if (may_begin_entry(r) || is_in_entry(r)) {
-        report_step(r, started_us);
-    }
-    if (is_in_entry(r) || step_is_over(r, started_us)) {
-        r->apply.more = true;
-    } else {
+    read_ahead(r);
+    if (!r->apply.more) {
         apply_entries(r);
     }
 }
 
-/* Apply the next entry, or request it from disk. Errors: ERR_AGAIN requested;
- * ERR_BUSY try at the next tick; those of the log are fatal. */
+static int read_entries(struct replica *r, uint64_t first)
+{
+    int rv =
+        raftlog_read(r->log, first, r->apply.commit, READ_BYTES, read_done, r);
+    r->apply.reading = rv == 0;
+    return rv;
+}
+
+/* Free the entries of `ahead` that were applied or replaced by a snapshot, and
+ * request those after the rest. If the request fails, apply_next repeats it
+ * when it needs them. */
+static void read_ahead(struct replica *r)
+{
+    struct apply *a = &r->apply;
+    uint64_t next = a->ahead.first + a->ahead.n;
+    struct raftlog_entry entry;
+    if (next <= a->index + 1) {
+        cache_close(&a->ahead);
+        return;
+    }
+    cache_evict(&a->ahead, 0, a->index);
+    if (!a->reading && !r->failed && next <= a->commit &&
+        a->ahead.bytes < AHEAD_BYTES &&
+        raftlog_get(r->log, next, &entry) == ERR_AGAIN) {
+        (void)read_entries(r, next);
+    }
+}
+
+/* Whether the next entry may be among those that are being read. */
+static bool waits_for_read(const struct apply *a)
+{
+    return a->reading && cache_get(&a->ahead, a->index + 1) == NULL;
+}
+
+/* Apply the next entry, or request it from disk. Errors: ERR_AGAIN requested,
+ * or to be requested at the next tick; those of the log are fatal. */
 static int apply_next(struct replica *r, size_t *bytes)
 {
     struct apply *a = &r->apply;
     struct raftlog_entry entry;
-    int rv = raftlog_get(r->log, a->index + 1, &entry);
+    int rv = get_entry(r, a->index + 1, &entry);
     if (rv == 0) {
         void *block = block_ref(entry.block);
         *bytes += entry.size;
@@ -256,9 +298,7 @@ static int apply_next(struct replica *r, size_t *bytes)
         return 0;
     }
     if (rv == ERR_AGAIN) {
-        rv = raftlog_read(r->log, a->index + 1, a->commit, READ_BYTES,
-                          read_done, r);
-        a->reading = rv == 0;
+        rv = read_entries(r, a->index + 1);
         if (rv == 0 || rv == ERR_BUSY) {
             return ERR_AGAIN;
         }
@@ -284,14 +324,14 @@ static void apply_entries(struct replica *r)
     if (continues) {
         machine_continue(r->machine);
     }
-    while (a->index < a->commit && may_begin_entry(r) && !a->reading) {
+    while (a->index < a->commit && may_begin_entry(r) && !waits_for_read(a)) {
         if (n++ == ENTRIES_PER_STEP || bytes >= BYTES_PER_STEP ||
             step_is_over(r, started_us)) {
             a->more = true;
             break;
         }
         if (n % STORE_PREFETCH_MAX == 1) {
-            prefetch_cached(r);
+            prefetch(r);
         }
         if (apply_next(r, &bytes) != 0) {
             break;
@@ -301,6 +341,7 @@ static void apply_entries(struct replica *r)
         report_step(r, started_us);
     }
     a->more |= is_in_entry(r) && !r->install.active;
+    read_ahead(r);
     read_barrier_applied(r->barrier);
 }
 
@@ -327,6 +368,11 @@ bool apply_is_far_from(const struct replica *r, uint64_t index)
 {
     return snapshots_backlog_us(r->snapshots, index) >=
            r->options.snapshots.snapshot_work_us / 2;
+}
+
+void apply_close(struct replica *r)
+{
+    cache_close(&r->apply.ahead);
 }
 
 void apply_continue(struct replica *r)

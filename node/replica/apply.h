@@ -1,8 +1,9 @@
 /* Feeds committed entries to the machine, in order.
  *
  * The commit index kept here only rises; that of libraft may go down (B4).
- * Entries come from the log's cache, or else from disk, one read at a time. A
- * long backlog is applied in bounded steps. */
+ * Entries come from the log's cache, or else from disk: the next ones are read
+ * while earlier ones are applied. A long backlog is applied in bounded steps.
+ */
 #ifndef NODE_REPLICA_APPLY_H
 #define NODE_REPLICA_APPLY_H
 
@@ -10,6 +11,7 @@
 #include <stdint.h>
 
 #include "node/command/proposal.h"
+#include "raftlog/cache.h"
 #include "raftlog/raftlog.h"
 #include "snapshot/snapshot.h"
 
@@ -21,6 +23,7 @@ struct apply {
     uint64_t found_last;  /* the last index of the log when it was opened */
     bool reading;         /* entries are being read from disk */
     bool more;            /* the next loop iteration continues */
+    struct cache ahead;   /* committed entries that were read from disk */
     /* While the machine applies it: the entry, referenced, and its contents. */
     struct raftlog_entry entry;
     struct proposal proposal;
@@ -30,6 +33,7 @@ struct apply {
 void apply_committed(struct replica *r);
 /* A new loop iteration: continue if there is more. */
 void apply_continue(struct replica *r);
+void apply_close(struct replica *r);
 /* Whether applying the entries through `index` is expected to take at least
  * half of snapshot_work_us, by default 1 s. */
 bool apply_is_far_from(const struct replica *r, uint64_t index);

@@ -162,6 +162,7 @@ static void release(struct replica *r)
     trial_cancel(r);
     machine_free(r->machine); /* paused work still uses the other parts */
     trial_close(r);
+    apply_close(r);
     outbound_close(r);
     last_members_close(&r->last_members);
     replica_unload(r);

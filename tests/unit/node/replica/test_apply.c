@@ -87,11 +87,56 @@ static void test_apply_paused_read_postpones_the_entry(void **state)
     harness_close(&s);
 }
 
+/* The disk is read while entries are applied, and each entry only once. */
+static void test_apply_replay_reads_ahead_within_its_limit(void **state)
+{
+    enum { VALUE_BYTES = 100000, N_ENTRIES = 80 };
+    static char value[VALUE_BYTES + 1];
+    struct cache *ahead;
+    uint64_t last, term, index, end;
+    (void)state;
+    memset(value, 'v', VALUE_BYTES);
+    harness_open(&s, 1, 3);
+    harness_lead(&s);
+    for (unsigned i = 0; i < N_ENTRIES; i++) {
+        harness_propose(&s, "key", value);
+        harness_settle(&s);
+    }
+    last = raftlog_last_index(s.r->log);
+    term = replica_term(s.r);
+    harness_reopen(&s);
+    s.jobs_deferred = true;
+    s.r->io.coarse_us = slow_clock_us;
+    s.n_applied = 0;
+    ahead = &s.r->apply.ahead;
+    harness_append(&s, 2, term + 1, last, term, last, "", term, 0);
+    for (unsigned i = 0; i < 10; i++) {
+        harness_run_jobs(&s);
+    }
+    index = s.r->apply.index;
+    end = ahead->first + ahead->n;
+    assert_in_range(index, 1, 4); /* one step */
+    assert_in_range(ahead->bytes, 4 << 20, 5 << 20);
+    for (unsigned i = 0; i < N_ENTRIES; i++) {
+        apply_continue(s.r); /* no further read completes */
+    }
+    assert_true(end > index + 40);
+    assert_int_equal(s.r->apply.index, end - 1);
+    s.jobs_deferred = false;
+    harness_run_jobs(&s);
+    harness_settle(&s);
+    assert_int_equal(s.r->apply.index, last);
+    assert_int_equal(s.n_applied, N_ENTRIES);
+    assert_int_equal(ahead->capacity, 0);
+    harness_close(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_apply_slow_entries_take_several_iterations),
         cmocka_unit_test(test_apply_paused_read_postpones_the_entry),
+        cmocka_unit_test(test_apply_replay_reads_ahead_within_its_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
