@@ -167,7 +167,7 @@ const struct config_option config_options[] = {
     {.section = "Disk space",
      BYTES(START, "segment-bytes", segment_bytes, "64m", MIB, GIB,
            "Set the size of a segment file of the log. The log takes two to "
-           "four of them even if it is empty.")},
+           "six of them even if it is empty.")},
     {BYTES(LIVE, "snapshot-log-bytes", snapshot_log_bytes, "256m", MIB,
            1024 * GIB,
            "Take a snapshot of what has changed, and release the log before "

@@ -5,12 +5,14 @@
  *   requested  CONCORDKV COMPACT
  *   bytes      the log since the last one is as large as the live data, but at
  *              least a segment (the smallest unit of release), or
- *              snapshot_log_bytes
+ *              snapshot_log_bytes; not while a start replays that log
  *   entries    snapshot_entries were logged since the last one
  *   work       applying them again would take too long (replay.c)
  *   stop       the node stops, and a snapshot is quick (replay.c)
- *   deleted    the store can record only as many deleted keys again; beyond
- *              that, the next snapshot would be a base
+ *   shrunk     the snapshot files are more than twice as large as the live
+ *              data; a base replaces them
+ *   deleted    the store's record of deleted keys is half full; if it fills up,
+ *              the next snapshot must be a base
  *
  * Since a snapshot is usually a delta, which costs what has changed, the log
  * stays small whatever the size of the data.
@@ -36,6 +38,14 @@ enum {
 };
 
 static void update_reserve(struct snapshots *s);
+
+/* Whether committed entries that the log had at the start are not applied yet.
+ * Until they are, the size of the store says little about that of the data. */
+static bool is_replaying(const struct snapshots *s)
+{
+    struct snapshots_view v = snapshots_view(s);
+    return v.applied_index < s->found_index && v.applied_index < v.commit_index;
+}
 
 /* ---- superseded bytes ---- */
 
@@ -131,15 +141,20 @@ void compaction_reset_stats(struct compaction *c)
 
 /* ---- space ---- */
 
+/* An upper bound for the records of a base, before compression. */
+static uint64_t live_bytes(const struct snapshots *s)
+{
+    struct store_stats stats = snapshots_stats(s);
+    return stats.size.counts.data_bytes +
+           (stats.n_keys + stats.size.counts.n_elements) * RECORD_OVERHEAD;
+}
+
 /* Estimated size of the next base: the live data, compressed like the last
  * snapshot; uncompressed if this process has taken none. */
 static uint64_t next_base_bytes(const struct snapshots *s)
 {
     const struct compaction *c = &s->compaction;
-    struct store_stats stats = snapshots_stats(s);
-    uint64_t raw =
-        stats.size.counts.data_bytes +
-        (stats.n_keys + stats.size.counts.n_elements) * RECORD_OVERHEAD;
+    uint64_t raw = live_bytes(s);
     if (c->file_raw_bytes > 0 && c->file_bytes < c->file_raw_bytes) {
         double packed = (double)c->file_bytes / (double)c->file_raw_bytes;
         raw = (uint64_t)((double)raw * packed);
@@ -158,6 +173,21 @@ static void update_reserve(struct snapshots *s)
     s->compaction.reserved_data_bytes =
         snapshots_stats(s).size.counts.data_bytes;
     raftlog_set_reserve(s->log, reserve_bytes(s));
+}
+
+/* The deltas of deletions are small, so they cause no merge. A new base at
+ * least halves the chain, which bounds the bytes that this rule writes. It
+ * waits for a merge, for a peer that fetches the chain, and for free space. */
+bool compaction_has_shrunk(const struct snapshots *s)
+{
+    uint64_t base =
+        live_bytes(s) + snapshots_stats(s).size.token_memory + FILE_OVERHEAD;
+    uint64_t available;
+    return snapshot_chain_bytes(&s->chain, 0) >
+               2 * base + s->options->segment_bytes / 4 &&
+           s->merger == NULL && !serve_is_active(s) &&
+           !s->compaction.has_failed && !is_replaying(s) &&
+           file_free_bytes(s->dir, &available) == 0 && available >= base;
 }
 
 bool compaction_needs_base(const struct snapshots *s)
@@ -233,8 +263,9 @@ static const char *find_reason(const struct snapshots *s,
     if (s->damaged) {
         return "damaged";
     }
-    if (bytes >= o->snapshot_log_bytes ||
-        (bytes >= o->segment_bytes && bytes >= stats.size.counts.data_bytes)) {
+    if (!is_replaying(s) && (bytes >= o->snapshot_log_bytes ||
+                             (bytes >= o->segment_bytes &&
+                              bytes >= stats.size.counts.data_bytes))) {
         return "bytes";
     }
     if (entries >= o->snapshot_entries) {
@@ -245,6 +276,9 @@ static const char *find_reason(const struct snapshots *s,
     }
     if (s->replay.is_stopping) {
         return "stop";
+    }
+    if (compaction_has_shrunk(s)) {
+        return "shrunk";
     }
     return stats.has_many_deleted ? "deleted" : NULL;
 }

@@ -101,6 +101,7 @@ struct snapshots {
     uint64_t index; /* of its last file; 0: none */
     uint64_t taken_ms;
     uint64_t log_written; /* raftlog_stats.written_bytes when it was begun */
+    uint64_t found_index; /* the last one of the log at the start */
     bool damaged;         /* the next snapshot replaces all files */
 
     struct compaction compaction;
@@ -146,6 +147,8 @@ void compaction_reset_stats(struct compaction *c);
 /* Whether the disk has space for the next snapshot. If not, none is taken for a
  * while. */
 bool compaction_has_space(struct snapshots *s);
+/* Whether the chain is far larger than a new base would be. */
+bool compaction_has_shrunk(const struct snapshots *s);
 /* Whether a delta would take the space that the next base needs. */
 bool compaction_needs_base(const struct snapshots *s);
 /* Bytes that the disk lacks for the next base and `spare` bytes of log. */

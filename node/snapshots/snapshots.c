@@ -90,6 +90,7 @@ void snapshots_start(struct snapshots *s, struct raftlog *log,
                      uint64_t uncovered_bytes)
 {
     s->log = log;
+    s->found_index = raftlog_last_index(log);
     s->checked_ms = snapshots_now_ms(s);
     s->log_written = 0 - uncovered_bytes; /* unsigned: differences are right */
     compaction_reset(&s->compaction);

@@ -274,7 +274,8 @@ bool snapshotter_takes_changes(const struct snapshots *s)
 {
     return !s->damaged && s->chain.n_files > 0 &&
            s->chain.n_files < SNAPSHOT_FILES_MAX &&
-           snapshots_stats(s).knows_changes && !compaction_needs_base(s);
+           snapshots_stats(s).knows_changes && !compaction_needs_base(s) &&
+           !compaction_has_shrunk(s);
 }
 
 bool snapshotter_is_taking_base(const struct snapshots *s)

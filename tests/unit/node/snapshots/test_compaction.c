@@ -56,6 +56,53 @@ static void test_compaction_follows_a_log_as_large_as_the_data(void **state)
     fake_close(&n);
 }
 
+static void test_compaction_during_a_replay_waits_for_its_end(void **state)
+{
+    (void)state;
+    open_node();
+    write_keys(300, 3);
+    snapshots_start(n.s, n.log, 300 * VALUE);
+    n.view.applied_index = 299;
+    fake_advance(&n, FAKE_TICK_MS);
+    assert_int_equal(fake_stats(&n).n_done, 0);
+    n.view.applied_index = 300;
+    fake_advance(&n, FAKE_TICK_MS);
+    assert_int_equal(fake_status(&n).index, 300);
+    fake_close(&n);
+}
+
+/* Set keys to values that cannot be compressed, or delete them. */
+static void change_keys(unsigned first, unsigned end, bool deletes)
+{
+    static uint64_t seed = 1;
+    for (unsigned i = first; i < end; i++) {
+        char key[16];
+        snprintf(key, sizeof key, "k%u", i);
+        for (size_t at = 0; at < VALUE; at++) {
+            seed = seed * 6364136223846793005u + 1;
+            value[at] = (char)(seed >> 56 | 1);
+        }
+        fake_set(&n, key, deletes ? NULL : value);
+        fake_settle(&n);
+    }
+    fake_advance(&n, 2 * FAKE_TICK_MS);
+}
+
+static void test_compaction_after_deletions_shrinks_the_files(void **state)
+{
+    (void)state;
+    open_node();
+    change_keys(0, 250, false);
+    assert_true(fake_status(&n).bytes > 250 * VALUE);
+    change_keys(125, 250, true);
+    assert_int_equal(fake_stats(&n).n_done, 1);
+    change_keys(25, 125, true);
+    assert_in_range(fake_status(&n).bytes, 25 * VALUE, 26 * VALUE);
+    change_keys(0, 5, false);
+    assert_int_equal(fake_stats(&n).n_done, 2);
+    fake_close(&n);
+}
+
 /* A fast writer could otherwise fill the disk between two ticks. */
 static void test_compaction_reserve_grows_with_the_data_at_once(void **state)
 {
@@ -209,6 +256,8 @@ int main(void)
         cmocka_unit_test(test_compaction_counts_superseded_bytes),
         cmocka_unit_test(test_compaction_follows_a_log_as_large_as_the_data),
         cmocka_unit_test(test_compaction_reserve_grows_with_the_data_at_once),
+        cmocka_unit_test(test_compaction_during_a_replay_waits_for_its_end),
+        cmocka_unit_test(test_compaction_after_deletions_shrinks_the_files),
         cmocka_unit_test(test_compaction_requested_twice_is_done_once),
         cmocka_unit_test(test_compaction_is_recorded_in_histograms),
         cmocka_unit_test(test_compaction_is_limited_to_its_rate),
