@@ -3,7 +3,9 @@
 
 At each peak the data grow from 15% to 85% of the node's memory limit, and the sizes of the values
 change. The node is never restarted. Instead, a copy of its data directory is started in a second
-container at each peak and after it, as after a kill. Its files are then in the page cache.
+container at each peak and after it, as after a kill. Its files are not in the page cache. A
+restart lasts from the start of the program to its first read. The time that Docker needs before it
+starts the program is listed separately.
 
 Writes long-life.svg and long-life.csv: resident memory, data, disk use, bytes written, and the
 estimated and the measured time of a restart. Ends with exit code 1 at the first -OOM, wrong
@@ -39,13 +41,16 @@ TICK_S = 0.25
 STEP_BYTES_MAX = 8 * MIB
 N_SAMPLES_MAX = 1200
 PORT = 6379
+# Docker creates the process, and may wait for seconds before it runs the program in it.
+START = 'read now idle </proc/uptime && echo $now >/started && exec /concordkv "$@"'
 
 
 def make_image(program: Path, name: str, folder: Path) -> None:
-    """Make an image of the program and the libraries that it loads."""
+    """Make an image of the program, a shell, and the libraries that they load."""
     with tarfile.open(folder / 'image.tar', 'w', dereference=True) as tar:
         tar.add(program, 'concordkv')
-        for library in re.findall(r'(/\S+) \(0x', common.run('ldd', program)):
+        tar.add('/bin/sh', 'sh')
+        for library in set(re.findall(r'(/\S+) \(0x', common.run('ldd', program, '/bin/sh'))):
             tar.add(library)
     common.run('docker', 'import', folder / 'image.tar', name)
 
@@ -75,7 +80,8 @@ def process_times(pid: int) -> tuple[float, float]:
 class Container(NamedTuple):
     pid: int
     client: Client
-    start_s: float  # from the start of the process to its first read
+    docker_s: float  # from the creation of the process to the start of the program
+    start_s: float  # from then to the first read
     start_processor_s: float
 
 
@@ -91,14 +97,18 @@ def connect(pid: int) -> Client:
 def container(image: str, name: str, data: Path, log: Path) -> Iterator[Container]:
     common.run('docker', 'create', '--name', name, '--network', 'none', '--volume', f'{data}:/data',
                '--memory', f'{CONTAINER_MIB}m', '--memory-swap', f'{CONTAINER_MIB}m', image,
-               '/concordkv', '--id', 1, '--data-dir', '/data', '--bootstrap-wait-ms', 0,
+               '/sh', '-c', START, 'sh',
+               '--id', 1, '--data-dir', '/data', '--bootstrap-wait-ms', 0,
                '--listen-client', f'127.0.0.1:{PORT}', '--listen-peer', '127.0.0.1:7379')
     try:
         common.run('docker', 'start', name)
         pid = int(common.run('docker', 'inspect', '--format', '{{.State.Pid}}', name))
         with contextlib.closing(connect(pid)) as client:
             common.wait(lambda: client.call(('EXISTS', 'nothing')) == [0], 'first read')
-            yield Container(pid, client, *process_times(pid))
+            age_s, processor_s = process_times(pid)
+            start_s = (time.clock_gettime(time.CLOCK_BOOTTIME) -
+                       float(Path(f'/proc/{pid}/root/started').read_text()))
+            yield Container(pid, client, age_s - start_s, start_s, processor_s)
     finally:
         try:
             common.run('sh', '-c', 'docker logs "$0" >"$1" 2>&1', name, log)
@@ -112,6 +122,13 @@ def disk_bytes(folder: Path) -> int:
         with contextlib.suppress(FileNotFoundError):
             total += path.stat().st_blocks * 512
     return total
+
+
+def drop_from_cache(folder: Path) -> None:
+    """A node writes past the page cache, so its next start reads from the disk."""
+    for path in filter(Path.is_file, folder.rglob('*')):
+        with open(path, 'rb') as file:
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
 
 class Sample(NamedTuple):
@@ -148,7 +165,7 @@ class Run:
         if not 0 < self.limit < CONTAINER_MIB * MIB:
             sys.exit('the container has no memory limit: Docker needs the memory controller')
         self.table = common.Table('minute', 'data MiB', 'resident MiB', 'disk MiB', 'written MiB',
-                                  'estimate s', 'restart s', 'processor s')
+                                  'estimate s', 'restart s', 'processor s', 'Docker s')
 
     def minute(self) -> float:
         return (time.monotonic() - self.started - self.waited_s) / 60
@@ -180,6 +197,7 @@ class Run:
         finally:
             os.kill(self.node.pid, signal.SIGCONT)
         os.sync()  # or the start would wait for the writes of the copy
+        drop_from_cache(copy)
         with container(self.image, f'{self.image}-copy', copy,
                        self.args.output / 'long-life-copy.log') as other:
             self.restarts.append(Restart(s.minute, other.start_s, s.restart_estimate_s))
@@ -189,7 +207,7 @@ class Run:
         self.table.row(f'{s.minute:.1f}', *(f'{mib:,.0f}' for mib in (
             s.data_mib, s.resident_mib, s.disk_mib, s.log_written_mib + s.snapshots_written_mib)),
             f'{s.restart_estimate_s:.2f}', f'{other.start_s:.2f}',
-            f'{other.start_processor_s:.2f}')
+            f'{other.start_processor_s:.2f}', f'{other.docker_s:.2f}')
         self.write_results()
         if other.start_s > self.args.restart_s_max:
             raise Failure(f'a restart took {other.start_s:.1f} s')
