@@ -8,6 +8,7 @@
  * The entry counts twice, because the leader copies it into the log, and each
  * node copies its reply. */
 #include "node/eval/state.h"
+#include "util/number.h"
 
 enum {
     /* Of the free memory, the heap gets this share, in whole steps: the engine
@@ -16,11 +17,6 @@ enum {
     LUA_STEP_BYTES = 64 * 1024 * 1024
 };
 
-static uint64_t excess(uint64_t a, uint64_t b)
-{
-    return a > b ? a - b : 0;
-}
-
 /* The trial keeps what a write replaces, although the store no longer counts
  * it. So the writes take at least their own size. */
 static uint64_t free_bytes(const struct eval *e)
@@ -28,18 +24,19 @@ static uint64_t free_bytes(const struct eval *e)
     const struct eval_request *q = &e->request;
     uint64_t written = buffer_size(&e->effects);
 
-    return excess(q->host->memory.max,
-                  q->host->memory.used +
-                      (q->added_bytes > written ? q->added_bytes : written));
+    return number_excess(q->host->memory.max,
+                         q->host->memory.used + (q->added_bytes > written
+                                                     ? q->added_bytes
+                                                     : written));
 }
 
 static uint64_t lua_excess(const struct eval *e)
 {
     const struct eval_host *host = e->request.host;
 
-    return host->lua_may_grow
-               ? excess(script_engine_heap(e->engine), host->lua_bytes_max)
-               : 0;
+    return host->lua_may_grow ? number_excess(script_engine_heap(e->engine),
+                                              host->lua_bytes_max)
+                              : 0;
 }
 
 uint64_t allowance_entry_max(const struct eval *e)
@@ -49,7 +46,7 @@ uint64_t allowance_entry_max(const struct eval *e)
 
     /* Below level 4, a member of release 0.3 may have to apply the entry. */
     if (q->has_script && q->host->entry_may_grow && q->env->limits != NULL) {
-        max += excess(free_bytes(e), lua_excess(e)) / 2;
+        max += number_excess(free_bytes(e), lua_excess(e)) / 2;
     }
     return max < EVAL_ENTRY_MAX ? max : EVAL_ENTRY_MAX;
 }
@@ -66,7 +63,7 @@ bool allowance_lua_is_exceeded(const struct eval *e)
 {
     uint64_t bytes = lua_excess(e);
 
-    return bytes > 0 &&
-           bytes + 2 * excess(eval_recorded_bytes(e), e->request.entry_max) >
-               free_bytes(e);
+    return bytes > 0 && bytes + 2 * number_excess(eval_recorded_bytes(e),
+                                                  e->request.entry_max) >
+                            free_bytes(e);
 }

@@ -2,6 +2,7 @@
 
 #include "node/command/bound.h"
 #include "node/replica/state.h"
+#include "util/number.h"
 
 enum { SHARE_MS = 500, REPORT_MS = 60000 };
 enum { FRAME_BYTES = 512 }; /* of an element in a reply, at most */
@@ -14,11 +15,6 @@ static uint64_t lower_limit(uint64_t a, uint64_t b)
     return a != 0 && (b == 0 || a < b) ? a : b;
 }
 
-static uint64_t less(uint64_t a, uint64_t b)
-{
-    return a > b ? a - b : 0;
-}
-
 void replica_set_free_memory(struct replica *r, uint64_t free_bytes)
 {
     uint64_t allocated = machine_allocated_bytes(r->machine);
@@ -28,11 +24,13 @@ void replica_set_free_memory(struct replica *r, uint64_t free_bytes)
         return; /* the data are in memory, but not in the store */
     }
     machine_get_size(r->machine, &size);
-    allocated = less(allocated, size.counts.deleted_bytes + size.token_memory);
+    allocated =
+        number_excess(allocated, size.counts.deleted_bytes + size.token_memory);
     r->memory.fitting_bytes =
         free_bytes > 0
             ? allocated + free_bytes
-            : less(store_memory_min(&size.counts), size.token_memory) + 1;
+            : number_excess(store_memory_min(&size.counts), size.token_memory) +
+                  1;
 }
 
 static uint64_t own_limit(const struct replica *r)
@@ -330,8 +328,8 @@ void memory_dropped(struct replica *r, const struct proposal *p)
 
     if (*sum + *n > 0) {
         struct command_growth growth = proposal_growth(p);
-        *sum -= growth_bytes(&growth) < *sum ? growth_bytes(&growth) : *sum;
-        *n -= growth.n_copies < *n ? growth.n_copies : *n;
+        *sum = number_excess(*sum, growth_bytes(&growth));
+        *n = number_excess(*n, growth.n_copies);
     }
 }
 

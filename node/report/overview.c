@@ -3,16 +3,13 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "util/number.h"
+
 static const char *const number_names[] = {
 #define SUMMARY_NAME(name) #name,
     SUMMARY_NUMBERS(SUMMARY_NAME)
 #undef SUMMARY_NAME
 };
-
-static uint64_t excess(uint64_t a, uint64_t b)
-{
-    return a > b ? a - b : 0;
-}
 
 static bool is_recent(const struct overview_member *m, uint64_t now_ms)
 {
@@ -302,9 +299,9 @@ static void put_lag(struct buffer *b, const struct overview *o,
     bool known = m != NULL;
 
     if (m != NULL) {
-        lag = excess(present ? m->summary.numbers[SUMMARY_commit_index]
-                             : st->commit_index,
-                     m->summary.numbers[SUMMARY_applied_index]);
+        lag = number_excess(present ? m->summary.numbers[SUMMARY_commit_index]
+                                    : st->commit_index,
+                            m->summary.numbers[SUMMARY_applied_index]);
     }
     for (unsigned i = 0; leader != NULL && i < leader->summary.n_lags; i++) {
         uint64_t entries = leader->summary.lags[i].entries;
@@ -360,8 +357,8 @@ static void put_changes(struct buffer *b, const struct overview *o,
                         uint64_t now_ms)
 {
     buffer_printf(b, "\"changes\":[");
-    for (uint64_t i = excess(o->n_changes, OVERVIEW_CHANGES); i < o->n_changes;
-         i++) {
+    for (uint64_t i = number_excess(o->n_changes, OVERVIEW_CHANGES);
+         i < o->n_changes; i++) {
         const struct overview_change *c = &o->changes[i % OVERVIEW_CHANGES];
 
         buffer_printf(b, "{");
@@ -384,7 +381,7 @@ static void put_history(struct buffer *b, const struct overview *o,
         bool is_age = k == SUMMARY_N_TRAFFIC;
 
         buffer_printf(b, "\"%s\":[", is_age ? "age_ms" : number_names[k]);
-        for (uint64_t i = excess(o->n_samples, OVERVIEW_SAMPLES);
+        for (uint64_t i = number_excess(o->n_samples, OVERVIEW_SAMPLES);
              i < o->n_samples; i++) {
             const struct overview_sample *s = &o->samples[i % OVERVIEW_SAMPLES];
 
