@@ -124,18 +124,25 @@ static bool prepare_trial(struct session *session,
 
 /* A follower leaves this to the leader, which decides at EXEC. So does the
  * leader while earlier requests wait, because they may delete data. */
-static bool lacks_memory(struct session *session, uint64_t flags)
+static bool lacks_memory(struct session *session, const struct command *c,
+                         uint32_t argc, const struct bytes *argv)
 {
+    struct command_queue *q = client_of(session)->transaction.queue;
     const struct replica *replica = session->core->replica;
     struct oom_memory memory;
-    if (client_of(session)->transaction.queue->trial != NULL ||
-        session_first(session) != NULL || replica == NULL ||
+    if (q->trial != NULL || session_first(session) != NULL || replica == NULL ||
         !replica_is_leader(replica)) {
         return false;
     }
     memory = replica_memory(replica);
-    return oom_refuses(&memory,
-                       &(struct oom_demand){OOM_QUEUE, .flags = flags});
+    if (!memory.has_queues && oom_exceeds(&memory, 0)) {
+        q->actions |= worker_actions(memory.keys, c, argc, argv);
+    }
+    return oom_refuses(
+        &memory,
+        &(struct oom_demand){
+            OOM_QUEUE, .flags = q->flags | command_called_flags(c, argc, argv),
+            .actions = q->actions});
 }
 
 /* Queue a command. Returns NULL, or the error to reply. */
@@ -150,8 +157,7 @@ static const char *queue_add(struct session *session,
                              : command_encoded_size(argc, argv);
     uint32_t n_keys = command_effects(command, argc, argv).keys.n;
     unsigned db = q->db;
-    if (lacks_memory(session,
-                     q->flags | command_called_flags(command, argc, argv))) {
+    if (lacks_memory(session, command, argc, argv)) {
         return COMMAND_ERROR_MEMORY;
     }
     n_keys += n_keys == 0;

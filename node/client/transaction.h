@@ -17,6 +17,7 @@ struct command_queue {
     uint32_t n, argc_max;
     uint32_t n_keys;      /* with one for each command without keys */
     uint64_t cost;        /* sum of session_command_cost */
+    unsigned actions;     /* enum worker_action, for OOM_QUEUE */
     bool is_new;          /* see command_is_new */
     uint8_t db;           /* selected after the last command */
     bool returns_value;   /* see session_returns_value */

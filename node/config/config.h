@@ -72,6 +72,9 @@ struct config {
     uint64_t client_stall_timeout_ms;
     uint64_t client_memory_bytes;
     uint64_t memory_max;
+    char worker_record_keys[CONFIG_PATH_MAX];
+    char worker_queue_keys[CONFIG_PATH_MAX];
+    char worker_schedule_keys[CONFIG_PATH_MAX];
     uint64_t slowlog_us;
     uint64_t slowlog_max;
     uint64_t changes_bytes;

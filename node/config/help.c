@@ -68,6 +68,8 @@ static void text_wrap(struct text *t, const char *s)
 
 static void help_option(struct text *t, const struct config_option *o)
 {
+    enum { SHORT_DEFAULT_MAX = 30 }; /* a longer one gets its own lines */
+    bool is_long = o->value != NULL && strlen(o->value) > SHORT_DEFAULT_MAX;
     char line[256];
     char low[VALUE_TEXT_MAX], high[VALUE_TEXT_MAX];
 
@@ -77,7 +79,9 @@ static void help_option(struct text *t, const struct config_option *o)
         text_puts(t, "  (required");
     } else {
         snprintf(line, sizeof line, "  (default %s",
-                 o->value[0] != '\0' ? o->value : "empty");
+                 is_long               ? "below"
+                 : o->value[0] != '\0' ? o->value
+                                       : "empty");
         text_puts(t, line);
     }
     if (o->kind == OPTION_NUMBER) {
@@ -88,6 +92,10 @@ static void help_option(struct text *t, const struct config_option *o)
     }
     text_puts(t, o->live ? "; live)\n" : ")\n");
     text_wrap(t, o->help);
+    if (is_long) {
+        text_puts(t, "      Default:\n");
+        text_wrap(t, o->value);
+    }
 }
 
 size_t config_help(char *out, size_t out_size)

@@ -193,6 +193,20 @@ const struct config_option config_options[] = {
          "value of the connected voters counts. 0 sets 60% of the memory of "
          "the machine or "
          "container.")},
+    {TEXT(LIVE, "worker-record-keys", worker_record_keys, "patterns",
+          WORKER_RECORD_KEYS, 0,
+          "List the keys in which workers record the jobs that they have "
+          "popped. Above --memory-max, writes to these keys have a reserve. "
+          "A command name before a pattern restricts it to that command.")},
+    {TEXT(LIVE, "worker-queue-keys", worker_queue_keys, "patterns",
+          WORKER_QUEUE_KEYS, 0,
+          "List the queues of those workers. While the reserve is used up, "
+          "pops from these keys get -OOM, so the jobs stay in their queues.")},
+    {TEXT(LIVE, "worker-schedule-keys", worker_schedule_keys, "patterns",
+          WORKER_SCHEDULE_KEYS, 0,
+          "List the keys from which a script removes due jobs, which its "
+          "client then enqueues. Above --memory-max, that script gets -OOM, "
+          "so the jobs stay scheduled.")},
     {BYTES(
         LIVE, "changes-bytes", changes_bytes, "32m", 64 * KIB, GIB,
         "Keep this much of the latest changes for CHANGES, from the first "

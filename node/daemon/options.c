@@ -195,6 +195,8 @@ void daemon_replica_options(const struct config *c, struct replica_options *out)
         c->script_memory_max > 0 ? c->script_memory_max : memory_limit() / 8;
     out->token_memory_max = c->token_memory_max;
     out->request_bytes_max = request_bytes(c);
+    out->worker_keys = (struct worker_keys){
+        c->worker_record_keys, c->worker_queue_keys, c->worker_schedule_keys};
     out->entry_may_grow = c->request_bytes_max == 0;
     out->lua_may_grow = c->script_memory_max == 0;
     out->segment_bytes = c->segment_bytes;

@@ -83,13 +83,13 @@ static void run_request(struct eval *e, const struct proposal *p)
 {
     const struct eval_request *q = &e->request;
 
+    e->request.actions =
+        worker_actions_of(oom_worker_keys(&q->host->memory), p);
     if (eval_lacks_memory(e, (struct oom_demand){OOM_TRY, .proposal = p})) {
         record_limit(e, COMMAND_ERROR_MEMORY);
         return;
     }
-    if (oom_is_record_of_worker(p)) {
-        e->request.is_record = true;
-    } else if (p->needs_trial) {
+    if (p->needs_trial) {
         e->request.has_pushed = oom_exceeds(&q->host->memory, 0) &&
                                 proposal_calls(p, COMMAND_DENYOOM);
     } else if (oom_is_of_worker(&q->host->memory, p)) {
@@ -98,10 +98,12 @@ static void run_request(struct eval *e, const struct proposal *p)
     q->env->runner = p->needs_trial ? run_command : check_command;
     q->env->runner_ctx = e;
     proposal_run(p, q->env, &e->reply);
-    if (q->has_pushed &&
-        eval_lacks_memory(
-            e, (struct oom_demand){OOM_PUSHED, .flags = q->written_flags})) {
-        record_limit(e, COMMAND_ERROR_MEMORY);
+    if (eval_lacks_memory(
+            e, (struct oom_demand){OOM_END, .flags = q->written_flags,
+                                   .has_script = q->has_script,
+                                   .has_pushed = q->has_pushed})) {
+        /* Redis refuses a push too, but no removal. */
+        record_limit(e, q->has_pushed ? COMMAND_ERROR_MEMORY : EVAL_ERROR_FULL);
     }
     if (q->env->error == 0 && p->trial.token.size > 0) {
         tokens_keep(e, p);

@@ -54,8 +54,7 @@ void record_check(struct eval *e, struct buffer *reply, size_t start)
                eval_lacks_memory(e, (struct oom_demand){
                                         OOM_KEEP, .flags = q->written_flags,
                                         .bytes = memory - q->memory_before})) {
-        record_limit(e, COMMAND_ERROR_MEMORY
-                     " The request had no effect." LIMIT_MARK_MEMORY);
+        record_limit(e, EVAL_ERROR_FULL);
     }
 }
 
@@ -140,6 +139,15 @@ static void record(struct eval *e, const struct effect *effect)
     }
 }
 
+unsigned record_actions(const struct eval *e, const struct command *c,
+                        uint32_t argc, const struct bytes *argv)
+{
+    const struct oom_memory *memory = &e->request.host->memory;
+
+    return oom_exceeds(memory, 0) ? worker_actions(memory->keys, c, argc, argv)
+                                  : 0;
+}
+
 void record_command(struct eval *e, const struct command *c, bool resp3,
                     uint32_t argc, const struct bytes *argv,
                     struct buffer *reply)
@@ -156,6 +164,9 @@ void record_command(struct eval *e, const struct command *c, bool resp3,
     bool client_resp3 = env->resp3;
     uint64_t before = n_changes(env->store);
     size_t start = buffer_size(reply);
+    unsigned actions = record_actions(e, c, argc, argv);
+    /* Only this command may show that the entry uses the reserve of records. */
+    bool marks_record = (actions & q->actions & WORKER_RECORDS) != 0;
 
     if ((c->flags & COMMAND_IMPORTS) != 0) {
         resp_error(reply, "ERR IMPORT can be repeated, and takes no token");
@@ -179,10 +190,11 @@ void record_command(struct eval *e, const struct command *c, bool resp3,
     env->resp3 = client_resp3;
     if (n_changes(env->store) != before) {
         q->written_flags |= command_called_flags(c, argc, argv);
+        q->actions |= actions;
         q->n_work += env->n_work;
         q->n_processed += env->n_processed;
         record(e, &effect);
-    } else if ((c->flags & COMMAND_PUBLISHES) != 0 &&
+    } else if (((c->flags & COMMAND_PUBLISHES) != 0 || marks_record) &&
                buffer_size(reply) > start && buffer_data(reply)[start] != '-') {
         record(e, &effect);
     }

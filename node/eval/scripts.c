@@ -80,6 +80,7 @@ static const char *refusal(const struct call *call, const struct command *c,
             call->eval,
             (struct oom_demand){
                 OOM_CALL, .flags = command_called_flags(c, argc, argv),
+                .actions = record_actions(call->eval, c, argc, argv),
                 .allows_oom = (call->flags & SCRIPT_ALLOW_OOM) != 0,
                 .has_written = q->written_flags != 0})) {
         return COMMAND_ERROR_MEMORY;

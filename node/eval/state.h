@@ -7,6 +7,8 @@
 
 #define EVAL_ERROR_MEMORY                                                      \
     "ERR script found no free memory and had no effect" LIMIT_MARK_MEMORY
+#define EVAL_ERROR_FULL                                                        \
+    COMMAND_ERROR_MEMORY " The request had no effect." LIMIT_MARK_MEMORY
 
 enum { EVAL_USE_SLOTS = 1 << 16 };
 
@@ -27,7 +29,7 @@ struct eval_request {
     uint64_t argument_bytes;      /* of a plain request, so far */
     bool ends_trial;              /* it has a command with COMMAND_NO_TRIAL */
     bool has_pushed;              /* above the limit, so it must take too */
-    bool is_record;               /* oom_is_record_of_worker */
+    unsigned actions;             /* enum worker_action, of its writes */
     const struct rights *rights;  /* NULL: all */
 };
 
@@ -47,9 +49,9 @@ static inline bool eval_lacks_memory(struct eval *e, struct oom_demand demand)
 {
     bool lacks;
 
-    demand.is_record = e->request.is_record;
+    demand.actions |= e->request.actions;
     if (demand.step == OOM_KEEP && e->request.has_pushed) {
-        demand.flags |= COMMAND_TAKES; /* or OOM_PUSHED refuses it */
+        demand.flags |= COMMAND_TAKES; /* or OOM_END refuses it */
     }
     lacks = oom_refuses(&e->request.host->memory, &demand);
     if (lacks && oom_may_begin_move(&demand)) {
@@ -82,6 +84,9 @@ void record_check_size(struct eval *e, uint64_t reply_bytes);
 /* Run a command of a request that is only checked, as applying will. */
 void record_plain(struct eval *e, const struct command *c, uint32_t argc,
                   const struct bytes *argv, struct buffer *reply);
+/* The worker_action bits of a command; 0 while the data are below the limit. */
+unsigned record_actions(const struct eval *e, const struct command *c,
+                        uint32_t argc, const struct bytes *argv);
 /* Run a command that is no script in the selected database, and record it if it
  * has an effect. */
 void record_command(struct eval *e, const struct command *c, bool resp3,

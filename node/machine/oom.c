@@ -1,21 +1,25 @@
-/* Above the limit, nothing may add data. The exceptions let a queue drain: each
- * has a reserve, so that the memory stays bounded. */
+/* Above the limit, a request that adds data is refused, unless it helps to
+ * drain a queue. Such requests have reserves, so the memory stays bounded. A
+ * request must be judged by the reserve that node/replica/memory.c charges for
+ * its entry; otherwise that reserve would never be used up. */
 #include "node/machine/oom.h"
 
-#include <string.h>
-
 #include "node/command/category.h"
+#include "util/number.h"
 
 enum {
-    /* For workers and consumer groups: a share of the limit, and some bytes. */
+    /* Each reserve has 1/RESERVE_SHARE of the limit, plus RESERVE_BYTES. */
     RESERVE_SHARE = 16,
     RESERVE_BYTES = 1024 * 1024,
-    /* What one trial may add beyond its reserve. */
+    /* The trial that exceeds its reserve may add at most this much. */
     CROSSING_BYTES_MAX = 64 * 1024 * 1024,
-    /* For claims, moves and the records of jobs that are taken: more than the
-       request that crossed has added. */
+    /* Claims, moves and records may exceed their reserve by this much, so that
+     * they continue after the largest trial has exceeded it. */
     LAST_RESERVE_BYTES = 2 * CROSSING_BYTES_MAX
 };
+
+/* The commands that can make the data larger. */
+#define GROWS (COMMAND_DENYOOM | COMMAND_DRAINS | COMMAND_MOVES)
 
 static uint64_t reserve_bytes(const struct oom_memory *memory)
 {
@@ -26,12 +30,11 @@ uint64_t oom_free_bytes(const struct oom_memory *memory)
 {
     uint64_t end = memory->max + reserve_bytes(memory);
 
-    return memory->max == 0     ? UINT64_MAX
-           : end > memory->used ? end - memory->used
-                                : 0;
+    return memory->max == 0 ? UINT64_MAX : number_excess(end, memory->used);
 }
 
-/* A claim adds little, and lets a worker finish the jobs of one that died. */
+/* When the reserve of groups is used up, refuse deliveries but admit claims. A
+ * claim adds little, and lets a worker finish the jobs of a dead worker. */
 static bool refuses_group(const struct oom_memory *memory,
                           const struct proposal *p)
 {
@@ -47,94 +50,37 @@ static bool refuses_group(const struct oom_memory *memory,
            memory->borrowed_by_groups > reserve + LAST_RESERVE_BYTES;
 }
 
-/* A move adds at most a key, so it continues after the other requests stop. */
+/* A move such as LMOVE adds at most a key, so it may exceed its reserve. */
 static bool refuses_moves(const struct oom_memory *memory)
 {
     return memory->borrowed_by_workers >
            reserve_bytes(memory) + LAST_RESERVE_BYTES;
 }
 
-/* ---- workers that pop a job and then record it ----
- *
- * Only the keys tell their requests from those of other applications: a worker
- * records a job on another connection than it has popped it, and a proxy
- * gives all clients one address. Their pops stop when the reserve is used up,
- * and their records only LAST_RESERVE_BYTES later. */
+/* ---- workers whose keys the options name ---- */
 
-static bool ends_with(struct bytes key, const char *end)
+const struct worker_keys *oom_worker_keys(const struct oom_memory *memory)
 {
-    size_t size = strlen(end);
-
-    return key.size >= size && bytes_is(bytes_after(key, key.size - size), end);
+    return oom_exceeds(memory, LAST_RESERVE_BYTES) ? memory->keys : NULL;
 }
 
-static bool contains(struct bytes key, const char *part)
+/* Pops stop when the reserve of records is used up, and records only
+ * LAST_RESERVE_BYTES later. So a job that was popped can still be recorded. */
+static bool refuses_pop(const struct oom_memory *memory, unsigned actions)
 {
-    return key.size > 0 &&
-           memmem(key.data, key.size, part, strlen(part)) != NULL;
+    return (actions & WORKER_POPS) != 0 &&
+           memory->borrowed_by_records > reserve_bytes(memory);
 }
 
-/* Celery and Sidekiq can be set to put a prefix before each key. */
-static bool is_key_of_worker(const struct command *c, struct bytes key)
+static bool refuses_record(const struct oom_memory *memory, uint64_t bytes)
 {
-    static const char *const of_rq[] = {
-        "rq:worker", "rq:wip:", "rq:clean_registries:", "rq:scheduler-lock:"};
-
-    for (size_t i = 0; i < sizeof of_rq / sizeof *of_rq; i++) {
-        if (bytes_starts(key, bytes_of(of_rq[i]))) {
-            return true;
-        }
-    }
-    if (c->code == COMMAND_CODE_ZADD &&
-        (bytes_is(key, "retry") || ends_with(key, ":retry") ||
-         bytes_is(key, "dead") || ends_with(key, ":dead"))) {
-        return true;
-    }
-    return ends_with(key, "unacked_index") || ends_with(key, "unacked_mutex") ||
-           contains(key, "celery-task") || contains(key, "_kombu.binding.");
-}
-
-/* proposal_visit_cb */
-static void note_key(void *ctx, const struct command *c, uint32_t argc,
-                     const struct bytes *argv)
-{
-    *(bool *)ctx |= (c->flags & COMMAND_WRITE) != 0 && c->first_key == 1 &&
-                    argc > 1 && is_key_of_worker(c, argv[1]);
-}
-
-/* Only a trial shows how much a script or a copy adds. */
-bool oom_is_record_of_worker(const struct proposal *p)
-{
-    bool has_key = false;
-
-    proposal_visit(p, note_key, &has_key);
-    return has_key &&
-           !proposal_calls(p, COMMAND_TRIAL | COMMAND_COPIES | COMMAND_BUILDS);
-}
-
-static bool admits_record(const struct oom_memory *memory, uint64_t bytes)
-{
-    return memory->borrowed_by_records + bytes <=
+    return memory->borrowed_by_records + bytes >
            reserve_bytes(memory) + LAST_RESERVE_BYTES;
-}
-
-/* Other pops continue, because they free memory. The queues of Celery and
- * Sidekiq can have any name, but both use BRPOP. */
-static bool refuses_pop(const struct oom_memory *memory,
-                        const struct proposal *p)
-{
-    if (memory->borrowed_by_records <= reserve_bytes(memory) ||
-        p->kind != PROPOSAL_COMMAND) {
-        return false;
-    }
-    return p->code == COMMAND_CODE_BRPOP ||
-           ((p->code == COMMAND_CODE_BLPOP || p->code == COMMAND_CODE_LPOP) &&
-            bytes_starts(p->argv[1], bytes_of("rq:queue:")));
 }
 
 /* ---- other workers ---- */
 
-/* The commands of a request, by what they add. */
+/* The kinds of data that the commands of a request add. */
 struct additions {
     bool has_record, has_string, has_message, has_other;
 };
@@ -170,9 +116,9 @@ static void note_addition(void *ctx, const struct command *c, uint32_t argc,
     }
 }
 
-/* Workers with other keys also record jobs in hashes and sets, take locks, and
- * store a result together with a message. Producers push to a list or stream,
- * so their requests are no records. */
+/* Whether a request looks like the record of a job: it only adds to hashes,
+ * sets and sorted sets, takes a lock, or sets a string and publishes a message.
+ * A request that pushes to a list or stream is taken for that of a producer. */
 static bool may_be_record(const struct oom_memory *memory,
                           const struct proposal *p)
 {
@@ -191,8 +137,8 @@ bool oom_is_of_worker(const struct oom_memory *memory, const struct proposal *p)
     return proposal_calls(p, OOM_WORKER_FLAGS) || may_be_record(memory, p);
 }
 
-/* Other applications send the same commands, so these leave most of the reserve
- * to the requests that surely belong to a worker. */
+/* Requests that only look like records get a quarter of the reserve of workers,
+ * because other applications send the same commands. */
 static bool admits_possible_record(const struct oom_memory *memory,
                                    const struct proposal *p, uint64_t bytes)
 {
@@ -202,8 +148,9 @@ static bool admits_possible_record(const struct oom_memory *memory,
            may_be_record(memory, p);
 }
 
-/* A transaction may add data if it also takes an element. Whether it finds one
- * is not known, so such transactions leave half of the reserve to scripts. */
+/* A transaction may add data if it also has a command that removes an element.
+ * That command may find nothing to remove, so such transactions get only half
+ * of the reserve of workers. The rest is for scripts, which a trial checks. */
 static bool refuses_additions(const struct oom_memory *memory,
                               const struct proposal *p)
 {
@@ -215,51 +162,69 @@ static bool refuses_additions(const struct oom_memory *memory,
              proposal_calls(p, COMMAND_DRAINS)));
 }
 
-/* The data may be far above a limit that was lowered, so a request that drains
- * a queue is judged by its reserve. The one that crosses the bound is kept:
- * otherwise a large job could never be taken. */
-static bool refuses_growth(const struct oom_memory *memory, uint64_t flags,
-                           uint64_t bytes)
+/* Whether to undo a trial that has added d->bytes. A request that drains a
+ * queue is judged by its reserve and not by the size of the data, which may be
+ * far above a limit that was lowered. The request that exceeds the reserve is
+ * kept; otherwise a large job could never be taken. */
+static bool refuses_growth(const struct oom_memory *memory,
+                           const struct oom_demand *d)
 {
     uint64_t reserve = reserve_bytes(memory);
 
-    if ((flags & (COMMAND_DENYOOM | COMMAND_DRAINS | COMMAND_MOVES)) == 0 ||
-        bytes <= oom_free_bytes(memory)) {
+    if ((d->flags & GROWS) == 0 || d->bytes <= oom_free_bytes(memory)) {
         return false;
     }
-    if ((flags & (COMMAND_DENYOOM | COMMAND_DRAINS)) == 0) {
+    if ((d->actions & WORKER_RECORDS) != 0) {
+        return refuses_record(memory, d->bytes);
+    }
+    if ((d->flags & GROWS) == COMMAND_MOVES) {
         return refuses_moves(memory);
     }
-    if (bytes > CROSSING_BYTES_MAX) {
+    if (d->bytes > CROSSING_BYTES_MAX) {
         return true;
     }
-    if ((flags & COMMAND_DRAINS) != 0) {
+    if ((d->flags & COMMAND_DRAINS) != 0) {
         return memory->borrowed_by_groups > reserve;
     }
-    return (flags & OOM_WORKER_FLAGS) == 0 ||
+    return (d->flags & OOM_WORKER_FLAGS) == 0 ||
            memory->borrowed_by_workers > reserve;
 }
 
-/* Above the limit. */
+/* For a request without a script or token, above the limit. The size of a copy
+ * is unknown at this step, so a record must not make one. */
 static bool refuses_proposal(const struct oom_memory *memory,
                              const struct proposal *p, uint64_t bytes)
 {
-    if (admits_record(memory, bytes) && oom_is_record_of_worker(p)) {
-        return false;
+    unsigned actions = worker_actions_of(memory->keys, p);
+
+    if (refuses_pop(memory, actions)) {
+        return true;
+    }
+    if ((actions & WORKER_RECORDS) != 0) {
+        return proposal_calls(p, GROWS) &&
+               (refuses_record(memory, bytes) ||
+                proposal_calls(p, COMMAND_COPIES | COMMAND_BUILDS));
     }
     return !admits_possible_record(memory, p, bytes) &&
            (refuses_additions(memory, p) || refuses_group(memory, p) ||
-            refuses_pop(memory, p) ||
             (refuses_moves(memory) && proposal_calls(p, COMMAND_MOVES)));
 }
 
-/* Above the limit. OOM_KEEP bounds a record, and OOM_PROPOSE has admitted one
- * that is only possible. */
-static bool refuses_trial(const struct oom_memory *memory,
-                          const struct proposal *p)
+/* Whether to undo a trial that has run to its end above the limit. A script
+ * that only removes jobs from a schedule would lose them: its client pushes
+ * them to a queue next, and that push gets -OOM. */
+static bool refuses_end(const struct oom_memory *memory,
+                        const struct oom_demand *d)
 {
-    return !oom_is_record_of_worker(p) && !may_be_record(memory, p) &&
-           (refuses_additions(memory, p) || refuses_pop(memory, p));
+    if (refuses_pop(memory, d->actions)) {
+        return true;
+    }
+    if (d->has_pushed) {
+        return (d->flags & OOM_WORKER_FLAGS) == 0 &&
+               (d->actions & WORKER_RECORDS) == 0;
+    }
+    return d->has_script && (d->flags & GROWS) == 0 &&
+           (d->actions & WORKER_UNSCHEDULES) != 0;
 }
 
 bool oom_refuses(const struct oom_memory *memory,
@@ -267,17 +232,21 @@ bool oom_refuses(const struct oom_memory *memory,
 {
     const struct proposal *p = demand->proposal;
     bool is_over = oom_exceeds(memory, 0);
-    bool adds = (demand->flags & COMMAND_DENYOOM) != 0;
+    /* OOM_KEEP and OOM_PROPOSE bound what a record adds. */
+    bool is_record = (demand->actions & WORKER_RECORDS) != 0;
+    bool adds = (demand->flags & COMMAND_DENYOOM) != 0 && !is_record;
 
     switch (demand->step) {
     case OOM_PROPOSE:
-        /* A trial first looks for the token, which may have a reply. */
+        /* A repeated ONCE must get its stored reply, which the trial finds. */
         return is_over && !p->needs_trial &&
                refuses_proposal(memory, p, demand->bytes);
     case OOM_TRY:
-        return is_over && refuses_trial(memory, p);
+        return is_over && (refuses_pop(memory, demand->actions) ||
+                           (!is_record && !may_be_record(memory, p) &&
+                            refuses_additions(memory, p)));
     case OOM_QUEUE:
-        /* EXEC decides about what can be part of a move or of a record. */
+        /* EXEC decides if the command may be part of a move or a record. */
         return is_over && adds && !memory->has_queues &&
                (demand->flags & (COMMAND_ADDS_ELEMENTS | OOM_WORKER_FLAGS)) ==
                    0;
@@ -286,13 +255,10 @@ bool oom_refuses(const struct oom_memory *memory,
     case OOM_CALL:
         /* As in Redis, a script that has written may finish. */
         return is_over && adds && !demand->allows_oom && !demand->has_written;
-    case OOM_PUSHED:
-        return (demand->flags & OOM_WORKER_FLAGS) == 0;
     case OOM_KEEP:
-        return demand->is_record
-                   ? adds && demand->bytes > oom_free_bytes(memory) &&
-                         !admits_record(memory, demand->bytes)
-                   : refuses_growth(memory, demand->flags, demand->bytes);
+        return refuses_growth(memory, demand);
+    case OOM_END:
+        return is_over && refuses_end(memory, demand);
     }
     return false;
 }

@@ -125,7 +125,8 @@ struct oom_memory replica_memory(const struct replica *r)
         .borrowed_by_groups = r->memory.borrowed_by_groups,
         .borrowed_by_records = r->memory.borrowed_by_records,
         .borrowed_by_workers = r->memory.borrowed_by_workers,
-        .has_queues = size.counts.has_held_list};
+        .has_queues = size.counts.has_held_list,
+        .keys = &r->options.worker_keys};
 }
 
 /* The source of a copy is in the store, or earlier proposals extend it. */
@@ -214,7 +215,8 @@ static void count_borrowed(struct replica *r, const struct proposal *applied)
         return;
     }
     added = applied != NULL ? now - (before > max ? before : max) : 0;
-    if (added > 0 && oom_is_record_of_worker(applied)) {
+    if (added > 0 && (worker_actions_of(&r->options.worker_keys, applied) &
+                      WORKER_RECORDS) != 0) {
         m->borrowed_by_records += added;
     } else if (added > 0 && proposal_calls(applied, COMMAND_DRAINS)) {
         m->borrowed_by_groups += added;

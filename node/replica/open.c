@@ -70,6 +70,7 @@ void replica_configure(struct replica *r, const struct replica_options *options,
     r->options.script_memory_max = o.script_memory_max;
     r->options.token_memory_max = o.token_memory_max;
     r->options.request_bytes_max = o.request_bytes_max;
+    r->options.worker_keys = o.worker_keys;
     r->options.entry_may_grow = o.entry_may_grow;
     r->options.lua_may_grow = o.lua_may_grow;
     r->options.sync = o.sync;

@@ -73,6 +73,7 @@ struct replica_options {
     uint64_t token_memory_max;  /* 0: a share of memory_max */
     uint64_t request_bytes_max; /* of a reply, or the writes of a script; 0: 32
                                    MiB */
+    struct worker_keys worker_keys;    /* the lists are retained */
     bool entry_may_grow, lua_may_grow; /* as in struct eval_host */
     struct raftlog_sync_policy sync;
     /* 0: as in open.c. segment_bytes is the one above. */

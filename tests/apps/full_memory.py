@@ -1,6 +1,6 @@
 #!/usr/bin/python3
-"""Workers of RQ and Celery start above --memory-max and finish every job, while producers
-are refused, and another application takes all memory that it can get.
+"""Workers of RQ and Celery, and a home-made one, start above --memory-max and finish every job,
+while producers are refused, and another application takes all memory that it can get.
 
 Arguments: concordctl, concordkv."""
 import json
@@ -11,7 +11,7 @@ import unittest
 import celery
 import redis
 import rq
-from testbed import Cluster, take_programs, until
+from testbed import Cluster, Refusal, take_programs, until
 
 CTL, PROGRAM = take_programs()
 N_JOBS = 20
@@ -75,6 +75,31 @@ class FullMemory(unittest.TestCase):
         self.assertEqual([json.loads(text)['result'] for text in self.node.call('MGET', *keys)],
                          [2 * n for n in range(N_JOBS)])
         until(lambda: not self.node.call('EXISTS', 'celery', 'unacked'), 'all are acknowledged')
+
+    def test_home_made_worker_finishes_its_jobs(self) -> None:
+        self.node.call('RPUSH', 'mail:todo', *range(N_JOBS))
+        self.fill_memory()
+        with self.assertRaisesRegex(Refusal, 'maxmemory'):
+            self.node.call('HSET', 'mail:running', 0, 'started')
+        self.node.call('CONFIG', 'SET', 'worker-record-keys', 'mail:running, mail:done',
+                       'worker-queue-keys', 'mail:todo')
+        with self.assertRaisesRegex(Refusal, 'maxmemory'):
+            self.node.call('RPUSH', 'mail:todo', 0)
+        for _ in range(N_JOBS):  # each call has its own connection
+            _, job = self.node.call('BLPOP', 'mail:todo', 0)
+            self.flood()
+            self.node.call('HSET', 'mail:running', job, 'started')
+            self.flood()
+            self.node.call('EVAL', 'redis.call("rpush", KEYS[1], ARGV[1]) '
+                           'redis.call("hdel", KEYS[2], ARGV[1])',
+                           2, 'mail:done', 'mail:running', job)
+        self.assertEqual(self.node.call('LRANGE', 'mail:done', 0, -1), [*map(str, range(N_JOBS))])
+
+    def test_transaction_records_a_job_without_any_list(self) -> None:
+        self.fill_memory()
+        self.node.call('CONFIG', 'SET', 'worker-record-keys', 'result:*')
+        client = redis.Redis.from_url(self.url)
+        self.assertEqual(client.pipeline().set('result:1', 'x').incr('done').execute(), [True, 1])
 
 
 unittest.main()

@@ -52,8 +52,10 @@ static uint64_t publish(void *ctx, struct bytes channel, struct bytes message,
 }
 
 static const struct oom_memory full = {.max = 1 << 30, .used = (1 << 30) + 1};
-static const struct oom_memory beyond_reserve = {.max = 1 << 30,
-                                                 .used = 1U << 31};
+static const struct worker_keys worker_keys = {
+    WORKER_RECORD_KEYS, WORKER_QUEUE_KEYS, WORKER_SCHEDULE_KEYS};
+static const struct oom_memory beyond_reserve = {
+    .max = 1 << 30, .used = 1U << 31, .keys = &worker_keys};
 
 static int setup(void **state)
 {
@@ -430,6 +432,55 @@ static void test_eval_token_keeps_the_reserve_of_records(void **state)
     f->host.memory.borrowed_by_records = 1 << 30;
     check(f, "ZADD unacked_index 1 last", "-OOM");
     check(f, "ZREM unacked_index job", ":1");
+    /* The entry keeps a record that changes nothing, next to the token. */
+    f->token = "4";
+    check(f, "ZADD unacked_index 1 next", ":0");
+    assert_int_equal(f->n_effects, 2);
+}
+
+static void test_eval_script_uses_the_reserve_of_records(void **state)
+{
+    static const char record[] = "redis.call('set', 'celery-task-1', 'done') "
+                                 "return redis.call('incr', 'count')";
+    static const char pop[] = "return redis.call('lpop', 'rq:queue:a')";
+    struct fixture *f = *state;
+
+    check(f, "RPUSH rq:queue:a 1 2", ":2");
+    f->host.memory = beyond_reserve;
+    f->host.memory.borrowed_by_workers = 1 << 30;
+    check_eval(f, pop, "$1");
+    f->host.memory.borrowed_by_records = 100 << 20;
+    check_eval(f, pop, "-OOM");
+    check(f, "LLEN rq:queue:a", ":1");
+    check_eval(f, record, ":1");
+    /* Its entry would not be charged to the reserve. */
+    check_eval(f,
+               "redis.call('del', 'celery-task-2') redis.call('sadd', 's', 1)",
+               "-OOM");
+    check(f, "DEL celery-task-1 count", ":2");
+    f->host.memory.borrowed_by_workers = 0;
+    f->host.memory.borrowed_by_records = 1 << 30;
+    check_eval(f, record, "-OOM");
+    check(f, "EXISTS celery-task-1 count s", ":0");
+}
+
+static void test_eval_full_memory_keeps_jobs_in_their_schedule(void **state)
+{
+    static const char take[] = "return redis.call('zrem', 'schedule', 'a')";
+    struct fixture *f = *state;
+
+    check(f, "ZADD schedule 1 a 2 b 3 c", ":3");
+    f->host.memory = beyond_reserve;
+    check_eval(f, take, "-OOM");
+    check_eval(f,
+               "redis.call('zrem', 'schedule', 'b') "
+               "return redis.call('rpush', 'queue', 'b')",
+               ":1");
+    f->token = "t";
+    check(f, "ZREM schedule c", ":1");
+    f->token = "";
+    f->host.memory.used = 0;
+    check_eval(f, take, ":1");
 }
 
 static void test_eval_slow_script_is_logged_and_runs_again(void **state)
@@ -729,6 +780,8 @@ int main(void)
         TEST(test_eval_large_script_borrows_free_memory),
         TEST(test_eval_heap_borrows_what_the_data_leave),
         TEST(test_eval_token_keeps_the_reserve_of_records),
+        TEST(test_eval_script_uses_the_reserve_of_records),
+        TEST(test_eval_full_memory_keeps_jobs_in_their_schedule),
         TEST(test_eval_slow_script_is_logged_and_runs_again),
         TEST(test_eval_cancelled_script_is_not_logged),
         TEST(test_eval_full_memory_lets_a_queue_drain),

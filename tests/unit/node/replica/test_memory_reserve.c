@@ -117,6 +117,8 @@ __attribute__((format(printf, 1, 0))) static void fill_memory(const char *first)
     assert_int_equal(apply("SETRANGE ballast %u x", 4 * MIB), 0);
     assert_int_equal(apply(first, 0), 0);
     s.r->options.memory_max = MIB;
+    s.r->options.worker_keys = (struct worker_keys){
+        WORKER_RECORD_KEYS, WORKER_QUEUE_KEYS, WORKER_SCHEDULE_KEYS};
 }
 
 static void test_memory_reserve_for_records_is_bounded(void **state)
@@ -165,7 +167,10 @@ static void test_memory_reserve_of_workers_survives_a_flood(void **state)
                                           "SETEX celery-task-meta-1 99 %u",
                                           "SADD _kombu.binding.celery %u",
                                           "ZADD retry 1 %u",
-                                          "ZADD app:dead 1 %u"};
+                                          "ZADD app:dead 1 %u",
+                                          "SET resque:worker:w %u",
+                                          "RPUSH resque:failed %u",
+                                          "HSET huey.results.app 1 %u"};
 
     (void)state;
     fill_memory("RPUSH queue %u");
@@ -207,9 +212,28 @@ static void test_memory_reserve_stops_pops_before_records(void **state)
     assert_int_equal(apply("BRPOP celery %u", 0), 0);
 
     s.r->memory.borrowed_by_records += (uint64_t)256 * MIB;
-    s.r->memory.borrowed_by_workers += MIB;
     assert_int_equal(apply("ZADD unacked_index 1 %u", 2), ERR_MEMORY);
     assert_int_equal(apply("ZREM unacked_index %u", 1), 0);
+    harness_close(&s);
+}
+
+static void test_memory_reserve_follows_the_keys_of_the_options(void **state)
+{
+    (void)state;
+    fill_memory("ZADD jobs 1 a 2 b 3 %u");
+    s.r->options.worker_keys =
+        (struct worker_keys){" job:* ,, rpush  done,", "jobs", NULL};
+    assert_int_equal(apply("ZADD unacked_index 1 %u", 1), ERR_MEMORY);
+    assert_int_equal(apply("SET done %u", 1), ERR_MEMORY);
+    assert_int_equal(apply("RPUSH done %u", 1), 0);
+    assert_int_equal(apply("MSET other 1 job:1 %u", 1), 0);
+    assert_int_equal(apply("COPY ballast job:%u", 2), ERR_MEMORY);
+    assert_int_equal(apply("ZPOPMIN jobs %u", 1), 0);
+    assert_int_equal(apply("SETRANGE job:2 %u x", 2 * MIB), 0);
+    assert_int_equal(apply("ZPOPMIN jobs %u", 1), ERR_MEMORY);
+    assert_int_equal(apply("BZPOPMIN other jobs %u", 0), ERR_MEMORY);
+    assert_int_equal(apply("ZREM jobs %u", 0), 0);
+    assert_int_equal(apply("BRPOP done %u", 0), 0);
     harness_close(&s);
 }
 
@@ -323,6 +347,7 @@ int main(void)
         cmocka_unit_test(test_memory_reserve_for_records_is_bounded),
         cmocka_unit_test(test_memory_reserve_of_workers_survives_a_flood),
         cmocka_unit_test(test_memory_reserve_stops_pops_before_records),
+        cmocka_unit_test(test_memory_reserve_follows_the_keys_of_the_options),
         cmocka_unit_test(test_memory_reserve_is_free_of_messages_in_progress),
         cmocka_unit_test(test_memory_reserve_without_a_list_admits_no_record),
         cmocka_unit_test(test_memory_reserve_for_workers_is_bounded),

@@ -1,0 +1,89 @@
+#include "node/machine/workers.h"
+
+#include <string.h>
+
+#include "node/command/glob.h"
+#include "util/value.h"
+
+static bool item_matches(struct bytes item, const struct command *c,
+                         const struct command_keys *keys,
+                         const struct bytes *argv)
+{
+    struct bytes name;
+
+    if (item.size > 0 && memchr(item.data, ' ', item.size) != NULL &&
+        value_next(&item, ' ', &name) && !command_is(name, c->name)) {
+        return false;
+    }
+    item = value_trim(item);
+    for (uint32_t i = 0; i < keys->n && item.size > 0; i++) {
+        if (glob_match(item, argv[command_key_at(keys, i)], false, NULL)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool list_matches(const char *list, const struct command *c,
+                         const struct command_keys *keys,
+                         const struct bytes *argv)
+{
+    struct bytes rest = bytes_of(list != NULL ? list : ""), item;
+
+    while (value_next(&rest, ',', &item)) {
+        if (item_matches(item, c, keys, argv)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+unsigned worker_actions(const struct worker_keys *keys, const struct command *c,
+                        uint32_t argc, const struct bytes *argv)
+{
+    enum { KEYS_MAX = 64 }; /* bounds the time for a DEL of a million keys */
+    bool removes = (c->flags & (COMMAND_TAKES | COMMAND_MOVES)) != 0;
+    struct command_effects e;
+    unsigned actions = 0;
+
+    if (keys == NULL || (c->flags & COMMAND_WRITE) == 0 ||
+        (c->flags & COMMAND_TRIAL) != 0) {
+        return 0;
+    }
+    e = command_effects(c, argc, argv);
+    e.keys.n = e.keys.n < KEYS_MAX ? e.keys.n : KEYS_MAX;
+    if (list_matches(keys->records, c, &e.keys, argv)) {
+        actions |= WORKER_RECORDS;
+    }
+    if (removes && e.reply != COMMAND_REPLY_SMALL &&
+        list_matches(keys->queues, c, &e.keys, argv)) {
+        actions |= WORKER_POPS;
+    }
+    if (removes && list_matches(keys->schedules, c, &e.keys, argv)) {
+        actions |= WORKER_UNSCHEDULES;
+    }
+    return actions;
+}
+
+struct search {
+    const struct worker_keys *keys;
+    unsigned actions;
+};
+
+/* proposal_visit_cb */
+static void add_actions(void *ctx, const struct command *c, uint32_t argc,
+                        const struct bytes *argv)
+{
+    struct search *s = ctx;
+
+    s->actions |= worker_actions(s->keys, c, argc, argv);
+}
+
+unsigned worker_actions_of(const struct worker_keys *keys,
+                           const struct proposal *p)
+{
+    struct search s = {keys, 0};
+
+    proposal_visit(p, add_actions, &s);
+    return s.actions;
+}

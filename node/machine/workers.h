@@ -1,0 +1,46 @@
+/* Recognizes the commands of queue workers by their keys, for oom.h.
+ *
+ * Many workers pop a job and then record it with a second request, and lose the
+ * job if that request gets -OOM. Only the keys distinguish such a record from
+ * the write of another application; README.md explains why.
+ *
+ * The functions have no state. */
+#ifndef NODE_MACHINE_WORKERS_H
+#define NODE_MACHINE_WORKERS_H
+
+#include "node/command/proposal.h"
+
+/* The defaults of the options, for RQ, Celery, Sidekiq, Resque and huey. Celery
+ * and Sidekiq can put a prefix before each key, and pop from any key. */
+#define WORKER_RECORD_KEYS                                                     \
+    "rq:worker*, rq:wip:*, rq:clean_registries:*, rq:scheduler-lock:*, "       \
+    "*unacked_index, *unacked_mutex, *celery-task*, *_kombu.binding.*, "       \
+    "ZADD retry, ZADD dead, ZADD *:retry, ZADD *:dead, "                       \
+    "resque:worker*, resque:stat:*, resque:failed*, resque:pruning_*, "        \
+    "huey.results.*, huey.schedule.*"
+#define WORKER_QUEUE_KEYS "BRPOP *, rq:queue:*, resque:queue:*, huey.redis.*"
+#define WORKER_SCHEDULE_KEYS "schedule, retry, huey.schedule.*"
+
+/* Three lists with commas between their items; NULL: an empty list. An item is
+ * a glob pattern for keys, such as "job:*". With a command name and a space
+ * before it, as in "ZADD retry", the pattern applies only to that command. */
+struct worker_keys {
+    const char *records, *queues, *schedules;
+};
+
+/* What a command does with those keys. */
+enum worker_action {
+    WORKER_RECORDS = 1,    /* writes a key of `records` */
+    WORKER_POPS = 2,       /* removes and returns an element of `queues` */
+    WORKER_UNSCHEDULES = 4 /* removes an element of `schedules` */
+};
+
+/* Return the worker_action bits of one command. keys may be NULL. */
+unsigned worker_actions(const struct worker_keys *keys, const struct command *c,
+                        uint32_t argc, const struct bytes *argv);
+/* Return the bits of all commands of a decoded proposal, without those that its
+ * scripts will call. Changes p->argv unless the proposal is a command. */
+unsigned worker_actions_of(const struct worker_keys *keys,
+                           const struct proposal *p);
+
+#endif
