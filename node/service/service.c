@@ -191,6 +191,7 @@ static void on_applied(void *ctx, uint64_t index, uint64_t term,
         if (p != NULL && proposal_changes_users(p)) {
             login_users_changed(s, false);
         }
+        session_store_returned(s);
         advance_all(s);
     }
 }

@@ -142,6 +142,9 @@ bool session_has_space(struct session *session)
     if (buffer_size(&session->output) < SESSION_OUTPUT_BYTES && !applying) {
         return true;
     }
+    if (applying) {
+        session_await_store(s);
+    }
     session_set_stalled(session, true);
     core_arm_retry(s);
     return false;

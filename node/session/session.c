@@ -98,6 +98,19 @@ void session_activate_stalled(struct core *s)
     }
 }
 
+void session_await_store(struct core *s)
+{
+    s->sessions.await_store = true;
+}
+
+void session_store_returned(struct core *s)
+{
+    if (s->sessions.await_store) {
+        s->sessions.await_store = false;
+        session_activate_stalled(s);
+    }
+}
+
 void session_activate_all(struct core *s)
 {
     LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {

@@ -63,6 +63,7 @@ struct session_list {
     struct list dirty;  /* have new output */
     /* Their reads wait for output space or the store; the longest first. */
     struct list stalled;
+    bool await_store; /* some of them stalled while work on it was paused */
     uint64_t last_id;
 };
 
@@ -91,6 +92,11 @@ void session_set_stalled(struct session *session, bool stalled);
 void session_activate(struct session *session);
 void session_activate_all(struct core *s);
 void session_activate_stalled(struct core *s);
+/* A read cannot run, because work on the store has paused. */
+void session_await_store(struct core *s);
+/* An entry has ended: activate the sessions that await the store. If long
+ * entries follow each other, their reads can run only at this moment. */
+void session_store_returned(struct core *s);
 void session_mark_dirty(struct session *session);
 /* Report that bytes were added to the output. */
 void session_output_added(struct session *session);

@@ -19,6 +19,27 @@ static void test_session_write_on_leader_answers_when_applied(void **state)
     assert_true(service_deadline_ms(n->service) == UINT64_MAX);
 }
 
+static void ignore_event(void *ctx)
+{
+    (void)ctx;
+}
+
+/* The next entry may pause again before any timer runs. */
+static void test_session_stalled_read_runs_when_an_entry_ends(void **state)
+{
+    struct node *n = open_leader(state);
+    struct replica_events events = n->events;
+    submit(n->b, "GET k");
+    submit(n->a, "SET k v");
+    fake_pause_trial(&n->replica, 10);
+    confirm(n, 0);
+    events.room = ignore_event;
+    fake_finish_task(&n->replica, &events);
+    expect(n->b, "");
+    apply(n, 1);
+    expect(n->b, "$1\r\nv\r\n");
+}
+
 static void test_session_pipelined_writes_go_together(void **state)
 {
     struct node *n = open_leader(state);
@@ -335,6 +356,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_session_counts_what_info_shows),
         TEST(test_session_write_on_leader_answers_when_applied),
+        TEST(test_session_stalled_read_runs_when_an_entry_ends),
         TEST(test_session_pipelined_writes_go_together),
         TEST(test_session_read_after_write_waits_for_it),
         TEST(test_session_reads_run_in_order),
