@@ -76,6 +76,9 @@ struct store {
     struct tree_garbage garbage;
     uint64_t lookup_generation;
     struct lookup lookups[LOOKUP_CACHE_SIZE];
+    /* The last search found no key, so that key is probably added next. */
+    bool has_missed;
+    uint64_t missed_path; /* of that search; see struct tree_position */
     struct old_mark {
         uint64_t number;
         struct store_item *item; /* of the index; NULL: free */
@@ -136,6 +139,8 @@ static inline void store_use(struct store *s, const struct store_db *db)
 /* As tree_find, in the tree of a map. */
 struct store_item **lookup_find(struct store *s, unsigned db, struct bytes key,
                                 uint32_t epoch);
+/* As tree_insert, in the tree of a map. */
+int lookup_insert(struct store *s, struct tree *t, struct store_item *item);
 /* Required whenever the tree of a map loses an item or is replaced. */
 static inline void lookup_invalidate(struct store *s)
 {

@@ -27,17 +27,30 @@ struct store_item **lookup_find(struct store *s, unsigned db, struct bytes key,
     uint64_t hash = hash_of(db, key);
     const struct lookup *last = &s->lookups[hash % LOOKUP_CACHE_SIZE];
     struct store_item **slot = NULL;
-    struct tree_position position;
+    struct tree_position position = last->position;
+    bool is_known = false;
 
     if (last->tag == hash >> 32 && last->db == db &&
         last->generation == s->lookup_generation) {
-        slot = tree_find_at(last->position, key, epoch);
+        slot = tree_find_at(position, key, epoch);
+        is_known = slot != NULL || tree_lacks_at(position, key);
     }
-    if (slot == NULL) {
+    if (!is_known) {
         slot = tree_locate(&s->dbs[db].tree, key, epoch, &position);
         cache_put(s, db, hash, position);
     }
+    s->has_missed = slot == NULL;
+    s->missed_path = position.path;
     return slot;
+}
+
+int lookup_insert(struct store *s, struct tree *t, struct store_item *item)
+{
+    bool has_missed = s->has_missed;
+
+    s->has_missed = false;
+    return has_missed ? tree_insert_along(t, item, s->missed_path)
+                      : tree_insert(t, item);
 }
 
 struct store_item *store_get(struct store *s, unsigned db, struct bytes key)

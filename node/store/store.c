@@ -293,7 +293,7 @@ static int store_add(struct store *s, struct store_db *db,
     if (rc != 0) {
         goto err_expiry;
     }
-    rc = tree_insert(&db->tree, item);
+    rc = lookup_insert(s, &db->tree, item);
     if (rc != 0) {
         goto err_mark;
     }

@@ -26,21 +26,31 @@ static struct tree_node *tree_enter(const struct tree_node *n, unsigned i)
     return child;
 }
 
+/* In a tree of more than 8 levels, paths are wrong, which only costs time. */
+static unsigned path_shift(unsigned depth)
+{
+    return depth % 8 * 8;
+}
+
 struct store_item **tree_locate(const struct tree *t, struct bytes key,
                                 uint32_t epoch, struct tree_position *out)
 {
     struct tree_node *n = t->root;
+    uint64_t path = 0;
 
     if (n == NULL) {
-        *out = (struct tree_position){NULL, 0};
+        *out = (struct tree_position){NULL, 0, 0};
         return NULL;
     }
-    while (!n->leaf) {
+    for (unsigned depth = 0; !n->leaf; depth++) {
+        unsigned i = tree_child_of(n, key);
+
         node_mark(n, epoch);
-        n = tree_enter(n, tree_child_of(n, key));
+        path |= (uint64_t)i << path_shift(depth);
+        n = tree_enter(n, i);
     }
     node_mark(n, epoch);
-    *out = (struct tree_position){n, node_find(n, key)};
+    *out = (struct tree_position){n, node_find(n, key), path};
     return out->at < n->n ? (struct store_item **)&n->keys[out->at] : NULL;
 }
 
@@ -62,16 +72,32 @@ struct store_item **tree_find_at(struct tree_position p, struct bytes key,
                : NULL;
 }
 
+/* The index for a new key that belongs between two keys of this leaf; else 0.
+ * A key before the first or after the last may belong to another leaf. */
+static unsigned gap_of(const struct tree_node *leaf, struct bytes key)
+{
+    bool found;
+    unsigned i = node_lower(leaf, key, &found);
+
+    return found || i == leaf->n ? 0 : i;
+}
+
+bool tree_lacks_at(struct tree_position p, struct bytes key)
+{
+    return p.node != NULL && gap_of(p.node, key) > 0;
+}
+
 /* All searches take each step together, so their waits for memory overlap. */
 void tree_prefetch(const struct tree *t, const struct bytes *keys, unsigned n,
                    struct tree_position *out)
 {
     for (unsigned i = 0; i < n; i++) {
-        out[i].node = t->root;
+        out[i] = (struct tree_position){t->root, 0, 0};
     }
-    while (!out[0].node->leaf) {
+    for (unsigned depth = 0; !out[0].node->leaf; depth++) {
         for (unsigned i = 0; i < n; i++) {
             out[i].at = tree_child_of(out[i].node, keys[i]);
+            out[i].path |= (uint64_t)out[i].at << path_shift(depth);
             __builtin_prefetch(&node_children(out[i].node)[out[i].at]);
         }
         for (unsigned i = 0; i < n; i++) {
@@ -227,6 +253,36 @@ int tree_insert(struct tree *t, struct store_item *item)
     while (depth > 0) {
         *counts[--depth] += weight;
     }
+    t->n_items += weight;
+    t->n_bytes += node_item_bytes(n, item);
+    return 0;
+}
+
+int tree_insert_along(struct tree *t, struct store_item *item, uint64_t path)
+{
+    struct tree_key_space space;
+    struct tree_node *n = t->root;
+    unsigned weight = item_weight(item);
+    unsigned depth = 0, at = 0;
+
+    while (n != NULL && !n->leaf) {
+        unsigned i = (uint8_t)(path >> path_shift(depth++));
+        n = i < n->n ? node_children(n)[i] : NULL;
+    }
+    if (n != NULL && n->n < TREE_WIDTH) {
+        at = gap_of(n, tree_key(t, item, &space));
+    }
+    if (at == 0) {
+        return tree_insert(t, item);
+    }
+    for (n = t->root, depth = 0; !n->leaf; depth++) {
+        unsigned i = (uint8_t)(path >> path_shift(depth));
+
+        node_mark(n, item->epoch);
+        node_counts(n)[i] += weight;
+        n = node_children(n)[i];
+    }
+    node_add(n, at, item, NULL);
     t->n_items += weight;
     t->n_bytes += node_item_bytes(n, item);
     return 0;

@@ -48,6 +48,9 @@ struct tree_key_space {
 struct tree_position {
     struct tree_node *node; /* a leaf; NULL: the tree was empty */
     unsigned at;
+    /* The child that the search took at each level, one byte each, the root's
+     * in the lowest. Only a hint: any insertion can outdate it. */
+    uint64_t path;
 };
 
 struct tree_iter {
@@ -71,6 +74,8 @@ struct store_item **tree_locate(const struct tree *t, struct bytes key,
 /* The same without a search. NULL: the position is not sufficient. */
 struct store_item **tree_find_at(struct tree_position p, struct bytes key,
                                  uint32_t epoch);
+/* Whether the leaf of a position proves that the key is not in the tree. */
+bool tree_lacks_at(struct tree_position p, struct bytes key);
 /* As store_prefetch, in a tree that is not empty and for n above 0. Sets the
  * probable position of each key. */
 void tree_prefetch(const struct tree *t, const struct bytes *keys, unsigned n,
@@ -82,6 +87,9 @@ struct store_item *tree_swap(struct tree *t, struct store_item **slot,
 /* Takes ownership of the item, except after an error. Its key must be new.
  * Errors: ERR_NOMEM. */
 int tree_insert(struct tree *t, struct store_item *item);
+/* The same, but without a search if the path of a tree_position leads to the
+ * right leaf. Any value of path is safe. */
+int tree_insert_along(struct tree *t, struct store_item *item, uint64_t path);
 /* Returns the item, which the caller releases; NULL if there is none. */
 struct store_item *tree_remove(struct tree *t, struct bytes key);
 /* The item with the smallest key, borrowed; NULL if the tree is empty. */

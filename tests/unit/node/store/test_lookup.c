@@ -94,6 +94,27 @@ static void test_lookup_insertions_after_prefetch_are_found(void **state)
     store_free(s);
 }
 
+/* The path of a failed search is outdated, or belongs to another key. */
+static void test_lookup_insertion_with_a_wrong_path_succeeds(void **state)
+{
+    struct store *s = filled_store(0);
+    char space[KEY_BYTES];
+
+    (void)state;
+    for (unsigned i = 1; i < N_KEYS; i += 2) {
+        struct bytes key = key_of(i * 7919 % N_KEYS, 0, space);
+        assert_key(s, 0, key, false);
+        assert_true(s->has_missed);
+        s->missed_path ^= (uint64_t)(i % 5) << (i % 3 * 7);
+        assert_int_equal(store_insert(s, 0, key, key, STORE_STRING, 0), 0);
+    }
+    for (unsigned i = 0; i < N_KEYS; i++) {
+        assert_int_equal(tree_rank(&s->dbs[0].tree, key_of(i, 0, space)), i);
+    }
+    store_check(s);
+    store_free(s);
+}
+
 /* Deletions join leaves; the one that is freed still has its pointers. */
 static void test_lookup_key_of_a_freed_leaf_is_found_again(void **state)
 {
@@ -148,6 +169,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_lookup_prefix_of_any_length_is_compared),
         cmocka_unit_test(test_lookup_insertions_after_prefetch_are_found),
+        cmocka_unit_test(test_lookup_insertion_with_a_wrong_path_succeeds),
         cmocka_unit_test(test_lookup_key_of_a_freed_leaf_is_found_again),
         cmocka_unit_test(test_lookup_after_swap_and_clear_uses_the_new_tree),
         cmocka_unit_test(test_lookup_change_in_a_new_epoch_marks_the_path),
