@@ -30,7 +30,7 @@ target_link_libraries(node_client PUBLIC PkgConfig::OPENSSL)
 layer(node/admin node/client)
 layer(node/service node/admin)
 layer(node/net node/service)
-target_link_libraries(node_net PUBLIC PkgConfig::UV PkgConfig::MHD
+target_link_libraries(node_net PUBLIC PkgConfig::UV PkgConfig::MHD PkgConfig::URING
                       PkgConfig::OPENSSL)
 layer(node/daemon node/net node/config)
 

@@ -42,6 +42,7 @@ struct config {
     /* Security. */
     char password_file[CONFIG_PATH_MAX];
     char protected_mode[4];
+    char io_uring[4];
     char allow_unprotected[4];
     char cluster_secret_file[CONFIG_PATH_MAX];
     char tls_cert_file[CONFIG_PATH_MAX];

@@ -102,6 +102,10 @@ const struct config_option config_options[] = {
              "Answer as a Sentinel for external clients on this address. "
              "Publish it at the distance from advertise-external that it has "
              "from listen-external. Empty disables.")},
+    {CHOICE(START, "io-uring", io_uring, "yes|no", "yes",
+            "Read from and write to many clients with one system call, if the "
+            "kernel allows io_uring. Set no if a filter of system calls ends "
+            "the process for trying it.")},
     {CHOICE(LIVE, "log-level", log_level, "error|warn|info|debug",
             DEFAULT_LOG_LEVEL,
             "Write events of this level and above to the server log, which is "

@@ -75,8 +75,9 @@ static void measure_cpu(struct daemon *d, uint64_t now_ns)
     d->cpu_read_ns = now_ns;
 }
 
-/* Record the time since the end of the last iteration, without sleep. */
-static void measure_iteration(struct daemon *d)
+/* Record and return the time since the end of the last iteration, without
+ * sleep. */
+static uint64_t measure_iteration(struct daemon *d)
 {
     uint64_t now = uv_hrtime();
     uint64_t idle = uv_metrics_idle_time(&d->loop);
@@ -91,6 +92,23 @@ static void measure_iteration(struct daemon *d)
     d->iteration_ns = now;
     d->idle_ns = idle;
     measure_cpu(d, now);
+    return busy_us;
+}
+
+/* The time of a nap is no part of the next iteration. */
+static bool nap_if_due(struct daemon *d, uint64_t busy_us)
+{
+    int fds[1 + TRANSPORT_PEERS_MAX];
+
+    if (!nap_is_due(&d->nap, busy_us, service_n_writes(d->service),
+                    service_pending_writes(d->service)) ||
+        uv_backend_timeout(&d->loop) == 0) {
+        return false;
+    }
+    fds[0] = replica_fd(d->replica);
+    nap_take(fds, 1 + transport_input_fds(d->transport, fds + 1));
+    d->iteration_ns = uv_hrtime();
+    return true;
 }
 
 /* The time of a yield is no part of the next iteration. */
@@ -132,8 +150,9 @@ static void flush(uv_prepare_t *prepare)
     overview_set_leader(&d->overview, replica_leader(d->replica),
                         replica_term(d->replica), uv_now(&d->loop));
     arm_deadline(d, again);
-    measure_iteration(d);
-    yield_if_due(d);
+    if (!nap_if_due(d, measure_iteration(d))) {
+        yield_if_due(d);
+    }
 }
 
 static void log_readable(uv_poll_t *poll, int status, int events)

@@ -227,6 +227,7 @@ void daemon_server_options(const struct daemon *d, struct server_options *out)
     out->external_sentinel_address = c->listen_external_sentinel;
     out->tls = d->client_tls;
     out->handshakes_max = d->handshakes_max;
+    out->uses_io_uring = strcmp(c->io_uring, "yes") == 0;
     out->max_clients =
         c->max_clients < d->clients_max ? c->max_clients : d->clients_max;
     out->idle_timeout_ms = c->client_idle_timeout_ms;

@@ -6,6 +6,7 @@
 
 #include "node/daemon/daemon.h"
 #include "node/daemon/data_dir.h"
+#include "node/daemon/nap.h"
 #include "node/daemon/peer_book.h"
 #include "node/replica/replica.h"
 #include "node/daemon/yield.h"
@@ -88,6 +89,7 @@ struct daemon {
     uint64_t iteration_ns, idle_ns; /* clocks at the end of the last one */
     uint64_t iteration_cpu_us_max;
     uint64_t cpu_us, cpu_read_ns; /* of this thread, and when it was read */
+    struct nap nap;
     struct yield yield;
     unsigned n_jobs; /* in the thread pool */
     struct handshake_node self;

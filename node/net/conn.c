@@ -180,6 +180,14 @@ static void end_stranded(struct conn *c)
     conn_update_reading(c);
 }
 
+void conn_count_sent(struct conn *c, size_t n)
+{
+    buffer_consume(session_output(c->session), n);
+    c->answered = true;
+    c->server->stats.output_bytes += n;
+    c->progress_ms = uv_now(c->server->loop);
+}
+
 void conn_flush(struct conn *c)
 {
     struct buffer *out;
@@ -224,11 +232,8 @@ void conn_flush(struct conn *c)
             conn_close(c);
             return;
         }
-        buffer_consume(out, (size_t)n);
+        conn_count_sent(c, (size_t)n);
         done += (size_t)n;
-        c->answered = true;
-        c->server->stats.output_bytes += (uint64_t)n;
-        c->progress_ms = uv_now(c->server->loop);
         if (buffer_size(out) == 0) {
             session_resume(c->session); /* It may have more output. */
         }
@@ -482,6 +487,7 @@ static void read_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 
     (void)suggested;
     if (have == 0 || c->state != CONN_OPEN) {
+        space = conn_reads_in_batch(c) ? 0 : space;
         *buf = uv_buf_init((char *)s->scratch, (unsigned)space);
         return;
     }
@@ -518,9 +524,8 @@ static void acknowledge_now(struct conn *c)
     }
 }
 
-static void read_done(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
+void conn_received(struct conn *c, const uint8_t *data, ssize_t n)
 {
-    struct conn *c = stream->data;
     struct server *s = c->server;
 
     if (n == 0 || c->state == CONN_CLOSED) {
@@ -553,8 +558,9 @@ static void read_done(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
     s->stats.input_bytes += (uint64_t)n;
     c->answered = false;
     c->read_ms = uv_now(s->loop);
-    if ((uint8_t *)buf->base == s->scratch) {
-        take_from_scratch(c, s->scratch, (size_t)n);
+    c->sends_little = n < CONN_BULK_BYTES;
+    if (buffer_size(&c->in) == 0) {
+        take_from_scratch(c, data, (size_t)n);
     } else {
         bool was_small = buffer_size(&c->in) < REPLICA_STALL_BYTES;
 
@@ -571,6 +577,15 @@ static void read_done(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
         acknowledge_now(c);
     }
     conn_update_reading(c);
+}
+
+static void read_done(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
+{
+    if (n == UV_ENOBUFS && conn_reads_in_batch(stream->data)) {
+        conn_read_in_batch(stream->data);
+    } else {
+        conn_received(stream->data, (const uint8_t *)buf->base, n);
+    }
 }
 
 /* Whether to read requests that cannot be executed yet. A client that sends a

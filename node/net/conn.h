@@ -14,6 +14,7 @@
 
 #include "node/resp/buffer.h"
 #include "node/net/acceptor.h"
+#include "node/net/ring.h"
 #include "node/net/server.h"
 #include "node/wire/address.h"
 #include "node/net/stream.h"
@@ -60,6 +61,8 @@ struct conn {
     bool dirty;           /* in server->dirty */
     bool eof;             /* the client has shut down its side */
     bool answered;        /* replies were sent since the last input */
+    bool sends_little;    /* the last read had less than CONN_BULK_BYTES */
+    bool readable;        /* in server->readable */
     bool refused;         /* in server->n_refused_here */
     size_t in_counted;    /* part of server->stats.query_bytes */
     uint64_t read_ms;     /* last input from the client, or its end */
@@ -97,6 +100,12 @@ struct server {
     unsigned n_handles;
     unsigned n_refused_here; /* lingering; not in stats.n_clients */
     uint8_t scratch[CONN_SCRATCH_BYTES];
+    /* See conn_batch.c. */
+    struct ring *ring; /* NULL: libuv reads and writes everything */
+    uv_check_t batch;  /* active while n_readable > 0 */
+    struct conn *readable[RING_TRANSFERS_MAX];
+    unsigned n_readable;
+    uint8_t inputs[RING_TRANSFERS_MAX][CONN_BULK_BYTES];
 };
 
 /* ssl: as for stream_accept. */
@@ -116,6 +125,20 @@ size_t conn_reply_memory(const struct conn *c);
 void conn_evict(struct conn *c);
 /* Start or stop reading from the socket, as the state of c requires. */
 void conn_update_reading(struct conn *c);
+/* Handle a read of n bytes, UV_EOF or another error of libuv. data: borrowed;
+ * the free space of c->in, unless c->in is empty. */
+void conn_received(struct conn *c, const uint8_t *data, ssize_t n);
+/* Remove n bytes that the socket has taken from the output of the session. */
+void conn_count_sent(struct conn *c, size_t n);
+
+/* ---- conn_batch.c ---- */
+/* Whether to call conn_read_in_batch instead of reading the socket now. */
+bool conn_reads_in_batch(const struct conn *c);
+/* Read the socket later in this iteration of the loop. */
+void conn_read_in_batch(struct conn *c);
+/* Write the small outputs of up to RING_TRANSFERS_MAX connections. Then call
+ * conn_flush for each: it writes the rest, and finds a broken connection. */
+void conn_write_batch(struct conn *const *conns, unsigned n_conns);
 
 /* ---- conn_anonymous.c ---- */
 /* Apply the limits before a login, or those after it. */

@@ -14,6 +14,7 @@ void server_handle_closed(struct server *s)
     s->n_handles--;
     if (s->n_handles == 0) {
         assert(s->closing);
+        ring_close(s->ring);
         free(s);
     }
 }
@@ -152,7 +153,10 @@ int server_open(uv_loop_t *loop, const struct server_options *options,
     TAILQ_INIT(&s->deferred);
     uv_idle_init(loop, &s->grant);
     s->grant.data = s;
-    s->n_handles = 3;
+    uv_check_init(loop, &s->batch);
+    s->batch.data = s;
+    s->ring = options->uses_io_uring ? ring_open() : NULL;
+    s->n_handles = 4;
     rc = start_listening(s, info);
     drop_addresses(&s->options);
     if (rc != 0) {
@@ -164,6 +168,24 @@ int server_open(uv_loop_t *loop, const struct server_options *options,
     return 0;
 }
 
+/* Write the output of the next connections that have some. */
+static void flush_some(struct server *s)
+{
+    struct conn *conns[RING_TRANSFERS_MAX], *c;
+    unsigned n = 0;
+
+    while (n < RING_TRANSFERS_MAX && (c = LIST_FIRST(&s->dirty)) != NULL) {
+        LIST_REMOVE(c, dirty_entry);
+        c->dirty = false;
+        conns[n++] = c;
+    }
+    conn_write_batch(conns, n);
+    for (unsigned i = 0; i < n; i++) {
+        conn_flush(conns[i]);
+        s->unchecked_bytes += conn_reply_memory(conns[i]);
+    }
+}
+
 bool server_flush(struct server *s)
 {
     struct conn *c, *next;
@@ -171,11 +193,8 @@ bool server_flush(struct server *s)
     s->resumed = false;
     s->n_login_reads = 0;
     s->read_bytes = 0;
-    while ((c = LIST_FIRST(&s->dirty)) != NULL) {
-        LIST_REMOVE(c, dirty_entry);
-        c->dirty = false;
-        conn_flush(c);
-        s->unchecked_bytes += conn_reply_memory(c);
+    while (!LIST_EMPTY(&s->dirty)) {
+        flush_some(s);
     }
     if (s->unchecked_bytes >= CONN_EVICT_BYTES ||
         s->unchecked_bytes >= s->options.total_output_bytes / 2) {
@@ -222,6 +241,7 @@ void server_close(struct server *s)
         conn_close(c);
     }
     server_stop_accepting(s);
+    uv_close((uv_handle_t *)&s->batch, own_handle_closed);
     uv_close((uv_handle_t *)&s->grant, own_handle_closed);
     uv_close((uv_handle_t *)&s->sweep, own_handle_closed);
 }

@@ -37,6 +37,7 @@ struct server_options {
     const char *sentinel_address, *external_sentinel_address;
     struct tls *tls;         /* retained; NULL: no TLS */
     unsigned handshakes_max; /* with TLS; see acceptor.h */
+    bool uses_io_uring;      /* if the kernel allows it */
     uint64_t max_clients;
     uint64_t idle_timeout_ms; /* 0: never */
     uint64_t stall_timeout_ms;

@@ -308,6 +308,22 @@ uint64_t transport_queued_bytes(const struct transport *t, uint64_t to,
     return p != NULL ? p->out[lane].queued_bytes : 0;
 }
 
+unsigned transport_input_fds(const struct transport *t,
+                             int fds[TRANSPORT_PEERS_MAX])
+{
+    unsigned n = 0;
+
+    for (unsigned i = 0; i < t->n_peers; i++) {
+        const struct peer_in *in = t->peers[i]->in[WIRE_LANE_MAIN];
+
+        if (in != NULL &&
+            uv_fileno((const uv_handle_t *)&in->stream.tcp, &fds[n]) == 0) {
+            n++;
+        }
+    }
+    return n;
+}
+
 void transport_flush(struct transport *t)
 {
     while (t->dirty != NULL) {

@@ -92,6 +92,10 @@ uint64_t transport_queued_bytes(const struct transport *t, uint64_t to,
                                 enum wire_lane lane);
 /* Write queued frames: once, at the end of each loop iteration. */
 void transport_flush(struct transport *t);
+/* Get the sockets on which the main lanes of the peers arrive, only to poll
+ * them now. Returns their number. */
+unsigned transport_input_fds(const struct transport *t,
+                             int fds[TRANSPORT_PEERS_MAX]);
 
 struct transport_peer {
     uint64_t id;

@@ -464,6 +464,16 @@ uint64_t service_n_reads(const struct service *service)
     return service->core.stats.n_reads;
 }
 
+uint64_t service_n_writes(const struct service *service)
+{
+    return service->core.stats.n_writes;
+}
+
+uint64_t service_pending_writes(const struct service *service)
+{
+    return service->core.forward.end_id - service->core.forward.first_id;
+}
+
 uint64_t service_pending(const struct service *service)
 {
     return service->core.requests.n +

@@ -84,8 +84,11 @@ uint64_t service_deadline_ms(const struct service *s);
 void service_timer(struct service *s);
 /* Whether events.drained was reported: the process may end after SIGTERM. */
 bool service_drained(const struct service *s);
-uint64_t service_pending(const struct service *s); /* waiting requests */
-uint64_t service_n_reads(const struct service *s); /* as in its stats */
+uint64_t service_pending(const struct service *s);  /* waiting requests */
+uint64_t service_n_reads(const struct service *s);  /* as in its stats */
+uint64_t service_n_writes(const struct service *s); /* likewise */
+/* The writes of this node, from the oldest that has no reply to the newest. */
+uint64_t service_pending_writes(const struct service *s);
 
 int session_open(struct service *s, session_output_cb output, void *ctx,
                  struct session **out);

@@ -43,7 +43,8 @@ foreach(source ${unit_sources})
   # The directory of the compiler: some tests find files by __FILE__, which a
   # compiler cache may have made relative to it.
   add_test(NAME ${name} COMMAND ${target} WORKING_DIRECTORY ${CMAKE_BINARY_DIR})
-  set_tests_properties(${name} PROPERTIES LABELS unit TIMEOUT 300)
+  set_tests_properties(${name} PROPERTIES LABELS unit TIMEOUT 300
+                       SKIP_RETURN_CODE 77)
 endforeach()
 
 # The clock of unit/cli/cluster/fake_cluster.h.

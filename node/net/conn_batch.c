@@ -1,0 +1,129 @@
+/* Reads the requests of many clients with one system call, and writes their
+ * replies with another (ring.h).
+ *
+ * Only the common case takes this path: an open connection without TLS, and
+ * fewer than CONN_BULK_BYTES. Everything else is left to libuv, as are all
+ * connections if the server has no ring.
+ *
+ * When libuv finds such a socket readable, it gets no buffer, so it does not
+ * read. The connection joins server->readable instead. These sockets are read
+ * when that array is full, and after libuv has handled the last event. */
+#include "node/net/conn.h"
+
+static struct ring_transfer transfer_of(const struct conn *c, const void *data,
+                                        size_t size)
+{
+    struct ring_transfer t = {-1, (void *)(uintptr_t)data, size, 0};
+
+    (void)uv_fileno((const uv_handle_t *)&c->stream.tcp, &t.fd);
+    return t;
+}
+
+static bool is_plain(const struct conn *c)
+{
+    return c->server->ring != NULL && c->state == CONN_OPEN &&
+           c->stream.ssl == NULL;
+}
+
+/* ---- reading ---- */
+
+bool conn_reads_in_batch(const struct conn *c)
+{
+    return is_plain(c) && c->sends_little && !c->anonymous &&
+           buffer_size(&c->in) == 0;
+}
+
+/* A connection that was closed in this iteration is not freed yet: libuv calls
+ * the close callbacks after the check handles. */
+static void read_batch(uv_check_t *check)
+{
+    struct server *s = check->data;
+    struct ring_transfer transfers[RING_TRANSFERS_MAX];
+    unsigned n = 0;
+
+    for (unsigned i = 0; i < s->n_readable; i++) {
+        struct conn *c = s->readable[i];
+
+        c->readable = false;
+        if (c->reading && conn_reads_in_batch(c)) {
+            transfers[n] = transfer_of(c, s->inputs[n], CONN_BULK_BYTES);
+            s->readable[n++] = c;
+        }
+    }
+    s->n_readable = 0;
+    uv_check_stop(check);
+    ring_run(s->ring, RING_RECEIVE, transfers, n);
+    for (unsigned i = 0; i < n; i++) {
+        ssize_t result = transfers[i].result;
+
+        if (result != UV_EAGAIN && result != UV_EINTR) {
+            conn_received(s->readable[i], s->inputs[i],
+                          result == 0 ? UV_EOF : result);
+        }
+    }
+}
+
+void conn_read_in_batch(struct conn *c)
+{
+    struct server *s = c->server;
+
+    if (c->readable) {
+        return; /* with very many events, libuv polls again at once */
+    }
+    c->readable = true;
+    s->readable[s->n_readable++] = c;
+    uv_check_start(&s->batch, read_batch);
+    if (s->n_readable == RING_TRANSFERS_MAX) {
+        read_batch(&s->batch);
+    }
+}
+
+/* ---- writing ---- */
+
+/* Whether conn_flush would only write the output. */
+static bool writes_in_batch(const struct conn *c)
+{
+    const struct buffer *out;
+
+    if (!is_plain(c) || c->chunk != NULL || c->server->finishing ||
+        session_is_stranded(c->session) || session_failed(c->session)) {
+        return false;
+    }
+    out = session_output(c->session);
+    return !out->failed && buffer_size(out) > 0 &&
+           buffer_size(out) < CONN_BULK_BYTES;
+}
+
+void conn_write_batch(struct conn *const *conns, unsigned n_conns)
+{
+    struct ring_transfer transfers[RING_TRANSFERS_MAX];
+    struct conn *writers[RING_TRANSFERS_MAX];
+    unsigned n = 0;
+
+    for (unsigned i = 0; i < n_conns; i++) {
+        if (writes_in_batch(conns[i])) {
+            const struct buffer *out = session_output(conns[i]->session);
+
+            transfers[n] =
+                transfer_of(conns[i], buffer_data(out), buffer_size(out));
+            writers[n++] = conns[i];
+        }
+    }
+    if (n == 0) {
+        return;
+    }
+    ring_run(conns[0]->server->ring, RING_SEND, transfers, n);
+    /* All output is consumed first: a session that resumes may affect others.
+     */
+    for (unsigned i = 0; i < n; i++) {
+        if (transfers[i].result > 0) {
+            conn_count_sent(writers[i], (size_t)transfers[i].result);
+        }
+    }
+    for (unsigned i = 0; i < n; i++) {
+        if (writers[i]->session != NULL &&
+            transfers[i].result == (ssize_t)transfers[i].size) {
+            session_resume(writers[i]->session);
+        }
+    }
+}
