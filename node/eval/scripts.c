@@ -228,7 +228,11 @@ static struct script_host host_of(struct call *call)
 static bool take_result(struct eval *e, enum script_result result,
                         struct buffer *reply, size_t start)
 {
-    if (result != SCRIPT_DONE && result != SCRIPT_INVALID) {
+    struct bytes error = bytes_after(buffer_bytes(reply), start);
+
+    /* A source that is too long is invalid, and a limit too. */
+    if (result == SCRIPT_INVALID ? limit_of_reply(error) != LIMIT_NONE
+                                 : result != SCRIPT_DONE) {
         record_limit_reply(e, reply, start);
     }
     return result == SCRIPT_DONE;

@@ -225,9 +225,10 @@ static bool compile(struct vm *v, struct bytes source, struct buffer *reply)
     unsigned flags;
 
     if (source.size > SCRIPT_SOURCE_MAX) {
-        resp_errorf(
-            reply, "ERR script has %zu bytes; the limit is %d" LIMIT_MARK_VALUE,
-            source.size, SCRIPT_SOURCE_MAX);
+        resp_errorf(reply,
+                    "ERR script has %zu bytes; the limit is %d; the request "
+                    "had no effect" LIMIT_MARK_VALUE,
+                    source.size, SCRIPT_SOURCE_MAX);
         return false;
     }
     if (!script_flags(source, &flags, reply)) {

@@ -118,6 +118,11 @@ class BeyondLimits(Case):
             script = f"redis.call('incr', 'n') redis.pcall({call}) redis.call('del', 'q')"
             self.assert_refused(limit, lambda: self.pipeline(['EVAL', script, 0])[0])
 
+    def test_long_source_of_a_script_is_refused(self) -> None:
+        source = 'return 1 --' + 'x' * 5 * MB
+        for command in ['EVAL', source, 0], ['SCRIPT', 'LOAD', source]:
+            self.assert_refused('value', lambda: self.transaction(['INCR', 'n'], command))
+
     def test_copies_beyond_the_memory_are_refused(self):
         self.fill_queue()
         copies = [['COPY', 'q', i] for i in range(20)]
