@@ -25,8 +25,9 @@ static void sweep(struct machine_entry *e)
     e->outcome.n_expired = n;
 }
 
-/* What an entry deletes is freed as fast as it creates elements, also if the
- * node applies without a break. */
+/* Run the entry, and free two elements of deleted collections for each element
+ * that it has created. A node that is never idle would otherwise not free them.
+ */
 static void run_request(struct machine_entry *e)
 {
     uint64_t n_before = e->outcome.before.n_elements;
@@ -68,7 +69,8 @@ static void end(struct machine *m)
     e->done(e->ctx, &e->outcome);
 }
 
-/* Any change may copy a large element, or notify thousands of subscribers. */
+/* Whether the entry must be able to pause. Even a short command takes long if
+ * it copies a large element, or notifies thousands of subscribers. */
 static bool may_take_long(const struct proposal *p,
                           const struct command_env *env)
 {

@@ -1,7 +1,8 @@
 /* A second stack, on which a function can pause and return to its caller.
  *
- * Calling sequence: fiber_start; fiber_resume as long as they return true;
- * again for the next function; fiber_free. A switch costs a system call.
+ * Calling sequence: fiber_start, then fiber_resume until one of them returns
+ * false. The fiber can then start another function, or be freed. Each switch
+ * between the stacks costs a system call.
  *
  * Thread: the one that started the function. */
 #ifndef NODE_MACHINE_FIBER_H
@@ -14,14 +15,14 @@ struct fiber;
 
 /* NULL: out of memory. */
 struct fiber *fiber_new(size_t stack_bytes);
-/* No function may be paused. NULL is allowed. */
+/* Free a fiber on which no function is paused. NULL is allowed. */
 void fiber_free(struct fiber *f);
 
-/* Run a function until it pauses (true) or returns. */
+/* Run a function until it pauses or ends. Both return true after a pause. */
 typedef void fiber_cb(void *ctx);
 bool fiber_start(struct fiber *f, fiber_cb *cb, void *ctx);
 bool fiber_resume(struct fiber *f);
-/* For that function: return from fiber_start or fiber_resume. */
+/* Pause the calling function, so that fiber_start or fiber_resume returns. */
 void fiber_pause(struct fiber *f);
 
 #endif

@@ -62,7 +62,7 @@ bool machine_defragment(struct machine *m, bool is_short)
     return true;
 }
 
-/* store_visit_cb. Without memory, the store is freed and set to NULL. */
+/* store_visit_cb. If memory runs out, free the copy and set it to NULL. */
 static bool copy_user(void *ctx, struct store_item *user)
 {
     struct store **to = ctx;
@@ -74,7 +74,7 @@ static bool copy_user(void *ctx, struct store_item *user)
     return *to != NULL;
 }
 
-/* Clients still log in, so a store with only the users is used. */
+/* Keep a copy of the users, so that clients can log in during the load. */
 int machine_unload(struct machine *m, struct store **out)
 {
     struct store *users = NULL;

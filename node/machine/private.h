@@ -8,12 +8,12 @@
 
 /* The entry or task that runs or has paused. */
 struct machine_work {
-    fiber_cb *run; /* its ctx is the machine */
+    fiber_cb *run; /* gets the machine as its ctx */
     void (*end)(struct machine *m);
-    bool is_running; /* the caller of a function is this work */
+    bool is_running; /* it runs now, and is not paused */
     bool is_stopping;
-    uint64_t step_us; /* when it began or continued */
-    uint64_t used_us; /* before that */
+    uint64_t step_us; /* when the current step began */
+    uint64_t used_us; /* the time of all earlier steps */
     struct fiber *fiber;
 };
 
@@ -31,7 +31,7 @@ struct machine {
     enum machine_state state;
     struct store *store; /* MACHINE_LOADING: a copy of the users */
     uint64_t clock_ms;
-    /* Valid while work has paused, and while it loads. */
+    /* The statistics from before the paused work or the load of a snapshot. */
     struct store_stats committed;
     store_touch_cb touch;
     void *touch_ctx;
@@ -47,8 +47,8 @@ struct machine {
 void machine_set_state(struct machine *m, enum machine_state to);
 
 /* ---- work.c ---- */
-/* Enter a state, call `run`, return to MACHINE_COMMITTED, and call `end`. The
- * first runs it on the second stack; the second cannot pause. */
+/* Enter a state, call `run`, return to MACHINE_COMMITTED, and call `end`. Only
+ * work_begin uses the second stack, so only there can `run` pause. */
 void work_begin(struct machine *m, enum machine_state state, fiber_cb *run,
                 void (*end)(struct machine *m));
 void work_at_once(struct machine *m, enum machine_state state, fiber_cb *run,

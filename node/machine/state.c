@@ -9,7 +9,7 @@
 #define TO(state) (1U << MACHINE_##state)
 static const unsigned successors[] = {
     [MACHINE_COMMITTED] = TO(APPLYING) | TO(TRIAL) | TO(READING) | TO(LOADING),
-    /* LOADING: the snapshot replaces what the abandoned entry has changed. */
+    /* To LOADING: the entry is abandoned; the snapshot replaces its changes. */
     [MACHINE_APPLYING] = TO(COMMITTED) | TO(LOADING),
     [MACHINE_TRIAL] = TO(COMMITTED),
     [MACHINE_READING] = TO(COMMITTED),
@@ -47,7 +47,7 @@ uint64_t machine_clock(const struct machine *m)
 
 void machine_get_stats(const struct machine *m, struct store_stats *out)
 {
-    assert(!m->work.is_running); /* a short entry saves none */
+    assert(!m->work.is_running); /* a short entry saves no statistics */
     if (m->state == MACHINE_COMMITTED) {
         store_get_stats(m->store, out);
     } else {

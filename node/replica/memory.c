@@ -5,11 +5,11 @@
 #include "util/number.h"
 
 enum { SHARE_MS = 500, REPORT_MS = 60000 };
-enum { FRAME_BYTES = 512 }; /* of an element in a reply, at most */
+enum { FRAME_BYTES = 512 }; /* the most that a reply adds to an element */
 
 /* ---- the limit ---- */
 
-/* 0: no limit. */
+/* The lower of two limits, where 0 stands for no limit. */
 static uint64_t lower_limit(uint64_t a, uint64_t b)
 {
     return a != 0 && (b == 0 || a < b) ? a : b;
@@ -21,7 +21,7 @@ void replica_set_free_memory(struct replica *r, uint64_t free_bytes)
     struct store_size size;
 
     if (replica_is_loading(r)) {
-        return; /* the data are in memory, but not in the store */
+        return; /* the data take memory, but the store does not count them */
     }
     machine_get_size(r->machine, &size);
     allocated =
@@ -52,7 +52,7 @@ void memory_peer_limit(struct replica *r, uint64_t id, uint64_t memory_max)
     }
 }
 
-/* The error of clients is that of Redis, which names no node. */
+/* Log which node's limit is exceeded, because -OOM does not name the node. */
 static void report_full(struct replica *r, uint64_t smallest_voter)
 {
     struct oom_memory memory = replica_memory(r);
@@ -67,7 +67,8 @@ static void report_full(struct replica *r, uint64_t smallest_voter)
     }
 }
 
-/* A node cannot refuse a committed entry, so it must fit the smallest. */
+/* Send the limit of this node to its peers, and find the lowest limit of the
+ * voters. No voter can refuse a committed entry, so the data must fit each. */
 void replica_share_memory_max(struct replica *r)
 {
     struct wire_message m = {.type = WIRE_MEMORY_MAX,
@@ -99,7 +100,8 @@ void replica_share_memory_max(struct replica *r)
 
 /* ---- the use ---- */
 
-/* Deleted keys and tokens have their own limits: no command can free them. */
+/* The bytes that count towards the limit. The names of deleted keys and the
+ * tokens do not count: no command can free them, and they have other limits. */
 static uint64_t data_bytes(const struct store_size *size)
 {
     return size->memory - size->counts.deleted_bytes - size->token_memory;
@@ -129,7 +131,8 @@ struct oom_memory replica_memory(const struct replica *r)
         .keys = &r->options.worker_keys};
 }
 
-/* The source of a copy is in the store, or earlier proposals extend it. */
+/* The most that the unapplied proposals can add. A copy counts as the largest
+ * possible source: a key of the store, extended by all earlier proposals. */
 static uint64_t unapplied_growth(const struct replica *r)
 {
     const struct memory *m = &r->memory;
@@ -151,13 +154,15 @@ static uint64_t growth_bytes(const struct command_growth *growth)
     return growth->bytes + growth->n_elements * BOUND_ELEMENT_BYTES;
 }
 
-/* Whether the decision about a proposal depends on entries that are not applied
- * yet. borrows: it adds data above the limit. */
+/* Whether a proposal must wait, because the decision about it depends on
+ * entries that are not applied yet. borrows: the proposal adds data above the
+ * limit. */
 static bool must_wait(const struct replica *r, const struct oom_memory *memory,
                       const struct command_growth *growth, bool borrows)
 {
-    /* A few bytes can create a large value, and what earlier leaders accepted
-     * is not known. Elements cost too little to delay a failover. */
+    /* A short command such as SETRANGE can create a large value. It waits for
+     * the entries of earlier leaders, whose growth this node has not counted.
+     * Commands that only add elements do not wait, so a failover stays fast. */
     if (growth->bytes + growth->n_copies > 0 &&
         r->apply.term != replica_term(r)) {
         return true;
@@ -172,7 +177,8 @@ static bool must_wait(const struct replica *r, const struct oom_memory *memory,
            oom_exceeds(memory, unapplied_growth(r));
 }
 
-/* Lower a debt, and return what is left of the freed bytes. */
+/* Subtract freed bytes from the use of a reserve. Returns the bytes left over.
+ */
 static uint64_t pay_back(uint64_t *borrowed, uint64_t freed)
 {
     uint64_t paid = freed < *borrowed ? freed : *borrowed;
@@ -188,11 +194,11 @@ static bool is_of_worker(const struct replica *r, const struct proposal *p)
     return oom_is_of_worker(&memory, p);
 }
 
-/* The reserves count what their requests have added, not the size of the data,
- * which can be far above a limit that was lowered. Whatever is freed pays them
- * back, first that of records: no other request may take what a finished job
- * frees. Each node counts, so a new leader
- * grants no second reserve. applied: NULL between entries. */
+/* Update the use of the reserves by the change in the size of the data. Growth
+ * above the limit is charged to the reserve of the applied entry. Freed bytes
+ * refill the reserve of records first, so that no other application gets the
+ * memory of a finished job. Followers count too, so a change of leader does not
+ * refill the reserves. applied: NULL between entries. */
 static void count_borrowed(struct replica *r, const struct proposal *applied)
 {
     struct memory *m = &r->memory;
@@ -225,7 +231,8 @@ static void count_borrowed(struct replica *r, const struct proposal *applied)
     }
 }
 
-/* Keys expire and deleted elements are freed without a command. */
+/* Refill the reserves with memory that was freed without a command: that of
+ * expired keys, and of the elements of deleted collections. */
 static void count_freed(struct replica *r)
 {
     const struct memory *m = &r->memory;
@@ -237,8 +244,8 @@ static void count_freed(struct replica *r)
     }
 }
 
-/* Each voter holds a request and its reply several times while it applies it.
- * So the limit shrinks with the memory of the smallest voter. */
+/* Lower --request-bytes-max in proportion to the memory of the smallest voter,
+ * which holds a request and its reply several times while it applies them. */
 static uint64_t request_bytes_max(const struct replica *r)
 {
     uint64_t max = r->options.request_bytes_max;
@@ -260,7 +267,8 @@ struct command_limits memory_request_limits(const struct replica *r,
                               oom_free_bytes(memory));
 }
 
-/* Whatever is not applied yet may end up in one key, or in one string. */
+/* Whether a plain write could reach a limit. This assumes the worst case: all
+ * unapplied proposals extend the largest key or string. */
 static bool may_reach_limit(const struct replica *r,
                             const struct oom_memory *memory,
                             const struct proposal *p)
@@ -271,7 +279,7 @@ static bool may_reach_limit(const struct replica *r,
     uint64_t more = queued_bytes(r) + r->memory.growth;
     struct bound_state state = {
         machine_estimate_largest(r->machine), 0,
-        /* Above the limit, only what adds no data is admitted. */
+        /* Above the limit, oom_refuses has already bounded the growth. */
         oom_exceeds(memory, 0) ? UINT64_MAX : oom_free_bytes(memory),
         r->proposals.n_untried > 0 || r->apply.term != replica_term(r)};
     struct store_size size;
@@ -280,7 +288,7 @@ static bool may_reach_limit(const struct replica *r,
         return false;
     }
     machine_get_size(r->machine, &size);
-    /* An element takes less in the store than in a reply. */
+    /* An element takes more bytes in a reply than in the store. */
     state.all_bytes = state.largest.key_bytes + 8 * size.memory +
                       FRAME_BYTES * size.counts.n_elements + more;
     state.largest.key_bytes += more;
@@ -313,7 +321,9 @@ int memory_admit(struct replica *r, const struct proposal *p, uint32_t size,
         r->memory.borrower_index =
             raftlog_last_index(r->log) + r->proposals.n_pending + 1;
     }
-    /* No entry is on its way that a trial has seen making a large key. */
+    /* Lower the estimate of the largest key only while all entries are applied.
+     * An unapplied entry may create a large key that only its trial has seen.
+     */
     if (!is_small && r->apply.index == raftlog_last_index(r->log) &&
         r->proposals.n_pending == 0 && machine_is_committed(r->machine)) {
         store_lower_largest(machine_store(r->machine));
