@@ -117,6 +117,8 @@ target_link_libraries(snapshot PUBLIC PkgConfig::CONCORDKV_LZ4)
 layer(persist raftlog snapshot)
 include(node/layers.cmake)
 target_include_directories(node_wire SYSTEM PUBLIC ${RAFT_INCLUDE_DIRS})
+layer(gateway/logic node/client)
+layer(gateway gateway/logic node/net)
 layer(cli/output util)
 target_link_libraries(cli_output PUBLIC PkgConfig::HIREDIS)
 layer(cli/verb cli/output)
@@ -136,15 +138,16 @@ layer(bench/check util)
 
 add_subdirectory(persist)
 add_subdirectory(node)
+add_subdirectory(gateway)
 add_subdirectory(cli)
 add_subdirectory(bench)
 # Side by side, as when installed: concordctl finds concordkv in its own folder.
-set_target_properties(concordkv concordctl PROPERTIES
+set_target_properties(concordkv concordctl concordkv-gateway PROPERTIES
                       RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 # Everything that `cmake --install` copies.
 add_custom_target(product)
 add_dependencies(product concordkv concordctl concordkv-bench concordkv-persist
-                 concordkv-persist-static pages)
+                 concordkv-persist-static concordkv-gateway pages)
 
 if(BUILD_TESTING)
   pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
@@ -153,6 +156,7 @@ if(BUILD_TESTING)
 endif()
 
 install(TARGETS concordkv concordctl concordkv-bench concordkv-check
+                concordkv-gateway
         RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT programs)
 install(FILES README.md ARCHITECTURE.md CHANGELOG.md SECURITY.md LICENSE
         DESTINATION ${CMAKE_INSTALL_DOCDIR})

@@ -303,6 +303,7 @@ int attempt_send(const struct request *r, uint32_t argc,
     struct proposal p = {.kind = PROPOSAL_COMMAND,
                          .resp3 = r->resp3,
                          .db = r->db,
+                         .stamp = r->stamp,
                          .code = r->command->code,
                          .argc = argc,
                          .argv = (struct bytes *)(uintptr_t)argv};
@@ -340,6 +341,11 @@ bool attempt_undo(struct request *r, uint16_t undo_code)
     }
     buffer_clear(&r->reply);
     return true;
+}
+
+void attempt_set_undo(struct attempt *a, uint16_t undo_code)
+{
+    a->undo_code = undo_code;
 }
 
 void attempt_abandon(struct attempt *a)

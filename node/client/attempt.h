@@ -45,6 +45,8 @@ int attempt_send(const struct request *r, uint32_t argc,
                  void *ctx, struct attempt **out);
 /* The client has gone: cb is not called, and no further leader gets it. */
 void attempt_abandon(struct attempt *a);
+/* Change the undo_code of attempt_send. */
+void attempt_set_undo(struct attempt *a, uint16_t undo_code);
 /* Put back the elements in the reply of r, which is not delivered yet, and
  * empty it. False: it has none to put back. */
 bool attempt_undo(struct request *r, uint16_t undo_code);

@@ -1,5 +1,6 @@
 #include "node/client/blocked.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "node/client/client.h"
@@ -25,9 +26,10 @@ struct blocked {
     struct table_link token_link;   /* while has_token */
     struct list_link answered_link; /* while is_answered */
     bool has_token, is_answered;
-    uint64_t due_ms;                            /* 0: no timeout */
-    bool is_counted;                            /* in blocked_clients.n */
-    bool has_waited;                            /* its attempts name one key */
+    uint64_t due_ms;    /* 0: no timeout */
+    uint16_t undo_code; /* once the client of a gateway has left */
+    bool is_counted;    /* in blocked_clients.n */
+    bool has_waited;    /* its attempts name one key */
     enum { END_NONE, END_NULL, END_ERROR } end; /* after the attempt */
 };
 
@@ -216,6 +218,12 @@ void blocked_end_session(struct session *session)
     if (b == NULL) {
         return;
     }
+    if (session->relay != NULL && session->relay->has_left) {
+        b->call.undo_code = b->undo_code;
+        if (b->attempt != NULL) {
+            attempt_set_undo(b->attempt, b->undo_code);
+        }
+    }
     leave(b);
     if (r->state != REQUEST_DONE || attempt_undo(r, b->call.undo_code)) {
         session_cut(session);
@@ -276,6 +284,7 @@ static void attempted(void *ctx, struct buffer *reply)
     if (!attempt_has_elements(text) && !core_can_serve(s)) {
         session_set_stranded(r->session);
     }
+    session_note_error(r->session, text);
     reply_space_add(s, text.size);
     buffer_move(&r->reply, reply);
     request_done(r);
@@ -562,6 +571,34 @@ static bool attempt_at_once(struct blocked *b)
     return false;
 }
 
+/* Give a gateway the ids that "$" stands for, so that a try on another node
+ * skips no entry. They are the last arguments of XREAD. */
+static void report_positions(const struct blocked *b, struct command_env *env)
+{
+    const struct request *r = b->request;
+    uint32_t first = r->argc - b->call.n_keys;
+    struct buffer text = {0};
+
+    resp_array(&text, r->argc);
+    for (uint32_t i = 0; i < first; i++) {
+        resp_bulk(&text, r->argv[i].data, r->argv[i].size);
+    }
+    for (uint32_t i = 0; i < b->call.n_keys; i++) {
+        struct stream_id after = blocking_position(env, &b->call, i);
+        char id[2 * NUMBER_TEXT_MAX];
+
+        (void)snprintf(id, sizeof id, "%llu-%llu", (unsigned long long)after.ms,
+                       (unsigned long long)after.seq);
+        resp_text(&text, id);
+    }
+    if (text.failed) {
+        session_kill(r->session);
+    } else {
+        r->session->relay->rewrite(r->session, buffer_bytes(&text));
+    }
+    buffer_close(&text);
+}
+
 static void read_at_once(struct blocked *b)
 {
     struct request *r = b->request;
@@ -588,6 +625,9 @@ static void read_at_once(struct blocked *b)
             waiter_set_after(&b->waiter->places[i],
                              blocking_position(&env, &b->call, i));
         }
+    }
+    if (r->session->relay != NULL) {
+        report_positions(b, &env);
     }
     block(b);
 }
@@ -633,8 +673,9 @@ static struct blocked *join(struct request *r, const struct blocking_call *call)
     b = malloc(sizeof *b);
     if (b != NULL) {
         *b = (struct blocked){.request = r, .call = *call};
-        /* With a token, the next try gets the elements. */
-        b->call.undo_code = r->trial != NULL ? 0 : call->undo_code;
+        /* With a token or a stamp, the next try gets the elements. */
+        b->undo_code = r->trial != NULL ? 0 : call->undo_code;
+        b->call.undo_code = r->stamp.session != 0 ? 0 : b->undo_code;
         b->waiter = waiter_new(waiters_of(s), r->db, call, b);
     }
     if (b == NULL || b->waiter == NULL) {
@@ -644,7 +685,10 @@ static struct blocked *join(struct request *r, const struct blocking_call *call)
     }
     if (call->timeout_ms > 0) {
         /* The clock is truncated, and the reply must not be early. */
-        b->due_ms = core_now_ms(s) + call->timeout_ms + 1;
+        b->due_ms =
+            core_now_ms(s) + 1 +
+            (call->timeout_ms > r->waited_ms ? call->timeout_ms - r->waited_ms
+                                             : 0);
     }
     turn_init(s, &b->turn, b->waiter, call->count);
     request_set_ctx(r, b, false);

@@ -65,9 +65,10 @@ static void hello(struct session *session, uint32_t argc,
     resp_text(reply, "id");
     resp_integer(reply, (int64_t)client_id(session));
     resp_text(reply, "mode");
-    resp_text(reply, is_sentinel                       ? "sentinel"
-                     : session->core->options.redirect ? "cluster"
-                                                       : "standalone");
+    resp_text(reply, is_sentinel ? "sentinel"
+                     : session->core->options.redirect && session->relay == NULL
+                         ? "cluster"
+                         : "standalone");
     if (!is_sentinel) {
         resp_text(reply, "role");
         /* Every node accepts writes and forwards them to the leader. */

@@ -45,10 +45,15 @@ static void send_to(const struct subscription *to, const struct message *m)
     struct buffer *out = &session->output;
     bool is_pattern = to->channel->kind == CHANNEL_PATTERN;
 
-    if (session->failed || session->ending) {
+    if (session->failed || session->ending ||
+        (session->relay != NULL && session->relay->is_resuming)) {
         return;
     }
-    if (buffer_size(out) > PUBLISH_OUTPUT_MAX) {
+    if (session->relay != NULL) {
+        out = session->relay->messages(session);
+    }
+    if (buffer_size(out) > PUBLISH_OUTPUT_MAX ||
+        buffer_size(&session->output) > PUBLISH_OUTPUT_MAX) {
         disconnect(session, "slow");
         return;
     }
@@ -118,8 +123,16 @@ static uint64_t on_publish(void *ctx, struct bytes channel, struct bytes text,
     struct core *s = ctx;
     struct channel_index *x = &s->clients->channels;
     const struct message m = {channel, text, is_sharded};
+    struct publisher *p = &s->clients->publisher;
     uint64_t n;
 
+    if (p->history.is_on && !p->is_trial) {
+        history_add(&p->history, &(struct history_message){
+                                     .index = replica_applied(s->replica) + 1,
+                                     .is_sharded = is_sharded,
+                                     .channel = channel,
+                                     .text = text});
+    }
     channel_pin(x, channel_find(x, is_sharded ? CHANNEL_SHARD : CHANNEL_PLAIN,
                                 channel));
     n = serve(s, &m);
@@ -162,7 +175,8 @@ const struct command_events *publish_events(struct core *s, bool is_trial)
     struct publisher *p = &s->clients->publisher;
     unsigned flags;
 
-    if (s->clients->channels.n_listeners == 0 || s->stopping) {
+    if ((s->clients->channels.n_listeners == 0 && !p->history.is_on) ||
+        s->stopping) {
         return NULL;
     }
     flags = is_trial ? 0 : machine_notify_flags(s->machine);
@@ -171,6 +185,58 @@ const struct command_events *publish_events(struct core *s, bool is_trial)
         s, (flags & (NOTIFY_KEYSPACE | NOTIFY_KEYEVENT)) != 0 ? flags : 0,
         on_notify, on_publish};
     return &p->events;
+}
+
+/* ---- subscribers that come from another node ---- */
+
+void publish_keep_history(struct core *s, bool is_on, bool has_gap)
+{
+    struct history *h = &s->clients->publisher.history;
+
+    if (has_gap || is_on != h->is_on) {
+        history_reset(h, is_on, replica_applied(s->replica));
+    }
+}
+
+static void replay(struct session *session, const struct message *m)
+{
+    const struct subscriber *own = &client_of(session)->subscriber;
+    const struct subscription *named = channel_subscription(
+        session, m->is_sharded ? CHANNEL_SHARD : CHANNEL_PLAIN, m->channel);
+
+    if (named != NULL && !named->is_for_sentinel) {
+        send_to(named, m);
+    }
+    LIST_FOR_EACH (struct subscription, to,
+                   &own->subscriptions[CHANNEL_PATTERN], session_link) {
+        uint64_t n_steps = 0;
+
+        if (!m->is_sharded && !to->is_for_sentinel && !session->failed &&
+            glob_match(to->channel->name, m->channel, false, &n_steps)) {
+            send_to(to, m);
+        }
+        if (n_steps > MATCH_STEPS_MAX) {
+            disconnect(session, "pattern");
+        }
+    }
+}
+
+bool publish_replay(struct session *session, uint64_t index)
+{
+    const struct core *s = session->core;
+    const struct history *h = &s->clients->publisher.history;
+    uint64_t applied = replica_applied(s->replica);
+
+    if (index > applied || index < (h->is_on ? h->after : applied)) {
+        disconnect(session, "gap");
+        return false;
+    }
+    for (const struct history_message *m = history_after(h, index);
+         m != NULL && !session->failed;
+         m = LIST_ITEM(m->link.next, struct history_message, link)) {
+        replay(session, &(struct message){m->channel, m->text, m->is_sharded});
+    }
+    return !session->failed;
 }
 
 /* ---- events of this node ---- */
@@ -225,4 +291,5 @@ void publish_close_all(struct core *s, const char *reason)
 void publish_close(struct core *s)
 {
     buffer_close(&s->clients->publisher.channel);
+    history_reset(&s->clients->publisher.history, false, 0);
 }

@@ -9,6 +9,7 @@
 #ifndef NODE_CLIENT_PUBLISH_H
 #define NODE_CLIENT_PUBLISH_H
 
+#include "node/client/history.h"
 #include "node/command/notify.h"
 #include "node/session/options.h"
 
@@ -21,6 +22,7 @@ enum { PUBLISH_OUTPUT_MAX = 32 * 1024 * 1024 }; /* unread bytes, as in Redis */
 struct publisher {
     struct command_events events;
     bool is_trial;
+    struct history history;
     struct buffer channel; /* of a notification */
 };
 
@@ -30,6 +32,12 @@ const struct command_events *publish_events(struct core *s, bool is_trial);
  * addresses, in their own protocol. The texts are borrowed. */
 void publish_event(struct core *s, struct audience to, const char *channel,
                    const char *message);
+/* Set whether the messages after the applied entry are kept. has_gap: entries
+ * were skipped. */
+void publish_keep_history(struct core *s, bool is_on, bool has_gap);
+/* Send a subscriber the messages of the applied entries after this one. False:
+ * some are not kept. */
+bool publish_replay(struct session *session, uint64_t index);
 /* This node has skipped entries, or cannot follow the log. */
 void publish_close_all(struct core *s, const char *reason);
 void publish_close(struct core *s);

@@ -80,6 +80,11 @@ static void break_session(struct session *session)
     drop(session, 0);
 }
 
+void watch_break(struct session *session)
+{
+    break_session(session);
+}
+
 /* ---- changes ---- */
 
 static bool breaks(const struct watch *w, uint64_t hash, unsigned db,

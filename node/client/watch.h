@@ -30,6 +30,8 @@ void watch_keys(struct session *session, struct command_env *env, uint32_t argc,
                 const struct bytes *argv, struct buffer *reply);
 /* Drop all watches and clear `broken`. */
 void watch_clear(struct session *session);
+/* Let the next EXEC return null. */
+void watch_break(struct session *session);
 /* As store_touch_cb. */
 void watch_touched(struct core *s, unsigned db, const struct bytes *key,
                    bool present);

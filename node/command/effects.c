@@ -49,6 +49,14 @@ void effect_put(struct buffer *out, const struct effect *e)
         transaction_put_command(out, e->command, e->argc, e->argv);
         return;
     }
+    if (e->kind == EFFECT_KEEP_REPLY) {
+        uint8_t bytes[STAMP_BYTES_MAX];
+        struct byte_writer w = byte_writer(bytes, sizeof bytes);
+
+        stamp_encode(&e->stamp, &w);
+        buffer_append(out, bytes, stamp_size(&e->stamp));
+        return;
+    }
     put_bytes(out, e->key);
     if (e->kind == EFFECT_KEEP_SCRIPT) {
         put_bytes(out, e->value);
@@ -97,8 +105,11 @@ static int get_effect(struct byte_reader *r, struct bytes *argv,
     if (r->failed || (head & KIND_MASK) == 0) {
         return ERR_CORRUPT;
     }
-    if (out->kind > EFFECT_KEEP_TOKEN) {
+    if (out->kind > EFFECT_KEEP_REPLY) {
         return ERR_VERSION;
+    }
+    if (out->kind == EFFECT_KEEP_REPLY) {
+        return stamp_decode(r, &out->stamp) ? 0 : ERR_CORRUPT;
     }
     if (out->kind == EFFECT_COMMAND) {
         return get_command(r, argv, out);
@@ -179,6 +190,10 @@ static int change_item(struct store *store, const struct effect *e)
 void effect_run(const struct effect *e, uint64_t seed, uint64_t position,
                 struct command_env *env, struct buffer *reply)
 {
+    if (e->kind == EFFECT_KEEP_REPLY) {
+        stamp_keep(&e->stamp, env, e->value);
+        return;
+    }
     if (e->kind != EFFECT_COMMAND) {
         env->error = change_item(env->store, e) != 0 ? ERR_NOMEM : env->error;
         return;
@@ -204,7 +219,7 @@ void effects_run(const struct effects *e, struct command_env *env,
         if (i > 0) {
             store_pace(env->store, STORE_WORK_PACE);
         }
-        if (effect.kind == EFFECT_KEEP_TOKEN) {
+        if (effect.kind >= EFFECT_KEEP_TOKEN) {
             effect.value = e->reply;
         }
         effect_run(&effect, seed, i, env, reply);

@@ -9,19 +9,21 @@
  *   DROP_SCRIPT  varint size, SHA-1
  *   KEEP_TOKEN   varint size, key in STORE_TOKENS | u64 expiry, ms |
  *                u64 fingerprint; the value is that, and the reply
+ *   KEEP_REPLY   a stamp (stamp.h), whose slot gets the reply; from version 3
  *
  * Each command has the limits of an entry of its own, and random numbers by its
  * position. So it does the same as in the trial, which ran further commands. */
 #ifndef NODE_COMMAND_EFFECTS_H
 #define NODE_COMMAND_EFFECTS_H
 
-#include "node/command/command.h"
+#include "node/command/stamp.h"
 
 enum effect_kind {
     EFFECT_COMMAND = 1,
     EFFECT_KEEP_SCRIPT = 2,
     EFFECT_DROP_SCRIPT = 3,
-    EFFECT_KEEP_TOKEN = 4
+    EFFECT_KEEP_TOKEN = 4,
+    EFFECT_KEEP_REPLY = 5
 };
 
 /* All pointers are borrowed. */
@@ -32,8 +34,9 @@ struct effect {
     const struct command *command; /* COMMAND */
     uint32_t argc;
     const struct bytes *argv;
-    struct bytes key, value; /* KEEP_TOKEN: the value is the reply */
+    struct bytes key, value; /* of the last two: the value is the reply */
     uint64_t expire_ms, fingerprint;
+    struct stamp stamp;
 };
 
 struct effects {

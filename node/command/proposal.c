@@ -19,6 +19,7 @@ enum {
     FLAG_RESP3 = 1,
     FLAG_TRIAL = 2,
     FLAG_RESTORES = 4,
+    FLAG_STAMP = 8,
     /* What release 0.3 accepted from a peer, and around the value of DUMP. */
     OLD_BODY_MAX = 30 * 1024 * 1024,
     OLD_DUMP_FRAME_BYTES = 64,
@@ -48,6 +49,9 @@ static uint64_t body_size(const struct proposal *p)
 {
     if (p->kind == PROPOSAL_LEVEL) {
         return 1;
+    }
+    if (p->kind == PROPOSAL_SESSION) {
+        return 1 + p->change.argument.size;
     }
     return p->kind == PROPOSAL_COMMAND ? command_encoded_size(p->argc, p->argv)
            : p->kind == PROPOSAL_EFFECTS ? effects_size(&p->effects)
@@ -93,6 +97,7 @@ void *proposal_encode(const struct proposal *p, uint32_t *size)
     void *block;
 
     n += body_size(p);
+    n += p->stamp.session != 0 ? stamp_size(&p->stamp) : 0;
     n += p->needs_trial ? trial_size(&p->trial) : 0;
     if (n > UINT32_MAX) {
         return NULL;
@@ -107,11 +112,15 @@ void *proposal_encode(const struct proposal *p, uint32_t *size)
     if (has_flags) {
         byte_put_u8(&w, (p->resp3 ? FLAG_RESP3 : 0) |
                             (p->needs_trial ? FLAG_TRIAL : 0) |
-                            (p->restores ? FLAG_RESTORES : 0));
+                            (p->restores ? FLAG_RESTORES : 0) |
+                            (p->stamp.session != 0 ? FLAG_STAMP : 0));
     }
     byte_put_varint(&w, p->origin);
     byte_put_u64(&w, p->request_id);
     byte_put_u64(&w, p->clock_ms);
+    if (p->stamp.session != 0) {
+        stamp_encode(&p->stamp, &w);
+    }
     if (p->needs_trial) {
         trial_encode(&p->trial, &w);
     }
@@ -121,6 +130,9 @@ void *proposal_encode(const struct proposal *p, uint32_t *size)
         effects_encode(&p->effects, &w);
     } else if (p->kind == PROPOSAL_LEVEL) {
         byte_put_u8(&w, p->level);
+    } else if (p->kind == PROPOSAL_SESSION) {
+        byte_put_u8(&w, (uint8_t)p->change.kind);
+        byte_put(&w, p->change.argument.data, p->change.argument.size);
     } else {
         command_encode(p->code, p->argc, p->argv, &w);
     }
@@ -227,6 +239,23 @@ static int proposal_decode_level(struct byte_reader *r, struct proposal *p)
     return p->level > LEVEL_MAX ? ERR_VERSION : 0;
 }
 
+static int proposal_decode_session(struct byte_reader *r, struct proposal *p)
+{
+    p->change.kind = byte_get_u8(r);
+    p->change.argument = (struct bytes){r->at, byte_left(r)};
+    return !r->failed && p->stamp.session != 0 && !p->needs_trial &&
+                   stamp_change_is_valid(&p->change)
+               ? 0
+               : ERR_CORRUPT;
+}
+
+static bool proposal_decode_stamp(struct byte_reader *r, struct proposal *p)
+{
+    return stamp_decode(r, &p->stamp) &&
+           (p->kind == PROPOSAL_COMMAND || p->kind == PROPOSAL_TRANSACTION ||
+            p->kind == PROPOSAL_SESSION);
+}
+
 int proposal_decode(const void *data, size_t size, struct proposal *out)
 {
     struct byte_reader r = byte_reader(data, size);
@@ -242,8 +271,9 @@ int proposal_decode(const void *data, size_t size, struct proposal *out)
         return ERR_CORRUPT;
     }
     flags = version > PROPOSAL_VERSION_OLD ? byte_get_u8(&r) : 0;
-    if (version > PROPOSAL_VERSION || out->kind > PROPOSAL_LEVEL ||
-        flags > (FLAG_RESP3 | FLAG_TRIAL | FLAG_RESTORES)) {
+    if (version > PROPOSAL_VERSION || out->kind > PROPOSAL_SESSION ||
+        flags > (FLAG_RESP3 | FLAG_TRIAL | FLAG_RESTORES |
+                 (version == PROPOSAL_VERSION ? FLAG_STAMP : 0))) {
         return ERR_VERSION;
     }
     out->version = version;
@@ -254,6 +284,9 @@ int proposal_decode(const void *data, size_t size, struct proposal *out)
     out->origin = byte_get_varint(&r);
     out->request_id = byte_get_u64(&r);
     out->clock_ms = byte_get_u64(&r);
+    if ((flags & FLAG_STAMP) != 0 && !proposal_decode_stamp(&r, out)) {
+        return ERR_CORRUPT;
+    }
     if (r.failed || (out->needs_trial && (out->kind == PROPOSAL_SWEEP ||
                                           !trial_decode(&r, &out->trial)))) {
         return ERR_CORRUPT;
@@ -264,6 +297,9 @@ int proposal_decode(const void *data, size_t size, struct proposal *out)
     }
     if (out->kind == PROPOSAL_LEVEL) {
         return proposal_decode_level(&r, out);
+    }
+    if (out->kind == PROPOSAL_SESSION) {
+        return proposal_decode_session(&r, out);
     }
     rc = out->kind == PROPOSAL_COMMAND   ? proposal_decode_command(&r, out)
          : out->kind == PROPOSAL_EFFECTS ? proposal_decode_effects(&r, out)
@@ -498,8 +534,8 @@ uint64_t proposal_seed(const struct proposal *p)
     return (p->request_id ^ p->origin) * COMMAND_SEED_FACTOR;
 }
 
-void proposal_run(const struct proposal *p, struct command_env *env,
-                  struct buffer *reply)
+static void run_kind(const struct proposal *p, struct command_env *env,
+                     struct buffer *reply)
 {
     env->db = p->db;
     env->resp3 = p->resp3;
@@ -520,9 +556,92 @@ void proposal_run(const struct proposal *p, struct command_env *env,
         if (command_stored(env, level_raise(env->store, p->level), reply)) {
             resp_simple(reply, "OK");
         }
+    } else if (p->kind == PROPOSAL_SESSION) {
+        stamp_change(&p->stamp, &p->change, env, reply);
     } else {
         (env->runner != NULL ? env->runner : command_run)(
             command_by_code(p->code), env, p->argc, p->argv, reply);
+    }
+}
+
+static uint64_t n_changes(const struct store *store)
+{
+    struct store_counts counts;
+
+    store_get_counts(store, &counts);
+    return counts.n_changes;
+}
+
+/* Each node counts its own receivers of PUBLISH, but all must keep the same
+ * reply. So it has 0 for each. */
+static void put_without_receivers(const struct proposal *p, struct bytes reply,
+                                  struct buffer *out)
+{
+    struct bytes commands = p->transaction.commands;
+    struct byte_reader r = byte_reader(commands.data, commands.size);
+    const struct command *c = command_by_code(p->code);
+    size_t size = 0;
+    uint32_t argc;
+
+    if (p->kind == PROPOSAL_TRANSACTION) {
+        const uint8_t *end = memchr(reply.data, '\n', reply.size);
+
+        size = (size_t)(end + 1 - reply.data);
+        buffer_append(out, reply.data, size);
+    }
+    while ((reply = bytes_after(reply, size)).size > 0) {
+        if (byte_left(&r) > 0 && command_decode(&r, &c, &argc) == 0) {
+            (void)command_decode_args(&r, c, argc, NULL);
+        }
+        size = resp_skip(reply, 1);
+        if ((c->flags & COMMAND_PUBLISHES) != 0 && reply.data[0] == ':') {
+            resp_integer(out, 0);
+        } else {
+            buffer_append(out, reply.data, size);
+        }
+    }
+}
+
+static void run_stamped(const struct proposal *p, struct command_env *env,
+                        struct buffer *reply)
+{
+    uint64_t flags = p->kind == PROPOSAL_COMMAND
+                         ? command_by_code(p->code)->flags
+                         : p->transaction.flags;
+    uint64_t before = n_changes(env->store);
+    size_t start = buffer_size(reply);
+    struct buffer shared = {0};
+    struct bytes kept;
+
+    run_kind(p, env, reply);
+    if (env->error != 0 ||
+        ((p->stamp.flags & STAMP_LAST) != 0 &&
+         n_changes(env->store) == before &&
+         (flags & (COMMAND_PUBLISHES | COMMAND_NO_TRIAL)) == 0)) {
+        return;
+    }
+    kept = bytes_after(buffer_bytes(reply), start);
+    if ((flags & COMMAND_PUBLISHES) != 0 && !reply->failed) {
+        put_without_receivers(p, kept, &shared);
+        kept = buffer_bytes(&shared);
+    }
+    if (reply->failed || shared.failed) {
+        env->error = ERR_NOMEM;
+    } else {
+        stamp_keep(&p->stamp, env, kept);
+    }
+    buffer_close(&shared);
+}
+
+/* node/eval handles the stamp of a request that needs a trial. */
+void proposal_run(const struct proposal *p, struct command_env *env,
+                  struct buffer *reply)
+{
+    if (p->stamp.session == 0 || p->needs_trial ||
+        p->kind == PROPOSAL_SESSION) {
+        run_kind(p, env, reply);
+    } else if (stamp_admits(&p->stamp, env, reply)) {
+        run_stamped(p, env, reply);
     }
 }
 

@@ -3,6 +3,7 @@
  * Layout (little-endian integers, LEB128 varints):
  *   u8 version | u8 kind + 16 * database | from version 2: u8 flags |
  *   varint origin node id | u64 request id | u64 clock, ms |
+ *   with flag 8: a stamp (stamp.h) |
  *   with flag 2: varint size, name of the user | varint size, token |
  *   with a token: varint milliseconds | u64 fingerprint | then by kind:
  *   COMMAND      encoding.h
@@ -10,13 +11,15 @@
  *   TRANSACTION  transaction.h
  *   EFFECTS      effects.h
  *   LEVEL        u8 feature level (level.h); from version 3
+ *   SESSION      u8 kind of change (stamp.h) | argument; needs flag 8
  *
  * An entry has version 3 if it needs LEVEL_4, else version 2 if it has effects
  * or a command of release 0.3 (command_is_new), else version 1. The version is
  * part of its meaning. Flag 1 selects RESP3 for the reply.
  * Flag 2 marks a request with a script or a token. It is forwarded, but never
  * logged: the leader replaces it by its effects. Flag 4 marks a write that puts
- * removed elements back, also above the memory limit.
+ * removed elements back, also above the memory limit. Flag 8, from version 3,
+ * marks a write of a gateway.
  *
  * Versions 1 and 2 are applied with command_limits_old, and version 3 with
  * command_limits_none.
@@ -36,6 +39,7 @@
 #include "node/command/command.h"
 #include "node/command/effects.h"
 #include "node/command/level.h"
+#include "node/command/stamp.h"
 #include "node/command/transaction.h"
 #include "util/byte.h"
 
@@ -47,7 +51,8 @@ enum {
     PROPOSAL_SWEEP = 2,
     PROPOSAL_TRANSACTION = 3,
     PROPOSAL_EFFECTS = 4,
-    PROPOSAL_LEVEL = 5
+    PROPOSAL_LEVEL = 5,
+    PROPOSAL_SESSION = 6
 };
 
 struct proposal_trial {
@@ -68,6 +73,8 @@ struct proposal {
     uint8_t db;                  /* in which it runs */
     bool needs_trial;            /* flag 2 */
     struct proposal_trial trial; /* with needs_trial */
+    struct stamp stamp;          /* flag 8 */
+    struct stamp_change change;  /* SESSION */
     uint64_t origin;
     uint64_t request_id;
     uint64_t clock_ms;

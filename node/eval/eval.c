@@ -110,6 +110,25 @@ static void run_request(struct eval *e, const struct proposal *p)
     }
 }
 
+static void answer_or_run(struct eval *e, const struct proposal *p)
+{
+    struct command_env *env = e->request.env;
+    bool is_stamped = p->needs_trial && p->stamp.session != 0;
+
+    if (is_stamped && !stamp_admits(&p->stamp, env, &e->reply)) {
+        return;
+    }
+    if (p->trial.token.size == 0 || !tokens_answer(e, p)) {
+        run_request(e, p);
+    }
+    if (is_stamped && env->error == 0 &&
+        (buffer_size(&e->effects) > 0 || (p->stamp.flags & STAMP_LAST) == 0)) {
+        record_item(e, &(struct effect){.kind = EFFECT_KEEP_REPLY,
+                                        .stamp = p->stamp,
+                                        .value = buffer_bytes(&e->reply)});
+    }
+}
+
 /* The reply of EXEC tells that none of its commands has an effect. */
 static struct bytes limit_reply(struct eval *e, const struct proposal *p)
 {
@@ -140,8 +159,8 @@ bool eval_run(struct eval *e, const struct proposal *p, struct command_env *env,
     if (p->trial.user.size > 0) {
         take_rights(e, p->trial.user);
     }
-    if (env->error == 0 && (p->trial.token.size == 0 || !tokens_answer(e, p))) {
-        run_request(e, p);
+    if (env->error == 0) {
+        answer_or_run(e, p);
     }
     if (e->effects.failed || e->reply.failed) {
         record_limit(e, EVAL_ERROR_MEMORY);

@@ -6,6 +6,7 @@
 
 #include "node/client/client.h"
 #include "node/client/login.h"
+#include "node/service/link.h"
 #include "node/session/advance.h"
 
 int session_open(struct service *s, session_output_cb output, void *ctx,
@@ -50,7 +51,8 @@ void session_login_certificate(struct session *session, const char *name)
 
 bool session_is_authenticated(const struct session *session)
 {
-    return access_is_authenticated(session);
+    return session->carried != NULL ? link_is_trusted(session)
+                                    : access_is_authenticated(session);
 }
 
 void session_end(struct session *session)
@@ -83,8 +85,11 @@ bool session_admit(struct session *session, size_t size, uint32_t argc,
                    const struct bytes *argv)
 {
     bool ready;
-    login_use_certificate(session, argc, argv);
-    pause_check(session, argc, argv);
+    /* The certificate of a gateway is no login, for it or for its clients. */
+    if (session->carried == NULL && (argc == 0 || !link_is_frame(argv[0]))) {
+        login_use_certificate(session, argc, argv);
+        pause_check(session, argc, argv);
+    }
     session_set_next_bytes(session, size);
     ready = session_ready(session);
     if (ready) {
@@ -133,7 +138,11 @@ struct buffer *session_output(struct session *session)
 
 void session_resume(struct session *session)
 {
-    if (session->stalled) {
+    if (session->carried != NULL &&
+        !list_is_empty(&session->core->sessions.stalled)) {
+        session_activate_stalled(session->core);
+        advance_all(session->core);
+    } else if (session->stalled) {
         session_activate(session);
         advance_all(session->core);
     }
@@ -141,6 +150,9 @@ void session_resume(struct session *session)
 
 void session_close(struct session *session)
 {
+    if (session->carried != NULL) {
+        link_close(session);
+    }
     blocked_end_session(session);
     session_drop_requests(session);
     session_kill(session); /* it gets no more messages */

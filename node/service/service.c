@@ -16,7 +16,9 @@
 #include "node/client/groups.h"
 #include "node/client/login.h"
 #include "node/client/roster.h"
+#include "node/report/cluster.h"
 #include "node/report/info.h"
+#include "node/service/link.h"
 #include "node/session/advance.h"
 #include "node/session/errors.h"
 #include "node/session/timeout.h"
@@ -25,11 +27,17 @@ struct service {
     struct core core;
     struct clients clients;
     struct admin admin;
+    struct links links;
 };
 
 struct core *service_core(struct service *service)
 {
     return &service->core;
+}
+
+struct service *service_of(struct core *core)
+{
+    return (struct service *)core;
 }
 
 void service_configure(struct service *service, const struct service_options *o)
@@ -91,7 +99,8 @@ int service_new(const struct service_options *options, const struct node_io *io,
         return ERR_NOMEM;
     }
     s = &service->core;
-    core_bind(s, advance_all, serve, &service->clients, &service->admin);
+    core_bind(s, advance_all, serve, &service->clients, &service->admin,
+              &service->links);
     service_configure(service, options);
     (void)access_set_passwords(s, &(const struct passwords){.first = ""});
     operation_init(s);
@@ -143,6 +152,7 @@ void service_attach(struct service *service, struct replica *r)
     upgrade_reached(&service->core,
                     level_get(machine_store(service->core.machine)));
     machine_on_touch(service->core.machine, on_touch, &service->core);
+    links_store_replaced(&service->core);
     session_activate_all(&service->core);
     advance_all(&service->core);
 }
@@ -150,6 +160,8 @@ void service_attach(struct service *service, struct replica *r)
 void service_observe(struct service *service, const struct cluster_facts *f)
 {
     sentinel_observe(&service->core, f);
+    links_set_cluster(&service->core, f->cluster_id);
+    links_announce(&service->core);
     advance_all(&service->core);
 }
 
@@ -183,6 +195,7 @@ static void on_applied(void *ctx, uint64_t index, uint64_t term,
             upgrade_reached(s, p->level);
             p = NULL; /* it has no client */
         }
+        links_applied(s, p);
         tally_applied(s, index, p, reply);
         turn_applied(s);
         groups_applied(s, p);
@@ -234,6 +247,8 @@ static void on_snapshot_installed(void *ctx, uint64_t index, uint64_t term)
     if (s->replica == NULL || s->stopping) {
         return;
     }
+    links_end(s);
+    links_store_replaced(s);
     watch_snapshot_installed(s);
     upgrade_reached(s, level_get(machine_store(s->machine)));
     blocked_touched(s, 0, NULL, true);
@@ -249,6 +264,7 @@ static void on_changed(void *ctx)
 {
     struct core *s = ctx;
     sentinel_leader_changed(s);
+    links_announce(s);
     forward_resume(s);
     request_retry_all(s);
     operations_poll(s, true);
@@ -338,6 +354,7 @@ static void on_drained(void *ctx)
 {
     struct core *s = ctx;
     core_set_drained(s);
+    links_end(s);
     blocked_drained(s);
     operations_poll(s, true);
     advance_all(s);
@@ -406,6 +423,7 @@ uint64_t service_deadline_ms(const struct service *service)
     const struct core *s = &service->core;
     /* An entry that has paused may have added messages to the output. */
     uint64_t deadline = core_budget_spent(s) || changes_have_work(s) ||
+                                links_have_work(s) ||
                                 !list_is_empty(&s->sessions.dirty) ||
                                 !list_is_empty(&s->clients->channels.closed)
                             ? 0
@@ -440,6 +458,7 @@ void service_timer(struct service *service)
     survey_timer(s, answer_peer);
     (void)channel_continue_closed(&s->clients->channels);
     if (core_has_lost_log(s) && !busy_delays_log(s)) {
+        links_end(s);
         blocked_give_up(s);
         changes_give_up(s);
         publish_close_all(s, "no_leader");
@@ -451,6 +470,7 @@ void service_timer(struct service *service)
         request_retry_all(s);
         session_activate_stalled(s);
     }
+    links_work(s);
     advance_all(s);
 }
 

@@ -48,6 +48,7 @@ void service_attach(struct service *s, struct replica *r);
 void service_free(struct service *s); /* close all sessions first */
 /* The state of the lower layers, for node/service and for tests. */
 struct core *service_core(struct service *s);
+struct service *service_of(struct core *core);
 
 /* Change the limits. They apply from the next request on, and a lower time
  * limit also to waiting requests. */

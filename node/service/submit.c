@@ -22,6 +22,7 @@
 #include "node/client/roster.h"
 #include "node/command/key_slot.h"
 #include "node/resp/resp.h"
+#include "node/service/link.h"
 #include "node/session/advance.h"
 #include "node/session/errors.h"
 #include "node/session/queue.h"
@@ -86,7 +87,7 @@ static bool redirect(struct session *session, const struct command *command,
     uint64_t leader = s->replica != NULL ? replica_leader(s->replica) : 0;
     struct command_keys keys;
     struct address address;
-    if (!s->options.redirect ||
+    if (!s->options.redirect || session->relay != NULL ||
         (s->replica != NULL && replica_is_leader(s->replica)) ||
         (session->readonly && (command->flags & COMMAND_READ) != 0)) {
         return false;
@@ -149,6 +150,23 @@ static bool refuse_late(struct session *session, const struct command *command,
                "CLUSTERDOWN this node was frozen, so the request may be older "
                "than its token; retry on a new connection");
     session_set_stranded(session);
+    return true;
+}
+
+/* Write an error into scratch if a gateway expects a command to be queued or
+ * refused, but it would run. It could then run again after a failover. */
+static bool refuse_unstamped(struct session *session,
+                             const struct command *command, uint32_t argc,
+                             const struct bytes *argv)
+{
+    if (session->relay == NULL || session->relay->stamp.session != 0 ||
+        client_of(session)->transaction.queue != NULL ||
+        (!session->relay->is_queued &&
+         !command_call_writes(command, argc, argv))) {
+        return false;
+    }
+    resp_error(&session->core->scratch,
+               "ERR not executed, because MULTI or the login before it failed");
     return true;
 }
 
@@ -316,6 +334,25 @@ static void expect_stall(struct core *s, const struct command *command,
     }
 }
 
+static int open_guest(struct core *s, session_output_cb output, void *ctx,
+                      struct session **out)
+{
+    return session_open(service_of(s), output, ctx, out);
+}
+
+static const struct link_host link_host = {
+    .open = open_guest,
+    .set_address = session_set_address,
+    .ready = session_ready,
+    .admit = session_admit,
+    .submit = session_submit,
+    .refuse = session_refuse,
+    .fail = session_fail,
+    .end = session_end,
+    .finished = session_finished,
+    .close = session_close,
+};
+
 bool session_submit(struct session *session, uint32_t argc,
                     const struct bytes *argv)
 {
@@ -327,6 +364,11 @@ bool session_submit(struct session *session, uint32_t argc,
         return false;
     }
     if (argc == 0) {
+        return session_ready(session);
+    }
+    if (session->carried != NULL ||
+        (session->relay == NULL && link_is_frame(argv[0]))) {
+        link_submit(&link_host, session, argc, argv);
         return session_ready(session);
     }
     buffer_clear(&s->scratch);
@@ -351,6 +393,7 @@ bool session_submit(struct session *session, uint32_t argc,
         session_refused(session, argv[0]);
     } else if (refuse_outside(session, command) ||
                refuse_late(session, command, &once) ||
+               refuse_unstamped(session, command, argc, argv) ||
                redirect(session, command, argc, argv)) {
         session_refused(session, argv[0]);
     } else if (session_subscribed(session, command, argc, argv, &s->scratch)) {

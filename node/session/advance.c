@@ -187,7 +187,10 @@ void session_drop_requests(struct session *session)
     struct request *r;
     while ((r = session_first(session)) != NULL) {
         if (r->state == REQUEST_WRITING && forward_may_run(s, r->write_id)) {
-            forward_orphan(s, r->write_id);
+            /* Its gateway sends it again, after what it has sent before. */
+            bool is_repeated =
+                session->relay != NULL && !session->relay->has_left;
+            (is_repeated ? forward_withdraw : forward_orphan)(s, r->write_id);
             request_abandon(r);
             continue;
         }

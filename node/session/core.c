@@ -76,12 +76,13 @@ int core_init(struct core *s, const struct node_io *io, service_local_cb local,
 
 void core_bind(struct core *s, void (*advance)(struct core *s),
                void (*serve)(struct core *s), struct clients *clients,
-               struct admin *admin)
+               struct admin *admin, struct links *links)
 {
     s->advance = advance;
     s->serve = serve;
     s->clients = clients;
     s->admin = admin;
+    s->links = links;
 }
 
 void core_close(struct core *s)

@@ -37,6 +37,7 @@ enum {
 
 struct admin;
 struct clients;
+struct links;
 
 struct core {
     struct service_options options;
@@ -52,6 +53,7 @@ struct core {
     const struct command *commands;  /* command_table */
     struct clients *clients;         /* the state of node/client */
     struct admin *admin;             /* the state of node/admin */
+    struct links *links;             /* the connections of gateways */
     bool drained, stopping;
     char refusal[ERR_MESSAGE_MAX]; /* see service_refuse_clients */
     bool held;            /* between service_hold and service_release */
@@ -91,7 +93,7 @@ int core_init(struct core *s, const struct node_io *io, service_local_cb local,
 /* Connect the core to the code above it. The pointers are retained. */
 void core_bind(struct core *s, void (*advance)(struct core *s),
                void (*serve)(struct core *s), struct clients *clients,
-               struct admin *admin);
+               struct admin *admin, struct links *links);
 void core_close(struct core *s);
 
 /* As the functions of node/service/service.h with these names, but they only

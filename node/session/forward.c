@@ -192,6 +192,9 @@ int forward_add(struct core *s, struct request *request, struct proposal *p)
         p->needs_trial = true;
         p->trial = *request->trial;
     }
+    if (request->stamp.session != 0) {
+        p->stamp = request->stamp;
+    }
     if (p->level <= LEVEL_MIN) {
         p->level =
             core_level(s) > LEVEL_MIN ? LEVEL_4 : proposal_needs_level(p);

@@ -13,11 +13,12 @@ bool session_reply_scratch_with(struct session *session,
         session_kill(session);
         return false;
     }
+    session_note_error(session, (struct bytes){data, size});
     if (session_first(session) == NULL) {
         core_count_reply(s, (struct bytes){data, size});
         buffer_append(&session->output, data,
                       session_drops_reply(session) ? 0 : size);
-        session_output_added(session);
+        session_reply_added(session);
         return false;
     }
     return request_new_reply(session, handler, data, size) != NULL;

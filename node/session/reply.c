@@ -139,7 +139,10 @@ bool session_has_space(struct session *session)
     struct core *s = session->core;
     /* A read must not see a part of a transaction. */
     bool applying = s->replica != NULL && !machine_is_committed(s->machine);
-    if (buffer_size(&session->output) < SESSION_OUTPUT_BYTES && !applying) {
+    if (buffer_size(&session->output) < SESSION_OUTPUT_BYTES && !applying &&
+        (session->relay == NULL ||
+         buffer_size(&session->relay->carrier->output) <
+             RELAY_LINK_OUTPUT_BYTES)) {
         return true;
     }
     if (applying) {
@@ -248,6 +251,6 @@ bool session_emit_first(struct session *session)
         resp3_convert(&session->output, from);
     }
     request_delivered(r);
-    session_output_added(session);
+    session_reply_added(session);
     return true;
 }

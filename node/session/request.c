@@ -251,6 +251,10 @@ struct request *request_new(struct session *session,
     r->resp3 = session->resp3;
     r->drops_reply = session_drops_reply(session);
     r->readonly = session->readonly && handler == NULL;
+    if (session->relay != NULL) {
+        r->stamp = session->relay->stamp;
+        r->waited_ms = session->relay->waited_ms;
+    }
     if (argv != NULL) {
         r->argc = argc;
         r->argv = (struct bytes *)(r + 1);
@@ -345,6 +349,11 @@ void request_begin_write(struct request *r, uint64_t cost)
     if (r->bytes > q->written_max) {
         q->written_max = r->bytes;
     }
+}
+
+void request_set_wrote(struct session *session)
+{
+    session->requests.wrote = true;
 }
 
 void request_begin_operation(struct request *r, struct operation *o)
@@ -532,6 +541,9 @@ void request_error(struct request *r, const char *format, ...)
     vsnprintf(text, sizeof text, format, args);
     va_end(args);
     resp_error(&r->reply, text);
+    if (r->session != NULL && r->state != REQUEST_OPERATING) {
+        session_note_error(r->session, buffer_bytes(&r->reply));
+    }
     request_done(r);
 }
 

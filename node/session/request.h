@@ -9,7 +9,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "node/command/command.h"
+#include "node/command/stamp.h"
 #include "node/resp/buffer.h"
 #include "node/session/handler.h"
 #include "util/list.h"
@@ -81,6 +81,8 @@ struct request {
     bool advance_clock;
     uint64_t advance_until_ms; /* time limit once advance_clock is set */
     uint64_t asked_ms;         /* read: when the barrier was requested */
+    struct stamp stamp;        /* from a gateway */
+    uint32_t waited_ms;        /* in its tries on other nodes */
     uint64_t write_id;
     /* Write: its block, from leaving the ring until request_end; or NULL. */
     void *payload;
@@ -259,6 +261,9 @@ static inline void request_set_short_reply(struct request *r, const void *reply,
     memcpy(r->short_reply, reply, size);
     r->short_size = (uint8_t)size;
 }
+
+/* Record that the client of a session has written before it had the session. */
+void request_set_wrote(struct session *session);
 
 /* ---- the end ---- */
 

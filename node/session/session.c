@@ -157,6 +157,16 @@ void session_set_stranded(struct session *session)
     session->stranded = true;
 }
 
+void session_note_error(struct session *session, struct bytes reply)
+{
+    if (session->relay != NULL &&
+        (bytes_starts(reply, bytes_of("-CLUSTERDOWN ")) ||
+         bytes_starts(reply, bytes_of("-UNKNOWN ")))) {
+        session->stranded = true;
+        session_mark_dirty(session);
+    }
+}
+
 void session_kill(struct session *session)
 {
     session->failed = true;
@@ -188,6 +198,17 @@ bool session_set_label(struct session *session, enum session_label label,
     text->data = copy;
     text->size = to.size;
     return true;
+}
+
+void session_set_relay(struct session *session, struct relay *relay)
+{
+    session->relay = relay;
+    session->face = FACE_STANDALONE;
+}
+
+void session_set_carried(struct session *session, struct link *link)
+{
+    session->carried = link;
 }
 
 void session_mark_external(struct session *session)

@@ -11,6 +11,7 @@
 
 #include "node/resp/buffer.h"
 #include "node/session/options.h"
+#include "node/session/relay.h"
 #include "node/session/request.h"
 #include "util/list.h"
 
@@ -24,17 +25,21 @@ enum session_label {
     SESSION_LABELS
 };
 
+struct link;
+
 struct session {
     struct core *core;
     struct list_link link; /* in the core, newest first */
     /* Work lists; a session is in each at most once. */
     struct list_link active_link, dirty_link, stalled_link;
     bool active, dirty, stalled, ending, failed;
-    bool stranded;    /* see session_set_stranded */
-    bool input_ended; /* the client sends no more, and may have gone */
-    bool cut;         /* see session_cut */
-    bool external;    /* gets the external addresses of the nodes */
-    enum face face;   /* of the port that the client is connected to */
+    bool stranded;        /* see session_set_stranded */
+    bool input_ended;     /* the client sends no more, and may have gone */
+    bool cut;             /* see session_cut */
+    bool external;        /* gets the external addresses of the nodes */
+    enum face face;       /* of the port that the client is connected to */
+    struct relay *relay;  /* NULL unless its client is behind a gateway */
+    struct link *carried; /* NULL unless its client is a gateway */
     session_output_cb output_cb;
     void *ctx;
     struct buffer output; /* any file may append to it */
@@ -101,6 +106,15 @@ void session_mark_dirty(struct session *session);
 /* Report that bytes were added to the output. */
 void session_output_added(struct session *session);
 
+/* Report that a reply ends the output. */
+static inline void session_reply_added(struct session *session)
+{
+    if (session->relay != NULL) {
+        session->relay->replied(session);
+    }
+    session_output_added(session);
+}
+
 /* ---- the end ---- */
 
 /* Accept no more requests, and close after the last reply. */
@@ -112,6 +126,9 @@ void session_cut(struct session *session);
 /* Note that a request has failed because this node cannot serve any, while
  * another node may. The owner should then end the session. */
 void session_set_stranded(struct session *session);
+/* The same for a client of a gateway, if this is the error of such a request.
+ */
+void session_note_error(struct session *session, struct bytes reply);
 /* Let the owner close the session at once. */
 void session_kill(struct session *session);
 
@@ -119,6 +136,9 @@ void session_kill(struct session *session);
 
 void session_set_addresses(struct session *session, const char *address,
                            const char *local);
+/* Both pointers are retained. */
+void session_set_relay(struct session *session, struct relay *relay);
+void session_set_carried(struct session *session, struct link *link);
 void session_mark_external(struct session *session);
 void session_mark_sentinel(struct session *session);
 /* Store a copy of the text; an empty one unsets it. False: out of memory, the

@@ -182,7 +182,8 @@ static void test_proposal_invalid_fields_are_rejected(void **state)
     assert_changed(1, PROPOSAL_SWEEP, ERR_CORRUPT);
     assert_changed(1, PROPOSAL_EFFECTS, ERR_CORRUPT); /* in version 1 */
     assert_changed(1, PROPOSAL_LEVEL, ERR_CORRUPT);
-    assert_changed(1, PROPOSAL_LEVEL + 1, ERR_VERSION);
+    assert_changed(1, PROPOSAL_SESSION, ERR_CORRUPT); /* without a stamp */
+    assert_changed(1, PROPOSAL_SESSION + 1, ERR_VERSION);
     assert_changed(AT_CODE + 1, 255, ERR_VERSION); /* unknown command */
     assert_changed(AT_CODE, COMMAND_CODE_GET, ERR_CORRUPT);  /* not a write */
     assert_changed(AT_CODE, COMMAND_CODE_INCR, ERR_CORRUPT); /* one too many */

@@ -1,0 +1,338 @@
+/* The sockets of the clients. */
+#include "gateway/daemon.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include <openssl/ssl.h>
+
+#include "node/net/server_log.h"
+
+enum {
+    /* Closing with unread input would reset the connection, and could lose the
+     * last reply. So the client gets this long to close its side. */
+    LINGER_MS = 1000,
+    KEEPALIVE_S = 60,
+    BACKLOG = 4096,
+    HANDSHAKES_MAX = 64,
+    OTHER_FILES = 192 /* nodes, HTTP, handshakes and the loop */
+};
+
+struct client {
+    struct outlet outlet; /* first */
+    struct daemon *daemon;
+    struct caller *caller; /* NULL: it lingers */
+    struct list_link link; /* those that linger come first */
+    bool is_reading, has_eof;
+    uint64_t linger_ms; /* its end */
+};
+
+static void closed(uv_handle_t *handle)
+{
+    struct client *c = handle->data;
+
+    stream_closed(&c->outlet.stream);
+    free(c);
+}
+
+static void client_close(struct client *c)
+{
+    if (c->caller != NULL) {
+        caller_close(c->caller);
+    }
+    list_remove(&c->daemon->clients, &c->link);
+    c->daemon->n_clients--;
+    uv_close((uv_handle_t *)&c->outlet.stream.tcp, closed);
+}
+
+static void read_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
+{
+    struct client *c = handle->data;
+
+    (void)suggested;
+    *buf = uv_buf_init(c->daemon->scratch, sizeof c->daemon->scratch);
+}
+
+static void read_done(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
+{
+    struct client *c = stream->data;
+
+    if (n > 0 && c->caller != NULL) {
+        caller_input(c->caller,
+                     (struct bytes){(const uint8_t *)buf->base, (size_t)n});
+    } else if (n == UV_EOF && c->caller != NULL) {
+        c->has_eof = true;
+        caller_end_input(c->caller);
+    } else if (n < 0) {
+        client_close(c);
+    }
+}
+
+/* Returns 0 or a code of libuv. */
+static int set_reading(struct client *c, bool reads)
+{
+    if (reads == c->is_reading) {
+        return 0;
+    }
+    c->is_reading = reads;
+    return reads ? stream_read_start(&c->outlet.stream, read_alloc, read_done)
+                 : uv_read_stop((uv_stream_t *)&c->outlet.stream.tcp);
+}
+
+static void linger(struct client *c)
+{
+    struct daemon *d = c->daemon;
+    uv_os_fd_t fd;
+
+    stream_end(&c->outlet.stream);
+    if (c->has_eof ||
+        uv_fileno((uv_handle_t *)&c->outlet.stream.tcp, &fd) != 0 ||
+        shutdown(fd, SHUT_WR) != 0 || set_reading(c, true) != 0) {
+        client_close(c);
+        return;
+    }
+    caller_close(c->caller);
+    c->caller = NULL;
+    c->linger_ms = uv_now(&d->loop) + LINGER_MS;
+    list_remove(&d->clients, &c->link);
+    list_prepend(&d->clients, &c->link);
+}
+
+void clients_serve(void *client)
+{
+    struct client *c = client;
+    int rc = outlet_write(&c->outlet, caller_output(c->caller));
+    bool is_empty = buffer_size(caller_output(c->caller)) == 0;
+
+    caller_consumed(c->caller);
+    if (rc != 0 || set_reading(c, caller_wants_input(c->caller)) != 0 ||
+        caller_is_evicted(c->caller)) {
+        client_close(c);
+    } else if (caller_is_finished(c->caller) && is_empty &&
+               c->outlet.chunk == NULL) {
+        linger(c);
+    }
+}
+
+static void drained(void *client, int status)
+{
+    if (status != 0) {
+        client_close(client);
+    } else {
+        clients_serve(client);
+    }
+}
+
+void clients_timer(struct daemon *d)
+{
+    struct client *c = LIST_ITEM(d->clients.first, struct client, link);
+
+    while (c != NULL && c->caller == NULL) {
+        struct client *next = LIST_ITEM(c->link.next, struct client, link);
+
+        if (uv_now(&d->loop) >= c->linger_ms) {
+            client_close(c);
+        }
+        c = next;
+    }
+}
+
+void clients_close_all(struct daemon *d)
+{
+    while (!list_is_empty(&d->clients)) {
+        client_close(LIST_ITEM(d->clients.first, struct client, link));
+    }
+}
+
+/* ---- new clients ---- */
+
+/* Takes ownership of ssl. listener: unless there is ssl. libuv treats the
+ * connection of a Unix socket as one of TCP, if it gets no options of TCP. */
+static void accept_client(struct daemon *d, uv_stream_t *listener, SSL *ssl)
+{
+    static const char full[] = "-ERR max number of clients reached\r\n";
+    struct client *c = calloc(1, sizeof *c);
+    char name[LISTEN_NAME_MAX] = "";
+    struct stream *stream;
+
+    if (c == NULL) {
+        SSL_free(ssl);
+        return;
+    }
+    stream = &c->outlet.stream;
+    c->daemon = d;
+    c->outlet.drained = drained;
+    uv_tcp_init(&d->loop, &stream->tcp);
+    stream->tcp.data = c;
+    list_append(&d->clients, &c->link);
+    d->n_clients++;
+    if (stream_accept(stream, (uv_tcp_t *)listener, ssl) != 0) {
+        client_close(c);
+        return;
+    }
+    if (listener != (uv_stream_t *)&d->unix_socket) {
+        listen_tune(&stream->tcp, KEEPALIVE_S, 0);
+        listen_peer_name(&stream->tcp, name);
+    }
+    if (d->n_clients > d->max_clients) {
+        uv_buf_t buf = uv_buf_init((char *)(uintptr_t)full, sizeof full - 1);
+
+        d->n_refused++;
+        (void)stream_try_write(stream, &buf, 1);
+    } else {
+        c->caller = caller_open(d->gateway, name, c);
+    }
+    if (c->caller == NULL) {
+        client_close(c);
+    }
+}
+
+static void incoming(void *daemon)
+{
+    struct daemon *d = daemon;
+
+    accept_client(d, (uv_stream_t *)d->listener.ready, NULL);
+}
+
+static void incoming_tls(void *daemon, SSL *ssl)
+{
+    accept_client(daemon, NULL, ssl);
+}
+
+static void incoming_unix(uv_stream_t *listener, int status)
+{
+    if (status == 0) {
+        accept_client(listener->data, listener, NULL);
+    }
+}
+
+/* Delete the socket that a killed gateway has left, but no other file. */
+static void delete_stale_socket(const struct sockaddr_un *address)
+{
+    struct stat status;
+    int fd;
+
+    if (lstat(address->sun_path, &status) != 0 || !S_ISSOCK(status.st_mode)) {
+        return;
+    }
+    fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd < 0) {
+        return;
+    }
+    if (connect(fd, (const struct sockaddr *)address, sizeof *address) != 0 &&
+        errno == ECONNREFUSED) {
+        (void)unlink(address->sun_path);
+    }
+    (void)close(fd);
+}
+
+static int listen_unix(struct daemon *d, const char *path,
+                       struct err_info *info)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    int rc;
+
+    if (strlen(path) >= sizeof address.sun_path) {
+        return err_set(info, ERR_INVALID,
+                       "--unix-socket: longer than %zu bytes",
+                       sizeof address.sun_path - 1);
+    }
+    memcpy(address.sun_path, path, strlen(path));
+    delete_stale_socket(&address);
+    uv_pipe_init(&d->loop, &d->unix_socket, 0);
+    d->unix_socket.data = d;
+    d->has_unix_socket = true;
+    rc = uv_pipe_bind(&d->unix_socket, path);
+    /* As a port on loopback, it is open to all who can reach its directory. */
+    rc = rc != 0 ? rc
+                 : uv_pipe_chmod(&d->unix_socket, UV_READABLE | UV_WRITABLE);
+    rc = rc != 0 ? rc
+                 : uv_listen((uv_stream_t *)&d->unix_socket, BACKLOG,
+                             incoming_unix);
+    return rc != 0 ? err_set(info, ERR_IO, "cannot listen on %s: %s", path,
+                             uv_strerror(rc))
+                   : 0;
+}
+
+static int listen_tcp(struct daemon *d, struct err_info *info)
+{
+    static const char plain[] = "-ERR this port requires TLS\r\n";
+    const struct options *o = d->options;
+    int rc;
+
+    if (o->tls_cert_file[0] == '\0') {
+        return listen_start(&d->listener, o->listen, "--listen", incoming,
+                            info);
+    }
+    rc = tls_open(&(struct tls_files){.cert = o->tls_cert_file,
+                                      .key = o->tls_key_file,
+                                      .client_ca = o->tls_client_ca_file},
+                  &d->tls, info);
+    rc = rc != 0
+             ? rc
+             : listen_start(&d->listener, o->listen, "--listen", NULL, info);
+    return rc != 0 ? rc
+                   : acceptor_start(&d->listener,
+                                    &(struct acceptor_options){
+                                        d->tls, "client", HANDSHAKES_MAX, plain,
+                                        sizeof plain - 1, incoming_tls, d},
+                                    &d->acceptor, info);
+}
+
+/* Clients must not take the descriptors that a failover needs. */
+static void limit_clients(struct daemon *d)
+{
+    struct rlimit limit;
+
+    d->max_clients = d->options->max_clients;
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0) {
+        return;
+    }
+    limit.rlim_cur = limit.rlim_max;
+    (void)setrlimit(RLIMIT_NOFILE, &limit);
+    if (limit.rlim_max < d->max_clients + OTHER_FILES) {
+        d->max_clients =
+            limit.rlim_max > OTHER_FILES ? limit.rlim_max - OTHER_FILES : 1;
+        server_log_event(EVENT_WARN,
+                         "max_clients_lowered to=%llu reason=open_files",
+                         (unsigned long long)d->max_clients);
+    }
+}
+
+int clients_listen(struct daemon *d, struct err_info *info)
+{
+    const struct options *o = d->options;
+    int rc;
+
+    limit_clients(d);
+    listen_init(&d->listener, &d->loop, d);
+    d->is_accepting = true;
+    rc = o->listen[0] != '\0' ? listen_tcp(d, info) : 0;
+    return rc == 0 && o->unix_socket[0] != '\0'
+               ? listen_unix(d, o->unix_socket, info)
+               : rc;
+}
+
+static void listener_closed(void *daemon)
+{
+    (void)daemon; /* it outlives the loop */
+}
+
+void clients_stop_accepting(struct daemon *d)
+{
+    if (!d->is_accepting) {
+        return;
+    }
+    d->is_accepting = false;
+    acceptor_stop(d->acceptor);
+    listen_close(&d->listener, listener_closed);
+    if (d->has_unix_socket) {
+        uv_close((uv_handle_t *)&d->unix_socket, NULL); /* deletes the file */
+    }
+}

@@ -1,0 +1,166 @@
+/* Start, event loop and stop. */
+#include "gateway/daemon.h"
+
+#include <signal.h>
+#include <stdlib.h>
+
+#include "node/net/server_log.h"
+#include "util/value.h"
+
+enum { STOP_EXTRA_MS = 1000 }; /* after --wait-ms, for the last replies */
+
+static uint64_t now_ms(void *daemon)
+{
+    return uv_now(&((struct daemon *)daemon)->loop);
+}
+
+static uint64_t draw(void *daemon)
+{
+    uint64_t number;
+
+    (void)daemon;
+    if (uv_random(NULL, NULL, &number, sizeof number, 0, NULL) != 0) {
+        abort(); /* two gateways with one session would mix their replies */
+    }
+    return number;
+}
+
+static void log_event(void *daemon, enum event_level level, const char *line)
+{
+    (void)daemon;
+    server_log_line(level, line);
+}
+
+static void tick(uv_timer_t *timer)
+{
+    struct daemon *d = timer->data;
+
+    d->timer_ms = 0;
+    gateway_timer(d->gateway);
+    clients_timer(d);
+}
+
+static void flush(uv_prepare_t *prepare)
+{
+    struct daemon *d = prepare->data;
+    uint64_t due_ms;
+
+    gateway_flush(d->gateway);
+    due_ms = gateway_deadline_ms(d->gateway);
+    if (due_ms != d->timer_ms) {
+        d->timer_ms = due_ms;
+        uv_timer_start(&d->timer, tick,
+                       due_ms > now_ms(d) ? due_ms - now_ms(d) : 0, 0);
+    }
+    if (d->stop_ms != 0 &&
+        (now_ms(d) >= d->stop_ms ||
+         (gateway_has_stopped(d->gateway) && d->n_clients == 0))) {
+        uv_stop(&d->loop);
+    }
+}
+
+/* A second signal ends the wait. */
+static void signaled(uv_signal_t *signal, int number)
+{
+    struct daemon *d = signal->data;
+
+    server_log_event(EVENT_INFO, "gateway_stopping signal=%d", number);
+    d->stop_ms =
+        now_ms(d) + (d->stop_ms == 0 ? d->options->wait_ms + STOP_EXTRA_MS : 0);
+    clients_stop_accepting(d);
+    gateway_stop(d->gateway);
+}
+
+static int add_endpoints(struct daemon *d, struct err_info *info)
+{
+    struct bytes rest = bytes_of(d->options->endpoints), item;
+    char text[ADDRESS_TEXT_MAX + 1];
+    struct address address;
+    struct err_info cause;
+
+    while (value_next(&rest, ',', &item)) {
+        (void)snprintf(text, sizeof text, "%.*s", (int)item.size, item.data);
+        if (address_parse(text, &address, &cause) != 0) {
+            return err_set(info, ERR_INVALID, "--endpoints: %s", cause.message);
+        }
+        if (!gateway_add_endpoint(d->gateway, text)) {
+            return err_set(info, ERR_INVALID, "--endpoints: more than %d",
+                           GATEWAY_ENDPOINTS_MAX);
+        }
+    }
+    return gateway_get_stats(d->gateway).n_nodes == 0
+               ? err_set(info, ERR_INVALID, "--endpoints has no address")
+               : 0;
+}
+
+static int serve(struct daemon *d, struct err_info *info)
+{
+    int rc = uplinks_open(d, info);
+
+    rc = rc != 0 ? rc : add_endpoints(d, info);
+    rc = rc != 0 ? rc : clients_listen(d, info);
+    rc = rc != 0 ? rc : pages_open(d, info);
+    if (rc != 0) {
+        return rc;
+    }
+    uv_signal_start(&d->signals[0], signaled, SIGTERM);
+    uv_signal_start(&d->signals[1], signaled, SIGINT);
+    uv_prepare_start(&d->flush, flush);
+    server_log_event(EVENT_INFO, "gateway_started version=" CONCORDKV_VERSION);
+    uv_run(&d->loop, UV_RUN_DEFAULT);
+    return gateway_get_stats(d->gateway).n_clients > 0
+               ? err_set(info, ERR_AGAIN,
+                         "stopped before all clients had their replies")
+               : 0;
+}
+
+static void close_all(struct daemon *d)
+{
+    clients_stop_accepting(d);
+    clients_close_all(d);
+    gateway_free(d->gateway);
+    uplinks_close(d);
+    if (d->http != NULL) {
+        http_close(d->http);
+    }
+    uv_close((uv_handle_t *)&d->flush, NULL);
+    uv_close((uv_handle_t *)&d->timer, NULL);
+    uv_close((uv_handle_t *)&d->signals[0], NULL);
+    uv_close((uv_handle_t *)&d->signals[1], NULL);
+    uv_run(&d->loop, UV_RUN_DEFAULT);
+    tls_close(d->tls);
+    (void)uv_loop_close(&d->loop);
+}
+
+int daemon_run(const struct options *options, struct err_info *info)
+{
+    static struct daemon daemon;
+    struct daemon *d = &daemon;
+    const struct gateway_io io = {
+        .base = {.ctx = d,
+                 .now_ms = now_ms,
+                 .random = draw,
+                 .event = log_event,
+                 .event_level_max = server_log_level_max()},
+        .connect = uplink_connect,
+        .disconnect = uplink_disconnect,
+        .send = uplink_send,
+        .serve = clients_serve};
+    int rc;
+
+    d->options = options;
+    if (uv_loop_init(&d->loop) != 0 ||
+        (d->gateway = gateway_new(
+             &(struct gateway_options){options->wait_ms, options->memory_max},
+             &io)) == NULL) {
+        return err_set(info, ERR_NOMEM, "cannot start: out of memory or files");
+    }
+    uv_prepare_init(&d->loop, &d->flush);
+    uv_timer_init(&d->loop, &d->timer);
+    uv_signal_init(&d->loop, &d->signals[0]);
+    uv_signal_init(&d->loop, &d->signals[1]);
+    d->flush.data = d->timer.data = d->signals[0].data = d->signals[1].data = d;
+    rc = serve(d, info);
+    close_all(d);
+    return rc;
+}

@@ -1,0 +1,90 @@
+/* The process around the gateway's logic: its sockets and its event loop.
+ *
+ * Thread: the loop. */
+#ifndef GATEWAY_DAEMON_H
+#define GATEWAY_DAEMON_H
+
+#include "gateway/logic/gateway.h"
+#include "gateway/options.h"
+#include "node/net/acceptor.h"
+#include "node/net/http.h"
+#include "node/net/resolver.h"
+#include "node/net/stream.h"
+#include "util/list.h"
+
+enum { DAEMON_READ_BYTES = 128 * 1024 };
+
+struct uplink;
+
+struct daemon {
+    const struct options *options;
+    uv_loop_t loop;
+    struct gateway *gateway;
+    uv_prepare_t flush;
+    uv_timer_t timer;
+    uv_signal_t signals[2];
+    uint64_t timer_ms; /* for which the timer is set; 0: it is not */
+    uint64_t stop_ms;  /* the time limit of the stop; 0: running */
+    struct http *http; /* or NULL */
+    /* clients.c */
+    struct listener listener;
+    struct tls *tls;           /* or NULL */
+    struct acceptor *acceptor; /* or NULL */
+    uv_pipe_t unix_socket;
+    bool has_unix_socket, is_accepting;
+    struct list clients;
+    uint64_t n_clients, max_clients, n_refused;
+    /* uplink.c */
+    SSL_CTX *node_tls; /* or NULL */
+    struct resolver resolver;
+    struct resolver_watch watch;
+    struct uplink *uplinks[GATEWAY_NODES_MAX];
+    unsigned turns[GATEWAY_NODES_MAX]; /* see resolver_get */
+    char scratch[DAEMON_READ_BYTES];
+};
+
+/* Serve until a signal. Errors: ERR_INVALID an option is unusable; those of
+ * listen_start; ERR_AGAIN the stop has left requests unanswered. */
+int daemon_run(const struct options *options, struct err_info *info);
+
+/* ---- outlet.c: writes a buffer to a stream ---- */
+
+struct outlet {
+    struct stream stream; /* first; tcp.data is the owner */
+    uv_write_t write;
+    uint8_t *chunk; /* being written; or NULL */
+    /* More can be written, or the stream has failed with this code. */
+    void (*drained)(void *owner, int status);
+};
+
+/* Consume what the socket takes, and one more chunk. Returns 0 or a code of
+ * libuv. */
+int outlet_write(struct outlet *o, struct buffer *data);
+
+/* ---- clients.c ---- */
+
+/* Errors: as daemon_run. Call clients_stop_accepting in any case. */
+int clients_listen(struct daemon *d, struct err_info *info);
+void clients_stop_accepting(struct daemon *d);
+void clients_close_all(struct daemon *d);
+/* Close the clients that have not ended their side in time. */
+void clients_timer(struct daemon *d);
+/* For gateway_io. */
+void clients_serve(void *client);
+
+/* ---- uplink.c: the connections to the nodes ---- */
+
+/* Errors: ERR_INVALID. Call uplinks_close in any case. */
+int uplinks_open(struct daemon *d, struct err_info *info);
+void uplinks_close(struct daemon *d);
+/* For gateway_io. */
+void uplink_connect(void *daemon, unsigned node, const char *address);
+void uplink_disconnect(void *daemon, unsigned node);
+void uplink_send(void *daemon, unsigned node);
+
+/* ---- pages.c ---- */
+
+/* Errors: as http_listen. */
+int pages_open(struct daemon *d, struct err_info *info);
+
+#endif

@@ -1,0 +1,288 @@
+/* Decides what a request needs in order to be repeated safely. */
+#include "gateway/logic/private.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/command/blocking.h"
+#include "node/command/category.h"
+#include "node/command/once.h"
+
+static size_t n_digits(size_t n)
+{
+    size_t digits = 1;
+
+    for (; n >= 10; n /= 10) {
+        digits++;
+    }
+    return digits;
+}
+
+static uint8_t *put_arg(uint8_t *at, struct bytes arg)
+{
+    size_t digits = n_digits(arg.size);
+
+    *at++ = '$';
+    for (size_t i = digits, n = arg.size; i > 0; i--, n /= 10) {
+        at[i - 1] = (uint8_t)('0' + n % 10);
+    }
+    at += digits;
+    *at++ = '\r';
+    *at++ = '\n';
+    if (arg.size > 0) {
+        memcpy(at, arg.data, arg.size);
+    }
+    at += arg.size;
+    *at++ = '\r';
+    *at++ = '\n';
+    return at;
+}
+
+struct call *call_new(uint32_t argc, const struct bytes *argv)
+{
+    struct call *call;
+    size_t size = 0;
+    uint8_t *at;
+
+    for (uint32_t i = 0; i < argc; i++) {
+        size += strlen("$\r\n\r\n") + n_digits(argv[i].size) + argv[i].size;
+    }
+    call = malloc(sizeof *call + size);
+    if (call == NULL) {
+        return NULL;
+    }
+    *call = (struct call){.holds_writes = true, .argc = argc, .size = size};
+    at = call->args;
+    for (uint32_t i = 0; i < argc; i++) {
+        at = put_arg(at, argv[i]);
+    }
+    return call;
+}
+
+struct call *call_new_text(enum call_role role, const char *text)
+{
+    struct bytes arg = bytes_of(text);
+    struct call *call = call_new(1, &arg);
+
+    if (call != NULL) {
+        call->role = role;
+    }
+    return call;
+}
+
+void call_free(struct call *call)
+{
+    if (call != NULL) {
+        buffer_close(&call->stored);
+        free(call);
+    }
+}
+
+bool call_next_arg(struct bytes *rest, struct bytes *arg)
+{
+    size_t at = 1, size = 0;
+
+    if (rest->size == 0) {
+        return false;
+    }
+    for (; rest->data[at] != '\r'; at++) {
+        size = 10 * size + (size_t)(rest->data[at] - '0');
+    }
+    *arg = (struct bytes){rest->data + at + 2, size};
+    *rest = bytes_after(*rest, at + 2 + size + 2);
+    return true;
+}
+
+/* ---- classes ---- */
+
+static bool is_setting(const struct command *c, uint32_t argc,
+                       const struct bytes *argv)
+{
+    switch (c->code) {
+    case COMMAND_CODE_CLIENT:
+        return (argc == 3 && command_is(argv[1], "SETNAME")) ||
+               (argc == 4 && command_is(argv[1], "SETINFO"));
+    case COMMAND_CODE_AUTH:
+    case COMMAND_CODE_HELLO:
+    case COMMAND_CODE_MONITOR:
+    case COMMAND_CODE_PSUBSCRIBE:
+    case COMMAND_CODE_PUNSUBSCRIBE:
+    case COMMAND_CODE_READONLY:
+    case COMMAND_CODE_READWRITE:
+    case COMMAND_CODE_RESET:
+    case COMMAND_CODE_SELECT:
+    case COMMAND_CODE_SSUBSCRIBE:
+    case COMMAND_CODE_SUBSCRIBE:
+    case COMMAND_CODE_SUNSUBSCRIBE:
+    case COMMAND_CODE_UNSUBSCRIBE:
+        return true;
+    default:
+        return false;
+    }
+}
+
+/* Whether a command changes users, options, members or other clients. */
+static bool administers(const struct command *c, uint32_t argc,
+                        const struct bytes *argv)
+{
+    static const char *const queries[] = {"GET", "GETUSER", "HISTORY", "LATEST",
+                                          "LEN", "LIST",    "USERS"};
+
+    for (size_t i = 0; argc > 1 && i < sizeof queries / sizeof *queries; i++) {
+        if (command_is(argv[1], queries[i])) {
+            return false;
+        }
+    }
+    return (command_called_flags(c, argc, argv) & COMMAND_ADMIN) != 0;
+}
+
+static bool may_block(const struct command *c, uint32_t argc,
+                      const struct bytes *argv)
+{
+    struct blocking_call blocking;
+    struct buffer error = {0};
+    bool is_valid = c->check == NULL || c->check(argc, argv, &error);
+
+    buffer_close(&error);
+    return is_valid && (c->code == COMMAND_CODE_CHANGES ||
+                        blocking_describe(c, argc, argv, &blocking));
+}
+
+/* The command behind ONCE decides whether it blocks. */
+static bool once_may_block(uint32_t argc, const struct bytes *argv)
+{
+    struct buffer error = {0};
+    struct once_call once;
+    const struct command *c = NULL;
+
+    if (once_parse(argc, argv, &once, &error) && once.command_at < argc) {
+        argc -= once.command_at;
+        argv += once.command_at;
+        c = command_check_form(argc, argv, &error);
+    }
+    buffer_close(&error);
+    return c != NULL && may_block(c, argc, argv);
+}
+
+static void classify_plain(struct call *call, uint32_t argc,
+                           const struct bytes *argv)
+{
+    const struct command *c = call->command;
+
+    if (c->code == COMMAND_CODE_ONCE) {
+        call->is_write = true;
+        call->is_blocking = once_may_block(argc, argv);
+        return;
+    }
+    call->is_write = command_call_writes(c, argc, argv);
+    call->is_blocking = ((c->categories & CATEGORY_BLOCKING) != 0 ||
+                         c->code == COMMAND_CODE_CHANGES) &&
+                        may_block(c, argc, argv);
+    call->holds_writes =
+        !call->is_write || call->is_blocking || c->code == COMMAND_CODE_SCRIPT;
+    if ((c->flags & COMMAND_LOCAL) != 0) {
+        call->is_single_try = administers(c, argc, argv);
+    }
+}
+
+static void classify(struct call_context *x, struct call *call, uint32_t argc,
+                     const struct bytes *argv)
+{
+    const struct command *c = call->command;
+    bool was_in_multi = x->is_in_multi;
+
+    call->is_setting = is_setting(c, argc, argv);
+    switch (c->code) {
+    case COMMAND_CODE_MULTI:
+        call->role = was_in_multi ? CALL_PLAIN : CALL_MULTI;
+        call->holds_writes = was_in_multi;
+        x->is_in_multi = true;
+        return;
+    case COMMAND_CODE_WATCH:
+        call->role = CALL_WATCH;
+        return;
+    case COMMAND_CODE_EXEC:
+        call->role = was_in_multi ? CALL_EXEC : CALL_PLAIN;
+        call->is_write = x->multi_writes;
+        call->holds_writes = !x->multi_writes || x->multi_sets;
+        break;
+    case COMMAND_CODE_DISCARD:
+        call->role = was_in_multi ? CALL_DISCARD : CALL_PLAIN;
+        break;
+    case COMMAND_CODE_RESET:
+        x->is_muted = false;
+        break;
+    default:
+        if (was_in_multi) {
+            call->role = CALL_QUEUED;
+            call->holds_writes = false;
+            x->multi_writes |= (c->flags & COMMAND_WRITE) != 0;
+            x->multi_sets |= call->is_setting;
+        } else if (c->code == COMMAND_CODE_UNWATCH) {
+            call->role = CALL_UNWATCH;
+        } else {
+            classify_plain(call, argc, argv);
+        }
+        return;
+    }
+    x->is_in_multi = x->multi_writes = x->multi_sets = false;
+}
+
+/* The node must answer each call, so CLIENT REPLY ends here. */
+static bool sets_replies(struct call_context *x, uint32_t argc,
+                         const struct bytes *argv)
+{
+    if (argc != 3 || x->is_in_multi || !command_is(argv[1], "REPLY")) {
+        return false;
+    }
+    if (command_is(argv[2], "SKIP")) {
+        x->skips_reply = true;
+    } else if (command_is(argv[2], "ON") || command_is(argv[2], "OFF")) {
+        x->is_muted = command_is(argv[2], "OFF");
+    } else {
+        return false;
+    }
+    return true;
+}
+
+struct call *call_classify(struct call_context *context, uint32_t argc,
+                           const struct bytes *argv)
+{
+    const struct command *c = command_find(argv[0]);
+    uint16_t code = c != NULL ? c->code : 0;
+    bool is_skipped = context->skips_reply;
+    struct call *call;
+
+    context->skips_reply = false;
+    if (code == COMMAND_CODE_QUIT) {
+        call = call_new_text(CALL_FINAL, "+OK\r\n");
+    } else if (code == COMMAND_CODE_SHUTDOWN) {
+        call = call_new_text(CALL_REFUSED, "ERR SHUTDOWN is not available "
+                                           "through a gateway; ask a node");
+    } else if (code == COMMAND_CODE_CLIENT &&
+               sets_replies(context, argc, argv)) {
+        call = call_new_text(CALL_LOCAL, "+OK\r\n");
+        is_skipped = context->skips_reply;
+    } else if ((call = call_new(argc, argv)) == NULL) {
+        return NULL;
+    } else if (c != NULL && command_arity_fits(c->arity, argc)) {
+        call->command = c;
+        classify(context, call, argc, argv);
+    } else if (context->is_in_multi && code == COMMAND_CODE_EXEC) {
+        call->role = CALL_EXEC; /* it ends the transaction with an error */
+        context->is_in_multi = context->multi_writes = false;
+    } else if (context->is_in_multi) {
+        call->role = CALL_QUEUED; /* its error aborts the transaction */
+    }
+    if (call != NULL) {
+        call->drops_reply = (context->is_muted || is_skipped) &&
+                            !(call->is_setting && call_is_pubsub(call));
+    }
+    return call;
+}
+
+bool call_is_pubsub(const struct call *call)
+{
+    return call->command != NULL &&
+           strstr(call->command->name, "SUBSCRIBE") != NULL;
+}

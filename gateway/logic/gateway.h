@@ -1,0 +1,93 @@
+/* The logic of the gateway, without sockets and clocks, so that it also runs in
+ * the simulator. gateway/README.md has the design.
+ *
+ * The owner passes in what its sockets receive, and calls gateway_timer when it
+ * is due. Before it sleeps, it calls gateway_flush. Only that and gateway_free
+ * call back, except for the time, random numbers and the server log.
+ *
+ * Thread: one. */
+#ifndef GATEWAY_LOGIC_GATEWAY_H
+#define GATEWAY_LOGIC_GATEWAY_H
+
+#include "node/resp/buffer.h"
+#include "node/wire/address.h"
+#include "node/wire/io.h"
+
+enum {
+    GATEWAY_ENDPOINTS_MAX = 16,
+    GATEWAY_NODES_MAX = GATEWAY_ENDPOINTS_MAX + CLUSTER_MEMBERS_MAX,
+    /* Fewer than the slots of a session, as each may hold one while it blocks.
+     */
+    GATEWAY_CLIENTS_MAX = 15000
+};
+
+struct gateway;
+struct caller; /* a client */
+
+/* Nodes have a number below GATEWAY_NODES_MAX. */
+struct gateway_io {
+    struct node_io base; /* only ctx, now_ms, random and the events */
+    /* Begin a connection. Output follows before it is established. */
+    void (*connect)(void *ctx, unsigned node, const char *address);
+    void (*disconnect)(void *ctx, unsigned node);
+    /* gateway_node_output is not empty. */
+    void (*send)(void *ctx, unsigned node);
+    /* The output or the state of a client may have changed. May call
+     * caller_close for it. */
+    void (*serve)(void *caller_ctx);
+};
+
+struct gateway_options {
+    uint64_t wait_ms;    /* of a request that no node takes */
+    uint64_t memory_max; /* bytes of all requests and replies */
+};
+
+struct gateway_stats {
+    uint64_t n_clients, n_nodes, n_connected, memory;
+    uint64_t n_clients_total, n_requests, n_failovers;
+    uint64_t n_repeated;  /* requests that were sent again */
+    uint64_t n_recovered; /* replies from the slots of the session */
+    uint64_t n_clusterdown, n_unknown;
+    uint64_t n_closed; /* clients, against their will */
+};
+
+/* Both arguments are copied. NULL: out of memory. */
+struct gateway *gateway_new(const struct gateway_options *options,
+                            const struct gateway_io *io);
+/* Close all clients first. */
+void gateway_free(struct gateway *g);
+/* address: "host:port", borrowed. False: there are too many. */
+bool gateway_add_endpoint(struct gateway *g, const char *address);
+void gateway_flush(struct gateway *g);
+uint64_t gateway_deadline_ms(const struct gateway *g);
+void gateway_timer(struct gateway *g);
+/* Finish each client when its requests are answered, then end the session. */
+void gateway_stop(struct gateway *g);
+bool gateway_has_stopped(const struct gateway *g);
+/* Why no request can be served now, as a static text; NULL: they can. */
+const char *gateway_unready(const struct gateway *g);
+struct gateway_stats gateway_get_stats(const struct gateway *g);
+
+/* data is borrowed. */
+void gateway_node_input(struct gateway *g, unsigned node, struct bytes data);
+/* The owner consumes it. */
+struct buffer *gateway_node_output(struct gateway *g, unsigned node);
+/* The connection has failed; `disconnect` follows. reason is borrowed. */
+void gateway_node_failed(struct gateway *g, unsigned node, const char *reason);
+
+/* ctx is retained; address is borrowed and may be "". NULL: out of memory. */
+struct caller *caller_open(struct gateway *g, const char *address, void *ctx);
+void caller_close(struct caller *c);
+/* data is borrowed. */
+void caller_input(struct caller *c, struct bytes data);
+void caller_end_input(struct caller *c);
+bool caller_wants_input(const struct caller *c);
+/* The owner consumes it, and then calls caller_consumed. */
+struct buffer *caller_output(struct caller *c);
+void caller_consumed(struct caller *c);
+/* Whether to close the client when its output is sent. */
+bool caller_is_finished(const struct caller *c);
+/* Whether to close it at once, because its output was dropped. */
+bool caller_is_evicted(const struct caller *c);
+
+#endif

@@ -1,0 +1,209 @@
+/* The gateway's session in the cluster (node/command/stamp.h).
+ *
+ * It is opened for the first write or subscription. Each new active link renews
+ * it with a higher epoch before it gets a write, and the reply brings the
+ * stored replies of all calls in doubt. Each try to open it has a new id, so a
+ * late one cannot revive a session that has had writes. */
+#include "gateway/logic/private.h"
+
+#include <stdio.h>
+
+enum {
+    RENEW_MS = STAMP_KEEP_MS / 3,
+    RETRY_MS = 100,
+    /* Replies above LARGE_BYTES are deleted early once they sum up to
+     * RELEASE_BYTES, at most every RELEASE_MS. */
+    LARGE_BYTES = 1024,
+    RELEASE_BYTES = 1024 * 1024,
+    RELEASE_MS = 1000
+};
+
+bool lease_is_ready(struct gateway *g)
+{
+    struct lease *l = &g->lease;
+
+    l->is_wanted = true;
+    return l->is_current;
+}
+
+bool lease_take_slot(struct gateway *g, struct call *call)
+{
+    struct lease *l = &g->lease;
+
+    if (l->n_free == 0 && l->n_used == STAMP_SLOTS) {
+        l->lacks_slots = true;
+        return false;
+    }
+    call->slot = l->n_free > 0 ? l->free[--l->n_free] : (uint16_t)l->n_used++;
+    call->session = l->session;
+    call->sequence = ++l->last_sequence;
+    l->calls[call->slot] = call;
+    return true;
+}
+
+/* The slot may be used at once, also if the write may still run: a node logs
+ * the writes of a link in their order, and those of older links cannot run. */
+void lease_release_slot(struct gateway *g, struct call *call)
+{
+    struct lease *l = &g->lease;
+
+    if (call->sequence != 0) {
+        call->sequence = 0;
+        l->calls[call->slot] = NULL;
+        l->free[l->n_free++] = call->slot;
+        g->wakes_all |= l->lacks_slots;
+        l->lacks_slots = false;
+    }
+}
+
+static bool says_ended(struct bytes reply, uint64_t session)
+{
+    char text[sizeof STAMP_ERROR_ENDED + 20];
+
+    if (reply.size == 0 || reply.data[0] != '-') {
+        return false;
+    }
+    (void)snprintf(text, sizeof text, "-" STAMP_ERROR_ENDED,
+                   (unsigned long long)session);
+    return bytes_starts(reply, bytes_of(text));
+}
+
+static void resolve_all(struct gateway *g)
+{
+    LIST_FOR_EACH (struct caller, c, &g->callers, link) {
+        dispatch_resolve(c);
+    }
+    g->wakes_all = true;
+}
+
+static void drop_session(struct gateway *g)
+{
+    node_io_event(&g->io.base, EVENT_WARN, "session_ended");
+    g->lease.session = 0;
+    g->lease.is_current = false;
+    resolve_all(g);
+}
+
+bool lease_note_reply(struct gateway *g, const struct call *call,
+                      struct bytes reply)
+{
+    struct lease *l = &g->lease;
+
+    l->large_bytes += reply.size > LARGE_BYTES ? reply.size : 0;
+    if (!says_ended(reply, call->session)) {
+        return false;
+    }
+    if (call->session == l->session && l->change == 0) {
+        drop_session(g);
+    } else if (call->session == l->session) {
+        l->is_current = false; /* the change fails too */
+    }
+    return true;
+}
+
+void lease_link_lost(struct gateway *g)
+{
+    struct lease *l = &g->lease;
+
+    if (l->change == STAMP_OPEN) {
+        l->session = 0;
+    }
+    l->change = 0;
+    l->is_current = false;
+    l->retry_ms = 0;
+    buffer_clear(&l->refusal);
+}
+
+static void changed(struct gateway *g, struct bytes reply)
+{
+    struct lease *l = &g->lease;
+    int change = l->change;
+
+    l->change = 0;
+    buffer_clear(&l->refusal);
+    if (change == STAMP_CLOSE) {
+        l->session = 0;
+    } else if (bytes_starts(reply, bytes_of("+"))) {
+        l->renewed_ms = l->asked_ms;
+        if (!l->is_current) {
+            l->is_current = true;
+            resolve_all(g);
+        }
+    } else if (says_ended(reply, l->session)) {
+        drop_session(g);
+    } else {
+        l->session = change == STAMP_OPEN ? 0 : l->session;
+        l->retry_ms = gateway_now_ms(g) + RETRY_MS;
+        if (!bytes_starts(reply, bytes_of("-CLUSTERDOWN ")) &&
+            !bytes_starts(reply, bytes_of("-UNKNOWN "))) {
+            buffer_append(&l->refusal, reply.data, reply.size);
+            g->wakes_all = true;
+        }
+    }
+}
+
+void lease_frame(struct gateway *g, const struct link_head *head,
+                 struct bytes body)
+{
+    struct call *call =
+        head->client < STAMP_SLOTS ? g->lease.calls[head->client] : NULL;
+
+    if (head->kind == LINK_CHANGED && g->lease.change != 0) {
+        changed(g, body);
+    } else if (head->kind == LINK_STORED && call != NULL &&
+               call->sequence == head->number) {
+        buffer_clear(&call->stored);
+        buffer_append(&call->stored, body.data, body.size);
+    }
+}
+
+/* The change that is due; 0: none. */
+static int next_change(const struct gateway *g, uint64_t now_ms)
+{
+    const struct lease *l = &g->lease;
+    uint64_t age_ms = now_ms - l->renewed_ms;
+
+    if (g->is_stopping && list_is_empty(&g->callers)) {
+        return l->session != 0 ? STAMP_CLOSE : 0;
+    }
+    if (l->session == 0) {
+        return l->is_wanted ? STAMP_OPEN : 0;
+    }
+    return !l->is_current || age_ms >= RENEW_MS ||
+                   (l->large_bytes >= RELEASE_BYTES && age_ms >= RELEASE_MS)
+               ? STAMP_RENEW
+               : 0;
+}
+
+void lease_flush(struct gateway *g)
+{
+    struct lease *l = &g->lease;
+    struct node *node = gateway_serving(g);
+    uint64_t now_ms = gateway_now_ms(g);
+    uint8_t in_use[STAMP_SLOTS / 8];
+    size_t size;
+
+    if (node == NULL || (node->flags & LINK_TRUSTED) == 0 || l->change != 0 ||
+        now_ms < l->retry_ms || (l->change = next_change(g, now_ms)) == 0) {
+        return;
+    }
+    if (l->change == STAMP_OPEN) {
+        l->session = g->io.base.random(g->io.base.ctx) | 1;
+    }
+    l->epoch += !l->is_current;
+    l->asked_ms = now_ms;
+    l->large_bytes = 0;
+    size = l->change == STAMP_RENEW ? (l->n_used + 7) / 8 : 0;
+    memset(in_use, 0, sizeof in_use);
+    for (unsigned slot = 0; slot < l->n_used; slot++) {
+        in_use[slot / 8] |= (uint8_t)((l->calls[slot] != NULL) << slot % 8);
+    }
+    node_put_text(node,
+                  &(struct link_head){.kind = LINK_SESSION,
+                                      .flags = l->is_current ? 0 : LINK_RESUMES,
+                                      .slot = (uint16_t)l->change,
+                                      .small = l->epoch,
+                                      .client = l->session,
+                                      .number = l->last_sequence + 1},
+                  (struct bytes){in_use, size});
+}

@@ -1,0 +1,469 @@
+/* Keeps a link to each known node, and chooses the one that carries the
+ * clients.
+ *
+ * A node reports each change of the leader unasked. So the gateway moves to a
+ * new leader as soon as it is elected, also if the old one is frozen. Pings
+ * only find a node that is silent while the cluster does not miss it. */
+#include "gateway/logic/private.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum {
+    PING_BUSY_MS = 50,        /* to the active node while there are clients */
+    PING_IDLE_MS = 2000,      /* otherwise */
+    FOLLOWER_MS = 200,        /* without a leader, before a follower is used */
+    SILENCE_MIN_MS = 200,     /* before another node that answers is used */
+    SILENCE_MAX_MS = 3000,    /* before the connection is closed in any case */
+    PING_MAX_MS = 60000,      /* without its answer, while other bytes arrive */
+    CALM_MS = 10000,          /* after leaving a silent node */
+    BYTES_PER_MS = 16 * 1024, /* that large requests add to these times */
+    DELAY_MIN_MS = 10,
+    DELAY_MAX_MS = 500,
+    /* Of a link without a login. A node allows 100 requests and 64 KiB. */
+    BUDGET_FRAMES = 60,
+    BUDGET_BYTES = 32 * 1024
+};
+
+static unsigned number_of(const struct gateway *g, const struct node *node)
+{
+    return (unsigned)(node - g->nodes);
+}
+
+/* ---- frames to a node ---- */
+
+void node_put(struct node *node, const struct link_head *head, uint32_t argc,
+              struct bytes args)
+{
+    uint8_t encoded[LINK_UP_BYTES];
+
+    link_encode_up(head, encoded);
+    resp_array(&node->out, argc + 1);
+    resp_bulk(&node->out, encoded, sizeof encoded);
+    buffer_append(&node->out, args.data, args.size);
+    node->n_frames++;
+    node->n_bytes += args.size + 2 * sizeof encoded;
+}
+
+void node_put_text(struct node *node, const struct link_head *head,
+                   struct bytes text)
+{
+    node_put(node, head, 1, (struct bytes){NULL, 0});
+    resp_bulk(&node->out, text.data, text.size);
+    node->n_bytes += text.size;
+}
+
+bool node_has_budget(const struct node *node)
+{
+    return (node->flags & LINK_TRUSTED) != 0 ||
+           (node->n_frames < BUDGET_FRAMES && node->n_bytes < BUDGET_BYTES);
+}
+
+static void ping(struct node *node, uint64_t now_ms)
+{
+    node->asked_ms = node->is_asked ? node->asked_ms : now_ms;
+    node->is_asked = true;
+    node_put(node, &(struct link_head){.kind = LINK_PING}, 0,
+             (struct bytes){NULL, 0});
+}
+
+/* ---- connections ---- */
+
+/* reason NULL: nothing is wrong with the node. */
+static void drop(struct gateway *g, struct node *node, const char *reason)
+{
+    char quoted[ERR_MESSAGE_MAX];
+
+    if (node->state == NODE_DOWN) {
+        return;
+    }
+    if (reason != NULL && !node->has_complained) {
+        node_io_event(
+            &g->io.base, EVENT_WARN, "node_unreachable address=%s error=\"%s\"",
+            node->address,
+            err_escape(quoted, sizeof quoted, reason, strlen(reason)));
+        node->has_complained = true;
+    }
+    node->delay_ms = node->state == NODE_UP ? DELAY_MIN_MS : 2 * node->delay_ms;
+    node->delay_ms =
+        node->delay_ms < DELAY_MAX_MS ? node->delay_ms : DELAY_MAX_MS;
+    node->retry_ms = gateway_now_ms(g) + (reason != NULL ? node->delay_ms : 0);
+    node->state = NODE_DOWN;
+    node->flags = 0;
+    node->is_asked = false;
+    buffer_close(&node->out);
+    if (node == g->active) {
+        g->active = NULL;
+        lease_link_lost(g);
+        LIST_FOR_EACH (struct caller, c, &g->callers, link) {
+            dispatch_link_lost(c, node->heard_ms);
+        }
+    }
+}
+
+/* NULL: there are too many. */
+static struct node *add_node(struct gateway *g, const char *address)
+{
+    struct node *unused = NULL;
+
+    for (unsigned i = GATEWAY_NODES_MAX; i-- > 0;) {
+        struct node *node = &g->nodes[i];
+
+        if (strcmp(node->address, address) == 0) {
+            return node;
+        }
+        unused = node->address[0] == '\0' && !node->has_socket ? node : unused;
+    }
+    if (unused != NULL) {
+        *unused = (struct node){.delay_ms = DELAY_MIN_MS};
+        (void)snprintf(unused->address, sizeof unused->address, "%s", address);
+    }
+    return unused;
+}
+
+bool gateway_add_endpoint(struct gateway *g, const char *address)
+{
+    struct node *node = add_node(g, address);
+
+    if (node == NULL || number_of(g, node) >= GATEWAY_ENDPOINTS_MAX) {
+        return false;
+    }
+    node->is_endpoint = true;
+    return true;
+}
+
+/* list: addresses, each ended by NUL. The endpoints always stay. */
+static void set_members(struct gateway *g, struct bytes list)
+{
+    bool is_listed[GATEWAY_NODES_MAX] = {false};
+    const uint8_t *end;
+
+    while (list.size > 0 && (end = memchr(list.data, 0, list.size)) != NULL) {
+        const char *text = (const char *)list.data;
+        struct address address;
+        const struct node *node =
+            strlen(text) <= ADDRESS_TEXT_MAX &&
+                    address_parse(text, &address, NULL) == 0
+                ? add_node(g, text)
+                : NULL;
+
+        if (node != NULL) {
+            is_listed[number_of(g, node)] = true;
+        }
+        list = bytes_after(list, (size_t)(end + 1 - list.data));
+    }
+    for (unsigned i = 0; i < GATEWAY_NODES_MAX; i++) {
+        struct node *node = &g->nodes[i];
+
+        /* A node that has just started knows few addresses. */
+        if (!is_listed[i] && !node->is_endpoint && node != g->active &&
+            (node->flags & LINK_READY) == 0 &&
+            (g->active->flags & LINK_LEADS) != 0) {
+            drop(g, node, NULL);
+            node->address[0] = '\0';
+        }
+    }
+}
+
+/* ---- the choice ---- */
+
+static uint64_t silent_ms(const struct node *node, uint64_t now_ms)
+{
+    return !node->is_asked
+               ? 0
+               : now_ms - (node->heard_ms > node->asked_ms ? node->heard_ms
+                                                           : node->asked_ms);
+}
+
+/* It doubles with each node that is left in a row, as a request may be what
+ * stalls them. */
+static uint64_t silence_limit_ms(const struct gateway *g, uint64_t now_ms)
+{
+    return now_ms < g->silence_until_ms ? g->silence_ms : SILENCE_MIN_MS;
+}
+
+static bool is_of_cluster(const struct gateway *g, const struct node *node)
+{
+    return node->cluster == g->cluster || node->cluster == 0 || g->cluster == 0;
+}
+
+static bool leads(const struct node *node, uint64_t now_ms)
+{
+    return (node->flags & LINK_LEADS) != 0 &&
+           (node->term != node->avoided_term || now_ms >= node->avoided_ms);
+}
+
+static bool is_better(const struct gateway *g, const struct node *a,
+                      const struct node *b, uint64_t now_ms)
+{
+    if (is_of_cluster(g, a) != is_of_cluster(g, b)) {
+        return is_of_cluster(g, a);
+    }
+    if (a->term != b->term) {
+        return a->term > b->term;
+    }
+    if (leads(a, now_ms) != leads(b, now_ms)) {
+        return leads(a, now_ms);
+    }
+    return a->avoided_ms != b->avoided_ms ? a->avoided_ms < b->avoided_ms
+                                          : a->heard_ms > b->heard_ms;
+}
+
+/* The best node besides the active one; NULL: none is ready. Only an endpoint
+ * may lead to another cluster, such as a restored one. */
+static struct node *best_other(struct gateway *g, uint64_t now_ms)
+{
+    struct node *best = NULL;
+
+    for (struct node *node = g->nodes; node < g->nodes + GATEWAY_NODES_MAX;
+         node++) {
+        if (node != g->active && (node->flags & LINK_READY) != 0 &&
+            silent_ms(node, now_ms) < SILENCE_MIN_MS &&
+            (is_of_cluster(g, node) ||
+             (node->is_endpoint && g->active == NULL &&
+              now_ms - g->served_ms >= SILENCE_MAX_MS)) &&
+            (best == NULL || is_better(g, node, best, now_ms))) {
+            best = node;
+        }
+    }
+    return best;
+}
+
+static void activate(struct gateway *g, struct node *node, const char *reason)
+{
+    if (g->active != NULL) {
+        drop(g, g->active, NULL);
+    }
+    node_io_event(&g->io.base, EVENT_INFO,
+                  "node_chosen address=%s term=%" PRIu64 " leads=%s reason=%s",
+                  node->address, node->term,
+                  (node->flags & LINK_LEADS) != 0 ? "yes" : "no", reason);
+    LIST_FOR_EACH (struct caller, c, &g->callers, link) {
+        if (!is_of_cluster(g, node) &&
+            !list_is_empty(&c->settings.subscribed)) {
+            caller_finish(c, "other_cluster");
+        }
+    }
+    g->stats.n_failovers += g->request_max != 0;
+    g->active = node;
+    g->cluster = node->cluster != 0 ? node->cluster : g->cluster;
+    g->request_max = node->request_max;
+    g->served_ms = gateway_now_ms(g);
+    g->wakes_all = true;
+    ping(node, g->served_ms); /* for the members */
+}
+
+static void choose(struct gateway *g)
+{
+    uint64_t now_ms = gateway_now_ms(g);
+    struct node *active = g->active, *best = best_other(g, now_ms);
+    uint64_t limit_ms = silence_limit_ms(g, now_ms);
+
+    if (gateway_serving(g) != NULL) {
+        g->served_ms = now_ms;
+    }
+    if (best == NULL) {
+        return;
+    }
+    if (leads(best, now_ms) &&
+        (active == NULL || best->term > active->term ||
+         (best->term == active->term && (active->flags & LINK_LEADS) == 0))) {
+        activate(g, best, "leader");
+    } else if (now_ms - g->served_ms >= FOLLOWER_MS) {
+        activate(g, best, "ready");
+    } else if (active != NULL && best->heard_ms > active->heard_ms &&
+               silent_ms(active, now_ms) >=
+                   limit_ms + g->sent_bytes / BYTES_PER_MS) {
+        active->avoided_term = active->term;
+        active->avoided_ms = g->silence_until_ms = now_ms + CALM_MS;
+        g->silence_ms = limit_ms < SILENCE_MAX_MS ? 2 * limit_ms : limit_ms;
+        activate(g, best, "silence");
+    }
+}
+
+static void check_node(struct gateway *g, struct node *node, uint64_t now_ms)
+{
+    const struct node *active = g->active;
+    bool is_active = node == active;
+    /* Find out which other nodes answer, before one is needed. */
+    bool is_needed =
+        active == NULL || silent_ms(active, now_ms) >= SILENCE_MIN_MS / 2;
+    uint64_t every_ms = is_active && g->stats.n_clients > 0 ? PING_BUSY_MS
+                        : is_needed                         ? SILENCE_MIN_MS
+                                                            : PING_IDLE_MS;
+    uint64_t extra_ms = is_active ? g->sent_bytes / BYTES_PER_MS : 0;
+
+    if (silent_ms(node, now_ms) >= SILENCE_MAX_MS + extra_ms ||
+        (node->is_asked && now_ms - node->asked_ms >= PING_MAX_MS + extra_ms)) {
+        drop(g, node, "no answer");
+    } else if (!node_has_budget(node) && (!is_active || g->n_sent == 0)) {
+        drop(g, node, NULL);
+    } else if (!node->is_asked &&
+               now_ms - node->status_ms >=
+                   (is_active && (node->flags & LINK_TRUSTED) == 0 &&
+                            g->n_sent == 0
+                        ? PING_IDLE_MS
+                        : every_ms)) {
+        ping(node, now_ms);
+    }
+}
+
+void nodes_timer(struct gateway *g)
+{
+    uint64_t now_ms = gateway_now_ms(g);
+
+    choose(g);
+    for (unsigned i = 0; i < GATEWAY_NODES_MAX; i++) {
+        if (g->nodes[i].state != NODE_DOWN) {
+            check_node(g, &g->nodes[i], now_ms);
+        }
+    }
+}
+
+void nodes_flush(struct gateway *g)
+{
+    void *ctx = g->io.base.ctx;
+
+    for (unsigned i = 0; i < GATEWAY_NODES_MAX; i++) {
+        struct node *node = &g->nodes[i];
+
+        if (node->out.failed) {
+            drop(g, node, "out of memory");
+        }
+        if (node->state == NODE_DOWN && node->has_socket) {
+            node->has_socket = false;
+            buffer_close(&node->in);
+            g->io.disconnect(ctx, i);
+        }
+        if (node->state == NODE_DOWN && node->address[0] != '\0' &&
+            gateway_now_ms(g) >= node->retry_ms) {
+            node->state = NODE_CONNECTING;
+            node->has_socket = true;
+            node->n_frames = node->n_bytes = 0;
+            ping(node, gateway_now_ms(g));
+            g->io.connect(ctx, i, node->address);
+        }
+        if (buffer_size(&node->out) > 0) {
+            g->io.send(ctx, i);
+        }
+    }
+}
+
+/* ---- input ---- */
+
+static void take_status(struct gateway *g, struct node *node,
+                        const struct link_head *head, struct bytes body)
+{
+    struct byte_reader r = byte_reader(body.data, body.size);
+    uint8_t gained = head->flags & (uint8_t)~node->flags;
+
+    node->state = NODE_UP;
+    node->has_complained = node->is_asked = false;
+    node->flags = head->flags;
+    node->term = head->client;
+    node->request_max = head->number;
+    node->cluster = byte_get_u64(&r);
+    node->status_ms = node->heard_ms;
+    if (node == g->active) {
+        g->cluster = node->cluster != 0 ? node->cluster : g->cluster;
+        g->request_max = node->request_max;
+        g->wakes_all |= gained != 0;
+        if (byte_left(&r) > 0) {
+            set_members(g, (struct bytes){r.at, byte_left(&r)});
+        }
+    }
+    /* The node lifts its limits with the next small request. */
+    if ((gained & LINK_TRUSTED) != 0 && (head->flags & LINK_NEEDS_LOGIN) != 0) {
+        ping(node, node->heard_ms);
+    }
+    choose(g);
+}
+
+/* A node answers with an error of RESP if it does not know links. */
+static void refused(struct gateway *g, struct node *node, struct bytes data)
+{
+    char text[ERR_MESSAGE_MAX];
+    size_t size = 0;
+
+    while (size < data.size && size < 80 && data.data[size] >= ' ' &&
+           data.data[size] != '\'' && data.data[size] != '"') {
+        size++;
+    }
+    (void)snprintf(text, sizeof text,
+                   "it refuses the gateway, which needs release 0.4: %.*s",
+                   (int)size, data.data);
+    drop(g, node, text);
+}
+
+/* Returns the number of bytes consumed. */
+static size_t take_frames(struct gateway *g, struct node *node,
+                          struct bytes data)
+{
+    struct bytes rest = data;
+
+    while (rest.size > 0 && node->state != NODE_DOWN) {
+        struct link_head head;
+        struct bytes body;
+
+        if (rest.data[0] < LINK_STATUS || rest.data[0] > LINK_CHANGED) {
+            refused(g, node, rest);
+            break;
+        }
+        if (rest.size < LINK_DOWN_BYTES) {
+            break;
+        }
+        head = link_decode_down(rest.data);
+        if (head.small > g->options.memory_max && node != g->active) {
+            drop(g, node, "its frame is too large");
+        }
+        if (rest.size - LINK_DOWN_BYTES < head.small) {
+            break;
+        }
+        body = (struct bytes){rest.data + LINK_DOWN_BYTES, head.small};
+        rest = bytes_after(rest, LINK_DOWN_BYTES + body.size);
+        if (head.kind == LINK_STATUS) {
+            take_status(g, node, &head, body);
+        } else if (node == g->active && head.kind >= LINK_STORED) {
+            lease_frame(g, &head, body);
+        } else if (node == g->active) {
+            dispatch_frame(g, &head, body);
+        }
+    }
+    return data.size - rest.size;
+}
+
+void gateway_node_input(struct gateway *g, unsigned number, struct bytes data)
+{
+    struct node *node = &g->nodes[number];
+
+    if (node->state == NODE_DOWN) {
+        return;
+    }
+    node->heard_ms = gateway_now_ms(g);
+    if (buffer_size(&node->in) == 0) {
+        data = bytes_after(data, take_frames(g, node, data));
+        buffer_append(&node->in, data.data, data.size);
+    } else {
+        buffer_append(&node->in, data.data, data.size);
+        if (!node->in.failed) {
+            buffer_consume(&node->in,
+                           take_frames(g, node, buffer_bytes(&node->in)));
+        }
+    }
+    if (node->in.failed) {
+        drop(g, node, "out of memory");
+    } else if (buffer_size(&node->in) == 0) {
+        buffer_clear(&node->in);
+    }
+}
+
+struct buffer *gateway_node_output(struct gateway *g, unsigned node)
+{
+    return &g->nodes[node].out;
+}
+
+void gateway_node_failed(struct gateway *g, unsigned node, const char *reason)
+{
+    drop(g, &g->nodes[node], reason);
+    choose(g);
+}

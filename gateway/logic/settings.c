@@ -1,0 +1,305 @@
+/* Records the state that answered calls have given a connection, and restores
+ * it on another node. */
+#include "gateway/logic/private.h"
+
+#include <stdlib.h>
+
+#include "node/command/channels.h"
+#include "util/checksum.h"
+
+struct subscription {
+    struct table_link link;
+    struct list_link order;
+    enum channel_kind kind;
+    struct call *call; /* that subscribes to this channel alone */
+};
+
+/* ---- subscriptions ---- */
+
+static void unsubscribe(struct settings *s, struct subscription *sub)
+{
+    table_remove(&s->subscriptions, &sub->link);
+    list_remove(&s->subscribed, &sub->order);
+    s->memory -= sizeof *sub + call_memory(sub->call);
+    call_free(sub->call);
+    free(sub);
+}
+
+/* False: out of memory. */
+static bool change_subscription(struct settings *s, enum channel_kind kind,
+                                struct bytes name, bool subscribes)
+{
+    static const char *const verbs[] = {[CHANNEL_PLAIN] = "SUBSCRIBE",
+                                        [CHANNEL_PATTERN] = "PSUBSCRIBE",
+                                        [CHANNEL_SHARD] = "SSUBSCRIBE"};
+    struct call *call =
+        call_new(2, (const struct bytes[]){bytes_of(verbs[kind]), name});
+    uint64_t hash = checksum(name.data, name.size, kind);
+    struct subscription *found = NULL;
+
+    if (call == NULL) {
+        return false;
+    }
+    LIST_FOR_EACH (struct subscription, at,
+                   table_chain(&s->subscriptions, hash), link.chain) {
+        if (bytes_compare(call_args(at->call), call_args(call)) == 0) {
+            found = at;
+        }
+    }
+    if (found != NULL || !subscribes) {
+        if (found != NULL && !subscribes) {
+            unsubscribe(s, found);
+        }
+        call_free(call);
+        return true;
+    }
+    found = malloc(sizeof *found);
+    if (found == NULL || !table_add(&s->subscriptions, &found->link, hash)) {
+        free(found);
+        call_free(call);
+        return false;
+    }
+    found->kind = kind;
+    found->call = call;
+    list_append(&s->subscribed, &found->order);
+    s->memory += sizeof *found + call_memory(call);
+    return true;
+}
+
+/* rest: the names. */
+static bool note_pubsub(struct settings *s, const struct command *c,
+                        struct bytes rest)
+{
+    struct list_link *next = rest.size == 0 ? s->subscribed.first : NULL;
+    struct bytes name;
+
+    while (next != NULL) {
+        struct subscription *sub = LIST_ITEM(next, struct subscription, order);
+
+        next = next->next;
+        if (sub->kind == channels_kind(c)) {
+            unsubscribe(s, sub);
+        }
+    }
+    while (call_next_arg(&rest, &name)) {
+        if (!change_subscription(s, channels_kind(c), name,
+                                 channels_subscribes(c))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- the other settings ---- */
+
+/* argc 0: the default. False: out of memory. */
+static bool set(struct settings *s, enum setting which, uint32_t argc,
+                const struct bytes *argv)
+{
+    struct call **call = &s->calls[which];
+
+    s->memory -= *call != NULL ? call_memory(*call) : 0;
+    call_free(*call);
+    *call = argc > 0 ? call_new(argc, argv) : NULL;
+    s->memory += *call != NULL ? call_memory(*call) : 0;
+    return argc == 0 || *call != NULL;
+}
+
+/* rest: the arguments of HELLO. */
+static bool note_hello(struct settings *s, struct bytes rest)
+{
+    struct bytes argv[3] = {bytes_of("HELLO")}, option;
+    bool is_done = true;
+
+    if (call_next_arg(&rest, &argv[1])) {
+        s->resp3 = bytes_is(argv[1], "3");
+        is_done = set(s, SETTING_PROTOCOL, s->resp3 ? 2 : 0, argv);
+    }
+    while (call_next_arg(&rest, &option)) {
+        bool is_login = command_is(option, "AUTH");
+
+        argv[0] = is_login ? option : bytes_of("CLIENT");
+        argv[1] = option;
+        if ((!is_login || call_next_arg(&rest, &argv[1])) &&
+            call_next_arg(&rest, &argv[2])) {
+            is_done &= set(s, is_login ? SETTING_LOGIN : SETTING_NAME, 3, argv);
+        }
+    }
+    return is_done;
+}
+
+static void end_transaction(struct settings *s)
+{
+    while (!list_is_empty(&s->transaction)) {
+        struct call *call =
+            LIST_ITEM(list_pop(&s->transaction), struct call, link);
+
+        s->memory -= call_memory(call);
+        call_free(call);
+    }
+    s->is_aborted = s->is_watching = false;
+}
+
+static void reset(struct settings *s)
+{
+    end_transaction(s);
+    while (!list_is_empty(&s->subscribed)) {
+        unsubscribe(s,
+                    LIST_ITEM(s->subscribed.first, struct subscription, order));
+    }
+    (void)set(s, SETTING_LOGIN, 0, NULL);
+    (void)set(s, SETTING_PROTOCOL, 0, NULL);
+    (void)set(s, SETTING_DATABASE, 0, NULL);
+    (void)set(s, SETTING_NAME, 0, NULL);
+    (void)set(s, SETTING_READONLY, 0, NULL);
+    s->resp3 = s->is_monitor = false;
+}
+
+void settings_clear(struct settings *s)
+{
+    reset(s);
+    (void)set(s, SETTING_LIB_NAME, 0, NULL);
+    (void)set(s, SETTING_LIB_VERSION, 0, NULL);
+}
+
+/* A setting has succeeded. False: out of memory. */
+static bool apply(struct settings *s, const struct call *call)
+{
+    struct bytes argv[4] = {{NULL, 0}}, rest = call_args(call), after_name;
+    uint32_t argc = 1;
+
+    (void)call_next_arg(&rest, &argv[0]);
+    after_name = rest;
+    while (argc < 4 && call_next_arg(&rest, &argv[argc])) {
+        argc++;
+    }
+    switch (call->command->code) {
+    case COMMAND_CODE_AUTH:
+        return set(s, SETTING_LOGIN, argc, argv);
+    case COMMAND_CODE_HELLO:
+        return note_hello(s, after_name);
+    case COMMAND_CODE_SELECT:
+        return set(s, SETTING_DATABASE, argc, argv);
+    case COMMAND_CODE_CLIENT:
+        return set(s,
+                   argc == 3                         ? SETTING_NAME
+                   : command_is(argv[2], "LIB-NAME") ? SETTING_LIB_NAME
+                                                     : SETTING_LIB_VERSION,
+                   argc, argv);
+    case COMMAND_CODE_READONLY:
+        return set(s, SETTING_READONLY, argc, argv);
+    case COMMAND_CODE_READWRITE:
+        return set(s, SETTING_READONLY, 0, NULL);
+    case COMMAND_CODE_MONITOR:
+        s->is_monitor = true;
+        return true;
+    case COMMAND_CODE_RESET:
+        reset(s);
+        return true;
+    default:
+        return note_pubsub(s, call->command, after_name);
+    }
+}
+
+static bool is_error(struct bytes reply)
+{
+    return reply.size > 0 && reply.data[0] == '-';
+}
+
+/* Apply the settings among the queued calls, by the reply of EXEC. */
+static bool apply_queued(struct settings *s, struct bytes reply)
+{
+    const uint8_t *end = bytes_starts(reply, bytes_of("*"))
+                             ? memchr(reply.data, '\n', reply.size)
+                             : NULL;
+    uint64_t n_skipped = 0;
+    bool is_done = true;
+
+    reply = bytes_after(reply, end != NULL ? (size_t)(end + 1 - reply.data)
+                                           : reply.size);
+    LIST_FOR_EACH (struct call, call, &s->transaction, link) {
+        if (call->is_setting) {
+            reply = bytes_after(reply, resp_skip(reply, n_skipped));
+            n_skipped = 0;
+            is_done &= reply.size == 0 || is_error(reply) || apply(s, call);
+        }
+        n_skipped += call->role == CALL_QUEUED;
+    }
+    return is_done;
+}
+
+bool settings_note(struct settings *s, struct call *call, struct bytes reply)
+{
+    bool is_open = !list_is_empty(&s->transaction), is_done = true;
+
+    s->has_written |= call->is_write;
+    if (!is_error(reply) &&
+        (call->role == CALL_MULTI || (call->role == CALL_QUEUED && is_open))) {
+        list_append(&s->transaction, &call->link);
+        s->memory += call_memory(call);
+        return true;
+    }
+    if (call->role == CALL_QUEUED || call->role == CALL_REFUSED) {
+        s->is_aborted |= is_open;
+    } else if (call->role == CALL_EXEC || call->role == CALL_DISCARD) {
+        is_done = call->role == CALL_DISCARD || apply_queued(s, reply);
+        if (is_open) {
+            end_transaction(s);
+        }
+    } else if (is_error(reply)) {
+        /* These two errors leave a transaction as it is. */
+        s->is_aborted |= is_open &&
+                         !bytes_starts(reply, bytes_of("-ERR MULTI calls")) &&
+                         !bytes_starts(reply, bytes_of("-ERR WATCH inside"));
+    } else if (call->role == CALL_WATCH || call->role == CALL_UNWATCH) {
+        s->is_watching = call->role == CALL_WATCH;
+    } else if (call->is_setting) {
+        is_done = apply(s, call);
+    }
+    call_free(call);
+    return is_done;
+}
+
+/* ---- on another node ---- */
+
+uint64_t settings_restore(const struct caller *c, struct node *node,
+                          uint64_t *n_optional)
+{
+    const struct settings *s = &c->settings;
+    const struct bytes none = {NULL, 0};
+    struct link_head head = {.kind = LINK_REQUEST, .client = c->by_id.hash};
+    uint64_t first = node->n_frames, first_optional;
+
+    for (unsigned i = SETTING_LOGIN + 1; i < N_SETTINGS; i++) {
+        if (s->calls[i] != NULL) {
+            node_put(node, &head, s->calls[i]->argc, call_args(s->calls[i]));
+        }
+    }
+    LIST_FOR_EACH (struct subscription, sub, &s->subscribed, order) {
+        node_put(node, &head, sub->call->argc, call_args(sub->call));
+    }
+    if (!list_is_empty(&s->subscribed)) {
+        node_put_text(node,
+                      &(struct link_head){.kind = LINK_RESUME,
+                                          .client = head.client,
+                                          .number = c->position},
+                      none);
+    }
+    if (s->is_watching) {
+        head.kind = LINK_LOSE_WATCH;
+        node_put_text(node, &head, none);
+    }
+    /* If the new node refuses one of these, EXEC fails. */
+    first_optional = node->n_frames;
+    head.kind = LINK_REQUEST;
+    LIST_FOR_EACH (struct call, call, &s->transaction, link) {
+        head.flags = call->role == CALL_QUEUED ? LINK_QUEUED : 0;
+        node_put(node, &head, call->argc, call_args(call));
+    }
+    if (s->is_aborted) {
+        head.kind = LINK_REFUSE;
+        node_put_text(node, &head, bytes_of("ERR the transaction is aborted"));
+    }
+    *n_optional = node->n_frames - first_optional;
+    return node->n_frames - first;
+}

@@ -1,0 +1,29 @@
+/* concordkv-gateway. Exit codes: 0 clean stop; 1 the start has failed, or the
+ * stop has left requests unanswered; 2 invalid options. */
+#include <signal.h>
+
+#include "gateway/daemon.h"
+#include "node/net/server_log.h"
+
+int main(int argc, char **argv)
+{
+    struct options options;
+    struct err_info info;
+    int rc;
+
+    server_log_open();
+    rc = options_parse(argc, argv, &options, &info);
+    if (rc == 0 && options.wants_help) {
+        options_print_help(stdout);
+    } else if (rc == 0 && options.wants_version) {
+        puts("concordkv-gateway " CONCORDKV_VERSION);
+    } else if (rc == 0) {
+        (void)signal(SIGPIPE, SIG_IGN);
+        server_log_init(0, event_level_named(options.log_level));
+        rc = daemon_run(&options, &info);
+    }
+    if (rc != 0) {
+        fprintf(stderr, "concordkv-gateway: %s\n", info.message);
+    }
+    return rc == ERR_INVALID ? 2 : rc != 0 || fflush(stdout) != 0;
+}

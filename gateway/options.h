@@ -1,0 +1,28 @@
+/* The options of the gateway. The command line takes precedence over the
+ * variables CONCORDKV_GATEWAY_*, and those over the defaults. */
+#ifndef GATEWAY_OPTIONS_H
+#define GATEWAY_OPTIONS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
+
+#include "util/err.h"
+
+/* Texts borrow from the arguments or the environment; "": not set. */
+struct options {
+    const char *listen, *unix_socket, *endpoints, *http_listen;
+    const char *tls_cert_file, *tls_key_file, *tls_client_ca_file;
+    const char *cacert, *cert, *key, *tls_name;
+    const char *log_level;
+    uint64_t tls; /* 0 or 1; set by each of the options for TLS to nodes */
+    uint64_t wait_ms, max_clients, memory_max;
+    bool wants_help, wants_version;
+};
+
+/* Errors: ERR_INVALID. */
+int options_parse(int argc, char **argv, struct options *out,
+                  struct err_info *info);
+void options_print_help(FILE *out);
+
+#endif

@@ -1,0 +1,89 @@
+/* The pages of --http-listen. They are public, so they contain no addresses. */
+#include "gateway/daemon.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+enum { HTTP_TIMEOUT_MS = 10000, HTTP_LOOP_PERCENT = 5 };
+
+static const char *unready(const struct daemon *d)
+{
+    return d->stop_ms != 0
+               ? "stopping: the gateway has received a signal to stop"
+               : gateway_unready(d->gateway);
+}
+
+static void put_metrics(const struct daemon *d, struct buffer *out)
+{
+    const struct gateway_stats s = gateway_get_stats(d->gateway);
+    const struct {
+        const char *name, *help;
+        uint64_t value;
+    } metrics[] = {
+        {"ready", "1 if requests can be served", unready(d) == NULL},
+        {"clients", "Open connections of clients", s.n_clients},
+        {"nodes", "Known addresses of nodes", s.n_nodes},
+        {"nodes_connected", "Those that answer", s.n_connected},
+        {"buffered_bytes", "What --memory-max limits", s.memory},
+        {"connections_total", "Accepted clients", s.n_clients_total},
+        {"connections_refused_total", "Clients above --max-clients",
+         d->n_refused},
+        {"connections_closed_total", "Clients closed by the gateway or a node",
+         s.n_closed},
+        {"requests_total", "Requests of clients", s.n_requests},
+        {"failovers_total", "Moves of all clients to a new link",
+         s.n_failovers},
+        {"requests_repeated_total", "Requests that were sent again",
+         s.n_repeated},
+        {"replies_recovered_total", "Lost replies that the cluster had kept",
+         s.n_recovered},
+        {"clusterdown_total", "Requests that failed without an effect",
+         s.n_clusterdown},
+        {"unknown_total", "Requests that failed and may have run", s.n_unknown},
+    };
+
+    for (size_t i = 0; i < sizeof metrics / sizeof *metrics; i++) {
+        const char *name = metrics[i].name;
+
+        buffer_printf(out,
+                      "# HELP concordkv_gateway_%s %s.\n"
+                      "# TYPE concordkv_gateway_%s %s\n"
+                      "concordkv_gateway_%s %" PRIu64 "\n",
+                      name, metrics[i].help, name,
+                      strstr(name, "_total") != NULL ? "counter" : "gauge",
+                      name, metrics[i].value);
+    }
+}
+
+static enum http_status page(void *ctx, const char *path, struct http_page *out)
+{
+    const struct daemon *d = ctx;
+    const char *reason = NULL;
+
+    if (strcmp(path, "/metrics") == 0) {
+        put_metrics(d, &out->body);
+        return HTTP_OK;
+    }
+    if (strcmp(path, "/readyz") == 0) {
+        reason = unready(d);
+    } else if (strcmp(path, "/livez") != 0 && strcmp(path, "/healthz") != 0) {
+        buffer_printf(&out->body,
+                      "not found: use /metrics, /livez or /readyz\n");
+        return HTTP_NOT_FOUND;
+    }
+    buffer_printf(&out->body, "%s\n", reason != NULL ? reason : "ok");
+    return reason != NULL ? HTTP_UNAVAILABLE : HTTP_OK;
+}
+
+int pages_open(struct daemon *d, struct err_info *info)
+{
+    const struct http_options options = {page, d, HTTP_TIMEOUT_MS,
+                                         HTTP_LOOP_PERCENT};
+    int rc;
+
+    if (d->options->http_listen[0] == '\0') {
+        return 0;
+    }
+    rc = http_open(&d->loop, &options, &d->http, info);
+    return rc != 0 ? rc : http_listen(d->http, d->options->http_listen, info);
+}

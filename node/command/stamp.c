@@ -1,0 +1,294 @@
+#include "node/command/stamp.h"
+
+#include "node/command/user.h"
+#include "node/resp/resp.h"
+#include "node/store/source.h"
+#include "util/err.h"
+
+enum { MARK_SESSION = 0xff, MARK_SLOT = 0xfe, KEY_MAX = 11, PREFIX_SIZE = 9 };
+
+typedef char no_token_has_a_mark[(int)USER_NAME_MAX < (int)MARK_SLOT ? 1 : -1];
+
+static const struct bytes none = {NULL, 0};
+
+/* ---- encoding ---- */
+
+size_t stamp_size(const struct stamp *stamp)
+{
+    return 8 + byte_varint_size(stamp->epoch) +
+           byte_varint_size(stamp->sequence) + byte_varint_size(stamp->slot) +
+           1;
+}
+
+void stamp_encode(const struct stamp *stamp, struct byte_writer *w)
+{
+    byte_put_u64(w, stamp->session);
+    byte_put_varint(w, stamp->epoch);
+    byte_put_varint(w, stamp->sequence);
+    byte_put_varint(w, stamp->slot);
+    byte_put_u8(w, stamp->flags);
+}
+
+bool stamp_decode(struct byte_reader *r, struct stamp *out)
+{
+    uint64_t session = byte_get_u64(r);
+    uint64_t epoch = byte_get_varint(r);
+    uint64_t sequence = byte_get_varint(r);
+    uint64_t slot = byte_get_varint(r);
+    uint8_t flags = byte_get_u8(r);
+
+    *out = (struct stamp){session, sequence, (uint32_t)epoch, (uint16_t)slot,
+                          flags};
+    return !r->failed && session != 0 && epoch <= UINT32_MAX &&
+           slot < STAMP_SLOTS && flags <= (STAMP_LAST | STAMP_BRIEF);
+}
+
+bool stamp_change_is_valid(const struct stamp_change *change)
+{
+    size_t size = change->argument.size;
+
+    return (change->kind == STAMP_OPEN && size <= USER_NAME_MAX) ||
+           (change->kind == STAMP_RENEW && size <= STAMP_SLOTS / 8) ||
+           (change->kind == STAMP_CLOSE && size == 0);
+}
+
+/* ---- items ---- */
+
+static struct bytes key_of(uint8_t mark, uint64_t session, unsigned slot,
+                           uint8_t space[KEY_MAX])
+{
+    struct byte_writer w = byte_writer(space, KEY_MAX);
+
+    byte_put_u8(&w, mark);
+    byte_put_u64(&w, session);
+    byte_put_u16(&w, (uint16_t)slot);
+    return (struct bytes){space, mark == MARK_SLOT ? KEY_MAX : PREFIX_SIZE};
+}
+
+/* Each value is a number and a text. */
+static uint64_t number_in(const struct store_item *item)
+{
+    struct byte_reader r =
+        byte_reader(store_item_value(item).data, store_item_value(item).size);
+
+    return byte_get_u64(&r);
+}
+
+static struct bytes text_in(const struct store_item *item)
+{
+    return bytes_after(store_item_value(item), sizeof(uint64_t));
+}
+
+static void put_item(struct command_env *env, struct bytes key, uint64_t number,
+                     struct bytes text, uint64_t expire_ms)
+{
+    uint8_t small[256];
+    size_t size = sizeof number + text.size;
+    struct buffer large = {0};
+    uint8_t *value =
+        size <= sizeof small ? small : buffer_reserve(&large, size);
+    int rc = ERR_NOMEM;
+
+    if (value != NULL) {
+        struct byte_writer w = byte_writer(value, size);
+
+        byte_put_u64(&w, number);
+        byte_put(&w, text.data, text.size);
+        rc = store_set(env->store, STORE_TOKENS, key,
+                       (struct bytes){value, size}, STORE_STRING, expire_ms);
+    }
+    buffer_close(&large);
+    env->error = rc != 0 ? ERR_NOMEM : env->error;
+}
+
+static void delete_item(struct command_env *env, struct bytes key)
+{
+    if (store_delete(env->store, STORE_TOKENS, key) == ERR_NOMEM) {
+        env->error = ERR_NOMEM;
+    }
+}
+
+/* NULL: it has ended. */
+static const struct store_item *find_session(const struct command_env *env,
+                                             uint64_t session)
+{
+    uint8_t space[KEY_MAX];
+    const struct store_item *item = store_get(
+        env->store, STORE_TOKENS, key_of(MARK_SESSION, session, 0, space));
+
+    return item != NULL && store_item_expire_ms(item) > env->now_ms ? item
+                                                                    : NULL;
+}
+
+/* store_visit_cb */
+static bool take_first(void *ctx, struct store_item *item)
+{
+    *(struct store_item **)ctx = item;
+    return false;
+}
+
+static struct store_item *next_item(struct store *store, struct bytes prefix,
+                                    struct bytes after)
+{
+    struct store_item *item = NULL;
+
+    store_visit_prefix(store, STORE_TOKENS, prefix, after, take_first, &item);
+    return item;
+}
+
+bool stamp_any(struct store *store)
+{
+    const uint8_t mark = MARK_SESSION;
+
+    return next_item(store, (struct bytes){&mark, 1}, none) != NULL;
+}
+
+bool stamp_find(struct store *store, uint64_t session, unsigned slot,
+                uint64_t *sequence, struct bytes *reply)
+{
+    uint8_t space[KEY_MAX];
+    const struct store_item *item =
+        store_get(store, STORE_TOKENS, key_of(MARK_SLOT, session, slot, space));
+
+    if (item != NULL) {
+        *sequence = number_in(item);
+        *reply = text_in(item);
+    }
+    return item != NULL;
+}
+
+/* ---- writes ---- */
+
+static void reply_ended(const struct stamp *stamp, struct buffer *reply)
+{
+    resp_errorf(reply, STAMP_ERROR_ENDED, (unsigned long long)stamp->session);
+}
+
+bool stamp_admits(const struct stamp *stamp, const struct command_env *env,
+                  struct buffer *reply)
+{
+    const struct store_item *session = find_session(env, stamp->session);
+
+    if (session == NULL || number_in(session) != stamp->epoch) {
+        reply_ended(stamp, reply);
+        return false;
+    }
+    return true;
+}
+
+void stamp_keep(const struct stamp *stamp, struct command_env *env,
+                struct bytes reply)
+{
+    const struct store_item *session = find_session(env, stamp->session);
+    size_t size_max = (stamp->flags & STAMP_BRIEF) != 0
+                          ? STAMP_BRIEF_BYTES
+                          : STORE_VALUE_MAX - sizeof(uint64_t);
+    uint8_t space[KEY_MAX];
+
+    if (reply.size > size_max) {
+        reply = bytes_of("-UNKNOWN the write was applied, but its reply was "
+                         "too large to keep\r\n");
+    }
+    if (session != NULL) {
+        put_item(env, key_of(MARK_SLOT, stamp->session, stamp->slot, space),
+                 stamp->sequence, reply, store_item_expire_ms(session));
+    }
+}
+
+/* ---- sessions ---- */
+
+struct census {
+    struct bytes user;
+    uint64_t now_ms, n;
+};
+
+/* store_visit_cb */
+static bool count_session(void *ctx, struct store_item *item)
+{
+    struct census *c = ctx;
+
+    c->n += store_item_expire_ms(item) > c->now_ms &&
+            bytes_compare(text_in(item), c->user) == 0;
+    return true;
+}
+
+/* False after writing an error reply. */
+static bool may_open(const struct stamp *stamp, struct bytes user,
+                     const struct command_env *env, struct buffer *reply)
+{
+    const uint8_t mark = MARK_SESSION;
+    struct census census = {user, env->now_ms, 0};
+
+    store_visit_prefix(env->store, STORE_TOKENS, (struct bytes){&mark, 1}, none,
+                       count_session, &census);
+    if (census.n >= STAMP_USER_SESSIONS_MAX) {
+        resp_errorf(reply,
+                    "BUSY this user has %d gateway sessions; those of dead "
+                    "gateways expire within 10 minutes" LIMIT_MARK_CLIENTS,
+                    STAMP_USER_SESSIONS_MAX);
+        return false;
+    }
+    if (find_session(env, stamp->session) != NULL) {
+        resp_error(reply, "BUSY this gateway session exists; retry");
+        return false;
+    }
+    return true;
+}
+
+/* Delete the slots that a change does not keep, and give the others this
+ * expiry. */
+static void renew_slots(const struct stamp *stamp,
+                        const struct stamp_change *change,
+                        struct command_env *env, uint64_t expire_ms)
+{
+    uint8_t prefix[KEY_MAX], space[KEY_MAX];
+    struct bytes key = none;
+    const struct store_item *item;
+
+    (void)key_of(MARK_SLOT, stamp->session, 0, prefix);
+    while (env->error == 0 &&
+           (item = next_item(env->store, (struct bytes){prefix, PREFIX_SIZE},
+                             key)) != NULL) {
+        struct byte_reader r =
+            byte_reader(store_item_key(item).data + PREFIX_SIZE, 2);
+        unsigned slot = byte_get_u16(&r);
+
+        key = key_of(MARK_SLOT, stamp->session, slot, space);
+        if (change->kind == STAMP_RENEW &&
+            (number_in(item) >= stamp->sequence ||
+             stamp_bit_is_set(change->argument, slot))) {
+            put_item(env, key, number_in(item), text_in(item), expire_ms);
+        } else {
+            delete_item(env, key);
+        }
+    }
+}
+
+void stamp_change(const struct stamp *stamp, const struct stamp_change *change,
+                  struct command_env *env, struct buffer *reply)
+{
+    uint64_t expire_ms = env->now_ms + STAMP_KEEP_MS;
+    uint8_t space[KEY_MAX];
+    struct bytes key = key_of(MARK_SESSION, stamp->session, 0, space);
+    const struct store_item *session = find_session(env, stamp->session);
+
+    if (change->kind == STAMP_OPEN) {
+        if (!may_open(stamp, change->argument, env, reply)) {
+            return;
+        }
+        if (store_leave_old_format(env->store) != 0) {
+            env->error = ERR_NOMEM;
+            return;
+        }
+        put_item(env, key, stamp->epoch, change->argument, expire_ms);
+    } else if (session == NULL || number_in(session) > stamp->epoch) {
+        reply_ended(stamp, reply);
+        return;
+    } else if (change->kind == STAMP_RENEW) {
+        put_item(env, key, stamp->epoch, text_in(session), expire_ms);
+    } else {
+        delete_item(env, key);
+    }
+    renew_slots(stamp, change, env, expire_ms);
+    resp_simple(reply, "OK");
+}

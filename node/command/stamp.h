@@ -1,0 +1,90 @@
+/* The sessions of gateways in the store (Raft thesis, 6.3).
+ *
+ * A gateway stamps each write with its session, an epoch, a sequence number and
+ * a slot. The write runs only if the session exists and has that epoch. Its
+ * reply then replaces the one in the slot, so a gateway acknowledges a reply by
+ * using the slot again. After a failover, the gateway raises the epoch. From
+ * then on no earlier try can run, and the slots show which have run.
+ *
+ * The items are in STORE_TOKENS; no token begins with these bytes. A session
+ * and all its slots expire together.
+ *   0xff | u64 session              u64 epoch | name of the user who opened it
+ *   0xfe | u64 session | u16 slot   u64 sequence number | reply
+ *
+ * A stamp in an entry: u64 session | varint epoch | varint sequence number |
+ * varint slot | u8 flags. Thread: that of the store. */
+#ifndef NODE_COMMAND_STAMP_H
+#define NODE_COMMAND_STAMP_H
+
+#include "node/command/command.h"
+
+/* The reply to a write that was not run. It names the session, which no client
+ * knows, so that a script cannot imitate it. */
+#define STAMP_ERROR_ENDED "CLUSTERDOWN gateway session %016llx has ended"
+
+enum {
+    STAMP_SLOTS = 16384,
+    STAMP_KEEP_MS = 10 * 60 * 1000, /* after the last renewal */
+    STAMP_USER_SESSIONS_MAX = 4096,
+    STAMP_BRIEF_BYTES = 64,
+    STAMP_BYTES_MAX = 40 /* encoded */
+};
+
+enum stamp_flag {
+    /* No later write of its client is in progress. If it changes nothing, it
+     * can be repeated, so it needs neither a slot nor an entry. */
+    STAMP_LAST = 1,
+    /* Memory is short: keep an error instead of a reply above
+     * STAMP_BRIEF_BYTES. */
+    STAMP_BRIEF = 2
+};
+
+struct stamp {
+    uint64_t session; /* 0: there is no stamp */
+    uint64_t sequence;
+    uint32_t epoch;
+    uint16_t slot;
+    uint8_t flags;
+};
+
+/* What a PROPOSAL_SESSION does with the session of its stamp. */
+struct stamp_change {
+    enum {
+        STAMP_OPEN = 1, /* argument: the user */
+        /* Take the epoch unless it is lower, and extend the life. Delete the
+         * replies below the sequence number, except in the slots whose bit is
+         * set in the argument. */
+        STAMP_RENEW = 2,
+        STAMP_CLOSE = 3
+    } kind;
+    struct bytes argument; /* borrowed */
+};
+
+size_t stamp_size(const struct stamp *stamp);
+void stamp_encode(const struct stamp *stamp, struct byte_writer *w);
+/* False: it is malformed. */
+bool stamp_decode(struct byte_reader *r, struct stamp *out);
+bool stamp_change_is_valid(const struct stamp_change *change);
+
+static inline bool stamp_bit_is_set(struct bytes bits, unsigned slot)
+{
+    return slot / 8 < bits.size && (bits.data[slot / 8] >> slot % 8 & 1) != 0;
+}
+
+/* Whether a write may run. False after writing STAMP_ERROR_ENDED. */
+bool stamp_admits(const struct stamp *stamp, const struct command_env *env,
+                  struct buffer *reply);
+/* Store the reply of a write that was admitted. See env->error. */
+void stamp_keep(const struct stamp *stamp, struct command_env *env,
+                struct bytes reply);
+/* Apply a change. The reply is +OK or an error. See env->error. */
+void stamp_change(const struct stamp *stamp, const struct stamp_change *change,
+                  struct command_env *env, struct buffer *reply);
+
+/* Get the reply in a slot, borrowed until the store changes. False: none. */
+bool stamp_find(struct store *store, uint64_t session, unsigned slot,
+                uint64_t *sequence, struct bytes *reply);
+/* Whether the store has a session. */
+bool stamp_any(struct store *store);
+
+#endif

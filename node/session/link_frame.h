@@ -1,0 +1,142 @@
+/* The frames of a link: one connection to a client port, over which a gateway
+ * carries many clients. Integers are little-endian. Pure.
+ *
+ * To the node, each frame is a request of RESP, so it has the same limits. Its
+ * first argument is the head, and the others are those of the frame:
+ *   u8 0 | u8 version | u8 kind | u8 flags | u64 client | u64 number |
+ *   u16 slot | u32 small number
+ * To the gateway:
+ *   u8 kind | u8 flags | u32 size | u64 client | u64 number | size bytes
+ * A node that refuses the link sends an error of RESP instead of a frame. */
+#ifndef NODE_SESSION_LINK_FRAME_H
+#define NODE_SESSION_LINK_FRAME_H
+
+#include "util/byte.h"
+
+enum {
+    LINK_VERSION = 1,
+    LINK_UP_BYTES = 26,
+    LINK_DOWN_BYTES = 22,
+    /* The node sends a client's next frame while less than this is unread. */
+    LINK_WINDOW_BYTES = 256 * 1024
+};
+
+enum link_up_kind {
+    LINK_PING = 1, /* is answered by LINK_STATUS */
+    /* A client begins. Argument: its address. Flags: LINK_RESUMES, LINK_WROTE.
+     */
+    LINK_OPEN,
+    /* Arguments: the command. Number, slot: of its stamp; 0: it has none. Small
+     * number: milliseconds that it has waited. Flags: LINK_LAST, LINK_QUEUED.
+     * This and the next three have an argument, and get one LINK_REPLY each. */
+    LINK_REQUEST,
+    LINK_REFUSE,     /* answer with the argument as an error */
+    LINK_LOSE_WATCH, /* let the next EXEC return null */
+    LINK_RESUME,     /* send the messages after the entry with this number */
+    LINK_READ,       /* the client has read this number of bytes */
+    LINK_END,        /* it sends no more, but reads its replies */
+    LINK_CLOSE,      /* it has gone */
+    /* A stamp_change, whose kind is the slot. Client: the session. Number: the
+     * next sequence number. Small number: the epoch. Argument: the slots in
+     * use. Flags: LINK_RESUMES asks for their replies. */
+    LINK_SESSION
+};
+
+enum link_up_flag {
+    LINK_LAST = 1,    /* STAMP_LAST */
+    LINK_QUEUED = 2,  /* it must not run outside a transaction */
+    LINK_RESUMES = 4, /* of LINK_OPEN: it gets no messages before LINK_RESUME */
+    LINK_WROTE = 8 /* on an earlier link, so WAIT has something to wait for */
+};
+
+enum link_down_kind {
+    /* Also sent unasked when the leader changes. Client: the term. Number: the
+     * limit of a request in bytes. Bytes: u64 id of the cluster, 0 if unknown;
+     * with LINK_TRUSTED, also the members' addresses, each ended by NUL. */
+    LINK_STATUS = 1,
+    /* Number of these two: the client has all messages through this entry. */
+    LINK_REPLY,
+    LINK_MESSAGES,
+    LINK_REWRITE, /* repeat the oldest request in this form */
+    LINK_CLOSED,  /* the node has closed the client */
+    LINK_STORED,  /* a kept reply. Client: its slot. Number: its sequence */
+    LINK_CHANGED  /* the reply to LINK_SESSION, after each LINK_STORED */
+};
+
+enum link_status_flag {
+    LINK_READY = 1, /* it has a leader and serves */
+    LINK_LEADS = 2,
+    LINK_TRUSTED = 4,     /* a client has logged in, or none needs to */
+    LINK_NEEDS_LOGIN = 8, /* a new client is not logged in */
+    LINK_OLD_LEVEL = 16   /* the feature level is below 4 */
+};
+
+struct link_head {
+    uint8_t kind, flags;
+    uint16_t slot;  /* only to the node */
+    uint32_t small; /* to the gateway: the size */
+    uint64_t client, number;
+};
+
+static inline bool link_is_frame(struct bytes first_argument)
+{
+    return first_argument.size == LINK_UP_BYTES &&
+           first_argument.data[0] == 0 &&
+           first_argument.data[1] == LINK_VERSION;
+}
+
+static inline void link_encode_up(const struct link_head *h,
+                                  uint8_t out[LINK_UP_BYTES])
+{
+    struct byte_writer w = byte_writer(out, LINK_UP_BYTES);
+
+    byte_put_u8(&w, 0);
+    byte_put_u8(&w, LINK_VERSION);
+    byte_put_u8(&w, h->kind);
+    byte_put_u8(&w, h->flags);
+    byte_put_u64(&w, h->client);
+    byte_put_u64(&w, h->number);
+    byte_put_u16(&w, h->slot);
+    byte_put_u32(&w, h->small);
+}
+
+static inline struct link_head link_decode_up(const uint8_t *data)
+{
+    struct byte_reader r = byte_reader(data + 2, LINK_UP_BYTES - 2);
+    struct link_head h;
+
+    h.kind = byte_get_u8(&r);
+    h.flags = byte_get_u8(&r);
+    h.client = byte_get_u64(&r);
+    h.number = byte_get_u64(&r);
+    h.slot = byte_get_u16(&r);
+    h.small = byte_get_u32(&r);
+    return h;
+}
+
+static inline void link_encode_down(const struct link_head *h,
+                                    uint8_t out[LINK_DOWN_BYTES])
+{
+    struct byte_writer w = byte_writer(out, LINK_DOWN_BYTES);
+
+    byte_put_u8(&w, h->kind);
+    byte_put_u8(&w, h->flags);
+    byte_put_u32(&w, h->small);
+    byte_put_u64(&w, h->client);
+    byte_put_u64(&w, h->number);
+}
+
+static inline struct link_head link_decode_down(const uint8_t *data)
+{
+    struct byte_reader r = byte_reader(data, LINK_DOWN_BYTES);
+    struct link_head h = {0};
+
+    h.kind = byte_get_u8(&r);
+    h.flags = byte_get_u8(&r);
+    h.small = byte_get_u32(&r);
+    h.client = byte_get_u64(&r);
+    h.number = byte_get_u64(&r);
+    return h;
+}
+
+#endif
