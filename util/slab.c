@@ -2,6 +2,10 @@
  * objects of one size, or is free for any size. The first slab of a chunk
  * begins with the struct chunk, so the address of an object leads to its slab.
  *
+ * If the address space is limited, a chunk has only one slab and comes from
+ * malloc. jemalloc never unmaps memory, so it could leave no addresses for a
+ * mapping; and it can reuse the addresses of each slab that becomes free.
+ *
  * No system call is made, and no new page touched, while the mutex is held. */
 #include "util/slab.h"
 
@@ -20,6 +24,10 @@ enum {
     CHUNK_SLABS = 32, /* the bits of a mask */
     SLAB_BYTES = CHUNK_BYTES / CHUNK_SLABS,
     CHUNK_HEAD_BYTES = 2048,
+    /* The size of a chunk from malloc. jemalloc adds a page to it, so chunks of
+     * SLAB_BYTES could use only every second aligned address. */
+    SINGLE_BYTES = SLAB_BYTES / 8 * 7,
+    SINGLE_HEAD_BYTES = 128,
     TRIM_SLABS_MIN = CHUNK_SLABS,
     /* Above this size, there is one size for each number of objects in a slab.
      */
@@ -50,25 +58,28 @@ struct pool {
     uint64_t gap_bytes;     /* of the objects that they have space for */
 };
 
-static bool is_enabled;
+static bool is_enabled, uses_malloc;
+static uintptr_t chunk_mask; /* of the bits of an address within a chunk */
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static struct {
     struct pool pools[N_SIZES];
     struct list with_free, with_unused; /* chunks */
-    uint64_t n_chunks, n_unused, object_bytes;
+    uint64_t n_chunks, n_unused, object_bytes, n_moved;
     bool is_trim_planned;
 } heap;
 
-/* Returning a slab must not take a part of its neighbor. And jemalloc never
- * unmaps memory, so within a limit it could leave no addresses for chunks. */
+/* Returning the pages of a slab must not take a part of its neighbor. */
 void slab_enable(void)
 {
     struct rlimit space;
 
     assert(sizeof(struct chunk) <= CHUNK_HEAD_BYTES);
-    is_enabled = SLAB_BYTES % sysconf(_SC_PAGESIZE) == 0 &&
-                 getrlimit(RLIMIT_AS, &space) == 0 &&
-                 space.rlim_cur == RLIM_INFINITY;
+    assert(offsetof(struct chunk, slabs[1]) <= SINGLE_HEAD_BYTES);
+    assert(heap.n_chunks == 0);
+    is_enabled = SLAB_BYTES % sysconf(_SC_PAGESIZE) == 0;
+    uses_malloc =
+        getrlimit(RLIMIT_AS, &space) != 0 || space.rlim_cur != RLIM_INFINITY;
+    chunk_mask = (uses_malloc ? SLAB_BYTES : CHUNK_BYTES) - 1;
 }
 
 static size_t round_to_step(size_t size)
@@ -93,13 +104,13 @@ static struct pool *pool_of(size_t size)
 
 static struct chunk *chunk_of(void *address)
 {
-    return (void *)((char *)address - (uintptr_t)address % CHUNK_BYTES);
+    return (void *)((char *)address - ((uintptr_t)address & chunk_mask));
 }
 
 static struct slab *slab_of(void *object)
 {
     return &chunk_of(object)
-                ->slabs[(uintptr_t)object % CHUNK_BYTES / SLAB_BYTES];
+                ->slabs[((uintptr_t)object & chunk_mask) / SLAB_BYTES];
 }
 
 static void keep_listed(struct list *list, struct list_link *link,
@@ -123,23 +134,57 @@ static void chunk_set(struct chunk *c, uint32_t free, uint32_t unused)
     c->unused = unused;
 }
 
-/* Releases the mutex for a while. The first chunk has small pages, so that a
- * small store stays small. False: out of memory. */
+static unsigned slab_bytes(void)
+{
+    return uses_malloc ? SINGLE_BYTES : SLAB_BYTES;
+}
+
+/* The mask with all slabs of a chunk. */
+static uint32_t all_slabs(void)
+{
+    return uses_malloc ? 1 : UINT32_MAX;
+}
+
+/* The first chunk has small pages, so that a small store stays small. NULL: out
+ * of memory. */
+static struct chunk *chunk_new(bool is_first)
+{
+    void *c = NULL;
+
+    if (!uses_malloc) {
+        c = memory_map_aligned();
+        memory_prefer_large_pages(is_first ? NULL : c, CHUNK_BYTES);
+    } else if (posix_memalign(&c, SLAB_BYTES, SINGLE_BYTES) != 0) {
+        return NULL;
+    }
+    /* This also takes the page fault. */
+    return c != NULL ? memset(c, 0, sizeof(struct chunk)) : NULL;
+}
+
+static void chunk_free(struct chunk *c)
+{
+    size_t page = (size_t)sysconf(_SC_PAGESIZE);
+
+    if (uses_malloc) {
+        memory_return(c, SINGLE_BYTES / page * page);
+        free(c);
+    } else {
+        memory_unmap(c, CHUNK_BYTES);
+    }
+}
+
+/* Releases the mutex for a while. False: out of memory. */
 static bool add_chunk(void)
 {
     bool is_first = heap.n_chunks == 0;
     struct chunk *c;
 
     pthread_mutex_unlock(&mutex);
-    c = memory_map_aligned();
-    if (c != NULL) {
-        memory_prefer_large_pages(is_first ? NULL : c, CHUNK_BYTES);
-        c->free = 0; /* takes the page fault */
-    }
+    c = chunk_new(is_first);
     pthread_mutex_lock(&mutex);
     if (c != NULL) {
         heap.n_chunks++;
-        chunk_set(c, UINT32_MAX, 0);
+        chunk_set(c, all_slabs(), 0);
     }
     return c != NULL;
 }
@@ -158,12 +203,14 @@ static bool add_slab(size_t size)
                                    : heap.with_free.first);
     i = (unsigned)__builtin_ctz(c->unused != 0 ? c->unused : c->free);
     chunk_set(c, c->free & ~(1U << i), c->unused & ~(1U << i));
-    head_bytes = i == 0 ? CHUNK_HEAD_BYTES : 0;
+    head_bytes = uses_malloc ? SINGLE_HEAD_BYTES
+                 : i == 0    ? CHUNK_HEAD_BYTES
+                             : 0;
     slab = &c->slabs[i];
     slab->freed = NULL;
     slab->fresh = (char *)c + (size_t)i * SLAB_BYTES + head_bytes;
     slab->size = (uint32_t)slab_space(size);
-    slab->n_objects_max = (SLAB_BYTES - head_bytes) / slab->size;
+    slab->n_objects_max = (slab_bytes() - head_bytes) / slab->size;
     list_prepend(&pool_of(size)->with_space, &slab->link);
     pool_of(size)->gap_bytes += (uint64_t)slab->n_objects_max * slab->size;
     return true;
@@ -271,6 +318,7 @@ void *slab_move(void *object, size_t size)
     pthread_mutex_lock(&mutex);
     if (is_emptied(pool, slab)) {
         moved = take_object(pool);
+        heap.n_moved++;
     }
     pthread_mutex_unlock(&mutex);
     if (moved != NULL) {
@@ -285,10 +333,13 @@ struct slab_stats slab_get_stats(void)
     struct slab_stats stats;
 
     pthread_mutex_lock(&mutex);
-    stats =
-        (struct slab_stats){heap.object_bytes, heap.n_unused * SLAB_BYTES, 0};
+    stats = (struct slab_stats){.object_bytes = heap.object_bytes,
+                                .unused_bytes = heap.n_unused * slab_bytes(),
+                                .n_moved = heap.n_moved,
+                                .uses_malloc = uses_malloc};
     for (unsigned i = 0; i < N_SIZES; i++) {
-        stats.sparse_bytes += heap.pools[i].gap_bytes / SLAB_BYTES * SLAB_BYTES;
+        stats.sparse_bytes +=
+            heap.pools[i].gap_bytes / slab_bytes() * slab_bytes();
     }
     pthread_mutex_unlock(&mutex);
     return stats;
@@ -309,13 +360,13 @@ bool slab_plan_trim(void)
  * The page with the struct chunk is returned only with the complete chunk. */
 static void trim_chunk(struct chunk *c)
 {
-    uint32_t taken = c->free == UINT32_MAX ? UINT32_MAX : c->unused;
+    uint32_t taken = c->free == all_slabs() ? c->free : c->unused;
     size_t page = (size_t)sysconf(_SC_PAGESIZE);
 
     chunk_set(c, c->free & ~taken, 0);
     pthread_mutex_unlock(&mutex);
-    if (taken == UINT32_MAX) {
-        memory_unmap(c, CHUNK_BYTES);
+    if (taken == all_slabs()) {
+        chunk_free(c);
         pthread_mutex_lock(&mutex);
         heap.n_chunks--;
         return;

@@ -21,7 +21,7 @@ enum {
 };
 
 /* Before the first slab_alloc of the process, and before its second thread.
- * Has no effect if pages exceed 64 KiB, or the address space is limited. */
+ * Has no effect if pages exceed 64 KiB. */
 void slab_enable(void);
 /* size is not 0. NULL: out of memory. */
 void *slab_alloc(size_t size);
@@ -37,9 +37,11 @@ void *slab_move(void *object, size_t size);
 bool slab_would_move(void *object, size_t size);
 
 struct slab_stats {
-    uint64_t object_bytes; /* of the objects that are not from malloc */
+    uint64_t object_bytes; /* of the objects in slabs */
     uint64_t unused_bytes; /* that slab_trim would return */
     uint64_t sparse_bytes; /* of the slabs that slab_move can make free */
+    uint64_t n_moved;      /* by slab_move, since the process started */
+    bool uses_malloc;      /* for slabs, as the address space is limited */
 };
 struct slab_stats slab_get_stats(void);
 /* True if enough is unused: the caller must then cause a call of slab_trim.

@@ -41,7 +41,9 @@ static uint64_t allocated_bytes(struct daemon *d)
     if (mallctl != NULL && daemon_now_ms() >= d->allocated_due_ms &&
         mallctl("epoch", NULL, NULL, &epoch, sizeof epoch) == 0 &&
         mallctl("stats.allocated", &bytes, &size, NULL, 0) == 0) {
-        d->allocated_bytes = bytes + slab_get_stats().object_bytes;
+        struct slab_stats heap = slab_get_stats();
+
+        d->allocated_bytes = bytes + (heap.uses_malloc ? 0 : heap.object_bytes);
         d->allocated_due_ms = daemon_now_ms() + DAEMON_TICK_MS;
     }
     return d->allocated_bytes;
@@ -77,6 +79,7 @@ static void fill_process(struct daemon *d, uint64_t leader,
     uv_resident_set_memory(&rss);
     p->rss_bytes = rss;
     p->allocated_bytes = allocated_bytes(d);
+    p->n_defrag_moves = slab_get_stats().n_moved;
     if (getrusage(RUSAGE_SELF, &usage) == 0) {
         p->rss_peak_bytes = (uint64_t)usage.ru_maxrss * 1024;
         p->cpu_user_us = time_us(&usage.ru_utime);

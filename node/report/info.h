@@ -39,6 +39,7 @@ struct info_process {
     uint64_t started_ms; /* by the wall clock */
     uint64_t rss_bytes, rss_peak_bytes;
     uint64_t allocated_bytes; /* in use, says the allocator; 0: unknown */
+    uint64_t n_defrag_moves;
     uint64_t cpu_user_us, cpu_system_us;
     uint64_t system_bytes; /* memory of the machine or container */
     bool redirect;         /* --redirect moved */

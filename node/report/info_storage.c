@@ -47,6 +47,9 @@ void info_put_memory(struct report *r, const struct info_facts *f)
         report_number(r, "used_memory_rss", f->process->rss_bytes,
                       "memory_resident_bytes",
                       "Resident memory of the process.");
+        report_number(r, "active_defrag_hits", f->process->n_defrag_moves,
+                      "memory_moved_objects_total",
+                      "Keys, elements and tree nodes moved to close gaps.");
     }
     if (f->process != NULL && f->process->allocated_bytes != 0) {
         report_number(r, "allocator_allocated", f->process->allocated_bytes,

@@ -128,6 +128,20 @@ class Environment(unittest.TestCase):
             self.assertEqual(client.call('FLUSHALL'), 'OK')
             until(lambda: info(node, 'used_memory_rss') <= full - (32 << 20), limit_s=STOP_S)
 
+    def test_gaps_are_closed_in_a_limited_address_space(self):
+        with small_node() as node:
+            client = Connection(node.port)
+            client.socket.sendall(b''.join(
+                b'SETRANGE k%d 950 x\r\n' % i for i in range(50000)))
+            for _ in range(50000):
+                self.assertEqual(client.input.readline(), b':951\r\n')
+            full = info(node, 'used_memory_rss')
+            gaps = [f'k{i}' for i in range(50000) if i % 10 != 0]
+            self.assertEqual(client.call('DEL', *gaps), len(gaps))
+            until(lambda: info(node, 'used_memory_rss') <= full - (24 << 20), limit_s=STOP_S)
+            self.assertGreater(info(node, 'active_defrag_hits'), 0)
+            self.assertEqual(client.call('GETRANGE', 'k10', 950, 950), 'x')
+
     def test_unread_replies_neither_exhaust_memory_nor_stop_writes(self):
         with small_node() as node:
             client = Connection(node.port)

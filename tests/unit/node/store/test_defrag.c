@@ -10,6 +10,7 @@
 #include "node/store/defrag.h"
 #include "node/store/internal.h"
 #include "util/slab.h"
+#include "tests/unit/node/store/address_limit.h"
 
 enum { N_KEYS = 60000, KEPT = 10 /* one key in this many */ };
 
@@ -246,7 +247,9 @@ int main(void)
         TEST(test_defrag_held_items_stay_and_cause_a_rest),
         TEST(test_defrag_keeps_up_with_values_that_grow),
     };
+    int n_failed;
 
     slab_enable();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    n_failed = cmocka_run_group_tests(tests, NULL, NULL);
+    return n_failed + cmocka_run_group_tests(tests, limit_address_space, NULL);
 }

@@ -11,6 +11,7 @@
 
 #include "node/store/internal.h"
 #include "util/slab.h"
+#include "tests/unit/node/store/address_limit.h"
 #include "tests/unit/node/store/store_model.h"
 
 enum { N_OBJECTS = 8000, N_THREADS = 3, SMALL = 1024 };
@@ -178,7 +179,9 @@ int main(void)
         TEST(test_slab_objects_of_threads_that_trim_stay_intact),
         TEST(test_slab_store_frees_with_the_size_of_the_allocation),
     };
+    int n_failed;
 
     slab_enable();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    n_failed = cmocka_run_group_tests(tests, NULL, NULL);
+    return n_failed + cmocka_run_group_tests(tests, limit_address_space, NULL);
 }

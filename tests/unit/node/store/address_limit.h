@@ -1,0 +1,28 @@
+/* The setup of a group of tests in which slabs come from malloc, as they do
+ * under `ulimit -v`. Earlier tests must have freed all objects. */
+#ifndef TESTS_UNIT_NODE_STORE_ADDRESS_LIMIT_H
+#define TESTS_UNIT_NODE_STORE_ADDRESS_LIMIT_H
+
+#include <sys/resource.h>
+
+#include "util/slab.h"
+
+/* The limit is so high that a sanitizer does not reach it. */
+static inline int limit_address_space(void **state)
+{
+    struct rlimit space;
+
+    (void)state;
+    if (getrlimit(RLIMIT_AS, &space) != 0) {
+        return -1;
+    }
+    space.rlim_cur -= space.rlim_cur == RLIM_INFINITY;
+    slab_trim();
+    if (setrlimit(RLIMIT_AS, &space) != 0) {
+        return -1;
+    }
+    slab_enable();
+    return slab_get_stats().uses_malloc ? 0 : -1;
+}
+
+#endif
