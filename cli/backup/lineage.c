@@ -3,11 +3,6 @@
 
 #include "cli/inspect/entry.h"
 
-static bool has_hash(const struct log_mark *m)
-{
-    return m->state_hash.low != 0 || m->state_hash.high != 0;
-}
-
 /* Compare a state with the mark that the log has at the same index. */
 static enum lineage compare_mark(const struct log_mark *m,
                                  const struct timeline_state *s)
@@ -15,7 +10,7 @@ static enum lineage compare_mark(const struct log_mark *m,
     if (m->term != s->term) {
         return LINEAGE_OTHER;
     }
-    if (has_hash(m)) {
+    if (log_mark_has_hash(m)) {
         return checksum128_equal(m->state_hash, s->hash) ? LINEAGE_SAME
                                                          : LINEAGE_OTHER;
     }
@@ -71,7 +66,8 @@ static uint64_t next_hash(const struct log_dir *log, uint64_t index)
     struct log_mark m;
     for (size_t i = 0; i < log->n_files; i++) {
         uint64_t last = log->files[i].last;
-        if (last > index && read_mark(log, i, last, &m) && has_hash(&m)) {
+        if (last > index && read_mark(log, i, last, &m) &&
+            log_mark_has_hash(&m)) {
             return last;
         }
     }

@@ -24,6 +24,11 @@ struct log_mark {
     uint64_t complete_ms;
 };
 
+static inline bool log_mark_has_hash(const struct log_mark *m)
+{
+    return m->state_hash.low != 0 || m->state_hash.high != 0;
+}
+
 struct log_file_meta {
     /* Index of the first entry; end.index + 1 if there is none. */
     uint64_t first;

@@ -181,7 +181,7 @@ static int replay_file(struct log_reader *file, struct state *s,
     if (s->index < end->index) {
         return 0;
     }
-    if ((end->state_hash.low != 0 || end->state_hash.high != 0) &&
+    if (log_mark_has_hash(end) &&
         !checksum128_equal(end->state_hash, store_hash(s->store))) {
         return fail_history(file, s, info);
     }
