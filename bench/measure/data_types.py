@@ -6,6 +6,7 @@
           and the delta after 1% changed. Names and values have 14 bytes; a small hash has
           10 fields. It needs 3 GiB of memory.
   bulk    LTRIM, XTRIM, COPY and MOVE on one node and on Redis, as a client sees them.
+          --cases selects rows; it also offers MOVE of the other types, and jobs of 100 bytes.
   delta   a hash of --elements fields with 100 random bytes each, of which 1% change: the
           delta at rest and as a lagging follower receives it. Then the hash is deleted.
   queue   jobs of 100 bytes pass for --seconds through a backlog of --elements / 5: a list
@@ -19,6 +20,7 @@ import argparse
 import contextlib
 import itertools
 import random
+import re
 import sys
 import tempfile
 import time
@@ -174,21 +176,32 @@ def best_ms(server: Server, command: Command) -> float:
     return min(times)
 
 
+def bulk_lines(shape: str, size: int) -> list[str]:
+    kept = [size - size // 100, size // 2, size // 10]
+    if shape in ('one list', 'one job list'):
+        return [*(f'LTRIM copy -{n} -1' for n in kept), 'COPY copy other', 'MOVE copy 1']
+    if shape == 'one stream':
+        return [*(f'XTRIM copy MAXLEN {n}' for n in kept), 'COPY copy other', 'MOVE copy 1']
+    return ['MOVE copy 1']
+
+
 def bulk(args: argparse.Namespace) -> None:
     table = Table('elements, command, ms' + ' ' * 28, 'Redis', 'ConcordKV', 'ratio')
-    for size, shape in itertools.product((args.elements // 100, args.elements),
-                                         ('one list', 'one stream')):
-        kept = [size - size // 100, size // 2, size // 10]
-        lines = [f'LTRIM copy -{n} -1' if shape == 'one list' else f'XTRIM copy MAXLEN {n}'
-                 for n in kept]
-        start, element, per_command = SHAPES[shape]
+    shapes = {name: shape for name, shape in SHAPES.items() if name != 'small hashes'}
+    shapes['one job list'] = ((b'RPUSH', b'key'), lambda n: (b'%0100d' % n,), 100)
+    cases = [(size, shape, {line: title for line in bulk_lines(shape, size)
+                            if args.cases.search(title := f'{shape[4:]} of {size:,}: {line}')})
+             for size in (args.elements // 100, args.elements) for shape in shapes]
+    if not any(titles for _, _, titles in cases):
+        sys.exit(f'no row matches --cases {args.cases.pattern}')
+    for size, shape, titles in (case for case in cases if case[2]):
+        start, element, per_command = shapes[shape]
         with single_node(args.port) as node, redis(args.port + 6) as other:
             for server in (other, node):
                 fill(server, start, range(size), element, per_command)
-            for line in (*lines, 'COPY copy other', 'MOVE copy 1'):
+            for line, title in titles.items():
                 theirs, ours = (best_ms(s, line.encode().split()) for s in (other, node))
-                table.row(f'{shape[4:]} of {size:,}: {line}', f'{theirs:.2f}', f'{ours:.2f}',
-                          f'{ours / theirs:.1f}')
+                table.row(title, f'{theirs:.2f}', f'{ours:.2f}', f'{ours / theirs:.1f}')
 
 
 def change_while_stopped(follower: Node, leader: Node, fields: Sequence[int],
@@ -334,6 +347,9 @@ def main() -> None:
     parser = common.parts_parser(
         __doc__, 'all but large', ('elements', 1000000, 'size of the collections'),
         ('seconds', 40, 'duration of each queue'), ('port', 17961, 'first of seven ports'))
+    parser.add_argument('--cases', type=re.compile, default='^(list|stream)', metavar='REGEX',
+                        help='the rows of bulk, such as "^list of 10,000: LTRIM" or "MOVE" '
+                             '(default %(default)s)')
     args = common.parse_parts(parser, parts)
     if args.elements < 10000:
         parser.error('--elements must be at least 10000')
