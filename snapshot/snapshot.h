@@ -33,10 +33,10 @@ enum {
     SNAPSHOT_KEY_MAX = 64 * 1024,
     SNAPSHOT_VALUE_MAX = 128 * 1024 * 1024,
     SNAPSHOT_DB_MAX = 16,
-    /* With has_elements, there are more databases. In the last 16, a key begins
+    /* With has_elements, there are more databases. In the last 17, a key begins
      * with an id, and a tombstone that is only an id deletes all its keys. */
     SNAPSHOT_ELEMENTS_FIRST = 20,
-    SNAPSHOT_ELEMENTS_LAST = 35,
+    SNAPSHOT_ELEMENTS_LAST = 36,
     SNAPSHOT_ELEMENT_ID_SIZE = 8,
     SNAPSHOT_ELEMENT_KEY_MAX = 65 * 1024 * 1024,
     SNAPSHOT_MANIFEST_MAX = 128 * 1024 /* encoded */

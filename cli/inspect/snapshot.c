@@ -66,8 +66,12 @@ static void json_role(struct json_writer *w, const struct snapshot_record *r)
     if (role.id != 0) {
         json_uint(w, "id", role.id);
     }
-    if (role.is_element) {
+    if (role.is_element && r->db == STORE_MOVABLE) {
+        json_null(w, "element_of_db"); /* only the head has a database */
+    } else if (role.is_element) {
         json_uint(w, "element_of_db", (uint64_t)r->db - STORE_ELEMENTS);
+    }
+    if (role.is_element) {
         json_bytes(w, "place", role.place.data, role.place.size);
     }
 }
@@ -76,7 +80,7 @@ static void print_key(const struct snapshot_record *r)
 {
     struct role role = role_of(r);
     unsigned db = role.is_element ? (unsigned)r->db - STORE_ELEMENTS : r->db;
-    if (db > 0) {
+    if (db > 0 && r->db != STORE_MOVABLE) {
         printf("db %u  ", db);
     }
     if (!role.is_element) {

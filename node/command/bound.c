@@ -76,7 +76,7 @@ static uint64_t created_bytes(const struct command *c,
     if (e->growth.n_copies > 0 && e->keys.n > 0) {
         return keys / e->keys.n;
     }
-    return e->growth.bytes + times(e->growth.n_elements, BOUND_ELEMENT_BYTES);
+    return e->growth.bytes + times(e->growth.n_elements, STORE_ELEMENT_BYTES);
 }
 
 /* proposal_visit_cb */
@@ -159,6 +159,7 @@ bool bound_may_exceed(const struct proposal *p, const struct bound_state *state,
                       .value_bytes = state->largest.value_bytes,
                       .all_bytes = state->all_bytes};
     bool is_single = p->kind == PROPOSAL_COMMAND;
+    uint64_t created_max = COMMAND_PROCESSED_MAX;
 
     if (p->restores ||
         (is_single ? (command_by_code(p->code)->flags & COMMAND_NO_TRIAL) != 0
@@ -169,10 +170,15 @@ bool bound_may_exceed(const struct proposal *p, const struct bound_state *state,
     if (b.needs_to_run || (state->is_unknown && b.n_dependent > 1)) {
         return true;
     }
+    /* The leader assumes that a write which is not applied yet creates at most
+     * COMMAND_PROCESSED_MAX. One COPY at a time may create more. */
+    if (is_single && p->code == COMMAND_CODE_COPY && !state->is_unknown &&
+        !state->has_copies) {
+        created_max = limits->processed_max;
+    }
     /* One command takes no longer than a few visits of the data. */
     return b.has_long_name || b.reply > limits->reply_max ||
-           b.arguments > limits->reply_max ||
-           b.created > COMMAND_PROCESSED_MAX ||
+           b.arguments > limits->reply_max || b.created > created_max ||
            (b.created + b.arguments > state->free_bytes) ||
            ((b.extends_value ? b.value_bytes : b.arguments) >=
             limits->value_max) ||

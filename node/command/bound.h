@@ -12,15 +12,13 @@
 
 #include "node/command/proposal.h"
 
-/* What an element takes in the store beyond its name and value, at most. */
-enum { BOUND_ELEMENT_BYTES = 192 };
-
 /* The state that the request will find, with all writes before it. */
 struct bound_state {
     struct store_largest largest;
     uint64_t all_bytes;  /* of all keys, counted like the largest */
     uint64_t free_bytes; /* by which the data may grow */
     bool is_unknown;     /* writes before it may have made anything larger */
+    bool has_copies;     /* writes before it may still copy a key */
 };
 
 /* Whether a decoded proposal of this size is far below all limits, in any

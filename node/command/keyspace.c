@@ -113,7 +113,7 @@ bool command_check_flush(uint32_t argc, const struct bytes *argv,
     return true;
 }
 
-/* FLUSHALL and FLUSHDB. ASYNC and SYNC make no difference: clearing is O(1). */
+/* FLUSHALL and FLUSHDB. ASYNC and SYNC make no difference. */
 void command_flush(struct command_env *env, uint32_t argc,
                    const struct bytes *argv, struct buffer *reply)
 {
@@ -190,6 +190,30 @@ static bool copy_to(struct command_env *env, unsigned from,
     copy.expire_ms = source.expire_ms;
     command_notify_change(env, key, COMMAND_RECREATES);
     return command_stored(env, collection_save(&copy), reply);
+}
+
+/* Move a key from another database to the selected one. The elements of a
+ * movable collection stay where they are, and others are copied. */
+static bool move_to(struct command_env *env, unsigned from,
+                    const struct store_item *item, struct bytes key,
+                    struct buffer *reply)
+{
+    struct collection c;
+
+    if (!store_item_is_movable(item)) {
+        return copy_to(env, from, item, key, reply) &&
+               command_stored(env, store_delete(env->store, from, key), reply);
+    }
+    /* Entries of version 1 and 2 keep the limit that they had for the copy. */
+    if (env->limits == NULL && store_type_is_tree(store_item_type(item))) {
+        collection_open(&c, env->store, from, key, store_item_kind(item), item);
+        if (!command_may_add(env, c.count, collection_bytes(&c), reply)) {
+            return false;
+        }
+    }
+    command_notify_change(env, key, COMMAND_RECREATES);
+    return command_stored(env, store_move(env->store, from, env->db, key),
+                          reply);
 }
 
 /* Returns 1 if the key was renamed; 0 if it was not, because the new name
@@ -283,9 +307,10 @@ static bool copy_to_db(struct command_env *env, struct bytes from, unsigned db,
     env->db = db;
     if (item == NULL || (!replace && command_lookup(env, to) != NULL)) {
         resp_integer(reply, 0);
+    } else if (moves) {
+        copied = move_to(env, selected, item, from, reply);
     } else {
-        copied = (moves || command_may_process(env, store_item_value(item).size,
-                                               reply)) &&
+        copied = command_may_process(env, store_item_value(item).size, reply) &&
                  copy_to(env, selected, item, to, reply);
     }
     if (copied && moves) {
@@ -328,8 +353,7 @@ void command_move(struct command_env *env, uint32_t argc,
 
     (void)argc;
     if (command_parse_db(argv[2], &db, reply) &&
-        copy_to_db(env, argv[1], db, argv[1], false, true, reply) &&
-        command_delete(env, argv[1], reply)) {
+        copy_to_db(env, argv[1], db, argv[1], false, true, reply)) {
         resp_integer(reply, 1);
     }
 }

@@ -15,8 +15,12 @@ unsigned level_get(struct store *store)
 
 int level_raise(struct store *store, uint8_t level)
 {
-    return level > level_get(store)
-               ? store_set(store, STORE_SETTINGS, bytes_of(key),
-                           (struct bytes){&level, 1}, STORE_STRING, 0)
-               : 0;
+    int rc;
+
+    if (level <= level_get(store)) {
+        return 0;
+    }
+    rc = store_set(store, STORE_SETTINGS, bytes_of(key),
+                   (struct bytes){&level, 1}, STORE_STRING, 0);
+    return rc == 0 ? store_begin_movable(store) : rc;
 }

@@ -10,7 +10,7 @@
 
 enum {
     LEVEL_MIN = 3, /* of a store that records none */
-    LEVEL_4 = 4,   /* entries of version 3 */
+    LEVEL_4 = 4,   /* entries of version 3, and movable collections */
     LEVEL_MAX = LEVEL_4
 };
 

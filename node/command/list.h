@@ -200,7 +200,7 @@ COMMAND(21, FLUSHALL, -1, COMMAND_WRITE | COMMAND_NO_TRIAL,
         CATEGORY_KEYSPACE | CATEGORY_DANGEROUS,
         NO_KEYS, SMALL, NOTHING, flush, flush, "server", "1.0.0",
         "Delete the keys of all databases")
-COMMAND(22, FLUSHDB, -1, COMMAND_WRITE | COMMAND_NO_TRIAL,
+COMMAND(22, FLUSHDB, -1, COMMAND_WRITE | COMMAND_NO_TRIAL | COMMAND_LONG,
         CATEGORY_KEYSPACE | CATEGORY_DANGEROUS,
         NO_KEYS, SMALL, NOTHING, flush, flush, "server", "1.0.0",
         "Delete the keys of the selected database")

@@ -120,12 +120,28 @@ static bool is_better_copied(const struct collection *c, uint64_t n)
            n <= COPIED_BYTES_MAX / (collection_element_max(c) + 1);
 }
 
+/* Entries of version 1 and 2 count the bytes of each element, as release 0.3
+ * did. */
+static void count_copied(struct command_env *env, const struct collection *c,
+                         uint64_t rank, uint64_t n)
+{
+    struct collection_iter it;
+    struct element e;
+
+    if (env->limits != NULL) {
+        command_did_work(env, n * (COMMAND_WORK_SEARCH + COMMAND_WORK_VISIT));
+        return;
+    }
+    collection_seek(&it, c, rank, false);
+    for (uint64_t i = 0; i < n && collection_next(&it, &e); i++) {
+        command_did_work(env, COMMAND_WORK_SEARCH + command_visit_work(&e));
+    }
+}
+
 void command_ltrim(struct command_env *env, uint32_t argc,
                    const struct bytes *argv, struct buffer *reply)
 {
     struct collection c, copy, *result = &c;
-    struct collection_iter it;
-    struct element e;
     uint64_t rank, n;
 
     (void)argc;
@@ -139,10 +155,7 @@ void command_ltrim(struct command_env *env, uint32_t argc,
         result = &copy;
         collection_create(&copy, env->store, env->db, argv[1], STORE_LIST);
         copy.expire_ms = c.expire_ms;
-        collection_seek(&it, &c, rank, false);
-        for (uint64_t i = 0; i < n && collection_next(&it, &e); i++) {
-            command_did_work(env, COMMAND_WORK_SEARCH + command_visit_work(&e));
-        }
+        count_copied(env, &c, rank, n);
         collection_append(&copy, &c, rank, n);
     } else {
         command_remove_range(env, &c, rank + n, c.count - rank - n);

@@ -10,9 +10,7 @@
 
 enum {
     PART_BYTES = 16 * 1024 * 1024,
-    /* What counts in addition to the bytes of an element, and of each field of
-     * a stream entry. */
-    PART_ELEMENT_BYTES = 192,
+    /* What each field of a stream entry counts in addition to its bytes. */
     PART_FIELD_BYTES = 64
 };
 
@@ -32,7 +30,7 @@ static inline bool part_applies(const struct command_env *env)
 /* Add an element of this size if it fits. The first one always does. */
 static inline bool part_take(struct part *p, uint64_t bytes)
 {
-    bytes += PART_ELEMENT_BYTES;
+    bytes += STORE_ELEMENT_BYTES;
     if (p->has_element && bytes > p->bytes_left) {
         return false;
     }

@@ -114,14 +114,6 @@ void record_plain(struct eval *e, const struct command *c, uint32_t argc,
     }
 }
 
-static uint64_t n_changes(const struct store *store)
-{
-    struct store_counts counts;
-
-    store_get_counts(store, &counts);
-    return counts.n_changes;
-}
-
 /* Below level 4, the effects may take as long to apply as any entry. */
 static void record(struct eval *e, const struct effect *effect)
 {
@@ -162,7 +154,7 @@ void record_command(struct eval *e, const struct command *c, bool resp3,
                                   .argv = argv};
     bool writes = (c->flags & COMMAND_WRITE) != 0;
     bool client_resp3 = env->resp3;
-    uint64_t before = n_changes(env->store);
+    uint64_t before = store_n_changes(env->store);
     size_t start = buffer_size(reply);
     unsigned actions = record_actions(e, c, argc, argv);
     /* Only this command may show that the entry uses the reserve of records. */
@@ -188,7 +180,7 @@ void record_command(struct eval *e, const struct command *c, bool resp3,
     effect_run(&effect, q->seed, writes ? q->n_effects : ~q->n_calls++, env,
                reply);
     env->resp3 = client_resp3;
-    if (n_changes(env->store) != before) {
+    if (store_n_changes(env->store) != before) {
         q->written_flags |= command_called_flags(c, argc, argv);
         q->actions |= actions;
         q->n_work += env->n_work;

@@ -151,7 +151,7 @@ static uint64_t unapplied_growth(const struct replica *r)
 
 static uint64_t growth_bytes(const struct command_growth *growth)
 {
-    return growth->bytes + growth->n_elements * BOUND_ELEMENT_BYTES;
+    return growth->bytes + growth->n_elements * STORE_ELEMENT_BYTES;
 }
 
 /* Whether a proposal must wait, because the decision about it depends on
@@ -281,7 +281,8 @@ static bool may_reach_limit(const struct replica *r,
         machine_estimate_largest(r->machine), 0,
         /* Above the limit, oom_refuses has already bounded the growth. */
         oom_exceeds(memory, 0) ? UINT64_MAX : oom_free_bytes(memory),
-        r->proposals.n_untried > 0 || r->apply.term != replica_term(r)};
+        r->proposals.n_untried > 0 || r->apply.term != replica_term(r),
+        r->memory.n_copies > 0};
     struct store_size size;
 
     if (p->needs_trial) {

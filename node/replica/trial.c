@@ -217,27 +217,19 @@ static bool try_and_replace(struct replica *r, size_t i,
     return more;
 }
 
-static uint64_t n_changes(const struct store *store)
-{
-    struct store_counts counts;
-
-    store_get_counts(store, &counts);
-    return counts.n_changes;
-}
-
 /* Run a plain write that may change nothing, and then needs no entry. Returns
  * whether the trial may continue. */
 static bool try_poll(struct replica *r, size_t i, const struct proposal *p,
                      struct command_env *env)
 {
     struct trial *t = &r->trial;
-    uint64_t before = n_changes(env->store);
+    uint64_t before = store_n_changes(env->store);
     bool more = true;
 
     proposal_run(p, env, &t->reply);
     if (env->error != 0 || t->cancelled) {
         more = false;
-    } else if (n_changes(env->store) != before || env->shows_clock ||
+    } else if (store_n_changes(env->store) != before || env->shows_clock ||
                t->reply.failed || buffer_size(&t->reply) > POLL_REPLY_MAX) {
         pass(r, i);
     } else {

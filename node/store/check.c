@@ -32,11 +32,9 @@ static void check_db(const struct store_db *db, bool has_marks)
 
 void store_check(const struct store *s)
 {
+    elements_check(s);
     for (unsigned i = 0; i < STORE_MAPS; i++) {
         check_db(&s->dbs[i], i < STORE_ELEMENTS);
-        if (i < STORE_DATABASES) {
-            elements_check(&s->dbs[i], &s->dbs[STORE_ELEMENTS + i]);
-        }
         if (s->view != NULL) {
             tree_check(&s->view->dbs[i].base);
             tree_check(&s->view->dbs[i].aside);

@@ -212,7 +212,7 @@ void collection_copy(struct collection *to, const struct collection *from)
         to->count = from->count;
     } else if (unpack(to)) {
         collection_set_state(to, from->head.state);
-        unpacked_copy(to, from);
+        unpacked_copy(to, from, 0, from->count);
     }
 }
 
@@ -450,6 +450,14 @@ void collection_insert(struct collection *c, uint64_t rank, struct bytes value)
 void collection_append(struct collection *c, const struct collection *from,
                        uint64_t rank, uint64_t n)
 {
+    /* The elements keep their places, so runs are copied without hashing. */
+    if (c->count == 0 && is_packed(c) && n > PACKED_COUNT_MAX &&
+        head_id_is_movable(from->head.id)) {
+        if (unpack(c)) {
+            unpacked_copy(c, from, rank, n);
+        }
+        return;
+    }
     while (n > 0 && !c->store->has_failed) {
         uint64_t n_added = is_packed(c) ? 0 : unpacked_append(c, from, rank, n);
 

@@ -106,7 +106,7 @@ uint64_t collection_scan(const struct collection *c, uint64_t cursor,
 
 /* ---- by rank ---- */
 
-/* Valid until the next change of any collection of the same database. */
+/* Valid until the next change of any collection. */
 struct collection_iter {
     const struct collection *collection;
     bool reverse, by_number;

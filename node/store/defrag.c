@@ -12,7 +12,7 @@ enum {
     /* Of the bytes of all objects. */
     SLOW_SHARE = 16,
     URGENT_SHARE = 8,
-    MAP_TREES = 11,
+    MAP_TREES = 12,
     N_TREES = STORE_MAPS * MAP_TREES,
     KEEP_UP_CHANGES = 64, /* between two checks */
     KEEP_UP_ITEMS = 1024  /* that are visited for those changes */
@@ -48,6 +48,7 @@ static struct tree *find_tree(struct store *s, unsigned number)
     struct tree *trees[MAP_TREES] = {&db->tree,
                                      &db->expiry,
                                      &db->marks,
+                                     &db->movable,
                                      &db->deleted,
                                      &db->unsaved,
                                      &db->order,

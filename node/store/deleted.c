@@ -64,21 +64,30 @@ static int insert_key(struct store *s, struct store_db *db, struct bytes key)
     return item != NULL ? 0 : ERR_NOMEM;
 }
 
+/* Count the keys that were added to a tree since `before`. If that failed, or
+ * the limit was reached, the changes are no longer known. */
+static void count_added(struct store *s, const struct tree *before,
+                        const struct tree *now, bool has_failed)
+{
+    if (has_failed) {
+        deleted_lose(s);
+        return;
+    }
+    s->deleted_bytes += now->n_bytes - before->n_bytes;
+    s->n_deleted += now->n_items - before->n_items;
+}
+
 /* Add a key, or if run is not NULL the keys of n of its elements. */
 static void deleted_insert(struct store *s, struct store_db *db,
                            struct bytes key, struct store_item *run, unsigned i,
                            unsigned n)
 {
     struct tree before = db->deleted;
+    bool has_failed = deleted_cost(s) >= s->deleted_bytes_max ||
+                      (run != NULL ? runs_add_keys(s, &db->deleted, run, i, n)
+                                   : insert_key(s, db, key)) != 0;
 
-    if (deleted_cost(s) >= s->deleted_bytes_max ||
-        (run != NULL ? runs_add_keys(s, &db->deleted, run, i, n)
-                     : insert_key(s, db, key)) != 0) {
-        deleted_lose(s);
-        return;
-    }
-    s->deleted_bytes += db->deleted.n_bytes - before.n_bytes;
-    s->n_deleted += db->deleted.n_items - before.n_items;
+    count_added(s, &before, &db->deleted, has_failed);
 }
 
 static bool is_recording(const struct store *s)
@@ -99,6 +108,18 @@ void deleted_add_run(struct store *s, struct store_db *db,
 {
     if (is_recording(s)) {
         deleted_insert(s, db, store_item_key(run), run, i, n);
+    }
+}
+
+void deleted_add_runs(struct store *s, struct store_db *db,
+                      struct store_item *const *runs, unsigned n)
+{
+    if (is_recording(s)) {
+        struct tree before = db->deleted;
+        bool has_failed = deleted_cost(s) >= s->deleted_bytes_max ||
+                          runs_add_whole(s, &db->deleted, runs, n) != 0;
+
+        count_added(s, &before, &db->deleted, has_failed);
     }
 }
 

@@ -45,8 +45,8 @@ int store_digest_check(const struct store_digest *d,
     struct checksum128 hash = store_digest_hash(d);
     struct checksum128 old = hash;
 
-    for (unsigned i = 0; i < STORE_DATABASES; i++) {
-        if (!checksum128_equal(d->heads_sums[i], d->dbs[STORE_ELEMENTS + i])) {
+    for (unsigned i = STORE_ELEMENTS; i < STORE_MAPS; i++) {
+        if (!checksum128_equal(d->heads_sums[i - STORE_ELEMENTS], d->dbs[i])) {
             return ERR_CORRUPT;
         }
     }
@@ -72,7 +72,8 @@ int store_digest_add(struct store_digest *d, unsigned db, struct bytes key,
     hash_add(&d->dbs[db], store_item_hash(item));
     if (db < STORE_DATABASES && store_type_is_tree(type) &&
         head_decode(type, value, &head)) {
-        hash_add(&d->heads_sums[db], head.sum);
+        hash_add(&d->heads_sums[head_map(db, head.id) - STORE_ELEMENTS],
+                 head.sum);
     }
     rc = add_old_hash(d, db, item);
     store_item_unref(item);
@@ -86,8 +87,8 @@ static struct store_digest digest_of(const struct store *s)
     for (unsigned i = 0; i < STORE_MAPS; i++) {
         d.dbs[i] = s->dbs[i].hash;
     }
-    for (unsigned i = 0; i < STORE_DATABASES; i++) {
-        d.heads_sums[i] = s->dbs[i].heads_sum;
+    for (unsigned i = STORE_ELEMENTS; i < STORE_MAPS; i++) {
+        d.heads_sums[i - STORE_ELEMENTS] = s->dbs[i].heads_sum;
     }
     return d;
 }

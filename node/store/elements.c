@@ -3,7 +3,6 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "node/store/head.h"
 #include "node/store/place.h"
 #include "node/store/runs.h"
 #include "util/array.h"
@@ -12,6 +11,7 @@
 enum { RECLAIM_BATCH = 64, PAGE_BYTES = 4096 };
 
 static const struct bytes none = {NULL, 0};
+static const char last_id_key[] = "last_id"; /* in STORE_SETTINGS */
 
 /* ---- ids and keys ---- */
 
@@ -20,30 +20,68 @@ bool store_has_collections(const struct store *s)
     return s->dbs[STORE_SETTINGS].tree.n_items > 0;
 }
 
+static uint64_t get_last_id(struct store *s)
+{
+    const struct store_item *item =
+        store_get(s, STORE_SETTINGS, bytes_of(last_id_key));
+
+    return item != NULL && store_item_value(item).size == ELEMENTS_ID_SIZE
+               ? place_get_number(store_item_value(item).data)
+               : 0;
+}
+
+static int set_last_id(struct store *s, uint64_t id)
+{
+    uint8_t encoded[ELEMENTS_ID_SIZE];
+
+    place_put_number(encoded, id);
+    return store_set(s, STORE_SETTINGS, bytes_of(last_id_key),
+                     (struct bytes){encoded, sizeof encoded}, STORE_STRING, 0);
+}
+
 int elements_begin(struct store *s, uint64_t *id)
 {
-    struct bytes name = bytes_of("last_id");
-    const struct store_item *item;
-    uint8_t last[ELEMENTS_ID_SIZE] = {0};
-
-    if (id == NULL && store_has_collections(s)) {
-        return 0;
+    if (id == NULL) {
+        return store_has_collections(s) ? 0 : set_last_id(s, 0);
     }
-    item = store_get(s, STORE_SETTINGS, name);
-    if (item != NULL && store_item_value(item).size == sizeof last) {
-        memcpy(last, store_item_value(item).data, sizeof last);
-    }
-    if (id != NULL) {
-        *id = place_get_number(last) + 1;
-        place_put_number(last, *id);
-    }
-    return store_set(s, STORE_SETTINGS, name, (struct bytes){last, sizeof last},
-                     STORE_STRING, 0);
+    *id = get_last_id(s) + 1;
+    return set_last_id(s, *id);
 }
 
 int store_leave_old_format(struct store *s)
 {
     return elements_begin(s, NULL);
+}
+
+int store_begin_movable(struct store *s)
+{
+    return head_id_is_movable(get_last_id(s)) ? 0
+                                              : set_last_id(s, HEAD_MOVABLE_ID);
+}
+
+int elements_replace_head(struct store *s, unsigned db, struct bytes key,
+                          const struct head *from, const struct head *to)
+{
+    struct store_db *old_map = &s->dbs[head_map(db, from->id)];
+    struct tree *index = &s->dbs[db].movable;
+
+    hash_subtract(&old_map->heads_sum, from->sum);
+    hash_add(&s->dbs[head_map(db, to->id)].heads_sum, to->sum);
+    if (from->id == to->id) {
+        return 0;
+    }
+    if (head_id_is_movable(from->id)) {
+        index_remove(s, index, key, from->id);
+    }
+    if (head_id_is_movable(to->id)) {
+        index_remove(s, index, key, to->id); /* left by a lack of memory */
+        if (index_add(s, index, key, to->id) != 0) {
+            return ERR_NOMEM;
+        }
+    }
+    return from->id != 0 && !s->keeps_elements
+               ? elements_drop(s, old_map, from->id)
+               : 0;
 }
 
 int elements_key(struct store *s, struct store_scratch *scratch, uint64_t id,
@@ -387,8 +425,8 @@ static size_t reclaim_batch(struct store *s, struct store_db *map,
 
 bool elements_reclaim(struct store *s, size_t n)
 {
-    for (unsigned db = 0; db < STORE_DATABASES; db++) {
-        struct store_db *map = elements_of(s, db);
+    for (unsigned i = STORE_ELEMENTS; i < STORE_MAPS; i++) {
+        struct store_db *map = &s->dbs[i];
         while (map->dropped.root != NULL) {
             size_t work;
             if (n == 0) {
@@ -432,29 +470,63 @@ static uint64_t check_head(const struct store_db *map, const struct head *head)
     return found.count;
 }
 
-void elements_check(const struct store_db *db, const struct store_db *map)
+/* What the heads record about one map of elements. */
+struct expected {
+    uint64_t count;
+    struct checksum128 sum;
+};
+
+static void check_heads(const struct store *s, unsigned db,
+                        struct expected maps[STORE_MAPS])
 {
-    struct checksum128 sum = {0, 0};
+    const struct tree *index = &s->dbs[db].movable;
     const struct store_item *item;
+    uint64_t n_movable = 0;
     struct tree_iter it;
     struct head head;
-    uint64_t n = 0;
+
+    tree_check(index);
+    tree_seek(&it, &s->dbs[db].tree, NULL, false);
+    while ((item = tree_next(&it)) != NULL) {
+        if (head_decode(store_item_type(item), store_item_value(item), &head)) {
+            unsigned map = head_map(db, head.id);
+
+            maps[map].count += check_head(&s->dbs[map], &head);
+            hash_add(&maps[map].sum, head.sum);
+            n_movable += map == STORE_MOVABLE;
+            assert(map != STORE_MOVABLE ||
+                   bytes_compare(index_item_key(index_find(index, head.id)),
+                                 store_item_key(item)) == 0);
+        }
+    }
+    assert(n_movable == index->n_items);
+}
+
+static void check_map(const struct store_db *map, struct expected heads)
+{
+    const struct store_item *item;
+    struct tree_iter it;
 
     tree_check(&map->order);
     tree_check(&map->dropped);
-    tree_seek(&it, &db->tree, NULL, false);
-    while ((item = tree_next(&it)) != NULL) {
-        if (head_decode(store_item_type(item), store_item_value(item), &head)) {
-            n += check_head(map, &head);
-            hash_add(&sum, head.sum);
-        }
-    }
-    assert(checksum128_equal(sum, db->heads_sum));
+    assert(checksum128_equal(heads.sum, map->heads_sum));
     tree_seek(&it, &map->tree, NULL, false);
     while ((item = tree_next(&it)) != NULL) {
         if (elements_were_dropped(&map->dropped, item, UINT32_MAX)) {
-            n += item_weight(item);
+            heads.count += item_weight(item);
         }
     }
-    assert(n == map->tree.n_items);
+    assert(heads.count == map->tree.n_items);
+}
+
+void elements_check(const struct store *s)
+{
+    struct expected maps[STORE_MAPS] = {{0}};
+
+    for (unsigned db = 0; db < STORE_DATABASES; db++) {
+        check_heads(s, db, maps);
+    }
+    for (unsigned map = STORE_ELEMENTS; map < STORE_MAPS; map++) {
+        check_map(&s->dbs[map], maps[map]);
+    }
 }

@@ -1,5 +1,5 @@
-/* The maps of elements: one for each database, with the elements of its
- * collections in the tree form. For the files of this folder.
+/* The maps with the elements of collections in the tree form: STORE_MOVABLE,
+ * and one map for each database (head.h). For the files of this folder.
  *
  * key    the id of the collection, big-endian, and the place of the element
  * order  an index of the elements that begin with a number, by id, number and
@@ -12,6 +12,7 @@
 #ifndef NODE_STORE_ELEMENTS_H
 #define NODE_STORE_ELEMENTS_H
 
+#include "node/store/head.h"
 #include "node/store/internal.h"
 
 enum {
@@ -29,6 +30,11 @@ static inline struct store_db *elements_of(struct store *s, unsigned db)
 /* Record that the state has collections, and with `id` take a new one. Errors:
  * ERR_NOMEM. */
 int elements_begin(struct store *s, uint64_t *id);
+/* Call before the head of a key is replaced; a zeroed head stands for none.
+ * Drops the old id, unless the new head has it or store.keeps_elements is set.
+ * Errors: ERR_NOMEM. */
+int elements_replace_head(struct store *s, unsigned db, struct bytes key,
+                          const struct head *from, const struct head *to);
 /* Concatenate an id and two parts. *out is borrowed until the next call with
  * the same scratch, and the parts must not be. Calls store_pace. Errors:
  * ERR_NOMEM. */
@@ -64,6 +70,6 @@ bool elements_reclaim(struct store *s, size_t n);
 bool elements_were_dropped(const struct tree *dropped,
                            const struct store_item *element, uint32_t epoch);
 /* Assert all invariants, for tests. */
-void elements_check(const struct store_db *db, const struct store_db *map);
+void elements_check(const struct store *s);
 
 #endif

@@ -27,6 +27,14 @@ bool head_decode(uint8_t type, struct bytes value, struct head *out)
     return true;
 }
 
+bool store_item_is_movable(const struct store_item *item)
+{
+    struct head head;
+
+    return !head_decode(store_item_type(item), store_item_value(item), &head) ||
+           head_id_is_movable(head.id);
+}
+
 struct bytes head_encode(uint8_t type, const struct head *head,
                          uint8_t space[HEAD_SIZE_MAX])
 {

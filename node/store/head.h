@@ -3,6 +3,10 @@
  *   u64 id | u64 count | u64 bytes | u32 element_max | u64 low, u64 high of sum
  * | in a stream: HEAD_STATE_SIZE bytes of state                 (little-endian)
  *
+ * A collection with an id from HEAD_MOVABLE_ID on is movable: its elements are
+ * in the map STORE_MOVABLE, whichever database has the head. Other collections
+ * have their elements in the map of their database.
+ *
  * Part of the state hash and of snapshots. Pure. */
 #ifndef NODE_STORE_HEAD_H
 #define NODE_STORE_HEAD_H
@@ -17,6 +21,21 @@ enum {
     HEAD_SIZE = 3 * 8 + 4 + 16, /* without the state */
     HEAD_SIZE_MAX = HEAD_SIZE + HEAD_STATE_SIZE
 };
+
+/* No counter of release 0.3 reaches it, and a double holds later ids exactly.
+ */
+#define HEAD_MOVABLE_ID (UINT64_C(1) << 52)
+
+static inline bool head_id_is_movable(uint64_t id)
+{
+    return id >= HEAD_MOVABLE_ID;
+}
+
+/* The map with the elements of a collection that is in database db. */
+static inline unsigned head_map(unsigned db, uint64_t id)
+{
+    return head_id_is_movable(id) ? STORE_MOVABLE : STORE_ELEMENTS + db;
+}
 
 struct head {
     uint64_t id;            /* with which the keys of its elements begin */

@@ -79,6 +79,16 @@ struct store_item *index_take(struct store *s, struct tree *index,
     return item;
 }
 
+void index_remove(struct store *s, struct tree *index, struct bytes key,
+                  uint64_t number)
+{
+    struct store_item *item = tree_remove(index, index_key(s, key, number));
+
+    if (item != NULL) {
+        store_item_unref(item);
+    }
+}
+
 struct store_item *index_find(const struct tree *index, uint64_t number)
 {
     uint8_t head[INDEX_KEY_HEAD];

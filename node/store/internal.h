@@ -26,9 +26,12 @@ struct store_db {
     struct tree deleted;
     /* The same of a view that was not saved: deleted.c adds them again. */
     struct tree unsaved;
-    struct checksum128 heads_sum; /* of the sums in the heads of collections */
-    struct tree saved;            /* see trial.c */
-    struct tree order, dropped;   /* of a map of elements, see elements.h */
+    struct tree movable; /* index of the movable collections, by id */
+    /* Of a map of elements: the total of the sums in the heads of its
+     * collections. */
+    struct checksum128 heads_sum;
+    struct tree saved;          /* see trial.c */
+    struct tree order, dropped; /* of a map of elements, see elements.h */
 };
 
 struct store_scratch {
@@ -200,6 +203,9 @@ int index_add(struct store *s, struct tree *index, struct bytes key,
 /* Remove an item, which must exist. The caller releases it. */
 struct store_item *index_take(struct store *s, struct tree *index,
                               struct bytes key, uint64_t number);
+/* Remove and release an item, if it exists. */
+void index_remove(struct store *s, struct tree *index, struct bytes key,
+                  uint64_t number);
 /* The first item with this number, borrowed; NULL if there is none. */
 struct store_item *index_find(const struct tree *index, uint64_t number);
 
@@ -219,6 +225,9 @@ void deleted_add(struct store *s, struct store_db *db,
 /* The same for n elements of a run, from i on. */
 void deleted_add_run(struct store *s, struct store_db *db,
                      struct store_item *run, unsigned i, unsigned n);
+/* The same for all elements of n runs that are neighbors in their tree. */
+void deleted_add_runs(struct store *s, struct store_db *db,
+                      struct store_item *const *runs, unsigned n);
 /* The changes of this epoch are not known any more. */
 void deleted_lose(struct store *s);
 /* The keys of an open view, whose epoch begins now. */

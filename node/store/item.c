@@ -4,6 +4,8 @@
 #include <assert.h>
 #include <string.h>
 
+#include "node/store/head.h"
+#include "node/store/place.h"
 #include "util/err.h"
 #include "util/memory.h"
 #include "util/slab.h"
@@ -286,16 +288,48 @@ bool store_item_shared(const struct store_item *item)
     return store_item_refs(item) != 1;
 }
 
+struct checksum128 item_hash_element(const uint8_t *body, size_t size)
+{
+    enum { ID_END = ITEM_HEAD + PLACE_NUMBER_SIZE };
+    uint64_t id = place_get_number(body + ITEM_HEAD), sizes;
+    struct checksum128 hash;
+
+    if (!head_id_is_movable(id)) {
+        return checksum128(body, size, 0);
+    }
+    memcpy(&sizes, body, sizeof sizes);
+    hash = checksum128(body + ID_END, size - ID_END, le64toh(sizes));
+    hash.high += id;
+    return hash;
+}
+
+/* A record of a damaged file can have the type of an element without an id. */
+static inline bool is_element(const struct store_item *item)
+{
+    uint8_t type = store_item_type(item);
+
+    return type >= STORE_ELEMENT && type <= STORE_OWNED &&
+           item_key_size(item) >= PLACE_NUMBER_SIZE &&
+           (item_value_word(item) & (ITEM_HAS_EXPIRY | ITEM_HAS_REVISION)) == 0;
+}
+
+/* Of the first `size` bytes of the body. */
+static inline struct checksum128 hash_body(const struct store_item *item,
+                                           size_t size)
+{
+    return is_element(item)
+               ? item_hash_element(item->body, size)
+               : checksum128(item->body, size, store_item_revision(item));
+}
+
 struct checksum128 store_item_hash(const struct store_item *item)
 {
     struct checksum128 hash;
 
     if (!store_item_is_large(item)) {
-        return checksum128(item->body, item_value_end(item),
-                           store_item_revision(item));
+        return hash_body(item, item_value_end(item));
     }
-    hash =
-        checksum128(item->body, item_key_end(item), store_item_revision(item));
+    hash = hash_body(item, item_key_end(item));
     hash_add(&hash, item_get_large(item)->hash);
     return hash;
 }

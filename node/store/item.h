@@ -10,7 +10,8 @@
  *
  * The hash of an item is that of its body, with the revision as the seed; if
  * the value is large, the sum of the hashes of the body up to the key and of
- * the value. So it must be the same on all nodes of a cluster. */
+ * the value. So the body must be the same on all nodes of a cluster. Elements
+ * of movable collections have another hash, see item_hash_element. */
 #ifndef NODE_STORE_ITEM_H
 #define NODE_STORE_ITEM_H
 
@@ -55,6 +56,10 @@ bool store_item_overwrite(struct store_item *item, struct bytes value,
  * ERR_NOMEM. */
 int store_item_write(struct store_item *item, size_t offset, struct bytes part,
                      uint64_t revision);
+/* The hash of an element whose body has `size` bytes. The id of a movable
+ * collection is not hashed, but added to the high word. So the sum for a copy
+ * of n elements differs only by n times the difference of the ids. */
+struct checksum128 item_hash_element(const uint8_t *body, size_t size);
 uint32_t store_item_refs(const struct store_item *item);
 bool store_item_shared(const struct store_item *item);
 /* Allocated bytes. A shared value counts for each of its items. */

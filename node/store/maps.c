@@ -20,8 +20,8 @@ int store_new(struct store **out)
     if (s == NULL) {
         return ERR_NOMEM;
     }
-    for (unsigned i = 0; i < STORE_DATABASES; i++) {
-        elements_of(s, i)->order.by_number = true;
+    for (unsigned i = STORE_ELEMENTS; i < STORE_MAPS; i++) {
+        s->dbs[i].order.by_number = true;
     }
     s->known_epoch = 1;
     s->deleted_bytes_max = DELETED_BYTES_MAX;
@@ -38,6 +38,7 @@ void store_free(struct store *s)
     for (unsigned i = 0; i < STORE_MAPS; i++) {
         tree_discard(&s->dbs[i].tree, &s->garbage);
         tree_discard(&s->dbs[i].marks, &s->garbage);
+        tree_discard(&s->dbs[i].movable, &s->garbage);
         tree_discard(&s->dbs[i].order, &s->garbage);
         tree_discard(&s->dbs[i].dropped, &s->garbage);
         expiry_index_clear(s, &s->dbs[i]);
@@ -71,6 +72,7 @@ static void clear_map(struct store *s, struct store_db *db)
     }
     expiry_index_clear(s, db);
     tree_discard(&db->marks, &s->garbage);
+    tree_discard(&db->movable, &s->garbage);
     tree_discard(&db->order, &s->garbage);
     if (s->view == NULL || !store_view_detach(s->view, db)) {
         tree_discard(&db->tree, &s->garbage);
@@ -78,6 +80,13 @@ static void clear_map(struct store *s, struct store_db *db)
     }
 }
 
+static void clear_elements(struct store *s, struct store_db *map)
+{
+    s->counts.n_elements -= map->tree.n_items;
+    clear_map(s, map);
+}
+
+/* Does not delete the elements of movable collections, except in a trial. */
 static void clear_db(struct store *s, unsigned number)
 {
     s->has_failed |= revision_take(s) != 0;
@@ -86,14 +95,55 @@ static void clear_db(struct store *s, unsigned number)
         return;
     }
     store_all_touched(s, number, false);
-    s->counts.n_elements -= elements_of(s, number)->tree.n_items;
     clear_map(s, &s->dbs[number]);
-    clear_map(s, elements_of(s, number));
+    clear_elements(s, elements_of(s, number));
+}
+
+static bool has_movable_elsewhere(const struct store *s, unsigned db)
+{
+    for (unsigned i = 0; i < STORE_DATABASES; i++) {
+        if (i != db && s->dbs[i].movable.n_items > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Drop the movable collections of a database, whose keys are cleared next. */
+static void drop_movable(struct store *s, unsigned db)
+{
+    struct store_db *map = &s->dbs[STORE_MOVABLE];
+    const struct store_item *entry;
+    struct tree_iter it;
+
+    tree_seek(&it, &s->dbs[db].movable, NULL, false);
+    while (!s->has_failed && (entry = tree_next(&it)) != NULL) {
+        const struct store_item *item = store_get(s, db, index_item_key(entry));
+        struct head head;
+
+        /* The index is wrong only after a lack of memory. */
+        if (item == NULL || !head_decode(store_item_type(item),
+                                         store_item_value(item), &head)) {
+            s->has_failed = true;
+            return;
+        }
+        hash_subtract(&map->heads_sum, head.sum);
+        s->has_failed |= elements_drop(s, map, head.id) != 0;
+        store_pace(s, 2 * STORE_WORK_SEARCH);
+    }
 }
 
 void store_clear(struct store *s, unsigned db)
 {
     s->counts.n_replaced += s->dbs[db].tree.n_items;
+    if (!s->in_trial && s->dbs[db].movable.n_items > 0) {
+        deleted_lose(s); /* so that the dropped ids are not recorded */
+        if (has_movable_elsewhere(s, db)) {
+            drop_movable(s, db);
+        } else {
+            clear_elements(s, &s->dbs[STORE_MOVABLE]);
+        }
+    }
     clear_db(s, db);
     s->counts.n_cleared += store_count(s) == 0;
 }
@@ -102,6 +152,9 @@ void store_clear_all(struct store *s)
 {
     for (unsigned i = 0; i < STORE_DATABASES; i++) {
         clear_db(s, i);
+    }
+    if (!s->in_trial) {
+        clear_elements(s, &s->dbs[STORE_MOVABLE]);
     }
     s->counts.n_cleared++;
 }
@@ -191,7 +244,7 @@ uint64_t store_memory(const struct store *s)
         const struct store_db *db = &s->dbs[i];
         n += db->tree.n_bytes + db->expiry.n_bytes + db->deleted.n_bytes +
              db->unsaved.n_bytes + db->marks.n_bytes + db->order.n_bytes +
-             db->dropped.n_bytes;
+             db->dropped.n_bytes + db->movable.n_bytes;
         if (s->view != NULL) {
             n += s->view->dbs[i].deleted.n_bytes;
         }

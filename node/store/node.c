@@ -368,16 +368,18 @@ void node_add(struct tree_node *n, unsigned i, void *key,
     }
 }
 
-void node_remove_key(struct tree_node *n, unsigned i)
+void node_remove_keys(struct tree_node *n, unsigned i, unsigned n_keys)
 {
-    assert(i < n->n);
-    node_shift(n, i + 1, i);
-    n->heads[--n->n] = UINT32_MAX;
+    assert(n_keys > 0 && i + n_keys <= n->n);
+    node_shift(n, i + n_keys, i);
+    while (n_keys-- > 0) {
+        n->heads[--n->n] = UINT32_MAX;
+    }
 }
 
 void node_remove_child(struct tree_node *n, unsigned i)
 {
-    node_remove_key(n, i);
+    node_remove_keys(n, i, 1);
     /* The former second child is now the first. */
     if (i == 0) {
         n->keys[0] = NULL;

@@ -125,7 +125,8 @@ static inline void node_prefetch(const void *from, size_t size)
 /* Add a key; in an inner node with the child to its right. */
 void node_add(struct tree_node *n, unsigned i, void *key,
               struct tree_node *child);
-void node_remove_key(struct tree_node *n, unsigned i);
+/* Remove n_keys keys from index i on. */
+void node_remove_keys(struct tree_node *n, unsigned i, unsigned n_keys);
 /* Remove a child and the key to its left (of the first child: to its right),
  * which the caller has freed or moved. */
 void node_remove_child(struct tree_node *n, unsigned i);

@@ -70,6 +70,11 @@ struct store_item **tree_slot(const struct tree_iter *it)
     return (struct store_item **)&leaf->keys[it->path[it->depth - 1].at];
 }
 
+unsigned tree_slots_left(const struct tree_iter *it)
+{
+    return it->path[it->depth - 1].node->n - it->path[it->depth - 1].at;
+}
+
 void tree_recount(struct tree *t, const struct tree_iter *it, int n)
 {
     uint32_t epoch = (*tree_slot(it))->epoch;

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "node/store/head.h"
 #include "node/store/place.h"
 #include "node/store/value.h"
 #include "util/slab.h"
@@ -137,7 +138,7 @@ static struct totals totals_of(const struct store_item *item, unsigned i,
         for (unsigned k = 0; k < n_batch; k++) {
             size_t size = sizes[k] - BODY_HEAD;
 
-            hash_add(&t.sum, checksum128(bodies[k], sizes[k], 0));
+            hash_add(&t.sum, item_hash_element(bodies[k], sizes[k]));
             t.data_bytes += size;
             t.element_max = size > t.element_max ? size : t.element_max;
         }
@@ -325,7 +326,7 @@ struct checksum128 run_insert(struct store_item *item, unsigned i,
     assert(key.size <= RUN_KEY_MAX && value.size <= RUN_VALUE_MAX);
     add_element(item, i, key, value, MARK_NOW);
     if (is_hashed) {
-        hash = checksum128(body, body_of(item, i, body), 0);
+        hash = item_hash_element(body, body_of(item, i, body));
         hash_add(&writable(item)->sum, hash);
     }
     return hash;
@@ -470,6 +471,39 @@ struct store_item *run_slice(const struct store_item *item, unsigned i,
     return slice;
 }
 
+struct store_item *run_keys(const struct store_item *item)
+{
+    const struct run *from = run_of(item);
+    size_t key_bytes = 0, record_bytes = 0;
+    struct store_item *keys;
+
+    for (unsigned i = 0; i < from->count; i++) {
+        const uint8_t *record = record_at(item, i);
+
+        key_bytes += record_shared(record) + record_suffix(record);
+        record_bytes += 2 + record_suffix(record);
+    }
+    keys =
+        allocate(store_item_key(item),
+                 HEAD_BYTES + (size_t)from->count * SLOT_BYTES + record_bytes,
+                 item->epoch);
+    if (keys == NULL) {
+        return NULL;
+    }
+    for (unsigned i = 0; i < from->count; i++) {
+        const uint8_t *record = record_at(item, i);
+        size_t n = 1 + record_suffix(record);
+        uint8_t *at = add_slot(keys, i, n + 1, 0);
+
+        for (size_t k = 0; k < n; k++) {
+            at[k] = record[k];
+        }
+        at[n] = 0; /* the size of the value */
+    }
+    writable(keys)->data_bytes = (uint16_t)key_bytes;
+    return keys;
+}
+
 /* Compute the sum of a new run. */
 static void finish(struct store_item *item, uint32_t *element_max)
 {
@@ -481,9 +515,27 @@ static void finish(struct store_item *item, uint32_t *element_max)
     }
 }
 
+/* Mark all elements as changed, four at a time. */
+static void mark_all(struct run *r)
+{
+    unsigned count = r->count, i = 0;
+
+    for (; i + 4 <= count; i += 4) {
+        uint64_t slots;
+
+        memcpy(&slots, &r->slots[i], sizeof slots);
+        slots |= MARK_NOW * UINT64_C(0x0001000100010001);
+        memcpy(&r->slots[i], &slots, sizeof slots);
+    }
+    for (; i < count; i++) {
+        r->slots[i] |= MARK_NOW;
+    }
+}
+
 struct store_item *run_copy(const struct store_item *item, uint64_t id,
                             uint32_t epoch, uint32_t *element_max)
 {
+    uint64_t old_id = place_get_number(anchor_of(item));
     struct run_key anchor;
     struct store_item *copy;
     struct run *r;
@@ -498,10 +550,12 @@ struct store_item *run_copy(const struct store_item *item, uint64_t id,
     }
     copy->epoch = epoch;
     r = writable(copy);
-    for (unsigned i = 0; i < r->count; i++) {
-        r->slots[i] |= MARK_NOW;
+    mark_all(r);
+    if (head_id_is_movable(old_id) && head_id_is_movable(id)) {
+        r->sum.high += (id - old_id) * r->count; /* see item_hash_element */
+    } else {
+        finish(copy, element_max);
     }
-    finish(copy, element_max);
     return copy;
 }
 

@@ -99,12 +99,15 @@ struct store_item *run_clone(const struct store_item *item, size_t extra);
  * has no sum of hashes either. */
 struct store_item *run_slice(const struct store_item *item, unsigned i,
                              unsigned n, bool with_values);
-/* The same elements under another id, all changed in this epoch. Raises
+/* With the same anchor and keys, but without values, marks or a sum. */
+struct store_item *run_keys(const struct store_item *item);
+/* The same elements under another id, all marked as changed in this epoch. If
+ * both ids are movable (head.h), no element is read. Otherwise it raises
  * *element_max to the bytes of the largest key with its value. */
 struct store_item *run_copy(const struct store_item *item, uint64_t id,
                             uint32_t epoch, uint32_t *element_max);
-/* Of a list, with places that count up from `first`; likewise. The elements
- * must satisfy run_list_fits. */
+/* A run of n list elements, with places that count up from `first`. They must
+ * satisfy run_list_fits. Raises *element_max as run_copy does. */
 struct store_item *run_of_list(uint64_t id, uint64_t first,
                                const struct bytes *values, unsigned n,
                                uint32_t epoch, uint32_t *element_max);

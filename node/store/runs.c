@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "node/store/elements.h"
+#include "node/store/node.h"
 #include "util/err.h"
 
 static const struct bytes none = {NULL, 0};
@@ -336,6 +337,39 @@ int runs_remove(struct store *s, struct store_db *map, struct runs_spot *spot,
     return erase(&t, spot, n);
 }
 
+int runs_remove_whole(struct store *s, struct store_db *map,
+                      const struct runs_spot *spot, uint64_t n_max)
+{
+    struct store_item *const *slots = tree_slot(&spot->it);
+    unsigned n_slots = tree_slots_left(&spot->it), n = 0;
+    struct target t = {s, &map->tree, map};
+    struct store_item *runs[TREE_WIDTH];
+    uint64_t n_elements = 0;
+
+    for (unsigned i = 0; i < n_slots && i < n_max; i++) {
+        node_prefetch(slots[i], 2 * (size_t)NODE_LINE_BYTES);
+    }
+    for (; n < n_slots && item_is_run(slots[n]) &&
+           n_elements + item_weight(slots[n]) <= n_max;
+         n++) {
+        runs[n] = slots[n];
+        n_elements += item_weight(runs[n]);
+        if (preserve(&t, runs[n]) != 0) {
+            return ERR_NOMEM;
+        }
+    }
+    deleted_add_runs(s, map, runs, n);
+    tree_remove_at(t.tree, &spot->it, n);
+    lookup_invalidate(s);
+    for (unsigned i = 0; i < n; i++) {
+        store_uncount(s, map, runs[i]);
+        store_item_unref(runs[i]);
+    }
+    s->counts.n_replaced += n_elements;
+    s->counts.n_changes += n_elements;
+    return 0;
+}
+
 /* Replace a value by one of the same size. */
 static int overwrite(const struct target *t, struct runs_spot *spot,
                      struct bytes value)
@@ -445,28 +479,39 @@ static bool ends_before(const struct store_item *a, const struct store_item *b)
                          span_end(b, false, &b_space)) < 0;
 }
 
-/* Add a run with a new reference, unless an item reaches into its span. */
-static bool try_run(struct tree *t, struct store_item *run)
+/* Is no item of a tree within or between the spans of two runs? */
+static bool is_free(const struct tree *t, const struct store_item *first,
+                    const struct store_item *last)
 {
     struct around a;
 
-    look_around(t, store_item_key(run), &a);
-    if (!ends_before(a.before.item, run) || !ends_before(run, a.after.item) ||
-        tree_insert(t, run) != 0) {
+    look_around(t, store_item_key(first), &a);
+    return ends_before(a.before.item, first) && ends_before(last, a.after.item);
+}
+
+/* Add a run with a new reference, unless an item reaches into its span. */
+static bool try_run(struct tree *t, struct store_item *run)
+{
+    if (!is_free(t, run, run) || tree_insert(t, run) != 0) {
         return false;
     }
     (void)store_item_ref(run);
     return true;
 }
 
-/* A whole run of short values stands for its own keys, which takes O(1). */
+/* A removed run can serve as the record of its deleted keys, without a copy.
+ * That is worth its memory only if its values are short. */
+static bool is_worth_keeping(const struct store_item *run)
+{
+    return run_of(run)->size <= run_of(run)->count * DELETED_KEY_BYTES;
+}
+
 int runs_add_keys(struct store *s, struct tree *t, struct store_item *run,
                   unsigned i, unsigned n)
 {
     enum { SLICE_MIN = 8 };
-    bool is_added = n == run_of(run)->count &&
-                    run_of(run)->size <= n * DELETED_KEY_BYTES &&
-                    try_run(t, run);
+    bool is_added =
+        n == run_of(run)->count && is_worth_keeping(run) && try_run(t, run);
     struct run_key space;
     int rc = 0;
 
@@ -481,6 +526,34 @@ int runs_add_keys(struct store *s, struct tree *t, struct store_item *run,
     }
     for (unsigned k = i; !is_added && rc == 0 && k < i + n; k++) {
         rc = runs_add_key(s, t, run_key(run, k, &space));
+    }
+    return rc;
+}
+
+/* A run with the same keys, for the caller to release. NULL: out of memory. */
+static struct store_item *keys_of(struct store_item *run)
+{
+    return is_worth_keeping(run) ? store_item_ref(run) : run_keys(run);
+}
+
+int runs_add_whole(struct store *s, struct tree *t,
+                   struct store_item *const *runs, unsigned n)
+{
+    bool has_space = is_free(t, runs[0], runs[n - 1]);
+    int rc = 0;
+
+    for (unsigned i = 0; rc == 0 && i < n; i++) {
+        struct store_item *keys;
+
+        if (!has_space) {
+            rc = runs_add_keys(s, t, runs[i], 0, run_of(runs[i])->count);
+            continue;
+        }
+        keys = keys_of(runs[i]);
+        rc = keys != NULL ? tree_insert(t, keys) : ERR_NOMEM;
+        if (rc != 0 && keys != NULL) {
+            store_item_unref(keys);
+        }
     }
     return rc;
 }

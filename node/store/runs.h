@@ -45,6 +45,10 @@ int runs_set(struct store *s, struct store_db *map, struct bytes key,
 /* Remove n elements of one run, from the spot on. */
 int runs_remove(struct store *s, struct store_db *map, struct runs_spot *spot,
                 unsigned n);
+/* Remove complete runs with at most n_max elements in total, from the run of a
+ * spot to the end of its leaf. That run must have at most n_max elements. */
+int runs_remove_whole(struct store *s, struct store_db *map,
+                      const struct runs_spot *spot, uint64_t n_max);
 
 /* ---- the deleted keys of a map. Errors: ERR_NOMEM. ---- */
 
@@ -54,6 +58,9 @@ int runs_add_key(struct store *s, struct tree *t, struct bytes key);
  * reference to the run. */
 int runs_add_keys(struct store *s, struct tree *t, struct store_item *run,
                   unsigned i, unsigned n);
+/* The same for all keys of n runs that are neighbors in another tree. */
+int runs_add_whole(struct store *s, struct tree *t,
+                   struct store_item *const *runs, unsigned n);
 
 /* Assert all invariants, for tests. */
 void runs_check(const struct tree *t, bool is_hashed);

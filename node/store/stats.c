@@ -3,9 +3,9 @@
 #include "node/store/internal.h"
 #include "node/store/run.h"
 
-/* Beyond name and value. An entry may share its fields, which a reply repeats.
- */
-enum { ELEMENT_BYTES = 192, STREAM_ENTRY_BYTES = 512 };
+/* As STORE_ELEMENT_BYTES, for an entry of a stream. It is larger, because a
+ * reply repeats field names that entries store only once. */
+enum { STREAM_ENTRY_BYTES = 512 };
 
 void store_get_size(const struct store *s, struct store_size *out)
 {
@@ -25,7 +25,8 @@ uint64_t store_memory_min(const struct store_counts *counts)
 
 void largest_note_head(struct store *s, uint8_t kind, const struct head *head)
 {
-    uint64_t each = kind == STORE_STREAM ? STREAM_ENTRY_BYTES : ELEMENT_BYTES;
+    uint64_t each =
+        kind == STORE_STREAM ? STREAM_ENTRY_BYTES : STORE_ELEMENT_BYTES;
     uint64_t bytes = head->bytes + head->count * each;
 
     if (bytes > s->largest.key_bytes) {

@@ -137,6 +137,11 @@ void store_get_counts(const struct store *s, struct store_counts *out)
     out->deleted_bytes = s->deleted_bytes;
 }
 
+uint64_t store_n_changes(const struct store *s)
+{
+    return s->counts.n_changes;
+}
+
 /* Add a difference, which may be negative, mod 2^64. */
 static void count_data(struct store *s, struct store_db *db, uint64_t n_bytes)
 {
@@ -166,9 +171,8 @@ static void count_item(struct store *s, struct store_db *db,
     s->has_large_elements |= n_bytes > LARGE_ELEMENT_BYTES && !has_keys(s, db);
 }
 
-/* A key of a database gets a value, or is deleted; old may be NULL. Drop the
- * elements that no head will have. */
-static int change_head(struct store *s, struct store_db *db,
+/* Call before a key gets a value or is deleted. old: its item, or NULL. */
+static int change_head(struct store *s, struct store_db *db, struct bytes key,
                        const struct store_item *old, struct bytes value,
                        uint8_t type)
 {
@@ -182,11 +186,7 @@ static int change_head(struct store *s, struct store_db *db,
     (void)head_decode(old != NULL ? store_item_type(old) : STORE_DELETED,
                       old != NULL ? store_item_value(old) : value, &from);
     (void)head_decode(type, value, &to);
-    hash_subtract(&db->heads_sum, from.sum);
-    hash_add(&db->heads_sum, to.sum);
-    return from.id != 0 && from.id != to.id && !s->keeps_elements
-               ? elements_drop(s, db + STORE_ELEMENTS, from.id)
-               : 0;
+    return elements_replace_head(s, (unsigned)(db - s->dbs), key, &from, &to);
 }
 
 /* See store_view_aside. */
@@ -317,9 +317,10 @@ err_item:
 
 int store_restore(struct store *s, struct store_db *db, struct store_item *item)
 {
-    (void)change_head(s, db, NULL, store_item_value(item),
-                      store_item_type(item));
-    return store_add(s, db, store_item_ref(item));
+    int rc = change_head(s, db, store_item_key(item), NULL,
+                         store_item_value(item), store_item_type(item));
+
+    return rc == 0 ? store_add(s, db, store_item_ref(item)) : rc;
 }
 
 int store_put(struct store *s, struct store_db *db, struct store_item **slot,
@@ -330,7 +331,7 @@ int store_put(struct store *s, struct store_db *db, struct store_item **slot,
     int rc = type != STORE_RUN ? prepare(s, db, key, old) : ERR_INVALID;
     uint64_t before;
 
-    rc = rc == 0 ? change_head(s, db, old, value, type) : rc;
+    rc = rc == 0 ? change_head(s, db, key, old, value, type) : rc;
     if (rc != 0) {
         return rc;
     }
@@ -380,16 +381,31 @@ int store_copy(struct store *s, unsigned db, struct bytes key,
     return rc;
 }
 
+/* A collection keeps its id and its elements. */
+static int move_key(struct store *s, unsigned from_db, struct bytes from,
+                    unsigned to_db, struct bytes to)
+{
+    const struct store_item *item = store_get(s, from_db, from);
+    int rc;
+
+    assert(from_db == to_db || store_item_is_movable(item));
+    rc = store_copy(s, to_db, to, item, store_item_expire_ms(item));
+    s->keeps_elements = true;
+    rc = rc == 0 ? store_delete(s, from_db, from) : rc;
+    s->keeps_elements = false;
+    return rc;
+}
+
 int store_rename(struct store *s, unsigned db, struct bytes from,
                  struct bytes to)
 {
-    const struct store_item *item = store_get(s, db, from);
-    int rc = store_copy(s, db, to, item, store_item_expire_ms(item));
+    return move_key(s, db, from, db, to);
+}
 
-    s->keeps_elements = true;
-    rc = rc == 0 ? store_delete(s, db, from) : rc;
-    s->keeps_elements = false;
-    return rc;
+int store_move(struct store *s, unsigned from_db, unsigned to_db,
+               struct bytes key)
+{
+    return move_key(s, from_db, key, to_db, key);
 }
 
 static int load_element(struct store *s, struct store_db *map, struct bytes key,
@@ -407,8 +423,9 @@ static int load_element(struct store *s, struct store_db *map, struct bytes key,
                : elements_delete(s, map, key);
 }
 
-/* A view shows RENAME as a deleted head and a new one with the same id. It
- * names the ids that were dropped. */
+/* A deleted head keeps its elements here, because a view shows RENAME and MOVE
+ * as a deleted head and a new head with the same id. The view has a separate
+ * record for each id that was dropped. */
 int store_load(struct store *s, unsigned map, struct bytes key,
                struct bytes value, uint8_t type, uint64_t expire_ms,
                bool is_new)
@@ -491,7 +508,7 @@ int store_take(struct store *s, struct store_db *db, struct store_item *item)
     struct tree *aside = store_aside(s, db, item);
     int rc = prepare(s, db, key, item);
 
-    rc = rc == 0 ? change_head(s, db, item, key, STORE_DELETED) : rc;
+    rc = rc == 0 ? change_head(s, db, key, item, key, STORE_DELETED) : rc;
     if (rc == 0 && aside != NULL) {
         rc = tree_insert(aside, item);
     }

@@ -39,7 +39,12 @@ enum {
     STORE_TOKENS,   /* likewise: the tokens of ONCE, which expire */
     /* The elements of database n are in the map STORE_ELEMENTS + n. */
     STORE_ELEMENTS = 20,
-    STORE_MAPS = STORE_ELEMENTS + STORE_DATABASES,
+    /* The elements of movable collections (head.h), of all databases. */
+    STORE_MOVABLE = STORE_ELEMENTS + STORE_DATABASES,
+    STORE_MAPS,
+    /* An element takes at most this many bytes in addition to its name and
+     * value. Log entries depend on the number (part.h), so it never changes. */
+    STORE_ELEMENT_BYTES = 192,
     /* An id, a place, and a name as large as a value. */
     STORE_ELEMENT_KEY_MAX = STORE_VALUE_MAX + 1024
 };
@@ -81,6 +86,8 @@ uint8_t store_item_type(const struct store_item *item); /* store_type */
 uint8_t store_item_kind(const struct store_item *item); /* without STORE_TREE */
 /* Is the value shared by store_copy, and changed in place by store_write? */
 bool store_item_is_large(const struct store_item *item);
+/* False for a collection whose elements are in the map of its database. */
+bool store_item_is_movable(const struct store_item *item);
 uint64_t store_item_expire_ms(const struct store_item *item); /* 0: never */
 uint64_t store_item_revision(const struct store_item *item);  /* 0: none */
 /* Of key, value, type, expiry and revision. */
@@ -120,6 +127,10 @@ int store_copy(struct store *s, unsigned db, struct bytes key,
  * store_set. */
 int store_rename(struct store *s, unsigned db, struct bytes from,
                  struct bytes to);
+/* Move a key to another database, in O(1). Requires store_item_is_movable.
+ * Errors as store_set. */
+int store_move(struct store *s, unsigned from_db, unsigned to_db,
+               struct bytes key);
 /* Apply an item of a view to any map, also one of the type STORE_DELETED.
  * is_new: the key does not exist. Errors as store_set; ERR_INVALID. */
 int store_load(struct store *s, unsigned map, struct bytes key,
@@ -143,7 +154,9 @@ typedef void (*store_expired_cb)(void *ctx, unsigned db, struct bytes key);
 int store_expire_each(struct store *s, uint64_t now_ms, size_t n_max, size_t *n,
                       store_expired_cb cb, void *ctx);
 /* Delete all keys of one or of all databases in O(1). store_reclaim frees their
- * memory. In a trial, each key is deleted by itself, with store_pace. */
+ * memory. Two cases take longer, and call store_pace: a trial deletes the keys
+ * one by one, and store_clear drops movable collections one by one if another
+ * database has such collections too. */
 void store_clear(struct store *s, unsigned db);
 void store_clear_all(struct store *s);
 /* Exchange the contents of two databases in O(1). */
@@ -159,6 +172,9 @@ void store_reclaim_elements(struct store *s, size_t n);
 bool store_has_collections(const struct store *s);
 /* Make that true for ever. Errors: ERR_NOMEM. */
 int store_leave_old_format(struct store *s);
+/* Make all collections movable that get the tree form from now on. Release 0.3
+ * cannot load those. Errors: ERR_NOMEM. */
+int store_begin_movable(struct store *s);
 /* Has a function of collection.h lacked memory since the last call? If it was
  * a change, the store can only be freed. */
 bool store_take_failure(struct store *s);
@@ -233,7 +249,8 @@ int store_check_hash(struct store *s, struct checksum128 recorded);
 /* The same for items that are in no store: the sums of their hashes. */
 struct store_digest {
     struct checksum128 dbs[STORE_MAPS];
-    struct checksum128 heads_sums[STORE_DATABASES]; /* as their heads record */
+    /* For each map of elements, the sum that the heads record. */
+    struct checksum128 heads_sums[STORE_MAPS - STORE_ELEMENTS];
     struct checksum128 to_old; /* added, it gives the hash of release 0.1 */
 };
 /* Errors: ERR_NOMEM. */
@@ -255,6 +272,7 @@ struct store_counts {
     bool has_held_list;      /* since the store was created */
 };
 void store_get_counts(const struct store *s, struct store_counts *out);
+uint64_t store_n_changes(const struct store *s); /* as in store_counts */
 /* At least the size of each key that it has held, also in a trial, in
  * memory or in a reply; likewise of each string or element. */
 struct store_largest {

@@ -387,7 +387,7 @@ struct store_item *tree_remove(struct tree *t, struct bytes key)
         return NULL;
     }
     item = n->keys[i];
-    node_remove_key(n, i);
+    node_remove_keys(n, i, 1);
     for (unsigned level = 0; level < depth; level++) {
         node_counts(path[level])[at[level]] -= item_weight(item);
     }
@@ -398,6 +398,28 @@ struct store_item *tree_remove(struct tree *t, struct bytes key)
     }
     tree_shrink_root(t);
     return item;
+}
+
+void tree_remove_at(struct tree *t, const struct tree_iter *it, unsigned n)
+{
+    unsigned depth = it->depth - 1, at = it->path[depth].at;
+    struct tree_node *leaf = it->path[depth].node;
+    uint64_t weight = 0;
+
+    for (unsigned i = at; i < at + n; i++) {
+        weight += item_weight(leaf->keys[i]);
+        t->n_bytes -= node_item_bytes(leaf, leaf->keys[i]);
+    }
+    node_remove_keys(leaf, at, n);
+    for (unsigned level = 0; level < depth; level++) {
+        node_counts(it->path[level].node)[it->path[level].at] -= weight;
+    }
+    t->n_items -= weight;
+    while (depth > 0 && tree_shrink_child(t, it->path[depth - 1].node,
+                                          it->path[depth - 1].at)) {
+        depth--;
+    }
+    tree_shrink_root(t);
 }
 
 /* ---- visits ---- */

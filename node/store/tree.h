@@ -116,7 +116,13 @@ static inline void tree_iter_copy(struct tree_iter *to,
 }
 /* The slot of the item at which an iterator is. */
 struct store_item **tree_slot(const struct tree_iter *it);
-/* The run at which an iterator is has a new epoch, and n elements more. */
+/* The number of slots from tree_slot to the end of its leaf. */
+unsigned tree_slots_left(const struct tree_iter *it);
+/* Remove the items in n slots from tree_slot on, at most tree_slots_left. The
+ * caller releases them. The iterator is invalid afterwards. */
+void tree_remove_at(struct tree *t, const struct tree_iter *it, unsigned n);
+/* Call after a change of the run at an iterator: record its epoch, and that it
+ * has n elements more. n may be negative. */
 void tree_recount(struct tree *t, const struct tree_iter *it, int n);
 /* The number of items before an iterator that is not at the end. */
 uint64_t tree_iter_rank(const struct tree_iter *it);

@@ -14,7 +14,7 @@ static const struct bytes none = {NULL, 0};
 
 static struct store_db *map_of(const struct collection *c)
 {
-    return elements_of(c->store, c->db);
+    return &c->store->dbs[head_map(c->db, c->head.id)];
 }
 
 static bool has_hashes(const struct collection *c)
@@ -331,16 +331,23 @@ static struct bytes place_at(const struct runs_spot *spot,
                        ELEMENTS_ID_SIZE);
 }
 
-/* Remove up to n elements of the run at a spot. Returns their number. */
-static uint64_t remove_in_run(struct collection *c, struct runs_spot *spot,
-                              uint64_t n)
+/* Remove up to n elements of the run at a spot, and of the runs after it.
+ * Returns their number. */
+static uint64_t remove_in_runs(struct collection *c, struct runs_spot *spot,
+                               uint64_t n)
 {
     unsigned n_left = run_of(spot->item)->count - spot->at;
-    unsigned n_removed = n < n_left ? (unsigned)n : n_left;
-    bool is_all = n_removed == run_of(spot->item)->count;
-    struct totals before = totals_of(map_of(c));
+    bool is_all = spot->at == 0 && n >= n_left;
+    struct store_db *map = map_of(c);
+    struct totals before = totals_of(map);
+    uint64_t n_removed;
 
-    account(c, &before, runs_remove(c->store, map_of(c), spot, n_removed));
+    account(c, &before,
+            is_all && n > n_left
+                ? runs_remove_whole(c->store, map, spot, n)
+                : runs_remove(c->store, map, spot,
+                              n < n_left ? (unsigned)n : n_left));
+    n_removed = before.count - map->tree.n_items;
     store_pace(c->store,
                STORE_WORK_SEARCH + (is_all ? n_removed / 4 : n_removed));
     return n_removed;
@@ -385,8 +392,8 @@ void unpacked_remove_range(struct collection *c, uint64_t rank, uint64_t n)
 
         seek_spot(c, c->type == STORE_ZSET ? &map->order : &map->tree, rank,
                   &spot);
-        n -= (item_is_run(spot.item) ? remove_in_run : remove_items)(c, &spot,
-                                                                     n);
+        n -= (item_is_run(spot.item) ? remove_in_runs : remove_items)(c, &spot,
+                                                                      n);
     }
 }
 
@@ -400,25 +407,52 @@ static void add_run(struct collection *c, struct store_item *run)
     store_pace(c->store, STORE_WORK_SEARCH + n / 2);
 }
 
-void unpacked_copy(struct collection *to, const struct collection *from)
+/* Copy n elements of a run, from number i on. */
+static void copy_run(struct collection *to, struct store_item *run, unsigned i,
+                     unsigned n)
 {
-    for (uint64_t rank = 0; rank < from->count && !to->store->has_failed;) {
+    struct store_item *part = n < run_of(run)->count
+                                  ? run_slice(run, i, n, true)
+                                  : store_item_ref(run);
+    struct store_item *copy = NULL;
+
+    if (part != NULL) {
+        copy = run_copy(part, to->head.id, to->store->epoch,
+                        &to->head.element_max);
+        store_item_unref(part);
+    }
+    add_run(to, copy);
+}
+
+void unpacked_copy(struct collection *to, const struct collection *from,
+                   uint64_t rank, uint64_t n)
+{
+    uint64_t end = rank + n;
+
+    if (head_id_is_movable(from->head.id)) { /* run_copy reads no element */
+        to->head.element_max = from->head.element_max;
+    }
+    while (rank < end && !to->store->has_failed) {
         struct store_item *items[BATCH]; /* stay valid while others change */
         struct tree_iter it;
-        size_t n = 0;
+        unsigned at = seek_gap(&it, from, &map_of(from)->tree, rank);
+        size_t n_items = 0;
 
-        (void)seek_gap(&it, from, &map_of(from)->tree, rank);
-        for (; n < BATCH && rank < from->count; n++) {
-            items[n] = tree_next(&it);
-            rank += item_weight(items[n]);
+        for (uint64_t next = rank - at; n_items < BATCH && next < end;) {
+            items[n_items] = tree_next(&it);
+            next += item_weight(items[n_items++]);
         }
-        for (size_t i = 0; i < n; i++) {
+        for (size_t i = 0; i < n_items; i++, at = 0) {
+            unsigned n_copied = item_weight(items[i]) - at;
+
+            n_copied =
+                n_copied < end - rank ? n_copied : (unsigned)(end - rank);
             if (item_is_run(items[i])) {
-                add_run(to, run_copy(items[i], to->head.id, to->store->epoch,
-                                     &to->head.element_max));
+                copy_run(to, items[i], at, n_copied);
             } else {
                 copy_item(to, place_of(items[i]), items[i]);
             }
+            rank += n_copied;
         }
     }
 }

@@ -16,7 +16,9 @@
 void unpacked_begin(struct collection *c);
 /* Make it empty, and without an id. */
 void unpacked_clear(struct collection *c);
-void unpacked_copy(struct collection *to, const struct collection *from);
+/* Copy n elements from a rank on, with their places. */
+void unpacked_copy(struct collection *to, const struct collection *from,
+                   uint64_t rank, uint64_t n);
 
 bool unpacked_get(const struct collection *c, struct bytes name,
                   struct bytes *value);

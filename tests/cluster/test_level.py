@@ -4,7 +4,7 @@ down. scripts/upgrade-check has the cases with an older release.
 Arguments: concordctl concordkv."""
 import unittest
 
-from testbed import Cluster, Ctl, Node, take_programs, until
+from testbed import Cluster, Connection, Ctl, Node, take_programs, until
 
 CTL, PROGRAM = take_programs()
 CAP = '--feature-level-max', 3
@@ -79,6 +79,42 @@ class Level(unittest.TestCase):
                     Ctl(CTL)('restore', c.dir / 'backup', '--data-dir', node.dir, '--cluster-name',
                              'concordkv', '--initial-cluster', f'1={node.peer}')
                     self.assertEqual(first_write(node.start()), expected)
+
+    def test_collections_of_both_levels_survive_moves_kills_and_a_restore(self):
+        elements = [str(n) for n in range(1000)]
+
+        def assert_moved(node):
+            until(lambda: node.call('GET', 'first'), 'the node serves')
+            with Connection(node.port) as client:
+                for db, key in (1, 'old'), (2, 'new'), (3, 'late'):
+                    client.call('SELECT', db)
+                    self.assertEqual(client.call('KEYS', '*'), [key])
+                    self.assertEqual(client.call('LRANGE', key, 0, -1), elements)
+
+        with Cluster(CTL, PROGRAM, 1, *CAP) as c:
+            node, = c.start().nodes
+            first_write(node)
+            node.call('RPUSH', 'old', *elements)
+            c.ctl('compact')
+            node.call('CONFIG', 'SET', 'feature-level-max', 0)
+            until_level([node], RISEN)
+            node.call('COPY', 'old', 'new')
+            node.call('COPY', 'new', 'late')
+            c.ctl('compact')
+            node.call('MOVE', 'old', 1)
+            node.call('MOVE', 'new', 2)
+            c.ctl('compact')
+            node.call('COPY', 'late', 'flushed')
+            node.call('MOVE', 'late', 3)
+            node.call('FLUSHDB')
+            first_write(node)
+            node.kill()
+            assert_moved(node.start())
+            c.ctl('backup', c.dir / 'backup')
+            with Node(PROGRAM, c.dir, 1, label='restored') as restored:
+                Ctl(CTL)('restore', c.dir / 'backup', '--data-dir', restored.dir, '--cluster-name',
+                         'concordkv', '--initial-cluster', f'1={restored.peer}')
+                assert_moved(restored.start())
 
 
 if __name__ == '__main__':

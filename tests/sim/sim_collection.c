@@ -332,12 +332,13 @@ static bool run_command(struct sim_node *n, uint32_t argc,
                         const uint8_t *end, uint64_t *sum)
 {
     const uint8_t *reply = *at;
+    unsigned key = argc > 1 ? model_key_find(argv[1]) : MODEL_KEYS;
 
-    if (argc < 2 || model_key_find(argv[1]) == MODEL_KEYS) {
+    if (key == MODEL_KEYS && (argc < 2 || !model_ignores(argv[0]))) {
         return false;
     }
     *sum = sim_collection_sum(*sum, argc, argv);
-    if (!n->sim->collections.is_tree[model_key_find(argv[1])]) {
+    if (key < MODEL_KEYS && !n->sim->collections.is_tree[key]) {
         COVER(packed_written);
     }
     if (!model_write(&n->sim->collections.model,

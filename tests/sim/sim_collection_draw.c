@@ -105,8 +105,16 @@ static const char *draw_form(struct sim_random *random, unsigned key)
         {"ZADD k| s n", "ZADD k| s n", "ZREM k| n", "ZPOPMIN k c"},
         {"XADD k * 0 v", "XADD k * 0 v", "|XADD k * 0 v\n",
          "XTRIM k MAXLEN c"}};
+    /* The model has only database 0, see run_move. */
+    static const char *const moves[] = {
+        "MOVE k 2\nSELECT 2\nMOVE k 0\nSELECT 0",
+        "MOVE k 2\nSELECT 2\nMOVE k 0\nSELECT 0",
+        "SELECT 1\nFLUSHDB SYNC\nSELECT 0\nMOVE k 1"};
     const char *form;
 
+    if (sim_random_chance(random, 40)) {
+        return moves[sim_random_below(random, sizeof moves / sizeof moves[0])];
+    }
     if (sim_random_chance(random, 180)) {
         return any[sim_random_below(random, sizeof any / sizeof any[0])];
     }

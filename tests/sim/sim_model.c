@@ -382,27 +382,54 @@ static void run_rename(struct call *c)
     clear(c->key);
 }
 
+/* A key that moves to database 1 stays there. One that moves to database 2
+ * returns in the same transaction, and must then be unchanged. */
+static void run_move(struct call *c)
+{
+    expect(&c->reply, c->key->holds != MODEL_ABSENT);
+    if (argument(c, 2) == 1) {
+        clear(c->key);
+    }
+}
+
 static const struct write {
     const char *name;
     void (*run)(struct call *c);
     unsigned n_typed; /* a string is an error in: 1 the key, 2 both keys */
-} writes[] = {{"HSET", run_add, 1},        {"HDEL", run_remove, 1},
-              {"SADD", run_add, 1},        {"SREM", run_remove, 1},
-              {"SPOP", run_spop, 1},       {"SUNIONSTORE", run_sunionstore, 2},
-              {"ZADD", run_add, 1},        {"ZREM", run_remove, 1},
-              {"ZPOPMIN", run_pop, 1},     {"RPUSH", run_rpush, 1},
-              {"LPOP", run_pop, 1},        {"LINSERT", run_linsert, 1},
-              {"LMOVE", run_lmove, 1},     {"LTRIM", run_ltrim, 1},
-              {"XADD", run_xadd, 1},       {"XTRIM", run_xtrim, 1},
-              {"DEL", run_del, 0},         {"SET", run_set, 0},
-              {"PEXPIRE", run_pexpire, 0}, {"COPY", run_copy, 0},
-              {"RENAME", run_rename, 0},   {NULL, NULL, 0}};
+} writes[] = {{"HSET", run_add, 1},
+              {"HDEL", run_remove, 1},
+              {"SADD", run_add, 1},
+              {"SREM", run_remove, 1},
+              {"SPOP", run_spop, 1},
+              {"SUNIONSTORE", run_sunionstore, 2},
+              {"ZADD", run_add, 1},
+              {"ZREM", run_remove, 1},
+              {"ZPOPMIN", run_pop, 1},
+              {"RPUSH", run_rpush, 1},
+              {"LPOP", run_pop, 1},
+              {"LINSERT", run_linsert, 1},
+              {"LMOVE", run_lmove, 1},
+              {"LTRIM", run_ltrim, 1},
+              {"XADD", run_xadd, 1},
+              {"XTRIM", run_xtrim, 1},
+              {"DEL", run_del, 0},
+              {"SET", run_set, 0},
+              {"PEXPIRE", run_pexpire, 0},
+              {"COPY", run_copy, 0},
+              {"RENAME", run_rename, 0},
+              {"MOVE", run_move, 0},
+              {NULL, NULL, 0}};
+
+bool model_ignores(struct bytes command)
+{
+    return is(command, "SELECT") || is(command, "FLUSHDB");
+}
 
 bool model_write(struct model *m, uint64_t now_ms, uint32_t argc,
                  const struct bytes *argv, const uint8_t **reply,
                  const uint8_t *end)
 {
-    unsigned key = model_key_find(argv[1]);
+    unsigned key = model_ignores(argv[0]) ? 0 : model_key_find(argv[1]);
     struct call c = {.key = &m->keys[key],
                      .other = &m->keys[key ^ 1],
                      .type = model_key_type(key),
@@ -413,6 +440,11 @@ bool model_write(struct model *m, uint64_t now_ms, uint32_t argc,
     const struct write *w = writes;
     int64_t more;
 
+    if (model_ignores(argv[0])) {
+        expect(&c.reply, IS_OK);
+        *reply = c.reply.at;
+        return !c.reply.is_wrong;
+    }
     while (w->name != NULL && !is(argv[0], w->name)) {
         w++;
     }

@@ -41,6 +41,8 @@ size_t model_padding(int64_t number);
 
 /* Delete the keys that have expired. */
 void model_expire(struct model *m, uint64_t now_ms);
+/* Whether a command only selects or clears another database than 0. */
+bool model_ignores(struct bytes command);
 /* Run a write, whose reply is at *reply, which moves on. The reply decides what
  * the product may choose: random members and ids. False: it is wrong. */
 bool model_write(struct model *m, uint64_t now_ms, uint32_t argc,

@@ -9,6 +9,7 @@
 
 #include "node/snapshots/restore.h"
 #include "node/store/collection.h"
+#include "node/store/internal.h"
 #include "snapshot/format.h"
 #include "tests/lib/golden.h"
 #include "tests/lib/temp_dir.h"
@@ -150,6 +151,45 @@ static void test_elements_merge_omits_a_deleted_collection(void **state)
     assert_int_equal(n_ids, 1); /* an older file may have its elements */
 }
 
+/* Load the chain in two parts, as a follower does that has the first files. */
+static void assert_loads(struct chain *t, unsigned n_old)
+{
+    struct store *loaded;
+
+    assert_int_equal(store_new(&loaded), 0);
+    assert_int_equal(
+        restore_files(t->dir, &t->manifest, 0, n_old, loaded, NULL, &t->info),
+        0);
+    assert_int_equal(restore_files(t->dir, &t->manifest, n_old,
+                                   t->manifest.n_files, loaded, NULL, &t->info),
+                     0);
+    assert_true(checksum128_equal(store_hash(loaded), store_hash(t->store)));
+    store_check(loaded);
+    store_free(loaded);
+}
+
+static void test_elements_that_moved_survive_any_part_of_a_chain(void **state)
+{
+    struct chain *t = *state;
+    struct store *s = t->store;
+
+    assert_int_equal(store_begin_movable(s), 0);
+    fill(s, "m1", STORE_ZSET, 0, N_ELEMENTS);
+    fill(s, "m2", STORE_LIST, 0, N_ELEMENTS);
+    take(t);
+    assert_int_equal(store_move(s, 3, 0, bytes_of("m1")), 0);
+    assert_int_equal(store_move(s, 3, 15, bytes_of("m2")), 0);
+    take(t);
+    assert_int_equal(store_move(s, 0, 3, bytes_of("m1")), 0);
+    fill(s, "m1", STORE_ZSET, N_ELEMENTS, 1);
+    assert_int_equal(store_delete(s, 15, bytes_of("m2")), 0);
+    take(t);
+    assert_int_equal(restore_check(t->dir, &t->manifest, &t->info), 0);
+    for (unsigned n_old = 1; n_old <= t->manifest.n_files; n_old++) {
+        assert_loads(t, n_old);
+    }
+}
+
 static void test_elements_in_version_1_are_rejected(void **state)
 {
     struct snapshot_record r = {SNAPSHOT_KEY,          STORE_ELEMENTS,
@@ -194,6 +234,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_elements_chain_of_both_versions_is_loaded),
         TEST(test_elements_merge_omits_a_deleted_collection),
+        TEST(test_elements_that_moved_survive_any_part_of_a_chain),
         TEST(test_elements_in_version_1_are_rejected),
         TEST(test_elements_golden_files_have_the_same_state),
     };

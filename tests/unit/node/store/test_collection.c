@@ -1,5 +1,6 @@
 /* Collections against a model of plain arrays: random changes in both forms,
  * with drops, trials, and views whose items must rebuild the state. */
+#include <limits.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -341,6 +342,21 @@ static void change_elements(struct store *s, unsigned db, unsigned key,
     m->type = m->n > 0 || m->type == STORE_STREAM ? m->type : STORE_STRING;
 }
 
+/* Replace a list by a copy of a part of it, as LTRIM does. */
+static void keep_part(struct store *s, unsigned db, unsigned key,
+                      struct model_key *m)
+{
+    unsigned rank = draw(1 + m->n / 4), n = m->n - rank - draw(1 + m->n / 4);
+    struct collection from, copy;
+
+    open_key(&from, s, db, key, STORE_LIST);
+    collection_create(&copy, s, db, key_of(key), STORE_LIST);
+    collection_append(&copy, &from, rank, n);
+    assert_int_equal(collection_save(&copy), 0);
+    remove_entries(m, rank + n, m->n - rank - n);
+    remove_entries(m, 0, rank);
+}
+
 static void change(struct store *s, struct model *model)
 {
     unsigned db = draw(N_DBS), key = draw(N_KEYS), what = draw(40);
@@ -349,8 +365,14 @@ static void change(struct store *s, struct model *model)
     const struct store_item *item = store_get(s, db, key_of(key));
     struct collection from, copy;
 
-    if (what > 4 || m->type == STORE_STRING) {
+    if (what > 8 || m->type == STORE_STRING) {
         change_elements(s, db, key, m);
+    } else if (what > 6 && m->type == STORE_LIST) {
+        keep_part(s, db, key, m);
+    } else if (what > 4 && store_item_is_movable(item)) {
+        assert_int_equal(store_move(s, db, (db + 1) % N_DBS, key_of(key)), 0);
+        model->keys[(db + 1) % N_DBS][key] = *m;
+        m->type = STORE_STRING;
     } else if (what == 0) {
         assert_int_equal(store_delete(s, db, key_of(key)), 0);
         m->type = STORE_STRING;
@@ -377,7 +399,10 @@ static void clear_or_swap(struct store *s, struct model *m)
     static struct model before;
 
     before = *m;
-    if (draw(2) == 0) {
+    if (draw(8) == 0) {
+        store_clear_all(s);
+        memset(m, 0, sizeof *m);
+    } else if (draw(2) == 0) {
         store_clear(s, 0);
         memset(m->keys[0], 0, sizeof m->keys[0]);
     } else {
@@ -397,7 +422,7 @@ static void try_changes(struct store *s, const struct model *m)
     store_get_counts(s, &before);
     store_trial_begin(s);
     for (unsigned n = draw(12); n > 0; n--) {
-        change(s, &tried);
+        (draw(50) == 0 ? clear_or_swap : change)(s, &tried);
     }
     assert_int_equal(store_trial_undo(s), 0);
     store_get_counts(s, &after);
@@ -435,6 +460,7 @@ struct world {
     struct model model, twin_model;
     struct store *followers[N_STATES]; /* in the range of the next delta */
     unsigned n_followers;
+    bool has_movable;
 };
 
 static void step(struct world *w)
@@ -443,6 +469,10 @@ static void step(struct world *w)
 
     for (unsigned i = 0; i < 2; i++) {
         seed = start;
+        if (w->has_movable) {
+            assert_int_equal(store_begin_movable(i == 0 ? w->store : w->twin),
+                             0);
+        }
         (draw(150) == 0 ? clear_or_swap : change)(
             i == 0 ? w->store : w->twin, i == 0 ? &w->model : &w->twin_model);
     }
@@ -509,16 +539,15 @@ static bool take_snapshot(struct world *w)
     return is_delta;
 }
 
-static void test_collection_random_changes_match_the_model(void **state)
+/* New collections are movable from the round first_movable on. */
+static void run_rounds(unsigned n_rounds, unsigned first_movable)
 {
     static struct world w;
     unsigned n_deltas = 0;
 
-    (void)state;
-    seed = getenv("SEED") != NULL ? strtoull(getenv("SEED"), NULL, 10) : 1;
-    w.store = new_store();
-    w.twin = new_store();
-    for (unsigned round = 0; round < 150; round++) {
+    w = (struct world){.store = new_store(), .twin = new_store()};
+    for (unsigned round = 0; round < n_rounds; round++) {
+        w.has_movable = round >= first_movable;
         for (unsigned n = draw(50); n > 0; n--) {
             step(&w);
             if (w.n_followers < N_STATES && draw(15) == 0) {
@@ -528,10 +557,32 @@ static void test_collection_random_changes_match_the_model(void **state)
         assert_state(w.store, &w.model);
         n_deltas += take_snapshot(&w);
     }
-    assert_true(n_deltas > 40);
+    assert_true(n_deltas > n_rounds / 4);
     keep_followers(&w, 0);
     store_free(w.twin);
     store_free(w.store);
+}
+
+static uint64_t first_seed(void)
+{
+    return getenv("SEED") != NULL ? strtoull(getenv("SEED"), NULL, 10) : 1;
+}
+
+static void test_collection_random_changes_match_the_model(void **state)
+{
+    (void)state;
+    seed = first_seed();
+    run_rounds(100, UINT_MAX);
+}
+
+/* For some rounds, each store has both kinds of collections. */
+static void test_collection_movable_ones_match_the_model(void **state)
+{
+    (void)state;
+    seed = first_seed();
+    for (unsigned i = 0; i < 3; i++) {
+        run_rounds(40, 8);
+    }
 }
 
 /* ---- single cases ---- */
@@ -592,6 +643,77 @@ static void test_collection_delta_has_only_what_changed(void **state)
     store_free(s);
 }
 
+static struct store *new_movable_store(void)
+{
+    struct store *s = new_store();
+
+    assert_int_equal(store_begin_movable(s), 0);
+    return s;
+}
+
+static void test_collection_move_changes_only_the_heads(void **state)
+{
+    struct store *s = new_store();
+
+    (void)state;
+    fill_hash(s, 1, 200);
+    assert_int_equal(store_begin_movable(s), 0);
+    fill_hash(s, 0, 9000);
+    assert_false(store_item_is_movable(store_get(s, 0, key_of(1))));
+    store_set_saved(s);
+    assert_int_equal(store_move(s, 0, 5, key_of(0)), 0);
+    assert_int_equal(count_changes(s), 2);
+    store_check(s);
+    store_free(s);
+}
+
+static void test_collection_clear_frees_only_its_database(void **state)
+{
+    struct store *s = new_movable_store();
+    uint64_t empty = store_memory(s);
+    struct store_counts counts;
+
+    (void)state;
+    fill_hash(s, 0, 300);
+    fill_hash(s, 1, 500);
+    assert_int_equal(store_move(s, 0, 5, key_of(1)), 0);
+    for (unsigned i = 0; i < 2; i++) {
+        store_clear(s, 5 * i);
+        assert_false(store_reclaim(s, SIZE_MAX));
+        store_check(s);
+        store_get_counts(s, &counts);
+        assert_int_equal(counts.n_elements, i == 0 ? 500 : 0);
+    }
+    assert_int_equal(store_memory(s), empty);
+    store_free(s);
+}
+
+/* The id is not hashed with a movable element, but the check must notice it. */
+static void test_collection_element_of_other_id_fails_the_check(void **state)
+{
+    struct store *s = new_movable_store();
+    struct store_item *item;
+    uint8_t key[64];
+    struct bytes moved = {key, 0};
+
+    (void)state;
+    fill_hash(s, 0, 200);
+    item = store_item_ref(store_at(s, STORE_MOVABLE, 7));
+    moved.size = store_item_key(item).size;
+    memcpy(key, store_item_key(item).data, moved.size);
+    place_put_number(key, place_get_number(key) + 1);
+    assert_int_equal(store_check_hash(s, store_hash(s)), 0);
+    assert_int_equal(store_load(s, STORE_MOVABLE, moved, store_item_value(item),
+                                STORE_ELEMENT, 0, true),
+                     0);
+    assert_int_equal(store_load(s, STORE_MOVABLE, store_item_key(item),
+                                key_of(0), STORE_DELETED, 0, false),
+                     0);
+    assert_int_equal(store_check_hash(s, store_hash(s)), ERR_CORRUPT);
+    store_item_unref(item);
+    store_free(s);
+}
+
 static void test_collection_missing_element_fails_the_check(void **state)
 {
     struct store *s = new_store();
@@ -636,15 +758,14 @@ static void test_collection_insertions_at_one_spot_keep_order(void **state)
     store_free(s);
 }
 
-/* The state hash is in snapshots, so these formats never change. */
-static void test_collection_state_hash_never_changes(void **state)
+/* Fill a store with each type in both forms, and free it. */
+static uint64_t hash_of_all_forms(struct store *s)
 {
     static const uint8_t mark[HEAD_STATE_SIZE] = {1, 2, 3};
     static struct text name, value;
-    struct store *s = new_store();
     struct collection c;
+    uint64_t hash;
 
-    (void)state;
     for (unsigned i = 0; i < 10; i++) {
         uint8_t type = (uint8_t)(STORE_HASH + i % 5);
         open_key(&c, s, i / 5, i % 5, type);
@@ -662,14 +783,28 @@ static void test_collection_state_hash_never_changes(void **state)
         }
         assert_int_equal(collection_save(&c), 0);
     }
-    assert_int_equal(store_hash(s).low, 0x79776b05c2a5c469);
+    hash = store_hash(s).low;
     store_free(s);
+    return hash;
+}
+
+/* The state hash is in snapshots, so these formats never change. */
+static void test_collection_state_hash_never_changes(void **state)
+{
+    (void)state;
+    assert_int_equal(hash_of_all_forms(new_store()), 0x79776b05c2a5c469);
+    assert_int_equal(hash_of_all_forms(new_movable_store()),
+                     0x97c682bf7464bf40);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_collection_random_changes_match_the_model),
+        cmocka_unit_test(test_collection_movable_ones_match_the_model),
+        cmocka_unit_test(test_collection_move_changes_only_the_heads),
+        cmocka_unit_test(test_collection_clear_frees_only_its_database),
+        cmocka_unit_test(test_collection_element_of_other_id_fails_the_check),
         cmocka_unit_test(test_collection_delta_has_only_what_changed),
         cmocka_unit_test(test_collection_missing_element_fails_the_check),
         cmocka_unit_test(test_collection_insertions_at_one_spot_keep_order),

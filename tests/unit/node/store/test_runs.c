@@ -289,13 +289,14 @@ static void step(struct store *s, struct model *m)
     }
 }
 
-static void run_model(uint8_t type)
+static void run_model(uint8_t type, bool is_movable)
 {
     struct store *s = new_store(), *follower = new_store();
     static struct model m, frozen;
 
     m = (struct model){.type = type};
-    for (unsigned round = 0; round < 100; round++) {
+    assert_true(!is_movable || store_begin_movable(s) == 0);
+    for (unsigned round = 0; round < 60; round++) {
         bool saves = round == 0 || draw(4) > 0;
         struct checksum128 hash;
         struct reader r;
@@ -326,8 +327,10 @@ static void test_runs_random_changes_match_the_model(void **state)
 {
     (void)state;
     seed = getenv("SEED") != NULL ? strtoull(getenv("SEED"), NULL, 10) : 1;
-    run_model(STORE_LIST);
-    run_model(STORE_STREAM);
+    for (unsigned is_movable = 0; is_movable < 2; is_movable++) {
+        run_model(STORE_LIST, is_movable);
+        run_model(STORE_STREAM, is_movable);
+    }
 }
 
 /* ---- deltas ---- */
@@ -362,6 +365,40 @@ static void test_runs_delta_has_only_what_changed(void **state)
 
 /* Each run has changed, but has nothing to show. They exceed the steps of one
  * slice. */
+/* The runs fill several leaves. Those with long values are not kept as deleted
+ * keys, and the second removal meets the deleted keys of the first. */
+static void test_runs_removal_of_many_runs_reaches_a_follower(void **state)
+{
+    enum { N = 20000 };
+    static const uint8_t data[100];
+
+    (void)state;
+    for (size_t size = SHORT_BYTES; size <= sizeof data; size += 80) {
+        struct store *s = new_store(), *follower = new_store();
+        struct collection c;
+        struct reader r;
+
+        assert_int_equal(store_begin_movable(s), 0);
+        open_key(&c, s, "q", STORE_LIST);
+        for (unsigned i = 0; i < N; i++) {
+            collection_insert(&c, i, (struct bytes){data, size});
+        }
+        assert_int_equal(collection_save(&c), 0);
+        r = open_view(s, follower);
+        close_view(&r, true);
+        remove_range(s, STORE_LIST, N / 2, 1000);
+        remove_range(s, STORE_LIST, 7, N - 1000 - 20);
+        store_check(s);
+        assert_true(store_memory(s) < N * DELETED_KEY_BYTES);
+        r = open_view(s, follower);
+        close_view(&r, true);
+        assert_int_equal(r.n_tombstones, N - 20);
+        assert_int_equal(store_check_hash(follower, store_hash(s)), 0);
+        store_free(follower);
+        store_free(s);
+    }
+}
+
 static void test_runs_view_skips_runs_with_only_removals(void **state)
 {
     enum { N = 200000, EVERY = 100 };
@@ -478,6 +515,7 @@ static void test_runs_failed_allocation_is_reported_or_harmless(void **state)
 
         seed = (uint64_t)n % 4;
         m = (struct model){.type = n % 2 == 0 ? STORE_LIST : STORE_STREAM};
+        assert_true(seed < 2 || store_begin_movable(s) == 0);
         while (m.n < 500) {
             assert_int_equal(change(s, &m), 0);
         }
@@ -520,6 +558,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_runs_random_changes_match_the_model),
         cmocka_unit_test(test_runs_delta_has_only_what_changed),
+        cmocka_unit_test(test_runs_removal_of_many_runs_reaches_a_follower),
         cmocka_unit_test(test_runs_view_skips_runs_with_only_removals),
         cmocka_unit_test(test_runs_deleted_keys_are_limited_by_their_number),
         cmocka_unit_test(test_runs_short_elements_take_few_more_bytes),
