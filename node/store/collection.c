@@ -15,7 +15,8 @@ static bool is_packed(const struct collection *c)
     return c->head.id == 0;
 }
 
-/* A search in the packed form reads up to 4 KiB. */
+/* Report the work of one search, which reads up to 4 KiB in the packed form,
+ * and of n_bytes of arguments. */
 static void pace(const struct collection *c, size_t n_bytes)
 {
     store_pace(c->store, STORE_WORK_SEARCH + n_bytes / STORE_WORK_BYTES);
@@ -164,9 +165,8 @@ static uint8_t element_type(const struct collection *c)
     return c->type == STORE_ZSET ? STORE_SCORED : STORE_ELEMENT;
 }
 
-/* Change to the tree form, which a collection keeps until it is empty. The
- * packed bytes stay valid for those who have borrowed them. False: out of
- * memory. */
+/* Change to the tree form, which a collection keeps until it is empty. Elements
+ * that were borrowed from the packed form stay valid. False: out of memory. */
 static bool unpack(struct collection *c)
 {
     struct packed_at at;
@@ -236,7 +236,8 @@ bool collection_get(const struct collection *c, struct bytes name,
     return true;
 }
 
-/* Move an element of a packed sorted set. e may borrow from the old one. */
+/* Give a member of a packed sorted set a new score, and move it to its new
+ * rank. e may borrow from the old element. */
 static void move_sorted(struct collection *c, const struct packed_at *old,
                         const struct element *e)
 {
@@ -253,7 +254,7 @@ static void move_sorted(struct collection *c, const struct packed_at *old,
     splice(c, &at, 0, &moved);
 }
 
-/* False if the packed form has no space for it. */
+/* Add or replace an element in the packed form. False if it does not fit. */
 static bool put_packed(struct collection *c, const struct element *e)
 {
     struct packed_at at;
@@ -418,7 +419,8 @@ void collection_remove_range(struct collection *c, uint64_t rank, uint64_t n)
     }
 }
 
-/* Put a value at a rank of a list, instead of n_old elements: 0 or 1. */
+/* Insert a value at a rank of a list, or with n_old 1 replace the value
+ * there. */
 static void put_at(struct collection *c, uint64_t rank, unsigned n_old,
                    struct bytes value)
 {

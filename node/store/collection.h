@@ -51,7 +51,7 @@ struct collection {
     struct bytes key;
     struct head head;     /* id 0: the packed form */
     struct packed packed; /* else unused */
-    bool owns_id;         /* no head in the store has it yet */
+    bool owns_id;         /* the id is new, and no saved head has it */
 };
 
 /* item: that of the key, which must have this type; NULL: the key is absent or
@@ -72,14 +72,15 @@ void collection_discard(struct collection *c);
 /* Report that the caller lacked memory for a change. */
 void collection_fail(struct collection *c);
 
-/* Was it opened with an item, or has it elements? Only a stream can exist
- * without elements. */
+/* Whether the key exists: the collection has elements, or it is a stream that
+ * was created. Only a stream can exist without elements. */
 bool collection_exists(const struct collection *c);
-/* Of all names and values, and of the largest element; both at most. */
+/* Upper bounds for the bytes of all names and values, and for the bytes of the
+ * largest element. */
 uint64_t collection_bytes(const struct collection *c);
 uint64_t collection_element_max(const struct collection *c);
-/* About the bytes that its elements take, in addition to the head; without
- * with_runs, what they took in release 0.3. The same on every node. */
+/* Estimate the memory of the elements, without the head. Unless with_runs is
+ * set, use the layout of release 0.3. The result is the same on every node. */
 uint64_t collection_memory(const struct collection *c, bool with_runs);
 /* Add all elements and the state of `from` to an empty collection. */
 void collection_copy(struct collection *to, const struct collection *from);
@@ -93,12 +94,12 @@ bool collection_get(const struct collection *c, struct bytes name,
 /* Add an element or replace its value. True if it is new. */
 bool collection_put(struct collection *c, struct bytes name,
                     struct bytes value);
-/* True if it existed. */
+/* Remove an element. True if it existed. */
 bool collection_remove(struct collection *c, struct bytes name);
 
-/* Hashes, sets and sorted sets: visit at least `count` elements if there are as
- * many, from a cursor (0: the start). Returns the next cursor, 0 at the end or
- * when cb has returned false. Cursors are valid on every node and after any
+/* Hashes, sets and sorted sets: visit at least `count` elements, or all that
+ * are left, from a cursor (0: the start). Returns the next cursor; 0 at the end
+ * or when cb has returned false. Cursors are valid on every node and after any
  * change. An element that exists during the whole scan is visited once. */
 typedef bool collection_visit_cb(void *ctx, const struct element *e);
 uint64_t collection_scan(const struct collection *c, uint64_t cursor,
@@ -113,8 +114,8 @@ struct collection_iter {
     uint64_t n_left;
     struct packed_iter packed;
     struct tree_iter tree;
-    const struct store_item *run; /* that is being visited; NULL: none */
-    unsigned at;                  /* the elements of it before the iterator */
+    const struct store_item *run; /* the current run; NULL: none */
+    unsigned at;                  /* the position in that run */
     struct run_key key;
 };
 /* Start at a rank, towards the end, or with `reverse` towards rank 0. With a
@@ -126,22 +127,23 @@ void collection_seek(struct collection_iter *it, const struct collection *c,
 bool collection_next(struct collection_iter *it, struct element *e);
 /* The element of a rank, which must exist. Not for streams. */
 struct element collection_at(const struct collection *c, uint64_t rank);
-/* Remove n elements from a rank on; they must exist. O(1) if they are all,
- * except in a stream. */
+/* Remove n elements from a rank on; they must exist. Removing all elements
+ * takes O(1), except in a stream. */
 void collection_remove_range(struct collection *c, uint64_t rank, uint64_t n);
 
-/* Lists: add an element, which gets this rank, at most `count`. */
+/* Lists: insert an element so that it has this rank, which is at most
+ * `count`. */
 void collection_insert(struct collection *c, uint64_t rank, struct bytes value);
-/* Lists: add n elements of another list, from a rank on, at the end of one
- * from collection_create that has only grown at its end. */
+/* Lists: append n elements of `from`, starting at a rank. c must come from
+ * collection_create, and must have changed only by appending. */
 void collection_append(struct collection *c, const struct collection *from,
                        uint64_t rank, uint64_t n);
 /* Lists: replace the value of an element. */
 void collection_replace(struct collection *c, uint64_t rank,
                         struct bytes value);
 
-/* Sorted sets: how many elements are before (number, name), which need not
- * exist. Streams: likewise among the owned elements. */
+/* Sorted sets: count the elements before (number, name), which need not exist.
+ * Streams: count the owned elements before (owner, name). */
 uint64_t collection_rank_of_number(const struct collection *c,
                                    const uint8_t number[COLLECTION_NUMBER_SIZE],
                                    struct bytes name);

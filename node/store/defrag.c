@@ -1,5 +1,5 @@
-/* The position of a pass is a rank, so changes of a tree can make it skip some
- * items. If that leaves much to gain, another pass follows. */
+/* A pass records its position as a rank, so it can skip items when a tree
+ * changes between two steps. If many gaps remain, another pass follows. */
 #include "node/store/defrag.h"
 
 #include <assert.h>
@@ -9,7 +9,8 @@
 #include "util/slab.h"
 
 enum {
-    /* Of the bytes of all objects. */
+    /* A pass is due, or urgent, when gaps exceed the bytes of all objects
+     * divided by this number. */
     SLOW_SHARE = 16,
     URGENT_SHARE = 8,
     MAP_TREES = 12,
@@ -39,7 +40,8 @@ enum defrag_need defrag_check(struct defrag *d, bool is_short)
     return d->need;
 }
 
-/* NULL: it belongs to a view, and none is open. */
+/* Return the tree with this number; NULL for a tree of a view if no view is
+ * open. */
 static struct tree *find_tree(struct store *s, unsigned number)
 {
     struct store_db *db = &s->dbs[number / MAP_TREES];
@@ -94,7 +96,8 @@ static struct store_item *move_item(struct step *step, struct store_item *item)
     return move(step, item, size);
 }
 
-/* The index by number has the second reference to a member of a sorted set. */
+/* Move a member of a sorted set. The index by score points to it too, so update
+ * that pointer. */
 static struct store_item *move_member(struct step *step, struct store_db *map,
                                       struct store_item *item)
 {

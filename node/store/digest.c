@@ -1,4 +1,5 @@
-/* The state hash: of a store, and of items that are in none. */
+/* Computes and checks the state hash, for a store or for the records of a
+ * snapshot that is not loaded. */
 #include "node/store/head.h"
 #include "node/store/internal.h"
 #include "util/err.h"
@@ -22,7 +23,8 @@ struct checksum128 store_digest_hash(const struct store_digest *d)
     return sum;
 }
 
-/* Release 0.1 had only database 0. */
+/* Release 0.1 hashed large values differently. Add that difference for an item
+ * to to_old. That release had only database 0. */
 static int add_old_hash(struct store_digest *d, unsigned db,
                         const struct store_item *item)
 {

@@ -120,7 +120,8 @@ static size_t name_offset(uint8_t type)
     return ELEMENTS_ID_SIZE + (type == STORE_SCORED ? ELEMENTS_HASH_SIZE : 0);
 }
 
-/* Does the index point to the element itself? */
+/* Whether the index points to the element itself, and has no separate item for
+ * it. */
 static bool is_own_entry(struct bytes key, uint8_t type)
 {
     return type == STORE_SCORED &&
@@ -189,7 +190,7 @@ static int order_remove(struct store *s, struct store_db *map,
         return ERR_NOMEM;
     }
     item = tree_remove(&map->order, key);
-    if (item != NULL) { /* else it was reclaimed, or memory was short */
+    if (item != NULL) { /* NULL after reclaim or lack of memory */
         store_item_unref(item);
     }
     return 0;
@@ -255,7 +256,8 @@ static int set_item(struct store *s, struct store_db *map, struct bytes key,
     return rc == 0 ? store_put(s, map, slot, key, value, type, 0) : rc;
 }
 
-/* A short value may belong to a run that is replaced, so it is copied. */
+/* Set an element whose key a run may span. A short value is copied first,
+ * because it may point into a run that the change frees. */
 static int set_among_runs(struct store *s, struct store_db *map,
                           struct bytes key, struct bytes value, uint8_t type)
 {
@@ -373,8 +375,8 @@ static size_t find_batch(const struct tree *t, const struct store_item *dropped,
     return n;
 }
 
-/* False: out of memory. An open view shows the elements of an id that was
- * dropped after its opening. */
+/* Remove an element of a dropped id. If the id was dropped after a view was
+ * opened, the view keeps the element. False: out of memory. */
 static bool reclaim_element(struct store *s, struct store_db *map,
                             const struct store_item *dropped,
                             struct store_item *item)
@@ -395,8 +397,8 @@ static bool reclaim_element(struct store *s, struct store_db *map,
     return true;
 }
 
-/* Remove some items of an id, or the id if it has none. Returns the work done,
- * which ends soon after n_max. */
+/* Remove some items of a dropped id; if none is left, remove the id from
+ * `dropped`. Returns the work done, which may exceed n_max by one item. */
 static size_t reclaim_batch(struct store *s, struct store_db *map,
                             const struct store_item *dropped, size_t n_max)
 {
@@ -441,7 +443,7 @@ bool elements_reclaim(struct store *s, size_t n)
 
 /* ---- invariants ---- */
 
-/* Returns the number of its elements. */
+/* Compare a head with its elements, and return their number. */
 static uint64_t check_head(const struct store_db *map, const struct head *head)
 {
     uint8_t id[ELEMENTS_ID_SIZE];

@@ -2,10 +2,11 @@
  * and one map for each database (head.h). For the files of this folder.
  *
  * key    the id of the collection, big-endian, and the place of the element
- * order  an index of the elements that begin with a number, by id, number and
- *        name. It is derived, so it is in no hash, view or file. It points to
- *        the members of sorted sets themselves. Other elements, and members
- *        above TREE_NAME_MAX, have an item without a value in it.
+ * order  an index of the elements whose value begins with a number (a score or
+ *        an owner), by id, number and name. It is derived, so it is in no hash,
+ *        view or file. For a member of a sorted set, it points to the member's
+ *        own item. For a name above TREE_NAME_MAX and for an owned element, it
+ *        has a separate item without a value.
  *
  * Dropping an id deletes its elements in O(1). They stay in the map until
  * elements_reclaim removes them; ids are never used again. */
@@ -21,29 +22,30 @@ enum {
     ELEMENTS_NUMBER_SIZE = 8
 };
 
-/* Of the database that has this number now. */
+/* The map with the elements of a database, except for movable collections. */
 static inline struct store_db *elements_of(struct store *s, unsigned db)
 {
     return &s->dbs[STORE_ELEMENTS + db];
 }
 
-/* Record that the state has collections, and with `id` take a new one. Errors:
- * ERR_NOMEM. */
+/* Record that the store has collections. If id is not NULL, also allocate a new
+ * id. Errors: ERR_NOMEM. */
 int elements_begin(struct store *s, uint64_t *id);
 /* Call before the head of a key is replaced; a zeroed head stands for none.
  * Drops the old id, unless the new head has it or store.keeps_elements is set.
  * Errors: ERR_NOMEM. */
 int elements_replace_head(struct store *s, unsigned db, struct bytes key,
                           const struct head *from, const struct head *to);
-/* Concatenate an id and two parts. *out is borrowed until the next call with
- * the same scratch, and the parts must not be. Calls store_pace. Errors:
- * ERR_NOMEM. */
+/* Build the key of an element from an id and two parts. *out is valid until the
+ * next call with the same scratch; the parts must not point into that scratch.
+ * Calls store_pace. Errors: ERR_NOMEM. */
 int elements_key(struct store *s, struct store_scratch *scratch, uint64_t id,
                  struct bytes a, struct bytes b, struct bytes *out);
 
-/* These two call store_pace between the copies of a large name, before they
- * change the map. key and value may belong to an item. Errors: ERR_NOMEM;
- * ERR_INVALID the key or the value is too short for the type. */
+/* Set an element. key and value may belong to an item. For a large name, this
+ * function and elements_delete call store_pace before they change the map.
+ * Errors: ERR_NOMEM; ERR_INVALID the key or the value is too short for the
+ * type. */
 int elements_set(struct store *s, struct store_db *map, struct bytes key,
                  struct bytes value, uint8_t type);
 /* Errors: ERR_NOTFOUND, ERR_NOMEM. */
@@ -57,8 +59,9 @@ int elements_add(struct store *s, struct store_db *map,
 /* The slot of `order` that points to this element; NULL if there is none. */
 struct store_item **elements_order_slot(const struct store_db *map,
                                         const struct store_item *element);
-/* For the undo of a trial: delete the item with this key, which may be a whole
- * run; take back a drop; see store_restore. */
+/* The next three functions undo a trial. They delete an item, which may be a
+ * complete run; cancel the drop of an id; and add a saved item again, as
+ * store_restore does. */
 int elements_delete_item(struct store *s, struct store_db *map,
                          struct bytes key);
 void elements_undrop(struct store_db *map, struct bytes id);

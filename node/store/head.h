@@ -38,15 +38,16 @@ static inline unsigned head_map(unsigned db, uint64_t id)
 }
 
 struct head {
-    uint64_t id;            /* with which the keys of its elements begin */
+    uint64_t id;            /* the prefix of the keys of its elements */
     uint64_t count;         /* of elements */
     uint64_t bytes;         /* of their keys and values */
-    uint32_t element_max;   /* bytes of the largest one that it ever had */
+    uint32_t element_max;   /* bytes of its largest element so far */
     struct checksum128 sum; /* of their hashes */
     uint8_t state[HEAD_STATE_SIZE];
 };
 
-/* type: of the item. False if the value is no head; *out is zero then. */
+/* Decode the value of an item of this type. False if the value is not a head;
+ * *out is zeroed then. */
 bool head_decode(uint8_t type, struct bytes value, struct head *out);
 /* The result borrows from `space`. */
 struct bytes head_encode(uint8_t type, const struct head *head,

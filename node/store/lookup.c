@@ -2,11 +2,12 @@
  *
  * A command often searches a key more than once, and store_prefetch has
  * searched it before. So the store has a small cache of the positions of keys
- * in their trees. A position is used only if the key is still there, and only
- * if no leaf can have left its tree since. */
+ * in their trees. A position is used only if the key is still there. Any change
+ * that may free a leaf invalidates all positions. */
 #include "node/store/internal.h"
 
-/* The items of a smaller tree are in the processor's cache anyway. */
+/* Prefetch only in larger trees: a small tree is already in the processor's
+ * cache. */
 enum { PREFETCH_ITEMS_MIN = 4096 };
 
 static uint64_t hash_of(unsigned db, struct bytes key)

@@ -52,7 +52,8 @@ void store_free(struct store *s)
     free(s);
 }
 
-/* The callback may end the notifications. */
+/* Report a change of all keys. Test the callback each time, because an earlier
+ * call may have removed it. */
 static void store_all_touched(const struct store *s, unsigned db, bool present)
 {
     if (s->touch != NULL) {

@@ -15,7 +15,7 @@
 
 enum { PACKED_COUNT_MAX = 128, PACKED_BYTES_MAX = 4096 };
 
-/* What a type does not have is empty. */
+/* A list element has an empty name, and a member of a set an empty value. */
 struct element {
     struct bytes name, value;
 };
@@ -34,10 +34,11 @@ struct packed_at {
 };
 
 unsigned packed_count(const struct packed *p);
-/* The first element. False: the end. */
+/* Move to the first or to the next element. False at the end. */
 bool packed_first(const struct packed *p, struct packed_at *at);
 bool packed_advance(const struct packed *p, struct packed_at *at);
-/* False, and the end, if there is no such element. */
+/* Find an element by name or by rank. If there is none, return false and set
+ * *at to the end. */
 bool packed_find(const struct packed *p, struct bytes name,
                  struct packed_at *at);
 bool packed_find_rank(const struct packed *p, uint64_t rank,
@@ -46,7 +47,8 @@ bool packed_find_rank(const struct packed *p, uint64_t rank,
 void packed_find_sorted(const struct packed *p, const struct element *e,
                         struct packed_at *at);
 
-/* Is there space for an element, instead of `old` unless that is NULL? */
+/* Whether the packed form has space for e. old: the element that e replaces, or
+ * NULL. */
 bool packed_fits(const struct packed *p, const struct packed_at *old,
                  const struct element *e);
 /* Remove n elements at a position, and put e there unless it is NULL. e must
@@ -59,10 +61,11 @@ void packed_clear(struct packed *p);
 /* Visits the elements in either direction. */
 struct packed_iter {
     unsigned rank;                      /* of the next element */
-    uint16_t offsets[PACKED_COUNT_MAX]; /* through that rank if reverse */
-    size_t offset;                      /* else */
+    uint16_t offsets[PACKED_COUNT_MAX]; /* reverse: of ranks 0..rank */
+    size_t offset;                      /* forward: of the next element */
 };
-/* The rank must exist, as must each next element. */
+/* Start at a rank, which must exist. Call packed_next only while an element is
+ * left. */
 void packed_seek(struct packed_iter *it, const struct packed *p, unsigned rank);
 void packed_next(struct packed_iter *it, const struct packed *p, bool reverse,
                  struct element *e);

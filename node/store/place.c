@@ -21,7 +21,7 @@ static bool has_number(struct bytes place, size_t at)
 
 bool place_between(struct bytes a, struct bytes b, struct place *out)
 {
-    bool below_b = false; /* whatever is appended */
+    bool below_b = false; /* the result is below b, whatever follows */
 
     out->size = 0;
     /* A list has fewer than 2^63 pushes in its life. */

@@ -18,10 +18,12 @@ struct place {
     uint8_t data[PLACE_SIZE_MAX];
 };
 
-/* A place after a and before b; an empty one is that end of the list. False if
- * it would be too long, which takes at least 4,000 insertions at one spot. */
+/* Find a place after a and before b. An empty a or b stands for the start or
+ * the end of the list. False if the place would be too long, which takes at
+ * least 4,000 insertions at one spot. */
 bool place_between(struct bytes a, struct bytes b, struct place *out);
-/* Place i of n that are evenly spaced among those that begin with `first`. */
+/* Compute place i of n evenly spaced places that all begin with the number
+ * `first`. */
 void place_spread(uint64_t first, uint64_t i, uint64_t n, struct place *out);
 
 /* Big-endian, as in all keys of elements. */

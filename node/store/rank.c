@@ -29,7 +29,8 @@ uint64_t tree_rank(const struct tree *t, struct bytes key)
     return tree_iter_rank(&it);
 }
 
-/* The index in a leaf that has this rank, which it lowers to the rest. */
+/* Return the index of the item with this rank in a leaf. Sets *rank to the
+ * position within that item if it is a run, else to 0. */
 static unsigned leaf_index(const struct tree_node *n, uint64_t *rank)
 {
     unsigned at = 0;

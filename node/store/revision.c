@@ -3,8 +3,9 @@
  *   revision       that of the last change
  *   revision_min   for each database, the lowest revision that its keys report
  *
- * The minimums cover the keys that are older than the first revision, that
- * store_swap has moved, and that a restore has brought back. Revisions begin at
+ * A minimum gives a revision to keys whose own is missing or too low: keys from
+ * before revisions began, keys that store_swap has moved, and restored keys.
+ * Revisions begin at
  * the time in microseconds, so those of a cluster that was restored, or began
  * again, exceed all earlier ones. */
 #include "node/store/internal.h"
@@ -14,7 +15,7 @@ enum { NUMBER_BYTES = 8, MINIMUMS_BYTES = NUMBER_BYTES * STORE_DATABASES };
 
 static const char revision_key[] = "revision", minimums_key[] = "revision_min";
 
-/* Number i of a setting; 0: none. */
+/* Read number i of a setting; 0 if it does not exist. */
 static uint64_t get(struct store *s, const char *key, unsigned i)
 {
     const struct store_item *item = store_get(s, STORE_SETTINGS, bytes_of(key));
@@ -78,8 +79,9 @@ static int raise_minimums(struct store *s, unsigned dbs, uint64_t revision)
 int store_begin_revisions(struct store *s, uint64_t now_ms)
 {
     uint64_t last = store_revision(s);
-    /* Revisions rise more slowly than the microseconds. So the time exceeds all
-     * that any earlier cluster has given out, unless a clock was wrong. */
+    /* A cluster makes less than one change per microsecond. So the time in
+     * microseconds exceeds all revisions of an earlier cluster, unless a clock
+     * was wrong. */
     uint64_t first = now_ms * 1000 > last ? now_ms * 1000
                      : last != 0          ? last + (UINT64_C(1) << 32)
                                           : 1;

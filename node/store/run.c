@@ -15,9 +15,9 @@ enum {
     SLOT_BYTES = sizeof(uint16_t),
     BODY_MAX = BODY_HEAD + RUN_KEY_MAX + RUN_VALUE_MAX,
     /* A run grows to this size. A slice has another anchor, so each of its
-     * places may take 15 bytes more: that still fits an offset. */
+     * records may take 15 bytes more; its offsets still fit OFFSET_MASK. */
     BYTES_MAX = 4096,
-    SLACK_SHARE = 8, /* of a clone is free, so that the next one is not near */
+    SLACK_SHARE = 8, /* a clone gets 1/8 more space, to grow in */
     OFFSET_MASK = 0x3fff,
     MARK_EARLIER = 0x4000,
     MARK_NOW = 0x8000,
@@ -85,7 +85,8 @@ static inline size_t record_key(const struct store_item *item,
     return shared + n;
 }
 
-/* The bytes of the key that equal those of the anchor. The ids are equal. */
+/* The length of the prefix that a key shares with the anchor. Both must have
+ * the same id. */
 static size_t shared_with(const struct store_item *item, struct bytes key)
 {
     const uint8_t *anchor = anchor_of(item);
@@ -119,7 +120,8 @@ struct totals {
     size_t data_bytes, element_max;
 };
 
-/* Bodies are hashed in batches: a processor stalls if it reads words that it
+/* Sum the hashes and sizes of n elements from i on. Several bodies are written
+ * before any is hashed, because a processor stalls when it reads a word that it
  * has just written in parts. */
 static struct totals totals_of(const struct store_item *item, unsigned i,
                                unsigned n)
@@ -179,7 +181,8 @@ static inline int compare_at(const struct store_item *item, unsigned i,
     return size < key.size ? -1 : size > key.size;
 }
 
-/* Tries the last and the first element before the others. */
+/* A binary search that tests the last and the first element first, as queues
+ * change at their ends. */
 unsigned run_find(const struct store_item *item, struct bytes key, bool *found)
 {
     unsigned count = run_of(item)->count, low = 0, high = count;
@@ -364,8 +367,8 @@ void run_erase(struct store_item *item, unsigned i, unsigned n)
 
 /* ---- new runs ---- */
 
-/* An empty run. Sizes have only four steps for each doubling, so that growing
- * runs share few slabs. */
+/* Allocate an empty run. Its size is rounded up to one of four steps between
+ * two powers of 2, so that growing runs use few sizes of slabs. */
 static struct store_item *allocate(struct bytes anchor, size_t size,
                                    uint32_t epoch)
 {
@@ -559,7 +562,8 @@ struct store_item *run_copy(const struct store_item *item, uint64_t id,
     return copy;
 }
 
-/* Places nearly always differ in their last two bytes only. */
+/* Assumes two bytes for each place, as neighboring places nearly always share
+ * the rest. */
 bool run_list_fits(unsigned n, size_t value_bytes)
 {
     return n <= RUN_COUNT_MAX &&

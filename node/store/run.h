@@ -4,15 +4,18 @@
  *   item head | key | struct run | slots, in key order -> free <- records
  *
  * slot    u16: the distance of a record from the end of the item, and two marks
- * record  u8 bytes that its place shares with the anchor << 4 | bytes that
- *         follow | those bytes | u8 size of the value | value
+ * record  u8 (shared << 4) + n | n bytes | u8 size of the value | value
+ *
+ * The place of an element consists of the first `shared` bytes of the anchor's
+ * place, and the n bytes of its record.
  *
  * The key of the item is the anchor: the key of the element with which the run
  * began. The anchor never changes, also if that element is removed.
  *
- * The marks tell which elements have changed in the epoch of the item, and
- * which in `earlier_epoch` or shortly before. So a view of changes shows only
- * those, and not the whole run. */
+ * One mark is set if the element has changed in the epoch of the item. The
+ * other is set if it changed earlier, at the latest in `earlier_epoch`, and may
+ * not be saved yet. So a view of changes shows only changed elements, not the
+ * run. */
 #ifndef NODE_STORE_RUN_H
 #define NODE_STORE_RUN_H
 
@@ -58,8 +61,8 @@ static inline unsigned item_weight(const struct store_item *item)
     return item_is_run(item) ? run_of(item)->count : 1;
 }
 
-/* As store_item_hash, and the bytes of key and value; of a run, the sums over
- * its elements. */
+/* The hash of an item, and the bytes of its key and value. For a run, both
+ * functions return the sum over its elements. */
 static inline struct checksum128 item_hash_sum(const struct store_item *item)
 {
     return item_is_run(item) ? run_of(item)->sum : store_item_hash(item);
@@ -78,10 +81,12 @@ static inline uint64_t item_data_bytes(const struct store_item *item)
 struct bytes run_key(const struct store_item *item, unsigned i,
                      struct run_key *space);
 struct bytes run_value(const struct store_item *item, unsigned i);
-/* The number of elements with a smaller key. *found: the next one has it. */
+/* Return the number of elements with a smaller key. *found: the element at that
+ * position has this key. */
 unsigned run_find(const struct store_item *item, struct bytes key, bool *found);
-/* The first element from i on that has changed in the epoch `since` or later,
- * or the count. since is 0 for all, or the saved epoch of the store. */
+/* Return the first element from i on that has changed in the epoch `since` or
+ * later; the count if there is none. since is 0 for all elements, or else the
+ * saved epoch of the store. */
 unsigned run_next_change(const struct store_item *item, unsigned i,
                          uint32_t since);
 /* An element as an item of its own, for the caller to release. With the type
@@ -91,12 +96,12 @@ struct store_item *run_element(const struct store_item *item, unsigned i,
 
 /* ---- new runs, with one reference. NULL: out of memory. ---- */
 
-/* Empty, with space for the element that gives it its anchor. */
+/* An empty run with `key` as its anchor, and with space for that element. */
 struct store_item *run_new(struct bytes key, size_t value_size, uint32_t epoch);
-/* With the same anchor and elements, and `extra` free bytes. */
+/* A copy with the same anchor and elements, and with `extra` free bytes. */
 struct store_item *run_clone(const struct store_item *item, size_t extra);
-/* Of n elements from i on, with the first one as its anchor. Without values, it
- * has no sum of hashes either. */
+/* A run of n elements from i on, with the first of them as its anchor. Unless
+ * with_values is set, it has neither values nor a sum of hashes. */
 struct store_item *run_slice(const struct store_item *item, unsigned i,
                              unsigned n, bool with_values);
 /* With the same anchor and keys, but without values, marks or a sum. */
@@ -120,7 +125,8 @@ size_t run_bytes_for(const struct store_item *item, struct bytes key,
                      size_t value_size);
 /* May the run, or a clone of it, take an element of `extra` bytes? */
 bool run_may_grow(const struct store_item *item, size_t extra);
-/* Does it need a clone for `extra` bytes, or to free unused memory? */
+/* Whether the run must be cloned: to gain `extra` free bytes, or with extra 0
+ * because less than half of it is used. */
 bool run_needs_clone(const struct store_item *item, size_t extra);
 /* Call before a change. Drops the marks of changes before saved_epoch. */
 void run_touch(struct store_item *item, uint32_t epoch, uint32_t saved_epoch);

@@ -22,10 +22,10 @@ static bool has_id_of(const struct store_item *item, struct bytes key)
     return memcmp(store_item_key(item).data, key.data, RUN_ID_SIZE) == 0;
 }
 
-/* The items around a key. `before` may have that key. */
+/* The two items around a key. The key of `before` is less or equal. */
 struct around {
     struct runs_spot before, after;
-    struct runs_spot *owner; /* that of the two which spans the key, or NULL */
+    struct runs_spot *owner; /* the one that spans the key, or NULL */
     bool found;              /* the owner has an element with that key */
 };
 
@@ -86,7 +86,8 @@ uint64_t runs_rank(const struct tree *t, struct bytes key)
 
 /* ---- changing items ---- */
 
-/* A trial and a view must keep a run that is about to change or to leave. */
+/* Call before a run is changed or removed: give it to a trial or an open view
+ * that still needs its contents. */
 static int preserve(const struct target *t, struct store_item *run)
 {
     struct store *s = t->store;
@@ -121,7 +122,8 @@ static int renew(const struct target *t, struct runs_spot *spot, size_t extra)
     return 0;
 }
 
-/* Let the run of a spot be changed in place, and have `extra` free bytes. */
+/* Prepare the run of a spot for a change in place. It is cloned if it is shared
+ * or has fewer than `extra` free bytes. */
 static int prepare(const struct target *t, struct runs_spot *spot, size_t extra)
 {
     int rc = preserve(t, spot->item);
@@ -158,7 +160,7 @@ static int attach(const struct target *t, struct store_item *run)
     return rc;
 }
 
-/* Replace a run by its elements before a spot and those after it. */
+/* Split a run into two: the elements before a spot, and the rest. */
 static int split(const struct target *t, const struct runs_spot *spot)
 {
     struct store_item *run = spot->item;
@@ -182,8 +184,9 @@ static int split(const struct target *t, const struct runs_spot *spot)
 
 /* ---- adding an element ---- */
 
-/* Does the key begin with the hash of a name, as in a hash or a set? Those are
- * changed at random, and their names are borrowed for longer. */
+/* Whether the key has the form used by hashes and sets: the hash of a name,
+ * then the name. Such elements get no run, because they change in random order
+ * and callers keep pointers to their names. */
 static bool has_hashed_name(struct bytes key)
 {
     struct bytes name = bytes_after(key, ELEMENTS_ID_SIZE + ELEMENTS_HASH_SIZE);
@@ -193,7 +196,9 @@ static bool has_hashed_name(struct bytes key)
            memcmp(key.data + ELEMENTS_ID_SIZE, &hash, sizeof hash) == 0;
 }
 
-/* A run has either entries or places of a list, so it spans no other key. */
+/* Whether an item is a run that may take this key. A run holds only entries of
+ * one stream, or only elements of one list, so it never spans a key of another
+ * kind. */
 static bool may_join(const struct store_item *item, struct bytes key)
 {
     return item != NULL && item_is_run(item) && has_id_of(item, key) &&
@@ -201,8 +206,9 @@ static bool may_join(const struct store_item *item, struct bytes key)
                (key.data[RUN_ID_SIZE] == COLLECTION_ENTRY_TAG);
 }
 
-/* Is a key between two runs closer to the second one? If keys that descend
- * joined the first one, it would have to be split again and again. */
+/* Whether a key between two runs is closer to the second run. Keys that arrive
+ * in descending order must join the second run, or the first run would be split
+ * again and again. */
 static bool is_closer_to_after(const struct around *a, struct bytes key)
 {
     struct run_key low_space, high_space;
@@ -246,8 +252,9 @@ static struct runs_spot *choose_run(struct around *a, struct bytes key,
     return run_may_grow(spot->item, *extra) ? spot : NULL;
 }
 
-/* Put a new element into a run, and set *hash. Unless *is_added, only ensure
- * that no run spans its key. is_short: it may be in a run. */
+/* Add a new element to a run if possible, and set *hash and *is_added.
+ * Otherwise split a run that spans the key, so that the caller can add an item.
+ * is_short: the element is small enough for a run. */
 static int add(const struct target *t, struct around *a, struct bytes key,
                struct bytes value, bool is_short, struct checksum128 *hash,
                bool *is_added)
@@ -291,7 +298,8 @@ static int add(const struct target *t, struct around *a, struct bytes key,
 
 /* ---- the elements of a map ---- */
 
-/* As runs_remove, without the deleted keys and the counts of changes. */
+/* Remove elements as runs_remove does, but do not record their keys as deleted
+ * or count them as changes. */
 static int erase(const struct target *t, struct runs_spot *spot, unsigned n)
 {
     struct store *s = t->store;
@@ -321,7 +329,7 @@ static int erase(const struct target *t, struct runs_spot *spot, unsigned n)
     s->counts.data_bytes -= n_bytes;
     s->counts.n_elements -= n;
     if (run_needs_clone(spot->item, 0)) {
-        (void)renew(t, spot, 0); /* without memory it stays larger */
+        (void)renew(t, spot, 0); /* on failure, keep the larger run */
     }
     return 0;
 }

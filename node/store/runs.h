@@ -1,9 +1,9 @@
 /* Runs (run.h) among the other items of a tree: the elements of a map, or its
  * deleted keys. For the files of this folder.
  *
- * A run spans the keys from its first element or its anchor through its last
- * element or its anchor. No other item of the tree reaches into that span, so a
- * key belongs to one of the two items around it, or to none.
+ * The span of a run is the smallest range of keys that contains its elements
+ * and its anchor. No other item of the tree reaches into that span. So an
+ * element can only be in one of the two items around its key.
  *
  * Whether an element is in a run never changes a result. After ERR_NOMEM from a
  * change, the tree may have lost elements. */
@@ -14,7 +14,8 @@
 #include "node/store/internal.h"
 #include "node/store/run.h"
 
-/* Can a run span this key? The places of a list begin with 0x7f or 0x80. */
+/* Whether the key may be in the span of a run: it is that of a stream entry, or
+ * of a list element, whose place begins with 0x7f or 0x80. */
 static inline bool runs_may_span(struct bytes key)
 {
     return key.size > RUN_ID_SIZE &&
@@ -37,9 +38,9 @@ uint64_t runs_rank(const struct tree *t, struct bytes key);
 /* ---- the elements of a map, with its counts and its hash, an open view, a
  * trial, and the deleted keys. Errors: ERR_NOMEM. ---- */
 
-/* Set an element for which runs_may_span holds; key and value must not belong
- * to a run. Unless *is_set, no run spans the key any more, and the caller
- * stores the element as an item. */
+/* Set an element for which runs_may_span holds; key and value must not point
+ * into a run. If *is_set is false afterwards, no run spans the key, and the
+ * caller must store the element as an item. */
 int runs_set(struct store *s, struct store_db *map, struct bytes key,
              struct bytes value, uint8_t type, bool *is_set);
 /* Remove n elements of one run, from the spot on. */

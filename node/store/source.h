@@ -1,8 +1,10 @@
-/* How far a move from another server has come: the first byte of the item
- * STORE_SOURCE_KEY of STORE_SETTINGS. node/command/source.h owns that item.
+/* The phase of a move from another server, the source. It is the first byte of
+ * the item STORE_SOURCE_KEY of STORE_SETTINGS. node/command/source.h owns that
+ * item.
  *
- * While the source has the authority over the keys, store_expire and
- * store_next_expiry leave out all databases. Tokens still expire. */
+ * While the store is a copy of the source, only the source expires keys:
+ * store_expire and store_next_expiry skip all databases. Tokens still expire.
+ */
 #ifndef NODE_STORE_SOURCE_H
 #define NODE_STORE_SOURCE_H
 
@@ -15,7 +17,7 @@ enum store_source {
     STORE_SOURCE_NONE,
     STORE_SOURCE_DONE, /* a client has written since the move */
     STORE_SOURCE_OPEN, /* clients may write, but none has done so */
-    /* From here on, the source has the authority. */
+    /* In the following phases, the store is a copy of the source. */
     STORE_SOURCE_COPYING,
     STORE_SOURCE_FOLLOWING,
     STORE_SOURCE_ABORTING

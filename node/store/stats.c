@@ -1,4 +1,4 @@
-/* Numbers about a store that stay valid while it changes. */
+/* Statistics of a store, as copies that stay valid while the store changes. */
 #include "node/store/head.h"
 #include "node/store/internal.h"
 #include "node/store/run.h"
@@ -14,7 +14,8 @@ void store_get_size(const struct store *s, struct store_size *out)
     out->token_memory = store_map_memory(s, STORE_TOKENS);
 }
 
-/* A run need not store any byte of the key of an element, but takes 4 more. */
+/* In the best case, a run stores no byte of the key of an element, and only 4
+ * bytes in addition to its value. */
 uint64_t store_memory_min(const struct store_counts *counts)
 {
     uint64_t keys = counts->n_elements * RUN_KEY_MAX;

@@ -1,10 +1,13 @@
 /* Trials: changes that are undone.
  *
- * Before the first change of a key, its item goes into the tree `saved` of its
- * map, or an item of the type STORE_DELETED if it has none. That reference
- * keeps the item from being changed in place. A dropped id is saved like an
- * absent key, and a run as one item. The undo removes and inserts, so indexes,
- * hashes and the epochs in the tree follow as for any change. */
+ * Before the first change of a key, its item is added to the tree `saved` of
+ * its map. That reference keeps the item from being changed in place. An absent
+ * key and an id that the trial drops are saved as items of the type
+ * STORE_DELETED. A run is saved as one item.
+ *
+ * The undo deletes the present item of each saved key and inserts the saved
+ * one. These are ordinary changes, so they also restore indexes, hashes and the
+ * epochs in the tree. */
 #include <assert.h>
 
 #include "node/store/elements.h"

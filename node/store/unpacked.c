@@ -27,7 +27,8 @@ static struct bytes place_of(const struct store_item *item)
     return bytes_after(store_item_key(item), ELEMENTS_ID_SIZE);
 }
 
-/* The only error is a lack of memory; see store_take_failure. */
+/* Record an error for store_take_failure, and return whether there was none.
+ * The only possible error is a lack of memory. */
 static bool succeeded(const struct collection *c, int rc)
 {
     if (rc != 0) {
@@ -36,7 +37,8 @@ static bool succeeded(const struct collection *c, int rc)
     return rc == 0;
 }
 
-/* The key of a name, borrowed until the next one. False: out of memory. */
+/* Build the key of the element with this name. It is valid until the next key
+ * is built. False: out of memory. */
 static bool key_of_name(const struct collection *c, struct bytes name,
                         struct bytes *key)
 {
@@ -53,7 +55,8 @@ static bool key_of_name(const struct collection *c, struct bytes name,
 
 /* ---- changes ---- */
 
-/* What the map had before a change, which therefore costs no second hash. */
+/* The totals of a map before a change. The head is updated by their difference
+ * afterwards, so no element is hashed twice. */
 struct totals {
     uint64_t count, bytes;
     struct checksum128 sum;
@@ -95,7 +98,8 @@ static void delete_item(struct collection *c, struct bytes key)
     account(c, &before, elements_delete(c->store, map_of(c), key));
 }
 
-/* With the value of another element, which is shared if it is large. */
+/* Set the element at a place to the value of another element. A large value is
+ * shared. */
 static void copy_item(struct collection *c, struct bytes place,
                       const struct store_item *from)
 {
@@ -117,7 +121,8 @@ void unpacked_begin(struct collection *c)
     c->count = 0;
 }
 
-/* The store drops the id of a head when that is replaced. */
+/* Only an id that no saved head has is dropped here. The store drops any other
+ * id when it replaces or deletes the head. */
 void unpacked_clear(struct collection *c)
 {
     if (c->owns_id) {
@@ -230,8 +235,9 @@ static uint64_t first_rank(const struct tree *t, uint64_t id)
     return tree_rank(t, (struct bytes){encoded, sizeof encoded});
 }
 
-/* Move to the gap before the item of a rank, and return the rank within that
- * item if it is a run. The ends need one search. */
+/* Move an iterator to the item with the element of a rank. Returns the position
+ * of the element in that item if it is a run, else 0. The start and the end of
+ * a collection need only one search. */
 static unsigned seek_gap(struct tree_iter *it, const struct collection *c,
                          const struct tree *t, uint64_t rank)
 {
@@ -259,7 +265,8 @@ void unpacked_seek(struct collection_iter *it, uint64_t rank)
                             : tree_next(&it->tree);
 }
 
-/* An entry of the index: a member, or an item with a number and a name. */
+/* Decode an entry of the index by number. The entry is either the member
+ * itself, or an item whose key has the number and the name. */
 static void element_by_number(const struct store_item *item, struct element *e)
 {
     if (store_item_type(item) == STORE_SCORED) {
@@ -301,7 +308,8 @@ void unpacked_next(struct collection_iter *it, struct element *e)
             : bytes_after(run_key(it->run, at, &it->key), ELEMENTS_ID_SIZE);
 }
 
-/* Find the element of a rank. One near either end needs one search. */
+/* Find the element of a rank. The first element and those near the end need
+ * only one search. */
 static void seek_spot(const struct collection *c, const struct tree *t,
                       uint64_t rank, struct runs_spot *spot)
 {
@@ -397,7 +405,8 @@ void unpacked_remove_range(struct collection *c, uint64_t rank, uint64_t n)
     }
 }
 
-/* Takes ownership of the run. NULL: out of memory. */
+/* Add a new run to a collection, which takes ownership of it. A NULL run is
+ * reported as a lack of memory. */
 static void add_run(struct collection *c, struct store_item *run)
 {
     struct totals before = totals_of(map_of(c));
@@ -486,8 +495,9 @@ uint64_t unpacked_count_ordered(const struct collection *c)
 
 /* ---- lists ---- */
 
-/* Give short places to all elements whose place begins with this number: those
- * that were inserted between two that were pushed. Their ranks stay. */
+/* Give new, short places to all elements whose place begins with the number
+ * `first`. These were inserted between the same two pushed elements. Their
+ * ranks do not change. */
 static void spread(struct collection *c, uint64_t first)
 {
     const struct tree *t = &map_of(c)->tree;
@@ -527,7 +537,8 @@ static void spread(struct collection *c, uint64_t first)
     free(items);
 }
 
-/* False after setting *first: the places before the gap are too long. */
+/* Find the place for a new element at a rank. False if the place would be too
+ * long; the caller must then spread the places that begin with *first. */
 static bool find_place(const struct collection *c, uint64_t rank,
                        struct place *out, uint64_t *first)
 {
@@ -576,7 +587,8 @@ void unpacked_insert(struct collection *c, uint64_t rank, struct bytes value)
     }
 }
 
-/* No run reaches beyond the last element, as the list has only grown there. */
+/* The new run overlaps no other run, because the list has changed only by
+ * appending. */
 uint64_t unpacked_append(struct collection *c, const struct collection *from,
                          uint64_t rank, uint64_t n)
 {
