@@ -29,6 +29,9 @@ enum {
     SINGLE_BYTES = SLAB_BYTES / 8 * 7,
     SINGLE_HEAD_BYTES = 128,
     TRIM_SLABS_MIN = CHUNK_SLABS,
+    /* Touching this many bytes in small pages costs more than one large page.
+     */
+    LARGE_PAGE_WORTH_BYTES = 4 * SLAB_BYTES,
     /* Above this size, there is one size for each number of objects in a slab.
      */
     STEPPED_MAX = 1024,
@@ -49,6 +52,7 @@ struct chunk {
     struct list_link unused_link; /* in with_unused, if unused is not 0 */
     uint32_t free;
     uint32_t unused; /* free, used before, and not yet returned to the system */
+    bool has_small_pages; /* it is the first chunk, or a part was returned */
     struct slab slabs[CHUNK_SLABS];
 };
 
@@ -65,6 +69,7 @@ static struct {
     struct pool pools[N_SIZES];
     struct list with_free, with_unused; /* chunks */
     uint64_t n_chunks, n_unused, object_bytes, n_moved;
+    uint64_t expected_bytes; /* see slab_expect */
     bool is_trim_planned;
 } heap;
 
@@ -184,9 +189,19 @@ static bool add_chunk(void)
     pthread_mutex_lock(&mutex);
     if (c != NULL) {
         heap.n_chunks++;
+        c->has_small_pages = is_first;
         chunk_set(c, all_slabs(), 0);
     }
     return c != NULL;
+}
+
+/* Whether to take the next slab from a new chunk. */
+static bool needs_chunk(void)
+{
+    return list_is_empty(&heap.with_free) ||
+           (heap.expected_bytes >= LARGE_PAGE_WORTH_BYTES &&
+            heap.n_unused == 0 && !uses_malloc &&
+            chunk_of(heap.with_free.first)->has_small_pages);
 }
 
 /* Prefers a slab that is still resident. False: out of memory. */
@@ -196,9 +211,11 @@ static bool add_slab(size_t size)
     struct slab *slab;
     unsigned i, head_bytes;
 
-    if (list_is_empty(&heap.with_free) && !add_chunk()) {
+    if (needs_chunk() && !add_chunk() && list_is_empty(&heap.with_free)) {
         return false;
     }
+    heap.expected_bytes -=
+        heap.expected_bytes < SLAB_BYTES ? heap.expected_bytes : SLAB_BYTES;
     c = chunk_of(heap.n_unused > 0 ? heap.with_unused.first
                                    : heap.with_free.first);
     i = (unsigned)__builtin_ctz(c->unused != 0 ? c->unused : c->free);
@@ -234,6 +251,13 @@ static void *take_object(struct pool *pool)
     pool->gap_bytes -= slab->size;
     heap.object_bytes += slab->size;
     return object;
+}
+
+void slab_expect(uint64_t n_bytes)
+{
+    pthread_mutex_lock(&mutex);
+    heap.expected_bytes = n_bytes;
+    pthread_mutex_unlock(&mutex);
 }
 
 void *slab_alloc(size_t size)
@@ -380,6 +404,11 @@ static void trim_chunk(struct chunk *c)
     }
     pthread_mutex_lock(&mutex);
     chunk_set(c, c->free | taken, c->unused);
+    /* Free slabs in a large page are resident, so they are used before these.
+     */
+    c->has_small_pages = true;
+    list_remove(&heap.with_free, &c->free_link);
+    list_append(&heap.with_free, &c->free_link);
 }
 
 void slab_trim(void)

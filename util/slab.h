@@ -25,6 +25,10 @@ enum {
 void slab_enable(void);
 /* size is not 0. NULL: out of memory. */
 void *slab_alloc(size_t size);
+/* Announce objects of about n_bytes in total; 0 ends the announcement. They
+ * then get new large pages instead of slabs that were returned to the system,
+ * where each small page costs a fault. */
+void slab_expect(uint64_t n_bytes);
 /* size is that of the allocation. */
 void slab_free(void *object, size_t size);
 /* The bytes that an object of this size takes. */

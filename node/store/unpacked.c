@@ -7,6 +7,7 @@
 #include "node/store/place.h"
 #include "node/store/runs.h"
 #include "util/err.h"
+#include "util/slab.h"
 
 enum { BATCH = 64 }; /* items that are collected before the tree changes */
 
@@ -441,6 +442,7 @@ void unpacked_copy(struct collection *to, const struct collection *from,
     if (head_id_is_movable(from->head.id)) { /* run_copy reads no element */
         to->head.element_max = from->head.element_max;
     }
+    slab_expect(n > 0 ? from->head.bytes / from->count * n : 0);
     while (rank < end && !to->store->has_failed) {
         struct store_item *items[BATCH]; /* stay valid while others change */
         struct tree_iter it;
@@ -464,6 +466,7 @@ void unpacked_copy(struct collection *to, const struct collection *from,
             rank += n_copied;
         }
     }
+    slab_expect(0);
 }
 
 static uint64_t rank_in(const struct collection *c, const struct tree *t,

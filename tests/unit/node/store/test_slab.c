@@ -81,6 +81,29 @@ static void test_slab_trim_returns_all_but_the_used_slabs(void **state)
     assert_false(is_resident(objects[N_OBJECTS - KEPT]));
 }
 
+static void test_slab_expected_objects_avoid_returned_slabs(void **state)
+{
+    const uintptr_t chunk_bytes = 2 * 1024 * 1024;
+    char *kept = slab_alloc(SMALL), *expected, *other;
+
+    (void)state;
+    slab_free(slab_alloc(2 * SMALL), 2 * SMALL);
+    slab_trim();
+    other = slab_alloc(3 * SMALL);
+    slab_expect(chunk_bytes);
+    expected = slab_alloc(4 * SMALL);
+    slab_expect(0);
+    if (!slab_get_stats().uses_malloc) {
+        assert_true((uintptr_t)other / chunk_bytes ==
+                    (uintptr_t)kept / chunk_bytes);
+        assert_true((uintptr_t)expected / chunk_bytes !=
+                    (uintptr_t)kept / chunk_bytes);
+    }
+    slab_free(kept, SMALL);
+    slab_free(other, 3 * SMALL);
+    slab_free(expected, 4 * SMALL);
+}
+
 struct worker {
     pthread_t thread;
     uint64_t random;
@@ -176,6 +199,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_slab_size_is_rounded_to_a_step),
         TEST(test_slab_trim_returns_all_but_the_used_slabs),
+        TEST(test_slab_expected_objects_avoid_returned_slabs),
         TEST(test_slab_objects_of_threads_that_trim_stay_intact),
         TEST(test_slab_store_frees_with_the_size_of_the_allocation),
     };
