@@ -39,6 +39,7 @@ bool session_returns_value(const struct command *command, uint32_t argc,
                            const struct bytes *argv)
 {
     return (command->flags & COMMAND_WRITE) == 0 ||
+           (command->flags & COMMAND_TRIAL) != 0 ||
            command_effects(command, argc, argv).reply != COMMAND_REPLY_SMALL;
 }
 
@@ -80,6 +81,32 @@ static bool may_be_long(struct core *s, const struct command *command,
     return n > SEARCHES_MAX;
 }
 
+/* Estimate the reply of a script as one string or element of each of its keys,
+ * as if it took a job. Counting complete collections would send the scripts on
+ * a long queue one by one. Small values cannot fill a session, and count as 0.
+ */
+static uint64_t script_cost(struct core *s, const struct command *command,
+                            uint32_t argc, const struct bytes *argv,
+                            unsigned db)
+{
+    enum { SMALL_BYTES = 16 * 1024, OUTPUTS_IN_PROGRESS = 16 };
+    struct command_keys keys;
+    uint64_t bytes = 0;
+
+    if (machine_estimate_largest(s->machine).value_bytes <= SMALL_BYTES) {
+        return 0;
+    }
+    keys = command_effects(command, argc, argv).keys;
+    for (uint32_t i = 0; i < keys.n; i++) {
+        struct machine_estimate key =
+            machine_estimate(s->machine, db, argv[command_key_at(&keys, i)]);
+        uint64_t size = key.is_collection ? key.element_bytes_max : key.bytes;
+
+        bytes += size > SMALL_BYTES ? size : 0;
+    }
+    return bytes / OUTPUTS_IN_PROGRESS;
+}
+
 uint64_t session_command_cost(struct core *s, const struct command *command,
                               uint32_t argc, const struct bytes *argv,
                               unsigned db, uint64_t written)
@@ -91,7 +118,9 @@ uint64_t session_command_cost(struct core *s, const struct command *command,
     }
     switch (e.reply) {
     case COMMAND_REPLY_SMALL:
-        return cost;
+        return (command->flags & COMMAND_TRIAL) != 0
+                   ? cost + script_cost(s, command, argc, argv, db)
+                   : cost;
     case COMMAND_REPLY_KEY:
         return cost + STORE_KEY_MAX;
     case COMMAND_REPLY_UNBOUNDED:
@@ -123,6 +152,9 @@ uint64_t session_reply_cost(const struct request *r, uint32_t argc,
     uint64_t written = r->session->requests.written_max;
     if (r->handler != NULL && r->handler->reply_cost != NULL) {
         return r->handler->reply_cost(r, written);
+    }
+    if ((r->command->flags & COMMAND_TRIAL) != 0) {
+        return script_cost(r->core, r->command, argc, argv, r->db);
     }
     return session_returns_value(r->command, argc, argv)
                ? session_command_cost(r->core, r->command, argc, argv, r->db,

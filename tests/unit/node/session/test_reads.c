@@ -158,6 +158,21 @@ static void test_session_writes_that_return_values_wait_for_output(void **state)
     }
 }
 
+static void test_session_scripts_on_large_values_wait_for_output(void **state)
+{
+    struct node *n = open_leader(state);
+    submit_large(n->b, "k", (size_t)4 * SESSION_OUTPUT_BYTES);
+    settle(n);
+    for (unsigned i = 0; i < 20; i++) {
+        submit(n->b, "EVAL return 1 small");
+    }
+    assert_int_equal(n->replica.n_entries, 21);
+    for (unsigned i = 0; i < 20; i++) {
+        submit(n->a, "EVAL return 1 k");
+    }
+    assert_in_range(n->replica.n_entries, 21 + 4, 21 + 5);
+}
+
 static void test_session_writes_pass_a_full_output(void **state)
 {
     struct node *n = open_leader(state);
@@ -267,6 +282,7 @@ int main(void)
         TEST(test_session_reads_of_a_grown_value_are_bounded),
         TEST(test_session_writes_that_return_values_wait_for_output),
         TEST(test_session_writes_pass_a_full_output),
+        TEST(test_session_scripts_on_large_values_wait_for_output),
         TEST(test_session_transactions_wait_for_output),
         TEST(test_session_watched_transactions_wait_for_output),
         TEST(test_session_writes_of_a_grown_value_are_bounded),
