@@ -14,7 +14,8 @@
 
 enum {
     /* What a client and all clients may have on the link; one call may exceed
-     * it. A small first call of a client never waits for other clients. */
+     * it. The first call of a client may use twice that, and a small one never
+     * waits. */
     CALLER_CALLS_MAX = 1024,
     CALLER_BYTES_MAX = 1024 * 1024,
     LINK_BYTES_MAX = 64 * 1024 * 1024,
@@ -84,8 +85,7 @@ void dispatch_link_lost(struct caller *c, uint64_t heard_ms)
         c->n_in_doubt += call->is_in_doubt;
         /* A node may take long for a request, but not one node after another.
          */
-        if ((call->is_blocking || !call->has_lost_link ||
-             caller_first(c)->is_blocking) &&
+        if ((call->is_blocking || !call->has_lost_link) &&
             heard_ms > call->waiting_ms) {
             call->waiting_ms = heard_ms;
         }
@@ -319,11 +319,16 @@ static bool has_window(struct caller *c, const struct call *call)
 {
     struct gateway *g = c->gateway;
 
-    if (c->n_sent >= CALLER_CALLS_MAX || c->sent_bytes >= CALLER_BYTES_MAX) {
+    /* What follows a blocking call would hold its part of the window for long.
+     */
+    if (c->n_sent >= CALLER_CALLS_MAX || c->sent_bytes >= CALLER_BYTES_MAX ||
+        (c->n_sent > 0 &&
+         LIST_ITEM(call->link.previous, struct call, link)->is_blocking)) {
         return false;
     }
-    if (g->sent_bytes >= LINK_BYTES_MAX &&
-        (c->n_sent > 0 || call->size > SMALL_BYTES)) {
+    if (c->n_sent > 0 ? g->sent_bytes >= LINK_BYTES_MAX
+                      : g->sent_bytes >= (uint64_t)2 * LINK_BYTES_MAX &&
+                            call->size > SMALL_BYTES) {
         g->lacks_window = true;
         return false;
     }

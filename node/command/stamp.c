@@ -143,6 +143,25 @@ bool stamp_any(struct store *store)
     return next_item(store, (struct bytes){&mark, 1}, none) != NULL;
 }
 
+/* store_visit_cb */
+static bool add_memory(void *ctx, struct store_item *item)
+{
+    enum { ITEM_BYTES = 80 }; /* its key, and its places in two indexes */
+
+    *(uint64_t *)ctx += ITEM_BYTES + store_item_value(item).size;
+    return true;
+}
+
+uint64_t stamp_memory(struct store *store)
+{
+    const uint8_t mark = MARK_SLOT;
+    uint64_t bytes = 0;
+
+    store_visit(store, STORE_TOKENS, (struct bytes){&mark, 1}, add_memory,
+                &bytes);
+    return bytes;
+}
+
 bool stamp_find(struct store *store, uint64_t session, unsigned slot,
                 uint64_t *sequence, struct bytes *reply)
 {

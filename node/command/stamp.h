@@ -84,6 +84,8 @@ void stamp_change(const struct stamp *stamp, const struct stamp_change *change,
 /* Get the reply in a slot, borrowed until the store changes. False: none. */
 bool stamp_find(struct store *store, uint64_t session, unsigned slot,
                 uint64_t *sequence, struct bytes *reply);
+/* About the part of STORE_TOKENS that sessions take. It visits all slots. */
+uint64_t stamp_memory(struct store *store);
 /* Whether the store has a session. */
 bool stamp_any(struct store *store);
 

@@ -80,6 +80,16 @@ static uint64_t memory_max(const struct eval_host *host)
     return share > MEMORY_BYTES_MIN ? share : MEMORY_BYTES_MIN;
 }
 
+/* The sessions of gateways are in the same map, but have their own limit. */
+static bool is_full(const struct eval *e)
+{
+    struct store *store = e->request.env->store;
+    uint64_t used = store_map_memory(store, STORE_TOKENS);
+    uint64_t max = memory_max(e->request.host);
+
+    return used >= max && used - max >= stamp_memory(store);
+}
+
 /* A user who may not write must not use up the memory for the tokens of others.
  * Such a request is safe to repeat without a token. */
 static bool is_of_reader(const struct eval_request *q)
@@ -100,8 +110,7 @@ void tokens_keep(struct eval *e, const struct proposal *p)
     if (reply.size > reply_bytes_max(&e->request)) {
         record_limit(e, "ERR the reply is too long for ONCE, which keeps 1 "
                         "MiB; the request had no effect" LIMIT_MARK_VALUE);
-    } else if (store_map_memory(env->store, STORE_TOKENS) >=
-               memory_max(e->request.host)) {
+    } else if (is_full(e)) {
         record_limit(e, "OOM the tokens of ONCE fill their memory until some "
                         "expire; the request had no effect" LIMIT_MARK_TOKENS);
     } else {

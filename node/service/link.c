@@ -4,61 +4,8 @@
 #include <string.h>
 
 #include "node/client/client.h"
-#include "node/session/advance.h"
 
-struct link {
-    struct list_link link;
-    struct session *carrier;
-    struct table by_id;
-    struct list guests;
-    bool is_trusted, has_ended;
-    char user[USER_NAME_MAX + 1]; /* of the first login */
-    struct stamp stamp;           /* the session and the epoch */
-    struct request *change;       /* of the session, in progress; or NULL */
-    uint8_t wanted[STAMP_SLOTS / 8];
-    uint64_t term; /* of the last status */
-    uint8_t flags;
-};
-
-/* A frame that waits until the session of its client is ready. */
-struct waiting {
-    struct list_link link;
-    size_t size;
-    struct link_head head;
-    uint32_t argc;
-    struct bytes argv[];
-};
-
-/* A client of a gateway. */
-struct guest {
-    struct relay relay; /* first: a session points to it */
-    struct link *link;
-    struct session *session;
-    struct table_link by_id; /* the hash is its id */
-    struct list_link guest_link, waiting_link, messaged_link;
-    struct list waiting;
-    /* The heads of the frames whose bytes are in the output of the session. */
-    struct buffer heads;
-    size_t n_framed; /* these bytes */
-    struct buffer messages;
-    bool is_messaged;
-    uint64_t n_unread;  /* bytes, sent to the gateway */
-    uint64_t n_counted; /* part of links.unread_bytes */
-    uint64_t index;     /* in its last frame */
-    unsigned n_before_login;
-};
-
-static struct guest *guest_of(const struct session *session)
-{
-    return (struct guest *)session->relay;
-}
-
-static const struct link_host *host_of(const struct session *session)
-{
-    return session->core->links->host;
-}
-
-static void put_frame(struct link *l, struct link_head head, struct bytes body)
+void link_put(struct link *l, struct link_head head, struct bytes body)
 {
     uint8_t encoded[LINK_DOWN_BYTES];
 
@@ -69,12 +16,14 @@ static void put_frame(struct link *l, struct link_head head, struct bytes body)
     session_output_added(l->carrier);
 }
 
-static void end(struct link *l)
+void link_end(struct link *l)
 {
     l->has_ended = true;
     session_kill(l->carrier);
-    LIST_FOR_EACH (struct guest, g, &l->guests, guest_link) {
-        session_kill(g->session);
+    LIST_FOR_EACH (struct session, at, &l->carrier->core->sessions.all, link) {
+        if (at->relay != NULL && at->relay->carrier == l->carrier) {
+            session_kill(at);
+        }
     }
 }
 
@@ -115,7 +64,7 @@ static void put_members(const struct session *carrier, struct buffer *out)
     }
 }
 
-static void put_status(struct link *l)
+void link_put_status(struct link *l)
 {
     struct core *s = l->carrier->core;
     uint8_t cluster[sizeof s->links->cluster];
@@ -133,391 +82,68 @@ static void put_status(struct link *l)
     if (body.failed) {
         session_kill(l->carrier);
     }
-    put_frame(l,
-              (struct link_head){.kind = LINK_STATUS,
-                                 .flags = l->flags,
-                                 .client = l->term,
-                                 .number = s->options.request_bytes_max},
-              buffer_bytes(&body));
+    link_put(l,
+             (struct link_head){.kind = LINK_STATUS,
+                                .flags = l->flags,
+                                .client = l->term,
+                                .number = s->options.request_bytes_max},
+             buffer_bytes(&body));
     buffer_close(&body);
 }
 
-static void trust(struct link *l, const struct session *session)
+void link_trust(struct link *l, const struct session *session)
 {
     struct bytes name = access_user_name(session);
 
     if (l->user[0] == '\0' && access_is_authenticated(session)) {
         memcpy(l->user, name.data, name.size);
         l->is_trusted = true;
-        put_status(l);
+        link_put_status(l);
     }
 }
 
-/* ---- the output of a client ---- */
+/* ---- the memory of all sessions ---- */
 
-/* Make a frame of the output that has none yet. */
-static void frame(struct guest *g, enum link_down_kind kind)
+/* Kept replies as a multiple of their limit, rounded down. They share a map
+ * with the tokens of ONCE, so they are counted only when that is large. */
+static uint64_t memory_use(struct core *s)
 {
-    const struct core *s = g->session->core;
-    size_t size = buffer_size(&g->session->output);
-    const struct link_head head = {.kind = (uint8_t)kind,
-                                   .small = (uint32_t)(size - g->n_framed),
-                                   .client = g->by_id.hash,
-                                   .number = s->replica != NULL &&
-                                                     !g->relay.is_resuming
-                                                 ? replica_applied(s->replica)
-                                                 : 0};
-
-    buffer_append(&g->heads, &head, sizeof head);
-    if (g->heads.failed || size - g->n_framed > UINT32_MAX) {
-        session_kill(g->session);
-    }
-    g->n_framed = size;
-    g->index = head.number;
-    session_output_added(g->session);
-}
-
-static void replied(struct session *session)
-{
-    frame(guest_of(session), LINK_REPLY);
-}
-
-static struct buffer *messages(struct session *session)
-{
-    struct guest *g = guest_of(session);
-
-    if (!g->is_messaged) {
-        g->is_messaged = true;
-        list_append(&session->core->links->messaged, &g->messaged_link);
-    }
-    return &g->messages;
-}
-
-/* The messages of an entry share a frame, so a gateway has all or none. */
-static void frame_messages(struct links *all)
-{
-    while (!list_is_empty(&all->messaged)) {
-        struct guest *g =
-            LIST_ITEM(list_pop(&all->messaged), struct guest, messaged_link);
-
-        g->is_messaged = false;
-        buffer_move(&g->session->output, &g->messages);
-        frame(g, LINK_MESSAGES);
-    }
-}
-
-static void rewrite(struct session *session, struct bytes request)
-{
-    struct guest *g = guest_of(session);
-
-    if (buffer_size(&session->output) > g->n_framed) {
-        frame(g, LINK_MESSAGES);
-    }
-    buffer_append(&session->output, request.data, request.size);
-    frame(g, LINK_REWRITE);
-}
-
-static void pop_waiting(struct guest *g)
-{
-    struct links *all = g->session->core->links;
-    struct waiting *w = LIST_ITEM(list_pop(&g->waiting), struct waiting, link);
-
-    all->waiting_bytes -= w->size;
-    free(w);
-    if (list_is_empty(&g->waiting)) {
-        list_remove(&all->waiting, &g->waiting_link);
-    }
-}
-
-static void guest_close(struct guest *g)
-{
-    struct links *all = g->session->core->links;
-
-    while (!list_is_empty(&g->waiting)) {
-        pop_waiting(g);
-    }
-    if (g->is_messaged) {
-        list_remove(&all->messaged, &g->messaged_link);
-    }
-    all->unread_bytes -= g->n_counted;
-    all->n_clients--;
-    table_remove(&g->link->by_id, &g->by_id);
-    list_remove(&g->link->guests, &g->guest_link);
-    host_of(g->session)->close(g->session);
-    buffer_close(&g->heads);
-    buffer_close(&g->messages);
-    free(g);
-}
-
-static void send_frames(struct guest *g)
-{
-    struct buffer *output = &g->session->output;
-    struct link_head head;
-
-    while (buffer_size(&g->heads) > 0 && g->n_unread < LINK_WINDOW_BYTES) {
-        memcpy(&head, buffer_data(&g->heads), sizeof head);
-        put_frame(g->link, head,
-                  (struct bytes){buffer_data(output), head.small});
-        buffer_consume(&g->heads, sizeof head);
-        buffer_consume(output, head.small);
-        g->n_framed -= head.small;
-        g->n_unread += head.kind != LINK_REWRITE ? head.small : 0;
-    }
-    if (buffer_size(output) == 0) {
-        buffer_clear(output);
-    }
-}
-
-/* Whether the output that clients leave unread is within its limit. */
-static bool count_unread(struct guest *g)
-{
-    const struct core *s = g->session->core;
-    uint64_t size = buffer_size(&g->session->output) + buffer_size(&g->heads);
-    bool has_grown = size > g->n_counted;
-
-    s->links->unread_bytes += size - g->n_counted;
-    g->n_counted = size;
-    return !has_grown || s->options.total_output_bytes == 0 ||
-           s->links->unread_bytes <= s->options.total_output_bytes;
-}
-
-/* session_output_cb */
-static void guest_output(void *ctx)
-{
-    struct guest *g = ctx;
-    struct session *session = g->session;
-    struct link *l = g->link;
-    size_t size = buffer_size(&session->output);
-
-    if (session->stranded && !l->has_ended) {
-        end(l);
-    }
-    if (l->has_ended) {
-        return;
-    }
-    trust(l, session);
-    if (!session->failed) {
-        if (buffer_size(&session->output) > g->n_framed) {
-            frame(g, LINK_MESSAGES); /* as of MONITOR */
-        }
-        send_frames(g);
-    }
-    if (session->failed || !count_unread(g) ||
-        (host_of(session)->finished(session) && buffer_size(&g->heads) == 0)) {
-        put_frame(
-            l, (struct link_head){.kind = LINK_CLOSED, .client = g->by_id.hash},
-            (struct bytes){NULL, 0});
-        guest_close(g);
-    } else if (session->stalled && buffer_size(&session->output) < size) {
-        session_activate(session); /* see links_have_work */
-    }
-}
-
-/* ---- the requests of a client ---- */
-
-/* Kept replies have no limit that refuses a write: a queue must drain. */
-static bool is_short_of_memory(const struct core *s)
-{
+    struct links *all = s->links;
     struct store_size size;
+    uint64_t limit;
 
     machine_get_size(s->machine, &size);
-    return size.token_memory > LINK_KEPT_BYTES_MIN &&
-           size.token_memory > replica_memory(s->replica).max / LINK_KEPT_SHARE;
-}
-
-static void submit_request(struct guest *g, const struct link_head *h,
-                           uint32_t argc, const struct bytes *argv)
-{
-    struct relay *relay = &g->relay;
-
-    if (!access_is_authenticated(g->session) &&
-        ++g->n_before_login > LINK_LOGIN_REQUESTS_MAX) {
-        host_of(g->session)
-            ->fail(g->session, "NOAUTH too many requests without a login");
-        return;
+    if (size.token_memory < LINK_KEPT_BYTES_MIN) {
+        return 0;
     }
-    if (h->number != 0 && g->link->stamp.session != 0) {
-        relay->stamp = g->link->stamp;
-        relay->stamp.sequence = h->number;
-        relay->stamp.slot = h->slot % STAMP_SLOTS;
-        relay->stamp.flags =
-            (uint8_t)(((h->flags & LINK_LAST) != 0 ? STAMP_LAST : 0) |
-                      (is_short_of_memory(g->session->core) ? STAMP_BRIEF : 0));
+    limit = replica_memory(s->replica).max / LINK_KEPT_SHARE;
+    limit = limit == 0                    ? LINK_KEPT_BYTES_UNLIMITED
+            : limit < LINK_KEPT_BYTES_MIN ? LINK_KEPT_BYTES_MIN
+                                          : limit;
+    if (size.token_memory < limit) {
+        return 0;
     }
-    relay->waited_ms = h->small;
-    relay->is_queued = (h->flags & LINK_QUEUED) != 0;
-    (void)host_of(g->session)->submit(g->session, argc, argv);
-    relay->stamp.session = 0;
-}
-
-static void refuse(struct guest *g, struct bytes text)
-{
-    char error[ERR_MESSAGE_MAX];
-
-    host_of(g->session)
-        ->refuse(g->session,
-                 err_escape(error, sizeof error, text.data, text.size));
-}
-
-static void resume(struct guest *g, uint64_t index)
-{
-    g->relay.is_resuming = false;
-    if (!publish_replay(g->session, index)) {
-        session_kill(g->session);
-        return;
+    if (core_now_ms(s) >= all->count_ms && machine_is_committed(s->machine)) {
+        all->kept_bytes = stamp_memory(machine_store(s->machine));
+        all->count_ms = core_now_ms(s) + LINK_KEPT_COUNT_MS;
     }
-    frame_messages(g->session->core->links);
-    replied(g->session);
+    return all->kept_bytes / limit;
 }
 
-/* Whether only the order of its client's requests decides when a frame runs. */
-static bool may_run(const struct guest *g, const struct link_head *h)
+bool link_stamp(const struct link *l, const struct link_head *h,
+                struct stamp *out)
 {
-    const struct core *s = g->session->core;
+    uint64_t use = memory_use(l->carrier->core);
 
-    return h->kind == LINK_REQUEST || h->kind == LINK_REFUSE ||
-           (session_first(g->session) == NULL && s->replica != NULL &&
-            machine_is_committed(s->machine));
-}
-
-/* The service must be held. False: the frame must wait. */
-static bool run(struct guest *g, const struct link_head *h, size_t size,
-                uint32_t argc, const struct bytes *argv)
-{
-    if (!may_run(g, h) ||
-        !host_of(g->session)
-             ->admit(g->session, size, h->kind == LINK_REQUEST ? argc : 0,
-                     argv)) {
+    if (use >= LINK_KEPT_EXCESS && h->slot >= LINK_KEPT_SLOTS) {
         return false;
     }
-    if (h->kind == LINK_REQUEST) {
-        submit_request(g, h, argc, argv);
-    } else if (h->kind == LINK_REFUSE) {
-        refuse(g, argv[0]);
-    } else if (h->kind == LINK_RESUME) {
-        resume(g, h->number);
-    } else {
-        watch_break(g->session);
-        replied(g->session);
-    }
-    if (g->session->stranded) {
-        end(g->link);
-    }
+    *out = l->stamp;
+    out->sequence = h->number;
+    out->slot = h->slot % STAMP_SLOTS;
+    out->flags = (uint8_t)(((h->flags & LINK_LAST) != 0 ? STAMP_LAST : 0) |
+                           (use > 0 ? STAMP_BRIEF : 0));
     return true;
-}
-
-static void run_or_queue(struct guest *g, const struct link_head *h,
-                         uint32_t argc, const struct bytes *argv)
-{
-    struct core *s = g->session->core;
-    size_t size = sizeof(struct waiting) + request_args_size(argc, argv);
-    struct waiting *w;
-
-    if (list_is_empty(&g->waiting) && run(g, h, size, argc, argv)) {
-        return;
-    }
-    w = s->links->waiting_bytes < s->options.total_pending_bytes ? malloc(size)
-                                                                 : NULL;
-    if (w == NULL) {
-        end(g->link);
-        return;
-    }
-    *w = (struct waiting){.size = size, .head = *h, .argc = argc};
-    request_copy_args(w->argv, argc, argv);
-    if (list_is_empty(&g->waiting)) {
-        list_append(&s->links->waiting, &g->waiting_link);
-    }
-    list_append(&g->waiting, &w->link);
-    s->links->waiting_bytes += size;
-}
-
-static const struct waiting *first_waiting(const struct guest *g)
-{
-    return LIST_ITEM(g->waiting.first, struct waiting, link);
-}
-
-bool links_have_work(const struct core *s)
-{
-    if (s->links->n_clients > 0 && !list_is_empty(&s->sessions.active)) {
-        return true;
-    }
-    LIST_FOR_EACH (struct guest, g, &s->links->waiting, waiting_link) {
-        if (host_of(g->session)->ready(g->session) &&
-            may_run(g, &first_waiting(g)->head)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-void links_work(struct core *s)
-{
-    struct list_link *next = s->links->waiting.first;
-
-    core_set_held(s, true);
-    while (next != NULL) {
-        struct guest *g = LIST_ITEM(next, struct guest, waiting_link);
-        const struct waiting *w;
-
-        next = next->next;
-        while ((w = first_waiting(g)) != NULL &&
-               run(g, &w->head, w->size, w->argc, w->argv)) {
-            pop_waiting(g);
-        }
-    }
-    core_set_held(s, false);
-}
-
-/* The address that a gateway reports counts only if the gateway is on this
- * machine. So the protected mode admits a client only if both are. */
-static void set_address(struct session *session, const struct session *carrier,
-                        struct bytes reported)
-{
-    char address[SESSION_ADDRESS_MAX];
-    bool counts = reported.size > 0 && reported.size < sizeof address &&
-                  address_is_loopback(carrier->address);
-
-    if (counts) {
-        memcpy(address, reported.data, reported.size);
-        address[reported.size] = '\0';
-        counts = strspn(address, "0123456789abcdef.:[]") == reported.size;
-    }
-    host_of(session)->set_address(session, counts ? address : carrier->address,
-                                  carrier->local);
-}
-
-static void guest_open(struct link *l, const struct link_head *h,
-                       struct bytes address)
-{
-    struct core *s = l->carrier->core;
-    struct guest *g =
-        s->links->n_clients < LINK_CLIENTS_MAX ? calloc(1, sizeof *g) : NULL;
-    bool is_added = g != NULL && table_add(&l->by_id, &g->by_id, h->client);
-
-    if (!is_added ||
-        host_of(l->carrier)->open(s, guest_output, g, &g->session) != 0) {
-        if (is_added) {
-            table_remove(&l->by_id, &g->by_id);
-        }
-        free(g);
-        put_frame(l,
-                  (struct link_head){.kind = LINK_CLOSED, .client = h->client},
-                  (struct bytes){NULL, 0});
-        return;
-    }
-    g->link = l;
-    g->relay = (struct relay){.carrier = l->carrier,
-                              .is_resuming = (h->flags & LINK_RESUMES) != 0,
-                              .replied = replied,
-                              .messages = messages,
-                              .rewrite = rewrite};
-    list_append(&l->guests, &g->guest_link);
-    s->links->n_clients++;
-    session_set_relay(g->session, &g->relay);
-    set_address(g->session, l->carrier, address);
-    if ((h->flags & LINK_WROTE) != 0) {
-        request_set_wrote(g->session);
-    }
 }
 
 /* ---- the session of the gateway ---- */
@@ -539,7 +165,7 @@ static void put_stored(struct link *l)
                              slot) &&
             stamp_find(store, l->stamp.session, slot, &head.number, &reply)) {
             head.client = slot;
-            put_frame(l, head, reply);
+            link_put(l, head, reply);
         }
     }
 }
@@ -556,8 +182,8 @@ static void change_answered(struct request *r)
     if (bytes_starts(buffer_bytes(&r->reply), bytes_of("+"))) {
         put_stored(l);
     }
-    put_frame(l, (struct link_head){.kind = LINK_CHANGED},
-              buffer_bytes(&r->reply));
+    link_put(l, (struct link_head){.kind = LINK_CHANGED},
+             buffer_bytes(&r->reply));
 }
 
 static void change_release(struct request *r)
@@ -571,9 +197,8 @@ static const struct handler change_handler = {
     .release = change_release,
 };
 
-/* False: the link must end. */
-static bool change_session(struct link *l, const struct link_head *h,
-                           struct bytes slots)
+bool link_change_session(struct link *l, const struct link_head *h,
+                         struct bytes slots)
 {
     struct core *s = l->carrier->core;
     struct proposal p = {
@@ -588,6 +213,11 @@ static bool change_session(struct link *l, const struct link_head *h,
         slots.size > sizeof l->wanted || !stamp_change_is_valid(&p.change)) {
         return false;
     }
+    if (h->slot == STAMP_OPEN && memory_use(s) > 0) {
+        link_put(l, (struct link_head){.kind = LINK_CHANGED},
+                 bytes_of("-" LINK_ERROR_MEMORY "\r\n"));
+        return true;
+    }
     l->stamp = p.stamp;
     memset(l->wanted, 0, sizeof l->wanted);
     if ((h->flags & LINK_RESUMES) != 0 && slots.size > 0) {
@@ -596,95 +226,9 @@ static bool change_session(struct link *l, const struct link_head *h,
     return forward_add_own(s, &p, &change_handler, l, &l->change) == 0;
 }
 
-/* ---- frames ---- */
+/* ---- life ---- */
 
-/* Each subscriber learns how far it has all messages, also if it gets none. */
-static void answer_ping(struct link *l)
-{
-    const struct core *s = l->carrier->core;
-
-    put_status(l);
-    if (s->replica == NULL || s->clients->channels.n_subscribers == 0) {
-        return;
-    }
-    LIST_FOR_EACH (struct guest, g, &l->guests, guest_link) {
-        if (subscriber_count(&client_of(g->session)->subscriber) > 0 &&
-            buffer_size(&g->heads) == 0 &&
-            g->index != replica_applied(s->replica)) {
-            frame(g, LINK_MESSAGES);
-        }
-    }
-}
-
-static struct guest *find_guest(const struct link *l, uint64_t id)
-{
-    LIST_FOR_EACH (struct guest, g, table_chain(&l->by_id, id), by_id.chain) {
-        if (g->by_id.hash == id) {
-            return g;
-        }
-    }
-    return NULL;
-}
-
-/* False: the frame is malformed. */
-static bool to_guest(struct guest *g, const struct link_head *h, uint32_t argc,
-                     const struct bytes *argv)
-{
-    switch (h->kind) {
-    case LINK_REQUEST:
-    case LINK_REFUSE:
-    case LINK_LOSE_WATCH:
-    case LINK_RESUME:
-        if (argc == 0) {
-            return false;
-        }
-        run_or_queue(g, h, argc, argv);
-        return true;
-    case LINK_READ:
-        g->n_unread -= h->number < g->n_unread ? h->number : g->n_unread;
-        session_mark_dirty(g->session);
-        return true;
-    case LINK_END:
-        g->relay.has_left = true;
-        host_of(g->session)->end(g->session);
-        session_mark_dirty(g->session);
-        return true;
-    case LINK_CLOSE:
-        g->relay.has_left = true;
-        guest_close(g);
-        return true;
-    default:
-        return false;
-    }
-}
-
-/* False: the link must end. */
-static bool handle(struct link *l, uint32_t argc, const struct bytes *argv)
-{
-    const struct link_head h = link_decode_up(argv[0].data);
-    struct guest *g;
-
-    if (h.kind == LINK_PING) {
-        answer_ping(l);
-        return true;
-    }
-    if (h.kind == LINK_SESSION) {
-        return argc == 2 && change_session(l, &h, argv[1]);
-    }
-    g = find_guest(l, h.client);
-    if (h.kind == LINK_OPEN) {
-        if (g != NULL || argc != 2) {
-            return false;
-        }
-        guest_open(l, &h, argv[1]);
-        return true;
-    }
-    /* The frames of a client may cross its LINK_CLOSED. */
-    return g == NULL || to_guest(g, &h, argc - 1, argv + 1);
-}
-
-/* NULL: the session cannot be a carrier. */
-static struct link *link_open(struct session *carrier)
+struct link *link_open(struct session *carrier)
 {
     struct link *l = carrier->face != FACE_SENTINEL && carrier->relay == NULL &&
                              carrier->last_command == NULL &&
@@ -697,34 +241,9 @@ static struct link *link_open(struct session *carrier)
         list_append(&carrier->core->links->all, &l->link);
         session_set_carried(carrier, l);
         (void)session_set_label(carrier, SESSION_NAME, bytes_of("gateway"));
-        trust(l, carrier);
+        link_trust(l, carrier);
     }
     return l;
-}
-
-void link_submit(const struct link_host *host, struct session *carrier,
-                 uint32_t argc, const struct bytes *argv)
-{
-    struct core *s = carrier->core;
-    struct link *l =
-        carrier->carried != NULL ? carrier->carried : link_open(carrier);
-    bool was_held = s->held;
-
-    s->links->host = host;
-    /* No client is closed by its output callback while its frame runs. */
-    if (!was_held) {
-        core_set_held(s, true);
-    }
-    if (l == NULL) {
-        host_of(carrier)->fail(carrier,
-                               "ERR this connection cannot carry a gateway");
-    } else if (!link_is_frame(argv[0]) || !handle(l, argc, argv)) {
-        end(l);
-    }
-    if (!was_held) {
-        core_set_held(s, false);
-        advance_all(s);
-    }
 }
 
 bool link_is_trusted(const struct session *carrier)
@@ -732,13 +251,10 @@ bool link_is_trusted(const struct session *carrier)
     return carrier->carried->is_trusted;
 }
 
-void link_close(struct session *carrier)
+void link_free(struct link *l)
 {
-    struct link *l = carrier->carried;
+    struct session *carrier = l->carrier;
 
-    while (!list_is_empty(&l->guests)) {
-        guest_close(LIST_ITEM(l->guests.first, struct guest, guest_link));
-    }
     if (l->change != NULL) {
         request_set_ctx(l->change, NULL, false);
     }
@@ -752,7 +268,7 @@ void link_close(struct session *carrier)
 void links_end(struct core *s)
 {
     LIST_FOR_EACH (struct link, l, &s->links->all, link) {
-        end(l);
+        link_end(l);
     }
 }
 
@@ -763,7 +279,6 @@ void links_store_replaced(struct core *s)
 
 void links_applied(struct core *s, const struct proposal *p)
 {
-    frame_messages(s->links);
     if (p != NULL && p->kind != PROPOSAL_SESSION) {
         return;
     }
@@ -773,7 +288,7 @@ void links_applied(struct core *s, const struct proposal *p)
     LIST_FOR_EACH (struct link, l, &s->links->all, link) {
         if (p != NULL && l->stamp.session == p->stamp.session &&
             l->stamp.epoch < p->stamp.epoch) {
-            end(l);
+            link_end(l);
         }
     }
     links_announce(s);
@@ -784,7 +299,7 @@ void links_announce(struct core *s)
     LIST_FOR_EACH (struct link, l, &s->links->all, link) {
         if (!l->has_ended &&
             (l->flags != status_flags(l) || l->term != term_of(s))) {
-            put_status(l);
+            link_put_status(l);
         }
     }
 }

@@ -1,7 +1,7 @@
 /* Links: the connections of gateways (node/session/link_frame.h).
  *
  * The session of such a connection is its carrier. Each client on it has an
- * ordinary session, with its own login and limits. The link has no rights: it
+ * ordinary session (guest.h). The link has no rights: it
  * learns the members and changes the gateway's session only after one of its
  * clients has logged in.
  *
@@ -18,53 +18,72 @@
 #include "node/session/core.h"
 #include "node/session/link_frame.h"
 
+#define LINK_ERROR_MEMORY                                                      \
+    "OOM the replies that are kept for gateways fill their memory; "           \
+    "retry" LIMIT_MARK_CLIENTS
+
+/* The limit of all kept replies is a share of --memory-max. Above it, no
+ * session opens and writes get STAMP_BRIEF. Far above it, only low slots are
+ * allowed. So queues can always drain. */
 enum {
-    LINK_CLIENTS_MAX = 64 * 1024,    /* on all links */
-    LINK_LOGIN_REQUESTS_MAX = 100,   /* of a client, before its login */
-    LINK_KEPT_BYTES_MIN = 256 << 20, /* see is_short_of_memory */
-    LINK_KEPT_SHARE = 4              /* of --memory-max, if that is more */
+    LINK_KEPT_SHARE = 8,
+    LINK_KEPT_BYTES_MIN = 16 << 20,
+    LINK_KEPT_BYTES_UNLIMITED = 256 << 20,
+    LINK_KEPT_EXCESS = 4, /* times the limit */
+    LINK_KEPT_SLOTS = 256,
+    LINK_KEPT_COUNT_MS = 250 /* between two counts */
 };
 
-/* The functions of service.h for a session, which also call this file. */
-struct link_host {
-    int (*open)(struct core *s, session_output_cb output, void *ctx,
-                struct session **out);
-    void (*set_address)(struct session *session, const char *address,
-                        const char *local);
-    bool (*ready)(const struct session *session);
-    bool (*admit)(struct session *session, size_t size, uint32_t argc,
-                  const struct bytes *argv);
-    bool (*submit)(struct session *session, uint32_t argc,
-                   const struct bytes *argv);
-    void (*refuse)(struct session *session, const char *error);
-    void (*fail)(struct session *session, const char *error);
-    void (*end)(struct session *session);
-    bool (*finished)(const struct session *session);
-    void (*close)(struct session *session);
+struct guest_host;
+
+struct link {
+    struct list_link link;
+    struct session *carrier;
+    struct table by_id;
+    struct list guests;
+    bool is_trusted, has_ended;
+    char user[USER_NAME_MAX + 1]; /* of the first login */
+    struct stamp stamp;           /* the session and the epoch */
+    struct request *change;       /* of the session, in progress; or NULL */
+    uint8_t wanted[STAMP_SLOTS / 8];
+    uint64_t term; /* of the last status */
+    uint8_t flags;
 };
 
 /* A zeroed one is empty. */
 struct links {
-    const struct link_host *host;
+    const struct guest_host *host;
     struct list all;
     struct list waiting;  /* clients with requests that were not admitted */
     struct list messaged; /* clients with messages of the present entry */
     uint64_t n_clients;
     uint64_t waiting_bytes, unread_bytes; /* of all clients */
     uint64_t cluster;                     /* 0: unknown */
+    uint64_t kept_bytes, count_ms; /* the last count; the time of the next */
 };
 
-/* Handle a frame. The first one makes the session a carrier. host is retained.
- */
-void link_submit(const struct link_host *host, struct session *carrier,
-                 uint32_t argc, const struct bytes *argv);
+/* Make a session a carrier. NULL: it cannot be one. */
+struct link *link_open(struct session *carrier);
+/* Its clients must be closed. */
+void link_free(struct link *l);
+/* Let the owner close it, and run no more requests of its clients. */
+void link_end(struct link *l);
+/* Send a frame; body is borrowed. */
+void link_put(struct link *l, struct link_head head, struct bytes body);
+void link_put_status(struct link *l);
+/* Trust the link if this client of it has logged in. */
+void link_trust(struct link *l, const struct session *session);
 bool link_is_trusted(const struct session *carrier);
-/* Close its clients, because the carrier is being closed. */
-void link_close(struct session *carrier);
+/* Handle LINK_SESSION. False: the link must end. */
+bool link_change_session(struct link *l, const struct link_head *h,
+                         struct bytes slots);
+/* Make the stamp of a LINK_REQUEST. False: refuse it with LINK_ERROR_MEMORY. */
+bool link_stamp(const struct link *l, const struct link_head *h,
+                struct stamp *out);
 
 /* End all links, because this node cannot serve their clients without a gap. */
 void links_end(struct core *s);
-/* An entry is applied; p NULL: it has no client. Call it before any reply. */
+/* An entry is applied; p NULL: it has no client. */
 void links_applied(struct core *s, const struct proposal *p);
 /* The store is that of a start or a snapshot. */
 void links_store_replaced(struct core *s);
@@ -72,8 +91,4 @@ void links_store_replaced(struct core *s);
 void links_announce(struct core *s);
 /* cluster_id: borrowed, at least 8 bytes. */
 void links_set_cluster(struct core *s, const uint8_t *cluster_id);
-/* Whether a waiting request can be admitted; and do so. */
-bool links_have_work(const struct core *s);
-void links_work(struct core *s);
-
 #endif

@@ -6,7 +6,7 @@
 
 #include "node/client/client.h"
 #include "node/client/login.h"
-#include "node/service/link.h"
+#include "node/service/guest.h"
 #include "node/session/advance.h"
 
 int session_open(struct service *s, session_output_cb output, void *ctx,
@@ -151,7 +151,7 @@ void session_resume(struct session *session)
 void session_close(struct session *session)
 {
     if (session->carried != NULL) {
-        link_close(session);
+        guests_close(session);
     }
     blocked_end_session(session);
     session_drop_requests(session);

@@ -18,7 +18,7 @@
 #include "node/client/roster.h"
 #include "node/report/cluster.h"
 #include "node/report/info.h"
-#include "node/service/link.h"
+#include "node/service/guest.h"
 #include "node/session/advance.h"
 #include "node/session/errors.h"
 #include "node/session/timeout.h"
@@ -195,6 +195,7 @@ static void on_applied(void *ctx, uint64_t index, uint64_t term,
             upgrade_reached(s, p->level);
             p = NULL; /* it has no client */
         }
+        guests_applied(s);
         links_applied(s, p);
         tally_applied(s, index, p, reply);
         turn_applied(s);
@@ -423,7 +424,7 @@ uint64_t service_deadline_ms(const struct service *service)
     const struct core *s = &service->core;
     /* An entry that has paused may have added messages to the output. */
     uint64_t deadline = core_budget_spent(s) || changes_have_work(s) ||
-                                links_have_work(s) ||
+                                guests_have_work(s) ||
                                 !list_is_empty(&s->sessions.dirty) ||
                                 !list_is_empty(&s->clients->channels.closed)
                             ? 0
@@ -470,7 +471,7 @@ void service_timer(struct service *service)
         request_retry_all(s);
         session_activate_stalled(s);
     }
-    links_work(s);
+    guests_work(s);
     advance_all(s);
 }
 

@@ -22,7 +22,7 @@
 #include "node/client/roster.h"
 #include "node/command/key_slot.h"
 #include "node/resp/resp.h"
-#include "node/service/link.h"
+#include "node/service/guest.h"
 #include "node/session/advance.h"
 #include "node/session/errors.h"
 #include "node/session/queue.h"
@@ -340,7 +340,7 @@ static int open_guest(struct core *s, session_output_cb output, void *ctx,
     return session_open(service_of(s), output, ctx, out);
 }
 
-static const struct link_host link_host = {
+static const struct guest_host guest_host = {
     .open = open_guest,
     .set_address = session_set_address,
     .ready = session_ready,
@@ -368,7 +368,7 @@ bool session_submit(struct session *session, uint32_t argc,
     }
     if (session->carried != NULL ||
         (session->relay == NULL && link_is_frame(argv[0]))) {
-        link_submit(&link_host, session, argc, argv);
+        guests_submit(&guest_host, session, argc, argv);
         return session_ready(session);
     }
     buffer_clear(&s->scratch);

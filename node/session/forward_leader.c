@@ -182,7 +182,8 @@ static int propose_forwarded(struct core *s, const struct wire_message *m)
     if (rv != 0) {
         return rv == ERR_NOMEM ? ERR_BUSY : ERR_INVALID;
     }
-    valid = (p.kind == PROPOSAL_COMMAND || p.kind == PROPOSAL_TRANSACTION) &&
+    valid = (p.kind == PROPOSAL_COMMAND || p.kind == PROPOSAL_TRANSACTION ||
+             p.kind == PROPOSAL_SESSION) &&
             p.origin == m->from && p.request_id == m->as.forward.request_id;
     proposal_clear(&p);
     if (!valid) {

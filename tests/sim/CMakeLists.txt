@@ -21,9 +21,11 @@ add_library(sim STATIC sim.c sim_node.c sim_node_io.c sim_node_pause.c sim_net.c
             sim_transaction.c sim_script.c sim_once.c sim_mirror.c sim_admin.c sim_check.c sim_data_loss.c
             sim_failpoint.c sim_fault.c sim_cover.c sim_plan.c sim_lives.c
             sim_daemon.c sim_transport.c sim_restore.c sim_model.c
-            sim_collection.c sim_collection_draw.c sim_queue.c sim_worker.c)
+            sim_collection.c sim_collection_draw.c sim_queue.c sim_worker.c
+            sim_gateway.c sim_user.c)
 # sim_disk after the layers and before util: it implements util/file.h.
-target_link_libraries(sim PUBLIC bench_check cli_backup node_daemon sim_disk)
+target_link_libraries(sim PUBLIC bench_check cli_backup gateway_logic node_daemon
+                      sim_disk)
 # These bypass util/file.h and node_io; sim_NAME takes their place.
 foreach(name getrandom getentropy inspect_is_dir)
   target_link_options(sim PUBLIC
@@ -61,6 +63,9 @@ add_test(NAME sim/random
 add_test(NAME sim/lives
          COMMAND sim_run --lives --runs ${sim_lives} --from-seed 1 ${sim_cover})
 add_test(NAME sim/lives_replay COMMAND sim_run --lives --twice --runs 4)
-set_tests_properties(sim/lives sim/lives_replay PROPERTIES LABELS sim TIMEOUT 300)
+add_test(NAME sim/gateway
+         COMMAND sim_run --gateway --runs ${sim_lives} --from-seed 1 ${sim_cover})
+set_tests_properties(sim/lives sim/lives_replay sim/gateway
+                     PROPERTIES LABELS sim TIMEOUT 300)
 # COST: the longest test starts first.
 set_tests_properties(sim/random PROPERTIES LABELS sim TIMEOUT 900 COST 900)

@@ -1,5 +1,6 @@
 /* The cluster: open, step, fail, trace. */
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_gateway.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -65,6 +66,7 @@ void sim_close(struct sim *sim)
     for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
         sim_node_close(&sim->nodes[id]);
     }
+    sim_gateway_close(sim);
     sim_clients_close(sim);
     sim_collections_close(sim);
     sim_once_close(sim);

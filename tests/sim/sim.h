@@ -38,6 +38,7 @@ struct sim_options {
     unsigned n_nodes;
     unsigned n_members; /* of the first configuration; the others join */
     bool lives;         /* see sim_lives.h */
+    bool gateway;       /* see sim_gateway.h */
     bool trace;         /* print what happens to `out` */
     FILE *out;
     unsigned election_timeout_ms, election_timeout_min_ms;
@@ -517,6 +518,7 @@ struct sim {
     struct sim_data_loss loss;
     struct sim_faults faults;
     struct sim_lives lives;
+    struct sim_gateway *gateway;    /* or NULL */
     struct sim_greeting *greetings; /* sim_transport.c */
     uint64_t n_acknowledged;
     uint64_t n_crashes;

@@ -16,10 +16,11 @@ const char *sim_cover_name(enum sim_cover_point point)
     return names[point];
 }
 
-unsigned sim_cover_report(bool lives, FILE *out, FILE *err)
+unsigned sim_cover_report(enum sim_mode mode, FILE *out, FILE *err)
 {
-    unsigned first = lives ? SIM_COVER_life_grown : 0;
-    unsigned end = lives ? SIM_COVER_N : SIM_COVER_life_grown;
+    static const unsigned firsts[] = {0, SIM_COVER_life_grown,
+                                      SIM_COVER_gateway_reply, SIM_COVER_N};
+    unsigned first = firsts[mode], end = firsts[mode + 1];
     unsigned n_missed = 0;
 
     for (unsigned i = first; i < end; i++) {

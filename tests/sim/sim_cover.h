@@ -167,7 +167,13 @@
     X(life_stray) \
     X(life_stray_halted) \
     X(life_crash_in_entering) \
-    X(life_unknown_peer_accepted)
+    X(life_unknown_peer_accepted) \
+    X(gateway_reply) \
+    X(gateway_failover) \
+    X(gateway_repeated) \
+    X(gateway_recovered) \
+    X(gateway_unknown) \
+    X(gateway_subscriber_closed)
 /* clang-format on */
 
 enum sim_cover_point {
@@ -177,6 +183,8 @@ enum sim_cover_point {
         SIM_COVER_N
 };
 
+enum sim_mode { SIM_FAULTS, SIM_LIVES, SIM_GATEWAY };
+
 #define COVER(name) (sim_cover_counts[SIM_COVER_##name]++)
 
 /* Counted over all runs of the process. */
@@ -184,7 +192,8 @@ extern uint64_t sim_cover_counts[SIM_COVER_N];
 
 const char *sim_cover_name(enum sim_cover_point point);
 /* Print the table, and on err the points that were missed; returns how many.
- * Lives need only the points named life_, other runs only the others. */
-unsigned sim_cover_report(bool lives, FILE *out, FILE *err);
+ * Lives need only the points named life_, runs with a gateway only those named
+ * gateway_, and other runs only the others. */
+unsigned sim_cover_report(enum sim_mode mode, FILE *out, FILE *err);
 
 #endif

@@ -187,6 +187,7 @@ static void fault_memory(struct sim *sim, struct sim_node *n)
     struct sim_random *random = &sim->faults.random;
 
     if (n->up && sim_random_chance(random, 400)) {
+        n->sim->faults.n_refusing++;
         n->replica->options.request_bytes_max =
             sim_random_range(random, 5, 1U << sim_random_range(random, 3, 9));
         sim_trace(sim, "n%u limits requests to %" PRIu64 " bytes", n->id,
@@ -195,6 +196,7 @@ static void fault_memory(struct sim *sim, struct sim_node *n)
                         memory_due, n, 0, 0);
     } else if (n->up) {
         sim_trace(sim, "n%u reaches its memory limit", n->id);
+        n->sim->faults.n_refusing++;
         n->replica->options.memory_max =
             machine_allocated_bytes(replica_machine(n->replica)) +
             sim_random_range(random, 1, 500);
@@ -348,6 +350,7 @@ static void fault_disk(struct sim *sim, struct sim_node *n,
         n->disk.write_us_max = sim_random_delay(random, 2000, 300000);
     } else if (kind == FAULT_DISK_FULL) {
         COVER(disk_full);
+        n->sim->faults.n_refusing++;
         n->disk.capacity_bytes =
             n->disk.used_bytes + sim_random_below(random, 100000);
         sim_clock_after(&sim->clock, sim_random_delay(random, 100000, 5000000),

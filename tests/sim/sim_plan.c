@@ -11,6 +11,7 @@
 
 #include "node/replica/inspect.h"
 #include "node/replica/state.h"
+#include "tests/sim/sim_gateway.h"
 
 enum {
     COMMITS_MIN = 40,
@@ -111,6 +112,15 @@ static void draw_life_options(struct sim_options *o)
     o->queues = SIM_QUEUES_NONE;
 }
 
+/* The users of the gateway take the place of workers, and need all writes. */
+static void draw_gateway_options(struct sim_options *o)
+{
+    o->gateway = o->raises_level = true;
+    o->majority_cuts = false;
+    o->old_node = 0;
+    o->queues = SIM_QUEUES_NONE;
+}
+
 static void run_until(struct sim *sim, uint64_t limit_us)
 {
     while (sim_step(sim, limit_us)) {
@@ -153,8 +163,12 @@ static void work_under_faults(struct sim *sim)
     /* Workers take the place of most clients. */
     sim_clients_open(
         sim, (unsigned)sim_random_range(
-                 random, 1, sim->options.queues == SIM_QUEUES_NONE ? 6 : 2));
+                 random, 1,
+                 sim->options.queues == SIM_QUEUES_NONE && !sim->options.gateway
+                     ? 6
+                     : 2));
     sim_workers_open(sim);
+    sim_gateway_open(sim);
     sim_faults_start(sim);
     end_us = sim->clock.now_us +
              sim_random_delay(random, FAULT_PHASE_US_MIN, FAULT_PHASE_US_MAX);
@@ -216,6 +230,9 @@ static void settle(struct sim *sim)
         sim->clients[i].idle = true;
     }
     sim->queues.is_ending = true;
+    sim_gateway_finish(sim);
+    limit_us =
+        sim->options.gateway ? sim->clock.now_us + SETTLE_US_MAX : limit_us;
     while (!sim->failed && sim->clock.now_us < limit_us) {
         if (clients_quiet(sim) && sim_check_converged(sim) &&
             sim_leader(sim) != NULL) {
@@ -447,7 +464,7 @@ static void cover_disks(const struct sim *sim)
     sim_cover_counts[SIM_COVER_hostile_reorder] += sim->net.stats.n_reordered;
 }
 
-bool sim_plan_run(uint64_t seed, bool lives, FILE *trace, FILE *history,
+bool sim_plan_run(uint64_t seed, enum sim_mode mode, FILE *trace, FILE *history,
                   struct sim_totals *totals, char *failure)
 {
     struct sim *sim = malloc(sizeof *sim);
@@ -456,13 +473,15 @@ bool sim_plan_run(uint64_t seed, bool lives, FILE *trace, FILE *history,
 
     sim_options_init(&options, seed);
     draw_options(&options);
-    if (lives) {
+    if (mode == SIM_LIVES) {
         draw_life_options(&options);
+    } else if (mode == SIM_GATEWAY) {
+        draw_gateway_options(&options);
     }
     options.trace = trace != NULL;
     options.out = trace;
     sim_open(sim, &options);
-    if (lives) {
+    if (options.lives) {
         has_majority = sim_lives_run(sim);
     } else {
         work_under_faults(sim);

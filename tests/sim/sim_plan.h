@@ -18,11 +18,11 @@ struct sim_totals {
     uint64_t n_jobs; /* delivered to workers */
 };
 
-/* Run one seed, as a life (sim_lives.h) or not. out receives the trace if it is
+/* Run one seed in a mode. out receives the trace if it is
  * wanted, `failure` (SIM_FAILURE_MAX) the reason of a failure, and history,
  * unless NULL, the operations of the clients as JSON lines. false: the run
  * failed. */
-bool sim_plan_run(uint64_t seed, bool lives, FILE *trace, FILE *history,
+bool sim_plan_run(uint64_t seed, enum sim_mode mode, FILE *trace, FILE *history,
                   struct sim_totals *totals, char *failure);
 
 #endif

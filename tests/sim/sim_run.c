@@ -19,7 +19,7 @@ struct arguments {
     bool keep_going;
     bool no_cover;
     bool twice;
-    bool lives;
+    enum sim_mode mode;
     const char *history;
 };
 
@@ -49,6 +49,7 @@ static int usage(FILE *out, int code)
           "[--no-cover]\n"
           "Simulates clusters of real nodes. A seed replays exactly.\n"
           "  --lives       found, grow, shrink and repair the clusters\n"
+          "  --gateway     add a gateway with its clients\n"
           "  --trace       print every event of the run\n"
           "  --history F   write operations and results as JSON lines\n"
           "  --keep-going  continue after a failure\n"
@@ -79,8 +80,11 @@ static bool parse(int argc, char **argv, struct arguments *a)
         } else if (strcmp(argv[i], "--no-cover") == 0) {
             a->no_cover = true;
         } else if (strcmp(argv[i], "--lives") == 0) {
-            a->lives = true;
+            a->mode = SIM_LIVES;
             running_mode = " --lives";
+        } else if (strcmp(argv[i], "--gateway") == 0) {
+            a->mode = SIM_GATEWAY;
+            running_mode = " --gateway";
         } else if (strcmp(argv[i], "--twice") == 0) {
             a->twice = true;
         } else if (strcmp(argv[i], "--seed") == 0) {
@@ -136,22 +140,23 @@ static void print_totals(const struct sim_totals *t, double started)
 }
 
 /* The trace of one seed; the caller frees it. */
-static char *trace_of(uint64_t seed, bool lives, struct sim_totals *totals,
-                      size_t *size)
+static char *trace_of(uint64_t seed, enum sim_mode mode,
+                      struct sim_totals *totals, size_t *size)
 {
     char failure[SIM_FAILURE_MAX];
     char *text = NULL;
     FILE *out = open_memstream(&text, size);
 
     if (out != NULL) {
-        (void)sim_plan_run(seed, lives, out, NULL, totals, failure);
+        (void)sim_plan_run(seed, mode, out, NULL, totals, failure);
         fclose(out);
     }
     return text;
 }
 
 /* Run a seed twice and compare both traces. */
-static bool same_twice(uint64_t seed, bool lives, struct sim_totals *totals)
+static bool same_twice(uint64_t seed, enum sim_mode mode,
+                       struct sim_totals *totals)
 {
     size_t sizes[2];
     char *texts[2];
@@ -159,7 +164,7 @@ static bool same_twice(uint64_t seed, bool lives, struct sim_totals *totals)
 
     running_seed = seed;
     for (unsigned i = 0; i < 2; i++) {
-        texts[i] = trace_of(seed, lives, totals, &sizes[i]);
+        texts[i] = trace_of(seed, mode, totals, &sizes[i]);
     }
     same = texts[0] != NULL && texts[1] != NULL && sizes[0] > 1000 &&
            sizes[0] == sizes[1] && memcmp(texts[0], texts[1], sizes[0]) == 0;
@@ -180,7 +185,7 @@ static bool run_seed(uint64_t seed, const struct arguments *a,
     bool fine;
 
     running_seed = seed;
-    fine = sim_plan_run(seed, a->lives, a->trace ? stdout : NULL, history,
+    fine = sim_plan_run(seed, a->mode, a->trace ? stdout : NULL, history,
                         totals, failure);
     if (history != NULL) {
         fclose(history);
@@ -217,7 +222,7 @@ int main(int argc, char **argv)
     signal(SIGFPE, on_crash);
     n = a.one_seed ? 1 : a.n_runs;
     for (uint64_t i = 0; i < n; i++) {
-        bool fine = a.twice ? same_twice(a.seed + i, a.lives, &totals)
+        bool fine = a.twice ? same_twice(a.seed + i, a.mode, &totals)
                             : run_seed(a.seed + i, &a, &totals);
         if (!fine) {
             n_failed++;
@@ -233,7 +238,7 @@ int main(int argc, char **argv)
     print_totals(&totals, started);
     if (!a.one_seed && !a.twice) {
         unsigned n_missed =
-            sim_cover_report(a.lives, stdout, a.no_cover ? stdout : stderr);
+            sim_cover_report(a.mode, stdout, a.no_cover ? stdout : stderr);
         n_failed += n_missed > 0 && !a.no_cover;
     }
     return n_failed > 0;

@@ -159,7 +159,8 @@ static void check_messages(struct sim_node *n, const struct proposal *p,
 
     for (struct effect e; effects_next(&r, p->argv, &e);) {
         if (e.kind != EFFECT_COMMAND ||
-            e.command->code != COMMAND_CODE_PUBLISH) {
+            e.command->code != COMMAND_CODE_PUBLISH ||
+            !bytes_is(e.argv[1], "m")) {
             continue;
         }
         (void)snprintf(want, sizeof want,

@@ -1,0 +1,526 @@
+#include "node/service/guest.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/client/client.h"
+#include "node/session/advance.h"
+
+/* A frame that waits until the session of its client is ready. */
+struct waiting {
+    struct list_link link;
+    size_t size;
+    struct link_head head;
+    uint32_t argc;
+    struct bytes argv[];
+};
+
+/* A client of a gateway. */
+struct guest {
+    struct relay relay; /* first: a session points to it */
+    struct link *link;
+    struct session *session;
+    struct table_link by_id; /* the hash is its id */
+    struct list_link guest_link, waiting_link, messaged_link;
+    struct list waiting;
+    /* The heads of the frames whose bytes are in the output of the session. */
+    struct buffer heads;
+    size_t n_framed; /* these bytes */
+    struct buffer messages;
+    bool is_messaged;
+    uint64_t n_unread;  /* bytes, sent to the gateway */
+    uint64_t n_counted; /* part of links.unread_bytes */
+    uint64_t index;     /* in its last frame */
+    unsigned n_before_login;
+};
+
+static struct guest *guest_of(const struct session *session)
+{
+    return (struct guest *)session->relay;
+}
+
+static const struct guest_host *host_of(const struct session *session)
+{
+    return session->core->links->host;
+}
+
+/* ---- the output of a client ---- */
+
+/* Make a frame of the output that has none yet. */
+static void frame(struct guest *g, enum link_down_kind kind)
+{
+    const struct core *s = g->session->core;
+    size_t size = buffer_size(&g->session->output);
+    const struct link_head head = {.kind = (uint8_t)kind,
+                                   .small = (uint32_t)(size - g->n_framed),
+                                   .client = g->by_id.hash,
+                                   .number = s->replica != NULL &&
+                                                     !g->relay.is_resuming
+                                                 ? replica_applied(s->replica)
+                                                 : 0};
+
+    buffer_append(&g->heads, &head, sizeof head);
+    if (g->heads.failed || size - g->n_framed > UINT32_MAX) {
+        session_kill(g->session);
+    }
+    g->n_framed = size;
+    g->index = head.number;
+    session_output_added(g->session);
+}
+
+static void replied(struct session *session)
+{
+    frame(guest_of(session), LINK_REPLY);
+}
+
+static struct buffer *messages(struct session *session)
+{
+    struct guest *g = guest_of(session);
+
+    if (!g->is_messaged) {
+        g->is_messaged = true;
+        list_append(&session->core->links->messaged, &g->messaged_link);
+    }
+    return &g->messages;
+}
+
+/* The messages of an entry share a frame, so a gateway has all or none. */
+static void frame_messages(struct links *all)
+{
+    while (!list_is_empty(&all->messaged)) {
+        struct guest *g =
+            LIST_ITEM(list_pop(&all->messaged), struct guest, messaged_link);
+
+        g->is_messaged = false;
+        buffer_move(&g->session->output, &g->messages);
+        frame(g, LINK_MESSAGES);
+    }
+}
+
+static void rewrite(struct session *session, struct bytes request)
+{
+    struct guest *g = guest_of(session);
+
+    if (buffer_size(&session->output) > g->n_framed) {
+        frame(g, LINK_MESSAGES);
+    }
+    buffer_append(&session->output, request.data, request.size);
+    frame(g, LINK_REWRITE);
+}
+
+static void pop_waiting(struct guest *g)
+{
+    struct links *all = g->session->core->links;
+    struct waiting *w = LIST_ITEM(list_pop(&g->waiting), struct waiting, link);
+
+    all->waiting_bytes -= w->size;
+    free(w);
+    if (list_is_empty(&g->waiting)) {
+        list_remove(&all->waiting, &g->waiting_link);
+    }
+}
+
+static void guest_close(struct guest *g)
+{
+    struct links *all = g->session->core->links;
+
+    while (!list_is_empty(&g->waiting)) {
+        pop_waiting(g);
+    }
+    if (g->is_messaged) {
+        list_remove(&all->messaged, &g->messaged_link);
+    }
+    all->unread_bytes -= g->n_counted;
+    all->n_clients--;
+    table_remove(&g->link->by_id, &g->by_id);
+    list_remove(&g->link->guests, &g->guest_link);
+    host_of(g->session)->close(g->session);
+    buffer_close(&g->heads);
+    buffer_close(&g->messages);
+    free(g);
+}
+
+static void send_frames(struct guest *g)
+{
+    struct buffer *output = &g->session->output;
+    struct link_head head;
+
+    while (buffer_size(&g->heads) > 0 && g->n_unread < LINK_WINDOW_BYTES) {
+        memcpy(&head, buffer_data(&g->heads), sizeof head);
+        link_put(g->link, head,
+                 (struct bytes){buffer_data(output), head.small});
+        buffer_consume(&g->heads, sizeof head);
+        buffer_consume(output, head.small);
+        g->n_framed -= head.small;
+        g->n_unread += head.kind != LINK_REWRITE ? head.small : 0;
+    }
+    if (buffer_size(output) == 0) {
+        buffer_clear(output);
+    }
+}
+
+/* Whether the output that clients leave unread is within its limit. */
+static bool count_unread(struct guest *g)
+{
+    const struct core *s = g->session->core;
+    uint64_t size = buffer_size(&g->session->output) + buffer_size(&g->heads);
+    bool has_grown = size > g->n_counted;
+
+    s->links->unread_bytes += size - g->n_counted;
+    g->n_counted = size;
+    return !has_grown || s->options.total_output_bytes == 0 ||
+           s->links->unread_bytes <= s->options.total_output_bytes;
+}
+
+/* session_output_cb */
+static void guest_output(void *ctx)
+{
+    struct guest *g = ctx;
+    struct session *session = g->session;
+    struct link *l = g->link;
+    size_t size = buffer_size(&session->output);
+
+    if (session->stranded && !l->has_ended) {
+        link_end(l);
+    }
+    if (l->has_ended) {
+        return;
+    }
+    link_trust(l, session);
+    if (!session->failed) {
+        if (buffer_size(&session->output) > g->n_framed) {
+            frame(g, LINK_MESSAGES); /* as of MONITOR */
+        }
+        send_frames(g);
+    }
+    if (session->failed || !count_unread(g) ||
+        (host_of(session)->finished(session) && buffer_size(&g->heads) == 0)) {
+        link_put(
+            l, (struct link_head){.kind = LINK_CLOSED, .client = g->by_id.hash},
+            (struct bytes){NULL, 0});
+        guest_close(g);
+    } else if (session->stalled && buffer_size(&session->output) < size) {
+        session_activate(session); /* see guests_have_work */
+    }
+}
+
+/* ---- the requests of a client ---- */
+
+static void submit_request(struct guest *g, const struct link_head *h,
+                           uint32_t argc, const struct bytes *argv)
+{
+    struct relay *relay = &g->relay;
+
+    if (!access_is_authenticated(g->session) &&
+        ++g->n_before_login > LINK_LOGIN_REQUESTS_MAX) {
+        host_of(g->session)
+            ->fail(g->session, "NOAUTH too many requests without a login");
+        return;
+    }
+    if (h->number != 0 && g->link->stamp.session != 0 &&
+        !link_stamp(g->link, h, &relay->stamp)) {
+        host_of(g->session)->refuse(g->session, LINK_ERROR_MEMORY);
+        return;
+    }
+    relay->waited_ms = h->small;
+    relay->is_queued = (h->flags & LINK_QUEUED) != 0;
+    (void)host_of(g->session)->submit(g->session, argc, argv);
+    relay->stamp.session = 0;
+}
+
+static void refuse(struct guest *g, struct bytes text)
+{
+    char error[ERR_MESSAGE_MAX];
+
+    host_of(g->session)
+        ->refuse(g->session,
+                 err_escape(error, sizeof error, text.data, text.size));
+}
+
+static void resume(struct guest *g, uint64_t index)
+{
+    g->relay.is_resuming = false;
+    if (!publish_replay(g->session, index)) {
+        session_kill(g->session);
+        return;
+    }
+    frame_messages(g->session->core->links);
+    replied(g->session);
+}
+
+/* Whether only the order of its client's requests decides when a frame runs. */
+static bool may_run(const struct guest *g, const struct link_head *h)
+{
+    const struct core *s = g->session->core;
+
+    return h->kind == LINK_REQUEST || h->kind == LINK_REFUSE ||
+           (session_first(g->session) == NULL && s->replica != NULL &&
+            machine_is_committed(s->machine));
+}
+
+/* The service must be held. False: the frame must wait. */
+static bool run(struct guest *g, const struct link_head *h, size_t size,
+                uint32_t argc, const struct bytes *argv)
+{
+    if (!may_run(g, h) ||
+        !host_of(g->session)
+             ->admit(g->session, size, h->kind == LINK_REQUEST ? argc : 0,
+                     argv)) {
+        return false;
+    }
+    if (h->kind == LINK_REQUEST) {
+        submit_request(g, h, argc, argv);
+    } else if (h->kind == LINK_REFUSE) {
+        refuse(g, argv[0]);
+    } else if (h->kind == LINK_RESUME) {
+        resume(g, h->number);
+    } else {
+        watch_break(g->session);
+        replied(g->session);
+    }
+    if (g->session->stranded) {
+        link_end(g->link);
+    }
+    return true;
+}
+
+static void run_or_queue(struct guest *g, const struct link_head *h,
+                         uint32_t argc, const struct bytes *argv)
+{
+    struct core *s = g->session->core;
+    size_t size = sizeof(struct waiting) + request_args_size(argc, argv);
+    struct waiting *w;
+
+    if (list_is_empty(&g->waiting) && run(g, h, size, argc, argv)) {
+        return;
+    }
+    w = s->links->waiting_bytes < s->options.total_pending_bytes ? malloc(size)
+                                                                 : NULL;
+    if (w == NULL) {
+        session_kill(g->session); /* the others on its link continue */
+        return;
+    }
+    *w = (struct waiting){.size = size, .head = *h, .argc = argc};
+    request_copy_args(w->argv, argc, argv);
+    if (list_is_empty(&g->waiting)) {
+        list_append(&s->links->waiting, &g->waiting_link);
+    }
+    list_append(&g->waiting, &w->link);
+    s->links->waiting_bytes += size;
+}
+
+static const struct waiting *first_waiting(const struct guest *g)
+{
+    return LIST_ITEM(g->waiting.first, struct waiting, link);
+}
+
+bool guests_have_work(const struct core *s)
+{
+    if (s->links->n_clients > 0 && !list_is_empty(&s->sessions.active)) {
+        return true;
+    }
+    LIST_FOR_EACH (struct guest, g, &s->links->waiting, waiting_link) {
+        if (host_of(g->session)->ready(g->session) &&
+            may_run(g, &first_waiting(g)->head)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void guests_work(struct core *s)
+{
+    struct list_link *next = s->links->waiting.first;
+
+    core_set_held(s, true);
+    while (next != NULL) {
+        struct guest *g = LIST_ITEM(next, struct guest, waiting_link);
+        const struct waiting *w;
+
+        next = next->next;
+        while ((w = first_waiting(g)) != NULL &&
+               run(g, &w->head, w->size, w->argc, w->argv)) {
+            pop_waiting(g);
+        }
+    }
+    core_set_held(s, false);
+}
+
+/* The address that a gateway reports counts only if the gateway is on this
+ * machine. So the protected mode admits a client only if both are. */
+static void set_address(struct session *session, const struct session *carrier,
+                        struct bytes reported)
+{
+    char address[SESSION_ADDRESS_MAX];
+    bool counts = reported.size > 0 && reported.size < sizeof address &&
+                  address_is_loopback(carrier->address);
+
+    if (counts) {
+        memcpy(address, reported.data, reported.size);
+        address[reported.size] = '\0';
+        counts = strspn(address, "0123456789abcdef.:[]") == reported.size;
+    }
+    host_of(session)->set_address(session, counts ? address : carrier->address,
+                                  carrier->local);
+}
+
+static void guest_open(struct link *l, const struct link_head *h,
+                       struct bytes address)
+{
+    struct core *s = l->carrier->core;
+    struct guest *g =
+        s->links->n_clients < LINK_CLIENTS_MAX ? calloc(1, sizeof *g) : NULL;
+    bool is_added = g != NULL && table_add(&l->by_id, &g->by_id, h->client);
+
+    if (!is_added ||
+        host_of(l->carrier)->open(s, guest_output, g, &g->session) != 0) {
+        if (is_added) {
+            table_remove(&l->by_id, &g->by_id);
+        }
+        free(g);
+        link_put(l,
+                 (struct link_head){.kind = LINK_CLOSED, .client = h->client},
+                 (struct bytes){NULL, 0});
+        return;
+    }
+    g->link = l;
+    g->relay = (struct relay){.carrier = l->carrier,
+                              .is_resuming = (h->flags & LINK_RESUMES) != 0,
+                              .replied = replied,
+                              .messages = messages,
+                              .rewrite = rewrite};
+    list_append(&l->guests, &g->guest_link);
+    s->links->n_clients++;
+    session_set_relay(g->session, &g->relay);
+    set_address(g->session, l->carrier, address);
+    if ((h->flags & LINK_WROTE) != 0) {
+        request_set_wrote(g->session);
+    }
+}
+
+/* ---- frames ---- */
+
+/* Each subscriber learns how far it has all messages, also if it gets none. */
+static void answer_ping(struct link *l)
+{
+    const struct core *s = l->carrier->core;
+
+    link_put_status(l);
+    if (s->replica == NULL || s->clients->channels.n_subscribers == 0) {
+        return;
+    }
+    LIST_FOR_EACH (struct guest, g, &l->guests, guest_link) {
+        if (subscriber_count(&client_of(g->session)->subscriber) > 0 &&
+            buffer_size(&g->heads) == 0 &&
+            g->index != replica_applied(s->replica)) {
+            frame(g, LINK_MESSAGES);
+        }
+    }
+}
+
+static struct guest *find_guest(const struct link *l, uint64_t id)
+{
+    LIST_FOR_EACH (struct guest, g, table_chain(&l->by_id, id), by_id.chain) {
+        if (g->by_id.hash == id) {
+            return g;
+        }
+    }
+    return NULL;
+}
+
+/* False: the frame is malformed. */
+static bool to_guest(struct guest *g, const struct link_head *h, uint32_t argc,
+                     const struct bytes *argv)
+{
+    switch (h->kind) {
+    case LINK_REQUEST:
+    case LINK_REFUSE:
+    case LINK_LOSE_WATCH:
+    case LINK_RESUME:
+        if (argc == 0) {
+            return false;
+        }
+        run_or_queue(g, h, argc, argv);
+        return true;
+    case LINK_READ:
+        g->n_unread -= h->number < g->n_unread ? h->number : g->n_unread;
+        session_mark_dirty(g->session);
+        return true;
+    case LINK_END:
+        g->relay.has_left = true;
+        host_of(g->session)->end(g->session);
+        session_mark_dirty(g->session);
+        return true;
+    case LINK_CLOSE:
+        g->relay.has_left = true;
+        guest_close(g);
+        return true;
+    default:
+        return false;
+    }
+}
+
+/* False: the link must end. */
+static bool handle(struct link *l, uint32_t argc, const struct bytes *argv)
+{
+    const struct link_head h = link_decode_up(argv[0].data);
+    struct guest *g;
+
+    if (h.kind == LINK_PING) {
+        answer_ping(l);
+        return true;
+    }
+    if (h.kind == LINK_SESSION) {
+        return argc == 2 && link_change_session(l, &h, argv[1]);
+    }
+    g = find_guest(l, h.client);
+    if (h.kind == LINK_OPEN) {
+        if (g != NULL || argc != 2) {
+            return false;
+        }
+        guest_open(l, &h, argv[1]);
+        return true;
+    }
+    /* The frames of a client may cross its LINK_CLOSED. */
+    return g == NULL || to_guest(g, &h, argc - 1, argv + 1);
+}
+
+void guests_submit(const struct guest_host *host, struct session *carrier,
+                   uint32_t argc, const struct bytes *argv)
+{
+    struct core *s = carrier->core;
+    struct link *l =
+        carrier->carried != NULL ? carrier->carried : link_open(carrier);
+    bool was_held = s->held;
+
+    s->links->host = host;
+    /* No client is closed by its output callback while its frame runs. */
+    if (!was_held) {
+        core_set_held(s, true);
+    }
+    if (l == NULL) {
+        host_of(carrier)->fail(carrier,
+                               "ERR this connection cannot carry a gateway");
+    } else if (!link_is_frame(argv[0]) || !handle(l, argc, argv)) {
+        link_end(l);
+    }
+    if (!was_held) {
+        core_set_held(s, false);
+        advance_all(s);
+    }
+}
+
+void guests_close(struct session *carrier)
+{
+    struct link *l = carrier->carried;
+
+    while (!list_is_empty(&l->guests)) {
+        guest_close(LIST_ITEM(l->guests.first, struct guest, guest_link));
+    }
+    link_free(l);
+}
+
+void guests_applied(struct core *s)
+{
+    frame_messages(s->links);
+}

@@ -1,0 +1,48 @@
+/* Guests: the clients that gateways carry over their links (link.h).
+ *
+ * Each has an ordinary session, with its own login and limits. A request that
+ * the session cannot take yet waits here, and so does output that the client
+ * has no window for. So no guest delays another.
+ *
+ * Thread: the loop. */
+#ifndef NODE_SERVICE_GUEST_H
+#define NODE_SERVICE_GUEST_H
+
+#include "node/service/link.h"
+
+enum {
+    LINK_CLIENTS_MAX = 64 * 1024, /* on all links */
+    LINK_LOGIN_REQUESTS_MAX = 100 /* of a client, before its login */
+};
+
+/* The functions of service.h for a session, which also call this file. */
+struct guest_host {
+    int (*open)(struct core *s, session_output_cb output, void *ctx,
+                struct session **out);
+    void (*set_address)(struct session *session, const char *address,
+                        const char *local);
+    bool (*ready)(const struct session *session);
+    bool (*admit)(struct session *session, size_t size, uint32_t argc,
+                  const struct bytes *argv);
+    bool (*submit)(struct session *session, uint32_t argc,
+                   const struct bytes *argv);
+    void (*refuse)(struct session *session, const char *error);
+    void (*fail)(struct session *session, const char *error);
+    void (*end)(struct session *session);
+    bool (*finished)(const struct session *session);
+    void (*close)(struct session *session);
+};
+
+/* Handle a frame. The first one makes the session a carrier. host is retained.
+ */
+void guests_submit(const struct guest_host *host, struct session *carrier,
+                   uint32_t argc, const struct bytes *argv);
+/* Close the guests and the link of a carrier that is being closed. */
+void guests_close(struct session *carrier);
+/* An entry is applied: send its messages. Call it before any reply. */
+void guests_applied(struct core *s);
+/* Whether a waiting request can be admitted; and do so. */
+bool guests_have_work(const struct core *s);
+void guests_work(struct core *s);
+
+#endif
