@@ -30,16 +30,17 @@ struct compaction {
 
 /* replay.c */
 struct replay {
-    /* Time spent applying entries: since the start; since the last snapshot;
-     * the latter when the one being taken was started. */
-    uint64_t total_us, pending_us, pending_at_start_us;
-    bool was_long;    /* at that start */
+    /* Work, which is time spent applying entries. */
+    uint64_t total_us;            /* since the node started */
+    uint64_t pending_us;          /* since the last snapshot */
+    uint64_t pending_at_start_us; /* when the current snapshot began */
+    bool was_long;    /* the current snapshot was due because of the work */
     uint64_t wear_us; /* less work than this causes no snapshot */
-    uint64_t sample_us, sample_index; /* work since that entry */
-    uint64_t entry_ns; /* mean of the last sample; 0: no backlog */
-    uint64_t ask_ms;   /* the leader is not asked for its chain before */
-    uint64_t stop_ms;  /* a stop waits until then at most; 0: no stop */
-    bool is_stopping;  /* it waits for a snapshot */
+    uint64_t sample_us, sample_index; /* work since the entry with this index */
+    uint64_t entry_ns;                /* mean time of an entry; 0: no backlog */
+    uint64_t ask_ms;  /* earliest time to ask the leader for its chain again */
+    uint64_t stop_ms; /* latest time until which a stop waits; 0: no stop */
+    bool is_stopping; /* the stop is waiting for a snapshot */
 };
 
 /* retention.c */
@@ -101,7 +102,7 @@ struct snapshots {
     uint64_t index; /* of its last file; 0: none */
     uint64_t taken_ms;
     uint64_t log_written; /* raftlog_stats.written_bytes when it was begun */
-    uint64_t found_index; /* the last one of the log at the start */
+    uint64_t found_index; /* last index of the log when the node started */
     bool damaged;         /* the next snapshot replaces all files */
 
     struct compaction compaction;

@@ -1,26 +1,28 @@
-/* Keeps the work of a replay small, whatever the entries cost to apply.
+/* Bounds the time that a restart or a lagging follower spends applying entries.
  *
- * The node reports the time that it spends applying entries. A restart repeats
- * that work from the last snapshot on, and a follower that lags has the work of
- * its backlog before it. Three rules bound both; W is snapshot_work_us.
+ * "Work" is the time spent applying entries, which the replica reports. A
+ * restart repeats the work since the last snapshot. A follower's "backlog" is
+ * the committed entries that it has not applied. W is snapshot_work_us.
  *
  * - A snapshot is due after W of work. A few bytes of log can change many data,
- *   so the next one waits longer if these snapshots would otherwise write more
- *   than the log that they replace, plus a quarter of compact_rate_bytes.
- * - A node that stops takes a snapshot after W / 4 of work. It waits for that
- *   no longer than the work has taken, and at most W.
- * - A follower asks the leader for its chain if loading that saves W of work.
- *   fetch.c and installer.c then skip the entries that the chain covers.
+ *   and so cause a large snapshot. To limit disk wear, the next one then waits
+ *   until the bytes beyond the size of the replaced log amount to a quarter of
+ *   compact_rate_bytes for each second of work.
+ * - A node that stops after at least W / 4 of work takes a snapshot. It waits
+ *   for the snapshot no longer than the work has taken, and at most W.
+ * - A follower asks the leader for its snapshot chain if loading the chain is
+ *   faster by W than applying the backlog. fetch.c and installer.c then skip
+ *   the entries that the chain covers.
  *
- * The time of the backlog is an estimate from the last entries. A wrong one
- * costs a needless fetch or a longer replay, never data. */
+ * The time for the backlog is estimated from the entries applied last. A wrong
+ * estimate causes a needless fetch or a longer replay, but loses no data. */
 #include "node/snapshots/private.h"
 
 enum {
-    /* A step pauses after 10 ms, so a far longer one is mostly a stall of the
-     * process. */
+    /* Applying pauses every 10 ms. A step that took far longer usually means
+     * that the process was stalled, so only this much of it counts as work. */
     STEP_US_MAX = 200000,
-    ASK_MS = 1000,
+    ASK_MS = 1000, /* between requests for the leader's chain */
     /* Costs of a start on one core of 3 GHz, with the files in the page cache.
      */
     LOAD_NS_PER_RECORD = 350,
@@ -35,7 +37,8 @@ static uint64_t min(uint64_t a, uint64_t b)
 
 /* ---- work since the last snapshot ---- */
 
-/* A sample has at least two entries, and the node never caught up during it. */
+/* Measure the mean time of an entry while there is a backlog, over at least two
+ * entries and W / 4 of work. The mean is 0 once the node has caught up. */
 static void sample_backlog(struct snapshots *s, uint64_t us, uint64_t applied,
                            uint64_t commit)
 {
@@ -132,7 +135,8 @@ uint64_t replay_restart_us(const struct snapshots *s)
 
 /* ---- a follower with a backlog ---- */
 
-/* The chain is read twice: to check it, and to load it. */
+/* The least backlog for which fetching the chain is worthwhile. A fetched chain
+ * is read twice: to check it, and to load it. */
 static uint64_t skip_us_min(const struct snapshots *s,
                             const struct snapshot_manifest *chain)
 {
