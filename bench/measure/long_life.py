@@ -107,7 +107,7 @@ def container(image: str, name: str, data: Path, log: Path) -> Iterator[Containe
             common.wait(lambda: client.call(('EXISTS', 'nothing')) == [0], 'first read')
             age_s, processor_s = process_times(pid)
             start_s = (time.clock_gettime(time.CLOCK_BOOTTIME) -
-                       float(Path(f'/proc/{pid}/root/started').read_text()))
+                       float(Path(f'/proc/{pid}', 'root', 'started').read_text()))
             yield Container(pid, client, age_s - start_s, start_s, processor_s)
     finally:
         try:
