@@ -34,6 +34,23 @@ struct guest {
     unsigned n_before_login;
 };
 
+/* A link with its clients. */
+struct guest_link {
+    struct link link; /* first */
+    struct table by_id;
+    struct list guests;
+};
+
+static struct guest_link *guests_on(const struct link *l)
+{
+    return (struct guest_link *)(uintptr_t)l;
+}
+
+static struct guests *guests_of(const struct core *s)
+{
+    return (struct guests *)s->links;
+}
+
 static struct guest *guest_of(const struct session *session)
 {
     return (struct guest *)session->relay;
@@ -41,7 +58,7 @@ static struct guest *guest_of(const struct session *session)
 
 static const struct guest_host *host_of(const struct session *session)
 {
-    return session->core->links->host;
+    return guests_of(session->core)->host;
 }
 
 /* ---- the output of a client ---- */
@@ -79,13 +96,13 @@ static struct buffer *messages(struct session *session)
 
     if (!g->is_messaged) {
         g->is_messaged = true;
-        list_append(&session->core->links->messaged, &g->messaged_link);
+        list_append(&guests_of(session->core)->messaged, &g->messaged_link);
     }
     return &g->messages;
 }
 
 /* The messages of an entry share a frame, so a gateway has all or none. */
-static void frame_messages(struct links *all)
+static void frame_messages(struct guests *all)
 {
     while (!list_is_empty(&all->messaged)) {
         struct guest *g =
@@ -110,7 +127,7 @@ static void rewrite(struct session *session, struct bytes request)
 
 static void pop_waiting(struct guest *g)
 {
-    struct links *all = g->session->core->links;
+    struct guests *all = guests_of(g->session->core);
     struct waiting *w = LIST_ITEM(list_pop(&g->waiting), struct waiting, link);
 
     all->waiting_bytes -= w->size;
@@ -122,7 +139,7 @@ static void pop_waiting(struct guest *g)
 
 static void guest_close(struct guest *g)
 {
-    struct links *all = g->session->core->links;
+    struct guests *all = guests_of(g->session->core);
 
     while (!list_is_empty(&g->waiting)) {
         pop_waiting(g);
@@ -132,8 +149,8 @@ static void guest_close(struct guest *g)
     }
     all->unread_bytes -= g->n_counted;
     all->n_clients--;
-    table_remove(&g->link->by_id, &g->by_id);
-    list_remove(&g->link->guests, &g->guest_link);
+    table_remove(&guests_on(g->link)->by_id, &g->by_id);
+    list_remove(&guests_on(g->link)->guests, &g->guest_link);
     host_of(g->session)->close(g->session);
     buffer_close(&g->heads);
     buffer_close(&g->messages);
@@ -166,10 +183,10 @@ static bool count_unread(struct guest *g)
     uint64_t size = buffer_size(&g->session->output) + buffer_size(&g->heads);
     bool has_grown = size > g->n_counted;
 
-    s->links->unread_bytes += size - g->n_counted;
+    guests_of(s)->unread_bytes += size - g->n_counted;
     g->n_counted = size;
     return !has_grown || s->options.total_output_bytes == 0 ||
-           s->links->unread_bytes <= s->options.total_output_bytes;
+           guests_of(s)->unread_bytes <= s->options.total_output_bytes;
 }
 
 /* session_output_cb */
@@ -244,7 +261,7 @@ static void resume(struct guest *g, uint64_t index)
         session_kill(g->session);
         return;
     }
-    frame_messages(g->session->core->links);
+    frame_messages(guests_of(g->session->core));
     replied(g->session);
 }
 
@@ -294,8 +311,9 @@ static void run_or_queue(struct guest *g, const struct link_head *h,
     if (list_is_empty(&g->waiting) && run(g, h, size, argc, argv)) {
         return;
     }
-    w = s->links->waiting_bytes < s->options.total_pending_bytes ? malloc(size)
-                                                                 : NULL;
+    w = guests_of(s)->waiting_bytes < s->options.total_pending_bytes
+            ? malloc(size)
+            : NULL;
     if (w == NULL) {
         session_kill(g->session); /* the others on its link continue */
         return;
@@ -303,10 +321,10 @@ static void run_or_queue(struct guest *g, const struct link_head *h,
     *w = (struct waiting){.size = size, .head = *h, .argc = argc};
     request_copy_args(w->argv, argc, argv);
     if (list_is_empty(&g->waiting)) {
-        list_append(&s->links->waiting, &g->waiting_link);
+        list_append(&guests_of(s)->waiting, &g->waiting_link);
     }
     list_append(&g->waiting, &w->link);
-    s->links->waiting_bytes += size;
+    guests_of(s)->waiting_bytes += size;
 }
 
 static const struct waiting *first_waiting(const struct guest *g)
@@ -316,10 +334,10 @@ static const struct waiting *first_waiting(const struct guest *g)
 
 bool guests_have_work(const struct core *s)
 {
-    if (s->links->n_clients > 0 && !list_is_empty(&s->sessions.active)) {
+    if (guests_of(s)->n_clients > 0 && !list_is_empty(&s->sessions.active)) {
         return true;
     }
-    LIST_FOR_EACH (struct guest, g, &s->links->waiting, waiting_link) {
+    LIST_FOR_EACH (struct guest, g, &guests_of(s)->waiting, waiting_link) {
         if (host_of(g->session)->ready(g->session) &&
             may_run(g, &first_waiting(g)->head)) {
             return true;
@@ -330,7 +348,7 @@ bool guests_have_work(const struct core *s)
 
 void guests_work(struct core *s)
 {
-    struct list_link *next = s->links->waiting.first;
+    struct list_link *next = guests_of(s)->waiting.first;
 
     core_set_held(s, true);
     while (next != NULL) {
@@ -368,14 +386,16 @@ static void guest_open(struct link *l, const struct link_head *h,
                        struct bytes address)
 {
     struct core *s = l->carrier->core;
-    struct guest *g =
-        s->links->n_clients < LINK_CLIENTS_MAX ? calloc(1, sizeof *g) : NULL;
-    bool is_added = g != NULL && table_add(&l->by_id, &g->by_id, h->client);
+    struct guest *g = guests_of(s)->n_clients < LINK_CLIENTS_MAX
+                          ? calloc(1, sizeof *g)
+                          : NULL;
+    bool is_added =
+        g != NULL && table_add(&guests_on(l)->by_id, &g->by_id, h->client);
 
     if (!is_added ||
         host_of(l->carrier)->open(s, guest_output, g, &g->session) != 0) {
         if (is_added) {
-            table_remove(&l->by_id, &g->by_id);
+            table_remove(&guests_on(l)->by_id, &g->by_id);
         }
         free(g);
         link_put(l,
@@ -389,8 +409,8 @@ static void guest_open(struct link *l, const struct link_head *h,
                               .replied = replied,
                               .messages = messages,
                               .rewrite = rewrite};
-    list_append(&l->guests, &g->guest_link);
-    s->links->n_clients++;
+    list_append(&guests_on(l)->guests, &g->guest_link);
+    guests_of(s)->n_clients++;
     session_set_relay(g->session, &g->relay);
     set_address(g->session, l->carrier, address);
     if ((h->flags & LINK_WROTE) != 0) {
@@ -409,7 +429,7 @@ static void answer_ping(struct link *l)
     if (s->replica == NULL || s->clients->channels.n_subscribers == 0) {
         return;
     }
-    LIST_FOR_EACH (struct guest, g, &l->guests, guest_link) {
+    LIST_FOR_EACH (struct guest, g, &guests_on(l)->guests, guest_link) {
         if (subscriber_count(&client_of(g->session)->subscriber) > 0 &&
             buffer_size(&g->heads) == 0 &&
             g->index != replica_applied(s->replica)) {
@@ -420,7 +440,8 @@ static void answer_ping(struct link *l)
 
 static struct guest *find_guest(const struct link *l, uint64_t id)
 {
-    LIST_FOR_EACH (struct guest, g, table_chain(&l->by_id, id), by_id.chain) {
+    LIST_FOR_EACH (struct guest, g, table_chain(&guests_on(l)->by_id, id),
+                   by_id.chain) {
         if (g->by_id.hash == id) {
             return g;
         }
@@ -485,15 +506,27 @@ static bool handle(struct link *l, uint32_t argc, const struct bytes *argv)
     return g == NULL || to_guest(g, &h, argc - 1, argv + 1);
 }
 
+/* NULL: the session cannot be a carrier. */
+static struct link *open_link(struct session *carrier)
+{
+    struct guest_link *l = calloc(1, sizeof *l);
+
+    if (l == NULL || !link_init(&l->link, carrier)) {
+        free(l);
+        return NULL;
+    }
+    return &l->link;
+}
+
 void guests_submit(const struct guest_host *host, struct session *carrier,
                    uint32_t argc, const struct bytes *argv)
 {
     struct core *s = carrier->core;
     struct link *l =
-        carrier->carried != NULL ? carrier->carried : link_open(carrier);
+        carrier->carried != NULL ? carrier->carried : open_link(carrier);
     bool was_held = s->held;
 
-    s->links->host = host;
+    guests_of(s)->host = host;
     /* No client is closed by its output callback while its frame runs. */
     if (!was_held) {
         core_set_held(s, true);
@@ -514,13 +547,15 @@ void guests_close(struct session *carrier)
 {
     struct link *l = carrier->carried;
 
-    while (!list_is_empty(&l->guests)) {
-        guest_close(LIST_ITEM(l->guests.first, struct guest, guest_link));
+    while (!list_is_empty(&guests_on(l)->guests)) {
+        guest_close(
+            LIST_ITEM(guests_on(l)->guests.first, struct guest, guest_link));
     }
-    link_free(l);
+    link_close(l);
+    free(l);
 }
 
 void guests_applied(struct core *s)
 {
-    frame_messages(s->links);
+    frame_messages(guests_of(s));
 }

@@ -33,6 +33,16 @@ struct guest_host {
     void (*close)(struct session *session);
 };
 
+/* A zeroed one is empty. */
+struct guests {
+    struct links links; /* first: core.links points to it */
+    const struct guest_host *host;
+    struct list waiting;  /* clients with requests that were not admitted */
+    struct list messaged; /* clients with messages of the present entry */
+    uint64_t n_clients;
+    uint64_t waiting_bytes, unread_bytes; /* of all clients */
+};
+
 /* Handle a frame. The first one makes the session a carrier. host is retained.
  */
 void guests_submit(const struct guest_host *host, struct session *carrier,

@@ -1,6 +1,5 @@
 #include "node/service/link.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "node/client/client.h"
@@ -228,22 +227,18 @@ bool link_change_session(struct link *l, const struct link_head *h,
 
 /* ---- life ---- */
 
-struct link *link_open(struct session *carrier)
+bool link_init(struct link *l, struct session *carrier)
 {
-    struct link *l = carrier->face != FACE_SENTINEL && carrier->relay == NULL &&
-                             carrier->last_command == NULL &&
-                             session_first(carrier) == NULL
-                         ? calloc(1, sizeof *l)
-                         : NULL;
-
-    if (l != NULL) {
-        l->carrier = carrier;
-        list_append(&carrier->core->links->all, &l->link);
-        session_set_carried(carrier, l);
-        (void)session_set_label(carrier, SESSION_NAME, bytes_of("gateway"));
-        link_trust(l, carrier);
+    if (carrier->face == FACE_SENTINEL || carrier->last_command != NULL ||
+        session_first(carrier) != NULL) {
+        return false;
     }
-    return l;
+    l->carrier = carrier;
+    list_append(&carrier->core->links->all, &l->link);
+    session_set_carried(carrier, l);
+    (void)session_set_label(carrier, SESSION_NAME, bytes_of("gateway"));
+    link_trust(l, carrier);
+    return true;
 }
 
 bool link_is_trusted(const struct session *carrier)
@@ -251,7 +246,7 @@ bool link_is_trusted(const struct session *carrier)
     return carrier->carried->is_trusted;
 }
 
-void link_free(struct link *l)
+void link_close(struct link *l)
 {
     struct session *carrier = l->carrier;
 
@@ -260,7 +255,6 @@ void link_free(struct link *l)
     }
     list_remove(&carrier->core->links->all, &l->link);
     session_set_carried(carrier, NULL);
-    free(l);
 }
 
 /* ---- events ---- */

@@ -13,7 +13,6 @@
 #ifndef NODE_SERVICE_LINK_H
 #define NODE_SERVICE_LINK_H
 
-#include "node/client/table.h"
 #include "node/command/user.h"
 #include "node/session/core.h"
 #include "node/session/link_frame.h"
@@ -34,13 +33,9 @@ enum {
     LINK_KEPT_COUNT_MS = 250 /* between two counts */
 };
 
-struct guest_host;
-
 struct link {
     struct list_link link;
     struct session *carrier;
-    struct table by_id;
-    struct list guests;
     bool is_trusted, has_ended;
     char user[USER_NAME_MAX + 1]; /* of the first login */
     struct stamp stamp;           /* the session and the epoch */
@@ -52,20 +47,15 @@ struct link {
 
 /* A zeroed one is empty. */
 struct links {
-    const struct guest_host *host;
     struct list all;
-    struct list waiting;  /* clients with requests that were not admitted */
-    struct list messaged; /* clients with messages of the present entry */
-    uint64_t n_clients;
-    uint64_t waiting_bytes, unread_bytes; /* of all clients */
-    uint64_t cluster;                     /* 0: unknown */
+    uint64_t cluster;              /* 0: unknown */
     uint64_t kept_bytes, count_ms; /* the last count; the time of the next */
 };
 
-/* Make a session a carrier. NULL: it cannot be one. */
-struct link *link_open(struct session *carrier);
+/* Make a session the carrier of a zeroed link. False: it cannot be one. */
+bool link_init(struct link *l, struct session *carrier);
 /* Its clients must be closed. */
-void link_free(struct link *l);
+void link_close(struct link *l);
 /* Let the owner close it, and run no more requests of its clients. */
 void link_end(struct link *l);
 /* Send a frame; body is borrowed. */

@@ -27,7 +27,7 @@ struct service {
     struct core core;
     struct clients clients;
     struct admin admin;
-    struct links links;
+    struct guests guests;
 };
 
 struct core *service_core(struct service *service)
@@ -100,7 +100,7 @@ int service_new(const struct service_options *options, const struct node_io *io,
     }
     s = &service->core;
     core_bind(s, advance_all, serve, &service->clients, &service->admin,
-              &service->links);
+              &service->guests.links);
     service_configure(service, options);
     (void)access_set_passwords(s, &(const struct passwords){.first = ""});
     operation_init(s);

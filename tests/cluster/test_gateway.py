@@ -6,23 +6,26 @@ import contextlib
 import os
 import signal
 import socket
+import ssl
 import subprocess
 import threading
 import unittest
 from pathlib import Path
 from typing import Any, Callable, Iterator
 
-from testbed import (Cluster, Connection, Node, Refusal, inline, take_programs, until)
+from testbed import Cluster, Connection, Ctl, Node, Refusal, take_programs, until
 
 CTL, PROGRAM = take_programs()
 GATEWAY = str(Path(PROGRAM).with_name('concordkv-gateway'))
+CERTIFICATES = Path(__file__).resolve().parents[2] / 'scripts/certificates'
+MIB = 1 << 20
 
 
 class Gateway(Node):
     def __init__(self, cluster: Cluster, *options: object, at: Any = None) -> None:
         super().__init__(GATEWAY, cluster.dir, label=f'gateway{len(os.listdir(cluster.dir))}')
         endpoints = ','.join(node.address for node in at or cluster.nodes)
-        self.options = ['--endpoints', endpoints, '--wait-ms', '30s', *options]
+        self.options = ['--endpoints', endpoints, '--wait-ms', '50s', *options]
         cluster.enter_context(self).start().until_logged('gateway_started')
 
     def command(self, *options: object) -> list[str]:
@@ -129,25 +132,239 @@ def running(n: int = 3, *options: object) -> Iterator[Cluster]:
         yield cluster.start()
 
 
+def number(node: Node, field: str) -> int:
+    return int(node.info()[field])
+
+
+def log_grows(node: Node, action: Callable[[], object]) -> int:
+    """Return the number of entries that an action adds."""
+    before = number(node, 'raft_applied_index')
+    action()
+    return number(node, 'raft_applied_index') - before
+
+
 class Failovers(unittest.TestCase):
+    def assert_error(self, reply: object, start: str) -> None:
+        self.assertIsInstance(reply, Refusal)
+        self.assertTrue(str(reply).startswith(start), reply)
+
     def test_gateway_faults_of_nodes_are_invisible(self) -> None:
         with running() as cluster:
+            cluster.leader().call('ACL', 'SETUSER', 'app', 'on', '>secret', '~*', '&*', '+@all')
             gateway = Gateway(cluster, at=cluster.nodes[:1])
-            with Load(gateway.port) as load:
-                for fault in ['kill', 'freeze', 'stop'] * int(os.environ.get('ROUNDS', 2)):
+            with Load(gateway.port, 'app', 'secret') as load:
+                for fault in 'kill', 'freeze', 'stop', 'kill', 'replace':
                     load.progress()
                     leader = cluster.leader()
-                    getattr(leader, fault)()
+                    if fault == 'replace':
+                        leader.kill()
+                        leader.dir.rename(cluster.dir / 'lost')
+                        leader.start()
+                        cluster.ctl('member replace', leader.number)
+                    else:
+                        getattr(leader, fault)()
                     load.progress()
                     if fault == 'freeze':
                         leader.resume()
                     cluster.start()
                 load.progress()
-            self.assertGreaterEqual(gateway.metric('failovers_total'), 6)
+            self.assertGreaterEqual(gateway.metric('failovers_total'), 5)
             self.assertEqual(gateway.metric('connections_closed_total'), 0)
             gateway.stop()
-            if os.environ.get('SHOW'):
-                print(gateway.logged(), load.done)
+            until(lambda: number(cluster.leader(), 'once_tokens') == 0, 'the session has ended')
+
+    def test_gateway_state_of_connections_survives_a_failover(self) -> None:
+        with running() as cluster, contextlib.ExitStack() as stack:
+            gateway = Gateway(cluster)
+            reader, watcher, aborted, selects = (
+                stack.enter_context(Connection(gateway.port)) for _ in range(4))
+            resp3 = stack.enter_context(socket.create_connection(('127.0.0.1', gateway.port), 60))
+            lines = stack.enter_context(resp3.makefile('rb'))
+            resp3.sendall(b'HELLO 3 SETNAME three\r\nECHO end\r\n')
+            while lines.readline() != b'end\r\n':
+                pass
+            watcher.call('WATCH', 'k')
+            aborted.send(['MULTI'], ['NOSUCH'])
+            self.assert_error([aborted.receive(), aborted.receive()][1], 'ERR unknown')
+            selects.send(['MULTI'], ['SELECT', 2], ['SET', 'k', 'two'], ['EXEC'])
+            self.assertEqual([selects.receive() for _ in range(4)][3], ['OK', 'OK'])
+            reader.send(['XREAD', 'BLOCK', 0, 'STREAMS', 's', '$'])
+            leader = cluster.leader()
+            until(lambda: number(leader, 'blocked_clients') == 1, 'XREAD waits')
+            selects.call('PING')  # the gateway has got all that the node has sent before
+            gateway.freeze()
+            leader.kill()
+            other = next(node for node in cluster.nodes if node is not leader)
+            until(lambda: other.call('XADD', 's', '1-1', 'f', 'v'))
+            gateway.resume()
+            self.assertEqual(reader.receive(), [['s', [['1-1', ['f', 'v']]]]])
+            watcher.send(['MULTI'], ['SET', 'k', 1], ['EXEC'])
+            self.assertEqual([watcher.receive() for _ in range(3)], ['OK', 'QUEUED', None])
+            aborted.send(['SET', 'k', 1], ['EXEC'])
+            self.assert_error([aborted.receive(), aborted.receive()][1], 'EXECABORT')
+            self.assertEqual(selects.call('GET', 'k'), 'two')
+            resp3.sendall(b'GET k\r\nCLIENT GETNAME\r\n')
+            self.assertEqual([lines.readline() for _ in range(3)],
+                             [b'_\r\n', b'$5\r\n', b'three\r\n'])
+
+    def test_gateway_without_a_majority_fails_requests_and_continues(self) -> None:
+        with running() as cluster:
+            gateway = Gateway(cluster, '--wait-ms', 500)
+            with Connection(gateway.port) as c:
+                until(lambda: c.call('SET', 'k', 1))
+                for node in cluster.nodes:
+                    node.kill()
+                until(lambda: gateway.page('/readyz')[0] == 503, 'the gateway is not ready')
+                self.assertEqual(gateway.page('/livez')[0], 200)
+                c.send(['MULTI'], ['INCR', 'k'], ['EXEC'], ['INCR', 'k'])
+                for _ in range(4):
+                    self.assert_error(c.receive(), 'CLUSTERDOWN')
+                cluster.start()
+                self.assertEqual(until(lambda: c.call('GET', 'k')), '1')
+
+    def test_gateway_continues_on_a_restored_cluster(self) -> None:
+        with running(1) as cluster:
+            node = cluster.nodes[0]
+            gateway = Gateway(cluster)
+            with Connection(gateway.port) as c, Connection(gateway.port) as subscriber:
+                subscriber.call('SUBSCRIBE', 'news')
+                c.call('INCR', 'k')
+                cluster.ctl('backup', cluster.dir / 'backup')
+                c.call('INCR', 'k')
+                node.kill()
+                node.dir.rename(cluster.dir / 'lost')
+                Ctl(CTL)('restore', cluster.dir / 'backup', '--data-dir', node.dir,
+                         '--cluster-name', 'concordkv', '--initial-cluster', f'1={node.peer}')
+                node.start()
+                self.assertEqual(c.call('INCR', 'k'), 2)
+                self.assertRaises(OSError, subscriber.receive)
+
+    def test_gateway_below_level_4_reports_it_and_waits(self) -> None:
+        with running(1, '--feature-level-max', 3) as cluster:
+            gateway = Gateway(cluster)
+            until(lambda: gateway.page('/readyz')[2].startswith('old_level'), 'it reports it')
+            with Connection(gateway.port) as c:
+                c.send(['INCR', 'k'])
+                cluster.nodes[0].call('CONFIG', 'SET', 'feature-level-max', 0)
+                self.assertEqual(c.receive(), 1)
+
+
+class OneNode(unittest.TestCase):
+    def setUp(self) -> None:
+        self.stack = contextlib.ExitStack()
+        self.addCleanup(self.stack.close)
+
+    def start(self, *options: object) -> Connection:
+        self.cluster = self.stack.enter_context(running(1))
+        self.node, self.gateway = self.cluster.nodes[0], Gateway(self.cluster, *options)
+        return self.connect()
+
+    def connect(self) -> Connection:
+        return self.stack.enter_context(Connection(self.gateway.port))
+
+    def test_gateway_looks_like_one_master(self) -> None:
+        c = self.start()
+        self.assertEqual(c.call('ROLE')[0], 'master')
+        replies = self.gateway.inline(
+            'CLUSTER INFO', 'SHUTDOWN', 'CLIENT REPLY OFF', 'INCR n', 'CLIENT REPLY ON',
+            'CLIENT REPLY SKIP', 'INCR n', 'ONCE t INCR n', 'ONCE t INCR n', 'QUIT', 'INCR n')
+        self.assertRegex(replies, r'^-ERR [^\n]*disabled\r\n-ERR SHUTDOWN[^\n]*\n'
+                                  r'\+OK\r\n:3\r\n:3\r\n\+OK\r\n$')
+        self.assertRegex(self.gateway.inline('INCR n', '*x'), r'^:4\r\n-ERR Protocol error')
+
+    def test_gateway_polls_write_no_entry(self) -> None:
+        c = self.start()
+        c.call('SET', 'lock', 1)
+        polls = (['LPOP', 'q'], ['SET', 'lock', 2, 'NX'],
+                 ['EVAL', 'return redis.call("LPOP", "q")', 0], ['BLPOP', 'q', 0.001])
+        for poll in polls:
+            c.call(*poll)  # the leader learns that it changes nothing
+            self.assertEqual(log_grows(self.node, lambda: [c.call(*poll) for _ in range(20)]), 0)
+
+    def test_gateway_above_the_memory_limit_drains_queues(self) -> None:
+        c = self.start()
+        self.node.call('RPUSH', 'q', *['x' * MIB] * 24)
+        self.node.call('CONFIG', 'SET', 'memory-max', 16 * MIB)
+        self.assertRaisesRegex(Refusal, '^OOM', c.call, 'SET', 'k', 'v')
+        for _ in range(24):
+            self.assertEqual(len(c.call('BLPOP', 'q', 0)[1]), MIB)
+        until(lambda: c.call('ONCE', 't', 'SET', 'k', 'v'), 'the memory is free')
+
+    def test_gateway_large_values_pass_and_leave_no_reply_behind(self) -> None:
+        c = self.start()
+        value = 'v' * (64 * MIB)
+        c.call('SET', 'k', value)
+        self.assertTrue(c.call('GETDEL', 'k') == value)
+        until(lambda: number(self.node, 'used_memory_tokens') < MIB, 'the reply is deleted')
+        self.assertLess(self.gateway.metric('buffered_bytes'), MIB)
+
+    def test_gateway_slow_and_blocked_clients_delay_no_other(self) -> None:
+        c = self.start('--memory-max', '16MiB')
+        c.call('SET', 'k', 'v' * MIB)
+        slow, blocked, greedy = self.connect(), self.connect(), self.connect()
+        slow.send(*[['GET', 'k']] * 100)
+        blocked.send(['BLPOP', 'q', 0], *[['INCR', 'n']] * 3000)
+        with contextlib.suppress(OSError):
+            greedy.socket.sendall(b'*2\r\n$4\r\nECHO\r\n$30000000\r\n' + b'x' * 20 * MIB)
+        self.assertRaises(OSError, greedy.receive)
+        self.assertEqual([c.call('INCR', 'n'), c.call('RPUSH', 'q', 'job')], [1, 1])
+        self.assertEqual([blocked.receive() for _ in range(3001)][-1], 3001)
+        self.assertEqual({len(slow.receive()) for _ in range(100)}, {MIB})
+
+    def test_gateway_stop_finishes_what_has_begun(self) -> None:
+        c = self.start()
+        blocked = self.connect()
+        blocked.send(['BLPOP', 'q', 0])
+        until(lambda: number(self.node, 'blocked_clients') == 1, 'BLPOP waits')
+        c.call('MULTI')
+        self.gateway.process.send_signal(signal.SIGTERM)
+        self.assertRaises(OSError, blocked.receive)
+        c.call('RPUSH', 'q', 'job')
+        self.assertEqual(c.call('EXEC'), [1])
+        self.assertRaises(OSError, c.receive)
+        self.assertEqual(self.gateway.process.wait(60), 0)
+        self.assertEqual(self.node.call('LLEN', 'q'), 1)
+
+    def test_gateway_above_max_clients_refuses(self) -> None:
+        self.start('--max-clients', 1).call('PING')
+        self.assertIn('max number of clients', str(self.connect().receive()))
+
+    def test_gateway_with_tls_and_a_password_holds_no_rights(self) -> None:
+        cluster = self.stack.enter_context(Cluster(CTL, PROGRAM, 1))
+        files = cluster.dir / 'tls'
+        subprocess.run([CERTIFICATES, files], check=True, capture_output=True)
+        (cluster.dir / 'password').write_text('secret\n')
+        tls = '--tls-cert-file', files / 'node.crt', '--tls-key-file', files / 'node.key'
+        cluster.nodes[0].start(*tls, '--password-file', cluster.dir / 'password')
+        path = cluster.dir / 'socket'
+        self.gateway = Gateway(cluster, *tls, '--cacert', files / 'ca.crt', '--unix-socket', path)
+        secure, local = self.connect(), self.connect()
+        secure.input.close()
+        secure.socket = ssl.create_default_context(cafile=files / 'ca.crt').wrap_socket(
+            secure.socket, server_hostname='localhost')
+        local.__exit__()
+        local.socket = socket.socket(socket.AF_UNIX)
+        local.socket.connect(str(path))
+        for c in secure, local:
+            c.input = c.socket.makefile('rb')
+            for _ in range(45):  # together more than a node allows a link without a login
+                self.assertRaisesRegex(Refusal, '^NOAUTH', c.call, 'SET', 'k', 'v' * 1000)
+            self.assertRaisesRegex(Refusal, '^NOAUTH', c.call, 'SET', 'k', 'v' * MIB)
+            self.assertRaisesRegex(Refusal, '^WRONGPASS', c.call, 'AUTH', 'wrong')
+        secure.send(['AUTH', 'secret'], ['SET', 'k', 'v' * MIB])
+        self.assertEqual([secure.receive(), secure.receive()], ['OK', 'OK'])
+        self.assertRaisesRegex(Refusal, '^NOAUTH', local.call, 'GET', 'k')
+        cluster.nodes[0].kill()
+        cluster.nodes[0].start(*tls, '--password-file', cluster.dir / 'password')
+        self.assertEqual(len(secure.call('GETDEL', 'k')), MIB)
+        Gateway(cluster, '--cacert', files / 'ca.crt', '--tls-name', 'other').until_logged(
+            'hostname mismatch')
+
+    def test_gateway_invalid_options_are_rejected(self) -> None:
+        for words in ([], ['--endpoints', 'a:b'], ['--endpoints', 'a:1', '--wait-ms', '0'],
+                      ['--endpoints', 'a:1', '--key', 'k'], ['--endpoints'], ['--nothing']):
+            done = subprocess.run([GATEWAY, *words], capture_output=True, timeout=60, check=False)
+            self.assertEqual((done.returncode, done.stderr.count(b'\n')), (2, 1), words)
 
 
 if __name__ == '__main__':
