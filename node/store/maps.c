@@ -215,8 +215,15 @@ void store_reclaim_elements(struct store *s, size_t n)
 {
     enum { STEP = 256 };
 
-    for (; n > 0 && elements_reclaim(s, n < STEP ? n : STEP);
-         n -= n < STEP ? n : STEP) {
+    while (n > 0) {
+        uint64_t n_before = s->counts.n_elements, n_done;
+
+        if (!elements_reclaim(s, n < STEP ? n : STEP)) {
+            return;
+        }
+        n_done = n_before - s->counts.n_elements; /* above STEP with runs */
+        n_done = n_done > STEP ? n_done : STEP;
+        n -= n < n_done ? n : (size_t)n_done;
         store_pace(s, (uint64_t)STEP * STORE_WORK_SEARCH);
     }
 }

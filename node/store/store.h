@@ -165,7 +165,7 @@ void store_swap(struct store *s, unsigned a, unsigned b);
  * have left: free about n items. True if there are more. No collection may be
  * open. */
 bool store_reclaim(struct store *s, size_t n);
-/* The same for the elements of deleted collections alone. Calls store_pace. */
+/* Free about n elements of deleted collections. Calls store_pace. */
 void store_reclaim_elements(struct store *s, size_t n);
 /* Has it ever held a collection, a script or a setting? Releases 0.1 and 0.2
  * cannot load it then. */

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "node/store/elements.h"
+#include "node/store/node.h"
 #include "node/store/place.h"
 #include "node/store/runs.h"
 #include "util/err.h"
@@ -421,14 +422,15 @@ static void add_run(struct collection *c, struct store_item *run)
 static void copy_run(struct collection *to, struct store_item *run, unsigned i,
                      unsigned n)
 {
-    struct store_item *part = n < run_of(run)->count
-                                  ? run_slice(run, i, n, true)
-                                  : store_item_ref(run);
+    struct store_item *part =
+        n < run_of(run)->count ? run_slice(run, i, n, true) : run;
     struct store_item *copy = NULL;
 
     if (part != NULL) {
         copy = run_copy(part, to->head.id, to->store->epoch,
                         &to->head.element_max);
+    }
+    if (part != NULL && part != run) {
         store_item_unref(part);
     }
     add_run(to, copy);
@@ -458,6 +460,9 @@ void unpacked_copy(struct collection *to, const struct collection *from,
 
             n_copied =
                 n_copied < end - rank ? n_copied : (unsigned)(end - rank);
+            if (i + 1 < n_items && item_is_run(items[i + 1])) {
+                node_prefetch(items[i + 1], run_of(items[i + 1])->size);
+            }
             if (item_is_run(items[i])) {
                 copy_run(to, items[i], at, n_copied);
             } else {

@@ -399,6 +399,21 @@ static void test_runs_removal_of_many_runs_reaches_a_follower(void **state)
     }
 }
 
+static void test_runs_reclaim_counts_their_elements(void **state)
+{
+    enum { N = 100000 };
+    struct store *s = new_store();
+    struct store_counts counts;
+
+    (void)state;
+    fill(s, STORE_LIST, 0, N);
+    assert_int_equal(store_delete(s, 0, bytes_of("q")), 0);
+    store_reclaim_elements(s, N / 4);
+    store_get_counts(s, &counts);
+    assert_in_range(counts.n_elements, N / 4, N - N / 4);
+    store_free(s);
+}
+
 static void test_runs_view_skips_runs_with_only_removals(void **state)
 {
     enum { N = 200000, EVERY = 100 };
@@ -559,6 +574,7 @@ int main(void)
         cmocka_unit_test(test_runs_random_changes_match_the_model),
         cmocka_unit_test(test_runs_delta_has_only_what_changed),
         cmocka_unit_test(test_runs_removal_of_many_runs_reaches_a_follower),
+        cmocka_unit_test(test_runs_reclaim_counts_their_elements),
         cmocka_unit_test(test_runs_view_skips_runs_with_only_removals),
         cmocka_unit_test(test_runs_deleted_keys_are_limited_by_their_number),
         cmocka_unit_test(test_runs_short_elements_take_few_more_bytes),
