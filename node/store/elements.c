@@ -8,7 +8,7 @@
 #include "util/array.h"
 #include "util/err.h"
 
-enum { RECLAIM_BATCH = 64, PAGE_BYTES = 4096 };
+enum { PAGE_BYTES = 4096 };
 
 static const struct bytes none = {NULL, 0};
 static const char last_id_key[] = "last_id"; /* in STORE_SETTINGS */
@@ -359,68 +359,76 @@ bool elements_were_dropped(const struct tree *dropped,
     return slot != NULL && (*slot)->epoch < epoch;
 }
 
-/* The first items of a tree whose keys begin with a dropped id. */
-static size_t find_batch(const struct tree *t, const struct store_item *dropped,
-                         struct store_item *items[RECLAIM_BATCH])
+/* Move an iterator to the first item of a dropped id. False if there is none.
+ */
+static bool seek_dropped(struct tree_iter *it, const struct tree *t,
+                         const struct store_item *dropped)
 {
     struct bytes id = store_item_key(dropped);
-    struct tree_iter it;
-    size_t n = 0;
+    const struct store_item *first;
 
-    tree_seek(&it, t, &id, true);
-    while (n < RECLAIM_BATCH && (items[n] = tree_next(&it)) != NULL &&
-           id_of(items[n]) == id_of(dropped)) {
-        n++;
-    }
-    return n;
+    tree_seek(it, t, &id, true);
+    first = tree_here(it);
+    return first != NULL && id_of(first) == id_of(dropped);
 }
 
-/* Remove an element of a dropped id. If the id was dropped after a view was
- * opened, the view keeps the element. False: out of memory. */
-static bool reclaim_element(struct store *s, struct store_db *map,
-                            const struct store_item *dropped,
-                            struct store_item *item)
+/* If an id was dropped after a view was opened, the view may still need its
+ * element. False: out of memory. */
+static bool keep_for_view(struct store *s, const struct store_db *map,
+                          const struct store_item *dropped,
+                          struct store_item *element)
 {
     struct tree *aside = s->view != NULL && dropped->epoch == s->epoch
-                             ? store_view_aside(s->view, map, item)
+                             ? store_view_aside(s->view, map, element)
                              : NULL;
 
-    if (aside != NULL && tree_insert(aside, item) != 0) {
-        return false;
-    }
-    (void)tree_remove(&map->tree, store_item_key(item));
-    lookup_invalidate(s);
-    store_uncount(s, map, item);
-    if (aside == NULL) {
-        store_item_unref(item);
+    if (aside != NULL) {
+        if (tree_insert(aside, element) != 0) {
+            return false;
+        }
+        (void)store_item_ref(element);
     }
     return true;
 }
 
-/* Remove some items of a dropped id; if none is left, remove the id from
- * `dropped`. Returns the work done, which may exceed n_max by one item. */
+/* Remove items of a dropped id from one leaf, first those of the index. If none
+ * is left, remove the id from `dropped`. Returns the work done, which may
+ * exceed n_max by one item. */
 static size_t reclaim_batch(struct store *s, struct store_db *map,
                             const struct store_item *dropped, size_t n_max)
 {
-    struct store_item *items[RECLAIM_BATCH];
-    size_t n = find_batch(&map->order, dropped, items);
-    bool is_index = n > 0;
+    struct store_item *items[TREE_WIDTH];
+    struct store_item *const *slots;
+    struct tree_iter it;
+    bool is_index = seek_dropped(&it, &map->order, dropped);
+    unsigned n_slots, n = 0;
     size_t work = 1;
 
-    n = is_index ? n : find_batch(&map->tree, dropped, items);
-    if (n == 0) {
+    if (!is_index && !seek_dropped(&it, &map->tree, dropped)) {
         store_item_unref(tree_remove(&map->dropped, store_item_key(dropped)));
+        return work;
     }
-    for (size_t i = 0; i < n && (i == 0 || work < n_max); i++) {
-        work += 1 + store_item_bytes(items[i]) / PAGE_BYTES;
-        if (is_index) {
-            struct tree_key_space space;
-
-            store_item_unref(tree_remove(
-                &map->order, tree_key(&map->order, items[i], &space)));
-        } else if (!reclaim_element(s, map, dropped, items[i])) {
-            return n_max;
+    slots = tree_slot(&it);
+    n_slots = tree_prefetch_slots(&it, n_max);
+    for (; n < n_slots && (n == 0 || work < n_max) &&
+           id_of(slots[n]) == id_of(dropped);
+         n++) {
+        items[n] = slots[n];
+        work += 1 + store_item_bytes(items[n]) / PAGE_BYTES;
+        if (!is_index && !keep_for_view(s, map, dropped, items[n])) {
+            work = n_max;
+            break;
         }
+    }
+    if (n > 0) {
+        tree_remove_at(is_index ? &map->order : &map->tree, &it, n);
+        lookup_invalidate(s);
+    }
+    for (unsigned i = 0; i < n; i++) {
+        if (!is_index) {
+            store_uncount(s, map, items[i]);
+        }
+        store_item_unref(items[i]);
     }
     return work;
 }

@@ -71,9 +71,18 @@ struct store_item **tree_slot(const struct tree_iter *it)
     return (struct store_item **)&leaf->keys[it->path[it->depth - 1].at];
 }
 
-unsigned tree_slots_left(const struct tree_iter *it)
+unsigned tree_prefetch_slots(const struct tree_iter *it, uint64_t n_max)
 {
-    return it->path[it->depth - 1].node->n - it->path[it->depth - 1].at;
+    const struct tree_node *leaf = it->path[it->depth - 1].node;
+    unsigned at = it->path[it->depth - 1].at, n = leaf->n - at;
+
+    n = n < n_max ? n : (unsigned)n_max;
+    for (unsigned i = at; i < at + n; i++) {
+        /* The counts of a run end in byte 63, which may be in the next line. */
+        __builtin_prefetch(leaf->keys[i], 1);
+        __builtin_prefetch((char *)leaf->keys[i] + NODE_LINE_BYTES - 1);
+    }
+    return n;
 }
 
 void tree_recount(struct tree *t, const struct tree_iter *it, int n)

@@ -3,7 +3,6 @@
 #include <assert.h>
 
 #include "node/store/elements.h"
-#include "node/store/node.h"
 #include "util/err.h"
 
 static const struct bytes none = {NULL, 0};
@@ -349,14 +348,11 @@ int runs_remove_whole(struct store *s, struct store_db *map,
                       const struct runs_spot *spot, uint64_t n_max)
 {
     struct store_item *const *slots = tree_slot(&spot->it);
-    unsigned n_slots = tree_slots_left(&spot->it), n = 0;
+    unsigned n_slots = tree_prefetch_slots(&spot->it, n_max), n = 0;
     struct target t = {s, &map->tree, map};
     struct store_item *runs[TREE_WIDTH];
     uint64_t n_elements = 0;
 
-    for (unsigned i = 0; i < n_slots && i < n_max; i++) {
-        node_prefetch(slots[i], 2 * (size_t)NODE_LINE_BYTES);
-    }
     for (; n < n_slots && item_is_run(slots[n]) &&
            n_elements + item_weight(slots[n]) <= n_max;
          n++) {
@@ -511,7 +507,8 @@ static bool try_run(struct tree *t, struct store_item *run)
  * That is worth its memory only if its values are short. */
 static bool is_worth_keeping(const struct store_item *run)
 {
-    return run_of(run)->size <= run_of(run)->count * DELETED_KEY_BYTES;
+    return store_item_bytes(run) <=
+           (size_t)run_of(run)->count * DELETED_KEY_BYTES;
 }
 
 int runs_add_keys(struct store *s, struct tree *t, struct store_item *run,

@@ -116,9 +116,10 @@ static inline void tree_iter_copy(struct tree_iter *to,
 }
 /* The slot of the item at which an iterator is. */
 struct store_item **tree_slot(const struct tree_iter *it);
-/* The number of slots from tree_slot to the end of its leaf. */
-unsigned tree_slots_left(const struct tree_iter *it);
-/* Remove the items in n slots from tree_slot on, at most tree_slots_left. The
+/* Count the slots from tree_slot to the end of its leaf, but at most n_max, and
+ * start to load their items into the processor's cache. */
+unsigned tree_prefetch_slots(const struct tree_iter *it, uint64_t n_max);
+/* Remove the items in n slots from tree_slot on, which must be in one leaf. The
  * caller releases them. The iterator is invalid afterwards. */
 void tree_remove_at(struct tree *t, const struct tree_iter *it, unsigned n);
 /* Call after a change of the run at an iterator: record its epoch, and that it
