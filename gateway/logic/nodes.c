@@ -184,7 +184,7 @@ static uint64_t silence_limit_ms(const struct gateway *g, uint64_t now_ms)
 
 static bool is_of_cluster(const struct gateway *g, const struct node *node)
 {
-    return node->cluster == g->cluster || node->cluster == 0 || g->cluster == 0;
+    return node->cluster == g->cluster || g->cluster == 0;
 }
 
 static bool leads(const struct node *node, uint64_t now_ms)
@@ -220,7 +220,7 @@ static struct node *best_other(struct gateway *g, uint64_t now_ms)
         if (node != g->active && (node->flags & LINK_READY) != 0 &&
             silent_ms(node, now_ms) < SILENCE_MIN_MS &&
             (is_of_cluster(g, node) ||
-             (node->is_endpoint && g->active == NULL &&
+             (node->is_endpoint && node->cluster != 0 && g->active == NULL &&
               now_ms - g->served_ms >= SILENCE_MAX_MS)) &&
             (best == NULL || is_better(g, node, best, now_ms))) {
             best = node;

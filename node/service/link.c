@@ -301,6 +301,12 @@ void links_announce(struct core *s)
 void links_set_cluster(struct core *s, const uint8_t *cluster_id)
 {
     struct byte_reader r = byte_reader(cluster_id, sizeof s->links->cluster);
+    uint64_t cluster = byte_get_u64(&r);
 
-    s->links->cluster = byte_get_u64(&r);
+    if (cluster != s->links->cluster) {
+        s->links->cluster = cluster;
+        LIST_FOR_EACH (struct link, l, &s->links->all, link) {
+            link_put_status(l);
+        }
+    }
 }

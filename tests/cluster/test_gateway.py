@@ -237,7 +237,7 @@ class Failovers(unittest.TestCase):
                          '--cluster-name', 'concordkv', '--initial-cluster', f'1={node.peer}')
                 node.start()
                 self.assertEqual(c.call('INCR', 'k'), 2)
-                self.assertRaises(OSError, subscriber.receive)
+                self.assertRaises(ConnectionError, subscriber.receive)
 
     def test_gateway_below_level_4_reports_it_and_waits(self) -> None:
         with running(1, '--feature-level-max', 3) as cluster:
@@ -306,7 +306,7 @@ class OneNode(unittest.TestCase):
         blocked.send(['BLPOP', 'q', 0], *[['INCR', 'n']] * 3000)
         with contextlib.suppress(OSError):
             greedy.socket.sendall(b'*2\r\n$4\r\nECHO\r\n$30000000\r\n' + b'x' * 20 * MIB)
-        self.assertRaises(OSError, greedy.receive)
+        self.assertRaises(ConnectionError, greedy.receive)
         self.assertEqual([c.call('INCR', 'n'), c.call('RPUSH', 'q', 'job')], [1, 1])
         self.assertEqual([blocked.receive() for _ in range(3001)][-1], 3001)
         self.assertEqual({len(slow.receive()) for _ in range(100)}, {MIB})
@@ -318,10 +318,10 @@ class OneNode(unittest.TestCase):
         until(lambda: number(self.node, 'blocked_clients') == 1, 'BLPOP waits')
         c.call('MULTI')
         self.gateway.process.send_signal(signal.SIGTERM)
-        self.assertRaises(OSError, blocked.receive)
+        self.assertRaises(ConnectionError, blocked.receive)
         c.call('RPUSH', 'q', 'job')
         self.assertEqual(c.call('EXEC'), [1])
-        self.assertRaises(OSError, c.receive)
+        self.assertRaises(ConnectionError, c.receive)
         self.assertEqual(self.gateway.process.wait(60), 0)
         self.assertEqual(self.node.call('LLEN', 'q'), 1)
 

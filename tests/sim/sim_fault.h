@@ -45,7 +45,7 @@ struct sim_faults {
     uint64_t held_until_us; /* a node in an entry; once in a run */
     uint64_t n_faults;
     uint64_t n_partitions;
-    uint64_t n_refusing; /* full disks and low limits */
+    uint64_t n_refusing; /* full disks, low limits and killed scripts */
 };
 
 void sim_faults_start(struct sim *sim);

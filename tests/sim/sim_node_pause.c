@@ -109,8 +109,10 @@ void sim_node_stepped(struct sim_node *n)
                                                  ? TRIAL_STEP_US
                                                  : sim->options.step_us);
         if (trial_is_active(n->replica) &&
-            sim_random_chance(&sim->client_random, 2)) {
-            (void)replica_kill_script(n->replica);
+            sim_random_chance(&sim->client_random, 2) &&
+            replica_kill_script(n->replica) == 0) {
+            sim_trace(sim, "n%u kills a script", n->id);
+            sim->faults.n_refusing++;
         }
         sim_fault_in_entry(n);
     }
