@@ -8,8 +8,6 @@ import subprocess
 import time
 from pathlib import Path
 
-from servers import HOST
-
 PROGRAMS = Path(__file__).resolve().parent / 'programs'
 TOUR_S, TOURS_MAX = 15, 4  # the time of the first attempt, which then doubles
 PROGRESS = 10  # operations that show that an application works
@@ -44,9 +42,8 @@ class Application:
             self.spawn(role)
 
     def spawn(self, role):
-        nodes = ','.join(f'{HOST}:{port}' for port in self.servers.ports)
         env = {'PATH': '/usr/bin:/bin', 'LANG': 'C.UTF-8', 'APP_DIR': self.dir,
-               'APP_NODES': nodes, 'PYTHONDONTWRITEBYTECODE': '1', 'PYTHONUNBUFFERED': '1'}
+               'PYTHONDONTWRITEBYTECODE': '1', 'PYTHONUNBUFFERED': '1', **self.servers.variables()}
         with open(self.dir / f'{role}.log', 'a') as log:
             self.processes[role] = subprocess.Popen(
                 self.commands[role], cwd=PROGRAMS, env=env, stdin=subprocess.DEVNULL,

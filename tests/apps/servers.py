@@ -21,6 +21,10 @@ class Servers:
     """`ports` are those of the Sentinels."""
     ports = []
 
+    def variables(self):
+        """What a program gets as its addresses."""
+        return {'APP_NODES': ','.join(f'{HOST}:{port}' for port in self.ports)}
+
     def connect(self, port, db=0):
         return redis.Redis(HOST, port, db, socket_timeout=WAIT_S, retry=Retry(NoBackoff(), 0))
 

@@ -6,17 +6,21 @@ import uuid
 
 import journal
 from celery import Celery, chord
-from journal import NODES
+from journal import NODES, URL
 
 BATCH = 1000
 REPORT_BYTES = 10_000_000
 
-url = ';'.join(f'sentinel://{host}:{port}/2' for host, port in NODES)
-options = {'master_name': 'concordkv', 'socket_timeout': 10,
-           'sentinel_kwargs': {'socket_timeout': 2}}
-app = Celery(broker=url, backend=url)
-app.conf.update(broker_transport_options=options, result_backend_transport_options=options,
-                redis_socket_timeout=10, task_acks_late=True, broker_connection_max_retries=None)
+if URL:
+    app = Celery(broker=f'{URL}/2', backend=f'{URL}/2')
+else:
+    url = ';'.join(f'sentinel://{host}:{port}/2' for host, port in NODES)
+    options = {'master_name': 'concordkv', 'socket_timeout': 10,
+               'sentinel_kwargs': {'socket_timeout': 2}}
+    app = Celery(broker=url, backend=url)
+    app.conf.update(broker_transport_options=options, result_backend_transport_options=options,
+                    redis_socket_timeout=10, task_acks_late=True,
+                    broker_connection_max_retries=None)
 
 
 @app.task(name='job', ignore_result=True)

@@ -4,7 +4,7 @@ import sys
 import journal
 from django.conf import settings
 from django.core.cache import cache
-from journal import NODES
+from journal import NODES, URL
 
 DJANGO_REDIS_CONNECTION_FACTORY = 'django_redis.pool.SentinelConnectionFactory'
 CACHES = {'default': {
@@ -27,7 +27,12 @@ def tour():
     assert cache.keys('page:*') == []
 
 
-settings.configure(CACHES=CACHES, DJANGO_REDIS_CONNECTION_FACTORY=DJANGO_REDIS_CONNECTION_FACTORY)
+if URL:
+    CACHES = {'default': {'BACKEND': 'django_redis.cache.RedisCache', 'LOCATION': f'{URL}/4'}}
+    settings.configure(CACHES=CACHES)
+else:
+    settings.configure(CACHES=CACHES,
+                       DJANGO_REDIS_CONNECTION_FACTORY=DJANGO_REDIS_CONNECTION_FACTORY)
 if sys.argv[1] == 'tour':
     tour()
 else:

@@ -1,7 +1,8 @@
 <?php
-// What the PHP programs share: the nodes, the journal and the state (../README.md).
+// What the PHP programs share: the addresses, the journal and the state (../README.md).
 const PAUSE_US = 50000;
 const LEASE_S = 3600;
+define('URL', getenv('APP_URL')); // of a gateway; false: the program connects to NODES
 define('NODES', array_map(fn ($node) => explode(':', $node), explode(',', getenv('APP_NODES'))));
 
 function note(string $event, string $key, string $value = ''): void

@@ -1,10 +1,12 @@
-"""What the Python programs share: the nodes, the journal and the state (../README.md)."""
+"""What the Python programs share: the addresses, the journal and the state (../README.md)."""
 import itertools
 import os
 import time
 
-NODES = [(host, int(port))
-         for host, port in (node.split(':') for node in os.environ['APP_NODES'].split(','))]
+URL = os.environ.get('APP_URL')  # of a gateway; None: the program connects to NODES
+NODES = [] if URL else [
+    (host, int(port))
+    for host, port in (node.split(':') for node in os.environ['APP_NODES'].split(','))]
 PAUSE_S = 0.05
 BACKLOG_PAUSE_S = 1
 LIMIT = 10  # as in ../checks.py

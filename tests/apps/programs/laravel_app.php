@@ -98,7 +98,7 @@ class Reporter implements Contracts\Debug\ExceptionHandler
     }
 }
 
-function application(): Manager
+function sentinel_settings(): array
 {
     $sentinels = array_map(fn ($node) => "tcp://$node[0]:$node[1]?timeout=2&read_write_timeout=2", NODES);
     $redis = [
@@ -109,6 +109,12 @@ function application(): Manager
                           'parameters' => ['database' => 9, 'read_write_timeout' => 10]],
         ],
     ];
+    return $redis;
+}
+
+function application(): Manager
+{
+    $redis = URL ? ['client' => 'phpredis', 'default' => ['url' => URL . '/9']] : sentinel_settings();
     $connection = ['driver' => 'redis', 'queue' => 'default', 'retry_after' => 90, 'migration_batch_size' => 100000];
     $app = Container::getInstance();
     $app->instance('redis', new RedisManager($app, $redis['client'], $redis));
@@ -168,7 +174,7 @@ function tour(Manager $manager, WorkerOptions $options): void
 function fill(Contracts\Queue\Queue $queue, string $name, string $class, int $n_jobs, int $n_due): void
 {
     $queue->later(0, new $class(0), queue: $name);
-    $redis = $queue->getConnection()->client();
+    $redis = $queue->getConnection();
     $job = json_decode($redis->zrange("queues:$name:delayed", 0, 0)[0], true);
     for ($number = 1, $now = time(); $number < $n_jobs;) {
         $end = min($number + BATCH, $n_jobs, $number < $n_due ? $n_due : $n_jobs);
@@ -181,8 +187,8 @@ function fill(Contracts\Queue\Queue $queue, string $name, string $class, int $n_
         if ($end <= $n_due) {
             $redis->zadd("queues:$name:delayed", array_fill_keys($batch, $now));
         } else {
-            $redis->rpush("queues:$name", $batch);
-            $redis->rpush("queues:$name:notify", array_fill(0, count($batch), 1));
+            $redis->rpush("queues:$name", ...$batch);
+            $redis->rpush("queues:$name:notify", ...array_fill(0, count($batch), 1));
         }
     }
 }

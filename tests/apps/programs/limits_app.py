@@ -2,14 +2,17 @@
 import random
 
 import journal
-from journal import NODES
+from journal import NODES, URL
 from limits import parse
 from limits.storage import storage_from_string
 from limits.strategies import FixedWindowRateLimiter, MovingWindowRateLimiter
 
-hosts = ','.join(f'{host}:{port}' for host, port in NODES)
-storage = storage_from_string(f'redis+sentinel://{hosts}/concordkv', db=5,
-                              socket_timeout=10, sentinel_kwargs={'socket_timeout': 2})
+if URL:
+    storage = storage_from_string(f'{URL}/5')
+else:
+    hosts = ','.join(f'{host}:{port}' for host, port in NODES)
+    storage = storage_from_string(f'redis+sentinel://{hosts}/concordkv', db=5,
+                                  socket_timeout=10, sentinel_kwargs={'socket_timeout': 2})
 LIMITERS = [FixedWindowRateLimiter(storage), MovingWindowRateLimiter(storage)]
 LIMIT = parse(f'{journal.LIMIT}/day')
 newest = 0

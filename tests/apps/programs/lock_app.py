@@ -2,14 +2,17 @@
 import time
 
 import journal
-from journal import NODES
-from redis import RedisError
+from journal import NODES, URL
+from redis import Redis, RedisError
 from redis.exceptions import LockNotOwnedError
 from redis.sentinel import Sentinel
 
 LEASE_S = 3600
-sentinel = Sentinel(NODES, socket_timeout=10, sentinel_kwargs={'socket_timeout': 2})
-client = sentinel.master_for('concordkv', db=6)
+if URL:
+    client = Redis.from_url(f'{URL}/6')
+else:
+    sentinel = Sentinel(NODES, socket_timeout=10, sentinel_kwargs={'socket_timeout': 2})
+    client = sentinel.master_for('concordkv', db=6)
 
 
 def is_owned(name, operation):

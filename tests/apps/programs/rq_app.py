@@ -3,13 +3,17 @@ import sys
 import time
 
 import journal
-from journal import NODES
+from journal import NODES, URL
+from redis import Redis
 from redis.sentinel import Sentinel
 from rq import Queue, Worker
 from rq.job import Job
 
-SENTINEL = {'INSTANCES': NODES, 'MASTER_NAME': 'concordkv', 'DB': 3,
-            'SENTINEL_KWARGS': {'socket_timeout': 2}}
+if URL:
+    REDIS_URL = f'{URL}/3'
+else:
+    SENTINEL = {'INSTANCES': NODES, 'MASTER_NAME': 'concordkv', 'DB': 3,
+                'SENTINEL_KWARGS': {'socket_timeout': 2}}
 
 
 def finish(job):
@@ -28,8 +32,11 @@ def tour(queue):
 
 
 def main():
-    sentinel = Sentinel(NODES, socket_timeout=10, sentinel_kwargs={'socket_timeout': 2})
-    queue = Queue(connection=sentinel.master_for('concordkv', db=3))
+    if URL:
+        queue = Queue(connection=Redis.from_url(REDIS_URL))
+    else:
+        sentinel = Sentinel(NODES, socket_timeout=10, sentinel_kwargs={'socket_timeout': 2})
+        queue = Queue(connection=sentinel.master_for('concordkv', db=3))
     if sys.argv[1] == 'tour':
         tour(queue)
     else:

@@ -21,7 +21,7 @@ function session_path(): string
 
 function request(string $name): void
 {
-    session_save_path(session_path());
+    session_save_path(URL ? str_replace('redis:', 'tcp:', URL) : session_path());
     session_id($name);
     // Only a notice or a warning reports a failure to lock or to write.
     $problems = [];

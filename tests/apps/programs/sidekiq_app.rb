@@ -2,7 +2,8 @@
 require "sidekiq"
 require "sidekiq/api"
 
-NODES = ENV.fetch("APP_NODES").split(",").map { |node| node.split(":") }
+URL = ENV["APP_URL"] # of a gateway; nil: the program connects to NODES
+NODES = ENV.fetch("APP_NODES", "").split(",").map { |node| node.split(":") }
 DIR = ENV.fetch("APP_DIR")
 JOURNAL = File.open("#{DIR}/journal", "a").tap { |file| file.sync = true }
 PAUSE_S = 0.05
@@ -10,6 +11,7 @@ BACKLOG_PAUSE_S = 1
 
 redis = {url: "redis://concordkv/1", role: :master, network_timeout: 20,
          sentinels: NODES.map { |host, port| {host: host, port: port.to_i} }}
+redis = {url: "#{URL}/1"} if URL
 Sidekiq.configure_server { |config| config.redis = redis }
 Sidekiq.configure_client { |config| config.redis = redis }
 Sidekiq.logger.level = Logger::WARN

@@ -12,6 +12,9 @@ require __DIR__ . '/journal.php';
 
 function lock_factory(): LockFactory
 {
+    if (URL) {
+        return new LockFactory(StoreFactory::createStore(URL . '/7'));
+    }
     $hosts = implode('&', array_map(fn ($node) => "host[$node[0]:$node[1]]", NODES));
     $dsn = "redis:?$hosts&redis_sentinel=concordkv&dbindex=7&timeout=2&read_timeout=10";
     return new LockFactory(StoreFactory::createStore($dsn));

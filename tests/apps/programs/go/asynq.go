@@ -21,8 +21,15 @@ func asynqOptions() asynq.RedisFailoverClientOpt {
 	return options
 }
 
+func asynqConnection() asynq.RedisConnOpt {
+	if url != "" {
+		return must(asynq.ParseRedisURI(url + "/8"))
+	}
+	return asynqOptions()
+}
+
 func asynqLoad() {
-	producer := asynq.NewClient(asynqOptions())
+	producer := asynq.NewClient(asynqConnection())
 	clients(1, func(c client, job int) {
 		if _, err := os.Stat(dir + "/backlog"); err == nil {
 			time.Sleep(backlogPause)
@@ -48,15 +55,15 @@ func asynqWorker() {
 		return err
 	})
 	// The delays of scheduled and recovered tasks are shorter than by default.
-	check(asynq.NewServer(asynqOptions(), asynq.Config{
+	check(asynq.NewServer(asynqConnection(), asynq.Config{
 		Concurrency: 2, DelayedTaskCheckInterval: 4 * pause,
 		RetryDelayFunc: func(int, error, *asynq.Task) time.Duration { return 0 },
 	}).Run(mux))
 }
 
 func asynqTour() {
-	inspector := asynq.NewInspector(asynqOptions())
-	task := must(asynq.NewClient(asynqOptions()).Enqueue(asynq.NewTask("echo", []byte("hello")),
+	inspector := asynq.NewInspector(asynqConnection())
+	task := must(asynq.NewClient(asynqConnection()).Enqueue(asynq.NewTask("echo", []byte("hello")),
 		asynq.ProcessIn(pause), asynq.Retention(time.Hour)))
 	for task.State != asynq.TaskStateCompleted {
 		time.Sleep(pause)
@@ -102,7 +109,7 @@ func asynqDrain() {
 	})
 	for n := must(strconv.Atoi(os.Args[2])); n > 0; n-- {
 		config := asynq.Config{Concurrency: 4, LogLevel: asynq.WarnLevel}
-		check(asynq.NewServer(asynqOptions(), config).Start(handler))
+		check(asynq.NewServer(asynqConnection(), config).Start(handler))
 	}
 	select {}
 }

@@ -1,5 +1,5 @@
 // The applications in Go. The argument names one, or one of its roles.
-// This file has what they share: the nodes, the journal and the state (../../README.md).
+// This file has what they share: the addresses, the journal and the state (../../README.md).
 package main
 
 import (
@@ -16,6 +16,7 @@ const (
 )
 
 var (
+	url     = os.Getenv("APP_URL") // of a gateway; empty: the program connects to nodes
 	nodes   = strings.Split(os.Getenv("APP_NODES"), ",")
 	dir     = os.Getenv("APP_DIR")
 	journal = must(os.OpenFile(dir+"/journal", os.O_WRONLY|os.O_APPEND, 0))

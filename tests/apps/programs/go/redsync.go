@@ -3,6 +3,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/go-redsync/redsync/v4"
@@ -13,6 +14,9 @@ import (
 const lease = time.Hour
 
 func connect(db int) *redis.Client {
+	if url != "" {
+		return redis.NewClient(must(redis.ParseURL(fmt.Sprint(url, "/", db))))
+	}
 	client := redis.NewFailoverClient(&redis.FailoverOptions{
 		MasterName: "concordkv", SentinelAddrs: nodes, DB: db, ReadTimeout: 10 * time.Second,
 		MaxRetries: -1, // a repeated command would count twice, or miss its own lock
