@@ -20,9 +20,10 @@
 
 static struct {
     const struct endpoint_list *nodes;
+    const struct endpoint *gateway;
     uint64_t db;
-    unsigned addresses[ENDPOINT_LIST_MAX]; /* which of a name's to try */
-    bool is_verbatim;                      /* which form of the password */
+    unsigned addresses[LINK_GATEWAY + 1]; /* which of a name's to try */
+    bool is_verbatim;                     /* which form of the password */
 } links;
 
 /* OpenSSL writes without MSG_NOSIGNAL. Drivers would inherit SIG_IGN. */
@@ -31,12 +32,20 @@ static void ignore_signal(int number)
     (void)number;
 }
 
-void link_setup(const struct endpoint_list *nodes, uint64_t db)
+void link_setup(const struct endpoint_list *nodes,
+                const struct endpoint *gateway, uint64_t db)
 {
     struct sigaction action = {.sa_handler = ignore_signal};
     (void)sigaction(SIGPIPE, &action, NULL);
     links.nodes = nodes;
+    links.gateway = gateway;
     links.db = db;
+}
+
+static const struct endpoint *endpoint_of(const struct link *l)
+{
+    return l->node == LINK_GATEWAY ? links.gateway
+                                   : &links.nodes->items[l->node];
 }
 
 /* The address number `turn` of a node, with those of IPv4 first. A lookup
@@ -68,7 +77,7 @@ void link_open(struct link *l, unsigned node, struct watch *watch)
     int on = 1;
     *l = (struct link){
         .watch = watch, .node = node, .address = links.addresses[node]};
-    if (!find_address(&links.nodes->items[node], l->address, &to)) {
+    if (!find_address(endpoint_of(l), l->address, &to)) {
         return;
     }
     l->fd =
@@ -219,10 +228,9 @@ static bool finish_connecting(struct link *l)
         link_want_send(l, false);
         return begin_login(l);
     }
-    l->ssl =
-        conn_tls_new(own->tls, l->fd,
-                     own->tls_name != NULL ? own->tls_name
-                                           : links.nodes->items[l->node].host);
+    l->ssl = conn_tls_new(own->tls, l->fd,
+                          own->tls_name != NULL ? own->tls_name
+                                                : endpoint_of(l)->host);
     if (l->ssl == NULL) {
         die("no memory for a connection with TLS");
     }

@@ -18,7 +18,10 @@ enum link_state {
     LINK_OPEN
 };
 
-enum { LINK_RECEIVE_MIN = 16384 }; /* a record of TLS */
+enum {
+    LINK_RECEIVE_MIN = 16384,        /* a record of TLS */
+    LINK_GATEWAY = ENDPOINT_LIST_MAX /* in place of the position of a node */
+};
 
 /* Zero bytes are a closed link. */
 struct link {
@@ -32,8 +35,9 @@ struct link {
     struct reply reply;
 };
 
-/* Call it once, before all others. nodes is retained. */
-void link_setup(const struct endpoint_list *nodes, uint64_t db);
+/* Call it once, before all others. nodes and gateway are retained. */
+void link_setup(const struct endpoint_list *nodes,
+                const struct endpoint *gateway, uint64_t db);
 
 /* Begin to connect; the link stays closed if that fails at once. watch is
  * retained, and must call link_advance until the link is open. */

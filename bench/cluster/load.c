@@ -258,7 +258,8 @@ static unsigned home_of(const struct connection *c)
 
 static void open_connection(struct connection *c)
 {
-    link_open(&c->link, c->node, &c->watch);
+    link_open(&c->link, load.options.has_gateway ? LINK_GATEWAY : c->node,
+              &c->watch);
     c->connect_until = now_ns() + load.options.timeout_ns;
 }
 

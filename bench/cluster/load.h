@@ -43,6 +43,7 @@ struct load_options {
     uint64_t seed;
     enum load_retry retry;
     bool leader_only; /* connect to the leader, not to all nodes */
+    bool has_gateway; /* the only "node" is the gateway of link_setup */
 };
 
 enum load_phase {

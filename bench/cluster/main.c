@@ -156,6 +156,12 @@ static void start_cluster(char **argv)
     if (endpoint_list_parse(&options.nodes, driver_up(), &info) != 0) {
         die("the driver printed invalid endpoints: %s", info.message);
     }
+    if (options.load.has_gateway) {
+        driver_start("gateway", NULL, 0);
+        if (endpoint_list_parse(&options.gateway, driver_wait(), &info) != 0) {
+            die("the driver printed no address of a gateway: %s", info.message);
+        }
+    }
 }
 
 /* The random part separates a run from other runs and from the user's keys. */
@@ -237,6 +243,7 @@ static int conclude(void)
     const char *chart = NULL;
     report_compute(&report, &history);
     report.has_retries = options.load.retry != LOAD_RETRY_NONE;
+    report.must_be_exact = report.has_retries || options.load.has_gateway;
     report.n_retries = load_count_retries();
     if (failure == NULL && report.all.latency.n == 0 && report.n_refused == 0) {
         failure = "no request succeeded";
@@ -284,11 +291,13 @@ int main(int argc, char **argv)
     if (options.prefix != NULL) {
         choose_prefix();
     }
-    link_setup(&options.nodes, options.db);
+    link_setup(&options.nodes, &options.gateway.items[0], options.db);
     start_monitor(target_greet(&options));
     has_keys = options.cluster == NULL;
     (void)atexit(delete_keys); /* if the run ends early */
-    load_open(&options.load, &options.nodes, &history);
+    load_open(&options.load,
+              options.load.has_gateway ? &options.gateway : &options.nodes,
+              &history);
     fill_and_warm_up();
     measure();
     if (!run_phase(LOAD_STOP)) {

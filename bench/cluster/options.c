@@ -56,6 +56,9 @@ static const char help_run[] =
     "                         as the previous one is answered\n"
     "  --connections N        default 16\n"
     "  --leader-only          connect to the leader, not to all nodes\n"
+    "  --gateway HOST:PORT    send the load through this concordkv-gateway; with\n"
+    "                         --cluster, 'new' starts one. The check then allows\n"
+    "                         no unknown outcome\n"
     "  --pipeline N           requests in flight on each connection; default 1\n"
     "  --mix LIST             shares of requests; default get=50,set=50; also\n"
     "                         cas, incr and del\n"
@@ -76,10 +79,10 @@ static const char help_run[] =
     "  --fault NAME@TIME      cause it at this time\n"
     "                         kill, terminate, pause, partition, partition-in,\n"
     "                         partition-out, transfer, slow-sync, stall-sync,\n"
-    "                         fail-sync, full-disk (all of the leader), and\n"
-    "                         rolling-restart; none shows the stalls of the\n"
-    "                         machine itself. stall-sync and full-disk need a\n"
-    "                         longer --hold\n"
+    "                         fail-sync, full-disk, unplug, drop-replies,\n"
+    "                         replace (all of the leader), and rolling-restart;\n"
+    "                         none shows the stalls of the machine itself.\n"
+    "                         stall-sync and full-disk need a longer --hold\n"
     "  --hold TIME            from the start of a fault to its repair; default 1s\n"
     "  --gap TIME             from the recovery to the next fault; default 1s\n"
     "  --seed N               of the order of faults and of the requests\n"
@@ -92,7 +95,7 @@ static const char help_run[] =
     "  --version              print the version\n"
     "\n"
     "exit codes:\n"
-    "  1  the history is not linearizable, or with --retry not exact\n"
+    "  1  the history is not linearizable, or with --retry or --gateway not exact\n"
     "  2  the run failed, was interrupted, or may have left keys behind\n"
     "  3  requests were refused or timed out apart from any fault\n";
 /* clang-format on */
@@ -122,6 +125,7 @@ enum { /* options without a letter */
        /* parse_target_option */
        PORT,
        PEER_PORT,
+       GATEWAY,
        PREFIX,
        DB,
        NO_WATCH,
@@ -161,6 +165,7 @@ static const struct option table[] = {
     {"until-stopped", no_argument, NULL, UNTIL_STOPPED},
     {"port", required_argument, NULL, PORT},
     {"peer-port", required_argument, NULL, PEER_PORT},
+    {"gateway", required_argument, NULL, GATEWAY},
     {"prefix", required_argument, NULL, PREFIX},
     {"db", required_argument, NULL, DB},
     {"no-watch", no_argument, NULL, NO_WATCH},
@@ -279,6 +284,17 @@ static void parse_load_option(struct load_options *l, int option, char *value)
     }
 }
 
+static void parse_gateway(struct run_options *o, const char *value)
+{
+    struct err_info info;
+    o->load.has_gateway = true;
+    o->gateway.n_items = strcmp(value, "new") != 0;
+    if (o->gateway.n_items > 0 && endpoint_parse(&o->gateway.items[0], value,
+                                                 strlen(value), &info) != 0) {
+        die("--gateway: %s", info.message);
+    }
+}
+
 static void parse_target_option(struct run_options *o, int option, char *value)
 {
     switch (option) {
@@ -287,6 +303,9 @@ static void parse_target_option(struct run_options *o, int option, char *value)
         break;
     case PEER_PORT:
         o->peer_port = (unsigned)count(value, 1, UINT16_MAX - 2);
+        break;
+    case GATEWAY:
+        parse_gateway(o, value);
         break;
     case PREFIX:
         if (strlen(value) > KEY_PREFIX_MAX ||
@@ -405,6 +424,14 @@ static void check_target(const struct run_options *o)
     if (o->cluster == NULL && o->port != 0) {
         die("--port needs --cluster; --endpoints has the ports of running "
             "nodes");
+    }
+    if (o->load.has_gateway &&
+        (o->cluster != NULL) != (o->gateway.n_items == 0)) {
+        die("--gateway takes 'new' with --cluster, and HOST:PORT with "
+            "--endpoints");
+    }
+    if (o->load.has_gateway && o->load.leader_only) {
+        die("--gateway cannot be used with --leader-only");
     }
     if (o->peer_port != 0 && o->port == 0) {
         die("--peer-port needs --port");

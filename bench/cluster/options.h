@@ -10,6 +10,8 @@ struct run_options {
     struct load_options load;
     struct fault_options faults;
     struct endpoint_list nodes;
+    struct endpoint_list
+        gateway;            /* one, or none until the driver has started it */
     const char *cluster;    /* driver; NULL: nodes is set */
     const char *out;        /* directory of the results; NULL: none */
     char fault_names[1024]; /* for the driver, with spaces */

@@ -57,6 +57,7 @@ struct report {
      * included. */
     uint64_t n_refused;
     bool has_writes, has_retries;
+    bool must_be_exact; /* the check allows no unknown outcome */
     uint64_t n_retries; /* of writes, in the complete run */
     bool is_watched;    /* each change of leader is a fault; see changes.h */
     /* People read the causes. The two differ only with --cause-file. */

@@ -101,8 +101,8 @@ static void check_history(struct report *r, const struct history *h)
     }
     finish(f, path);
     int code =
-        run(r->has_retries ? (const char *[]){checker, "--exact", path, NULL}
-                           : (const char *[]){checker, path, NULL},
+        run(r->must_be_exact ? (const char *[]){checker, "--exact", path, NULL}
+                             : (const char *[]){checker, path, NULL},
             r->verdict, sizeof r->verdict);
     if (code != 0 && code != CHECK_WRONG && code != CHECK_UNDECIDED) {
         die("the check of %s failed: %s", path,

@@ -67,13 +67,13 @@ static int find_question(struct conn *c, enum monitor_question *question,
     return rc;
 }
 
-static bool greet(struct run_options *o, size_t node,
+static bool greet(const struct run_options *o, struct endpoint *node,
                   enum monitor_question *question, struct err_info *info)
 {
     struct conn c;
     struct node_info said;
-    int rc = client_open_node(&c, &o->nodes.items[node], &said,
-                              clock_now_ms() + GREETING_MS, info);
+    int rc =
+        client_open_node(&c, node, &said, clock_now_ms() + GREETING_MS, info);
     /* A server may refuse INFO. */
     if (rc == 0 || (conn_is_open(&c) && (c.lacks_info || rc == ERR_PROTOCOL))) {
         rc = find_question(&c, question, info);
@@ -88,6 +88,24 @@ static bool greet(struct run_options *o, size_t node,
     return rc == 0;
 }
 
+/* Report a wrong address, login or TLS setting now, not as a load that stalls.
+ */
+static void greet_gateway(const struct run_options *o, int64_t deadline_ms)
+{
+    struct conn c = {0};
+    struct err_info info;
+    redisReply *reply = NULL;
+    int rc = conn_open(&c, &o->gateway.items[0], deadline_ms, &info);
+    if (rc == 0) {
+        rc = try_call(&c, (const char *[]){"PING"}, 1, &reply, &info);
+    }
+    freeReplyObject(reply);
+    conn_close(&c);
+    if (rc != 0) {
+        die("cannot use the gateway: %s", info.message);
+    }
+}
+
 enum monitor_question target_greet(struct run_options *o)
 {
     static struct err_info errors[ENDPOINT_LIST_MAX]; /* large */
@@ -98,7 +116,7 @@ enum monitor_question target_greet(struct run_options *o)
     (void)conn_names_prepare(&o->nodes, deadline_ms, &errors[0]);
     do {
         for (size_t i = 0; i < o->nodes.n_items; i++) {
-            answers[i] = greet(o, i, &question, &errors[i]);
+            answers[i] = greet(o, &o->nodes.items[i], &question, &errors[i]);
             any |= answers[i];
         }
         clock_pause(any ? 0 : CLIENT_PAUSE_MS, deadline_ms);
@@ -110,6 +128,9 @@ enum monitor_question target_greet(struct run_options *o)
         if (!answers[i]) {
             live_note("warning: %s", errors[i].message);
         }
+    }
+    if (o->load.has_gateway) {
+        greet_gateway(o, clock_now_ms() + GREETING_MS);
     }
     return question;
 }

@@ -15,6 +15,7 @@ export COMPOSE_PROJECT_NAME=concordkv-bench${BENCH_CLIENT_PORT:+-$port}
 for n in 1 2 3; do
     export "CONCORDKV_PORT_$n=$((port + n - 1))" "CONCORDKV_HTTP_PORT_$n=0"
 done
+export CONCORDKV_PORT_GATEWAY=0
 
 compose() { $COMPOSE "$@"; }
 
@@ -46,6 +47,9 @@ remove() {
 # Not the published ports: their proxy would be measured too.
 clients() { cat "$BENCH_DIR"/node?/address | paste -s -d ,; }
 container() { cat "$BENCH_DIR/node$1/container"; }
+address_of() {
+    docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}:6379' "$1"
+}
 
 find_process() {
     docker inspect -f '{{.State.Pid}}' "$(container "$1")" \
@@ -84,7 +88,7 @@ up)
         esac
     done
     find_compose
-    compose up -d --no-build >"$BENCH_DIR/containers.log" 2>&1 ||
+    compose up -d --no-build node1 node2 node3 >"$BENCH_DIR/containers.log" 2>&1 ||
         die "the containers did not start; see $BENCH_DIR/containers.log," \
             "and build their image with scripts/cluster build"
     for n in 1 2 3; do
@@ -92,13 +96,20 @@ up)
         # The benchmark decides when a node starts again.
         docker update --restart=no "$(container "$n")" >/dev/null
         find_process "$n"
-        docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}:6379' \
-            "$(container "$n")" >"$BENCH_DIR/node$n/address"
+        address_of "$(container "$n")" >"$BENCH_DIR/node$n/address"
         ln -s "$(docker volume inspect -f '{{.Mountpoint}}' \
             "${COMPOSE_PROJECT_NAME}_node$n")" "$BENCH_DIR/node$n/disk"
     done
     ctl wait-healthy --nodes 3 --timeout 30
     clients
+    ;;
+gateway)
+    find_compose
+    compose up -d --no-build --no-deps gateway >>"$BENCH_DIR/containers.log" 2>&1 ||
+        die "the gateway did not start; see $BENCH_DIR/containers.log"
+    address=$(address_of "$(compose ps -q gateway)")
+    "$BENCH_BIN/concordctl" exec --direct --endpoints "$address" --timeout 30 PING >/dev/null
+    echo "$address"
     ;;
 begin) begin_fault "$2" "$3" ;;
 end) end_fault "$2" "$3" ;;

@@ -7,7 +7,8 @@
 # and keeps in $BENCH_DIR/nodeN the file pid, the directory disk on the node's
 # disk, and the file sync, which libsync_fault.so of the node reads. A partition
 # drops the packets between a node and the others in its network namespace. Clients
-# still reach it.
+# still reach it. `unplug` drops their packets too, and `drop-replies` only the
+# packets to clients, so that requests are executed but not answered.
 
 pid() { cat "$BENCH_DIR/node$1/pid"; }
 ctl() { "$BENCH_BIN/concordctl" "$@" --endpoints "$(clients)" >/dev/null; }
@@ -21,9 +22,11 @@ need() { # program, package, purpose
 check_faults() {
     for fault in $BENCH_FAULTS; do
         case $fault in
-        partition | partition-in | partition-out) need nft nftables "$fault" ;;
+        partition | partition-in | partition-out | unplug | drop-replies)
+            need nft nftables "$fault"
+            ;;
         full-disk) need mkfs.ext4 e2fsprogs "$fault" ;;
-        none | kill | terminate | rolling-restart | pause | transfer) ;;
+        none | kill | terminate | rolling-restart | pause | transfer | replace) ;;
         slow-sync | stall-sync | fail-sync) ;;
         *) # A driver that calls this one can have faults of its own.
             [ "${BENCH_CLUSTER:-}.sh" != "${0##*/}" ] ||
@@ -50,11 +53,11 @@ sync_fault_library() { # folder of the drivers
     echo "$1/libsync_fault.so"
 }
 
-drop() { # node, chains
+drop() { # node, chains, ports
     for chain in $2; do
         echo "add chain inet cut $chain { type filter hook $chain priority 0; }"
-        echo "add rule inet cut $chain tcp dport 7379 drop"
-        echo "add rule inet cut $chain tcp sport 7379 drop"
+        echo "add rule inet cut $chain tcp dport {$3} drop"
+        echo "add rule inet cut $chain tcp sport {$3} drop"
     done | { echo 'add table inet cut' && cat; } |
         nsenter -t "$(pid "$1")" -n nft -f -
 }
@@ -62,12 +65,14 @@ drop() { # node, chains
 begin_fault() { # fault, node
     case $1 in
     none) ;;
-    kill) kill -KILL "$(pid "$2")" ;;
+    kill | replace) kill -KILL "$(pid "$2")" ;;
     terminate | rolling-restart) kill -TERM "$(pid "$2")" ;;
     pause) kill -STOP "$(pid "$2")" ;;
-    partition) drop "$2" 'input output' ;;
-    partition-in) drop "$2" input ;;
-    partition-out) drop "$2" output ;;
+    partition) drop "$2" 'input output' 7379 ;;
+    partition-in) drop "$2" input 7379 ;;
+    partition-out) drop "$2" output 7379 ;;
+    unplug) drop "$2" 'input output' 6379,7379 ;;
+    drop-replies) drop "$2" output 6379 ;;
     transfer) ctl leader transfer ;;
     slow-sync) echo slow 50 >"$BENCH_DIR/node$2/sync" ;;
     stall-sync) echo stall >"$BENCH_DIR/node$2/sync" ;;
@@ -82,7 +87,15 @@ end_fault() { # fault, node
     case $1 in
     kill | terminate | rolling-restart) restart "$2" ;;
     pause) kill -CONT "$(pid "$2")" ;;
-    partition*) nsenter -t "$(pid "$2")" -n nft delete table inet cut ;;
+    partition* | unplug | drop-replies)
+        nsenter -t "$(pid "$2")" -n nft delete table inet cut
+        ;;
+    replace) # the node has lost its data
+        await_exit "$2"
+        find "$BENCH_DIR/node$2/disk/" -mindepth 1 -delete
+        start "$2"
+        ctl member replace "$2" --timeout 60
+        ;;
     none | transfer) ;;
     fail-sync) # a node stops when a sync fails
         rm "$BENCH_DIR/node$2/sync"
@@ -96,10 +109,8 @@ end_fault() { # fault, node
 
 # In a container, nothing may reap a process that has exited. The last of its
 # threads closes its files.
-is_running() {
-    set -- "/proc/$(pid "$1")"
-    grep -qsE '^State:.[^Z]|^Threads:.([2-9]|1.)' "$1/status"
-}
+process_runs() { grep -qsE '^State:.[^Z]|^Threads:.([2-9]|1.)' "/proc/$1/status"; }
+is_running() { process_runs "$(pid "$1")"; }
 
 await_exit() {
     tries=3000

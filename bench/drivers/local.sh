@@ -56,6 +56,22 @@ await_start() {
     done
 }
 
+# The gateway runs beside the load, and its port follows those of the nodes.
+start_gateway() {
+    address=127.0.0.1:$((${BENCH_PORT:-6376} + 3)) log=$BENCH_DIR/gateway.log tries=1500
+    [ -x "$BENCH_BIN/concordkv-gateway" ] ||
+        die "$BENCH_BIN/concordkv-gateway is missing; install the package concordkv-gateway"
+    : >"$log"
+    "$BENCH_BIN/concordkv-gateway" --listen "$address" --endpoints "$(clients)" >>"$log" 2>&1 &
+    echo $! >"$BENCH_DIR/gateway.pid"
+    until grep -q gateway_started "$log"; do
+        process_runs $! && [ $((tries -= 1)) -gt 0 ] ||
+            die "the gateway did not start: $(tail -n 1 "$log")"
+        sleep 0.02
+    done
+    echo "$address"
+}
+
 case $1 in
 enter)
     shift
@@ -71,25 +87,28 @@ enter)
         exec unshare $namespaces sh -c '"$@"; exit $?' sh "$@"
     fi
     case $BENCH_FAULTS in
-    *partition* | *full-disk*)
-        die 'partitions and full-disk need the right to create namespaces,' \
+    *partition* | *unplug* | *drop-replies* | *full-disk*)
+        die 'partitions, unplug, drop-replies and full-disk need the right to create namespaces,' \
             'the package iproute2, and no --port'
         ;;
     esac
     BENCH_PORT=${BENCH_CLIENT_PORT:-$((20000 + $$ % 10000))} exec "$@"
     ;;
 up)
-    rm -f "$BENCH_DIR"/node[123]/pid # of a run that was killed
+    rm -f "$BENCH_DIR"/node[123]/pid "$BENCH_DIR/gateway.pid" # of a run that was killed
     [ -n "${BENCH_PORT:-}" ] || make_network
     for n in $NODES; do make_disk "$n" && start "$n"; done
     for n in $NODES; do await_start "$n"; done
     ctl wait-healthy --nodes 3 --timeout 30
     clients
     ;;
+gateway) start_gateway ;;
 start) start "$2" ;; # for upgrade.sh
 begin) begin_fault "$2" "$3" ;;
 end) end_fault "$2" "$3" ;;
 down)
+    [ ! -e "$BENCH_DIR/gateway.pid" ] || kill -KILL "$(cat "$BENCH_DIR/gateway.pid")" || :
+    rm -f "$BENCH_DIR/gateway.pid"
     for n in $NODES; do
         [ -e "$BENCH_DIR/node$n/pid" ] && is_running "$n" || continue
         kill -KILL "$(pid "$n")" && await_exit "$n"

@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """concordkv-bench kills the leader of a new cluster under load, counts the
-requests, and finds the history valid; with --retry once also exact.
+requests, and finds the history valid; with --retry once or a gateway also exact.
 Argument: the program."""
 import json
+import os
 import pathlib
 import re
 import socketserver
@@ -18,6 +19,7 @@ for options, cause in ((['--fault', 'a<b&"c:1'], 'is invalid'),
                        (['--duration', '5x'], '--duration: "5x" is not a time'),
                        (['-e', 'redis://:sesame@127.0.0.1', '--fault', 'kill'],
                         'needs --cluster'),
+                       (['-e', '127.0.0.1:1', '--gateway', 'new'], "'new' with --cluster"),
                        (['--prefix', 'a"b'], '--prefix takes'),
                        (['--cluster', 'local', '--fault', 'kil'], 'no fault kil'),
                        (['--cluster', 'local', '--port', '20001', '--fault', 'partition'],
@@ -69,6 +71,23 @@ with tempfile.TemporaryDirectory() as folder:
     assert done.returncode == 0
     report = json.loads(done.stdout)
     assert 'yes: 0 unknown' in report['verdict']
+    lines = [json.loads(line) for line in (out / 'history.jsonl').open()]
+    assert {line['outcome'] for line in lines if 'op' in line} == {'ok'}
+
+    # Without the right to create namespaces, the nodes cannot be partitioned.
+    faults = ['kill', 'terminate', 'pause']
+    if subprocess.call(['unshare', '--net', '--mount', 'true'], stderr=subprocess.DEVNULL) == 0:
+        faults.append('partition')
+    done = subprocess.run(
+        [program, '--cluster', 'local', '--gateway', 'new', '--json', '--rate', '1000',
+         *(f'--fault={fault}' for fault in faults), '--mix', 'get=2,set=1,cas=1,del=1,incr=5',
+         '--connections', '6', '--pipeline', '4', '--keys', '50', '--warm-up', '0', '--timeout',
+         '60s', '--hold', '700ms', '--gap', '50ms', '--out', folder],
+        env={**os.environ, 'CONCORDKV_GATEWAY_WAIT_MS': '60000'},
+        check=False, text=True, timeout=240, stdout=subprocess.PIPE)
+    print(done.stdout)
+    assert done.returncode == 0
+    assert 'yes: 0 unknown' in json.loads(done.stdout)['verdict']
     lines = [json.loads(line) for line in (out / 'history.jsonl').open()]
     assert {line['outcome'] for line in lines if 'op' in line} == {'ok'}
 
