@@ -19,6 +19,9 @@ void local_config_print(const struct local_config *c, FILE *out)
     if (c->sentinel_port != 0) {
         fprintf(out, "sentinel-port %" PRIu64 "\n", c->sentinel_port);
     }
+    if (c->gateway_port != 0) {
+        fprintf(out, "gateway-port %" PRIu64 "\n", c->gateway_port);
+    }
     for (size_t i = 0; i < c->n_extra; i++) {
         fprintf(out, "extra %s\n", c->extra[i]);
     }
@@ -65,6 +68,8 @@ static int take_line(struct local_config *c, const char *name,
         bad = text_parse_count(value, 1, 65535, &c->http_port);
     } else if (strcmp(name, "sentinel-port") == 0) {
         bad = text_parse_count(value, 1, 65535, &c->sentinel_port);
+    } else if (strcmp(name, "gateway-port") == 0) {
+        bad = text_parse_count(value, 1, 65535, &c->gateway_port);
     } else if (strcmp(name, "binary") == 0 ||
                strcmp(name, "server") == 0) { /* of release 0.1 */
         return take_text(c->binary, sizeof(c->binary), name, value, info);

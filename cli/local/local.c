@@ -73,9 +73,21 @@ int local_init(struct local *l, const char *dir, struct err_info *info)
 char *local_path(const struct local *l, uint64_t node, const char *name,
                  char *out)
 {
+    if (node == LOCAL_GATEWAY) {
+        snprintf(out, LOCAL_PATH_MAX + 64, "%s/gateway%s%s", l->dir,
+                 name[0] == '\0' ? "" : "/", name);
+        return out;
+    }
     snprintf(out, LOCAL_PATH_MAX + 64, "%s/node-%" PRIu64 "%s%s", l->dir, node,
              name[0] == '\0' ? "" : "/", name);
     return out;
+}
+
+const char *local_name(uint64_t node)
+{
+    static char name[32];
+    snprintf(name, sizeof name, "node %" PRIu64, node);
+    return node == LOCAL_GATEWAY ? "the gateway" : name;
 }
 
 char *local_file(const struct local *l, const char *name, char *out)
@@ -150,7 +162,8 @@ int local_create(struct local *l, struct err_info *info)
     char path[LOCAL_PATH_MAX + 64];
     char *text = NULL;
     size_t size;
-    for (uint64_t node = 1; node <= l->config.n_nodes; node++) {
+    for (uint64_t node = l->config.gateway_port != 0 ? LOCAL_GATEWAY : 1;
+         node <= l->config.n_nodes; node++) {
         int rc = make_dirs(local_path(l, node, "", path), info);
         if (rc != 0) {
             return rc;
@@ -171,6 +184,9 @@ struct endpoint local_endpoint(const struct local *l, uint64_t node)
 {
     struct endpoint e = {LOCAL_HOST,
                          (uint16_t)(l->config.client_port + node - 1)};
+    if (node == LOCAL_GATEWAY) {
+        e.port = (uint16_t)l->config.gateway_port;
+    }
     return e;
 }
 
@@ -188,8 +204,7 @@ int local_find(const struct local *l, uint64_t node, struct process *p,
     char path[LOCAL_PATH_MAX + 64];
     int rc = process_load(p, local_path(l, node, "pid", path), info);
     if (rc == 0 && !process_is_alive(p)) {
-        rc = err_set(info, ERR_NOTFOUND, "node %" PRIu64 " is not running",
-                     node);
+        rc = err_set(info, ERR_NOTFOUND, "%s is not running", local_name(node));
     }
     return rc;
 }

@@ -6,6 +6,7 @@
  *   <dir>/node-<n>/data   --data-dir of the node
  *   <dir>/node-<n>/log    its stderr and stdout, appended
  *   <dir>/node-<n>/pid    its process (process.h)
+ *   <dir>/gateway/        see gateway.h
  *
  * All nodes listen on LOCAL_HOST only. Node n has client port client_port +
  * n - 1; its other ports are counted likewise. */
@@ -22,6 +23,7 @@
 #define LOCAL_HOST "127.0.0.1"
 
 enum {
+    LOCAL_GATEWAY = 0, /* in place of the number of a node */
     LOCAL_PATH_MAX = 1024,
     LOCAL_NODES_MAX = 64,
     LOCAL_EXTRA_MAX = 64,
@@ -33,8 +35,8 @@ struct local_config {
     uint64_t n_nodes;
     uint64_t client_port; /* of node 1 */
     uint64_t peer_port;
-    uint64_t http_port, sentinel_port; /* 0: none */
-    char binary[LOCAL_PATH_MAX];       /* the concordkv program */
+    uint64_t http_port, sentinel_port, gateway_port; /* 0: none */
+    char binary[LOCAL_PATH_MAX];                     /* the concordkv program */
     char extra[LOCAL_EXTRA_MAX]
               [LOCAL_EXTRA_BYTES_MAX]; /* options of all nodes */
     size_t n_extra;
@@ -67,6 +69,8 @@ void local_unlock(struct local *l);
 
 struct endpoint local_endpoint(const struct local *l, uint64_t node);
 void local_endpoints(const struct local *l, struct endpoint_list *out);
+/* "node <n>" or "the gateway"; valid until the next call. */
+const char *local_name(uint64_t node);
 /* <dir>/<name>; out has LOCAL_PATH_MAX + 64 bytes; returns out. */
 char *local_file(const struct local *l, const char *name, char *out);
 /* <dir>/node-<n>/<name>; out has LOCAL_PATH_MAX + 64 bytes; returns out. */

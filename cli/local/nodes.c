@@ -120,9 +120,8 @@ int local_signal(const struct local *l, uint64_t node, int number)
                              : process_is_paused(&p) != (number == SIGSTOP)) {
         if (clock_now_ms() >= deadline) {
             return verb_fail(EXIT_CODE_REFUSED,
-                             "process %d (node %" PRIu64
-                             ") does not react to signal %d",
-                             (int)p.pid, node, number);
+                             "process %d (%s) does not react to signal %d",
+                             (int)p.pid, local_name(node), number);
         }
         clock_pause(LOCAL_PROCESS_POLL_MS, deadline);
     }
@@ -135,7 +134,7 @@ int local_stop(const struct local *l, const struct node_set *which,
     struct process p;
     struct err_info info;
     int code = EXIT_CODE_OK;
-    for (uint64_t node = 1; node <= l->config.n_nodes; node++) {
+    for (uint64_t node = LOCAL_GATEWAY; node <= l->config.n_nodes; node++) {
         if (!node_set_has(which, node) || local_find(l, node, &p, &info) != 0) {
             continue;
         }
@@ -147,20 +146,18 @@ int local_stop(const struct local *l, const struct node_set *which,
             (void)process_signal(&p, SIGCONT, &info);
         }
     }
-    for (uint64_t node = 1; node <= l->config.n_nodes; node++) {
+    for (uint64_t node = LOCAL_GATEWAY; node <= l->config.n_nodes; node++) {
         if (!node_set_has(which, node) || local_find(l, node, &p, &info) != 0 ||
             wait_for_end(&p, deadline_ms)) {
             continue;
         }
         if (clock_interrupted()) {
             return verb_fail(EXIT_CODE_INTERRUPTED,
-                             "interrupted; node %" PRIu64 " is still running",
-                             node);
+                             "interrupted; %s is still running",
+                             local_name(node));
         }
-        verb_fail(0,
-                  "node %" PRIu64 " (process %d) did not stop in time: "
-                  "sending SIGKILL",
-                  node, (int)p.pid);
+        verb_fail(0, "%s (process %d) did not stop in time: sending SIGKILL",
+                  local_name(node), (int)p.pid);
         int killed = local_signal(l, node, SIGKILL);
         code = killed != EXIT_CODE_OK ? killed : code;
     }
@@ -217,6 +214,23 @@ int local_wait_up(const struct invocation *in, const struct local *l,
     return code;
 }
 
+/* The columns state, pid and address. */
+static void list_process(struct listing *table, const struct local *l,
+                         uint64_t node)
+{
+    struct process p;
+    struct endpoint e = local_endpoint(l, node);
+    char text[ENDPOINT_TEXT_MAX];
+    if (local_find(l, node, &p, NULL) == 0) {
+        listing_text(table, process_is_paused(&p) ? "paused" : "running");
+        listing_number(table, (uint64_t)p.pid);
+    } else {
+        listing_text(table, "stopped");
+        listing_none(table);
+    }
+    listing_text(table, endpoint_format(text, &e));
+}
+
 void local_print_nodes(const struct invocation *in, const struct local *l)
 {
     static const struct column columns[] = {
@@ -233,21 +247,22 @@ void local_print_nodes(const struct invocation *in, const struct local *l)
     char text[LOCAL_PATH_MAX + 64];
     listing_open(&table, &w, NULL, verb_wants_json(in), columns);
     for (uint64_t node = 1; node <= l->config.n_nodes; node++) {
-        struct process p;
-        struct endpoint e = local_endpoint(l, node);
-        bool running = local_find(l, node, &p, NULL) == 0;
         listing_number(&table, node);
-        if (running) {
-            listing_text(&table, process_is_paused(&p) ? "paused" : "running");
-            listing_number(&table, (uint64_t)p.pid);
-        } else {
-            listing_text(&table, "stopped");
-            listing_none(&table);
-        }
-        listing_text(&table, endpoint_format(text, &e));
+        list_process(&table, l, node);
         listing_number(&table, l->config.peer_port + node - 1);
         listing_text(&table, local_path(l, node, "data", text));
         listing_text(&table, local_path(l, node, "log", text));
+    }
+    if (l->config.gateway_port != 0) {
+        if (verb_wants_json(in)) {
+            listing_none(&table);
+        } else {
+            listing_text(&table, "gateway");
+        }
+        list_process(&table, l, LOCAL_GATEWAY);
+        listing_none(&table);
+        listing_none(&table);
+        listing_text(&table, local_path(l, LOCAL_GATEWAY, "log", text));
     }
     listing_close(&table);
 }

@@ -40,7 +40,7 @@ int local_stop(const struct local *l, const struct node_set *which,
 int local_wait_up(const struct invocation *in, const struct local *l,
                   const struct node_set *watched, uint64_t *leader_id);
 
-/* Print all nodes as a listing. */
+/* Print all nodes as a listing, and the gateway as a last row without an id. */
 void local_print_nodes(const struct invocation *in, const struct local *l);
 
 #endif

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "cli/output/clock.h"
+#include "cli/local/gateway.h"
 #include "cli/local/nodes.h"
 #include "cli/local/password.h"
 #include "util/byte.h"
@@ -230,6 +231,10 @@ static void print_up(const struct invocation *in, const struct local *l,
         printf("status page: http://" LOCAL_HOST ":%" PRIu64 "/\n",
                l->config.http_port);
     }
+    if (l->config.gateway_port != 0) {
+        printf("gateway for applications: redis://" LOCAL_HOST ":%" PRIu64 "\n",
+               l->config.gateway_port);
+    }
     printf("export CONCORDKV_ENDPOINTS=");
     for (uint64_t node = 1; node <= l->config.n_nodes; node++) {
         struct endpoint e = local_endpoint(l, node);
@@ -252,10 +257,11 @@ static int configure(const struct invocation *in, struct local *l)
         code = take_port(l, "--http-port", in->options.http_port, &c->http_port,
                          c->sentinel_port);
     }
-    return code == EXIT_CODE_OK
-               ? take_port(l, "--sentinel-port", in->options.sentinel_port,
-                           &c->sentinel_port, c->http_port)
-               : code;
+    if (code == EXIT_CODE_OK) {
+        code = take_port(l, "--sentinel-port", in->options.sentinel_port,
+                         &c->sentinel_port, c->http_port);
+    }
+    return code == EXIT_CODE_OK ? local_gateway_configure(in, l) : code;
 }
 
 /* While nodes run, their password stays as it is. */
@@ -272,7 +278,7 @@ static int take_password(const struct invocation *in, const struct local *l)
     return local_password_prepare(in, l);
 }
 
-/* Under the lock: write the configuration and start the stopped nodes. */
+/* Under the lock: write the configuration and start the stopped processes. */
 static int bring_up(const struct invocation *in, struct local *l,
                     struct node_set *started)
 {
@@ -286,7 +292,8 @@ static int bring_up(const struct invocation *in, struct local *l,
         code = verb_fail(EXIT_CODE_REFUSED, "%s", info.message);
     }
     code = code == EXIT_CODE_OK ? take_password(in, l) : code;
-    return code == EXIT_CODE_OK ? start_missing(l, started) : code;
+    code = code == EXIT_CODE_OK ? start_missing(l, started) : code;
+    return code == EXIT_CODE_OK ? local_gateway_start(in, l) : code;
 }
 
 int verb_local_up(const struct invocation *in)

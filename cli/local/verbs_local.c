@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/local/gateway.h"
 #include "cli/local/nodes.h"
 #include "cli/local/password.h"
 #include "cli/output/clock.h"
@@ -47,6 +48,14 @@ int verb_local_status(const struct invocation *in)
     return verb_finish(code);
 }
 
+static int stop_all(const struct invocation *in, const struct local *l)
+{
+    struct node_set running = local_running(l);
+    int code = local_gateway_stop(in, l);
+    return code == EXIT_CODE_OK ? local_stop(l, &running, verb_deadline_ms(in))
+                                : code;
+}
+
 int verb_local_down(const struct invocation *in)
 {
     static struct local l; /* large */
@@ -54,8 +63,7 @@ int verb_local_down(const struct invocation *in)
     if (code != EXIT_CODE_OK) {
         return code;
     }
-    struct node_set running = local_running(&l);
-    code = local_stop(&l, &running, verb_deadline_ms(in));
+    code = stop_all(in, &l);
     if (code == EXIT_CODE_OK && !verb_wants_json(in)) {
         printf("all nodes are stopped; their data remain in %s\n", l.dir);
     }
@@ -94,10 +102,9 @@ int verb_local_delete(const struct invocation *in)
     if (code != EXIT_CODE_OK) {
         return code;
     }
-    struct node_set running = local_running(&l);
-    code = local_stop(&l, &running, verb_deadline_ms(in));
-    for (uint64_t node = 1; code == EXIT_CODE_OK && node <= l.config.n_nodes;
-         node++) {
+    code = stop_all(in, &l);
+    for (uint64_t node = l.config.gateway_port != 0 ? LOCAL_GATEWAY : 1;
+         code == EXIT_CODE_OK && node <= l.config.n_nodes; node++) {
         code = delete_tree(local_path(&l, node, "", path));
     }
     for (size_t i = 0; code == EXIT_CODE_OK && i < sizeof names / sizeof *names;

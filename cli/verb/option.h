@@ -105,6 +105,9 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
       "default: none")                                                         \
     X(SENTINEL_PORT, "sentinel-port", COUNT, sentinel_port, "N", 1, 65535,     \
       "Sentinel port of node 1, counted likewise; default: none")              \
+    X(GATEWAY_PORT, "gateway-port", COUNT, gateway_port, "N", 1, 65535,        \
+      "also run a gateway on this port, as one address for applications; "     \
+      "default: none")                                                         \
     X(NO_WAIT, "no-wait", FLAG, no_wait, NULL, 0, 0,                           \
       "do not wait for a healthy cluster, or for a lock that is held")         \
     X(DATA_DIR, "data-dir", TEXT, data_dir, "DIRECTORY", 0, 0,                 \

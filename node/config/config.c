@@ -116,7 +116,8 @@ int config_check_variable(const char *entry, struct err_info *info)
     name[n] = '\0';
     if (config_find(name, n, strncmp) != NULL ||
         former_find(name, n, strncmp) != NULL || is_of_kubernetes(name) ||
-        is_of_concordctl(name)) {
+        is_of_concordctl(name) ||
+        strncmp(name, "gateway-", strlen("gateway-")) == 0) {
         return 0;
     }
     err_escape(shown, sizeof shown, entry, size);

@@ -1,16 +1,17 @@
 #!/usr/bin/python3
-"""A local cluster keeps its password, finds its program, and can be deleted.
+"""A local cluster keeps its password, finds its program, runs a gateway, and can be deleted.
 Arguments: concordctl concordkv."""
+import json
 import os
 import shutil
 import tempfile
 import unittest
 from pathlib import Path
 
-from testbed import Ctl, free_range, take_programs
+from testbed import Connection, Ctl, Refusal, free_range, take_programs
 
 CTL, PROGRAM = take_programs()
-REFUSED = 3
+USAGE, REFUSED = 2, 3
 
 
 class Local(unittest.TestCase):
@@ -42,6 +43,28 @@ class Local(unittest.TestCase):
         self.assertEqual(os.listdir(self.local), ['notes'])
         self.assertTrue((self.dir / 'password').exists())
         self.ctl('local delete', code=1)
+
+    def test_gateway_survives_restart(self):
+        first = self.enterContext(self.ctl.local_cluster(
+            PROGRAM, n=1, words=['--password-file', 'password']))
+        port = free_range(2)
+        self.assertIn('that of a node', self.ctl('local up --gateway-port', first, code=USAGE))
+        self.assertIn(f'redis://127.0.0.1:{port}', self.ctl('local up --gateway-port', port))
+        self.assertIn('is running', self.ctl('local up --gateway-port', port + 1, code=REFUSED))
+        with Connection(port) as client:
+            self.assertRaisesRegex(Refusal, 'NOAUTH', client.call, 'INCR', 'n')
+            client.call('AUTH', 'word')
+            self.assertEqual(client.call('INCR', 'n'), 1)
+            self.ctl('local restart')
+            self.assertEqual(client.call('INCR', 'n'), 2)
+        for verb, state in ('down', 'stopped'), ('up', 'running'):
+            self.ctl('local', verb)
+            _, gateway = json.loads(self.ctl('local status --output json'))
+            self.assertEqual((gateway['node_id'], gateway['state']), (None, state))
+        self.assertRegex(self.ctl('local status'), rf'gateway +running +\d+ +127.0.0.1:{port}')
+        self.ctl('local delete')
+        self.assertFalse(self.local.exists())
+        self.assertRaises(ConnectionRefusedError, Connection, port)
 
     def test_program_is_found_in_path(self):
         ctl = Ctl(shutil.copy(CTL, self.dir), env={'PATH': f'/none:{os.path.dirname(PROGRAM)}'})

@@ -144,6 +144,7 @@ static void test_config_unknown_variable_is_reported(void **state)
         "CONCORDKV_SERVICE_HOST=10.0.0.1",
         "CONCORDKV_SERVICE_PORT_CLIENT=6379",
         "CONCORDKV_PORT_6379_TCP_ADDR=10.0.0.1",
+        "CONCORDKV_GATEWAY_WAIT_MS=1",
         "CONCORDKV_PEERS_PORT_7379_TCP=tcp://10.0.0.1:7379",
     };
 
