@@ -16,4 +16,9 @@ node_test(apps/failover ${here}/run.py ${ctl} ${node} apps_go)
 set_tests_properties(apps/failover PROPERTIES FIXTURES_REQUIRED apps_go
                      PROCESSORS 2)
 
+# The queues that lose jobs without a gateway, and the sessions. `scripts/check apps` runs all.
+node_test(apps/gateway DEFAULT_TIMEOUT ${here}/gateway.py $<TARGET_FILE:concordkv-bench> -
+          sidekiq celery rq sessions)
+set_tests_properties(apps/gateway PROPERTIES PROCESSORS 2)
+
 node_test(apps/full_memory ${here}/full_memory.py ${ctl} ${node})
