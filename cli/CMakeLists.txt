@@ -19,7 +19,8 @@ function(install_output name folder)
   set(file ${CMAKE_CURRENT_BINARY_DIR}/pages/${name})
   add_custom_command(OUTPUT ${file} COMMAND ${run} ${ARGN} > ${file}
                      DEPENDS concordctl concordkv concordkv-bench
-                             concordkv-check man.sh ${man_parts} VERBATIM)
+                             concordkv-check concordkv-gateway man.sh
+                             ${man_parts} VERBATIM)
   install(FILES ${file} DESTINATION ${folder})
   set(pages ${pages} ${file} PARENT_SCOPE)
 endfunction()
@@ -29,6 +30,9 @@ install_output(concordctl.1 ${CMAKE_INSTALL_MANDIR}/man1
                ${man} $<TARGET_FILE:concordctl> 1 "control a ConcordKV cluster")
 install_output(concordkv.8 ${CMAKE_INSTALL_MANDIR}/man8
                ${man} $<TARGET_FILE:concordkv> 8 "run a node of ConcordKV")
+install_output(concordkv-gateway.8 ${CMAKE_INSTALL_MANDIR}/man8
+               ${man} $<TARGET_FILE:concordkv-gateway> 8
+               "serve a ConcordKV cluster at one address that survives failovers")
 install_output(concordkv-bench.1 ${CMAKE_INSTALL_MANDIR}/man1
                ${man} $<TARGET_FILE:concordkv-bench> 1
                "measure a ConcordKV cluster while its nodes fail")

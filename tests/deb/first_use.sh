@@ -23,10 +23,11 @@ fi
 cd
 
 echo 'local cluster: a key survives the leader'
-concordctl local up >/dev/null
+concordctl local up --gateway-port 7010 >/dev/null
 concordctl put greeting hello >/dev/null
 concordctl local kill leader >/dev/null
 [ "$(concordctl get greeting)" = hello ] || fail 'the key is lost'
+[ "$(redis-cli -p 7010 get greeting)" = hello ] || fail 'the gateway does not serve the key'
 concordctl local up >/dev/null
 
 echo 'benchmark of that cluster: it reports a kill by hand, and leaves no key'

@@ -30,7 +30,7 @@ upgrade() {
 
 echo 'install: nothing starts'
 apt update
-apt install ./*.deb gcc libc6-dev pkgconf
+apt install ./*.deb gcc libc6-dev pkgconf redis-tools
 expect ActiveState inactive
 expect UnitFileState disabled
 [ "$(stat -c %U:%G:%a /etc/concordkv)" = root:concordkv:750 ] || fail /etc/concordkv
@@ -80,6 +80,20 @@ timeout 60 sh -c 'until concordctl exec INFO persistence | grep -q "last_log_bac
 systemctl stop concordkv-follow
 ! systemctl -q is-failed concordkv-follow || fail 'a stop counts as a failure'
 
+echo 'gateway: it works in its sandbox, also on a Unix socket'
+[ "$(systemctl is-enabled concordkv-gateway)" = disabled ] || fail 'the gateway is on'
+ls /usr/share/man/man8/concordkv-gateway.8.gz >/dev/null
+systemd-analyze verify --man=no concordkv-gateway.service
+systemd-analyze security --threshold=20 concordkv-gateway >/dev/null
+sed -i '/_SOCKET=/s/^#//' /etc/default/concordkv-gateway
+printf 'CONCORDKV_GATEWAY_%s\n' ENDPOINTS=127.0.0.1:6379 LISTEN=127.0.0.1:7010 \
+    >>/etc/default/concordkv-gateway
+systemctl start concordkv-gateway
+[ "$(concordctl get --direct --endpoints 127.0.0.1:7010 key)" = value ] ||
+    fail "$(journalctl -u concordkv-gateway)"
+[ "$(runuser -u nobody -- redis-cli -s /run/concordkv-gateway/socket get key)" = value ] ||
+    fail 'another user cannot use the Unix socket'
+
 echo 'kill: the node restarts'
 kill -KILL "$pid"
 await NRestarts 1
@@ -109,7 +123,8 @@ expect ActiveState inactive
 ls /etc/default/concordkv >/dev/null
 
 echo 'purge: only the data stays, and a new installation reads it'
-apt purge concordkv concordctl 'libconcordkv-*'
+apt purge concordkv concordkv-gateway concordctl 'libconcordkv-*'
+! systemctl -q is-active concordkv-gateway || fail 'the gateway still runs'
 grep 'is kept' /tmp/apt.log
 ls /var/backups/concordkv/chain-0001/MANIFEST >/dev/null
 left=$(find /etc /usr -name '*concord*')

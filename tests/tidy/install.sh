@@ -8,6 +8,7 @@ trap 'rm -rf "$dir"' EXIT
 cmake --install "$1" --prefix "$dir" >"$dir/log" || { cat "$dir/log" && exit 1; }
 "$dir/bin/concordkv" --version
 "$dir/bin/concordkv" --help | grep -q -- --election-timeout-ms
+"$dir/bin/concordkv-gateway" --version
 "$dir/bin/concordctl" --help | grep -q import
 (cd "$dir" && bin/concordkv-bench --cluster local --fault slow-sync --rate 200 \
     --keys 10 --warm-up 0 --hold 100ms --gap 100ms --timeout 30s >log 2>&1) ||
@@ -17,7 +18,7 @@ grep -q 'linearizable  *yes' "$dir/log"
 if grep libsync_fault "$dir/bench-results/node1/log"; then exit 1; fi
 for file in share/man/man1/concordctl.1 share/man/man8/concordkv.8 \
     share/man/man1/concordkv-bench.1 share/man/man1/concordkv-check.1 \
-    share/bash-completion/completions/concordctl \
+    share/man/man8/concordkv-gateway.8 share/bash-completion/completions/concordctl \
     share/zsh/site-functions/_concordctl \
     share/fish/vendor_completions.d/concordctl.fish; do
     [ -s "$dir/$file" ] || { echo "$file is missing" && exit 1; }

@@ -12,11 +12,12 @@ for tool in mandoc bash zsh fish; do
 done
 
 mandoc -T lint -W warning "$pages/concordctl.1" "$pages/concordkv.8" \
-    "$pages/concordkv-bench.1" "$pages/concordkv-check.1"
+    "$pages/concordkv-bench.1" "$pages/concordkv-check.1" "$pages/concordkv-gateway.8"
 grep -q '^\.Ss local restart$' "$pages/concordctl.1"
 [ "$(grep -c 'client addresses or redis' "$pages/concordctl.1")" = 1 ]
 grep -q '^\.It .*data\\-dir' "$pages/concordkv.8"
-for page in concordkv.8 concordkv-bench.1 concordkv-check.1; do
+grep -q '^\.It .*unix\\-socket' "$pages/concordkv-gateway.8"
+for page in concordkv.8 concordkv-gateway.8 concordkv-bench.1 concordkv-check.1; do
     grep -q '^\.Sh EXIT STATUS$' "$pages/$page"
 done
 
