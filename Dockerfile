@@ -1,4 +1,5 @@
-# An image with the programs: the node by default, concordctl and the benchmark.
+# An image with the programs: the node by default, the gateway, concordctl and the
+# benchmark.
 # Written for the classic builder; BuildKit takes it too.
 #
 # BASE is any Debian from 12 on. Where no registry is reachable, scripts/cluster
@@ -13,7 +14,8 @@ RUN scripts/install-deps build
 COPY . .
 RUN cmake --preset release -B /build -DBUILD_TESTING=OFF \
         -DCMAKE_COMPILE_WARNING_AS_ERROR=OFF >/dev/null && \
-    cmake --build /build --target concordkv concordctl concordkv-bench && \
+    cmake --build /build --target concordkv concordkv-gateway concordctl \
+        concordkv-bench && \
     DESTDIR=/out cmake --install /build --prefix /usr --strip \
         --component programs >/dev/null
 # The packages of the libraries that the programs load: their names differ from
@@ -44,7 +46,8 @@ COPY LICENSE /usr/share/doc/concordkv/LICENSE
 
 ENV CONCORDKV_DATA_DIR=/var/lib/concordkv \
     CONCORDKV_LISTEN_CLIENT=0.0.0.0:6379 \
-    CONCORDKV_LISTEN_PEER=0.0.0.0:7379
+    CONCORDKV_LISTEN_PEER=0.0.0.0:7379 \
+    CONCORDKV_GATEWAY_LISTEN=0.0.0.0:6379
 USER concordkv
 WORKDIR /var/lib/concordkv
 EXPOSE 6379 7379

@@ -23,6 +23,13 @@ services:
   node1: *node
   node2: *node
   node3: *node
+  # It has no password: applications log in through it.
+  gateway:
+    <<: *secrets
+    environment:
+      CONCORDKV_GATEWAY_CACERT: /etc/concordkv/ca.crt
+      CONCORDKV_GATEWAY_TLS_CERT_FILE: /etc/concordkv/node.crt
+      CONCORDKV_GATEWAY_TLS_KEY_FILE: /etc/concordkv/node.key
   cli:
     <<: *secrets
     environment: *client

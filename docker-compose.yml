@@ -1,6 +1,6 @@
-# Three nodes on this machine and the command line tool, for docker-compose v1
-# (from 1.28) and Compose v2. `scripts/cluster up` starts it, also without a
-# registry; see docs/CONTAINERS.md.
+# Three nodes on this machine, a gateway and the command line tool, for
+# docker-compose v1 (from 1.28) and Compose v2. `scripts/cluster up` starts it, also
+# without a registry; see docs/CONTAINERS.md.
 #
 #   docker-compose up -d
 #   docker-compose run --rm cli status
@@ -76,6 +76,18 @@ services:
     ports:
       - 127.0.0.1:${CONCORDKV_PORT_3:-7003}:6380
       - 127.0.0.1:${CONCORDKV_HTTP_PORT_3:-8003}:8379
+
+  # The one address for applications: gateway:6379 in a container, and
+  # 127.0.0.1:7010 on the host.
+  gateway:
+    <<: *node
+    # It stops before the nodes, so that its last requests get their replies.
+    depends_on: [node1, node2, node3]
+    entrypoint: [concordkv-gateway]
+    environment:
+      CONCORDKV_GATEWAY_ENDPOINTS: node1:6379,node2:6379,node3:6379
+      CONCORDKV_GATEWAY_HTTP_LISTEN: 0.0.0.0:8379
+    ports: ["127.0.0.1:${CONCORDKV_PORT_GATEWAY:-7010}:6379"]
 
   # Not started by `up`; starts no node either, so it sees the cluster as it is.
   cli:

@@ -110,7 +110,9 @@ func TestLifeLosesNoWrite(t *testing.T) {
 	if master := p.ctl("exec --endpoints " + p.host(0) + ":26379 PING"); !strings.Contains(master, "PONG") {
 		t.Fatalf("the Sentinel port leads to no node: %s", master)
 	}
+	endCount := p.countThroughSidecar()
 	p.during("rolling-restart", 3, &acked, p.roll)
+	endCount()
 	p.during("volume-lost", 3, &acked, func() {
 		p.delete(0)
 		p.claims[0] = ""

@@ -22,7 +22,7 @@ type manifest struct {
 	set      *apps.StatefulSet
 	budget   *policy.PodDisruptionBudget
 	services map[string]*core.Service
-	backup   *apps.Deployment
+	deployed *apps.Deployment
 	claim    *core.PersistentVolumeClaim
 }
 
@@ -61,7 +61,7 @@ func decode(text string) (*manifest, error) {
 		case *core.Service:
 			m.services[o.Name] = o
 		case *apps.Deployment:
-			m.backup = o
+			m.deployed = o
 		case *core.PersistentVolumeClaim:
 			m.claim = o
 		default:
@@ -77,6 +77,9 @@ func (m *manifest) container() *core.Container {
 
 // port resolves the name of a port; 0: the container has none of this name.
 func (m *manifest) port(name intstr.IntOrString) int32 {
+	if name.Type == intstr.Int {
+		return name.IntVal
+	}
 	for _, port := range m.container().Ports {
 		if port.Name == name.StrVal {
 			return port.ContainerPort
@@ -91,7 +94,7 @@ func TestBackupIsNoNode(t *testing.T) {
 	must(t, err)
 	m, err := decode(text(t) + "\n---\n" + string(data))
 	must(t, err)
-	pod := m.backup.Spec.Template
+	pod := m.deployed.Spec.Template
 	if labels.SelectorFromSet(m.set.Spec.Selector.MatchLabels).Matches(labels.Set(pod.Labels)) {
 		t.Error("the backup has the labels of a node")
 	}

@@ -84,10 +84,10 @@ func (p *pods) host(i int) string {
 }
 
 // environment replaces $(NAME) by the value of an earlier variable.
-func (p *pods) environment(i int) (words []string) {
+func (p *pods) environment(c *core.Container, i int) (words []string) {
 	fields := map[string]string{"metadata.name": p.name(i), "metadata.namespace": namespace}
 	var earlier []string
-	for _, v := range p.container().Env {
+	for _, v := range c.Env {
 		value := strings.NewReplacer(earlier...).Replace(v.Value)
 		if v.ValueFrom != nil {
 			value = fields[v.ValueFrom.FieldRef.FieldPath]
@@ -104,7 +104,7 @@ func (p *pods) start(i int) {
 	if p.claims[i] == "" {
 		p.claims[i] = p.volume("mkdir lost+found")
 	}
-	words := append(p.environment(i), "--name", p.id(i), "--label", p.prefix,
+	words := append(p.environment(c, i), "--name", p.id(i), "--label", p.prefix,
 		"--hostname", p.name(i), "--network", p.prefix, "--network-alias", p.host(i),
 		"--no-healthcheck", "--memory", fmt.Sprint(c.Resources.Limits.Memory().Value()),
 		"--user", fmt.Sprintf("%d:%d", *user.RunAsUser, *user.RunAsGroup),
