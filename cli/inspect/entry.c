@@ -12,7 +12,8 @@ enum {
     SHOW_PREFIX_BYTES = 16,
     SHOW_ARGUMENT_BYTES = 40,
     SHOW_ARGUMENTS_MAX = 8,
-    SHOW_COMMANDS_MAX = 4
+    SHOW_COMMANDS_MAX = 4,
+    SESSION_TEXT_MAX = 17
 };
 
 /* Entry types of raft.h. */
@@ -84,7 +85,23 @@ static const char *effect_name(const struct effect *e)
 {
     return e->kind == EFFECT_KEEP_SCRIPT   ? "keep_script"
            : e->kind == EFFECT_DROP_SCRIPT ? "drop_script"
+           : e->kind == EFFECT_KEEP_REPLY  ? "keep_reply"
                                            : "keep_token";
+}
+
+static const char *change_name(const struct stamp_change *change)
+{
+    return change->kind == STAMP_OPEN    ? "open"
+           : change->kind == STAMP_RENEW ? "renew"
+                                         : "close";
+}
+
+/* The form in which the server log and errors name a session. */
+static const char *session_text(const struct stamp *stamp,
+                                char out[SESSION_TEXT_MAX])
+{
+    (void)snprintf(out, SESSION_TEXT_MAX, "%016" PRIx64, stamp->session);
+    return out;
 }
 
 /* effects, reply ":1\r\n": DEL "lock" */
@@ -107,6 +124,8 @@ static void print_effects(FILE *out, const struct proposal *p)
         }
         if (e.kind == EFFECT_COMMAND) {
             print_command(out, e.argc, e.argv);
+        } else if (e.kind == EFFECT_KEEP_REPLY) {
+            fputs(effect_name(&e), out);
         } else {
             print_command(out, 2,
                           (struct bytes[]){bytes_of(effect_name(&e)), e.key});
@@ -116,6 +135,7 @@ static void print_effects(FILE *out, const struct proposal *p)
 
 static void print_proposal(FILE *out, const struct proposal *p)
 {
+    char session[SESSION_TEXT_MAX];
     if (p->version > PROPOSAL_VERSION_OLD) {
         fprintf(out, "v%u%s ", (unsigned)p->version, p->resp3 ? " resp3" : "");
     }
@@ -129,6 +149,11 @@ static void print_proposal(FILE *out, const struct proposal *p)
         break;
     case PROPOSAL_LEVEL:
         fprintf(out, "raise the feature level to %u", (unsigned)p->level);
+        break;
+    case PROPOSAL_SESSION:
+        fprintf(out, "%s the gateway session %s, epoch %" PRIu32,
+                change_name(&p->change), session_text(&p->stamp, session),
+                p->stamp.epoch);
         break;
     case PROPOSAL_TRANSACTION:
         print_transaction(out, p);
@@ -202,6 +227,7 @@ static void json_effects(struct json_writer *w, const struct proposal *p)
 {
     struct byte_reader r =
         byte_reader(p->effects.list.data, p->effects.list.size);
+    char session[SESSION_TEXT_MAX];
     json_bytes(w, "reply", p->effects.reply.data, p->effects.reply.size);
     json_open(w, "effects", '[');
     for (struct effect e; effects_next(&r, p->argv, &e);) {
@@ -209,6 +235,8 @@ static void json_effects(struct json_writer *w, const struct proposal *p)
         if (e.kind == EFFECT_COMMAND) {
             json_uint(w, "db", e.db);
             json_command(w, "command", e.argc, e.argv);
+        } else if (e.kind == EFFECT_KEEP_REPLY) {
+            json_text(w, effect_name(&e), session_text(&e.stamp, session));
         } else {
             json_bytes(w, effect_name(&e), e.key.data, e.key.size);
         }
@@ -221,10 +249,13 @@ static void json_proposal(struct json_writer *w, const struct proposal *p)
 {
     const struct transaction *t = &p->transaction;
     struct byte_reader r = byte_reader(t->commands.data, t->commands.size);
+    char session[SESSION_TEXT_MAX];
     if (p->kind == PROPOSAL_SWEEP) {
         json_uint(w, "sweep", p->sweep_max);
     } else if (p->kind == PROPOSAL_LEVEL) {
         json_uint(w, "feature_level", p->level);
+    } else if (p->kind == PROPOSAL_SESSION) {
+        json_text(w, "session_change", change_name(&p->change));
     } else if (p->kind == PROPOSAL_TRANSACTION) {
         json_uint(w, "watched", t->n_watches);
         json_open(w, "commands", '[');
@@ -244,6 +275,9 @@ static void json_proposal(struct json_writer *w, const struct proposal *p)
     if (p->version > PROPOSAL_VERSION_OLD) {
         json_uint(w, "version", p->version);
         json_bool(w, "resp3", p->resp3);
+    }
+    if (p->stamp.session != 0) {
+        json_text(w, "gateway_session", session_text(&p->stamp, session));
     }
     json_uint(w, "origin", member_number(p->origin));
     json_uint(w, "request_id", p->request_id);

@@ -57,7 +57,12 @@ class Local(unittest.TestCase):
             self.assertEqual(client.call('INCR', 'n'), 1)
             self.ctl('local restart')
             self.assertEqual(client.call('INCR', 'n'), 2)
-        for verb, state in ('down', 'stopped'), ('up', 'running'):
+        self.ctl('local down')
+        entries = self.ctl('inspect log --entries', self.local / 'node-1/data')
+        self.assertRegex(entries, 'open the gateway session [0-9a-f]{16}')
+        self.assertEqual(self.ctl('inspect log --command incr', self.local / 'node-1/data').count(
+            'INCR "n"'), 2)
+        for verb, state in ('status', 'stopped'), ('up', 'running'):
             self.ctl('local', verb)
             _, gateway = json.loads(self.ctl('local status --output json'))
             self.assertEqual((gateway['node_id'], gateway['state']), (None, state))
