@@ -1,4 +1,5 @@
 # Each cluster is one job, whose name begins with "concordkv".
+# Gateways need a job whose name does not, such as "gateway".
 # critical: clients are affected. warning: they will be if nobody acts.
 groups:
   - name: concordkv
@@ -119,3 +120,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The continuous backup lacks the last 10 minutes. Read the output of 'concordctl backup --follow' (docs/BACKUP.md).
+      - alert: ConcordKVGatewayNotReady
+        expr: concordkv_gateway_ready == 0
+        for: 15s
+        labels: {severity: critical}
+        annotations:
+          summary: The gateway reaches no node with a leader, so its requests fail. Its /readyz gives the reason.

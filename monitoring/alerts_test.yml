@@ -162,3 +162,11 @@ tests:
       - expr: sum by (job) (ALERTS{alertname="ConcordKVLogBackupBehind",alertstate="firing"})
         eval_time: 20m
         exp_samples: [{labels: '{job="concordkv-bad"}', value: 1}]
+  - interval: 15s
+    input_series:
+      - {series: 'concordkv_gateway_ready{job="gateway-bad"}', values: 0+0x80}
+      - {series: 'concordkv_gateway_ready{job="gateway-good"}', values: 1+0x79 0}
+    promql_expr_test:
+      - expr: sum by (job) (ALERTS{alertname="ConcordKVGatewayNotReady",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="gateway-bad"}', value: 1}]

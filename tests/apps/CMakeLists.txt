@@ -18,7 +18,7 @@ set_tests_properties(apps/failover PROPERTIES FIXTURES_REQUIRED apps_go
 
 # The queues that lose jobs without a gateway, and the sessions. `scripts/check apps` runs all.
 node_test(apps/gateway DEFAULT_TIMEOUT ${here}/gateway.py $<TARGET_FILE:concordkv-bench> -
-          sidekiq celery rq sessions)
+          --brief sidekiq celery rq sessions)
 set_tests_properties(apps/gateway PROPERTIES PROCESSORS 2)
 
 node_test(apps/full_memory ${here}/full_memory.py ${ctl} ${node})

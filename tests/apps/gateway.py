@@ -12,6 +12,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import urllib.request
 from pathlib import Path
 from typing import Any, Iterator
 
@@ -21,7 +22,7 @@ sys.dont_write_bytecode = True
 import checks  # noqa: E402
 from application import Application  # noqa: E402
 from run import Run, applications  # noqa: E402
-from servers import WAIT_S  # noqa: E402
+from servers import HOST, WAIT_S, free_range  # noqa: E402
 
 DRIVER = Path(__file__).resolve().parents[2] / 'bench/drivers/local.sh'
 # The faults of the driver; docs/MEASURING.md describes them.
@@ -105,6 +106,7 @@ class Cluster:
 
     def __init__(self, folder: Path) -> None:
         os.environ['BENCH_DIR'] = str(folder)
+        self.http = os.environ['CONCORDKV_GATEWAY_HTTP_LISTEN'] = f'{HOST}:{free_range(1)}'
         self.endpoints = self.url = ''
 
     def drive(self, *words: object) -> str:
@@ -127,6 +129,13 @@ class Cluster:
         client = redis.Redis.from_url(f'{self.url}/{db}', socket_timeout=WAIT_S)
         return client.execute_command(*command)
 
+    def totals(self) -> dict[str, int]:
+        """The counters of the gateway."""
+        direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        with direct.open(f'http://{self.http}/metrics', timeout=WAIT_S) as page:
+            return {name: int(n) for name, n in re.findall(
+                r'^concordkv_gateway_(\w+)_total (\d+)', page.read().decode(), re.M)}
+
     def leader(self) -> int:
         return self.endpoints.split(',').index(self.ctl('leader', '--address')) + 1
 
@@ -136,8 +145,6 @@ class Faults(Run):
         """Keep the fault until the applications have met the conditions."""
         for node in (1, 2, 3) if fault == 'rolling-restart' else (self.servers.leader(),):
             print(f'{time.monotonic() - self.began:5.1f} s  {fault} of node {node}')
-            for app in self.apps:
-                app.announce_kill()
             self.servers.drive('begin', fault, node)
             for condition in conditions:
                 self.phase(condition)
@@ -145,21 +152,24 @@ class Faults(Run):
                 app.slow_down()  # nothing is polled during the repair
             self.servers.drive('end', fault, node)
 
-    def run_faults(self, faults: list[str]) -> None:
+    def run_faults(self, faults: list[str], is_brief: bool) -> None:
         self.phase('has_toured')
         self.set_state('hold')
         self.phase('holds')
         self.cause(faults[0], ['works_while_held'])
         self.set_state('run')
         for fault in faults[1:]:
-            self.phase('works')
+            if not is_brief:
+                self.phase('works')
             self.cause(fault, ['works'])
-        self.phase('works')
         self.phase('has_settled')
         for app in self.apps:
             app.stop()
-            print(f'{app.name}: {app.summary()}; {app.count("error")} errors; '
-                  f'{app.kills_within_work()} of {app.count("kill")} faults within its work')
+            print(f'{app.name}: {app.summary()}; {app.count("error")} errors')
+        totals = self.servers.totals()
+        print('gateway:', ', '.join(f'{n} {name}' for name, n in totals.items()))
+        assert totals['requests_repeated'] > 0, 'invalid run: no fault has hit a request'
+        assert totals['connections_closed'] == 0, 'the gateway has closed a connection'
         self.servers.ctl('wait-healthy', '--nodes', '3', '--same-hash')
 
 
@@ -177,6 +187,8 @@ def main() -> None:
                         help='the result of go_build.sh; - if no application in Go runs')
     parser.add_argument('names', nargs='*', help='run only these applications')
     parser.add_argument('--faults', type=int, help='how many; default: one of each kind')
+    parser.add_argument('--brief', action='store_true',
+                        help='no rolling restart, and no work between two faults')
     parser.add_argument('--only', choices=PROCESS_FAULTS + NETWORK_FAULTS, help='only this kind')
     options = parser.parse_intermixed_args()
     known = {app.name: undisturbed(app) for app in applications(options.apps_go)}
@@ -188,6 +200,8 @@ def main() -> None:
                           BENCH_FAULTS='', CONCORDKV_BOOTSTRAP_WAIT_MS='0')
         os.execv(DRIVER, [str(DRIVER), 'enter', sys.executable, *sys.argv])
     kinds = [options.only] if options.only else PROCESS_FAULTS + NETWORK_FAULTS
+    if options.brief:
+        kinds = [kind for kind in kinds if kind != 'rolling-restart']
     if 'BENCH_PORT' in os.environ:
         if options.only in NETWORK_FAULTS or (options.faults and not options.only):
             sys.exit('faults of the network need the right to create namespaces')
@@ -204,7 +218,7 @@ def main() -> None:
         cluster.start()
         for app in apps:
             app.start(folder, cluster)
-        Faults(apps, cluster).run_faults(faults)
+        Faults(apps, cluster).run_faults(faults, options.brief)
     finally:
         for app in apps:
             app.stop()

@@ -112,8 +112,9 @@ class Monitoring(unittest.TestCase):
         leader = until(lambda: [m for m in map(metrics, NODES)
                                 if 'peer_lag_entries' in str(m)])[0]
         served = {name.split('{')[0] for name in leader}
-        # tls.py checks this one.
-        self.assertEqual(used - served, {'tls_certificate_expiry_timestamp_seconds'})
+        # tls.py checks the first, and a gateway serves the second.
+        self.assertEqual(used - served,
+                         {'tls_certificate_expiry_timestamp_seconds', 'gateway_ready'})
 
     def test_pages_show_no_data(self):
         ask(1, 'CLIENT SETNAME hidden\r\nSET hidden hidden\r\nhidden')
