@@ -64,7 +64,8 @@ class Application:
             (self.dir / 'state').unlink()  # ends a job of RQ, which has its own process group
 
     def log(self, role):
-        return (self.dir / f'{role}.log').read_text(errors='replace')
+        path = self.dir / f'{role}.log'
+        return path.read_text(errors='replace') if path.exists() else ''
 
     def set_state(self, kind):
         """Begin a state with a new name. `kind` is run or hold."""

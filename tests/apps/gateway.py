@@ -37,6 +37,19 @@ COMPLAINT = re.compile(r'(?i)connection.*(lost|refused|reset|closed|error)|could
 class Undisturbed(Application):
     """No request fails, no library reports a broken connection, and no process exits."""
     n_checked = 0  # events
+    may_load = False
+
+    def spawn(self, role: str) -> None:
+        if self.may_load or not role.startswith('load'):
+            super().spawn(role)
+
+    def begin_load(self) -> None:
+        """After the tours: on a busy machine, the large script of Laravel's tour can delay all
+        requests beyond the default timeout of a library, which then repeats its request."""
+        self.may_load = True
+        for role in self.commands:
+            if role.startswith('load'):
+                self.spawn(role)
 
     def exited(self, role: str, code: int) -> None:
         assert role == 'tour' and code == 0, f'{role} exits with {code}'
@@ -154,6 +167,8 @@ class Faults(Run):
 
     def run_faults(self, faults: list[str], is_brief: bool) -> None:
         self.phase('has_toured')
+        for app in self.apps:
+            app.begin_load()
         self.set_state('hold')
         self.phase('holds')
         self.cause(faults[0], ['works_while_held'])

@@ -44,7 +44,12 @@ func (c client) note(event string, key any, value ...any) {
 // attempt records an operation and its result.
 func (c client) attempt(key any, operation func() (bool, error)) (bool, error) {
 	c.note("try", key)
+	begin := time.Now()
 	ok, err := operation()
+	// After 3 s, go-redis by default repeats a request without reporting it.
+	if took := time.Since(begin); took > time.Second {
+		log.Printf("the request for %v took %v", key, took)
+	}
 	switch {
 	case err != nil:
 		c.note("error", key, err)
