@@ -223,6 +223,11 @@ static bool take_error(struct sim_user *u, const struct sim_user_step *step,
     } else if (may_have_run && step->kind != JOB && step->kind != NOTIFY) {
         u->high[u->db]++;
     }
+    /* So does a leader that a hostile network has deprived of one of them. */
+    if (g->sim->net.stats.n_dropped + g->sim->net.stats.n_reordered > 0 &&
+        has_text(reply, "a node refused the write")) {
+        return true;
+    }
     return g->may_fail || has_text(reply, "SCRIPT KILL") ||
            (g->sim->faults.n_refusing > 0 &&
             (has_text(reply, "NOSPACE") || has_text(reply, "OOM") ||
