@@ -190,10 +190,10 @@ def bulk(args: argparse.Namespace) -> None:
     shapes = {name: shape for name, shape in SHAPES.items() if name != 'small hashes'}
     shapes['one job list'] = ((b'RPUSH', b'key'), lambda n: (b'%0100d' % n,), 100)
     cases = [(size, shape, {line: title for line in bulk_lines(shape, size)
-                            if args.cases.search(title := f'{shape[4:]} of {size:,}: {line}')})
+                            if re.search(args.cases, title := f'{shape[4:]} of {size:,}: {line}')})
              for size in (args.elements // 100, args.elements) for shape in shapes]
     if not any(titles for _, _, titles in cases):
-        sys.exit(f'no row matches --cases {args.cases.pattern}')
+        sys.exit(f'no row matches --cases {args.cases}')
     for size, shape, titles in (case for case in cases if case[2]):
         start, element, per_command = shapes[shape]
         with single_node(args.port) as node, redis(args.port + 6) as other:
@@ -347,12 +347,16 @@ def main() -> None:
     parser = common.parts_parser(
         __doc__, 'all but large', ('elements', 1000000, 'size of the collections'),
         ('seconds', 40, 'duration of each queue'), ('port', 17961, 'first of seven ports'))
-    parser.add_argument('--cases', type=re.compile, default='^(list|stream)', metavar='REGEX',
+    parser.add_argument('--cases', default='^(list|stream)', metavar='REGEX',
                         help='the rows of bulk, such as "^list of 10,000: LTRIM" or "MOVE" '
                              '(default %(default)s)')
     args = common.parse_parts(parser, parts)
     if args.elements < 10000:
         parser.error('--elements must be at least 10000')
+    try:
+        re.compile(args.cases)
+    except re.error as error:
+        parser.error(f'--cases is no regular expression: {error}')
     random.seed(1)
     for name in args.parts or (name for name in parts if name != 'large'):
         print(f'\n## {name}\n', flush=True)
