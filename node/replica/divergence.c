@@ -19,7 +19,8 @@ static struct wire_state_hash applied_hash(const struct replica *r)
     return (struct wire_state_hash){r->apply.index, r->apply.term, stats.hash};
 }
 
-/* The result has index 0 if the hash is unknown. */
+/* Return this node's hash at a log index. The result has index 0 if the node
+ * has not kept that hash. */
 static struct wire_state_hash own_hash(const struct replica *r, uint64_t index)
 {
     const struct divergence *d = &r->divergence;
@@ -156,10 +157,11 @@ enum replica_divergence divergence_state(const struct replica *r)
 
 /* ---- messages ---- */
 
-/* The newest checkpoint that enough voters have reached to contradict this
- * node, or else all that are connected. Its own newest one could always be
- * ahead of them, and that of the slowest voter could stay before a difference.
- */
+/* Choose the checkpoint to compare: the newest that a majority of the voters
+ * has reached, not counting this node. If fewer are connected, all of those
+ * must have reached it. This node's newest checkpoint would not do, because the
+ * others might never have it yet. Neither would that of the slowest voter,
+ * which might stay before the entry at which the states differ. */
 static uint64_t common_checkpoint(const struct replica *r)
 {
     unsigned n_needed =
@@ -205,7 +207,8 @@ void replica_compare_states(struct replica *r)
     hashes[0] = own_hash(r, common_checkpoint(r));
     hashes[1] = own_hash(r, r->apply.index);
     r->divergence.asked = hashes[1];
-    check_verified(r, &hashes[1]); /* the only voter needs no answer */
+    /* A cluster with one voter verifies its hash without any answer. */
+    check_verified(r, &hashes[1]);
     for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
         if (is_voting_peer(r, &r->peers[i])) {
             send_hashes(r, r->peers[i].id, WIRE_STATE_HASH, hashes);
@@ -225,7 +228,8 @@ void divergence_asked(struct replica *r, const struct wire_message *m)
 void divergence_answered(struct replica *r, const struct wire_message *m)
 {
     struct replica_peer *peer = replica_find_peer(r, m->from);
-    /* The voters of an older configuration may be no majority any more. */
+    /* Ignore the answer of a node that has a newer configuration. The voters
+     * that this node knows may then not be a majority of the cluster. */
     if (peer == NULL || !is_voting_peer(r, peer) ||
         m->as.state.configuration_index >
             configuration_latest(&r->configurations)->index) {

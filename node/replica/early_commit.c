@@ -30,8 +30,10 @@ uint64_t early_commit_visible(const struct replica *r)
                : r->apply.commit;
 }
 
-/* With one near voter, the leader commits as soon as an offer would. With a
- * full one, reads could wait for an entry that is never committed. */
+/* Whether offers would make writes faster. They do not if a voter is near,
+ * because the leader then commits just as early. They do harm if the disk of a
+ * voter is full: reads could wait for an offered entry that is never
+ * committed. */
 static bool is_useful(const struct replica *r)
 {
     for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {

@@ -30,8 +30,9 @@ bool replica_peer_is_ready(struct replica *r, uint64_t id)
     return peer != NULL && peer->health.ready;
 }
 
-/* The size of committed entries that it lacks, and of those of earlier leaders,
- * is not known here. So they count as too large. */
+/* Whether a peer has disk space for this many bytes after the commit index. A
+ * full peer that lacks committed entries, or entries of earlier leaders, counts
+ * as out of space, because the size of those entries is unknown here. */
 static bool can_store(const struct replica *r, const struct replica_peer *peer,
                       uint64_t bytes)
 {

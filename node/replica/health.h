@@ -1,9 +1,12 @@
-/* What nodes report to each other about their ability to serve: whether clients
- * should use them, and how much their log can still take on a full disk.
+/*
+ * The health report that each node sends to its peers: whether the node is
+ * ready for clients and, if its disk is full, how many bytes its log can still
+ * store.
  *
- * A report is a hint, and valid until the next one or the end of the
+ * A report is a hint, and valid until the next report or the end of the
  * connection. No rule of Raft depends on it: the leader uses it only to refuse
- * a write before it is in the log. Thread: the loop. */
+ * a write before the write is in the log. Thread: the loop.
+ */
 #ifndef NODE_REPLICA_HEALTH_H
 #define NODE_REPLICA_HEALTH_H
 
@@ -13,17 +16,19 @@
 struct replica;
 struct wire_message;
 
-/* The last report of a peer. All fields 0: none. */
+/* The last health report of a peer. All fields are 0 until a report arrives. */
 struct health {
-    bool known; /* it has reported */
+    bool known; /* the peer has sent a report */
     bool ready;
     bool full;
-    uint64_t space_bytes; /* if full */
+    /* The bytes that the peer's log can still store; valid only if `full` is
+     * set. */
+    uint64_t space_bytes;
 };
 
 void health_received(struct replica *r, const struct wire_message *m);
-/* As leader: whether full disks of other voters are what keeps a majority from
- * storing this many bytes after the commit index. */
+/* As leader: whether a majority is connected, but cannot store this many bytes
+ * after the commit index because other voters have full disks. */
 bool health_lacks_space(const struct replica *r, uint64_t bytes);
 
 #endif

@@ -11,7 +11,8 @@ static const char magic[] = "CKVmembr";
 static const char file_name[] = "members";
 
 struct last_members_job {
-    struct replica *replica; /* NULL: closed */
+    /* NULL if the replica was closed during the write. */
+    struct replica *replica;
     char path[FILE_PATH_MAX];
     int status;
     size_t size;
@@ -63,7 +64,7 @@ int last_members_load(const char *data_dir, uint64_t *index,
     return rv;
 }
 
-/* Pool thread. */
+/* Runs on a thread of the pool. */
 static void write_file(void *arg)
 {
     struct last_members_job *job = arg;
@@ -92,7 +93,9 @@ void last_members_save(struct replica *r)
     struct last_members *m = &r->last_members;
     struct last_members_job *job;
 
-    /* After a repair, the log repeats configurations that are long replaced. */
+    /* Do not write while members_unknown is set. After a repair, the node
+     * receives its log again, including configurations that were replaced long
+     * ago. */
     if (c->block == NULL || m->job != NULL ||
         checksum(c->block, c->size, c->index) == m->sum ||
         r->voting.members_unknown || replica_now(r) < m->retry_ms) {

@@ -27,8 +27,9 @@ static int start_alone(struct raft *raft)
     return raft_step(raft, &event, &update);
 }
 
-/* The release returns the array of entries that was submitted. Later code
- * returns a copy for the driver to free, and copies configurations too. */
+/* Submit one entry to a temporary server, and look at the array of entries that
+ * comes back. Release 0.22.1 returns the submitted array itself. Later code
+ * returns a copy that the caller must free, and copies configurations too. */
 int libraft_check(struct err_info *info)
 {
     uint64_t payload = 0;
@@ -74,7 +75,8 @@ void libraft_set_timer_start(struct raft *raft, raft_time start_ms)
     raft->election_timer_start = start_ms;
 }
 
-/* The fields of the three states are a union, hence the assertions. */
+/* libraft keeps the fields of follower, candidate and leader in a union. So the
+ * following functions assert the state before they write a field. */
 
 void libraft_expire_timer(struct raft *raft)
 {

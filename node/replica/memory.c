@@ -5,7 +5,8 @@
 #include "util/number.h"
 
 enum { SHARE_MS = 500, REPORT_MS = 60000 };
-enum { FRAME_BYTES = 512 }; /* the most that a reply adds to an element */
+/* The most bytes of protocol that a reply adds to one element. */
+enum { FRAME_BYTES = 512 };
 
 /* ---- the limit ---- */
 
@@ -21,7 +22,9 @@ void replica_set_free_memory(struct replica *r, uint64_t free_bytes)
     struct store_size size;
 
     if (replica_is_loading(r)) {
-        return; /* the data take memory, but the store does not count them */
+        /* While a snapshot loads, the store does not report the memory of its
+         * data. */
+        return;
     }
     machine_get_size(r->machine, &size);
     allocated =
@@ -67,8 +70,9 @@ static void report_full(struct replica *r, uint64_t smallest_voter)
     }
 }
 
-/* Send the limit of this node to its peers, and find the lowest limit of the
- * voters. No voter can refuse a committed entry, so the data must fit each. */
+/* Send the memory limit of this node to its peers, and find the lowest limit of
+ * the voters. No voter can refuse a committed entry, so the data must fit in
+ * the memory of every voter. */
 void replica_share_memory_max(struct replica *r)
 {
     struct wire_message m = {.type = WIRE_MEMORY_MAX,
@@ -98,7 +102,7 @@ void replica_share_memory_max(struct replica *r)
     report_full(r, smallest_voter);
 }
 
-/* ---- the use ---- */
+/* ---- the memory in use ---- */
 
 /* The bytes that count towards the limit. The names of deleted keys and the
  * tokens do not count: no command can free them, and they have other limits. */
@@ -131,8 +135,9 @@ struct oom_memory replica_memory(const struct replica *r)
         .keys = &r->options.worker_keys};
 }
 
-/* The most that the unapplied proposals can add. A copy counts as the largest
- * possible source: a key of the store, extended by all earlier proposals. */
+/* The most bytes that the unapplied proposals can add. A command that copies a
+ * key is assumed to copy the largest key of the store, after all earlier
+ * proposals have extended that key. */
 static uint64_t unapplied_growth(const struct replica *r)
 {
     const struct memory *m = &r->memory;
@@ -142,7 +147,8 @@ static uint64_t unapplied_growth(const struct replica *r)
     machine_get_size(r->machine, &store);
     size_max = STORE_VALUE_MAX;
     size = store.counts.item_bytes_max + queued_bytes(r) + m->growth;
-    if (store.counts.n_elements > 0 || m->growth > 0) { /* a collection? */
+    /* The copied key may be a collection. */
+    if (store.counts.n_elements > 0 || m->growth > 0) {
         size += store.counts.n_elements > 0 ? store.memory : 0;
         size_max = COMMAND_PROCESSED_MAX;
     }
@@ -154,20 +160,22 @@ static uint64_t growth_bytes(const struct command_growth *growth)
     return growth->bytes + growth->n_elements * STORE_ELEMENT_BYTES;
 }
 
-/* Whether a proposal must wait, because the decision about it depends on
- * entries that are not applied yet. borrows: the proposal adds data above the
- * limit. */
+/* Whether a proposal must wait, because only the entries that are not applied
+ * yet can show whether it fits in memory. borrows: the proposal adds data above
+ * the limit. */
 static bool must_wait(const struct replica *r, const struct oom_memory *memory,
                       const struct command_growth *growth, bool borrows)
 {
-    /* A short command such as SETRANGE can create a large value. It waits for
-     * the entries of earlier leaders, whose growth this node has not counted.
-     * Commands that only add elements do not wait, so a failover stays fast. */
+    /* A short command such as SETRANGE can create a large value. Such a command
+     * waits until the entries of earlier leaders are applied, because this node
+     * has not counted their growth. Commands that only add elements do not
+     * wait, so a failover stays fast. */
     if (growth->bytes + growth->n_copies > 0 &&
         r->apply.term != replica_term(r)) {
         return true;
     }
-    /* The reserves count only applied entries. */
+    /* Wait until the previous entry that uses a reserve is applied: only then
+     * is it known how much of the reserve is left. */
     if (borrows && r->apply.index < r->memory.borrower_index &&
         queued_bytes(r) > 0) {
         return true;
@@ -194,11 +202,12 @@ static bool is_of_worker(const struct replica *r, const struct proposal *p)
     return oom_is_of_worker(&memory, p);
 }
 
-/* Update the use of the reserves by the change in the size of the data. Growth
- * above the limit is charged to the reserve of the applied entry. Freed bytes
- * refill the reserve of records first, so that no other application gets the
- * memory of a finished job. Followers count too, so a change of leader does not
- * refill the reserves. applied: NULL between entries. */
+/* Update the use of the reserves after the size of the data has changed. Growth
+ * above the limit counts against the reserve of the entry `applied`, which is
+ * NULL between entries. Freed bytes first refill the reserve in which workers
+ * record their jobs, so that no other application gets the memory of a finished
+ * job. Followers count too, so that a new leader does not begin with unused
+ * reserves. */
 static void count_borrowed(struct replica *r, const struct proposal *applied)
 {
     struct memory *m = &r->memory;
@@ -244,8 +253,9 @@ static void count_freed(struct replica *r)
     }
 }
 
-/* Lower --request-bytes-max in proportion to the memory of the smallest voter,
- * which holds a request and its reply several times while it applies them. */
+/* Return --request-bytes-max, lowered in proportion if another voter has less
+ * memory than this node. That voter too must hold several copies of a request
+ * and its reply while it applies the request. */
 static uint64_t request_bytes_max(const struct replica *r)
 {
     uint64_t max = r->options.request_bytes_max;
@@ -267,8 +277,8 @@ struct command_limits memory_request_limits(const struct replica *r,
                               oom_free_bytes(memory));
 }
 
-/* Whether a plain write could reach a limit. This assumes the worst case: all
- * unapplied proposals extend the largest key or string. */
+/* Whether a write without a script or token could reach a limit. This assumes
+ * the worst case: all unapplied proposals extend the largest key or string. */
 static bool may_reach_limit(const struct replica *r,
                             const struct oom_memory *memory,
                             const struct proposal *p)
@@ -279,7 +289,8 @@ static bool may_reach_limit(const struct replica *r,
     uint64_t more = queued_bytes(r) + r->memory.growth;
     struct bound_state state = {
         machine_estimate_largest(r->machine), 0,
-        /* Above the limit, oom_refuses has already bounded the growth. */
+        /* Above the memory limit, pass unlimited free memory: oom_refuses has
+         * already checked the growth of this write. */
         oom_exceeds(memory, 0) ? UINT64_MAX : oom_free_bytes(memory),
         r->proposals.n_untried > 0 || r->apply.term != replica_term(r),
         r->memory.n_copies > 0};
@@ -323,8 +334,8 @@ int memory_admit(struct replica *r, const struct proposal *p, uint32_t size,
             raftlog_last_index(r->log) + r->proposals.n_pending + 1;
     }
     /* Lower the estimate of the largest key only while all entries are applied.
-     * An unapplied entry may create a large key that only its trial has seen.
-     */
+     * An unapplied entry may create a large key, and the estimate must keep
+     * covering that key. */
     if (!is_small && r->apply.index == raftlog_last_index(r->log) &&
         r->proposals.n_pending == 0 && machine_is_committed(r->machine)) {
         store_lower_largest(machine_store(r->machine));

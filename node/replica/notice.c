@@ -47,7 +47,8 @@ static void ask_leader(struct replica *r)
     }
 }
 
-/* In the main lane, so that it follows the entries. */
+/* Send the commit index to a follower that does not have it yet. The notice
+ * uses the same connection as the entries, so that it arrives after them. */
 static void notify(struct replica *r, struct replica_peer *peer)
 {
     struct wire_message m = {.type = WIRE_READ_INDEX_RESULT};

@@ -2,7 +2,8 @@
 
 enum { POLL_BYTES_MAX = 16 * 1024 };
 
-/* These commands have effects outside the keys, or cannot run in a trial. */
+/* Commands with these flags always get a log entry: they have effects outside
+ * the keys, or cannot run in a trial. */
 #define NEEDS_ENTRY                                                            \
     (COMMAND_PUBLISHES | COMMAND_USERS | COMMAND_REVISES | COMMAND_IMPORTS |   \
      COMMAND_NO_TRIAL)

@@ -7,17 +7,22 @@ enum {
     INTERVAL_MS_MIN = 5,
     TRIPS_PER_TIMEOUT = 4,
     PROBE_MS = 100,
-    /* Enough that under load one of them meets two idle nodes. */
+    /* Take the shortest of this many round trips. Even under load, one of them
+     * is then likely to find both nodes idle, and to measure only the
+     * network. */
     TRIP_SAMPLES = 128,
     SILENCE_STEPS = 3,
-    /* After an outage, TCP resumes each lane at another time. */
+    /* Ignore gaps for this long after an outage, because TCP resumes each
+     * connection to the peer at a different time. */
     RECOVERY_MS = 2000,
-    STALL_MS = 1000, /* an expected one begins within this time */
+    /* A stall that the leader has announced is expected to begin within this
+     * time. */
+    STALL_MS = 1000,
     GRACE_BYTES_MIN = 4 * 1024 * 1024,
     GRACE_BYTES_PER_MS = 64 * 1024,
     GRACE_WORK_MS_MIN = 200,
     GRACE_WORK_MS_MAX = 10000,
-    GRACE_MS_MAX = 16384, /* for the largest entry */
+    GRACE_MS_MAX = 16384, /* the grace period for the largest possible entry */
     MINUTE_MS = 60000
 };
 
@@ -127,7 +132,8 @@ static void ask_for_grace(struct replica *r, uint64_t wanted_ms)
 {
     uint64_t ms = min(wanted_ms, GRACE_MS_MAX), before_ms = pulse_grace_ms(r);
 
-    /* Smaller requests must not prolong a longer period. */
+    /* A request for a shorter grace period must not restart a longer period
+     * that is still running. */
     if (ms >= before_ms) {
         r->pulse.grace_ms = ms;
         r->pulse.grace_until_ms = r->driver.now_ms + STALL_MS + ms;
@@ -147,8 +153,9 @@ void replica_expect_bytes(struct replica *r, uint64_t size)
     }
 }
 
-/* Long work builds large tables and buffers. Growing or freeing one cannot
- * pause, and takes a part of the time that building it has taken. */
+/* Long work builds large tables and buffers, and cannot pause while it grows or
+ * frees one of them. That time rises with the time spent on building them, so
+ * ask for a grace period of half of the time that the work has run. */
 void pulse_expect_work(struct replica *r, uint64_t work_ms)
 {
     if (work_ms >= GRACE_WORK_MS_MIN && replica_is_leader(r)) {
@@ -182,8 +189,9 @@ static void add_gap(struct pulse *p, uint64_t now, uint64_t ms)
     }
 }
 
-/* Of a leader that was replaced, only the first gap counts: it shows whether
- * that was needless. */
+/* Record the gap since the peer's previous message. For a leader that was
+ * replaced, record only the first gap: it shows how long the stall was that
+ * caused the election, so that an equal stall is tolerated next time. */
 void pulse_heard(struct replica *r, struct pulse_link *link, uint64_t term)
 {
     uint64_t now = replica_now(r), ms = now - link->heard_ms;
@@ -232,7 +240,8 @@ static void receive_pulse(struct replica *r, struct pulse_link *link,
     }
 }
 
-/* Of the present silence. */
+/* How many thirds of the tolerated silence have passed since the leader's last
+ * message. */
 static unsigned n_steps(const struct replica *r)
 {
     return r->pulse.start_ms == r->raft.election_timer_start ? r->pulse.n_steps
@@ -265,8 +274,9 @@ void pulse_hold_timer(struct replica *r)
         p->postponed_ms = now;
         libraft_set_timer_start(&r->raft, now);
     } else if (replica_is_leader(r)) {
-        /* libraft counts the answers since this time. So the check covers the
-         * whole period, and not only a stall at its end. */
+        /* Set libraft's timer back to its last check of the majority. The next
+         * check then counts the answers of the whole grace period, and not only
+         * of its end, when the voters may have stalled. */
         libraft_set_timer_start(&r->raft, p->checked_ms);
     }
 }

@@ -6,7 +6,7 @@
 #include "util/array.h"
 #include "util/block.h"
 
-/* Remove the results that are done from the array. */
+/* Remove the confirmed results from the array. */
 static void close_gaps(struct receipts *all)
 {
     size_t n = 0;
@@ -49,7 +49,8 @@ static void release(struct replica *r, size_t i)
     all->bytes -= all->results[i].size;
     block_unref(all->results[i].block);
     all->results[i].block = NULL;
-    /* The time limit is that of the oldest result. */
+    /* The time limit applies to the oldest result, so restart it when that
+     * result is confirmed. */
     if (i == all->first && all->due_ms != 0) {
         all->due_ms = replica_now(r) + RECEIPTS_WAIT_MS;
     }

@@ -3,15 +3,23 @@
 #include "util/block.h"
 
 enum {
-    /* A trial ends with the request that exceeds one of these. */
+    /* A trial begins no further request once it has run for BATCH_US, or the
+     * queue has grown by BATCH_BYTES. */
     BATCH_US = 10000,
     BATCH_BYTES = 4 * 1024 * 1024,
-    OVERTAKE_US = 1000, /* for a request; it delays the entries before it */
-    /* The client of an older entry may have given up, and now undoes it. */
+    /* Time limit of a request that runs ahead of unapplied entries; it is
+     * short, because those entries wait until the trial ends. */
+    OVERTAKE_US = 1000,
+    /* A request does not run ahead of unapplied entries if it is this much
+     * newer than the last applied entry. The client of such an old entry may
+     * have given up, and the request may be meant to undo that entry, as by
+     * releasing a lock. */
     OVERTAKEN_AGE_MS = 20,
     RETRY_MS = 5,
-    POLL_REPLY_MAX = 64 * 1024, /* a larger reply is not kept for a round */
-    /* redis.log writes 100 lines at once, and then 10 in a second. */
+    /* A write with a larger reply is logged, so that the leader need not keep
+     * the reply until a majority confirms it. */
+    POLL_REPLY_MAX = 64 * 1024,
+    /* redis.log may write a burst of 100 lines, and then 10 lines a second. */
     LOG_LINE_MS = 100,
     LOG_BURST_MS = 100 * LOG_LINE_MS,
     LOG_TEXT_MAX = 300
@@ -50,7 +58,9 @@ static void caught(void *ctx, struct bytes error)
     }
 }
 
-/* A pause notifies the followers, unless they expect a stall already. */
+/* Warn the followers before a command that cannot pause for long. If they are
+ * warned already, only extend the warning. Otherwise pause the trial, which
+ * lets the event loop send the warning. */
 static void expect_stall(void *ctx)
 {
     struct replica *r = ctx;
@@ -82,7 +92,8 @@ static void log_script(void *ctx, enum script_log_level level,
         (t->logged_until_ms > now ? t->logged_until_ms : now) + LOG_LINE_MS;
     err_escape(escaped, sizeof escaped, text.data, text.size);
     for (char *at = escaped; *at != '\0'; at++) {
-        *at = (char)(*at == '"' ? '\'' : *at); /* it must not end the field */
+        /* A double quote would end the field text="...". */
+        *at = (char)(*at == '"' ? '\'' : *at);
     }
     node_io_event(&r->io, event, "script_log text=\"%s\"", escaped);
 }
@@ -116,7 +127,7 @@ static bool replace(struct replica *r, size_t i, const struct proposal *request,
     return rv == 0;
 }
 
-/* Request i of the queue is logged as it is. */
+/* Mark request i of the queue as checked, so that it is logged unchanged. */
 static void pass(struct replica *r, size_t i)
 {
     struct pending_proposal passed = r->proposals.pending[i];
@@ -126,7 +137,9 @@ static void pass(struct replica *r, size_t i)
     proposals_replace(r, i, passed);
 }
 
-/* It is decided for each request: during a pause, more can be committed. */
+/* Whether a request may be answered without a log entry if it changes nothing.
+ * This is decided again for each request, because more entries can be committed
+ * while the trial pauses. */
 static bool may_skip_log(const struct replica *r, const struct proposal *p)
 {
     if (r->trial.overtakes &&
@@ -137,8 +150,8 @@ static bool may_skip_log(const struct replica *r, const struct proposal *p)
            r->events.may_skip_log(r->events.ctx, p, r->trial.overtakes);
 }
 
-/* As eval_run. A request that is killed gets the error even if its script has
- * ended before it could notice. */
+/* Call eval_run, and let SCRIPT KILL end the request. A killed request gets the
+ * error even if its script finished before it noticed the kill. */
 static bool run_killable(struct replica *r, const struct proposal *p,
                          struct command_env *env, const struct eval_host *host,
                          struct effects *effects)
@@ -217,8 +230,9 @@ static bool try_and_replace(struct replica *r, size_t i,
     return more;
 }
 
-/* Run a plain write that may change nothing, and then needs no entry. Returns
- * whether the trial may continue. */
+/* Run a write that will probably change nothing. If it does change nothing,
+ * replace it by its reply, which needs no log entry. Returns whether the trial
+ * may continue. */
 static bool try_poll(struct replica *r, size_t i, const struct proposal *p,
                      struct command_env *env)
 {
@@ -263,7 +277,9 @@ static bool try_request(struct replica *r, size_t i, const struct proposal *p)
     } else if (may_skip) {
         more = try_poll(r, i, p, &env);
     } else if (r->proposals.n_untried == 0) {
-        more = false; /* no later request needs its changes */
+        /* No later request needs a trial, so nothing depends on the changes of
+         * this write. */
+        more = false;
     } else if (p->kind == PROPOSAL_SWEEP) {
         size_t n;
         env.error = store_expire(env.store, env.now_ms, p->sweep_max, &n);
@@ -278,8 +294,9 @@ static bool try_request(struct replica *r, size_t i, const struct proposal *p)
     return more && env.error == 0;
 }
 
-/* Whether the trial must run request i of the queue. After a request that needs
- * an entry, a poll shares the sync of that entry and is not worth a trial. */
+/* Whether the trial must run request i of the queue. A write that will probably
+ * change nothing is not worth a trial if the request before it needs a log
+ * entry: logging both takes only one sync. */
 static bool must_try(const struct proposals *queue, size_t i)
 {
     return queue->n_untried > 0 ||
@@ -287,7 +304,8 @@ static bool must_try(const struct proposals *queue, size_t i)
             (i == 0 || queue->pending[i - 1].skips_log));
 }
 
-/* Requests that arrive meanwhile may be tried too. */
+/* Run the queued requests in order. Requests that arrive while the trial pauses
+ * may be run too. */
 static void try_queue(void *ctx)
 {
     struct replica *r = ctx;
@@ -323,7 +341,9 @@ static void tried(void *ctx, int error)
     }
 }
 
-/* Replies can be far larger than the requests, whose bytes are limited. */
+/* No trial begins while the replies that wait in unlogged.h take BATCH_BYTES.
+ * The limit on the size of the queue does not bound them, because a reply can
+ * be far larger than its request. */
 static bool may_begin(const struct replica *r)
 {
     return machine_is_committed(r->machine) && r->trial.retry_ms == 0 &&

@@ -1,22 +1,27 @@
-/* Turns queued requests with scripts or tokens into entries with their effects.
+/*
+ * Replaces queued requests that have scripts or ONCE tokens by log entries with
+ * their effects.
  *
- * When the whole log is applied, the leader runs its queue through the last
- * such request, undoes all changes, and submits the result before any other
- * command. So an entry is computed from the state after the entry before it. By
- * Log Matching, each node that applies it has that state. If it is not
- * committed, nobody has seen its result.
+ * When its whole log is applied, the leader runs the queued requests up to the
+ * last such request, records their effects, and undoes all changes. This is
+ * called a trial. The leader submits the recorded effects before any other
+ * command. So each entry is computed from the state after the entry before it,
+ * and by Log Matching every node applies it to that same state. If the entry is
+ * never committed, no client has seen its result.
  *
- * A plain write that may reach a limit (node/command/bound.h) is tried too. It
- * is logged as it is, or else replaced by its error.
+ * Other writes run in a trial if they may reach a limit (node/command/bound.h).
+ * Such a write is logged unchanged, or replaced by its error.
  *
- * A request that changes nothing needs no entry (unlogged.h), so the polls at
- * the head of the queue are tried too (polls.h). While entries
- * are not applied, a trial may overtake them with the scripts at the head of
- * the queue. It ends at the first one that needs an entry, takes long or writes
- * to the server log; that one runs again in its turn. None overtakes until
- * then, so at most one script of a batch runs in vain.
+ * A request that changes nothing needs no entry (unlogged.h). So writes at the
+ * head of the queue run in a trial if they will probably change nothing
+ * (polls.h). Scripts at the head of the queue may even run before the whole log
+ * is applied; such a trial "overtakes" the unapplied entries. It ends at the
+ * first script that needs an entry, takes long or writes to the server log.
+ * That script runs again once the log is applied. Until then no trial
+ * overtakes, so at most one script of a batch runs in vain.
  *
- * A trial runs as a task of the machine, which undoes it. */
+ * A trial runs as a task of the machine, which undoes its changes.
+ */
 #ifndef NODE_REPLICA_TRIAL_H
 #define NODE_REPLICA_TRIAL_H
 
@@ -28,7 +33,8 @@
 
 struct replica;
 
-/* The state that applying the effects of a request must give. */
+/* The state hash that the trial of a request has reached. Applying the logged
+ * effects of the request must give the same hash. */
 struct trial_result {
     uint64_t term, origin, request_id;
     struct checksum128 hash;
@@ -36,36 +42,58 @@ struct trial_result {
 
 struct trial {
     bool overtakes;
-    bool awaits_log;   /* the last one could not overtake with all requests */
-    bool cancelled;    /* no result is wanted: only the undo is left */
-    bool runs_script;  /* the running request has one, and does not overtake */
-    bool is_killed;    /* that request gets an error instead of its result */
-    bool is_stopped;   /* its script was ended, but not by its time limit */
-    size_t n_begun;    /* requests of the queue, including the running one */
-    int error;         /* fatal */
-    uint64_t clock_ms; /* replicated, after the requests so far */
-    uint64_t end_us;   /* of the running request, as machine_pace counts */
-    uint64_t retry_ms; /* none begins before it; 0: now */
+    /* The last trial that ran ahead of unapplied entries has left requests,
+     * which must wait until the whole log is applied. */
+    bool awaits_log;
+    /* Discard the result of the running request; the trial only has to be
+     * undone. */
+    bool cancelled;
+    /* The running request has a script that SCRIPT KILL can end; false if the
+     * trial overtakes unapplied entries. */
+    bool runs_script;
+    /* SCRIPT KILL has ended the running request, which gets an error instead of
+     * its result. */
+    bool is_killed;
+    /* The running script was cancelled or killed, as opposed to reaching its
+     * time limit. */
+    bool is_stopped;
+    /* How many queued requests the trial has begun, including the running
+     * request. */
+    size_t n_begun;
+    int error; /* an error after which the node must exit */
+    /* The replicated clock after the requests that have run so far. */
+    uint64_t clock_ms;
+    /* The time limit of the running request, in the time that machine_pace
+     * returns. */
+    uint64_t end_us;
+    uint64_t retry_ms; /* no trial begins before this time; 0: no delay */
     uint64_t logged_until_ms;
     struct trial_result last;
-    struct eval *eval;   /* NULL until it is needed */
-    struct buffer reply; /* of other requests; dropped */
+    struct eval *eval; /* NULL until it is needed */
+    /* Receives the replies of writes that run without eval_run; cleared after
+     * each. */
+    struct buffer reply;
 };
 
 bool trial_is_active(const struct replica *r);
-/* Whether one can begin. */
+/* Whether a trial can begin now with the whole log applied. */
 bool trial_is_possible(const struct replica *r);
-/* Whether one that overtakes can begin. */
+/* Whether a trial can begin now although some entries are not applied yet. */
 bool trial_may_overtake(const struct replica *r);
-/* Try the queue of proposals. The trial may be active afterwards. */
+/* Run the queued proposals in a trial. A long trial pauses, and is then still
+ * active when this function returns. */
 void trial_begin(struct replica *r, bool overtakes);
-/* A new loop iteration. */
+/* Allow trials again once the delay in retry_ms has passed. Call in each loop
+ * iteration. */
 void trial_timer(struct replica *r);
-/* A command is applied. It is fatal if its trial gave another state. */
+/* Call after an entry was applied. If this node has computed the entry in its
+ * last trial, and the state hash differs from that of the trial, the node
+ * exits. */
 void trial_applied(struct replica *r, uint64_t term, const struct proposal *p);
-/* The queue is dropped. */
+/* Discard the result of the running trial. Call when the queue of proposals is
+ * dropped. */
 void trial_cancel(struct replica *r);
-/* None may be active. */
+/* Free the memory for trials. No trial may be active. */
 void trial_close(struct replica *r);
 
 #endif

@@ -8,7 +8,8 @@
 
 struct result {
     struct list_link link;
-    uint64_t index; /* of the first entry that confirms it */
+    /* Log index of the entry whose commit confirms this result. */
+    uint64_t index;
     void *block;
     uint32_t size;
 };
@@ -90,8 +91,9 @@ static bool still_leads(const struct replica *r)
            replica_term(r) == r->unlogged.term;
 }
 
-/* read_barrier_cb. After a change of leader, the round may have been one of the
- * next leader, which says nothing about the state that the requests saw. */
+/* read_barrier_cb. Send the confirmed replies only if this node still leads in
+ * the same term. Otherwise the next leader may have answered the round, which
+ * does not prove that the requests saw the current data. */
 static void round_ended(void *ctx, int status, uint64_t clock_ms)
 {
     struct replica *r = ctx;
@@ -109,7 +111,8 @@ void unlogged_flush(struct replica *r)
 {
     struct unlogged *u = &r->unlogged;
 
-    /* An entry that follows the last result confirms all of them. */
+    /* No round is needed if the log has an entry after the last result: the
+     * commit of that entry confirms all results. */
     if (u->reads.n == 0 || u->is_asking || !still_leads(r) ||
         index_of(u->reads.results.last) <= raftlog_last_index(r->log)) {
         return;

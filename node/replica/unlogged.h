@@ -1,12 +1,15 @@
-/* Answers writes and scripts that have changed nothing, without an entry.
+/*
+ * Answers writes and scripts that have changed nothing, without a log entry.
  *
- * Their trial gives a result: a proposal with a reply and no effects. It waits
- * here until the state that the request saw is confirmed, by an entry of the
- * same term or by a round of the read barrier. If an entry of a later term is
- * applied first, the result is dropped, and the service sends the request
- * again. README.md has the proof.
+ * The trial of such a request gives a result: a proposal with a reply and no
+ * effects. The result waits here until it is certain that the request saw the
+ * current data. A committed entry of the same term confirms this, and so does a
+ * round of the read barrier. If an entry of a later term is applied first, the
+ * result is dropped, and the service sends the request again. README.md has the
+ * proof.
  *
- * Thread: the loop. */
+ * Thread: the loop.
+ */
 #ifndef NODE_REPLICA_UNLOGGED_H
 #define NODE_REPLICA_UNLOGGED_H
 
@@ -19,28 +22,36 @@
 struct replica;
 
 struct unlogged_queue {
-    struct list results; /* in the order of their trials */
+    struct list results; /* in the order in which the requests ran */
     size_t n;
 };
 
 struct unlogged {
-    uint64_t term;                 /* of all results */
-    struct unlogged_queue batched; /* of a batch with entries */
-    struct unlogged_queue reads;   /* the others; they saw only applied ones */
-    size_t n_asked;                /* the first reads: a round has begun */
-    bool is_asking;                /* its callback has not come yet */
+    uint64_t term; /* the term in which all waiting results were computed */
+    /* Results that wait for an entry of their own batch. */
+    struct unlogged_queue batched;
+    /* Results of requests that saw only applied entries; they are confirmed
+     * like reads. */
+    struct unlogged_queue reads;
+    /* How many results at the start of `reads` the current round of the read
+     * barrier confirms. */
+    size_t n_asked;
+    bool is_asking; /* a round of the read barrier is in progress */
     uint64_t bytes;
 };
 
-/* As leader: add a result. The entry at this place of the batch that is
- * submitted next confirms it, counted from 1; 0: the batch has no entries.
- * Takes ownership of the block. Lack of memory is fatal. */
+/* As leader: keep a result until it is confirmed. place is the position,
+ * counted from 1, of the confirming entry in the batch that is submitted next;
+ * 0 if that batch has no entries. Takes ownership of the block. The node exits
+ * if it has no memory for the result. */
 void unlogged_add(struct replica *r, void *block, uint32_t size, size_t place);
-/* At the end of each loop iteration, after the entries: start a round. */
+/* Start a round of the read barrier for the results that no entry will confirm.
+ * Call at the end of each loop iteration, after the entries were submitted. */
 void unlogged_flush(struct replica *r);
-/* This committed entry is about to be applied. */
+/* Call before a committed entry is applied. Sends the replies that the entry
+ * confirms, or drops all results if the entry is of another term. */
 void unlogged_applying(struct replica *r, uint64_t index, uint64_t term);
-/* The read barrier must be closed. */
+/* Drop all results. Close the read barrier before this call. */
 void unlogged_close(struct replica *r);
 
 #endif

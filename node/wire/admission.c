@@ -48,7 +48,7 @@ static enum handshake_reason reject_level(const struct admission_self *self,
                   self->level);
 }
 
-/* Explain how an empty node can join. */
+/* Refuse a node that has no data, with a message that says how it can join. */
 static enum handshake_reason advise(const struct handshake_node *self,
                                     const struct handshake_node *other,
                                     const struct admission_known *known,
@@ -83,9 +83,10 @@ static enum handshake_reason advise(const struct handshake_node *self,
                   theirs, other->peer_address);
 }
 
-/* Whether this node's cluster was restored to replace the other's: the other
- * node was down at that time, or an operator has added voters since. Else the
- * restore may be a mistake, while the other cluster was only unreachable. */
+/* Whether this node's cluster was restored from a backup to replace the other
+ * node's cluster. That is assumed if the other node was down during the
+ * restore, or if an operator has added voters since. Otherwise the restore may
+ * have been a mistake, made while the other cluster was only unreachable. */
 static bool supersedes(const struct admission_self *self,
                        const struct handshake_node *other)
 {
@@ -95,9 +96,11 @@ static bool supersedes(const struct admission_self *self,
            (other->started_ms > restored_ms || !self->leads_alone);
 }
 
-/* Two clusters claim one machine. Unless this one supersedes the other, the one
- * that counts the machine as a member and has a leader was there first. Only
- * that leader can tell: a follower may have an old configuration. */
+/* Refuse a node of another cluster, and decide whether one of the two nodes
+ * must stop. That is the case if the other cluster counts this node's number as
+ * a member. The other node must stop if this cluster was restored to replace
+ * its cluster. Otherwise this node must stop, but only if the other node leads:
+ * a follower may have an outdated list of members. */
 static enum handshake_reason
 check_other_cluster(const struct admission_self *self,
                     const struct handshake_node *other, uint64_t to, char *text)
@@ -124,8 +127,9 @@ check_other_cluster(const struct admission_self *self,
                   mine, member_number(other->id));
 }
 
-/* Release 0.2 gave an empty directory the plain id of the one that was lost.
- * Only the instance id tells them apart. */
+/* Refuse a node whose data directory is not the one recorded for its id.
+ * Release 0.2 gave a new, empty directory the same id as the lost directory, so
+ * only the instance id distinguishes the two. */
 static enum handshake_reason check_instance(const struct handshake_node *other,
                                             const struct admission_known *known,
                                             char *text)
@@ -167,8 +171,9 @@ static enum handshake_reason check_member(const struct admission_self *self,
                       "wrong node)",
                       mine);
     }
-    /* In one history, no other node leads in the term of the only voter or
-     * later. */
+    /* If this node is the only voter, no other node can lead in this term or a
+     * later one. If another node does, this node runs on an outdated copy of
+     * its data. */
     if (self->leads_alone && to == node->id && other->leads &&
         other->term >= node->term) {
         return reject(text, HANDSHAKE_HISTORY,

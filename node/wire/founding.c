@@ -15,7 +15,8 @@ uint64_t founding_plan(uint64_t name, const struct cluster_member *members,
     return checksum(text, strlen(text), name);
 }
 
-/* The place of the founder with the number of id; n: there is none. */
+/* The position in the list of the founder that has the same number as id;
+ * list->n if there is no such founder. */
 static unsigned place_of(const struct founders *list, uint64_t id)
 {
     unsigned i = 0;
@@ -89,9 +90,10 @@ static void met_empty(struct founding *f, const struct handshake_node *self,
         memcmp(theirs->ids, f->seen.ids, theirs->n * sizeof *theirs->ids) == 0;
 }
 
-/* The configuration of a member has this node's disk. A founder can write the
- * first entry itself, and so vote in the first election. Any other node waits
- * until the change that added it cannot be rolled back. */
+/* Join the cluster of a member whose configuration has this node's id. A
+ * founder joins at once: it can write the first log entry itself, and so vote
+ * in the first election. Any other node joins only when the change that added
+ * it cannot be rolled back. */
 static void admitted(struct founding *f, const struct handshake_node *self,
                      const struct handshake_node *member)
 {
@@ -149,7 +151,8 @@ uint64_t founding_missing(const struct founding *f,
 {
     uint64_t missing = 0;
 
-    /* Prefer one that was never met: the others wait for it too. */
+    /* Prefer to report a member that was never met, because the other members
+     * cannot confirm without that member either. */
     for (unsigned i = 0; i < f->seen.n; i++) {
         if (member_is_seat(f->seen.ids[i])) {
             return member_number(f->seen.ids[i]);
@@ -161,9 +164,9 @@ uint64_t founding_missing(const struct founding *f,
     return missing;
 }
 
-/* The cluster id is a hash of the founders, so that all of them compute the
- * same one. A single founder has fewer random bits in its id, and adds those of
- * its instance id. */
+/* The cluster id is a hash of the ids of the founders, so that all founders
+ * compute the same cluster id. The id of a single founder has too few random
+ * bits, so its instance id is hashed too. */
 void founding_try(struct founding *f, const struct handshake_node *self)
 {
     uint8_t data[8 * CLUSTER_MEMBERS_MAX + HANDSHAKE_INSTANCE_SIZE];

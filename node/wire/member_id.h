@@ -1,20 +1,23 @@
-/* The id of a member in Raft: the operator's number (--id) and a random tag of
- * its data directory.
+/*
+ * The id of a member in Raft: the operator's number (--id) and a random tag of
+ * the member's data directory.
  *
  * A node that has lost its disk has lost its votes and the entries that it
  * acknowledged. With a new directory it has another id, so no configuration
- * counts it, while operators keep using its number. Kafka's voter set does the
- * same with directory ids (KIP-853).
+ * counts it as the old member, while operators keep using the same number.
+ * Kafka's voter set does the same with directory ids (KIP-853).
  *
  * Layout: bit 63 set | 31 bits tag | 32 bits number. Directories of releases
- * 0.1 and 0.2 keep a plain id, which is the number alone. Pure. */
+ * 0.1 and 0.2 keep a plain id, which is the number alone.
+ */
 #ifndef NODE_WIRE_MEMBER_ID_H
 #define NODE_WIRE_MEMBER_ID_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Lower tags mark seats: ids of addresses at which no disk is known yet. */
+/* An id with a tag below MEMBER_TAG_MIN is a seat: a placeholder for a member
+ * whose address is known, but whose data directory is not known yet. */
 enum { MEMBER_TAG_MIN = 32, MEMBER_TAG_MAX = INT32_MAX };
 
 static inline bool member_id_is_plain(uint64_t id)
@@ -22,7 +25,8 @@ static inline bool member_id_is_plain(uint64_t id)
     return id >> 63 == 0;
 }
 
-/* A number above 32 bits is folded into them. */
+/* Build an id from a number and a tag. A number that needs more than 32 bits is
+ * wrapped into the range 1 to UINT32_MAX. */
 static inline uint64_t member_id_make(uint64_t number, uint32_t tag)
 {
     uint64_t folded = number == 0 ? 0 : (number - 1) % UINT32_MAX + 1;
@@ -41,7 +45,8 @@ static inline uint32_t member_tag(uint64_t id)
     return member_id_is_plain(id) ? 0 : (uint32_t)(id >> 32) & MEMBER_TAG_MAX;
 }
 
-/* What operators see; the type is that of %llu. */
+/* The member's number (--id), which operators see. The return type fits the
+ * format %llu. */
 static inline unsigned long long member_number(uint64_t id)
 {
     return member_id_is_plain(id) ? id : id & UINT32_MAX;
@@ -64,8 +69,9 @@ static inline bool member_has_number(uint64_t id, uint64_t number)
                       : member_id_make(number, member_tag(id)));
 }
 
-/* Whether release 0.2 may have given this id to the node with that number: it
- * replaced node 2 by 102, and that by 202. */
+/* Whether release 0.2 may have given this id to a replacement of the node with
+ * that number. It added 100 for each replacement: node 2 became 102, then
+ * 202. */
 static inline bool member_succeeds(uint64_t id, uint64_t number)
 {
     return member_id_is_plain(id) && id > number && (id - number) % 100 == 0;
