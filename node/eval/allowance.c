@@ -1,24 +1,33 @@
-/* Lets a script exceed its default limits while the data are below theirs.
+/*
+ * Lets a script exceed its default limits while the data are below the memory
+ * limit.
  *
- * The defaults are small enough for a full node. Until then, the memory that
- * the data may still take is free on every voter, and a script can borrow it:
+ * The default limits are small enough for a node whose memory is full. Below
+ * the memory limit, the rest of that limit is free on every voter, and a script
+ * may use it:
  *
  *   added data + 2 * excess of the entry + excess of Lua's heap <= free
  *
- * The entry counts twice, because the leader copies it into the log, and each
- * node copies its reply. */
+ * An excess is the part above the default limit. The script's log entry counts
+ * twice, because the leader copies it into the log, and each node copies the
+ * reply in it.
+ */
 #include "node/eval/state.h"
 #include "util/number.h"
 
 enum {
-    /* Of the free memory, the heap gets this share, in whole steps: the engine
-     * drops its compiled scripts whenever its heap may grow further. */
+    /* Lua's heap may take 1/LUA_SHARE of the free memory, rounded down to a
+     * multiple of LUA_STEP_BYTES. The rounding keeps the limit steady, because
+     * the engine drops its compiled scripts whenever the limit of its heap
+     * rises. */
     LUA_SHARE = 4,
     LUA_STEP_BYTES = 64 * 1024 * 1024
 };
 
-/* The trial keeps what a write replaces, although the store no longer counts
- * it. So the writes take at least their own size. */
+/* The bytes that are still free below the memory limit. The script's writes
+ * count with at least their own size, even if they only replace values: the
+ * trial keeps the old values to undo the writes, and the store does not count
+ * those. */
 static uint64_t free_bytes(const struct eval *e)
 {
     const struct eval_request *q = &e->request;
@@ -44,7 +53,8 @@ uint64_t allowance_entry_max(const struct eval *e)
     const struct eval_request *q = &e->request;
     uint64_t max = q->entry_max;
 
-    /* Below level 4, a member of release 0.3 may have to apply the entry. */
+    /* Allow a larger entry only from feature level 4 on (env->limits is set).
+     * Before that, a member of release 0.3 may have to apply the entry. */
     if (q->has_script && q->host->entry_may_grow && q->env->limits != NULL) {
         max += number_excess(free_bytes(e), lua_excess(e)) / 2;
     }

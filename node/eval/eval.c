@@ -1,11 +1,15 @@
-/* A request from its beginning to its end: its user, and its limits. */
+/*
+ * Runs a request from start to end: finds the rights of its user, and replaces
+ * its result by an error if it reaches a limit.
+ */
 #include <stdlib.h>
 
 #include "node/eval/state.h"
 #include "node/resp/resp.h"
 #include "util/err.h"
 
-enum { OLD_ENTRY_MAX = 31 * 1024 * 1024 }; /* below feature level 4 */
+/* The most bytes of effects and reply below feature level 4. */
+enum { OLD_ENTRY_MAX = 31 * 1024 * 1024 };
 
 struct eval *eval_new(void)
 {
@@ -36,7 +40,9 @@ void eval_free(struct eval *e)
     free(e);
 }
 
-/* The reference keeps the item from being changed in place. */
+/* Look up the rights of the request's user. They are parsed again only if the
+ * user's item is a different one. That test is enough, because an item is not
+ * changed in place while this code holds a reference to it. */
 static void take_rights(struct eval *e, struct bytes name)
 {
     struct store_item *user =
@@ -56,7 +62,7 @@ static void take_rights(struct eval *e, struct bytes name)
     e->request.rights = &e->rights;
 }
 
-/* command_env.runner */
+/* command_env.runner for a request whose effects are recorded. */
 static void run_command(const struct command *c, struct command_env *env,
                         uint32_t argc, const struct bytes *argv,
                         struct buffer *reply)
@@ -71,7 +77,7 @@ static void run_command(const struct command *c, struct command_env *env,
     record_check_size(e, buffer_size(reply));
 }
 
-/* command_env.runner */
+/* command_env.runner for a request that is only checked against the limits. */
 static void check_command(const struct command *c, struct command_env *env,
                           uint32_t argc, const struct bytes *argv,
                           struct buffer *reply)
@@ -93,7 +99,9 @@ static void run_request(struct eval *e, const struct proposal *p)
         e->request.has_pushed = oom_exceeds(&q->host->memory, 0) &&
                                 proposal_calls(p, COMMAND_DENYOOM);
     } else if (oom_is_of_worker(&q->host->memory, p)) {
-        e->request.written_flags = COMMAND_TAKES; /* as its entry will count */
+        /* Judge the request by the reserve of workers, which its entry will use
+         * when it is applied. */
+        e->request.written_flags = COMMAND_TAKES;
     }
     q->env->runner = p->needs_trial ? run_command : check_command;
     q->env->runner_ctx = e;
@@ -102,7 +110,9 @@ static void run_request(struct eval *e, const struct proposal *p)
             e, (struct oom_demand){OOM_END, .flags = q->written_flags,
                                    .has_script = q->has_script,
                                    .has_pushed = q->has_pushed})) {
-        /* Redis refuses a push too, but no removal. */
+        /* A request that has added data gets exactly the -OOM of Redis. Redis
+         * would not refuse a request that only removes data, so that error also
+         * says that the request had no effect. */
         record_limit(e, q->has_pushed ? COMMAND_ERROR_MEMORY : EVAL_ERROR_FULL);
     }
     if (q->env->error == 0 && p->trial.token.size > 0) {
@@ -129,7 +139,8 @@ static void answer_or_run(struct eval *e, const struct proposal *p)
     }
 }
 
-/* The reply of EXEC tells that none of its commands has an effect. */
+/* The reply to a request that has reached a limit. A transaction gets
+ * -EXECABORT, which tells the client that none of its commands took effect. */
 static struct bytes limit_reply(struct eval *e, const struct proposal *p)
 {
     if (p->kind != PROPOSAL_TRANSACTION || e->limit.failed) {

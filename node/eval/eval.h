@@ -1,8 +1,11 @@
-/* Runs a request with scripts or a token, and records its effects (effects.h)
- * for the log. The caller has begun a trial of the store, and undoes it.
+/*
+ * Runs a request that has scripts or a ONCE token on the leader, and records
+ * its effects (effects.h) for the log. The caller begins a trial of the store
+ * before, and undoes the changes afterwards.
  *
  * Thread: one at a time. eval_run may be paused in `pace` or store_pace, and
- * needs a stack of SCRIPT_STACK_BYTES. */
+ * needs a stack of SCRIPT_STACK_BYTES.
+ */
 #ifndef NODE_EVAL_EVAL_H
 #define NODE_EVAL_EVAL_H
 
@@ -10,7 +13,8 @@
 #include "node/script/script.h"
 
 enum {
-    /* Of the effects and the reply of a request, whatever its limits are. */
+    /* The most bytes that the effects and the reply of one request may have
+     * together, whatever limits are configured. */
     EVAL_ENTRY_MAX = 1024 * 1024 * 1024
 };
 
@@ -19,32 +23,41 @@ struct eval_host {
     /* As in struct script_host. */
     bool (*pace)(void *ctx);
     void (*log)(void *ctx, enum script_log_level level, struct bytes text);
-    /* A command with command_may_stall follows. May be NULL. */
+    /* Called before a command that may run long without a pause
+     * (command_may_stall). May be NULL. */
     void (*expect_stall)(void *ctx);
-    /* A command has failed, and its script has continued. error is borrowed,
-     * and may be cut. May be NULL. */
+    /* Called when a command has failed and its script has continued anyway, as
+     * after redis.pcall. error is borrowed, and may be truncated. May be
+     * NULL. */
     void (*caught)(void *ctx, struct bytes error);
-    struct oom_memory memory; /* before the request */
+    struct oom_memory memory; /* the use of memory before the request */
     uint64_t lua_bytes_max;   /* 0: 128 MiB */
-    uint64_t token_bytes_max; /* of all tokens; 0: a share of memory.max */
-    const bool *is_cancelled; /* `pace` then fails, and no script is at fault */
-    /* Whether a script may exceed the limit of its writes and its reply, and
-     * lua_bytes_max, by what is free below memory.max (allowance.c). */
+    /* Limit for all ONCE tokens together; 0: an eighth of memory.max. */
+    uint64_t token_bytes_max;
+    /* True if `pace` fails because the request was cancelled, and not because
+     * its script was too slow. */
+    const bool *is_cancelled;
+    /* Whether a script may use the memory that is free below memory.max to
+     * exceed a limit (allowance.c): that of its writes and its reply
+     * (entry_may_grow), or lua_bytes_max (lua_may_grow). */
     bool entry_may_grow, lua_may_grow;
 };
 
 struct eval;
 
-/* NULL: out of memory. */
+/* Returns NULL if there is no memory. */
 struct eval *eval_new(void);
 /* NULL is allowed. */
 void eval_free(struct eval *e);
 
-/* Run a decoded request. env has the store, the clock, the limits and the
- * events. Without needs_trial, it is only checked: *out is valid if it is
- * refused. *out is borrowed until eval_end. False: the store does not have the
- * state that *out gives, as after a limit; the trial must be undone before
- * anything else runs. See env->error. */
+/* Run a decoded request, and store its reply and effects in *out, which is
+ * borrowed until eval_end. env has the store, the clock, the limits and the
+ * events. A request without needs_trial is only checked against the limits;
+ * *out is then valid only if eval_has_refused is true.
+ *
+ * Returns false if the store differs from what applying *out would give, as
+ * after a script that wrote and then reached a limit. The trial must then be
+ * undone before another request runs. A fatal error is left in env->error. */
 bool eval_run(struct eval *e, const struct proposal *p, struct command_env *env,
               const struct eval_host *host, struct effects *out);
 /* Whether the last request has reached a limit. */

@@ -1,4 +1,7 @@
-/* Runs commands as applying will, and records those that have an effect. */
+/*
+ * Runs the commands of a request in the same way as applying its entry will,
+ * and records the commands that have an effect.
+ */
 #include <stdio.h>
 
 #include "node/command/internal.h"
@@ -74,7 +77,8 @@ void record_check_size(struct eval *e, uint64_t reply_bytes)
     }
 }
 
-/* The reserve of COMMAND_DRAINS was checked when the request was proposed. */
+/* COMMAND_DRAINS is not added to written_flags here, because the memory reserve
+ * for such commands was checked when the request was proposed. */
 void record_plain(struct eval *e, const struct command *c, uint32_t argc,
                   const struct bytes *argv, struct buffer *reply)
 {
@@ -96,12 +100,15 @@ void record_plain(struct eval *e, const struct command *c, uint32_t argc,
         q->host->expect_stall(q->host->ctx);
     }
     if (q->env->limits != NULL) {
-        q->env->n_processed = 0; /* the memory is measured after each command */
+        /* Limit each command alone; the memory that all commands have added is
+         * checked after each of them. */
+        q->env->n_processed = 0;
     }
     q->n_effects++;
     q->written_flags |= command_called_flags(c, argc, argv) & COMMAND_DENYOOM;
     command_run(c, q->env, argc, argv, reply);
-    /* Commands with small replies do not check the limit. */
+    /* Check the size of the whole reply here, because commands with small
+     * replies do not check it themselves. */
     if (q->env->limits != NULL &&
         buffer_size(reply) > q->env->limits->reply_max) {
         buffer_truncate(reply, start);
@@ -114,7 +121,8 @@ void record_plain(struct eval *e, const struct command *c, uint32_t argc,
     }
 }
 
-/* Below level 4, the effects may take as long to apply as any entry. */
+/* Add an effect to the entry. Below feature level 4, also end the request if
+ * applying its effects would take more work than any other entry may. */
 static void record(struct eval *e, const struct effect *effect)
 {
     struct eval_request *q = &e->request;
@@ -157,14 +165,18 @@ void record_command(struct eval *e, const struct command *c, bool resp3,
     uint64_t before = store_n_changes(env->store);
     size_t start = buffer_size(reply);
     unsigned actions = record_actions(e, c, argc, argv);
-    /* Only this command may show that the entry uses the reserve of records. */
+    /* Record a worker's write to its job record even if it changes nothing. It
+     * may be the only command from which the nodes can see that the entry uses
+     * the memory reserve of records. */
     bool marks_record = (actions & q->actions & WORKER_RECORDS) != 0;
 
     if ((c->flags & COMMAND_IMPORTS) != 0) {
         resp_error(reply, "ERR IMPORT can be repeated, and takes no token");
         return;
     }
-    if ((c->flags & COMMAND_NO_TRIAL) != 0) { /* alone in its request */
+    /* A trial cannot run such a command exactly, so record it without running
+     * it. It is the only command of its request. */
+    if ((c->flags & COMMAND_NO_TRIAL) != 0) {
         q->ends_trial = c->check(argc, argv, reply) &&
                         source_admit(c, env, argc, argv, reply);
         if (q->ends_trial) {
@@ -176,7 +188,9 @@ void record_command(struct eval *e, const struct command *c, bool resp3,
     if (command_may_stall(c) && q->host->expect_stall != NULL) {
         q->host->expect_stall(q->host->ctx);
     }
-    /* Reads draw other numbers than any write. */
+    /* Give reads other random numbers than writes. A write's numbers must
+     * depend only on its position among the effects, because the log has no
+     * reads. */
     effect_run(&effect, q->seed, writes ? q->n_effects : ~q->n_calls++, env,
                reply);
     env->resp3 = client_resp3;
@@ -198,8 +212,11 @@ void record_item(struct eval *e, const struct effect *effect)
     struct eval_request *q = &e->request;
     uint64_t before = store_memory(q->env->store);
 
-    record(e, effect); /* first, as the effect may free its key */
+    /* Record before running, because running the effect may free its key. */
+    record(e, effect);
     effect_run(effect, 0, 0, q->env, NULL);
-    /* These have limits of their own, so that a lock can be released. */
+    /* Do not count this memory as data that the request has added. Tokens,
+     * stored replies and scripts have limits of their own, so a script can
+     * release a lock even when the memory is full. */
     q->memory_before += store_memory(q->env->store) - before;
 }

@@ -8,7 +8,8 @@
 #include "node/resp/number.h"
 #include "node/resp/resp.h"
 
-/* A call of a script; the ctx of its host. */
+/* One run of a script. The callbacks of struct script_host get it as their
+ * ctx. */
 struct call {
     struct eval *eval;
     unsigned flags; /* enum script_flag */
@@ -17,7 +18,7 @@ struct call {
     size_t error_size;
 };
 
-/* ---- the host ---- */
+/* ---- callbacks of the script engine ---- */
 
 static bool is_callable(const struct command *c)
 {
@@ -29,7 +30,8 @@ static bool is_callable(const struct command *c)
     return (c->flags & (COMMAND_READ | COMMAND_WRITE | COMMAND_MULTI)) != 0;
 }
 
-/* NULL: the user may run it. */
+/* Return the error for a command that the script's user may not run; NULL if
+ * the user may run it. */
 static const char *denial(const struct eval *e, const struct command *c,
                           uint32_t argc, const struct bytes *argv)
 {
@@ -53,7 +55,8 @@ static const char *denial(const struct eval *e, const struct command *c,
     }
 }
 
-/* NULL: the script may run it now. */
+/* Return the error for a command that the script may not run now; NULL if the
+ * script may run it. */
 static const char *refusal(const struct call *call, const struct command *c,
                            uint32_t argc, const struct bytes *argv)
 {
@@ -102,7 +105,9 @@ static bool host_pace(void *ctx)
     return !e->is_late;
 }
 
-/* Below level 4, a member of release 0.3 may have to apply the effects. */
+/* Below feature level 4, end the request and return false if an argument is
+ * larger than release 0.3 allows. A member of that release may have to apply
+ * the effects. */
 static bool fits_level(struct eval *e, uint32_t argc, const struct bytes *argv)
 {
     for (uint32_t i = 1; i < argc && e->request.env->limits == NULL; i++) {
@@ -115,7 +120,8 @@ static bool fits_level(struct eval *e, uint32_t argc, const struct bytes *argv)
     return true;
 }
 
-/* The script has survived its last command. */
+/* If the script's last command failed, report that the script has continued
+ * despite the error. */
 static void report_caught(struct call *call)
 {
     const struct eval_host *host = call->eval->request.host;
@@ -143,7 +149,8 @@ static void note_reply(struct call *call, const struct buffer *reply,
     }
 }
 
-/* The reply of a command may take what the effects so far leave. */
+/* Run a command of a script. Its reply may exceed the usual limit, up to the
+ * bytes that the effects so far leave of the script's limit for its entry. */
 static void run_command(struct eval *e, const struct command *c, bool resp3,
                         uint32_t argc, const struct bytes *argv,
                         struct buffer *reply)
@@ -184,7 +191,8 @@ static bool host_call(void *ctx, uint32_t argc, const struct bytes *argv,
         resp_error(reply, error);
     }
     note_reply(ctx, reply, start);
-    /* A command takes far longer than an instruction. */
+    /* Check the time limit after every command, because a command takes far
+     * longer than a Lua instruction. */
     if (!host_pace(ctx)) {
         record_limit(e, SCRIPT_ERROR_TIME);
     }
@@ -224,13 +232,15 @@ static struct script_host host_of(struct call *call)
                                 .random = call->eval->request.seed};
 }
 
-/* Whether the script has run, or was compiled. */
+/* Return whether the script was run or compiled successfully. If it has reached
+ * a limit, end the whole request with that error. */
 static bool take_result(struct eval *e, enum script_result result,
                         struct buffer *reply, size_t start)
 {
     struct bytes error = bytes_after(buffer_bytes(reply), start);
 
-    /* A source that is too long is invalid, and a limit too. */
+    /* A source that is too long gives SCRIPT_INVALID, like a syntax error. Only
+     * its error text shows that it has reached a limit. */
     if (result == SCRIPT_INVALID ? limit_of_reply(error) != LIMIT_NONE
                                  : result != SCRIPT_DONE) {
         record_limit_reply(e, reply, start);
@@ -240,7 +250,8 @@ static bool take_result(struct eval *e, enum script_result result,
 
 /* ---- EVAL ---- */
 
-/* A reference to the script that an argument names; NULL: none. */
+/* Find a stored script by the SHA-1 in `name`, and write that SHA-1 to sha in
+ * lower case. Returns a new reference, or NULL if there is no such script. */
 static struct store_item *find(struct eval *e, struct bytes name,
                                char sha[SCRIPT_SHA_SIZE + 1])
 {
@@ -254,7 +265,8 @@ static struct store_item *find(struct eval *e, struct bytes name,
     return sources_find(e, sha);
 }
 
-/* Apply the first line of a script. False after writing an error reply. */
+/* Read the flags in the first line of a script (#!lua flags=...), and check
+ * that the script may run. Returns false after writing an error reply. */
 static bool take_flags(struct call *call, struct bytes source,
                        bool is_read_only, struct buffer *reply)
 {
@@ -304,7 +316,9 @@ static void eval(struct eval *e, const struct command *c, uint32_t argc,
     struct store_item *item = NULL;
     struct bytes source = argv[1];
     size_t start = buffer_size(reply);
-    unsigned db = env->db; /* SELECT lasts for the script only */
+    /* Restored afterwards, because a SELECT in a script lasts only until the
+     * script ends. */
+    unsigned db = env->db;
     char sha[SCRIPT_SHA_SIZE + 1];
     int64_t n_keys = 0;
 
@@ -407,7 +421,8 @@ void scripts_run(struct eval *e, const struct command *c, uint32_t argc,
     } else if (command_is(argv[1], "FLUSH")) {
         sources_flush(e);
         resp_simple(reply, "OK");
-    } else if (command_is(argv[1], "KILL")) { /* in a transaction */
+    } else if (command_is(argv[1], "KILL")) {
+        /* SCRIPT KILL gets here only inside a transaction. */
         resp_error(reply, "NOTBUSY No scripts in execution right now.");
     } else {
         help(reply);

@@ -1,8 +1,11 @@
-/* The scripts in STORE_SCRIPTS. The key is the SHA-1; the value is a byte that
- * tells where the script came from, followed by its source.
+/*
+ * Stores the sources of scripts in the map STORE_SCRIPTS. The key is the SHA-1.
+ * The value is one byte that says whether EVAL or SCRIPT LOAD stored the
+ * script, followed by the source.
  *
  * Above a limit, the leader drops the script that it has used least recently,
- * those of EVAL first. The log names it, so the order need not be replicated.
+ * and drops scripts of EVAL before those of SCRIPT LOAD. The log entry names
+ * the dropped script, so the other nodes need not know the order of use.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -10,7 +13,8 @@
 #include "node/eval/state.h"
 
 enum { SOURCES_MAX = 4096, SOURCES_BYTES_MAX = 32 * 1024 * 1024 };
-enum { MEMORY_SHARE = 8 }; /* they take at most an eighth of the memory */
+/* All scripts together take at most an eighth of the memory limit. */
+enum { MEMORY_SHARE = 8 };
 enum { FROM_EVAL = 'e', FROM_LOAD = 'l' };
 
 static struct bytes key_of(const char *sha)
@@ -18,7 +22,9 @@ static struct bytes key_of(const char *sha)
     return (struct bytes){(const uint8_t *)sha, SCRIPT_SHA_SIZE};
 }
 
-/* Scripts that share a slot only look more recent than they are. */
+/* The slot that records when a script was last used. Two scripts can share a
+ * slot; the only harm is that one of them seems more recently used than it
+ * was. */
 static uint32_t *use_of(struct eval *e, struct bytes sha)
 {
     return &e->used[checksum(sha.data, sha.size, 0) % EVAL_USE_SLOTS];

@@ -12,36 +12,50 @@
 
 enum { EVAL_USE_SLOTS = 1 << 16 };
 
-/* Of the running request. */
+/* The state of the request that is running. */
 struct eval_request {
     const struct eval_host *host;
     struct command_env *env;
     uint64_t seed;
     uint64_t n_calls, n_effects;
-    uint64_t n_work, n_processed; /* of the effects; see struct command_env */
-    uint64_t memory_before;       /* store_memory */
-    uint64_t memory_last;         /* the same, after the last command */
-    uint64_t added_bytes;         /* by the commands that made it larger */
-    uint64_t entry_max;           /* bytes of the effects and the reply */
-    bool has_script;              /* one has begun */
-    bool has_effect;              /* a command was recorded */
-    uint64_t written_flags;       /* of the commands that have changed keys */
-    uint64_t argument_bytes;      /* of a plain request, so far */
-    bool ends_trial;              /* it has a command with COMMAND_NO_TRIAL */
-    bool has_pushed;              /* above the limit, so it must take too */
-    unsigned actions;             /* enum worker_action, of its writes */
-    const struct rights *rights;  /* NULL: all */
+    /* Sums over the recorded commands; see struct command_env. */
+    uint64_t n_work, n_processed;
+    uint64_t memory_before; /* store_memory before the request */
+    uint64_t memory_last;   /* store_memory after the last command */
+    /* The sum of the growth of all commands that increased store_memory. */
+    uint64_t added_bytes;
+    /* The default limit for the bytes of the effects and the reply. */
+    uint64_t entry_max;
+    bool has_script; /* a script of the request has begun to run */
+    bool has_effect; /* a command was recorded */
+    /* The flags of all commands that have changed keys. */
+    uint64_t written_flags;
+    /* The bytes of the arguments so far, for a request that is only checked. */
+    uint64_t argument_bytes;
+    /* The request has a command that a trial cannot run exactly
+     * (COMMAND_NO_TRIAL), so no other request may follow in this trial. */
+    bool ends_trial;
+    /* The request adds data above the memory limit, and is refused at its end
+     * unless it also removes or records a job. */
+    bool has_pushed;
+    unsigned actions; /* the worker_action bits of the request's writes */
+    /* The rights of the user; NULL: everything is allowed. */
+    const struct rights *rights;
 };
 
 struct eval {
     struct script_engine *engine;
     struct eval_request request;
     struct buffer effects, reply;
-    struct buffer limit;     /* the error of a limit; empty: none is reached */
-    struct store_item *user; /* a reference: the last one; or NULL */
-    struct rights rights;    /* of that user */
-    bool is_late;            /* `pace` has failed */
-    /* When this node last used a script, by the start of its SHA-1. */
+    /* The error reply for the limit that the request has reached; empty:
+     * none. */
+    struct buffer limit;
+    /* A reference to the item of the last user that ran a request, or NULL. */
+    struct store_item *user;
+    struct rights rights; /* the parsed rights of `user` */
+    bool is_late;         /* the host's `pace` has asked to end the script */
+    /* n_uses counts the uses of scripts on this node. `used` has the count at
+     * the last use of each script, indexed by a checksum of its SHA-1. */
     uint32_t n_uses, used[EVAL_USE_SLOTS];
 };
 
@@ -51,7 +65,9 @@ static inline bool eval_lacks_memory(struct eval *e, struct oom_demand demand)
 
     demand.actions |= e->request.actions;
     if (demand.step == OOM_KEEP && e->request.has_pushed) {
-        demand.flags |= COMMAND_TAKES; /* or OOM_END refuses it */
+        /* Assume that the request will remove an element; if it does not, the
+         * step OOM_END refuses it. */
+        demand.flags |= COMMAND_TAKES;
     }
     lacks = oom_refuses(&e->request.host->memory, &demand);
     if (lacks && oom_may_begin_move(&demand)) {
@@ -63,54 +79,62 @@ static inline bool eval_lacks_memory(struct eval *e, struct oom_demand demand)
 
 /* ---- allowance.c ---- */
 
-/* The bytes that the effects and the reply may have now. */
+/* The most bytes that the effects and the reply of the request may have now. */
 uint64_t allowance_entry_max(const struct eval *e);
-/* The bytes of the heap of a script that begins now. */
+/* The limit in bytes for the Lua heap of a script that begins now. */
 uint64_t allowance_lua_max(const struct eval *e);
-/* Whether the heap has more than the data that the script has added leave. */
+/* Whether Lua's heap has grown beyond its default limit by more than the memory
+ * that is still free after the script's writes. */
 bool allowance_lua_is_exceeded(const struct eval *e);
 
 /* ---- record.c ---- */
 
-/* End the request with an error, unless it has ended. The first sets the text;
- * the second takes the reply from this offset on. */
+/* End the request with an error, unless it has already ended. record_limit
+ * takes the text of the error. record_limit_reply takes the error reply that
+ * begins at the offset `start` of `reply`. */
 void record_limit(struct eval *e, const char *error);
 void record_limit_reply(struct eval *e, struct buffer *reply, size_t start);
-/* End the request if the reply from this offset on reports a limit, or if the
- * data have grown too much. */
+/* End the request if the reply that begins at the offset `start` is the error
+ * of a limit, or if the request has added more data than the memory allows. */
 void record_check(struct eval *e, struct buffer *reply, size_t start);
-/* End it if its effects and a reply of this size are too large for an entry. */
+/* End the request if its effects and a reply of reply_bytes are too large for
+ * one log entry. */
 void record_check_size(struct eval *e, uint64_t reply_bytes);
-/* Run a command of a request that is only checked, as applying will. */
+/* Run a command of a request that is only checked against the limits. The
+ * command runs as it will when its entry is applied, and is not recorded. */
 void record_plain(struct eval *e, const struct command *c, uint32_t argc,
                   const struct bytes *argv, struct buffer *reply);
-/* The worker_action bits of a command; 0 while the data are below the limit. */
+/* The worker_action bits of a command; 0 while the data are below the memory
+ * limit. */
 unsigned record_actions(const struct eval *e, const struct command *c,
                         uint32_t argc, const struct bytes *argv);
-/* Run a command that is no script in the selected database, and record it if it
- * has an effect. */
+/* Run a command other than EVAL or SCRIPT in the selected database, and record
+ * the command if it has an effect. */
 void record_command(struct eval *e, const struct command *c, bool resp3,
                     uint32_t argc, const struct bytes *argv,
                     struct buffer *reply);
-/* Execute and record an effect that is no command. */
+/* Execute and record an effect that is not a command, such as storing a script
+ * or a token. */
 void record_item(struct eval *e, const struct effect *effect);
 
 /* ---- sources.c: the stored scripts. A sha has SCRIPT_SHA_SIZE digits. ---- */
 
-/* A reference to the item of a script, which counts as used; NULL: none. */
+/* Find a stored script, and mark it as recently used. Returns a new reference
+ * to its item, or NULL if there is no such script. */
 struct store_item *sources_find(struct eval *e, const char *sha);
 struct bytes sources_text(const struct store_item *item);
-/* Store a script unless it is stored, and drop others if there are too many.
- * is_loaded: by SCRIPT LOAD. */
+/* Store a script unless it is stored already, and drop other scripts if there
+ * are too many. is_loaded: the script comes from SCRIPT LOAD, not from EVAL. */
 void sources_keep(struct eval *e, const char *sha, struct bytes source,
                   bool is_loaded);
 void sources_flush(struct eval *e);
 
 /* ---- tokens.c, for a request with a token ---- */
 
-/* Write the reply if the token is known. False: it is not. */
+/* If the request's token is stored, write the stored reply, or -ONCEUSED if the
+ * token belongs to another request. Returns false if the token is unknown. */
 bool tokens_answer(struct eval *e, const struct proposal *p);
-/* The request has run. */
+/* Store the token of a request that has just run, together with its reply. */
 void tokens_keep(struct eval *e, const struct proposal *p);
 
 /* ---- scripts.c ---- */

@@ -10,7 +10,8 @@
 
 enum {
     REPLY_BYTES_MAX = 1024 * 1024,
-    /* The default limit of all tokens, by the limit of the data. */
+    /* By default, all tokens together may take 1/MEMORY_SHARE of the memory
+     * limit of the data, but at least MEMORY_BYTES_MIN. */
     MEMORY_SHARE = 8,
     MEMORY_BYTES_MIN = 4 * 1024 * 1024
 };
@@ -37,15 +38,19 @@ bool tokens_answer(struct eval *e, const struct proposal *p)
     return true;
 }
 
-/* Whether the client will try again with this token, and expects another
- * result: it loads the script, reads again, or waits for elements. */
+/* Whether the client will repeat the request with the same token and expect a
+ * different result, so that this reply must not be stored. Examples: after
+ * -NOSCRIPT, after an EXEC that WATCH has aborted, or after a BLPOP that found
+ * no element. */
 static bool is_tried_again(const struct eval *e, const struct proposal *p,
                            struct bytes reply)
 {
     bool is_null = bytes_is(reply, "*-1\r\n") || bytes_is(reply, "$-1\r\n");
 
     if (store_is_copy(e->request.env->store) && !e->request.has_effect) {
-        return true; /* after -READONLY */
+        /* During a move from Redis, writes get -READONLY and are repeated
+         * later. */
+        return true;
     }
     if (p->kind == PROPOSAL_TRANSACTION) {
         return is_null;
@@ -58,7 +63,9 @@ static bool is_tried_again(const struct eval *e, const struct proposal *p,
             bytes_starts(reply, bytes_of("-NOSCRIPT ")));
 }
 
-/* A worker cannot ask for a smaller job, so its reply may fill a value. */
+/* The largest reply that is stored with a token. A request that takes a job
+ * from a queue may store a reply as large as a value, because a worker cannot
+ * ask for a smaller job. */
 static uint64_t reply_bytes_max(const struct eval_request *q)
 {
     return q->env->limits != NULL &&
@@ -80,7 +87,8 @@ static uint64_t memory_max(const struct eval_host *host)
     return share > MEMORY_BYTES_MIN ? share : MEMORY_BYTES_MIN;
 }
 
-/* The sessions of gateways are in the same map, but have their own limit. */
+/* Whether the tokens have used up their memory. The sessions of gateways are in
+ * the same map, but do not count, because they have their own limit. */
 static bool is_full(const struct eval *e)
 {
     struct store *store = e->request.env->store;
@@ -90,8 +98,9 @@ static bool is_full(const struct eval *e)
     return used >= max && used - max >= stamp_memory(store);
 }
 
-/* A user who may not write must not use up the memory for the tokens of others.
- * Such a request is safe to repeat without a token. */
+/* Whether the request had no effect and its user may not write. Its token is
+ * then not stored, so that read-only users cannot use up the memory for tokens.
+ * Such a request is safe to repeat anyway. */
 static bool is_of_reader(const struct eval_request *q)
 {
     return !q->has_effect && q->rights != NULL &&

@@ -26,8 +26,8 @@ static void sweep(struct machine_entry *e)
 }
 
 /* Run the entry, and free two elements of deleted collections for each element
- * that it has created. A node that is never idle would otherwise not free them.
- */
+ * that the entry has created. Otherwise a node that is never idle would never
+ * free the elements of deleted collections. */
 static void run_request(struct machine_entry *e)
 {
     uint64_t n_before = e->outcome.before.n_elements;
@@ -69,8 +69,9 @@ static void end(struct machine *m)
     e->done(e->ctx, &e->outcome);
 }
 
-/* Whether the entry must be able to pause. Even a short command takes long if
- * it copies a large element, or notifies thousands of subscribers. */
+/* Whether the entry may take so long that it must be able to pause. Even a
+ * short command takes long if it copies a large element, or notifies thousands
+ * of subscribers. */
 static bool may_take_long(const struct proposal *p,
                           const struct command_env *env)
 {

@@ -13,7 +13,8 @@
 
 #include "util/memory.h"
 
-/* One of the two stacks, with what the sanitizers must know of it. */
+/* One of the two stacks, with the data that AddressSanitizer and
+ * ThreadSanitizer need at a switch. */
 struct side {
     ucontext_t context;
     const void *bottom;
@@ -25,11 +26,12 @@ struct fiber {
     struct side inner, outer;
     void *stack;
     size_t stack_bytes;
-    fiber_cb *cb; /* NULL: none runs */
+    fiber_cb *cb; /* the function that runs or is paused; NULL: none */
     void *ctx;
 };
 
-/* makecontext passes only integers. */
+/* Passes the fiber to run_functions, because makecontext can pass only integer
+ * arguments. */
 static __thread struct fiber *entering;
 
 static void arrived(struct side *from, void *frames)
@@ -59,7 +61,8 @@ static void change(struct side *from, struct side *to)
     arrived(to, frames);
 }
 
-/* Never returns: fiber_free removes its stack while it is paused. */
+/* Run the function of each fiber_start, and pause after it. This loop never
+ * returns: fiber_free unmaps the stack while the loop is paused. */
 static void run_functions(void)
 {
     struct fiber *f = entering;
@@ -72,7 +75,9 @@ static void run_functions(void)
     }
 }
 
-/* Apart, as getcontext may return twice for the compiler. */
+/* Call getcontext in a function of its own. The compiler assumes that
+ * getcontext may return twice, and would warn about the variables of the
+ * caller. */
 static int get_context(ucontext_t *context)
 {
     return getcontext(context);

@@ -1,4 +1,7 @@
-/* Creates and frees a machine, and exchanges its store for a snapshot. */
+/*
+ * Creates and frees a machine, and replaces its store when a snapshot is
+ * loaded.
+ */
 #include <assert.h>
 #include <stdlib.h>
 
@@ -87,7 +90,9 @@ int machine_unload(struct machine *m, struct store **out)
     if (users == NULL) {
         return ERR_NOMEM;
     }
-    store_on_touch(m->store, NULL, NULL); /* the snapshot breaks all watches */
+    /* Do not report single changed keys: a snapshot aborts every WATCH
+     * anyway. */
+    store_on_touch(m->store, NULL, NULL);
     work_stop(m);
     if (m->state == MACHINE_COMMITTED) {
         store_get_stats(m->store, &m->committed);

@@ -25,11 +25,16 @@
 enum { MACHINE_STACK_BYTES = 1024 * 1024 };
 
 enum machine_state {
-    MACHINE_COMMITTED, /* the store has the applied entries, and nothing else */
-    MACHINE_APPLYING,  /* the store has a part of the next entry */
-    MACHINE_TRIAL,     /* the store has changes that will be undone */
-    MACHINE_READING,   /* a read has paused; the store must not change */
-    MACHINE_LOADING    /* a snapshot is loading; only the users are here */
+    /* The store holds the changes of the applied entries, and no others. */
+    MACHINE_COMMITTED,
+    /* The store holds some of the changes of the entry that is being
+     * applied. */
+    MACHINE_APPLYING,
+    MACHINE_TRIAL,   /* the store has changes that will be undone */
+    MACHINE_READING, /* a read has paused; the store must not change */
+    /* A snapshot is being loaded; the machine holds only a copy of the
+     * users. */
+    MACHINE_LOADING
 };
 
 struct machine;
@@ -37,14 +42,16 @@ struct machine;
 struct machine_host {
     void *ctx;
     uint64_t (*now_us)(void *ctx); /* monotonic */
-    /* Called after each pause. The next step may run long without a pause. */
+    /* Called after each pause, so that the host can prepare for a next step
+     * that may run long. */
     void (*paused)(void *ctx);
     uint64_t step_us; /* work pauses after this time */
 };
 
 /* Create a machine in MACHINE_LOADING. host is copied. Errors: ERR_NOMEM. */
 int machine_new(const struct machine_host *host, struct machine **out);
-/* Ends paused work first, as machine_unload does. NULL is allowed. */
+/* Free a machine. Paused work is first ended, as by machine_unload. m may be
+ * NULL. */
 void machine_free(struct machine *m);
 
 enum machine_state machine_state(const struct machine *m);
@@ -56,8 +63,9 @@ static inline bool machine_is_committed(const struct machine *m)
 
 /* ---- access ---- */
 
-/* The store, borrowed until the caller returns to the loop. The state must be
- * MACHINE_COMMITTED, unless the running work calls this. */
+/* Return the store, borrowed until the caller returns to the event loop. The
+ * state must be MACHINE_COMMITTED, unless the caller is the running entry or
+ * task itself. */
 struct store *machine_store(struct machine *m);
 
 /* The other functions of this section work in every state. */
@@ -67,16 +75,19 @@ struct store *machine_store(struct machine *m);
 uint64_t machine_clock(const struct machine *m);
 /* Get the statistics of the last committed state. */
 void machine_get_stats(const struct machine *m, struct store_stats *out);
-/* Get only the sizes, which is cheap enough for each request. If the running
- * work calls this, the sizes include its own changes. */
+/* Get only the sizes of the last committed state, which is cheap enough to do
+ * for each request. If the running entry or task calls this, the sizes include
+ * its own changes. */
 void machine_get_size(const struct machine *m, struct store_size *out);
 /* store_memory, including uncommitted changes; 0 while a snapshot loads. */
 uint64_t machine_allocated_bytes(const struct machine *m);
-/* Find a user; NULL: there is none. The item is borrowed until the caller
- * returns to the loop. Users and settings are always committed, because the
- * entries that change them do nothing else and never pause. */
+/* Find a user; NULL if there is no such user. The item is borrowed until the
+ * caller returns to the loop. Users and settings can be read in every state: an
+ * entry that changes them does nothing else and never pauses, so no half-done
+ * change is visible. */
 struct store_item *machine_find_user(struct machine *m, struct bytes name);
-unsigned machine_notify_flags(struct machine *m); /* notify_setting */
+/* The keyspace notifications that are enabled; see notify_setting. */
+unsigned machine_notify_flags(struct machine *m);
 
 /* The size of a key, to estimate work and replies. The numbers may include
  * uncommitted changes, so no client may see them. */
@@ -87,14 +98,16 @@ struct machine_estimate {
 };
 struct machine_estimate machine_estimate(struct machine *m, unsigned db,
                                          struct bytes key);
-/* An upper bound on the size of any key, with the same restriction. */
+/* An upper bound on the size of any key. It may include uncommitted changes, so
+ * no client may see it. */
 struct store_largest machine_estimate_largest(const struct machine *m);
 
 /* Call store_on_touch for this store, and for the stores of later snapshots. */
 void machine_on_touch(struct machine *m, store_touch_cb cb, void *ctx);
 
-/* Continue to defragment the committed store for at most a few milliseconds.
- * is_short: see defrag_check. Returns whether to call it again. */
+/* Continue to defragment the store for at most a few milliseconds. The state
+ * must be MACHINE_COMMITTED. is_short: the node is short of memory (see
+ * defrag_check). Returns whether to call this function again. */
 bool machine_defragment(struct machine *m, bool is_short);
 
 /* ---- entries ---- */
@@ -103,21 +116,24 @@ struct machine_outcome {
     /* ERR_STOPPED: the entry was abandoned, because the store is being replaced
      * or freed. After any other error, the store can only be freed. */
     int error;
-    struct buffer *reply; /* for the client; the callee may empty it */
-    uint64_t n_expired;   /* keys and tokens that a sweep has deleted */
+    /* The reply for the client; the callback may empty the buffer. */
+    struct buffer *reply;
+    /* The number of expired keys and tokens that the entry has deleted. */
+    uint64_t n_expired;
     uint64_t n_expired_keys;
     bool hit_new_limit; /* see struct command_env */
     struct store_counts before, after;
 };
-/* outcome is borrowed. */
+/* Called when an entry has been applied or abandoned. outcome is borrowed. */
 typedef void machine_applied_cb(void *ctx,
                                 const struct machine_outcome *outcome);
 
-/* Raise the clock to that of the next entry. Reads that precede the entry may
- * run between this call and machine_apply. */
+/* Advance the clock to the time of the next entry. Reads that precede the entry
+ * may run between this call and machine_apply. */
 void machine_advance_clock(struct machine *m, uint64_t clock_ms);
-/* Apply a committed entry, and then call `done`, perhaps before this returns.
- * p and events (NULL: nobody listens) are retained until then. */
+/* Apply a committed entry, and then call `done`, perhaps before this function
+ * returns. p and events are retained until `done` is called. events is NULL if
+ * no client listens. */
 void machine_apply(struct machine *m, const struct proposal *p,
                    const struct command_events *events,
                    machine_applied_cb *done, void *ctx);
@@ -126,21 +142,24 @@ void machine_apply(struct machine *m, const struct proposal *p,
 
 struct machine_task {
     void *ctx;
-    void (*run)(void *ctx); /* on the second stack; store_pace pauses it */
-    /* The store is committed again. error: a trial could not be undone, so the
-     * store can only be freed. */
+    /* Runs on the second stack, and may pause in store_pace. */
+    void (*run)(void *ctx);
+    /* Called when the task has ended and the store is committed again. If error
+     * is not 0, the changes of a trial could not be undone, and the store can
+     * only be freed. */
     void (*done)(void *ctx, int error);
 };
 
 /* Run a task. machine_try undoes all changes of `run`; with machine_read, `run`
- * must change nothing. task is copied. `done` may be called before the return.
- */
+ * must change nothing. task is copied. `done` may be called before these
+ * functions return. */
 void machine_try(struct machine *m, const struct machine_task *task);
 void machine_read(struct machine *m, const struct machine_task *task);
 
-/* Only the running work calls these. machine_pace pauses if the step has used
- * its time, and machine_pause always does. Both return the microseconds that
- * the work has run, without its pauses. */
+/* Pause the running entry or task, which is the only code that may call these.
+ * machine_pace pauses only if the work has run for step_us since its last
+ * pause; machine_pause always pauses. Both return the microseconds that the
+ * work has run, not counting its pauses. */
 uint64_t machine_pace(struct machine *m);
 uint64_t machine_pause(struct machine *m);
 
@@ -151,10 +170,10 @@ void machine_continue(struct machine *m);
 
 /* ---- snapshots ---- */
 
-/* Give the store to the caller, who frees it or returns it by machine_loaded. A
- * paused task first runs to its end. A paused entry ends after its current
- * command, so the store may hold a part of that entry.
- * Errors: ERR_NOMEM; the machine keeps the store. */
+/* Hand the store to the caller, who frees it or gives it back with
+ * machine_loaded. A paused task first runs to its end. A paused entry ends
+ * after its current command, so the store may hold only some changes of that
+ * entry. Errors: ERR_NOMEM; the machine then keeps the store. */
 int machine_unload(struct machine *m, struct store **out);
 /* Takes ownership of a store with the state of a snapshot. */
 void machine_loaded(struct machine *m, struct store *store, uint64_t clock_ms);

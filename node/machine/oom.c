@@ -1,7 +1,12 @@
-/* Above the limit, a request that adds data is refused, unless it helps to
- * drain a queue. Such requests have reserves, so the memory stays bounded. A
- * request must be judged by the reserve that node/replica/memory.c charges for
- * its entry; otherwise that reserve would never be used up. */
+/*
+ * Above the memory limit, a request that adds data is refused, unless it helps
+ * to drain a queue. Such requests take their memory from reserves, so the total
+ * stays bounded.
+ *
+ * This file must check a request against the same reserve in which
+ * node/replica/memory.c later counts its entry. Otherwise the checked reserve
+ * would never be used up.
+ */
 #include "node/machine/oom.h"
 
 #include "node/command/category.h"
@@ -11,10 +16,12 @@ enum {
     /* Each reserve has 1/RESERVE_SHARE of the limit, plus RESERVE_BYTES. */
     RESERVE_SHARE = 16,
     RESERVE_BYTES = 1024 * 1024,
-    /* The trial that exceeds its reserve may add at most this much. */
+    /* One request may go beyond the end of its reserve, if it adds at most this
+     * many bytes. */
     CROSSING_BYTES_MAX = 64 * 1024 * 1024,
-    /* Claims, moves and records may exceed their reserve by this much, so that
-     * they continue after the largest trial has exceeded it. */
+    /* Claims (XCLAIM), moves (LMOVE) and the records of jobs may exceed their
+     * reserve by this many bytes. So they still work after one request has
+     * exceeded the reserve by CROSSING_BYTES_MAX. */
     LAST_RESERVE_BYTES = 2 * CROSSING_BYTES_MAX
 };
 
@@ -33,8 +40,9 @@ uint64_t oom_free_bytes(const struct oom_memory *memory)
     return memory->max == 0 ? UINT64_MAX : number_excess(end, memory->used);
 }
 
-/* When the reserve of groups is used up, refuse deliveries but admit claims. A
- * claim adds little, and lets a worker finish the jobs of a dead worker. */
+/* When the reserve of consumer groups is used up, refuse the delivery of new
+ * messages (XREADGROUP), but admit claims (XCLAIM). A claim adds little, and
+ * lets a worker finish the jobs of a dead worker. */
 static bool refuses_group(const struct oom_memory *memory,
                           const struct proposal *p)
 {
@@ -50,22 +58,24 @@ static bool refuses_group(const struct oom_memory *memory,
            memory->borrowed_by_groups > reserve + LAST_RESERVE_BYTES;
 }
 
-/* A move such as LMOVE adds at most a key, so it may exceed its reserve. */
+/* Whether to refuse moves such as LMOVE. A move adds at most one key, so moves
+ * may exceed the reserve of workers by LAST_RESERVE_BYTES. */
 static bool refuses_moves(const struct oom_memory *memory)
 {
     return memory->borrowed_by_workers >
            reserve_bytes(memory) + LAST_RESERVE_BYTES;
 }
 
-/* ---- workers whose keys the options name ---- */
+/* ---- workers whose keys match the options --worker-*-keys ---- */
 
 const struct worker_keys *oom_worker_keys(const struct oom_memory *memory)
 {
     return oom_exceeds(memory, LAST_RESERVE_BYTES) ? memory->keys : NULL;
 }
 
-/* Pops stop when the reserve of records is used up, and records only
- * LAST_RESERVE_BYTES later. So a job that was popped can still be recorded. */
+/* Refuse to pop a job once the reserve of records is used up. The writes that
+ * record a job are refused only LAST_RESERVE_BYTES later, so a job that was
+ * popped can still be recorded. */
 static bool refuses_pop(const struct oom_memory *memory, unsigned actions)
 {
     return (actions & WORKER_POPS) != 0 &&
@@ -116,9 +126,10 @@ static void note_addition(void *ctx, const struct command *c, uint32_t argc,
     }
 }
 
-/* Whether a request looks like the record of a job: it only adds to hashes,
- * sets and sorted sets, takes a lock, or sets a string and publishes a message.
- * A request that pushes to a list or stream is taken for that of a producer. */
+/* Whether a request looks like a worker that records its job: the request only
+ * adds to hashes, sets and sorted sets, takes a lock, or sets a string and
+ * publishes a message. A request that pushes to a list or stream is assumed to
+ * come from a producer of jobs. */
 static bool may_be_record(const struct oom_memory *memory,
                           const struct proposal *p)
 {
@@ -137,8 +148,9 @@ bool oom_is_of_worker(const struct oom_memory *memory, const struct proposal *p)
     return proposal_calls(p, OOM_WORKER_FLAGS) || may_be_record(memory, p);
 }
 
-/* Requests that only look like records get a quarter of the reserve of workers,
- * because other applications send the same commands. */
+/* Admit a request that only looks like the record of a job while at most a
+ * quarter of the reserve of workers is used. The share is small, because other
+ * applications send the same commands. */
 static bool admits_possible_record(const struct oom_memory *memory,
                                    const struct proposal *p, uint64_t bytes)
 {
@@ -148,9 +160,10 @@ static bool admits_possible_record(const struct oom_memory *memory,
            may_be_record(memory, p);
 }
 
-/* A transaction may add data if it also has a command that removes an element.
- * That command may find nothing to remove, so such transactions get only half
- * of the reserve of workers. The rest is for scripts, which a trial checks. */
+/* Above the limit, a transaction may add data only if it also has a command
+ * that removes an element. That command may find nothing to remove, so such
+ * transactions get only half of the reserve of workers. The other half is for
+ * scripts, whose trial shows whether they do remove an element. */
 static bool refuses_additions(const struct oom_memory *memory,
                               const struct proposal *p)
 {
@@ -162,10 +175,11 @@ static bool refuses_additions(const struct oom_memory *memory,
              proposal_calls(p, COMMAND_DRAINS)));
 }
 
-/* Whether to undo a trial that has added d->bytes. A request that drains a
- * queue is judged by its reserve and not by the size of the data, which may be
- * far above a limit that was lowered. The request that exceeds the reserve is
- * kept; otherwise a large job could never be taken. */
+/* Whether to undo and refuse a request that has added d->bytes in its trial. A
+ * request that drains a queue is judged by its reserve and not by the size of
+ * the data, which may be far above a limit that an operator has lowered. The
+ * first request that exceeds the reserve is still kept; otherwise a job that is
+ * larger than the reserve could never be taken. */
 static bool refuses_growth(const struct oom_memory *memory,
                            const struct oom_demand *d)
 {
@@ -190,8 +204,9 @@ static bool refuses_growth(const struct oom_memory *memory,
            memory->borrowed_by_workers > reserve;
 }
 
-/* For a request without a script or token, above the limit. The size of a copy
- * is unknown at this step, so a record must not make one. */
+/* Whether to refuse a request without a script or token while the data are
+ * above the limit. The record of a job must not copy keys, because the size of
+ * the copy is unknown at this step. */
 static bool refuses_proposal(const struct oom_memory *memory,
                              const struct proposal *p, uint64_t bytes)
 {
@@ -210,9 +225,10 @@ static bool refuses_proposal(const struct oom_memory *memory,
             (refuses_moves(memory) && proposal_calls(p, COMMAND_MOVES)));
 }
 
-/* Whether to undo a trial that has run to its end above the limit. A script
- * that only removes jobs from a schedule would lose them: its client pushes
- * them to a queue next, and that push gets -OOM. */
+/* Whether to undo and refuse a request whose trial has ended above the limit. A
+ * script that only removes jobs from a schedule is refused, because the jobs
+ * would be lost: its client pushes them to a queue next, and that push gets
+ * -OOM. */
 static bool refuses_end(const struct oom_memory *memory,
                         const struct oom_demand *d)
 {
@@ -232,13 +248,16 @@ bool oom_refuses(const struct oom_memory *memory,
 {
     const struct proposal *p = demand->proposal;
     bool is_over = oom_exceeds(memory, 0);
-    /* OOM_KEEP and OOM_PROPOSE bound what a record adds. */
+    /* The record of a job is checked only in the steps OOM_KEEP and
+     * OOM_PROPOSE, which know how many bytes it adds. */
     bool is_record = (demand->actions & WORKER_RECORDS) != 0;
     bool adds = (demand->flags & COMMAND_DENYOOM) != 0 && !is_record;
 
     switch (demand->step) {
     case OOM_PROPOSE:
-        /* A repeated ONCE must get its stored reply, which the trial finds. */
+        /* Do not refuse a request with a script or token at this step. It may
+         * be a repeated ONCE, which must get the stored reply that its trial
+         * finds. */
         return is_over && !p->needs_trial &&
                refuses_proposal(memory, p, demand->bytes);
     case OOM_TRY:
@@ -246,14 +265,17 @@ bool oom_refuses(const struct oom_memory *memory,
                            (!is_record && !may_be_record(memory, p) &&
                             refuses_additions(memory, p)));
     case OOM_QUEUE:
-        /* EXEC decides if the command may be part of a move or a record. */
+        /* Refuse a command while it is queued only if it cannot be part of the
+         * move or the record of a job. Otherwise EXEC decides about the whole
+         * transaction. */
         return is_over && adds && !memory->has_queues &&
                (demand->flags & (COMMAND_ADDS_ELEMENTS | OOM_WORKER_FLAGS)) ==
                    0;
     case OOM_SCRIPT:
         return is_over && !demand->allows_oom;
     case OOM_CALL:
-        /* As in Redis, a script that has written may finish. */
+        /* As in Redis, a script that has already written may continue to write
+         * above the limit. */
         return is_over && adds && !demand->allows_oom && !demand->has_written;
     case OOM_KEEP:
         return refuses_growth(memory, demand);

@@ -1,6 +1,14 @@
-/* Decides which requests get -OOM. Only the leader asks, before a request
- * reaches the log, so all nodes apply the same entries. The functions have no
- * state. README.md lists the rules. */
+/*
+ * Decides which requests get -OOM. Only the leader calls this, before a request
+ * reaches the log, so all nodes apply the same entries.
+ *
+ * Above the memory limit, requests that drain a queue may still add data, from
+ * three reserves: one for the consumer groups of streams, one for records, and
+ * one for other requests of workers. A record is the write with which a worker
+ * notes the job that it has taken (workers.h). README.md lists the rules.
+ *
+ * The functions have no state.
+ */
 #ifndef NODE_MACHINE_OOM_H
 #define NODE_MACHINE_OOM_H
 
@@ -14,58 +22,73 @@
 
 /* The memory of the cluster in bytes, as the leader counts it. */
 struct oom_memory {
-    uint64_t max;  /* the limit of the smallest voter; 0: no limit */
-    uint64_t used; /* by the data without tokens, and by unapplied entries */
-    /* The use of the three reserves: the bytes that requests have added above
-     * the limit, minus the bytes that were freed since. */
-    uint64_t borrowed_by_groups;  /* requests with COMMAND_DRAINS */
-    uint64_t borrowed_by_records; /* requests with WORKER_RECORDS */
-    uint64_t
-        borrowed_by_workers; /* requests for which oom_is_of_worker holds */
-    bool has_queues;         /* the store has held a list */
-    const struct worker_keys *keys; /* borrowed; NULL: no key is a worker's */
+    uint64_t max; /* the lowest memory limit of all voters; 0: no limit */
+    /* Bytes of the data (not counting tokens) and of the unapplied entries. */
+    uint64_t used;
+    /* The use of the three reserves above the memory limit: the bytes that
+     * their requests have added, minus the bytes that were freed since. */
+    uint64_t borrowed_by_groups;  /* by requests with COMMAND_DRAINS */
+    uint64_t borrowed_by_records; /* by requests with WORKER_RECORDS */
+    uint64_t borrowed_by_workers; /* by other workers; see oom_is_of_worker */
+    /* The store has held a list at some time, so workers may be in use. */
+    bool has_queues;
+    /* The patterns for the keys of workers, borrowed; NULL: none. */
+    const struct worker_keys *keys;
 };
 
-/* The step that a request is about to take. The comment of each step names the
- * fields that it reads. */
+/* The step that a request is about to take, which oom_refuses allows or
+ * refuses. The comment of each step names the fields below that must be set for
+ * it. */
 struct oom_demand {
     enum {
-        OOM_PROPOSE, /* proposal, bytes: enter the queue of the leader */
-        OOM_TRY,     /* proposal, actions: run in a trial */
-        OOM_QUEUE,   /* flags, actions: add a command to a transaction */
-        OOM_SCRIPT,  /* allows_oom: begin a script that declares its writes */
-        /* flags, actions, allows_oom, has_written: run a command of a script */
+        /* Enter the queue of the leader; uses proposal and bytes. */
+        OOM_PROPOSE,
+        OOM_TRY,   /* begin to run in a trial; uses proposal and actions */
+        OOM_QUEUE, /* add a command to a transaction; uses flags and actions */
+        /* Begin a script whose first line declares that it writes; uses
+         * allows_oom. */
+        OOM_SCRIPT,
+        /* Run a command of a script; uses flags, actions, allows_oom and
+         * has_written. */
         OOM_CALL,
-        OOM_KEEP, /* flags, actions, bytes: keep the data that a trial added */
-        OOM_END   /* flags, actions, has_pushed, has_script: end a trial */
+        /* Keep the data that a trial has added so far; uses flags, actions and
+         * bytes. */
+        OOM_KEEP,
+        /* End a trial; uses flags, actions, has_pushed and has_script. */
+        OOM_END
     } step;
     const struct proposal *proposal; /* borrowed; its argv may be changed */
-    uint64_t flags;                  /* of the commands */
-    uint64_t bytes;                  /* that the request adds */
-    unsigned actions;                /* enum worker_action, of the commands */
-    bool allows_oom;                 /* the script has the flag allow-oom */
+    uint64_t flags;   /* the COMMAND_* flags of the request's commands */
+    uint64_t bytes;   /* that the request adds */
+    unsigned actions; /* the worker_action bits of the request's commands */
+    bool allows_oom;  /* the script has the flag allow-oom */
     bool has_written, has_script;
-    bool has_pushed; /* it has added data on condition that it removes some */
+    /* The request was allowed to add data above the limit, on condition that it
+     * also removes or records a job. */
+    bool has_pushed;
 };
 
 bool oom_refuses(const struct oom_memory *memory,
                  const struct oom_demand *demand);
 
-/* The keys for worker_actions. NULL while the data are so far below the limit
- * that no decision depends on the keys, which saves the time to match them. */
+/* The key patterns to pass to worker_actions. Returns NULL while the data are
+ * so far below the limit that no decision depends on the keys, which saves the
+ * time to match them. */
 const struct worker_keys *oom_worker_keys(const struct oom_memory *memory);
 
 /* Whether a request without WORKER_RECORDS uses the reserve of workers above
- * the limit: it removes an element, or its commands look like a record. */
+ * the memory limit. It does if it removes an element, or if its commands look
+ * like those with which a worker records a job. */
 bool oom_is_of_worker(const struct oom_memory *memory,
                       const struct proposal *p);
 
 /* The bytes that one request may add: the rest of the limit, plus a reserve. */
 uint64_t oom_free_bytes(const struct oom_memory *memory);
 
-/* Whether a refused command of a script may run anyway, because a script that
- * moves a job can add it before it removes it. The caller then sets has_pushed,
- * and OOM_END decides about the complete request. */
+/* Whether a script's command that oom_refuses has refused may run anyway. A
+ * script that moves a job may add it to one key before it removes it from
+ * another. The caller then sets has_pushed, and the step OOM_END decides about
+ * the complete request. */
 static inline bool oom_may_begin_move(const struct oom_demand *demand)
 {
     return demand->step == OOM_CALL &&

@@ -10,7 +10,8 @@
 struct machine_work {
     fiber_cb *run; /* gets the machine as its ctx */
     void (*end)(struct machine *m);
-    bool is_running; /* it runs now, and is not paused */
+    /* The work is executing at this moment, and is not paused. */
+    bool is_running;
     bool is_stopping;
     uint64_t step_us; /* when the current step began */
     uint64_t used_us; /* the time of all earlier steps */
@@ -29,9 +30,11 @@ struct machine_entry {
 struct machine {
     struct machine_host host;
     enum machine_state state;
-    struct store *store; /* MACHINE_LOADING: a copy of the users */
+    /* In MACHINE_LOADING, a store with only a copy of the users. */
+    struct store *store;
     uint64_t clock_ms;
-    /* The statistics from before the paused work or the load of a snapshot. */
+    /* The statistics of the last committed state, saved before work that can
+     * pause and before a snapshot is loaded. */
     struct store_stats committed;
     store_touch_cb touch;
     void *touch_ctx;
@@ -47,14 +50,16 @@ struct machine {
 void machine_set_state(struct machine *m, enum machine_state to);
 
 /* ---- work.c ---- */
-/* Enter a state, call `run`, return to MACHINE_COMMITTED, and call `end`. Only
- * work_begin uses the second stack, so only there can `run` pause. */
+/* Enter `state`, call `run`, return to MACHINE_COMMITTED, and call `end`.
+ * work_begin calls `run` on the second stack, where it can pause. work_at_once
+ * calls `run` directly, so it cannot pause. */
 void work_begin(struct machine *m, enum machine_state state, fiber_cb *run,
                 void (*end)(struct machine *m));
 void work_at_once(struct machine *m, enum machine_state state, fiber_cb *run,
                   void (*end)(struct machine *m));
-/* Run paused work to its end, without another pause. An entry is abandoned: the
- * state stays MACHINE_APPLYING. */
+/* Run paused work to its end, without another pause. A paused entry is
+ * abandoned after its current command, and the state then stays
+ * MACHINE_APPLYING. */
 void work_stop(struct machine *m);
 
 #endif

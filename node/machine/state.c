@@ -9,7 +9,8 @@
 #define TO(state) (1U << MACHINE_##state)
 static const unsigned successors[] = {
     [MACHINE_COMMITTED] = TO(APPLYING) | TO(TRIAL) | TO(READING) | TO(LOADING),
-    /* To LOADING: the entry is abandoned; the snapshot replaces its changes. */
+    /* APPLYING changes to LOADING when an entry is abandoned for a snapshot,
+     * which replaces the changes of that entry. */
     [MACHINE_APPLYING] = TO(COMMITTED) | TO(LOADING),
     [MACHINE_TRIAL] = TO(COMMITTED),
     [MACHINE_READING] = TO(COMMITTED),
@@ -47,7 +48,9 @@ uint64_t machine_clock(const struct machine *m)
 
 void machine_get_stats(const struct machine *m, struct store_stats *out)
 {
-    assert(!m->work.is_running); /* a short entry saves no statistics */
+    /* Running work must not call this: m->committed is not updated for an entry
+     * that cannot pause. */
+    assert(!m->work.is_running);
     if (m->state == MACHINE_COMMITTED) {
         store_get_stats(m->store, out);
     } else {

@@ -9,8 +9,9 @@ static uint64_t now_us(const struct machine *m)
     return m->host.now_us(m->host.ctx);
 }
 
-/* Pause if the step has run for step_us, unless the work is being stopped. That
- * flag is not part of command_env, where a command could overwrite it. */
+/* Pause if the step has run for step_us, unless work_stop is ending the work.
+ * is_stopping is kept outside command_env, where a command could overwrite
+ * it. */
 static uint64_t pause_after(struct machine *m, uint64_t step_us)
 {
     struct machine_work *w = &m->work;

@@ -41,7 +41,9 @@ static bool list_matches(const char *list, const struct command *c,
 unsigned worker_actions(const struct worker_keys *keys, const struct command *c,
                         uint32_t argc, const struct bytes *argv)
 {
-    enum { KEYS_MAX = 64 }; /* bounds the time for a DEL of a million keys */
+    /* Match only the first keys, which bounds the time for a DEL of a million
+     * keys. */
+    enum { KEYS_MAX = 64 };
     bool removes = (c->flags & (COMMAND_TAKES | COMMAND_MOVES)) != 0;
     struct command_effects e;
     unsigned actions = 0;

@@ -1,17 +1,21 @@
-/* Recognizes the commands of queue workers by their keys, for oom.h.
+/*
+ * Recognizes the commands of queue workers by their keys, for oom.h.
  *
- * Many workers pop a job and then record it with a second request, and lose the
- * job if that request gets -OOM. Only the keys distinguish such a record from
- * the write of another application; README.md explains why.
+ * Many workers pop a job, and then write it to another key with a second
+ * request. That write is called the record of the job. If it gets -OOM, the job
+ * is lost. Only its keys distinguish a record from the write of another
+ * application; README.md explains why.
  *
- * The functions have no state. */
+ * The functions have no state.
+ */
 #ifndef NODE_MACHINE_WORKERS_H
 #define NODE_MACHINE_WORKERS_H
 
 #include "node/command/proposal.h"
 
-/* The defaults of the options, for RQ, Celery, Sidekiq, Resque and huey. Celery
- * and Sidekiq can put a prefix before each key, and pop from any key. */
+/* The defaults of the options --worker-*-keys, for RQ, Celery, Sidekiq, Resque
+ * and huey. Some patterns begin with *, because Celery and Sidekiq can put a
+ * prefix before each key, and can pop from a key of any name. */
 #define WORKER_RECORD_KEYS                                                     \
     "rq:worker*, rq:wip:*, rq:clean_registries:*, rq:scheduler-lock:*, "       \
     "*unacked_index, *unacked_mutex, *celery-task*, *_kombu.binding.*, "       \
@@ -28,7 +32,7 @@ struct worker_keys {
     const char *records, *queues, *schedules;
 };
 
-/* What a command does with those keys. */
+/* What a command does with the keys that struct worker_keys lists. */
 enum worker_action {
     WORKER_RECORDS = 1,    /* writes a key of `records` */
     WORKER_POPS = 2,       /* removes and returns an element of `queues` */
