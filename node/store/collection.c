@@ -1,4 +1,7 @@
-/* Chooses between the packed and the tree form, and writes the head. */
+/*
+ * Implements collection.h. Each function passes the call to the packed form of
+ * a small collection (packed.h) or to the tree form (unpacked.h).
+ */
 #include "node/store/collection.h"
 
 #include <assert.h>
@@ -15,8 +18,8 @@ static bool is_packed(const struct collection *c)
     return c->head.id == 0;
 }
 
-/* Report the work of one search, which reads up to 4 KiB in the packed form,
- * and of n_bytes of arguments. */
+/* Count the work of one search and of n_bytes of arguments, so that a long
+ * command can pause here. In the packed form, a search reads up to 4 KiB. */
 static void pace(const struct collection *c, size_t n_bytes)
 {
     store_pace(c->store, STORE_WORK_SEARCH + n_bytes / STORE_WORK_BYTES);
@@ -130,9 +133,12 @@ uint64_t collection_element_max(const struct collection *c)
 uint64_t collection_memory(const struct collection *c, bool with_runs)
 {
     enum {
-        ITEM_BYTES = 44,  /* head, rounding, and its share of the tree */
-        INDEX_BYTES = 18, /* the share of a member in the tree of scores */
-        RUN_SAVES = 10    /* of the bytes of a key */
+        /* Overhead of one item: its header, rounding, and its share of the
+         * tree. */
+        ITEM_BYTES = 44,
+        INDEX_BYTES = 18, /* the bytes of one member in the index by score */
+        /* Bytes of each element's key that a run (run.h) does not store. */
+        RUN_SAVES = 10
     };
     uint64_t count = c->head.count, bytes = c->head.bytes;
     uint64_t as_items = bytes + count * ITEM_BYTES;
@@ -165,8 +171,9 @@ static uint8_t element_type(const struct collection *c)
     return c->type == STORE_ZSET ? STORE_SCORED : STORE_ELEMENT;
 }
 
-/* Change to the tree form, which a collection keeps until it is empty. Elements
- * that were borrowed from the packed form stay valid. False: out of memory. */
+/* Convert a packed collection to the tree form, which it then keeps until it is
+ * empty. Elements that were borrowed from the packed form stay valid. Returns
+ * false if there is no memory. */
 static bool unpack(struct collection *c)
 {
     struct packed_at at;
@@ -237,7 +244,7 @@ bool collection_get(const struct collection *c, struct bytes name,
 }
 
 /* Give a member of a packed sorted set a new score, and move it to its new
- * rank. e may borrow from the old element. */
+ * rank. e is copied first, because it may point into the old element. */
 static void move_sorted(struct collection *c, const struct packed_at *old,
                         const struct element *e)
 {
@@ -344,7 +351,9 @@ static void seek(struct collection_iter *it, const struct collection *c,
     it->collection = c;
     it->n_left = rank >= count ? 0 : it->reverse ? rank + 1 : count - rank;
     if (it->n_left == 0 || c->store->has_failed) {
-        it->n_left = 0; /* the index may lack elements */
+        /* After a failed allocation, the index may lack elements, so return
+         * none. */
+        it->n_left = 0;
     } else if (is_packed(c)) {
         packed_seek(&it->packed, &c->packed, (unsigned)rank);
     } else {
@@ -419,8 +428,8 @@ void collection_remove_range(struct collection *c, uint64_t rank, uint64_t n)
     }
 }
 
-/* Insert a value at a rank of a list, or with n_old 1 replace the value
- * there. */
+/* Insert a value at a rank of a list if n_old is 0, or replace the value at
+ * that rank if n_old is 1. */
 static void put_at(struct collection *c, uint64_t rank, unsigned n_old,
                    struct bytes value)
 {
@@ -452,7 +461,8 @@ void collection_insert(struct collection *c, uint64_t rank, struct bytes value)
 void collection_append(struct collection *c, const struct collection *from,
                        uint64_t rank, uint64_t n)
 {
-    /* The elements keep their places, so runs are copied without hashing. */
+    /* If c is still empty, copy the elements with their places (place.h). Whole
+     * runs can then be copied without hashing each element again. */
     if (c->count == 0 && is_packed(c) && n > PACKED_COUNT_MAX &&
         head_id_is_movable(from->head.id)) {
         if (unpack(c)) {

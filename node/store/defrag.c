@@ -1,5 +1,8 @@
-/* A pass records its position as a rank, so it can skip items when a tree
- * changes between two steps. If many gaps remain, another pass follows. */
+/*
+ * A pass records its position in a tree as a count of items, so it can skip
+ * items if the tree changes between two steps. That does no harm: if many gaps
+ * remain, another pass follows.
+ */
 #include "node/store/defrag.h"
 
 #include <assert.h>
@@ -9,14 +12,17 @@
 #include "util/slab.h"
 
 enum {
-    /* A pass is due, or urgent, when gaps exceed the bytes of all objects
-     * divided by this number. */
+    /* A pass is due when the gaps exceed 1/SLOW_SHARE of the bytes of all
+     * objects, and urgent when they exceed 1/URGENT_SHARE. */
     SLOW_SHARE = 16,
     URGENT_SHARE = 8,
     MAP_TREES = 12,
     N_TREES = STORE_MAPS * MAP_TREES,
-    KEEP_UP_CHANGES = 64, /* between two checks */
-    KEEP_UP_ITEMS = 1024  /* that are visited for those changes */
+    /* defrag_keep_up checks for work once in this many changes. */
+    KEEP_UP_CHANGES = 64,
+    /* defrag_keep_up visits this many items for every KEEP_UP_CHANGES
+     * changes. */
+    KEEP_UP_ITEMS = 1024
 };
 
 enum defrag_need defrag_check(struct defrag *d, bool is_short)
@@ -81,7 +87,8 @@ static void *move(struct step *step, void *object, size_t size)
     return moved;
 }
 
-/* A large value has pages of its own, so only its item moves. */
+/* Move an item, unless another reference to it exists. A large value has pages
+ * of its own, which stay where they are. */
 static struct store_item *move_item(struct step *step, struct store_item *item)
 {
     size_t size = store_item_bytes(item);
@@ -114,8 +121,9 @@ static struct store_item *move_member(struct step *step, struct store_db *map,
     return slot != NULL ? *slot = move(step, item, size) : item;
 }
 
-/* Move the leaf with the item of a rank, all its items, and the nodes and
- * separators above it. Returns the rank after that leaf. */
+/* Move the leaf that holds the item at this rank, all items of that leaf, and
+ * the nodes and separators on the path to it. Returns the rank of the first
+ * item after that leaf. */
 static uint64_t move_leaf(struct step *step, struct store_db *db,
                           struct tree *t, uint64_t rank)
 {

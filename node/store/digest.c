@@ -4,9 +4,10 @@
 #include "node/store/internal.h"
 #include "util/err.h"
 
-/* Except for database 0, the sums are hashed with the number of the database,
- * so that a key in the wrong one changes the result. Elements count through the
- * sums in their heads. */
+/* Combine the sums of all maps into the state hash. Except for database 0, each
+ * sum is hashed with the number of its map, so that a key in the wrong database
+ * changes the result. The maps of elements are left out, because the head of
+ * each collection has the sum of its elements. */
 struct checksum128 store_digest_hash(const struct store_digest *d)
 {
     struct checksum128 sum = d->dbs[0];
@@ -16,15 +17,17 @@ struct checksum128 store_digest_hash(const struct store_digest *d)
         struct byte_writer w = byte_writer(encoded, sizeof encoded);
         byte_put_u64(&w, d->dbs[i].low);
         byte_put_u64(&w, d->dbs[i].high);
-        if ((d->dbs[i].low | d->dbs[i].high) != 0) { /* else empty */
+        /* An empty map adds nothing. */
+        if ((d->dbs[i].low | d->dbs[i].high) != 0) {
             hash_add(&sum, checksum128(encoded, sizeof encoded, i));
         }
     }
     return sum;
 }
 
-/* Release 0.1 hashed large values differently. Add that difference for an item
- * to to_old. That release had only database 0. */
+/* Release 0.1 hashed large values differently. Add the difference between an
+ * item's old and current hash to d->to_old, so that a hash recorded by that
+ * release can be checked. That release had only database 0. */
 static int add_old_hash(struct store_digest *d, unsigned db,
                         const struct store_item *item)
 {
@@ -108,7 +111,9 @@ int store_check_hash(struct store *s, struct checksum128 recorded)
     struct store_item *item;
     struct tree_iter it;
 
-    (void)store_reclaim(s, SIZE_MAX); /* the elements of dropped ids */
+    /* First free the elements of deleted collections, which are not part of the
+     * hash. */
+    (void)store_reclaim(s, SIZE_MAX);
     d = digest_of(s);
     if (store_digest_check(&d, recorded) == 0) {
         return 0;

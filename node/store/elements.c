@@ -74,7 +74,8 @@ int elements_replace_head(struct store *s, unsigned db, struct bytes key,
         index_remove(s, index, key, from->id);
     }
     if (head_id_is_movable(to->id)) {
-        index_remove(s, index, key, to->id); /* left by a lack of memory */
+        /* Remove a stale entry, which a failed allocation may have left. */
+        index_remove(s, index, key, to->id);
         if (index_add(s, index, key, to->id) != 0) {
             return ERR_NOMEM;
         }
@@ -120,8 +121,8 @@ static size_t name_offset(uint8_t type)
     return ELEMENTS_ID_SIZE + (type == STORE_SCORED ? ELEMENTS_HASH_SIZE : 0);
 }
 
-/* Whether the index points to the element itself, and has no separate item for
- * it. */
+/* Whether the index by number points to the element's own item. Otherwise the
+ * index has a separate item for the element, or none. */
 static bool is_own_entry(struct bytes key, uint8_t type)
 {
     return type == STORE_SCORED &&
@@ -140,7 +141,8 @@ struct store_item **elements_order_slot(const struct store_db *map,
     return slot != NULL && *slot == element ? slot : NULL;
 }
 
-/* Takes ownership of the item. NULL: out of memory. */
+/* Add an item to the index by number, and take ownership of it. If item is
+ * NULL, its allocation has failed, and the result is ERR_NOMEM. */
 static int order_insert(struct store_db *map, struct store_item *item)
 {
     if (item != NULL && tree_insert(&map->order, item) != 0) {
@@ -190,7 +192,8 @@ static int order_remove(struct store *s, struct store_db *map,
         return ERR_NOMEM;
     }
     item = tree_remove(&map->order, key);
-    if (item != NULL) { /* NULL after reclaim or lack of memory */
+    /* The entry is missing if it was reclaimed, or could not be allocated. */
+    if (item != NULL) {
         store_item_unref(item);
     }
     return 0;
@@ -233,7 +236,8 @@ int elements_add(struct store *s, struct store_db *map, struct store_item *item)
     return rc;
 }
 
-/* Set an element as an item of its own. No run spans its key. */
+/* Store an element as an item of its own. Its key must not lie within the keys
+ * of a run (runs.h). */
 static int set_item(struct store *s, struct store_db *map, struct bytes key,
                     struct bytes value, uint8_t type)
 {
@@ -244,7 +248,8 @@ static int set_item(struct store *s, struct store_db *map, struct bytes key,
         return elements_add(s, map,
                             store_item_new(key, value, type, 0, s->epoch));
     }
-    if (is_own_entry(key, type)) { /* the item may be replaced */
+    /* store_put may replace the item, so add it to the index again. */
+    if (is_own_entry(key, type)) {
         rc = order_remove(s, map, *slot);
         rc = rc == 0 ? store_put(s, map, slot, key, value, type, 0) : rc;
         return rc == 0 ? order_insert(map, store_item_ref(*slot)) : rc;
@@ -256,8 +261,8 @@ static int set_item(struct store *s, struct store_db *map, struct bytes key,
     return rc == 0 ? store_put(s, map, slot, key, value, type, 0) : rc;
 }
 
-/* Set an element whose key a run may span. A short value is copied first,
- * because it may point into a run that the change frees. */
+/* Set an element that may belong in a run (runs.h). A short value is copied
+ * first, because it may point into a run that the change frees. */
 static int set_among_runs(struct store *s, struct store_db *map,
                           struct bytes key, struct bytes value, uint8_t type)
 {
@@ -313,7 +318,7 @@ int elements_delete(struct store *s, struct store_db *map, struct bytes key)
                                   : delete_item(s, map, spot.item);
 }
 
-/* ---- dropped ids ---- */
+/* ---- deleted collections ---- */
 
 int elements_drop(struct store *s, struct store_db *map, uint64_t id)
 {
@@ -323,7 +328,9 @@ int elements_drop(struct store *s, struct store_db *map, uint64_t id)
 
     place_put_number(encoded, id);
     if (tree_find(&map->dropped, key, 0) != NULL) {
-        return 0; /* again, by a delta */
+        /* The id is already dropped; a delta snapshot can repeat the
+         * deletion. */
+        return 0;
     }
     if (s->in_trial && trial_save(s, map, key, NULL) != 0) {
         return ERR_NOMEM;
@@ -345,7 +352,8 @@ void elements_undrop(struct store_db *map, struct bytes id)
 {
     struct store_item *item = tree_remove(&map->dropped, id);
 
-    if (item != NULL) { /* else memory was short */
+    /* The id is missing if elements_drop ran out of memory. */
+    if (item != NULL) {
         store_item_unref(item);
     }
 }
@@ -359,8 +367,8 @@ bool elements_were_dropped(const struct tree *dropped,
     return slot != NULL && (*slot)->epoch < epoch;
 }
 
-/* Move an iterator to the first item of a dropped id. False if there is none.
- */
+/* Move an iterator to the first item of the deleted collection whose id is the
+ * key of `dropped`. Returns false if the tree has no such item. */
 static bool seek_dropped(struct tree_iter *it, const struct tree *t,
                          const struct store_item *dropped)
 {
@@ -372,8 +380,9 @@ static bool seek_dropped(struct tree_iter *it, const struct tree *t,
     return first != NULL && id_of(first) == id_of(dropped);
 }
 
-/* If an id was dropped after a view was opened, the view may still need its
- * element. False: out of memory. */
+/* Before an element of a deleted collection is freed, give it to the open view
+ * if the view still needs it. That can be the case if the collection was
+ * deleted after the view was opened. Returns false if there is no memory. */
 static bool keep_for_view(struct store *s, const struct store_db *map,
                           const struct store_item *dropped,
                           struct store_item *element)
@@ -391,9 +400,9 @@ static bool keep_for_view(struct store *s, const struct store_db *map,
     return true;
 }
 
-/* Remove items of a dropped id from one leaf, first those of the index. If none
- * is left, remove the id from `dropped`. Returns the work done, which may
- * exceed n_max by one item. */
+/* Free the items of a deleted collection that are in one leaf. Its entries in
+ * the index go first, then its elements. When nothing is left, remove its id
+ * from `dropped`. Returns the work done, which may exceed n_max by one item. */
 static size_t reclaim_batch(struct store *s, struct store_db *map,
                             const struct store_item *dropped, size_t n_max)
 {
@@ -451,7 +460,8 @@ bool elements_reclaim(struct store *s, size_t n)
 
 /* ---- invariants ---- */
 
-/* Compare a head with its elements, and return their number. */
+/* Assert that a head matches its elements, and return the number of
+ * elements. */
 static uint64_t check_head(const struct store_db *map, const struct head *head)
 {
     uint8_t id[ELEMENTS_ID_SIZE];
@@ -480,7 +490,8 @@ static uint64_t check_head(const struct store_db *map, const struct head *head)
     return found.count;
 }
 
-/* What the heads record about one map of elements. */
+/* The number of elements and the sum of hashes that one map must have,
+ * according to the heads of its collections. */
 struct expected {
     uint64_t count;
     struct checksum128 sum;

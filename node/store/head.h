@@ -1,13 +1,17 @@
-/* The head of a collection in the tree form: the value of its key.
+/*
+ * The head of a collection in the tree form: the value that is stored at the
+ * collection's key, while the elements are in a separate map.
  *
  *   u64 id | u64 count | u64 bytes | u32 element_max | u64 low, u64 high of sum
- * | in a stream: HEAD_STATE_SIZE bytes of state                 (little-endian)
+ *     | in a stream: HEAD_STATE_SIZE bytes of state (little-endian)
  *
  * A collection with an id from HEAD_MOVABLE_ID on is movable: its elements are
  * in the map STORE_MOVABLE, whichever database has the head. Other collections
  * have their elements in the map of their database.
  *
- * Part of the state hash and of snapshots. Pure. */
+ * This layout is part of the state hash and of snapshots, so it must not
+ * change.
+ */
 #ifndef NODE_STORE_HEAD_H
 #define NODE_STORE_HEAD_H
 
@@ -18,12 +22,13 @@
 
 enum {
     HEAD_STATE_SIZE = 64,
-    HEAD_SIZE = 3 * 8 + 4 + 16, /* without the state */
+    HEAD_SIZE = 3 * 8 + 4 + 16, /* without the state of a stream */
     HEAD_SIZE_MAX = HEAD_SIZE + HEAD_STATE_SIZE
 };
 
-/* No counter of release 0.3 reaches it, and a double holds later ids exactly.
- */
+/* The first id of a movable collection. Release 0.3 counts ids up from 1 and
+ * never gets this far, and a double still represents the ids after it
+ * exactly. */
 #define HEAD_MOVABLE_ID (UINT64_C(1) << 52)
 
 static inline bool head_id_is_movable(uint64_t id)
@@ -38,18 +43,18 @@ static inline unsigned head_map(unsigned db, uint64_t id)
 }
 
 struct head {
-    uint64_t id;            /* the prefix of the keys of its elements */
-    uint64_t count;         /* of elements */
-    uint64_t bytes;         /* of their keys and values */
-    uint32_t element_max;   /* bytes of its largest element so far */
-    struct checksum128 sum; /* of their hashes */
+    uint64_t id;          /* the prefix of the keys of its elements */
+    uint64_t count;       /* the number of elements */
+    uint64_t bytes;       /* the size of the keys and values of all elements */
+    uint32_t element_max; /* the size of the largest element so far */
+    struct checksum128 sum; /* the sum of the hashes of all elements */
     uint8_t state[HEAD_STATE_SIZE];
 };
 
 /* Decode the value of an item of this type. False if the value is not a head;
  * *out is zeroed then. */
 bool head_decode(uint8_t type, struct bytes value, struct head *out);
-/* The result borrows from `space`. */
+/* Encode a head into `space`, and return the bytes that were written there. */
 struct bytes head_encode(uint8_t type, const struct head *head,
                          uint8_t space[HEAD_SIZE_MAX]);
 

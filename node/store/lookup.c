@@ -1,9 +1,11 @@
-/* Finding the item of a key.
+/*
+ * Finds the item of a key.
  *
- * A command often searches a key more than once, and store_prefetch has
+ * A command often searches a key more than once, and store_prefetch may have
  * searched it before. So the store has a small cache of the positions of keys
- * in their trees. A position is used only if the key is still there. Any change
- * that may free a leaf invalidates all positions. */
+ * in their trees. A cached position is used only if the key is still there. Any
+ * change that may free a leaf invalidates all positions.
+ */
 #include "node/store/internal.h"
 
 /* Prefetch only in larger trees: a small tree is already in the processor's

@@ -8,7 +8,8 @@
 
 enum {
     DELETED_BYTES_MAX = 64 * 1024 * 1024,
-    /* Adding a deleted key again takes longer than freeing an item. */
+    /* store_reclaim(n) gives deleted_reclaim only n divided by this number,
+     * because recording a deleted key takes longer than freeing an item. */
     RECLAIM_DELETED_SHARE = 8,
     SCRATCH_KEEP_BYTES = 64 * 1024
 };
@@ -52,8 +53,9 @@ void store_free(struct store *s)
     free(s);
 }
 
-/* Report a change of all keys. Test the callback each time, because an earlier
- * call may have removed it. */
+/* Tell the callback of store_on_touch that all keys of a database have changed.
+ * Check each time that the callback is set, because an earlier call may have
+ * removed it. */
 static void store_all_touched(const struct store *s, unsigned db, bool present)
 {
     if (s->touch != NULL) {
@@ -87,7 +89,8 @@ static void clear_elements(struct store *s, struct store_db *map)
     clear_map(s, map);
 }
 
-/* Does not delete the elements of movable collections, except in a trial. */
+/* Delete all keys of a database. The caller must delete the elements of its
+ * movable collections (head.h), except in a trial. */
 static void clear_db(struct store *s, unsigned number)
 {
     s->has_failed |= revision_take(s) != 0;
@@ -110,7 +113,8 @@ static bool has_movable_elsewhere(const struct store *s, unsigned db)
     return false;
 }
 
-/* Drop the movable collections of a database, whose keys are cleared next. */
+/* Delete the elements of the movable collections (head.h) of a database. The
+ * caller then clears the keys of that database. */
 static void drop_movable(struct store *s, unsigned db)
 {
     struct store_db *map = &s->dbs[STORE_MOVABLE];
@@ -122,7 +126,8 @@ static void drop_movable(struct store *s, unsigned db)
         const struct store_item *item = store_get(s, db, index_item_key(entry));
         struct head head;
 
-        /* The index is wrong only after a lack of memory. */
+        /* The index names a key that is not a collection only after an
+         * allocation has failed. */
         if (item == NULL || !head_decode(store_item_type(item),
                                          store_item_value(item), &head)) {
             s->has_failed = true;
@@ -138,7 +143,9 @@ void store_clear(struct store *s, unsigned db)
 {
     s->counts.n_replaced += s->dbs[db].tree.n_items;
     if (!s->in_trial && s->dbs[db].movable.n_items > 0) {
-        deleted_lose(s); /* so that the dropped ids are not recorded */
+        /* Stop recording deletions for the next delta snapshot, before the
+         * collections are dropped. */
+        deleted_lose(s);
         if (has_movable_elsewhere(s, db)) {
             drop_movable(s, db);
         } else {
@@ -221,7 +228,8 @@ void store_reclaim_elements(struct store *s, size_t n)
         if (!elements_reclaim(s, n < STEP ? n : STEP)) {
             return;
         }
-        n_done = n_before - s->counts.n_elements; /* above STEP with runs */
+        /* Can exceed STEP, because freeing one run frees many elements. */
+        n_done = n_before - s->counts.n_elements;
         n_done = n_done > STEP ? n_done : STEP;
         n -= n < n_done ? n : (size_t)n_done;
         store_pace(s, (uint64_t)STEP * STORE_WORK_SEARCH);

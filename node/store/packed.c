@@ -19,7 +19,8 @@ static struct bytes get_sized(struct byte_reader *r)
     return b;
 }
 
-/* Returns the size of the element at an offset; 0 if there is none. */
+/* Decode the element at an offset, and return its encoded size; 0 if there is
+ * no element. */
 static size_t decode(const struct packed *p, size_t offset, struct element *e)
 {
     struct byte_reader r;
@@ -176,7 +177,9 @@ static int make_copy(struct packed *p)
 int packed_splice(struct packed *p, const struct packed_at *at, unsigned n,
                   const struct element *e)
 {
-    uint8_t encoded[PACKED_BYTES_MAX]; /* e may borrow from what moves */
+    /* Encode e here first, because it may point into the bytes that are moved
+     * below. */
+    uint8_t encoded[PACKED_BYTES_MAX];
     struct byte_writer w = byte_writer(encoded, sizeof encoded);
     struct packed_at end = *at;
     size_t size;

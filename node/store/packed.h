@@ -1,10 +1,16 @@
-/* The packed form of a small collection: all elements in the value of its key.
+/*
+ * The packed form of a small collection: all elements in the value of its key.
  *
- *   u8 count | count * element, in the order of their ranks
- *   hash: name, value    set: name    list: value    sorted set: name, number
+ * The value is a u8 count, followed by the elements in order. An element is:
+ *   hash: name, value
+ *   set: name
+ *   list: value
+ *   sorted set: name, number
  *
- * A name or value is its size as a varint and its bytes; a number is 8 bytes.
- * Part of the state hash and of snapshots, as are the two limits. */
+ * A name or value is its size as a varint, followed by its bytes; a number is 8
+ * bytes. This layout and the two limits below are part of the state hash and of
+ * snapshots, so they must not change.
+ */
 #ifndef NODE_STORE_PACKED_H
 #define NODE_STORE_PACKED_H
 
@@ -22,8 +28,10 @@ struct element {
 
 struct packed {
     uint8_t type;
-    struct bytes data; /* borrowed, or in `copy`; size 0: no elements */
-    uint8_t *copy;     /* made by the first change; NULL: none */
+    /* The encoded elements, borrowed or in `copy`; size 0: no elements. */
+    struct bytes data;
+    /* A writable copy of the data, made by the first change; NULL: none. */
+    uint8_t *copy;
 };
 
 /* The position of an element, or of the end. */
@@ -43,7 +51,8 @@ bool packed_find(const struct packed *p, struct bytes name,
                  struct packed_at *at);
 bool packed_find_rank(const struct packed *p, uint64_t rank,
                       struct packed_at *at);
-/* The first element that is not before (value, name), or the end. */
+/* In a sorted set, set *at to the first element that does not sort before e, by
+ * value and then by name; or to the end if there is none. */
 void packed_find_sorted(const struct packed *p, const struct element *e,
                         struct packed_at *at);
 
@@ -55,14 +64,16 @@ bool packed_fits(const struct packed *p, const struct packed_at *old,
  * fit, and may borrow from p. Errors: ERR_NOMEM. */
 int packed_splice(struct packed *p, const struct packed_at *at, unsigned n,
                   const struct element *e);
-/* Free the copy; there are no elements then. */
+/* Free the writable copy, and make p empty. */
 void packed_clear(struct packed *p);
 
 /* Visits the elements in either direction. */
 struct packed_iter {
-    unsigned rank;                      /* of the next element */
-    uint16_t offsets[PACKED_COUNT_MAX]; /* reverse: of ranks 0..rank */
-    size_t offset;                      /* forward: of the next element */
+    unsigned rank; /* of the next element */
+    /* For the reverse direction: the offsets of the elements 0 to rank. */
+    uint16_t offsets[PACKED_COUNT_MAX];
+    /* For the forward direction: the offset of the next element. */
+    size_t offset;
 };
 /* Start at a rank, which must exist. Call packed_next only while an element is
  * left. */

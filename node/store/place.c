@@ -1,7 +1,9 @@
 #include "node/store/place.h"
 
 #define MIDDLE (UINT64_C(1) << 63)
-/* Leaves space for 2^31 insertions in a row, and for 32 that halve the gap. */
+/* The largest distance between a new place and its neighbor. It leaves space
+ * for 2^31 insertions one after the other, and for 32 that each halve the
+ * gap. */
 #define STEP_MAX (UINT64_C(1) << 32)
 
 static bool append(struct place *p, uint64_t number)
@@ -21,10 +23,13 @@ static bool has_number(struct bytes place, size_t at)
 
 bool place_between(struct bytes a, struct bytes b, struct place *out)
 {
-    bool below_b = false; /* the result is below b, whatever follows */
+    /* The numbers in `out` so far already sort before b, so the rest of b does
+     * not matter. */
+    bool below_b = false;
 
     out->size = 0;
-    /* A list has fewer than 2^63 pushes in its life. */
+    /* At an end of the list, count up or down by 1. This cannot overflow,
+     * because a list begins at MIDDLE and never gets 2^63 pushes. */
     if (!has_number(a, 0) || !has_number(b, 0)) {
         return append(out, has_number(a, 0)   ? place_get_number(a.data) + 1
                            : has_number(b, 0) ? place_get_number(b.data) - 1

@@ -1,8 +1,11 @@
-/* Places of the elements of a list: sequences of big-endian u64 whose byte
- * order is the order of the list. There is a place between any two, so an
- * insertion moves no other element. No place ends with the number 0.
+/*
+ * A place is the sort key of an element of a list: a sequence of big-endian
+ * u64, whose byte order is the order of the list. A new place can be found
+ * between any two, so an insertion moves no other element. No place ends with
+ * the number 0.
  *
- * Part of the replicated behavior. Pure. */
+ * All nodes must compute the same places, so these rules must not change.
+ */
 #ifndef NODE_STORE_PLACE_H
 #define NODE_STORE_PLACE_H
 
@@ -26,7 +29,7 @@ bool place_between(struct bytes a, struct bytes b, struct place *out);
  * `first`. */
 void place_spread(uint64_t first, uint64_t i, uint64_t n, struct place *out);
 
-/* Big-endian, as in all keys of elements. */
+/* Read or write a u64 in big-endian order, as all keys of elements have it. */
 static inline uint64_t place_get_number(const uint8_t *at)
 {
     uint64_t number;

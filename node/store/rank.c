@@ -1,4 +1,7 @@
-/* Ranks in a tree: the number of items before a key, and the item of a rank. */
+/*
+ * Converts between keys and ranks in a tree. The rank of a key is the number of
+ * items before it.
+ */
 #include <assert.h>
 
 #include "node/store/node.h"
@@ -78,7 +81,8 @@ unsigned tree_prefetch_slots(const struct tree_iter *it, uint64_t n_max)
 
     n = n < n_max ? n : (unsigned)n_max;
     for (unsigned i = at; i < at + n; i++) {
-        /* The counts of a run end in byte 63, which may be in the next line. */
+        /* Prefetch two cache lines: the counts of a run end at byte 63 of the
+         * item, which may be in the second line. */
         __builtin_prefetch(leaf->keys[i], 1);
         __builtin_prefetch((char *)leaf->keys[i] + NODE_LINE_BYTES - 1);
     }
@@ -102,7 +106,7 @@ void tree_recount(struct tree *t, const struct tree_iter *it, int n)
 
 struct store_item *tree_previous(struct tree_iter *it)
 {
-    enum { AHEAD = 8 }; /* items that are loaded early */
+    enum { AHEAD = 8 }; /* prefetch the item that is this many steps ahead */
 
     while (it->depth > 0 && it->path[it->depth - 1].at == 0) {
         it->depth--;

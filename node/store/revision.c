@@ -1,13 +1,16 @@
-/* Revisions. Two items of STORE_SETTINGS hold them, as little-endian u64:
+/*
+ * Revisions: the numbers that the store gives to its changes, in rising order.
+ * Two items of STORE_SETTINGS hold them, as little-endian u64:
  *
- *   revision       that of the last change
- *   revision_min   for each database, the lowest revision that its keys report
+ *   revision: the revision of the last change
+ *   revision_min: for each database, the lowest revision that its keys report
  *
- * A minimum gives a revision to keys whose own is missing or too low: keys from
- * before revisions began, keys that store_swap has moved, and restored keys.
- * Revisions begin at
- * the time in microseconds, so those of a cluster that was restored, or began
- * again, exceed all earlier ones. */
+ * A key reports the minimum of its database if its own revision is missing or
+ * lower. That applies to keys from before revisions began, keys that store_swap
+ * has moved, and restored keys. The first revision is the time in microseconds.
+ * So the revisions of a cluster that was restored, or founded again, exceed all
+ * earlier ones.
+ */
 #include "node/store/internal.h"
 #include "util/err.h"
 
@@ -15,7 +18,7 @@ enum { NUMBER_BYTES = 8, MINIMUMS_BYTES = NUMBER_BYTES * STORE_DATABASES };
 
 static const char revision_key[] = "revision", minimums_key[] = "revision_min";
 
-/* Read number i of a setting; 0 if it does not exist. */
+/* Read the i-th u64 in the value of a setting; 0 if it does not exist. */
 static uint64_t get(struct store *s, const char *key, unsigned i)
 {
     const struct store_item *item = store_get(s, STORE_SETTINGS, bytes_of(key));
@@ -29,8 +32,9 @@ static uint64_t get(struct store *s, const char *key, unsigned i)
     return byte_get_u64(&r);
 }
 
-/* Write a setting without changing n_replaced, and without using the source of
- * store_copy. */
+/* Write numbers to a setting, as a side effect of another change. The write
+ * must not count in n_replaced, and must not share the value of s->source,
+ * which an enclosing store_copy may have set. */
 static int put(struct store *s, const char *key, const uint64_t *numbers,
                size_t n)
 {
@@ -65,7 +69,8 @@ uint64_t store_key_revision(struct store *s, unsigned db,
                                                : minimum;
 }
 
-/* dbs: a bit for each database. */
+/* Set the minimum revision of some databases. Bit i of dbs selects database
+ * i. */
 static int raise_minimums(struct store *s, unsigned dbs, uint64_t revision)
 {
     uint64_t minimums[STORE_DATABASES];

@@ -14,10 +14,12 @@ enum {
                  offsetof(struct run, slots),
     SLOT_BYTES = sizeof(uint16_t),
     BODY_MAX = BODY_HEAD + RUN_KEY_MAX + RUN_VALUE_MAX,
-    /* A run grows to this size. A slice has another anchor, so each of its
-     * records may take 15 bytes more; its offsets still fit OFFSET_MASK. */
+    /* A run grows up to this size. A part that run_slice copies can be larger:
+     * it has another key, so each record may need 15 more bytes. Its offsets
+     * still fit in OFFSET_MASK. */
     BYTES_MAX = 4096,
-    SLACK_SHARE = 8, /* a clone gets 1/8 more space, to grow in */
+    /* A clone gets 1/8 more space than it needs, for later elements. */
+    SLACK_SHARE = 8,
     OFFSET_MASK = 0x3fff,
     MARK_EARLIER = 0x4000,
     MARK_NOW = 0x8000,
@@ -72,7 +74,8 @@ static size_t record_size(const uint8_t *record)
     return 2 + record_suffix(record) + record_value(record).size;
 }
 
-/* Write the key into the space of a struct run_key, and return its size. */
+/* Write the key of a record's element to `out`, which has the size of a struct
+ * run_key. Returns the size of the key. */
 static inline size_t record_key(const struct store_item *item,
                                 const uint8_t *record, uint8_t *out)
 {
@@ -85,8 +88,8 @@ static inline size_t record_key(const struct store_item *item,
     return shared + n;
 }
 
-/* The length of the prefix that a key shares with the anchor. Both must have
- * the same id. */
+/* The length of the prefix that a key shares with the run's own key. Both must
+ * begin with the same id. */
 static size_t shared_with(const struct store_item *item, struct bytes key)
 {
     const uint8_t *anchor = anchor_of(item);
@@ -120,9 +123,9 @@ struct totals {
     size_t data_bytes, element_max;
 };
 
-/* Sum the hashes and sizes of n elements from i on. Several bodies are written
- * before any is hashed, because a processor stalls when it reads a word that it
- * has just written in parts. */
+/* Sum the hashes and sizes of n elements, starting at index i. Several elements
+ * are written to `bodies` before any is hashed, because a processor stalls when
+ * it reads a word that it has just written in parts. */
 static struct totals totals_of(const struct store_item *item, unsigned i,
                                unsigned n)
 {
@@ -163,7 +166,8 @@ struct bytes run_value(const struct store_item *item, unsigned i)
     return record_value(record_at(item, i));
 }
 
-/* Compare element i with a key that shares `shared` bytes with the anchor. */
+/* Compare the key of element i with `key`, as memcmp does. `shared` is the
+ * length of the prefix that `key` shares with the run's own key. */
 static inline int compare_at(const struct store_item *item, unsigned i,
                              struct bytes key, size_t shared)
 {
@@ -181,8 +185,8 @@ static inline int compare_at(const struct store_item *item, unsigned i,
     return size < key.size ? -1 : size > key.size;
 }
 
-/* A binary search that tests the last and the first element first, as queues
- * change at their ends. */
+/* This binary search tests the last and the first element before the others,
+ * because queues change at their ends. */
 unsigned run_find(const struct store_item *item, struct bytes key, bool *found)
 {
     unsigned count = run_of(item)->count, low = 0, high = count;
@@ -283,7 +287,8 @@ void run_touch(struct store_item *item, uint32_t epoch, uint32_t saved_epoch)
     item->epoch = epoch;
 }
 
-/* Add slot i, and return the space for its record. */
+/* Insert a slot at index i, and return the address at which the caller must
+ * write the element's record. */
 static inline uint8_t *add_slot(struct store_item *item, unsigned i,
                                 size_t record_bytes, unsigned marks)
 {
@@ -447,7 +452,8 @@ struct store_item *run_slice(const struct store_item *item, unsigned i,
     size_t shared = 0, size = HEAD_BYTES;
     struct store_item *slice;
 
-    /* All keys begin with what the first and the last one share. */
+    /* The keys are sorted, so the prefix that the first and the last key share
+     * is common to all of them. */
     while (shared < first.size && shared < last.size &&
            first.data[shared] == last.data[shared]) {
         shared++;
@@ -507,7 +513,8 @@ struct store_item *run_keys(const struct store_item *item)
     return keys;
 }
 
-/* Compute the sum of a new run. */
+/* Compute the sum of the hashes of a new run, and raise *element_max to the
+ * size of its largest element. */
 static void finish(struct store_item *item, uint32_t *element_max)
 {
     struct totals t = totals_of(item, 0, run_of(item)->count);
@@ -518,7 +525,7 @@ static void finish(struct store_item *item, uint32_t *element_max)
     }
 }
 
-/* Mark all elements as changed, four at a time. */
+/* Mark all elements as changed. The first loop sets four slots at a time. */
 static void mark_all(struct run *r)
 {
     unsigned count = r->count, i = 0;
@@ -555,15 +562,17 @@ struct store_item *run_copy(const struct store_item *item, uint64_t id,
     r = writable(copy);
     mark_all(r);
     if (head_id_is_movable(old_id) && head_id_is_movable(id)) {
-        r->sum.high += (id - old_id) * r->count; /* see item_hash_element */
+        /* The id is only added to each hash (item_hash_element), so the sum can
+         * be corrected without hashing. */
+        r->sum.high += (id - old_id) * r->count;
     } else {
         finish(copy, element_max);
     }
     return copy;
 }
 
-/* Assumes two bytes for each place, as neighboring places nearly always share
- * the rest. */
+/* This assumes that each element stores two bytes of its key, because
+ * neighboring elements nearly always share the other bytes. */
 bool run_list_fits(unsigned n, size_t value_bytes)
 {
     return n <= RUN_COUNT_MAX &&

@@ -7,11 +7,12 @@
 
 static const struct bytes none = {NULL, 0};
 
-/* The tree that changes. */
+/* The tree that a function of this file changes. */
 struct target {
     struct store *store;
     struct tree *tree;
-    struct store_db *map; /* NULL: the tree has deleted keys */
+    /* The map whose elements the tree holds; NULL if it holds deleted keys. */
+    struct store_db *map;
 };
 
 /* ---- searching ---- */
@@ -21,11 +22,13 @@ static bool has_id_of(const struct store_item *item, struct bytes key)
     return memcmp(store_item_key(item).data, key.data, RUN_ID_SIZE) == 0;
 }
 
-/* The two items around a key. The key of `before` is less or equal. */
+/* The two items around a key: `before` is the last item whose own key is less
+ * or equal, and `after` is the next item. */
 struct around {
     struct runs_spot before, after;
-    struct runs_spot *owner; /* the one that spans the key, or NULL */
-    bool found;              /* the owner has an element with that key */
+    /* The item whose range of keys contains the key, or NULL. */
+    struct runs_spot *owner;
+    bool found; /* that item has an element with exactly this key */
 };
 
 static void look_around(const struct tree *t, struct bytes key,
@@ -85,8 +88,8 @@ uint64_t runs_rank(const struct tree *t, struct bytes key)
 
 /* ---- changing items ---- */
 
-/* Call before a run is changed or removed: give it to a trial or an open view
- * that still needs its contents. */
+/* Call before a run is changed or removed. If a trial or an open view still
+ * needs the current contents of the run, give it a reference to the run. */
 static int preserve(const struct target *t, struct store_item *run)
 {
     struct store *s = t->store;
@@ -108,7 +111,7 @@ static int preserve(const struct target *t, struct store_item *run)
     return 0;
 }
 
-/* Replace the run of a spot by a clone. */
+/* Replace the run at `spot` by a copy that has `extra` free bytes. */
 static int renew(const struct target *t, struct runs_spot *spot, size_t extra)
 {
     struct store_item *clone = run_clone(spot->item, extra);
@@ -121,8 +124,8 @@ static int renew(const struct target *t, struct runs_spot *spot, size_t extra)
     return 0;
 }
 
-/* Prepare the run of a spot for a change in place. It is cloned if it is shared
- * or has fewer than `extra` free bytes. */
+/* Prepare the run at `spot` for a change in place. The run is first replaced by
+ * a copy if it has another reference, or fewer than `extra` free bytes. */
 static int prepare(const struct target *t, struct runs_spot *spot, size_t extra)
 {
     int rc = preserve(t, spot->item);
@@ -137,8 +140,9 @@ static int prepare(const struct target *t, struct runs_spot *spot, size_t extra)
     return rc;
 }
 
-/* Add a new run to the tree, but not to the counts. Takes ownership of it; NULL
- * means a lack of memory. */
+/* Insert a new run into the tree, without updating the counts of the store.
+ * Takes ownership of the run. If run is NULL, its allocation has failed, and
+ * the result is ERR_NOMEM. */
 static int attach(const struct target *t, struct store_item *run)
 {
     struct store *s = t->store;
@@ -159,7 +163,8 @@ static int attach(const struct target *t, struct store_item *run)
     return rc;
 }
 
-/* Split a run into two: the elements before a spot, and the rest. */
+/* Split a run into two: the elements before the position `spot`, and the
+ * rest. */
 static int split(const struct target *t, const struct runs_spot *spot)
 {
     struct store_item *run = spot->item;
@@ -195,9 +200,8 @@ static bool has_hashed_name(struct bytes key)
            memcmp(key.data + ELEMENTS_ID_SIZE, &hash, sizeof hash) == 0;
 }
 
-/* Whether an item is a run that may take this key. A run holds only entries of
- * one stream, or only elements of one list, so it never spans a key of another
- * kind. */
+/* Whether an item is a run to which an element with this key may be added. A
+ * run holds only entries of one stream, or only elements of one list. */
 static bool may_join(const struct store_item *item, struct bytes key)
 {
     return item != NULL && item_is_run(item) && has_id_of(item, key) &&
@@ -230,8 +234,9 @@ static bool is_closer_to_after(const struct around *a, struct bytes key)
     return numbers[2] - numbers[1] < numbers[1] - numbers[0];
 }
 
-/* Returns the spot of the run that takes the element, or NULL. *extra: the
- * bytes that it needs there. */
+/* Choose the neighboring run to which a new element is added. Returns the
+ * position in that run, or NULL if no run can take the element. Sets *extra to
+ * the bytes that the element needs there. */
 static struct runs_spot *choose_run(struct around *a, struct bytes key,
                                     size_t value_size, size_t *extra)
 {
@@ -252,8 +257,9 @@ static struct runs_spot *choose_run(struct around *a, struct bytes key,
 }
 
 /* Add a new element to a run if possible, and set *hash and *is_added.
- * Otherwise split a run that spans the key, so that the caller can add an item.
- * is_short: the element is small enough for a run. */
+ * Otherwise the caller must add the element as an item of its own; if the key
+ * lies inside a run, that run has been split for it. is_short: the element is
+ * small enough for a run. */
 static int add(const struct target *t, struct around *a, struct bytes key,
                struct bytes value, bool is_short, struct checksum128 *hash,
                bool *is_added)
@@ -461,7 +467,8 @@ int runs_add_key(struct store *s, struct tree *t, struct bytes key)
     return rc;
 }
 
-/* The first or the last key that an item spans. */
+/* The lowest key that an item covers, or with is_last the highest. For a run,
+ * this considers its elements and its own key. */
 static struct bytes span_end(const struct store_item *item, bool is_last,
                              struct run_key *space)
 {
@@ -483,7 +490,8 @@ static bool ends_before(const struct store_item *a, const struct store_item *b)
                          span_end(b, false, &b_space)) < 0;
 }
 
-/* Is no item of a tree within or between the spans of two runs? */
+/* Whether the tree t has no item in the range of keys from the start of the run
+ * `first` to the end of the run `last`. */
 static bool is_free(const struct tree *t, const struct store_item *first,
                     const struct store_item *last)
 {
@@ -493,7 +501,8 @@ static bool is_free(const struct tree *t, const struct store_item *first,
     return ends_before(a.before.item, first) && ends_before(last, a.after.item);
 }
 
-/* Add a run with a new reference, unless an item reaches into its span. */
+/* Insert a run with a new reference, unless the tree has an item within the
+ * run's range of keys. Returns whether the run was inserted. */
 static bool try_run(struct tree *t, struct store_item *run)
 {
     if (!is_free(t, run, run) || tree_insert(t, run) != 0) {
@@ -503,8 +512,9 @@ static bool try_run(struct tree *t, struct store_item *run)
     return true;
 }
 
-/* A removed run can serve as the record of its deleted keys, without a copy.
- * That is worth its memory only if its values are short. */
+/* Whether to keep a removed run itself as the record of its deleted keys,
+ * instead of copying the keys. That also keeps its values in memory, so it pays
+ * only if they are short. */
 static bool is_worth_keeping(const struct store_item *run)
 {
     return store_item_bytes(run) <=
@@ -535,7 +545,8 @@ int runs_add_keys(struct store *s, struct tree *t, struct store_item *run,
     return rc;
 }
 
-/* A run with the same keys, for the caller to release. NULL: out of memory. */
+/* Return a run with the same keys, which the caller releases: the run itself,
+ * or a copy without values. Returns NULL if there is no memory. */
 static struct store_item *keys_of(struct store_item *run)
 {
     return is_worth_keeping(run) ? store_item_ref(run) : run_keys(run);

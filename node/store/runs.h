@@ -1,12 +1,15 @@
-/* Runs (run.h) among the other items of a tree: the elements of a map, or its
- * deleted keys. For the files of this folder.
+/*
+ * Finds and changes elements in a tree that has both runs (run.h) and ordinary
+ * items. The tree holds either the elements of a map or its deleted keys. For
+ * the files of this folder.
  *
  * The span of a run is the smallest range of keys that contains its elements
- * and its anchor. No other item of the tree reaches into that span. So an
+ * and its own key. No other item of the tree reaches into that span. So an
  * element can only be in one of the two items around its key.
  *
- * Whether an element is in a run never changes a result. After ERR_NOMEM from a
- * change, the tree may have lost elements. */
+ * No result depends on whether an element is in a run. After a change has
+ * returned ERR_NOMEM, the tree may have lost elements.
+ */
 #ifndef NODE_STORE_RUNS_H
 #define NODE_STORE_RUNS_H
 
@@ -14,8 +17,9 @@
 #include "node/store/internal.h"
 #include "node/store/run.h"
 
-/* Whether the key may be in the span of a run: it is that of a stream entry, or
- * of a list element, whose place begins with 0x7f or 0x80. */
+/* Whether an element with this key may be stored in a run, or between the
+ * elements of a run. That is true for the entries of a stream, and for the
+ * elements of a list, whose keys have 0x7f or 0x80 after the id. */
 static inline bool runs_may_span(struct bytes key)
 {
     return key.size > RUN_ID_SIZE &&
@@ -23,11 +27,12 @@ static inline bool runs_may_span(struct bytes key)
             key.data[RUN_ID_SIZE] == 0x7f || key.data[RUN_ID_SIZE] == 0x80);
 }
 
-/* A position in a tree of elements. */
+/* A position in a tree of elements, which may be inside a run. */
 struct runs_spot {
-    struct tree_iter it;     /* is at the item */
+    struct tree_iter it;     /* points to `item` */
     struct store_item *item; /* NULL: none */
-    unsigned at;             /* in a run: the elements before the position */
+    /* If the item is a run, the number of its elements before the position. */
+    unsigned at;
 };
 
 /* Find the element with this key. False if there is none. */
@@ -35,31 +40,35 @@ bool runs_find(const struct tree *t, struct bytes key, struct runs_spot *out);
 /* The number of elements with a smaller key. */
 uint64_t runs_rank(const struct tree *t, struct bytes key);
 
-/* ---- the elements of a map, with its counts and its hash, an open view, a
- * trial, and the deleted keys. Errors: ERR_NOMEM. ---- */
+/* ---- changing the elements of a map. These functions also update its counts,
+ * its hash and its deleted keys, and save old data for an open view or a trial.
+ * Errors: ERR_NOMEM. ---- */
 
-/* Set an element for which runs_may_span holds; key and value must not point
- * into a run. If *is_set is false afterwards, no run spans the key, and the
- * caller must store the element as an item. */
+/* Store an element in a run if possible, and set *is_set. runs_may_span must be
+ * true for the key, and key and value must not point into a run. If *is_set is
+ * false, the caller must store the element as an item of its own; no run is in
+ * the way then. */
 int runs_set(struct store *s, struct store_db *map, struct bytes key,
              struct bytes value, uint8_t type, bool *is_set);
-/* Remove n elements of one run, from the spot on. */
+/* Remove n elements of one run, starting at the position `spot`. */
 int runs_remove(struct store *s, struct store_db *map, struct runs_spot *spot,
                 unsigned n);
-/* Remove complete runs with at most n_max elements in total, from the run of a
- * spot to the end of its leaf. That run must have at most n_max elements. */
+/* Remove complete runs, starting with the run at `spot`, until the end of its
+ * leaf or until the next run would exceed a total of n_max elements. The first
+ * run must have at most n_max elements. */
 int runs_remove_whole(struct store *s, struct store_db *map,
                       const struct runs_spot *spot, uint64_t n_max);
 
 /* ---- the deleted keys of a map. Errors: ERR_NOMEM. ---- */
 
-/* Add a key unless it is there. */
+/* Add a key to a tree of deleted keys, unless the tree has it already. */
 int runs_add_key(struct store *s, struct tree *t, struct bytes key);
-/* The same for the keys of n elements of a run, from i on. The tree may keep a
- * reference to the run. */
+/* Add the keys of n elements of a run, starting at index i, to a tree of
+ * deleted keys. The tree may keep a reference to the run. */
 int runs_add_keys(struct store *s, struct tree *t, struct store_item *run,
                   unsigned i, unsigned n);
-/* The same for all keys of n runs that are neighbors in another tree. */
+/* Add all keys of n runs to a tree of deleted keys. The runs must be neighbors
+ * in the tree that they come from. */
 int runs_add_whole(struct store *s, struct tree *t,
                    struct store_item *const *runs, unsigned n);
 

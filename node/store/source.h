@@ -1,6 +1,7 @@
-/* The phase of a move from another server, the source. It is the first byte of
- * the item STORE_SOURCE_KEY of STORE_SETTINGS. node/command/source.h owns that
- * item.
+/*
+ * The phase of a migration from another server, such as Redis, which is called
+ * the source. The phase is the first byte of the item STORE_SOURCE_KEY of
+ * STORE_SETTINGS. node/command/source.h owns that item.
  *
  * While the store is a copy of the source, only the source expires keys:
  * store_expire and store_next_expiry skip all databases. Tokens still expire.
@@ -12,10 +13,10 @@
 
 #define STORE_SOURCE_KEY "source"
 
-/* Snapshots store these numbers. */
+/* Snapshots store these numbers, so they must not change. */
 enum store_source {
     STORE_SOURCE_NONE,
-    STORE_SOURCE_DONE, /* a client has written since the move */
+    STORE_SOURCE_DONE, /* a client has written since the migration */
     STORE_SOURCE_OPEN, /* clients may write, but none has done so */
     /* In the following phases, the store is a copy of the source. */
     STORE_SOURCE_COPYING,
@@ -23,7 +24,7 @@ enum store_source {
     STORE_SOURCE_ABORTING
 };
 
-/* O(1). */
+/* Return the phase of the migration, in O(1). */
 enum store_source store_source(const struct store *s);
 
 static inline bool store_is_copy(const struct store *s)

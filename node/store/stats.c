@@ -3,8 +3,9 @@
 #include "node/store/internal.h"
 #include "node/store/run.h"
 
-/* As STORE_ELEMENT_BYTES, for an entry of a stream. It is larger, because a
- * reply repeats field names that entries store only once. */
+/* The overhead that is assumed for each entry of a stream, as
+ * STORE_ELEMENT_BYTES is for other elements. It is larger, because a reply
+ * repeats field names that entries store only once. */
 enum { STREAM_ENTRY_BYTES = 512 };
 
 void store_get_size(const struct store *s, struct store_size *out)
@@ -14,8 +15,8 @@ void store_get_size(const struct store *s, struct store_size *out)
     out->token_memory = store_map_memory(s, STORE_TOKENS);
 }
 
-/* In the best case, a run stores no byte of the key of an element, and only 4
- * bytes in addition to its value. */
+/* Assume the best case: all elements are in runs (run.h), which store no byte
+ * of their keys, and only 4 bytes in addition to each value. */
 uint64_t store_memory_min(const struct store_counts *counts)
 {
     uint64_t keys = counts->n_elements * RUN_KEY_MAX;
@@ -47,7 +48,8 @@ void store_lower_largest(struct store *s)
 
 struct store_largest store_get_largest(const struct store *s)
 {
-    enum { PACKED_BYTES = 64 * 1024 }; /* a small collection, unpacked */
+    /* Added to cover any packed collection, whose elements are not counted. */
+    enum { PACKED_BYTES = 64 * 1024 };
     struct store_largest l = s->largest;
 
     l.key_bytes = PACKED_BYTES +

@@ -1,13 +1,16 @@
-/* Trials: changes that are undone.
+/*
+ * Undoes the changes of a trial, in which the leader runs a request only to
+ * learn its effects.
  *
  * Before the first change of a key, its item is added to the tree `saved` of
- * its map. That reference keeps the item from being changed in place. An absent
- * key and an id that the trial drops are saved as items of the type
- * STORE_DELETED. A run is saved as one item.
+ * its map. That reference keeps the item from being changed in place. A key
+ * that did not exist, and the id of a collection that the trial deletes, are
+ * saved as items of the type STORE_DELETED. A run (run.h) is saved as one item.
  *
- * The undo deletes the present item of each saved key and inserts the saved
- * one. These are ordinary changes, so they also restore indexes, hashes and the
- * epochs in the tree. */
+ * The undo deletes the current item of each saved key and inserts the saved
+ * item. These are ordinary changes, so they also restore indexes, hashes and
+ * the epochs in the tree.
+ */
 #include <assert.h>
 
 #include "node/store/elements.h"

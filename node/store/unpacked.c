@@ -10,7 +10,9 @@
 #include "util/err.h"
 #include "util/slab.h"
 
-enum { BATCH = 64 }; /* items that are collected before the tree changes */
+/* The most items that are collected from a tree at a time, before the tree is
+ * changed. */
+enum { BATCH = 64 };
 
 static const struct bytes none = {NULL, 0};
 
@@ -29,8 +31,8 @@ static struct bytes place_of(const struct store_item *item)
     return bytes_after(store_item_key(item), ELEMENTS_ID_SIZE);
 }
 
-/* Record an error for store_take_failure, and return whether there was none.
- * The only possible error is a lack of memory. */
+/* Return whether rc is 0. Otherwise record the failure for store_take_failure;
+ * the only possible error is a lack of memory. */
 static bool succeeded(const struct collection *c, int rc)
 {
     if (rc != 0) {
@@ -57,8 +59,9 @@ static bool key_of_name(const struct collection *c, struct bytes name,
 
 /* ---- changes ---- */
 
-/* The totals of a map before a change. The head is updated by their difference
- * afterwards, so no element is hashed twice. */
+/* The totals of a map of elements before a change. `account` updates the head
+ * of the collection by how much these totals have changed, so no element is
+ * hashed twice. */
 struct totals {
     uint64_t count, bytes;
     struct checksum128 sum;
@@ -100,8 +103,8 @@ static void delete_item(struct collection *c, struct bytes key)
     account(c, &before, elements_delete(c->store, map_of(c), key));
 }
 
-/* Set the element at a place to the value of another element. A large value is
- * shared. */
+/* Set the element at a place to the value of the item `from`. A large value is
+ * shared instead of copied. */
 static void copy_item(struct collection *c, struct bytes place,
                       const struct store_item *from)
 {
@@ -123,8 +126,9 @@ void unpacked_begin(struct collection *c)
     c->count = 0;
 }
 
-/* Only an id that no saved head has is dropped here. The store drops any other
- * id when it replaces or deletes the head. */
+/* Delete the elements here only if their id is new, so that no head in the
+ * store has it. Otherwise the store deletes them when it replaces or deletes
+ * the head. */
 void unpacked_clear(struct collection *c)
 {
     if (c->owns_id) {
@@ -188,8 +192,9 @@ static void element_of(const struct collection *c,
     e->value = store_item_value(item);
 }
 
-/* A cursor is the hash of the next name. A page never ends between equal
- * hashes, so the cursor of a later page is not 0. */
+/* The cursor is the hash of the next name. One call returns all names with the
+ * same hash, so the next cursor is always higher and never 0, which would mean
+ * the end. */
 uint64_t unpacked_scan(const struct collection *c, uint64_t cursor,
                        uint64_t count, collection_visit_cb *cb, void *ctx)
 {
@@ -228,7 +233,8 @@ uint64_t unpacked_scan(const struct collection *c, uint64_t cursor,
 
 /* ---- by rank ---- */
 
-/* The rank in a tree at which the items of an id begin. */
+/* The rank in a tree at which the elements of the collection with this id
+ * begin. */
 static uint64_t first_rank(const struct tree *t, uint64_t id)
 {
     uint8_t encoded[ELEMENTS_ID_SIZE];
@@ -310,8 +316,8 @@ void unpacked_next(struct collection_iter *it, struct element *e)
             : bytes_after(run_key(it->run, at, &it->key), ELEMENTS_ID_SIZE);
 }
 
-/* Find the element of a rank. The first element and those near the end need
- * only one search. */
+/* Set *spot to the element at a rank. The first element and the elements near
+ * the end need only one search. */
 static void seek_spot(const struct collection *c, const struct tree *t,
                       uint64_t rank, struct runs_spot *spot)
 {
@@ -331,7 +337,8 @@ static void seek_spot(const struct collection *c, const struct tree *t,
     }
 }
 
-/* The place of the element at a spot; it borrows from the item or `space`. */
+/* The place of the element at `spot`: its key without the collection's id. The
+ * result points into the item or into `space`. */
 static struct bytes place_at(const struct runs_spot *spot,
                              struct run_key *space)
 {
@@ -341,8 +348,8 @@ static struct bytes place_at(const struct runs_spot *spot,
                        ELEMENTS_ID_SIZE);
 }
 
-/* Remove up to n elements of the run at a spot, and of the runs after it.
- * Returns their number. */
+/* Remove up to n elements, starting at `spot`, from that run and the runs after
+ * it. Returns how many were removed. */
 static uint64_t remove_in_runs(struct collection *c, struct runs_spot *spot,
                                uint64_t n)
 {
@@ -363,7 +370,8 @@ static uint64_t remove_in_runs(struct collection *c, struct runs_spot *spot,
     return n_removed;
 }
 
-/* Remove up to n items from a spot on, until a run. Returns their number. */
+/* Remove up to n elements that are items of their own, starting at `spot` and
+ * stopping at the first run. Returns how many were removed. */
 static uint64_t remove_items(struct collection *c, struct runs_spot *spot,
                              uint64_t n)
 {
@@ -407,8 +415,8 @@ void unpacked_remove_range(struct collection *c, uint64_t rank, uint64_t n)
     }
 }
 
-/* Add a new run to a collection, which takes ownership of it. A NULL run is
- * reported as a lack of memory. */
+/* Add a new run to a collection, which takes ownership of it. If run is NULL,
+ * its allocation has failed, and the failure is recorded. */
 static void add_run(struct collection *c, struct store_item *run)
 {
     struct totals before = totals_of(map_of(c));
@@ -418,7 +426,7 @@ static void add_run(struct collection *c, struct store_item *run)
     store_pace(c->store, STORE_WORK_SEARCH + n / 2);
 }
 
-/* Copy n elements of a run, from number i on. */
+/* Copy n elements of a run, starting at index i, to the collection `to`. */
 static void copy_run(struct collection *to, struct store_item *run, unsigned i,
                      unsigned n)
 {
@@ -441,12 +449,15 @@ void unpacked_copy(struct collection *to, const struct collection *from,
 {
     uint64_t end = rank + n;
 
-    if (head_id_is_movable(from->head.id)) { /* run_copy reads no element */
+    /* run_copy will not measure the elements. */
+    if (head_id_is_movable(from->head.id)) {
         to->head.element_max = from->head.element_max;
     }
     slab_expect(n > 0 ? from->head.bytes / from->count * n : 0);
     while (rank < end && !to->store->has_failed) {
-        struct store_item *items[BATCH]; /* stay valid while others change */
+        /* Collected first, because adding the copies invalidates the iterator,
+         * but not these pointers. */
+        struct store_item *items[BATCH];
         struct tree_iter it;
         unsigned at = seek_gap(&it, from, &map_of(from)->tree, rank);
         size_t n_items = 0;
@@ -545,8 +556,9 @@ static void spread(struct collection *c, uint64_t first)
     free(items);
 }
 
-/* Find the place for a new element at a rank. False if the place would be too
- * long; the caller must then spread the places that begin with *first. */
+/* Find the place (sort key) for a new element at a rank. Returns false if the
+ * place would be too long; the caller must then call `spread` for *first, and
+ * try again. */
 static bool find_place(const struct collection *c, uint64_t rank,
                        struct place *out, uint64_t *first)
 {
@@ -574,7 +586,8 @@ void unpacked_insert(struct collection *c, uint64_t rank, struct bytes value)
     uint64_t first = 0;
 
     if (!find_place(c, rank, &place, &first)) {
-        /* value may belong to an element that moves. */
+        /* Copy the value first: it may point into an element that `spread`
+         * replaces. */
         kept = store_item_new(none, value, 0, 0, 0);
         if (kept == NULL) {
             (void)succeeded(c, ERR_NOMEM);
@@ -595,8 +608,8 @@ void unpacked_insert(struct collection *c, uint64_t rank, struct bytes value)
     }
 }
 
-/* The new run overlaps no other run, because the list has changed only by
- * appending. */
+/* The new run cannot overlap another run, because the caller has only appended
+ * to this list. */
 uint64_t unpacked_append(struct collection *c, const struct collection *from,
                          uint64_t rank, uint64_t n)
 {

@@ -1,12 +1,16 @@
-/* The tree form of a collection: each element is an item, or a part of a run,
- * in a map of elements (elements.h). Only collection.c calls these functions,
- * which have the contracts of their namesakes in collection.h. Each change
- * updates the head and `count` of the collection.
+/*
+ * The tree form of a collection: each element is an item, or a part of a run,
+ * in a map of elements (elements.h). Only collection.c calls these functions.
+ * Each behaves like the function of the same name in collection.h, and each
+ * change updates the head and `count` of the collection.
  *
- * type                   place                         value
- * hash, set, sorted set  u32 of the name's XXH3, name  value, none, number
- * list                   see place.h                   value
- * stream                 name                          value */
+ * The key of an element is the collection's id, followed by a place:
+ *   hash, set, sorted set: 32 bits of the name's XXH3, then the name
+ *   list: the sort key of place.h
+ *   stream: the name
+ *
+ * The value of an element is empty in a set, and the score in a sorted set.
+ */
 #ifndef NODE_STORE_UNPACKED_H
 #define NODE_STORE_UNPACKED_H
 
@@ -16,13 +20,15 @@
 void unpacked_begin(struct collection *c);
 /* Make a collection empty, and remove its id. */
 void unpacked_clear(struct collection *c);
-/* Copy n elements from a rank on, with their places. */
+/* Copy n elements of `from`, starting at a rank. They keep their keys, except
+ * for the id of the collection. */
 void unpacked_copy(struct collection *to, const struct collection *from,
                    uint64_t rank, uint64_t n);
 
 bool unpacked_get(const struct collection *c, struct bytes name,
                   struct bytes *value);
-/* type: STORE_ELEMENT, STORE_SCORED or STORE_OWNED. */
+/* Add or replace an element. type is STORE_ELEMENT, STORE_SCORED or
+ * STORE_OWNED. */
 void unpacked_put(struct collection *c, const struct element *e, uint8_t type);
 void unpacked_remove(struct collection *c, struct bytes name);
 uint64_t unpacked_scan(const struct collection *c, uint64_t cursor,
