@@ -171,7 +171,8 @@ void record_command(struct eval *e, const struct command *c, bool resp3,
     bool marks_record = (actions & q->actions & WORKER_RECORDS) != 0;
 
     if ((c->flags & COMMAND_IMPORTS) != 0) {
-        resp_error(reply, "ERR IMPORT can be repeated, and takes no token");
+        resp_error(reply, "ERR IMPORT cannot be used with ONCE; it is safe to "
+                          "repeat without a token");
         return;
     }
     /* A trial cannot run such a command exactly, so record it without running

@@ -13,7 +13,8 @@
 struct call {
     struct eval *eval;
     unsigned flags; /* enum script_flag */
-    /* The start of the last command's reply, if that is an error. */
+    /* The first bytes of the last command's reply, if that reply is an
+     * error. */
     uint8_t error[40];
     size_t error_size;
 };
@@ -96,9 +97,9 @@ static bool host_pace(void *ctx)
     struct eval *e = ((struct call *)ctx)->eval;
 
     if (allowance_lua_is_exceeded(e)) {
-        record_limit(e,
-                     "ERR script exceeded its memory limit, which its "
-                     "writes have lowered, and had no effect" LIMIT_MARK_LUA);
+        record_limit(e, "ERR script exceeded its memory limit, because its "
+                        "writes took memory that Lua needed, and had no "
+                        "effect" LIMIT_MARK_LUA);
         return false;
     }
     e->is_late = !e->request.host->pace(e->request.host->ctx);

@@ -409,7 +409,7 @@ static void test_eval_heap_borrows_what_the_data_leave(void **state)
                "local v = ('x'):rep(1e6) local t = {} for i = 1, 36 do "
                "redis.call('setrange', 'k', 8e6, 'x') redis.call('del', 'k') "
                "end for i = 1, 60 do t[i] = v .. i end",
-               "-ERR script exceeded its memory limit, which its writes");
+               "-ERR script exceeded its memory limit, because its writes");
     f->host.memory.used = f->host.memory.max;
     check_eval(f, hoard, "-ERR script exceeded its memory limit of 10485760 ");
 }
