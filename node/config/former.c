@@ -1,4 +1,3 @@
-/* The table of former options; see former.h. */
 #include "node/config/former.h"
 
 #include <string.h>

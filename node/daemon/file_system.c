@@ -14,15 +14,16 @@
 static const struct {
     uint32_t magic;
     const char *name;
-    bool has_flag; /* FS_NOCOW_FL turns that off for a file */
+    bool has_flag; /* the flag FS_NOCOW_FL turns copy-on-write off for a file */
 } copying[] = {
     {0x9123683e, "btrfs", true},
     {0xca451a4e, "bcachefs", true},
     {0x2fc12fc1, "zfs", false},
 };
 
-/* The hard state is as old as the oldest segment file, so it shows whether the
- * files were created without FILE_IN_PLACE, or copied. */
+/* Whether the files of the log have copy-on-write turned off. Only the file
+ * hardstate.0 is checked. It is as old as the oldest segment, so it lacks the
+ * flag if the files were created without FILE_IN_PLACE, or were copied. */
 static bool is_written_in_place(const char *data_dir)
 {
     char path[FILE_PATH_MAX];

@@ -1,9 +1,10 @@
-/* Whether the file system of the data directory suits the log. */
+/* Warns if the file system of the data directory is unsuitable for the log. */
 #ifndef NODE_DAEMON_FILE_SYSTEM_H
 #define NODE_DAEMON_FILE_SYSTEM_H
 
-/* Log file_system_unsuitable if overwriting the log needs free space: a full
- * disk then stops the node. Call it after the log was opened. Blocking. */
+/* Log the warning file_system_unsuitable if the file system copies on write.
+ * Overwriting the log then needs free space, so a full disk stops the node.
+ * Call this after the log was opened; it blocks the thread. */
 void file_system_check(const char *data_dir);
 
 #endif

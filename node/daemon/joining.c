@@ -1,8 +1,11 @@
-/* An empty node: it greets the initial members or those of --join, until it
- * founds a cluster or is admitted to one (node/wire/founding.h).
+/*
+ * Runs a node that has no data yet. The node connects to the initial members,
+ * or to those of --join, until it founds a cluster or is admitted to one
+ * (node/wire/founding.h).
  *
- * It runs a replica without a configuration, so that it answers INFO and holds
- * the requests that arrive while a cluster forms. */
+ * During that time it runs a replica without members, so that it can answer
+ * INFO and hold the requests that arrive while the cluster forms.
+ */
 #include "node/daemon/private.h"
 
 #include <stdio.h>
@@ -17,9 +20,10 @@ bool daemon_has_waited(const struct daemon *d)
     return ms >= d->config->bootstrap_wait_ms;
 }
 
-/* The initial members may all have lost their disks, while later ones have the
- * data and will call. A node on loopback without a list had no other members.
- */
+/* A node may found a cluster only after --bootstrap-wait-ms. All initial
+ * members may have lost their disks, while members that were added later still
+ * have the data and need time to connect. A single node on loopback without
+ * --initial-cluster need not wait, because it cannot have had other members. */
 static bool may_found(const struct daemon *d)
 {
     return daemon_has_waited(d) ||
@@ -34,8 +38,9 @@ struct founders daemon_joining_announce(const struct daemon *d)
                         : (struct founders){0};
 }
 
-/* Record the cluster if this node has one now. Its log is still to be replaced.
- */
+/* Try to found a cluster. If the node has founded or joined one, record that
+ * cluster in the data directory. The caller must then still replace the empty
+ * log. */
 static int decide(struct daemon *d, struct err_info *info)
 {
     struct founding *f = &d->founding;
@@ -80,7 +85,9 @@ void daemon_joining_refused(struct daemon *d, const struct transport_refused *r)
     }
 }
 
-/* A restart while the members are away must not found a cluster. */
+/* Store in the data directory that this node has met an existing cluster. The
+ * node then founds no second cluster if it restarts while the members are
+ * unreachable. */
 static int record_flags(struct daemon *d, struct err_info *info)
 {
     uint32_t flags = (d->founding.met_cluster ? IDENTITY_MET_CLUSTER : 0U) |

@@ -1,9 +1,12 @@
-/* The feature levels that the members announce in their handshakes, for
- * node/session/upgrade.h.
+/*
+ * Collects the feature levels that the members announce in their handshakes,
+ * for node/session/upgrade.h.
  *
- * A member counts only while it is connected: one that is down may return with
- * an older release. Learners count like voters. A seat has no node yet, and
- * none of an older release can take it once the level has risen. */
+ * A member's level is known only while it is connected, because a member that
+ * is down may return with an older release. Learners count like voters. A seat
+ * (a member that has no node yet) is ignored: once the level has risen, no node
+ * of an older release can fill it.
+ */
 #include "node/daemon/private.h"
 
 uint8_t daemon_level_allowed(const struct daemon *d)
@@ -15,8 +18,9 @@ uint8_t daemon_level_allowed(const struct daemon *d)
                                        : (uint8_t)cap;
 }
 
-/* A new cluster may elect its leader before all founders are connected. Until
- * then, what they announced during the founding counts. */
+/* The feature levels of a member. A new cluster may elect its leader before all
+ * founders are connected. For a founder that has not connected yet, use the
+ * levels that it announced during the founding. */
 static struct handshake_levels levels_of(const struct daemon *d, uint64_t id)
 {
     struct transport_peer peer;

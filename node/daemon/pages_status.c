@@ -1,9 +1,13 @@
-/* The status page, and the exchange of the summaries that it shows.
+/*
+ * Serves the status page, and exchanges with the other members the summaries
+ * that the page shows.
  *
- * The page is static (page/) and reads /status.json. If its node dies, it reads
- * from another member, which is another origin. Browsers allow that for one
- * path, which only a page of this cluster knows: it is derived from the cluster
- * id. So other web sites cannot read a port on loopback or a private network.
+ * The page is static (page/) and reads /status.json. If its node dies, the page
+ * reads the data from another member. Browsers allow such a cross-origin
+ * request only if the server permits it, and a node permits it for one secret
+ * path. That path is derived from the cluster id, so only a page of this
+ * cluster knows it. Other web sites therefore cannot use a visitor's browser to
+ * read the status.
  */
 #include "node/daemon/private.h"
 
@@ -27,7 +31,7 @@ static void find_share(const struct daemon *d, char out[SHARE_MAX])
     int at = 0;
 
     out[0] = '\0';
-    /* An empty node has no cluster id. */
+    /* A node without data has no cluster id yet, and so no secret path. */
     if (handshake_is_empty(&d->self) ||
         SHA256(d->self.cluster_id, RAFTLOG_CLUSTER_ID_SIZE, hash) == NULL) {
         return;
@@ -39,7 +43,9 @@ static void find_share(const struct daemon *d, char out[SHARE_MAX])
     sprintf(out + at, ".json");
 }
 
-/* If the node listens on all addresses, its host is that of its clients. */
+/* Find the address at which browsers reach this node's status page. If the page
+ * listens on all addresses, use the host that the node advertises to
+ * clients. */
 static void find_page(const struct daemon *d, char out[ADDRESS_TEXT_MAX + 1])
 {
     const struct config *c = d->config;
@@ -61,7 +67,8 @@ static void find_page(const struct daemon *d, char out[ADDRESS_TEXT_MAX + 1])
 
 struct update {
     struct daemon *d;
-    struct buffer *json; /* NULL: none is wanted */
+    /* Receives the data of the page; NULL: only update the summary. */
+    struct buffer *json;
 };
 
 static void updated(void *ctx, const struct info_facts *f)
@@ -125,13 +132,15 @@ void daemon_summary_received(void *daemon, uint64_t from, struct bytes body)
 {
     struct daemon *d = daemon;
 
-    /* After an invalid one, the page shows the member as silent. */
+    /* An invalid summary is ignored, so the page soon shows that member as
+     * silent. */
     (void)overview_receive(&d->overview, from, body, daemon_now_ms());
 }
 
 /* ---- page ---- */
 
-/* Allow the one inline element with this text. */
+/* Add a rule to the Content-Security-Policy that allows only the inline style
+ * or script with exactly this text. */
 static void allow_inline(struct buffer *policy, const char *directive,
                          const unsigned char *text)
 {
@@ -158,7 +167,7 @@ static void put_page(const struct daemon *d, struct http_page *page)
     for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
         const char *address = d->overview.peers[i].summary.page;
 
-        /* A policy cannot name an IPv6 address. */
+        /* Skip IPv6 addresses, which a Content-Security-Policy cannot name. */
         if (overview_is_page(address) && address[0] != '[') {
             buffer_printf(policy, " http://%s", address);
         }

@@ -1,6 +1,8 @@
-/* The passwords of the default user. A regular --password-file is read again
- * each second, in the thread pool; a pipe can be read only once. A file that
- * has become invalid changes nothing, so a node never loses its password. */
+/*
+ * Loads the passwords of the default user. If --password-file is a regular
+ * file, the thread pool reads it again each second; a pipe can be read only
+ * once. If the file becomes invalid, the node keeps its previous passwords.
+ */
 #include "node/daemon/private.h"
 
 #include <stdlib.h>
@@ -52,7 +54,8 @@ int daemon_password_load(struct daemon *d, struct err_info *info)
     return 0;
 }
 
-/* The option cannot change while the node runs. */
+/* Runs on a thread of the pool. Reading the option there is safe, because
+ * --password-file cannot change while the node runs. */
 static void reload_run(void *arg)
 {
     struct reload *r = arg;

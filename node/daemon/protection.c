@@ -9,7 +9,7 @@
 
 enum { N_KINDS = 4, TEXT_BYTES_MAX = 1024 };
 
-/* A set of kinds has bit i for row i. */
+/* The kinds of protection. A set of kinds is a mask with bit i for row i. */
 static const struct {
     const char *word, *option;
 } kinds[N_KINDS] = {{"password", "--password-file"},
@@ -45,7 +45,8 @@ static int read_kinds(const char *path, unsigned *out)
     return 0;
 }
 
-/* Join the words or the options of a set. Returns out. */
+/* Write the names of the kinds in `set` to out, or with as_options their
+ * options, with the separator between them. Returns out. */
 static char *join(unsigned set, bool as_options, const char *separator,
                   char out[TEXT_BYTES_MAX])
 {
@@ -61,7 +62,8 @@ static char *join(unsigned set, bool as_options, const char *separator,
     return out;
 }
 
-/* A failure is only logged, because a node must also start on a full disk. */
+/* Write the file with the kinds of protection. A failure is only logged,
+ * because a node must also start on a full disk. */
 static void record(const char *path, unsigned set)
 {
     char text[TEXT_BYTES_MAX];

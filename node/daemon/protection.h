@@ -10,9 +10,10 @@
 #include "node/config/config.h"
 #include "util/err.h"
 
-/* Compare this start with the last one, and record it. The data directory must
- * be locked. With may_drop, less protection is logged instead of refused.
- * Blocks. Errors: ERR_INVALID protection is missing; those of file_read_all. */
+/* Compare the protection of this start with that of the last start, and record
+ * the new one. The data directory must be locked. With may_drop, less
+ * protection is logged instead of refused. Blocks the thread. Errors:
+ * ERR_INVALID if protection is missing; those of file_read_all. */
 int protection_check(const struct config *config, bool has_password,
                      bool may_drop, struct err_info *info);
 

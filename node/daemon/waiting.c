@@ -1,6 +1,11 @@
-/* Empty nodes that wait to be added, as a member sees them. They have called,
- * or answer at the address of a member, or at one that an operator has named.
- * The leader gives a seat to the empty node that answers at its address. */
+/*
+ * Tracks the nodes without data that wait to be added to this cluster. A member
+ * learns of such a node when the node connects to it, or when the node answers
+ * at the address of a member or at an address that an operator has given.
+ *
+ * A seat is a member that has a number and an address, but no node yet. The
+ * leader assigns the seat to the empty node that answers at that address.
+ */
 #include "node/daemon/private.h"
 
 #include <string.h>
@@ -8,7 +13,9 @@
 #include "node/net/server_log.h"
 
 enum {
-    WAITING_MS = 3000, /* an entry lasts; handshakes repeat every 500 ms */
+    /* A node stays in the list for this long after its last handshake;
+     * handshakes repeat every 500 ms. */
+    WAITING_MS = 3000,
     SEARCH_MS = 5000
 };
 
@@ -26,7 +33,9 @@ static struct waiting_node *find_place(struct waiting *w, uint64_t id,
         struct waiting_node *at = &w->nodes[i];
 
         if (at->id != id && strcmp(at->address, address) == 0) {
-            at->seen_ms = 0; /* it was emptied again */
+            /* The address has a new id, so its directory was emptied again:
+             * drop the old entry. */
+            at->seen_ms = 0;
         }
         if (at->id == id || (place == NULL && !is_recent(at->seen_ms))) {
             place = at;
@@ -35,7 +44,8 @@ static struct waiting_node *find_place(struct waiting *w, uint64_t id,
     return place;
 }
 
-/* An address at which it has answered is better than the advertised one. */
+/* Add or update a waiting node. An address at which the node has recently
+ * answered is preferred to the address that it advertises. */
 static void record(struct waiting *w, const struct transport_refused *r)
 {
     const char *address =
@@ -65,7 +75,9 @@ void daemon_waiting_refused(struct daemon *d, const struct transport_refused *r)
     }
 }
 
-/* A later seat with the same number may be meant for another disk. */
+/* When the configuration changes, clear the record of which nodes have answered
+ * at the address of a seat. A later seat with the same number may be meant for
+ * another data directory. */
 static void expire_seats(struct waiting *w, uint64_t configuration)
 {
     for (unsigned i = 0; i < WAITING_MAX; i++) {
@@ -74,7 +86,8 @@ static void expire_seats(struct waiting *w, uint64_t configuration)
     w->configuration = configuration;
 }
 
-/* A member no longer waits, also if it is removed before its entry expires. */
+/* Remove the nodes that have become members from the list. Otherwise a node
+ * that is added and quickly removed would be listed as waiting again. */
 static void expire_members(struct waiting *w, const struct replica_status *s)
 {
     for (unsigned i = 0; i < WAITING_MAX; i++) {
@@ -93,7 +106,8 @@ void daemon_waiting_bind(struct daemon *d, const struct replica_status *s)
     for (unsigned i = 0; i < WAITING_MAX && s->role == REPLICA_LEADER; i++) {
         const struct waiting_node *w = &d->waiting.nodes[i];
 
-        /* If it is refused, the next handshake or commit tries again. */
+        /* Assign the seat to this node. If the replica refuses, this is tried
+         * again after the next handshake or commit. */
         if (w->at_seat && is_recent(w->seen_ms) &&
             replica_member_bind(d->replica, w->id, &info) == 0) {
             server_log_event(EVENT_INFO, "member_found peer=%llu address=%s",

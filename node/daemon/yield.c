@@ -3,7 +3,7 @@
 bool yield_is_due(struct yield *y, uint64_t now_us, uint64_t n_reads,
                   uint64_t n_pending)
 {
-    /* CONFIG RESETSTAT lowers the count. */
+    /* n_reads can be lower than at the last call, after CONFIG RESETSTAT. */
     uint64_t n = n_reads > y->n_reads ? n_reads - y->n_reads : 0;
 
     y->n_reads = n_reads;

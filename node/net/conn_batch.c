@@ -1,13 +1,16 @@
-/* Reads the requests of many clients with one system call, and writes their
+/*
+ * Reads the requests of many clients with one system call, and writes their
  * replies with another (ring.h).
  *
  * Only the common case takes this path: an open connection without TLS, and
  * fewer than CONN_BULK_BYTES. Everything else is left to libuv, as are all
  * connections if the server has no ring.
  *
- * When libuv finds such a socket readable, it gets no buffer, so it does not
- * read. The connection joins server->readable instead. These sockets are read
- * when that array is full, and after libuv has handled the last event. */
+ * When libuv finds such a socket readable, the server gives libuv no buffer, so
+ * libuv does not read. The connection is added to server->readable instead.
+ * These sockets are read together when that array is full, and after libuv has
+ * handled the last event.
+ */
 #include "node/net/conn.h"
 
 static struct ring_transfer transfer_of(const struct conn *c, const void *data,
@@ -33,8 +36,9 @@ bool conn_reads_in_batch(const struct conn *c)
            buffer_size(&c->in) == 0;
 }
 
-/* A connection that was closed in this iteration is not freed yet: libuv calls
- * the close callbacks after the check handles. */
+/* Read all sockets in server->readable. The array may have a connection that
+ * was closed in this iteration. That is safe, because libuv runs this check
+ * handle before the close callbacks that free connections. */
 static void read_batch(uv_check_t *check)
 {
     struct server *s = check->data;
@@ -68,7 +72,9 @@ void conn_read_in_batch(struct conn *c)
     struct server *s = c->server;
 
     if (c->readable) {
-        return; /* with very many events, libuv polls again at once */
+        /* Already listed: with very many events, libuv polls twice in one
+         * iteration. */
+        return;
     }
     c->readable = true;
     s->readable[s->n_readable++] = c;
@@ -80,7 +86,8 @@ void conn_read_in_batch(struct conn *c)
 
 /* ---- writing ---- */
 
-/* Whether conn_flush would only write the output. */
+/* Whether a connection's output can be sent in the batch: conn_flush would have
+ * nothing to do but to write that output. */
 static bool writes_in_batch(const struct conn *c)
 {
     const struct buffer *out;
@@ -113,8 +120,8 @@ void conn_write_batch(struct conn *const *conns, unsigned n_conns)
         return;
     }
     ring_run(conns[0]->server->ring, RING_SEND, transfers, n);
-    /* All output is consumed first: a session that resumes may affect others.
-     */
+    /* Account for the sent bytes of all connections before any session resumes,
+     * because a session that resumes may affect the other connections. */
     for (unsigned i = 0; i < n; i++) {
         if (transfers[i].result > 0) {
             conn_count_sent(writers[i], (size_t)transfers[i].result);

@@ -9,7 +9,7 @@
 
 /* A lookup in progress; freed in the close callback. */
 struct pending {
-    uv_poll_t poll; /* data: the name */
+    uv_poll_t poll; /* poll.data is the struct resolver_name */
     int fd;
     uint64_t since_ms;
 };
@@ -19,8 +19,9 @@ struct resolver_name {
     struct resolver_name *next;
     char host[ADDRESS_TEXT_MAX + 1];
     struct lookup_result known;
-    struct pending *pending; /* NULL: none */
-    uint64_t quiet_until_ms; /* no name_lookup_slow before */
+    struct pending *pending; /* the lookup in progress; NULL: none */
+    /* name_lookup_slow is not logged again before this time. */
+    uint64_t quiet_until_ms;
 };
 
 static void pending_closed(uv_handle_t *handle)
@@ -55,7 +56,8 @@ static void answered(uv_poll_t *poll, int status, int events)
 {
     struct resolver_name *name = poll->data;
     struct resolver *r = name->resolver;
-    char host[sizeof name->host]; /* a watch may evict the name */
+    /* A copy, because a watch's callback may evict the name. */
+    char host[sizeof name->host];
     bool changed;
 
     (void)events;
@@ -108,7 +110,8 @@ static void drop_name(struct resolver_name **link)
     free(name);
 }
 
-/* Find or add a name, and make it the first. NULL: no memory. */
+/* Find or add a name, and move it to the front of the list. Returns NULL if
+ * there is no memory. */
 static struct resolver_name *use_name(struct resolver *r, const char *host)
 {
     struct resolver_name **link = &r->names;
@@ -172,7 +175,9 @@ int resolver_get(struct resolver *r, uv_loop_t *loop,
         if (name->pending != NULL) {
             report_if_slow(name);
         } else if (!r->is_notifying) {
-            /* Else a name whose answers vary would be looked up forever. */
+            /* No lookup starts from the callback of a watch. Otherwise a name
+             * whose addresses differ in each answer would be looked up in an
+             * endless loop. */
             rc = start_lookup(name, loop);
         }
         if (known->n_addresses == 0) {

@@ -1,11 +1,13 @@
-/* The addresses of the host names that this node connects to.
+/*
+ * A cache of the addresses of the host names that this node connects to.
  *
- * resolver_get answers at once with what the last lookup has found, and starts
- * the next one unless it is in progress. So a slow name server delays only the
- * first connection to a name, and no other name. Lookups do not use the thread
- * pool of libuv, and resolver_close does not wait for them.
+ * resolver_get answers at once with the result of the last lookup, and starts a
+ * new lookup unless one is in progress. So a slow name server delays only the
+ * first connection to a name, and does not delay other names. Lookups do not
+ * use the thread pool of libuv, and resolver_close does not wait for them.
  *
- * A zeroed struct resolver is ready for use. Thread: the loop. */
+ * A zeroed struct resolver is ready for use. Thread: the loop.
+ */
 #ifndef NODE_NET_RESOLVER_H
 #define NODE_NET_RESOLVER_H
 
@@ -16,13 +18,14 @@
 #include "util/lookup.h"
 
 enum {
-    RESOLVER_NAMES_MAX = 160, /* then the least recently used is evicted */
-    RESOLVER_SLOW_MS = 1000,  /* a longer lookup is logged */
+    /* With more names, the least recently used name is evicted. */
+    RESOLVER_NAMES_MAX = 160,
+    RESOLVER_SLOW_MS = 1000, /* a longer lookup is logged */
     RESOLVER_SLOW_LOG_MS = 60000
 };
 
-/* Is called when any name has new addresses; host is borrowed. It may call
- * resolver_get, but neither add nor remove a watch. */
+/* `changed` is called when any name has new addresses; host is borrowed. The
+ * callback may call resolver_get, but must not add or remove a watch. */
 struct resolver_watch {
     void (*changed)(void *ctx, const char *host);
     void *ctx;
@@ -42,9 +45,9 @@ void resolver_close(struct resolver *r);
 void resolver_watch(struct resolver *r, struct resolver_watch *w);
 void resolver_unwatch(struct resolver *r, struct resolver_watch *w);
 
-/* Get address number turn, modulo their number. Returns 0 or a code of libuv:
- * UV_EAGAIN the first lookup has not ended; else why the last one has failed.
- */
+/* Get one of the addresses of a host: the one at index `turn`, modulo the
+ * number of addresses. Returns 0 or an error of libuv: UV_EAGAIN if the first
+ * lookup has not ended yet, else the reason why the last lookup has failed. */
 int resolver_get(struct resolver *r, uv_loop_t *loop,
                  const struct address *address, unsigned turn,
                  union lookup_address *out);

@@ -11,8 +11,9 @@ enum { FLAGS = MSG_DONTWAIT | MSG_NOSIGNAL };
 
 struct ring {
     struct io_uring uring;
-    /* The kernel has left requests in the queue. They must never be submitted,
-     * because their buffers and sockets are no longer valid. */
+    /* A submission has left requests in the queue, so the ring is not used
+     * again. Those requests must never be submitted, because their buffers and
+     * sockets may have become invalid. */
     bool has_failed;
 };
 
@@ -46,13 +47,16 @@ static void collect_result(struct ring *r)
     do {
         rc = io_uring_wait_cqe(&r->uring, &done);
     } while (rc == -EINTR);
-    assert(rc == 0); /* without the result, bytes could be lost or repeated */
+    /* The node cannot continue without the result: bytes could be lost or
+     * repeated. */
+    assert(rc == 0);
     t = io_uring_cqe_get_data(done);
     t->result = done->res;
     io_uring_cqe_seen(&r->uring, done);
 }
 
-/* Returns how many of the first transfers the kernel has carried out. */
+/* Submit the transfers with one system call, and collect their results. Returns
+ * how many transfers, counted from the first, the kernel has carried out. */
 static unsigned run_together(struct ring *r, enum ring_direction direction,
                              struct ring_transfer *transfers, unsigned n)
 {

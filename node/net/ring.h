@@ -26,7 +26,8 @@ struct ring_transfer {
 
 struct ring;
 
-/* NULL: the kernel is older than 6.1, forbids io_uring, or lacks memory. */
+/* Open a ring. Returns NULL if the kernel is older than 6.1, forbids io_uring,
+ * or lacks memory. */
 struct ring *ring_open(void);
 void ring_close(struct ring *r); /* NULL is allowed */
 /* Carry out up to RING_TRANSFERS_MAX transfers in order, and set their results.

@@ -22,7 +22,8 @@ int libraft_check(struct err_info *info);
  * direct to stderr. */
 void libraft_disable_tracer(struct raft *raft);
 
-/* Set the time from which the election timeout counts. */
+/* Restart libraft's election timer, so that the timeout counts from
+ * start_ms. */
 void libraft_set_timer_start(struct raft *raft, raft_time start_ms);
 /* Make a follower campaign at the next RAFT_TIMEOUT. */
 void libraft_expire_timer(struct raft *raft);

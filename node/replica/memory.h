@@ -19,7 +19,8 @@ struct memory {
     /* The bytes that the unapplied proposals can add, and how many copies of
      * keys they make: the sums of their proposal_growth. */
     uint64_t growth, n_copies;
-    uint64_t voters_max; /* lowest limit of the other voters; 0: none */
+    /* The lowest memory limit of the other voters; 0: no limit. */
+    uint64_t voters_max;
     /* A lower limit for the data while the machine is short of memory (see
      * replica_set_free_memory); 0: unknown. */
     uint64_t fitting_bytes;

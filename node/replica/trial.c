@@ -98,8 +98,8 @@ static void log_script(void *ctx, enum script_log_level level,
     node_io_event(&r->io, event, "script_log text=\"%s\"", escaped);
 }
 
-/* Replace request i of the queue by its result. Returns whether the trial may
- * continue. */
+/* Replace request i of the queue by a proposal with its recorded effects and
+ * reply. Returns whether the trial may continue. */
 static bool replace(struct replica *r, size_t i, const struct proposal *request,
                     const struct effects *effects, bool skips_log)
 {

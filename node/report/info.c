@@ -1,5 +1,8 @@
-/* The table of sections, and those about the process. Each section is a
- * function that writes its lines of INFO, or its metrics. */
+/*
+ * The table of the sections of INFO, and the sections that describe the
+ * process. Each section is a function that writes either its lines of INFO or
+ * its metrics.
+ */
 #include "node/report/info_private.h"
 
 #include <limits.h>
@@ -97,13 +100,15 @@ static void put_sentinel(struct report *r, const struct info_facts *f)
     }
 }
 
-enum { DATA = 1, SENTINEL = 2 }; /* the ports that have a section */
+/* The kinds of port on which INFO shows a section. */
+enum { DATA = 1, SENTINEL = 2 };
 
 static const struct {
     const char *name;
     void (*put)(struct report *r, const struct info_facts *f);
     unsigned ports;
-    bool asked; /* only if requested by name, or with all sections */
+    /* Shown only if INFO names the section, or asks for all sections. */
+    bool asked;
 } sections[] = {
     {"Server", put_server, DATA | SENTINEL, false},
     {"Clients", put_clients, DATA | SENTINEL, false},
@@ -135,7 +140,8 @@ static bool is_wanted(const char *name, bool asked, uint32_t argc,
             (!asked && is_word(argv[i], "default"))) {
             return true;
         }
-        /* "raft", the prefix of its fields, also selects this section. */
+        /* INFO raft also selects the section Replication, whose fields begin
+         * with "raft_". */
         if (is_word(argv[i], "raft") && strcmp(name, "Replication") == 0) {
             return true;
         }

@@ -1,6 +1,8 @@
-/* The sections of INFO that have a file of their own, and what they share;
- * internal to node/report. A section omits the lines of a NULL fact, so that
- * "unknown" differs from 0. */
+/*
+ * The sections of INFO that have a file of their own, and the code that they
+ * share; internal to node/report. If a pointer in struct info_facts is NULL, a
+ * section omits the lines that need it, instead of printing 0.
+ */
 #ifndef NODE_REPORT_INFO_PRIVATE_H
 #define NODE_REPORT_INFO_PRIVATE_H
 

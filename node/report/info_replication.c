@@ -1,4 +1,4 @@
-/* INFO and the metrics: Replication. */
+/* The section Replication of INFO, and its metrics. */
 #include "node/report/info_private.h"
 
 #include <inttypes.h>
@@ -16,7 +16,8 @@ static const char *server_role(int role)
     }
 }
 
-/* End the line of a node with the tag of its data directory, if it has one. */
+/* End the INFO line of a node with the tag of its data directory
+ * (node/wire/member_id.h), if its id has a tag. */
 static void put_disk(struct report *r, uint64_t id)
 {
     if (member_is_seat(id)) {
@@ -62,7 +63,8 @@ static void put_peers(struct report *r, const struct info_facts *f)
         }
     }
     for (unsigned i = 0; i < st->n_servers; i++) {
-        /* 0: unknown, as the member has not answered this node as leader. */
+        /* Skip a member whose match index is 0. It has not answered this node
+         * as leader, so its lag is unknown. */
         if (st->servers[i].id != st->id && st->match[i] != 0) {
             put_peer(
                 r, st->servers[i].id, st->last_index - st->match[i],
@@ -81,7 +83,8 @@ static void put_waiting(struct report *r, const struct info_process *p)
     }
 }
 
-/* Where clients reach the members; CLUSTER NODES is not on each port. */
+/* List the address at which clients reach each member. INFO has these addresses
+ * because not every port offers CLUSTER NODES. */
 static void put_client_addresses(struct report *r,
                                  const struct cluster_facts *c)
 {
@@ -104,7 +107,8 @@ static bool is_hidden(const struct info_facts *f, uint64_t id)
     return false;
 }
 
-/* The role in the fields that Redis tools expect. */
+/* Write the node's role as master or slave, in the fields that Redis tools
+ * expect. */
 static void put_redis_role(struct report *r, const struct info_facts *f)
 {
     const struct replica_status *st = f->status;

@@ -1,4 +1,7 @@
-/* INFO and the metrics: Stats, Commandstats, Errorstats and Latencystats. */
+/*
+ * The sections Stats, Commandstats, Errorstats and Latencystats of INFO, and
+ * their metrics.
+ */
 #include "node/report/info_private.h"
 
 #include <inttypes.h>
@@ -125,7 +128,8 @@ void info_put_stats(struct report *r, const struct info_facts *f)
 static void put_call(struct report *r, const char *name,
                      const struct service_calls *c)
 {
-    /* CONFIG RESETSTAT may come between a request and its refusal. */
+    /* n_refused can exceed n if CONFIG RESETSTAT came between a request and its
+     * refusal. */
     uint64_t n = c->n > c->n_refused ? c->n - c->n_refused : 0;
     report_printf(r,
                   "cmdstat_%s:calls=%" PRIu64 ",usec=%" PRIu64
@@ -151,7 +155,8 @@ void info_put_calls(struct report *r, const struct info_facts *f)
     }
 }
 
-/* These are no metrics, because a script can choose the prefix. */
+/* Errors are counted by their prefix only in INFO, not in the metrics: a script
+ * can return any prefix, and each would become a new series. */
 void info_put_errors(struct report *r, const struct info_facts *f)
 {
     for (unsigned i = 0; i < f->service->n_error_kinds; i++) {
@@ -161,7 +166,8 @@ void info_put_errors(struct report *r, const struct info_facts *f)
     }
 }
 
-/* The format of Redis, but whole microseconds and ConcordKV's names. */
+/* The lines have the format of Redis, but with whole microseconds, and with
+ * ConcordKV's operations in place of command names. */
 void info_put_latency(struct report *r, const struct info_facts *f)
 {
     report_histogram(r, "latency_percentiles_usec_write", f->write_us,

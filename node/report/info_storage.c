@@ -1,9 +1,10 @@
-/* INFO and the metrics: Memory, Persistence and Keyspace. */
+/* The sections Memory, Persistence and Keyspace of INFO, and their metrics. */
 #include "node/report/info_private.h"
 
 #include <inttypes.h>
 
-/* The form that Redis gives to people. */
+/* Write a size as Redis does in its fields that end in _human, such as
+ * 1.50M. */
 static void put_human(struct report *r, const char *name, uint64_t bytes)
 {
     static const char units[] = "KMGT";
@@ -19,7 +20,8 @@ static void put_human(struct report *r, const char *name, uint64_t bytes)
     report_printf(r, "%s:%.2f%c\r\n", name, n, units[i]);
 }
 
-/* The kernel updates the peak later than the present size. */
+/* The resident size as a percentage of its peak, at most 100. The size can
+ * exceed the peak, because the kernel updates the peak later. */
 static double percent_of_peak(const struct info_process *p)
 {
     return p->rss_bytes < p->rss_peak_bytes
@@ -120,8 +122,9 @@ uint64_t info_last_save_s(const struct info_facts *f)
     return (ms == 0 && f->process != NULL ? f->process->started_ms : ms) / 1000;
 }
 
-/* For tools of Redis, the log is the append-only file, and a snapshot is the
- * RDB file. A change is a log entry. */
+/* Write the fields that Redis tools expect. The log stands for Redis's
+ * append-only file, a snapshot for its RDB file, and a log entry for a
+ * change. */
 static void put_redis_files(struct report *r, const struct info_facts *f)
 {
     const struct replica_status *st = f->status;
@@ -164,7 +167,9 @@ void info_put_persistence(struct report *r, const struct info_facts *f)
                   "Age of the log write in progress.");
         report_number(r, "log_no_space", l->no_space ? 1 : 0, "log_no_space",
                       "1 if the disk is full.");
-        report_text(r, "log_sync_method", "thread"); /* 0.1 also had "aio" */
+        /* Always "thread"; the field remains from release 0.1, which also had
+         * "aio". */
+        report_text(r, "log_sync_method", "thread");
         report_text(r, "sync_policy", l->sync_policy);
         report_number(r, "sync_pending_bytes", l->unsynced_bytes,
                       "log_unsynced_bytes",

@@ -18,7 +18,8 @@ static bool is_recent(const struct overview_member *m, uint64_t now_ms)
 
 /* ---- samples ---- */
 
-/* A counter that has decreased was reset. */
+/* Return the growth of a counter per second, and store its value in *before. If
+ * the counter has decreased, it was reset, so count from 0. */
 static uint64_t take_rate(uint64_t *before, uint64_t now, uint64_t ms)
 {
     uint64_t n = now >= *before ? now - *before : now;
@@ -27,7 +28,8 @@ static uint64_t take_rate(uint64_t *before, uint64_t now, uint64_t ms)
     return (n * 1000 + ms / 2) / ms;
 }
 
-/* Replace `before` by what was recorded since. */
+/* Replace `before`, an earlier copy of the histogram `now`, by the values that
+ * were recorded since that copy. */
 static void subtract(struct histogram *before, const struct histogram *now)
 {
     bool was_reset = false;
@@ -62,7 +64,9 @@ static void measure_traffic(struct overview *o, const struct info_facts *f,
     o->read_us = *f->read_us;
 }
 
-/* Rates add up. Quantiles do not, so a time is that of the slowest node. */
+/* Add the traffic of one node to a sample of the cluster. Rates are summed.
+ * Quantiles of latency cannot be summed, so the sample gets those of the
+ * slowest node. */
 static void add_traffic(struct overview_sample *sample, const struct summary *s)
 {
     for (unsigned i = 0; i < SUMMARY_N_TRAFFIC; i++) {
@@ -139,7 +143,8 @@ static void describe_refusals(struct overview *o, const struct info_facts *f,
     for (unsigned i = 0; i < N_LIMITS; i++) {
         uint64_t n = f->service->n_limited[i];
 
-        /* A counter that has decreased was reset before its last refusal. */
+        /* Any change to a value above 0 means a new refusal. If the counter has
+         * decreased, it was reset and has counted a refusal since. */
         if (n != o->n_limited[i] && n > 0) {
             label = limit_label((enum limit)i);
             o->limited_ms = now_ms;
@@ -151,9 +156,10 @@ static void describe_refusals(struct overview *o, const struct info_facts *f,
                          (now_ms - o->limited_ms) / 1000);
 }
 
-/* Only the node that was backed up records the time, and only until it stops.
- * So each node repeats the latest time of its peers. It ignores a time in its
- * future: that of a wrong clock would hide missing backups. */
+/* Set the time of the last backup to the latest that this node or any peer
+ * reports. Only the node that was backed up records that time, and only until
+ * it stops, so the nodes pass it on to each other. A time in the future is
+ * ignored: it comes from a wrong clock, and would hide missing backups. */
 static void describe_backup(struct overview *o, const struct info_facts *f,
                             enum summary_number kind, uint64_t own_ms)
 {
@@ -203,7 +209,8 @@ void overview_update(struct overview *o, const struct overview_self *self,
 int overview_receive(struct overview *o, uint64_t id, struct bytes body,
                      uint64_t now_ms)
 {
-    /* Its own place, else a free one, else that of a former member. */
+    /* Use the peer's slot if it has one. Otherwise use the slot that was
+     * updated longest ago, which is free or belongs to a former member. */
     struct overview_member *place = &o->peers[0];
 
     for (unsigned i = 1; i < CLUSTER_MEMBERS_MAX && place->id != id; i++) {
@@ -253,7 +260,8 @@ bool overview_is_page(const char *address)
            address_parse(address, &parsed, NULL) == 0;
 }
 
-/* The put_ functions end with a comma, which put_end removes. */
+/* Each put_ function writes a comma after its value. put_end removes the last
+ * comma before it closes the object or array. */
 static void put_text(struct buffer *b, const char *name, const char *text)
 {
     buffer_printf(b, "\"%s\":\"", name);
@@ -272,7 +280,8 @@ static void put_number(struct buffer *b, const char *name, uint64_t value)
     buffer_printf(b, "\"%s\":%" PRIu64 ",", name, value);
 }
 
-/* As text: JavaScript would round a large one. */
+/* Write a node's number as a string, because JavaScript would round a large
+ * number. */
 static void put_id(struct buffer *b, const char *name, uint64_t id)
 {
     if (id != 0) {
@@ -288,8 +297,10 @@ static void put_end(struct buffer *b, const char *end)
     buffer_printf(b, "%s", end);
 }
 
-/* Committed entries that a member has not applied. Summaries are of different
- * moments, so their indexes are compared only for a member that is gone. */
+/* Write how many committed entries a member has not applied. For a member that
+ * is present, use the commit index in its own summary, because summaries of
+ * different nodes are taken at different moments. Only for a member that is
+ * gone, use the commit index of this node. */
 static void put_lag(struct buffer *b, const struct overview *o,
                     const struct replica_status *st, uint64_t id, bool present)
 {
@@ -376,7 +387,8 @@ static void put_history(struct buffer *b, const struct overview *o,
                         uint64_t now_ms)
 {
     buffer_printf(b, "\"history\":{");
-    /* The column after the last is the age. */
+    /* Write one array for each number of the traffic, and then one more array
+     * with the age of each sample. */
     for (unsigned k = 0; k <= SUMMARY_N_TRAFFIC; k++) {
         bool is_age = k == SUMMARY_N_TRAFFIC;
 

@@ -1,9 +1,12 @@
-/* The data of the status page: the last summary of each member, the traffic of
+/*
+ * The data of the status page: the last summary of each member, the traffic of
  * the cluster in the last minutes, and the last changes of its leader.
  *
- * Every node keeps all this, so that the page of any node can replace that of a
- * dead one. It has a fixed size; one of zero bytes is empty. Times are those of
- * a monotonic clock. All pointers are borrowed. Thread: the loop. */
+ * Every node keeps all these data, so that the page can switch to any other
+ * node when its own node dies. struct overview has a fixed size, and a zeroed
+ * one is empty. Times are those of a monotonic clock. All pointers are
+ * borrowed. Thread: the loop.
+ */
 #ifndef NODE_REPORT_OVERVIEW_H
 #define NODE_REPORT_OVERVIEW_H
 
@@ -18,15 +21,17 @@ enum {
 };
 
 struct overview_member {
-    uint64_t id; /* 0: free */
+    uint64_t id; /* 0: this slot is free */
     uint64_t heard_ms;
     struct summary summary;
 };
 
 struct overview_change {
     uint64_t at_ms, term;
-    uint64_t leader, before; /* before 0: the first that this node knew */
-    uint64_t gap_ms;         /* for which this node knew no leader */
+    /* The new and the previous leader; `before` is 0 for the first leader that
+     * this node has seen. */
+    uint64_t leader, before;
+    uint64_t gap_ms; /* how long this node knew no leader before the change */
 };
 
 struct overview {
@@ -35,9 +40,11 @@ struct overview {
     /* The counters at the last sample. */
     uint64_t sampled_ms, n_writes, n_reads, n_failures;
     struct histogram write_us, read_us;
-    /* The refusals at the last update, and when one of them last rose. */
+    /* The number of refused requests for each limit at the last update, and
+     * when one of these numbers last rose. */
     uint64_t n_limited[N_LIMITS], limited_ms;
-    /* Two rings, each with the number of items ever added. */
+    /* Two ring buffers, of traffic samples and of leader changes. n_samples and
+     * n_changes count all items that were ever added. */
     struct overview_sample {
         uint64_t at_ms;
         uint64_t numbers[SUMMARY_N_TRAFFIC];
@@ -45,20 +52,25 @@ struct overview {
     uint64_t n_samples;
     struct overview_change changes[OVERVIEW_CHANGES];
     uint64_t n_changes;
-    uint64_t lost_ms; /* since when no leader is known; 0: one is */
+    /* Since when this node knows no leader; 0: it knows a leader. */
+    uint64_t lost_ms;
 };
 
-/* What only the process knows, beyond struct info_process. */
+/* Facts about this node that struct info_process does not have. */
 struct overview_self {
     const char *cluster_name;
-    const char *page;    /* as in struct summary */
-    const char *unready; /* "token: text"; NULL: it is ready */
-    const char *share;   /* path of the data that other origins may read */
-    const char *addresses[CLUSTER_MEMBERS_MAX]; /* of replica_status.servers */
+    const char *page; /* host:port of this node's status page; "": none */
+    /* Why the node is not ready, as "token: text"; NULL: it is ready. */
+    const char *unready;
+    /* The secret path at which the pages of other members may read the data. */
+    const char *share;
+    /* The address of each member, in the order of replica_status.servers. */
+    const char *addresses[CLUSTER_MEMBERS_MAX];
     uint64_t now_ms;
 };
 
-/* Renew own.summary. If a sample is due, take it. */
+/* Update this node's own summary, and take a sample of the traffic if one is
+ * due. */
 void overview_update(struct overview *o, const struct overview_self *self,
                      const struct info_facts *facts);
 /* Keep the summary of a peer. Errors: ERR_PROTOCOL. */
@@ -67,11 +79,12 @@ int overview_receive(struct overview *o, uint64_t id, struct bytes body,
 /* Record the leader (0: none), if it or its term has changed. */
 void overview_set_leader(struct overview *o, uint64_t leader, uint64_t term,
                          uint64_t now_ms);
-/* Append all as JSON. Errors: text->failed. */
+/* Append all data of the status page to `text`, as JSON. Sets text->failed if
+ * there is no memory. */
 void overview_json(const struct overview *o, const struct overview_self *self,
                    const struct info_facts *facts, struct buffer *text);
-/* Whether the address of a page consists of a name or an IP address and a port,
- * and so can be part of a URL or a header. */
+/* Whether an address consists only of a host name or an IP address, and a port.
+ * Only such an address is safe to put into a URL or an HTTP header. */
 bool overview_is_page(const char *address);
 
 #endif

@@ -24,7 +24,8 @@ void summary_set_lags(struct summary *s, const struct replica_status *st)
 {
     s->n_lags = 0;
     for (unsigned i = 0; i < st->n_servers; i++) {
-        /* 0: the member has not answered this node as leader. */
+        /* Skip a member whose match index is 0. It has not answered this node
+         * as leader, so its lag is unknown. */
         if (st->role == REPLICA_LEADER && st->match[i] != 0 &&
             st->servers[i].id != st->id) {
             s->lags[s->n_lags].id = st->servers[i].id;
@@ -62,7 +63,8 @@ size_t summary_encode(const struct summary *s, uint8_t out[SUMMARY_BYTES_MAX])
     return (size_t)(w.at - out);
 }
 
-/* out is filled with zeroes. */
+/* Read a text, and truncate it to fit in `space`. The caller must have zeroed
+ * out, which terminates the text. */
 static void get_text(struct byte_reader *r, char *out, size_t space)
 {
     size_t size = byte_get_u8(r);

@@ -1,21 +1,25 @@
-/* What a node reports about itself to the other members once a second, so that
- * the status page of any node shows the whole cluster. Nothing else depends on
- * it. Pure.
+/*
+ * The summary that a node sends to the other members once a second, so that the
+ * status page of any node shows the whole cluster. Nothing else depends on it.
  *
  * Layout of the body of WIRE_SUMMARY:
- *   u8 n, n * varint                   the numbers of SUMMARY_NUMBERS
- *   u8 n, n * (varint id, varint lag)  of members; only from a leader
- *   3 * (u8 size, text)                state, version, page
- *   u8 size, text                      limit; release 0.3 omits it
- * A later release may append numbers, and bytes at the end. They are ignored,
- * and missing numbers are 0. */
+ *   u8 n, n * varint: the numbers of SUMMARY_NUMBERS
+ *   u8 n, n * (varint id, varint lag): the members; only a leader sends them
+ *   3 * (u8 size, text): state, version, page
+ *   u8 size, text: limit; release 0.3 omits it
+ *
+ * A later release may append numbers, and bytes at the end. A reader ignores
+ * what it does not know, and takes missing numbers as 0.
+ */
 #ifndef NODE_REPORT_SUMMARY_H
 #define NODE_REPORT_SUMMARY_H
 
 #include "node/replica/replica.h"
 #include "util/byte.h"
 
-/* X(name in JSON); append only. Rates and times cover the last second. */
+/* The numbers of a summary, as X(name in JSON). Add new numbers only at the
+ * end, because their order is that of the message. Rates and times cover the
+ * last second. */
 #define SUMMARY_NUMBERS(X)                                                     \
     X(writes_per_s)                                                            \
     X(reads_per_s)                                                             \
@@ -39,10 +43,10 @@
     X(resident_bytes)                                                          \
     X(clients)                                                                 \
     X(uptime_s)                                                                \
-    X(backup_time) /* Unix time, of any member; 0: none is known */            \
+    X(backup_time) /* Unix time of the last backup of any member; 0: none */   \
     X(log_backup_time)                                                         \
     X(limit_refusals)                                                          \
-    X(limit_refusal_age_s) /* of the last one */
+    X(limit_refusal_age_s) /* of the last refusal */
 
 enum summary_number {
 #define SUMMARY_ENUM(name) SUMMARY_##name,
@@ -52,7 +56,8 @@ enum summary_number {
 };
 
 enum {
-    SUMMARY_N_TRAFFIC = SUMMARY_read_us_p99 + 1, /* the first numbers */
+    /* This many numbers at the start of the list describe the traffic. */
+    SUMMARY_N_TRAFFIC = SUMMARY_read_us_p99 + 1,
     SUMMARY_WORD_MAX = 32,
     SUMMARY_BYTES_MAX =
         6 + (SUMMARY_N + 2 * CLUSTER_MEMBERS_MAX) * BYTE_VARINT_MAX +
@@ -64,23 +69,29 @@ struct summary {
     unsigned n_lags;
     struct {
         uint64_t id;
-        uint64_t entries; /* committed, and not acknowledged by it */
+        /* Committed entries that this member has not acknowledged. */
+        uint64_t entries;
     } lags[CLUSTER_MEMBERS_MAX];
-    char state[SUMMARY_WORD_MAX]; /* "ready", or the reason of /readyz */
+    char state[SUMMARY_WORD_MAX]; /* "ready", or the reason why /readyz fails */
     char version[SUMMARY_WORD_MAX];
-    char page[ADDRESS_TEXT_MAX + 1]; /* host:port; "": it serves none */
-    char limit[SUMMARY_WORD_MAX];    /* label of the last refusal; "": none */
+    /* Host:port of the status page; "": none. */
+    char page[ADDRESS_TEXT_MAX + 1];
+    /* Name of the limit that last refused a request; "": none. */
+    char limit[SUMMARY_WORD_MAX];
 };
 
 void summary_set_lags(struct summary *s, const struct replica_status *st);
-/* label: of the limit that has refused last; NULL keeps the present one. */
+/* Set the number of requests that were refused at a limit, and the age of the
+ * last refusal. label names the limit of that refusal; NULL keeps the previous
+ * name. */
 void summary_set_refusals(struct summary *s, uint64_t n, const char *label,
                           uint64_t age_s);
 void summary_set_backup_time(struct summary *s, enum summary_number kind,
                              uint64_t time_s);
-/* Returns the size. */
+/* Encode a summary into out, and return the number of bytes. */
 size_t summary_encode(const struct summary *s, uint8_t out[SUMMARY_BYTES_MAX]);
-/* Texts that are too long are cut. Errors: ERR_PROTOCOL. */
+/* Decode a summary. Texts that are too long for their field are truncated.
+ * Errors: ERR_PROTOCOL. */
 int summary_decode(struct bytes body, struct summary *out);
 
 #endif

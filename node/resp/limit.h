@@ -1,8 +1,11 @@
-/* Marks of the error replies that report a limit which Redis lacks.
+/*
+ * Marks for the error replies that report a limit which Redis does not have.
  *
- * Such an error ends with a mark, which names the limit and its option. The
- * mark also reaches the code that reacts: the leader undoes the whole request,
- * and the node of the client counts and logs the refusal. Pure: no state. */
+ * Such an error ends with a mark that names the limit and its option, as in
+ * "(limit time: --script-timeout-ms)". The node's own code also recognizes the
+ * error by its mark: the leader undoes the whole request, and the client's node
+ * counts and logs the refusal. The functions have no state.
+ */
 #ifndef NODE_RESP_LIMIT_H
 #define NODE_RESP_LIMIT_H
 
@@ -15,9 +18,10 @@
 #define LIMIT_MARK_LUA " (limit lua: --script-memory-max)"
 #define LIMIT_MARK_TOKENS " (limit tokens: --token-memory-max)"
 #define LIMIT_MARK_CLIENTS " (limit clients: --client-memory-bytes)"
-/* One of release 0.3, which holds below feature level 4. */
+/* Marks a limit of release 0.3, which applies until the cluster reaches feature
+ * level 4. */
 #define LIMIT_MARK_LEVEL " (limit level: --feature-level-max)"
-/* These have no option. */
+/* These limits are fixed: no option changes them. */
 #define LIMIT_MARK_KEY " (limit key)"
 #define LIMIT_MARK_VALUE " (limit value)"
 #define LIMIT_MARK_COUNT " (limit count)"
@@ -48,9 +52,11 @@ enum limit {
 
 const char *limit_label(enum limit limit);
 const char *limit_mark(enum limit limit);
-/* The limit that one complete reply reports. */
+/* The limit whose mark ends this complete reply; LIMIT_NONE if the reply is not
+ * such an error. */
 enum limit limit_of_reply(struct bytes reply);
-/* The text of such a reply: without the '-', the mark and the end of line. */
+/* The text of an error reply that has the mark of `limit`, without the leading
+ * '-', the mark and the end of the line. */
 struct bytes limit_text(struct bytes reply, enum limit limit);
 
 #endif

@@ -1,6 +1,8 @@
-/* The reply to CONCORDKV BACKUP LOG: the applied state of a node, and entries
- * that lead to it. A continuous backup stores them, and an ordinary one needs
- * them if the node cannot take a snapshot.
+/*
+ * The reply to CONCORDKV BACKUP LOG: the index, term and hash of a node's
+ * applied state, and log entries up to that state. A continuous backup stores
+ * these entries. An ordinary backup needs them if the node cannot take a
+ * snapshot.
  *
  * Layout (little-endian integers, LEB128 varints):
  *   u8 version = 1 | cluster id 16 | u64 index | u64 term | state hash 16 |
@@ -9,7 +11,8 @@
  * If the command has an offset, a large entry is sent alone and in pieces: the
  * size is that of the whole entry, and the data are a part from that offset on.
  *
- * Pure: no I/O. */
+ * The functions do no I/O.
+ */
 #ifndef NODE_SNAPSHOTS_BACKUP_LOG_H
 #define NODE_SNAPSHOTS_BACKUP_LOG_H
 
@@ -22,15 +25,18 @@ struct backup_log_head {
     struct checksum128 state_hash;
 };
 
-/* Return a block (util/block.h) that the caller releases; NULL: no memory. */
+/* Encode a reply with n entries. Returns a block (util/block.h) that the caller
+ * releases, or NULL if there is no memory. */
 void *backup_log_encode(const struct backup_log_head *head,
                         const struct raftlog_entry *entries, size_t n,
                         size_t *size);
-/* The same with size_max bytes at most of one entry, from offset on. */
+/* Like backup_log_encode, but for one piece of one entry: at most size_max
+ * bytes of its data, starting at `offset`. */
 void *backup_log_encode_piece(const struct backup_log_head *head,
                               const struct raftlog_entry *e, size_t offset,
                               size_t size_max, size_t *size);
-/* Read the head, then entries while r has bytes left; their data borrow from r.
+/* To decode a reply, call backup_log_get_head, and then backup_log_get_entry
+ * while r has bytes left. The data of an entry point into the buffer of r.
  * Errors: ERR_PROTOCOL; ERR_VERSION. */
 int backup_log_get_head(struct byte_reader *r, struct backup_log_head *out);
 int backup_log_get_entry(struct byte_reader *r, struct raftlog_entry *out);

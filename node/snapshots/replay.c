@@ -1,30 +1,35 @@
-/* Bounds the time that a restart or a lagging follower spends applying entries.
+/*
+ * Bounds the time that a restart or a lagging follower spends applying entries.
  *
  * "Work" is the time spent applying entries, which the replica reports. A
  * restart repeats the work since the last snapshot. A follower's "backlog" is
  * the committed entries that it has not applied. W is snapshot_work_us.
  *
- * - A snapshot is due after W of work. A few bytes of log can change many data,
- *   and so cause a large snapshot. To limit disk wear, the next one then waits
- *   until the bytes beyond the size of the replaced log amount to a quarter of
- *   compact_rate_bytes for each second of work.
- * - A node that stops after at least W / 4 of work takes a snapshot. It waits
- *   for the snapshot no longer than the work has taken, and at most W.
- * - A follower asks the leader for its snapshot chain if loading the chain is
- *   faster by W than applying the backlog. fetch.c and installer.c then skip
- *   the entries that the chain covers.
+ * A snapshot is due after W of work. A few bytes of log can change a lot of
+ * data, so such a snapshot can be larger than the log that it replaces. To
+ * limit disk wear, the next one then waits until those extra bytes, divided by
+ * the work since, are at most a quarter of compact_rate_bytes per second.
+ *
+ * A node that stops after at least W / 4 of work takes a snapshot. It waits for
+ * the snapshot no longer than the work has taken, and at most W.
+ *
+ * A follower asks the leader for its snapshot chain if loading the chain is
+ * faster by W than applying the backlog. fetch.c and installer.c then skip the
+ * entries that the chain covers.
  *
  * The time for the backlog is estimated from the entries applied last. A wrong
- * estimate causes a needless fetch or a longer replay, but loses no data. */
+ * estimate causes a needless fetch or a longer replay, but loses no data.
+ */
 #include "node/snapshots/private.h"
 
 enum {
     /* Applying pauses every 10 ms. A step that took far longer usually means
      * that the process was stalled, so only this much of it counts as work. */
     STEP_US_MAX = 200000,
-    ASK_MS = 1000, /* between requests for the leader's chain */
-    /* Costs of a start on one core of 3 GHz, with the files in the page cache.
-     */
+    /* The least time between two requests for the leader's snapshot. */
+    ASK_MS = 1000,
+    /* The speed of loading a snapshot and reading the log at a start, on one
+     * core of 3 GHz and with the files in the page cache. */
     LOAD_NS_PER_RECORD = 350,
     LOAD_BYTES_PER_US = 500,
     LOG_BYTES_PER_US = 1000
@@ -37,8 +42,9 @@ static uint64_t min(uint64_t a, uint64_t b)
 
 /* ---- work since the last snapshot ---- */
 
-/* Measure the mean time of an entry while there is a backlog, over at least two
- * entries and W / 4 of work. The mean is 0 once the node has caught up. */
+/* Measure the mean time to apply an entry while committed entries are waiting.
+ * Each sample covers at least two entries and a quarter of snapshot_work_us.
+ * The mean is set to 0 once the node has caught up. */
 static void sample_backlog(struct snapshots *s, uint64_t us, uint64_t applied,
                            uint64_t commit)
 {
@@ -135,8 +141,9 @@ uint64_t replay_restart_us(const struct snapshots *s)
 
 /* ---- a follower with a backlog ---- */
 
-/* The least backlog for which fetching the chain is worthwhile. A fetched chain
- * is read twice: to check it, and to load it. */
+/* Fetching the leader's snapshot is worthwhile only if applying the waiting
+ * entries would take at least this long. The time to load counts twice, because
+ * a fetched snapshot is read once to check it and once to load it. */
 static uint64_t skip_us_min(const struct snapshots *s,
                             const struct snapshot_manifest *chain)
 {
@@ -178,7 +185,9 @@ void replay_tick(struct snapshots *s)
         v.applied_index + skip_us_min(s, &s->chain) * 1000 / p->entry_ns + 1;
     if (index <= v.commit_index) {
         p->ask_ms = snapshots_now_ms(s) + ASK_MS;
-        m.as.snapshot.range.offset = index; /* see serve_request */
+        /* The index that the leader's snapshot must reach; see
+         * serve_request. */
+        m.as.snapshot.range.offset = index;
         m.as.snapshot.range.size = 1;
         wire_encode(&m, &frame);
         s->node.send(s->node.ctx, v.leader_id, &frame);
