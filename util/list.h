@@ -68,7 +68,7 @@ static inline void list_append(struct list *list, struct list_link *link)
     list->last = link;
 }
 
-/* Remove a link of this list. It has no neighbors afterwards. */
+/* Remove a link that is in this list, and set its pointers to NULL. */
 static inline void list_remove(struct list *list, struct list_link *link)
 {
     struct list_link *previous = link->previous;

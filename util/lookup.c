@@ -10,7 +10,7 @@
 
 #include "util/err.h"
 
-/* Owned by the thread. */
+/* The arguments of a lookup thread, which frees them. */
 struct job {
     int fd;
     char host[];
@@ -19,7 +19,8 @@ struct job {
 static bool has(const struct lookup_result *r, const union lookup_address *a)
 {
     for (unsigned i = 0; i < r->n_addresses; i++) {
-        /* The largest member; what another does not use of it is zero. */
+        /* Comparing in6, the largest member of the union, also works for IPv4
+         * addresses, because their unused bytes are zero. */
         if (memcmp(&r->addresses[i].in6, &a->in6, sizeof a->in6) == 0) {
             return true;
         }
@@ -54,7 +55,7 @@ static void ask(const char *host, int flags, struct lookup_result *out)
 
 bool lookup_numeric(const char *host, struct lookup_result *out)
 {
-    /* Only IPv6 addresses have colons. */
+    /* An IP address has a colon (IPv6), or only digits and dots (IPv4). */
     if (strchr(host, ':') == NULL && host[strspn(host, "0123456789.")] != 0) {
         return false;
     }
@@ -73,7 +74,8 @@ static void *run_job(void *arg)
     struct lookup_result result;
 
     lookup_run(job->host, &result);
-    /* Fails if the owner has closed its end. */
+    /* The send fails if the caller has closed its socket; the result is then
+     * not needed. */
     (void)send(job->fd, &result, sizeof result, MSG_NOSIGNAL);
     close(job->fd);
     free(job);
@@ -98,7 +100,8 @@ int lookup_start(const char *host, int *fd)
     }
     job->fd = ends[1];
     memcpy(job->host, host, size);
-    /* The thread inherits the mask: signals go to the owner's threads. */
+    /* Block all signals while the thread is created. The thread inherits that
+     * mask, so signals are delivered only to other threads. */
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
     rc = pthread_create(&thread, NULL, run_job, job);

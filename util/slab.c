@@ -21,59 +21,72 @@
 
 enum {
     CHUNK_BYTES = MEMORY_LARGE_BYTES,
-    CHUNK_SLABS = 32, /* the bits of a mask */
+    CHUNK_SLABS = 32, /* one slab for each bit of the masks in struct chunk */
     SLAB_BYTES = CHUNK_BYTES / CHUNK_SLABS,
     CHUNK_HEAD_BYTES = 2048,
-    /* The size of a chunk from malloc. jemalloc adds a page to it, so chunks of
-     * SLAB_BYTES could use only every second aligned address. */
+    /* The size of a chunk that comes from malloc. It is below SLAB_BYTES,
+     * because jemalloc adds a page to each: with the full size, only every
+     * second aligned address could be used. */
     SINGLE_BYTES = SLAB_BYTES / 8 * 7,
     SINGLE_HEAD_BYTES = 128,
     TRIM_SLABS_MIN = CHUNK_SLABS,
-    /* Touching this many bytes in small pages costs more than one large page.
-     */
+    /* From this many bytes on, one large page is cheaper than the page faults
+     * of small pages. */
     LARGE_PAGE_WORTH_BYTES = 4 * SLAB_BYTES,
-    /* Above this size, there is one size for each number of objects in a slab.
-     */
+    /* Up to this size, objects are rounded up to SLAB_STEP. A larger object is
+     * rounded up to the largest size of which as many fit in a slab. */
     STEPPED_MAX = 1024,
     STEPPED_SIZES = STEPPED_MAX / SLAB_STEP,
     N_SIZES = STEPPED_SIZES + SLAB_BYTES / STEPPED_MAX
 };
 
 struct slab {
-    struct list_link link; /* in with_space, unless it is full or free */
-    void *freed;           /* each such object begins with the next one */
-    char *fresh;           /* the first object that was never allocated */
+    /* In its pool's list with_space, unless the slab is full or free. */
+    struct list_link link;
+    /* A list of freed objects; each begins with a pointer to the next. */
+    void *freed;
+    char *fresh; /* the first object that was never allocated */
     uint32_t size, n_objects, n_objects_max;
 };
 
-/* The masks have a bit for each slab. */
+/* The header of a chunk. `free` and `unused` are masks with a bit for each
+ * slab. */
 struct chunk {
-    struct list_link free_link;   /* in with_free, if free is not 0 */
-    struct list_link unused_link; /* in with_unused, if unused is not 0 */
+    struct list_link free_link; /* in heap.with_free while `free` is not 0 */
+    /* In heap.with_unused while `unused` is not 0. */
+    struct list_link unused_link;
     uint32_t free;
-    uint32_t unused; /* free, used before, and not yet returned to the system */
-    bool has_small_pages; /* it is the first chunk, or a part was returned */
+    /* The free slabs that were used before, and whose memory is not returned to
+     * the system yet. */
+    uint32_t unused;
+    /* True for the first chunk, and after a part of a chunk was returned to the
+     * system. */
+    bool has_small_pages;
     struct slab slabs[CHUNK_SLABS];
 };
 
 /* The slabs of one size. */
 struct pool {
-    struct list with_space; /* the first one gets the next object */
-    uint64_t gap_bytes;     /* of the objects that they have space for */
+    /* Slabs that are not full; the first of them gets the next object. */
+    struct list with_space;
+    uint64_t gap_bytes; /* the free space in these slabs */
 };
 
 static bool is_enabled, uses_malloc;
-static uintptr_t chunk_mask; /* of the bits of an address within a chunk */
+/* Selects the offset within its chunk from an address. */
+static uintptr_t chunk_mask;
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static struct {
     struct pool pools[N_SIZES];
-    struct list with_free, with_unused; /* chunks */
+    struct list with_free, with_unused; /* lists of chunks */
     uint64_t n_chunks, n_unused, object_bytes, n_moved;
     uint64_t expected_bytes; /* see slab_expect */
     bool is_trim_planned;
 } heap;
 
-/* Returning the pages of a slab must not take a part of its neighbor. */
+/* Slabs are used only if a slab consists of whole pages. Otherwise returning
+ * the pages of one slab to the system would also return a part of its
+ * neighbor. */
 void slab_enable(void)
 {
     struct rlimit space;
@@ -128,7 +141,8 @@ static void keep_listed(struct list *list, struct list_link *link,
     }
 }
 
-/* The only function that changes the masks. */
+/* Set the masks of a chunk, and update the lists and counts that depend on
+ * them. No other function changes the masks. */
 static void chunk_set(struct chunk *c, uint32_t free, uint32_t unused)
 {
     keep_listed(&heap.with_free, &c->free_link, c->free, free);
@@ -150,8 +164,8 @@ static uint32_t all_slabs(void)
     return uses_malloc ? 1 : UINT32_MAX;
 }
 
-/* The first chunk has small pages, so that a small store stays small. NULL: out
- * of memory. */
+/* Allocate a chunk; NULL if there is no memory. The first chunk gets small
+ * pages, so that a small store does not occupy a whole large page. */
 static struct chunk *chunk_new(bool is_first)
 {
     void *c = NULL;
@@ -162,7 +176,8 @@ static struct chunk *chunk_new(bool is_first)
     } else if (posix_memalign(&c, SLAB_BYTES, SINGLE_BYTES) != 0) {
         return NULL;
     }
-    /* This also takes the page fault. */
+    /* The memset also causes the first page fault here, while the mutex is not
+     * held. */
     return c != NULL ? memset(c, 0, sizeof(struct chunk)) : NULL;
 }
 
@@ -178,7 +193,8 @@ static void chunk_free(struct chunk *c)
     }
 }
 
-/* Releases the mutex for a while. False: out of memory. */
+/* Add a new chunk to the heap. Releases the mutex during the allocation.
+ * Returns false if there is no memory. */
 static bool add_chunk(void)
 {
     bool is_first = heap.n_chunks == 0;
@@ -204,7 +220,8 @@ static bool needs_chunk(void)
             chunk_of(heap.with_free.first)->has_small_pages);
 }
 
-/* Prefers a slab that is still resident. False: out of memory. */
+/* Give the pool of this size a free slab, preferably one whose memory was not
+ * returned to the system. Returns false if there is no memory. */
 static bool add_slab(size_t size)
 {
     struct chunk *c;
@@ -275,7 +292,8 @@ void *slab_alloc(size_t size)
     return object;
 }
 
-/* A slab that was full is used first, so that emptier ones can become free. */
+/* Return an object to its slab. A slab that was full goes to the front of the
+ * list and gets the next objects, so that emptier slabs can become free. */
 static void put_object(struct pool *pool, void *object)
 {
     struct chunk *c = chunk_of(object);
@@ -307,8 +325,9 @@ void slab_free(void *object, size_t size)
     pthread_mutex_unlock(&mutex);
 }
 
-/* The first slab with space is filled from all others that have gaps. So an
- * object that has been passed is in a full slab, or in the one being filled. */
+/* Whether slab_move moves objects out of this slab. It moves them from every
+ * slab that has gaps into the first slab with space. So after its call, an
+ * object is in a full slab or in the slab that is being filled. */
 static bool is_emptied(const struct pool *pool, const struct slab *slab)
 {
     return slab->n_objects < slab->n_objects_max &&
@@ -380,8 +399,9 @@ bool slab_plan_trim(void)
     return is_due;
 }
 
-/* Releases the mutex for a while, during which the slabs do not count as free.
- * The page with the struct chunk is returned only with the complete chunk. */
+/* Return the unused slabs of a chunk to the system. The mutex is released
+ * during the system calls, and the slabs are marked as taken for that time. The
+ * page with the struct chunk is returned only when the whole chunk is free. */
 static void trim_chunk(struct chunk *c)
 {
     uint32_t taken = c->free == all_slabs() ? c->free : c->unused;
@@ -404,8 +424,8 @@ static void trim_chunk(struct chunk *c)
     }
     pthread_mutex_lock(&mutex);
     chunk_set(c, c->free | taken, c->unused);
-    /* Free slabs in a large page are resident, so they are used before these.
-     */
+    /* Move the chunk to the end of the list, so that free slabs in large pages,
+     * which are still resident, are used first. */
     c->has_small_pages = true;
     list_remove(&heap.with_free, &c->free_link);
     list_append(&heap.with_free, &c->free_link);

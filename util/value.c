@@ -9,9 +9,12 @@
 
 #define SECOND UINT64_C(1000000)
 
-enum { QUANTITY_MAX = 127, SHOWN_MAX = 64 }; /* bytes of text */
+/* The longest text that is parsed, and the longest that an error message
+ * quotes. */
+enum { QUANTITY_MAX = 127, SHOWN_MAX = 64 };
 
-/* Largest first. The first name is the one that is printed. */
+/* A unit with its names. Tables of units begin with the largest unit.
+ * value_print uses the first name. */
 struct unit {
     const char *names;
     uint64_t factor; /* bytes or microseconds */
@@ -35,7 +38,9 @@ static const struct unit times[] = {{"w|week|weeks", 604800 * SECOND},
 
 static const struct kind {
     const struct unit *units;
-    uint64_t bare, result; /* factors of a bare number, and of the result */
+    /* The unit of a number that is typed without one, and the unit of the
+     * result, in bytes or microseconds. */
+    uint64_t bare, result;
     const char *noun, *hint;
 } kinds[] = {
     [VALUE_NUMBER] = {no_units, 1, 1, "a number", ""},
@@ -117,7 +122,8 @@ int value_choose(struct bytes text, const char *choices, struct bytes *word,
     return i;
 }
 
-/* Take the name of a unit, and return its factor: 0 if it is unknown. */
+/* Read the name of a unit at *at, advance *at, and return the factor of the
+ * unit; 0 if the unit is unknown. */
 static uint64_t take_unit(const char **at, const struct unit *units)
 {
     struct bytes name, word;
@@ -157,8 +163,9 @@ static bool multiply(const char *text, const char *end, uint64_t factor,
            !__builtin_add_overflow(*out, part, out);
 }
 
-/* Take a number with its unit, in bytes or microseconds. *factor is that of the
- * term before, or 0; a further term needs a smaller unit. */
+/* Read one number with its unit, such as "30m" in "1h30m", and convert it to
+ * bytes or microseconds. *factor is the unit of the previous term, or 0 for the
+ * first term; each further term must have a smaller unit. */
 static bool take_term(const char **at, enum value_kind kind, uint64_t *factor,
                       uint64_t *out, bool *exact)
 {
@@ -172,7 +179,8 @@ static bool take_term(const char **at, enum value_kind kind, uint64_t *factor,
     if (end == number || real_end < end) {
         return false;
     }
-    /* Scripts compute times, so these may have any form of strtod: 1e-2. */
+    /* A VALUE_TIME may have any form that strtod accepts, such as 1e-2, because
+     * scripts compute such times. */
     *at = kind == VALUE_TIME ? real_end : end;
     *factor = **at == '\0' && before == 0 ? kinds[kind].bare
                                           : take_unit(at, kinds[kind].units);
@@ -215,8 +223,9 @@ static bool parse(struct bytes text, enum value_kind kind, uint64_t *out)
     if (*at != '\0' || kind == VALUE_TIME) {
         return *at == '\0';
     }
-    /* The programs print sizes such as 1.4 MiB. A size that is rounded down to
-     * 0 would disable its limit. */
+    /* Accept an inexact value only if it is a size with a unit, such as the 1.4
+     * MiB that the programs print. Refuse a size that would be rounded down to
+     * 0, because 0 would disable its limit. */
     return (exact && sum % k->result == 0) ||
            (k->units == sizes && factor > 1 && sum > 0);
 }

@@ -1,9 +1,11 @@
-/* Parses values as people type them in options, variables and CONFIG SET:
+/*
+ * Parses values as people type them in options, variables and CONFIG SET:
  * numbers, sizes, times, choices and lists. docs/CONFIGURATION.md lists the
- * forms. Letter case and surrounding spaces never matter. Pure.
+ * forms. Letter case and surrounding spaces never matter.
  *
- * A message begins with the quoted text, so that the caller can put the name of
- * the option before it. */
+ * An error message begins with the quoted text, so that the caller can put the
+ * name of the option before it.
+ */
 #ifndef UTIL_VALUE_H
 #define UTIL_VALUE_H
 
@@ -14,12 +16,15 @@
 #include "util/byte.h"
 #include "util/err.h"
 
-/* The unit of the result, and of a number without a unit. */
+/* The kind of a value. It gives the unit of the result, which is also assumed
+ * for a number that is typed without a unit. */
 enum value_kind {
     VALUE_NUMBER,
     VALUE_SIZE, /* bytes, rounded down */
-    VALUE_RATE, /* the same; "/s" may follow */
-    VALUE_US,   /* these three convert exactly, or fail */
+    VALUE_RATE, /* bytes per second; the text may end in "/s" */
+    /* The next three are times in microseconds, milliseconds and seconds. A
+     * time that is not a whole number of that unit is an error. */
+    VALUE_US,
     VALUE_MS,
     VALUE_S,
     /* Milliseconds, rounded down; a number without a unit is in seconds. */
@@ -36,9 +41,10 @@ int value_parse(struct bytes text, enum value_kind kind, uint64_t min,
 enum { VALUE_TEXT_MAX = 32 };
 char *value_print(char out[VALUE_TEXT_MAX], enum value_kind kind, uint64_t v);
 
-/* Find the text among the words of "a|b|c", and return its position. word (may
- * be NULL) is set to it within choices. "yes" also stands for true, on and 1,
- * and "no" for their opposites. Errors: ERR_INVALID. */
+/* Find the text among the choices, such as "a|b|c", and return its index.
+ * Unless word is NULL, *word is set to the matching part of `choices`. The
+ * choice "yes" also matches true, on and 1, and "no" matches false, off and 0.
+ * Errors: ERR_INVALID. */
 int value_choose(struct bytes text, const char *choices, struct bytes *word,
                  struct err_info *info);
 
