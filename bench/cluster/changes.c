@@ -1,4 +1,3 @@
-/* See changes.h. */
 #include "bench/cluster/changes.h"
 
 #include <string.h>
@@ -9,23 +8,29 @@
 #include "bench/cluster/load.h"
 #include "bench/cluster/monitor.h"
 
-/* Shorter than an election timeout, longer than a few questions. */
+/* An old leader that has not answered for this long counts as silent. That is
+ * shorter than an election timeout, but covers several polls of the monitor. */
 static const uint64_t silence_ns = 100 * NS_PER_MS;
-/* Without a leader for this long at the end of the run: a fault. */
+/* If no leader was confirmed for this long at the end of the run, report the
+ * fault no-leader. */
 static const uint64_t leaderless_ns = NS_PER_S;
 
 static struct {
-    struct monitor_reign reign; /* as of the last step */
+    /* The leader and its term at the last call of changes_step. */
+    struct monitor_reign reign;
     uint64_t begin;
-    struct fault last; /* the one that has not ended, if it has a name */
+    /* The fault in progress; its name is empty if there is none. */
+    struct fault last;
     bool was_healthy;
     const char *cause_file;
-    /* The word of the file, once it has named a change; else "". */
+    /* The word in the cause file, if a change of leader has already used it as
+     * its cause; else "". */
     char used_cause[FAULT_NAME_MAX];
     uint64_t cause_read_at;
 } changes;
 
-/* The word is "" if the file is missing or does not begin with a name. */
+/* Read the first line of the cause file into word. The word is "" if the file
+ * is missing, or if that line is not a plain name. */
 static void read_cause(char word[FAULT_NAME_MAX])
 {
     FILE *f =
@@ -42,7 +47,8 @@ static void read_cause(char word[FAULT_NAME_MAX])
     }
 }
 
-/* One word names one change, so a second election keeps its own name. */
+/* Use the word in the cause file as the cause of a fault, unless an earlier
+ * fault has used it. So a second election is not blamed on the same cause. */
 static void take_cause(struct fault *f)
 {
     char word[FAULT_NAME_MAX];
@@ -92,8 +98,9 @@ static const char *name_of(const struct monitor_node *old, uint64_t now)
                                                  : "leader-changed";
 }
 
-/* The fault begins at the last sign of the old leader. A leader that is cut off
- * from the others still gives such signs after the election. */
+/* Begin a fault at the time when the old leader last reported that it leads. A
+ * leader that is cut off from the other nodes still reports this after the
+ * election, so the start is set to at least two polls before `now`. */
 static void begin_fault(const char *name, uint64_t now)
 {
     const struct monitor_node *old = monitor_find(changes.reign.leader);

@@ -1,4 +1,3 @@
-/* See link.h. */
 #include "bench/cluster/link.h"
 
 #include <errno.h>
@@ -22,11 +21,16 @@ static struct {
     const struct endpoint_list *nodes;
     const struct endpoint *gateway;
     uint64_t db;
-    unsigned addresses[LINK_GATEWAY + 1]; /* which of a name's to try */
-    bool is_verbatim;                     /* which form of the password */
+    /* For each node, which address of its host name to try next. */
+    unsigned addresses[LINK_GATEWAY + 1];
+    /* At the next login, send the password in the form that release 0.2 reads
+     * (`verbatim` in util/password.h). */
+    bool is_verbatim;
 } links;
 
-/* OpenSSL writes without MSG_NOSIGNAL. Drivers would inherit SIG_IGN. */
+/* An empty handler for SIGPIPE, which OpenSSL can raise because it writes
+ * without MSG_NOSIGNAL. SIG_IGN is not used, because the fault drivers that
+ * this program starts would inherit it. */
 static void ignore_signal(int number)
 {
     (void)number;
@@ -48,9 +52,9 @@ static const struct endpoint *endpoint_of(const struct link *l)
                                    : &links.nodes->items[l->node];
 }
 
-/* The address number `turn` of a node, with those of IPv4 first. A lookup
- * continues in the background, because a container may return with another
- * address. */
+/* Choose address number `turn` of a node, counting its IPv4 addresses first.
+ * The name is looked up again in the background, because a restarted container
+ * may have another address. */
 static bool find_address(const struct endpoint *e, unsigned turn,
                          union lookup_address *out)
 {
@@ -119,7 +123,8 @@ void link_want_send(struct link *l, bool is_wanted)
                 l->watch);
 }
 
-/* After a call of OpenSSL that has not succeeded. */
+/* Whether a call of OpenSSL that returned rc only has to be repeated when the
+ * socket is ready. False means that the connection has failed. */
 static bool must_wait(const struct link *l, int rc)
 {
     int status = SSL_get_error(l->ssl, rc);
@@ -183,7 +188,8 @@ static bool begin_login(struct link *l)
         l->n_awaited++;
     }
     l->state = size > 0 ? LINK_LOGIN : LINK_OPEN;
-    /* A new connection has space for it. */
+    /* The send buffer of a new connection has space for the whole login, so a
+     * partial send is a failure. */
     return size == 0 || link_send(l, text, size) == (ssize_t)size;
 }
 

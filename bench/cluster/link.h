@@ -1,5 +1,7 @@
-/* A connection to a node that never blocks: TCP, then TLS, the login of
- * cli/cluster/credentials.h and the choice of the database. */
+/*
+ * A non-blocking connection to a node. Opening it takes these steps: TCP, TLS,
+ * the login of cli/cluster/credentials.h, and SELECT of the database.
+ */
 #ifndef BENCH_CLUSTER_LINK_H
 #define BENCH_CLUSTER_LINK_H
 
@@ -19,38 +21,46 @@ enum link_state {
 };
 
 enum {
-    LINK_RECEIVE_MIN = 16384,        /* a record of TLS */
-    LINK_GATEWAY = ENDPOINT_LIST_MAX /* in place of the position of a node */
+    LINK_RECEIVE_MIN = 16384, /* the largest TLS record */
+    /* Pass this instead of the index of a node to connect to the gateway. */
+    LINK_GATEWAY = ENDPOINT_LIST_MAX
 };
 
-/* Zero bytes are a closed link. */
+/* A zeroed struct is a closed link. */
 struct link {
     enum link_state state;
     int fd;
     SSL *ssl; /* NULL: no TLS */
     struct watch *watch;
     unsigned node, address;
-    unsigned n_awaited; /* replies of the login */
-    bool is_verbatim;   /* the form of the password that was sent */
+    /* Replies to AUTH and SELECT that have not arrived yet. */
+    unsigned n_awaited;
+    /* The password was sent in the form that release 0.2 reads (`verbatim` in
+     * util/password.h). */
+    bool is_verbatim;
     struct reply reply;
 };
 
-/* Call it once, before all others. nodes and gateway are retained. */
+/* Set the addresses and the database for all links. Call this once, before any
+ * other function of this file. nodes and gateway are retained. */
 void link_setup(const struct endpoint_list *nodes,
                 const struct endpoint *gateway, uint64_t db);
 
 /* Begin to connect; the link stays closed if that fails at once. watch is
- * retained, and must call link_advance until the link is open. */
+ * retained. Its callback must call link_advance until the link is open. */
 void link_open(struct link *l, unsigned node, struct watch *watch);
-/* Returns false if the link cannot be opened; the caller closes it. */
+/* Continue to open the link. Returns false if that has failed; the caller then
+ * closes the link. */
 bool link_advance(struct link *l);
 void link_close(struct link *l);
 
-/* Whether the watch is also called when more can be sent. */
+/* Set whether the link's watch is also called when the socket can take more
+ * data. */
 void link_want_send(struct link *l, bool is_wanted);
-/* Both return the number of bytes, which may be 0, or -1 if the connection is
- * lost. The next send must begin with the bytes that were not taken. A buffer
- * has at least LINK_RECEIVE_MIN bytes, so that none stay inside OpenSSL. */
+/* Both return the number of bytes transferred, which may be 0, or -1 if the
+ * connection is lost. After a partial send, the next send must begin with the
+ * bytes that were not sent. The buffer of link_receive must have at least
+ * LINK_RECEIVE_MIN bytes, so that no received data stay inside OpenSSL. */
 ssize_t link_send(struct link *l, const char *data, size_t size);
 ssize_t link_receive(struct link *l, char *buffer, size_t size);
 

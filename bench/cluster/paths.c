@@ -1,4 +1,3 @@
-/* See paths.h. */
 #include "bench/cluster/paths.h"
 
 #include <errno.h>
@@ -23,7 +22,8 @@ const char *paths_programs(void)
     return folder;
 }
 
-/* A path in the parent of the programs' folder. */
+/* Write the path of `name` in the parent of the programs' folder to out, and
+ * return out. */
 static const char *in_prefix(char out[PATH_MAX], const char *name)
 {
     const char *folder = paths_programs(), *end = strrchr(folder, '/');

@@ -10,8 +10,8 @@
 
 const char *paths_programs(void);
 const char *paths_drivers(void);
-/* The default of --out: bench-results, in a build if the program is part of
- * one, else in the working directory. */
+/* The default of --out: the directory bench-results. It is in the build
+ * directory if the program runs from one, else in the working directory. */
 const char *paths_results(void);
 
 #endif

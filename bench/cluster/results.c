@@ -1,4 +1,3 @@
-/* See results.h. */
 #include "bench/cluster/results.h"
 
 #include <errno.h>
@@ -35,7 +34,8 @@ void results_open(const char *folder)
     }
 }
 
-/* No program can take the path for an option. */
+/* Build the path of a result file. If the folder begins with '-', put "./"
+ * before it, so that no program mistakes the path for an option. */
 static char *path_of(const char *name, char path[PATH_MAX])
 {
     (void)snprintf(path, PATH_MAX, "%s%s/%s", results[0] == '-' ? "./" : "",
@@ -118,7 +118,8 @@ static const char *draw_chart(const struct report *r, const struct history *h)
     FILE *f = create("chart.svg", svg);
     report_draw(r, h, f);
     finish(f, svg);
-    (void)unlink(path_of("chart.png", png)); /* of an earlier run */
+    /* Delete the chart of an earlier run. */
+    (void)unlink(path_of("chart.png", png));
     int code = run((const char *[]){"rsvg-convert", "-z", "2", "-b", "white",
                                     "-o", png, svg, NULL},
                    message, sizeof message);

@@ -4,11 +4,13 @@
 
 #include "bench/cluster/report.h"
 
-/* Create the directory, so that a run does not fail at its end. folder is
- * retained. Both functions end the process if they fail. */
+/* Create the directory for the results before the run, so that the run does not
+ * fail only at its end. folder is retained. This function and results_write
+ * exit the process if they fail. */
 void results_open(const char *folder);
-/* Write the files. Sets the verdict of the report, by concordkv-check. Returns
- * the name of the best chart. */
+/* Write the files, and run concordkv-check on the history to set the verdict of
+ * the report. Returns "chart.png" if that file could be made, else
+ * "chart.svg". */
 const char *results_write(struct report *r, const struct history *h);
 
 #endif

@@ -1,4 +1,3 @@
-/* See target.h. */
 #include "bench/cluster/target.h"
 
 #include <inttypes.h>
@@ -10,13 +9,14 @@
 #include "cli/output/clock.h"
 
 enum {
-    GREETING_MS = 3000, /* for one node */
-    DELETE_KEYS = 500,  /* in one command */
-    DELETE_MS = 10000   /* for one command, with its retries */
+    GREETING_MS = 3000, /* time limit for connecting to one node */
+    DELETE_KEYS = 500,  /* the number of keys in one DEL */
+    DELETE_MS = 10000   /* time limit for one DEL, including its retries */
 };
 
-/* The reply is NULL if the user may not call the command, or the server lacks
- * it. Errors: as conn_call; ERR_ACCESS. */
+/* Send a command that the server may refuse. If the user may not call the
+ * command, or the server does not have it, *reply is NULL. Errors: as
+ * conn_call; ERR_ACCESS. */
 static int try_call(struct conn *c, const char **args, int n_args,
                     redisReply **reply, struct err_info *info)
 {
@@ -74,7 +74,8 @@ static bool greet(const struct run_options *o, struct endpoint *node,
     struct node_info said;
     int rc =
         client_open_node(&c, node, &said, clock_now_ms() + GREETING_MS, info);
-    /* A server may refuse INFO. */
+    /* Also continue if the connection works and the server has only refused
+     * INFO. */
     if (rc == 0 || (conn_is_open(&c) && (c.lacks_info || rc == ERR_PROTOCOL))) {
         rc = find_question(&c, question, info);
     }
@@ -88,8 +89,8 @@ static bool greet(const struct run_options *o, struct endpoint *node,
     return rc == 0;
 }
 
-/* Report a wrong address, login or TLS setting now, not as a load that stalls.
- */
+/* Send PING to the gateway, and exit if that fails. A wrong address, login or
+ * TLS setting is then reported at once, instead of stalling the load. */
 static void greet_gateway(const struct run_options *o, int64_t deadline_ms)
 {
     struct conn c = {0};
@@ -108,7 +109,8 @@ static void greet_gateway(const struct run_options *o, int64_t deadline_ms)
 
 enum monitor_question target_greet(struct run_options *o)
 {
-    static struct err_info errors[ENDPOINT_LIST_MAX]; /* large */
+    /* Static, because it is too large for the stack. */
+    static struct err_info errors[ENDPOINT_LIST_MAX];
     int64_t deadline_ms =
         clock_now_ms() + (int64_t)(o->load.timeout_ns / NS_PER_MS);
     enum monitor_question question = MONITOR_NOTHING;
@@ -137,13 +139,16 @@ enum monitor_question target_greet(struct run_options *o)
 
 bool target_delete_keys(const struct run_options *o)
 {
-    static struct client client; /* large */
+    /* Static, because it is too large for the stack. */
+    static struct client client;
     static char names[DELETE_KEYS][KEY_NAME_MAX];
     const char *args[1 + DELETE_KEYS] = {"DEL"};
     uint32_t n_keys = load_count_keys(&o->load), next = 0;
     struct err_info info = {0, ""};
     int code = EXIT_CODE_OK;
-    (void)clock_take_interrupt(); /* only a further one ends this */
+    /* Clear the Ctrl-C that may have ended the load, so that only a second one
+     * stops the deletion. */
+    (void)clock_take_interrupt();
     client_init(&client, &o->nodes, false);
     client.db = o->db;
     while (code == EXIT_CODE_OK && next < n_keys) {
@@ -153,7 +158,8 @@ bool target_delete_keys(const struct run_options *o)
             key_name(names[i], load_key_at(&o->load, next++));
             args[command.n_args++] = names[i];
         }
-        /* It can be repeated, as a read can. */
+        /* Send DEL as CLIENT_READ, so that it is retried after a failure:
+         * repeating it does no harm. */
         code = client_call(&client, CLIENT_READ, &command,
                            clock_now_ms() + DELETE_MS, &reply, &info);
         freeReplyObject(reply);

@@ -1,4 +1,6 @@
-/* What the benchmark asks of the cluster before and after the load. Blocking.
+/*
+ * The requests that the benchmark sends to the cluster before and after the
+ * load. All functions block.
  */
 #ifndef BENCH_CLUSTER_TARGET_H
 #define BENCH_CLUSTER_TARGET_H
@@ -6,14 +8,15 @@
 #include "bench/cluster/monitor.h"
 #include "bench/cluster/options.h"
 
-/* Connect to each node, and replace a Sentinel port by that with the data.
- * Warns of nodes that do not answer; ends the process if
- * none does within the timeout, or if one refuses the login or the certificate.
- * Returns the best question that the nodes answer. */
+/* Connect to each node. If an address is a Sentinel port, replace it by the
+ * port that has the data. Warns of nodes that do not answer. Exits the process
+ * if no node answers within the timeout, or if a node refuses the login or the
+ * certificate. Returns the command with which the monitor can find the leader:
+ * INFO if the nodes support it, else ROLE, else none. */
 enum monitor_question target_greet(struct run_options *o);
 
-/* Delete every key that the load may have written. Returns false after a
- * message. */
+/* Delete every key that the load may have written. On failure, prints a message
+ * and returns false. */
 bool target_delete_keys(const struct run_options *o);
 
 #endif
