@@ -1,21 +1,22 @@
 /* Executes the requests of a session in program order and delivers replies in
  * request order.
  *
- * Requests are in one list; from `unstarted` on, none has begun. Consecutive
- * reads begin together, and so do consecutive writes. A request that depends on
- * neither (PING, errors) has its reply at once, which waits for the earlier
- * replies.
+ * The requests of a session form one list; `unstarted` and the requests after
+ * it have not begun. Consecutive reads begin together, and so do consecutive
+ * writes. A request that depends on no read or write (PING, an error) gets its
+ * reply at once, but that reply is delivered after the earlier replies.
  *
- * Each read requests the read barrier after it has arrived (request.c). Once
- * confirmed, it may run at any later time. It runs when it is first in its
- * session, so its reply is written directly to the output, and the reads of a
- * session never go back in time.
+ * Each read requests the read barrier after it has arrived (request.c): the
+ * leader confirms that this node has every acknowledged write. A confirmed read
+ * may run at any later time. It runs when it is first in its session, so its
+ * reply is written directly to the output, and no read sees older data than the
+ * read before it.
  *
  * Failure cases:
- * - The owner does not consume output: reads wait and session_ready returns
+ * - The client does not read its replies: reads wait and session_ready returns
  *   false, so the memory of a session is bounded.
- * - The client disconnects: requests that the ring of writes or the read
- *   barrier refers to remain without a session, and are freed by them. */
+ * - The client disconnects: a request that forward.c or the read barrier still
+ *   refers to remains without a session, and that code frees it later. */
 #include "node/session/advance.h"
 
 #include <string.h>
@@ -33,7 +34,9 @@ static int start_write(struct session *session, struct request *r,
         return r->handler->propose(r);
     }
     if ((r->command->flags & COMMAND_PUBLISHES) != 0) {
-        request_await_apply(r); /* it counts the subscribers of this node */
+        /* The reply counts the subscribers of this node, so this node must
+         * apply the entry before it replies. */
+        request_await_apply(r);
     }
     memset(&p, 0, sizeof p);
     p.kind = PROPOSAL_COMMAND;
@@ -77,8 +80,9 @@ bool session_start(struct session *session, struct request *r, uint32_t argc,
     return true;
 }
 
-/* Beginning a write copies it into new pages, which takes a step for each byte.
- * Small writes do not count. */
+/* The work of beginning r, for the budget of this loop iteration: one step per
+ * byte of a large write, which is copied into newly allocated pages. Small
+ * writes and reads count as 0. */
 static uint64_t copy_steps(const struct request *r)
 {
     enum { LARGE_BYTES = 16 * 1024 };
@@ -97,7 +101,8 @@ static bool start_more(struct session *session)
         if (r->state == REQUEST_WAITING) {
             uint64_t n_steps = copy_steps(r);
             if (n_steps > 0 && core_budget_spent(session->core)) {
-                session_activate(session); /* in the next iteration */
+                /* Continue in the next loop iteration. */
+                session_activate(session);
                 break;
             }
             if (!session_start(session, r, r->argc, r->argv)) {
@@ -125,7 +130,9 @@ static void session_advance(struct session *session)
 {
     bool progress = true, is_settled = true;
     if (session->failed) {
-        return; /* its user may have lost the rights to its requests */
+        /* Run nothing more: the client's user may have lost the right to run
+         * the queued requests. */
+        return;
     }
     if (session->cut) {
         return;
@@ -144,7 +151,8 @@ static void session_advance(struct session *session)
                session_first(session) != NULL && session_emit_first(session)) {
             progress = true;
             if (core_budget_spent(session->core)) {
-                session_activate(session); /* after the other sessions */
+                /* Continue after the other sessions. */
+                session_activate(session);
                 return;
             }
         }
@@ -187,7 +195,9 @@ void session_drop_requests(struct session *session)
     struct request *r;
     while ((r = session_first(session)) != NULL) {
         if (r->state == REQUEST_WRITING && forward_may_run(s, r->write_id)) {
-            /* Its gateway sends it again, after what it has sent before. */
+            /* If the client's gateway will send this write again through
+             * another connection, withdraw it. Sent again from here too, it
+             * could run out of order. */
             bool is_repeated =
                 session->relay != NULL && !session->relay->has_left;
             (is_repeated ? forward_withdraw : forward_orphan)(s, r->write_id);

@@ -1,4 +1,5 @@
-/* Begins the requests of sessions in program order.
+/* Begins the requests of each session (client connection) in the order in which
+ * the client sent them.
  *
  * Thread: the loop. */
 #ifndef NODE_SESSION_ADVANCE_H
@@ -6,15 +7,16 @@
 
 #include "node/session/request.h"
 
-/* Begin a read or a write. Returns false if it must wait. */
+/* Begin a read or a write. Returns false if the request cannot begin yet. */
 bool session_start(struct session *session, struct request *r, uint32_t argc,
                    const struct bytes *argv);
-/* Do all work that has become possible, then call the owners of sessions with
- * new output. Must be the last call of a function, because a session may be
- * closed when it returns. */
+/* Run the requests that can proceed, then call output_cb of each session that
+ * has new output. That callback may close the session, so a function must not
+ * use a session after calling advance_all. */
 void advance_all(struct core *s);
-/* Remove all requests of a session that is being closed. Writes that may be
- * executed are completed and their replies dropped. */
+/* Remove all requests of a session that is being closed. A write that the
+ * leader may still execute stays in forward.c until its outcome is known, and
+ * its reply is dropped. */
 void session_drop_requests(struct session *session);
 
 #endif

@@ -1,4 +1,4 @@
-/* Reports of long work, and the recall of the writes that wait for it. */
+/* A busy leader's reports to its followers, and the recall of queued writes. */
 #include "node/session/busy.h"
 
 #include "node/session/core.h"
@@ -13,7 +13,8 @@ static void refuse(struct request *r)
                      "write was not executed; retry, or call SCRIPT KILL");
 }
 
-/* r may be freed. */
+/* Try to take the write r back from the leader's queue, unless that was already
+ * requested. If this succeeds at once, r gets -BUSY and may be freed. */
 static void recall_once(struct request *r)
 {
     if (r->state == REQUEST_WRITING &&
@@ -23,8 +24,9 @@ static void recall_once(struct request *r)
     }
 }
 
-/* Refuse a recalled write. The later writes of its session may rely on it, so
- * they are recalled too. If the next is recalled already, so are the others. */
+/* Answer a recalled write with -BUSY, and recall the later writes of its
+ * session, which may depend on it. Stop at a write whose recall was already
+ * requested: the writes after that one were recalled with it. */
 static void refuse_with_later(struct request *r)
 {
     struct request *next = r->session != NULL ? request_after(r) : NULL;
@@ -39,7 +41,9 @@ static void refuse_with_later(struct request *r)
     }
 }
 
-/* A client that has only closed its output looks the same, and gets -BUSY. */
+/* The client has closed its connection: recall its first unanswered script and
+ * all writes after it. A client that has only shut down its sending side cannot
+ * be told apart, and reads -BUSY for these writes. */
 static void recall_after_end_of_input(struct session *session)
 {
     bool follows_script = false;
@@ -53,8 +57,9 @@ static void recall_after_end_of_input(struct session *session)
     }
 }
 
-/* The sessions of abandoned writes are not known any more, so any of them may
- * rely on an earlier script. */
+/* Among the writes whose sessions are closed, recall the first script and all
+ * writes after it. It is no longer known which client sent which write, so any
+ * later write may depend on that script. */
 static void recall_abandoned(struct core *s)
 {
     bool follows_script = false;
@@ -88,8 +93,9 @@ static void leader_is_busy(struct core *s, uint64_t work_ms)
 
 /* ---- time limits ---- */
 
-/* Until when work that was seen at busy_ms excuses a delay. A small script can
- * leave a large entry, which gets as much time as a request of its size. */
+/* Until when requests may keep waiting, if the node was last busy at busy_ms; 0
+ * if it never was. A small script can produce a large log entry, so the time to
+ * replicate such an entry is added. */
 static uint64_t excused_until_ms(const struct core *s, uint64_t busy_ms)
 {
     enum { TIME_PER_GRACE = 4 }; /* see request_deadline_ms */

@@ -1,20 +1,26 @@
-/* What happens to requests while long work, such as a script, delays them.
+/* Handles requests that time out because long work, such as a Lua script,
+ * delays them.
  *
- * A node is busy while a trial has paused, or an entry or read that has run for
- * BUSY_WORK_MS. A busy leader reports this to all members. While this node or
- * its leader is busy, and for request_timeout_ms afterwards, an overdue request
- * does not expire:
- * - The write of a client is recalled from the leader's queue, and gets -BUSY.
- *   So do the later writes of its session.
- * - A write that has begun, and any other request, waits for its reply.
+ * A node is "busy" while it is in the middle of a trial (the leader's run of a
+ * script, before its effects are logged), or of an entry or read that has run
+ * for BUSY_WORK_MS. A busy leader reports this to all members. To "recall" a
+ * write is to remove it from the leader's queue, so that it is never executed.
  *
- * When the leader's work has run for BUSY_SLOW_MS, the scripts of clients that
- * have left are recalled at once, with the writes that follow them.
+ * While this node or its leader is busy, and for request_timeout_ms afterwards,
+ * a request that reaches its time limit does not get the usual timeout error:
+ * - A client's write that is still queued is recalled and gets -BUSY. So do the
+ *   later writes of the same session.
+ * - A write that the leader has begun, and any other request, keeps waiting.
+ *
+ * When the leader's work has run for BUSY_SLOW_MS, the queued scripts of
+ * clients that have disconnected are recalled at once, with the writes that
+ * follow them.
  *
  * Failure cases:
  * - A recall or its reply is lost: the write waits, and is recalled again.
- * - A member may have release 0.3: no messages are sent, so a follower does not
- *   know that its leader is busy, and its writes expire with -UNKNOWN.
+ * - The feature level is below 4 (a member may run release 0.3): no messages
+ *   are sent, so a follower does not know that its leader is busy, and its
+ *   writes expire with -UNKNOWN.
  *
  * Thread: the loop. */
 #ifndef NODE_SESSION_BUSY_H
@@ -28,7 +34,9 @@ struct request;
 struct wire_message;
 
 enum {
-    BUSY_WORK_MS = 50, /* also the interval of reports */
+    /* Work that has run this long makes a node busy. A busy leader also repeats
+     * its report at this interval. */
+    BUSY_WORK_MS = 50,
     BUSY_SLOW_MS = 500,
     /* A request expires after this time, even if slow work never stops. */
     BUSY_WAIT_MS_MAX = 10 * 60 * 1000
@@ -41,12 +49,14 @@ struct busy {
 
 uint64_t busy_deadline_ms(const struct core *s);
 void busy_timer(struct core *s);
-/* Refuse or postpone a request whose time limit has passed; it may be freed.
- * False: long work is not the cause, so it must expire. */
+/* Handle a request whose time limit has passed, if long work delayed it: refuse
+ * it with -BUSY, which may free r, or extend its limit. Returns false if long
+ * work is not the cause; the caller must then expire the request. */
 bool busy_handle_overdue(struct request *r);
-/* Whether its own long work explains that this node is behind its leader. */
+/* Whether this node's own recent long work explains why it has not yet applied
+ * the leader's latest entries. */
 bool busy_delays_log(const struct core *s);
-/* WIRE_BUSY, WIRE_RECALL or its result. */
+/* Handle a peer's WIRE_BUSY, WIRE_RECALL or WIRE_RECALL_RESULT. */
 void busy_message(struct core *s, const struct wire_message *m);
 
 #endif

@@ -241,7 +241,9 @@ void core_count_error(struct core *s, struct bytes reply)
         reply = limit_text(reply, limit);
         err_escape(text, sizeof text, reply.data, reply.size);
         for (char *at = text; *at != '\0'; at++) {
-            *at = (char)(*at == '"' ? '\'' : *at); /* a script may write it */
+            /* A script can choose the text, and a double quote would end the
+             * field error="..." early. */
+            *at = (char)(*at == '"' ? '\'' : *at);
         }
         node_io_event(&s->io, EVENT_WARN,
                       "request_refused limit=%s total=%llu error=\"%s\"",

@@ -1,6 +1,7 @@
-/* The state that all sessions share: options, replica, counters, and the budget
- * of work for one loop iteration. It also contains the state of the other files
- * of node/session, each of which changes only its own.
+/* The state that all sessions (client connections) share: options, replica,
+ * counters, and the budget of work for one loop iteration. struct core also
+ * embeds the state of the other files of node/session; each file changes only
+ * its own part.
  *
  * Thread: the loop. */
 #ifndef NODE_SESSION_CORE_H
@@ -25,13 +26,16 @@
 enum {
     SERVICE_SMALL_BYTES = 16 * 1024, /* see core_may_hold */
     SERVICE_FOLLOW_CHECK_MS = 250,   /* see core_has_lost_log */
-    SERVICE_RETRY_MS = 20, /* retry interval if no event may follow a refusal */
-    /* Work that reads may do in one loop iteration before other work continues,
-     * in steps of a few nanoseconds: about 10 ms. The command that exceeds it
-     * is completed, see COMMAND_READ_WORK_MAX. */
+    /* Refused work is retried at this interval, in case no event triggers a
+     * retry. */
+    SERVICE_RETRY_MS = 20,
+    /* The work that requests may do in one loop iteration, about 10 ms. It is
+     * counted in "steps" of a few nanoseconds each. The command that exceeds
+     * the budget still runs to its end; COMMAND_READ_WORK_MAX bounds a single
+     * read. */
     SERVICE_STEP_BUDGET = 4 * 1000 * 1000,
     SERVICE_ARGUMENT_STEPS = 64, /* per argument, which may need a key lookup */
-    SERVICE_STEPS_PER_US = 400,  /* for work that is timed, not counted */
+    SERVICE_STEPS_PER_US = 400,  /* converts measured time to steps */
     SERVICE_STEP_BYTES = 16      /* bytes copied per step */
 };
 
@@ -48,23 +52,31 @@ struct core {
     uint64_t self_id;
     service_local_cb local;
     void *local_ctx;
-    void (*advance)(struct core *s); /* advance_all, for the files below it */
-    void (*serve)(struct core *s);   /* its first step: wakes blocked clients */
-    const struct command *commands;  /* command_table */
-    struct clients *clients;         /* the state of node/client */
-    struct admin *admin;             /* the state of node/admin */
-    struct links *links;             /* the connections of gateways */
+    /* Points to advance_all, so that lower files can call it without including
+     * advance.h. */
+    void (*advance)(struct core *s);
+    /* Called first by advance_all, to wake blocked clients. */
+    void (*serve)(struct core *s);
+    const struct command *commands; /* command_table */
+    struct clients *clients;        /* the state of node/client */
+    struct admin *admin;            /* the state of node/admin */
+    struct links *links;            /* the connections of gateways */
     bool drained, stopping;
-    char refusal[ERR_MESSAGE_MAX]; /* see service_refuse_clients */
-    bool held;            /* between service_hold and service_release */
-    uint64_t arrival_us;  /* see core_arrival_us; 0: not read yet */
-    uint64_t retry_ms;    /* UINT64_MAX: not armed */
+    /* Why this node refuses the commands that need the cluster, as the text
+     * after -CLUSTERDOWN; "": it accepts them. */
+    char refusal[ERR_MESSAGE_MAX];
+    /* Between service_hold and service_release: advance_all does nothing, so
+     * that a batch of requests is handled at once. */
+    bool held;
+    uint64_t arrival_us; /* see core_arrival_us; 0: not read yet */
+    /* When to retry refused work; UINT64_MAX: no retry is scheduled. */
+    uint64_t retry_ms;
     uint64_t steps_used;  /* since core_new_budget; see SERVICE_STEP_BUDGET */
     uint64_t n_listeners; /* see core_add_listener */
-    /* While there are some: the next check that this node follows the log, and
-     * the last one that succeeded. */
+    /* While n_listeners > 0: when to check next that this node keeps up with
+     * the leader's log, and when that check last succeeded. */
     uint64_t follow_check_ms, following_ms;
-    uint64_t n_budgets; /* how often it was reset */
+    uint64_t n_budgets; /* number of calls of core_new_budget */
 
     struct session_list sessions;
     struct request_list requests;
@@ -74,10 +86,12 @@ struct core {
     struct slowlog slowlog;
     struct upgrade upgrade;
 
-    /* When commands_per_s was computed, and n_commands then. */
+    /* When commands_per_s was last computed, and n_commands at that time. */
     uint64_t rate_ms, rate_from;
 
-    uint64_t limit_log_ms[N_LIMITS]; /* when core_count_error may log again */
+    /* For each limit, the earliest time at which core_count_error may write
+     * another warning to the server log. */
+    uint64_t limit_log_ms[N_LIMITS];
 
     /* Updated by all files. */
     struct service_stats stats;
@@ -90,20 +104,22 @@ struct core {
  * Errors: ERR_NOMEM. */
 int core_init(struct core *s, const struct node_io *io, service_local_cb local,
               void *local_ctx);
-/* Connect the core to the code above it. The pointers are retained. */
+/* Give the core its pointers to the higher layers (node/client, node/admin,
+ * node/service). The pointers are retained. */
 void core_bind(struct core *s, void (*advance)(struct core *s),
                void (*serve)(struct core *s), struct clients *clients,
                struct admin *admin, struct links *links);
 void core_close(struct core *s);
 
-/* As the functions of node/service/service.h with these names, but they only
- * store the values. */
+/* These only store their values in the core. The service_ functions of the same
+ * names (node/service/service.h) call them, and do any further work. */
 void core_configure(struct core *s, const struct service_options *o);
 void core_attach(struct core *s, struct replica *r);
 void core_refuse_clients(struct core *s, const char *reason);
 void core_reset_stats(struct core *s);
 void core_set_held(struct core *s, bool held);
-/* The time for a new request. Those of one read from a socket share it. */
+/* The arrival time to record for a new request. Requests that came in the same
+ * read from a socket get the same time, which saves calls of the clock. */
 uint64_t core_arrival_us(struct core *s);
 void core_set_drained(struct core *s);
 /* Begin no more requests, because the replica has stopped. */
@@ -114,25 +130,31 @@ static inline uint64_t core_now_ms(const struct core *s)
     return s->io.now_ms(s->io.ctx);
 }
 
-/* The feature level of the applied state, in any state of the store. It can lag
- * behind the cluster's, also after a restart; the leader decides. */
+/* The feature level (node/command/level.h) of the entries applied on this node.
+ * It may be called even while work on the store has paused. The value can be
+ * lower than the cluster's level, for example after a restart, so the leader
+ * makes the final check of each write. */
 static inline unsigned core_level(const struct core *s)
 {
     return s->upgrade.level;
 }
 
-/* Whether this node knows a leader, and does not load a snapshot. */
+/* Whether this node knows a leader and is not loading a snapshot. */
 bool core_can_serve(const struct core *s);
-/* Count a client that waits for the writes of others, or does so no longer.
- * While there is one, this node learns of each commit at once. */
+/* Add or remove a "listener": a client that waits for the writes of other
+ * clients, such as a subscriber or a client in BLPOP. While this node has a
+ * listener, the leader notifies it of each commit at once. */
 void core_add_listener(struct core *s);
 void core_remove_listener(struct core *s);
-/* Call it at follow_check_ms. True: this node has not followed the log for
- * request_timeout_ms, so its listeners could wait for ever. */
+/* Check that this node keeps up with the leader's log; call it at
+ * follow_check_ms. Returns true if the node has not done so for
+ * request_timeout_ms, so that its listeners could wait forever. */
 bool core_has_lost_log(struct core *s);
 
-/* Whether reads with these flags must go through the log, to begin revisions.
- */
+/* Whether a read with these command flags must be logged like a write. The
+ * store starts counting revisions at the first logged command with
+ * COMMAND_REVISES, so such commands are logged until counting is known to have
+ * started. */
 static inline bool core_must_log(struct core *s, uint64_t flags)
 {
     return (flags & COMMAND_REVISES) != 0 &&
@@ -142,15 +164,19 @@ static inline bool core_must_log(struct core *s, uint64_t flags)
 
 /* Let service_timer retry refused work within SERVICE_RETRY_MS. */
 void core_arm_retry(struct core *s);
-/* Whether that time has come; true only once. */
+/* Whether the retry that core_arm_retry scheduled is due. If so, the retry is
+ * cleared. */
 bool core_take_retry(struct core *s, uint64_t now_ms);
 /* Send a message. body is a borrowed block, or NULL. Returns false if the
  * message was dropped. */
 bool core_send(struct core *s, uint64_t to, const struct wire_message *m,
                void *body, uint32_t body_size);
-/* Whether a client that holds `held` of the `used` bytes may add more to them.
- * Each may hold as much as is still free, and small amounts are always allowed,
- * so no client can use up the total. One addition may exceed it. */
+/* Whether a client may take `more` bytes from a memory limit that all clients
+ * share. `total` is the limit, `used` the bytes of all clients, and `held` this
+ * client's part. A client may grow while it holds no more than is still free,
+ * so a single client stops at about half of the total. Small amounts are always
+ * allowed. `more` is not compared with the total, so one addition may exceed
+ * it. */
 bool core_may_hold(uint64_t held, uint64_t more, uint64_t used, uint64_t total);
 
 /* Count work of this loop iteration. */
@@ -159,8 +185,8 @@ static inline void core_spend(struct core *s, uint64_t n_steps)
     s->steps_used += n_steps;
 }
 
-/* Whether this loop iteration has used SERVICE_STEP_BUDGET. Active sessions
- * then wait for service_timer, which is due at once. */
+/* Whether this loop iteration has used up SERVICE_STEP_BUDGET. Sessions with
+ * remaining work then continue in service_timer, in the next iteration. */
 static inline bool core_budget_spent(const struct core *s)
 {
     return s->steps_used >= SERVICE_STEP_BUDGET;
@@ -168,7 +194,8 @@ static inline bool core_budget_spent(const struct core *s)
 
 void core_new_budget(struct core *s);
 
-/* Count an error reply. One for a limit is logged too, at a bounded rate. */
+/* Count an error reply. If the error reports that a limit was reached, also
+ * write a warning to the server log, at most once in 10 s for each limit. */
 void core_count_error(struct core *s, struct bytes reply);
 
 static inline void core_count_reply(struct core *s, struct bytes reply)

@@ -5,8 +5,9 @@
 
 #include "node/resp/resp.h"
 
-/* An error without a space near its start has the prefix ERR. A script chooses
- * the bytes, so those that would break a line of INFO are replaced. */
+/* Copy the first word of an error reply to `out`, or "ERR" if no space follows
+ * within ERROR_PREFIX_MAX bytes. Bytes that would break a line of INFO become
+ * '_', because a script can return any error text. */
 static void get_prefix(struct bytes error, char out[ERROR_PREFIX_MAX + 1])
 {
     for (size_t i = 0; i <= ERROR_PREFIX_MAX && i + 1 < error.size; i++) {

@@ -8,13 +8,16 @@
 #include "node/session/stats.h"
 #include "util/byte.h"
 
-/* Count a reply that begins with '-'; it may be cut. After ERROR_KINDS_MAX
- * different words, a new one counts only in the total. */
+/* Count an error reply under its first word, such as ERR or WRONGTYPE. `error`
+ * begins with '-' and may be truncated. Once ERROR_KINDS_MAX different words
+ * are known, a new word counts only in the total. */
 void errors_count(struct service_stats *stats, struct bytes error);
-/* Count the errors among the replies of an EXEC; ignore what is no array. */
+/* Count the errors inside the array that EXEC returns. A reply that is not an
+ * array is ignored. */
 void errors_count_exec(struct service_stats *stats, struct bytes reply);
-/* Count a call that is in calls->n and has this error as failed, or as rejected
- * if the error means that it was not executed. */
+/* Record that a call, already counted in calls->n, ended with this error. It
+ * counts in n_refused if the error means that the command was not executed
+ * (such as -BUSY or -OOM), else in n_failed. */
 void errors_count_call(struct service_calls *calls, struct bytes error);
 
 #endif

@@ -1,5 +1,6 @@
-/* The unanswered writes of this node, from proposal or forwarding to their
- * result.
+/* Tracks each write that this node has accepted until its result is known. A
+ * leader proposes the write itself; a follower forwards it to the leader. The
+ * writes are kept in a ring buffer, indexed by consecutive ids.
  *
  * Thread: the loop. */
 #ifndef NODE_SESSION_FORWARD_H
@@ -10,35 +11,41 @@
 #include "node/session/request.h"
 
 enum {
-    /* Limits of the window of bytes sent to the leader and not answered. It
-     * bounds what must be sent again, and the queue of the transport. */
+    /* Bounds of window_bytes: how many bytes of writes may be on their way to
+     * the leader without an answer. The window limits how much must be sent
+     * again after a failure, and how much the transport queues. */
     FORWARD_WINDOW_MAX = 16 * 1024 * 1024,
     FORWARD_WINDOW_MIN = 64 * 1024
 };
 
 /* An unanswered write. Its id determines its slot in the ring. */
 struct write {
-    struct request *request; /* NULL: completed out of order */
-    void *payload;           /* a block */
+    struct request *request; /* NULL: answered before an earlier write */
+    void *payload;           /* the encoded write (util/block.h) */
     uint32_t size;
-    /* Times it was sent in sent_term and not refused. While this is not 0, the
-     * write may be executed. */
+    /* How often the write was sent in sent_term without being refused. While
+     * this is not 0, the leader may execute the write. */
     uint32_t n_out;
-    /* Sends among them that this connection to the leader may still answer. */
+    /* How many of those sends used the current connection to the leader, and so
+     * may still get an answer. */
     uint32_t n_in_flight;
-    uint64_t index_min; /* of its entry, while n_out is not 0 */
-    bool withdrawn;     /* see forward_withdraw */
-    bool recalled; /* the leader was asked to drop it, over this connection */
-    bool follows_reads; /* of its session, unanswered when it was added */
+    /* While n_out > 0: the lowest log index that the write's entry can have. */
+    uint64_t index_min;
+    bool withdrawn; /* see forward_withdraw */
+    /* The leader was asked to drop the write since it was last sent. */
+    bool recalled;
+    /* Its session had unanswered reads when the write was added. */
+    bool follows_reads;
     bool shared; /* payload may have other references: do not modify it */
 };
 
-/* Complete the reply of a PUBLISH that is REQUEST_DONE, before it is delivered.
- * False, only if may_wait: it must wait for other nodes. */
+/* Finish the reply of a PUBLISH before delivery, by adding the receivers that
+ * other nodes report. Returns false if some reports are still missing and
+ * may_wait is set; otherwise the reply is final. */
 typedef bool forward_settle_cb(struct request *r, bool may_wait);
 
-/* The writes first_id .. end_id - 1. Those below next_id were sent
- * in sent_term to sent_to; the others are queued. */
+/* The ring holds the writes first_id .. end_id - 1. Those below next_id were
+ * sent in sent_term to the node sent_to; the others are not sent yet. */
 struct forward {
     struct write *ring;
     uint64_t ring_size; /* power of two */
@@ -49,9 +56,13 @@ struct forward {
     uint64_t n_live;        /* writes with n_out > 0 */
     uint64_t write_hold_ms; /* send nothing before this time */
     uint64_t applied_term;  /* highest term of an applied entry */
-    uint64_t orphan_id;     /* see forward_orphan; 0: none may still run */
-    bool id_wait;           /* low half of the ids used up: drain first */
-    struct busy busy;       /* changed by busy.c */
+    /* Highest id of a write that no client waits for but that may still be
+     * executed; 0: none. */
+    uint64_t orphan_id;
+    /* A write waits because the low 32 bits of the ids are used up. New ids
+     * begin when the ring is empty. */
+    bool id_wait;
+    struct busy busy; /* changed by busy.c */
     forward_settle_cb *settle;
 };
 
@@ -61,34 +72,45 @@ void forward_close(struct core *s);
  * request->write_id. Errors: ERR_NOMEM; ERR_TOOBIG; ERR_AGAIN no ids are free,
  * retry when forward_has_ids. */
 int forward_add(struct core *s, struct request *request, struct proposal *p);
-/* Queue a command of this node itself, with the time limit of a write. Its
- * request has the handler, which needs `answered`, and ctx. Errors: as above.
- */
+/* Queue a write that this node issues itself, without a session, such as the
+ * pop for a blocked client. It has the usual time limit. The new request *out
+ * gets `handler`, whose `answered` must be set, and ctx. Errors: as
+ * forward_add. */
 int forward_add_own(struct core *s, struct proposal *p,
                     const struct handler *handler, void *ctx,
                     struct request **out);
-/* Refuse a write as soon as it cannot be executed without sending it again,
- * which may be during this call. */
+/* Never send this write again. It gets -CLUSTERDOWN as soon as no earlier send
+ * can still be executed, which may be during this call. If an earlier send is
+ * executed, the write is answered as usual. */
 void forward_withdraw(struct core *s, uint64_t id);
 bool forward_has_ids(const struct core *s);
-/* Whether a write waited for ids and some are free again; true only once. */
+/* Whether forward_add has failed for lack of ids, and ids are available again.
+ * Returns true only once for each such wait. */
 bool forward_ids_returned(struct core *s);
-/* Send without delay, because the reason for a refusal may be gone. */
+/* End the delay that follows a refusal by the leader, so that the queued writes
+ * are sent at once. Call it when the cause of the refusal may be gone. */
 void forward_resume(struct core *s);
 /* Remove a write. Returns whether it may have been or may yet be executed. */
 bool forward_remove(struct core *s, uint64_t id);
-/* Remove a write if it is certain never to be executed; the caller answers it.
- * False: it stays. If another node leads, that node is asked to drop the write,
- * and may reply with WIRE_RECALL_RESULT. */
+/* Try to cancel a write. Returns true if the write can never be executed: it is
+ * then removed, and the caller answers its request. Otherwise the write stays;
+ * a remote leader is asked to drop it, and may confirm that with
+ * WIRE_RECALL_RESULT. */
 bool forward_recall(struct core *s, uint64_t id);
-/* Remove the write that such a reply names, and return its request; or NULL. */
+/* Handle WIRE_RECALL_RESULT: remove the write that the leader has dropped, and
+ * return its request. NULL if the write is already answered or the result is
+ * from another term. */
 struct request *forward_recalled(struct core *s, const struct wire_message *m);
-/* NULL: it is answered, or was never added. */
+/* The unanswered write with this id; NULL if it is answered or was never
+ * added. */
 const struct write *forward_find(const struct core *s, uint64_t id);
 bool forward_may_run(const struct core *s, uint64_t id);
-/* No client waits for this write any more, but it may yet be executed. */
+/* Record that no client waits for this write, although it may still be
+ * executed. Until it is applied, no script of this node runs ahead of unapplied
+ * entries. */
 void forward_orphan(struct core *s, uint64_t id);
-/* Whether the reply of r, if it has one, needs nothing from other nodes. */
+/* False only if r is an applied PUBLISH whose reply still waits for other nodes
+ * to report their numbers of receivers. */
 static inline bool forward_is_settled(const struct forward *f,
                                       struct request *r, bool may_wait)
 {
@@ -103,7 +125,8 @@ void forward_applied(struct core *s, uint64_t index, uint64_t term,
 bool forward_may_skip_log(const struct core *s, const struct proposal *p,
                           bool overtakes);
 void forward_unlogged(struct core *s, const struct proposal *p);
-/* Whether an unanswered write may have an entry through this index. */
+/* Whether an unanswered write may have its log entry at or before this
+ * index. */
 bool forward_awaits(const struct core *s, uint64_t index);
 void forward_snapshot_installed(struct core *s, uint64_t index, uint64_t term);
 void forward_message(struct core *s, const struct wire_message *m);

@@ -1,4 +1,7 @@
-/* The leader's part of forwarding, and what both parts share.
+/* The leader's side of forwarding: it receives the writes that other nodes
+ * forward, and sends back their results. The "origin" of a write is the node
+ * that its client is connected to. Also has the definitions that both sides
+ * use.
  *
  * Thread: the loop. */
 #ifndef NODE_SESSION_FORWARD_LEADER_H
@@ -9,12 +12,15 @@
 struct core;
 
 enum {
-    /* Largest reply that the leader sends to the origin of a write. For a
-     * larger one, the origin replies when it applies the entry. */
+    /* Largest reply that the leader sends back to the node that forwarded a
+     * write. That node produces a larger reply itself, when it applies the
+     * entry. */
     FORWARD_REPLY_MAX = 1024 * 1024,
     FORWARD_ORIGINS_MAX = 2 * CLUSTER_MEMBERS_MAX,
     FORWARD_PAYLOAD_MAX = RAFTLOG_ENTRY_BYTES_MAX,
-    FORWARD_HEAD_MAX = 64 * 1024 /* of a payload, with a user and a token */
+    /* Space in a payload for all but the command: the header, a user name and a
+     * ONCE token. */
+    FORWARD_HEAD_MAX = 64 * 1024
 };
 
 /* The leader's record of the writes that one node forwarded in one term. */
@@ -23,8 +29,10 @@ struct origin {
     uint64_t term;
     uint64_t last; /* highest id proposed; lower ones are duplicates */
     bool seen;     /* last is valid */
-    bool gated;    /* refuse higher ids: none may overtake a refused one */
-    uint64_t gate; /* highest id refused since then */
+    /* A write was refused for now. Ids above `gate` are refused too, so that no
+     * later write runs before the refused write is sent again. */
+    bool gated;
+    uint64_t gate; /* highest id refused while gated */
     uint64_t epoch;
     int gate_status;
 };
@@ -33,13 +41,15 @@ struct forward_leader {
     struct origin origins[FORWARD_ORIGINS_MAX];
 };
 
-/* The high half of an id. It changes when the origin restarts. */
+/* The "epoch" of a write id: its high 32 bits. A node picks a new epoch when it
+ * restarts or has used up the low 32 bits. */
 static inline uint64_t forward_epoch(uint64_t id)
 {
     return id >> 32;
 }
 
-/* The part of --request-bytes-max that fits into an entry. */
+/* The value of --request-bytes-max, lowered if necessary so that a request fits
+ * into one log entry. */
 static inline uint64_t forward_request_max(uint64_t request_bytes_max)
 {
     const uint64_t max = FORWARD_PAYLOAD_MAX - FORWARD_HEAD_MAX;
@@ -50,7 +60,9 @@ static inline uint64_t forward_request_max(uint64_t request_bytes_max)
 /* Whether a refusal is final: the same write would be refused again, but a
  * later one may be accepted. */
 bool forward_is_final(int status);
-/* As replica_propose. Errors: also those of upgrade_admit. */
+/* As leader, propose a write like replica_propose, after checking that the
+ * cluster's feature level allows it. Errors: those of replica_propose and
+ * upgrade_admit. */
 int forward_propose(struct core *s, uint64_t term, void *payload,
                     uint32_t size);
 /* Send a message about the write `id`. body is a borrowed block, or NULL. */
@@ -59,7 +71,8 @@ bool forward_send(struct core *s, uint64_t to, enum wire_type type, uint64_t id,
 /* Send the result of an applied entry to the node that forwarded it. */
 void forward_send_result(struct core *s, uint64_t index, uint64_t term,
                          const struct proposal *p, const struct buffer *reply);
-/* The same for a result without an entry (node/replica/receipts.h). */
+/* Likewise, send the result of a forwarded write that changed nothing and so
+ * got no log entry (node/replica/receipts.h). */
 void forward_send_unlogged(struct core *s, const struct proposal *p);
 /* Handle a write that another node has forwarded. */
 void forward_receive(struct core *s, const struct wire_message *m);

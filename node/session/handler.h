@@ -1,9 +1,10 @@
-/* What a command does that is not a plain read or write.
+/* A handler is the set of callbacks that implements a command which is not a
+ * plain read or write of keys, such as WAIT, AUTH or BLPOP.
  *
- * node/service/submit.c finds the handler of a command and calls `submit`. A
- * request that this creates carries a handler, through which node/session calls
- * the layers above. Unused callbacks are NULL. node/service/README.md shows how
- * to add one.
+ * node/service/submit.c finds the handler of a command and calls `submit`. The
+ * request that `submit` creates points to a handler, through which node/session
+ * calls the higher layers. Unused callbacks are NULL. node/service/README.md
+ * shows how to add a handler.
  *
  * Thread: the loop. No callback may call advance_all. */
 #ifndef NODE_SESSION_HANDLER_H
@@ -19,53 +20,67 @@ struct request;
 struct session;
 
 struct handler {
-    /* The command has arrived and was checked; argv is borrowed. Answer it or
-     * queue it (queue.h). NULL: queue it as REQUEST_LATER with this handler. */
+    /* Called when the command has arrived and passed its checks; argv is
+     * borrowed. Must answer the command or queue it (queue.h). If NULL, the
+     * command is queued as a REQUEST_LATER with this handler. */
     void (*submit)(struct session *session, const struct command *command,
                    uint32_t argc, const struct bytes *argv);
 
-    /* REQUEST_LOCAL, first in its session: append the reply to the output. */
+    /* Called when a REQUEST_LOCAL is first in its session. Must append the
+     * reply to the session's output. */
     void (*run)(const struct request *r);
 
-    /* REQUEST_LATER, first in its session: answer it, park it (operation_new),
-     * or call request_ask or request_skip_barrier. */
+    /* Called when a REQUEST_LATER is first in its session. Must answer the
+     * request, make it wait as an operation (operation_new), or call
+     * request_ask or request_skip_barrier. */
     void (*begin)(struct request *r);
-    /* REQUEST_LATER, after one of the last two: answer, propose or block it.
-     * Returns false to be called again when forward_has_ids, or after
-     * session_has_space has failed. */
+    /* Called for a REQUEST_LATER after request_skip_barrier, or when the read
+     * barrier of request_ask is confirmed. Must answer, propose or block the
+     * request. It may return false if forward_has_ids or session_has_space is
+     * false, and is then called again later. */
     bool (*confirmed)(struct request *r);
 
-    /* REQUEST_READ, confirmed and first in its session, or a REQUEST_LATER that
-     * `confirmed` leaves REQUEST_READY: append the reply to the output. If
-     * env->due is set, it is dropped and the read is repeated. True: it is
-     * dropped too, as long_read_begin has taken the request. */
+    /* Run a read and append its reply to the output. Called for a confirmed
+     * REQUEST_READ that is first in its session, and for a REQUEST_LATER that
+     * `confirmed` has left in REQUEST_READY. If the read sets env->due (it met
+     * a key that must expire first), the reply is dropped and the read is
+     * repeated. Returns true if long_read_begin has taken over the request; the
+     * reply is then dropped too. */
     bool (*read)(struct request *r, struct command_env *env);
-    /* REQUEST_WRITE: call forward_add, and return its result. */
+    /* Called to begin a REQUEST_WRITE. Must call forward_add and return its
+     * result. */
     int (*propose)(struct request *r);
-    /* REQUEST_READ or REQUEST_WRITE: as session_reply_cost, if a write of this
-     * size may come first. NULL: estimated from the arguments. */
+    /* Estimate the size of the reply of a read or write, like
+     * session_reply_cost. `written` is the size of the largest write that may
+     * be applied before r. If NULL, the size is estimated from the
+     * arguments. */
     uint64_t (*reply_cost)(const struct request *r, uint64_t written);
 
-    /* A write of forward_add_own. Whether this reply from the leader answers it
-     * before it is applied here; NULL: any does. */
+    /* The next three are for writes that this node issues itself
+     * (forward_add_own). is_final: whether this reply from the leader completes
+     * the write, without waiting until this node applies the entry. If NULL,
+     * every reply does. */
     bool (*is_final)(struct bytes reply);
-    /* Its time limit has passed. True: the limit starts again. */
+    /* Called when the write's time limit has passed. Returns true to restart
+     * the limit instead of expiring the write. */
     bool (*overdue)(struct request *r);
-    /* It has its reply in r->reply, and is freed next. Must not add a write. */
+    /* Called when the write's reply is in r->reply, just before r is freed.
+     * Must not add another write. */
     void (*answered)(struct request *r);
 
-    /* The reply is in the output from this offset on, not yet in RESP3. */
+    /* Called when the reply has been appended to the session's output at offset
+     * `from`, before it is converted to RESP3. */
     void (*delivered)(const struct request *r, size_t from);
     /* Free r->ctx. The session may be closed already. */
     void (*release)(struct request *r);
 
-    /* Answer also while a snapshot is loaded, because health checks would end
-     * the node. */
+    /* Run the command even while this node loads a snapshot. Otherwise a health
+     * check would get no answer, and the node might be restarted. */
     bool passes_snapshot;
-    /* Answer also while a script, an entry or a read has paused. The callbacks
-     * must not use machine_store. */
+    /* Run the command even while a script, a log entry or a long read is paused
+     * halfway. The callbacks must then not use machine_store. */
     bool passes_work;
-    bool pushes; /* its replies are sent also after CLIENT REPLY OFF */
+    bool pushes; /* Send the command's replies even after CLIENT REPLY OFF. */
 };
 
 #endif

@@ -6,11 +6,12 @@
 #include "node/resp/resp.h"
 #include "node/session/core.h"
 
-/* It owns all that it uses, because the client may leave during a pause. */
+/* A long read in progress. It has its own copies of the commands, because the
+ * client may disconnect while the read is paused. */
 struct long_read {
     struct core *core;
     struct command_env env;
-    bool is_plain; /* `commands` has its only command */
+    bool is_plain; /* a single command, not a transaction */
     struct transaction transaction;
     struct buffer watches, commands, reply;
     struct bytes argv[];
@@ -75,8 +76,9 @@ static void done(void *ctx, int error)
     struct long_read *l = ctx;
     struct request *r = l->core->requests.running;
 
-    (void)error; /* only of trials */
-    /* Those that have waited come before the next read of its client. */
+    (void)error; /* only a trial can fail, not a read */
+    /* Activate the other sessions that waited for this read first, so that they
+     * run before this client's next read. */
     if (r != NULL) {
         session_set_stalled(r->session, false);
     }

@@ -1,7 +1,8 @@
 /* Reads that visit more than COMMAND_READ_WORK_MAX elements.
  *
- * Such a read runs again as a task of the replica, with the limits of a log
- * entry. It pauses for heartbeats, and this node applies nothing until it ends.
+ * Such a read is stopped, and run again from the start as a task that can
+ * pause, under the same limits as a log entry. During the pauses the node sends
+ * heartbeats, but it applies no entry until the read has ended.
  *
  * Thread: the loop. */
 #ifndef NODE_SESSION_LONG_READ_H
@@ -10,12 +11,14 @@
 #include "node/command/transaction.h"
 #include "node/session/request.h"
 
-/* Run r again if `env`, in which it has run, reached that limit. t: its
- * commands, or NULL if it is a plain read; they are copied. True: r will be
- * answered, or has been. False: the first reply stands. */
+/* If r has just run in `env` and was stopped for visiting too many elements,
+ * run it again as a long read. t holds the commands of a transaction, which are
+ * copied, or is NULL for a single command. Returns true if the long read will
+ * answer r or already has; false if the reply of the first run is to be
+ * used. */
 bool long_read_begin(struct request *r, const struct command_env *env,
                      const struct transaction *t);
-/* Whether the first request of the session is such a read, and has paused. */
+/* Whether the session's first request is a long read that is paused halfway. */
 bool long_read_is_running(const struct session *session);
 
 #endif

@@ -1,9 +1,11 @@
-/* Operations: requests that wait for something other than a read or a write.
+/* An operation is the state of a request that waits for something other than a
+ * read or a write, such as WAIT, SAVE or a change of members.
  *
  * Such a request begins when it is first in its session, and later requests
- * begin after its reply, so that a client sees its program order. Its operation
- * is polled on events.changed and events.drained, and when it is due. It ends
- * with the reply, or when the client disconnects.
+ * begin after its reply, so commands take effect in the order sent. The
+ * operation's `poll` is called on the replica's events `changed` and `drained`,
+ * and at due_ms. The operation ends with the reply, or when the client
+ * disconnects.
  *
  * Thread: the loop. */
 #ifndef NODE_SESSION_OPERATION_H
@@ -13,13 +15,14 @@
 
 typedef void (*operation_poll_cb)(struct operation *o);
 
-/* The first member of a struct with the state of its command. */
+/* A command embeds this as the first member of its own state struct. */
 struct operation {
     struct list_link link; /* in the core, newest first */
     struct request *request;
     operation_poll_cb poll;
-    operation_poll_cb cleanup; /* releases what that state refers to; or NULL */
-    uint64_t due_ms;           /* UINT64_MAX: polled on events only */
+    /* Releases the resources of the command's state; may be NULL. */
+    operation_poll_cb cleanup;
+    uint64_t due_ms; /* UINT64_MAX: polled on events only */
 };
 
 struct operation_list {
@@ -28,8 +31,9 @@ struct operation_list {
 };
 
 void operation_init(struct core *s);
-/* Park r, which becomes REQUEST_OPERATING. Returns a zeroed struct of this size
- * that begins with its operation. NULL: out of memory; r has been answered. */
+/* Make r wait as an operation (REQUEST_OPERATING). Returns a zeroed struct of
+ * `size` bytes whose first member is the struct operation. If out of memory,
+ * answers r with an error and returns NULL. */
 void *operation_new(struct request *r, size_t size, operation_poll_cb poll,
                     operation_poll_cb cleanup);
 /* Free an operation without answering its request. */
@@ -38,8 +42,9 @@ void operation_free(struct operation *o);
 void operation_done(struct operation *o);
 /* Poll the operation at this time of core_now_ms. */
 void operation_due(struct operation *o, uint64_t ms);
-/* The first operation with this poll after `after`, or of all if that is NULL.
- * NULL: there is none. */
+/* Find the next operation whose callback is `poll`, starting after `after`, or
+ * at the start of the list if `after` is NULL. Returns NULL if there is
+ * none. */
 struct operation *operation_find(const struct core *s,
                                  const struct operation *after,
                                  operation_poll_cb poll);

@@ -1,4 +1,5 @@
-/* The options of the service, and the callbacks that its owner provides. */
+/* The options of the service, and the callbacks that its owner (the daemon or a
+ * test) provides. */
 #ifndef NODE_SESSION_OPTIONS_H
 #define NODE_SESSION_OPTIONS_H
 
@@ -12,22 +13,24 @@
 enum { SESSION_OUTPUT_BYTES = 1024 * 1024 };
 enum { SERVICE_SLOWLOG_MAX = 1024 }; /* entries of at most 8 KiB */
 
-/* What a port looks like to its clients. */
+/* A "face" is the kind of Redis server that a port presents to its clients. */
 enum face {
     FACE_DEFAULT,    /* a master or replica, a cluster and a Sentinel at once */
     FACE_STANDALONE, /* a master of Redis without replicas, on every node */
     FACE_SENTINEL    /* a Sentinel, which has no data */
 };
 
-/* What the form of a reply about the node depends on. */
+/* The properties of a client that decide how a reply about the node, such as
+ * INFO or SENTINEL, is written for it. */
 struct audience {
     enum face face;
     bool resp3;
     bool external; /* gets the external addresses of the nodes */
 };
 
-/* A port with FACE_SENTINEL. Every node is assumed to have it at the same
- * distance from its port with data. */
+/* A port that acts as a Sentinel. `distance` is its number minus that of the
+ * data port. All nodes are assumed to use the same distance, so the Sentinel
+ * ports of other nodes can be computed. */
 struct sentinel_port {
     int number; /* 0: none */
     int distance;
@@ -50,20 +53,21 @@ struct service_options {
     /* Maximum age of the state that READONLY sessions read on a node that does
      * not lead; 0: no stale reads. */
     uint64_t stale_read_max_ms;
-    /* Return the address at which clients, or external ones, reach a node; ""
-     * if unknown. ctx is the local_ctx of service_new. The result is borrowed
-     * until the next call. NULL: no address is known. */
+    /* Return the address at which clients reach node `id`, or its external
+     * address if `external` is set; "" if unknown. The result is borrowed until
+     * the next call. If the callback is NULL, no address is known. */
     const char *(*client_address)(void *local_ctx, uint64_t id, bool external);
     const char *cluster_name; /* retained; NULL: "" */
-    /* Of a MULTI; 0: request_bytes_max, TRANSACTION_KEYS_MAX. */
+    /* Limits of the commands queued in one MULTI. 0 selects the default:
+     * request_bytes_max bytes, and TRANSACTION_KEYS_MAX keys. */
     uint64_t queued_bytes_max;
     uint64_t queued_keys_max; /* a command without keys counts as one */
     uint64_t watched_max;     /* keys per session; 0: 1,048,576 */
     /* Queued commands and watched keys of all sessions; 0: 256 MiB. */
     uint64_t total_transaction_bytes;
     uint64_t changes_bytes; /* for CHANGES; 0: 32 MiB */
-    uint64_t slowlog_us;    /* a request that takes this long is slow */
-    uint64_t slowlog_max;   /* entries; 0: none */
+    uint64_t slowlog_us;    /* SLOWLOG records requests this slow */
+    uint64_t slowlog_max;   /* entries that SLOWLOG keeps; 0: none */
 };
 
 /* Executes the COMMAND_LOCAL commands that need the process, such as CONFIG and

@@ -1,28 +1,31 @@
-/* Reads that are confirmed by a later write of the same connection, and the
+/* Answers reads that a write follows on the same connection, and bounds the
  * memory for the replies of both.
  *
- * Clients send reads and writes of many threads over one connection. A read
- * before a write needs no read barrier: this node answers it right before it
- * applies the write.
+ * Client libraries send the reads and writes of many threads over one
+ * connection. A read that is followed by a write needs no read barrier: this
+ * node answers the read right before it applies the write.
  *
- * This is linearizable. The write is proposed after the read has arrived. A
- * write acknowledged before that was already committed, so it precedes this one
- * in the log and is in the state. The commit also proves that the leader was
- * the leader. Right after the previous write of the connection would be too
- * early: another node may have acknowledged a later write.
+ * This is linearizable. The write is proposed after the read has arrived. Any
+ * write that was acknowledged before the read arrived was already committed, so
+ * it is earlier in the log and the read sees it. The commit of the new write
+ * also proves that the leader still led. Answering the read right after the
+ * connection's previous write would be too early: another node may have
+ * acknowledged a later write.
  *
- * A long read pauses, and so does a long series of reads. The replica then
- * postpones the entry, and announces it again when the machine is committed.
+ * A long read, or a long series of reads, pauses so that heartbeats continue.
+ * The replica then postpones the write's entry, and calls this file again when
+ * the pause is over.
  *
  * Reads without a later write, or whose later write was refused, request the
  * read barrier once all writes before them are answered.
  *
- * Applying an entry cannot wait for a slow client. So a write that has reads
- * before it, or returns a value itself, waits while the unanswered replies may
- * exceed the free output space, by the size of their values or of the largest
- * write before them. It always waits for reads of unknown cost, such as KEYS.
- * Growth by writes of other clients is not included: above session_bytes_max,
- * the values are replaced by errors. */
+ * Applying an entry cannot wait for a slow client to make space for replies. So
+ * a write that follows reads, or returns a value itself, does not begin while
+ * the unanswered replies may exceed the free output space. Their size is
+ * estimated from the current values of their keys, or from the largest earlier
+ * write. Such a write always waits for reads of unknown size, such as KEYS. The
+ * estimate misses values that other clients enlarge later: once the output
+ * exceeds session_bytes_max, errors are sent instead of values. */
 #include "node/session/reads.h"
 
 #include <assert.h>
@@ -43,11 +46,12 @@ bool session_returns_value(const struct command *command, uint32_t argc,
            command_effects(command, argc, argv).reply != COMMAND_REPLY_SMALL;
 }
 
-/* Of a reply with at most n elements of a collection. */
+/* Estimate the bytes of a reply with at most n elements of a collection.
+ * may_repeat: an element can appear several times, as in SRANDMEMBER. */
 static uint64_t elements_cost(const struct machine_estimate *key, uint64_t n,
                               bool may_repeat)
 {
-    enum { FRAME_BYTES = 48 }; /* in the reply, with a score */
+    enum { FRAME_BYTES = 48 }; /* RESP framing and score of an element */
     uint64_t each = key->element_bytes_max + FRAME_BYTES;
     uint64_t all = key->bytes + key->n_elements * FRAME_BYTES;
 
@@ -55,8 +59,10 @@ static uint64_t elements_cost(const struct machine_estimate *key, uint64_t n,
     return may_repeat || n < all ? n : all;
 }
 
-/* Whether a read is likely to be long. No write passes it then, because other
- * clients get no turn between the reads that delay one entry. */
+/* Whether a read is likely to visit so many elements that it becomes a long
+ * read (long_read.h). A later write must then wait for the read. Otherwise all
+ * such reads would run in a row before the write's entry, and no other client
+ * would be served in between. */
 static bool may_be_long(struct core *s, const struct command *command,
                         uint32_t argc, const struct bytes *argv, unsigned db,
                         const struct command_keys *keys, bool follows_write)
@@ -69,7 +75,9 @@ static bool may_be_long(struct core *s, const struct command *command,
         return false;
     }
     if (follows_write && (command->categories & CATEGORY_FAST) == 0) {
-        /* That may rename any collection, or add elements of a few bytes. */
+        /* The earlier write may rename any collection to this key, or add many
+         * small elements. So count all elements of the store, and one for every
+         * 64 bytes of pending requests. */
         machine_get_size(s->machine, &size);
         n += size.counts.n_elements + s->stats.pending_bytes / 64;
     }
@@ -81,10 +89,10 @@ static bool may_be_long(struct core *s, const struct command *command,
     return n > SEARCHES_MAX;
 }
 
-/* Estimate the reply of a script as one string or element of each of its keys,
- * as if it took a job. Counting complete collections would send the scripts on
- * a long queue one by one. Small values cannot fill a session, and count as 0.
- */
+/* Estimate the reply of a script, assuming that it returns one string or one
+ * element from each of its keys, like a script that pops a job. If complete
+ * collections were counted, the scripts on a long queue could not be pipelined.
+ * Values up to SMALL_BYTES cannot fill a session, and count as 0. */
 static uint64_t script_cost(struct core *s, const struct command *command,
                             uint32_t argc, const struct bytes *argv,
                             unsigned db)
@@ -222,7 +230,8 @@ static void emit_before(struct session *session, const struct request *r)
     }
 }
 
-/* False: the read has run as a task, which may have paused. */
+/* Run the read r, and deliver its reply after the earlier replies. Returns
+ * false if r has become a long read, which may be paused. */
 static bool answer_read(struct request *r)
 {
     struct session *session = r->session;
@@ -244,7 +253,7 @@ static void pause_once(void *ctx)
 
 static void pause_ended(void *ctx, int error)
 {
-    (void)error; /* only of trials */
+    (void)error; /* only a trial can fail, not a read */
     session_activate_stalled(ctx);
 }
 

@@ -1,4 +1,5 @@
-/* Reads that a later write confirms, and the estimated cost of replies.
+/* Lets a write begin while earlier reads of its session are unanswered, and
+ * estimates the size of replies to bound their memory. See reads.c.
  *
  * Thread: the loop. */
 #ifndef NODE_SESSION_READS_H
@@ -24,21 +25,24 @@ bool session_returns_value(const struct command *command, uint32_t argc,
 /* Estimate the size of a reply; 0 if it contains no value. */
 uint64_t session_reply_cost(const struct request *r, uint32_t argc,
                             const struct bytes *argv);
-/* Whether a write may begin before the requests ahead of it are answered. The
- * reads among them are then answered right before it changes the state. */
+/* Whether a write may begin although earlier requests of its session are
+ * unanswered, judged by the output space that their replies may need. The
+ * earlier reads are then answered right before the write is applied. */
 bool session_write_may_pass(struct session *session, bool returns_value);
-/* Whether the requests and replies of a session exceed what
- * session_write_may_pass and session_ready should have prevented. Its requests
- * alone cannot. */
+/* Whether the session's requests and unsent replies together exceed twice
+ * session_bytes_max. That happens only if replies were larger than estimated;
+ * requests alone cannot reach this size. */
 bool session_is_full(const struct session *session);
 /* Request the read barrier for the reads in REQUEST_DEFERRED, because all
  * writes before them are answered. */
 void session_confirm_deferred(struct session *session);
-/* Answer the reads before a write that is about to be applied. If the machine
- * is not committed afterwards, call it again before the write is applied. */
+/* Answer the session's reads that precede a write which is about to be applied.
+ * A long read may pause; if machine_is_committed is false afterwards, call this
+ * again before the write is applied. */
 void session_answer_reads_before(struct request *write);
-/* Refuse the reads before a write whose outcome is unknown: the state that they
- * should have read is unknown too. */
+/* Answer the reads that precede `write` with -CLUSTERDOWN, because the write's
+ * outcome is unknown. They must see the data from before the write, but the
+ * store may already contain it. */
 void session_refuse_reads_before(struct request *write);
 
 #endif

@@ -1,5 +1,5 @@
-/* What the lower layers see of a client behind a gateway. node/service/guest.c
- * owns it.
+/* The state that node/session and node/client need about a client that is
+ * connected through a gateway, not directly. node/service/guest.c owns it.
  *
  * Thread: the loop. */
 #ifndef NODE_SESSION_RELAY_H
@@ -9,23 +9,32 @@
 
 struct session;
 
-/* While its link has this much output, a client's requests add no more. */
+/* While the connection to a gateway has this much unsent output, the reads of
+ * the gateway's clients wait. */
 enum { RELAY_LINK_OUTPUT_BYTES = 16 * 1024 * 1024 };
 
 struct relay {
     struct session *carrier; /* the connection of the gateway */
-    /* Of the request that is being submitted. */
+    /* The next three describe the request that is being submitted. The stamp
+     * identifies a write, so that it runs once even if the gateway repeats
+     * it. */
     struct stamp stamp;
     uint32_t waited_ms;
-    bool is_queued; /* see LINK_QUEUED */
-    /* The client has gone, so no gateway will ask for a kept reply. */
+    bool is_queued; /* must run only inside MULTI; see LINK_QUEUED */
+    /* The client has disconnected from the gateway, so the gateway will not
+     * repeat its requests or ask for their stored replies. */
     bool has_left;
-    bool is_resuming; /* it gets no messages yet; see publish_replay */
-    /* A reply ends the output. */
+    /* The client has moved here from another node, and gets no published
+     * messages yet; see publish_replay. */
+    bool is_resuming;
+    /* Called when a complete reply has been appended to the session's
+     * output. */
     void (*replied)(struct session *session);
-    /* The buffer for a message of the entry that is being applied. */
+    /* Return the buffer to which a published message for this client is
+     * appended, while the message's log entry is applied. */
     struct buffer *(*messages)(struct session *session);
-    /* A new try of the first request must have this form, in RESP. */
+    /* Give the gateway the command, in RESP, that it must send instead of the
+     * session's first request if it repeats that request after a failover. */
     void (*rewrite)(struct session *session, struct bytes request);
 };
 

@@ -1,7 +1,7 @@
 /* Runs the first request of a session, and delivers its reply.
  *
  * Replies are delivered in request order, so only the first request writes to
- * the output. What it does beyond a plain read is up to its handler. */
+ * the output. A request that is not a plain read is run by its handler. */
 #include "node/session/reply.h"
 
 #include <string.h>
@@ -24,7 +24,9 @@ static void make_env(struct core *s, bool uses_store, unsigned db,
         env->store = machine_store(s->machine);
         env->now_ms = machine_clock(s->machine);
     }
-    /* Every value that is held can be read. */
+    /* Raise the reply limit to fit the largest stored value, so that every
+     * value can be read. A limit below COMMAND_OLD_REPLY_MAX is left as
+     * configured. */
     if (env->store != NULL && env->reply_max >= COMMAND_OLD_REPLY_MAX) {
         uint64_t bytes =
             store_get_largest(env->store).value_bytes + STORE_KEY_MAX;
@@ -35,7 +37,9 @@ static void make_env(struct core *s, bool uses_store, unsigned db,
     env->leader_ms = clock_ms;
 }
 
-/* Add what a command has counted. */
+/* Add a command's steps to the budget, and its key hits and misses to the
+ * statistics. The hits of a read that will be repeated (env->due) do not
+ * count. */
 static void count_env(struct core *s, const struct command_env *env)
 {
     core_spend(s, env->n_steps);
@@ -77,8 +81,9 @@ void session_run_local(const struct request *r, struct buffer *reply)
              r->argc, r->argv, reply);
 }
 
-/* Run a confirmed read that is first in its session. False: it has added
- * nothing to the output, and is activated again. */
+/* Run a confirmed read that is first in its session. Returns false, with the
+ * output unchanged, if the read continues as a long read or must be repeated
+ * after a key has expired. The session is then activated again later. */
 static bool run_read(struct session *session, struct request *r)
 {
     struct core *s = session->core;
@@ -107,8 +112,8 @@ static bool run_read(struct session *session, struct request *r)
     return false;
 }
 
-/* A byte of a reply takes a whole step: it fills a new page, and then goes to a
- * socket. */
+/* Each byte of a reply counts as a full step, unlike a byte of the request: it
+ * is written to newly allocated memory and then to a socket. */
 void session_count_work(const struct request *r, size_t reply_bytes)
 {
     core_spend(r->core, SERVICE_ARGUMENT_STEPS * (r->argc + 2) +
@@ -117,7 +122,8 @@ void session_count_work(const struct request *r, size_t reply_bytes)
 
 /* ---- delivery ---- */
 
-/* Whether a snapshot delays the session, and not its unread output. */
+/* Whether the session waits because this node is loading a snapshot, rather
+ * than because the client has not read its output. */
 static bool awaits_snapshot(const struct session *session)
 {
     const struct replica *replica = session->core->replica;
@@ -189,7 +195,8 @@ static bool makes_output(const struct request *r)
                : r->kind != REQUEST_WRITE && r->state == REQUEST_WAITING;
 }
 
-/* Whether r may run although the store is not committed. */
+/* Whether r may run even while a snapshot is loading or work on the store is
+ * paused halfway, as its handler declares. */
 static bool passes_machine(const struct request *r)
 {
     const struct replica *replica = r->core->replica;

@@ -6,24 +6,28 @@
 
 #include "node/session/request.h"
 
-/* Execute a command and append its reply. Returns false if a read found a key
- * that has expired by clock_ms, but not by the state's clock: the reply is then
- * invalid. */
+/* Execute a command and append its reply. clock_ms is the leader's clock.
+ * Returns false if a read found a key that has expired by clock_ms, but not yet
+ * by the clock in the applied log; the reply must then be discarded. */
 bool session_run_command(struct core *s, const struct command *command,
                          uint32_t argc, const struct bytes *argv, unsigned db,
                          uint64_t clock_ms, bool resp3, struct buffer *reply);
-/* Add the steps that the command itself has not counted. */
+/* Charge the budget of this loop iteration for the arguments and the reply of
+ * r. The command counts only its own work on the store. */
 void session_count_work(const struct request *r, size_t reply_bytes);
-/* Whether the output accepts a further value, and the store can be read. If
- * not, the session is advanced again soon. */
+/* Whether a read may run now: the session's output has space, and no work on
+ * the store is paused halfway. If not, the session is tried again soon. */
 bool session_has_space(struct session *session);
-/* Record that r has to wait, with a time limit unless the client is slow. */
+/* Set the time limit of a request that cannot run yet. The limit runs if r
+ * waits for a snapshot to load. It is stopped if r waits for anything else,
+ * such as a client that reads its replies slowly. */
 void session_time_waiting(struct request *r);
-/* Deliver the first reply in order. Returns false if there is none yet. */
+/* Run the session's first request if necessary, and move its reply to the
+ * output. Returns false if the reply is not available yet. */
 bool session_emit_first(struct session *session);
 
-/* Let the owner of the service answer a request of a session; see
- * service_local_cb. */
+/* Answer r through the daemon's service_local_cb, which runs commands such as
+ * INFO and CONFIG. */
 void session_run_local(const struct request *r, struct buffer *reply);
 
 #endif

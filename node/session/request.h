@@ -1,5 +1,9 @@
-/* A request: one command of a session, from its arrival to the delivery of its
- * reply. node/service/README.md describes its states.
+/* A request: one command of a session (client connection), from its arrival to
+ * the delivery of its reply. node/service/README.md describes its states.
+ *
+ * The "read barrier" is Raft's ReadIndex: before a read runs, the leader
+ * confirms that this node has applied every acknowledged write. The "ring"
+ * holds the unanswered writes of this node (forward.h).
  *
  * Thread: the loop. */
 #ifndef NODE_SESSION_REQUEST_H
@@ -19,17 +23,22 @@ struct operation;
 struct proposal_trial;
 
 enum {
-    REQUEST_SHORT_BYTES = 23, /* an integer fits */
-    /* Logins that have ended but are still in the read barrier. At this number,
-     * further ones wait outside it. */
+    REQUEST_SHORT_BYTES = 23, /* an integer reply fits */
+    /* Limit of logins that have timed out or lost their client, but that the
+     * read barrier still refers to. At this number, new logins wait before they
+     * request the barrier. */
     REQUEST_ORPHAN_LOGINS_MAX = 256
 };
 
 enum request_kind {
-    REQUEST_LOCAL, /* runs when first in its session; later ones wait */
+    /* Is answered at once when it is first in its session; later requests wait
+     * for it. Example: INFO. */
+    REQUEST_LOCAL,
     REQUEST_READ,
     REQUEST_WRITE,
-    REQUEST_LATER /* begins when first in its session; later ones wait */
+    /* Begins when it is first in its session, and may then wait; later requests
+     * wait for it. Example: BLPOP. */
+    REQUEST_LATER
 };
 
 enum request_state {
@@ -41,24 +50,25 @@ enum request_state {
     REQUEST_RETRY,     /* read: barrier must be requested again */
     REQUEST_READY,     /* read: confirmed, runs when first in its session */
     REQUEST_WRITING,   /* write: in the ring of forward.c */
-    REQUEST_OPERATING, /* later: its operation will answer it */
-    REQUEST_BLOCKED,   /* later: its handler will answer it */
+    REQUEST_OPERATING, /* waits; its operation will answer it */
+    REQUEST_BLOCKED,   /* waits; its handler will answer it */
     REQUEST_DONE       /* `reply` is complete */
 };
 
 struct request {
-    /* In its session, in request order; or an orphan, or free. */
+    /* Links the request into its session's list, in request order, or else into
+     * request_list.orphans or request_list.free. */
     struct list_link link;
     struct list_link timed_link; /* while `timed` */
     bool reusable;               /* see request_allocate */
     bool timed;
     bool expired;
     bool asked;        /* the read barrier refers to this request */
-    bool passed;       /* a later write is about to be applied: run now */
+    bool passed;       /* read: must run now, before a later write is applied */
     bool prefetched;   /* read: its key was passed to store_prefetch */
     bool resp3;        /* protocol of the session when it arrived */
     bool readonly;     /* READONLY was set when it arrived */
-    bool drops_reply;  /* by CLIENT REPLY, when it arrived */
+    bool drops_reply;  /* CLIENT REPLY OFF or SKIP applied when it arrived */
     uint8_t db;        /* selected when it arrived */
     bool holds_later;  /* later requests begin after its reply is delivered */
     bool awaits_apply; /* see request_await_apply */
@@ -69,28 +79,34 @@ struct request {
     const struct command *command;
     const struct handler *handler; /* NULL: a plain read, write or reply */
     void *ctx;                     /* state of the handler; or NULL */
-    struct proposal_trial *trial;  /* owned; NULL: it needs no trial */
-    struct operation *operation;   /* NULL unless OPERATING */
-    uint64_t arrived_ms;           /* 0: no time limit */
+    /* Owned. Set for a script or a write with ONCE, which the leader runs
+     * before it logs the effects; else NULL. */
+    struct proposal_trial *trial;
+    struct operation *operation; /* NULL unless OPERATING */
+    uint64_t arrived_ms;         /* 0: no time limit */
     uint64_t deadline_ms;
     uint64_t started_us; /* for latency statistics; 0: no such clock */
-    /* Read: the leader's clock from the read barrier. advance_clock: the next
-     * barrier request must advance the state's clock, because the read found a
-     * key that has expired by clock_ms only. */
+    /* For a read. clock_ms: the leader's clock, as the read barrier reported
+     * it. advance_clock: the read found a key that has expired by clock_ms, but
+     * not by the clock in the applied log. The next barrier request therefore
+     * asks the leader to log a newer clock. */
     uint64_t clock_ms;
     bool advance_clock;
     uint64_t advance_until_ms; /* time limit once advance_clock is set */
     uint64_t asked_ms;         /* read: when the barrier was requested */
-    struct stamp stamp;        /* from a gateway */
-    uint32_t waited_ms;        /* in its tries on other nodes */
+    struct stamp stamp; /* identifies a gateway's write, so that it runs once */
+    /* Time already waited on other nodes, before a gateway repeated it here. */
+    uint32_t waited_ms;
     uint64_t write_id;
-    /* Write: its block, from leaving the ring until request_end; or NULL. */
+    /* The encoded write, kept for SLOWLOG from when it leaves the ring until
+     * request_end; else NULL. */
     void *payload;
     uint32_t payload_size;
     uint64_t bytes;      /* included in pending_bytes */
     uint64_t cost;       /* included in the session's replies_cost */
     struct buffer reply; /* any file may append to it */
-    /* The reply of most writes, which needs no allocation; before `reply`. */
+    /* Holds a short reply, as most writes have, without an allocation. It is
+     * delivered before the contents of `reply`. */
     uint8_t short_reply[REQUEST_SHORT_BYTES];
     uint8_t short_size;
     uint32_t argc;
@@ -106,15 +122,19 @@ struct request_queue {
     uint64_t n_deferred;        /* reads in REQUEST_DEFERRED */
     /* Estimated bytes of the unanswered replies that contain values. */
     uint64_t replies_cost;
-    struct request *last_costed; /* last read included in it; or NULL */
-    uint64_t written_max;        /* largest unanswered write, in bytes */
-    struct request *first_open;  /* all before it are DONE; NULL: unknown */
+    /* Last request counted in replies_cost; or NULL. */
+    struct request *last_costed;
+    uint64_t written_max; /* largest unanswered write, in bytes */
+    /* Cache for request_first_open: all earlier requests are REQUEST_DONE.
+     * NULL: unknown. */
+    struct request *first_open;
     uint64_t bytes;
-    /* A login or ACL that is not answered yet, or NULL. No requests are
-     * accepted until then, because their rights may depend on it. */
+    /* A request that must be answered before the session accepts another, or
+     * NULL. For example, a login decides the rights of later requests. */
     struct request *gate;
-    uint64_t progress_ms; /* last request answered within its limit */
-    bool wrote;           /* a write was answered or has timed out */
+    /* When a request was last answered without timing out. */
+    uint64_t progress_ms;
+    bool wrote; /* a write was answered or has timed out */
 };
 
 /* The requests of all sessions. */
@@ -122,14 +142,17 @@ struct request_list {
     /* Requests whose time limit is running, earliest deadline first: the first
      * of each session, and writes whose client has disconnected. */
     struct list timed;
-    struct list orphans; /* left to the read barrier */
+    /* Requests that have left their session, but that the read barrier will
+     * still call back. */
+    struct list orphans;
     unsigned n_orphan_logins;
     struct request *running; /* see request_set_running */
-    struct list free;        /* for new requests */
+    struct list free;        /* unused structs, kept for reuse */
     uint64_t n, n_free;
     uint64_t n_retry; /* reads in REQUEST_RETRY */
-    /* The store contains every write that any node acknowledged before
-     * fresh_ms, because a read requested at that time was confirmed. */
+    /* For READONLY clients: the store contains every write that any node
+     * acknowledged before fresh_ms, because a read barrier that was requested
+     * at that time has been confirmed. */
     bool fresh; /* fresh_ms is valid */
     uint64_t fresh_ms;
     uint64_t fresh_clock_ms; /* the leader's clock from that confirmation */
@@ -143,7 +166,8 @@ static inline struct request *request_after(const struct request *r)
 
 /* ---- creation ---- */
 
-/* Copy argv, followed by its bytes, to memory of request_args_size bytes. */
+/* Copy the array argv and then the bytes of its arguments to `to`, which must
+ * have request_args_size bytes. */
 void request_copy_args(struct bytes *to, uint32_t argc,
                        const struct bytes *argv);
 size_t request_args_size(uint32_t argc, const struct bytes *argv);
@@ -154,21 +178,23 @@ struct request *request_new(struct session *session,
                             enum request_kind kind,
                             const struct handler *handler, uint32_t argc,
                             const struct bytes *argv);
-/* Append a request that consists of a copy of this reply. handler may be NULL.
- * Returns as request_new. */
+/* Append a request that is already answered, with a copy of this reply. handler
+ * may be NULL. Returns NULL if out of memory, like request_new. */
 struct request *request_new_reply(struct session *session,
                                   const struct handler *handler,
                                   const void *reply, size_t size);
-/* A write of this node itself, without a session. NULL: out of memory. */
+/* Create a write that this node issues itself, without a session. Returns NULL
+ * if out of memory. */
 struct request *request_new_own(struct core *s, const struct command *command,
                                 const struct handler *handler, bool resp3);
 static inline bool request_is_own(const struct request *r)
 {
     return r->handler != NULL && r->handler->answered != NULL;
 }
-/* Give r the state of its handler, whose `release` frees it. */
+/* Attach the handler's state to r; handler->release frees it. holds_later:
+ * later requests of the session begin only after r's reply is delivered. */
 void request_set_ctx(struct request *r, void *ctx, bool holds_later);
-/* Give r ownership of memory from malloc, or NULL. */
+/* Set r->trial. Takes ownership of `trial`, which is from malloc or NULL. */
 void request_set_trial(struct request *r, struct proposal_trial *trial);
 /* Accept no requests in the session until the reply of r is delivered. */
 void request_set_gate(struct request *r);
@@ -176,52 +202,62 @@ void request_set_gate(struct request *r);
 void request_count(struct request *r, uint64_t bytes);
 /* Let a new request begin in request order, and activate its session. */
 void request_line_up(struct request *r);
-/* Let the request after r, which is `unstarted`, begin. */
+/* Record that r, the session's `unstarted` request, has begun, so that the
+ * request after it is the next to begin. */
 void request_started(struct request *r);
 
 /* ---- time limit ---- */
 
-/* Start the time limit. It does not run while earlier requests of the session
- * are being answered. */
+/* Start or restart the time limit of r. The limit takes effect only once r is
+ * first in its session. */
 void request_time(struct request *r);
 void request_untime(struct request *r);
 /* Move the deadline of a request whose limit is running. */
 void request_postpone(struct request *r, uint64_t deadline_ms);
-/* Apply a lower time limit to waiting requests. */
+/* Shorten the deadlines of waiting requests, after request_timeout_ms was
+ * lowered. */
 void request_limit_all(struct core *s);
 /* The request with the earliest deadline; or NULL. */
 struct request *request_most_urgent(const struct core *s);
 /* Whether r has a time limit and waits for other nodes. */
 bool request_can_expire(const struct request *r);
-/* The deadline of a request that is first in its session, or has none. */
+/* Compute the deadline of a request that is first in its session or has no
+ * session. */
 uint64_t request_deadline_ms(const struct request *r);
-/* Do not count the answer of r as progress of its session. */
+/* Mark r as timed out, so that its error reply does not extend the deadlines of
+ * the session's later requests. */
 void request_set_expired(struct request *r);
-/* Refuse a request that was not executed and is not in the ring of writes. */
+/* Answer a timed-out request with an error that names the cause. It must not
+ * have been executed, and must not be in the ring of writes. */
 void request_expire(struct request *r);
 
 /* ---- reads ---- */
 
 /* Begin a read. It is deferred while earlier writes are unanswered. */
 void request_begin_read(struct request *r);
-/* Run a read on the local state if it may be stale, or request the barrier. */
+/* Request the read barrier for r. A read of a READONLY client skips the barrier
+ * if this follower's data is recent enough. */
 void session_start_read(struct request *r);
 /* Read: request the read barrier. */
 void request_ask(struct request *r);
-/* Read: request the barrier again, because a key has expired by the leader's
- * clock but not by the state's clock. */
+/* Request the read barrier again, and ask the leader to log its clock. The read
+ * r found a key that has expired by the leader's clock, but not by the clock in
+ * the applied log. */
 void request_ask_to_advance(struct request *r);
-/* Read: allow it to run with this clock. The caller runs it at once. */
+/* Mark a read as confirmed without the read barrier, because a later write of
+ * its session is about to be applied. The caller must run the read at once. */
 void request_confirm(struct request *r, uint64_t clock_ms);
 /* Prefetch the keys of a confirmed read and of those that follow it. */
 void request_prefetch(struct request *r, struct store *store);
-/* Name the read that long_read.c runs, until it is answered or canceled. */
+/* Record which request long_read.c is running; NULL: none. The record is
+ * cleared when that request is answered or canceled. */
 void request_set_running(struct core *s, struct request *r);
 /* Make a REQUEST_LATER ready without the read barrier. */
 void request_skip_barrier(struct request *r);
 /* Request the barrier again for all reads in REQUEST_RETRY. */
 void request_retry_all(struct core *s);
-/* Include r, which follows last_costed, in the replies_cost of its session. */
+/* Add the estimated reply size of r to its session's replies_cost. r must be
+ * the request after last_costed. */
 void request_costed(struct request *r, uint64_t cost);
 /* The first request that is not REQUEST_DONE. There must be one. */
 struct request *request_first_open(struct session *session);
@@ -231,11 +267,13 @@ struct request *request_first_open(struct session *session);
 /* Record that forward_add has accepted r. cost: see session_reply_cost. */
 void request_begin_write(struct request *r, uint64_t cost);
 void request_begin_operation(struct request *r, struct operation *o);
-/* Let a REQUEST_LATER wait without a time limit, and at no cost. */
+/* Let a REQUEST_LATER wait until its handler answers it. It has no time limit
+ * and, unlike an operation, is not polled. */
 void request_block(struct request *r);
 
-/* Answer a write only when this node has applied its entry, with the reply of
- * this node. Call it before the write is sent, as in handler.propose. */
+/* Answer the write r only when this node has applied its entry, not earlier
+ * with the leader's result. Call it before the write is sent, for example in
+ * handler.propose. */
 static inline void request_await_apply(struct request *r)
 {
     r->awaits_apply = true;
@@ -246,7 +284,8 @@ static inline void request_set_write_id(struct request *r, uint64_t id)
     r->write_id = id;
 }
 
-/* Takes ownership of a reference to the block. */
+/* Store the encoded write in r. Takes ownership of one reference to
+ * `payload`. */
 static inline void request_keep_payload(struct request *r, void *payload,
                                         uint32_t size)
 {
@@ -262,7 +301,8 @@ static inline void request_set_short_reply(struct request *r, const void *reply,
     r->short_size = (uint8_t)size;
 }
 
-/* Record that the client of a session has written before it had the session. */
+/* Record that the client has written before this session began, through a
+ * gateway's earlier connection. WAIT then has a write to wait for. */
 void request_set_wrote(struct session *session);
 
 /* ---- the end ---- */
@@ -278,10 +318,12 @@ void request_error(struct request *r, const char *format, ...)
 /* Remove the first request, whose reply is in the output, and start the time
  * limit of the next. r is freed now, or when the read barrier calls back. */
 void request_delivered(struct request *r);
-/* Likewise for a request of a session that is being closed. Neither the ring of
- * writes nor an operation may refer to it. */
+/* Remove a request from a session that is being closed. r is freed now, or when
+ * the read barrier calls back. Neither the ring of writes nor an operation may
+ * refer to r. */
 void request_cancel(struct request *r);
-/* Leave a write of such a session to the ring. Its time limit applies. */
+/* Detach a write from a session that is being closed. It stays in the ring of
+ * writes until it is answered or its time limit passes. */
 void request_abandon(struct request *r);
 /* Free a request that nothing but the list of time limits refers to. */
 void request_free(struct request *r);

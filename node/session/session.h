@@ -1,6 +1,8 @@
 /* A session: a client connection without its socket. It has the output, the
  * settings that requests depend on, and the requests (request.h). It is the
- * first member of a struct client, which node/service/open.c allocates.
+ * first member of a struct client, which node/service/open.c allocates. The
+ * "owner" of a session is the code that opened it and sends its output, usually
+ * node/net.
  *
  * Thread: the loop. */
 #ifndef NODE_SESSION_SESSION_H
@@ -17,7 +19,7 @@
 
 enum { SESSION_ADDRESS_MAX = 80 };
 
-/* Texts that the client sets. */
+/* Texts that the client sets with CLIENT SETNAME and CLIENT SETINFO. */
 enum session_label {
     SESSION_NAME,
     SESSION_LIB_NAME,
@@ -44,17 +46,22 @@ struct session {
     void *ctx;
     struct buffer output; /* any file may append to it */
     struct request_queue requests;
-    uint64_t next_bytes; /* of the request that session_admit refused; or 0 */
-    uint8_t db;          /* selected */
-    /* Selected by an EXEC that is not answered yet, else db. As the EXEC may
-     * have no effect, no requests are accepted until then. */
+    /* Size of the request that session_admit last refused, which the client's
+     * connection still holds; or 0. */
+    uint64_t next_bytes;
+    uint8_t db; /* the selected database */
+    /* The database that a SELECT inside an unanswered EXEC will select;
+     * otherwise equal to db. While the two differ, no requests are accepted,
+     * because the EXEC may still fail. */
     uint8_t next_db;
     /* Set by HELLO and CLIENT. Never part of a log entry. */
     bool resp3;
-    bool readonly;     /* READONLY: reads may be stale */
-    bool is_muted;     /* CLIENT REPLY OFF */
-    uint8_t n_skipped; /* commands that get no reply, with the present one */
-    uint64_t id;       /* unique in this process */
+    bool readonly; /* READONLY: reads may be stale */
+    bool is_muted; /* CLIENT REPLY OFF */
+    /* For CLIENT REPLY SKIP: how many commands get no reply, including the one
+     * that is being submitted. */
+    uint8_t n_skipped;
+    uint64_t id; /* unique in this process */
     uint64_t opened_ms, used_ms;
     const struct command *last_command;  /* or NULL */
     struct bytes labels[SESSION_LABELS]; /* allocated with malloc */
@@ -66,9 +73,11 @@ struct session_list {
     struct list all;
     struct list active; /* may have work to do */
     struct list dirty;  /* have new output */
-    /* Their reads wait for output space or the store; the longest first. */
+    /* Sessions whose reads wait for output space, or for paused work on the
+     * store to end. The session that has waited longest is first. */
     struct list stalled;
-    bool await_store; /* some of them stalled while work on it was paused */
+    /* A session in `stalled` waits for paused work on the store to end. */
+    bool await_store;
     uint64_t last_id;
 };
 
@@ -86,10 +95,12 @@ static inline struct request *session_first(const struct session *session)
 
 /* ---- lists ---- */
 
-/* Visit all sessions; NULL: there is none, or no further one. */
+/* Iterate over all sessions, from newest to oldest. Both return NULL at the
+ * end. */
 struct session *session_newest(const struct core *s);
 struct session *session_older(const struct session *session);
-/* Remove the next session to advance, or with new output; NULL: none. */
+/* Remove and return the next session of the list `active` or `dirty`; NULL if
+ * the list is empty. */
 struct session *session_pop_active(struct core *s);
 struct session *session_pop_dirty(struct core *s);
 /* Set whether reads of the session wait for output space. */
@@ -97,16 +108,18 @@ void session_set_stalled(struct session *session, bool stalled);
 void session_activate(struct session *session);
 void session_activate_all(struct core *s);
 void session_activate_stalled(struct core *s);
-/* A read cannot run, because work on the store has paused. */
+/* Record that a read waits because work on the store is paused halfway.
+ * session_store_returned then activates the stalled sessions. */
 void session_await_store(struct core *s);
-/* An entry has ended: activate the sessions that await the store. If long
- * entries follow each other, their reads can run only at this moment. */
+/* Call this when a log entry has been applied completely. It activates the
+ * sessions whose reads waited for that. In a series of long entries, this is
+ * the only moment at which those reads can run. */
 void session_store_returned(struct core *s);
 void session_mark_dirty(struct session *session);
 /* Report that bytes were added to the output. */
 void session_output_added(struct session *session);
 
-/* Report that a reply ends the output. */
+/* Report that a complete reply has been appended to the output. */
 static inline void session_reply_added(struct session *session)
 {
     if (session->relay != NULL) {
@@ -119,15 +132,18 @@ static inline void session_reply_added(struct session *session)
 
 /* Accept no more requests, and close after the last reply. */
 void session_set_ending(struct session *session);
-/* The same, because the input of the client has ended. */
+/* Like session_set_ending, and record that the client has closed its side of
+ * the connection. */
 void session_end_input(struct session *session);
-/* Run and answer no more requests, and close after the present output. */
+/* Run and answer no more requests, and close once the existing output is
+ * sent. */
 void session_cut(struct session *session);
-/* Note that a request has failed because this node cannot serve any, while
- * another node may. The owner should then end the session. */
+/* Mark the session as "stranded": a request has failed because this node cannot
+ * serve requests, although another node may. The owner should then end the
+ * session, so that the client connects to another node. */
 void session_set_stranded(struct session *session);
-/* The same for a client of a gateway, if this is the error of such a request.
- */
+/* Mark the session as stranded if its client is behind a gateway and `reply` is
+ * -CLUSTERDOWN or -UNKNOWN. */
 void session_note_error(struct session *session, struct bytes reply);
 /* Let the owner close the session at once. */
 void session_kill(struct session *session);
@@ -151,7 +167,8 @@ void session_set_muted(struct session *session, bool is_muted,
                        uint8_t n_skipped);
 void session_select(struct session *session, unsigned db, unsigned next_db);
 
-/* resp3: the protocol of the request, which may be older than the session's. */
+/* Describe the client for a reply about the node. resp3 is the protocol when
+ * the request arrived; a later HELLO may have changed the session's. */
 static inline struct audience session_audience(const struct session *session,
                                                bool resp3)
 {
@@ -169,14 +186,14 @@ static inline bool session_drops_reply(const struct session *session)
     return session->is_muted || session->n_skipped > 0;
 }
 
-/* That command is submitted. */
+/* Count down CLIENT REPLY SKIP, after a command has been submitted. */
 static inline void session_count_reply(struct session *session)
 {
     session->n_skipped =
         (uint8_t)(session->n_skipped - (session->n_skipped > 0));
 }
 
-/* Record the arrival of a command; NULL: it was refused. */
+/* Record the arrival of a command. `command` is NULL if it was refused. */
 static inline void session_used(struct session *session,
                                 const struct command *command, uint64_t now_ms)
 {

@@ -9,7 +9,8 @@
 
 struct proposal;
 
-/* The n entries before next_id, as SLOWLOG GET returns them */
+/* Holds the n entries with ids below next_id, encoded as SLOWLOG GET returns
+ * them. */
 struct slowlog {
     struct buffer entries[SERVICE_SLOWLOG_MAX];
     uint64_t next_id, n;
@@ -18,12 +19,12 @@ struct slowlog {
 
 /* Record a request that took at least options.slowlog_us. */
 void slowlog_add(const struct request *r, uint64_t us);
-/* Record a request of another node whose script has run here for so long, if
- * that is slow. p is borrowed. */
+/* Record a script that another node forwarded and that ran on this leader for
+ * `us` microseconds, if that is at least options.slowlog_us. p is borrowed. */
 void slowlog_add_script(struct core *s, const struct proposal *p, uint64_t us);
 /* Keep only the newest n entries. */
 void slowlog_trim(struct core *s, uint64_t n);
-/* Execute SLOWLOG, already checked. */
+/* Execute a SLOWLOG command whose arguments have been checked. */
 void slowlog_command(struct core *s, uint32_t argc, const struct bytes *argv,
                      struct buffer *reply);
 

@@ -1,4 +1,5 @@
-/* Counters for INFO. They have no owner: each file counts its own events.
+/* Counters for INFO. Unlike other structs, these may be changed by any file:
+ * each file counts its own events.
  *
  * Thread: the loop. */
 #ifndef NODE_SESSION_STATS_H
@@ -11,13 +12,16 @@
 struct service_calls {
     uint64_t n;
     uint64_t us; /* from request to reply; 0 for those answered at once */
-    uint64_t n_rejected; /* not executed, and not in n */
-    uint64_t n_refused;  /* of n, those that were not executed either */
-    uint64_t n_failed;   /* of n, those answered with an error */
+    /* Refused on arrival, for wrong syntax or missing rights; not counted in
+     * n. */
+    uint64_t n_rejected;
+    /* Counted in n, but not executed: -BUSY, -CLUSTERDOWN and the like. */
+    uint64_t n_refused;
+    uint64_t n_failed; /* counted in n, and answered with another error */
 };
 
-/* Errors by their first word. Scripts can invent words, so these are limited.
- */
+/* Errors are counted by their first word. The number and length of these words
+ * are limited, because scripts can return any word. */
 enum { ERROR_KINDS_MAX = 128, ERROR_PREFIX_MAX = 32 };
 struct error_kind {
     char prefix[ERROR_PREFIX_MAX + 1];
@@ -29,22 +33,27 @@ struct service_stats {
     uint64_t n_commands, n_reads, n_writes, n_forwarded, n_retried;
     uint64_t n_unknown, n_clusterdown, n_refused;
     uint64_t n_error_replies;
-    uint64_t n_limited[N_LIMITS]; /* of them, those with the mark of a limit */
+    /* Error replies that report a reached limit, for each limit. */
+    uint64_t n_limited[N_LIMITS];
     uint64_t n_denied_auth, n_denied_command, n_denied_key, n_denied_channel;
     uint64_t n_hits, n_misses; /* keys that reads looked up */
     uint64_t commands_per_s;   /* over the last second or more */
-    uint64_t n_operating;      /* clients that WAIT or the like */
+    uint64_t n_operating;      /* clients in WAIT or another operation */
     uint64_t n_blocked;        /* clients in BLPOP or the like */
-    uint64_t n_returned;       /* elements put back for clients that had gone */
-    uint64_t n_unreturned;     /* pops whose elements may be lost */
-    uint64_t n_stale;          /* reads answered without the leader */
-    uint64_t n_slow;           /* see slowlog_us */
-    uint64_t n_moved;          /* answered -MOVED */
+    /* Elements pushed back because the blocked client that they were popped for
+     * had left. */
+    uint64_t n_returned;
+    uint64_t n_unreturned; /* pops whose elements may be lost */
+    uint64_t n_stale;      /* reads answered without the leader */
+    uint64_t n_slow;       /* see slowlog_us */
+    uint64_t n_moved;      /* answered -MOVED */
     uint64_t pending_bytes;
     uint64_t transaction_bytes; /* queued commands, watches, subscriptions */
     uint64_t n_watching, n_watched; /* sessions and keys */
     uint64_t n_subscribers, n_channels, n_patterns, n_shard_channels;
-    uint64_t n_subscribers_closed; /* they would have missed a message */
+    /* Subscribers that were disconnected because they would have missed a
+     * message. */
+    uint64_t n_subscribers_closed;
     uint64_t backup_ms; /* wall clock at the last BACKUP DONE; 0: none */
     uint64_t saved_ms;  /* wall clock at the last completed SAVE; 0: none */
     unsigned n_error_kinds;

@@ -42,7 +42,8 @@ void request_expire_due(struct core *s)
             continue;
         }
         expire(r);
-        /* Later requests of the session have made no progress either. */
+        /* Also expire the session's later requests whose deadlines have passed
+         * while they waited behind r. */
         for (r = next; r != NULL && (!request_can_expire(r) ||
                                      request_deadline_ms(r) <= now);
              r = request_after(r)) {

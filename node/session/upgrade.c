@@ -35,7 +35,8 @@ void upgrade_reached(struct core *s, unsigned level)
     }
 }
 
-/* Until then, the log may have a higher level than the state. */
+/* Whether this node has applied an entry of the current term. Before that, its
+ * log may hold an unapplied entry that raises the level. */
 static bool has_applied_own_term(const struct core *s)
 {
     return s->forward.applied_term == replica_term(s->replica);
@@ -47,7 +48,8 @@ static bool has_proposed(const struct core *s, unsigned level)
            s->upgrade.proposed_level >= level;
 }
 
-/* A node that refuses clients must leave its data as they are. */
+/* Whether this node should propose a higher level now. A node that refuses
+ * clients never does, because it must leave its data unchanged. */
 static bool may_raise(const struct core *s)
 {
     const struct upgrade *u = &s->upgrade;
@@ -89,9 +91,9 @@ void upgrade_set_limit(struct core *s, const struct upgrade_limit *limit)
     upgrade_poll(s);
 }
 
-/* A write may arrive before the leader has applied its log. The entry is then
- * proposed in any case, so that it precedes the first write of a new cluster.
- */
+/* Unlike upgrade_poll, this proposes the higher level even before the leader
+ * has applied its log. The level entry thus precedes the first write of a new
+ * cluster. */
 int upgrade_admit(struct core *s, unsigned level)
 {
     const struct upgrade *u = &s->upgrade;
