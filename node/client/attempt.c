@@ -7,18 +7,20 @@
 #include "node/resp/resp.h"
 #include "util/array.h"
 
-/* It belongs to its request, or else to the list of pending ones. */
+/* An attempt is owned by its request while a write is in progress, and
+ * otherwise by attempt_list.pending. */
 struct attempt {
     struct list_link link;
     struct core *core;
     struct request *request; /* or NULL */
     attempt_cb *cb;          /* NULL: abandoned */
     void *ctx;
-    uint64_t until_ms; /* the end of ATTEMPT_PATIENCE_MS */
+    uint64_t until_ms; /* when to stop waiting and retrying */
     uint8_t db;
     uint16_t undo_code;
-    /* What is put back: the key, then elements or members with their scores.
-     * The last n_sent are in the write that is in progress. */
+    /* The elements to put back. texts[0] is the key; the rest are list
+     * elements, or members and their scores. The last n_sent texts are in the
+     * write that is in progress. */
     struct buffer reply;
     struct bytes *texts; /* borrow from reply */
     size_t n_texts, capacity, n_sent;
@@ -73,7 +75,8 @@ static void count_unreturned(const struct attempt *a)
 
 /* ---- putting back ---- */
 
-/* Collect the strings and doubles of the reply. False: out of memory. */
+/* Parse the pop's reply into a->texts: the key and the popped strings and
+ * scores. Returns false if out of memory. */
 static bool split_reply(struct attempt *a)
 {
     struct bytes rest = contents(&a->reply);
@@ -101,7 +104,8 @@ static bool split_reply(struct attempt *a)
     return true;
 }
 
-/* Move an attempt from its request, if it has one, to the pending ones. */
+/* Detach an attempt from its request, if it has one, and queue it so that
+ * attempt_flush sends its next write after delay_ms. */
 static void make_pending(struct attempt *a, uint64_t delay_ms)
 {
     struct attempt_list *list = &a->core->clients->attempts;
@@ -150,8 +154,9 @@ static const struct handler piece_handler = {
     .release = release,
 };
 
-/* The last texts in reverse order. This restores the order of a list, and puts
- * each score before its member. */
+/* Send one write that puts back elements from the end of a->texts, in reverse
+ * order. Reversing restores the order of a list, and puts each score before its
+ * member, as ZADD needs. */
 static int send_piece(struct attempt *a)
 {
     size_t step = a->undo_code == COMMAND_CODE_ZADD ? 2 : 1;
@@ -183,7 +188,8 @@ static int send_piece(struct attempt *a)
     return rv;
 }
 
-/* False: out of memory. */
+/* Take over the reply of a pop that no client receives, and schedule the writes
+ * that put its elements back. Returns false if out of memory. */
 static bool put_back(struct attempt *a, struct buffer *reply)
 {
     buffer_move(&a->reply, reply);
@@ -249,7 +255,9 @@ static void answered(struct request *r)
     }
 }
 
-/* Answer the client, but wait on for what the attempt may remove. */
+/* The attempt's time limit has passed. If the pop may still be executed, reply
+ * -UNKNOWN to the client but keep the write (return true), so that a late pop
+ * can be undone. */
 static bool overdue(struct request *r)
 {
     struct attempt *a = r->ctx;

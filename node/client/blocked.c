@@ -10,27 +10,34 @@
 #include "node/session/long_read.h"
 #include "node/session/reply.h"
 
-/* The work of looking at a key and at a waiter, see SERVICE_STEP_BUDGET. */
+/* The cost of checking one key and one waiter, in the steps of
+ * SERVICE_STEP_BUDGET. */
 enum { KEY_STEPS = 4 * SERVICE_ARGUMENT_STEPS, PLACE_STEPS = 4 };
 enum { LATE_MS = 50 }; /* see is_about_to_wake */
 
-/* The state of a request. Answering it frees nothing, so queues do not change
- * while they are served. */
+/* The state of one blocking command. It is freed with its request, not when the
+ * request is answered, so a queue does not change while it is being served. */
 struct blocked {
     struct request *request;
     struct blocking_call call;
     struct waiter *waiter;   /* NULL: it has left its queues */
     struct attempt *attempt; /* or NULL */
-    uint64_t reserved;       /* bytes for the reply of that attempt */
+    uint64_t reserved;       /* reply space reserved for that attempt */
     struct turn turn;
     struct table_link token_link;   /* while has_token */
     struct list_link answered_link; /* while is_answered */
     bool has_token, is_answered;
-    uint64_t due_ms;    /* 0: no timeout */
-    uint16_t undo_code; /* once the client of a gateway has left */
-    bool is_counted;    /* in blocked_clients.n */
-    bool has_waited;    /* its attempts name one key */
-    enum { END_NONE, END_NULL, END_ERROR } end; /* after the attempt */
+    uint64_t due_ms; /* 0: no timeout */
+    /* Replaces call.undo_code when the client has left its gateway. Until then
+     * nothing is put back, because the gateway can fetch the stored reply. */
+    uint16_t undo_code;
+    bool is_counted; /* in blocked_clients.n */
+    /* The client has had to wait, so each attempt names only the key that woke
+     * it. */
+    bool has_waited;
+    /* Whether a timeout (null) or CLIENT UNBLOCK has ended the wait. The reply
+     * is sent once no attempt is in progress. */
+    enum { END_NONE, END_NULL, END_ERROR } end;
 };
 
 static struct waiter_index *waiters_of(const struct core *s)
@@ -38,7 +45,8 @@ static struct waiter_index *waiters_of(const struct core *s)
     return &s->clients->blocked.waiters;
 }
 
-/* The state of the first request of a session; NULL: none, or answered. */
+/* The state of the session's first request, if that is an unanswered blocking
+ * command; else NULL. */
 static struct blocked *blocked_of(const struct session *session)
 {
     const struct request *r = session_first(session);
@@ -76,7 +84,8 @@ static struct blocking_supply supply_of(struct core *s,
     return blocking_supply(&env, q->kind, q->key->name, q->group);
 }
 
-/* For the reply that b would get while a queue has n elements. */
+/* Estimate the size of the reply that b would get from a key with n
+ * elements. */
 static uint64_t estimate_reply(const struct blocked *b,
                                const struct waiter_queue *q, uint64_t n)
 {
@@ -132,7 +141,9 @@ static void set_answered(struct blocked *b, bool is_answered)
     }
 }
 
-/* key NULL: any token may have been stored. */
+/* Record that a reply was stored under the ONCE token `key`, so that the
+ * waiters with that token fetch the reply. If key is NULL, this applies to all
+ * waiters with a token. */
 static void token_stored(struct core *s, const struct bytes *key)
 {
     const struct table *table = &s->clients->blocked.by_token;
@@ -179,7 +190,9 @@ static void release(struct request *r)
     free(r->ctx);
 }
 
-/* End an idle waiter if there is a reason. */
+/* End a waiter that has timed out or was unblocked, or whose node is shutting
+ * down. A waiter with an attempt in progress is left alone until the attempt
+ * ends. */
 static void end_if_due(struct blocked *b)
 {
     struct request *r = b->request;
@@ -241,8 +254,9 @@ void blocked_drained(struct core *s)
 
 /* ---- attempts ---- */
 
-/* Whether an error only says that the key has changed since the attempt was
- * sent. A waiter then goes on as if it had sent none. */
+/* Whether an attempt failed only because the key changed after the attempt was
+ * sent, for example to another type. The client does not get that error, but
+ * keeps waiting as if the attempt had found nothing. */
 static bool has_missed(const struct blocked *b, struct bytes reply)
 {
     static const char *const codes[] = {"-WRONGTYPE ", "-NOGROUP "};
@@ -256,7 +270,8 @@ static bool has_missed(const struct blocked *b, struct bytes reply)
     return false;
 }
 
-/* attempt_cb */
+/* Handle the reply of an attempt (an attempt_cb): deliver the elements or the
+ * error, or keep waiting if the attempt found nothing. */
 static void attempted(void *ctx, struct buffer *reply)
 {
     struct blocked *b = ctx;
@@ -290,7 +305,8 @@ static void attempted(void *ctx, struct buffer *reply)
     request_done(r);
 }
 
-/* bytes: see estimate_reply. */
+/* Send an attempt for b, and claim elements of q for it. `bytes` is the
+ * estimated size of the reply, which is reserved until the attempt ends. */
 static void send_attempt(struct blocked *b, struct waiter_queue *q,
                          uint64_t bytes, uint32_t argc,
                          const struct bytes *argv)
@@ -325,7 +341,8 @@ static void narrow(const struct waiter_place *place,
     b->has_waited = true;
 }
 
-/* Send the attempt of a waiter. bytes: see estimate_reply. */
+/* Wake a waiter that takes elements: send its attempt, for the key of this
+ * place only. `bytes` is the estimated size of the reply. */
 static void wake_taker(const struct waiter_place *place, uint64_t bytes)
 {
     struct blocking_narrowed call;
@@ -334,7 +351,8 @@ static void wake_taker(const struct waiter_place *place, uint64_t bytes)
     send_attempt(place->waiter->ctx, place->queue, bytes, call.argc, call.argv);
 }
 
-/* False: there is no memory for the reply, so the client goes on waiting. */
+/* Answer a waiting XREAD from the local store. Returns false if there is no
+ * memory for the reply; the client then keeps waiting. */
 static bool wake_reader(const struct waiter_place *place)
 {
     struct request *r = ((struct blocked *)place->waiter->ctx)->request;
@@ -355,8 +373,8 @@ static bool wake_reader(const struct waiter_place *place)
 
 enum outcome {
     SERVED,
-    INTERRUPTED, /* by the step budget */
-    DELAYED      /* by reply_space_admits */
+    INTERRUPTED, /* the work budget of this loop iteration is used up */
+    DELAYED      /* there is no memory for a reply yet */
 };
 
 static enum outcome serve_readers(struct core *s, struct waiter_queue *q)
@@ -448,7 +466,8 @@ static void serve_queue(struct core *s, struct waiter_queue *q)
     waiter_set_delayed(waiters_of(s), q, outcome == DELAYED);
 }
 
-/* The oldest delayed queue, if it may try again; else NULL. */
+/* The queue that has waited longest for reply memory, if it is time to try
+ * again; else NULL. */
 static struct waiter_queue *next_delayed(const struct core *s)
 {
     return reply_space_is_open(s) ? LIST_ITEM(waiters_of(s)->delayed.first,
@@ -469,7 +488,9 @@ static bool has_work(const struct core *s)
            may_serve(s);
 }
 
-/* An attempt in progress follows the token in the log, so it gets the reply. */
+/* Send an attempt for each waiter whose ONCE token may have a stored reply; the
+ * attempt returns that reply. A waiter whose attempt is already in progress
+ * needs no other: that attempt runs after the token was stored. */
 static void serve_answered(struct core *s)
 {
     const struct list *answered = &s->clients->blocked.answered;
@@ -498,7 +519,8 @@ void blocked_serve(struct core *s)
         if (k != NULL) {
             groups_check(s, k);
         } else if (q != NULL) {
-            waiter_set_delayed(x, q, false); /* it may return, as the last */
+            /* If the queue is delayed again, it goes to the end of the list. */
+            waiter_set_delayed(x, q, false);
             serve_queue(s, q);
         } else if ((q = waiter_take_marked(x)) != NULL) {
             serve_queue(s, q);
@@ -533,8 +555,9 @@ static void block(struct blocked *b)
     }
 }
 
-/* Send the command as it is if it would return elements or an error here.
- * Without memory for that reply, the client waits like any other. */
+/* Send the client's unchanged command as an attempt, if the local store shows
+ * that it would return elements or an error. Returns false if the client must
+ * wait, which includes having no memory for the reply. */
 static bool attempt_at_once(struct blocked *b)
 {
     struct request *r = b->request;
@@ -553,7 +576,8 @@ static bool attempt_at_once(struct blocked *b)
         if (q->kind == BLOCKING_GROUP && !is_gone) {
             waiter_set_served(q, &supply);
         }
-        /* A token may have a reply already. */
+        /* With ONCE, always send an attempt: an earlier try may have stored a
+         * reply under the token. */
         is_due =
             r->trial != NULL || is_gone || supply.state == BLOCKING_OTHER_TYPE;
         if (!is_due && !(may_claim(q, supply.n) && has_turn(b, q, supply.n))) {
@@ -571,8 +595,9 @@ static bool attempt_at_once(struct blocked *b)
     return false;
 }
 
-/* Give a gateway the ids that "$" stands for, so that a try on another node
- * skips no entry. They are the last arguments of XREAD. */
+/* Send the client's gateway this XREAD with each "$" replaced by the stream id
+ * that it means now. If the gateway repeats the command on another node, no
+ * entry is then skipped. The ids are the last arguments of XREAD. */
 static void report_positions(const struct blocked *b, struct command_env *env)
 {
     const struct request *r = b->request;
@@ -613,7 +638,7 @@ static void read_at_once(struct blocked *b)
     session_count_work(r, buffer_size(&r->reply));
     if (buffer_size(&r->reply) > 0 && buffer_data(&r->reply)[0] == '-') {
         buffer_clear(&r->reply);
-        return; /* it stays REQUEST_READY, for read_again */
+        return; /* r stays REQUEST_READY, so read_again runs next */
     }
     if (!attempt_is_empty(buffer_bytes(&r->reply))) {
         request_done(r);
@@ -632,7 +657,9 @@ static void read_at_once(struct blocked *b)
     block(b);
 }
 
-/* After an error, which may only say that the read needs pauses. */
+/* Run an XREAD again after its first run returned an error. If the error was
+ * that the read is too long, continue it as a long read; otherwise the client
+ * gets the error. */
 static bool read_again(struct request *r, struct command_env *env)
 {
     command_run(r->command, env, r->argc, r->argv, &r->session->output);
@@ -656,7 +683,8 @@ static bool confirmed(struct request *r)
     return true;
 }
 
-/* Give r its state and its places. NULL: it has been answered. */
+/* Allocate the state of the blocking command r, and add it to the queues of its
+ * keys. Returns NULL after answering r with an error. */
 static struct blocked *join(struct request *r, const struct blocking_call *call)
 {
     struct core *s = r->core;
@@ -673,7 +701,8 @@ static struct blocked *join(struct request *r, const struct blocking_call *call)
     b = malloc(sizeof *b);
     if (b != NULL) {
         *b = (struct blocked){.request = r, .call = *call};
-        /* With a token or a stamp, the next try gets the elements. */
+        /* With a ONCE token or a gateway's stamp, do not put popped elements
+         * back: the reply is stored, and a retry returns it. */
         b->undo_code = r->trial != NULL ? 0 : call->undo_code;
         b->call.undo_code = r->stamp.session != 0 ? 0 : b->undo_code;
         b->waiter = waiter_new(waiters_of(s), r->db, call, b);
@@ -684,7 +713,8 @@ static struct blocked *join(struct request *r, const struct blocking_call *call)
         return NULL;
     }
     if (call->timeout_ms > 0) {
-        /* The clock is truncated, and the reply must not be early. */
+        /* Add 1 ms, because the clock is rounded down and the timeout must not
+         * end early. Subtract the time already waited on other nodes. */
         b->due_ms =
             core_now_ms(s) + 1 +
             (call->timeout_ms > r->waited_ms ? call->timeout_ms - r->waited_ms
@@ -767,8 +797,10 @@ uint64_t blocked_deadline_ms(const struct core *s)
                                              : deadline;
 }
 
-/* Whether a queue has something for a waiter, which only lacks memory or time
- * so far. After a null, XREAD with $ would skip those entries. */
+/* Whether the key already has data for this waiter, which has not been woken
+ * only for lack of reply memory or of time in the loop. Such a waiter must not
+ * time out: after a null reply, the next XREAD with "$" would skip those
+ * entries. */
 static bool is_about_to_wake(struct core *s, const struct waiter_place *place)
 {
     const struct waiter_queue *q = place->queue;
@@ -785,7 +817,9 @@ static bool is_about_to_wake(struct core *s, const struct waiter_place *place)
     return stream_id_compare(supply_of(s, q).last_id, place->after) > 0;
 }
 
-/* A client must not get null while its key has an element for it. */
+/* At the timeout, send an attempt even if an older waiter of another node has
+ * the turn. A client must not get null while its key has an unclaimed
+ * element. */
 static void attempt_out_of_turn(struct blocked *b)
 {
     for (uint32_t i = 0; i < b->waiter->n_places && is_idle(b); i++) {
@@ -819,7 +853,7 @@ void blocked_timer(struct core *s)
     uint64_t now_ms = core_now_ms(s);
 
     reply_space_timer(s);
-    blocked_serve(s); /* elements that have arrived come first */
+    blocked_serve(s); /* deliver available elements before timing out */
     while (waiter_due_ms(waiters_of(s)) <= now_ms) {
         time_out(s, waiter_take_due(waiters_of(s))->ctx);
     }

@@ -1,29 +1,39 @@
 /* BLPOP and the other commands that wait for elements.
  *
- * A client waits on its own node (waiter.h), and the log has only its attempts
- * to take elements (attempt.h). The command begins when it is first in its
- * session. If a key has elements here, it sends an attempt; otherwise it passes
- * the read barrier and checks again. After that, each change of a key lets the
- * oldest waiters send attempts, at most one for each element. A waiter whose
- * attempt was empty keeps its place. XREAD reads the local state instead.
- * Older waiters of other nodes come first (turn.h).
+ * A blocked client, or "waiter", waits in a queue on its own node (waiter.h).
+ * Only its "attempts" are logged: writes that try to pop without waiting
+ * (attempt.h). The command begins when it is first in its session. If one of
+ * its keys has elements on this node, it sends an attempt; otherwise it waits
+ * for the read barrier and checks again. After that, each change of a key lets
+ * the oldest waiters send attempts, at most one for each element. A waiter
+ * whose attempt found nothing keeps its place. Older waiters on other nodes
+ * come first (turn.h). XREAD takes nothing, so it reads the local store
+ * instead.
  *
- * No wake-up is lost, by this invariant: if a queue has elements and a waiter
- * without an attempt, then it is marked, an attempt has a claim on it, it is
- * delayed by reply_space.h, or the waiter defers to a place of turn.h, which
- * ends in bounded time. The end of a claim or place marks the queue, and an
- * empty attempt marks all queues of its waiter.
+ * No wake-up is lost. If a key has elements, and its queue has a waiter without
+ * an attempt, then one of these holds, and each leads to the queue being
+ * served:
+ * - The queue is marked for blocked_serve.
+ * - An attempt has claimed the elements. Its end marks the queue; if it found
+ *   nothing, it marks all queues of its waiter.
+ * - The queue is delayed until there is memory for a reply (reply_space.h).
+ * - The waiter lets an older waiter of another node go first. That ends within
+ *   a bounded time, and marks the queue.
  *
  * Failure cases:
- * - A client repeats ONCE while its first try still waits, on any node: when
- *   one try stores the token, the others send an attempt, which returns that
- *   reply. So the client gets the element, and no try takes a second one.
- * - Timeout or CLIENT UNBLOCK during an attempt: its result comes first.
- * - Timeout while it defers: it sends an attempt, as the peer may have failed.
- * - Timeout while its queue is delayed: it waits on, and gets its elements.
- * - The input of the client ends, or the node shuts down: the connection is
+ * - A client repeats a command with ONCE while its first try still waits, on
+ *   any node: when one try has stored its reply under the token, the other
+ *   tries send an attempt, which returns that same reply. So the client gets
+ *   the element, and no try takes a second element.
+ * - Timeout or CLIENT UNBLOCK during an attempt: the client still gets the
+ *   elements that the attempt takes.
+ * - Timeout while another node's waiter has the turn: the client sends an
+ *   attempt anyway, because that node may have failed.
+ * - Timeout while the queue is delayed: the client keeps waiting, and gets its
+ *   elements.
+ * - The client closes its input, or the node shuts down: the connection is
  *   closed without a reply, and its later requests never run, as in Redis.
- * - This node cannot follow the log for request_timeout_ms: -CLUSTERDOWN.
+ * - This node cannot keep up with the log for request_timeout_ms: -CLUSTERDOWN.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_BLOCKED_H
@@ -38,33 +48,41 @@ enum { BLOCKED_CLAIMS_MAX = 256 }; /* attempts in progress for one queue */
 
 struct blocked_clients {
     struct waiter_index waiters;
-    uint64_t n;            /* in REQUEST_BLOCKED */
+    uint64_t n;            /* clients in REQUEST_BLOCKED */
     struct table by_token; /* the waiters with ONCE */
-    struct list answered;  /* those whose token may have got a reply */
+    /* Waiters for whose ONCE token another try may have stored a reply. */
+    struct list answered;
 };
 
 extern const struct handler blocked_handler;
 
-/* Whether a checked call needs blocked_handler. */
+/* Whether a command may block, and so needs blocked_handler. Its arguments must
+ * have been checked. */
 bool blocked_may_wait(const struct command *command, uint32_t argc,
                       const struct bytes *argv);
-/* Whether the first request of a session is such a call, and not answered. */
+/* Whether the session's first request is an unanswered blocking command. */
 bool blocked_is_waiting(const struct session *session);
-/* CLIENT UNBLOCK. False: the session is not blocked. */
+/* Execute CLIENT UNBLOCK on a session. Returns false if it is not blocked. */
 bool blocked_unblock(struct session *session, bool with_error);
-/* The input of a session has ended, or it is being closed. */
+/* End the session's blocking command, because the client has closed its input
+ * or the session is being closed. Popped elements that were not delivered are
+ * put back. */
 void blocked_end_session(struct session *session);
 
-/* As store_touch_cb. */
+/* Record that a key has changed, so that blocked_serve checks its waiters. The
+ * arguments are those of store_touch_cb. */
 void blocked_touched(struct core *s, unsigned db, const struct bytes *key,
                      bool present);
-/* This node has not followed the log for too long. */
+/* Answer the waiting clients with -CLUSTERDOWN, because this node has not kept
+ * up with the leader's log for too long. */
 void blocked_give_up(struct core *s);
-/* The node shuts down. */
+/* Close the connections of the waiting clients, because the node is shutting
+ * down. */
 void blocked_drained(struct core *s);
-/* Serve the waiters of changed keys; for core_bind. */
+/* Serve the clients that wait for keys that have changed. advance_all calls
+ * this through core.serve. */
 void blocked_serve(struct core *s);
-/* Call blocked_timer, and then advance_all, at this time. */
+/* When blocked_timer must be called next, followed by advance_all. */
 uint64_t blocked_deadline_ms(const struct core *s);
 void blocked_timer(struct core *s);
 

@@ -1,6 +1,7 @@
-/* The answer to NUMSUB is a u64 for each channel. That to CHANNELS and NUMPAT
- * is: u64 number of names | u64 1 if they follow, 0 if they are too many | for
- * each: u64 size, name. */
+/* The answers that nodes send each other:
+ * - NUMSUB: a u64 count for each channel.
+ * - CHANNELS, NUMPAT: u64 number of names | u64 1 if the names follow, 0 if
+ *   there are too many to list | for each name: u64 size, name. */
 #include "node/client/census.h"
 
 #include <stdlib.h>
@@ -13,8 +14,10 @@
 #include "node/session/queue.h"
 
 enum {
-    ROUND_BYTES = SURVEY_QUESTION_BYTES_MAX / 2, /* of the names in a round */
-    NAME_STEPS = 4 * SERVICE_ARGUMENT_STEPS      /* to find or merge a name */
+    /* Limit of the total size of the channel names in one question to the
+     * peers. */
+    ROUND_BYTES = SURVEY_QUESTION_BYTES_MAX / 2,
+    NAME_STEPS = 4 * SERVICE_ARGUMENT_STEPS /* to find or merge a name */
 };
 
 static bool counts_subscribers(const struct bytes *argv)
@@ -125,7 +128,9 @@ static void begin_round(struct census *c)
     size_t bytes = 0;
 
     if (c->first > 2) {
-        replica_expect_stall(r->core->replica); /* a large reply may double */
+        /* The reply buffer is large by now, and growing it may block the
+         * loop. */
+        replica_expect_stall(r->core->replica);
     }
     while (c->first + c->n < r->argc && c->n < CHANNEL_STEP &&
            bytes < ROUND_BYTES) {
@@ -189,7 +194,9 @@ struct merge {
     uint64_t n_names;
     bool is_incomplete;
     size_t n_merged; /* bytes of `names` */
-    /* The distinct ones: a hash set of 1 + their offset, and as a reply. */
+    /* The names without duplicates. `set` is a hash set whose values are 1 +
+     * the offset of a name in `names`; `distinct` has them encoded for the
+     * reply. */
     uint32_t *set;
     uint64_t set_size, n_distinct;
     struct buffer distinct;
@@ -236,7 +243,8 @@ static void merge_next(struct merge *m)
     core_spend(m->survey.operation.request->core, NAME_STEPS + name.size);
 }
 
-/* False: the step budget has interrupted it. */
+/* Remove duplicates from the collected names. Returns false if the work budget
+ * of this loop iteration ran out first; call it again later. */
 static bool merge_some(struct merge *m)
 {
     struct request *r = m->survey.operation.request;

@@ -1,7 +1,9 @@
-/* PUBSUB: the channels and subscribers in the scope of a client (scope.h).
+/* The command PUBSUB across nodes: it counts the channels and subscribers of
+ * all nodes that the client's scope covers (scope.h).
  *
- * NUMSUB counts CHANNEL_STEP channels at a time, on all nodes. The lists of
- * channels and patterns are merged in steps too.
+ * NUMSUB asks all nodes about CHANNEL_STEP channels at a time. The nodes' lists
+ * of channels and patterns are also merged in steps, so that the event loop is
+ * not blocked.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_CENSUS_H
@@ -11,7 +13,8 @@
 
 extern const struct handler census_handler;
 
-/* Answer a checked PUBSUB of a peer. */
+/* Write this node's part of the answer to a PUBSUB command that a peer has
+ * sent. The arguments have been checked. */
 void census_answer(struct core *s, uint32_t argc, const struct bytes *argv,
                    struct buffer *answer);
 

@@ -11,11 +11,14 @@
 #include "node/session/reply.h"
 
 enum {
-    /* A page ends with the revision that exceeds one of these. */
+    /* A "page" is one reply of CHANGES. It ends after the revision with which
+     * it exceeds this size or this amount of work. */
     PAGE_BYTES = 1024 * 1024,
     PAGE_STEPS = SERVICE_STEP_BUDGET / 4,
     VISIT_STEPS = 8,
-    TIMEOUT_GRAIN_MS = 10 /* each timeout visits all operations */
+    /* Timeouts are rounded up to a multiple of this, so that many fall due
+     * together: each timer event visits all operations. */
+    TIMEOUT_GRAIN_MS = 10
 };
 
 struct watcher {
@@ -46,7 +49,9 @@ static bool matches(const struct changes_call *call, unsigned db,
 
 /* ---- pages ---- */
 
-/* Null, unless the key is a string that has not changed since. */
+/* Write the value for WITHVALUES. The feed has no values, so this is the key's
+ * current value if the key is a string that has not changed since c; else
+ * null. */
 static void put_value(struct store *store, const struct feed_change *c,
                       struct buffer *out)
 {
@@ -76,7 +81,9 @@ static void put_change(struct store *store, const struct feed_change *c,
     }
 }
 
-/* The user is that of the arrival, even if RESET has ended the login since. */
+/* Whether the client's user may read the changed key. A request of the default
+ * user has changes_handler and sees all keys. For other users, the rights at
+ * the request's arrival still apply if RESET has since ended the login. */
 static bool may_see(const struct request *r, const struct feed_change *c,
                     uint64_t *n_steps)
 {
@@ -90,8 +97,9 @@ static bool may_see(const struct request *r, const struct feed_change *c,
     return allowed;
 }
 
-/* Write the changes of a page, and advance call->after. Returns their number;
- * UINT64_MAX: those of one revision exceed the limit of a reply or of time. */
+/* Write the changes for one reply, and advance call->after past them. Returns
+ * their number, or UINT64_MAX if the changes of a single revision exceed the
+ * limit of reply size or of work. */
 static uint64_t put_changes(const struct request *r, struct changes_call *call,
                             struct buffer *out)
 {
@@ -125,7 +133,8 @@ static uint64_t put_changes(const struct request *r, struct changes_call *call,
     return n;
 }
 
-/* Write the reply. False: there is nothing yet, and may_wait. */
+/* Write the reply to CHANGES. If there are no matching changes yet and may_wait
+ * is set, write nothing and return false. */
 static bool put_page(struct request *r, struct changes_call *call,
                      bool may_wait)
 {
@@ -183,7 +192,8 @@ static void make_idle(struct watcher *w)
     w->state = WATCHER_IDLE;
 }
 
-/* seen: the revision through which nothing has matched; 0: unknown. */
+/* Queue a waiting watcher for changes_serve. No change up to revision `seen`
+ * matches its prefix, so it continues from there; 0 if that is not known. */
 static void wake(struct watcher *w, uint64_t seen)
 {
     if (w->state == WATCHER_WAITING) {
@@ -203,7 +213,9 @@ static bool is_due(const struct watcher *w)
            (w->due_ms != 0 && core_now_ms(r->core) >= w->due_ms);
 }
 
-/* The store may be in the middle of an entry, so the feed says what is seen. */
+/* Wake the watcher if its wait is over. Its position is taken from the feed,
+ * not the store, which may be in the middle of an entry. The newest revision is
+ * not skipped, because it may be incomplete. */
 static void poll_watcher(struct operation *o)
 {
     struct watcher *w = (struct watcher *)o;
@@ -211,7 +223,9 @@ static void poll_watcher(struct operation *o)
 
     if (is_due(w)) {
         wake(w, newest > 0 ? newest - 1 : 0);
-        operation_due(o, UINT64_MAX); /* it may have to wait for the store */
+        /* No more polls: changes_serve answers it, possibly only after paused
+         * work on the store has ended. */
+        operation_due(o, UINT64_MAX);
     } else if (w->due_ms != 0) {
         operation_due(o, w->due_ms);
     }
@@ -256,8 +270,9 @@ bool changes_have_work(const struct core *s)
            machine_is_committed(s->machine);
 }
 
-/* Only the page shows its size. Without memory for it, it is made again later.
- */
+/* Build a woken watcher's reply, or let it wait again if nothing matches. The
+ * size of the reply is known only once it is built. If there is no memory for
+ * it then, it is discarded and built again later. */
 static void serve(struct core *s, struct watcher *w)
 {
     struct request *r = w->operation.request;
@@ -290,7 +305,8 @@ void changes_serve(struct core *s)
     }
 }
 
-/* Wake the watchers that a change may concern; reset NULL: all. */
+/* Wake the watchers of the database that `reset` has cleared or replaced. If
+ * reset is NULL, wake the watchers of all databases. */
 static void wake_all(struct core *s, const struct feed_change *reset)
 {
     for (struct operation *o = operation_find(s, NULL, poll_watcher); o != NULL;

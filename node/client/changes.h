@@ -1,7 +1,10 @@
-/* CHANGES: a linearizable read of the feed (feed.h), which may wait.
+/* The command CHANGES: a linearizable read of the recent changes of keys
+ * (feed.h), which can wait for the next change.
  *
- * A watcher that waits is found by the start of its prefix. It has seen all
- * that matches, so it can skip what the feed drops meanwhile.
+ * A "watcher" is a client that waits in CHANGES. Watchers are found by a hash
+ * of the first bytes of their key prefix. A waiting watcher has seen every
+ * change that matches its prefix, so it misses nothing if the feed drops older
+ * changes while it waits.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_CHANGES_H
@@ -13,12 +16,13 @@
 
 enum { CHANGES_HEAD_MAX = 256 }; /* bytes of a prefix that are hashed */
 
-/* Of all sessions. */
+/* The state of CHANGES that all sessions share. */
 struct changes {
     struct feed feed;
-    uint64_t newest; /* revision in the feed; 0: none */
+    uint64_t newest; /* the latest revision in the feed; 0: none */
     struct table waiting;
-    uint32_t n_by_head[CHANGES_HEAD_MAX + 1]; /* waiting, by that size */
+    /* The number of waiting watchers for each length of hashed prefix. */
+    uint32_t n_by_head[CHANGES_HEAD_MAX + 1];
     struct list woken;
     struct list delayed; /* woken, but without memory for their replies */
 };
@@ -27,18 +31,22 @@ extern const struct handler changes_handler;
 
 /* Whether the first request of a session waits for changes. */
 bool changes_is_waiting(const struct session *session);
-/* Answer it now, as the input of the session has ended. */
+/* Answer the session's waiting CHANGES without further waiting, because the
+ * client has closed its input. */
 void changes_end_session(struct session *session);
 
-/* As store_touch_cb. */
+/* Add a changed key to the feed, and wake the watchers whose prefix matches.
+ * The arguments are those of store_touch_cb. */
 void changes_touched(struct core *s, unsigned db, const struct bytes *key,
                      bool present);
-/* A snapshot has replaced the store. */
+/* Clear the feed and wake all watchers, because a snapshot has replaced the
+ * store. */
 void changes_installed(struct core *s);
 /* Whether changes_serve can answer a watcher. */
 bool changes_have_work(const struct core *s);
 void changes_serve(struct core *s);
-/* This node has not followed the log for too long. */
+/* Answer all watchers with -CLUSTERDOWN, because this node has not kept up with
+ * the leader's log for too long. */
 void changes_give_up(struct core *s);
 void changes_close(struct core *s);
 

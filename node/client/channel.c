@@ -90,7 +90,8 @@ static uint64_t pair_hash(const struct session *session,
     return checksum(&session->id, sizeof session->id, c->link.hash);
 }
 
-/* As if no other session shared the channel. */
+/* The memory that a session is charged for one subscription. It includes the
+ * channel, even if other sessions share that channel. */
 static uint64_t memory_of(struct bytes name)
 {
     return sizeof(struct subscription) + sizeof(struct channel) +
@@ -151,7 +152,9 @@ bool channel_has_space(const struct session *session, enum channel_kind kind,
     return true;
 }
 
-/* The new subscription is for Sentinel. NULL: no memory. */
+/* Create a subscription. It starts with is_for_sentinel set, and
+ * channel_subscribe clears that for a normal subscription. Returns NULL if
+ * there is no memory. */
 static struct subscription *add(struct session *session, enum channel_kind kind,
                                 struct bytes name)
 {

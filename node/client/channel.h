@@ -1,7 +1,9 @@
 /* Which sessions of this node have subscribed to which channels and patterns.
  *
- * A delivery may pause while it visits them, and sessions may leave meanwhile.
- * So it pins its channel, and keeps its position in the index.
+ * The delivery of a message may pause between two subscribers, and clients may
+ * unsubscribe during the pause. So a delivery "pins" its channel, which keeps
+ * the channel allocated, and stores its position in struct channel_index, where
+ * channel_unsubscribe can update it.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_CHANNEL_H
@@ -12,17 +14,21 @@
 
 struct session;
 
-enum { CHANNEL_STEP = 4096 }; /* subscriptions that change without a pause */
+/* At most this many subscriptions are added or removed at once, before other
+ * work gets a turn. */
+enum { CHANNEL_STEP = 4096 };
 
-/* It exists while it has subscriptions or is pinned. */
+/* A channel or pattern. It exists while it has subscriptions or is pinned. */
 struct channel {
     struct table_link link;
     struct list_link kind_link;
     enum channel_kind kind;
     struct list subscriptions; /* oldest first */
-    uint64_t n;                /* of them */
-    uint64_t n_shared;         /* of them, see scope_is_shared */
-    struct bytes name;         /* in the same allocation */
+    uint64_t n;                /* number of subscriptions */
+    /* Subscriptions of clients that other nodes count too; see
+     * scope_is_shared. */
+    uint64_t n_shared;
+    struct bytes name; /* in the same allocation */
 };
 
 struct subscription {
@@ -30,14 +36,15 @@ struct subscription {
     struct list_link channel_link, session_link;
     struct channel *channel;
     struct session *session;
-    bool is_for_sentinel; /* see channels_are_for_sentinel */
+    /* Receives only this node's Sentinel events, not published messages. */
+    bool is_for_sentinel;
 };
 
-/* Of a session. A zeroed one is empty. */
+/* The subscriptions of one session. A zeroed struct has none. */
 struct subscriber {
     struct list subscriptions[CHANNEL_KINDS]; /* oldest first */
     uint64_t n[CHANNEL_KINDS];
-    uint64_t n_listening; /* those that are not for Sentinel */
+    uint64_t n_listening; /* subscriptions without is_for_sentinel */
     uint64_t bytes;       /* included in stats.transaction_bytes */
     struct list_link closed_link;
 };
@@ -51,29 +58,34 @@ struct channel_index {
     uint64_t n_listeners;   /* subscribers with n_listening > 0 */
     struct list closed;     /* see channel_free_client */
     struct channel *pinned; /* or NULL */
-    struct list_link *next; /* of its subscriptions to visit; NULL: none */
+    /* The next subscription of `pinned` to visit; NULL: none. */
+    struct list_link *next;
 };
 
-/* NULL: there is none. */
+/* These two return NULL if there is no such channel or subscription. */
 struct channel *channel_find(const struct channel_index *x,
                              enum channel_kind kind, struct bytes name);
 struct subscription *channel_subscription(const struct session *session,
                                           enum channel_kind kind,
                                           struct bytes name);
-/* Whether the memory for clients allows subscriptions to all of these. */
+/* Whether the memory limit for clients lets the session subscribe to all n
+ * names. */
 bool channel_has_space(const struct session *session, enum channel_kind kind,
                        uint32_t n, const struct bytes *names);
-/* Add a subscription unless it exists; then it can only cease to be for
- * Sentinel. False: the memory for clients is used up. */
+/* Subscribe the session to a channel or pattern. If the subscription exists,
+ * the only possible change is from a Sentinel subscription to a normal one.
+ * Returns false if the memory for clients is used up. */
 bool channel_subscribe(struct session *session, enum channel_kind kind,
                        struct bytes name, bool is_for_sentinel);
 void channel_unsubscribe(struct subscription *subscription);
 /* End at most CHANNEL_STEP subscriptions. Returns whether none is left. */
 bool channel_unsubscribe_some(struct session *session);
-/* End the subscriptions of a closed session, and free its client. One with more
- * than CHANNEL_STEP remains in `closed`. */
+/* End the subscriptions of a closed session, and free its struct client. A
+ * client with more than CHANNEL_STEP subscriptions is put on the list `closed`,
+ * and freed in steps by channel_continue_closed. */
 void channel_free_client(struct session *session);
-/* Continue that for the first one in `closed`. False: there is none. */
+/* Remove up to CHANNEL_STEP more subscriptions of the first client in `closed`,
+ * and free it if none remain. Returns false if the list is empty. */
 bool channel_continue_closed(struct channel_index *x);
 
 static inline uint64_t subscriber_count(const struct subscriber *s)
@@ -81,10 +93,11 @@ static inline uint64_t subscriber_count(const struct subscriber *s)
     return s->n[CHANNEL_PLAIN] + s->n[CHANNEL_PATTERN] + s->n[CHANNEL_SHARD];
 }
 
-/* Begin to visit the subscriptions of a channel, and end the last visit. NULL:
- * only end it. */
+/* Start iterating over the subscriptions of `channel`, which stays allocated
+ * until the next call. This ends the previous iteration; pass NULL to do only
+ * that. */
 void channel_pin(struct channel_index *x, struct channel *channel);
-/* The next one; NULL: there is none. */
+/* The next subscription of the pinned channel; NULL at the end. */
 struct subscription *channel_visit(struct channel_index *x);
 
 #endif

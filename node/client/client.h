@@ -1,6 +1,6 @@
 /* A client: a session with its login, transaction, watches and subscriptions.
- * Every session is the first member of one. Each part is changed only by the
- * file whose header declares it.
+ * Every struct session is the first member of a struct client. Each member is
+ * changed only by the file whose header declares its type.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_CLIENT_H
@@ -65,8 +65,9 @@ static inline struct client *client_of(const struct session *session)
     return (struct client *)(uintptr_t)session;
 }
 
-/* The id that clients see. Each node has a range of 10^12, so ids are unique in
- * the cluster. Up to node 9,000, a double holds them exactly. */
+/* The id that CLIENT ID and CLIENT LIST show. Each node has its own range of
+ * 10^12 ids, so ids are unique in the cluster. For node numbers up to 9,000, an
+ * id fits exactly into a double, as JavaScript and Lua clients need. */
 static inline uint64_t client_id(const struct session *session)
 {
     uint64_t number = member_number(session->core->self_id);

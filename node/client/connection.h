@@ -6,7 +6,7 @@
 
 #include "node/session/request.h"
 
-/* Answers these commands when they arrive. */
+/* Answers SELECT, QUIT, READONLY and READWRITE as soon as they arrive. */
 extern const struct handler connection_handler;
 
 /* Execute HELLO, RESET, QUIT, SELECT, READONLY, READWRITE or CLIENT, already
@@ -14,12 +14,14 @@ extern const struct handler connection_handler;
 void session_client(struct session *session, const struct command *command,
                     uint32_t argc, const struct bytes *argv,
                     struct buffer *reply);
-/* Whether a CLIENT command searches the list of clients. */
+/* Whether a CLIENT subcommand looks through all clients, as LIST, KILL and
+ * UNBLOCK do. */
 bool session_client_searches(const struct bytes *argv);
 
-/* The part of this node in CLIENT LIST, KILL and UNBLOCK, already checked.
- * caller NULL: it is on another node, so only shared clients count (scope.h).
- * The last two return the number of clients. */
+/* Run a checked CLIENT LIST, KILL or UNBLOCK on the clients of this node.
+ * `caller` is NULL if the command came from another node; it then covers only
+ * the shared clients (scope.h). The last two functions return the number of
+ * clients affected. */
 void connection_list(struct core *s, const struct session *caller,
                      uint32_t argc, const struct bytes *argv,
                      struct buffer *text);
@@ -27,7 +29,8 @@ uint64_t connection_kill(struct core *s, const struct session *caller,
                          uint32_t argc, const struct bytes *argv);
 uint64_t connection_unblock(struct core *s, const struct session *caller,
                             uint32_t argc, const struct bytes *argv);
-/* False after writing an error reply: CLIENT KILL names an unknown user. */
+/* Check the filters of CLIENT KILL. If they name an unknown user, write an
+ * error reply and return false. */
 bool connection_may_kill(struct core *s, uint32_t argc,
                          const struct bytes *argv, struct buffer *reply);
 /* Write the replies of LIST and KILL. */

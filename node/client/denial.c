@@ -16,7 +16,7 @@ struct text {
     uint8_t data[DENIAL_TEXT_MAX];
 };
 
-/* What equal refusals share. */
+/* The fields that must match for two refusals to share an entry. */
 struct cause {
     const char *reason;
     bool is_in_multi;

@@ -1,7 +1,8 @@
 /* ACL LOG: the last refused logins and commands of this node's clients.
  *
- * As in Redis, a refusal that equals one of the last DENIAL_GROUPED within a
- * minute only updates that entry. Texts are truncated, so the size is fixed.
+ * As in Redis, a refusal that equals one of the last DENIAL_GROUPED entries,
+ * and comes within a minute of it, only updates that entry. Texts are
+ * truncated, so every entry has the same size.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_DENIAL_H
@@ -11,14 +12,14 @@
 
 enum { DENIALS_MAX = 128, DENIAL_GROUPED = 10, DENIAL_TEXT_MAX = 128 };
 
-/* A zeroed one is empty. */
+/* A zeroed struct is an empty log. */
 struct denial_log {
     struct list entries; /* newest first */
     uint64_t n, next_id;
 };
 
-/* reason: "auth", "command", "key" or "channel"; retained. The others are
- * borrowed. */
+/* Record a refusal. `reason` is "auth", "command", "key" or "channel", and is
+ * retained. `object` (what was refused) and `user` are borrowed. */
 void denial_add(const struct session *session, const char *reason,
                 struct bytes object, struct bytes user);
 /* Execute ACL LOG. */

@@ -4,8 +4,9 @@
 
 #include "node/resp/resp.h"
 
-/* A Sentinel of Redis also has ACL and SHUTDOWN. Here they would act on the
- * node with the data, which their sender does not expect. */
+/* Whether a Sentinel port offers the command. Redis Sentinel also has ACL and
+ * SHUTDOWN. They are left out because here they would act on the node that
+ * holds the data, which a client of a Sentinel does not expect. */
 static bool is_of_sentinel(const struct command *c)
 {
     switch (c->code) {
@@ -29,7 +30,9 @@ static bool is_of_sentinel(const struct command *c)
     }
 }
 
-/* A standalone Redis lists CLUSTER, although it refuses each call. */
+/* Whether the command is unknown on a port with this face. CLUSTER is known on
+ * a standalone port, because a standalone Redis lists it too, although it
+ * refuses each call. */
 static bool lacks(enum face face, const struct command *c)
 {
     return c != NULL &&
@@ -54,7 +57,8 @@ bool face_refuses(enum face face, uint32_t argc, const struct bytes *argv,
                           "instances.");
     } else if (face == FACE_DEFAULT && c->code == COMMAND_CODE_SENTINEL &&
                command_is(argv[1], "FAILOVER")) {
-        /* Users of this port have the right to SENTINEL to find the leader. */
+        /* Applications use SENTINEL on this port to find the leader, so that
+         * right must not let them force a failover. */
         resp_error(reply,
                    "ERR SENTINEL FAILOVER needs the port of "
                    "--listen-sentinel; or use CONCORDKV LEADER TRANSFER");
@@ -74,7 +78,8 @@ static struct bytes after_line(struct bytes text)
                        end != NULL ? (size_t)(end + 1 - text.data) : text.size);
 }
 
-/* The command whose name is the item, or its first element; else NULL. */
+/* The command that an item of COMMAND's reply describes; NULL if unknown. The
+ * item is the command's name, or an array that begins with the name. */
 static const struct command *command_of_item(struct bytes item)
 {
     struct bytes name =

@@ -3,11 +3,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Small, because a search reads a chunk from its start. */
+/* Chunks are small, because feed_seek scans a chunk from its start. */
 enum { CHUNK_BYTES = 4096 };
 
-/* A change is: varint revision - first | u8 event + 4 * database |
- * varint size, key. */
+/* Each change is encoded in `data` as: varint (revision - first) | u8 (event +
+ * 4 * database) | varint key size | key. */
 struct chunk {
     struct list_link link;
     uint64_t first, last; /* revisions */
@@ -81,7 +81,8 @@ void feed_clear(struct feed *f)
     f->oldest = 0;
 }
 
-/* An entry often changes one key several times in a row. */
+/* Whether the change equals the newest change in the chunk, and so need not be
+ * stored. One log entry often changes the same key several times in a row. */
 static bool repeats(const struct chunk *c, const struct feed_change *change)
 {
     struct feed_cursor at = {&c->link, c->newest};

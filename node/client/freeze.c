@@ -2,8 +2,12 @@
 
 enum {
     LENGTH_MS_MIN = 500,
-    BACKLOG_MS = 500,          /* to accept the connections that have waited */
-    MEMORY_MS = 10 * 60 * 1000 /* then a shorter freeze replaces a longer one */
+    /* A connection accepted within this time after a freeze may have waited in
+     * the listen backlog during the freeze. */
+    BACKLOG_MS = 500,
+    /* The longest freeze is kept, until no freeze has occurred for this
+     * long. */
+    MEMORY_MS = 10 * 60 * 1000
 };
 
 void freeze_note_running(struct freeze *f, uint64_t now_ms)
@@ -22,7 +26,9 @@ void freeze_note_running(struct freeze *f, uint64_t now_ms)
 uint64_t freeze_delay_ms(const struct freeze *f, uint64_t opened_ms,
                          uint64_t now_ms)
 {
-    struct freeze current = *f; /* one may have ended in this iteration */
+    /* A freeze may have ended in this loop iteration without being recorded
+     * yet, so record it in a copy. */
+    struct freeze current = *f;
 
     freeze_note_running(&current, now_ms);
     return opened_ms <= current.end_ms + BACKLOG_MS ? current.length_ms : 0;

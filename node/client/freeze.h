@@ -1,7 +1,8 @@
-/* Notices that this process did not run for a while, as when it was frozen.
+/* Detects that this process did not run for a while, for example because it or
+ * its virtual machine was suspended.
  *
- * What the process reads afterwards may have waited in a socket for that long.
- * Meanwhile, its sender may have given up or turned to another node.
+ * A request that the process reads afterwards may have waited in a socket for
+ * that long. Its sender may have given up by then, or sent it to another node.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_FREEZE_H
@@ -14,7 +15,8 @@ struct freeze {
     uint64_t length_ms, end_ms;
 };
 
-/* The loop runs at this time. Call it at least every REPLICA_TICK_MS. */
+/* Record that the event loop is running at now_ms. Call it at least every
+ * REPLICA_TICK_MS; a long gap between two calls counts as a freeze. */
 void freeze_note_running(struct freeze *f, uint64_t now_ms);
 /* The length of a freeze that may have delayed the input of a connection which
  * was opened at opened_ms; 0: there was none. */

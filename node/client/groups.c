@@ -20,7 +20,8 @@ void groups_check(struct core *s, struct waiter_key *k)
     waiter_mark_groups(waiters_of(s), k, &now);
 }
 
-/* A transaction may have selected any database. */
+/* Mark the group's queue in every database, because a transaction may have
+ * selected any database before the command. */
 static void mark_group(struct core *s, struct bytes key, struct bytes group)
 {
     for (unsigned db = 0; db < STORE_DATABASES; db++) {
@@ -28,8 +29,10 @@ static void mark_group(struct core *s, struct bytes key, struct bytes group)
     }
 }
 
-/* proposal_visit_cb. XGROUP can wake a group without a new entry. And after
- * XREADGROUP, the waiter whose turn it was may have nothing left to take. */
+/* Mark the groups that one applied command affects (a proposal_visit_cb).
+ * XGROUP can give a group entries to read although the stream is unchanged.
+ * XREADGROUP may take the entries that another node's waiter had the turn for,
+ * so the local waiters need not wait for that waiter any longer. */
 static void note_command(void *ctx, const struct command *c, uint32_t argc,
                          const struct bytes *argv)
 {

@@ -1,8 +1,10 @@
-/* Finds the consumer groups whose waiters a write may wake (waiter.h), in a
- * time that does not depend on the number of the other groups.
+/* Decides which clients blocked in XREADGROUP must be checked after a write. It
+ * marks their queues (waiter.h), in a time that does not depend on how many
+ * other consumer groups have waiters.
  *
- * The state of a key shows a new entry or another stream. A change of one group
- * shows only in the command that makes it.
+ * The key's state shows whether the stream has a new entry or was replaced. A
+ * change of a single group, as by XGROUP SETID, does not show there, so it is
+ * found by inspecting the applied command.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_GROUPS_H
@@ -12,9 +14,11 @@ struct core;
 struct proposal;
 struct waiter_key;
 
-/* Mark the groups of a changed key, if its state concerns them. */
+/* Mark the queues of a changed key's consumer groups, if the stream has a new
+ * entry, or was replaced or deleted. */
 void groups_check(struct core *s, struct waiter_key *k);
-/* Mark the groups that an applied entry names. p may be NULL. */
+/* Mark the queues of the consumer groups that the commands of an applied entry
+ * name. p may be NULL. */
 void groups_applied(struct core *s, const struct proposal *p);
 
 #endif

@@ -1,4 +1,6 @@
-/* Commands that the node answers from its own state, also in a transaction.
+/* Commands that a node answers from its own state, such as INFO. Inside MULTI,
+ * such a command is not logged: it is queued here, and runs when EXEC is
+ * answered.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_LOCAL_H
@@ -10,14 +12,16 @@
 /* For each command with COMMAND_LOCAL that has no other handler. */
 extern const struct handler local_handler;
 
-/* The bytes that a queued command takes. */
+/* The memory that queued_local_add needs for a command. */
 size_t queued_local_size(uint32_t argc, const struct bytes *argv);
-/* Add a copy of a command with COMMAND_AFTER_EXEC to a list. position: of its
- * reply in that of EXEC. Returns NULL, or the error. */
+/* Append a copy of a command with COMMAND_AFTER_EXEC to `locals`. `position` is
+ * the index of its reply in the array that EXEC returns. Returns NULL on
+ * success, or the text of an error. */
 const char *queued_local_add(struct list *locals, uint32_t position,
                              const struct command *command, uint32_t argc,
                              const struct bytes *argv);
-/* Complete the array that exec has appended at this offset of the output. */
+/* Run the queued commands, and put their replies into the array that EXEC has
+ * written to the output at offset `from`. */
 void queued_locals_run(const struct list *locals, const struct request *exec,
                        size_t from);
 void queued_locals_free(struct list *locals);

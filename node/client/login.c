@@ -1,5 +1,6 @@
-/* A login is the gate of its session. It begins when it is first, passes the
- * read barrier unless its user is the default one, and is then answered. */
+/* While a login is unanswered, its session accepts no further commands. The
+ * login begins when it is first in the session. It waits for the read barrier,
+ * so that it sees the current users, unless it is for the default user. */
 #include "node/client/login.h"
 
 #include "node/client/client.h"
@@ -8,8 +9,8 @@
 #include "node/resp/resp.h"
 #include "node/session/queue.h"
 
-/* The position of the password in a login, else 0. Unless it is 1, the name of
- * the user is before it. */
+/* The index of the password in argv if the command is a login; else 0. If the
+ * index is above 1, the argument before it is the user name. */
 static uint32_t find_password(uint32_t argc, const struct bytes *argv)
 {
     if (argc > 0 && command_is(argv[0], "AUTH")) {
@@ -29,8 +30,10 @@ static bool is_login(uint32_t argc, const struct bytes *argv)
     return find_password(argc, argv) > 0;
 }
 
-/* The first request decides, so that AUTH as the default user needs no leader.
- * The login is an AUTH without arguments and without a reply. */
+/* The certificate is used at the first request, not when the client connects.
+ * If that request is itself a login, the certificate is ignored, so AUTH as the
+ * default user works without a leader. Otherwise an AUTH without arguments is
+ * queued, which normally sends no reply. */
 void login_use_certificate(struct session *session, uint32_t argc,
                            const struct bytes *argv)
 {
@@ -97,7 +100,9 @@ static bool confirmed(struct request *r)
 static void delivered(const struct request *r, size_t from)
 {
     (void)from;
-    /* The error of a login by certificate answers the first request. */
+    /* If the certificate is still set, its login has ended with an error, such
+     * as a timeout. The client takes that error as the reply to its first
+     * request, so close the connection. */
     if (client_of(r->session)->login.certificate[0] != '\0') {
         session_set_ending(r->session);
     }

@@ -1,5 +1,5 @@
-/* AUTH, HELLO and RESET, logins by certificate, and the effect of changed users
- * on sessions. access.h states the guarantees.
+/* AUTH, HELLO and RESET, logins by TLS certificate, and what happens to
+ * sessions when their user is changed. access.h states the guarantees.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_LOGIN_H
@@ -10,11 +10,13 @@
 extern const struct handler login_handler;       /* AUTH and HELLO */
 extern const struct handler login_reset_handler; /* RESET */
 
-/* Before a request: queue the login by a certificate if it is due. */
+/* Call this before each request. If the client presented a TLS certificate that
+ * has not been used yet, queue a login as the certificate's user ahead of the
+ * request. */
 void login_use_certificate(struct session *session, uint32_t argc,
                            const struct bytes *argv);
-/* Apply changes of the store's users to the sessions. replaced: as for
- * access_update_users. */
+/* Update the sessions after the stored users have changed. `replaced`: a
+ * snapshot has replaced all users; see access_update_users. */
 void login_users_changed(struct core *s, bool replaced);
 
 #endif

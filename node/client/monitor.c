@@ -7,7 +7,8 @@
 #include "node/resp/resp.h"
 #include "node/session/queue.h"
 
-/* As Redis writes it, in double quotes and without line breaks. */
+/* Append a space and the text as Redis's MONITOR shows it: in double quotes,
+ * with special bytes escaped. */
 static void put_quoted(struct buffer *line, struct bytes text)
 {
     static const char special[] = "\\\"\n\r\t\a\b", escapes[] = "\\\"nrtab";
@@ -137,7 +138,8 @@ static void run(const struct request *r)
     resp_simple(&r->session->output, "OK");
 }
 
-/* It is a gate, so that a later RESET ends it. */
+/* Accept no further command until MONITOR has run. Otherwise a pipelined RESET,
+ * which runs on arrival, would come first and not end the monitoring. */
 static void submit(struct session *session, const struct command *command,
                    uint32_t argc, const struct bytes *argv)
 {

@@ -1,8 +1,9 @@
 /* MONITOR: shows the commands of this node's clients when they are accepted.
  *
- * As in Redis, commands that operate the node are omitted. Of a command that
- * may have a password, only the name is shown. A monitor is disconnected if it
- * has more than PUBLISH_OUTPUT_MAX of unread output, or loses its right.
+ * As in Redis, administrative commands are omitted. If a command may contain a
+ * password, only its name is shown. A monitoring client is disconnected if it
+ * has more than PUBLISH_OUTPUT_MAX of unread output, or if its user loses the
+ * right to MONITOR.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_MONITOR_H
@@ -10,26 +11,29 @@
 
 #include "node/session/request.h"
 
-/* The arguments of a line end after this many bytes. */
+/* The arguments in one line of output are truncated after this many bytes. */
 enum { MONITOR_LINE_BYTES = 64 * 1024 };
 
-/* Of a session. */
+/* The MONITOR state of one session. */
 struct monitor {
     struct list_link link;
-    const struct command *command; /* MONITOR; NULL: it is no monitor */
+    /* The command MONITOR, for checks of rights; NULL if the session is not
+     * monitoring. */
+    const struct command *command;
 };
 
-/* Of the node. */
+/* The sessions of this node that are monitoring. */
 struct monitor_list {
     struct list all;
 };
 
 extern const struct handler monitor_handler;
 
-/* Show a command that has passed all checks. Call it if there are monitors. */
+/* Send a command that has passed all checks to the monitoring clients. Call it
+ * only if there are any. */
 void monitor_show(const struct session *from, const struct command *command,
                   uint32_t argc, const struct bytes *argv);
-/* After RESET, or when the session is closed. */
+/* Stop monitoring, after RESET or when the session is closed. */
 void monitor_end(struct session *session);
 
 #endif

@@ -22,7 +22,8 @@ struct proposal_trial *once_trial_new(struct session *session,
     }
     copies = (struct bytes *)(t + 1);
     request_copy_args(copies, 2, texts);
-    /* A stored reply fits only the same database and protocol. */
+    /* The fingerprint starts from the database and the protocol version,
+     * because a stored reply is valid only for the same two. */
     *t = (struct proposal_trial){copies[0], copies[1],
                                  once != NULL ? once->keep_ms : 0,
                                  2U * session->db + session->resp3};
@@ -34,7 +35,8 @@ static void add(struct proposal_trial *t, const void *data, size_t size)
     t->fingerprint = checksum(data, size, t->fingerprint);
 }
 
-/* A client may send a script by its source or by its SHA-1, in any try. */
+/* EVAL is fingerprinted as the equivalent EVALSHA, because a client may send
+ * the script's source in one try and its SHA-1 in another. */
 void once_add_command(struct proposal_trial *t, const struct command *c,
                       uint32_t argc, const struct bytes *argv)
 {

@@ -1,5 +1,6 @@
-/* What the leader needs to try a request (node/replica/trial.h): its user,
- * whose rights apply to the commands of a script, and the token of ONCE.
+/* Builds the data that the leader needs to run a script or a write with ONCE as
+ * a trial (node/replica/trial.h): the user, whose rights apply to the commands
+ * of a script, and the ONCE token.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_ONCE_H
@@ -10,13 +11,15 @@
 
 struct session;
 
-/* For a request that arrives now; RESET may end the login before it begins.
- * once NULL: it has no token. The caller frees the result. NULL: out of memory;
- * the session has then failed. */
+/* Create the trial data for a request. Call it when the request arrives,
+ * because RESET may end the login before the request begins. once is NULL if
+ * there is no token. The caller frees the result. If out of memory, the session
+ * fails and NULL is returned. */
 struct proposal_trial *once_trial_new(struct session *session,
                                       const struct once_call *once);
-/* Add a command of the request to its fingerprint. Tokens store that, so it
- * must be the same in all releases. */
+/* Add a command of the request to trial->fingerprint, a checksum that detects a
+ * token being reused for a different request. Fingerprints are stored with the
+ * tokens, so their calculation must never change. */
 void once_add_command(struct proposal_trial *trial, const struct command *c,
                       uint32_t argc, const struct bytes *argv);
 

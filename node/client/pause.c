@@ -9,12 +9,14 @@ static void end_pause(struct core *s)
     LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
         if (client_of(at)->hold.is_held) {
             client_of(at)->hold.is_held = false;
-            session_mark_dirty(at); /* its owner submits again */
+            /* So that the connection submits the held command again. */
+            session_mark_dirty(at);
         }
     }
 }
 
-/* As in Redis, the later end and the stricter mode of two pauses apply. */
+/* As in Redis, if two pauses overlap, the later end time applies, and ALL
+ * overrides WRITE. */
 void pause_command(struct core *s, uint32_t argc, const struct bytes *argv)
 {
     struct pause *p = &s->clients->pause;

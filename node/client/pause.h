@@ -1,9 +1,11 @@
-/* CLIENT PAUSE: holds back the commands of this node's clients, or their
- * writes. roster.h passes it to all nodes, because each accepts writes.
+/* CLIENT PAUSE: holds back all commands of this node's clients, or only their
+ * writes. roster.h sends the command to all nodes, because every node accepts
+ * writes.
  *
- * A held command stays in the input of its connection, so it has no time limit,
- * and is dropped if the client leaves. Logins, CLIENT and SCRIPT KILL always
- * pass. Commands that were accepted before the pause are completed.
+ * A held command stays in the input buffer of its connection, so it has no time
+ * limit, and is dropped if the client disconnects. Logins, CLIENT and SCRIPT
+ * KILL are never held. Commands that were accepted before the pause are
+ * completed.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_PAUSE_H
@@ -11,20 +13,21 @@
 
 #include "node/session/request.h"
 
-/* Of the node. */
+/* The pause that is in effect on this node. */
 struct pause {
     uint64_t until_ms; /* 0: none */
     bool holds_reads;
 };
 
-/* Of a session. */
+/* Whether the pause holds back one session. */
 struct pause_hold {
-    bool is_held; /* it accepts no commands until the pause ends */
+    bool is_held; /* the session accepts no commands until the pause ends */
 };
 
 /* Execute CLIENT PAUSE or UNPAUSE, already checked. */
 void pause_command(struct core *s, uint32_t argc, const struct bytes *argv);
-/* Hold the session if its next command, which is not checked yet, must wait. */
+/* Set is_held if the session's next command, argv, must wait for the pause to
+ * end. The command has not been checked yet. */
 void pause_check(struct session *session, uint32_t argc,
                  const struct bytes *argv);
 /* The number of sessions that are held. */

@@ -1,9 +1,11 @@
-/* The connected nodes, and the notes that nodes exchange about their clients.
+/* The other nodes that are connected ("peers"), and the "notes" that nodes
+ * exchange about their clients. A note is a message outside the Raft log.
  *
- * A peer has a slot while it is connected, by which other files keep their
- * state about it. Notes to one peer keep their order, but are lost with its
- * connection. No note decides about data: a lost one costs time, or makes a
- * count incomplete. A node of release 0.3 gets none.
+ * While a peer is connected it has a "slot", a small index under which other
+ * files keep their state about that peer. Notes to one peer arrive in order,
+ * but are lost if its connection breaks. Stored data never depends on a note: a
+ * lost note only causes a delay or an incomplete count. No notes are sent to a
+ * node that runs release 0.3.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_PEERS_H
@@ -17,8 +19,8 @@ struct core;
 
 enum { PEERS_MAX = CLUSTER_MEMBERS_MAX };
 
-/* The topic of a WIRE_NOTE. The named file has its number and body. Notes with
- * other topics are ignored. */
+/* The topic of a WIRE_NOTE. The file named beside a topic defines what the
+ * note's `number` and `body` mean. Notes with unknown topics are ignored. */
 enum peers_topic {
     PEERS_QUESTION = 1, /* survey.c */
     PEERS_ANSWER = 2,
@@ -29,11 +31,12 @@ enum peers_topic {
     PEERS_PROGRESS_WANTED = 7
 };
 
-/* A set of peers is a uint32_t with the bits of their slots. */
+/* A set of peers is a uint32_t in which bit i stands for the peer in slot i. */
 struct peers {
     uint64_t ids[PEERS_MAX]; /* 0: the slot is free */
     uint32_t connected;
-    uint32_t heard; /* have sent a note, so they understand notes */
+    /* Peers that have sent a note, and are thus known to understand notes. */
+    uint32_t heard;
 };
 
 static inline uint32_t peers_bit(unsigned slot)
@@ -41,23 +44,28 @@ static inline uint32_t peers_bit(unsigned slot)
     return UINT32_C(1) << slot;
 }
 
-/* These three return a slot, or PEERS_MAX if the node has none. */
+/* The next three functions return the slot of node `id`, or PEERS_MAX if it has
+ * none. */
 unsigned peers_find(const struct core *s, uint64_t id);
-/* A connection was opened or has closed. */
+/* Record that the connection to a node was opened or has closed. */
 unsigned peers_set(struct core *s, uint64_t id, bool connected);
-/* A note has arrived from this node. */
+/* Record that a note has arrived from this node. */
 unsigned peers_heard(struct core *s, uint64_t id);
 
-/* The peers that can get notes. */
+/* The set of connected peers that are known to understand notes. */
 uint32_t peers_all(const struct core *s);
-/* Send a note with a copy of the body. False: it was dropped. */
+/* Send a note with a copy of the body. Returns false if the note was
+ * dropped. */
 bool peers_send(struct core *s, unsigned slot, enum peers_topic topic,
                 uint64_t number, struct bytes body);
-/* Whether so much waits to be sent that a large note should wait too. */
+/* Whether more than 4 MiB are queued for this peer, so that a large note should
+ * be postponed. */
 bool peers_is_congested(const struct core *s, unsigned slot);
-/* How long a client waits for a peer: a tenth of request_timeout_ms. */
+/* How long a client's command waits for a peer: a tenth of request_timeout_ms,
+ * at most 2 s. */
 uint64_t peers_patience_ms(const struct core *s);
-/* Append a number to a body, for byte_get_u64. */
+/* Append a u64 to the body of a note. The receiver reads it with
+ * byte_get_u64. */
 void peers_put(struct buffer *body, uint64_t number);
 
 #endif

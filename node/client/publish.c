@@ -7,8 +7,9 @@
 #include "node/resp/resp.h"
 
 enum {
-    MATCH_STEPS_MAX = 1000 * 1000, /* of a pattern, for one message */
-    SEND_WORK = 4                  /* see store_pace */
+    /* Limit of the work to match one pattern against one message's channel. */
+    MATCH_STEPS_MAX = 1000 * 1000,
+    SEND_WORK = 4 /* see store_pace */
 };
 
 struct message {
@@ -37,8 +38,10 @@ static void disconnect(struct session *session, const char *reason)
     }
 }
 
-/* Messages pass unanswered requests. In RESP2 these can only be such as PING,
- * whose replies a client can tell from a message. */
+/* Append a message to a subscriber's output, ahead of the replies to its
+ * unanswered requests. That is safe in RESP2 too: a subscribed client may only
+ * send commands such as PING, whose replies it can distinguish from a
+ * message. */
 static void send_to(const struct subscription *to, const struct message *m)
 {
     struct session *session = to->session;
@@ -76,8 +79,9 @@ static void pace(struct core *s, uint64_t work)
     store_pace(machine_store(s->machine), work);
 }
 
-/* Serve the pinned channel; m NULL: its subscribers miss a message. Returns the
- * number of receivers. */
+/* Send m to the subscribers of the pinned channel, and return their number. In
+ * a trial, only count them. If m is NULL, their pattern was too slow to match,
+ * so disconnect them. */
 static uint64_t serve(struct core *s, const struct message *m)
 {
     bool is_trial = s->clients->publisher.is_trial;
@@ -252,7 +256,8 @@ static void send_event(const struct channel *c, struct audience audience,
     }
 }
 
-/* A paused delivery may have pinned a channel, so this one pins none. */
+/* This does not use channel_pin, because a paused delivery of a published
+ * message may be using the pin. */
 void publish_event(struct core *s, struct audience to, const char *channel,
                    const char *message)
 {

@@ -1,11 +1,13 @@
-/* Delivers messages and keyspace notifications to the subscribers of this node,
- * while it applies their entry. So all subscribers see the order of the log,
- * and a failover neither loses nor repeats a message.
+/* Delivers published messages and keyspace notifications to the subscribers of
+ * this node, while the node applies the log entry that causes them. So all
+ * subscribers get messages in log order, and a failover neither loses nor
+ * repeats a message.
  *
- * A subscriber that would miss one is disconnected: if it has too much unread
- * output, if its pattern takes too long to match, or by publish_close_all.
+ * A subscriber that would miss a message is disconnected instead. This happens
+ * if it has too much unread output, if its pattern takes too long to match, or
+ * through publish_close_all.
  *
- * Thread: the loop. A delivery may pause the entry, see store_pace. */
+ * Thread: the loop. A long delivery may pause the entry; see store_pace. */
 #ifndef NODE_CLIENT_PUBLISH_H
 #define NODE_CLIENT_PUBLISH_H
 
@@ -18,31 +20,39 @@ struct session;
 
 enum { PUBLISH_OUTPUT_MAX = 32 * 1024 * 1024 }; /* unread bytes, as in Redis */
 
-/* Of all sessions. */
+/* The state of publishing that all sessions share. */
 struct publisher {
     struct command_events events;
     bool is_trial;
     struct history history;
-    struct buffer channel; /* of a notification */
+    struct buffer channel; /* scratch space for a notification's channel name */
 };
 
-/* As replica_events.listeners. */
+/* The callbacks through which the next applied command publishes messages and
+ * notifications; NULL if nobody would receive them. With is_trial, receivers
+ * are only counted. Implements replica_events.listeners. */
 const struct command_events *publish_events(struct core *s, bool is_trial);
-/* Send an event of Sentinel to the subscribers with this face and kind of
- * addresses, in their own protocol. The texts are borrowed. */
+/* Publish a Sentinel event, such as +switch-master, to the subscribers whose
+ * face and kind of addresses (internal or external) match `to`. to.resp3 is
+ * ignored. The texts are borrowed. */
 void publish_event(struct core *s, struct audience to, const char *channel,
                    const char *message);
-/* Set whether the messages after the applied entry are kept. has_gap: entries
- * were skipped. */
+/* Set whether to keep the messages of the entries applied from now on, for
+ * publish_replay. has_gap: this node has skipped entries, so discard the
+ * messages kept so far. */
 void publish_keep_history(struct core *s, bool is_on, bool has_gap);
-/* Send a subscriber the messages of the applied entries after this one. False:
- * some are not kept. */
+/* Send a subscriber that has moved here from another node the messages of all
+ * applied entries after `index`. If some are no longer kept, disconnect it and
+ * return false. */
 bool publish_replay(struct session *session, uint64_t index);
-/* This node has skipped entries, or cannot follow the log. */
+/* Disconnect all subscribers except those of Sentinel events, because they
+ * would miss messages: this node has skipped entries, or cannot keep up with
+ * the log. `reason` goes to the server log. */
 void publish_close_all(struct core *s, const char *reason);
 void publish_close(struct core *s);
 
-/* Begin a message of n parts, or the reply to a subscription. */
+/* Write the header of a message or of a subscription's confirmation, with n
+ * elements: a push in RESP3, an array in RESP2. */
 void publish_put_head(const struct session *session, size_t n,
                       struct buffer *out);
 

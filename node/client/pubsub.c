@@ -11,7 +11,9 @@
 
 /* ---- subscribing ---- */
 
-/* left: subscriptions that are about to end. name.data NULL: none. */
+/* Write the confirmation of one (un)subscription, with the number of
+ * subscriptions that remain. `left` of the present ones are about to end, and
+ * are subtracted. If name.data is NULL, the channel is written as null. */
 static void put_change(struct request *r, struct bytes name, uint64_t left)
 {
     const struct subscriber *own = &client_of(r->session)->subscriber;
@@ -44,8 +46,9 @@ static bool is_for_sentinel(const struct request *r)
                                          rights->channels.size > 0);
 }
 
-/* These three change the next CHANNEL_STEP subscriptions. `first` is an index
- * of argv. They return whether the command is complete. */
+/* The next three functions each handle up to CHANNEL_STEP subscriptions,
+ * starting at argv[first] where given. They return true if the command is
+ * complete. */
 static bool subscribe(struct request *r, uint32_t first)
 {
     enum channel_kind kind = channels_kind(r->command);
@@ -118,8 +121,9 @@ static void begin(struct request *r)
     }
 }
 
-/* Before a pause, the confirmations go to the output, so that they precede the
- * messages of their channels. */
+/* Run one step of an (un)subscribe command. If more steps follow, move the
+ * confirmations so far to the output, so that each precedes the first message
+ * on its channel. */
 static bool confirmed(struct request *r)
 {
     struct session *session = r->session;
@@ -130,7 +134,8 @@ static bool confirmed(struct request *r)
         if (!session_has_space(session)) {
             return false;
         }
-        replica_expect_stall(r->core->replica); /* a table may double */
+        /* Resizing a large hash table may block the loop. */
+        replica_expect_stall(r->core->replica);
     }
     if (channels_subscribes(r->command) ? subscribe(r, first)
         : r->argc > 1                   ? unsubscribe(r, first)
@@ -157,7 +162,8 @@ const struct handler pubsub_handler = {
 
 static bool continue_reset(struct request *r)
 {
-    replica_expect_stall(r->core->replica); /* large tables are freed */
+    /* Freeing large hash tables may block the loop. */
+    replica_expect_stall(r->core->replica);
     core_spend(r->core, (uint64_t)CHANNEL_STEP * 4 * SERVICE_ARGUMENT_STEPS);
     if (!channel_unsubscribe_some(r->session)) {
         session_activate(r->session);
@@ -167,7 +173,8 @@ static bool continue_reset(struct request *r)
     return true;
 }
 
-/* Its request has an empty reply. */
+/* Removes the remaining subscriptions for RESET, in steps. Its request writes
+ * no reply; the reply to RESET is queued after it. */
 static const struct handler reset_handler = {
     .begin = request_skip_barrier,
     .confirmed = continue_reset,
@@ -240,7 +247,8 @@ bool pubsub_is_allowed(const struct session *session)
 
 /* ---- PUBSUB ---- */
 
-/* pattern NULL: all. */
+/* Reply with the channels that have subscribers and match the pattern, or with
+ * all of them if pattern is NULL. */
 static void list_channels(struct core *s, enum channel_kind kind,
                           const struct bytes *pattern, struct buffer *reply)
 {

@@ -1,8 +1,9 @@
 /* The commands of publish/subscribe.
  *
- * A subscription begins after the read barrier, so that entries which a node
- * still has to catch up on deliver nothing. No requests are accepted until it
- * is answered, because it decides which are allowed.
+ * A subscription takes effect only after the read barrier, so a lagging node
+ * does not deliver messages that were published before the client subscribed.
+ * The session accepts no further commands until the subscription is confirmed,
+ * because being subscribed restricts which commands are allowed.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_PUBSUB_H
@@ -12,23 +13,29 @@
 
 #define PUBSUB_ERROR_TOO_MANY "ERR too many channels; use PUBSUB NUMSUB"
 
-enum { PUBSUB_LIST_STEPS_MAX = 16 * 1000 * 1000 }; /* as for KEYS */
+/* Limit of the work to list channels, the same as for KEYS. */
+enum { PUBSUB_LIST_STEPS_MAX = 16 * 1000 * 1000 };
 
-/* Of a session. */
+/* The progress of a session's (un)subscribe command that has too many channels
+ * to handle at once. */
 struct pubsub_progress {
-    uint32_t n_changed; /* subscriptions, by the command that has paused */
+    uint32_t n_changed; /* channels handled so far */
 };
 
-extern const struct handler pubsub_handler; /* the six that (un)subscribe */
+/* Handles SUBSCRIBE, UNSUBSCRIBE and their variants with P and S. */
+extern const struct handler pubsub_handler;
 
-/* Answer a command that has another reply, or is refused, because the client
- * speaks RESP2 and has subscriptions. Returns false for all others. */
+/* Apply the rules for a RESP2 client that has subscriptions: PING gets a
+ * special reply, and most commands are refused. Returns true after writing such
+ * a reply, and false if the command is to run normally. */
 bool session_subscribed(struct session *session, const struct command *command,
                         uint32_t argc, const struct bytes *argv,
                         struct buffer *reply);
-/* End all subscriptions for RESET, whose reply must be queued next. */
+/* End all subscriptions of the session, for RESET. The caller must queue the
+ * reply to RESET next. */
 void pubsub_reset(struct session *session);
-/* Whether its user still has the rights to all its channels. */
+/* Whether the session's user still has the rights to all channels that the
+ * session subscribes to. */
 bool pubsub_is_allowed(const struct session *session);
 /* Execute PUBSUB, which describes the subscriptions on this node. */
 void pubsub_describe(struct core *s, uint32_t argc, const struct bytes *argv,

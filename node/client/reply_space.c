@@ -1,11 +1,12 @@
-/* The owners of sessions consume output without a report. So the replies of all
- * sessions are counted again whenever a decision depends on them, at most once
- * in a millisecond. */
+/* The network code does not report when it has sent output. So the unsent
+ * replies of all sessions are summed up again whenever a decision depends on
+ * them, at most once per millisecond. */
 #include "node/client/reply_space.h"
 
 #include "node/client/client.h"
 
-/* Of total_output_bytes: so much may be added without counting. */
+/* Replies of up to total_output_bytes / UNCOUNTED_SHARE may be added before the
+ * unsent replies are summed up again. */
 enum { UNCOUNTED_SHARE = 16 };
 
 static struct reply_space *space_of(const struct core *s)
@@ -33,7 +34,8 @@ uint64_t reply_space_estimate(struct core *s, unsigned db, struct bytes key,
                                               : s->options.reply_bytes_max;
 }
 
-/* A large buffer is freed only when the socket has taken all of it. */
+/* The memory that a buffer holds. A large buffer counts with its full capacity,
+ * because it is freed only when all of it has been sent. */
 static uint64_t memory_of(const struct buffer *b)
 {
     return b->capacity > SERVICE_SMALL_BYTES ? b->capacity : b->end;
@@ -56,7 +58,9 @@ static void count(struct core *s)
     }
 }
 
-/* A reply of any size fits when there are hardly any others. */
+/* Whether a reply of this size keeps unsent replies within half of the limit.
+ * If little memory is in use, a reply of any size fits, so that a very large
+ * reply is not refused forever. */
 static bool fits(const struct core *s, uint64_t bytes)
 {
     const struct reply_space *space = space_of(s);
@@ -66,8 +70,8 @@ static bool fits(const struct core *s, uint64_t bytes)
     return used < total / UNCOUNTED_SHARE || used + bytes <= total / 2;
 }
 
-/* Clients that do not read must not delay small replies, which a socket takes
- * at once. */
+/* A small reply is always admitted, because a socket accepts it at once. Other
+ * clients that do not read their replies must not delay it. */
 bool reply_space_admits(struct core *s, uint64_t bytes)
 {
     struct reply_space *space = space_of(s);
@@ -77,7 +81,7 @@ bool reply_space_admits(struct core *s, uint64_t bytes)
         return true;
     }
     if (space->retry_ms != 0) {
-        return false; /* those that were refused earlier come first */
+        return false; /* clients that were refused earlier come first */
     }
     if (space->added + bytes > total / UNCOUNTED_SHARE || !fits(s, bytes)) {
         count(s);
@@ -93,7 +97,8 @@ void reply_space_reserve(struct core *s, uint64_t bytes)
     space_of(s)->reserved += bytes;
 }
 
-/* The estimate may have been far too high, so the others need not wait. */
+/* After a large reservation ends, let refused clients try again at once: the
+ * actual reply may be much smaller than its estimate. */
 void reply_space_release(struct core *s, uint64_t bytes)
 {
     space_of(s)->reserved -= bytes;

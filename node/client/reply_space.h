@@ -1,9 +1,10 @@
 /* Limits the memory for the replies of woken clients.
  *
- * One write can wake thousands of clients, and each gets a copy of it. At
- * total_output_bytes, the owner of the sessions closes clients, which would
- * lose their elements. So a large reply is made only while unsent replies take
- * less than half of that, and the other clients go on waiting.
+ * One write can wake thousands of blocked clients, and each reply may hold a
+ * copy of the written value. When unsent replies reach total_output_bytes, the
+ * network code disconnects clients, which would then lose their popped
+ * elements. So a large reply is built only while unsent replies take less than
+ * half of that limit; otherwise the client keeps waiting.
  *
  * Calling sequence, for each woken client:
  *   reply_space_may_wake           before any work
@@ -27,26 +28,31 @@ struct core;
 struct reply_space {
     uint64_t counted;  /* bytes of all unsent replies, at counted_ms */
     uint64_t added;    /* bytes for woken clients since then */
-    uint64_t reserved; /* estimated bytes of replies on their way */
+    uint64_t reserved; /* estimated replies of pops in progress */
     uint64_t counted_ms;
-    uint64_t retry_ms;    /* after a refusal; 0: there was none */
-    uint64_t owed_budget; /* in which sessions come first; 0: none */
+    /* When refused clients may try again; 0: none was refused. */
+    uint64_t retry_ms;
+    /* The value of core.n_budgets during which replies are delivered before
+     * more clients are woken; 0: none. */
+    uint64_t owed_budget;
 };
 
-/* Whether the step budget allows it. If waking has spent a budget, the next one
- * first delivers those replies. */
+/* Whether another client may be woken in this loop iteration. False if the work
+ * budget is used up. If waking used up the previous iteration's budget, also
+ * false until those replies are delivered. */
 bool reply_space_may_wake(const struct core *s);
-/* About the most bytes that a reply with n elements of a key can have. */
+/* Estimate the maximum size of a reply with n elements of a key. */
 uint64_t reply_space_estimate(struct core *s, unsigned db, struct bytes key,
                               uint64_t n);
 /* Whether a reply of about this size may be made now. */
 bool reply_space_admits(struct core *s, uint64_t bytes);
 void reply_space_reserve(struct core *s, uint64_t bytes);
 void reply_space_release(struct core *s, uint64_t bytes);
-/* Call it after the work for that reply was added to the step budget. */
+/* Count a reply that was built for a woken client. Call it after the work for
+ * the reply was charged with core_spend. */
 void reply_space_add(struct core *s, uint64_t bytes);
 
-/* Whether a client that was refused should try again now. */
+/* Whether a client that reply_space_admits has refused may try again now. */
 bool reply_space_is_open(const struct core *s);
 uint64_t reply_space_deadline_ms(const struct core *s);
 void reply_space_timer(struct core *s);

@@ -1,5 +1,5 @@
-/* The answer to LIST is its text; that to KILL and UNBLOCK is a u64 with the
- * number of clients. */
+/* A node answers a peer's CLIENT LIST with the text of the list, and the other
+ * subcommands with a u64: the number of clients that it killed or unblocked. */
 #include "node/client/roster.h"
 
 #include "node/client/client.h"
@@ -20,8 +20,8 @@ static bool is_about_pause(const struct bytes *argv)
     return command_is(argv[1], "PAUSE") || command_is(argv[1], "UNPAUSE");
 }
 
-/* Run the command on this node, and return the number of clients that it has
- * ended. caller: as in connection.h. */
+/* Run the command on this node, and return the number of clients killed or
+ * unblocked. `caller` is NULL if the command came from another node. */
 static uint64_t run_here(struct core *s, struct session *caller, uint32_t argc,
                          const struct bytes *argv, struct buffer *text)
 {
@@ -43,7 +43,8 @@ void roster_answer(struct core *s, uint32_t argc, const struct bytes *argv,
                    struct buffer *answer)
 {
     uint64_t now_ms = core_now_ms(s);
-    /* After a freeze, the pause may have ended on the other nodes. */
+    /* Ignore a PAUSE that is read right after this process was frozen: the
+     * pause may already be over on the other nodes. */
     bool is_stale = command_is(argv[1], "PAUSE") &&
                     freeze_delay_ms(&s->clients->freeze, now_ms, now_ms) > 0;
     uint64_t n = is_stale ? 0 : run_here(s, NULL, argc, argv, answer);
@@ -114,7 +115,9 @@ static void begin(struct request *r)
     }
     roster->n = run_here(r->core, r->session, r->argc, r->argv, &roster->text);
     request_count(r, buffer_size(&roster->text));
-    /* UNBLOCK, and KILL with only an address, name one client. */
+    /* Ask the other nodes, unless the command names a single client and that
+     * client was found here. UNBLOCK, and KILL with only an address, name a
+     * single client. */
     if (roster->n == 0 || (command_is(r->argv[1], "KILL") && r->argc > 3)) {
         survey_ask(&roster->survey, r->argc, r->argv, take);
     }

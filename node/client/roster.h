@@ -1,6 +1,6 @@
-/* The subcommands of CLIENT that concern the clients of other nodes too: LIST,
- * KILL and UNBLOCK in the scope of the caller (scope.h); PAUSE and UNPAUSE on
- * all nodes. It passes the others on to local_handler.
+/* The subcommands of CLIENT that also affect the clients of other nodes. LIST,
+ * KILL and UNBLOCK cover the caller's scope (scope.h); PAUSE and UNPAUSE apply
+ * to all nodes. All other subcommands are passed to local_handler.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_ROSTER_H
@@ -10,7 +10,8 @@
 
 extern const struct handler roster_handler;
 
-/* Answer a checked CLIENT of a peer. */
+/* Run a CLIENT command that a peer has sent, and write this node's answer. The
+ * arguments have been checked. */
 void roster_answer(struct core *s, uint32_t argc, const struct bytes *argv,
                    struct buffer *answer);
 

@@ -1,13 +1,15 @@
 /* Which clients PUBSUB, CLIENT LIST, CLIENT KILL and CLIENT UNBLOCK cover.
  *
- * They cover the clients of this node. For a client that takes the node for
- * the master, they also cover the shared clients of the other nodes: those that
- * have connected to a master. With the standalone face, that is everybody.
+ * These commands always cover the clients of this node. If the caller regards
+ * this node as the Redis master, they also cover the "shared" clients of the
+ * other nodes: the clients that regard their own node as the master. On a port
+ * that acts as a standalone Redis, every client is shared.
  *
- * With the default face it is the clients of Sentinel, which connect to the
- * leader and stay when another node leads. A client of Redis Cluster connects
- * to all nodes and adds their counts, so the followers must not repeat what the
- * leader has counted. With --redirect, no client is shared.
+ * On a default port, a client is shared if it connected while its node was the
+ * leader. Clients of Sentinel do so, and stay connected when another node
+ * becomes leader. A client of Redis Cluster connects to all nodes and adds up
+ * their counts, so a follower must leave out what the leader has counted. With
+ * --redirect, no client of a default port is shared.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_SCOPE_H
@@ -17,7 +19,8 @@
 
 struct session;
 
-/* Of a session. It does not change while the session has subscriptions. */
+/* The scope of one session. It does not change while the session has
+ * subscriptions. */
 struct scope {
     bool began_at_leader;
 };
@@ -27,8 +30,9 @@ void scope_open(struct session *session);
 bool scope_is_shared(const struct session *session);
 /* Whether the session's commands cover the shared clients of other nodes. */
 bool scope_is_wide(const struct session *session);
-/* Whether its counts omit the shared clients of this node, because it reads
- * from a replica of a cluster, whose master counts them. */
+/* Whether the session's counts leave out the shared clients of this node. They
+ * do for a READONLY client of a follower: such a client adds the count of the
+ * leader, which already includes them. */
 bool scope_omits_shared(const struct session *session);
 
 #endif

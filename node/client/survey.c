@@ -1,5 +1,6 @@
-/* The number of both notes is the id of the survey. The body of a question is a
- * command as in node/command/encoding.h. */
+/* In both a question and its answer, the note's `number` is the id of the
+ * survey. The body of a question is a command, encoded as in
+ * node/command/encoding.h. */
 #include "node/client/survey.h"
 
 #include <stdlib.h>
@@ -9,7 +10,8 @@
 #include "node/command/encoding.h"
 #include "node/resp/resp.h"
 
-/* With this many channels or clients, an answer may block the loop. */
+/* With this many channels or clients, computing an answer may block the loop,
+ * so the followers are told to extend their timeout. */
 enum { STALLING_CHANNELS = 64 * 1024, STALLING_CLIENTS = 4096 };
 
 struct question {
@@ -27,7 +29,8 @@ static struct survey_list *list_of(const struct core *s)
 
 void survey_init(struct core *s)
 {
-    /* An answer may be for the previous process. */
+    /* Start the ids from the wall clock, so that a late answer to a survey from
+     * before a restart matches no new survey. */
     list_of(s)->last_id = s->io.clock_ms(s->io.ctx) << 20;
 }
 
@@ -200,7 +203,8 @@ static void answer_question(struct core *s, const struct question *q,
         command_check(argc, argv, &out) != NULL) {
         answer(s, command, argc, argv, &out);
     } else {
-        buffer_clear(&out); /* a later release may ask for more */
+        /* Send an empty answer: the command may be from a newer release. */
+        buffer_clear(&out);
     }
     core_spend(s, (uint64_t)argc * SERVICE_ARGUMENT_STEPS +
                       buffer_size(&out) / SERVICE_STEP_BYTES);

@@ -1,13 +1,17 @@
-/* Asks all peers to run a command on their clients, and collects the answers.
+/* A "survey" asks all other nodes to run a command, such as CLIENT LIST, on
+ * their own clients, and collects the answers.
  *
- * A survey is an operation. It calls survey_ask, gets each answer by its
- * callback, and is polled when survey_is_over. It may then ask again. A peer
- * queues the questions, and answers them within its step budget.
+ * A survey is an operation (node/session/operation.h). Its command calls
+ * survey_ask and gets each answer through a callback. The operation's poll
+ * checks survey_is_over, and may then ask again. The asked node queues the
+ * questions, and answers as many in each loop iteration as its work budget
+ * allows.
  *
  * Failure cases:
- * - A peer disconnects: it is no longer awaited.
+ * - A peer disconnects: the survey stops waiting for it.
  * - A peer does not answer within peers_patience_ms: the survey ends without
- *   it. Later ones still ask it, but do not wait until it has answered again.
+ *   it. Later surveys still ask that peer, but do not wait for it until it has
+ *   answered a question again.
  * - The answers exceed the memory for clients: survey_finish replies -BUSY.
  *
  * Thread: the loop. */
@@ -19,19 +23,22 @@
 
 enum {
     SURVEY_QUESTION_BYTES_MAX = 2 * 1024 * 1024,
-    SURVEY_QUEUE_BYTES_MAX = 32 * 1024 * 1024 /* further ones are dropped */
+    /* Questions of peers are dropped while this much is queued. */
+    SURVEY_QUEUE_BYTES_MAX = 32 * 1024 * 1024
 };
 
 struct survey;
 
-/* Take the answer of one peer, which is borrowed. */
+/* Called with the answer of one peer; `answer` is borrowed. */
 typedef void survey_take_cb(struct survey *v, struct bytes answer);
-/* Answer a checked command for a peer. */
+/* Write this node's answer to a command that a peer has sent. The arguments
+ * have been checked. */
 typedef void survey_answer_cb(struct core *s, const struct command *command,
                               uint32_t argc, const struct bytes *argv,
                               struct buffer *answer);
 
-/* The first member of a struct from operation_new. */
+/* A command embeds this as the first member of the struct that it allocates
+ * with operation_new. */
 struct survey {
     struct operation operation;
     struct list_link link; /* while `awaited` is not empty */
@@ -41,33 +48,38 @@ struct survey {
     bool lacks_memory;
 };
 
-/* Of the node. */
+/* The surveys of this node, and the questions from its peers. */
 struct survey_list {
     struct list open;      /* surveys, oldest first */
     struct list questions; /* of peers, oldest first */
     uint64_t last_id, queue_bytes;
-    uint64_t due_ms; /* of the questions */
-    uint32_t silent; /* peers that are not awaited */
+    uint64_t due_ms; /* when to answer the queued questions */
+    /* Peers that have failed to answer in time; surveys do not wait for
+     * them. */
+    uint32_t silent;
 };
 
-/* Send the command of the request with these arguments, which are borrowed and
- * have at most SURVEY_QUESTION_BYTES_MAX when encoded. */
+/* Send the request's command with these arguments to all peers. argv is
+ * borrowed, and its encoded size must not exceed SURVEY_QUESTION_BYTES_MAX. */
 void survey_ask(struct survey *v, uint32_t argc, const struct bytes *argv,
                 survey_take_cb *take);
-/* For the poll. False: it is polled again. */
+/* Whether all awaited peers have answered, or the time is up. Call it from the
+ * operation's poll; if it returns false, another poll is scheduled. */
 bool survey_is_over(struct survey *v);
-/* As operation_done, but an error may replace the reply. */
+/* Complete the request, like operation_done. If memory ran out for the answers,
+ * the reply is replaced by -BUSY. */
 void survey_finish(struct survey *v);
-/* The cleanup of its operation must call this. */
+/* Stop waiting for answers. The operation's `cleanup` must call this. */
 void survey_cleanup(struct operation *o);
 
 void survey_init(struct core *s);
 void survey_close(struct core *s);
-/* A PEERS_QUESTION or PEERS_ANSWER. */
+/* Handle a note with the topic PEERS_QUESTION or PEERS_ANSWER. */
 void survey_note(struct core *s, unsigned slot, const struct wire_message *m);
-/* The connection of this slot was opened or has closed. */
+/* Drop all that is pending with the peer in this slot, because its connection
+ * was opened or has closed. */
 void survey_peer(struct core *s, unsigned slot);
-/* Answer the questions of peers, at survey_deadline_ms. */
+/* Answer the queued questions of peers. Call it at survey_deadline_ms. */
 void survey_timer(struct core *s, survey_answer_cb *answer);
 uint64_t survey_deadline_ms(const struct core *s);
 

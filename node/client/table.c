@@ -23,7 +23,8 @@ static void insert(struct table *t, struct table_link *link)
     list_prepend(chain, &link->chain);
 }
 
-/* If memory is short, chains grow instead. */
+/* Double the number of chains. If that allocation fails, the table keeps
+ * working with longer chains. */
 static void grow(struct table *t)
 {
     struct list *old = t->chains;

@@ -23,7 +23,8 @@ struct table {
     uint64_t n;        /* items */
 };
 
-/* The list that has all items with this hash, valid until the next change. */
+/* The chain that holds all items with this hash, and possibly others. It is
+ * valid until the table changes. */
 const struct list *table_chain(const struct table *t, uint64_t hash);
 /* False: out of memory. */
 bool table_add(struct table *t, struct table_link *link, uint64_t hash);

@@ -1,6 +1,7 @@
-/* The number of a report is the applied index of its sender. Its body is: for
- * each message that had receivers: u64 write id, u64 receivers | u64 1 if the
- * sender has subscribers, else 0. */
+/* Format of a report: the note's `number` is the sender's applied index. The
+ * body has a u64 write id and a u64 count of receivers for each message that
+ * had any. It ends with a u64 that is 1 if the sender has subscribers, else
+ * 0. */
 #include "node/client/tally.h"
 
 #include <stdlib.h>
@@ -10,8 +11,10 @@
 
 struct tally_write {
     uint64_t id;
-    uint64_t index; /* 0: not applied here, or settled */
-    uint64_t n;     /* receivers on other nodes */
+    /* Log index of the write; 0: not applied here yet, or its reply is already
+     * final. */
+    uint64_t index;
+    uint64_t n; /* receivers on other nodes */
 };
 
 static struct tally *tally_of(const struct core *s)
@@ -19,13 +22,16 @@ static struct tally *tally_of(const struct core *s)
     return &s->clients->tally;
 }
 
-/* With --redirect, each node counts for itself, as in Redis Cluster. */
+/* Whether this node has subscribers to report to its peers. With --redirect it
+ * reports none: PUBLISH then counts only the receivers on its own node, as in
+ * Redis Cluster. */
 static bool has_subscribers(const struct core *s)
 {
     return s->clients->channels.n_listeners > 0 && !s->options.redirect;
 }
 
-/* The record of a write; it replaces that of an older one. */
+/* Find or create the record of a write. Records are in a ring, so a new record
+ * overwrites that of an older write. */
 static struct tally_write *record(struct tally *t, uint64_t id)
 {
     struct tally_write *w = &t->writes[id % TALLY_WRITES];
@@ -36,7 +42,7 @@ static struct tally_write *record(struct tally *t, uint64_t id)
     return w;
 }
 
-/* 0 if the reply is not an integer. */
+/* The value of an integer reply; 0 for any other reply. */
 static uint64_t count_in(struct bytes reply)
 {
     int64_t n = 0;
@@ -187,7 +193,8 @@ void tally_note(struct core *s, unsigned slot, const struct wire_message *m)
         uint64_t id = byte_get_u64(&r);
         uint32_t n = (uint32_t)byte_get_u64(&r);
 
-        /* A peer that catches up must not replace newer records. */
+        /* Ignore the count of an old write, as a lagging peer may report it:
+         * its record would overwrite that of a newer write. */
         if (s->forward.end_id - id <= TALLY_WRITES) {
             record(t, id)->n += n;
         }
@@ -202,7 +209,8 @@ void tally_note(struct core *s, unsigned slot, const struct wire_message *m)
     if (peer->until_ms == 0) {
         peer->awaited_index = 0;
     }
-    /* A peer that has caught up is awaited again at once. */
+    /* If the peer has caught up with this node, let replies wait for it
+     * again. */
     peer->is_late &= peer->index < replica_applied(s->replica);
     session_activate_stalled(s);
 }

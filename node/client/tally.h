@@ -1,16 +1,20 @@
-/* Adds the receivers on other nodes to the reply of PUBLISH and SPUBLISH.
+/* Adds the subscribers on other nodes to the count that PUBLISH and SPUBLISH
+ * return.
  *
- * A node with subscribers tells its peers so, and repeats this within
- * TALLY_LEASE_MS. When it has applied messages of a peer, it sends that peer
- * the numbers of their receivers, in one note for each loop iteration. The
- * reply waits until all such nodes have reported its entry. Later writes of the
- * client do not wait, and nothing is sent while no node has subscribers.
+ * A node that has subscribers tells its peers so, and repeats this before
+ * TALLY_LEASE_MS pass. When it has applied messages that a peer's clients
+ * published, it reports to that peer how many subscribers received each
+ * message, in one note per loop iteration. The reply to PUBLISH waits until
+ * every node with subscribers has reported on that log entry. The client's
+ * later writes do not wait, and no notes are sent while no node has
+ * subscribers.
  *
  * Failure cases, in which the count is too low:
- * - A peer needs longer than peers_patience_ms: it is not awaited until it
- *   reports in time again.
- * - The reply is delivered TALLY_WRITES writes of this node after a report.
- * - The client's pipeline has a read and then a write after the message, and
+ * - A peer needs longer than peers_patience_ms: replies stop waiting for it,
+ *   until it reports in time again.
+ * - This node accepts TALLY_WRITES further writes before the reply is
+ *   delivered, so the record of the count is overwritten.
+ * - The client has pipelined a read and then a write after the PUBLISH, and
  *   that write is applied before the reports arrive.
  *
  * Thread: the loop. */
@@ -26,35 +30,41 @@ struct tally_write;
 enum { TALLY_LEASE_MS = 1000, TALLY_RENEW_MS = 250, TALLY_WRITES = 64 * 1024 };
 
 struct tally_peer {
-    uint64_t until_ms; /* it has subscribers; 0: none */
-    uint64_t index;    /* through which it has reported */
-    /* One entry at a time measures its delay; index 0: none. */
+    /* The peer counts as having subscribers until this time; 0: it has none. */
+    uint64_t until_ms;
+    uint64_t index; /* the peer has reported through this log index */
+    /* To measure the peer's delay: the index of one entry whose report is
+     * awaited (0: none), and since when. */
     uint64_t awaited_index, awaited_ms;
     bool is_late;
-    struct buffer report; /* for it */
+    struct buffer report; /* the next report to send to this peer */
 };
 
-/* A zeroed one is empty. */
+/* A zeroed struct is the initial state. */
 struct tally {
     struct tally_peer peers[PEERS_MAX];
     struct tally_write *writes; /* by write id; NULL before the first report */
-    uint32_t due;               /* peers that get a report */
+    uint32_t due;               /* the set of peers to send a report to */
     bool has_subscribers;       /* as last reported */
     uint64_t renew_ms;
 };
 
-/* An entry was applied; the arguments are those of replica_events.applied. */
+/* If the applied entry is a PUBLISH from another node, add its local receivers
+ * to the next report for that node. If it is from this node, record its index.
+ * The arguments are those of replica_events.applied. */
 void tally_applied(struct core *s, uint64_t index, const struct proposal *p,
                    const struct buffer *reply);
-/* As forward_settle_cb. */
+/* Add the receivers on other nodes to the reply of the PUBLISH r. Returns false
+ * if reports are missing and may_wait is set (a forward_settle_cb). */
 bool tally_settle(struct request *r, bool may_wait);
-/* Send the reports that are due: at tally_deadline_ms, and before the reply to
- * a subscription. */
+/* Send the reports that are due. Call it at tally_deadline_ms, and before
+ * confirming a subscription, so that peers learn of the subscriber early. */
 void tally_flush(struct core *s);
 uint64_t tally_deadline_ms(const struct core *s);
-/* A PEERS_RECEIVERS. */
+/* Handle a peer's report, a note with the topic PEERS_RECEIVERS. */
 void tally_note(struct core *s, unsigned slot, const struct wire_message *m);
-/* The connection of this slot was opened or has closed. */
+/* Reset the state about the peer in this slot, because its connection was
+ * opened or has closed. */
 void tally_peer(struct core *s, unsigned slot);
 void tally_close(struct core *s);
 

@@ -7,15 +7,17 @@
 #include "node/session/request.h"
 #include "util/list.h"
 
-/* The commands queued by MULTI; from EXEC on, the ctx of its request. */
+/* The commands queued by MULTI. When EXEC arrives, the queue becomes the ctx of
+ * the EXEC request. */
 struct command_queue {
     struct core *core;
-    struct buffer commands;       /* see transaction_put_command */
-    struct list locals;           /* see local.h */
-    uint64_t flags;               /* of all commands */
-    struct proposal_trial *trial; /* owned; NULL: it needs no trial */
+    struct buffer commands; /* see transaction_put_command */
+    struct list locals;     /* see local.h */
+    uint64_t flags;         /* the flags of all queued commands, ORed */
+    /* Owned. Set if the transaction has a script or a ONCE token; else NULL. */
+    struct proposal_trial *trial;
     uint32_t n, argc_max;
-    uint32_t n_keys;      /* with one for each command without keys */
+    uint32_t n_keys;      /* a command without keys counts as one key */
     uint64_t cost;        /* sum of session_command_cost */
     unsigned actions;     /* enum worker_action, for OOM_QUEUE */
     bool is_new;          /* see command_is_new */
@@ -24,16 +26,17 @@ struct command_queue {
     bool aborted;         /* a command was refused: EXEC fails */
     uint64_t counted;     /* bytes included in stats.transaction_bytes */
     bool selects;         /* EXEC selects another database */
-    bool changes_watches; /* EXEC does, when it is answered */
+    bool changes_watches; /* answering the EXEC changes the session's watches */
 };
 
-/* Of a session. */
+/* The transaction state of one session. */
 struct transaction_state {
     struct command_queue *queue; /* NULL: not in MULTI */
     uint64_t n_watch_changes; /* unanswered requests that change the watches */
 };
 
-extern const struct handler transaction_handler; /* the five commands */
+/* Handles MULTI, EXEC, DISCARD, WATCH and UNWATCH. */
+extern const struct handler transaction_handler;
 
 /* Whether MULTI queues the command instead of executing it. */
 bool session_takes_for_queue(const struct session *session,
@@ -42,10 +45,12 @@ void session_queue(struct session *session, const struct command *command,
                    uint32_t argc, const struct bytes *argv);
 /* Make the EXEC of an open MULTI fail, and free the queued commands. */
 void session_abort_queue(struct session *session);
-/* Deliver the error in scratch for a refused command; abort an open MULTI. */
+/* Answer a refused command with the error in core.scratch. If a MULTI is open,
+ * its EXEC will fail. */
 void session_refused(struct session *session, struct bytes name);
-/* Drop the queue of MULTI now, and the watches when the newest request, whose
- * reply is in scratch, is answered. */
+/* Drop the commands queued by MULTI, and answer the current command with
+ * core.scratch. The watches are dropped when that reply is delivered, because
+ * earlier requests may still need them. */
 void session_discard_queue(struct session *session);
 void session_transaction_close(struct session *session);
 

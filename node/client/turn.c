@@ -1,9 +1,11 @@
-/* The number of PEERS_TURNS is 1 if it replaces all places of its sender, else
- * 0. Its body has four u64 for each change: the hash of the
- * queue; the ticket; the count, or 0 if the waiter has left; the index of an
- * entry that includes its pop, or 0. Equal hashes only cost time.
- *
- * The number of PEERS_TURNS_WANTED is the applied index of its sender. */
+/* Format of the notes:
+ * - PEERS_TURNS: `number` is 1 if the note replaces all places of its sender,
+ *   and 0 if it only lists changes. The body has four u64 for each change: the
+ *   hash of the queue; the waiter's ticket; the most elements that it takes, or
+ *   0 if it has left; a log index at or after its pop, or 0. If two queues have
+ *   the same hash, their waiters are only delayed.
+ * - PEERS_TURNS_WANTED asks for all places. `number` is the sender's applied
+ *   index. */
 #include "node/client/turn.h"
 
 #include <stdlib.h>
@@ -17,7 +19,8 @@ enum {
     PLACE_STEPS = 4
 };
 
-/* The waiters of one node for one queue. It exists while it has some. */
+/* A "line": the places of one node's waiters in one queue. It is freed with its
+ * last place. */
 struct line {
     struct table_link link;
     struct list_link peer_link;
@@ -105,7 +108,8 @@ static struct line *line_for(struct turn_index *x, unsigned slot,
     return l;
 }
 
-/* NULL: there are too many, or no memory. */
+/* Add a place to its line, in ticket order. Returns NULL if the node already
+ * has TURN_PLACES_MAX places, or if out of memory. */
 static struct place *add_place(struct turn_index *x, unsigned slot,
                                const struct change *c)
 {
@@ -212,9 +216,10 @@ void turn_applied(struct core *s)
 
 /* ---- whose turn it is ---- */
 
-/* Add up what the places of a line take before t, until that reaches n. A node
- * has at most BLOCKED_CLAIMS_MAX attempts for a queue. due_ms: the time limit
- * that these places get; 0: none. */
+/* Sum the elements that the line's waiters take before t has its turn, stopping
+ * at n. Only the first BLOCKED_CLAIMS_MAX places count, because a node sends no
+ * more pops at once for a queue. If due_ms is not 0, it becomes the time limit
+ * of the counted places that have none. */
 static uint64_t count_before(struct core *s, const struct line *l,
                              const struct turn *t, uint64_t n, uint64_t due_ms)
 {
@@ -237,7 +242,8 @@ static uint64_t count_before(struct core *s, const struct line *l,
     return sum;
 }
 
-/* Returns the number of lines of a queue. */
+/* Collect each node's line for the queue q in `lines`, and return how many
+ * there are. */
 static unsigned find_lines(const struct turn_index *x,
                            const struct waiter_queue *q,
                            struct line *lines[PEERS_MAX + 1])
@@ -267,7 +273,8 @@ bool turn_has_come(struct core *s, const struct turn *t,
     if (sum < n) {
         return true;
     }
-    /* The first waiter of each node stands for that node. */
+    /* Start the time limit only for the first waiter of each node. If that
+     * waiter misses it, all places of its node are dropped. */
     for (unsigned i = 0; i < n_lines; i++) {
         (void)count_before(s, lines[i], t, 1,
                            core_now_ms(s) + peers_patience_ms(s) / 2 + 1);
@@ -294,7 +301,8 @@ bool turn_is_awaited(const struct core *s)
 
 /* ---- the waiters of this node ---- */
 
-/* count 0: it has left, at this index. */
+/* Encode one change for each queue of the waiter t. A count of 0 means that the
+ * waiter has left; `index` is then a log index at or after its pop, or 0. */
 static void put_changes(struct buffer *out, const struct turn *t,
                         uint64_t count, uint64_t index)
 {
@@ -335,8 +343,10 @@ void turn_announce(struct core *s, struct turn *t)
     }
 }
 
-/* The leader's result came before the entry, so the other waiters of this node
- * still see the elements. */
+/* Keep this node's other waiters from trying to pop the elements that t has
+ * just taken. The leader's result can arrive before this node applies the pop,
+ * and until then the local store still shows the elements. So a place holds
+ * them until `index` is applied. */
 static void hide_taken(struct core *s, const struct turn *t, uint64_t index)
 {
     const struct waiter_queue *q = t->waiter->claim;
@@ -392,7 +402,8 @@ static bool send_all(struct core *s, unsigned slot)
     return is_sent;
 }
 
-/* Returns whether the peer is up to date. */
+/* Send a peer the latest changes, or the complete list of waiters if it needs
+ * that. Returns whether the peer is now up to date. */
 static bool update_peer(struct core *s, unsigned slot)
 {
     const struct turn_index *x = turns_of(s);

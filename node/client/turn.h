@@ -1,23 +1,27 @@
-/* The order of waiters across nodes, so that the oldest gets the next element.
+/* Orders the blocked clients ("waiters") of all nodes, so that the client that
+ * has waited longest gets the next element.
  *
- * A waiter draws a ticket from a Lamport clock, and its node tells the peers
- * when it joins and leaves its queues. A node sends an attempt only if elements
- * remain after the older waiters of its peers have taken theirs. So all nodes
- * agree who takes an element, and no attempt is futile. This only delays
- * attempts; the log alone decides who gets an element.
+ * Each waiter draws a ticket from a Lamport clock. Its node tells the peers
+ * when the waiter joins and leaves the queue of a key, and each peer records
+ * this as a "place". A node sends a pop for its own waiter only if elements
+ * will remain after the older waiters of its peers have taken theirs. So the
+ * nodes agree on who takes an element, and send no pops that would find
+ * nothing. This only delays pops; the log alone decides who gets an element.
  *
- * A waiter that has left with elements still counts until this node has applied
- * its pop, as the local store has these elements until then.
+ * A waiter that has left with elements keeps its place until this node has
+ * applied its pop, because the local store shows those elements until then.
  *
- * Invariant: while a waiter defers, a place that it defers to has a time limit
- * or awaits a committed entry. The end of a place marks its queue.
+ * Invariant: while a waiter lets an older place go first, at least one such
+ * place has a time limit or only awaits a committed entry. When a place is
+ * dropped, the local queue of its key is marked to be served.
  *
  * Failure cases:
  * - A peer disconnects: its places are dropped.
  * - A peer does not use its turn within half of peers_patience_ms: all its
- *   places are dropped. It sends them again when it has caught up.
+ *   places are dropped. The peer sends them again when it has caught up.
  * - A waiter has more than TURN_KEYS_MAX keys, or a peer more than
- *   TURN_PLACES_MAX places: the others are unknown here, and attempts compete.
+ *   TURN_PLACES_MAX places: the excess places are unknown here, so the pops of
+ *   several nodes may compete for an element.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_TURN_H
@@ -28,55 +32,66 @@
 
 enum { TURN_KEYS_MAX = 64, TURN_PLACES_MAX = 64 * 1024 };
 
-/* Of a waiter of this node. */
+/* The position of one of this node's waiters in the cluster-wide order. */
 struct turn {
     struct list_link link; /* while is_announced */
     const struct waiter *waiter;
     uint64_t ticket;
-    uint64_t count; /* elements that it takes, at most */
+    uint64_t count; /* the most elements that the waiter takes */
     bool is_announced;
 };
 
-/* A zeroed one is empty. The slot PEERS_MAX stands for this node. */
+/* What this node knows about the waiters of all nodes. A zeroed struct is
+ * empty. In the arrays, index PEERS_MAX stands for this node. */
 struct turn_index {
     uint64_t clock;
     struct list announced;
     struct table lines, places;
     struct list by_peer[PEERS_MAX + 1]; /* lines */
     uint64_t n_places[PEERS_MAX + 1];
-    struct list timed;     /* places whose turn it is, by their limit */
-    struct list gone;      /* places that await an entry, by its index */
+    /* Places whose turn has come, ordered by their time limit. */
+    struct list timed;
+    /* Places whose waiter has left with elements, ordered by the index of the
+     * entry that this node must apply before dropping them. */
+    struct list gone;
     uint64_t result_index; /* see turn_result */
     struct buffer changes; /* not sent yet */
-    /* Peers that need all places, when this node has applied that index. */
+    /* The peers that must be sent this node's complete list of waiters. Each
+     * gets it once this node has applied wanted_index of that peer. */
     uint32_t outdated;
     uint64_t wanted_index[PEERS_MAX], retry_ms;
 };
 
-/* Draw a ticket. The waiter is retained until turn_leave. */
+/* Give a new waiter its ticket. w is retained until turn_leave. */
 void turn_init(struct core *s, struct turn *t, const struct waiter *w,
                uint64_t count);
-/* Tell the peers of a waiter, unless that was done. */
+/* Tell the peers that this waiter is waiting, unless they were already told. */
 void turn_announce(struct core *s, struct turn *t);
-/* End its turn; a second call has no effect. has_taken: it has got elements,
- * and still has its claim. */
+/* Remove a waiter from the order; a second call has no effect. Set has_taken if
+ * it got elements, and in that case call this before waiter_unclaim. */
 void turn_leave(struct core *s, struct turn *t, bool has_taken);
-/* Whether the older waiters of the peers leave some of n elements to t. If not,
- * their time limit begins. */
+/* Whether any of the n available elements remain for t after the older waiters
+ * of the peers have taken theirs. If not, the time limit starts within which
+ * those waiters must take them. */
 bool turn_has_come(struct core *s, const struct turn *t,
                    const struct waiter_queue *q, uint64_t n);
-/* The queue has no elements, so no waiter is late. */
+/* Stop the time limits of the peers' waiters for this queue, because its key
+ * has no elements that they could take. */
 void turn_rest(struct core *s, const struct waiter_queue *q);
-/* Whether any waiter may be deferring to another. */
+/* Whether a waiter of this node may currently be letting another waiter go
+ * first. */
 bool turn_is_awaited(const struct core *s);
 
-/* The leader has answered a write of this node, whose entry has this index. */
+/* Record the log index of a write of this node that the leader has just
+ * answered. If the write was a pop, turn_leave reports that index to the
+ * peers. */
 void turn_result(struct core *s, uint64_t index);
-/* Drop the places whose entries are applied. */
+/* Drop the places of waiters whose pops this node has now applied. */
 void turn_applied(struct core *s);
-/* A PEERS_TURNS or PEERS_TURNS_WANTED. */
+/* Handle a note with the topic PEERS_TURNS or PEERS_TURNS_WANTED. */
 void turn_note(struct core *s, unsigned slot, const struct wire_message *m);
-/* The connection of this slot was opened or has closed. */
+/* Drop the places of the peer in this slot, and exchange complete lists with it
+ * again, because its connection was opened or has closed. */
 void turn_peer(struct core *s, unsigned slot);
 void turn_timer(struct core *s);
 uint64_t turn_deadline_ms(const struct core *s);

@@ -1,21 +1,23 @@
 /* WAIT: waits until N other nodes have persisted and applied the writes of the
  * session. WAITAOF: until they are durable on this node, and on N others.
  *
- * A write is acknowledged when a majority has persisted it, so WAIT is about
- * further nodes. Only the leader knows the progress of each follower. Another
- * node asks it in its current term, once for all waiting sessions, and repeats
- * this while any session waits.
+ * A write is acknowledged when a majority has persisted it, so WAIT matters
+ * only for further nodes. Only the leader knows the progress of each follower.
+ * A follower therefore asks the leader of its current term, with one request
+ * for all waiting sessions, and repeats this while any session waits.
  *
- * The target is an index that the leader gave after WAIT began. It covers
- * all writes of the session, because they were answered before. It may cover
- * writes of other sessions, so the reply is never too early. For a session that
- * has not written, the target is index 1.
+ * WAIT counts the nodes that have reached a target index: the commit index that
+ * the leader reported after WAIT began. It covers all writes of the session,
+ * because they were answered before WAIT began. It may also cover writes of
+ * other sessions, which can only delay the reply. For a session that has not
+ * written, the target is index 1.
  *
- * The leader does not know what a follower has applied, which decides what it
- * shows after READONLY. So from LEVEL_4 on, each node is asked for its
- * progress. One that lacks the target passes the read barrier, and thereby
- * learns of the commit at once. The number of the question is the target; the
- * body of the answer is a struct wait_progress, as two u64.
+ * The leader does not know what a follower has applied, and a READONLY client
+ * of that follower sees only applied writes. So from feature level 4 on, each
+ * node is asked for its own progress. A node that has not applied the target
+ * requests a read barrier, through which it learns of the commit at once. The
+ * `number` of the question is the target index; the body of the answer is a
+ * struct wait_progress, as two u64.
  *
  * As in Redis, WAIT does not count the leader. The count never decreases,
  * because persisted entries up to the target are not lost.
@@ -23,7 +25,7 @@
  * Failure cases:
  * - No leader, a leader that has committed nothing in its term, or a lost
  *   message: ask again.
- * - The time limit of the client, or the end of this node: reply with the count
+ * - The client's timeout passes, or this node shuts down: reply with the count
  *   so far. */
 #include "node/client/wait.h"
 
@@ -40,11 +42,13 @@ struct wait {
     struct operation operation;
     int64_t n_wanted, n_reached;
     uint64_t index; /* target index; 0: not known yet */
-    uint64_t term;  /* in which the leader gave it */
+    uint64_t term;  /* the term in which the leader gave `index` */
     bool wrote;
     bool needs_sync;             /* WAITAOF */
     bool wants_local, has_local; /* WAITAOF */
-    uint64_t after_id; /* use only results of requests with a higher id */
+    /* Use only the leader's answers to requests with a higher id, which were
+     * sent after this WAIT began. */
+    uint64_t after_id;
     uint64_t deadline_ms;
 };
 
@@ -55,8 +59,8 @@ static struct wait *wait_of(struct operation *o)
 
 /* ---- progress of the other nodes ---- */
 
-/* Whether the count comes from the nodes themselves, and not from the leader.
- */
+/* Whether each node is asked for its own progress, instead of taking the
+ * leader's record of its followers. */
 static bool asks_each(const struct wait *w)
 {
     return w->needs_sync ||
@@ -121,7 +125,8 @@ static void send_progress(struct core *s, uint32_t peers)
     }
 }
 
-/* replica_read_cb */
+/* The read barrier is confirmed (a replica_read_cb): send this node's new
+ * progress to the peers that asked for it. */
 static void caught_up(void *ctx, int status, uint64_t clock_ms)
 {
     struct core *s = ctx;
@@ -158,8 +163,9 @@ static void ask_peers(const struct wait *w, uint64_t now)
     }
 }
 
-/* Update the count from the leader's state, which must not be older than the
- * operation. */
+/* Set the target index and update the count, from the leader's commit index and
+ * its followers' match indexes. These values must have been read after the WAIT
+ * began. */
 static void learn(struct operation *o, uint64_t commit, const uint64_t *match,
                   unsigned n)
 {
@@ -232,8 +238,8 @@ static void wait_poll(struct operation *o)
 
 void wait_init(struct core *s)
 {
-    s->clients->waits.last_id =
-        s->io.random(s->io.ctx) >> 1; /* must not wrap */
+    /* Halved, so that ids never wrap around. */
+    s->clients->waits.last_id = s->io.random(s->io.ctx) >> 1;
 }
 
 static void wait_begin(struct request *r)
@@ -241,7 +247,7 @@ static void wait_begin(struct request *r)
     struct core *s = r->core;
     struct operation *o;
     int64_t n_local = 0, n_wanted = 0, timeout_ms = 0;
-    /* command_check has validated them. */
+    /* command_check has validated these arguments. */
     (void)number_parse(r->argv[1], &n_local);
     (void)number_parse(r->argv[r->argc - 2], &n_wanted);
     (void)number_parse(r->argv[r->argc - 1], &timeout_ms);

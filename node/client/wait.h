@@ -13,8 +13,8 @@ enum {
     WAIT_ASK_MS = 2    /* minimum interval of requests to the leader */
 };
 
-/* Through which index a node has applied the log, and has also persisted it, or
- * made it durable. */
+/* A node's progress: the highest log index that it has both applied and
+ * persisted, and the highest that it has both applied and made durable. */
 struct wait_progress {
     uint64_t persisted, durable;
 };
@@ -23,7 +23,9 @@ struct wait_list {
     uint64_t last_id, asked_ms; /* of the last request to the leader */
     struct wait_progress progress[PEERS_MAX];
     uint64_t peers_asked_ms;
-    uint32_t askers; /* peers that get the progress after the read barrier */
+    /* Peers to send this node's progress to, once the read barrier in progress
+     * is confirmed. */
+    uint32_t askers;
     bool is_reading;
 };
 
@@ -31,11 +33,13 @@ extern const struct handler wait_handler;
 
 void wait_init(struct core *s);
 void wait_message(struct core *s, const struct wire_message *m);
-/* A PEERS_PROGRESS or PEERS_PROGRESS_WANTED. */
+/* Handle a note with the topic PEERS_PROGRESS or PEERS_PROGRESS_WANTED. */
 void wait_note(struct core *s, unsigned slot, const struct wire_message *m);
-/* The connection of this slot was opened or has closed. */
+/* Reset the recorded progress of the peer in this slot, because its connection
+ * was opened or has closed. */
 void wait_peer(struct core *s, unsigned slot);
-/* CLIENT UNBLOCK. False: the session is not in WAIT. */
+/* Execute CLIENT UNBLOCK on a session. Returns false if it is not in WAIT or
+ * WAITAOF. */
 bool wait_unblock(struct session *session, bool with_error);
 
 #endif

@@ -200,7 +200,9 @@ static void mark_list(struct waiter_index *x, const struct list *queues)
     }
 }
 
-/* is_replaced: its stream may return with changed groups, as by RENAME. */
+/* Mark a key's queues, and the key itself if it has groups. is_replaced: the
+ * key was deleted or swapped. All its groups must then be checked, because the
+ * same stream may come back with changed groups, for example through RENAME. */
 static void mark_key(struct waiter_index *x, struct waiter_key *k,
                      bool is_replaced)
 {
@@ -222,7 +224,9 @@ void waiter_mark(struct waiter_index *x, unsigned db, const struct bytes *key,
         return;
     }
     if (key == NULL) {
-        x->all_marked = true; /* one transaction may swap many times */
+        /* Mark the keys later, and only once: a transaction may clear or swap
+         * databases many times. */
+        x->all_marked = true;
     } else {
         mark_key(x, find_key(x, db, *key), !present);
     }
@@ -326,7 +330,8 @@ static void heap_put(struct waiter_index *x, size_t at, struct waiter *w)
     w->heap_at = at;
 }
 
-/* Put w where it belongs, starting from a free position. */
+/* Insert w into the heap at the vacant position `at`, moving it up or down to
+ * restore the heap order. */
 static void heap_fill(struct waiter_index *x, size_t at, struct waiter *w)
 {
     for (; at > 1 && x->heap[at / 2]->due_ms > w->due_ms; at /= 2) {

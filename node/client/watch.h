@@ -15,7 +15,7 @@ struct watch_table {
     uint64_t n_sessions; /* with watches */
 };
 
-/* Of a session. */
+/* The keys that one session watches. */
 struct watch_set {
     struct list list; /* newest first */
     uint32_t n;
@@ -30,15 +30,17 @@ void watch_keys(struct session *session, struct command_env *env, uint32_t argc,
                 const struct bytes *argv, struct buffer *reply);
 /* Drop all watches and clear `broken`. */
 void watch_clear(struct session *session);
-/* Let the next EXEC return null. */
+/* Make the session's next EXEC fail with null, as if a watched key had
+ * changed. */
 void watch_break(struct session *session);
-/* As store_touch_cb. */
+/* Break the watches on a key that has changed. The arguments are those of
+ * store_touch_cb. */
 void watch_touched(struct core *s, unsigned db, const struct bytes *key,
                    bool present);
 /* Break all watches, because a snapshot has replaced the state. */
 void watch_snapshot_installed(struct core *s);
-/* Describe the watches in t, for a log entry. Their bytes are appended to out,
- * which must outlive t. */
+/* Fill in the session's watches in t, for a log entry. The encoded watches are
+ * appended to `out`, which must outlive t. */
 void watch_put(const struct session *session, struct transaction *t,
                struct buffer *out);
 
