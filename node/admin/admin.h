@@ -1,5 +1,6 @@
-/* The state of node/admin that outlives a command; core.admin points to it.
- * Each part is changed only by the file whose header declares it.
+/* The state of node/admin that is kept between commands; core.admin points to
+ * this struct. Each member is changed only by the file whose header declares
+ * its type.
  *
  * Thread: the loop. */
 #ifndef NODE_ADMIN_ADMIN_H

@@ -1,5 +1,6 @@
-/* CONCORDKV BACKUP: copies the snapshot files and the log of this node to a
- * client. A poll starts the job, and later ones wait for its result. */
+/* CONCORDKV BACKUP: sends the snapshot files and the log of this node to a
+ * client. The first poll of the command's operation starts a job that reads the
+ * data; later polls check whether the job has finished. */
 #include "node/admin/backup.h"
 
 #include <stdio.h>
@@ -81,7 +82,8 @@ static void backup_poll(struct operation *o)
     } else if (rv == ERR_NOTFOUND) {
         resp_error(reply, not_found[b->asked.kind]);
     } else if (rv == ERR_RANGE && b->asked.kind == BACKUP_LOG) {
-        resp_error(reply, "ERR not an offset in a large entry");
+        resp_error(reply, "ERR the offset is beyond the end of the log entry, "
+                          "or the entry is too small to be read in pieces");
     } else {
         char text[128];
         (void)snprintf(text, sizeof text, "ERR cannot read a snapshot: %s",
@@ -125,8 +127,8 @@ void backup_read_begin(struct request *r, uint32_t argc,
         !number_parse(argv[4], &offset) || !number_parse(argv[5], &size) ||
         offset < 0 || size < 1 || size > SNAPSHOTS_BACKUP_READ_MAX) {
         request_error(r,
-                      "ERR not the id of a file and a range of at most %d "
-                      "bytes",
+                      "ERR BACKUP READ needs a file id from BACKUP LIST, an "
+                      "offset, and a size of 1 to %d bytes",
                       (int)SNAPSHOTS_BACKUP_READ_MAX);
         return;
     }
@@ -142,12 +144,12 @@ void backup_log_begin(struct request *r, uint32_t argc,
     struct backup_request asked = {.kind = BACKUP_LOG, .offset = -1};
     int64_t first;
     if (!number_parse(argv[3], &first) || first < 0) {
-        request_error(r, "ERR not the index of an entry");
+        request_error(r, "ERR the log index must be an integer of at least 0");
         return;
     }
     if (argc > 4 &&
         (!number_parse(argv[4], &asked.offset) || asked.offset < 0)) {
-        request_error(r, "ERR not an offset in a large entry");
+        request_error(r, "ERR the offset must be an integer of at least 0");
         return;
     }
     asked.first = (uint64_t)first;
@@ -160,8 +162,8 @@ void backup_stored(struct request *r, uint32_t argc, const struct bytes *argv)
     if (!number_parse(argv[3], &reader) || !number_parse(argv[4], &index) ||
         index < 0 ||
         (argc > 5 && (!number_parse(argv[5], &age_ms) || age_ms < 0))) {
-        request_error(r, "ERR not the number of a reader, the index of an "
-                         "entry and an age in milliseconds");
+        request_error(r, "ERR the reader, log index and age must be integers, "
+                         "and the index and age at least 0");
         return;
     }
     if (r->core->refusal[0] != '\0') {

@@ -1,4 +1,4 @@
-/* The subcommands of CONCORDKV BACKUP, for operator.c.
+/* The subcommands of CONCORDKV BACKUP. operator.c calls these functions.
  *
  * Thread: the loop. */
 #ifndef NODE_ADMIN_BACKUP_H

@@ -1,4 +1,5 @@
-/* The command CLUSTER, of which COUNTKEYSINSLOT takes several loop iterations.
+/* The command CLUSTER. Its subcommand COUNTKEYSINSLOT spreads its work over
+ * several loop iterations.
  *
  * Thread: the loop. */
 #ifndef NODE_ADMIN_COUNT_H

@@ -1,4 +1,5 @@
-/* The subcommands of CONCORDKV MEMBER, for operator.c, and their messages.
+/* The subcommands of CONCORDKV MEMBER, which operator.c calls, and the messages
+ * between nodes that carry them to the leader.
  *
  * Thread: the loop. */
 #ifndef NODE_ADMIN_MEMBER_H
@@ -8,7 +9,7 @@
 #include "node/session/request.h"
 
 struct member_requests {
-    uint64_t n; /* since the start */
+    uint64_t n; /* member commands since the process started */
 };
 
 void member_add(struct request *r, uint32_t argc, const struct bytes *argv);

@@ -8,8 +8,8 @@
 
 struct script_kill {
     struct operation operation;
-    uint64_t id;   /* in its messages */
-    uint64_t term; /* whose leader was asked; 0: none */
+    uint64_t id;   /* matches the leader's result to this request */
+    uint64_t term; /* the term whose leader was asked; 0: none yet */
     uint64_t deadline_ms;
 };
 
@@ -18,7 +18,8 @@ static struct script_kill *kill_of(struct operation *o)
     return (struct script_kill *)o;
 }
 
-/* status: of replica_kill_script. */
+/* Answer the client. `status` is the result of replica_kill_script on the
+ * leader: 0 if a script was stopped. */
 static void conclude(struct operation *o, int status)
 {
     if (status == 0) {
@@ -60,7 +61,7 @@ static void kill_poll(struct operation *o)
     } else if (leader != 0 && core_level(s) < LEVEL_4) {
         resp_error(&o->request->reply,
                    ERROR_NOT_BUSY " Below feature level 4, only the "
-                                  "leader can end one.");
+                                  "leader can kill a script.");
         operation_done(o);
     } else {
         if (leader != 0 && k->term != m.as.stop.term &&
@@ -89,7 +90,9 @@ const struct handler script_kill_handler = {
     .passes_work = true,
 };
 
-/* A node that no longer leads sends no result; the next leader is asked. */
+/* As leader, stop the running script for a follower and send the result. A node
+ * that does not lead in that term sends nothing; the follower then asks the new
+ * leader. */
 static void receive_kill(struct core *s, const struct wire_message *m)
 {
     struct wire_message result = {.type = WIRE_KILL_RESULT,

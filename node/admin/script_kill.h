@@ -3,10 +3,12 @@
  * Failure cases:
  * - No leader, or the message cannot be sent: retried until the time limit,
  *   then -CLUSTERDOWN.
- * - The message or its result is lost: -UNKNOWN at the time limit. It is not
- *   repeated in the same term, because it could end the next script.
- * - The leader changes: the next one is asked, as it runs the script again.
- * - The leader may have release 0.3: a follower replies -NOTBUSY, as that does.
+ * - The message or its result is lost: -UNKNOWN at the time limit. The message
+ *   is not repeated in the same term, because a second kill could stop a
+ *   different script.
+ * - The leader changes: the new leader is asked, as it runs the script again.
+ * - The feature level is below 4, so the leader may run release 0.3: a follower
+ *   replies -NOTBUSY, as a follower of 0.3 does.
  *
  * Thread: the loop. */
 #ifndef NODE_ADMIN_SCRIPT_KILL_H
@@ -19,14 +21,14 @@ struct wire_message;
 
 extern const struct handler script_kill_handler;
 
-/* For a command whose arguments were checked. */
+/* Whether the command is SCRIPT KILL. Its arguments must have been checked. */
 static inline bool script_kill_is_called(const struct command *command,
                                          const struct bytes *argv)
 {
     return command->code == COMMAND_CODE_SCRIPT && command_is(argv[1], "KILL");
 }
 
-/* WIRE_KILL or its result. */
+/* Handle a peer's WIRE_KILL or WIRE_KILL_RESULT. */
 void script_kill_message(struct core *s, const struct wire_message *m);
 
 #endif

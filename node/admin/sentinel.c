@@ -1,19 +1,19 @@
-/* What clients of Redis Sentinel expect besides the replies of
- * node/report/sentinel.c.
+/* The timing of the SENTINEL commands, and the events that clients of Redis
+ * Sentinel subscribe to. node/report/sentinel.c writes the replies.
  *
- * The commands wait for a leader, until SENTINEL_WAIT_MS after this node has
- * lost it: clients that ask right after a failure then need not ask again. A
- * node that stays cut off answers at once, so that they ask another. So does a
- * leader that has stepped down in its own term, because no majority has
- * answered it.
+ * If there is no leader, the commands wait for a new leader, until
+ * SENTINEL_WAIT_MS after this node lost the old one. A client that asks right
+ * after a failure thus gets the new leader. After that time the node answers at
+ * once, so that clients ask another node. A leader that has stepped down
+ * because no majority answered it does not wait at all.
  *
  * The events have the texts of Redis Sentinel:
  *   +switch-master   <name> <old host> <old port> <new host> <new port>
  *   of the master    master <name> <host> <port>
  *   of another node  slave|sentinel <host>:<port> <host> <port> @ <name> <host
  *                    of the master> <its port>
- * A follower cannot tell a transfer from a failure, so each replaced leader is
- * reported as down. */
+ * A follower cannot distinguish a planned transfer of leadership from a
+ * failure, so every replaced leader is reported as down. */
 #include "node/admin/sentinel.h"
 
 #include <stdio.h>
@@ -71,7 +71,9 @@ static bool is_failover(const struct request *r)
            bytes_is(r->argv[2], r->core->options.cluster_name);
 }
 
-/* Applications have the right to SENTINEL only to find the leader. */
+/* Run SENTINEL FAILOVER as a transfer of leadership. It needs the right to
+ * CONCORDKV LEADER TRANSFER, because applications are given the right to
+ * SENTINEL only so that they can find the leader. */
 static void begin_failover(struct request *r)
 {
     const struct bytes transfer[] = {bytes_of("CONCORDKV"), bytes_of("LEADER"),
@@ -82,7 +84,8 @@ static void begin_failover(struct request *r)
         return;
     }
     access_audit(r->session, r->argc, r->argv);
-    transfer_begin(r, r->argc, r->argv); /* has no target */
+    /* Too few arguments to name a target. */
+    transfer_begin(r, r->argc, r->argv);
 }
 
 static void sentinel_begin(struct request *r)
@@ -100,7 +103,8 @@ static void sentinel_begin(struct request *r)
     sentinel_poll(o);
 }
 
-/* A transfer replies with the id of the new leader. */
+/* Replace the reply of a transfer, which is the id of the new leader, with the
+ * +OK that clients expect from SENTINEL FAILOVER. */
 static void sentinel_delivered(const struct request *r, size_t from)
 {
     struct buffer *output = &r->session->output;
@@ -126,7 +130,8 @@ static void publish_to_faces(struct core *s, bool external, const char *channel,
                   message);
 }
 
-/* False: the address is not known. */
+/* Get the address at which clients reach node `id`. Returns false if it is not
+ * known. */
 static bool find_address(struct core *s, uint64_t id, bool external,
                          struct address *out)
 {
@@ -135,7 +140,8 @@ static bool find_address(struct core *s, uint64_t id, bool external,
                          out, NULL) == 0;
 }
 
-/* detail: "", or text that begins with a space. */
+/* Publish an event about the master on `channel`. `detail` is appended to the
+ * message; it is "" or begins with a space. */
 static void announce_master(struct core *s, const char *channel,
                             const char *detail)
 {
@@ -188,7 +194,9 @@ static void set_master_down(struct core *s, bool is_down)
     }
 }
 
-/* The election shows that a majority has given up the old leader. */
+/* Publish the events of a Sentinel failover: +sdown, +odown and +switch-master.
+ * The quorum in +odown is given as a majority of the voters, because a majority
+ * has elected the new leader. */
 static void announce_switch(struct core *s, const struct address next[2])
 {
     struct sentinel_state *state = &s->admin->sentinel;
@@ -219,7 +227,8 @@ void sentinel_leader_changed(struct core *s)
     uint64_t old = state->leader_id;
     struct address next[2];
     note_leader(s);
-    /* If its address is unknown, the next event tries again. */
+    /* Publish nothing unless there is a new leader with known addresses. If an
+     * address is missing, the next call tries again. */
     if (leader == 0 || leader == old ||
         !find_address(s, leader, false, &next[0]) ||
         !find_address(s, leader, true, &next[1])) {
@@ -248,7 +257,8 @@ void sentinel_peer(struct core *s, uint64_t id, bool connected)
     sentinel_leader_changed(s);
 }
 
-/* Compare a node with the last call, and return its new state. */
+/* Publish how a node's state differs from the last call of sentinel_observe,
+ * and return its new state. */
 static struct sentinel_member observe_node(struct core *s,
                                            const struct cluster_facts *f,
                                            const struct cluster_node *node)
@@ -287,7 +297,9 @@ void sentinel_observe(struct core *s, const struct cluster_facts *f)
     if (state->leader_id == 0) {
         return;
     }
-    /* During an election no node is ready, which is not worth an event. */
+    /* During an election no node is ready, so publish nothing about the
+     * replicas. Report only the master as down, once the wait for a new leader
+     * is over. */
     if (!has_leader(s) || f->leader_id != state->leader_id) {
         if (core_now_ms(s) >= state->wait_until_ms) {
             set_master_down(s, true);

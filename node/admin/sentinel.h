@@ -11,20 +11,27 @@
 
 enum { SENTINEL_WAIT_MS = 1000 }; /* the commands wait this long for a leader */
 
-/* What subscribers were last told about a member. */
+/* The state of a member as last published to the subscribers of Sentinel
+ * events. Each member appears to them both as a replica and as a Sentinel. */
 struct sentinel_member {
     uint64_t id;
-    bool is_down;         /* as a replica */
-    bool is_disconnected; /* as a Sentinel */
+    bool is_down;         /* reported as a replica that is down */
+    bool is_disconnected; /* reported as a Sentinel that is down */
 };
 
 struct sentinel_state {
-    uint64_t wait_until_ms; /* while there is no leader; else 0 */
-    uint64_t led_term;      /* if this node was the last leader; else 0 */
-    uint64_t lost_id;       /* a leader that has disconnected; or 0 */
-    /* The master that subscribers know; 0: none. */
+    /* While there is no leader: until when the commands wait for a new leader.
+     * Otherwise 0. */
+    uint64_t wait_until_ms;
+    /* The term in which this node led, if it was the last known leader; else
+     * 0. */
+    uint64_t led_term;
+    uint64_t lost_id; /* a leader that has disconnected; or 0 */
+    /* The leader that was last announced to subscribers as the master; 0:
+     * none. */
     uint64_t leader_id;
-    struct address addresses[2]; /* its internal and its external one */
+    /* That leader's internal and external address. */
+    struct address addresses[2];
     bool is_master_down;
     unsigned n_members;
     struct sentinel_member members[CLUSTER_MEMBERS_MAX];
@@ -32,11 +39,14 @@ struct sentinel_state {
 
 extern const struct handler sentinel_handler;
 
-/* Publish a change of the leader, if there is one, to the subscribers. */
+/* If the leader has changed, publish the Sentinel events for that change, such
+ * as +switch-master. */
 void sentinel_leader_changed(struct core *s);
-/* The same, after a peer has connected or disconnected. */
+/* Record that a peer has connected or disconnected, then call
+ * sentinel_leader_changed. A disconnected leader counts as no leader. */
 void sentinel_peer(struct core *s, uint64_t id, bool connected);
-/* Publish what else has changed since the last call. f is borrowed. */
+/* Compare the members in f with the previous call, and publish an event for
+ * each change, such as +sdown for a member that went down. f is borrowed. */
 void sentinel_observe(struct core *s, const struct cluster_facts *f);
 
 #endif

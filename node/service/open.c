@@ -1,4 +1,5 @@
-/* The life of a session, as its owner sees it: open, flow control, close. */
+/* The functions with which the network code opens a session (a client
+ * connection), asks whether it can take more requests, and closes it. */
 #include "node/service/service.h"
 
 #include <stdlib.h>
@@ -69,7 +70,9 @@ bool session_ready(const struct session *session)
     uint64_t more = session->next_bytes;
     const struct command_queue *q = client_of(session)->transaction.queue;
     if (q != NULL) {
-        more += q->counted; /* waits after EXEC */
+        /* The commands queued by MULTI count as pending bytes once EXEC
+         * arrives. */
+        more += q->counted;
     }
     return !session->ending && !session->failed &&
            session->requests.gate == NULL && session->next_db == session->db &&
@@ -85,7 +88,9 @@ bool session_admit(struct session *session, size_t size, uint32_t argc,
                    const struct bytes *argv)
 {
     bool ready;
-    /* The certificate of a gateway is no login, for it or for its clients. */
+    /* Skip the certificate login and CLIENT PAUSE for a gateway's own
+     * connection. A gateway's certificate must not log in the gateway or its
+     * clients. */
     if (session->carried == NULL && (argc == 0 || !link_is_frame(argv[0]))) {
         login_use_certificate(session, argc, argv);
         pause_check(session, argc, argv);
@@ -155,7 +160,7 @@ void session_close(struct session *session)
     }
     blocked_end_session(session);
     session_drop_requests(session);
-    session_kill(session); /* it gets no more messages */
+    session_kill(session); /* so that no more messages are sent to it */
     session_remove(session);
     monitor_end(session);
     access_close(session);

@@ -77,9 +77,10 @@ static void submit_to_handler(struct session *session,
     }
 }
 
-/* Write a redirection to the leader into scratch. Returns false if this node
- * must handle the command. Commands without a key have no slot and are
- * forwarded instead. */
+/* With --redirect, write -MOVED with the leader's address into scratch, or
+ * -CLUSTERDOWN if no leader is known. Returns false if this node must handle
+ * the command. A command without a key has no hash slot, so it is forwarded
+ * instead. */
 static bool redirect(struct session *session, const struct command *command,
                      uint32_t argc, const struct bytes *argv)
 {
@@ -113,8 +114,9 @@ static bool redirect(struct session *session, const struct command *command,
     return true;
 }
 
-/* Write an error into scratch if this node does not belong to the cluster and
- * the command needs it. */
+/* If this node refuses clients because it does not belong to the cluster, and
+ * the command reads or writes data, write -CLUSTERDOWN into scratch and return
+ * true. */
 static bool refuse_outside(struct session *session,
                            const struct command *command)
 {
@@ -129,8 +131,11 @@ static bool refuse_outside(struct session *session,
     return true;
 }
 
-/* Write an error into scratch if a request may have outlived its token. The
- * connection ends, because the requests behind it may be as old. */
+/* Refuse a request with a ONCE token if this process was frozen for more than
+ * half of the token's lifetime. The request may have waited in the socket while
+ * the client repeated it elsewhere; with the token expired, it would run twice.
+ * Writes the error into scratch, and marks the session for closing, because its
+ * later requests may be just as old. */
 static bool refuse_late(struct session *session, const struct command *command,
                         const struct once_call *once)
 {
@@ -147,14 +152,16 @@ static bool refuse_late(struct session *session, const struct command *command,
     }
     session->core->stats.n_clusterdown++;
     resp_error(&session->core->scratch,
-               "CLUSTERDOWN this node was frozen, so the request may be older "
-               "than its token; retry on a new connection");
+               "CLUSTERDOWN this node was frozen, so the ONCE token of the "
+               "request may have expired; retry on a new connection");
     session_set_stranded(session);
     return true;
 }
 
-/* Write an error into scratch if a gateway expects a command to be queued or
- * refused, but it would run. It could then run again after a failover. */
+/* Refuse a command that a gateway sent without a stamp, expecting MULTI to
+ * queue it or a failed login to reject it, but that would in fact run. Only the
+ * stamp stops a write from running again when the gateway repeats it after a
+ * failover. Writes the error into scratch. */
 static bool refuse_unstamped(struct session *session,
                              const struct command *command, uint32_t argc,
                              const struct bytes *argv)
@@ -166,7 +173,8 @@ static bool refuse_unstamped(struct session *session,
         return false;
     }
     resp_error(&session->core->scratch,
-               "ERR not executed, because MULTI or the login before it failed");
+               "ERR the command was not executed, because an earlier MULTI "
+               "or login failed");
     return true;
 }
 
@@ -177,7 +185,8 @@ static void submit_queued(struct session *session,
     struct core *s = session->core;
     bool write = command_call_writes(command, argc, argv) ||
                  core_must_log(s, command->flags);
-    /* A write that can begin now is encoded from the caller's arguments. */
+    /* A write that can begin now is encoded straight from the caller's
+     * arguments, so the request needs no copy of them. */
     bool now = write && session->requests.unstarted == NULL &&
                s->replica != NULL && !s->stopping && forward_has_ids(s) &&
                session_write_may_pass(
@@ -209,14 +218,15 @@ static void submit_queued(struct session *session,
     }
 }
 
-/* Such a script ignores its token, as any read does. */
+/* EVAL_RO and EVALSHA_RO ignore a ONCE token, like all other reads. */
 static bool is_read_only_script(const struct command *command)
 {
     return command->code == COMMAND_CODE_EVAL_RO ||
            command->code == COMMAND_CODE_EVALSHA_RO;
 }
 
-/* A write with a script or a token. once may be NULL. */
+/* Queue a script or a write with a ONCE token. The leader runs such a write as
+ * a trial, and logs its effects (node/replica/trial.h). once may be NULL. */
 static void submit_for_trial(struct session *session,
                              const struct command *command,
                              const struct once_call *once, uint32_t argc,
@@ -247,8 +257,9 @@ static bool is_http(struct bytes name)
     return command_is(name, "POST") || command_is(name, "HOST:");
 }
 
-/* Whether the face of the port lacks the command; c is NULL if its form is
- * wrong. The error then replaces the one in scratch. */
+/* Refuse a command that this kind of port does not offer, such as GET on a
+ * Sentinel port. The error replaces any error in scratch. c is NULL if the
+ * command is unknown or has a wrong number of arguments. */
 static bool refuse_for_face(struct session *session, const struct command *c,
                             uint32_t argc, const struct bytes *argv)
 {
@@ -268,7 +279,8 @@ static bool refuse_for_face(struct session *session, const struct command *c,
     return refuses;
 }
 
-/* Find and check a command. NULL after writing an error into scratch. */
+/* Look up a command, and check its arguments and the user's rights. Returns
+ * NULL after writing an error into scratch. */
 static const struct command *check(struct session *session, uint32_t argc,
                                    const struct bytes *argv)
 {
@@ -296,8 +308,9 @@ static const struct command *check(struct session *session, uint32_t argc,
     return c;
 }
 
-/* Check ONCE and its command, and remove the first from the arguments. Returns
- * the second; NULL after writing an error into scratch. */
+/* Parse a call of ONCE, and advance argc and argv to the command that it wraps.
+ * Returns that command, checked; or NULL after writing an error into
+ * scratch. */
 static const struct command *unwrap(struct session *session, uint32_t *argc,
                                     const struct bytes **argv,
                                     struct once_call *once)
@@ -322,7 +335,9 @@ static const struct command *unwrap(struct session *session, uint32_t *argc,
     return c;
 }
 
-/* Reads run after a round, and so after a flush. */
+/* If the command may block the event loop for long, have the followers extend
+ * their election timeout. The notice reaches them in time even for a read,
+ * because a read runs only after a round of messages to the followers. */
 static void expect_stall(struct core *s, const struct command *command,
                          uint32_t argc)
 {

@@ -59,12 +59,14 @@ static void test_operator_backup_read_checks_its_arguments(void **state)
 {
     struct node *n = open_leader(state);
     static const char error[] =
-        "-ERR not the id of a file and a range of at most 524288 bytes\r\n";
+        "-ERR BACKUP READ needs a file id from BACKUP LIST, an offset, and a "
+        "size of 1 to 524288 bytes\r\n";
     say(n->a, "CONCORDKV BACKUP READ 123 0 1", error);
     say(n->a, "CONCORDKV BACKUP READ 1234567890123456 -1 1", error);
     say(n->a, "CONCORDKV BACKUP READ 1234567890123456 0 0", error);
     say(n->a, "CONCORDKV BACKUP READ 1234567890123456 0 524289", error);
-    say(n->a, "CONCORDKV BACKUP LOG -1", "-ERR not the index of an entry\r\n");
+    say(n->a, "CONCORDKV BACKUP LOG -1",
+        "-ERR the log index must be an integer of at least 0\r\n");
 }
 
 static void test_operator_log_list_names_each_file(void **state)
