@@ -35,24 +35,15 @@
  *   closed without a reply, and its later requests never run, as in Redis.
  * - This node cannot keep up with the log for request_timeout_ms: -CLUSTERDOWN.
  *
+ * blocked.c begins and ends a command, blocked_serve.c decides which waiters to
+ * wake, and blocked_state.c keeps the state of each waiter.
+ *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_BLOCKED_H
 #define NODE_CLIENT_BLOCKED_H
 
-#include "node/client/waiter.h"
-#include "node/session/request.h"
-
-#define BLOCKED_ERROR_UNBLOCKED "UNBLOCKED client unblocked via CLIENT UNBLOCK"
-
-enum { BLOCKED_CLAIMS_MAX = 256 }; /* attempts in progress for one queue */
-
-struct blocked_clients {
-    struct waiter_index waiters;
-    uint64_t n;            /* clients in REQUEST_BLOCKED */
-    struct table by_token; /* the waiters with ONCE */
-    /* Waiters for whose ONCE token another try may have stored a reply. */
-    struct list answered;
-};
+#include "node/client/blocked_serve.h"
+#include "node/client/blocked_state.h"
 
 extern const struct handler blocked_handler;
 
@@ -69,21 +60,11 @@ bool blocked_unblock(struct session *session, bool with_error);
  * put back. */
 void blocked_end_session(struct session *session);
 
-/* Record that a key has changed, so that blocked_serve checks its waiters. The
- * arguments are those of store_touch_cb. */
-void blocked_touched(struct core *s, unsigned db, const struct bytes *key,
-                     bool present);
 /* Answer the waiting clients with -CLUSTERDOWN, because this node has not kept
  * up with the leader's log for too long. */
 void blocked_give_up(struct core *s);
 /* Close the connections of the waiting clients, because the node is shutting
  * down. */
 void blocked_drained(struct core *s);
-/* Serve the clients that wait for keys that have changed. advance_all calls
- * this through core.serve. */
-void blocked_serve(struct core *s);
-/* When blocked_timer must be called next, followed by advance_all. */
-uint64_t blocked_deadline_ms(const struct core *s);
-void blocked_timer(struct core *s);
 
 #endif

@@ -5,7 +5,7 @@
  * consumer group. A waiter has a "place" in one queue of each of its keys;
  * places are ordered oldest first. Keys and queues exist only while they have
  * waiters. A change of the store costs one lookup, and only "marks" the key's
- * queues; blocked.c serves the marked queues later.
+ * queues; blocked_serve.c serves the marked queues later.
  *
  * A stream can have thousands of groups, and most changes concern none of them.
  * So a change marks the key itself instead of its groups' queues. Those queues

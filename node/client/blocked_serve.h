@@ -1,0 +1,19 @@
+/* Decides which blocked clients to wake: those whose keys have got elements,
+ * and those whose timeout has passed. blocked.h describes the design.
+ *
+ * Thread: the loop. */
+#ifndef NODE_CLIENT_BLOCKED_SERVE_H
+#define NODE_CLIENT_BLOCKED_SERVE_H
+
+#include <stdint.h>
+
+struct core;
+
+/* Serve the clients that wait for keys that have changed. advance_all calls
+ * this through core.serve. */
+void blocked_serve(struct core *s);
+/* When blocked_timer must be called next, followed by advance_all. */
+uint64_t blocked_deadline_ms(const struct core *s);
+void blocked_timer(struct core *s);
+
+#endif
