@@ -193,7 +193,7 @@ struct merge {
     struct buffer names; /* of all nodes, as in their answers */
     uint64_t n_names;
     bool is_incomplete;
-    size_t n_merged; /* bytes of `names` */
+    size_t n_merged; /* bytes of `names` merged so far */
     /* The names without duplicates. `set` is a hash set whose values are 1 +
      * the offset of a name in `names`; `distinct` has them encoded for the
      * reply. */

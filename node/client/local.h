@@ -9,7 +9,7 @@
 #include "node/session/request.h"
 #include "util/list.h"
 
-/* For each command with COMMAND_LOCAL that has no other handler. */
+/* The handler of every command with COMMAND_LOCAL that has no other handler. */
 extern const struct handler local_handler;
 
 /* The memory that queued_local_add needs for a command. */

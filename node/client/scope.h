@@ -25,7 +25,7 @@ struct scope {
     bool began_at_leader;
 };
 
-/* Call it for a new session. */
+/* Record whether this node is the leader when a new session is opened. */
 void scope_open(struct session *session);
 bool scope_is_shared(const struct session *session);
 /* Whether the session's commands cover the shared clients of other nodes. */

@@ -147,7 +147,8 @@ void waiter_set_lowest(struct waiter_queue *q, struct stream_id lowest);
 void waiter_time(struct waiter_index *x, struct waiter *w, uint64_t due_ms);
 /* The time of the earliest timeout; UINT64_MAX if there is none. */
 uint64_t waiter_due_ms(const struct waiter_index *x);
-/* End the earliest timeout, and return its waiter. There must be one. */
+/* Remove the earliest timeout, and return its waiter. At least one waiter must
+ * have a timeout. */
 struct waiter *waiter_take_due(struct waiter_index *x);
 
 #endif

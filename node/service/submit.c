@@ -214,7 +214,7 @@ static void submit_queued(struct session *session,
     session_begin_later(r);
     if (!write && session->requests.unstarted == r &&
         session_start(session, r, r->argc, r->argv)) {
-        request_started(r); /* a write after it may begin at once */
+        request_started(r); /* so a later write may begin at once */
     }
 }
 

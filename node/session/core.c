@@ -182,7 +182,8 @@ bool core_take_retry(struct core *s, uint64_t now_ms)
     if (now_ms < s->retry_ms) {
         return false;
     }
-    s->retry_ms = UINT64_MAX; /* requests that must still wait set it again */
+    /* A request that must still wait calls core_arm_retry again. */
+    s->retry_ms = UINT64_MAX;
     return true;
 }
 

@@ -48,7 +48,7 @@ struct core {
     struct command_limits read_limits; /* from the options */
     struct node_io io;
     struct replica *replica; /* NULL: not attached yet */
-    struct machine *machine; /* of that replica */
+    struct machine *machine; /* the replica's state machine */
     uint64_t self_id;
     service_local_cb local;
     void *local_ctx;

@@ -37,7 +37,7 @@ struct sentinel_port {
 };
 
 struct service_options {
-    struct sentinel_port sentinel[2]; /* the internal and the external one */
+    struct sentinel_port sentinel[2]; /* [0] internal, [1] external */
     enum face face;                   /* of the ports with data */
     bool protected_mode; /* without a password, accept only loopback clients */
     unsigned request_timeout_ms;  /* to find a leader and commit; 0: 5000 */

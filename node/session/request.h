@@ -69,13 +69,13 @@ struct request {
     bool resp3;        /* protocol of the session when it arrived */
     bool readonly;     /* READONLY was set when it arrived */
     bool drops_reply;  /* CLIENT REPLY OFF or SKIP applied when it arrived */
-    uint8_t db;        /* selected when it arrived */
+    uint8_t db;        /* database selected when the request arrived */
     bool holds_later;  /* later requests begin after its reply is delivered */
     bool awaits_apply; /* see request_await_apply */
     enum request_kind kind;
     enum request_state state;
     struct core *core;
-    struct session *session; /* NULL: none, or it has been closed */
+    struct session *session; /* NULL: no session, or a closed session */
     const struct command *command;
     const struct handler *handler; /* NULL: a plain read, write or reply */
     void *ctx;                     /* state of the handler; or NULL */
@@ -259,7 +259,8 @@ void request_retry_all(struct core *s);
 /* Add the estimated reply size of r to its session's replies_cost. r must be
  * the request after last_costed. */
 void request_costed(struct request *r, uint64_t cost);
-/* The first request that is not REQUEST_DONE. There must be one. */
+/* The session's first request that is not REQUEST_DONE. The session must have
+ * such a request. */
 struct request *request_first_open(struct session *session);
 
 /* ---- writes and operations ---- */

@@ -11,7 +11,7 @@
 
 struct service_calls {
     uint64_t n;
-    uint64_t us; /* from request to reply; 0 for those answered at once */
+    uint64_t us; /* total time from request to reply; immediate replies add 0 */
     /* Refused on arrival, for wrong syntax or missing rights; not counted in
      * n. */
     uint64_t n_rejected;

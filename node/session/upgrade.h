@@ -44,7 +44,7 @@ struct upgrade_limit {
 };
 
 struct upgrade {
-    unsigned level; /* of the applied state */
+    unsigned level; /* the feature level of the applied entries */
     struct upgrade_limit limit;
     /* The level and term of the last level entry that this node proposed. */
     unsigned proposed_level;
