@@ -10,9 +10,12 @@
 #include "node/command/stream_read.h"
 #include "node/command/zsets.h"
 
-enum { STREAM_COUNT_DEFAULT = 1000 }; /* after waiting, as in Redis */
+/* The most entries that a stream read without COUNT returns after it has
+ * waited, as in Redis. */
+enum { STREAM_COUNT_DEFAULT = 1000 };
 
-/* Seconds, rounded up to milliseconds. As in Redis, an overflow is negative. */
+/* Parse a timeout in seconds and round it up to milliseconds. As in Redis, a
+ * value that is too large gets the error "timeout is negative". */
 static bool parse_timeout(struct bytes text, uint64_t *ms, struct buffer *reply)
 {
     double value;
@@ -31,7 +34,9 @@ static bool parse_timeout(struct bytes text, uint64_t *ms, struct buffer *reply)
     return true;
 }
 
-/* Open a key, or an empty collection if it is absent or of another type. */
+/* Open the collection of a key. If the key is absent or has another type, open
+ * an empty collection instead. The `state` of the result says which case
+ * applies. */
 static struct blocking_supply open_key(struct command_env *env,
                                        struct bytes key, uint8_t type,
                                        struct collection *c)
@@ -49,7 +54,7 @@ static struct blocking_supply open_key(struct command_env *env,
 
 /* ---- BLPOP, BRPOP, BZPOPMIN and BZPOPMAX ---- */
 
-/* For all commands whose last argument is the timeout. */
+/* Check the timeout of any command that has it as its last argument. */
 bool command_check_blpop(uint32_t argc, const struct bytes *argv,
                          struct buffer *reply)
 {
@@ -156,7 +161,8 @@ void command_effects_bmpop(uint32_t argc, const struct bytes *argv,
     effects->keys.second++;
 }
 
-/* Lower a count to one part of the first of the keys that exists. */
+/* Return `count`, reduced so that the popped elements fit into PART_BYTES
+ * (part.h). The elements are measured in the first key that has any. */
 static uint64_t count_of_part(struct command_env *env, uint8_t type,
                               const struct bytes *keys, uint32_t n_keys,
                               bool from_end, uint64_t count)
@@ -224,7 +230,9 @@ static bool describe_stream(uint32_t argc, const struct bytes *argv,
     }
     for (uint32_t i = 0; r.has_group && i < r.n_keys; i++) {
         if (!bytes_is(r.ids[i], ">")) {
-            return false; /* pending entries, or an error */
+            /* An id other than ">" reads pending entries or is invalid. Neither
+             * waits. */
+            return false;
         }
     }
     *out = (struct blocking_call){
@@ -320,7 +328,9 @@ void blocking_narrow(const struct blocking_call *call, uint32_t argc,
         narrow_stream(call, key, after, out);
         return;
     }
-    if (first > 1) { /* after the timeout and the number of keys */
+    /* BLMPOP and BZMPOP have the timeout and the number of keys before the
+     * keys. */
+    if (first > 1) {
         add_argument(out, argv[1]);
         add_argument(out, bytes_of("1"));
     }

@@ -5,29 +5,41 @@
 
 enum {
     SMALL_REPLY_BYTES = 128,
-    LENGTH_BYTES = 4,      /* before each field of a stream entry */
-    FRAME_BYTES = 512,     /* of an element in a reply; a stream has most */
-    DUMP_RATIO_MAX = 4096, /* of a restored collection to its payload */
-    /* A unit of work is the visit of an element, which counts with more bytes
-     * than this, or the search for it, which takes 16 units. */
+    /* Allowance for the length before each field of a stream entry. */
+    LENGTH_BYTES = 4,
+    /* The most bytes that a reply adds around one element; the worst case is a
+     * stream entry. */
+    FRAME_BYTES = 512,
+    /* A collection that RESTORE creates is at most this many times as large as
+     * the payload. */
+    DUMP_RATIO_MAX = 4096,
+    /* Converts visited bytes into units of work. Visiting an element costs one
+     * unit, and every element counts as more than 8 bytes. Searching for an
+     * element costs 16 units. */
     BYTES_PER_WORK = 8
 };
 
-/* Bytes, of all commands of a request. */
+/* Upper bounds in bytes, accumulated over all commands of a request. */
 struct bound {
-    uint64_t key_bytes, value_bytes; /* of the largest one */
+    /* The size of the largest key and of the largest value. */
+    uint64_t key_bytes, value_bytes;
     uint64_t all_bytes;
     uint64_t reply, created, visited;
     uint64_t arguments;
-    unsigned n_dependent; /* commands whose cost depends on the state */
+    /* The number of commands whose cost depends on the stored data. */
+    unsigned n_dependent;
     bool extends_value;
-    bool has_long_name; /* of a channel, group or consumer */
-    bool needs_to_run;  /* only that shows its cost, as of a pattern */
+    /* The name of a channel, group or consumer may be too long. */
+    bool has_long_name;
+    /* The cost cannot be bounded without running the request, as for matching a
+     * pattern. */
+    bool needs_to_run;
 };
 
 static uint64_t times(uint64_t a, uint64_t b)
 {
-    const uint64_t max = UINT64_C(1) << 40; /* no sum of these overflows */
+    /* Low enough that sums of such products cannot overflow. */
+    const uint64_t max = UINT64_C(1) << 40;
     uint64_t product;
 
     return __builtin_mul_overflow(a, b, &product) || product > max ? max
@@ -49,7 +61,9 @@ static uint64_t reply_bytes(struct bound *b, const struct command *c,
     case COMMAND_REPLY_ELEMENTS:
         elements = times(times(e->n_elements, e->keys.n),
                          b->value_bytes + FRAME_BYTES);
-        /* Only a read can return an element more than once. */
+        /* A write returns each element at most once, so the size of its keys
+         * bounds its reply. A read can repeat elements, as SRANDMEMBER with a
+         * negative count does. */
         return (c->flags & COMMAND_WRITE) != 0 && keys < elements ? keys
                                                                   : elements;
     case COMMAND_REPLY_UNBOUNDED:
@@ -59,7 +73,9 @@ static uint64_t reply_bytes(struct bound *b, const struct command *c,
     return 0;
 }
 
-/* What groups add has a reserve of its own (COMMAND_DRAINS). */
+/* The most bytes that a command can add to the data. Pending entries and
+ * consumers of stream groups count as 0, because they have a separate memory
+ * reserve (COMMAND_DRAINS). */
 static uint64_t created_bytes(const struct command *c,
                               const struct command_effects *e, uint64_t keys,
                               uint64_t arguments)
@@ -79,7 +95,7 @@ static uint64_t created_bytes(const struct command *c,
     return e->growth.bytes + times(e->growth.n_elements, STORE_ELEMENT_BYTES);
 }
 
-/* proposal_visit_cb */
+/* Add the worst case of one command to the bounds. A proposal_visit_cb. */
 static void add_command(void *ctx, const struct command *c, uint32_t argc,
                         const struct bytes *argv)
 {
@@ -96,7 +112,8 @@ static void add_command(void *ctx, const struct command *c, uint32_t argc,
 
     for (uint32_t i = 1; i < argc; i++) {
         arguments += argv[i].size;
-        /* It may be the name of a group or consumer. */
+        /* Any argument of a stream command other than XADD may be the name of a
+         * group or consumer. */
         b->has_long_name |= is_stream && c->code != COMMAND_CODE_XADD &&
                             argv[i].size > STREAM_NAME_MAX;
     }
@@ -106,7 +123,9 @@ static void add_command(void *ctx, const struct command *c, uint32_t argc,
                        (argc > 3 && (c->code == COMMAND_CODE_HSCAN ||
                                      c->code == COMMAND_CODE_SSCAN ||
                                      c->code == COMMAND_CODE_ZSCAN));
-    if (e.n_patterns > 0) { /* each element may name the largest value */
+    /* With the patterns of SORT, each element may refer to a key that has the
+     * largest value. */
+    if (e.n_patterns > 0) {
         uint64_t found = times(times(e.n_patterns, keys / BYTES_PER_WORK),
                                b->value_bytes + FRAME_BYTES);
         keys += found;
@@ -120,7 +139,8 @@ static void add_command(void *ctx, const struct command *c, uint32_t argc,
     b->arguments += arguments + (uint64_t)argc * LENGTH_BYTES;
     b->n_dependent += reply > 0 || visits || e.growth.n_copies > 0;
     b->extends_value |= e.growth.bytes > 0 || c->code == COMMAND_CODE_APPEND;
-    /* Later commands of a transaction find what this one has made. */
+    /* Raise the size bounds, because later commands of the same transaction see
+     * the data that this command creates. */
     b->all_bytes += arguments + times(e.growth.n_elements, FRAME_BYTES) +
                     (is_string ? e.growth.bytes : 0) +
                     ((c->flags & COMMAND_DUMPED) != 0 ? created : 0);
@@ -132,7 +152,8 @@ static void add_command(void *ctx, const struct command *c, uint32_t argc,
     b->key_bytes = b->key_bytes < b->all_bytes ? b->key_bytes : b->all_bytes;
 }
 
-/* One value can always be returned, whatever the limit of replies is. */
+/* A reply of one element counts as small, because a single value may always be
+ * returned, whatever the limit on replies is. */
 bool bound_is_small(const struct proposal *p, uint32_t size,
                     struct command_growth *growth)
 {
@@ -176,7 +197,8 @@ bool bound_may_exceed(const struct proposal *p, const struct bound_state *state,
         !state->has_copies) {
         created_max = limits->processed_max;
     }
-    /* One command takes no longer than a few visits of the data. */
+    /* The work limit is checked only for transactions, because a single command
+     * never takes longer than a few passes over the data. */
     return b.has_long_name || b.reply > limits->reply_max ||
            b.arguments > limits->reply_max || b.created > created_max ||
            (b.created + b.arguments > state->free_bytes) ||

@@ -1,33 +1,42 @@
 /* Decides whether a plain write can reach a limit.
  *
- * An entry of version 3 is applied without limits, so that all nodes apply it
- * alike, whatever their memory and options. The leader must therefore refuse a
- * request before it is logged. It bounds what the request can return, create
- * and visit by the largest key and value that may exist. Most requests are far
- * below all limits, and are logged at once. The others run in a trial first.
+ * Nodes apply a log entry of format version 3 without limits, so that all get
+ * the same result, whatever their memory and options. The leader must therefore
+ * refuse a request before it logs it. From the largest key and value that may
+ * exist, it computes upper bounds of what the request can return, create and
+ * visit. Most requests are far below all limits, and are logged at once. The
+ * others first run in a trial: the leader executes them and undoes their
+ * changes, to see whether they reach a limit.
  *
- * A bound that is too high costs only that trial. Pure: no state. */
+ * A bound that is too high only causes a needless trial. The functions keep no
+ * state. */
 #ifndef NODE_COMMAND_BOUND_H
 #define NODE_COMMAND_BOUND_H
 
 #include "node/command/proposal.h"
 
-/* The state that the request will find, with all writes before it. */
+/* The state of the store when the request will run, that is, after all earlier
+ * writes have been applied. */
 struct bound_state {
     struct store_largest largest;
-    uint64_t all_bytes;  /* of all keys, counted like the largest */
-    uint64_t free_bytes; /* by which the data may grow */
-    bool is_unknown;     /* writes before it may have made anything larger */
-    bool has_copies;     /* writes before it may still copy a key */
+    /* An upper bound of the size of all keys together. */
+    uint64_t all_bytes;
+    uint64_t free_bytes; /* how much the data may still grow */
+    /* Earlier writes that are not applied yet may make keys larger than
+     * `largest`. */
+    bool is_unknown;
+    /* An earlier write that is not applied yet may copy a key. */
+    bool has_copies;
 };
 
-/* Whether a decoded proposal of this size is far below all limits, in any
- * state. *growth is then its proposal_growth. This spares most writes the rest.
- */
+/* Whether a decoded write of `size` bytes is far below all limits, whatever the
+ * store holds. If so, *growth is set as by proposal_growth, and the slower
+ * bound_may_exceed is not needed. Most writes pass this test. */
 bool bound_is_small(const struct proposal *p, uint32_t size,
                     struct command_growth *growth);
-/* p: decoded, and without needs_trial. Changes its argv unless it is a
- * command. */
+/* Whether the write may reach one of the limits, and so needs a trial. `p` must
+ * be decoded and must not have needs_trial set. Its argv is overwritten, unless
+ * it is a single command. */
 bool bound_may_exceed(const struct proposal *p, const struct bound_state *state,
                       const struct command_limits *limits);
 

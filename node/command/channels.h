@@ -1,25 +1,30 @@
-/* The channels among the arguments of a command. Pure. */
+/* Finds the publish/subscribe channels among the arguments of a command. The
+ * functions keep no state. */
 #ifndef NODE_COMMAND_CHANNELS_H
 #define NODE_COMMAND_CHANNELS_H
 
 #include "node/command/command.h"
 
-/* The event that each node publishes when another node leads. */
+/* The event that each node publishes when the leader changes. */
 #define CHANNELS_SWITCH_MASTER "+switch-master"
 
-/* Each kind has names of its own. */
+/* The kinds are separate namespaces: the plain channel "a" and the shard
+ * channel "a" are different channels. */
 enum channel_kind { CHANNEL_PLAIN, CHANNEL_PATTERN, CHANNEL_SHARD };
 enum { CHANNEL_KINDS = 3 };
 
-/* Of a command that publishes, subscribes or unsubscribes. */
+/* The kind of channel that a command publishes to, subscribes to or
+ * unsubscribes from. */
 enum channel_kind channels_kind(const struct command *c);
 bool channels_subscribes(const struct command *c);
-/* The number of arguments, from argv[1] on, that need the right to a channel.
- */
+/* The number of arguments, from argv[1] on, that are channels or patterns which
+ * the user's ACL rules must allow. */
 uint32_t channels_count(const struct command *c, uint32_t argc);
-/* Whether a subscription is that of a client of Sentinel. It needs neither a
- * leader nor a rule, and receives only the events of its node. Release 0.2 had
- * no others, and its users have no rules about channels. */
+/* Whether a SUBSCRIBE or PSUBSCRIBE asks only for Sentinel events, such as
+ * "+switch-master". Such a subscription works without a leader and without an
+ * ACL rule, and receives only the events of its own node. This keeps users of
+ * release 0.2 working: that release had only these subscriptions, and no rules
+ * about channels. has_rules: the user has rules about channels. */
 bool channels_are_for_sentinel(const struct command *c, uint32_t argc,
                                const struct bytes *argv, bool has_rules);
 

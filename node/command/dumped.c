@@ -8,7 +8,8 @@
 #include "node/rdb/rdb_packed.h"
 
 enum {
-    /* Of a listpack of a stream, as in Redis. */
+    /* A stream is written as a series of listpacks, called nodes. A node ends
+     * at this many entries or bytes, as in Redis. */
     NODE_ENTRIES_MAX = 100,
     NODE_BYTES = 4096,
     ID_SIZE = 16
@@ -21,7 +22,8 @@ struct writing {
     bool refused;
 };
 
-/* Count work, and check the size so far. */
+/* Count `work`, and check the size of the output so far. Returns false once a
+ * limit has been reached. */
 static bool goes_on(struct writing *w, uint64_t work)
 {
     w->refused =
@@ -63,7 +65,8 @@ static void write_elements(struct writing *w, const struct collection *c)
 
     put_length(w, c->count);
     collection_seek(&it, c, 0, false);
-    /* All visits count first, so that a large collection fails at once. */
+    /* Count the work for all elements in advance, so that a collection that is
+     * too large fails before it is written. */
     (void)goes_on(w, c->count * (c->type == STORE_HASH ? 2 : 1));
     while (!w->refused && collection_next(&it, &e)) {
         put_string(w, c->type == STORE_LIST ? e.value : e.name);
@@ -82,7 +85,9 @@ static void write_elements(struct writing *w, const struct collection *c)
 /* ---- streams; node/rdb/rdb_stream.c has the layout ---- */
 
 struct node {
-    struct buffer items; /* after the count of live entries */
+    /* The items of the listpack, without the first, which is the number of
+     * entries. */
+    struct buffer items;
     uint64_t n_items, n_entries;
     struct stream_entry first;
 };
@@ -189,7 +194,9 @@ static void put_node(struct writing *w, struct node *n)
 
 static void write_entries(struct writing *w, struct stream *s)
 {
-    uint8_t count[RDB_LENGTH_MAX] = {0x81}; /* 8 bytes, written last */
+    /* A placeholder for the number of nodes. 0x81 announces a length of 8
+     * bytes, which are filled in at the end. */
+    uint8_t count[RDB_LENGTH_MAX] = {0x81};
     size_t count_at = buffer_size(w->out);
     struct node n = {.n_items = 0};
     struct stream_iter it;
@@ -217,7 +224,9 @@ static void write_entries(struct writing *w, struct stream *s)
     }
 }
 
-/* consumer: its number, and only ids are written; 0: all, with their times. */
+/* Write the ids of the pending entries of the consumer with this number. If
+ * `consumer` is 0, write those of the whole group, each with its delivery time
+ * and count. */
 static void write_pending(struct writing *w, struct stream *s,
                           const struct stream_group *g, uint64_t consumer)
 {

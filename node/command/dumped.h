@@ -1,7 +1,9 @@
-/* Collections in the RDB format of Redis, for DUMP, RESTORE and import.
+/* Converts collections to and from the RDB format of Redis, for DUMP, RESTORE
+ * and import.
  *
- * What dumped_add accepts is part of the replicated
- * behavior, as are the bytes of dumped_write. Both may call store_pace. */
+ * All nodes and releases must agree on the input that dumped_add accepts and on
+ * the bytes that dumped_write produces, because both run when log entries are
+ * applied. Both may pause in store_pace. */
 #ifndef NODE_COMMAND_DUMPED_H
 #define NODE_COMMAND_DUMPED_H
 
@@ -9,25 +11,29 @@
 #include "node/command/stream.h"
 #include "node/rdb/rdb_value.h"
 
-/* Append the type and the value of a collection, in an encoding that Redis 7.0
- * loads, and return the RDB version that it needs. Returns 0 after an error
- * reply, which replaces what `out` had from the offset `start` on. env NULL: no
- * limits; check out->failed. */
+/* Append the type and the value of a collection to `out`, in an encoding that
+ * Redis 7.0 loads. Returns the RDB version that this encoding needs. At a limit
+ * it returns 0, and replaces the contents of `out` from the offset `start` on
+ * with an error reply. If env is NULL, no limits apply, and the caller must
+ * check out->failed. */
 unsigned dumped_write(struct command_env *env, const struct collection *c,
                       struct buffer *out, size_t start);
 
-/* Builds a collection: collection_create of stream.c with the type that
- * rdb_value_kind gives, dumped_open, dumped_add for each part, and then
- * dumped_save or collection_discard. */
+/* Builds a collection from the parts of an RDB value. Call collection_create on
+ * the field `stream.c`, with the type that rdb_value_kind gives. Then call
+ * dumped_open, dumped_add for each part, and finally dumped_save or
+ * collection_discard. */
 struct dumped {
-    struct stream stream; /* only `c` unless it is a stream */
+    /* For types other than a stream, only `stream.c` is used. */
+    struct stream stream;
     struct stream_group group;
     uint64_t consumer;
 };
 
 void dumped_open(struct dumped *d);
-/* Parts have the order of rdb_value.h. Errors: ERR_CORRUPT a name occurs twice;
- * ERR_TOOBIG an entry or the name of a group or consumer. */
+/* Add one part, in the order that rdb_value.h describes. Errors: ERR_CORRUPT if
+ * a name occurs twice; ERR_TOOBIG if a stream entry or the name of a group or
+ * consumer is too large. */
 int dumped_add(struct dumped *d, const struct rdb_part *part);
 /* Errors: ERR_NOMEM. */
 int dumped_save(struct dumped *d);

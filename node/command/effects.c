@@ -93,7 +93,8 @@ static int get_command(struct byte_reader *r, struct bytes *argv,
                : ERR_CORRUPT;
 }
 
-/* argv may be NULL. */
+/* Decode and validate one effect. If argv is NULL, the arguments of a command
+ * are checked but not returned. */
 static int get_effect(struct byte_reader *r, struct bytes *argv,
                       struct effect *out)
 {

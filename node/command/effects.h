@@ -1,5 +1,6 @@
-/* What a request with a script or a token has done, as it is logged: its reply
- * and its changes. Applying them runs no script.
+/* The log format of a request that has a script or a ONCE token. The leader
+ * runs such a request in a trial, which it undoes, and logs only the reply and
+ * the changes, called effects. So applying the entry runs no script.
  *
  * Layout, after the head of the proposal (proposal.h):
  *   varint size, reply | any number of effects
@@ -11,8 +12,10 @@
  *                u64 fingerprint; the value is that, and the reply
  *   KEEP_REPLY   a stamp (stamp.h), whose slot gets the reply; from version 3
  *
- * Each command has the limits of an entry of its own, and random numbers by its
- * position. So it does the same as in the trial, which ran further commands. */
+ * Each command gets fresh limits, as if it were a log entry of its own, and
+ * random numbers that depend only on the entry's seed and its position in the
+ * list. So it has the same result as in the trial, although the trial also ran
+ * commands that are not logged. */
 #ifndef NODE_COMMAND_EFFECTS_H
 #define NODE_COMMAND_EFFECTS_H
 
@@ -30,24 +33,33 @@ enum effect_kind {
 struct effect {
     enum effect_kind kind;
     uint8_t db;
-    bool resp3; /* the size of a reply can decide about a limit */
-    const struct command *command; /* COMMAND */
+    /* Logged because the protocol changes the size of the command's reply, and
+     * so whether it reaches a limit. */
+    bool resp3;
+    /* For EFFECT_COMMAND, as are argc and argv. */
+    const struct command *command;
     uint32_t argc;
     const struct bytes *argv;
-    struct bytes key, value; /* of the last two: the value is the reply */
+    /* For EFFECT_KEEP_TOKEN and EFFECT_KEEP_REPLY, `value` is the reply to
+     * store. */
+    struct bytes key, value;
     uint64_t expire_ms, fingerprint;
     struct stamp stamp;
 };
 
 struct effects {
-    struct bytes reply, list; /* borrowed; list is encoded */
-    uint32_t n, argc_max;     /* set by decode */
+    struct bytes reply, list; /* borrowed; `list` holds the encoded effects */
+    /* The number of effects, and the largest argc among them; set by
+     * effects_decode. */
+    uint32_t n, argc_max;
 };
 
-/* Append to an encoded list. Sets out->failed if out of memory. */
+/* Encode an effect and append it to `out`. Sets out->failed if out of
+ * memory. */
 void effect_put(struct buffer *out, const struct effect *e);
-/* Execute the effect at this position of a list, with the random seed of the
- * entry. A command appends its reply. See env->error. */
+/* Execute one effect. The random numbers of a command come from `seed`, which
+ * belongs to the log entry, and from the effect's `position` in its list. A
+ * command appends its reply. Sets env->error if out of memory. */
 void effect_run(const struct effect *e, uint64_t seed, uint64_t position,
                 struct command_env *env, struct buffer *reply);
 
@@ -56,12 +68,14 @@ void effects_encode(const struct effects *e, struct byte_writer *w);
 /* Decode and validate all bytes up to the end of r, from which *out borrows.
  * Errors: ERR_CORRUPT; ERR_VERSION unknown kind or command. */
 int effects_decode(struct byte_reader *r, struct effects *out);
-/* Read the next effect; r starts as a reader of a decoded list. argv has space
- * for argc_max arguments. False: there is none. */
+/* Read the next effect. `r` must start as a reader of the `list` that
+ * effects_decode has validated, and argv needs space for argc_max arguments.
+ * Returns false at the end of the list. */
 bool effects_next(struct byte_reader *r, struct bytes *argv,
                   struct effect *out);
-/* Execute decoded effects, and append their reply. env->random is the seed.
- * Calls store_pace between them, and ends early if env->error is set. */
+/* Execute all decoded effects, and append the logged reply of the request.
+ * env->random is the seed. May pause in store_pace between effects, and stops
+ * early if env->error is set. */
 void effects_run(const struct effects *e, struct command_env *env,
                  struct bytes *argv, struct buffer *reply);
 

@@ -3,7 +3,9 @@
 #include "node/command/score.h"
 #include "node/resp/number.h"
 
-enum { ELEMENT_OVERHEAD = 96 }; /* bytes, see command_may_add */
+/* The bytes that command_may_add counts for each element, in addition to its
+ * name and value. */
+enum { ELEMENT_OVERHEAD = 96 };
 
 bool command_open(struct command_env *env, struct bytes key, uint8_t type,
                   struct collection *c, struct buffer *reply)
@@ -111,7 +113,8 @@ static uint64_t work_max(const struct command_env *env)
                                                : command_limits(env)->work_max;
 }
 
-/* Work that is refused is not done, so it does not count. */
+/* Count `work` if it is within the limit. Otherwise return false and count
+ * nothing, because refused work is not done. */
 static bool take_work(struct command_env *env, uint64_t work)
 {
     if (env->n_work > work_max(env) || work > work_max(env) - env->n_work) {
@@ -191,7 +194,9 @@ bool command_reply_fits(struct command_env *env, uint64_t work,
         reply_too_much_work(reply);
         return false;
     }
-    /* Its size is not known, so nodes could decide differently. */
+    /* If the reply buffer could not grow, the true size of the reply is
+     * unknown, and this node might decide about the limit differently from the
+     * others. So report a lack of memory. */
     if (reply->failed) {
         command_out_of_memory(env, reply);
     }
@@ -409,8 +414,8 @@ bool command_reply_range(struct command_env *env, const struct collection *c,
     struct element e;
 
     command_reply_head(env, form, n, reply);
-    /* All visits count first, so that a range that is too long fails at once.
-     */
+    /* Count the work for all elements in advance, so that a range that is too
+     * long fails before it is written. */
     if (!command_reply_fits(env, n * form->n_parts * COMMAND_WORK_VISIT, reply,
                             start)) {
         return false;

@@ -11,8 +11,9 @@ enum {
      * smallest subnormal number, would be rounded to zero. */
     TOP_MAX = 16384,
     TOP_MIN = -16446,
-    DECIMAL_TOP_MIN = -4951, /* the next lower power of 10 */
-    /* Out of range, however many digits precede it. */
+    DECIMAL_TOP_MIN = -4951, /* 10^DECIMAL_TOP_MIN is just below 2^TOP_MIN */
+    /* An exponent this large puts any number out of range, so parsing stops
+     * counting there. */
     EXPONENT_HUGE = 1000000,
     PLACES = 17,
     LIMB_BITS = 32,
@@ -28,8 +29,8 @@ static const uint64_t HIGHEST_BIT = UINT64_C(1) << (SIGNIFICAND_BITS - 1);
 /* ---- large integers ---- */
 
 struct big {
-    unsigned n;                /* limbs in use; the last one is not 0 */
-    uint32_t limbs[LIMBS_MAX]; /* the lowest first */
+    unsigned n;                /* limbs in use; the highest of them is not 0 */
+    uint32_t limbs[LIMBS_MAX]; /* 32-bit digits, the least significant first */
 };
 
 static void big_append(struct big *b, uint64_t high)
@@ -111,7 +112,7 @@ static void big_shift_left(struct big *b, int32_t power)
     b->n += n_limbs;
 }
 
-/* Returns the remainder. */
+/* Divide b in place, and return the remainder. */
 static inline uint32_t big_divide(struct big *b, uint32_t divisor)
 {
     uint64_t rest = 0;
@@ -161,7 +162,8 @@ static void big_add(struct big *a, const struct big *b, bool subtract)
 
 /* ---- rounding ---- */
 
-/* The next bit of a quotient below 2. Leaves twice the remainder. */
+/* One step of binary long division: return the next bit of rest / divisor,
+ * which must be below 2. Leaves twice the remainder in `rest`. */
 static bool next_bit(struct big *rest, const struct big *divisor)
 {
     bool bit = !big_is_less(rest, divisor);
@@ -173,7 +175,8 @@ static bool next_bit(struct big *rest, const struct big *divisor)
     return bit;
 }
 
-/* Round n * 5^fives * 2^twos, and overwrite n. False if it is out of range. */
+/* Round n * 5^fives * 2^twos to a float80, using n as scratch space. Returns
+ * false if the result is out of range. */
 static bool round_product(struct big *n, int32_t fives, int32_t twos,
                           bool negative, struct float80 *out)
 {
@@ -223,7 +226,8 @@ static unsigned lower(unsigned c)
     return c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c;
 }
 
-/* Remove a prefix in any case, which is given in lower case. */
+/* If the text begins with `prefix`, ignoring case, remove it and return true.
+ * `prefix` must be in lower case. */
 static bool take(struct bytes *text, const char *prefix)
 {
     size_t n = 0;
@@ -255,7 +259,8 @@ static bool take_digit(struct bytes *text, uint32_t base, uint32_t *digit)
     return true;
 }
 
-/* Remove digits and append them to n. Returns their number. */
+/* Remove the leading digits from the text, and append them to the integer n.
+ * Returns how many digits there were. */
 static int32_t take_digits(struct bytes *text, uint32_t base, struct big *n)
 {
     uint32_t chunk = 0, factor = 1, digit;
@@ -351,7 +356,8 @@ bool float80_add(struct float80 a, struct float80 b, struct float80 *sum)
     if (a.infinite || b.infinite) {
         return false;
     }
-    /* Less than a quarter of the last bit changes nothing. */
+    /* An addend below a quarter of the larger number's last bit cannot change
+     * the rounded sum. */
     if (small.significand == 0 || distance > SIGNIFICAND_BITS + 1) {
         *sum = large;
         return true;
@@ -366,7 +372,7 @@ bool float80_add(struct float80 a, struct float80 b, struct float80 *sum)
     if (large.exponent > 0) {
         return false;
     }
-    *sum = (struct float80){0}; /* an underflow */
+    *sum = (struct float80){0}; /* the sum is too small to represent */
     return true;
 }
 

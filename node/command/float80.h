@@ -5,11 +5,13 @@
  * on x86-64: numbers have the 64-bit significand and the range of the x87
  * format, and each step rounds to the nearest, a tie to even (IEEE 754).
  *
- * Subnormal numbers keep all 64 bits. This changes no text, because they are
- * more than 4,900 places after the last one that is printed.
+ * Subnormal numbers keep all 64 bits, unlike in the x87 format. This changes no
+ * printed result, because they differ only more than 4,900 decimal places after
+ * the last printed one.
  *
- * Part of the replicated behavior. Pure; no function allocates memory, and the
- * longest numbers take about a millisecond. */
+ * Results must never change, because log entries are replayed. No function
+ * keeps state or allocates memory, and the longest numbers take about a
+ * millisecond. */
 #ifndef NODE_COMMAND_FLOAT80_H
 #define NODE_COMMAND_FLOAT80_H
 
@@ -18,9 +20,10 @@
 
 #include "util/byte.h"
 
-enum { FLOAT80_TEXT_MAX = 5 * 1024 }; /* every text is shorter */
+/* Every parsed or formatted number is shorter than this. */
+enum { FLOAT80_TEXT_MAX = 5 * 1024 };
 
-/* significand * 2^exponent. All fields 0: zero. */
+/* The value is significand * 2^exponent. Zero has 0 in all fields. */
 struct float80 {
     uint64_t significand; /* 0, or its highest bit is set */
     int32_t exponent;

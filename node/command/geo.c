@@ -1,4 +1,5 @@
-/* GEO commands on members that are named. geo_search.c has the searches. */
+/* GEOADD, GEODIST, GEOHASH and GEOPOS. geo_search.c has the commands that
+ * search an area. */
 #include "node/command/geo.h"
 
 #include <stdio.h>
@@ -6,7 +7,7 @@
 
 #include "node/command/score.h"
 
-enum { TEXT_MAX = 32 }; /* of a coordinate or a distance */
+enum { TEXT_MAX = 32 }; /* bytes of a coordinate or a distance as text */
 
 bool geo_parse_point(const struct bytes *argv, struct globe_point *p,
                      struct buffer *reply)
@@ -51,7 +52,8 @@ bool geo_find(const struct collection *c, struct bytes member,
     return true;
 }
 
-/* With 17 decimals, less the zeros at the end. */
+/* Reply with a coordinate, printed with 17 decimals and without trailing
+ * zeros. */
 static void reply_degrees(const struct command_env *env, double degrees,
                           struct buffer *reply)
 {
@@ -130,7 +132,8 @@ static bool parse_scores(struct command_env *env, const struct addition *a,
     return true;
 }
 
-/* Returns the number for the reply. */
+/* Add or update the members. Returns how many were added, or with CH how many
+ * were added or changed. */
 static int64_t add_members(struct collection *c, const struct addition *a,
                            const double *scores)
 {

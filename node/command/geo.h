@@ -7,9 +7,10 @@
 #include "node/command/elements.h"
 #include "node/command/globe.h"
 
-enum { GEO_NUMBER_WORK = 8 }; /* of computing or writing one number */
+/* The units of work for computing or writing one number. */
+enum { GEO_NUMBER_WORK = 8 };
 
-/* As command_accept. */
+/* Like command_accept, but `reply` may be NULL. */
 static inline bool geo_accept(const char *error, struct buffer *reply)
 {
     return reply != NULL ? command_accept(error, reply) : error == NULL;
@@ -19,7 +20,8 @@ static inline bool geo_accept(const char *error, struct buffer *reply)
 bool geo_parse_point(const struct bytes *argv, struct globe_point *p,
                      struct buffer *reply);
 bool geo_parse_unit(struct bytes text, double *unit_m, struct buffer *reply);
-/* False, without a reply, if there is no such member. */
+/* Get the position of a member. Returns false, without a reply, if the member
+ * does not exist. */
 bool geo_find(const struct collection *c, struct bytes member,
               struct globe_point *p);
 void geo_reply_point(const struct command_env *env, struct globe_point p,

@@ -6,9 +6,12 @@
 #include "node/command/score.h"
 #include "node/resp/number.h"
 
-enum { ARGS_MAX = 64 }; /* far more than each option once */
+/* More arguments are a syntax error. A call with every option once has far
+ * fewer. */
+enum { ARGS_MAX = 64 };
 
-/* How a command differs from the others. */
+/* How a search command takes its center, and whether it can store its
+ * result. */
 struct form {
     enum { CENTER_POINT, CENTER_MEMBER, CENTER_OPTION } center;
     enum { STORES_NEVER, STORES_BY_OPTION, STORES_ALWAYS } stores;
@@ -17,22 +20,24 @@ struct form {
 struct query {
     struct form form;
     const struct bytes *key;
-    const struct bytes *member; /* at the center; NULL: shape has the center */
+    /* The member at the center; NULL if `shape` already has the center. */
+    const struct bytes *member;
     struct globe_shape shape;
     double unit_m;
     bool has_point, has_size;
     bool with_distance, with_hash, with_point;
     int direction; /* 1: the nearest first; -1: the farthest; 0: any order */
-    int64_t count; /* 0: all */
+    int64_t count; /* the COUNT option; 0: all matches */
     bool any;
-    uint32_t store; /* the position of the destination; 0: none */
+    uint32_t store; /* the index in argv of the destination key; 0: none */
     bool stores_distance;
 };
 
 struct match {
     struct bytes name;
     double score, distance_m;
-    uint64_t number; /* in the order in which they were found */
+    /* Counts the matches in the order of finding; breaks ties in the sort. */
+    uint64_t number;
 };
 
 /* ---- arguments. Each function returns false after an error, as in geo.h. ----
@@ -44,7 +49,8 @@ struct cursor {
     struct buffer *reply;
 };
 
-/* Skip the next argument if it is this word and n_values follow it. */
+/* If the next argument is `word` and at least n_values arguments follow it,
+ * skip the word and return true. */
 static bool take_word(struct cursor *c, const char *word, uint32_t n_values)
 {
     bool is_next =
@@ -66,7 +72,7 @@ static bool take_point(struct cursor *c, struct query *q)
     return geo_parse_point(take(c, 2), &q->shape.center, c->reply);
 }
 
-/* radius unit, or width height unit */
+/* Parse "radius unit", or for a box "width height unit". */
 static bool take_size(struct cursor *c, bool is_box, struct query *q)
 {
     double width, height;
@@ -104,7 +110,7 @@ static bool take_count(struct cursor *c, struct query *q)
                       c->reply);
 }
 
-/* An option that only GEOSEARCH and GEOSEARCHSTORE have. */
+/* Parse an option that only GEOSEARCH and GEOSEARCHSTORE have. */
 static bool take_search_option(struct cursor *c, struct query *q)
 {
     if (!q->has_point && take_word(c, "FROMMEMBER", 1)) {
@@ -155,7 +161,8 @@ static bool take_option(struct cursor *c, struct query *q)
     return true;
 }
 
-/* NULL if the options fit together. */
+/* Return the error for options that conflict or are missing, or NULL if there
+ * is none. */
 static const char *find_conflict(const struct query *q)
 {
 #define NOT_WITH                                                               \
@@ -206,7 +213,7 @@ static bool parse(struct form form, uint32_t argc, const struct bytes *argv,
     return geo_accept(find_conflict(q), reply);
 }
 
-/* Of the four commands whose names begin with GEORADIUS. */
+/* The form of GEORADIUS, GEORADIUSBYMEMBER or their _RO variants, by name. */
 static struct form radius_form(struct bytes name)
 {
     bool by_point =
@@ -303,7 +310,8 @@ static int compare_matches(const void *left, const void *right, void *ctx)
                                          : -s->query.direction;
 }
 
-/* Fill `matches` with the result from a collection that is not empty. */
+/* Search a collection that is not empty, and leave the result in s->matches,
+ * sorted and shortened as the query asks. */
 static bool find_matches(struct search *s, const struct collection *c)
 {
     struct globe_range ranges[GLOBE_RANGES_MAX];

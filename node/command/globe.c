@@ -9,7 +9,7 @@ static const double EARTH_RADIUS_M = 6372797.560856;
 static const double HALF_EQUATOR_M = 20037726.37;
 static const double LONGITUDE_MAX = 180, LATITUDE_MAX = 85.05112878;
 static const double DEGREE = M_PI / 180;
-/* What M_PI_2 lacks of half of pi. */
+/* The rounding error of M_PI_2: pi / 2 - M_PI_2. */
 static const double HALF_PI_REST = 6.123233995736766e-17;
 
 /* ---- trigonometry, by Taylor series ---- */
@@ -33,7 +33,7 @@ static double series(double x, bool is_odd)
     return first - first * square * sum;
 }
 
-/* The sine of |x| <= pi, without its sign. */
+/* The absolute value of the sine of x, for |x| <= pi. */
 static double sine(double x)
 {
     x = fabs(x);
@@ -64,7 +64,7 @@ static double small_arc_sine(double x)
     return x + rest;
 }
 
-/* For x >= 0. Above 1, it is that of 1. */
+/* The arc sine of x >= 0. An x above 1 is treated as 1. */
 static double arc_sine(double x)
 {
     if (x <= 0.5) {
@@ -103,13 +103,15 @@ static uint64_t interleave(int64_t column, int64_t row)
     return spread((uint64_t)column) << 1 | spread((uint64_t)row);
 }
 
-/* The position on an axis from -max to max, in units of its 2^bits cells. */
+/* Map `degrees` from the axis -max..max to the axis 0..2^bits, on which a grid
+ * cell has the width 1. */
 static double scale(double degrees, double max, unsigned bits)
 {
     return (degrees + max) / (2 * max) * (double)(1 << bits);
 }
 
-/* The nearest cell of that axis. */
+/* The index of the cell that contains `degrees`, as in `scale`. Beyond the
+ * axis, it is the first or the last cell. */
 static int64_t cell_of(double degrees, double max, unsigned bits)
 {
     double at = scale(degrees, max, bits);
@@ -218,8 +220,9 @@ static struct globe_point find_reach(const struct globe_shape *shape)
                                 north / DEGREE + rounding};
 }
 
-/* The bits of a grid whose cells are about as large as the shape. These are the
- * cells of Redis, so that results without an order mostly have the same one. */
+/* Choose a coarser grid of 2^bits by 2^bits cells that are about as large as
+ * the shape, and return `bits`. Redis makes the same choice, so unsorted
+ * results mostly have the same order as in Redis. */
 static unsigned estimate_bits(const struct globe_shape *shape)
 {
     double w = shape->half_width_m, h = shape->half_height_m;
@@ -236,7 +239,8 @@ static unsigned estimate_bits(const struct globe_shape *shape)
 /* A cell, and how far a shape extends from it in each direction, in cells. */
 struct block {
     int64_t column, row;
-    double west, east; /* positive if it leaves the cell */
+    /* Positive if the shape extends beyond the cell on that side. */
+    double west, east;
     int64_t south, north;
 };
 
@@ -267,13 +271,16 @@ unsigned globe_cover(const struct globe_shape *shape,
     struct block b = find_block(shape->center, reach, bits);
     bool has_east, has_west;
 
-    /* With one bit, a cell and its neighbors are the whole grid. */
+    /* Use larger cells until the center cell and its eight neighbors cover the
+     * shape. With bits == 1, they cover the whole grid. */
     while (bits > 1 &&
            (b.west > 1 || b.east > 1 || b.south > 1 || b.north > 1)) {
         b = find_block(shape->center, reach, --bits);
     }
     has_east = b.east > 0;
-    has_west = b.west > 0 && !(bits == 1 && has_east); /* the same column */
+    /* With only two columns, the western neighbor is also the eastern one, and
+     * must not be searched twice. */
+    has_west = b.west > 0 && !(bits == 1 && has_east);
     for (unsigned i = 0; i < GLOBE_RANGES_MAX; i++) {
         int east = steps[i].east, north = steps[i].north;
         int64_t n_columns = 1 << bits;

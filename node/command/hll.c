@@ -10,10 +10,13 @@ enum {
     REGISTER_MASK = 63,
     ENCODING_AT = 4,
     CACHE_AT = 8,
-    STALE = 0x80, /* in the last byte of the head */
+    /* The bit of the header's last byte that marks the cached count as
+     * stale. */
+    STALE = 0x80,
     ENCODING_DENSE = 0,
     ENCODING_SPARSE = 1,
-    SPARSE_SIZE_MAX = 3000, /* the default of Redis, with the head */
+    /* A larger value, with its header, becomes dense; the default of Redis. */
+    SPARSE_SIZE_MAX = 3000,
     RUN_OF_VALUE = 0x80,
     RUN_LONG = 0x40,
     RUN_VALUE_MAX = 32,
@@ -46,7 +49,8 @@ static uint64_t hash_of(struct bytes element)
     return hash ^ (hash >> 47);
 }
 
-/* The least value that the register of a hash must have. */
+/* The value to which an element with this hash raises its register: 1 plus the
+ * number of trailing zeros in the bits above the register's index. */
 static uint8_t rank_of(uint64_t hash)
 {
     uint64_t rest = hash >> INDEX_BITS | UINT64_C(1) << (RANK_MAX - 1);
@@ -95,7 +99,8 @@ bool hll_get_cached(struct bytes value, int64_t *count)
     return true;
 }
 
-/* The three bytes with register i, as a number. They hold four registers. */
+/* Read the three bytes that contain register i as one number. Each such group
+ * holds four registers of 6 bits. */
 static uint32_t dense_group(struct bytes value, size_t i)
 {
     const uint8_t *at = value.data + HLL_HEAD_SIZE + i / 4 * 3;
@@ -173,7 +178,8 @@ static size_t run_length(const uint8_t *registers, size_t at)
     return end - at;
 }
 
-/* Returns the size with the head; 0 if the registers need the dense form. */
+/* Write the registers in the sparse encoding. Returns the size including the
+ * header, or 0 if the registers need the dense encoding. */
 static size_t encode_sparse(const uint8_t *registers, uint8_t *out)
 {
     size_t size = HLL_HEAD_SIZE;
@@ -257,7 +263,9 @@ int64_t hll_count(const struct hll *h)
 {
     const double alpha = 0.721347520444481703680; /* 1 / (2 ln 2) */
     const double m = HLL_REGISTERS;
-    /* Four histograms, so that equal neighbors do not wait for each other. */
+    /* Count into four histograms and add them afterwards. This is faster,
+     * because the processor need not wait when consecutive registers increment
+     * the same counter. */
     uint32_t parts[4][REGISTER_MASK + 1] = {{0}}, *n_with = parts[0];
     double sum, count;
 

@@ -1,16 +1,19 @@
-/* The commands on HyperLogLogs, which are strings (hll.h). PFCOUNT is a read,
- * so it uses a count that Redis has cached, but never stores one. */
+/* The commands on HyperLogLogs, which are stored as strings (hll.h). PFCOUNT is
+ * a read here, so it never stores a cached count. It does use a count that
+ * Redis has cached in an imported value. */
 #include "node/command/elements.h"
 #include "node/command/hll.h"
 
 enum {
-    PASS_WORK = 256,      /* of a pass over all registers */
-    SHORT_MERGE_MAX = 256 /* keys */
+    PASS_WORK = 256, /* the units of work for one pass over all registers */
+    /* PFMERGE with more arguments first runs in a trial (bound.h). */
+    SHORT_MERGE_MAX = 256
 };
 
 static const char error_corrupt[] = "INVALIDOBJ Corrupted HLL object detected";
 
-/* *item is NULL if the key is absent. False after writing an error reply. */
+/* Look up a key, and check that it holds a HyperLogLog. *item is NULL if the
+ * key is absent. Returns false after writing an error reply. */
 static bool find(struct command_env *env, struct bytes key,
                  struct store_item **item, struct buffer *reply)
 {
@@ -25,7 +28,8 @@ static bool find(struct command_env *env, struct bytes key,
     return true;
 }
 
-/* item may be NULL. False after writing an error reply. */
+/* Merge the value of `item` into h; NULL stands for an absent key. Returns
+ * false after writing an error reply. */
 static bool merge(struct command_env *env, struct hll *h,
                   const struct store_item *item, struct buffer *reply)
 {
@@ -53,7 +57,8 @@ static bool merge_keys(struct command_env *env, struct hll *h, uint32_t argc,
     return true;
 }
 
-/* Replace the value of a key, whose item may be NULL, and keep its expiry. */
+/* Store h as the value of a key, and keep the key's expiry. `item` is the
+ * current item of the key, or NULL if the key is new. */
 static bool save(struct command_env *env, struct bytes key,
                  const struct store_item *item, const struct hll *h,
                  struct buffer *reply)
@@ -90,7 +95,8 @@ void command_pfadd(struct command_env *env, uint32_t argc,
     if (!find(env, argv[1], &item, reply)) {
         return;
     }
-    /* Most elements do not change a large set, which then needs no decoding. */
+    /* First check the elements directly against a dense value. Most elements do
+     * not change a large HyperLogLog, and then it need not be decoded. */
     if (item != NULL && hll_is_dense(store_item_value(item))) {
         while (i < argc && !hll_dense_lacks(store_item_value(item), argv[i])) {
             pace_element(env, argv[i++]);
@@ -136,7 +142,9 @@ void command_effects_pfmerge(uint32_t argc, const struct bytes *argv,
                              struct command_effects *effects)
 {
     command_effects_pfadd(argc, argv, effects);
-    /* Its keys may repeat, so the size of the data does not bound its time. */
+    /* Make the leader try a call with many keys before it logs it (bound.h).
+     * The same key may be named many times, so the size of the data does not
+     * bound the running time. */
     if (argc > SHORT_MERGE_MAX) {
         effects->reply = COMMAND_REPLY_UNBOUNDED;
     }
@@ -191,7 +199,8 @@ void command_pfdebug(struct command_env *env, uint32_t argc,
     }
 }
 
-/* Whether the registers survive their encoding, and count about n elements. */
+/* Whether encoding and decoding h gives the same registers, and its estimate is
+ * within 5 % of n. */
 static bool is_accurate(const struct hll *h, int64_t n)
 {
     uint8_t value[HLL_DENSE_SIZE];

@@ -9,15 +9,17 @@
 #include "node/store/store.h"
 
 enum {
-    LEVEL_MIN = 3, /* of a store that records none */
-    LEVEL_4 = 4,   /* entries of version 3, and movable collections */
+    LEVEL_MIN = 3, /* the level of a store that has not recorded one */
+    /* Allows log entries of format version 3, and collections that move to
+     * another key without a copy. */
+    LEVEL_4 = 4,
     LEVEL_MAX = LEVEL_4
 };
 
 /* The level of a store. It exceeds LEVEL_MAX if a later release wrote it. */
 unsigned level_get(struct store *store);
-/* Record a level, unless the store has that or a higher one. Errors:
- * ERR_NOMEM. */
+/* Record `level` in the store, unless the store's level is already as high.
+ * Errors: ERR_NOMEM. */
 int level_raise(struct store *store, uint8_t level);
 
 #endif

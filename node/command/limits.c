@@ -7,7 +7,8 @@ const struct command_limits command_limits_old = {
     COMMAND_WORK_MAX, COMMAND_PROCESSED_MAX, COMMAND_OLD_VALUE_MAX,
     COMMAND_OLD_REPLY_MAX};
 
-/* No count reaches these, or overflows next to them. */
+/* Limits so high that no request reaches them, yet low enough that adding to
+ * them cannot overflow. */
 const struct command_limits command_limits_none = {
     UINT64_C(1) << 56, UINT64_C(1) << 56, STORE_VALUE_MAX, 0};
 
@@ -22,7 +23,8 @@ struct command_limits command_limits_for(uint64_t request_bytes,
 {
     const struct command_limits *none = &command_limits_none;
 
-    /* One command can always read or create the largest value. */
+    /* The memory limit is at least STORE_VALUE_MAX, so that one command can
+     * always read or create a value of the largest size. */
     return (struct command_limits){
         within(timeout_ms * WORK_PER_MS, COMMAND_WORK_MAX, none->work_max),
         within(free_bytes, STORE_VALUE_MAX, none->processed_max),

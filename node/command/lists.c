@@ -4,7 +4,8 @@
 #include "node/command/elements.h"
 #include "node/resp/number.h"
 
-/* Of LPUSH, RPOP and so on. */
+/* The end of a list that a word names by its first letter: left for LPUSH or
+ * LEFT, right for RPOP or RIGHT. */
 static enum lists_end end_of_name(struct bytes name)
 {
     return (name.data[0] | 0x20) == 'l' ? LISTS_LEFT : LISTS_RIGHT;
@@ -21,7 +22,7 @@ bool lists_parse_end(struct bytes text, enum lists_end *end,
     return true;
 }
 
-/* The first rank of the n elements at an end. */
+/* The position of the leftmost of the n elements at this end of the list. */
 static uint64_t rank_at(const struct collection *c, enum lists_end end,
                         uint64_t n)
 {
@@ -75,8 +76,9 @@ void command_lpushx(struct command_env *env, uint32_t argc,
 
 /* ---- popping ---- */
 
-/* Complete the reply that began at the offset `start`, and remove its elements
- * only if it fits. count: as in struct lists_pop. */
+/* Append the elements to pop to the reply that began at the offset `start`.
+ * Remove them from the list only if that reply is within the limits. A `count`
+ * of 0 pops one element, without an array. */
 static void pop_from(struct command_env *env, struct collection *c,
                      enum lists_end end, uint64_t count, struct buffer *reply,
                      size_t start)
@@ -227,7 +229,8 @@ bool lists_move(struct command_env *env, struct bytes source,
         !command_reply_at(env, &c, rank_at(&c, from, 1), reply, start)) {
         return true;
     }
-    /* In this order, because the value is borrowed from the source. */
+    /* Insert before removing, because `value` points into the source
+     * element. */
     collection_insert(target, rank_at(target, to, 0), value);
     command_remove_range(env, &c, rank_at(&c, from, 1), 1);
     if (is_same) {

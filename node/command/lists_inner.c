@@ -11,7 +11,8 @@ void command_llen(struct command_env *env, uint32_t argc,
     command_reply_count(env, argv[1], STORE_LIST, reply);
 }
 
-/* False if the list has no element with this index. */
+/* Convert an index, which counts from the end if negative, into a position.
+ * Returns false if the list has no such element. */
 static bool find_rank(const struct collection *c, int64_t index, uint64_t *rank)
 {
     *rank = (uint64_t)index + (index < 0 ? c->count : 0);
@@ -71,7 +72,8 @@ bool command_check_lrange(uint32_t argc, const struct bytes *argv,
            command_parse_integer(argv[3], &index, reply);
 }
 
-/* The number of elements from argv[2] to argv[3], and the first rank. */
+/* Convert the indexes in argv[2] and argv[3] into a range. Sets *rank to the
+ * position of its first element, and returns its length. */
 static uint64_t find_range(const struct collection *c, const struct bytes *argv,
                            uint64_t *rank)
 {
@@ -82,7 +84,8 @@ static uint64_t find_range(const struct collection *c, const struct bytes *argv,
     return command_clamp_range(start, stop, c->count, rank);
 }
 
-/* Indexes that count from the same end bound the reply. */
+/* If both indexes count from the same end, as in "0 9" or "-10 -1", their
+ * difference bounds the number of elements in the reply. */
 void command_effects_lrange(uint32_t argc, const struct bytes *argv,
                             struct command_effects *effects)
 {
@@ -110,8 +113,9 @@ void command_lrange(struct command_env *env, uint32_t argc,
     }
 }
 
-/* Is it much faster to copy the n elements that stay, and to drop the rest in
- * O(1)? Part of the replicated behavior. */
+/* Whether LTRIM should copy the n elements that stay into a new list and drop
+ * the old list in O(1), instead of removing the other elements. All nodes and
+ * releases must make the same choice. */
 static bool is_better_copied(const struct collection *c, uint64_t n)
 {
     enum { REMOVED_MIN = 4096, RATIO = 4, COPIED_BYTES_MAX = 4 << 20 };
@@ -120,8 +124,8 @@ static bool is_better_copied(const struct collection *c, uint64_t n)
            n <= COPIED_BYTES_MAX / (collection_element_max(c) + 1);
 }
 
-/* Entries of version 1 and 2 count the bytes of each element, as release 0.3
- * did. */
+/* Count the work of copying n elements. In log entries of format version 1 and
+ * 2, the bytes of each element count too, as they did in release 0.3. */
 static void count_copied(struct command_env *env, const struct collection *c,
                          uint64_t rank, uint64_t n)
 {
@@ -149,7 +153,8 @@ void command_ltrim(struct command_env *env, uint32_t argc,
         return;
     }
     n = find_range(&c, argv, &rank);
-    if (n > 0 && n == c.count) { /* Redis reports it without a change */
+    /* Nothing is removed, but Redis still sends the event. */
+    if (n > 0 && n == c.count) {
         command_notify(env, NOTIFY_LIST, "ltrim", argv[1]);
     } else if (is_better_copied(&c, n)) {
         result = &copy;
@@ -168,14 +173,16 @@ void command_ltrim(struct command_env *env, uint32_t argc,
 
 /* ---- by value ---- */
 
-/* Values of different sizes are not read. */
+/* The work of comparing a and b. Their bytes count only if their sizes are
+ * equal, because otherwise they are not read. */
 static uint64_t comparison_work(struct bytes a, struct bytes b)
 {
     return COMMAND_WORK_VISIT +
            (a.size == b.size ? a.size / COMMAND_WORK_BYTES : 0);
 }
 
-/* The rank of the element that has n others between it and the start. */
+/* The position of the element that a scan reaches after passing n others. With
+ * `reverse`, the scan starts at the end of the list. */
 static uint64_t rank_after(const struct collection *c, uint64_t n, bool reverse)
 {
     return reverse ? c->count - 1 - n : n;
@@ -231,8 +238,9 @@ bool command_check_lrem(uint32_t argc, const struct bytes *argv,
     return command_parse_integer(argv[2], &count, reply);
 }
 
-/* Remove the next run of up to n_max equal elements, and return its length.
- * *n_kept: the elements between the start and that run; added to. */
+/* Remove the next run of consecutive elements that equal `value`, at most
+ * n_max, and return how many were removed. The search starts after the first
+ * *n_kept elements, and adds each element that it skips to *n_kept. */
 static uint64_t remove_run(struct command_env *env, struct collection *c,
                            struct bytes value, bool reverse, uint64_t n_max,
                            uint64_t *n_kept)
@@ -283,8 +291,8 @@ void command_lrem(struct command_env *env, uint32_t argc,
 /* The options of LPOS. */
 struct search {
     int64_t rank;
-    int64_t count;  /* -1: not given; 0: all */
-    int64_t maxlen; /* 0: all */
+    int64_t count;  /* matches to return; -1: no COUNT option; 0: all */
+    int64_t maxlen; /* elements to compare; 0: all */
 };
 
 static bool parse_rank(struct bytes text, int64_t *rank, struct buffer *reply)

@@ -83,7 +83,8 @@ void command_effects_config(uint32_t argc, const struct bytes *argv,
     effects->is_new = notify_is_set_by(argc, argv);
 }
 
-/* The daemon executes all other forms. */
+/* Run CONFIG SET notify-keyspace-events, which is stored through the log. The
+ * daemon executes all other forms of CONFIG. */
 void command_config(struct command_env *env, uint32_t argc,
                     const struct bytes *argv, struct buffer *reply)
 {

@@ -1,11 +1,13 @@
-/* What a write tells subscribers: messages and keyspace notifications. Each
- * node computes them while it applies the entry, so they are not in the log. */
+/* The messages of PUBLISH and the keyspace notifications that a write sends to
+ * subscribers. Each node derives them while it applies the log entry, so they
+ * are not stored in the log. */
 #ifndef NODE_COMMAND_NOTIFY_H
 #define NODE_COMMAND_NOTIFY_H
 
 #include "node/command/command.h"
 
-/* The letters of notify-keyspace-events. Stored, so never change a bit. */
+/* One flag for each letter of notify-keyspace-events. The flags are stored on
+ * disk, so their values must never change. */
 enum notify_flag {
     NOTIFY_KEYSPACE = 1 << 0, /* K */
     NOTIFY_KEYEVENT = 1 << 1, /* E */
@@ -25,8 +27,9 @@ enum notify_flag {
 
 enum { NOTIFY_TEXT_MAX = 16 }; /* with NUL */
 
-/* The receiver of both. The arguments are borrowed. A callback may pause the
- * entry with store_pace, but must not change the store. */
+/* The callbacks that receive keyspace notifications and published messages. The
+ * arguments are borrowed. A callback may pause the entry with store_pace, but
+ * must not change the store. */
 struct command_events {
     void *ctx;
     unsigned flags; /* enum notify_flag: the events that are wanted */
@@ -56,13 +59,16 @@ static inline void command_notify(const struct command_env *env,
 
 /* The flags that CONFIG SET has stored for all nodes. */
 unsigned notify_setting(struct store *store);
-/* Whether these arguments of CONFIG set them, and nothing else. */
+/* Whether the call is exactly "CONFIG SET notify-keyspace-events value". */
 bool notify_is_set_by(uint32_t argc, const struct bytes *argv);
-/* False after writing the error reply of CONFIG SET. */
+/* Validate the letters of a value of the setting. Returns false after writing
+ * the error reply of CONFIG SET. */
 bool notify_check(struct bytes text, struct buffer *reply);
-/* False: a letter is unknown. */
+/* Convert letters such as "KEA" into flags. Returns false if a letter is
+ * unknown. */
 bool notify_parse(struct bytes text, unsigned *flags);
-/* As CONFIG GET of Redis shows them. Returns out. */
+/* Write the flags as letters, as CONFIG GET of Redis shows them. Returns
+ * out. */
 const char *notify_format(unsigned flags, char out[NOTIFY_TEXT_MAX]);
 
 #endif

@@ -3,7 +3,8 @@
 #include "node/command/internal.h"
 #include "node/resp/number.h"
 
-/* Returns NULL, or an error. */
+/* Parse the arguments of ONCE. Returns the text of an error, or NULL on
+ * success. */
 static const char *parse(uint32_t argc, const struct bytes *argv,
                          struct once_call *out)
 {
@@ -43,7 +44,7 @@ struct bytes once_key(struct bytes user, struct bytes token,
     return (struct bytes){space, (size_t)(w.at - space)};
 }
 
-/* store_visit_cb */
+/* A store_visit_cb that returns the first item in *ctx and ends the visit. */
 static bool take_first(void *ctx, struct store_item *item)
 {
     *(struct store_item **)ctx = item;
@@ -70,7 +71,8 @@ int once_delete_all(struct store *store, struct bytes user)
     return rv;
 }
 
-/* The keys are those of its command, for COMMAND GETKEYS. */
+/* Report the keys of the wrapped command as the keys of ONCE, for COMMAND
+ * GETKEYS. */
 void command_effects_once(uint32_t argc, const struct bytes *argv,
                           struct command_effects *effects)
 {
@@ -91,7 +93,8 @@ void command_effects_once(uint32_t argc, const struct bytes *argv,
     }
 }
 
-/* As the first command of a transaction. node/client/once.c takes the token. */
+/* Runs only when ONCE is the first command of a transaction, and just replies
+ * OK. node/client/once.c handles the token. */
 void command_once(struct command_env *env, uint32_t argc,
                   const struct bytes *argv, struct buffer *reply)
 {

@@ -15,13 +15,16 @@ enum {
 struct once_call {
     struct bytes token; /* borrowed */
     uint64_t keep_ms;
-    uint32_t command_at; /* in argv; argc: there is none */
+    /* The index in argv of the wrapped command; equals argc if there is no
+     * command. */
+    uint32_t command_at;
 };
 
 /* False after writing an error reply. */
 bool once_parse(uint32_t argc, const struct bytes *argv, struct once_call *out,
                 struct buffer *reply);
-/* The key of a token in STORE_TOKENS. It borrows from `space`. */
+/* Build the key under which a user's token is stored in STORE_TOKENS. The
+ * result points into `space`. */
 struct bytes once_key(struct bytes user, struct bytes token,
                       uint8_t space[ONCE_KEY_MAX]);
 /* Delete the tokens of a user. Calls store_pace. Errors: ERR_NOMEM. */

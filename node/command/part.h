@@ -1,8 +1,10 @@
-/* The part of a backlog that one command returns, so that a consumer gets
- * elements however far it is behind.
+/* Limits how much one command, such as XREADGROUP or BLMPOP, returns from a
+ * long queue. The command returns a "part" of at most PART_BYTES, instead of
+ * failing because its reply is too large. So a consumer makes progress however
+ * far behind it is.
  *
- * Its size is part of the replicated behavior. It is below the lowest limit of
- * a reply, and does not depend on the options of a node. */
+ * All nodes must take the same elements, so the size of a part does not depend
+ * on a node's options. It is below the lowest possible limit on replies. */
 #ifndef NODE_COMMAND_PART_H
 #define NODE_COMMAND_PART_H
 
@@ -21,13 +23,15 @@ struct part {
 
 #define PART_EMPTY ((struct part){PART_BYTES, false})
 
-/* Entries of version 1 and 2 return everything, or an error. */
+/* Whether the command returns only a part. In log entries of format version 1
+ * and 2, it returns all elements or an error instead. */
 static inline bool part_applies(const struct command_env *env)
 {
     return env->limits != NULL;
 }
 
-/* Add an element of this size if it fits. The first one always does. */
+/* Count an element of this size against the part, or return false if it does
+ * not fit. The first element always fits. */
 static inline bool part_take(struct part *p, uint64_t bytes)
 {
     bytes += STORE_ELEMENT_BYTES;

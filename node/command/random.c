@@ -1,10 +1,11 @@
-/* Random elements. They are chosen by rank, with the generator of the command's
- * environment, so all nodes choose the same. */
+/* Random elements. They are chosen by position, with the random number
+ * generator in struct command_env, so all nodes choose the same elements. */
 #include <stdlib.h>
 
 #include "node/command/elements.h"
 
-/* splitmix64. The bias of the remainder is below 2^-24. */
+/* Return a random number below n, from the generator splitmix64. The bias from
+ * taking the remainder is below 2^-24. */
 uint64_t command_random(struct command_env *env, uint64_t n)
 {
     uint64_t v = env->random += 0x9e3779b97f4a7c15U;
@@ -14,7 +15,8 @@ uint64_t command_random(struct command_env *env, uint64_t n)
     return (v ^ (v >> 31)) % n;
 }
 
-/* Add a rank + 1 to a hash table whose free slots are 0. False: it is there. */
+/* Add `rank` to a hash table, or return false if the table already has it. A
+ * slot stores rank + 1, so that 0 marks a free slot. */
 static bool add_rank(uint64_t *table, uint64_t size, uint64_t rank)
 {
     uint64_t at = (rank * 0x9e3779b97f4a7c15U >> 20) % size;

@@ -16,7 +16,9 @@ static bool parse_count(struct bytes text, uint64_t *out, struct buffer *reply)
     return true;
 }
 
-/* The first command that needs revisions begins them, in the log. */
+/* Make sure that the store records revisions. The first command that needs them
+ * goes through the log and turns them on. A read outside the log cannot do
+ * that, so it gets an error. */
 static bool use_revisions(struct command_env *env, struct buffer *reply)
 {
     if (store_revision(env->store) != 0) {
@@ -69,7 +71,8 @@ bool revision_compare(struct command_env *env, struct bytes key,
 {
     uint64_t revision;
 
-    /* A transaction of an earlier release may have the word. */
+    /* In a transaction that an earlier release logged, IFREV was a syntax
+     * error. Replaying that entry must give the same error. */
     if (env->is_old_entry) {
         resp_error(reply, command_error_syntax);
         return false;

@@ -7,14 +7,15 @@
 
 /* Validate the argument of IFREV. */
 bool revision_check(struct bytes text, struct buffer *reply);
-/* Compare it with the revision of a key, which is 0 if that is absent. */
+/* Compare the argument of IFREV with the revision of a key. An absent key has
+ * the revision 0. */
 bool revision_compare(struct command_env *env, struct bytes key,
                       struct bytes text, bool *is_equal, struct buffer *reply);
 
 struct changes_call {
     struct bytes prefix; /* borrowed */
     uint64_t after, count;
-    uint64_t block_ms; /* 0: no limit */
+    uint64_t block_ms; /* the BLOCK option; 0: wait without a time limit */
     bool blocks, with_values;
 };
 

@@ -12,15 +12,16 @@
 
 #include "node/resp/number.h"
 
-/* Sums of scores would differ from those of other nodes. */
+/* Refuse to compile with settings under which this node would round sums of
+ * scores differently from other nodes. */
 #if FLT_EVAL_METHOD == 2 || defined(__FAST_MATH__)
 #error "scores need IEEE 754 doubles: use -mfpmath=sse, and no -ffast-math"
 #endif
 
 static const uint64_t SIGN = UINT64_C(1) << 63;
 
-/* ---- numbers: the bits, big-endian. Those of a negative score are inverted,
- * and of another one only the sign. ---- */
+/* ---- encoded scores: the bits of the double, big-endian. A negative score has
+ * all bits inverted, and any other score only its sign bit. ---- */
 
 struct bytes score_encode(double score, uint8_t number[SCORE_SIZE])
 {
@@ -90,7 +91,8 @@ bool score_parse_bound(struct bytes text, double *out)
     return parse(text, true, out);
 }
 
-/* Has its text neither a fraction nor an exponent? */
+/* Whether "%.17g" prints the score without a fraction and without an
+ * exponent. */
 static bool is_integer(double score)
 {
     return score > -1e17 && score < 1e17 && (double)(int64_t)score == score;
@@ -119,7 +121,8 @@ uint64_t score_parse_work(struct bytes text)
            (text.size < SCORE_INPUT_MAX ? text.size / DIGITS_OF_UNIT : 0);
 }
 
-/* A large exponent needs long arithmetic. */
+/* Very large and very small scores cost more, because printing them needs
+ * multi-precision arithmetic. */
 uint64_t score_format_work(double score)
 {
     enum { WORK_FRACTION = 8, WORK_EXPONENT = 24 };

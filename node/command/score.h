@@ -1,9 +1,12 @@
-/* The scores of sorted sets: IEEE 754 doubles as text, and as the numbers of
- * node/store/collection.h. A score is never NaN, and -0 is 0.
+/* The scores of sorted sets, which are IEEE 754 doubles. Converts them to and
+ * from text, and to and from the 8-byte "numbers" by which
+ * node/store/collection.h orders elements. A score is never NaN, and -0 becomes
+ * 0.
  *
- * Part of the replicated behavior. Texts are those of Redis 7.0. They are
- * converted by the C library in the "C" locale, which rounds correctly
- * (IEEE 754, 5.12.2), so the result is the same everywhere. Pure. */
+ * All nodes must get the same results. The texts are those of Redis 7.0. The C
+ * library converts them in the "C" locale and rounds correctly (IEEE 754,
+ * 5.12.2), so the result is the same everywhere. The functions keep no
+ * state. */
 #ifndef NODE_COMMAND_SCORE_H
 #define NODE_COMMAND_SCORE_H
 
@@ -13,12 +16,13 @@
 #include "util/byte.h"
 
 enum {
-    SCORE_SIZE = 8,            /* bytes of a number */
-    SCORE_TEXT_MAX = 32,       /* score_format writes less */
-    SCORE_INPUT_MAX = 5 * 1024 /* a valid text is shorter */
+    SCORE_SIZE = 8,            /* bytes of an encoded score */
+    SCORE_TEXT_MAX = 32,       /* the output of score_format is shorter */
+    SCORE_INPUT_MAX = 5 * 1024 /* a text this long is never a valid score */
 };
 
-/* Write bytes that memcmp orders as their scores. The result borrows them. */
+/* Encode a score as 8 bytes that memcmp sorts in the order of the scores. The
+ * result points into `number`. */
 struct bytes score_encode(double score, uint8_t number[SCORE_SIZE]);
 double score_decode(const uint8_t number[SCORE_SIZE]);
 
@@ -26,15 +30,16 @@ double score_decode(const uint8_t number[SCORE_SIZE]);
  * any other text, such as spaces or "nan", and for a number that would be
  * rounded to infinity or to zero. */
 bool score_parse(struct bytes text, double *out);
-/* The same for an end of a range, which may also be rounded so, be empty (0),
- * begin with spaces, or end at a NUL. */
+/* Like score_parse, for the minimum or maximum of a range, but more lenient.
+ * The number may be rounded to infinity or zero, and the text may be empty
+ * (which means 0), begin with spaces, or end at a NUL. */
 bool score_parse_bound(struct bytes text, double *out);
 /* Write 17 significant digits as "%.17g" does, or "inf" or "-inf". The result
  * borrows from `text`. */
 struct bytes score_format(double score, char text[SCORE_TEXT_MAX]);
 
-/* The most time that a conversion takes, in the units of work_max and
- * store_pace. A loop over many scores must count it. */
+/* The worst-case cost of parsing or formatting a score, in the units of
+ * work_max and store_pace. A loop over many scores must count this cost. */
 uint64_t score_parse_work(struct bytes text);
 uint64_t score_format_work(double score);
 

@@ -6,7 +6,8 @@
 
 /* ---- writes ---- */
 
-/* True if it is new. Otherwise nothing is written, so WATCH sees no change. */
+/* Add a member, and return true if it is new. An existing member is not written
+ * again, so that WATCH sees no change. */
 static bool add(struct collection *c, struct bytes name)
 {
     return !collection_get(c, name, NULL) &&
@@ -62,7 +63,8 @@ void command_smove(struct command_env *env, uint32_t argc,
     }
 }
 
-/* Reply with n random members, fewer than all, and remove them if that fits. */
+/* Reply with n random members, where n is less than the size of the set. Remove
+ * them only if the reply is within the limits. */
 static void pop_some(struct command_env *env, struct collection *c, uint64_t n,
                      struct buffer *reply)
 {
@@ -71,7 +73,8 @@ static void pop_some(struct command_env *env, struct collection *c, uint64_t n,
 
     if (ranks != NULL &&
         command_reply_ranks(env, c, ranks, n, &element_form_member, reply)) {
-        /* From the highest rank down, so that the others stay valid. */
+        /* Remove from the highest position down, so that the remaining
+         * positions stay valid. */
         for (uint64_t i = n; i > 0; i--) {
             command_remove_range(env, c, ranks[i - 1], 1);
         }

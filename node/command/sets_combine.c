@@ -1,8 +1,9 @@
 /* Intersections, unions and differences of sets.
  *
- * Each visits the members of one or all sets, and passes those that belong to
- * the result to a reply, a new set or a count. The order of the visits and the
- * work that they count are part of the replicated behavior. */
+ * Each operation visits the members of one or all sets, and passes those that
+ * belong to the result to a reply, a new set or a count. All nodes and releases
+ * must visit in the same order and count the same work, because that decides
+ * whether a logged command reaches a limit. */
 #include <stdlib.h>
 
 #include "node/command/elements.h"
@@ -11,10 +12,11 @@
 enum operation { INTERSECTION, UNION, DIFFERENCE };
 enum output { TO_REPLY, TO_KEY, TO_COUNT };
 
-/* Members that were seen: a hash table of borrowed names. A read cannot use a
- * collection for this, because that would change the store. */
+/* A hash table of the members that were already visited; the names are
+ * borrowed. A read cannot use a temporary collection instead, because creating
+ * one changes the store. */
 struct seen {
-    struct bytes *slots; /* data NULL: free */
+    struct bytes *slots; /* a slot whose `data` is NULL is free */
     uint64_t n_slots;
 };
 
@@ -22,13 +24,13 @@ struct combination {
     struct command_env *env;
     enum operation operation;
     enum output output;
-    uint64_t limit; /* of n_found; 0: none */
+    uint64_t limit; /* stop when n_found reaches this; 0: no limit */
     struct buffer *reply;
 
-    size_t start;            /* of the reply */
-    struct collection *sets; /* those that can affect the result */
+    size_t start;            /* the offset at which the reply begins */
+    struct collection *sets; /* the input sets that can affect the result */
     uint32_t n_sets;
-    struct seen seen; /* without slots if it is not used */
+    struct seen seen; /* has no slots if the operation does not need it */
     struct collection result;
     uint64_t n_found;
     bool failed; /* the reply is an error */
@@ -43,7 +45,8 @@ static bool take_work(struct combination *k, uint64_t work)
 
 /* ---- members that were seen ---- */
 
-/* For each member. In an entry this also bounds the table, to 48 MiB. */
+/* The work of adding one member to the table `seen`. In a log entry the cost is
+ * higher, so that COMMAND_WORK_MAX also limits the table to 48 MiB. */
 static uint64_t seen_work(const struct command_env *env)
 {
     return env->is_unlogged ? 3 * COMMAND_WORK_VISIT : COMMAND_WORK_SEARCH;
@@ -53,7 +56,9 @@ static uint64_t count_members(const struct combination *k, uint32_t first)
 {
     uint64_t n = 0;
 
-    /* Sets may be named many times, so the sum is not bounded by memory. */
+    /* Stop adding once the sum exceeds the work limit. The same set may be
+     * named many times, so the sum can be far larger than the data in
+     * memory. */
     for (uint32_t i = first;
          i < k->n_sets && n <= command_limits(k->env)->work_max; i++) {
         n += k->sets[i].count;
@@ -79,8 +84,10 @@ static void seen_init(struct combination *k, uint64_t n_members)
     }
 }
 
-/* The slot of a name, or the free one for it. No result depends on the slots,
- * so their address can be the seed, which a client cannot predict. */
+/* Return the slot that holds `name`, or the free slot where it belongs. The
+ * hash is seeded with the table's address, which a client cannot predict. The
+ * seed may differ between nodes, because no result depends on the order of the
+ * slots. */
 static struct bytes *seen_find(const struct combination *k, struct bytes name)
 {
     const struct seen *s = &k->seen;
@@ -95,7 +102,7 @@ static struct bytes *seen_find(const struct combination *k, struct bytes name)
     return &s->slots[at];
 }
 
-/* True if it is new. */
+/* Add a name to the table, and return true if it is new. */
 static bool seen_add(struct combination *k, struct bytes name)
 {
     struct bytes *slot = seen_find(k, name);
@@ -145,7 +152,8 @@ static void visit_unless_seen(struct combination *k, struct bytes name)
     }
 }
 
-/* Emit a member of the first set that all others have, or that none has. */
+/* Search the other sets for a member of the first set. An intersection emits
+ * the member if all of them have it, and a difference if none has it. */
 static void visit_with_searches(struct combination *k, struct bytes name)
 {
     for (uint32_t i = 1; i < k->n_sets; i++) {
@@ -162,7 +170,8 @@ static bool is_done(const struct combination *k)
     return k->failed || (k->limit > 0 && k->n_found == k->limit);
 }
 
-/* In batches, because a change of the result invalidates the iterator. */
+/* Call `cb` for each member of a set. Members are read in batches, because `cb`
+ * may change the result collection, which invalidates the iterator. */
 static void visit(struct combination *k, const struct collection *set,
                   visit_cb *cb)
 {
@@ -210,7 +219,9 @@ static void unite(struct combination *k)
     }
 }
 
-/* Search in each other set, or in a table of their members: the lesser work. */
+/* Compute a difference in the cheaper of two ways: search every other set for
+ * each member of the first, or build one hash table of the other sets'
+ * members. */
 static void subtract(struct combination *k)
 {
     uint64_t n_first = k->sets[0].count, n_others = count_members(k, 1);
@@ -227,7 +238,8 @@ static void subtract(struct combination *k)
     visit(k, &k->sets[0], visit_unless_seen);
 }
 
-/* False after an error reply. The first set is kept even if it is empty. */
+/* Open the input sets. A union or difference omits empty sets, except the
+ * first. Returns false after an error reply. */
 static bool open_sets(struct combination *k, const struct bytes *keys,
                       uint32_t n_keys)
 {
@@ -269,7 +281,8 @@ static void combine(struct combination *k, const struct bytes *keys,
 
 /* ---- commands ---- */
 
-/* By the second letter of SINTER, SUNION, SDIFF and their STORE forms. */
+/* The operation of SINTER, SUNION, SDIFF or their STORE forms, found by the
+ * second letter of the command's name. */
 static enum operation operation_of(struct bytes name)
 {
     int letter = name.data[1] | 0x20;

@@ -1,16 +1,17 @@
-/* SORT and SORT_RO. The order is total, so that it is the same on all nodes,
- * and ALPHA compares bytes, whatever the locale. */
+/* SORT and SORT_RO. All nodes must produce the same order, so ties are always
+ * broken, and ALPHA compares bytes and ignores the locale. */
 #include <stdlib.h>
 
 #include "node/command/elements.h"
 #include "node/command/score.h"
 #include "node/resp/number.h"
 
-/* Positions are those of an option's value in argv; 0: not given. */
+/* The options of SORT. `by` and `store` are the index in argv of the option's
+ * value, or 0 if the option is not given. */
 struct options {
     bool descending, alpha;
-    bool keeps_order;   /* BY without a star */
-    bool reads_any_key; /* a pattern has a star */
+    bool keeps_order; /* the BY pattern has no "*", which means: do not sort */
+    bool reads_any_key; /* a BY or GET pattern has a "*" */
     int64_t offset, limit;
     uint32_t by, store;
     uint32_t n_gets;
@@ -18,7 +19,9 @@ struct options {
 
 struct entry {
     struct bytes element;
-    struct bytes text; /* ALPHA compares it; data NULL: BY found nothing */
+    /* The text to sort by; its `data` is NULL if the BY pattern found
+     * nothing. */
+    struct bytes text;
     double number;
     uint64_t rank;
 };
@@ -28,9 +31,9 @@ struct sort {
     struct buffer *reply;
     const struct bytes *argv;
     struct options options;
-    uint32_t *gets; /* the positions of the patterns */
+    uint32_t *gets; /* the indexes in argv of the GET patterns */
     struct entry *entries;
-    struct buffer key; /* made from a pattern */
+    struct buffer key; /* space for the key name that a pattern gives */
 };
 
 /* ---- arguments ---- */
@@ -40,7 +43,9 @@ static const uint8_t *find_star(struct bytes pattern)
     return pattern.size > 0 ? memchr(pattern.data, '*', pattern.size) : NULL;
 }
 
-/* gets: space for argc / 2 positions, or NULL. Returns an error, or NULL. */
+/* Parse the options. Unless `gets` is NULL, it receives the indexes of the GET
+ * patterns, and needs space for argc / 2 of them. Returns the text of an error,
+ * or NULL. */
 static const char *parse(uint32_t argc, const struct bytes *argv,
                          struct options *o, uint32_t *gets)
 {
@@ -91,7 +96,8 @@ void command_effects_sort(uint32_t argc, const struct bytes *argv,
 
 /* ---- patterns ---- */
 
-/* Split "text->field". The field is empty if there is none. */
+/* Split "text->field": shorten *text to the part before the arrow, and return
+ * the field. Without an arrow, the result is empty. */
 static struct bytes take_field(struct bytes *text)
 {
     const uint8_t *arrow =
@@ -105,13 +111,16 @@ static struct bytes take_field(struct bytes *text)
     return field;
 }
 
-/* An empty value must differ from none. */
+/* Give an empty value a `data` pointer that is not NULL, because NULL means
+ * "not found" in this file. */
 static struct bytes present(struct bytes value)
 {
     return value.size > 0 ? value : bytes_of("");
 }
 
-/* The string of a key, or with a field its value in a hash. */
+/* Return the string value of a key or, if `field` is not empty, the value of
+ * that field in a hash. The result's `data` is NULL if there is no such
+ * value. */
 static struct bytes read_key(struct command_env *env, struct bytes key,
                              struct bytes field)
 {
@@ -131,8 +140,9 @@ static struct bytes read_key(struct command_env *env, struct bytes key,
                                                 : (struct bytes){NULL, 0};
 }
 
-/* Find the value that a pattern names for an element; data NULL: none. False
- * after writing an error reply. */
+/* Look up the value that a pattern gives for an element: "w_*" and the element
+ * "7" read the key "w_7". value->data is NULL if nothing is found. Returns
+ * false after writing an error reply. */
 static bool resolve(struct sort *s, struct bytes pattern, struct bytes element,
                     struct bytes *value)
 {
@@ -189,7 +199,8 @@ static int compare_entries(const void *left, const void *right, void *ctx)
     return (order > 0) != s->options.descending ? 1 : -1;
 }
 
-/* Unlike a score, it may be empty or begin with spaces. */
+/* Parse a number to sort by. Unlike a score, the text may be empty or begin
+ * with spaces. */
 static bool parse_number(struct bytes text, double *number)
 {
     return text.size > 0 && text.data[0] > ' '
@@ -197,7 +208,8 @@ static bool parse_number(struct bytes text, double *number)
                : score_parse_bound(text, number);
 }
 
-/* Find what an entry is sorted by, and count its n_rounds comparisons. */
+/* Find the text or number by which an entry is sorted, and count the work of
+ * comparing it n_rounds times. */
 static bool weigh(struct sort *s, struct entry *e, uint64_t n_rounds)
 {
     const struct options *o = &s->options;
@@ -243,7 +255,8 @@ static bool load(struct sort *s, const struct collection *c, uint64_t rank,
     return true;
 }
 
-/* The n entries from `first` on, in their order; NULL after an error reply. */
+/* Sort the collection, and return the n entries from position `first` of the
+ * sorted order. Returns NULL after an error reply. */
 static const struct entry *arrange(struct sort *s, const struct collection *c,
                                    uint64_t first, uint64_t n)
 {
@@ -256,7 +269,9 @@ static const struct entry *arrange(struct sort *s, const struct collection *c,
                    ? s->entries
                    : NULL;
     }
-    if (o->keeps_order) { /* a set has none; Redis does this for STORE */
+    /* A set has no order to keep, so sort it as with ALPHA. Redis does the same
+     * for SORT with STORE. */
+    if (o->keeps_order) {
         o->alpha = true;
         o->by = 0;
     }
@@ -279,7 +294,8 @@ static uint32_t values_per_entry(const struct sort *s)
     return s->options.n_gets > 0 ? s->options.n_gets : 1;
 }
 
-/* Value i of the result. False after writing an error reply. */
+/* Get value number i of the result, in which each entry has one value for each
+ * GET pattern. Returns false after writing an error reply. */
 static bool value_at(struct sort *s, const struct entry *entries, uint64_t i,
                      struct bytes *value)
 {
@@ -296,7 +312,9 @@ static void reply_values(struct sort *s, const struct entry *entries,
     struct bytes value;
 
     resp_array(reply, n);
-    s->reply = &error; /* it must replace the values before it */
+    /* Collect an error separately, because it must replace the values that are
+     * already in the reply. */
+    s->reply = &error;
     for (uint64_t i = 0; i < n && value_at(s, entries, i, &value); i++) {
         uint64_t work = COMMAND_WORK_VISIT + value.size / COMMAND_WORK_BYTES;
 
@@ -319,7 +337,8 @@ static void reply_values(struct sort *s, const struct entry *entries,
     buffer_close(&error);
 }
 
-/* Append each value as a struct bytes. False after writing an error reply. */
+/* Append a struct bytes to `values` for each value of the result, and check the
+ * limits for storing them. Returns false after writing an error reply. */
 static bool collect_values(struct sort *s, const struct entry *entries,
                            uint64_t n, struct buffer *values)
 {
@@ -376,7 +395,8 @@ static void sort_key(struct sort *s, struct bytes key)
     collection_open(&c, s->env->store, s->env->db, key, type, item);
     first = o->offset > 0 ? (uint64_t)o->offset : 0;
     first = first < c.count ? first : c.count;
-    /* A negative limit is beyond the end. */
+    /* The cast turns a negative limit into a huge one, which selects all
+     * remaining elements. */
     n = (uint64_t)o->limit < c.count - first ? (uint64_t)o->limit
                                              : c.count - first;
     entries = arrange(s, &c, first, n);

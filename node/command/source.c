@@ -16,7 +16,7 @@ struct source {
     struct bytes position, undo, failure; /* borrowed */
 };
 
-/* The arguments after the verb. */
+/* The arguments after the subcommand of IMPORT. */
 struct call {
     uint64_t numbers[2];
     struct bytes text;
@@ -33,7 +33,7 @@ const char *source_phase_name(enum store_source phase)
     return phase <= STORE_SOURCE_ABORTING ? names[phase] : "unknown";
 }
 
-/* ---- the item ---- */
+/* ---- loading and saving the state of the move ---- */
 
 static struct source load(struct store *store)
 {
@@ -58,8 +58,8 @@ static struct source load(struct store *store)
     return s;
 }
 
-/* What s borrows from the item is invalid afterwards. False after writing an
- * error reply. */
+/* Write s to the store. The texts in s that point into the previously stored
+ * state are invalid afterwards. Returns false after writing an error reply. */
 static bool save(struct command_env *env, const struct source *s,
                  struct buffer *reply)
 {
@@ -124,7 +124,8 @@ static void reply_state(struct command_env *env, struct buffer *reply)
     reply_text(reply, "failure", s.failure);
 }
 
-/* ---- the verbs: each changes s and returns NULL, or returns an error ---- */
+/* ---- the subcommands: each changes s and returns NULL, or returns an error
+ * ---- */
 
 static bool takes_batches(const struct source *s)
 {
@@ -176,7 +177,8 @@ static const char *claim(struct store *store, struct source *s,
     return NULL;
 }
 
-/* A position marks the end of the copy. */
+/* IMPORT AT: accept the next batch. A position that is not empty means that the
+ * initial copy is complete, so the phase becomes "following". */
 static const char *at(struct store *store, struct source *s,
                       const struct call *call)
 {
@@ -290,7 +292,8 @@ static const struct verb {
     {"STOP", 2, true, stop},
 };
 
-/* NULL after writing an error reply. */
+/* Find the subcommand, and parse its arguments into *call. Returns NULL after
+ * writing an error reply. */
 static const struct verb *parse(uint32_t argc, const struct bytes *argv,
                                 struct call *call, struct buffer *reply)
 {
@@ -362,8 +365,10 @@ bool source_admit(const struct command *c, struct command_env *env,
     return save(env, &s, reply);
 }
 
-/* The item gets no error text, because a later release may change that. The
- * error of the command is in the reply from `start` on. */
+/* Record in the state of the move which command of a batch failed, and on which
+ * key. The command's error, which is in `reply` from `start` on, goes only to
+ * the client. It is not stored, because its text may differ between
+ * releases. */
 static void record_failure(struct command_env *env, const struct command *c,
                            uint32_t argc, const struct bytes *argv,
                            struct buffer *reply, size_t start)
@@ -387,8 +392,9 @@ static void record_failure(struct command_env *env, const struct command *c,
     }
 }
 
-/* Run the next command, and keep its reply only if that is an error. False: it
- * is one. *c is NULL at the end. */
+/* Run the next command of a batch. If it fails, leave its error in `reply` and
+ * return false; otherwise discard its reply. Sets *c to NULL at the end of the
+ * batch. */
 static bool run_next(struct byte_reader *r, struct command_env *env,
                      const struct command **c, uint32_t *argc,
                      struct bytes *argv, struct buffer *reply)
@@ -410,7 +416,7 @@ static bool run_next(struct byte_reader *r, struct command_env *env,
     (env->runner != NULL ? env->runner : command_run)(*c, env, *argc, argv,
                                                       reply);
     if (reply->failed && env->error == 0) {
-        env->error = ERR_NOMEM; /* the reply may have been an error */
+        env->error = ERR_NOMEM; /* the lost reply may have been an error */
     }
     if (env->error != 0 ||
         (buffer_size(reply) > start && buffer_data(reply)[start] == '-')) {
@@ -430,7 +436,8 @@ void source_run_batch(const struct transaction *t, struct command_env *env,
     uint32_t argc;
     bool ok = run_next(&r, env, &c, &argc, argv, reply);
 
-    /* The step is the same as before if the batch has run already. */
+    /* Run the other commands only if IMPORT AT has advanced the step. An
+     * unchanged step means that this batch has already run. */
     env->is_of_source = ok && load(env->store).step != step;
     while (env->is_of_source && ok && c != NULL) {
         store_pace(env->store, STORE_WORK_PACE);

@@ -1,10 +1,13 @@
-/* A move from a running Redis, as the cluster records it; cli/move performs it.
+/* The replicated state of a move, in which `concordctl import` copies a running
+ * Redis (the source) into the cluster and follows its writes. cli/move performs
+ * the move. These are its phases, with the IMPORT subcommands that change them:
  *
  *   none -BEGIN-> copying -AT-> following -OPEN-> open -a write-> done
  *   all but done -CANCEL-> aborting -DROP-> none
  *
- * While it is copying, following or aborting, no key expires, and only batches
- * write. A batch is a transaction that begins with IMPORT AT.
+ * In the phases copying, following and aborting, no key expires, and only
+ * batches may write. A batch is a transaction that begins with IMPORT AT, and
+ * carries data or writes of the source.
  *
  *   IMPORT                        return the state
  *   IMPORT BEGIN run new-run      delete an earlier copy, and start a new one
@@ -16,9 +19,11 @@
  *   IMPORT RELEASE                the same for an operator without the source
  *   IMPORT CANCEL run, IMPORT DROP run        give up; delete the keys
  *
- * Runs and finishers are random numbers. A call names those that it expects, so
- * a late call of a replaced program is refused. Repeating a call is harmless.
- * The node does not interpret position and undo.
+ * A run is a random number that identifies the program which copies, and a
+ * finisher identifies the program which switches the clients over. A call names
+ * the numbers that it expects, so a late call from a replaced program is
+ * refused. Repeating a call is harmless. The node stores `position` and `undo`
+ * without interpreting them.
  *
  * The item (node/store/source.h): u8 phase | u8 was_open | u64 run | u64 step |
  * u64 finisher | position, undo and failure, each as varint size and bytes */
@@ -29,17 +34,18 @@
 #include "node/command/transaction.h"
 #include "node/store/source.h"
 
-enum { SOURCE_TEXT_MAX = 32 * 1024 }; /* of position, undo and failure */
+/* The most bytes of each of the texts position, undo and failure. */
+enum { SOURCE_TEXT_MAX = 32 * 1024 };
 
-/* The elements of the array that IMPORT returns; their names alternate with
- * them. */
+/* The values that IMPORT returns, in their order. In the reply, each value
+ * follows its name. */
 enum source_field {
     SOURCE_PHASE,
     SOURCE_RUN,
     SOURCE_STEP,
     SOURCE_FINISHER,
     SOURCE_WAS_OPEN,
-    SOURCE_KEYS, /* of all databases */
+    SOURCE_KEYS, /* the number of keys in all databases */
     SOURCE_POSITION,
     SOURCE_UNDO,
     SOURCE_FAILURE,
@@ -48,13 +54,15 @@ enum source_field {
 
 const char *source_phase_name(enum store_source phase);
 
-/* Call it before a command with COMMAND_WRITE runs. False after writing an
- * error reply. */
+/* Whether a write may run in the current phase of a move. Call it before any
+ * command with COMMAND_WRITE. The first client write in the phase "open"
+ * changes the phase to "done". Returns false after writing an error reply. */
 bool source_admit(const struct command *c, struct command_env *env,
                   uint32_t argc, const struct bytes *argv,
                   struct buffer *reply);
-/* As transaction_run, for one with COMMAND_IMPORTS. The reply is OK or an
- * error. A command that fails ends the batch, and is recorded as a failure. */
+/* Like transaction_run, for a batch (a transaction with COMMAND_IMPORTS). The
+ * reply is OK or an error. A command that fails ends the batch, and is recorded
+ * as the `failure` of the move. */
 void source_run_batch(const struct transaction *t, struct command_env *env,
                       struct bytes *argv, struct buffer *reply);
 

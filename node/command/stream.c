@@ -13,9 +13,11 @@ enum {
     TAG_CONSUMER = 'm',
     TAG_NAME = 'n',
     TAG_PENDING = 'p',
-    NUMBER_MAX = 9,     /* bytes in a name */
-    SMALL_ENTRY = 1024, /* is encoded on the stack */
-    BATCH = 64          /* ids that are collected before the stream changes */
+    NUMBER_MAX = 9,     /* the most bytes of a number in an element's name */
+    SMALL_ENTRY = 1024, /* an entry up to this size is encoded on the stack */
+    /* Pending entries are removed in batches of this size, because a removal
+     * invalidates the iterator. */
+    BATCH = 64
 };
 
 /* ---- names ---- */
@@ -51,7 +53,8 @@ static uint64_t get_number(struct byte_reader *r)
     return number;
 }
 
-/* group 0: the name has none. */
+/* Begin the name of an element with its tag and, unless `group` is 0, the
+ * number of its group. */
 static struct bytes name_start(struct name *name, uint8_t tag, uint64_t group)
 {
     name->data[0] = tag;
@@ -62,7 +65,8 @@ static struct bytes name_start(struct name *name, uint8_t tag, uint64_t group)
     return bytes_in(name);
 }
 
-/* Of an entry if g is NULL, else of a pending entry. */
+/* Build the element name of an entry, or of a pending entry of group g if g is
+ * not NULL. */
 static struct bytes name_of_id(struct name *name, const struct stream_group *g,
                                struct stream_id id)
 {
@@ -73,7 +77,8 @@ static struct bytes name_of_id(struct name *name, const struct stream_group *g,
     return bytes_in(name);
 }
 
-/* Of a group if g is NULL, else of a consumer. */
+/* Build the element name of a group, or of a consumer of group g if g is not
+ * NULL. */
 static struct bytes
 name_of_text(struct name *name, const struct stream_group *g, struct bytes text)
 {
@@ -96,7 +101,8 @@ static struct bytes name_of_number(struct name *name,
     return bytes_in(name);
 }
 
-/* A reader of what follows the tag and the group. */
+/* Return a reader of an element's name that starts after the tag and the group
+ * number. */
 static struct byte_reader name_rest(struct bytes name)
 {
     struct byte_reader r = byte_reader(name.data, name.size);
@@ -182,13 +188,16 @@ int stream_save(struct stream *s)
 
 /* ---- ranges ---- */
 
-/* After a lack of memory, ranks may be 0. */
+/* The range from `rank` up to, but excluding, `end`. It is empty if `end` is
+ * lower, which can happen because searches return 0 after a failed
+ * allocation. */
 static struct stream_range between(uint64_t rank, uint64_t end, bool by_owner)
 {
     return (struct stream_range){rank, end > rank ? end - rank : 0, by_owner};
 }
 
-/* The rank before an id, or the one after it. */
+/* The rank of the first element whose id is at least `id` or, with `after`,
+ * above `id`. */
 static uint64_t rank_of_id(const struct stream *s, const struct stream_group *g,
                            uint64_t consumer, struct stream_id id, bool after)
 {
@@ -364,7 +373,9 @@ uint64_t stream_entry_size(uint64_t n_fields, const struct bytes *pairs)
     return size;
 }
 
-/* Are these the shared fields? In an empty stream they replace them. */
+/* Whether a new entry has the stream's shared field names, so that it need not
+ * store its own. If the stream is empty, the entry's field names become the
+ * shared ones. */
 static bool share(struct stream *s, uint64_t n_fields,
                   const struct bytes *pairs)
 {
@@ -443,7 +454,9 @@ void stream_trim(struct stream *s, uint64_t n)
 
 /* ---- groups ---- */
 
-/* False, and a reader of zeros, if there is no such group or consumer. */
+/* Get the encoded value of a group, or of a consumer of group g if g is not
+ * NULL. If it does not exist, return false and an empty value, which decodes as
+ * zeros. */
 static bool get_named(const struct stream *s, const struct stream_group *g,
                       struct bytes text, struct bytes *value)
 {

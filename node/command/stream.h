@@ -29,9 +29,11 @@
 #include "node/store/collection.h"
 
 enum {
-    STREAM_NAME_MAX = 4096,  /* bytes of the name of a group or consumer */
-    STREAM_SHARED_MAX = 256, /* bytes of the value of the shared fields */
-    STREAM_ENTRY_MAX = STORE_VALUE_MAX, /* of stream_entry_size */
+    /* The most bytes in the name of a group or consumer. */
+    STREAM_NAME_MAX = 4096,
+    STREAM_SHARED_MAX = 256, /* the most bytes of the encoded shared fields */
+    /* The largest allowed stream_entry_size. */
+    STREAM_ENTRY_MAX = STORE_VALUE_MAX,
     STREAM_READ_UNKNOWN = -1
 };
 
@@ -52,13 +54,17 @@ static inline int stream_id_compare(struct stream_id a, struct stream_id b)
 
 struct stream {
     struct collection c;
-    /* The caller may change these. No entry has an id after last_id. */
+    /* The caller may change the next three fields. No entry may have an id
+     * above last_id. */
     struct stream_id last_id, max_deleted_id;
-    uint64_t n_added; /* entries, ever */
-    /* For the caller to read. */
+    uint64_t n_added; /* all entries ever added, including deleted ones */
+    /* The caller may read `length`, the number of entries, but not change
+     * it. */
     uint64_t length;
 
-    uint64_t last_number; /* of a group or consumer; none is used twice */
+    /* The last number given to a group or consumer; numbers are never
+     * reused. */
+    uint64_t last_number;
     bool has_read_shared;
     size_t shared_size; /* 0: there are no shared fields */
     uint8_t shared[STREAM_SHARED_MAX];
@@ -67,35 +73,40 @@ struct stream {
 struct stream_entry {
     struct stream_id id;
     uint64_t n_fields;
-    size_t size; /* at least the bytes of its fields and values */
+    size_t size; /* an upper bound of the bytes of its fields and values */
     bool is_shared;
     struct byte_reader fields, values;
 };
 
 struct stream_group {
     struct bytes name;
-    uint64_t number;          /* 0: not stored yet */
-    struct stream_id last_id; /* that was delivered */
-    int64_t n_read;           /* entries through it, or STREAM_READ_UNKNOWN */
+    uint64_t number; /* 0: not stored yet */
+    /* The id of the last entry delivered to the group. */
+    struct stream_id last_id;
+    /* The entries ever added up to and including last_id, or
+     * STREAM_READ_UNKNOWN. */
+    int64_t n_read;
 };
 
 struct stream_consumer {
     struct bytes name;
-    uint64_t number;    /* 0: not stored yet */
-    uint64_t seen_ms;   /* its last read or claim */
-    uint64_t active_ms; /* the last one that gave it an entry; 0: none */
+    uint64_t number;  /* 0: not stored yet */
+    uint64_t seen_ms; /* the time of its last read or claim */
+    /* The time of its last read or claim that got an entry; 0: never. */
+    uint64_t active_ms;
 };
 
-/* An entry that was delivered and not acknowledged. It may have been deleted.
- */
+/* An entry that was delivered to a consumer and is not acknowledged yet. The
+ * entry itself may since have been deleted from the stream. */
 struct stream_pending {
     struct stream_id id;
-    uint64_t consumer; /* the number of one of the group */
+    uint64_t consumer; /* the number of the consumer that owns it */
     uint64_t delivered_ms, n_deliveries;
 };
 
 void stream_load(struct stream *s);
-/* Errors: ERR_NOMEM, of any change. */
+/* Save all changes. Errors: ERR_NOMEM, also if an earlier change ran out of
+ * memory. */
 int stream_save(struct stream *s);
 
 /* ---- ranges: found in O(log n), and valid until the next change ---- */
@@ -105,15 +116,18 @@ struct stream_range {
     bool by_owner;
 };
 
-/* By id, from first through last. The first entry of a stream has rank 0. */
+/* The entries whose ids are from `first` through `last`. The first entry of a
+ * stream has rank 0. */
 struct stream_range stream_entries(const struct stream *s,
                                    struct stream_id first,
                                    struct stream_id last);
-/* By name. */
+/* All groups of a stream, and all consumers of a group, ordered by name. */
 struct stream_range stream_groups(const struct stream *s);
 struct stream_range stream_consumers(const struct stream *s,
                                      const struct stream_group *g);
-/* By id. consumer: its number; 0: those of all consumers. */
+/* The pending entries of a group whose ids are from `first` through `last`.
+ * Only those of the consumer with the number `consumer` are included, unless
+ * that is 0. */
 struct stream_range stream_pendings(const struct stream *s,
                                     const struct stream_group *g,
                                     uint64_t consumer, struct stream_id first,
@@ -131,10 +145,12 @@ struct stream_iter {
     struct collection_iter elements;
 };
 
-/* reverse: start at the end; not for the pending entries of one consumer. */
+/* Start iterating over a range. `reverse` starts at its end, and is not allowed
+ * for the pending entries of a single consumer. */
 void stream_seek(struct stream_iter *it, struct stream *s,
                  struct stream_range range, bool reverse);
-/* The one that fits the range. False at its end. */
+/* Get the next element of the range. Use the function that matches the kind of
+ * the range. Each returns false at the end. */
 bool stream_next_entry(struct stream_iter *it, struct stream_entry *out);
 bool stream_next_group(struct stream_iter *it, struct stream_group *out);
 bool stream_next_consumer(struct stream_iter *it, struct stream_consumer *out);
@@ -142,34 +158,36 @@ bool stream_next_pending(struct stream_iter *it, struct stream_pending *out);
 
 /* ---- entries ---- */
 
-/* out may be NULL. */
+/* Find an entry by id; false if there is none. `out` may be NULL. */
 bool stream_get_entry(struct stream *s, struct stream_id id,
                       struct stream_entry *out);
-/* Call it n_fields times. */
+/* Get the next field of an entry, and its value. Call it e->n_fields times. */
 void stream_next_field(struct stream_entry *e, struct bytes *field,
                        struct bytes *value);
-/* Of the first or last entry; STREAM_ID_MIN if there is none. */
+/* The id of the first or last entry; STREAM_ID_MIN if the stream is empty. */
 struct stream_id stream_end_id(struct stream *s, bool last);
 
-/* pairs: a field, its value, and so on; n_fields is at least 1. */
+/* The encoded size of an entry. `pairs` alternates fields and values, and
+ * n_fields is at least 1. */
 uint64_t stream_entry_size(uint64_t n_fields, const struct bytes *pairs);
-/* Add an entry of at most STREAM_ENTRY_MAX, whose id follows that of all
- * others. Sets last_id, and counts it in n_added. */
+/* Append an entry. Its size must not exceed STREAM_ENTRY_MAX, and its id must
+ * be above all others. Updates last_id and n_added. */
 void stream_add(struct stream *s, struct stream_id id, uint64_t n_fields,
                 const struct bytes *pairs);
-/* True if it existed. Updates max_deleted_id. */
+/* Delete an entry, and return true if it existed. Updates max_deleted_id. */
 bool stream_delete(struct stream *s, struct stream_id id);
 /* Remove the first n entries, which must exist. */
 void stream_trim(struct stream *s, uint64_t n);
 
-/* ---- groups. The get functions return false, and a new one with this name,
- * if there is none. The put functions add or replace, and give a new one its
- * number; its name must not exceed STREAM_NAME_MAX. ---- */
+/* ---- groups and consumers. If the name does not exist, a get function returns
+ * false and fills *out with a new group or consumer of that name. A put
+ * function adds or replaces, and assigns a number to a new group or consumer.
+ * The name must not exceed STREAM_NAME_MAX. ---- */
 
 bool stream_get_group(const struct stream *s, struct bytes name,
                       struct stream_group *out);
 void stream_put_group(struct stream *s, struct stream_group *g);
-/* With its consumers and pending entries. */
+/* Remove a group with its consumers and pending entries. */
 void stream_remove_group(struct stream *s, const struct stream_group *g);
 
 bool stream_get_consumer(const struct stream *s, const struct stream_group *g,
@@ -179,17 +197,19 @@ struct bytes stream_consumer_name(const struct stream *s,
                                   uint64_t number);
 void stream_put_consumer(struct stream *s, const struct stream_group *g,
                          struct stream_consumer *consumer);
-/* With its pending entries, whose number it returns. */
+/* Remove a consumer and its pending entries. Returns how many pending entries
+ * it had. */
 uint64_t stream_remove_consumer(struct stream *s, const struct stream_group *g,
                                 const struct stream_consumer *consumer);
 
-/* If there is none, *out has the id and zeros. */
+/* Find a pending entry. If there is none, return false and fill *out with the
+ * id and zeros. */
 bool stream_get_pending(const struct stream *s, const struct stream_group *g,
                         struct stream_id id, struct stream_pending *out);
-/* True if it is new. */
+/* Add or replace a pending entry. Returns true if it is new. */
 bool stream_put_pending(struct stream *s, const struct stream_group *g,
                         const struct stream_pending *p);
-/* True if it existed. */
+/* Remove a pending entry. Returns true if it existed. */
 bool stream_remove_pending(struct stream *s, const struct stream_group *g,
                            struct stream_id id);
 

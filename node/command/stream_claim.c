@@ -5,7 +5,8 @@
 enum {
     AUTO_DEFAULT_COUNT = 100,
     AUTO_VISITS_PER_COUNT = 10,
-    /* The pending entry, its entry, and the change. */
+    /* A claim costs three searches: for the pending entry, for the stream
+     * entry, and for the update. */
     CLAIM_WORK = 3 * COMMAND_WORK_SEARCH
 };
 
@@ -18,14 +19,17 @@ struct claim {
     /* The options. */
     int64_t idle_ms_min;
     uint64_t delivered_ms;
-    int64_t n_deliveries; /* negative: count this one */
+    /* The RETRYCOUNT option; negative: count this claim as one more
+     * delivery. */
+    int64_t n_deliveries;
     bool force, only_ids;
     struct stream_id last_id;
 };
 
-enum verdict { SKIP, CLAIM, DROP /* its entry was deleted */ };
+enum verdict { SKIP, CLAIM, DROP /* DROP: the entry was deleted */ };
 
-/* p->consumer is 0 if it is not pending. */
+/* Decide what a claim does with the entry p->id. p->consumer is 0 if that entry
+ * is not pending. */
 static enum verdict judge(const struct command_env *env, struct claim *c,
                           const struct stream_pending *p)
 {
@@ -41,7 +45,8 @@ static enum verdict judge(const struct command_env *env, struct claim *c,
                                                                   : SKIP;
 }
 
-/* Returns its work. */
+/* Reply with a claimed entry, or only with its id. Returns the units of work
+ * that this took. */
 static uint64_t reply_claimed(const struct command_env *env, struct claim *c,
                               struct stream_id id, struct buffer *reply)
 {
@@ -54,7 +59,8 @@ static uint64_t reply_claimed(const struct command_env *env, struct claim *c,
     return COMMAND_WORK_VISIT;
 }
 
-/* Add a pending entry to the part that the command returns, if it fits. */
+/* Count an entry against the size that one reply may have (part.h). Returns
+ * false if it does not fit. A skipped entry takes no space. */
 static bool part_has_space(const struct command_env *env, struct claim *c,
                            struct stream_id id, enum verdict verdict)
 {
@@ -76,7 +82,8 @@ static void apply(const struct command_env *env, struct claim *c,
         stream_touch_consumer(env, &c->s, &c->group, &c->consumer, true);
         c->has_claimed = true;
     }
-    /* FORCE counts as a delivery of its own. */
+    /* Without RETRYCOUNT, a claim counts as a delivery unless it has JUSTID. If
+     * FORCE creates the pending entry, that counts as one more. */
     p->n_deliveries = c->n_deliveries >= 0
                           ? (uint64_t)c->n_deliveries
                           : p->n_deliveries + (p->consumer == 0) + !c->only_ids;
@@ -111,7 +118,8 @@ static bool parse_number(struct bytes text, const char *what, int64_t *out,
     return true;
 }
 
-/* A time in the future or before 1970 means now. */
+/* Parse the option IDLE or TIME into the delivery time. A time in the future or
+ * before 1970 is replaced by the current time. */
 static bool parse_time(const struct command_env *env, struct bytes option,
                        struct bytes text, struct claim *c, struct buffer *reply)
 {
@@ -128,7 +136,8 @@ static bool parse_time(const struct command_env *env, struct bytes option,
     return true;
 }
 
-/* *end: the argument after the last id. */
+/* Parse the arguments of XCLAIM. Sets *end to the index of the first argument
+ * after the ids. */
 static bool parse_claim(const struct command_env *env, uint32_t argc,
                         const struct bytes *argv, struct claim *c,
                         uint32_t *end, struct buffer *reply)
@@ -177,9 +186,10 @@ static enum verdict judge_argument(const struct command_env *env,
     return judge(env, c, p);
 }
 
-/* Check the limits with a reply that is then removed. The real one is not
- * longer, but it may lack an id that is named twice. *end: the argument after
- * the last id; it is lowered if the entries exceed a part. */
+/* Check the limits before anything changes, by writing the reply and removing
+ * it again. The real reply is never longer; it may be shorter if an id is named
+ * twice. *end is the index of the first argument after the ids, and is lowered
+ * if the entries exceed PART_BYTES. */
 static bool claim_fits(struct command_env *env, struct claim *c,
                        const struct bytes *argv, uint32_t *end,
                        struct buffer *reply)
@@ -265,7 +275,7 @@ static bool parse_auto(uint32_t argc, const struct bytes *argv,
             resp_error(reply, command_error_syntax);
             return false;
         } else if (!number_parse(argv[++i], &a->count) || a->count < 1 ||
-                   a->count > INT64_MAX / 16) { /* the range of Redis */
+                   a->count > INT64_MAX / 16) { /* Redis has the same limit */
             resp_error(reply, "ERR COUNT must be > 0");
             return false;
         }
@@ -281,7 +291,8 @@ bool command_check_xautoclaim(uint32_t argc, const struct bytes *argv,
     return parse_auto(argc, argv, &a, reply);
 }
 
-/* Shorten the range to what one call visits, and count each verdict. */
+/* Shorten *range to the "page" of pending entries that this call of XAUTOCLAIM
+ * examines. Counts in n[] how many of them get each verdict. */
 static bool find_page(struct command_env *env, struct claim *c, uint64_t count,
                       struct stream_range *range, uint64_t n[DROP + 1],
                       struct buffer *reply)
@@ -331,7 +342,8 @@ static bool reply_page(struct command_env *env, struct claim *c,
     return true;
 }
 
-/* The first pending entry from this id on. False: there is none. */
+/* Get the group's first pending entry whose id is at least `id`. Returns false
+ * if there is none. */
 static bool pending_from(struct claim *c, struct stream_id id,
                          struct stream_pending *p)
 {
@@ -372,7 +384,8 @@ void command_xautoclaim(struct command_env *env, uint32_t argc,
         !reply_page(env, &c, page, DROP, n[DROP], reply, start)) {
         return;
     }
-    /* By id, because the changes move the ranks. */
+    /* Apply the verdicts. Each pending entry is found by its id, because every
+     * change can shift the ranks. */
     for (uint64_t left = n[CLAIM] + n[DROP];
          left > 0 && pending_from(&c, a.first, &p);) {
         enum verdict verdict = judge(env, &c, &p);

@@ -2,11 +2,13 @@
 
 #include "node/resp/number.h"
 
-enum { ID_TEXT_MAX = 127 }; /* with leading zeros, as in Redis */
+/* The longest text of an id, including leading zeros, as in Redis. */
+enum { ID_TEXT_MAX = 127 };
 
 /* ---- ids ---- */
 
-/* Unlike other integers, these may have spaces, a plus and zeros in front. */
+/* Parse one half of an id. Unlike other integer arguments, it may begin with
+ * spaces, a plus sign and zeros. */
 static bool scan_unsigned(struct bytes text, uint64_t *out)
 {
     size_t i = 0;
@@ -231,7 +233,8 @@ struct stream_range stream_limit(struct stream_range range, uint64_t count,
     return range;
 }
 
-/* Returns the start of the digits, which end before `end`. */
+/* Write the digits of a number so that they end just before `end`. Returns
+ * where they start. */
 static char *format_backwards(char *end, uint64_t number)
 {
     do {
@@ -302,7 +305,8 @@ bool stream_reply_entries(struct command_env *env, struct stream *s,
     bool fits;
 
     resp_array(reply, range.n);
-    /* A range that is far too long fails at once. */
+    /* Count the work for all entries in advance, so that a range that is far
+     * too long fails before it is written. */
     fits = command_reply_fits(env, range.n * COMMAND_WORK_VISIT, reply, start);
     stream_seek(&it, s, range, reverse);
     while (fits && stream_next_entry(&it, &e)) {

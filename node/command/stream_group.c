@@ -9,7 +9,8 @@ struct group_options {
     int64_t n_read;
 };
 
-/* Only CREATE and SETID have an arity that allows options. */
+/* Parse the options from argv[5] on. Only XGROUP CREATE and XGROUP SETID can
+ * have that many arguments. */
 static bool parse_options(uint32_t argc, const struct bytes *argv,
                           struct group_options *o, struct buffer *reply)
 {
@@ -40,14 +41,15 @@ bool command_check_xgroup(uint32_t argc, const struct bytes *argv,
            parse_options(argc, argv, &o, reply);
 }
 
-/* Also of XINFO. */
+/* The `effects` callback of XGROUP and XINFO: each subcommand except HELP has
+ * one key. */
 void command_effects_xgroup(uint32_t argc, const struct bytes *argv,
                             struct command_effects *effects)
 {
     effects->keys.n = argc > 2 && !command_is(argv[1], "HELP");
 }
 
-/* CREATE or SETID. */
+/* Run XGROUP CREATE or XGROUP SETID. */
 static void set_group(struct command_env *env, uint32_t argc,
                       const struct bytes *argv, struct stream *s,
                       int64_t n_read, struct buffer *reply)
@@ -104,7 +106,7 @@ static void destroy_group(struct command_env *env, struct stream *s,
     }
 }
 
-/* CREATECONSUMER or DELCONSUMER. */
+/* Run XGROUP CREATECONSUMER or XGROUP DELCONSUMER. */
 static void change_consumer(struct command_env *env, const struct bytes *argv,
                             struct stream *s, struct buffer *reply)
 {
@@ -206,7 +208,7 @@ void command_xack(struct command_env *env, uint32_t argc,
 
 /* ---- XPENDING ---- */
 
-/* The consumers that have pending entries, with their number. */
+/* Reply with each consumer that has pending entries, and how many it has. */
 static void reply_owners(struct command_env *env, struct stream *s,
                          const struct stream_group *g, struct buffer *reply,
                          size_t start)
@@ -264,7 +266,8 @@ static void reply_summary(struct command_env *env, struct stream *s,
 struct pending_args {
     int64_t idle_ms_min, count;
     struct stream_id first, last;
-    const struct bytes *consumer; /* NULL: all */
+    /* NULL: the pending entries of all consumers. */
+    const struct bytes *consumer;
 };
 
 static bool parse_pending(uint32_t argc, const struct bytes *argv,

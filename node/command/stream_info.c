@@ -7,7 +7,8 @@ struct info {
     struct command_env *env;
     struct stream s;
     struct stream_id first_id;
-    uint64_t count; /* of each list of FULL; 0: all */
+    /* The most items in each list of XINFO STREAM FULL; 0: all. */
+    uint64_t count;
     struct buffer *reply;
     size_t start;
 };
@@ -29,7 +30,7 @@ static void put_id(struct info *in, const char *label, struct stream_id id)
     stream_reply_id(id, in->reply);
 }
 
-/* The start of a map of n pairs, and the first of them. */
+/* Begin a map of n pairs, and write its first pair, "name". */
 static void put_name(struct info *in, size_t n, struct bytes name)
 {
     resp_pairs(in->reply, in->env->resp3, n);
@@ -48,7 +49,7 @@ static void put_if_known(struct info *in, const char *label, bool is_known,
     }
 }
 
-/* Three pairs. */
+/* Write the three pairs that show how far a group has read. */
 static void put_progress(struct info *in, const struct stream_group *g)
 {
     int64_t n_read =
@@ -71,7 +72,8 @@ static void begin_array(struct info *in, struct stream_iter *it,
     stream_seek(it, &in->s, range, false);
 }
 
-/* Two pairs of FULL. consumer 0: for the whole group. */
+/* Write the pairs "pel-count" and "pending" of XINFO STREAM FULL, for the
+ * consumer with this number, or for the whole group if `consumer` is 0. */
 static bool put_pendings(struct info *in, const struct stream_group *g,
                          uint64_t consumer)
 {
@@ -97,7 +99,8 @@ static bool put_pendings(struct info *in, const struct stream_group *g,
     return true;
 }
 
-/* When a consumer last got an entry, or how long ago; -1: never. */
+/* Write when a consumer last got an entry: as a time if `full`, else as the
+ * milliseconds since then. -1 means never. */
 static void put_activity(struct info *in, const struct stream_consumer *c,
                          bool full)
 {
@@ -110,7 +113,9 @@ static void put_activity(struct info *in, const struct stream_consumer *c,
 static bool reply_consumers(struct info *in, const struct stream_group *g,
                             bool full)
 {
-    /* In an old entry, the size of a reply counts for later commands. */
+    /* Omit "active-time" and "inactive" in log entries of format version 1 and
+     * 2. There, a longer reply could make a later command of the transaction
+     * exceed the reply limit, and so change the result of a replay. */
     bool has_activity = in->env->limits != NULL;
     struct stream_consumer consumer;
     struct stream_iter it;
@@ -183,7 +188,8 @@ static void reply_stream(struct info *in, bool full)
 
     resp_pairs(in->reply, in->env->resp3, full ? 9 : 10);
     put_number(in, "length", s->length);
-    /* There is no such tree, but clients expect both to grow with a stream. */
+    /* ConcordKV has no radix tree. It reports numbers that grow with the
+     * stream, because clients expect that. */
     put_number(in, "radix-tree-keys", n_blocks);
     put_number(in, "radix-tree-nodes", n_blocks + 1);
     put_id(in, "last-generated-id", s->last_id);
@@ -207,7 +213,7 @@ static void reply_stream(struct info *in, bool full)
     }
 }
 
-/* [FULL [COUNT count]] */
+/* Parse the options "[FULL [COUNT count]]" of XINFO STREAM. */
 static bool parse_full(struct info *in, uint32_t argc, const struct bytes *argv)
 {
     int64_t count = -1;

@@ -138,7 +138,8 @@ bool command_check_xread(uint32_t argc, const struct bytes *argv,
     return stream_read_parse(argc, argv, &r, reply);
 }
 
-/* With invalid arguments there are no keys, and the command touches none. */
+/* If the arguments are invalid, report no keys, because the command then fails
+ * before it accesses any. */
 void command_effects_xread(uint32_t argc, const struct bytes *argv,
                            struct command_effects *effects)
 {
@@ -173,12 +174,15 @@ struct source {
     struct stream s;
     struct stream_group group;
     struct stream_consumer consumer;
-    /* The range has pending entries of the consumer; else it has entries. */
+    /* True if `range` holds the consumer's pending entries, which XREADGROUP
+     * with an explicit id reads again. False if it holds entries of the
+     * stream. */
     bool is_history;
     struct stream_range range;
 };
 
-/* The id after which to read. STREAM_ID_MAX: new entries of a group. */
+/* Parse the id after which to read. ">", which asks for a group's new entries,
+ * gives STREAM_ID_MAX. */
 static bool parse_position(const struct stream_read *r, struct bytes text,
                            const struct stream *s, struct stream_id *out,
                            struct buffer *reply)
@@ -252,8 +256,9 @@ static uint64_t next_bytes(const struct command_env *env, struct source *from,
                : 0;
 }
 
-/* Add entries of the range to a part, and return their number. Those after the
- * first may take share_bytes. */
+/* Count entries of the range against `part` for as long as they fit, and return
+ * how many fit. The entries after the first may together use at most
+ * share_bytes. */
 static uint64_t take_entries(const struct command_env *env, struct source *from,
                              struct part *part, uint64_t share_bytes)
 {
@@ -276,15 +281,18 @@ static uint64_t take_entries(const struct command_env *env, struct source *from,
     return n;
 }
 
-/* How the streams of a command share its part. */
+/* How the streams of one command divide the bytes that it may return
+ * (part.h). */
 struct plan {
     struct part part;
-    /* The keys that get entries. After the last key follows key 0. */
+    /* The n_keys keys from index first_key on get entries. After the last key,
+     * the count wraps around to key 0. */
     uint32_t first_key, n_keys;
-    uint64_t share_bytes; /* for each, after its first entry */
+    /* The bytes that each stream may use after its first entry. */
+    uint64_t share_bytes;
 };
 
-/* open_source, with the range that the plan gives to key i. */
+/* Like open_source, but shorten the range to what the plan allows for key i. */
 static bool open_planned(struct command_env *env, const struct stream_read *r,
                          uint32_t i, struct plan *plan, struct source *out,
                          struct buffer *reply)
@@ -297,7 +305,8 @@ static bool open_planned(struct command_env *env, const struct stream_read *r,
             (i + r->n_keys - plan->first_key) % r->n_keys < plan->n_keys
                 ? take_entries(env, out, &plan->part, plan->share_bytes)
                 : 0;
-        /* Omit the key: an empty history would say that nothing is pending. */
+        /* If no pending entry fits, omit the key from the reply. An empty list
+         * would wrongly tell the client that nothing is pending. */
         out->is_history &= out->range.n > 0;
     }
     return true;
@@ -335,7 +344,8 @@ static bool reply_history(struct command_env *env, struct source *from,
     return fits;
 }
 
-/* Write the key with its entries, and check all limits of the delivery. */
+/* Write one stream's key and entries into the reply, and check all limits that
+ * delivering them could reach. Does not change the store. */
 static bool reply_source(struct command_env *env, const struct stream_read *r,
                          struct source *from, struct buffer *reply,
                          size_t start)
@@ -360,7 +370,9 @@ static bool reply_source(struct command_env *env, const struct stream_read *r,
                                                    false, reply, start);
 }
 
-/* A change ends an iterator, but these changes keep the ranks of the range. */
+/* Position the iterator on element i of the range. Updating a pending entry
+ * invalidates the iterator, so callers seek again for each element. Such
+ * updates do not shift the ranks of the range. */
 static void seek_one(struct stream_iter *it, struct source *from, uint64_t i)
 {
     stream_seek(
@@ -418,7 +430,8 @@ static void deliver_new(const struct command_env *env, struct source *from,
     stream_put_group(&from->s, g);
 }
 
-/* Record in the group what reply_source has written. */
+/* Record in the consumer group that the entries which reply_source has written
+ * are delivered. */
 static bool deliver(struct command_env *env, const struct stream_read *r,
                     struct source *from, struct buffer *reply)
 {
@@ -434,7 +447,8 @@ static bool deliver(struct command_env *env, const struct stream_read *r,
 
 /* ---- all streams ---- */
 
-/* Undo what a pass over the streams has counted, because another follows. */
+/* Reset the counters of env to `before`, so that work is not counted twice when
+ * another pass over the streams follows. */
 static void uncount(struct command_env *env, const struct command_env *before)
 {
     env->n_work = before->n_work;
@@ -444,9 +458,11 @@ static void uncount(struct command_env *env, const struct command_env *before)
     env->n_misses = before->n_misses;
 }
 
-/* If the entries do not all fit, each stream gets one, and an equal share of
- * the rest. If not even those fit, the clock selects the stream to begin with,
- * so that none starves. An error ends the pass; the next one reports it. */
+/* Divide PART_BYTES among the streams. If not all entries fit, each stream gets
+ * one entry and an equal share of the remaining bytes. If not even one entry of
+ * each stream fits, the clock selects the stream to begin with, so that no
+ * stream is always left out. An error only ends the planning; reply_sources
+ * reports it. */
 static struct plan make_plan(struct command_env *env,
                              const struct stream_read *r)
 {
@@ -484,8 +500,9 @@ static struct plan make_plan(struct command_env *env,
                                                  firsts.bytes_left / n_served};
 }
 
-/* Write the replies of all streams without a change, and count them. False
- * after an error, which replaces them. */
+/* Write the replies of all streams without changing the store, and add the
+ * number of streams with a reply to *n. Returns false after an error, which
+ * replaces those replies. */
 static bool reply_sources(struct command_env *env, const struct stream_read *r,
                           struct plan plan, struct source *last, uint64_t *n,
                           struct buffer *reply)
@@ -507,9 +524,11 @@ static bool reply_sources(struct command_env *env, const struct stream_read *r,
     return true;
 }
 
-/* Reply and deliver, stream by stream; returns their number. reply_sources has
- * succeeded, so only a key that is named twice can exceed a limit. The reply
- * then ends before it, because it must have all that was delivered. */
+/* For each stream in turn, write its reply and record the delivery. Returns the
+ * number of streams in the reply. reply_sources has already succeeded, so only
+ * a key that is named twice can exceed a limit. The reply then ends before that
+ * key, and is not an error, because the client must get every entry that was
+ * recorded as delivered. */
 static uint64_t deliver_sources(struct command_env *env,
                                 const struct stream_read *r, struct plan plan,
                                 struct buffer *reply)

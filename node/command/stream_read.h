@@ -7,14 +7,14 @@
 struct stream_read {
     uint32_t n_keys;
     const struct bytes *keys, *ids; /* n_keys each; borrowed from argv */
-    uint64_t count;                 /* entries of each stream; 0: all */
-    int64_t block_ms;               /* -1: without BLOCK */
+    uint64_t count;   /* the most entries from each stream; 0: all */
+    int64_t block_ms; /* -1: without BLOCK */
     bool has_group, no_ack;
     struct bytes group, consumer;
 };
 
-/* The ids are checked when it runs, together with their keys. False after
- * writing an error reply. */
+/* Parse the arguments, except the ids: the command checks each id when it opens
+ * the id's key. Returns false after writing an error reply. */
 bool stream_read_parse(uint32_t argc, const struct bytes *argv,
                        struct stream_read *out, struct buffer *reply);
 

@@ -1,7 +1,8 @@
 /* Changing the entries of a stream: XADD, XTRIM, XDEL and XSETID. */
 #include "node/command/stream_command.h"
 
-/* Entries that `~` removes without LIMIT. Removing them needs no pause. */
+/* The most entries that trimming with `~` removes if LIMIT is not given.
+ * Removing this many is fast enough to need no pause for heartbeats. */
 enum { TRIM_DEFAULT_LIMIT = 10000 };
 
 /* The arguments of XADD or XTRIM. */
@@ -9,11 +10,13 @@ struct add_args {
     enum { TRIM_NONE, TRIM_MAXLEN, TRIM_MINID } trim;
     int64_t length_max;
     struct stream_id id_min;
-    int64_t limit; /* of the entries to remove; 0: none */
+    int64_t limit; /* the most entries to remove; 0: no limit */
     bool has_limit, is_approximate, needs_stream;
     enum { ID_AUTOMATIC, ID_WITHOUT_SEQ, ID_GIVEN } id_form;
     struct stream_id id;
-    uint32_t at; /* the argument that is parsed; at the end the id */
+    /* The index in argv that is being parsed; afterwards, the index of the id
+     * of XADD. */
+    uint32_t at;
 };
 
 static bool fail(struct buffer *reply, const char *error)
@@ -29,7 +32,8 @@ static bool parse_size(struct bytes text, const char *negative, int64_t *out,
            (*out >= 0 || fail(reply, negative));
 }
 
-/* MAXLEN or MINID, which has an argument. */
+/* Parse "MAXLEN|MINID [=|~] threshold". At least one argument follows the first
+ * word. */
 static bool parse_threshold(uint32_t argc, const struct bytes *argv,
                             struct add_args *a, struct buffer *reply)
 {
@@ -119,7 +123,8 @@ static bool parse_add(uint32_t argc, const struct bytes *argv, bool adds,
     return true;
 }
 
-/* Returns the number of entries that it has removed. */
+/* Trim the stream as the arguments ask, and return how many entries were
+ * removed. */
 static uint64_t trim(struct command_env *env, struct stream *s,
                      const struct add_args *a)
 {
@@ -185,7 +190,8 @@ void command_effects_xadd(uint32_t argc, const struct bytes *argv,
     buffer_close(&ignored);
 }
 
-/* Complete a->id. */
+/* Set a->id to the id of the new entry, generating what "*" or "ms-*" leaves
+ * open. Fails unless that id is above the stream's last id. */
 static bool choose_id(const struct command_env *env, const struct stream *s,
                       struct add_args *a, struct buffer *reply)
 {
@@ -288,8 +294,9 @@ void command_xdel(struct command_env *env, uint32_t argc,
 /* ---- XSETID ---- */
 
 struct setid_args {
-    struct stream_id last_id, max_deleted_id; /* 0-0: keep the latter */
-    int64_t n_added;                          /* -1: keep it */
+    /* A max_deleted_id of 0-0 leaves the stream's value unchanged. */
+    struct stream_id last_id, max_deleted_id;
+    int64_t n_added; /* -1 leaves the stream's value unchanged */
 };
 
 static bool parse_setid(uint32_t argc, const struct bytes *argv,

@@ -10,10 +10,11 @@ enum { ARGUMENTS_MAX = 64 };
 
 struct argument {
     enum { VALUE, TOKEN, BLOCK, ONE_OF } kind;
-    struct bytes name;  /* of a value */
-    struct bytes token; /* that precedes it; size 0: none */
+    struct bytes name; /* the name of a VALUE, such as "seconds" */
+    /* The literal word before it, such as "EX"; empty if there is none. */
+    struct bytes token;
     bool is_optional, is_multiple, repeats_token;
-    const char *start; /* in the text */
+    const char *start; /* where the argument begins in the syntax text */
     struct argument *first, *next;
 };
 
@@ -46,7 +47,7 @@ static struct bytes take_word(struct parser *p)
     return word;
 }
 
-/* name, WORD, or WORD name */
+/* Parse "name", "WORD" or "WORD name". */
 static struct argument *parse_words(struct parser *p)
 {
     struct argument a = {.kind = TOKEN, .start = p->at};
@@ -62,7 +63,8 @@ static struct argument *parse_words(struct parser *p)
     return add(p, a);
 }
 
-/* One argument for a list of them. */
+/* Combine a list of arguments into one ONE_OF or BLOCK argument. A list of one
+ * argument is returned as it is. */
 static struct argument *join(struct parser *p, struct argument *first,
                              bool are_choices)
 {
@@ -74,8 +76,9 @@ static struct argument *join(struct parser *p, struct argument *first,
                                           .first = first});
 }
 
-/* If "[text ...]" is next, skip it, and repeat the end of the list, which has
- * that text. */
+/* If a repetition such as "[field value ...]" comes next, skip it and return
+ * true. The list already ends with the same words, "field value"; join these
+ * and mark them as repeatable. */
 static bool parse_repetition(struct parser *p, struct argument **list)
 {
     static const char ending[] = " ...]";
@@ -103,7 +106,7 @@ static bool parse_repetition(struct parser *p, struct argument **list)
 
 static struct argument *parse_list(struct parser *p);
 
-/* [a | b] or <a | b> */
+/* Parse "[a | b]" or "<a | b>". */
 /* NOLINTNEXTLINE(misc-no-recursion): as deep as the brackets of a constant */
 static struct argument *parse_group(struct parser *p)
 {
@@ -127,7 +130,8 @@ static struct argument *parse_group(struct parser *p)
     return group;
 }
 
-/* Up to the end of the text, of a group or of a choice. NULL: it is empty. */
+/* Parse arguments up to the end of the text, or to the next "]", ">" or "|".
+ * Returns NULL if there are none. */
 /* NOLINTNEXTLINE(misc-no-recursion) */
 static struct argument *parse_list(struct parser *p)
 {
@@ -197,8 +201,9 @@ static bool is_among(struct bytes name, const char *list)
     return false;
 }
 
-/* The type of a value follows from its name. redis-cli gives no hint after a
- * word of another type, so a name that is not always a number is a string. */
+/* The type of an argument in COMMAND DOCS. For a value, it follows from the
+ * name. redis-cli stops giving hints after a word that does not match its type,
+ * so a value that is not always a number has the type "string". */
 static const char *type_of(const struct argument *a)
 {
     static const char *const kinds[] = {
@@ -226,7 +231,8 @@ static const char *type_of(const struct argument *a)
     return bytes_is(a->name, "pattern") ? "pattern" : "string";
 }
 
-/* A group has the name of its first argument. */
+/* Reply with the name of an argument, in lower case. A group of arguments takes
+ * the name of its first. */
 static void reply_name(const struct argument *a, struct buffer *reply)
 {
     char lower[COMMAND_NAME_MAX];

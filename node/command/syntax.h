@@ -14,17 +14,19 @@
 struct syntax {
     const char *name;      /* "GET", or "CONFIG GET" */
     const char *arguments; /* may be empty */
-    const char *summary;   /* of a subcommand; list.h has those of commands */
+    /* Only for subcommands; the summaries of commands are in list.h. */
+    const char *summary;
 };
 
-/* Of a command, or of its subcommand unless that is NULL. NULL if the table
- * lacks it. */
+/* Find the syntax of a command, or of its subcommand if `sub` is not NULL.
+ * Returns NULL if the table has no such row. */
 const struct syntax *syntax_find(const struct command *c,
                                  const struct command_subcommand *sub);
 /* Write the value of "arguments" in COMMAND DOCS. */
 void syntax_reply(const struct syntax *syntax, bool resp3,
                   struct buffer *reply);
-/* The least number of words of a call, with the names. */
+/* The fewest words that a valid call has, including the names of the command
+ * and subcommand. */
 unsigned syntax_count_required(const struct syntax *syntax);
 
 #endif

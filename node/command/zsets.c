@@ -1,4 +1,5 @@
-/* Sorted sets: commands on members that are named, first, last or random. */
+/* Sorted sets: commands on named members, on the lowest or highest members, and
+ * on random members. */
 #include "node/command/zsets.h"
 
 #include <math.h>
@@ -8,12 +9,14 @@
 
 /* ---- ZADD and ZINCRBY ---- */
 
-/* A check cannot pause, so ZADD parses more arguments only when it runs. */
+/* command_check_zadd validates only calls with up to this many arguments,
+ * because it cannot pause for heartbeats. Longer calls are validated when they
+ * run. */
 enum { CHECKED_ARGS_MAX = 256 };
 
 struct addition {
     bool nx, xx, gt, lt, ch, incr;
-    uint32_t first; /* the position of the first score */
+    uint32_t first; /* the index in argv of the first score */
 };
 
 enum outcome { SKIPPED, UNCHANGED, UPDATED, ADDED, NOT_A_NUMBER };
@@ -44,7 +47,8 @@ static struct addition parse_options(uint32_t argc, const struct bytes *argv)
     return a;
 }
 
-/* NULL if the arguments are valid. store: for store_pace; may be NULL. */
+/* Return the error for invalid arguments of ZADD, or NULL. If `store` is not
+ * NULL, the function may pause in store_pace. */
 static const char *find_error(const struct addition *a, uint32_t argc,
                               const struct bytes *argv, struct store *store)
 {
@@ -86,7 +90,8 @@ bool command_check_zadd(uint32_t argc, const struct bytes *argv,
     return command_accept(find_error(&a, argc, argv, NULL), reply);
 }
 
-/* With INCR, *score becomes the sum. */
+/* Add or update one member, as the options allow. With INCR, *score is the
+ * increment, and is replaced by the new score. */
 static enum outcome add_member(struct collection *c, const struct addition *a,
                                struct bytes member, double *score)
 {
@@ -160,7 +165,9 @@ void command_zrem(struct command_env *env, uint32_t argc,
     command_remove_names(env, STORE_ZSET, argc, argv, reply);
 }
 
-/* Nothing is removed if the reply, which began at `start`, is an error. */
+/* Reply with up to `count` of the lowest or highest members, and remove them.
+ * If the reply, which began at the offset `start`, exceeds a limit, nothing is
+ * removed. */
 static void pop_members(struct command_env *env, struct collection *c,
                         bool highest, uint64_t count,
                         const struct element_form *form, struct buffer *reply,
@@ -288,7 +295,8 @@ void command_zcard(struct command_env *env, uint32_t argc,
     command_reply_count(env, argv[1], STORE_ZSET, reply);
 }
 
-/* Returns the work of writing it. */
+/* Reply with the score of a member, or with null. Returns the work of
+ * formatting the score. */
 static uint64_t reply_score_of(struct command_env *env,
                                const struct collection *c, struct bytes member,
                                struct buffer *reply)

@@ -1,5 +1,5 @@
-/* Taking members from sorted sets, with parsed arguments, for commands that
- * differ only in their syntax or in what they do if there is no member. */
+/* Popping members from sorted sets, with arguments that are already parsed.
+ * ZMPOP and BZMPOP share these functions. */
 #ifndef NODE_COMMAND_ZSETS_H
 #define NODE_COMMAND_ZSETS_H
 
@@ -8,7 +8,7 @@
 struct zsets_pop {
     const struct bytes *keys; /* borrowed */
     uint32_t n_keys;
-    bool highest;   /* else the lowest scores */
+    bool highest;   /* pop the highest scores, not the lowest */
     uint64_t count; /* at least 1 */
 };
 

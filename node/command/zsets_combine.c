@@ -1,9 +1,9 @@
-/* Sorted sets: unions, intersections and differences. A set is an input whose
- * scores are 1.
+/* Sorted sets: unions, intersections and differences. An input may also be a
+ * plain set, whose members then have the score 1.
  *
- * The result is collected outside the store, with names that are borrowed from
- * the inputs. Each member takes MEMBER_BYTES while they
- * are sorted. Only then is it sent or stored.
+ * The result is first collected outside the store, with names that point into
+ * the inputs. Each member takes MEMBER_BYTES while the result is sorted. Only
+ * then is the result sent or stored.
  *
  * A sum of doubles depends on the order of its terms. As in Redis, the smallest
  * input is first; inputs of equal size keep the order of the arguments. */
@@ -14,11 +14,14 @@
 #include "node/command/score.h"
 #include "util/checksum.h"
 
-enum {                        /* part of the replicated behavior */
-       MEMBERS_MAX = 1 << 20, /* of a result in an old entry */
+enum { /* these decide the results of log entries, so never change them */
+       /* The most members of a result in a log entry of format version 1 or
+        * 2. */
+       MEMBERS_MAX = 1 << 20,
        MEMBER_BYTES = 56,
-       WORK_TABLE = 4,       /* of finding a member in the table */
-       WORK_SORTED_BYTES = 8 /* how often sorting reads a name */
+       WORK_TABLE = 4, /* the work of finding a member in the hash table */
+       /* Sorting is assumed to read each name this many times. */
+       WORK_SORTED_BYTES = 8
 };
 
 enum operation { UNION, INTERSECTION, DIFFERENCE };
@@ -28,12 +31,12 @@ enum aggregate { SUM, MINIMUM, MAXIMUM };
 struct input {
     struct collection set;
     double weight;
-    uint32_t position; /* among the keys */
+    uint32_t position; /* the index among the input keys */
 };
 
 struct member {
     struct bytes name;
-    double score; /* NaN: subtracted */
+    double score; /* NaN marks a member that ZDIFF has removed */
 };
 
 struct combination {
@@ -43,7 +46,7 @@ struct combination {
     enum output output;
     enum aggregate aggregate;
     bool with_scores;
-    int64_t limit; /* of n_members; 0: none */
+    int64_t limit; /* stop when n_members reaches this; 0: no limit */
     struct input *inputs;
     uint32_t n_inputs;
     struct member *members; /* NULL with TO_COUNT */
@@ -167,7 +170,8 @@ static bool parse_options(struct combination *k, uint32_t argc,
 
 /* ---- the result ---- */
 
-/* Prepare for up to n members, with a table to find them or without. */
+/* Allocate space for up to n members of the result and, if with_table is set, a
+ * hash table to find them by name. */
 static bool reserve(struct combination *k, uint64_t n, bool with_table)
 {
     if (!command_may_allocate(k->env, n * MEMBER_BYTES, k->reply)) {
@@ -199,8 +203,10 @@ static bool append(struct combination *k, struct bytes name, double score)
     return true;
 }
 
-/* The slot of a name, or the free one for it. No result depends on the slots,
- * so the seed can be an address, which a client cannot predict. */
+/* Return the slot that holds `name`, or the free slot where it belongs. The
+ * hash is seeded with the table's address, which a client cannot predict. The
+ * seed may differ between nodes, because no result depends on the order of the
+ * slots. */
 static uint32_t *find_slot(const struct combination *k, struct bytes name)
 {
     uint64_t at =
@@ -227,7 +233,8 @@ static double zero_if_nan(double score)
     return isnan(score) ? 0 : score;
 }
 
-/* next may be NaN. */
+/* Combine two scores by the AGGREGATE option. `next` may be NaN, but the result
+ * never is. */
 static double aggregated(const struct combination *k, double score, double next)
 {
     if (k->aggregate == SUM) {
@@ -269,7 +276,8 @@ static bool visit_to_subtract(struct combination *k, const struct input *in,
     return true;
 }
 
-/* Keep a member of the first input that all others have, or that none has. */
+/* Search the other inputs for a member of the first. An intersection keeps the
+ * member if all of them have it, and a difference if none has it. */
 static bool visit_to_search(struct combination *k, const struct input *in,
                             const struct element *e)
 {
@@ -319,7 +327,8 @@ static uint64_t count_all(const struct combination *k)
     return n;
 }
 
-/* Put the first input into a table of n members, and visit the others. */
+/* Put the members of the first input into a hash table with space for n
+ * members. Then call `cb` for each member of the other inputs. */
 static bool visit_with_table(struct combination *k, uint64_t n, visit_cb *cb)
 {
     bool valid = take_work(k, count_all(k) * WORK_TABLE) && reserve(k, n, true);
@@ -337,7 +346,8 @@ static bool visit_with_searches(struct combination *k)
            visit(k, &k->inputs[0], visit_to_search);
 }
 
-/* By searches or with a table, whichever is less work. */
+/* Compute a difference in the cheaper of two ways: search every other input for
+ * each member of the first, or put the first input into a hash table. */
 static bool subtract(struct combination *k)
 {
     uint64_t n = k->inputs[0].set.count, n_kept = 0;
@@ -458,7 +468,8 @@ static void store_members(struct combination *k, struct bytes key)
 static void combine(struct command_env *env, enum output output, uint32_t argc,
                     const struct bytes *argv, struct buffer *reply)
 {
-    struct bytes start = {argv[0].data, 2}; /* of the name */
+    /* The first two letters of the command. */
+    struct bytes start = {argv[0].data, 2};
     struct combination k = {.env = env,
                             .reply = reply,
                             .operation = command_is(start, "ZU") ? UNION
@@ -503,7 +514,8 @@ void command_zintercard(struct command_env *env, uint32_t argc,
     combine(env, TO_COUNT, argc, argv, reply);
 }
 
-/* Redis checks the options only after the types of the keys. */
+/* Check only numkeys here. Redis reports a key of the wrong type before an
+ * invalid option, so the options are checked when the command runs. */
 bool command_check_zunionstore(uint32_t argc, const struct bytes *argv,
                                struct buffer *reply)
 {

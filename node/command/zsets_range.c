@@ -1,5 +1,6 @@
 /* Sorted sets: commands on a range of ranks, scores or names. Each range is
- * turned into ranks first, so counts and offsets visit no member. */
+ * first converted into ranks, so counting members or skipping to an offset does
+ * not visit them. */
 #include "node/command/elements.h"
 #include "node/command/score.h"
 #include "node/resp/number.h"
@@ -11,17 +12,20 @@ struct bound {
     int64_t index;     /* BY_RANK */
     double score;      /* BY_SCORE */
     struct bytes name; /* BY_NAME */
-    int mark;          /* '(' excludes it; '-' and '+' are beyond all names */
+    /* The first character: '(' excludes the bound; '-' and '+' are below and
+     * above all names. */
+    int mark;
 };
 
 struct range {
     enum range_by by;
     bool reverse, with_scores;
     struct bound min, max;
-    int64_t offset, limit; /* a negative limit: none */
+    /* The LIMIT option; a negative limit means no limit. */
+    int64_t offset, limit;
 };
 
-/* Ranks in ascending order. */
+/* The n members from rank `first` on, in ascending order. */
 struct span {
     uint64_t first, n;
 };
@@ -32,7 +36,7 @@ static const struct syntax {
     const char *name;
     enum range_by by;
     bool reverse;
-    bool chooses; /* options select `by` and `reverse` */
+    bool chooses; /* the options BYSCORE, BYLEX and REV are allowed */
     bool stores;  /* argv[1] is a destination */
 } syntaxes[] = {
     {"ZRANGE", BY_RANK, .chooses = true},
@@ -145,11 +149,12 @@ bool command_check_zrange(uint32_t argc, const struct bytes *argv,
     return command_accept(parse_range(argc, argv, &r), reply);
 }
 
-/* A page of a large sorted set must not count as a reply with all of it. */
+/* Bound the reply by the indexes or the LIMIT, so that reading a few members of
+ * a large sorted set does not count as reading all of them. */
 void command_effects_zrange(uint32_t argc, const struct bytes *argv,
                             struct command_effects *effects)
 {
-    enum { ARGS_MAX = 10 /* each option once */, PAGE_MAX = 4096 };
+    enum { ARGS_MAX = 10 /* enough for each option once */, PAGE_MAX = 4096 };
     uint64_t n = UINT64_MAX;
     struct range r;
 
@@ -171,20 +176,23 @@ void command_effects_zrange(uint32_t argc, const struct bytes *argv,
 
 /* ---- from bounds to ranks ---- */
 
-/* How many members have a lower score, or with or_equal no higher one. */
+/* Count the members whose score is below `score` or, with or_equal, at most
+ * `score`. */
 static uint64_t rank_of_score(const struct collection *c, double score,
                               bool or_equal)
 {
     uint8_t number[SCORE_SIZE];
 
     (void)score_encode(score, number);
-    /* The number of infinity is not the highest. */
+    /* For or_equal, search for the next higher encoded score. Adding 1 cannot
+     * overflow, because even infinity is not encoded as the highest number. */
     place_put_number(number, place_get_number(number) + or_equal);
     return collection_rank_of_number(c, number, bytes_of(""));
 }
 
-/* The same for a name, in a collection that is not empty. With different
- * scores, the result is of use only if they rise with the names. */
+/* Like rank_of_score, but compares names. The collection must not be empty. If
+ * the members have different scores, the result is meaningful only if the order
+ * by score is also the order by name. */
 static uint64_t rank_of_name(struct command_env *env,
                              const struct collection *c, const struct bound *b,
                              bool or_equal)
@@ -225,7 +233,8 @@ static uint64_t rank_of(struct command_env *env, const struct collection *c,
 static struct span find_span(struct command_env *env,
                              const struct collection *c, const struct range *r)
 {
-    /* A negative offset is beyond the end, as is a negative limit. */
+    /* The casts make negative values huge. So a negative offset selects
+     * nothing, and a negative limit selects all remaining members. */
     uint64_t offset = (uint64_t)r->offset, limit = (uint64_t)r->limit;
     uint64_t first = 0, end = c->count, n;
 
@@ -323,7 +332,8 @@ static bool may_copy(struct command_env *env, const struct collection *c,
     return command_may_add(env, s.n, n_bytes, reply);
 }
 
-/* In batches, because a change of `to` invalidates the iterator. */
+/* Copy the members of a span. They are read in batches, because changing `to`
+ * invalidates the iterator. */
 static void copy_span(struct collection *to, const struct collection *from,
                       struct span s)
 {
