@@ -1,6 +1,7 @@
-/* Blocks have no header, because Lua passes their size. Small ones have a free
- * list for each size class. Large ones become holes that merge, so that a
- * growing string or table reuses its earlier space.
+/* Blocks have no header, because Lua passes a block's size when it frees it.
+ * Freed small blocks go to a free list for their size class. Freed large blocks
+ * become holes, which merge with adjacent holes, so that a growing string or
+ * table can reuse its earlier space.
  *
  * A large heap has tens of thousands of holes, so they form a search tree by
  * address. A hash of the address is the priority that balances it (a treap). */
@@ -23,13 +24,15 @@
 
 enum {
     ALIGNMENT = 8,
-    FINE_MAX = 256,        /* classes up to here differ by ALIGNMENT */
-    SMALL_MAX = 32 * 1024, /* then four classes for each power of two */
+    FINE_MAX = 256, /* size classes up to this size are ALIGNMENT bytes apart */
+    /* From FINE_MAX up to this size, each power of two has four classes. */
+    SMALL_MAX = 32 * 1024,
     N_CLASSES = FINE_MAX / ALIGNMENT + 7 * 4,
     LARGE_STEP = 4096
 };
 
-/* Links are offsets in the arena; 0 is none. */
+/* The allocator's state, at the start of the arena. Blocks and holes are linked
+ * by their offsets in the arena, and 0 means none. */
 struct heap {
     size_t top;
     size_t holes;
@@ -39,7 +42,7 @@ struct heap {
 struct hole {
     size_t below, above;
     size_t size;
-    size_t largest; /* size in this subtree */
+    size_t largest; /* the size of the largest hole in this subtree */
     uint64_t priority;
 };
 
@@ -81,11 +84,11 @@ void arena_open(struct arena *a, size_t size)
     }
 }
 
-/* Make the first `size` bytes usable. */
+/* Make the first `size` bytes of the arena writable. */
 static bool touch(struct arena *a, size_t size)
 {
     if (size > a->writable) {
-        /* Up to the end of a large page. */
+        /* Round up to the end of a huge page. */
         size_t end =
             size + (0 - ((uintptr_t)a->base + size)) % MEMORY_LARGE_BYTES;
 
@@ -113,7 +116,8 @@ void arena_trim(struct arena *a)
     rest = a->base + ARENA_KEPT_BYTES;
     ALLOW(rest, a->touched - ARENA_KEPT_BYTES);
     a->touched = ARENA_KEPT_BYTES;
-    /* Only a new mapping also ends the commitment. */
+    /* Map the range again without access. Unlike merely returning the pages,
+     * this also stops the kernel from counting them as committed memory. */
     if (reserve(rest, a->writable - ARENA_KEPT_BYTES) != MAP_FAILED) {
         a->writable = ARENA_KEPT_BYTES;
         prefer_large_pages(a);
@@ -184,7 +188,8 @@ static size_t refresh(const struct arena *a, size_t tree)
     return tree;
 }
 
-/* All holes of `low` are before those of `high`. */
+/* Join two trees, and return the new root. Every hole of `low` must have a
+ * lower address than every hole of `high`. */
 static size_t join(const struct arena *a, size_t low, size_t high)
 {
     if (low == 0 || high == 0) {
@@ -198,7 +203,8 @@ static size_t join(const struct arena *a, size_t low, size_t high)
     return refresh(a, high);
 }
 
-/* Into the holes before and after an offset. One at the offset is removed. */
+/* Split a tree into the holes below `offset` (*low) and those above it (*high).
+ * A hole exactly at `offset` is in neither. */
 static void split(const struct arena *a, size_t tree, size_t offset,
                   size_t *low, size_t *high)
 {
@@ -218,8 +224,8 @@ static void split(const struct arena *a, size_t tree, size_t offset,
     }
 }
 
-/* Create or resize the hole at an offset. One too small to describe itself is
- * removed. */
+/* Create or resize the hole at an offset. If `size` is too small to hold a
+ * struct hole, such as 0, the hole is removed instead. */
 static void set_hole(struct arena *a, size_t offset, size_t size)
 {
     size_t low, high;
@@ -234,7 +240,8 @@ static void set_hole(struct arena *a, size_t offset, size_t size)
     heap_of(a)->holes = join(a, low, high);
 }
 
-/* The last hole that begins at or before an offset. */
+/* The offset of the last hole that begins at or before `offset`; 0 if there is
+ * none. */
 static size_t hole_up_to(const struct arena *a, size_t offset)
 {
     size_t found = 0;
@@ -267,7 +274,8 @@ static void add_hole(struct arena *a, size_t offset, size_t size)
     set_hole(a, offset, end - offset);
 }
 
-/* Cut from the first hole that fits. 0: none does. */
+/* Take `size` bytes from the lowest hole that is large enough, and return their
+ * offset. Returns 0 if no hole is large enough. */
 static size_t take_from_hole(struct arena *a, size_t size)
 {
     size_t tree = heap_of(a)->holes;
@@ -294,7 +302,8 @@ static size_t take_from_hole(struct arena *a, size_t size)
 
 /* ---- blocks ---- */
 
-/* The bytes that a block occupies, and its free list; NULL for a large one. */
+/* Return the bytes that a block of this size occupies. Sets *list to the free
+ * list of its size class, or to NULL for a large block. */
 static size_t round_up(struct heap *h, size_t size, size_t **list)
 {
     size_t last = size - 1;
@@ -308,7 +317,9 @@ static size_t round_up(struct heap *h, size_t size, size_t **list)
         *list = NULL;
         return (last | (LARGE_STEP - 1)) + 1;
     }
-    shift = 29 - __builtin_clz((unsigned)last); /* leaves 4 to 7; at least 6 */
+    /* `last >> shift` is 4 to 7, which selects one of four classes. `shift` is
+     * at least 6. */
+    shift = 29 - __builtin_clz((unsigned)last);
     *list = &h->small[FINE_MAX / ALIGNMENT + (shift - 6) * 4 +
                       (int)(last >> shift) - 4];
     return ((last >> shift) + 1) << shift;

@@ -171,7 +171,8 @@ struct writer {
     size_t start;
 };
 
-/* Check the limits before `more` bytes are appended. */
+/* Count the work of appending `more` bytes, and end the script if they would
+ * make the reply exceed its limit. */
 static void make_space(const struct writer *w, size_t more)
 {
     uint64_t limit = w->vm->host->reply_max;
@@ -191,7 +192,8 @@ static void write_bulk(const struct writer *w, struct bytes text)
     resp_bulk(w->reply, text.data, text.size);
 }
 
-/* Append text without line ends, which would start another reply. */
+/* Append the text and a final CRLF. Any CR or LF in the text becomes a space,
+ * because the client would take it for the end of the reply. */
 static void write_flat(const struct writer *w, struct bytes text)
 {
     uint8_t *to;
@@ -232,7 +234,8 @@ static bool write_verbatim(const struct writer *w)
         return false;
     }
     format = lua_tostring(lua, -1);
-    lua_pop(lua, 1); /* the table keeps it */
+    /* `format` stays valid, because the table still refers to the string. */
+    lua_pop(lua, 1);
     if (!push_field(lua, "string", LUA_TSTRING)) {
         return false;
     }
@@ -248,9 +251,9 @@ static bool write_verbatim(const struct writer *w)
     return true;
 }
 
-/* Write a table that represents one value, such as {ok = text}. False: it is
- * none. May leave values on the stack. Not inlined, to keep the frames of the
- * recursion small. */
+/* Write a table that stands for a single value, such as {ok = text}. Returns
+ * false for any other table. May leave values on the Lua stack. Not inlined, so
+ * that the stack frames of the recursive callers stay small. */
 static bool __attribute__((noinline)) write_scalar(const struct writer *w)
 {
     lua_State *lua = w->lua;
@@ -394,7 +397,8 @@ void convert_to_reply(lua_State *lua, bool resp3, struct buffer *reply)
 {
     struct writer w = {lua, vm_of(lua), resp3, reply, buffer_size(reply)};
 
-    /* A weak table must not lose elements after they have been counted. */
+    /* Stop the garbage collector. Otherwise a weak table could lose elements
+     * after their number has been written into the reply. */
     vm_stop_collector(w.vm);
     write_value(&w, 0);
 }

@@ -4,10 +4,11 @@
 
 #include "node/script/vm.h"
 
-/* Push the value of a command's reply. Raises an error if it is malformed. */
+/* Convert a command's reply to a Lua value, and push it. Raises a Lua error if
+ * the reply is malformed. */
 void convert_from_reply(lua_State *lua, struct bytes reply);
-/* Append the value on top as a reply, and pop it. resp3: the protocol of the
- * client. Runs no Lua code, and raises no error. */
+/* Pop the top value of the Lua stack, and append it as a reply. resp3 is set if
+ * the client uses RESP3. Runs no Lua code, and raises no Lua error. */
 void convert_to_reply(lua_State *lua, bool resp3, struct buffer *reply);
 /* Push a table with one field, such as {ok = text}. */
 void convert_push_field(lua_State *lua, const char *name, struct bytes text);

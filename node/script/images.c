@@ -8,13 +8,14 @@
 
 struct image {
     struct list_link link;
-    struct image *next; /* in its bucket */
+    struct image *next; /* the next image in the same hash bucket */
     size_t size;
     char sha[SCRIPT_SHA_SIZE];
     uint8_t heap[];
 };
 
-/* The link to the image, or the end of its bucket. */
+/* Return the pointer that refers to the script's image. If the script is not
+ * cached, this is the NULL pointer at the end of its bucket. */
 static struct image **find(struct images *c, const char *sha)
 {
     struct image **at =

@@ -1,6 +1,7 @@
-/* The cache of compiled scripts: copies of the arena, by SHA-1. It holds at
- * most SCRIPT_IMAGES_MAX bytes, and evicts the least recently used. A zeroed
- * struct is empty. */
+/* The cache of compiled scripts. Each is an image, that is, a copy of the Lua
+ * heap right after compiling, and is found by the script's SHA-1. The cache
+ * holds at most SCRIPT_IMAGES_MAX bytes, and evicts the least recently used
+ * image. A zeroed struct is an empty cache. */
 #ifndef NODE_SCRIPT_IMAGES_H
 #define NODE_SCRIPT_IMAGES_H
 
@@ -18,7 +19,8 @@ struct images {
 /* Copy the image of a script into the arena. False: it is not cached, or the
  * system has no memory. */
 bool images_restore(struct images *c, const char *sha, struct arena *a);
-/* Cache the arena for a script if it has no image, and there is memory. */
+/* Save a copy of the arena as the image of a script. Does nothing if the script
+ * already has an image, or if there is no space or memory for the copy. */
 void images_save(struct images *c, const char *sha, const struct arena *a);
 void images_clear(struct images *c);
 

@@ -6,8 +6,8 @@
 #include "node/script/vm.h"
 #include "util/checksum.h"
 
-/* Lua hashes all bytes of these strings. They keep its hash, so that `pairs`
- * and cjson list such keys in the same order as in Redis. */
+/* Lua hashes all bytes of a string up to this size. Such strings keep Lua's
+ * hash, so that `pairs` and cjson list them in the same order as in Redis. */
 enum { SHORT_MAX = 31 };
 
 static unsigned hash_of(struct vm *v, const char *text, size_t size)
@@ -36,7 +36,8 @@ static void insert(const struct internal_shared *shared,
     *bucket = s;
 }
 
-/* Lua would do this one string later, without a pause. */
+/* Double Lua's string table, with pauses. Lua would do so itself when the next
+ * string is added, but without pausing. */
 static void double_buckets(lua_State *lua, struct internal_shared *shared)
 {
     size_t n = (size_t)shared->n_buckets;
@@ -75,7 +76,9 @@ static struct internal_string *intern_long(lua_State *lua, const char *text,
         vm_work(v, 1);
         if (s->hash == hash && s->size == size &&
             memcmp(s->text, text, size) == 0) {
-            /* Garbage that is in use again must not be swept. */
+            /* The collector has found this string unreachable, but has not
+             * freed it yet. Change its color, so that it is not freed now that
+             * it is used again. */
             if ((s->color & INTERNAL_UNMARKED & ~color) != 0) {
                 s->color ^= INTERNAL_UNMARKED;
             }
@@ -97,7 +100,8 @@ struct internal_string *intern_string(lua_State *lua, const char *text,
 {
     struct internal_shared *shared = internal_shared_of(lua);
 
-    /* The sweep keeps its position as the number of a bucket. */
+    /* Do not resize the table while the collector sweeps it, because the
+     * collector records its progress as a bucket number. */
     if (shared->n_strings >= (uint32_t)shared->n_buckets &&
         shared->phase != INTERNAL_SWEEPING_STRINGS &&
         shared->n_buckets <= INT_MAX / 2) {

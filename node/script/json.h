@@ -5,12 +5,14 @@
 
 #include "node/script/vm.h"
 
-/* What becomes of NaN and infinity; in decoding also of 0x1, 01 and +1. */
+/* How NaN and infinity are treated. In decoding, this also covers numbers that
+ * JSON does not allow, such as 0x1, 01 and +1. */
 enum json_invalid { JSON_REFUSE, JSON_ALLOW, JSON_AS_NULL };
 
 struct json_settings {
     /* An array is too sparse if its largest index exceeds both sparse_safe and
-     * sparse_ratio times its elements. It is an object then, or an error. */
+     * sparse_ratio times the number of its elements. It is then encoded as an
+     * object if sparse_convert is set, and is an error otherwise. */
     int sparse_convert, sparse_ratio, sparse_safe;
     int encode_depth_max, decode_depth_max;
     int precision;

@@ -16,7 +16,8 @@ enum token {
     COMMA,
     END,
     INVALID,
-    /* These have pushed their value. */
+    /* The tokens from here on have already pushed their value onto the Lua
+     * stack. */
     STRING,
     NUMBER,
     BOOLEAN,
@@ -31,8 +32,8 @@ struct decoder {
     const struct json_settings *settings;
     const char *start, *at;
     enum token token;
-    const char *token_start; /* or the place of its problem */
-    const char *problem;     /* of INVALID */
+    const char *token_start; /* for INVALID, the place of the error */
+    const char *problem;     /* the error text of an INVALID token */
     struct vm_text scratch;
 };
 
@@ -56,7 +57,8 @@ static enum token invalid(struct decoder *d, const char *problem)
     return INVALID;
 }
 
-/* The number of \uXXXX; -1: the text is something else. */
+/* The value of an escape \uXXXX at the start of `text`; -1 if there is no such
+ * escape. */
 static int32_t code_unit(const char *text)
 {
     int32_t unit = 0;
@@ -136,7 +138,8 @@ static enum token take_string(struct decoder *d)
     return STRING;
 }
 
-/* Does it begin like a number of strtod that JSON lacks? */
+/* Whether the text begins like a number that strtod accepts but JSON does not:
+ * +1, 0x1, 01, inf or nan. */
 static bool is_foreign_number(const char *text)
 {
     if (*text == '+') {
@@ -188,7 +191,8 @@ static void advance(struct decoder *d)
     d->at += strspn(d->at, " \t\r\n");
     d->token_start = d->at;
     mark = strchr(punctuation, *d->at);
-    if (mark != NULL) { /* the NUL gives END */
+    /* Strchr also finds the final NUL, whose position is END. */
+    if (mark != NULL) {
         d->token = (enum token)(mark - punctuation);
         d->at += d->token != END;
     } else if (*d->at == '"') {
@@ -254,7 +258,8 @@ static void parse_table(struct decoder *d, int depth)
     }
 }
 
-/* Complete the value that begins with the current token. */
+/* Parse the value that begins with the current token. A token that is a whole
+ * value has already pushed that value. */
 static void parse_value(struct decoder *d, int depth)
 {
     if (d->token == OBJECT_BEGIN || d->token == ARRAY_BEGIN) {

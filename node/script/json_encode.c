@@ -61,7 +61,7 @@ static void add_string(struct encoder *e, int index)
     vm_text_byte(&e->out, '"');
 }
 
-/* Not inlined, to keep the frames of the recursion small. */
+/* Not inlined, so that the stack frames of the recursive callers stay small. */
 static void __attribute__((noinline)) add_number(struct encoder *e, int index)
 {
     lua_Number n = lua_tonumber(e->lua, index);
@@ -80,7 +80,8 @@ static void __attribute__((noinline)) add_number(struct encoder *e, int index)
     }
 }
 
-/* The length of the table on top as an array; 0: it is an object. */
+/* The length of the table on top of the stack, if it is encoded as a JSON
+ * array. Returns 0 if it is encoded as an object. */
 static int array_length(const struct encoder *e)
 {
     lua_State *lua = e->lua;
@@ -173,7 +174,7 @@ static void add_value(struct encoder *e, int depth)
         add_table(e, depth + 1);
         break;
     case LUA_TNIL:
-    case LUA_TLIGHTUSERDATA: /* cjson.null is the only one */
+    case LUA_TLIGHTUSERDATA: /* cjson.null is the only light userdata */
         add_word(e, "null");
         break;
     default:

@@ -1,8 +1,9 @@
 /* The library `bit`: operations on 32 bits, with the interface of LuaBitOp. */
 #include "node/script/libraries.h"
 
-/* The argument, rounded to even, modulo 2^32. The sum has its unit in the last
- * bit, for all arguments within 2^51. */
+/* The argument rounded to an integer, with ties to even, modulo 2^32. Adding
+ * 1.5 * 2^52 leaves that integer in the low bits of the double, for any
+ * argument within +-2^51. */
 static uint32_t bits_of(lua_State *lua, int arg)
 {
     double sum = luaL_checknumber(lua, arg) + 0x1.8p52;
@@ -65,7 +66,9 @@ static int bit_bswap(lua_State *lua)
     return result(lua, __builtin_bswap32(bits_of(lua, 1)));
 }
 
-/* Each shift takes 32 bits from a word of 64: `high` followed by `low`. */
+/* Shift the 64-bit word that consists of `high` and `low` by argument 2, and
+ * return 32 bits of it. All shifts and rotations are built from these two
+ * functions. */
 static int shift_right(lua_State *lua, uint64_t high, uint32_t low)
 {
     return result(lua,

@@ -1,5 +1,6 @@
-/* The library `cjson`: the interface of Lua CJSON 2.1.0. The upvalue of each
- * function holds the settings, which are in the heap and so last one call. */
+/* The library `cjson`, with the interface of Lua CJSON 2.1.0. Each function has
+ * the settings as its upvalue. They are in the Lua heap, so a change lasts only
+ * until the script ends. */
 #include <limits.h>
 
 #include "node/script/json.h"
@@ -13,7 +14,8 @@ static struct json_settings *settings_of(lua_State *lua)
     return lua_touserdata(lua, lua_upvalueindex(1));
 }
 
-/* The settings, for a function with n optional arguments. */
+/* Check that a function that changes settings got at most n arguments, fill in
+ * nil for missing ones, and return the settings. */
 static struct json_settings *configure(lua_State *lua, int n)
 {
     luaL_argcheck(lua, lua_gettop(lua) <= n, n + 1, "found too many arguments");
@@ -21,7 +23,8 @@ static struct json_settings *configure(lua_State *lua, int n)
     return settings_of(lua);
 }
 
-/* These two set a value unless the argument is nil, and push it. */
+/* number_option and word_option set *value from an argument unless that is nil,
+ * and push the resulting value. */
 static int number_option(lua_State *lua, int arg, int *value, int low, int high)
 {
     if (!lua_isnil(lua, arg)) {

@@ -1,9 +1,11 @@
-/* The library `cmsgpack`. As in Redis, it knows neither the binary nor the
- * extension types. Source: MessagePack specification. */
+/* The library `cmsgpack`. As in Redis, it does not support the types `bin` and
+ * `ext`. Source: MessagePack specification. */
 #include "node/script/libraries.h"
 
 enum {
-    PACK_DEPTH_MAX = 16, /* deeper tables become nil, which ends cycles */
+    /* Deeper tables are packed as nil, so a table that contains itself does not
+     * loop. */
+    PACK_DEPTH_MAX = 16,
     MARK_SMALL_MAP = 0x80,
     MARK_SMALL_ARRAY = 0x90,
     MARK_SMALL_STRING = 0xa0,
@@ -12,7 +14,9 @@ enum {
     MARK_TRUE = 0xc3,
     MARK_FLOAT = 0xca,
     MARK_DOUBLE = 0xcb,
-    /* Each next mark has a number of twice the size. */
+    /* Each of these is the first of a series of marks. The mark plus 1 is
+     * followed by a number of twice the size: uint8, uint16, uint32 and so
+     * on. */
     MARK_UINT8 = 0xcc,
     MARK_INT8 = 0xd0,
     MARK_STRING8 = 0xd9,
@@ -33,7 +37,8 @@ static void put(struct vm_text *out, int mark, uint64_t bits, size_t size)
     }
 }
 
-/* Use the first mark from `mark` on whose size holds `magnitude`. */
+/* Write `bits` in the shortest form. Starting with `mark` and `size` bytes,
+ * take the next mark and twice the size until `magnitude` fits. */
 static void put_shortest(struct vm_text *out, int mark, size_t size,
                          uint64_t magnitude, uint64_t bits)
 {
@@ -67,7 +72,8 @@ static void pack_number(struct vm_text *out, lua_Number n)
 
 static void pack_value(struct vm_text *out, int depth);
 
-/* The number of keys of the table on top. *is_array: they are 1 to n. */
+/* Count the keys of the table on top of the stack. Sets *is_array if they are
+ * exactly 1 to n. */
 static size_t count_keys(lua_State *lua, bool *is_array)
 {
     size_t n = 0;
@@ -189,7 +195,8 @@ static uint64_t take_number(struct input *in, unsigned size)
     return n;
 }
 
-/* A number with a mark from MARK_FLOAT to the last integer. */
+/* Read a float, a double or an integer whose mark is from MARK_FLOAT through
+ * that of int64. */
 static lua_Number __attribute__((noinline)) unpack_number(struct input *in,
                                                           int mark)
 {
@@ -210,12 +217,14 @@ static lua_Number __attribute__((noinline)) unpack_number(struct input *in,
     if (mark >= MARK_INT8 && size < 8 && bits >> (8 * size - 1) != 0) {
         bits |= UINT64_MAX << 8 * size;
     }
-    return (lua_Number)(int64_t)bits; /* as in Redis, also if unsigned */
+    /* As in Redis, a uint64 above INT64_MAX becomes negative. */
+    return (lua_Number)(int64_t)bits;
 }
 
 static void unpack_value(struct input *in);
 
-/* The table grows with its elements, because n is not to be trusted. */
+/* The table is not allocated in advance for n elements, because n comes from
+ * the input and may be huge. */
 static void unpack_table(struct input *in, uint64_t n, bool is_map)
 {
     lua_newtable(in->lua);
@@ -264,7 +273,9 @@ static void unpack_value(struct input *in)
     }
 }
 
-/* With a limit or an offset, the first result is the next offset, or -1. */
+/* Unpack up to `limit` values from the byte `offset` on, or all values if both
+ * are 0. Unless both are 0, the first result is the offset of the next value,
+ * or -1 at the end of the input. */
 static int unpack_from(lua_State *lua, int limit, int offset)
 {
     struct bytes data = vm_check_bytes(lua, 1);
@@ -324,7 +335,8 @@ int lib_cmsgpack_open(lua_State *lua)
     vm_set_functions(lua, functions);
     lua_pushliteral(lua, "cmsgpack");
     lua_setfield(lua, -2, "_NAME");
-    lua_pushliteral(lua, "lua-cmsgpack 0.4.0"); /* whose interface this has */
+    /* The version whose interface this library implements. */
+    lua_pushliteral(lua, "lua-cmsgpack 0.4.0");
     lua_setfield(lua, -2, "_VERSION");
     return 1;
 }

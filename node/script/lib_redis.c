@@ -4,7 +4,7 @@
 
 enum { FEW_ARGS = 16, LOG_BYTES_MAX = 1024, REPL_ALL = 3 };
 
-/* Return {err = text}. */
+/* Push the table {err = text} as the result of a Lua function. */
 static int fail(lua_State *lua, const char *text)
 {
     convert_push_field(lua, "err", bytes_of(text));
@@ -23,7 +23,8 @@ struct arguments {
     struct bytes few[FEW_ARGS];
 };
 
-/* Take the arguments of the call as a command. Returns an error, or NULL. */
+/* Convert the Lua arguments of the current function into the argv of a command.
+ * Returns the text of an error, or NULL. */
 static const char *take_arguments(lua_State *lua, struct arguments *a)
 {
     int n = lua_gettop(lua);
@@ -38,7 +39,8 @@ static const char *take_arguments(lua_State *lua, struct arguments *a)
                             : lua_newuserdata(lua, a->argc * sizeof *a->argv);
     for (int i = 1; i <= n; i++) {
         if (lua_type(lua, i) == LUA_TNUMBER) {
-            /* Lua's own conversion has only 14 digits. */
+            /* Format the number with 17 digits, because Lua's own conversion
+             * keeps only 14. */
             char text[VM_NUMBER_MAX];
             lua_pushlstring(lua, text,
                             vm_format_number(text, lua_tonumber(lua, i), 17));
@@ -52,7 +54,8 @@ static const char *take_arguments(lua_State *lua, struct arguments *a)
     return NULL;
 }
 
-/* Push the reply of the command. False: it is an error. */
+/* Run the command in the Lua arguments, and push its reply. Returns false if
+ * the reply is an error. */
 static bool run_command(lua_State *lua)
 {
     struct vm *v = vm_of(lua);
@@ -72,11 +75,13 @@ static bool run_command(lua_State *lua)
     if (reply->failed) {
         vm_leave(v, SCRIPT_NO_MEMORY);
     }
-    vm_pace(v); /* a command can take any time */
+    /* Check the time limit, because the command may have taken long. */
+    vm_pace(v);
     lua_settop(lua, 0);
     convert_from_reply(lua, buffer_bytes(reply));
     is_error = buffer_data(reply)[0] == '-';
-    buffer_clear(reply); /* a long reply would be in memory twice */
+    /* Free the reply, or a long one would stay in memory twice. */
+    buffer_clear(reply);
     return !is_error;
 }
 
@@ -125,7 +130,8 @@ static int redis_status_reply(lua_State *lua)
     return 1;
 }
 
-/* The first word is the code of the error. A single word gets the code ERR. */
+/* redis.error_reply: the first word of the text is the error code. If the text
+ * is a single word, "ERR " is put before it. */
 static int redis_error_reply(lua_State *lua)
 {
     const char *text, *space;
@@ -219,7 +225,8 @@ static int redis_setresp(lua_State *lua)
     return 0;
 }
 
-/* Only checks its argument: all nodes must apply every write. */
+/* redis.set_repl only checks its argument and has no effect, because all nodes
+ * must apply every write. */
 static int redis_set_repl(lua_State *lua)
 {
     int64_t flags = vm_integer(lua_tonumber(lua, 1));
@@ -234,14 +241,16 @@ static int redis_set_repl(lua_State *lua)
     return 0;
 }
 
-/* Effects are always replicated. */
+/* Always returns true, because the effects of a script are always replicated,
+ * never the script itself. */
 static int redis_replicate_commands(lua_State *lua)
 {
     lua_pushboolean(lua, true);
     return 1;
 }
 
-/* These two do what they do in Redis outside its debugger. */
+/* redis.breakpoint and redis.debug do nothing, as in Redis outside its
+ * debugger. */
 static int redis_breakpoint(lua_State *lua)
 {
     lua_pushboolean(lua, false);

@@ -1,6 +1,7 @@
-/* The functions of `string` whose cost Lua does not bound: those with patterns
- * (Lua 5.1 reference manual, 5.4.1), `rep`, `lower` and `upper`. Matching
- * backtracks, so each step counts as work. A pattern ends at its first NUL. */
+/* Replacements for the functions of Lua's library `string` that could run too
+ * long without a pause: those with patterns (Lua 5.1 reference manual, 5.4.1),
+ * `rep`, `lower` and `upper`. Matching backtracks, so each step counts as work.
+ * A pattern ends at its first NUL. */
 #include <ctype.h>
 
 #include "node/script/libraries.h"
@@ -10,10 +11,10 @@ enum { CAPTURES_MAX = 32, CAPTURE_OPEN = -1, CAPTURE_POSITION = -2 };
 struct matcher {
     lua_State *lua;
     struct vm *vm;
-    const uint8_t *start, *end; /* of the subject */
+    const uint8_t *start, *end; /* the string that is searched */
     int n_captures;
     struct {
-        int32_t offset, size; /* see SCRIPT_STRING_MAX */
+        int32_t offset, size; /* 32 bits suffice because of SCRIPT_STRING_MAX */
     } captures[CAPTURES_MAX];
 };
 
@@ -71,7 +72,8 @@ static struct bytes first_item(const struct matcher *m, const uint8_t *pattern)
             vm_error(m->lua, "malformed pattern (ends with '%%')");
         }
     } else if (pattern[0] == '[') {
-        size_t first = pattern[1] == '^' ? 2 : 1; /* may be a literal ] */
+        /* A "]" at this position is a member of the set, not its end. */
+        size_t first = pattern[1] == '^' ? 2 : 1;
 
         for (n = first; n == first || pattern[n] != ']';) {
             if (pattern[n] == '\0') {
@@ -126,7 +128,8 @@ static bool item_matches(const struct matcher *m, struct bytes item,
 static const uint8_t *match(struct matcher *m, const uint8_t *at,
                             const uint8_t *pattern);
 
-/* An item with its quantifier, and the rest of the pattern. */
+/* Match an item that has a quantifier (*, +, - or ?), and then the rest of the
+ * pattern. */
 static const uint8_t *match_repeated(struct matcher *m, const uint8_t *at,
                                      struct bytes item)
 {
@@ -151,7 +154,8 @@ static const uint8_t *match_repeated(struct matcher *m, const uint8_t *at,
     return end;
 }
 
-/* A parenthesis, and the rest of the pattern. */
+/* Open or close a capture at a parenthesis, and then match the rest of the
+ * pattern. */
 static const uint8_t *match_capture(struct matcher *m, const uint8_t *at,
                                     const uint8_t *pattern)
 {
@@ -185,7 +189,7 @@ static const uint8_t *match_capture(struct matcher *m, const uint8_t *at,
     return end;
 }
 
-/* %bxy */
+/* Match %bxy: text from an x to the y that balances it, as in "%b()". */
 static const uint8_t *match_balanced(const struct matcher *m, const uint8_t *at,
                                      const uint8_t *pair)
 {
@@ -208,7 +212,7 @@ static const uint8_t *match_balanced(const struct matcher *m, const uint8_t *at,
     return depth == 0 ? at : NULL;
 }
 
-/* %1 */
+/* Match %1 to %9: the same text that capture i has matched. */
 static const uint8_t *match_again(const struct matcher *m, const uint8_t *at,
                                   int i)
 {
@@ -227,7 +231,7 @@ static const uint8_t *match_again(const struct matcher *m, const uint8_t *at,
                : NULL;
 }
 
-/* %f[set] */
+/* Match %f[set]: the previous character is not in the set, but the next is. */
 static bool is_frontier(const struct matcher *m, const uint8_t *at,
                         struct bytes set)
 {
@@ -308,7 +312,8 @@ static struct bytes search(struct matcher *m, size_t offset,
     return (struct bytes){NULL, 0};
 }
 
-/* Without captures, the first is the whole match. */
+/* Push capture i. If the pattern has no captures, capture 0 is the whole
+ * match. */
 static void push_capture(const struct matcher *m, int i, struct bytes whole)
 {
     if (i >= m->n_captures) {
@@ -393,7 +398,8 @@ static size_t offset_after(const struct matcher *m, struct bytes found)
     return (size_t)(found.data - m->start) + (found.size > 0 ? found.size : 1);
 }
 
-/* Upvalues: subject, pattern, offset. */
+/* The iterator that string.gmatch returns. Its upvalues are the string, the
+ * pattern, and the offset at which to continue. */
 static int next_match(lua_State *lua)
 {
     struct matcher m;
@@ -427,7 +433,8 @@ static void add_template(const struct matcher *m, struct bytes found,
 
     for (size_t i = 0; i < text.size; i++) {
         bool is_escaped = text.data[i] == '%';
-        /* A final % gives the NUL after the string, as in Lua 5.1. */
+        /* If the replacement ends with a single %, this reads the NUL after the
+         * string and adds it, as Lua 5.1 does. */
         uint8_t c = text.data[i += is_escaped];
 
         vm_work(m->vm, 1);
@@ -528,8 +535,9 @@ static int string_rep(lua_State *lua)
     return 1;
 }
 
-/* Change the case of the 26 letters from `first` on. Lua's own functions need
- * five times the size of a long result. */
+/* Change the case of the 26 letters from `first` on: 'A' for lower, 'a' for
+ * upper. Lua's own functions are replaced, because they need five times the
+ * size of a long result in memory. */
 static int change_case(lua_State *lua, uint8_t first)
 {
     struct bytes text = vm_check_bytes(lua, 1);

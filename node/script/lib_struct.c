@@ -18,7 +18,8 @@ struct format {
     const char *rest;
     bool is_big_endian;
     size_t alignment;
-    bool skips_letters; /* unknown ones, as `size` does in Redis */
+    /* Ignore unknown letters, as struct.size does in Redis. */
+    bool skips_letters;
     /* The current field. */
     char letter;
     size_t size;
@@ -64,7 +65,8 @@ static void apply_option(struct format *f)
     }
 }
 
-/* False at the end of the format. */
+/* Advance to the next field of the format, applying any options before it.
+ * Returns false at the end of the format. */
 static bool next_field(struct format *f)
 {
     static const char letters[] = "bBxhHflLTdsciI";
@@ -92,7 +94,8 @@ static bool next_field(struct format *f)
     return false;
 }
 
-/* The bytes between an offset and the field. */
+/* The bytes of padding that align the current field if it would begin at
+ * `offset`. */
 static size_t padding(const struct format *f, uint64_t offset)
 {
     size_t unit = f->size < f->alignment ? f->size : f->alignment;
@@ -103,7 +106,8 @@ static size_t padding(const struct format *f, uint64_t offset)
     return (unit - ((size_t)offset & (unit - 1))) & (unit - 1);
 }
 
-/* The position in the field of the byte with the weight 256^i. */
+/* The index in the current field of byte i of a number, where byte 0 is the
+ * least significant. */
 static size_t place(const struct format *f, size_t i)
 {
     return f->is_big_endian ? f->size - 1 - i : i;
@@ -163,7 +167,9 @@ static int struct_pack(lua_State *lua)
     int arg = 2;
 
     vm_work_arguments(lua);
-    lua_pushnil(lua); /* the first missing argument */
+    /* Push a nil after the arguments, so that a missing argument is reported as
+     * nil, and is not confused with the stack slot of `out`. */
+    lua_pushnil(lua);
     vm_text_init(&out, lua);
     while (next_field(&f)) {
         size_t n = padding(&f, out.size) + (f.letter == 'x');
@@ -173,7 +179,8 @@ static int struct_pack(lua_State *lua)
             struct bytes text = vm_check_bytes(lua, arg++);
 
             luaL_argcheck(lua, text.size >= f.size, arg, "string too short");
-            /* Lua's strings end with a NUL. */
+            /* For 's', copy one byte more: the NUL that ends every Lua
+             * string. */
             vm_text_add(&out, text.data,
                         f.size > 0 ? f.size : text.size + (f.letter == 's'));
         } else if (f.letter != 'x') {
@@ -189,7 +196,8 @@ static int struct_pack(lua_State *lua)
     return 1;
 }
 
-/* The size of c0 is the value before it, which is no result then. */
+/* Pop the size for the format c0, which is the value that was unpacked just
+ * before. That value is then not returned to the script. */
 static size_t pop_size(lua_State *lua, int n_results)
 {
     lua_Number size;

@@ -1,5 +1,6 @@
-/* The functions of `table` whose loops Lua does not bound. The length of a
- * table with 30 elements can be 2^29, so each step counts as work. */
+/* Replacements for the functions of Lua's library `table` that could loop too
+ * long without a pause. Even a table with 30 elements can have the length 2^29,
+ * so each step counts as work. */
 #include <limits.h>
 
 #include "node/script/libraries.h"
@@ -77,8 +78,8 @@ int lib_table_unpack(lua_State *lua)
     return (int)n;
 }
 
-/* Lua's function joins partial results again and again, and keeps several
- * copies of a long one. */
+/* Replaces Lua's table.concat, which joins partial results again and again, and
+ * keeps several copies of a long result in memory. */
 static int table_concat(lua_State *lua)
 {
     size_t separator_size;
@@ -104,7 +105,9 @@ static int table_concat(lua_State *lua)
     return 1;
 }
 
-/* Call the upvalue with two arguments; for nil, compare them. */
+/* Count work, and call the script's function, which is the upvalue, with two
+ * arguments. If the upvalue is nil, as for table.sort without a function,
+ * compare the arguments with `<`. */
 static int paced_callback(lua_State *lua)
 {
     struct vm *v = vm_of(lua);
@@ -123,7 +126,8 @@ static int paced_callback(lua_State *lua)
     return 1;
 }
 
-/* Run Lua's function, the upvalue, with a callback that counts work. */
+/* Run Lua's original function, which is the upvalue, after wrapping its
+ * callback argument in paced_callback. */
 static int with_callback(lua_State *lua)
 {
     (void)length_of(lua);

@@ -1,9 +1,10 @@
 /* The globals of a script: which of Lua's functions it gets, and replacements
  * for those of the base and math libraries.
  *
- * The globals and libraries are read-only, as in Redis: a script sees a guard,
- * which is an empty table that forwards reads. Guards only make scripts fail as
- * they would in Redis. Isolation comes from the fresh heap. */
+ * The globals and libraries are read-only, as in Redis. Instead of each such
+ * table, a script sees a guard: an empty table that forwards reads and refuses
+ * writes. Guards exist only so that scripts fail as they would in Redis.
+ * Scripts are isolated from each other because each call gets a fresh heap. */
 #include <math.h>
 
 #include <lualib.h>
@@ -26,8 +27,9 @@ static int refuse_global(lua_State *lua)
                                   : luaL_typename(lua, 2));
 }
 
-/* Replace the table on top by its guard. getmetatable of the guard gives the
- * value at `shown`, or the guard itself for 0. */
+/* Replace the table on top of the stack by a guard for it. For the guard,
+ * getmetatable returns the value at the stack index `shown`, or the guard
+ * itself if `shown` is 0. */
 static void guard(lua_State *lua, int shown)
 {
     lua_newtable(lua);
@@ -61,7 +63,7 @@ void sandbox_check_writable(lua_State *lua, int arg)
     }
 }
 
-/* Continue in the function that `precede` has replaced. */
+/* Call Lua's original function, which `precede` has saved as upvalue 2. */
 static int call_original(lua_State *lua)
 {
     return lua_tocfunction(lua, lua_upvalueindex(2))(lua);
@@ -87,8 +89,9 @@ static int variadic(lua_State *lua)
     return call_original(lua);
 }
 
-/* Replace a function of the table on top. The replacement has the same first
- * upvalue, which `pairs` needs. */
+/* Replace the function `name` in the table on top of the stack by the wrapper
+ * `first`, which continues with call_original. The wrapper gets the original's
+ * first upvalue, because the original `pairs` reads it. */
 static void precede(lua_State *lua, const char *name, lua_CFunction first)
 {
     lua_getfield(lua, -1, name);
@@ -102,7 +105,8 @@ static void precede(lua_State *lua, const char *name, lua_CFunction first)
 
 /* ---- the base library ---- */
 
-/* As in Redis 7, the error of redis.call is caught as a string. */
+/* Like Lua's pcall. As in Redis 7, an error table {err = text} from redis.call
+ * is returned as the string `text`. */
 static int base_pcall(lua_State *lua)
 {
     bool ok;
@@ -123,8 +127,9 @@ static int base_pcall(lua_State *lua)
     return 2;
 }
 
-/* The handler runs after the stack is unwound. On top of the failed function,
- * handlers that fail could nest 200 buffers of Lua's library, of 8 KiB each. */
+/* Unlike in Lua's xpcall, the handler runs after the stack is unwound.
+ * Otherwise handlers that fail repeatedly could nest 200 deep and overflow the
+ * C stack, each with an 8 KiB buffer of Lua's library. */
 static int base_xpcall(lua_State *lua)
 {
     bool ok;
@@ -147,7 +152,8 @@ static int base_xpcall(lua_State *lua)
     return lua_gettop(lua);
 }
 
-/* Only counts: a script cannot control the collector. */
+/* Only the option "count" works. The others are accepted without effect, so
+ * that a script cannot control the collector. */
 static int base_collectgarbage(lua_State *lua)
 {
     static const char *const options[] = {"count",      "step",    "collect",
@@ -159,7 +165,9 @@ static int base_collectgarbage(lua_State *lua)
         lua_pushnumber(lua, lua_gc(lua, LUA_GCCOUNT, 0) +
                                 lua_gc(lua, LUA_GCCOUNTB, 0) / 1024.0);
     } else if (option == 1) {
-        lua_pushboolean(lua, true); /* a cycle has ended */
+        /* "step" reports a finished cycle, so that a loop that waits for one
+         * ends. */
+        lua_pushboolean(lua, true);
     } else {
         lua_pushnumber(lua, 0);
     }
@@ -201,7 +209,8 @@ static int math_randomseed(lua_State *lua)
 
 /* ---- the globals ---- */
 
-enum { GLOBALS = 1, SHOWN = 2 }; /* slots during sandbox_open */
+/* Indexes on the Lua stack during sandbox_open. */
+enum { GLOBALS = 1, SHOWN = 2 };
 
 static void open_library(lua_State *lua, lua_CFunction open)
 {
@@ -209,7 +218,7 @@ static void open_library(lua_State *lua, lua_CFunction open)
     lua_call(lua, 0, 1);
 }
 
-/* Make the library on top a global. */
+/* Pop the library on top of the stack, and make it a read-only global. */
 static void publish(lua_State *lua, const char *name)
 {
     guard(lua, SHOWN);
@@ -218,7 +227,8 @@ static void publish(lua_State *lua, const char *name)
 
 static void open_base(lua_State *lua)
 {
-    /* All other globals of Lua's library are left out. */
+    /* The globals of Lua's base library that scripts get. All others, such as
+     * `load` and `print`, are left out. */
     static const char *const kept[] = {
         "_VERSION",     "assert",   "error",    "gcinfo",
         "getmetatable", "ipairs",   "next",     "pairs",
@@ -257,7 +267,8 @@ static void open_string(lua_State *lua)
     precede(lua, "format", variadic);
     publish(lua, "string");
 
-    /* getmetatable("") gives a guard of {__index = string}. */
+    /* Make getmetatable("") return a read-only copy of {__index = string}, not
+     * the real metatable of strings. */
     lua_pushliteral(lua, "");
     (void)lua_getmetatable(lua, -1);
     lua_createtable(lua, 0, 1);
@@ -296,7 +307,8 @@ void sandbox_open(lua_State *lua)
         (void)own[i].func(lua);
         publish(lua, own[i].name);
     }
-    /* Their slots are in the image, so that a call does not grow the table. */
+    /* Create KEYS and ARGV now, so that they are part of the saved image, and a
+     * call need not grow the table of globals. */
     lua_pushboolean(lua, false);
     lua_setfield(lua, GLOBALS, "KEYS");
     lua_pushboolean(lua, false);

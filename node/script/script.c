@@ -1,4 +1,5 @@
-/* The engine: a call from the source or image of a script to its reply. */
+/* The engine: compiles a script or restores its cached image, runs it, and
+ * writes its reply. */
 #include "node/script/script.h"
 
 #include <assert.h>
@@ -13,15 +14,19 @@
 #include "node/script/libraries.h"
 
 enum {
-    READ_BYTES = 256, /* that the compiler gets between two calls of `pace` */
-    /* The Lua stack of an image. */
+    /* The compiler gets the source in pieces of this size, with a call of
+     * `pace` before each. */
+    READ_BYTES = 256,
+    /* The indexes of the values that a saved image has on its Lua stack. */
     SLOT_GLOBALS = 1,
     SLOT_HANDLER,
     SLOT_SCRIPT
 };
 
 struct script_engine {
-    struct vm vm; /* first, so that vm_of finds the engine */
+    /* Must be the first field, so that the result of vm_of can be cast to the
+     * engine. */
+    struct vm vm;
     struct images images;
     uint64_t n_runs;
     bool is_busy;
@@ -101,7 +106,8 @@ static bool starts_with(struct bytes text, const char *prefix)
     return text.size >= size && memcmp(text.data, prefix, size) == 0;
 }
 
-/* Remove and return the text before the first separator, and remove that. */
+/* Return the text before the first separator, and remove both that text and the
+ * separator from *text. */
 static struct bytes take_until(struct bytes *text, const char *separators)
 {
     struct bytes word = {text->data, 0};
@@ -198,18 +204,21 @@ static const char *read_source(lua_State *lua, void *ctx, size_t *size)
     return (const char *)piece;
 }
 
-/* The message handler of a script. */
+/* The error handler that lua_pcall calls: records the source and line at which
+ * the script raised the error. */
 static int locate_error(lua_State *lua)
 {
     struct script_engine *e = (struct script_engine *)vm_of(lua);
     lua_Debug frame;
 
     e->error_source = NULL;
-    /* A C function has no line, so its caller is named. */
+    /* If a C function such as redis.call raised the error, use its caller,
+     * because a C function has no line number. */
     for (int level = 1; level <= 2 && lua_getstack(lua, level, &frame);
          level++) {
         (void)lua_getinfo(lua, "Sl", &frame);
-        e->error_source = frame.source; /* the script keeps it alive */
+        /* Stays valid, because the compiled script refers to this string. */
+        e->error_source = frame.source;
         e->error_line = frame.currentline;
         if (strcmp(frame.what, "C") != 0) {
             break;
@@ -218,7 +227,8 @@ static int locate_error(lua_State *lua)
     return 1;
 }
 
-/* Build the heap of an image. False after writing an error reply. */
+/* Create a fresh Lua state with the libraries and the compiled script, ready to
+ * be saved as an image. Returns false after writing an error reply. */
 static bool compile(struct vm *v, struct bytes source, struct buffer *reply)
 {
     const char *problem = "bytecode is not allowed";
@@ -234,7 +244,9 @@ static bool compile(struct vm *v, struct bytes source, struct buffer *reply)
     if (!script_flags(source, &flags, reply)) {
         return false;
     }
-    if (flags & SCRIPT_SHEBANG) { /* its line end stays, for line numbers */
+    /* Skip the `#!` line but not its newline, so that line numbers in errors
+     * stay correct. */
+    if (flags & SCRIPT_SHEBANG) {
         struct bytes rest = source;
         source = bytes_after(source, take_until(&rest, "\n").size);
     }
@@ -267,7 +279,8 @@ static void set_arguments(lua_State *lua, const char *name,
     lua_rawset(lua, SLOT_GLOBALS);
 }
 
-/* Replace the error on top by a table with the text of its reply. */
+/* Push a table {err = text} that describes the error on top of the Lua stack,
+ * with the script's SHA-1 and line if they are known. */
 static void describe_error(struct script_engine *e, const char *sha)
 {
     lua_State *lua = e->vm.main;
@@ -375,9 +388,12 @@ static void set_heap_limit(struct script_engine *e, uint64_t heap_max)
     size_t limit = heap_max < SIZE_MAX / 4 ? (size_t)heap_max : SIZE_MAX / 4;
 
     limit = limit != 0 ? limit : SCRIPT_HEAP_DEFAULT;
-    /* After a refusal, the system may have more addresses by now. */
+    /* Reserve a new range of addresses if the limit has grown. Also try again
+     * if the last call ran out of a range that was too small, because the
+     * system may have more addresses by now. */
     if (limit > a->wanted || (a->is_starved && a->reserved < limit)) {
-        images_clear(&e->images); /* they point into the old range */
+        /* Images contain pointers into the old range. */
+        images_clear(&e->images);
         arena_close(a);
         arena_open(a, limit);
         e->vm.main = NULL;

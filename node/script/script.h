@@ -1,13 +1,14 @@
 /* Runs Lua scripts as Redis 7.0 does, in a sandbox. It knows neither the store
- * nor Raft: commands, time and the server log belong to a host.
+ * nor Raft. The caller, called the host, provides callbacks that run commands,
+ * check the time and write to the server log.
  *
  * Each call starts from a fresh heap, so nothing that a script changes in Lua
  * survives it. README.md describes the design.
  *
  * An engine runs one call at a time, on one thread. A call may be paused inside
- * a callback of the host; until it returns, only the sizes of the engine may be
- * used on that engine. All arguments are borrowed until the call returns, also
- * during a pause. */
+ * a callback of the host; until the call returns, only script_engine_memory and
+ * script_engine_heap may be used on that engine. All arguments are borrowed
+ * until the call returns, also during a pause. */
 #ifndef NODE_SCRIPT_SCRIPT_H
 #define NODE_SCRIPT_SCRIPT_H
 
@@ -23,8 +24,10 @@ enum {
     SCRIPT_SHA_SIZE = 40, /* hexadecimal digits */
     SCRIPT_SOURCE_MAX = 4 * 1024 * 1024,
     SCRIPT_HEAP_DEFAULT = 128 * 1024 * 1024,
-    SCRIPT_STRING_MAX = 1024 * 1024 * 1024, /* positions must fit an int */
-    SCRIPT_IMAGES_MAX = 32 * 1024 * 1024,   /* bytes of compiled scripts */
+    /* So that a position in a string fits an int. */
+    SCRIPT_STRING_MAX = 1024 * 1024 * 1024,
+    /* The size of the cache of compiled scripts. */
+    SCRIPT_IMAGES_MAX = 32 * 1024 * 1024,
     /* The C stack that script_compile and script_run need at most, also with a
      * sanitizer. It includes 256 KiB for the callbacks of the host. A script
      * that nests deeper gets a Lua error. */
@@ -34,10 +37,11 @@ enum {
 #define SCRIPT_ERROR_TIME                                                      \
     "ERR script exceeded its time limit and had no effect" LIMIT_MARK_TIME
 
-/* From a first line such as `#!lua flags=no-writes,allow-oom`. The host
- * enforces them. */
+/* The flags that a script declares in a first line such as `#!lua
+ * flags=no-writes,allow-oom`. This module only parses them; the host enforces
+ * them. */
 enum script_flag {
-    SCRIPT_SHEBANG = 1 << 0, /* the script has such a line */
+    SCRIPT_SHEBANG = 1 << 0, /* the script begins with `#!lua` */
     SCRIPT_NO_WRITES = 1 << 1,
     SCRIPT_ALLOW_OOM = 1 << 2,
     SCRIPT_ALLOW_STALE = 1 << 3,
@@ -45,13 +49,16 @@ enum script_flag {
     SCRIPT_ALLOW_CROSS_SLOT_KEYS = 1 << 5
 };
 
-/* All results but SCRIPT_DONE of script_compile append exactly one reply. */
+/* Every result comes with exactly one reply, except that script_compile appends
+ * no reply with SCRIPT_DONE. */
 enum script_result {
-    SCRIPT_DONE,    /* it ran; the reply may be an error of the script */
-    SCRIPT_INVALID, /* it does not compile, and nothing ran */
-    /* Limits. The reply is an error that says that the script had no effect, so
-     * the host must undo its writes. */
-    SCRIPT_LIMIT_TIME,   /* `pace` returned false, or instructions_max */
+    SCRIPT_DONE,    /* the script ran; its reply may be an error */
+    SCRIPT_INVALID, /* the script does not compile, so nothing ran */
+    /* With the results from here on, the script has hit a limit. The reply is
+     * an error that says that the script had no effect, so the host must undo
+     * the script's writes. */
+    /* `pace` returned false, or instructions_max was exceeded. */
+    SCRIPT_LIMIT_TIME,
     SCRIPT_LIMIT_HEAP,   /* heap_max */
     SCRIPT_LIMIT_STRING, /* SCRIPT_STRING_MAX */
     SCRIPT_LIMIT_REPLY,  /* reply_max */
@@ -75,61 +82,71 @@ enum script_permission {
 /* The callbacks always return to their caller. argc is at least 1. */
 struct script_host {
     void *ctx;
-    /* Run a command, and write one reply to the empty buffer: RESP2, or with
-     * resp3 RESP3, whose nulls may have the form of RESP2. A refusal (unknown
-     * command, arity, rights) is an error reply. May pause like `pace`.
-     * False: a limit ends the script. An error in `reply` then becomes the
-     * reply of the script; without one, a general text does. */
+    /* Run a command, and write one reply to the empty buffer. The reply is in
+     * RESP3 if resp3 is set, else in RESP2; nulls may always have the form of
+     * RESP2. A refusal (unknown command, arity, rights) is an error reply. May
+     * pause like `pace`. Returning false ends the script at a limit. An error
+     * in `reply` then becomes the reply of the script; without such an error,
+     * the script's reply is a general text. */
     bool (*call)(void *ctx, uint32_t argc, const struct bytes *argv, bool resp3,
                  struct buffer *reply);
-    /* For redis.acl_check_cmd. The arity has not been checked. */
+    /* Check whether the user may run a command, for redis.acl_check_cmd. The
+     * number of arguments has not been checked. */
     enum script_permission (*may_call)(void *ctx, uint32_t argc,
                                        const struct bytes *argv);
-    /* Called about every 100 instructions, or after as much work in a library
-     * or the compiler. May switch to another stack and return later. False: the
-     * time is up. */
+    /* Called about every 100 instructions, or after the same amount of work in
+     * a library or the compiler. May pause the script by switching to another
+     * stack, and return later. Returning false ends the script for exceeding
+     * its time. */
     bool (*pace)(void *ctx);
-    /* For redis.log. The text has any bytes, at most 1,024. */
+    /* Write a message of redis.log. The text has up to 1,024 arbitrary
+     * bytes. */
     void (*log)(void *ctx, enum script_log_level level, struct bytes text);
-    uint64_t instructions_max; /* with the work of libraries; 0: no limit */
-    uint64_t reply_max;        /* bytes of the script's reply; 0: no limit */
-    /* Bytes of Lua's heap; 0: SCRIPT_HEAP_DEFAULT. The engine reserves
-     * addresses for the largest value so far, and drops its images when that
-     * grows. */
+    /* The most instructions, counting work in libraries too; 0: no limit. */
+    uint64_t instructions_max;
+    uint64_t reply_max; /* bytes of the script's reply; 0: no limit */
+    /* The most bytes of Lua's heap; 0 means SCRIPT_HEAP_DEFAULT. The engine
+     * reserves addresses for the largest heap_max so far. When it needs a
+     * larger range, it drops all cached compiled scripts. */
     uint64_t heap_max;
-    /* Seeds math.random, together with the number of the engine's calls. */
+    /* The seed of math.random. The engine adds the number of scripts that it
+     * has run, so each run gets other numbers. */
     uint64_t random;
 };
 
 struct script_engine;
 
-/* One small allocation; the heap is mapped at first use. NULL: no memory. */
+/* Create an engine, or return NULL if out of memory. This is cheap: the Lua
+ * heap is mapped only at the first call. */
 struct script_engine *script_engine_new(void);
 /* NULL is allowed. No call may be in progress. */
 void script_engine_free(struct script_engine *e);
-/* Bytes of the images and of the heap that is in memory. */
+/* The bytes of the cached compiled scripts, plus script_engine_heap. */
 size_t script_engine_memory(const struct script_engine *e);
-/* Bytes of that heap alone. */
+/* The bytes of the Lua heap that may occupy physical memory. */
 size_t script_engine_heap(const struct script_engine *e);
-/* Drop the images, for SCRIPT FLUSH. This only frees memory. */
+/* Drop the cached compiled scripts, for SCRIPT FLUSH. This only frees memory,
+ * because script_run compiles a script again when needed. */
 void script_engine_clear(struct script_engine *e);
 
 /* The SHA-1 of the source in lower case, with a NUL. */
 void script_sha(struct bytes source, char hex[SCRIPT_SHA_SIZE + 1]);
-/* *flags: enum script_flag. False after appending an error reply. */
+/* Parse the `#!lua` line of a script into *flags (enum script_flag), which is 0
+ * without such a line. Returns false after appending an error reply. */
 bool script_flags(struct bytes source, unsigned *flags, struct buffer *reply);
 
-/* Check a script, with its size and first line, and cache its image. `sha` has
- * the 40 digits of script_sha, and needs no NUL. Uses only `pace`,
- * instructions_max and heap_max of the host. SCRIPT_DONE appends no reply. */
+/* Check the size, the first line and the syntax of a script, and cache it in
+ * compiled form. `sha` has the 40 digits of script_sha, and needs no NUL. Uses
+ * only `pace`, instructions_max and heap_max of the host. With SCRIPT_DONE, no
+ * reply is appended. */
 enum script_result script_compile(struct script_engine *e, const char *sha,
                                   struct bytes source,
                                   const struct script_host *host,
                                   struct buffer *reply);
-/* Run a script, after compiling it if its image is not cached. The source is
- * not read after the first `call`. argv has n_keys keys, then n_args arguments.
- * resp3: the protocol of the client. Nulls always have the form of RESP2, for
- * resp3_convert. */
+/* Run a script, compiling it first if it is not cached. `source` is not read
+ * once the script has called its first command. argv has n_keys keys, then
+ * n_args arguments. resp3 is set if the client uses RESP3. Nulls always have
+ * the form of RESP2; resp3_convert changes them later. */
 enum script_result script_run(struct script_engine *e, const char *sha,
                               struct bytes source, uint32_t n_keys,
                               uint32_t n_args, const struct bytes *argv,

@@ -9,20 +9,25 @@
 #include "node/script/intern.h"
 
 enum {
-    /* Of SCRIPT_STACK_BYTES, a quarter is for the host, and a quarter for the
-     * 200 nested calls that Lua allows without a check of this. */
+    /* vm_stack_is_full allows half of SCRIPT_STACK_BYTES. One quarter is left
+     * for the host's callbacks, and one for the 200 nested C calls that Lua
+     * itself allows without that check. */
     STACK_CHECKED_BYTES = SCRIPT_STACK_BYTES / 2,
-    /* Below this size, the next image discards the garbage for free. */
+    /* The collector starts only above this heap size. In a smaller heap,
+     * garbage costs nothing, because the next call overwrites the heap with an
+     * image. */
     COLLECTOR_START_BYTES = ARENA_KEPT_BYTES / 4 * 3,
-    /* That instructions may read between two calls of `pace`. */
+    /* The most bytes that Lua instructions may read between two calls of
+     * `pace`. */
     UNPACED_BYTES = 128 * 1024 * 1024
 };
 
 void vm_leave(struct vm *v, enum script_result limit)
 {
     v->limit = limit;
-    /* Always to an older frame of the same stack, as _FORTIFY_SOURCE demands:
-     * the callbacks of the host have returned. */
+    /* The target is always an older frame of the same stack, which
+     * _FORTIFY_SOURCE requires. The host's callbacks may switch stacks, but
+     * they have returned by now. */
     longjmp(v->exit, 1);
 }
 
@@ -45,8 +50,9 @@ void vm_copy(struct vm *v, void *to, const void *from, size_t size)
     }
 }
 
-/* Collect when a quarter of the free space is gone. The minimum bounds the work
- * for each allocated byte when the heap is almost full. */
+/* Schedule the next complete collection for when a quarter of the free heap has
+ * been used. The free space counts as at least 1/8 of the limit, so that an
+ * almost full heap is not collected after every allocation. */
 static void plan_collection(struct vm *v, size_t used)
 {
     size_t limit = v->arena.limit;
@@ -55,9 +61,10 @@ static void plan_collection(struct vm *v, size_t used)
     v->collect_at = used + (space > limit / 8 ? space : limit / 8) / 4;
 }
 
-/* Call before allocating `size` bytes, where Lua could collect too. Its own
- * collector takes one short step for an allocation of any size, so a few dozen
- * long strings would fill the heap with garbage. */
+/* Run a complete collection if allocating `size` bytes would pass collect_at.
+ * Call it only where Lua itself could collect. Lua's incremental collector is
+ * not enough: it takes one short step for an allocation of any size, so a few
+ * dozen long strings would fill the heap with garbage. */
 static void collect_if_due(lua_State *lua, struct vm *v, size_t size)
 {
     const struct internal_shared *shared = internal_shared_of(lua);
@@ -65,7 +72,8 @@ static void collect_if_due(lua_State *lua, struct vm *v, size_t size)
     if (v->allocated + size <= v->collect_at) {
         return;
     }
-    /* A cycle in progress keeps the objects that it has already marked. */
+    /* If a cycle is in progress, finish it and run another, because the first
+     * does not free objects that it has already marked. */
     for (int n = shared->phase == INTERNAL_IDLE ? 1 : 2; n > 0; n--) {
         do {
             internal_collect_step(lua);
@@ -81,7 +89,9 @@ static void hook(lua_State *lua, lua_Debug *event)
     int period = lua_gethookcount(lua);
 
     (void)event;
-    if (period != v->hook_period) { /* each coroutine has its own */
+    /* Each coroutine has its own hook count, so update the count of the running
+     * one. */
+    if (period != v->hook_period) {
         (void)lua_sethook(lua, hook, LUA_MASKCOUNT, v->hook_period);
     }
     v->work += (uint64_t)period;
@@ -89,12 +99,15 @@ static void hook(lua_State *lua, lua_Debug *event)
     collect_if_due(lua, v, 0);
 }
 
-/* Runs inside the allocator, so it may only set fields of the state. */
+/* React to the allocation of a block: call the hook more often if the block is
+ * large, and start the collector when that is due. This runs inside the
+ * allocator, so it must not allocate or collect itself. */
 static void adapt_to_block(struct vm *v, size_t size)
 {
     bool needs_hook = v->allocated > v->collect_at;
 
-    /* One instruction can read a whole block, as when it compares strings. */
+    /* Call the hook more often as blocks get larger, because a single
+     * instruction can read a whole block, as when it compares two strings. */
     if (size > v->block_max) {
         v->hook_period = size < UNPACED_BYTES ? (int)(UNPACED_BYTES / size) : 1;
         v->block_max = UNPACED_BYTES / (size_t)v->hook_period;
@@ -126,12 +139,14 @@ static void *allocate(void *ctx, void *block, size_t old_size, size_t size)
     if (size > old_size) {
         adapt_to_block(v, size);
     }
-    /* This also paces the collector, and Lua's functions that build strings. */
+    /* Counting each allocation as work also adds pauses to the collector and to
+     * Lua's own functions that build strings. */
     vm_work(v, 1 + size / VM_WORK_BYTES);
     return moved;
 }
 
-/* An error outside lua_pcall. Lua would end the process. */
+/* Called for an error outside lua_pcall. Ends only the script; by default, Lua
+ * would exit the process. */
 static int panic(lua_State *lua)
 {
     vm_leave(vm_of(lua), SCRIPT_NO_MEMORY);
@@ -171,7 +186,8 @@ void vm_start(struct vm *v)
     v->start_at = COLLECTOR_START_BYTES;
     plan_collection(v, v->allocated);
     v->block_max = UNPACED_BYTES / VM_PACE_WORK;
-    adapt_to_block(v, v->allocated); /* no block of the image is larger */
+    /* The size of the image is an upper bound of its largest block. */
+    adapt_to_block(v, v->allocated);
 }
 
 void vm_stop_collector(struct vm *v)
@@ -291,7 +307,9 @@ static void grow(struct vm_text *t, size_t more)
     if (more > SCRIPT_STRING_MAX || t->size + more > SCRIPT_STRING_MAX) {
         vm_leave(v, SCRIPT_LIMIT_STRING);
     }
-    more += more / 64; /* a few bytes after a long string must not double it */
+    /* Add some spare space, so that appending a few bytes after a long string
+     * does not double the buffer. */
+    more += more / 64;
     t->capacity = t->size + (more > t->size ? more : t->size);
     luaL_checkstack(t->lua, 1, "string");
     collect_if_due(t->lua, v, t->capacity);
