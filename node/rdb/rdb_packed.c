@@ -5,7 +5,7 @@
 
 #include "node/rdb/rdb.h"
 
-enum { END = 0xff, LONG_SIZE = 254 /* 4 bytes follow */ };
+enum { END = 0xff, LONG_SIZE = 254 /* a size of 4 bytes follows */ };
 
 void rdb_packed_open(struct rdb_packed *p, enum rdb_packing packing,
                      struct bytes data)
@@ -67,7 +67,8 @@ static struct rdb_item get_ziplist_item(struct byte_reader *r)
     int encoding;
 
     (void)get_short_size(r);
-    if (byte_left(r) > 0 && *r->at <= 0x80) { /* as a length of RDB */
+    /* A string, whose size is encoded like an RDB length. */
+    if (byte_left(r) > 0 && *r->at <= 0x80) {
         return get_text(r, rdb_get_length(r, &encoding));
     }
     first = byte_get_u8(r);
@@ -88,8 +89,9 @@ static struct rdb_item get_ziplist_item(struct byte_reader *r)
     }
 }
 
-/* The bytes that hold the size of an item after it. Redis needs one more at the
- * largest size of each range but the first. */
+/* The size of the trailer that follows a listpack item of `size` bytes and
+ * repeats that size, 7 bits in each byte. As in Redis, the sizes 16383, 2097151
+ * and 268435455 take one byte more than they need. */
 static size_t trailer_size(size_t size)
 {
     return size <= 127        ? 1
@@ -177,7 +179,8 @@ void rdb_listpack_put(struct byte_writer *w, const struct rdb_item *item)
         byte_put_u32(w, (uint32_t)size);
     }
     byte_put(w, item->text.data, size);
-    /* Big-endian in groups of 7 bits; all but the first have the high bit. */
+    /* Write the trailer: the item's size, big-endian, 7 bits in each byte.
+     * Every byte except the first has its high bit set. */
     size = (size_t)(w->at - start);
     for (size_t n = trailer_size(size), i = n; i-- > 0;) {
         byte_put_u8(

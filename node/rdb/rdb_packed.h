@@ -1,5 +1,5 @@
-/* The strings in which Redis packs many items. Pure; integers are little-endian
- * unless noted.
+/* Reads and writes the compact encodings in which Redis packs many items into
+ * one string. Integers are little-endian unless noted.
  *
  * ziplist   u32 bytes | u32 offset of the last | u16 count | items | 0xff
  *           item: the size of the one before, its encoding, its data
@@ -9,8 +9,9 @@
  * zipmap    u8 count of pairs | name, value, ... | 0xff
  *           a value has unused bytes, counted by a byte after its size
  *
- * A count with all bits set, in a zipmap 254 or more, is unknown.
- * Source: ziplist.c, listpack.c, intset.c and zipmap.c of Redis. */
+ * If the count has all bits set, or in a zipmap is 254 or more, the number of
+ * items is unknown. Source: ziplist.c, listpack.c, intset.c and zipmap.c of
+ * Redis. */
 #ifndef NODE_RDB_RDB_PACKED_H
 #define NODE_RDB_RDB_PACKED_H
 
@@ -25,31 +26,38 @@ enum rdb_packing {
 };
 
 enum {
-    RDB_ITEM_TEXT_MAX = 21, /* an integer, with NUL */
+    RDB_ITEM_TEXT_MAX = 21, /* the bytes of an integer as text, with its NUL */
     RDB_LISTPACK_HEAD = 6,
     RDB_LISTPACK_END = 0xff,
-    RDB_LISTPACK_FRAME_MAX = 10 /* bytes that an item has besides a string */
+    /* The most bytes that a listpack item needs in addition to its string. */
+    RDB_LISTPACK_FRAME_MAX = 10
 };
 
 struct rdb_packed {
     enum rdb_packing packing;
-    struct byte_reader items; /* `failed`: the string is damaged */
-    uint64_t n_items;         /* as the head says; UINT64_MAX: unknown */
+    /* The unread items; `items.failed` is set if the string is damaged. */
+    struct byte_reader items;
+    uint64_t n_items; /* the count in the header; UINT64_MAX: unknown */
     uint64_t n_read;
-    size_t integer_size; /* of an intset */
+    size_t integer_size; /* the bytes of each integer, for an intset */
 };
 
 struct rdb_item {
-    struct bytes text; /* borrowed from the string; data NULL: an integer */
+    /* Points into the packed string; if text.data is NULL, the item is
+     * `integer`. */
+    struct bytes text;
     int64_t integer;
 };
 
-/* data is retained. */
+/* Start reading the packed string `data`, which must stay valid while p is
+ * used. */
 void rdb_packed_open(struct rdb_packed *p, enum rdb_packing packing,
                      struct bytes data);
-/* False at the end, or with items.failed. */
+/* Read the next item. Returns false at the end, or if the string is damaged,
+ * which sets p->items.failed. */
 bool rdb_packed_next(struct rdb_packed *p, struct rdb_item *out);
-/* The result borrows from the item's string, or from `space`. */
+/* Return an item as text. An integer is formatted into `space`; a string is
+ * returned without a copy. */
 struct bytes rdb_item_text(const struct rdb_item *item,
                            char space[RDB_ITEM_TEXT_MAX]);
 

@@ -101,7 +101,8 @@ uint64_t rdb_reader_length(struct rdb_reader *r)
     return n;
 }
 
-/* Returns the bytes of a string as stored. *size: at most, after decoding. */
+/* Read the header of a string, and return the size of its encoded data. *size
+ * is an upper bound of its decoded size. */
 static uint64_t take_string_head(struct rdb_reader *r, int *encoding,
                                  uint64_t *size)
 {
@@ -135,7 +136,9 @@ bool rdb_reader_string(struct rdb_reader *r, uint64_t size_max,
     struct byte_reader data;
 
     *out = bytes_of("");
-    /* LZF never needs more than 1/32 more than the text. */
+    /* Skip a string that is too long. The stored size is checked too: LZF
+     * enlarges a text by at most 1/32, so twice the limit cannot be a short
+     * string. */
     if (size > size_max || stored > 2 * size_max) {
         skip_bytes(r, stored);
         return false;
@@ -175,7 +178,8 @@ static void skip_string(struct rdb_reader *r)
     skip_bytes(r, take_string_head(r, &encoding, &size));
 }
 
-/* A module value, after its id: parts with their kind, up to kind 0. */
+/* Skip the value of a Redis module, whose id is already read. Each part begins
+ * with its kind, and the kind 0 ends the value. */
 static void skip_module(struct rdb_reader *r)
 {
     uint64_t kind;
@@ -193,8 +197,9 @@ static void skip_module(struct rdb_reader *r)
     }
 }
 
-/* Stops at the end of the layout or at its ")". A repetition reads at least a
- * byte each time, so the size of the input bounds the work. */
+/* Returns at the end of the layout, or at the ")" that closes the current
+ * repetition. Each round of a repetition reads at least one byte, so a huge
+ * count in damaged input cannot cause a long loop. */
 // NOLINTNEXTLINE(misc-no-recursion): as deep as the constant layout
 void rdb_reader_skip(struct rdb_reader *r, const char *layout)
 {

@@ -1,53 +1,64 @@
 /* Reads lengths and strings of the RDB format (rdb.h) from a file or from
- * memory, in memory bounded by the largest string that is asked for.
+ * memory. It needs only as much memory as the largest string that the caller
+ * asks for.
  *
- * After a failure everything reads as zero or empty, so a caller checks
- * `status` once after a group of fields, and in each loop. One thread. */
+ * After a failure, every read returns zero or an empty string. So a caller
+ * needs to check `status` only once after a group of fields, and in each loop.
+ * Not thread-safe. */
 #ifndef NODE_RDB_RDB_READER_H
 #define NODE_RDB_RDB_READER_H
 
 #include "node/rdb/rdb.h"
 
-/* Memory for a decoded string, zeroed at first. The owner frees `data`. */
+/* A reusable buffer for a decoded string. Its owner zeroes it before the first
+ * use, and frees `data`. */
 struct rdb_text {
     uint8_t *data;
     size_t capacity;
 };
 
 struct rdb_reader {
-    /* The next n bytes, borrowed until the next call; NULL: there are fewer. */
+    /* Return the next n bytes of the input, which stay valid until the next
+     * call, or NULL if fewer remain. */
     const uint8_t *(*take)(void *ctx, size_t n);
-    /* Called before about as much work as copying n_bytes, which the size of
-     * the input does not bound. False stops reading. May be NULL. */
+    /* Called before work that can be much larger than the input, such as
+     * decompressing. The work takes about as long as copying n_bytes. Returning
+     * false stops the reader. May be NULL. */
     bool (*may_work)(void *ctx, uint64_t n_bytes);
     void *ctx;
-    /* Of the first failure: ERR_CORRUPT, ERR_NOMEM, or ERR_STOPPED by a
-     * callback. */
+    /* 0, or the code of the first failure: ERR_CORRUPT, ERR_NOMEM, or
+     * ERR_STOPPED if a callback has stopped the reader. */
     int status;
     const char *problem;
 };
 
-/* A reader of the bytes of `from`, which is retained. */
+/* Make a reader that takes its input from `from`, which must outlive it. */
 struct rdb_reader rdb_reader_of(struct byte_reader *from);
 
-/* problem is retained. No effect after a failure. */
+/* Record a failure, unless one is already recorded. The text `problem` is not
+ * copied. */
 void rdb_reader_fail(struct rdb_reader *r, int status, const char *problem);
-/* False after a failure, also if the callback may_work refuses. */
+/* Ask the callback may_work to allow some work. Returns false if it refuses, or
+ * if the reader has already failed. */
 bool rdb_reader_work(struct rdb_reader *r, uint64_t n_bytes);
 
-/* Borrowed until the next call. NULL: failed. */
+/* Return the next n bytes, which stay valid until the next call, or NULL after
+ * a failure. */
 const uint8_t *rdb_reader_take(struct rdb_reader *r, size_t n);
-/* Little-endian, of at most 8 bytes. */
+/* Read a little-endian integer of `size` bytes, at most 8. */
 uint64_t rdb_reader_uint(struct rdb_reader *r, size_t size);
 uint64_t rdb_reader_length(struct rdb_reader *r);
-/* Read a string into `space`; *out borrows from it. False after a failure, or
- * if it is longer than size_max, and was skipped; *out is empty then. */
+/* Read a string into `space`, and point *out to it. A string above size_max
+ * bytes is skipped. Returns false, with *out empty, for a skipped string and
+ * after a failure. */
 bool rdb_reader_string(struct rdb_reader *r, uint64_t size_max,
                        struct rdb_text *space, struct bytes *out);
 
-/* Skip fields, with one letter of the layout for each:
- *   s string   l length   4, 8, 6 that many bytes (6: 16)   m module value
- *   (...) a length, then the fields in parentheses as often */
+/* Skip the fields that `layout` describes, one character for each:
+ *   s string   l length   m module value   4, 8, 6: 4, 8 or 16 bytes
+ *   (...) a count, and then that many times the fields in the parentheses
+ * For example, "s(sl)" skips a string and a counted list of pairs of a string
+ * and a length. */
 void rdb_reader_skip(struct rdb_reader *r, const char *layout);
 
 #endif

@@ -15,7 +15,10 @@
 #include "util/err.h"
 #include "node/rdb/rdb_value_private.h"
 
-enum { ID_SIZE = 16, PAIRS_MAX = 1 << 19 /* as many as a command can have */ };
+enum {
+    ID_SIZE = 16,
+    PAIRS_MAX = 1 << 19 /* the most fields that XADD can have */
+};
 
 static const char damaged[] = "damaged stream";
 static const char too_new[] = "streams with features of Redis 8";
@@ -23,7 +26,8 @@ static const char too_new[] = "streams with features of Redis 8";
 struct pending {
     struct rdb_id id;
     uint64_t time_ms;
-    int64_t n_deliveries; /* -1: a consumer has taken it */
+    /* Set to -1 once the consumer that owns the entry has been read. */
+    int64_t n_deliveries;
 };
 
 struct decoding {
@@ -31,12 +35,15 @@ struct decoding {
     struct rdb_reader *reader;
     unsigned version;
     uint64_t n_entries;
-    struct rdb_id first_id, top_id; /* of the entries */
+    /* The ids of the first and the last entry read so far. */
+    struct rdb_id first_id, top_id;
     struct rdb_part state;
     struct rdb_text texts[2];
     struct bytes *pairs;
-    char (*numbers)[RDB_ITEM_TEXT_MAX]; /* for each of pairs */
-    struct pending *pending;            /* of the group, by id */
+    /* Space to format each item of `pairs` that is an integer. */
+    char (*numbers)[RDB_ITEM_TEXT_MAX];
+    /* The pending entries of the current group, sorted by id. */
+    struct pending *pending;
     size_t pairs_capacity, numbers_capacity, pending_capacity, n_pending;
 };
 
@@ -56,7 +63,7 @@ static struct rdb_id take_id(struct decoding *d)
     return (struct rdb_id){ms, rdb_reader_length(d->reader)};
 }
 
-/* Big-endian. */
+/* Decode an id from two big-endian numbers of 8 bytes. */
 static struct rdb_id id_of(struct bytes raw)
 {
     struct byte_reader r = byte_reader(raw.data, raw.size);
@@ -72,7 +79,8 @@ static struct rdb_id take_raw_id(struct decoding *d)
     return id_of(data != NULL ? (struct bytes){data, ID_SIZE} : bytes_of(""));
 }
 
-/* A time in 8 bytes; 0 if it is negative, which means none. */
+/* Read a time of 8 bytes. Redis writes a negative value for "never", which
+ * becomes 0. */
 static uint64_t take_time(struct decoding *d)
 {
     uint64_t ms = rdb_reader_uint(d->reader, 8);
@@ -90,7 +98,8 @@ static uint64_t next_integer(struct decoding *d, struct rdb_packed *p)
     return (uint64_t)item.integer;
 }
 
-/* Read n pairs, and return the bytes of their texts. */
+/* Read n fields with their values into d->pairs, and return their total
+ * size. */
 static uint64_t read_pairs(struct decoding *d, struct rdb_packed *fields,
                            struct rdb_packed *values, size_t n)
 {
@@ -110,7 +119,9 @@ static uint64_t read_pairs(struct decoding *d, struct rdb_packed *fields,
     return size;
 }
 
-/* shared: at the first of the n_shared fields of the node. */
+/* Read one entry, and emit it unless it is deleted. `shared` is positioned at
+ * the node's n_shared field names, which entries with RDB_ENTRY_SAME_FIELDS
+ * use. */
 static void read_entry(struct decoding *d, struct rdb_packed *p,
                        struct rdb_id base, struct rdb_packed shared,
                        uint64_t n_shared)
@@ -167,7 +178,9 @@ static void read_node(struct decoding *d)
     }
 }
 
-/* The stored length can exceed the number of entries in files of version 1. */
+/* Read and emit the stream's last id and counters. Version 1 has no count of
+ * the entries ever added, so its stored length is used, which can exceed the
+ * number of entries. */
 static void read_state(struct decoding *d)
 {
     struct rdb_part *state = &d->state;
@@ -190,7 +203,8 @@ static void read_state(struct decoding *d)
 
 /* ---- groups ---- */
 
-/* What Redis assumes for version 1, which has no count of entries read. */
+/* Version 1 does not store how many entries a group has read. Estimate that
+ * count from the group's last id, as Redis does; -1 means unknown. */
 static int64_t estimate_read(const struct decoding *d, struct rdb_id id)
 {
     if (d->n_entries == 0 || rdb_id_less(id, d->first_id)) {
@@ -231,7 +245,8 @@ static int compare_pending(const void *id, const void *pending)
     return rdb_id_less(a, b) ? -1 : rdb_id_less(b, a);
 }
 
-/* Returns the number of its pending entries. */
+/* Read and emit a consumer and its pending entries. Returns how many pending
+ * entries it has. */
 static uint64_t read_consumer(struct decoding *d, struct bytes group)
 {
     struct rdb_part part = {.kind = RDB_PART_CONSUMER, .group = group};
@@ -262,7 +277,9 @@ static uint64_t read_consumer(struct decoding *d, struct bytes group)
     return n;
 }
 
-/* Skip a number of things that no node can hold. Returns it. */
+/* Skip a counted list of data from Redis 8 that ConcordKV cannot store, and
+ * return the count. If the list is not empty, the value is marked as incomplete
+ * (`excess`). */
 static uint64_t skip_new(struct decoding *d, const char *layout)
 {
     uint64_t n = rdb_reader_length(d->reader);

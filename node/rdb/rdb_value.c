@@ -8,26 +8,28 @@
 #include "node/rdb/rdb_value_private.h"
 
 enum {
-    ITEM_WORK_BYTES = 64, /* reading an item takes as long as copying these */
+    /* Reading one item takes as long as copying this many bytes. */
+    ITEM_WORK_BYTES = 64,
     SCORE_TEXT_MAX = 255,
-    SCORE_WORK_BYTES = 4096, /* likewise, the slowest conversion */
-    NODE_PLAIN = 1,          /* of a quicklist: one large element */
+    /* Parsing a score takes at most as long as copying this many bytes. */
+    SCORE_WORK_BYTES = 4096,
+    NODE_PLAIN = 1, /* a quicklist node that holds one large element */
     NODE_PACKED = 2
 };
 
 const char rdb_value_too_large[] = "elements above the size limit";
 
-/* The fields of an element, a letter each:
+/* The RDB types of collections. `fields` lists what is stored for each element:
  *   n name   v value   d score as text   b score in binary
- *   e expiry, 0 for none   r the same, counted from the earliest expiry plus 1
- *   E expiry in 8 bytes, -1 for none */
+ *   e expiry, 0 for none   E expiry in 8 bytes, -1 for none
+ *   r expiry minus the earliest expiry of the hash, plus 1; 0 for none */
 static const struct encoding {
     unsigned type;
     enum rdb_kind kind;
     const char *fields;
     enum rdb_packing packing;
-    /* Of a quicklist or a stream. A hash of version 2 begins with the earliest
-     * expiry. */
+    /* The version of the layout of a quicklist, stream or hash. A hash of
+     * version 2 begins with the earliest expiry of its fields. */
     unsigned version;
 } encodings[] = {
     {RDB_TYPE_LIST, RDB_LIST, "n", RDB_UNPACKED, 0},

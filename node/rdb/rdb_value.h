@@ -1,9 +1,10 @@
-/* Decodes a hash, list, set, sorted set or stream in any encoding of Redis up
- * to version 8, and of Valkey, to its parts.
+/* Decodes a hash, list, set, sorted set or stream from any RDB encoding of
+ * Redis up to version 8, or of Valkey. It passes the value to a callback in
+ * parts, such as one element or one stream entry.
  *
- * Memory is bounded by the largest string of the encoding, and by 32 bytes for
- * each pending entry of a group. A name may occur twice: only a caller that
- * stores the elements can tell. One thread.
+ * It needs memory for the largest string of the encoding, and 32 bytes for each
+ * pending entry of a group. It does not detect a field or member that occurs
+ * twice; only a caller that stores the elements can do so. Not thread-safe.
  *
  * Source: rdb.c and t_stream.c of Redis. */
 #ifndef NODE_RDB_RDB_VALUE_H
@@ -11,10 +12,11 @@
 
 #include "node/rdb/rdb_reader.h"
 
-/* The numbers are those of enum store_type. */
+/* These have the same values as enum store_type. */
 enum rdb_kind { RDB_NONE, RDB_HASH, RDB_LIST, RDB_SET, RDB_ZSET, RDB_STREAM };
 
-/* The encodings that DUMP writes, and one that has no number in Redis. */
+/* The RDB types that DUMP writes. RDB_TYPE_VALKEY_HASH is the type 22 of
+ * Valkey, plus 256 because Redis uses 22 for another encoding. */
 enum {
     RDB_TYPE_LIST = 1,
     RDB_TYPE_SET = 2,
@@ -36,20 +38,30 @@ static inline bool rdb_id_less(struct rdb_id a, struct rdb_id b)
     return a.ms < b.ms || (a.ms == b.ms && a.seq < b.seq);
 }
 
-/* A stream has entries with ascending ids, then its state, then each group with
- * its consumers, each followed by its pending entries. */
+/* The kinds of parts, with the fields of struct rdb_part that each uses. The
+ * parts of a stream come in this order: its entries by ascending id, its state,
+ * and its groups. Each group is followed by its consumers, and each consumer by
+ * its pending entries. */
 enum rdb_part_kind {
-    RDB_PART_ELEMENT,  /* name and value as in a hash, or a name and a score;
-                          that of a list or set is a name. time_ms: expiry */
-    RDB_PART_ENTRY,    /* id, pairs */
-    RDB_PART_STATE,    /* id: the last one; max_deleted_id; count: ever added */
-    RDB_PART_GROUP,    /* group; id: the last delivered; count: read, or -1 */
-    RDB_PART_CONSUMER, /* group, name; time_ms: seen; active_ms, or 0 */
-    RDB_PART_PENDING   /* group, name of the consumer, id; time_ms, and count of
-                          deliveries */
+    /* A hash has `name` and `value`, and the field's expiry in time_ms. A
+     * sorted set has `name` and `score`. A list or set has only `name`. */
+    RDB_PART_ELEMENT,
+    RDB_PART_ENTRY, /* id, pairs */
+    /* `id` is the stream's last id, and `count` the number of entries ever
+     * added. Also has max_deleted_id. */
+    RDB_PART_STATE,
+    /* `group` is the name, `id` the last id delivered, and `count` the number
+     * of entries read, or -1 if unknown. */
+    RDB_PART_GROUP,
+    /* Has `group` and `name`. time_ms is when the consumer was last seen, and
+     * active_ms when it last got an entry, or 0. */
+    RDB_PART_CONSUMER,
+    /* Has `group`, the consumer's `name`, and the entry's `id`. time_ms is the
+     * time of the last delivery, and `count` the number of deliveries. */
+    RDB_PART_PENDING
 };
 
-/* Fields that its kind does not have are zero. */
+/* One part of a value. The fields that its kind does not use are zero. */
 struct rdb_part {
     enum rdb_part_kind kind;
     struct bytes name, value, group;
@@ -61,23 +73,29 @@ struct rdb_part {
     size_t n_pairs;            /* at least 1 */
 };
 
-/* The part is borrowed. False stops decoding. */
+/* Receives each part, which is valid only during the call. Returning false
+ * stops the decoding. */
 typedef bool rdb_part_cb(void *ctx, const struct rdb_part *part);
 
 struct rdb_value {
     struct rdb_reader *reader;
-    uint64_t element_bytes_max; /* of a name, a value, or a stream's entry */
-    uint64_t packed_bytes_max;  /* of a string with many of them */
+    /* The size limit of a name, a value or a stream entry. */
+    uint64_t element_bytes_max;
+    /* The size limit of a packed string, such as a listpack. */
+    uint64_t packed_bytes_max;
     rdb_part_cb *on_part;
     void *ctx;
-    /* Out: NULL, or what the value is one of, if it is valid but its parts are
-     * incomplete: "elements above the size limit". */
+    /* Out: normally NULL. If the value is valid but not all its parts could be
+     * delivered, this names the reason, such as "elements above the size
+     * limit". */
     const char *excess;
 };
 
-/* RDB_NONE if the type is no encoding of a collection. */
+/* The kind of collection that an RDB type encodes; RDB_NONE for any other
+ * type. */
 enum rdb_kind rdb_value_kind(unsigned type);
-/* Read a value to its end. Errors: the status of the reader. */
+/* Read a whole value, and call on_part for each of its parts. Returns the
+ * `status` of the reader. */
 int rdb_value_read(struct rdb_value *v, unsigned type);
 
 #endif
