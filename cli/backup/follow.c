@@ -7,10 +7,11 @@
  * Failures are reported and retried without end. The backup stops only if it
  * finds another cluster or history, or if its first round fails for --timeout.
  *
- * If all nodes have released the next entry, the stored log gets a gap and
- * continues at their present state. Moments after a gap can be restored only
- * from a state at or after the gap. So the loop takes an ordinary backup after
- * each gap, and also at the first start and each hour. */
+ * If all nodes have already deleted the next entry from their logs, the stored
+ * log gets a gap and continues at their present state. A moment after a gap can
+ * be restored only from a snapshot that was taken at or after the gap. So the
+ * loop takes an ordinary backup after each gap, and also at the first start and
+ * each hour. */
 #include "cli/backup/follow.h"
 
 #include <inttypes.h>
@@ -27,7 +28,8 @@
 
 enum {
     EVERY_MS = 5000,
-    EVERY_MS_MAX = 5 * 60 * 1000, /* nodes retain entries for twice as long */
+    /* Nodes keep entries for a backup for twice as long as this. */
+    EVERY_MS_MAX = 5 * 60 * 1000,
     RETRY_MS = 500,
     LOCK_MS = 2000,
     CATCH_UP_MS = 5000,
@@ -45,19 +47,25 @@ struct follow {
     struct follow_nodes nodes;
     int64_t connected_ms;
     bool has_begun; /* a round has succeeded */
-    /* The failure that was last printed; "": none. */
+    /* The error message that was printed last; empty after a successful
+     * round. */
     char shown[ERR_MESSAGE_MAX];
-    /* Since when no node offers the next entry; 0: one does. */
+    /* The time since which no reachable node has the next entry in its log; 0
+     * while some node has it. */
     int64_t released_ms;
-    /* A restore of the newest entries needs a state at or after this index. */
+    /* Restoring the newest entries needs an ordinary backup at or after this
+     * index. has_state is true if such a backup exists. */
     uint64_t gap_index;
     bool has_state;
     struct follow_job backup, exec;
     int64_t backup_due_ms;
-    /* The start of the last round that can be restored; 0: none. */
+    /* The start time of the last round whose entries can be restored; 0 if
+     * there is none. */
     int64_t stored_ms;
-    int64_t exec_covers_ms; /* stored_ms when the last run of --exec began */
-    int64_t copied_ms;      /* exec_covers_ms of the last successful run */
+    /* The value of stored_ms when the last run of --exec began. */
+    int64_t exec_covers_ms;
+    /* The value of exec_covers_ms for the last successful run of --exec. */
+    int64_t copied_ms;
     /* A round has succeeded since the last run of --exec began. */
     bool has_changed;
 };
@@ -84,8 +92,9 @@ static int begin_log(struct follow *f, const struct backup_log_head *head,
     return 0;
 }
 
-/* Run a round at one node. If the node has released the next entry and may_skip
- * is set, continue the log after a gap. */
+/* Run one round with one node. If the node no longer has the next entry and
+ * may_skip is set, leave a gap in the stored log and continue at the node's
+ * present state. */
 static int try_node(struct follow *f, struct follow_node *node, bool may_skip,
                     struct err_info *info)
 {
@@ -191,7 +200,7 @@ static uint64_t find_backup(const char *dir, uint64_t *taken_ms)
     return index;
 }
 
-/* follow_job_cb */
+/* Take one ordinary backup. This follow_job_cb runs in a child process. */
 static int take_backup(const void *arg)
 {
     const struct follow *f = arg;
@@ -295,8 +304,8 @@ static int loop(struct follow *f, struct err_info *info)
     return ERR_STOPPED;
 }
 
-/* Check the log files after the newest state. Treat a damaged one like a gap,
- * so that a new backup is taken. */
+/* Check the log files that follow the newest ordinary backup. Treat a damaged
+ * file like a gap, so that a new backup is taken. */
 static void find_damage(struct follow *f, const struct log_dir *log)
 {
     uint64_t taken_ms, index = find_backup(f->copy.dir, &taken_ms);
@@ -344,8 +353,8 @@ static int find_position(struct follow *f, struct err_info *info)
     return rv;
 }
 
-/* Lock the log folder, waiting up to LOCK_MS. The child of a backup that was
- * just killed can still hold the lock. */
+/* Lock the log folder, waiting up to LOCK_MS. If an earlier `backup --follow`
+ * was just killed, its child process can still hold the lock. */
 static int lock_log(const char *dir, struct file **lock, struct err_info *info)
 {
     int64_t deadline = clock_now_ms() + LOCK_MS;

@@ -4,8 +4,8 @@
 
 #include "cli/verb/verb.h"
 
-/* back_up takes one ordinary backup; it is called in a child process. Returns
- * an exit code. */
+/* Run `backup --follow`, and return its exit code. back_up takes one ordinary
+ * backup, and is called in a child process. */
 int follow_run(const struct invocation *in, verb_run_cb back_up);
 
 #endif

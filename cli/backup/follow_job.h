@@ -17,8 +17,8 @@ struct follow_job {
     int64_t pause_ms, retry_ms;
 };
 
-/* Runs in the child, which shares only stdout and stderr. Returns its exit
- * code. */
+/* The work of a job. It runs in the child process, which shares only stdout and
+ * stderr with its parent, and returns the child's exit code. */
 typedef int follow_job_cb(const void *arg);
 
 /* Start the job. Returns false if it is already running, is pausing after a

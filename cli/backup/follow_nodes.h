@@ -18,10 +18,12 @@ struct follow_node {
 
 /* The caller zeroes this struct and sets `given`. */
 struct follow_nodes {
-    const struct endpoint_list *given; /* retained */
-    struct endpoint_list members;      /* the members that were last seen */
+    /* The addresses from --endpoints; not copied. */
+    const struct endpoint_list *given;
+    struct endpoint_list members; /* the members that were last seen */
     struct cluster_view view;
-    /* In the order in which to read from them: followers first. */
+    /* The connected nodes, in the order in which to read from them: followers
+     * first. */
     struct follow_node items[2 * ENDPOINT_LIST_MAX];
     size_t n_items;
     bool lacks_member; /* a member could not be reached */

@@ -3,7 +3,8 @@
 
 #include "cli/inspect/entry.h"
 
-/* Compare a state with the mark that the log has at the same index. */
+/* Compare a state with the term, hash and clock that the log records at the
+ * same index. */
 static enum lineage compare_mark(const struct log_mark *m,
                                  const struct timeline_state *s)
 {
@@ -109,7 +110,8 @@ static enum lineage compare_from_earlier(struct timeline *t, size_t i)
                                                     : LINEAGE_OTHER;
         }
         if (!t->states[k].is_unusable) {
-            /* The log itself has failed, so older states would fail too. */
+            /* The state was usable, so the replay failed in the log. It would
+             * fail from older states too. */
             break;
         }
     }
@@ -126,8 +128,9 @@ enum lineage lineage_of(struct timeline *t, size_t i)
     if (found == LINEAGE_SAME || found == LINEAGE_OTHER) {
         return found;
     }
-    /* A later hash that differs proves another history. An equal one proves
-     * nothing, because all histories agree after a FLUSHALL. */
+    /* Replay from the state to the next hash in the log. A different hash
+     * proves another history. An equal hash proves nothing, because all
+     * histories agree after a FLUSHALL. */
     uint64_t index = next_hash(&t->log, t->states[i].index);
     return index != 0 && hash_at(t, i, index, &hash) == ERR_CLUSTER
                ? LINEAGE_OTHER

@@ -63,7 +63,8 @@ int log_copy_check(const struct log_copy *c, struct source *s,
     struct source_log log;
     int rv = source_read_log(s, 0, &log, info);
     if (rv != 0) {
-        /* ERR_NOTFOUND here means that the node is receiving a snapshot. */
+        /* ERR_NOTFOUND here means that the node is receiving a snapshot, so try
+         * again later. */
         return rv == ERR_NOTFOUND ? ERR_AGAIN : rv;
     }
     *head = log.head;
@@ -154,8 +155,9 @@ static int copy_entry(struct round *r, struct err_info *info)
     return 0;
 }
 
-/* Copy entries into one new file, up to the goal or FILE_BYTES. The file
- * records a state hash only if it reaches the goal. */
+/* Copy entries into one new file, until it reaches goal->index or FILE_BYTES.
+ * The file records a state hash only if it reaches goal->index, because the
+ * hash is known only for that index. */
 static int copy_file(struct round *r, const struct backup_log_head *goal,
                      uint64_t complete_ms, struct err_info *info)
 {

@@ -8,9 +8,10 @@
 #include "cli/backup/source.h"
 
 struct log_copy {
-    const char *dir;     /* retained; the caller has called log_dir_lock */
+    /* Not copied; the caller must have locked it with log_dir_lock. */
+    const char *dir;
     struct log_mark end; /* the last stored entry; index 0: none yet */
-    bool is_behind;      /* the last round has left entries for the next */
+    bool is_behind; /* the node has more entries than the last round copied */
     /* The functions below set these flags; the caller clears them. */
     bool has_new_members; /* an entry that changes the members was copied */
     /* The last error came from the local disk, not from the node. */

@@ -24,10 +24,13 @@ struct log_dir_file {
 
 struct log_dir {
     char path[FILE_PATH_MAX];
-    struct log_dir_file *files; /* by their first index; they may overlap */
+    /* Sorted by first index; their ranges may overlap. */
+    struct log_dir_file *files;
     size_t n_files, capacity;
-    struct log_mark end; /* the latest valid end of the log; index 0: none */
-    struct err_info end_damage; /* code 0: END is valid, or there is no log */
+    /* The last position that the stored log reaches; index 0: none. */
+    struct log_mark end;
+    /* The error from reading END; code 0 if END is valid or there is no log. */
+    struct err_info end_damage;
 };
 
 /* List the log of a backup directory, which may have none. The caller calls
@@ -42,13 +45,14 @@ int log_dir_read_end(const char *backup, struct log_mark *out,
  * if the log neither ends there nor has a gap after it. */
 bool log_dir_end_at(const struct log_dir *d, uint64_t index,
                     struct log_mark *out);
-/* Open file i as log_reader_open does, and check it against its name. path is
- * retained by the reader. */
+/* Open file i as log_reader_open does, and check that it holds the entries that
+ * its name says. `path` receives the file's path, and must outlive the
+ * reader. */
 int log_dir_open_file(const struct log_dir *d, size_t i,
                       char path[FILE_PATH_MAX], struct log_reader *r,
                       struct err_info *info);
-/* Read all of file i. Errors: those of log_dir_open_file and log_reader_next.
- */
+/* Read file i completely, to detect damage. Errors: those of log_dir_open_file
+ * and log_reader_next. */
 int log_dir_check_file(const struct log_dir *d, size_t i,
                        char path[FILE_PATH_MAX], struct err_info *info);
 /* Return the index at which the last gap ends, or else the index before the

@@ -16,8 +16,9 @@
 struct log_mark {
     uint8_t cluster_id[SNAPSHOT_CLUSTER_ID_SIZE];
     uint64_t index, term;
-    uint64_t clock_ms;  /* replicated clock after the entry */
-    uint64_t entry_sum; /* of the entry's first bytes; see log_copy.c */
+    uint64_t clock_ms; /* replicated clock after the entry */
+    /* A checksum of the entry's first bytes; see log_copy.c. */
+    uint64_t entry_sum;
     struct checksum128 state_hash;
     /* The log up to this index has every write that was acknowledged before
      * this time. */
@@ -32,7 +33,8 @@ static inline bool log_mark_has_hash(const struct log_mark *m)
 struct log_file_meta {
     /* Index of the first entry; end.index + 1 if there is none. */
     uint64_t first;
-    uint64_t previous_term, previous_clock_ms; /* of the entry before `first` */
+    /* The term and clock of the entry before `first`. */
+    uint64_t previous_term, previous_clock_ms;
     struct log_mark end;
 };
 
@@ -61,8 +63,9 @@ void log_writer_close(struct log_writer *w);
 
 struct log_reader {
     struct log_file_meta meta;
-    uint64_t index;  /* of the entry that was returned last */
-    uint64_t offset; /* of the next block, or of the damage */
+    uint64_t index; /* the index of the entry that was returned last */
+    /* The file offset of the next block; after an error, that of the damage. */
+    uint64_t offset;
     const char *path;
     struct file *file;
     struct snapshot_decoder *decoder;

@@ -1,6 +1,6 @@
-/* Takes the snapshot that a node with a full disk cannot take: loads a chain,
- * applies the node's log after it, and writes the result as a snapshot file.
- * Needs as much memory as a node. */
+/* Takes a snapshot on behalf of a node that cannot, because its disk is full.
+ * It loads a chain of snapshot files, applies the node's later log entries, and
+ * writes the result as a new snapshot file. Needs as much memory as a node. */
 #ifndef CLI_BACKUP_LOG_TAIL_H
 #define CLI_BACKUP_LOG_TAIL_H
 

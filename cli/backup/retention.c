@@ -58,7 +58,8 @@ static int delete_tree(const char *path, struct err_info *info)
                          strerror(errno));
 }
 
-/* Walk to the oldest chain that is kept. */
+/* Advance the walk, which goes from new to old, to the oldest chain that is
+ * kept. */
 static void skip_kept(const struct retention *r, struct archive_walk *w)
 {
     struct log_mark end;

@@ -2,7 +2,7 @@
  * log files (log_dir.h) that precede all remaining states.
  *
  * A chain is renamed before its files are deleted, so an interruption never
- * leaves one that resembles damage. */
+ * leaves a partly deleted chain that looks damaged. */
 #ifndef CLI_BACKUP_RETENTION_H
 #define CLI_BACKUP_RETENTION_H
 
@@ -14,7 +14,8 @@
 struct retention {
     /* Keep this many chains; with a log, at least the last hour too. */
     uint64_t n_chains;
-    uint64_t age_ms; /* keep the chains back to one that is this old */
+    /* Keep all chains back to the first that is at least this old. */
+    uint64_t age_ms;
 };
 
 /* Parse a number of chains, or a time with a unit. Errors: ERR_INVALID. */

@@ -12,10 +12,12 @@
 
 struct source {
     struct conn conn;   /* the caller opens and closes it */
-    int64_t timeout_ms; /* of a command */
-    /* An error reply with this cause sets the flag; the caller clears it. */
+    int64_t timeout_ms; /* the time limit of one command */
+    /* Set when an error reply says that the node cannot take a snapshot, or
+     * does not know the subcommand. The caller clears them. */
     bool cannot_compact, has_no_log_command;
-    bool has_no_pieces; /* release 0.3: BACKUP LOG takes no offset */
+    /* The node runs release 0.3, whose BACKUP LOG takes no offset. */
+    bool has_no_pieces;
 };
 
 /* Return true if the view has working nodes of different clusters; info then
@@ -25,7 +27,7 @@ bool source_has_two_clusters(const struct cluster_view *view,
 
 /* Wait until the node has applied every write that was acknowledged. */
 int source_catch_up(struct source *s, struct err_info *info);
-/* Let the node take a snapshot of what it has applied. */
+/* Make the node take a snapshot of everything that it has applied. */
 int source_compact(struct source *s, struct err_info *info);
 /* List the snapshot files of the node, which then keeps them readable. The
  * caller clears *out. ERR_NOTFOUND: the node has no snapshot. */
@@ -35,7 +37,7 @@ int source_list(struct source *s, struct snapshot_manifest *out,
 int source_read(struct source *s, const struct snapshot_range *range,
                 redisReply **out, struct err_info *info);
 
-/* Report a complete backup, for the node's metrics. */
+/* Tell the node that a backup is complete, for its metrics. */
 int source_done(struct source *s, struct err_info *info);
 /* Report to the node the last index that a continuous backup has stored. age_ms
  * is the age of the last moment that the backup can restore; -1: none. A node
@@ -48,8 +50,8 @@ struct source_log {
     struct backup_log_head head;
     struct byte_reader entries; /* for source_take_entry */
 };
-/* Read entries from the index `first` on, or only the head if it is 0. Can also
- * fail with ERR_VERSION. */
+/* Read entries from the index `first` on. If `first` is 0, read only the header
+ * that describes the node's state. Can also fail with ERR_VERSION. */
 int source_read_log(struct source *s, uint64_t first, struct source_log *out,
                     struct err_info *info);
 /* Take the next entry of the reply. *piece is its data, or only the first part
@@ -57,7 +59,8 @@ int source_read_log(struct source *s, uint64_t first, struct source_log *out,
 int source_take_entry(struct source *s, struct source_log *log,
                       struct raftlog_entry *e, struct bytes *piece,
                       struct err_info *info);
-/* Read more of that large entry, from offset on. Replaces the reply in *log. */
+/* Read the next piece of a large entry, from `offset` on. Replaces the reply in
+ * *log. */
 int source_read_piece(struct source *s, uint64_t index,
                       const struct raftlog_entry *e, size_t offset,
                       struct source_log *log, struct bytes *piece,

@@ -89,7 +89,8 @@ void timeline_close(struct timeline *t)
     memset(t, 0, sizeof *t);
 }
 
-/* The index of the first damaged file of a chain; UINT64_MAX: none. */
+/* Verify the files of a chain, and return the log index at which the first
+ * damaged file ends; UINT64_MAX if none is damaged. */
 static uint64_t find_damage(const char *dir, unsigned number)
 {
     struct snapshot_manifest m = {.n_files = 0};
@@ -294,9 +295,10 @@ static uint64_t newest_index(const struct timeline *t)
     return last > index ? last : index;
 }
 
-/* Return true if the index is older than the continuous backup itself, and
- * false if only the first files of the log are missing. At its true start, a
- * log has no clock, and a backup is taken right after that start. */
+/* Return true if the index is older than the start of the continuous backup,
+ * and false if the log's first files were merely lost or deleted. The true
+ * start is recognized by two signs: the log records no clock there, and a
+ * backup was taken at or after it. */
 static bool is_before_log(const struct timeline *t, uint64_t index)
 {
     const struct log_dir *log = &t->log;

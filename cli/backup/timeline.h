@@ -1,5 +1,6 @@
-/* The moments that a backup directory can restore: each state of its chains,
- * and each entry of its log (log_dir.h) that follows such a state.
+/* The moments that a backup directory can restore: each state (the end of a
+ * snapshot file in one of its chains), and each entry of its log (log_dir.h)
+ * that follows such a state.
  *
  * A restore loads the newest state at or before its target, and replays the
  * entries after that state. It skips a state that is damaged or has another
@@ -21,10 +22,11 @@ struct timeline_state {
 struct timeline {
     const char *dir; /* retained */
     struct log_dir log;
-    struct timeline_state *states; /* by index */
+    struct timeline_state *states; /* sorted by index */
     size_t n_states, capacity;
     struct err_info damage; /* the first damage that was found; code 0: none */
-    /* A state of another history that was found; code 0: none. */
+    /* The error about a state that belongs to another history than the log;
+     * code 0: no such state was found. */
     struct err_info history;
 };
 
@@ -33,8 +35,8 @@ struct timeline {
 int timeline_open(struct timeline *t, const char *dir, struct err_info *info);
 void timeline_close(struct timeline *t);
 
-/* Load state i, as state_load does. After ERR_CORRUPT, it is marked unusable
- * together with all others that need the damaged file. */
+/* Load state i, as state_load does. After ERR_CORRUPT, that state and all
+ * others that need the damaged file are marked as unusable. */
 int timeline_load(struct timeline *t, size_t i, struct state *out,
                   struct err_info *info);
 

@@ -33,7 +33,8 @@ static void print_entry(struct inspect *inspect, const struct log_reader *r,
     putchar('\n');
 }
 
-/* Whether no later entry can be listed. */
+/* Whether the listing can stop: --until or --limit is reached, or the user has
+ * interrupted it. */
 static bool is_done(const struct inspect *inspect)
 {
     uint64_t limit = inspect->in->options.limit;
@@ -71,7 +72,7 @@ static void read_file(struct inspect *inspect, const struct log_dir *log,
     log_reader_close(&r);
 }
 
-/* A row for each run of files without a gap. */
+/* Print one row for each series of log files that has no gap. */
 static void list_runs(struct inspect *inspect, const struct log_dir *log)
 {
     static const struct column columns[] = {

@@ -135,7 +135,8 @@ static void list_ranges(struct inspect *inspect, struct timeline *t)
         if (timeline_load(t, i, &s, &info) == 0) {
             reached = list_range(p, &l, t, &s);
             state_close(&s);
-            /* Otherwise the check of the chains has reported the damage. */
+            /* If a problem is already listed, the check of the chains has
+             * reported this damage. */
         } else if (p->n_all == 0) {
             inspect_problem_report(p, t->dir, &info);
         }

@@ -1,4 +1,5 @@
-/* One command of a client, with all its tries; see client.h. */
+/* Sends one command for a client, and retries it where that is safe; see
+ * client.h. */
 #include "cli/cluster/client.h"
 
 #include <stdlib.h>
@@ -30,7 +31,7 @@ struct call {
     struct once once;
     /* The command with its token; NULL: it has no token. */
     struct request *wrapped;
-    bool is_doubtful; /* a try may have been executed */
+    bool is_doubtful; /* an earlier try of the write may have been executed */
     bool has_failed;
     int64_t timeout_ms;
     int64_t deadline_ms;
@@ -41,7 +42,8 @@ static void choose_token(struct call *k)
     int64_t wait_ms = k->traits.wait_ms;
 
     if (wait_ms == TRAITS_FOREVER_MS) {
-        /* Allow for two tries, because the node of the second can hang too. */
+        /* Keep the token long enough for two tries, because the node that gets
+         * the second try can hang too. */
         wait_ms = (int64_t)2 * ENDLESS_TRY_MS;
     }
     if (k->kind == CLIENT_WRITE && k->client->uses_once &&
@@ -208,7 +210,7 @@ static int try_call(struct call *k, redisReply **reply, struct err_info *info)
     note_wait(k, begin_ms);
     client_note_cause(info, &why,
                       rc == 0 || code >= 0 ? INT64_MAX : k->deadline_ms);
-    /* After a rejection the connection remains usable. */
+    /* If the node has refused the command, the connection remains usable. */
     if (code != EXIT_CODE_REFUSED) {
         client_disconnect(k->client);
     }

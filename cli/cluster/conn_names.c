@@ -10,7 +10,7 @@
 #include "cli/output/clock.h"
 
 enum {
-    /* Beyond this, the oldest name is evicted. */
+    /* The size of the cache. When it is full, the oldest name is evicted. */
     NAMES_MAX = 2 * ENDPOINT_LIST_MAX,
     FRESH_MS = 200, /* no further lookup for this long after one has ended */
     /* If addresses are known, wait only this long for newer ones. */

@@ -1,11 +1,12 @@
-/* Whether a command that the user has typed can be repeated. Pure. */
+/* Decides whether a command that the user has typed only reads, so that it is
+ * safe to repeat. */
 #ifndef CLI_CLUSTER_KIND_H
 #define CLI_CLUSTER_KIND_H
 
 #include "cli/cluster/client.h"
 
-/* As client_kind_of, but also knows the commands and subcommands that only
- * report on a node, such as CONFIG GET. */
+/* Like client_kind_of, but also counts commands that only report on a node,
+ * such as CONFIG GET, as reads. */
 enum client_kind kind_of_request(const struct request *command);
 
 #endif

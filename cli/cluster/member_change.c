@@ -66,7 +66,8 @@ int member_call_ask(struct member_call *c, const char *address)
 {
     const char *args[] = {"CONCORDKV", "MEMBER", "FIND", address};
     if (address != NULL) {
-        (void)call(c, CLIENT_READ, args, 4); /* release 0.2 lacks it */
+        /* Ignore an error, because release 0.2 has no MEMBER FIND. */
+        (void)call(c, CLIENT_READ, args, 4);
     }
     return members_ask(&c->in->endpoints, c->deadline_ms, &c->view, &c->members,
                        &c->info);
@@ -143,8 +144,8 @@ static const struct node_info *find_installing(const struct member_call *c,
     return n != NULL && n->install_total > 0 ? n : NULL;
 }
 
-/* Estimate how many entries the learner has. While it fetches a snapshot, half
- * of the bytes count as half of the entries. */
+/* Estimate how many entries the learner has, for the progress display. While it
+ * fetches a snapshot, scale the commit index by the share of bytes received. */
 static uint64_t copied_entries(const struct member_call *c, uint64_t id)
 {
     const struct node_info *n = find_installing(c, id);

@@ -6,19 +6,20 @@
 #include "cli/cluster/members.h"
 #include "cli/verb/verb.h"
 
-/* Large: do not put it on the stack. */
+/* The state of one change of the members. It is too large for the stack. */
 struct member_call {
     const struct invocation *in;
     int64_t deadline_ms;
-    struct cluster_view view; /* as last seen */
-    struct members members;   /* as last seen */
+    struct cluster_view view; /* the nodes as last seen */
+    struct members members;   /* the members as last seen */
     struct err_info info;     /* why a step has failed */
 };
 
 void member_call_init(struct member_call *c, const struct invocation *in);
 /* Report a failure, or finish the output. */
 int member_call_finish(const struct member_call *c, int code);
-/* These two print the error themselves. address may be NULL. */
+/* Check a node id or an address from the command line, and print an error if it
+ * is invalid. `address` may be NULL. */
 int member_parse_id(const char *text, uint64_t *id);
 int member_check_address(const char *address);
 

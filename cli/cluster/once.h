@@ -8,10 +8,11 @@
 
 enum {
     ONCE_WORDS = 4, /* ONCE token PX milliseconds */
-    /* The cluster keeps a token this long after the last try, in case a delayed
-     * try still arrives. */
+    /* The cluster keeps a token this much longer than the client retries, in
+     * case a delayed try still arrives. */
     ONCE_MARGIN_MS = 60 * 1000,
-    /* Repeat no longer than this: a node keeps a token for at most 24 h. */
+    /* The longest time for which a write is retried. A node keeps a token for
+     * at most 24 h. */
     ONCE_RETRY_MS_MAX = 23 * 3600 * 1000
 };
 
@@ -31,7 +32,7 @@ struct request *once_wrap(const struct once *o, const struct request *command);
 
 enum once_reply {
     ONCE_RESULT, /* the result of the write, from this try or an earlier one */
-    /* This try had no effect, but an earlier one may have had one. */
+    /* This try had no effect, but an earlier try may have been executed. */
     ONCE_REFUSED,
     /* Like ONCE_REFUSED, but the write may succeed without a token. */
     ONCE_UNFIT

@@ -27,7 +27,7 @@ static void find_wait(struct traits *t, uint32_t argc, const struct bytes *argv)
         }
     } else if (c != NULL && blocking_describe(c, argc, argv, &call)) {
         t->wait_ms = wait_of(call.timeout_ms);
-        /* The ids follow the keys. */
+        /* In the arguments of XREAD, the ids follow the keys. */
         for (uint32_t i = 0; call.kind == BLOCKING_READ && i < call.n_keys;
              i++) {
             t->reads_from_now |= bytes_is(call.keys[call.n_keys + i], "$");

@@ -12,7 +12,8 @@
 struct traits {
     bool takes_token; /* a write that ONCE accepts */
     bool is_script;
-    /* It reads a stream from "$", so a retry would skip entries. */
+    /* The command reads a stream from "$", so a retry would skip the entries
+     * that were added in between. */
     bool reads_from_now;
     int64_t wait_ms; /* how long the command may block; 0: it does not block */
 };

@@ -1,4 +1,5 @@
-/* The verb mget of release 0.1: several keys with their values. */
+/* The verb mget, which has existed since release 0.1: prints several keys with
+ * their values. */
 #include <stdlib.h>
 #include <string.h>
 

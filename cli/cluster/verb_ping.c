@@ -1,7 +1,8 @@
-/* The verb ping of release 0.1: how long each endpoint takes to answer.
+/* The verb ping, which has existed since release 0.1: measures how long each
+ * endpoint takes to answer.
  *
- * Each round asks all endpoints in turn. A PING without a reply within the
- * timeout is lost, and the next one takes a new connection. */
+ * Each round asks all endpoints in turn. A PING that gets no reply within the
+ * timeout counts as lost, and the next PING opens a new connection. */
 #include <stdlib.h>
 
 #include "cli/cluster/conn.h"
@@ -15,7 +16,7 @@ enum { ROUNDS = 100, INTERVAL_MS = 20, N_BUCKETS = 24, FIRST_BOUND_US = 16 };
 struct target {
     struct conn conn;
     struct node_info info;
-    struct err_info error; /* of the last lost PING */
+    struct err_info error; /* why the last lost PING failed */
     uint64_t n_sent;
     struct histogram us;
     /* Counts of PINGs by latency; each bound is twice the one before. */

@@ -19,8 +19,9 @@ enum { START_MS = 60000 /* how long to wait for the new node to start */ };
 struct replacement {
     struct member_call call;
     uint64_t number;
-    const char *address; /* of the new node; NULL: not given */
-    struct member old;   /* id 0: it is no longer a member */
+    /* The address of the new node; NULL if the user gave none. */
+    const char *address;
+    struct member old; /* id 0: the old node is no longer a member */
     struct member new;
     /* An earlier call had already finished the replacement. */
     bool was_complete;
@@ -44,9 +45,9 @@ static const struct member *find_old(const struct replacement *r)
                : NULL;
 }
 
-/* Find the empty node that replaces `old`. Prefer one with the number or
- * address of `old`. That node may still be starting, so accept any other only
- * if has_waited is set. */
+/* Find the empty node that replaces `old`. Prefer a node with the number or
+ * address of `old`. Such a node may still be starting, so accept another empty
+ * node only if has_waited is set. */
 static const struct member *find_waiting(const struct replacement *r,
                                          const struct member *old,
                                          bool has_waited)
@@ -63,8 +64,9 @@ static const struct member *find_waiting(const struct replacement *r,
         return new;
     }
     new = members_only_waiting(m, r->number);
-    /* Accept any waiting node, unless `old` is itself the result of an earlier
-     * replacement, which this call only repeats. */
+    /* Accept any waiting node, except if `old` is itself the new node of an
+     * earlier replacement. Then the user is only repeating a finished
+     * command. */
     const struct node_info *works =
         old != NULL ? member_call_node(&r->call, old->id) : NULL;
     if (new == NULL && old != NULL &&has_waited && !member_is_learner(old) &&
@@ -134,9 +136,9 @@ static int refuse_missing(struct replacement *r, const struct member *old)
     return clock_interrupted() ? EXIT_CODE_INTERRUPTED : EXIT_CODE_NOT_FOUND;
 }
 
-/* Return true if `old` is only the member that an earlier call has added for
- * `new`, and that the leader has not reached yet. Do not remove such a member:
- * the leader may assign it to the new node at any moment. */
+/* Return true if `old` is not the member to replace, but the placeholder that
+ * an earlier call has added for `new`, which the leader has not reached yet. Do
+ * not remove it: the leader may assign it to the new node at any moment. */
 static bool is_seat_of(const struct member *old, const struct member *new)
 {
     return member_is_unreached(old) &&
@@ -238,8 +240,9 @@ static int check_nodes(struct replacement *r)
                 r->new.address, other->id);
         return EXIT_CODE_REFUSED;
     }
-    /* Do not remove the old member: an interrupted replacement looks the same
-     * as the address of a wrong voter. */
+    /* The "new" node is already a voter. An earlier call may have been
+     * interrupted, or the user may have given the address of an unrelated
+     * voter. These look the same, so do not remove the old member. */
     if (strcmp(r->new.role, "voter") == 0 && r->old.id != 0) {
         err_set(&r->call.info, ERR_EXISTS,
                 "%s is node %" PRIu64
@@ -289,8 +292,8 @@ static int replace(struct replacement *r)
     if (r->old.id != 0 && !keep_old) {
         code = remove_old(r);
     } else if (keep_old && c->members.leader_id == r->old.id) {
-        /* The old node may have a full disk, and so be unable to log the
-         * changes. */
+        /* Move the leadership away first: the old node may have a full disk,
+         * and so be unable to log the changes. */
         member_call_transfer(c);
     }
     if (code == EXIT_CODE_OK && member_is_waiting(&r->new)) {

@@ -7,7 +7,8 @@
 #include "node/command/command.h"
 #include "node/rdb/rdb_value.h"
 
-/* Whether the word is in a list separated by spaces, where "X*" is a prefix. */
+/* Whether the word is in a list of words separated by spaces. "X*" in the list
+ * matches any word that begins with X. */
 static bool is_one_of(struct bytes word, const char *list)
 {
     while (*list != '\0') {

@@ -1,5 +1,5 @@
-/* What commands of an AOF do to keys, as far as the command table of a node
- * does not say it. Pure. */
+/* Facts about the commands in a Redis AOF that the command table of a node does
+ * not provide. The functions keep no state. */
 #ifndef CLI_DATA_AOF_COMMAND_H
 #define CLI_DATA_AOF_COMMAND_H
 
@@ -12,16 +12,17 @@
  * module or a type that nodes lack, or because it writes no key. Returns false
  * for scripts. */
 bool aof_command_is_ignored(struct bytes name);
-/* Return the position of the only key that an unknown command writes; 0 if the
- * position is not known. */
+/* For a command that nodes do not know: return the index in argv of the only
+ * key that it writes, or 0 if that is not known. */
 uint32_t aof_command_written_key(uint32_t argc, const struct bytes *argv);
 /* Rewrite a form that Redis sends to its AOF and replicas, but that a node does
  * not accept. Returns the new number of arguments. */
 uint32_t aof_command_simplify(uint32_t argc, struct bytes *argv);
-/* Whether it is RESTORE of a type that no node has. */
+/* Whether the command is a RESTORE of a type that nodes do not support, such as
+ * a module's. */
 bool aof_command_restores_module(uint32_t argc, const struct bytes *argv);
-/* Whether the command sets an expiry that counts from the present, or a time in
- * a stream. */
+/* Whether the command's result depends on the current time: it sets a relative
+ * expiry, or it is a stream command. */
 bool aof_command_needs_clock(uint32_t argc, const struct bytes *argv);
 
 #endif

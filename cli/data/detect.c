@@ -11,7 +11,8 @@ struct sample {
     const char *data;
     size_t size;
     bool at_end;
-    bool complete; /* nothing more will be added */
+    /* The sample cannot grow: the input has ended, or has DETECT_BYTES. */
+    bool complete;
     char newline;
     /* The first line that is not empty, without its line end. */
     const char *line;
@@ -73,7 +74,7 @@ static bool find_first_line(struct sample *s)
     return end != NULL || s->complete;
 }
 
-/* ---- formats that their first line shows ---- */
+/* ---- formats that can be recognized from the first line ---- */
 
 static bool is_json(const struct sample *s, bool one_tab)
 {
@@ -141,16 +142,19 @@ static enum record_format format_of_first_line(const struct sample *s)
 
 /* ---- tables ---- */
 
-/* The first rows, read with one delimiter. */
+/* What the first rows look like if they are read with one particular
+ * delimiter. */
 struct survey {
     struct table table;
     uint64_t header_end; /* the last line of the header; 0: no header */
     /* The last line of the first row with several filled cells. */
     uint64_t first_end;
-    bool first_is_data; /* row 1 has two filled cells, and is no header */
+    /* The first row with several cells has at least two filled, and is not a
+     * header. */
+    bool first_is_data;
     unsigned n_rows;
-    unsigned n_pairs; /* rows of two columns */
-    unsigned n_split; /* rows of two or more */
+    unsigned n_pairs; /* rows that have a key and a value, and nothing else */
+    unsigned n_split; /* rows with two or more cells */
 };
 
 /* Return whether the next row may be a header. A header may follow title rows.
@@ -175,7 +179,9 @@ static void survey_rows(const struct sample *s, char *copy, struct survey *v)
         struct table_scan scan = {0};
         int rc = table_scan_row(&v->table, &scan, copy + at, s->size - at,
                                 s->at_end, NULL);
-        /* A row may be longer than the sample. */
+        /* Stop at an invalid or incomplete row. An incomplete row is used only
+         * if it is longer than the sample and no earlier row had several
+         * cells. */
         if (rc < 0 || (rc == 0 && (!s->complete || v->n_split > 0)) ||
             table_split(&v->table, copy + at, scan.size, &row, NULL) != 0) {
             return;
@@ -208,7 +214,8 @@ static enum table_style style_of(const struct detect_hints *h, char delimiter)
                : TABLE_QUOTES;
 }
 
-/* Excel reads the delimiter from a first line "sep=;". */
+/* Return the delimiter from a first line such as "sep=;", which Excel
+ * understands; NUL if there is no such line. */
 static char declared_delimiter(const struct sample *s)
 {
     if (s->line == s->data && s->line_size == 5 &&
@@ -238,7 +245,8 @@ static unsigned score(const struct survey *v)
     return v->n_pairs * (DETECT_ROWS + 1) + v->n_split;
 }
 
-/* Choose among tab, comma and semicolon. */
+/* Choose the delimiter of a table without a header. v[] has the results for
+ * tab, comma and semicolon. */
 static int choose_without_header(const struct sample *s,
                                  const struct survey v[3], struct detected *out,
                                  struct err_info *info)

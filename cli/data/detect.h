@@ -21,18 +21,22 @@ enum detect_header { DETECT_HEADER_AUTO, DETECT_HEADER_YES, DETECT_HEADER_NO };
  * 0. */
 struct detect_hints {
     enum record_format format; /* --format */
-    enum record_format named;  /* by the file name */
+    enum record_format named;  /* the format that the file name suggests */
     enum detect_header header;
     char delimiter;
-    bool wide; /* UTF-16 or UTF-32, which only spreadsheets and shells write */
+    /* The input is UTF-16 or UTF-32, which only spreadsheets and shells
+     * write. */
+    bool wide;
 };
 
 struct detected {
-    /* RECORD_CSV: any table, whatever its delimiter. RECORD_TSV: lines for
-     * record_parse_tsv, which end with table.newline. */
+    /* RECORD_CSV stands for any table, whatever its delimiter. RECORD_TSV
+     * stands for lines that record_parse_tsv reads, which end with
+     * table.newline. */
     enum record_format format;
     struct table table;
-    uint64_t n_lines_before; /* titles and header, before the records */
+    /* The lines of titles and the header, before the first record. */
+    uint64_t n_lines_before;
     bool has_header;
 };
 

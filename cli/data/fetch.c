@@ -109,7 +109,7 @@ static int send_pattern(struct reading *r, const char *pattern,
         args[i] = (const char *)word.data;
         sizes[i] = word.size;
     }
-    /* The name must end with NUL. */
+    /* Copy the command's name, because client_call needs it to end with NUL. */
     (void)snprintf(numbers[0], sizeof numbers[0], "%.*s", (int)sizes[0],
                    args[0]);
     args[0] = numbers[0];
@@ -460,7 +460,8 @@ int fetch_value(struct fetch *f, struct bytes key, uint64_t expire_at_ms,
     } else if (dump->type == REDIS_REPLY_STRING) {
         write_dump(f, text_of(dump));
     }
-    /* After a failure, the output must not look complete. */
+    /* Finish the value only on success, so that the output of a failed read
+     * does not look complete. */
     if (f->code == EXIT_CODE_OK && value_write_end(f->writer) != 0) {
         fail(f, ERR_NOMEM, "out of memory");
     }

@@ -12,7 +12,7 @@
 struct fetch {
     struct client *client;       /* retained */
     struct value_writer *writer; /* retained */
-    int64_t timeout_ms;          /* of each read */
+    int64_t timeout_ms;          /* the time limit of each read */
     /* Counters that fetch_value raises: keys that were seen to change while
      * their pages were read, and keys that were skipped because they belong to
      * a module. */

@@ -14,9 +14,10 @@
 enum { DEPTH_MAX = 8 };
 
 struct token {
-    char kind;       /* '[', '{', 's' string or other scalar, '0' null */
-    bool is_used;    /* for the name of a member: it was looked up */
-    uint32_t offset; /* of its text in the line */
+    char kind; /* '[', '{', 's' string or other scalar, '0' null */
+    /* For the name of a member: `member` has found it, so it is not unknown. */
+    bool is_used;
+    uint32_t offset; /* where the token's text is in the line */
     /* Bytes of a scalar; for an array or object, the number of tokens inside
      * it. */
     uint32_t size;
@@ -63,7 +64,8 @@ static int add_token(struct parsing *p, char kind, const void *text,
     }
     p->tokens[p->n_tokens++] =
         (struct token){kind, false, (uint32_t)p->n_decoded, (uint32_t)size};
-    /* In place: this overwrites only text that was already parsed. */
+    /* Store the decoded text in the line itself. This overwrites only text that
+     * was already parsed. */
     memmove(p->line + p->n_decoded, text, size);
     p->n_decoded += size;
     return 1;

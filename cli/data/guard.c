@@ -43,7 +43,7 @@ int64_t guard_now_ms(void)
 /* ---- in the guard ---- */
 
 struct watched {
-    pid_t pid; /* of the command, and of its group */
+    pid_t pid; /* the pid of the command, which is also its process group */
     pid_t caller_group;
     int caller_fd, signal_fd, terminal_fd; /* -1: none */
     int64_t deadline_ms, grace_ms;
@@ -79,7 +79,8 @@ static void take_deadlines(struct watched *w)
         w->deadline_ms = w->is_stopping ? w->deadline_ms : deadline_ms;
     }
     if (w->caller_fd >= 0 && (n >= 0 || errno != EAGAIN)) {
-        /* The caller was killed. */
+        /* The socket is closed, so the caller was killed: stop the command
+         * now. */
         int64_t now = guard_now_ms();
         w->deadline_ms = now < w->deadline_ms ? now : w->deadline_ms;
         w->caller_fd = -1;
@@ -161,7 +162,7 @@ static void become_guard(struct watched *w, char *const *argv, sigset_t blocked,
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
     sigaddset(&blocked, SIGCHLD);
     w->signal_fd = signalfd(-1, &blocked, SFD_NONBLOCK | SFD_CLOEXEC);
-    sigaddset(&blocked, SIGTTOU); /* for tcsetpgrp */
+    sigaddset(&blocked, SIGTTOU); /* otherwise tcsetpgrp would stop the guard */
     (void)sigprocmask(SIG_BLOCK, &blocked, NULL);
     w->terminal_fd = open("/dev/tty", O_RDWR | O_CLOEXEC);
     w->pid = w->signal_fd >= 0 ? fork() : -1;

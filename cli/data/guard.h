@@ -21,13 +21,15 @@
 
 struct guard {
     pid_t pid;
-    int fd; /* carries deadlines to the guard, and its outcome back */
+    /* A socket that carries deadlines to the guard, and the outcome back. */
+    int fd;
 };
 
 enum guard_outcome {
     GUARD_ENDED,   /* the command has ended before the deadline */
-    GUARD_STOPPED, /* the guard has stopped it */
-    GUARD_KILLED   /* the guard itself was killed; children may still run */
+    GUARD_STOPPED, /* the guard has stopped the command */
+    /* The guard itself was killed; children of the command may still run. */
+    GUARD_KILLED
 };
 
 /* The clock of deadlines. It also runs while the machine is suspended. */
@@ -36,7 +38,8 @@ int64_t guard_now_ms(void);
 /* argv ends with NULL. Errors: ERR_STOPPED (after Ctrl-C), ERR_IO. */
 int guard_start(struct guard *g, char *const *argv, int64_t deadline_ms,
                 int64_t grace_ms, struct err_info *info);
-/* No effect once the guard has begun to stop the command. */
+/* Set a new deadline. This has no effect once the guard has begun to stop the
+ * command. */
 void guard_set_deadline(const struct guard *g, int64_t deadline_ms);
 /* Wait until the guard exits or until_ms is reached. Returns whether the guard
  * has exited. */

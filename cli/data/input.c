@@ -169,9 +169,9 @@ static int open_content(struct input *in, struct err_info *info)
     if (rc != 0 || is_redis) {
         return rc != 0 ? rc : open_redis(in, info);
     }
-    /* If all commands are safe to repeat, send them as they are instead of
-     * executing them as an AOF. A DEL among them then also deletes a key that
-     * the cluster had before. */
+    /* If all commands are safe to repeat, send them to the cluster as they are,
+     * instead of first executing them locally as an AOF. A DEL among them then
+     * also deletes a key that the cluster had before. */
     rc = check_records(in, may_be_aof, info);
     return may_be_aof && (rc == ERR_INVALID || rc == ERR_TOOBIG)
                ? open_redis(in, info)

@@ -3,16 +3,18 @@
  *   input_open -> in.redis, or else in.reader, is at the first record
  *   input_close, also after a failure
  *
- * A regular file is read to its end first, so that an invalid one is refused
- * before anything is written. A pipe with a file of Redis is copied to $TMPDIR
- * for that purpose. Any other pipe is imported as it arrives. */
+ * A regular file is read to its end first, so that an invalid file is refused
+ * before anything is written. A pipe that delivers an RDB file or an AOF is
+ * copied to $TMPDIR for that purpose. Any other pipe is imported as it
+ * arrives. */
 #ifndef CLI_DATA_INPUT_H
 #define CLI_DATA_INPUT_H
 
 #include "cli/data/record_reader.h"
 #include "cli/data/redis_file.h"
 
-/* The longest line. In JSON, each byte of the largest value can take 6. */
+/* The longest line. In JSON, each byte of the largest value can take 6 bytes,
+ * as in \u0000. */
 enum { INPUT_LINE_BYTES_MAX = 512 * 1024 * 1024 };
 
 struct input_options {
@@ -20,7 +22,7 @@ struct input_options {
     const char *encoding;      /* retained; NULL: detect it */
     uint64_t from_line;
     bool last_wins; /* accept any table that repeats a key */
-    /* The database to take from a file of Redis; SKIPPED_ANY_DB: all. */
+    /* The database to import from an RDB file or AOF; SKIPPED_ANY_DB: all. */
     uint64_t db;
     uint64_t now_ms;
 };
@@ -33,9 +35,10 @@ struct input {
     /* Offset at which the input begins in a regular file; -1: a pipe. */
     off_t start;
     struct record_reader *reader; /* retained */
-    struct redis_file *redis;     /* NULL: text */
-    /* For the progress: keys in a file of Redis, else the last offset of the
-     * reader; 0: unknown. */
+    /* An RDB file or AOF; NULL if the input is a text. */
+    struct redis_file *redis;
+    /* The total for the progress display: the number of keys in an RDB file or
+     * AOF, or else the reader's offset at the end of the text; 0: unknown. */
     uint64_t size;
 };
 

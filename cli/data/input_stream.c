@@ -95,8 +95,9 @@ static int read_raw(struct input_stream *s, struct err_info *info)
     return 0;
 }
 
-/* A file may have several members, as after `cat a.gz b.gz`. Zeros may follow
- * a member, as padding to the size of a block. */
+/* Decompress from `raw` into `plain`. A file may have several gzip members, as
+ * after `cat a.gz b.gz`. Zeros may follow a member, as padding to the size of a
+ * block. */
 static int gunzip(struct input_stream *s, struct err_info *info)
 {
     z_stream *z = s->gzip;
@@ -244,7 +245,8 @@ static int convert(struct input_stream *s, char *out, size_t size, size_t *n,
     bool failed = iconv(s->converter, &from, &left, &out, &space) == SIZE_MAX;
     s->plain.begin = s->plain.end - left;
     *n = size - space;
-    /* The text before an invalid character is returned first. */
+    /* If some text precedes an invalid character, return that text first. The
+     * next call reports the error. */
     if (failed && *n == 0 && (errno == EILSEQ || s->plain.at_end)) {
         return err_set(info, ERR_INVALID,
                        "the text is not valid %s; check --encoding",

@@ -30,11 +30,13 @@ struct input_stream_buffer {
 
 struct input_stream {
     int fd; /* borrowed */
-    /* For iconv; retained. Set it before the first read. NULL: detect it. */
+    /* The name of the encoding for iconv, which is not copied. Set it before
+     * the first read. NULL: detect the encoding. */
     const char *encoding;
     uint64_t n_read; /* bytes from the descriptor */
-    bool pending;    /* input_stream_read can continue without the descriptor */
-    bool at_end;     /* input_stream_read has returned everything */
+    /* Data is buffered, so input_stream_read need not read the descriptor. */
+    bool pending;
+    bool at_end; /* input_stream_read has returned everything */
 
     struct input_stream_buffer raw, plain;
     bool knows_packing, knows_encoding;
@@ -53,7 +55,8 @@ void input_stream_close(struct input_stream *s);
  * ERR_NOMEM, ERR_INVALID. */
 int input_stream_read(struct input_stream *s, void *out, size_t size, size_t *n,
                       struct err_info *info);
-/* The same, but wait for a byte or the end. Errors: also ERR_STOPPED. */
+/* Like input_stream_read, but wait until there is a byte or the input ends. Can
+ * also fail with ERR_STOPPED. */
 int input_stream_read_wait(struct input_stream *s, void *out, size_t size,
                            size_t *n, struct err_info *info);
 /* Wait until the first line and at least size_min bytes have arrived, or the

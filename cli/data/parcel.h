@@ -18,7 +18,8 @@
  * larger. */
 enum { PARCEL_PIECE_BYTES = 256 * 1024 };
 
-/* Commands in the order of their arrival: first in `file`, then in `memory`. */
+/* A spool holds commands in the order of their arrival: the older ones in
+ * `file`, the newer ones in `memory`. */
 struct parcel_spool {
     FILE *file; /* NULL: none */
     struct buffer memory;
@@ -34,11 +35,12 @@ struct parcel {
     /* Bytes of all commands, including their key; 0: there are none. */
     uint64_t size;
     struct part_commands commands;
-    struct parcel_spool spools[2]; /* the early commands, and the others */
-    int error;                     /* the first errno */
+    /* The commands marked `early`, which run first, and all others. */
+    struct parcel_spool spools[2];
+    int error; /* the errno of the first failure */
 };
 
-/* key is borrowed. */
+/* Begin a new collection. The key is copied. */
 void parcel_begin(struct parcel *p, struct bytes key, enum rdb_kind kind);
 struct bytes parcel_key(const struct parcel *p);
 void parcel_add(struct parcel *p, const struct rdb_part *part);

@@ -14,7 +14,8 @@
 
 enum { PART_ID_TEXT_MAX = 42 };
 
-/* A command in RESP without the bulk string of its key; borrowed. */
+/* A command in RESP without its key: the bytes before the key, and the bytes
+ * after it. Both are borrowed. */
 struct keyless_command {
     struct bytes before, after;
     bool early;
@@ -29,7 +30,8 @@ struct part_commands {
     /* The arguments after the key; args.failed: out of memory. */
     struct buffer args;
     size_t n_args;
-    struct rdb_id placeholder_id, entry_id; /* the last ones; 0-0: none */
+    /* The ids of the last placeholder and the last entry added; 0-0: none. */
+    struct rdb_id placeholder_id, entry_id;
 };
 
 void part_commands_begin(struct part_commands *c, enum rdb_kind kind,

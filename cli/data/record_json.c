@@ -11,10 +11,11 @@ enum member { KEY, VALUE, EXPIRY, TYPE, DB, N_MEMBERS };
 
 struct parsing {
     struct record *record;
-    /* Where decoded strings go: in place, behind the position of the parser. */
+    /* Where the next decoded string is stored: in the line itself, in the part
+     * that the parser has already passed. */
     char *to;
     bool in_object;
-    enum member member; /* whose value is next */
+    enum member member; /* the member whose value comes next */
     bool base64;
     bool seen[N_MEMBERS];
     struct err_info *info;
@@ -62,7 +63,8 @@ static int take_name(void *ctx, const unsigned char *name, size_t size)
     return 0;
 }
 
-/* A string, or a number as it is written. */
+/* Take the value of a member: a string, or a number in the form in which it is
+ * written. */
 static int take_text(void *ctx, const char *text, size_t size)
 {
     struct parsing *p = ctx;
@@ -140,7 +142,8 @@ static int32_t code_unit(const char *text, const char *end)
     return unit;
 }
 
-/* YAJL would replace half a surrogate pair with other characters. */
+/* Whether a \u escape is only half of a surrogate pair. Such input is refused,
+ * because YAJL would silently replace it with other characters. */
 static bool has_lone_surrogate(const char *text, const char *end)
 {
     enum { MASK = 0xfc00, HIGH = 0xd800, LOW = 0xdc00 };

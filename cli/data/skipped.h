@@ -1,8 +1,8 @@
-/* Counts the contents of a file of Redis that are not imported. Pure.
+/* Counts the contents of an RDB file or AOF that are not imported.
  *
  * Values of modules and expired keys are only counted. Any other key that Redis
- * would load, but that cannot be imported, is a loss. A loss fails the import
- * unless it has --partial. */
+ * would load, but that cannot be imported, is a loss. A loss fails the import,
+ * unless --partial is given. */
 #ifndef CLI_DATA_SKIPPED_H
 #define CLI_DATA_SKIPPED_H
 

@@ -53,7 +53,8 @@ int table_scan_row(const struct table *t, struct table_scan *scan,
 
 struct splitting {
     struct table_row *row;
-    /* Where decoded cells go: in place, behind the position of the parser. */
+    /* Where the next decoded cell is stored: in the row itself, in the part
+     * that the parser has already passed. */
     char *to;
     bool overflows;
 };

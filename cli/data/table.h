@@ -23,17 +23,23 @@ enum table_column {
 };
 
 enum table_style {
-    TABLE_QUOTES,  /* as spreadsheets write; a backslash is a character */
-    TABLE_ESCAPES, /* as databases write TSV; a quote is a character */
-    TABLE_UNKNOWN  /* quotes, but a backslash is refused as ambiguous */
+    /* As spreadsheets write: cells may be quoted, and a backslash is an
+     * ordinary character. */
+    TABLE_QUOTES,
+    /* As databases write TSV: a backslash begins an escape, and a quote is an
+     * ordinary character. */
+    TABLE_ESCAPES,
+    /* Like TABLE_QUOTES, but a backslash is refused as ambiguous. */
+    TABLE_UNKNOWN
 };
 
 struct table {
     char delimiter;
-    char newline; /* LF, which may follow a CR; or CR */
+    char newline; /* '\n' for LF or CRLF line ends; '\r' for CR alone */
     enum table_style style;
-    bool padded;             /* spaces around a cell are not part of it */
-    size_t columns[TABLE_N]; /* positions; TABLE_CELLS_MAX: absent */
+    bool padded; /* spaces around a cell are not part of it */
+    /* The position of each column in a row; TABLE_CELLS_MAX: absent. */
+    size_t columns[TABLE_N];
     size_t n_columns;
 };
 
@@ -43,7 +49,8 @@ struct table_row {
         size_t size;
     } cells[TABLE_CELLS_MAX];
     size_t n_cells;
-    size_t n_used;   /* up to the last cell that is not empty */
+    /* The cells up to and including the last that is not empty. */
+    size_t n_used;
     size_t n_filled; /* cells that are not empty */
 };
 
@@ -53,11 +60,11 @@ struct table_scan {
     /* Bytes examined so far; finally the size of the row without its
      * newline. */
     size_t size;
-    uint64_t n_newlines; /* inside quotes */
+    uint64_t n_newlines; /* the newlines inside quoted cells */
     enum { TABLE_START, TABLE_PLAIN, TABLE_QUOTED, TABLE_CLOSED } state;
 };
 
-/* Two columns, LF, no header. */
+/* Set up a table with the columns key and value, LF line ends and no header. */
 void table_init(struct table *t, char delimiter, enum table_style style);
 
 /* Continue the search in the row at data. Returns 1 at its end, or 0 if more
@@ -69,7 +76,8 @@ int table_scan_row(const struct table *t, struct table_scan *scan,
 int table_split(const struct table *t, char *data, size_t size,
                 struct table_row *row, struct err_info *info);
 
-/* Whether these cells are the names "key" and "value". */
+/* Whether the record consists of the two words "key" and "value", in either
+ * order. */
 bool table_is_header_pair(const struct record *r);
 /* Return true if a first row is more likely a title or a header than a record:
  * it has no value, its key is "key", or its value is "value". */

@@ -6,7 +6,8 @@
 
 static const struct bytes none = {NULL, 0};
 
-/* Append a command with up to two arguments; data NULL: absent. */
+/* Append a command with up to two arguments. An argument whose `data` is NULL
+ * is left out. */
 static void add(struct upload *u, struct record *out, const char *name,
                 struct bytes a, struct bytes b)
 {
@@ -31,7 +32,8 @@ static void add_expiry(struct upload *u, const struct record *collection,
         add(u, out, "PEXPIREAT", parcel_key(collection->parcel),
             bytes_of(time));
     } else if (u->is_active) {
-        /* RENAME has kept the expiry time of the temporary key. */
+        /* RENAME has carried over the expiry of the temporary key, so remove
+         * it. */
         add(u, out, "PERSIST", parcel_key(collection->parcel), none);
     }
 }

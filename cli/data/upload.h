@@ -25,12 +25,14 @@ enum { UPLOAD_ATTEMPTS_MAX = 20, UPLOAD_KEEP_MS = 10 * 60 * 1000 };
 
 /* The caller zeroes this struct. */
 struct upload {
-    int64_t keep_ms;  /* set by the caller: lifetime of the temporary key */
-    bool is_active;   /* an upload in pieces is in progress */
-    bool is_doubtful; /* set by the caller: the last piece may have run twice */
+    int64_t keep_ms; /* set by the caller: the lifetime of the temporary key */
+    bool is_active;  /* an upload in pieces is in progress */
+    /* Set by the caller: the piece sent most recently may have run twice. */
+    bool is_doubtful;
     bool is_first, is_last;
     unsigned n_attempts;
-    long long n_elements; /* after the last piece */
+    /* The elements in the temporary key after the most recent piece. */
+    long long n_elements;
     struct buffer text, temporary;
 };
 

@@ -11,7 +11,8 @@
 enum {
     /* A line of JSON ends after about this many bytes of data. */
     LINE_BYTES = 64 * 1024,
-    /* Added for each part, so that lines of tiny parts end too. */
+    /* Each part counts this many bytes in addition to its data, so that a line
+     * of tiny parts ends too. */
     PART_BYTES = 16
 };
 

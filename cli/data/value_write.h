@@ -18,8 +18,9 @@
 struct value_writer {
     FILE *out;                 /* borrowed */
     enum record_format format; /* CSV can hold only strings */
-    bool is_alone;      /* for `get`: one line of JSON, or TSV without keys */
-    uint64_t n_written; /* keys */
+    /* For the verb `get`: write one line of JSON, or TSV without the key. */
+    bool is_alone;
+    uint64_t n_written; /* the number of keys written */
     bool has_db;        /* see value_write_select */
     uint64_t db;
 
@@ -27,7 +28,9 @@ struct value_writer {
     uint64_t expire_at_ms;
     enum rdb_kind kind; /* set it before the first part */
     bool has_begun;
-    uint64_t n_lines, line_bytes; /* of JSON */
+    /* For JSON: the lines of this key so far, and the data bytes in the current
+     * line. */
+    uint64_t n_lines, line_bytes;
     struct json_writer json;
     struct part_commands commands;
 };

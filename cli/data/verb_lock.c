@@ -6,10 +6,11 @@
  * was executed; the step is then repeated with the new revision. So no step
  * needs a token of ONCE.
  *
- * This process counts a lease from the moment it sent the acknowledged write,
- * so the lease ends here before the key expires in the cluster. The fence is a
- * revision that the key had while this process held it, so each later holder
- * gets a higher fence. */
+ * The lease is the time for which the lock is held after a write, --ttl. This
+ * process counts it from the moment it sent the acknowledged write, so the
+ * lease ends here before the key expires in the cluster. The fence, which the
+ * command gets in CONCORDCTL_FENCE, is a revision that the key had while this
+ * process held it. So each later holder gets a higher fence. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -26,7 +27,9 @@ enum {
     TTL_DEFAULT_MS = 10000,
     TTL_MIN_MS = 1000,
     POLL_MS = 100,
-    /* Times in a lease, in percent of --ttl. */
+    /* In percent of --ttl: when the lease is renewed, when the command gets
+     * SIGTERM and SIGKILL if no renewal succeeds, and how long one try to renew
+     * may take. */
     RENEW_AT = 25,
     TERMINATE_AT = 75,
     KILL_AT = 90,
@@ -41,11 +44,11 @@ struct lock {
     char owner[160];
     int64_t ttl_ms;
     /* The results of the last step. */
-    bool is_done;     /* its write had an effect */
+    bool is_done;     /* the step's write had an effect */
     bool is_owner;    /* the key has the value `owner` */
-    char holder[200]; /* the value, escaped */
+    char holder[200]; /* the value of the key, escaped for messages */
     char revision[TEXT_NUMBER_MAX];
-    int64_t lease_begin_ms; /* on the clock of the guard */
+    int64_t lease_begin_ms; /* by guard_now_ms */
     struct err_info info;
 };
 

@@ -19,7 +19,7 @@ struct subscription {
     const struct invocation *in;
     struct client client;
     struct request command;
-    uint64_t n_left; /* until --limit */
+    uint64_t n_left; /* the messages left until --limit */
     struct err_info info;
 };
 

@@ -13,15 +13,15 @@
 #include "cli/verb/verb.h"
 #include "util/byte.h"
 
-/* The timeout of each CHANGES. It is short, so that a hanging node is noticed
- * soon and `after` stays recent. */
+/* The BLOCK time of each CHANGES call. It is short, so that a hanging node is
+ * noticed soon, and so that the revision in `after` stays recent. */
 #define WATCH_BLOCK_MS "1000"
 
 struct watch {
     const struct invocation *in;
     struct client client;
     uint64_t after;  /* all changes through this revision are printed */
-    uint64_t n_left; /* until --limit */
+    uint64_t n_left; /* the changes left until --limit */
     struct err_info info;
 };
 
@@ -64,8 +64,9 @@ static int ask_page(struct watch *w, struct client *client, int64_t deadline_ms,
                        &w->info);
 }
 
-/* Ask each member for the page, and keep the connection to one that has it.
- * Returns OK, NOT_FOUND if all have refused, or UNREACHABLE. */
+/* Ask each member for the next page of changes, and keep the connection to the
+ * first that still has it. Returns EXIT_CODE_OK, EXIT_CODE_NOT_FOUND if all
+ * members have refused, or EXIT_CODE_UNREACHABLE. */
 static int ask_members(struct watch *w, redisReply **reply)
 {
     static struct cluster_view view; /* too large for the stack */

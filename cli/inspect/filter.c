@@ -67,7 +67,8 @@ static bool has_key(const char *pattern, const struct command *c, uint32_t argc,
             return true;
         }
     }
-    /* These can change any key without naming it. */
+    /* These commands can change any key without naming it, so they match every
+     * pattern. */
     return c->code == COMMAND_CODE_FLUSHALL ||
            c->code == COMMAND_CODE_FLUSHDB || c->code == COMMAND_CODE_SWAPDB;
 }

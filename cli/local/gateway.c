@@ -82,7 +82,8 @@ int local_gateway_configure(const struct invocation *in, struct local *l)
     return code;
 }
 
-/* The value of an option or else of its variable; NULL if there is none. */
+/* The value of an option or, if that is not given, of its environment variable;
+ * NULL if that value is missing or empty. */
 static char *setting(const char *option, const char *variable)
 {
     const char *text = option != NULL ? option : getenv(variable);

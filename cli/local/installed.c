@@ -33,7 +33,8 @@ bool installed_find(const char *path, struct endpoint *out)
     if (file_read_all(path, SETTINGS_BYTES_MAX, &text, &size) != 0) {
         return false;
     }
-    /* A certificate names the advertised host. */
+    /* Prefer the advertised address, because a TLS certificate names that
+     * host. */
     struct bytes address = value_of(text, "CONCORDKV_ADVERTISE_CLIENT");
     if (address.size == 0) {
         address = value_of(text, "CONCORDKV_LISTEN_CLIENT");

@@ -6,8 +6,8 @@
 
 #define INSTALLED_SETTINGS "/etc/default/concordkv"
 
-/* Get the client address from a file of variables, as the service reads it.
- * False if the file is missing or sets up no node. */
+/* Get the node's client address from the file of environment variables that the
+ * service reads. Returns false if the file is missing or configures no node. */
 bool installed_find(const char *path, struct endpoint *out);
 
 #endif

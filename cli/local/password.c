@@ -20,7 +20,7 @@ bool local_password_link(const struct local *l, char *out)
 
 int local_password_recall(const struct local *l, struct err_info *info)
 {
-    static struct passwords passwords; /* large */
+    static struct passwords passwords; /* too large for the stack */
     char link[LOCAL_PATH_MAX + 64];
 
     if (credentials_get()->password != NULL || !local_password_link(l, link)) {
@@ -33,7 +33,8 @@ int local_password_recall(const struct local *l, struct err_info *info)
     return rc;
 }
 
-/* The password of another user is not that of the nodes. */
+/* Whether a password is given for the user "default". Only that user's password
+ * is the password of the nodes. */
 static bool has_password_of_nodes(void)
 {
     const struct credentials *c = credentials_get();
@@ -84,7 +85,8 @@ int local_password_prepare(const struct invocation *in, const struct local *l)
         return replace_link(link, target);
     }
     (void)unlink(link);
-    /* A pipe has been read already. */
+    /* The password came from a pipe, which the nodes cannot read again. Pass it
+     * to them in the environment. */
     if (path != NULL &&
         (unsetenv("CONCORDKV_PASSWORD_FILE") != 0 ||
          setenv("CONCORDKV_PASSWORD", credentials_get()->password, 1) != 0)) {
@@ -95,8 +97,8 @@ int local_password_prepare(const struct invocation *in, const struct local *l)
 
 int local_password_check_node(const struct local *l, uint64_t node)
 {
-    /* Unlike the login with a user, this form fails where no password is set.
-     */
+    /* Send AUTH without a user name, because only this form fails on a node
+     * that has no password. */
     const char *args[] = {"AUTH", credentials_get()->password};
     const struct request command = {2, args, NULL};
     struct endpoint peer = local_endpoint(l, node);

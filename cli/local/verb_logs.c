@@ -1,5 +1,6 @@
-/* The verb `local logs` of release 0.1: the end of the server log of one node
- * or of all, and optionally what follows. */
+/* The verb `local logs`, which has existed since release 0.1: prints the end of
+ * the server log of one node or of all nodes, and with --follow also new
+ * lines. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -37,7 +38,8 @@ static int seek_lines(FILE *in, uint64_t n)
             return -1;
         }
         for (long i = size - 1; i >= 0; i--) {
-            /* The newline at the very end closes the last line. */
+            /* A newline at the very end of the file does not begin another
+             * line. */
             if (block[i] == '\n' && at + i + 1 < end && ++found == n) {
                 return fseek(in, at + i + 1, SEEK_SET);
             }
@@ -67,7 +69,7 @@ static void print_line(const struct invocation *in, const struct log_file *f,
     putchar('\n');
 }
 
-/* Print what is there; false if there is nothing new. */
+/* Print the lines that are new in the file. Returns false if there are none. */
 static bool copy_lines(const struct invocation *in, struct log_file *f,
                        bool prefix)
 {
@@ -77,7 +79,8 @@ static bool copy_lines(const struct invocation *in, struct log_file *f,
     while (!clock_interrupted() && !ferror(stdout) &&
            (n = getline(&f->line, &f->capacity, f->in)) > 0) {
         if (f->line[n - 1] != '\n' && in->options.follow) {
-            /* Half a line: its rest is still to come. */
+            /* The line is incomplete, so read it again when its rest has been
+             * written. */
             (void)fseek(f->in, -(long)n, SEEK_CUR);
             break;
         }
@@ -125,7 +128,7 @@ static int follow(const struct invocation *in, struct log_file *files,
 
 int verb_local_logs(const struct invocation *in)
 {
-    static struct local l; /* large */
+    static struct local l; /* too large for the stack */
     struct log_file files[LOCAL_NODES_MAX];
     uint64_t first = 1;
     uint64_t n_open = 0;

@@ -27,8 +27,9 @@ static void put_number(struct buffer *out, uint64_t n)
     resp_bulk(out, text, number_format(text, (int64_t)n));
 }
 
-/* Append SELECT. Database 0 replaces one that nodes lack; only FLUSHALL and
- * SWAPDB can come from there, and they ignore the selected database. */
+/* Append SELECT. A database that nodes do not have is replaced by database 0.
+ * Only FLUSHALL and SWAPDB are accepted from such a database, and they ignore
+ * the selected one. */
 static void put_select(struct buffer *out, uint64_t db)
 {
     resp_array(out, 2);

@@ -11,9 +11,9 @@
 
 #include "cli/move/move.h"
 
-/* Commands that are never split into different batches. */
+/* A group of commands that always stay together in one batch. */
 struct batch_part {
-    size_t end; /* offset in batch.text at which they end */
+    size_t end; /* the offset in batch.text at which the commands end */
     size_t n_commands;
     /* The position in the stream of the source after these commands. */
     uint64_t offset, db;

@@ -163,7 +163,9 @@ static bool agree_on_string(struct compare *c)
  * which Redis 7 does not replicate. */
 static bool agree_on_groups(struct compare *c)
 {
-    enum { COMPARED = 8 }; /* name, consumers, pending, last-delivered-id */
+    /* The first four names with their values: name, consumers, pending,
+     * last-delivered-id. */
+    enum { COMPARED = 8 };
     redisReply *theirs = ask_source(c, "XINFO GROUPS @"), *ours = ask(c, false);
     bool same = ours == NULL || theirs->elements == ours->elements;
 

@@ -15,8 +15,9 @@
  *   2. Restore the settings of the source.
  *   3. DROP deletes the copy.
  *
- * Each verb continues the work of a killed one. --follow passes the last writes
- * on; if it is not running, --finish does that itself. */
+ * Each verb continues the work of an earlier call that was killed. A running
+ * --follow passes the source's last writes to the cluster; if none is running,
+ * --finish does that itself. */
 #include <inttypes.h>
 
 #include "cli/move/compare.h"
@@ -31,7 +32,8 @@ enum {
     NEAR_ROUNDS_MAX = 10,
     /* The longest time for which the source may refuse writes. */
     PAUSE_MS = 10000,
-    /* After this long without progress, assume that --follow has died. */
+    /* After this long without progress, assume that the --follow process has
+     * died. */
     STALL_MS = 5000,
     FENCE_MS = 2000,
     POLL_MS = 2
@@ -42,7 +44,8 @@ struct finish {
     struct gate gate;
     struct follower follower; /* used only if no --follow is running */
     uint64_t finisher;
-    bool may_be_open; /* OPEN was sent */
+    /* OPEN was sent, so the cluster may already accept writes. */
+    bool may_be_open;
     struct comparison comparison;
     int64_t pause_ms;
     char undo[SOURCE_TEXT_MAX + 1];
@@ -123,8 +126,8 @@ static int catch_up(struct finish *f, int64_t deadline_ms)
     return code;
 }
 
-/* Catch up repeatedly until that takes little time. The later pause of the
- * writes lasts about as long as the last round. */
+/* Catch up with the source repeatedly, until one round takes little time. The
+ * pause of the writes that follows lasts about as long as the last round. */
 static int come_near(struct finish *f)
 {
     int64_t deadline_ms = verb_deadline_ms(f->move->in);
@@ -171,8 +174,8 @@ static int switch_stores(struct finish *f)
 }
 
 /* Make the source accept writes again after the switch has failed with `code`.
- * Returns EXIT_CODE_OK, and leaves the source as it is, if the cluster turns
- * out to be open. */
+ * If the cluster turns out to accept writes already, leave the source as it is
+ * and return EXIT_CODE_OK. */
 static int undo(struct finish *f, int code)
 {
     struct move *m = f->move;

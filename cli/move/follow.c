@@ -78,7 +78,8 @@ static void show(struct meter *e, const struct follower *f)
  * was taken over by another run. */
 static int follow_stream(struct follower *f)
 {
-    static struct meter e; /* static, because the progress retains e.label */
+    /* Static, because the progress display keeps a pointer to e.label. */
+    static struct meter e;
     struct move *m = f->move;
     int64_t idle_ms = clock_now_ms();
     int code = EXIT_CODE_OK;

@@ -10,8 +10,8 @@
 
 enum {
     READ_BYTES = 512 * 1024,
-    /* A transaction is split when its batch has this many times the usual size.
-     */
+    /* A transaction of the source normally stays in one batch. It is split only
+     * when the batch reaches this many times the usual size. */
     TRANSACTION_FACTOR = 16
 };
 
@@ -235,8 +235,9 @@ static bool take_other(struct follower *f, uint32_t argc,
         return f->parsed.db >= STORE_DATABASES;
     }
     /* Skip commands that change no key, such as PFCOUNT, which Redis sends only
-     * for its cached count. Do not skip EVAL: Redis sends the effects of
-     * scripts, so node_takes must refuse it. */
+     * to replicate its cached count. Do not skip EVAL: Redis normally sends the
+     * effects of a script instead, so an EVAL is unexpected, and node_takes
+     * must refuse it. */
     return !command_changes_keys(c) && c->code != COMMAND_CODE_EVAL &&
            c->code != COMMAND_CODE_EVALSHA;
 }
@@ -358,7 +359,7 @@ static int read_more(struct follower *f)
 
 int follower_step(struct follower *f)
 {
-    /* First the commands that did not fit into the last batch. */
+    /* First parse the commands that did not fit into the last batch. */
     int code = parse(f);
     bool has_work = f->parsed.offset != f->stored.offset &&
                     (!f->in_transaction || is_full(f));

@@ -18,18 +18,20 @@ struct follower {
     struct link_status status;
     struct batch batch;
     struct resp_parser parser;
-    struct buffer input;    /* the bytes after `parsed` */
-    struct position parsed; /* after the last command in the batch */
-    struct position stored; /* in the cluster */
+    /* Received bytes of the stream that follow the position `parsed`. */
+    struct buffer input;
+    /* The position after the last command that was parsed. */
+    struct position parsed;
+    struct position stored; /* the position that the cluster has stored */
     bool in_transaction, has_begun_copy;
-    /* Each was already reported to the user. */
+    /* Each flag is set once its message has been shown to the user. */
     bool is_down, has_named_functions, has_named_sort;
     uint64_t n_commands; /* commands passed on so far */
 };
 
-/* Continue the move that m->state describes; the state must be current. If the
- * source cannot continue from the stored position, copy all keys again, or fail
- * if may_copy is false. */
+/* Continue the move that m->state describes; m->state must be up to date. If
+ * the source cannot continue from the stored position, copy all keys again, or
+ * fail if may_copy is false. */
 int follower_start(struct follower *f, struct move *m, bool may_copy);
 /* Wait a moment for writes, and send at most one batch. */
 int follower_step(struct follower *f);

@@ -104,8 +104,8 @@ void gate_note(const struct gate *g, char undo[SOURCE_TEXT_MAX + 1])
     }
 }
 
-/* Addresses from the note are never used unless the user has named them too,
- * because they get the password of the source. */
+/* An address in `undo` is never contacted unless the user has named it too,
+ * because it would receive the password of the source. */
 int gate_check_note(const struct origin *o, const char *undo,
                     struct err_info *info)
 {
@@ -246,8 +246,9 @@ static int restore(const struct origin *o, const struct endpoint *address,
         rc = set_settings(&s.conn, was, info);
     }
     if (rc == 0 && saves) {
-        /* Ignore a refusal to rewrite the file: the server has then refused
-         * --finish too, so its file is unchanged. */
+        /* Ignore a permanent refusal of CONFIG REWRITE. The server has then
+         * refused it during --finish too, so its file still has the earlier
+         * settings. */
         rc = save_settings(&s, info);
         rc = rc == ERR_NOTFOUND || origin_is_permanent(rc) ? 0 : rc;
     }

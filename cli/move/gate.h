@@ -51,8 +51,8 @@ int gate_verify(struct gate *g, struct err_info *info);
 int gate_save(struct gate *g, struct err_info *info);
 
 /* Restore the settings of each server in `undo`, and if `saves` is set, also
- * rewrite its configuration file. Retries until all have succeeded or the
- * deadline has passed. */
+ * rewrite its configuration file. Retries until that has succeeded on all
+ * servers, or the deadline has passed. */
 int gate_restore(const struct origin *o, const char *undo, bool saves,
                  int64_t deadline_ms, struct err_info *info);
 

@@ -23,8 +23,9 @@ enum {
     POLL_MS = 50,
     RETRY_MS = 200,
     ACK_MS = 100,
-    /* A master sends PING every 10 s, and a line break each second while it
-     * saves the file. */
+    /* The longest silence of the source before the link connects again. A
+     * master sends PING every 10 s, and a line break each second while it saves
+     * its RDB file. */
     STREAM_SILENCE_MS = 15000,
     FILE_SILENCE_MS = 60000,
     LINE_MAX_BYTES = 256,
@@ -97,7 +98,8 @@ static int receive(struct link *l, void *out, size_t size, size_t *n)
     return rc;
 }
 
-/* The next line that is not empty; a longer one is cut. */
+/* Receive the next line that is not empty. A line that does not fit
+ * LINE_MAX_BYTES is cut. */
 static int receive_line(struct link *l, char line[LINE_MAX_BYTES])
 {
     size_t size = 0, n;
@@ -275,7 +277,8 @@ static int handshake(struct link *l)
     if (strncmp(line, "+FULLRESYNC ", strlen("+FULLRESYNC ")) == 0) {
         return begin_copy(l, line);
     }
-    /* After a failover, the same history has a new id. */
+    /* Take the replication id from "+CONTINUE <id>", because after a failover
+     * the same history has a new id. */
     if (strncmp(line, "+CONTINUE ", strlen("+CONTINUE ")) != 0 ||
         strlen(line) != strlen("+CONTINUE ") + ORIGIN_ID_SIZE - 1) {
         return fail_line(l, line);
@@ -433,7 +436,8 @@ int link_rdb(const struct link *l)
     return l->rdb_fd;
 }
 
-/* The offset of the stream at the start of its file. */
+/* The offset in the replication stream that the first byte of the temporary
+ * file has. */
 static uint64_t first_offset(struct link *l)
 {
     pthread_mutex_lock(&l->lock);
@@ -461,7 +465,8 @@ void link_release(struct link *l, uint64_t offset)
     if (!l->has_released_rdb) {
         l->has_released_rdb = ftruncate(l->rdb_fd, 0) == 0;
     }
-    /* A file system without holes keeps the space until the link ends. */
+    /* Punch a hole into the file to free its space. If the file system cannot
+     * do that, the space stays in use until the link ends. */
     if (done - l->released >= RELEASE_BYTES) {
         (void)fallocate(l->stream_fd,
                         FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0,

@@ -21,11 +21,13 @@ struct link_status {
     bool is_streaming; /* the stream has begun, and `first` is valid */
     bool is_down;      /* not connected; `info` says why */
     bool has_ended;    /* the link has given up; `info` says why */
-    uint64_t rdb_bytes, rdb_bytes_max; /* the latter is 0 if it is unknown */
-    uint64_t first;                    /* the offset where the stream begins */
+    /* Bytes of the RDB file received so far, and its size, which is 0 if
+     * unknown. */
+    uint64_t rdb_bytes, rdb_bytes_max;
+    uint64_t first; /* the offset where the stream begins */
     /* The position after the last byte received; db is not set. */
     struct position end;
-    uint64_t backlog_bytes; /* of the source */
+    uint64_t backlog_bytes; /* the size of the source's replication backlog */
     struct endpoint peer;
     struct err_info info;
 };

@@ -85,8 +85,8 @@ int move_call(struct move *m, const char *verb, unsigned n_numbers,
     if (text != NULL) {
         args[command.n_args++] = text;
     }
-    /* Send it as a read, because every subcommand of IMPORT is safe to
-     * repeat. */
+    /* Use CLIENT_READ, which retries freely, because every subcommand of IMPORT
+     * is safe to repeat. */
     int code = client_call(&t->client, CLIENT_READ, &command,
                            clock_now_ms() + t->timeout_ms, &reply, &why);
     if (code != EXIT_CODE_OK) {

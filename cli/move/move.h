@@ -29,7 +29,7 @@ struct move {
     struct move_state state;
 };
 
-/* The three options of import. m->state must be current. */
+/* Run import --follow, --finish or --abort. m->state must be up to date. */
 int move_follow(struct move *m);
 int move_finish(struct move *m);
 int move_abort(struct move *m);
@@ -42,8 +42,8 @@ static inline int move_read(struct move *m)
 {
     return move_call(m, NULL, 0, NULL, NULL);
 }
-/* Record that the copy has diverged for the reason in `info`. Returns
- * EXIT_CODE_REFUSED. */
+/* Record in the cluster that the copy no longer matches the source, for the
+ * reason in m->transfer.info. Returns EXIT_CODE_REFUSED. */
 int move_diverge(struct move *m, uint64_t run);
 
 static inline bool move_is_finished(const struct move *m)
@@ -52,7 +52,7 @@ static inline bool move_is_finished(const struct move *m)
            m->state.phase == STORE_SOURCE_DONE;
 }
 
-/* Set `info`. Returns code. */
+/* Put the message into m->transfer.info, and return `code`. */
 int move_fail(struct move *m, int code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* The exit code for an error of the source or of this machine. */

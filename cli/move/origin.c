@@ -164,8 +164,9 @@ static void parse_facts(struct origin_facts *f, const char *text)
     f->backlog_first = number_of(text, "repl_backlog_first_byte_offset");
     f->backlog_bytes = number_of(text, "repl_backlog_size");
     key_counts_parse(&f->counts, text);
-    /* Count links of concordctl apart from real replicas. A link announces no
-     * port, so that no Sentinel can promote it. */
+    /* Count the links of concordctl separately from real replicas. They are
+     * recognized by port 0: a link announces no port, so that no Sentinel can
+     * promote it. */
     for (unsigned i = 0;; i++) {
         (void)snprintf(name, sizeof(name), "slave%u", i);
         if (*info_text(text, name, value, sizeof(value)) == '\0') {

@@ -38,7 +38,8 @@ struct origin_facts {
     char old_id[ORIGIN_ID_SIZE];
     uint64_t offset, old_end;
     uint64_t backlog_first, backlog_bytes;
-    uint64_t n_replicas; /* connected, without the links of this program */
+    /* Connected replicas, not counting concordctl's own links (n_links). */
+    uint64_t n_replicas;
     uint64_t n_links;
     struct key_counts counts;
 };

@@ -1,4 +1,5 @@
-/* The verb import: a move from a running Redis, or else a file. */
+/* The verb import: moves from a running Redis if the source is a URL, and
+ * imports a file otherwise. */
 #include <signal.h>
 
 #include "cli/data/import.h"

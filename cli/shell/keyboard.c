@@ -10,7 +10,8 @@
 
 #include "cli/output/clock.h"
 
-/* A byte to read again, because it cut a UTF-8 sequence short. */
+/* A byte that must be read again, because it ended an incomplete UTF-8 sequence
+ * and belongs to the next character; EOF: none. */
 static int unread = EOF;
 static bool has_replaced;
 static volatile sig_atomic_t was_resized, was_continued;
@@ -40,9 +41,9 @@ static void restore_terminal(EditLine *edit)
     }
 }
 
-/* Wait for input or a signal. Then unblock the signals once more: ppoll
- * delivers none if input is ready, and the handlers of libedit raise each
- * signal again. */
+/* Wait for input or a signal. Then briefly unblock the signals again, so that
+ * pending ones are delivered: ppoll delivers none if input is ready, and the
+ * handlers of libedit raise each signal a second time. */
 static int wait_for_input(void)
 {
     struct pollfd ready = {STDIN_FILENO, POLLIN, 0};

@@ -8,7 +8,7 @@
 #include <stdbool.h>
 
 void keyboard_attach(EditLine *edit);
-/* As el_gets. */
+/* Read a line, like el_gets. */
 const char *keyboard_read_line(EditLine *edit, int *size);
 /* Whether the line that was read last contains a replaced byte. */
 bool keyboard_is_damaged(const char *line);

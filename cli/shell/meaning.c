@@ -26,7 +26,8 @@ static bool command_takes_arguments(const struct command *c,
     if (c->arity < 0 ? w->n_words < -c->arity : w->n_words != c->arity) {
         return false;
     }
-    /* `scan user:` has a prefix instead of a cursor. */
+    /* `scan user:` is the verb, because "user:" is not a valid cursor for the
+     * command SCAN. */
     return c->code != COMMAND_CODE_SCAN ||
            strspn(w->words[1], "0123456789") == w->sizes[1];
 }

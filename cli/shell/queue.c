@@ -8,8 +8,8 @@ void shell_queue_add(struct shell_queue *q, const struct request *command,
 {
     const struct command *c = command_find(bytes_of(command->args[0]));
 
-    /* Give up the copy after a command that cannot be repeated with a token.
-     * For example, SELECT would change the connection. */
+    /* Stop recording the transaction after a command that cannot be repeated
+     * with a token. For example, SELECT would change the connection. */
     if (q->is_incomplete || reply->type != REDIS_REPLY_STATUS || c == NULL ||
         (c->flags & (COMMAND_LOCAL | COMMAND_NO_TRIAL)) != 0) {
         q->is_incomplete = true;

@@ -1,5 +1,6 @@
 /* A copy of the commands between MULTI and EXEC, so that the transaction can be
- * sent again with a token. The node bounds its size. Pure. */
+ * sent again with a ONCE token. The copy needs no size limit of its own,
+ * because the node limits the size of a transaction. */
 #ifndef CLI_SHELL_QUEUE_H
 #define CLI_SHELL_QUEUE_H
 
@@ -15,8 +16,8 @@ struct shell_queue {
     bool is_incomplete;
 };
 
-/* Copy a command to which the node has given this reply. command->sizes must be
- * set. */
+/* Add a command to the copy if the node's `reply` shows that it was queued.
+ * Otherwise the copy becomes unusable. command->sizes must be set. */
 void shell_queue_add(struct shell_queue *q, const struct request *command,
                      const redisReply *reply);
 /* Return true if the queue holds a complete transaction with a write, which can

@@ -28,10 +28,11 @@ static const char unknown_form[] =
 struct parts {
     int year, month, day, days_back;
     int hour, is_pm;
-    int is_dst; /* by the name of the local zone */
+    /* Set if the text names the local zone, such as CET (0) or CEST (1). */
+    int is_dst;
     int minute, second, ms;
     bool has_weekday, has_zone;
-    int zone_s; /* east of UTC */
+    int zone_s; /* the offset of the zone in seconds, positive east of UTC */
 };
 
 uint64_t moment_now_ms(void)
@@ -152,7 +153,7 @@ static bool take_digits(const char **at, struct parts *p)
                   : n <= 2 && p->day == UNSET && take_number(at, 1, 2, &p->day);
 }
 
-/* +01, +0100 or +01:00; also after "UTC". */
+/* Take an offset such as +01, +0100 or +01:00, which may follow "UTC". */
 static bool take_zone(const char **at, struct parts *p)
 {
     int sign = *(*at)++ == '-' ? -1 : 1, hours, minutes = 0;
@@ -168,7 +169,8 @@ static bool take_zone(const char **at, struct parts *p)
     return ok && count_digits(*at) == 0;
 }
 
-/* The position of a name that begins with the word, from 1; 0: none. */
+/* Find the name that begins with the word, which needs at least three letters.
+ * Returns its position counted from 1, or 0 if there is none. */
 static int find_name(struct bytes word, const char *const *names, int n)
 {
     for (int i = 0; i < n && word.size >= 3; i++) {
