@@ -78,7 +78,7 @@ int copy_check(struct move *m, int fd, uint64_t *n_keys)
         if (c.key.excess != NULL && n_refused++ < NAMED_MAX) {
             progress_note(c.progress,
                           "import: cannot move key '%s' of database %" PRIu64
-                          ": a node takes no %s",
+                          ": ConcordKV does not support %s",
                           err_escape(shown, sizeof(shown), c.key.key.data,
                                      c.key.key.size),
                           c.key.db, c.key.excess);

@@ -256,11 +256,13 @@ static bool node_takes(struct follower *f, uint32_t argc,
                    buffer_size(&error) - 3);
     } else if (c == NULL ||
                (c->flags & (COMMAND_TRIAL | COMMAND_IMPORTS)) != 0) {
-        (void)snprintf(text, sizeof(text), "a node lacks that command");
+        (void)snprintf(text, sizeof(text),
+                       "ConcordKV does not support that command");
     } else if (f->parsed.db >= STORE_DATABASES &&
                c->code != COMMAND_CODE_FLUSHALL &&
                c->code != COMMAND_CODE_SWAPDB) {
-        (void)snprintf(text, sizeof(text), "a node has the databases 0 to 15");
+        (void)snprintf(text, sizeof(text),
+                       "ConcordKV has only the databases 0 to 15");
     }
     buffer_close(&error);
     if (text[0] != '\0') {

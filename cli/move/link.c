@@ -136,7 +136,8 @@ static int send_words(struct link *l, const char *first, const char *second,
     redisFreeCommand(data);
     return rc != ERR_IO && (rc != 0 || written < size)
                ? conn_fail(&l->conn, ERR_IO, "cannot send to",
-                           "it reads nothing", &l->own.info)
+                           "it has stopped reading from the connection",
+                           &l->own.info)
                : rc;
 }
 
