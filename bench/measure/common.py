@@ -160,7 +160,7 @@ class Cluster:
 @contextlib.contextmanager
 def cluster(port: int, options: Words = (), client_options: Words = (), *,
             namespaces: bool = False, parent: Optional[Path] = None,
-            programs: Path = BIN) -> Iterator[Cluster]:
+            programs: Path = BIN, ids: Sequence[int] = NODES) -> Iterator[Cluster]:
     """Run a healthy cluster with its data in `parent`, by default $TMPDIR.
 
     The nodes use six ports from `port` on. With `namespaces`, node N runs in the network
@@ -169,14 +169,14 @@ def cluster(port: int, options: Words = (), client_options: Words = (), *,
     if not (programs / 'concordkv').exists():
         sys.exit(f'{programs}/concordkv is missing: run scripts/build')
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    hosts = {n: f'10.99.0.{n}' if namespaces else '127.0.0.1' for n in NODES}
-    peers = {n: f'{hosts[n]}:{port + 2 + n}' for n in NODES}
-    members = ','.join(f'{n}={peers[n]}' for n in NODES)
+    hosts = {n: f'10.99.0.{n}' if namespaces else '127.0.0.1' for n in ids}
+    peers = {n: f'{hosts[n]}:{port + 2 + n}' for n in ids}
+    members = ','.join(f'{n}={peers[n]}' for n in ids)
     made = Cluster(programs, client_options)
     with contextlib.ExitStack() as stack:
         folder = stack.enter_context(
             tempfile.TemporaryDirectory(prefix='concordkv-bench-', dir=parent))
-        for n in NODES:
+        for n in ids:
             node = Node(f'{hosts[n]}:{port - 1 + n}', Path(folder) / f'n{n}',
                         ('ip', 'netns', 'exec', f'node{n}') if namespaces else (),
                         (programs / 'concordkv', '--id', n, '--initial-cluster', members,
@@ -184,7 +184,7 @@ def cluster(port: int, options: Words = (), client_options: Words = (), *,
             stack.callback(node.kill)
             made.nodes.append(node)
         try:
-            made.ctl('wait-healthy', '--nodes', len(NODES))
+            made.ctl('wait-healthy', '--nodes', len(ids))
         except SystemExit:
             for node in made.nodes:
                 print(*node.log.read_text().splitlines()[-3:], sep='\n', file=sys.stderr)

@@ -118,10 +118,11 @@ def rates(args: argparse.Namespace) -> Results:
     return results
 
 
-def spread(args: argparse.Namespace) -> Results:
+def spread(args: argparse.Namespace, kinds: Sequence[str] = ('get', 'set'),
+           clients: Sequence[int] = (50, 256)) -> Results:
     results = new_results()
     measure_rate = COMPARE['measure_rate']
-    for kind, n, _ in itertools.product(('get', 'set'), (50, 256), range(min(3, args.rounds))):
+    for kind, n, _ in itertools.product(kinds, clients, range(min(3, args.rounds))):
         row = results[f'{kind.upper()}/s, {n} clients on all nodes']
         with contextlib.redirect_stdout(sys.stderr):
             row['redis'].append(measure_rate('redis', kind, n)['rate'])
