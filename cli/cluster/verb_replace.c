@@ -22,7 +22,7 @@ struct replacement {
     /* The address of the new node; NULL if the user gave none. */
     const char *address;
     struct member old; /* id 0: the old node is no longer a member */
-    struct member new;
+    struct member fresh;
     /* An earlier call had already finished the replacement. */
     bool was_complete;
 };
@@ -53,30 +53,31 @@ static const struct member *find_waiting(const struct replacement *r,
                                          bool has_waited)
 {
     const struct members *m = &r->call.members;
-    const struct member *new = NULL;
+    const struct member *fresh = NULL;
     if (r->address != NULL) {
         return members_at(m, r->address, true);
     }
     if (old != NULL) {
-        new = members_at(m, old->address, true);
+        fresh = members_at(m, old->address, true);
     }
-    if (new != NULL || (old != NULL && old->id != r->number)) {
-        return new;
+    if (fresh != NULL || (old != NULL && old->id != r->number)) {
+        return fresh;
     }
-    new = members_only_waiting(m, r->number);
+    fresh = members_only_waiting(m, r->number);
     /* Accept any waiting node, except if `old` is itself the new node of an
      * earlier replacement. Then the user is only repeating a finished
      * command. */
     const struct node_info *works =
         old != NULL ? member_call_node(&r->call, old->id) : NULL;
-    if (new == NULL && old != NULL &&has_waited && !member_is_learner(old) &&
+    if (fresh == NULL && old != NULL && has_waited && !member_is_learner(old) &&
         (works == NULL || !works->is_replacement)) {
-        new = members_only_waiting(m, 0);
+        fresh = members_only_waiting(m, 0);
         /* Skip an empty node with the number of another member: it waits to
          * replace that member. */
-        new = new != NULL &&members_find(m, new->id) == NULL ? new : NULL;
+        fresh =
+            fresh != NULL && members_find(m, fresh->id) == NULL ? fresh : NULL;
     }
-    return new;
+    return fresh;
 }
 
 /* Correct r->number if an earlier call has removed a member that release 0.2
@@ -106,17 +107,17 @@ static const struct member *find_added(const struct replacement *r,
                                        const struct member *old)
 {
     const struct members *m = &r->call.members;
-    const struct member *new = r->address != NULL
-                                   ? members_at(m, r->address, false)
-                               : old != NULL ? old
-                                             : members_successor(m, r->number);
+    const struct member *fresh =
+        r->address != NULL ? members_at(m, r->address, false)
+        : old != NULL      ? old
+                           : members_successor(m, r->number);
     const struct node_info *node =
-        new != NULL ? member_call_node(&r->call, new->id) : NULL;
+        fresh != NULL ? member_call_node(&r->call, fresh->id) : NULL;
     if (node == NULL) {
         return NULL;
     }
     bool is_new = r->address != NULL ? node->has_joined : node->is_replacement;
-    return new != old || is_new || member_is_learner(new) ? new : NULL;
+    return fresh != old || is_new || member_is_learner(fresh) ? fresh : NULL;
 }
 
 static int refuse_missing(struct replacement *r, const struct member *old)
@@ -137,12 +138,12 @@ static int refuse_missing(struct replacement *r, const struct member *old)
 }
 
 /* Return true if `old` is not the member to replace, but the placeholder that
- * an earlier call has added for `new`, which the leader has not reached yet. Do
- * not remove it: the leader may assign it to the new node at any moment. */
-static bool is_seat_of(const struct member *old, const struct member *new)
+ * an earlier call has added for `fresh`, which the leader has not reached yet.
+ * Do not remove it: the leader may assign it to the new node at any moment. */
+static bool is_seat_of(const struct member *old, const struct member *fresh)
 {
-    return member_is_unreached(old) &&
-           old->id == new->id &&strcmp(old->address, new->address) == 0;
+    return member_is_unreached(old) && old->id == fresh->id &&
+           strcmp(old->address, fresh->address) == 0;
 }
 
 static int find_nodes(struct replacement *r)
@@ -160,25 +161,26 @@ static int find_nodes(struct replacement *r)
         int64_t waited = clock_now_ms() - begin;
         bool is_late = clock_now_ms() + CLUSTER_NODE_MS >= c->deadline_ms;
         bool has_waited = waited >= MEMBERS_FIND_MS / 2 || is_late;
-        const struct member *new = find_waiting(r, old, has_waited);
-        new = new != NULL ? new : find_added(r, old);
+        const struct member *fresh = find_waiting(r, old, has_waited);
+        fresh = fresh != NULL ? fresh : find_added(r, old);
         /* The member looks replaced already. Wait a little before accepting
          * that, because another empty node may be starting to replace it
          * again. */
-        if (new != NULL &&new == old && strcmp(new->role, "voter") == 0 &&
-            r->address == NULL && !has_waited) {
+        if (fresh != NULL && fresh == old &&
+            strcmp(fresh->role, "voter") == 0 && r->address == NULL &&
+            !has_waited) {
             clock_pause(CLUSTER_POLL_MS, c->deadline_ms);
             continue;
         }
-        if (new != NULL) {
-            if (old == NULL && new->id != r->number) {
+        if (fresh != NULL) {
+            if (old == NULL && fresh->id != r->number) {
                 verb_fail(0,
                           "node %" PRIu64 " is not a member; continuing as "
                           "if an earlier call had removed it",
                           r->number);
             }
-            r->new = *new;
-            r->old = old != NULL && old != new && !is_seat_of(old, new)
+            r->fresh = *fresh;
+            r->old = old != NULL && old != fresh && !is_seat_of(old, fresh)
                          ? *old
                          : (struct member){0};
             return code;
@@ -217,41 +219,41 @@ static uint64_t find_outdated(const struct replacement *r)
 static int check_nodes(struct replacement *r)
 {
     const struct members *m = &r->call.members;
-    const struct member *namesake = members_find(m, r->new.id);
-    const struct member *there = members_at(m, r->new.address, false);
+    const struct member *namesake = members_find(m, r->fresh.id);
+    const struct member *there = members_at(m, r->fresh.address, false);
     const struct member *other =
         namesake != NULL && namesake->id != r->old.id ? namesake
         : there != NULL && there->id != r->old.id     ? there
                                                       : NULL;
     if (r->old.id != 0 && r->old.id != r->number &&
-        strcmp(r->old.address, r->new.address) != 0) {
+        strcmp(r->old.address, r->fresh.address) != 0) {
         err_set(&r->call.info, ERR_NOTFOUND,
                 "node %" PRIu64 " is not a member; if node %" PRIu64
                 " took its place, replace that node instead",
                 r->number, r->old.id);
         return EXIT_CODE_NOT_FOUND;
     }
-    if (member_is_waiting(&r->new) && other != NULL &&
+    if (member_is_waiting(&r->fresh) && other != NULL &&
         !member_is_unreached(other)) {
         err_set(&r->call.info, ERR_EXISTS,
                 "the empty node at %s has the id or address of node %" PRIu64
                 "; replace that node, or start the empty node with another id "
                 "and address",
-                r->new.address, other->id);
+                r->fresh.address, other->id);
         return EXIT_CODE_REFUSED;
     }
     /* The "new" node is already a voter. An earlier call may have been
      * interrupted, or the user may have given the address of an unrelated
      * voter. These look the same, so do not remove the old member. */
-    if (strcmp(r->new.role, "voter") == 0 && r->old.id != 0) {
+    if (strcmp(r->fresh.role, "voter") == 0 && r->old.id != 0) {
         err_set(&r->call.info, ERR_EXISTS,
                 "%s is node %" PRIu64
                 ", a voter already; if it is the new node, "
                 "run 'concordctl member remove %" PRIu64 "'",
-                r->new.address, r->new.id, r->old.id);
+                r->fresh.address, r->fresh.id, r->old.id);
         return EXIT_CODE_REFUSED;
     }
-    if (member_is_waiting(&r->new) && r->new.disk[0] != '\0' &&
+    if (member_is_waiting(&r->fresh) && r->fresh.disk[0] != '\0' &&
         find_outdated(r) != 0) {
         err_set(&r->call.info, ERR_VERSION,
                 "node %" PRIu64
@@ -282,13 +284,13 @@ static int replace(struct replacement *r)
     if (code != EXIT_CODE_OK) {
         return code;
     }
-    r->was_complete = r->old.id == 0 && strcmp(r->new.role, "voter") == 0;
+    r->was_complete = r->old.id == 0 && strcmp(r->fresh.role, "voter") == 0;
     /* Keep a working old voter until the new node has caught up, unless the new
      * node needs its number or address. Remove a dead one first, because it
      * would delay the promotion. */
-    bool keep_old =
-        r->old.id != r->new.id &&strcmp(r->old.address, r->new.address) != 0 &&
-        member_call_node(c, r->old.id) != NULL;
+    bool keep_old = r->old.id != r->fresh.id &&
+                    strcmp(r->old.address, r->fresh.address) != 0 &&
+                    member_call_node(c, r->old.id) != NULL;
     if (r->old.id != 0 && !keep_old) {
         code = remove_old(r);
     } else if (keep_old && c->members.leader_id == r->old.id) {
@@ -296,10 +298,10 @@ static int replace(struct replacement *r)
          * and so be unable to log the changes. */
         member_call_transfer(c);
     }
-    if (code == EXIT_CODE_OK && member_is_waiting(&r->new)) {
-        code = member_call_add(c, &r->new);
+    if (code == EXIT_CODE_OK && member_is_waiting(&r->fresh)) {
+        code = member_call_add(c, &r->fresh);
     }
-    code = code == EXIT_CODE_OK ? member_call_promote(c, r->new.id) : code;
+    code = code == EXIT_CODE_OK ? member_call_promote(c, r->fresh.id) : code;
     return code == EXIT_CODE_OK && keep_old ? remove_old(r) : code;
 }
 
@@ -321,17 +323,17 @@ int verb_member_replace(const struct invocation *in)
         struct json_writer w = json_writer(stdout);
         json_open(&w, NULL, '{');
         json_uint(&w, "removed", removed);
-        json_uint(&w, "added", r.new.id);
+        json_uint(&w, "added", r.fresh.id);
         json_int(&w, "waited_ms", clock_now_ms() - begin);
         json_close(&w, '}');
     } else if (code == EXIT_CODE_OK && r.was_complete) {
         printf("node %" PRIu64 " was replaced already: node %" PRIu64
                " is a working voter\n",
-               r.number, r.new.id);
+               r.number, r.fresh.id);
     } else if (code == EXIT_CODE_OK) {
         printf("node %" PRIu64 " has replaced node %" PRIu64 " after %" PRId64
                " ms\n",
-               r.new.id, removed, clock_now_ms() - begin);
+               r.fresh.id, removed, clock_now_ms() - begin);
     }
     return member_call_finish(&r.call, code);
 }

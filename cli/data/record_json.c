@@ -57,8 +57,8 @@ static int take_name(void *ctx, const unsigned char *name, size_t size)
         }
     }
     err_set(p->info, ERR_INVALID,
-            "unknown member \"%s\"; use key, value, key_base64, value_base64 "
-            "or expire_at_ms",
+            "unknown member \"%s\"; use key, value, key_base64, value_base64, "
+            "expire_at_ms, type or db",
             err_escape(shown, sizeof(shown), name, size));
     return 0;
 }

@@ -94,8 +94,8 @@ int protection_check(const struct config *config, bool has_password,
     unsigned dropped = before & ~now;
     if (dropped != 0 && !may_drop) {
         return err_set(info, ERR_INVALID,
-                       "the data was last served with %.100s; set that again, "
-                       "or start once with --allow-unprotected yes",
+                       "the data was last served with %.100s; start with these "
+                       "options, or once with --allow-unprotected yes",
                        join(dropped, true, ", ", text));
     }
     if (dropped != 0) {
