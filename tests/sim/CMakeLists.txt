@@ -22,7 +22,7 @@ add_library(sim STATIC sim.c sim_node.c sim_node_io.c sim_node_pause.c sim_net.c
             sim_failpoint.c sim_fault.c sim_cover.c sim_plan.c sim_lives.c
             sim_daemon.c sim_transport.c sim_restore.c sim_model.c
             sim_collection.c sim_collection_draw.c sim_queue.c sim_worker.c
-            sim_gateway.c sim_user.c)
+            sim_gateway.c sim_user.c sim_refusal.c)
 # sim_disk after the layers and before util: it implements util/file.h.
 target_link_libraries(sim PUBLIC bench_check cli_backup gateway_logic node_daemon
                       sim_disk)
@@ -30,6 +30,10 @@ target_link_libraries(sim PUBLIC bench_check cli_backup gateway_logic node_daemo
 foreach(name getrandom getentropy inspect_is_dir)
   target_link_options(sim PUBLIC
                       LINKER:--wrap=${name},--defsym=__wrap_${name}=sim_${name})
+endforeach()
+# sim_refusal.c observes these.
+foreach(name replica_propose proposals_replace oom_refuses)
+  target_link_options(sim PUBLIC LINKER:--wrap=${name})
 endforeach()
 add_executable(sim_run sim_run.c)
 target_link_libraries(sim_run PRIVATE sim)

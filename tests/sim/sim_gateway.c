@@ -318,6 +318,7 @@ void sim_gateway_open(struct sim *sim)
         (void)gateway_add_endpoint(g->gateway, address);
     }
     sim_users_open(g);
+    sim_refusals_observe(g);
     disturb(g, 0, 0);
     sim_gateway_flush(g);
 }
@@ -362,6 +363,7 @@ void sim_gateway_close(struct sim *sim)
     if (g == NULL) {
         return;
     }
+    sim_refusals_observe(NULL);
     if (g->gateway != NULL) {
         sim_users_close(g);
         gateway_free(g->gateway);

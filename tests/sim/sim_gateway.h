@@ -35,6 +35,7 @@ struct sim_user_step {
     unsigned kind;
     int64_t number;
     uint64_t sent_us;
+    bool was_refused; /* see sim_refusal.c */
 };
 
 struct sim_user {
@@ -64,6 +65,7 @@ struct sim_gateway {
     uint64_t n_replies;
     int64_t n_jobs, published;
     bool may_lose_jobs;
+    uint64_t aborted_us; /* when a node last refused to queue a command */
     uint8_t jobs[SIM_USER_JOBS_MAX]; /* see sim_user.c */
 };
 
@@ -75,6 +77,9 @@ void sim_gateway_node_down(struct sim_node *n);
 void sim_gateway_close(struct sim *sim);
 /* Call it after each input. */
 void sim_gateway_flush(struct sim_gateway *g);
+
+/* Set was_refused and aborted_us for this gateway; NULL: for none. */
+void sim_refusals_observe(struct sim_gateway *g);
 
 void sim_users_open(struct sim_gateway *g);
 /* For gateway_io.serve. */

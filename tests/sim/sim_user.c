@@ -84,7 +84,7 @@ static void wake(struct sim_user *u, uint64_t delay_us_max)
 
 static void add(struct sim_user *u, enum kind kind, int64_t number)
 {
-    u->steps[u->n_steps++] = (struct sim_user_step){kind, number, 0};
+    u->steps[u->n_steps++] = (struct sim_user_step){kind, number, 0, false};
 }
 
 static void add_work(struct sim_user *u)
@@ -202,6 +202,12 @@ static bool has_text(struct bytes reply, const char *text)
     return memmem(reply.data, reply.size, text, strlen(text)) != NULL;
 }
 
+static bool is_exec(const struct sim_user_step *step)
+{
+    return step->kind == EXEC || step->kind == EXEC_WATCHED ||
+           step->kind == EXEC_BROKEN;
+}
+
 /* A full disk, a limit and SCRIPT KILL refuse writes also without a gateway. */
 static bool take_error(struct sim_user *u, const struct sim_user_step *step,
                        struct bytes reply)
@@ -223,16 +229,14 @@ static bool take_error(struct sim_user *u, const struct sim_user_step *step,
     } else if (may_have_run && step->kind != JOB && step->kind != NOTIFY) {
         u->high[u->db]++;
     }
-    /* So does a leader that a hostile network has deprived of one of them. */
-    if (g->sim->net.stats.n_dropped + g->sim->net.stats.n_reordered > 0 &&
-        has_text(reply, "a node refused the write")) {
-        return true;
+    if (has_text(reply, "a node refused the write")) {
+        return step->was_refused ||
+               (is_exec(step) && g->aborted_us >= u->steps[0].sent_us);
     }
     return g->may_fail || has_text(reply, "SCRIPT KILL") ||
            (g->sim->faults.n_refusing > 0 &&
             (has_text(reply, "NOSPACE") || has_text(reply, "OOM") ||
-             has_text(reply, "(limit ") || has_text(reply, "EXECABORT") ||
-             has_text(reply, "a node refused the write")));
+             has_text(reply, "(limit ") || has_text(reply, "EXECABORT")));
 }
 
 static bool take_count(struct sim_user *u, int64_t n, bool is_write)

@@ -1,0 +1,97 @@
+/* Records which writes of the gateway's users a node has refused, as for its
+ * memory limit or by SCRIPT KILL. If a failover loses that error, the gateway
+ * may answer with -CLUSTERDOWN. It may do so for no other write.
+ *
+ * The linker passes the three functions that refuse writes through this file. */
+#include "tests/sim/sim_gateway.h"
+
+#include "gateway/logic/private.h"
+#include "node/replica/state.h"
+#include "node/session/forward_leader.h"
+
+static struct sim_gateway *observed; /* NULL: the run has no gateway */
+
+void sim_refusals_observe(struct sim_gateway *g)
+{
+    observed = g;
+}
+
+/* The unanswered steps of a user are the calls of its client, in order. */
+static void mark_write(const void *payload, uint32_t size)
+{
+    struct proposal p;
+
+    if (proposal_decode(payload, size, &p) != 0) {
+        return;
+    }
+    for (unsigned i = 0; i < SIM_USERS && p.stamp.session != 0; i++) {
+        struct sim_user *u = &observed->users[i];
+        struct sim_user_step *step = &u->steps[u->n_answered];
+
+        for (const struct call *call =
+                 u->caller != NULL ? caller_first(u->caller) : NULL;
+             call != NULL; call = call_after(call), step++) {
+            step->was_refused |= p.kind != PROPOSAL_SESSION &&
+                                 call->sequence == p.stamp.sequence;
+        }
+    }
+    proposal_clear(&p);
+}
+
+/* ---- before the leader's queue ---- */
+
+int __real_replica_propose(struct replica *r, uint64_t term, void *payload,
+                           uint32_t size);
+int __wrap_replica_propose(struct replica *r, uint64_t term, void *payload,
+                           uint32_t size);
+int __wrap_replica_propose(struct replica *r, uint64_t term, void *payload,
+                           uint32_t size)
+{
+    int rv = __real_replica_propose(r, term, payload, size);
+
+    if (observed != NULL && forward_is_final(rv)) {
+        mark_write(payload, size);
+    }
+    return rv;
+}
+
+/* ---- in a trial ---- */
+
+void __real_proposals_replace(struct replica *r, size_t i,
+                              struct pending_proposal result);
+void __wrap_proposals_replace(struct replica *r, size_t i,
+                              struct pending_proposal result);
+void __wrap_proposals_replace(struct replica *r, size_t i,
+                              struct pending_proposal result)
+{
+    struct proposal p;
+
+    if (observed != NULL &&
+        proposal_decode(result.block, result.size, &p) == 0) {
+        if (p.kind == PROPOSAL_EFFECTS &&
+            bytes_starts(p.effects.reply, bytes_of("-")) &&
+            !bytes_starts(p.effects.reply, bytes_of("-CLUSTERDOWN "))) {
+            mark_write(r->proposals.pending[i].block,
+                       r->proposals.pending[i].size);
+        }
+        proposal_clear(&p);
+    }
+    __real_proposals_replace(r, i, result);
+}
+
+/* ---- after MULTI ---- */
+
+bool __real_oom_refuses(const struct oom_memory *memory,
+                        const struct oom_demand *demand);
+bool __wrap_oom_refuses(const struct oom_memory *memory,
+                        const struct oom_demand *demand);
+bool __wrap_oom_refuses(const struct oom_memory *memory,
+                        const struct oom_demand *demand)
+{
+    bool refuses = __real_oom_refuses(memory, demand);
+
+    if (observed != NULL && refuses && demand->step == OOM_QUEUE) {
+        observed->aborted_us = observed->sim->clock.now_us;
+    }
+    return refuses;
+}
