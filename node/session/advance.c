@@ -192,15 +192,14 @@ void advance_all(struct core *s)
 void session_drop_requests(struct session *session)
 {
     struct core *s = session->core;
+    /* A gateway that has lost its link sends the writes again. Sent again from
+     * here too, they could run out of order. */
+    bool has_lost_link = session->relay != NULL && !session->relay->has_left;
     struct request *r;
     while ((r = session_first(session)) != NULL) {
-        if (r->state == REQUEST_WRITING && forward_may_run(s, r->write_id)) {
-            /* If the client's gateway will send this write again through
-             * another connection, withdraw it. Sent again from here too, it
-             * could run out of order. */
-            bool is_repeated =
-                session->relay != NULL && !session->relay->has_left;
-            (is_repeated ? forward_withdraw : forward_orphan)(s, r->write_id);
+        if (r->state == REQUEST_WRITING && forward_may_run(s, r->write_id) &&
+            !has_lost_link) {
+            forward_orphan(s, r->write_id);
             request_abandon(r);
             continue;
         }

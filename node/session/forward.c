@@ -48,7 +48,7 @@ static void start_epoch(struct core *s)
         id -= UINT32_MAX;
     }
     s->forward.first_id = s->forward.next_id = s->forward.end_id = id;
-    s->forward.orphan_id = 0;
+    s->forward.orphan_id = s->forward.stamped_id = 0;
 }
 
 void forward_init(struct core *s, forward_settle_cb *settle)
@@ -194,6 +194,7 @@ int forward_add(struct core *s, struct request *request, struct proposal *p)
     }
     if (request->stamp.session != 0) {
         p->stamp = request->stamp;
+        s->forward.stamped_id = s->forward.end_id;
     }
     if (p->level <= LEVEL_MIN) {
         p->level =
@@ -407,6 +408,22 @@ static bool forward_next(struct core *s)
     return true;
 }
 
+/* Whether this node has given up an earlier request of the same client of a
+ * gateway. The gateway repeats that request, so the write must not pass it. */
+static bool follows_gap(const struct write *w)
+{
+    const struct session *session = w->request->session;
+    return session != NULL && session->relay != NULL && session->stranded;
+}
+
+static void leave_to_gateway(struct core *s, uint64_t id)
+{
+    struct request *request = slot(s, id)->request;
+    (void)forward_remove(s, id);
+    session_refuse_reads_before(request);
+    request_error(request, "UNKNOWN the link of the gateway has ended");
+}
+
 void forward_dispatch(struct core *s)
 {
     bool leading, more = true;
@@ -441,6 +458,8 @@ void forward_dispatch(struct core *s)
             s->forward.next_id++;
         } else if (w->withdrawn && w->n_out == 0) {
             forward_withdraw(s, s->forward.next_id);
+        } else if (follows_gap(w)) {
+            leave_to_gateway(s, s->forward.next_id);
         } else {
             more = leading ? propose_next(s, clock_ms) : forward_next(s);
         }
@@ -672,8 +691,12 @@ static void receive_refusal(struct core *s, const struct wire_message *m)
      * Sending again from here would overtake earlier writes that were also sent
      * again and will be refused too. */
     if (w->n_in_flight == 0 && id < s->forward.next_id) {
-        /* The writes sent after it are refused too, see forward_receive. */
-        send_from(s, id);
+        /* The writes sent after it are refused too, see forward_receive. A
+         * leader with a full queue may have dropped an earlier refusal. No
+         * write of a gateway may be skipped for that, so all are sent again. */
+        send_from(s, s->forward.stamped_id >= s->forward.first_id
+                         ? s->forward.first_id
+                         : id);
         s->forward.window_bytes /= 2;
         if (s->forward.window_bytes < FORWARD_WINDOW_MIN) {
             s->forward.window_bytes = FORWARD_WINDOW_MIN;

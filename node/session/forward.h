@@ -59,6 +59,7 @@ struct forward {
     /* Highest id of a write that no client waits for but that may still be
      * executed; 0: none. */
     uint64_t orphan_id;
+    uint64_t stamped_id; /* id of the latest write of a gateway; 0: none */
     /* A write waits because the low 32 bits of the ids are used up. New ids
      * begin when the ring is empty. */
     bool id_wait;

@@ -16,7 +16,10 @@ static void expire(struct request *r)
     if (r->session != NULL && !core_can_serve(s)) {
         session_set_stranded(r->session);
     }
-    if (r->state != REQUEST_WRITING || forward_recall(s, r->write_id)) {
+    /* A write of a gateway stays in the leader's queue: the later writes of its
+     * client must not run without it. */
+    if (r->state != REQUEST_WRITING ||
+        (r->stamp.session == 0 && forward_recall(s, r->write_id))) {
         request_expire(r);
         return;
     }
