@@ -56,6 +56,7 @@ void sim_open(struct sim *sim, const struct sim_options *options)
     sim_net_init(&sim->net, options->n_nodes, &sim->random, &sim->clock,
                  &hooks);
     sim->net.needs_admission = options->lives;
+    sim->net.keeps_forward_order = options->gateway;
     for (unsigned id = 1; id <= options->n_nodes; id++) {
         sim_node_init(&sim->nodes[id], sim, id);
     }

@@ -328,6 +328,12 @@ static void replay_later(struct sim_net *net, unsigned from, unsigned to,
         replay_due, net, r->number, 0);
 }
 
+static bool keeps_order(const struct sim_net *net, const void *message)
+{
+    return net->keeps_forward_order &&
+           *(const uint8_t *)message == WIRE_FORWARD;
+}
+
 /* Swap the last message with the one before it. */
 static void reorder(struct sim_net *net, struct sim_net_stream *s)
 {
@@ -339,7 +345,8 @@ static void reorder(struct sim_net *net, struct sim_net_stream *s)
     while (m != last && m->next != last) {
         m = m->next;
     }
-    if (m == last || m->block == NULL) {
+    if (m == last || m->block == NULL ||
+        (keeps_order(net, m->block) && keeps_order(net, block))) {
         return;
     }
     last->block = m->block;
@@ -389,7 +396,8 @@ bool sim_net_send(struct sim_net *net, unsigned from, unsigned to,
         sim_net_queued(net, from, to, frame->lane) > o->queue_bytes_max) {
         return false;
     }
-    if (hostile && sim_random_chance(&net->random, o->drop_permille)) {
+    if (hostile && sim_random_chance(&net->random, o->drop_permille) &&
+        !keeps_order(net, frame->head)) {
         net->stats.n_dropped++;
         return true;
     }

@@ -13,7 +13,9 @@
  * power failure (silence). The hostile mode drops, duplicates and reorders
  * single messages of the main lane: more than TCP does, less than Raft
  * tolerates. Forwarded writes are dropped and overtaken but never duplicated,
- * because their "at most once" relies on the ordered connection. */
+ * because their "at most once" relies on the ordered connection. A gateway
+ * also relies on it for the order of a client's writes, so with
+ * keeps_forward_order they are neither dropped nor overtaken. */
 #ifndef TESTS_SIM_SIM_NET_H
 #define TESTS_SIM_SIM_NET_H
 
@@ -86,6 +88,7 @@ struct sim_net {
     struct sim_clock *clock;
     struct sim_net_hooks hooks;
     struct sim_net_options options;
+    bool keeps_forward_order;
     struct sim_net_stats stats;
     struct sim_net_replay *replays;
     uint64_t n_replays;
