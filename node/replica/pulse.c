@@ -172,6 +172,16 @@ static bool has_pulses(const struct replica *r)
            replica_is_voter(r, r->options.id);
 }
 
+uint64_t replica_leader_silence_ms(struct replica *r)
+{
+    const struct replica_peer *leader =
+        has_pulses(r) ? replica_find_peer(r, replica_leader(r)) : NULL;
+
+    return leader != NULL && leader->link.heard_ms != 0
+               ? replica_now(r) - leader->link.heard_ms
+               : 0;
+}
+
 static void add_gap(struct pulse *p, uint64_t now, uint64_t ms)
 {
     uint64_t minute = now / MINUTE_MS;

@@ -341,6 +341,8 @@ bool replica_is_behind(const struct replica *r);
 /* The silence that this node tolerates for a large entry or long work in
  * progress; 0: there is none. */
 uint64_t replica_grace_ms(const struct replica *r);
+/* The time since this voter has heard from its leader; 0: it follows none. */
+uint64_t replica_leader_silence_ms(struct replica *r);
 /* Clock that a leader writes into an entry (expiry.h). */
 uint64_t replica_leader_clock(struct replica *r);
 void replica_log_stats(struct replica *r, struct raftlog_stats *out);

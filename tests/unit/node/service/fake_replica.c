@@ -289,6 +289,12 @@ uint64_t replica_grace_ms(const struct replica *r)
     return r->grace_ms;
 }
 
+uint64_t replica_leader_silence_ms(struct replica *r)
+{
+    (void)r;
+    return 0;
+}
+
 struct oom_memory replica_memory(const struct replica *r)
 {
     return (struct oom_memory){.max = 1, .used = r->over_memory ? 2 : 0};
