@@ -273,6 +273,11 @@ struct kill_filter {
 
 static bool is_meant(const struct session *at, const struct kill_filter *f)
 {
+    /* Closing the link of a gateway would only move its clients to a new link,
+     * and so hide them from this command. */
+    if (at->carried != NULL && f->id == 0 && f->address.data == NULL) {
+        return false;
+    }
     return (f->id == 0 || (uint64_t)f->id == client_id(at)) &&
            (f->address.data == NULL || bytes_is(f->address, at->address)) &&
            (f->local.data == NULL || bytes_is(f->local, at->local)) &&
