@@ -7,6 +7,8 @@
 #include <cmocka.h>
 
 #include "node/command/proposal.h"
+#include "node/resp/resp.h"
+#include "tests/lib/golden.h"
 #include "util/block.h"
 
 static struct store *store;
@@ -116,6 +118,81 @@ static void test_stamp_sessions_above_the_limit_are_rejected(void **state)
     open_as(UINT64_MAX, "other", "+OK");
 }
 
+/* ---- golden files ---- */
+
+/* Compare the entry with its file, and apply it. */
+static void apply_golden(const char *name, struct proposal p,
+                         const char *expected)
+{
+    uint32_t size;
+    void *block;
+
+    p.level = LEVEL_4;
+    p.origin = 3;
+    p.request_id = 7;
+    p.clock_ms = now_ms;
+    block = proposal_encode(&p, &size);
+    golden_check(__FILE__, name, block, size);
+    block_unref(block);
+    apply(p, expected);
+}
+
+/* store_visit_cb */
+static bool print_item(void *out, struct store_item *item)
+{
+    resp_bulk(out, store_item_key(item).data, store_item_key(item).size);
+    resp_bulk(out, store_item_value(item).data, store_item_value(item).size);
+    resp_integer(out, (int64_t)store_item_expire_ms(item));
+    return true;
+}
+
+/* Snapshots and state hashes have the items, so they are a format too. */
+static void test_stamp_golden_entries_give_golden_items(void **state)
+{
+    const uint64_t id = 0x0102030405060708;
+    struct bytes argv[] = {bytes_of("INCR"), bytes_of("k")};
+    struct buffer effects = {0}, items = {0};
+
+    (void)state;
+    apply_golden("proposal-v3-session-open",
+                 (struct proposal){.kind = PROPOSAL_SESSION,
+                                   .stamp = {id, 1, 200, 0, 0},
+                                   .change = {STAMP_OPEN, bytes_of("app")}},
+                 "+OK");
+    apply_golden(
+        "proposal-v3-stamped-incr",
+        (struct proposal){.kind = PROPOSAL_COMMAND,
+                          .stamp = {id, 300, 200, 1, STAMP_LAST | STAMP_BRIEF},
+                          .code = COMMAND_CODE_INCR,
+                          .argc = 2,
+                          .argv = argv},
+        ":1");
+    effect_put(&effects, &(struct effect){.kind = EFFECT_KEEP_REPLY,
+                                          .stamp = {id, 301, 200, 260, 0}});
+    apply_golden("proposal-v3-stamped-effects",
+                 (struct proposal){.kind = PROPOSAL_EFFECTS,
+                                   .effects = {.reply = bytes_of(":5\r\n"),
+                                               .list = buffer_bytes(&effects)}},
+                 ":5");
+    now_ms += 1000;
+    apply_golden("proposal-v3-session-renew",
+                 (struct proposal){.kind = PROPOSAL_SESSION,
+                                   .stamp = {id, 301, 201, 0, 0},
+                                   .change = {STAMP_RENEW, bytes_of("\2")}},
+                 "+OK");
+    store_visit(store, STORE_TOKENS, bytes_of(""), print_item, &items);
+    golden_check(__FILE__, "stamp-v1-items", buffer_data(&items),
+                 buffer_size(&items));
+    apply_golden("proposal-v3-session-close",
+                 (struct proposal){.kind = PROPOSAL_SESSION,
+                                   .stamp = {id, 302, 201, 0, 0},
+                                   .change = {.kind = STAMP_CLOSE}},
+                 "+OK");
+    assert_false(stamp_any(store));
+    buffer_close(&effects);
+    buffer_close(&items);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -123,6 +200,7 @@ int main(void)
         TEST(test_stamp_of_an_old_epoch_is_rejected),
         TEST(test_stamp_session_of_a_dead_gateway_expires),
         TEST(test_stamp_sessions_above_the_limit_are_rejected),
+        TEST(test_stamp_golden_entries_give_golden_items),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
