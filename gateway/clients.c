@@ -27,10 +27,13 @@ enum {
 struct client {
     struct outlet outlet; /* first */
     struct daemon *daemon;
-    struct caller *caller; /* NULL: it lingers */
-    struct list_link link; /* those that linger come first */
+    struct caller *caller; /* NULL: finished; see LINGER_MS */
+    struct list_link link; /* finished clients are first in the list */
     bool is_reading, has_eof;
-    uint64_t linger_ms; /* its end */
+    /* The socket has failed. The requests that have arrived still run, and
+     * their replies are dropped. */
+    bool is_broken;
+    uint64_t linger_ms; /* when a finished client is closed */
 };
 
 static void closed(uv_handle_t *handle)
@@ -66,8 +69,9 @@ static void read_done(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
     if (n > 0 && c->caller != NULL) {
         caller_input(c->caller,
                      (struct bytes){(const uint8_t *)buf->base, (size_t)n});
-    } else if (n == UV_EOF && c->caller != NULL) {
+    } else if (n < 0 && c->caller != NULL) {
         c->has_eof = true;
+        c->is_broken |= n != UV_EOF;
         caller_end_input(c->caller);
     } else if (n < 0) {
         client_close(c);
@@ -107,14 +111,18 @@ static void linger(struct client *c)
 void clients_serve(void *client)
 {
     struct client *c = client;
-    int rc = outlet_write(&c->outlet, caller_output(c->caller));
-    bool is_empty = buffer_size(caller_output(c->caller)) == 0;
+    struct buffer *output = caller_output(c->caller);
 
+    if (c->is_broken || outlet_write(&c->outlet, output) != 0) {
+        c->is_broken = true;
+        buffer_clear(output);
+    }
     caller_consumed(c->caller);
-    if (rc != 0 || set_reading(c, caller_wants_input(c->caller)) != 0 ||
-        caller_is_evicted(c->caller)) {
+    if (set_reading(c, caller_wants_input(c->caller)) != 0 ||
+        caller_is_evicted(c->caller) ||
+        (caller_is_finished(c->caller) && c->is_broken)) {
         client_close(c);
-    } else if (caller_is_finished(c->caller) && is_empty &&
+    } else if (caller_is_finished(c->caller) && buffer_size(output) == 0 &&
                c->outlet.chunk == NULL) {
         linger(c);
     }
@@ -122,11 +130,10 @@ void clients_serve(void *client)
 
 static void drained(void *client, int status)
 {
-    if (status != 0) {
-        client_close(client);
-    } else {
-        clients_serve(client);
-    }
+    struct client *c = client;
+
+    c->is_broken |= status != 0;
+    clients_serve(c);
 }
 
 void clients_timer(struct daemon *d)
@@ -152,8 +159,8 @@ void clients_close_all(struct daemon *d)
 
 /* ---- new clients ---- */
 
-/* Takes ownership of ssl. listener: unless there is ssl. libuv treats the
- * connection of a Unix socket as one of TCP, if it gets no options of TCP. */
+/* Accept a client from the listener, or take ownership of ssl and its socket. A
+ * client of the Unix socket gets a uv_tcp_t too, but no options of TCP. */
 static void accept_client(struct daemon *d, uv_stream_t *listener, SSL *ssl)
 {
     static const char full[] = "-ERR max number of clients reached\r\n";
@@ -249,14 +256,17 @@ static int listen_unix(struct daemon *d, const char *path,
     d->unix_socket.data = d;
     d->has_unix_socket = true;
     rc = uv_pipe_bind(&d->unix_socket, path);
-    /* As a port on loopback, it is open to all who can reach its directory. */
+    /* Allow all local users, as a port on loopback does. The permissions of the
+     * directory can restrict that. */
     rc = rc != 0 ? rc
                  : uv_pipe_chmod(&d->unix_socket, UV_READABLE | UV_WRITABLE);
     rc = rc != 0 ? rc
                  : uv_listen((uv_stream_t *)&d->unix_socket, BACKLOG,
                              incoming_unix);
-    return rc != 0 ? err_set(info, ERR_IO, "cannot listen on %s: %s", path,
-                             uv_strerror(rc))
+    /* libuv reports a missing directory as UV_EACCES. */
+    return rc != 0 ? err_set(info, ERR_IO, "cannot listen on %s: %s%s", path,
+                             uv_strerror(rc),
+                             rc == UV_EACCES ? ", or no such directory" : "")
                    : 0;
 }
 
@@ -267,16 +277,14 @@ static int listen_tcp(struct daemon *d, struct err_info *info)
     int rc;
 
     if (o->tls_cert_file[0] == '\0') {
-        return listen_start(&d->listener, o->listen, "--listen", incoming,
-                            info);
+        return listen_start(&d->listener, o->listen, "listen", incoming, info);
     }
     rc = tls_open(&(struct tls_files){.cert = o->tls_cert_file,
                                       .key = o->tls_key_file,
                                       .client_ca = o->tls_client_ca_file},
                   &d->tls, info);
-    rc = rc != 0
-             ? rc
-             : listen_start(&d->listener, o->listen, "--listen", NULL, info);
+    rc = rc != 0 ? rc
+                 : listen_start(&d->listener, o->listen, "listen", NULL, info);
     return rc != 0 ? rc
                    : acceptor_start(&d->listener,
                                     &(struct acceptor_options){
@@ -285,7 +293,8 @@ static int listen_tcp(struct daemon *d, struct err_info *info)
                                     &d->acceptor, info);
 }
 
-/* Clients must not take the descriptors that a failover needs. */
+/* Raise the limit of open files. If it stays too low, lower max_clients, so
+ * that descriptors remain for the connections to the nodes. */
 static void limit_clients(struct daemon *d)
 {
     struct rlimit limit;
@@ -321,7 +330,7 @@ int clients_listen(struct daemon *d, struct err_info *info)
 
 static void listener_closed(void *daemon)
 {
-    (void)daemon; /* it outlives the loop */
+    (void)daemon; /* nothing to free: the daemon is static */
 }
 
 void clients_stop_accepting(struct daemon *d)

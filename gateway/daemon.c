@@ -59,7 +59,7 @@ static void flush(uv_prepare_t *prepare)
     }
 }
 
-/* A second signal ends the wait. */
+/* Begin a clean stop. A second signal stops the gateway at once. */
 static void signaled(uv_signal_t *signal, int number)
 {
     struct daemon *d = signal->data;

@@ -23,7 +23,7 @@ struct daemon {
     uv_prepare_t flush;
     uv_timer_t timer;
     uv_signal_t signals[2];
-    uint64_t timer_ms; /* for which the timer is set; 0: it is not */
+    uint64_t timer_ms; /* when the timer fires; 0: it is not set */
     uint64_t stop_ms;  /* the time limit of the stop; 0: running */
     struct http *http; /* or NULL */
     /* clients.c */
@@ -53,12 +53,13 @@ struct outlet {
     struct stream stream; /* first; tcp.data is the owner */
     uv_write_t write;
     uint8_t *chunk; /* being written; or NULL */
-    /* More can be written, or the stream has failed with this code. */
+    /* Called when more can be written. status: 0, or the error of the stream.
+     */
     void (*drained)(void *owner, int status);
 };
 
-/* Consume what the socket takes, and one more chunk. Returns 0 or a code of
- * libuv. */
+/* Write and consume data until the socket is full, and then begin to write one
+ * more chunk asynchronously. Returns 0 or an error code of libuv. */
 int outlet_write(struct outlet *o, struct buffer *data);
 
 /* ---- clients.c ---- */
@@ -67,7 +68,7 @@ int outlet_write(struct outlet *o, struct buffer *data);
 int clients_listen(struct daemon *d, struct err_info *info);
 void clients_stop_accepting(struct daemon *d);
 void clients_close_all(struct daemon *d);
-/* Close the clients that have not ended their side in time. */
+/* Close the finished clients that have not closed their socket in time. */
 void clients_timer(struct daemon *d);
 /* For gateway_io. */
 void clients_serve(void *client);

@@ -27,7 +27,7 @@ struct option {
 
 static const struct option table[] = {
     TEXT("endpoints", endpoints, "host:port,...", "",
-         "Client addresses of some nodes; the others are found. Required."),
+         "Find the cluster at these client addresses of nodes. Required."),
     TEXT("listen", listen, "host:port", "127.0.0.1:6379",
          "Accept clients on this address. Empty disables."),
     TEXT("unix-socket", unix_socket, "path", "",
@@ -37,11 +37,12 @@ static const struct option table[] = {
     NUMBER("wait-ms", wait_ms, "ms", "10000", VALUE_MS, 100, 300000,
            "Fail a request that no node has served for this long."),
     NUMBER("max-clients", max_clients, "n", "10000", VALUE_NUMBER, 1,
-           GATEWAY_CLIENTS_MAX, "Refuse further clients at this number."),
+           GATEWAY_CLIENTS_MAX,
+           "Refuse new clients while this many are connected."),
     NUMBER("memory-max", memory_max, "size", "1GiB", VALUE_SIZE, 1 << 20,
            UINT64_C(1) << 40,
-           "Above these bytes of requests and replies, close the largest "
-           "client."),
+           "Close the largest client while requests and replies exceed this "
+           "size."),
     TEXT("log-level", log_level, LEVELS, "info",
          "Write the events of at least this level to stderr."),
     TEXT("tls-cert-file", tls_cert_file, "path", "",

@@ -1,4 +1,5 @@
-/* Writes a buffer to a stream, at once as far as the socket takes it. */
+/* Writes a buffer to a stream: directly while the socket has space, and then
+ * asynchronously in chunks. */
 #include "gateway/daemon.h"
 
 #include <stdlib.h>

@@ -23,19 +23,20 @@ static void put_metrics(const struct daemon *d, struct buffer *out)
         {"ready", "1 if requests can be served", unready(d) == NULL},
         {"clients", "Open connections of clients", s.n_clients},
         {"nodes", "Known addresses of nodes", s.n_nodes},
-        {"nodes_connected", "Those that answer", s.n_connected},
-        {"buffered_bytes", "What --memory-max limits", s.memory},
+        {"nodes_connected", "Nodes that answer", s.n_connected},
+        {"buffered_bytes", "Bytes of requests and replies; see --memory-max",
+         s.memory},
         {"connections_total", "Accepted clients", s.n_clients_total},
-        {"connections_refused_total", "Clients above --max-clients",
-         d->n_refused},
+        {"connections_refused_total",
+         "Clients refused because of --max-clients", d->n_refused},
         {"connections_closed_total", "Clients closed by the gateway or a node",
          s.n_closed},
         {"requests_total", "Requests of clients", s.n_requests},
-        {"failovers_total", "Moves of all clients to a new link",
+        {"failovers_total", "Moves of all clients to a new connection",
          s.n_failovers},
         {"requests_repeated_total", "Requests that were sent again",
          s.n_repeated},
-        {"replies_recovered_total", "Lost replies that the cluster had kept",
+        {"replies_recovered_total", "Lost replies that the cluster had stored",
          s.n_recovered},
         {"clusterdown_total", "Requests that failed without an effect",
          s.n_clusterdown},
@@ -77,6 +78,7 @@ static enum http_status page(void *ctx, const char *path, struct http_page *out)
 
 int pages_open(struct daemon *d, struct err_info *info)
 {
+    static const char name[] = "--http-listen";
     const struct http_options options = {page, d, HTTP_TIMEOUT_MS,
                                          HTTP_LOOP_PERCENT};
     int rc;
@@ -85,5 +87,11 @@ int pages_open(struct daemon *d, struct err_info *info)
         return 0;
     }
     rc = http_open(&d->loop, &options, &d->http, info);
-    return rc != 0 ? rc : http_listen(d->http, d->options->http_listen, info);
+    rc = rc != 0 ? rc : http_listen(d->http, d->options->http_listen, info);
+    /* The message names the option of a node. */
+    if (rc != 0 &&
+        strncmp(info->message, "--listen-http", sizeof name - 1) == 0) {
+        memcpy(info->message, name, sizeof name - 1);
+    }
+    return rc;
 }

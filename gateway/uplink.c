@@ -1,5 +1,5 @@
 /* The connections to the nodes: lookup, connect, TLS handshake, then a stream.
- * The logic limits the time of all steps, as it waits for a first answer. */
+ * No step has a timer: the logic closes a connection that stays silent. */
 #include "gateway/daemon.h"
 
 #include <errno.h>
@@ -89,7 +89,7 @@ void uplink_send(void *daemon, unsigned node)
     }
 }
 
-/* The next flush writes more. */
+/* Only report an error: the next flush writes the remaining output. */
 static void drained(void *uplink, int status)
 {
     if (status != 0) {
@@ -262,8 +262,12 @@ void uplink_connect(void *daemon, unsigned node, const char *address)
 
 static int unusable(const char *option, const char *path, struct err_info *info)
 {
+    unsigned long error = ERR_peek_error();
+
     return err_set(info, ERR_INVALID, "--%s: cannot use %.300s: %s", option,
-                   path, tls_failure(NULL));
+                   path,
+                   ERR_SYSTEM_ERROR(error) ? uv_strerror(-ERR_GET_REASON(error))
+                                           : tls_failure(NULL));
 }
 
 int uplinks_open(struct daemon *d, struct err_info *info)

@@ -1,4 +1,5 @@
-/* Decides what a request needs in order to be repeated safely. */
+/* Copies a request of a client into a call, and classifies it: whether it
+ * writes, blocks or changes the connection, and whether it may be repeated. */
 #include "gateway/logic/private.h"
 
 #include <stdlib.h>
@@ -133,22 +134,32 @@ static bool administers(const struct command *c, uint32_t argc,
             return false;
         }
     }
-    return (command_called_flags(c, argc, argv) & COMMAND_ADMIN) != 0;
+    return c->code != COMMAND_CODE_LASTSAVE &&
+           (command_called_flags(c, argc, argv) & COMMAND_ADMIN) != 0;
+}
+
+/* A node refuses invalid arguments without an entry, and so stores no reply. */
+static bool is_valid(const struct command *c, uint32_t argc,
+                     const struct bytes *argv)
+{
+    struct buffer error = {0};
+    bool passes = c->check == NULL || c->check(argc, argv, &error);
+
+    buffer_close(&error);
+    return passes;
 }
 
 static bool may_block(const struct command *c, uint32_t argc,
                       const struct bytes *argv)
 {
     struct blocking_call blocking;
-    struct buffer error = {0};
-    bool is_valid = c->check == NULL || c->check(argc, argv, &error);
 
-    buffer_close(&error);
-    return is_valid && (c->code == COMMAND_CODE_CHANGES ||
-                        blocking_describe(c, argc, argv, &blocking));
+    return is_valid(c, argc, argv) &&
+           (c->code == COMMAND_CODE_CHANGES ||
+            blocking_describe(c, argc, argv, &blocking));
 }
 
-/* The command behind ONCE decides whether it blocks. */
+/* Whether the command after ONCE and its token may block. */
 static bool once_may_block(uint32_t argc, const struct bytes *argv)
 {
     struct buffer error = {0};
@@ -178,11 +189,10 @@ static void classify_plain(struct call *call, uint32_t argc,
     call->is_blocking = ((c->categories & CATEGORY_BLOCKING) != 0 ||
                          c->code == COMMAND_CODE_CHANGES) &&
                         may_block(c, argc, argv);
-    call->holds_writes =
-        !call->is_write || call->is_blocking || c->code == COMMAND_CODE_SCRIPT;
-    if ((c->flags & COMMAND_LOCAL) != 0) {
-        call->is_single_try = administers(c, argc, argv);
-    }
+    call->holds_writes = !call->is_write || call->is_blocking ||
+                         c->code == COMMAND_CODE_SCRIPT ||
+                         !is_valid(c, argc, argv);
+    call->is_single_try = call->administers;
 }
 
 static void classify(struct call_context *x, struct call *call, uint32_t argc,
@@ -192,6 +202,8 @@ static void classify(struct call_context *x, struct call *call, uint32_t argc,
     bool was_in_multi = x->is_in_multi;
 
     call->is_setting = is_setting(c, argc, argv);
+    call->administers =
+        (c->flags & COMMAND_LOCAL) != 0 && administers(c, argc, argv);
     switch (c->code) {
     case COMMAND_CODE_MULTI:
         call->role = was_in_multi ? CALL_PLAIN : CALL_MULTI;
@@ -204,7 +216,7 @@ static void classify(struct call_context *x, struct call *call, uint32_t argc,
     case COMMAND_CODE_EXEC:
         call->role = was_in_multi ? CALL_EXEC : CALL_PLAIN;
         call->is_write = x->multi_writes;
-        call->holds_writes = !x->multi_writes || x->multi_sets;
+        call->holds_writes = !x->multi_writes || x->multi_holds;
         break;
     case COMMAND_CODE_DISCARD:
         call->role = was_in_multi ? CALL_DISCARD : CALL_PLAIN;
@@ -215,9 +227,11 @@ static void classify(struct call_context *x, struct call *call, uint32_t argc,
     default:
         if (was_in_multi) {
             call->role = CALL_QUEUED;
-            call->holds_writes = false;
+            call->holds_writes =
+                !command_may_queue(c) && (c->flags & COMMAND_AFTER_EXEC) == 0;
             x->multi_writes |= (c->flags & COMMAND_WRITE) != 0;
-            x->multi_sets |= call->is_setting;
+            x->multi_holds |=
+                call->is_setting || (c->flags & COMMAND_AFTER_EXEC) != 0;
         } else if (c->code == COMMAND_CODE_UNWATCH) {
             call->role = CALL_UNWATCH;
         } else {
@@ -225,10 +239,11 @@ static void classify(struct call_context *x, struct call *call, uint32_t argc,
         }
         return;
     }
-    x->is_in_multi = x->multi_writes = x->multi_sets = false;
+    x->is_in_multi = x->multi_writes = x->multi_holds = false;
 }
 
-/* The node must answer each call, so CLIENT REPLY ends here. */
+/* Apply CLIENT REPLY; false: this is another request. The gateway drops the
+ * replies itself, because it needs one from the node for each call. */
 static bool sets_replies(struct call_context *x, uint32_t argc,
                          const struct bytes *argv)
 {
@@ -269,7 +284,7 @@ struct call *call_classify(struct call_context *context, uint32_t argc,
         call->command = c;
         classify(context, call, argc, argv);
     } else if (context->is_in_multi && code == COMMAND_CODE_EXEC) {
-        call->role = CALL_EXEC; /* it ends the transaction with an error */
+        call->role = CALL_EXEC; /* wrong arity, which ends the transaction */
         context->is_in_multi = context->multi_writes = false;
     } else if (context->is_in_multi) {
         call->role = CALL_QUEUED; /* its error aborts the transaction */

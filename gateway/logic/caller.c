@@ -5,8 +5,9 @@
 #include <stdlib.h>
 
 enum {
-    /* Input pauses above these bytes of calls, unless the client does not read:
-     * it may first want to send its complete pipeline. */
+    /* Stop reading a client whose calls take this many bytes, except in two
+     * cases. A client with unread replies may first send its whole pipeline. A
+     * blocked client may close, and must then get no element. */
     AHEAD_BYTES = 1024 * 1024,
     IDLE_BUFFER_BYTES = 2048
 };
@@ -130,6 +131,13 @@ void caller_answer(struct caller *c, struct bytes reply)
     } else if (is_final) {
         caller_finish(c, NULL);
     }
+    /* The context assumes that MULTI and RESET succeed. The replies correct it.
+     */
+    if (list_is_empty(&c->calls) &&
+        c->context.is_in_multi == list_is_empty(&c->settings.transaction)) {
+        c->context.is_in_multi = !c->context.is_in_multi;
+        c->context.multi_writes = c->context.multi_holds = false;
+    }
     caller_wake(c);
 }
 
@@ -180,6 +188,7 @@ static size_t take_requests(struct caller *c, struct bytes data)
                 add_call(c, call_classify(&c->context, argc, argv), now_ms);
             }
             done += used;
+            c->input_ended |= g->is_stopping && !c->context.is_in_multi;
         }
     }
     resp_release(&c->parser);
@@ -220,7 +229,8 @@ bool caller_is_ending(const struct caller *c)
 bool caller_wants_input(const struct caller *c)
 {
     return !caller_is_ending(c) &&
-           (c->call_bytes < AHEAD_BYTES || buffer_size(&c->out) > 0);
+           (c->call_bytes < AHEAD_BYTES || buffer_size(&c->out) > 0 ||
+            caller_first(c)->is_blocking);
 }
 
 /* ---- output ---- */

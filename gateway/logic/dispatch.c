@@ -2,9 +2,9 @@
  * next one.
  *
  * Invariant: while a write is on the link, each unanswered call before it is a
- * write whose reply the cluster keeps, or a part of a transaction that ends in
- * one. So after a failover, the calls up to the last stored reply are answered
- * here, and all later ones have had no effect and are sent again in order. */
+ * write whose reply the cluster stores, or belongs to a transaction that is
+ * such a write. So after a failover, this file answers the calls through the
+ * last stored reply. All later calls have had no effect, and are sent again. */
 #include "gateway/logic/private.h"
 
 #include <inttypes.h>
@@ -13,14 +13,14 @@
 #include "node/command/channels.h"
 
 enum {
-    /* What a client and all clients may have on the link; one call may exceed
-     * it. The first call of a client may use twice that, and a small one never
-     * waits. */
+    /* A client sends no more while this many calls or bytes are unanswered. */
     CALLER_CALLS_MAX = 1024,
     CALLER_BYTES_MAX = 1024 * 1024,
+    /* The same for all clients together. A client without unanswered calls has
+     * twice this limit, and none for a call of at most SMALL_BYTES. */
     LINK_BYTES_MAX = 64 * 1024 * 1024,
     SMALL_BYTES = 4096,
-    /* Within the limits of a node for connections without a login. */
+    /* Before its login, a client may send SMALL_BYTES and SMALL_ARGS. */
     SMALL_ARGS = 32,
     FRAME_BYTES = 64, /* of a request, around its arguments */
     REPORT_BYTES = LINK_WINDOW_BYTES / 4
@@ -77,22 +77,22 @@ void dispatch_detach(struct caller *c)
     caller_wake(c);
 }
 
-void dispatch_link_lost(struct caller *c, uint64_t heard_ms)
+void dispatch_link_lost(struct caller *c, uint64_t served_ms)
 {
     for (struct call *call = caller_first(c); call != c->unsent;
          call = call_after(call)) {
         call->is_in_doubt = call->sequence != 0 || call->is_single_try;
         c->n_in_doubt += call->is_in_doubt;
-        /* A node may take long for a request, but not one node after another.
-         */
+        /* Restart the time limit, because the node may have worked on the call.
+         * Do so only once, so that a call which ends every link does fail. */
         if ((call->is_blocking || !call->has_lost_link) &&
-            heard_ms > call->waiting_ms) {
-            call->waiting_ms = heard_ms;
+            served_ms > call->waiting_ms) {
+            call->waiting_ms = served_ms;
         }
         call->has_lost_link = true;
     }
     if (caller_first(c) != c->unsent && caller_first(c)->is_blocking) {
-        c->progress_ms = heard_ms;
+        c->progress_ms = served_ms;
     }
     dispatch_detach(c);
     if (c->has_sent_end || c->settings.is_monitor) {
@@ -125,8 +125,8 @@ static void clear_doubt(struct caller *c, struct call *call)
     lease_release_slot(c->gateway, call);
 }
 
-/* A group can be changed by an attempt that finds nothing, which ends no wait.
- */
+/* A stored null does not answer a blocking call. XREADGROUP stores one if its
+ * attempt changes the group but finds no entry, and must then wait on. */
 static bool has_stored_reply(const struct call *call)
 {
     struct bytes reply = buffer_bytes(&call->stored);
@@ -136,14 +136,16 @@ static bool has_stored_reply(const struct call *call)
              (bytes_is(reply, "*-1\r\n") || bytes_is(reply, "$-1\r\n")));
 }
 
-/* Whether it is unknown for ever if the write has run. */
+/* Whether the gateway cannot find out any more if a write has run. */
 static bool is_lost(const struct gateway *g, const struct call *call)
 {
     return call->sequence != 0 &&
            (call->session != g->lease.session || call->stored.failed);
 }
 
-/* Answer a call at or before one that has run, or may have. */
+/* Answer the first call, which must not be sent again: this call or a later one
+ * has run, or may have. A write without a stored reply was refused by a node.
+ */
 static void answer_past(struct caller *c)
 {
     struct call *call = caller_first(c);
@@ -157,7 +159,8 @@ static void answer_past(struct caller *c)
         c->gateway->stats.n_recovered++;
         c->gateway->lease.large_bytes += buffer_size(&reply);
         c->progress_ms = gateway_now_ms(c->gateway);
-        caller_answer(c, buffer_bytes(&reply));
+        (call->role == CALL_EXEC ? locals_answer
+                                 : caller_answer)(c, buffer_bytes(&reply));
         buffer_close(&reply);
     } else if (call->role == CALL_MULTI || call->role == CALL_QUEUED) {
         caller_answer(
@@ -166,7 +169,7 @@ static void answer_past(struct caller *c)
         fail_first(c, "the session of the gateway has ended");
     } else {
         clear_doubt(c, call);
-        fail_first(c, "a node refused the write, and failed before it replied");
+        fail_first(c, "a node refused the write, and its error was lost");
     }
 }
 
@@ -195,7 +198,8 @@ void dispatch_resolve(struct caller *c)
     }
 }
 
-/* The node must get the connection's state again after an answer from here. */
+/* Fail the first call. That may abort or end a transaction, so the client is
+ * detached, and the node gets its state again. */
 static void fail_unsent(struct caller *c, const char *cause)
 {
     dispatch_detach(c);
@@ -210,11 +214,9 @@ static bool is_local(const struct call *call)
 static void answer_local(struct caller *c)
 {
     struct bytes rest = call_args(caller_first(c)), arg;
-    char reply[ERR_MESSAGE_MAX];
 
     (void)call_next_arg(&rest, &arg);
-    (void)snprintf(reply, sizeof reply, "%.*s", (int)arg.size, arg.data);
-    caller_answer(c, bytes_of(reply));
+    caller_answer(c, arg);
 }
 
 void dispatch_expire(struct caller *c)
@@ -234,6 +236,13 @@ void dispatch_expire(struct caller *c)
         }
         if (gateway_now_ms(g) < since_ms + g->options.wait_ms) {
             break;
+        }
+        /* As on a node, MULTI needs no majority. If it failed, the commands
+         * that the client has sent after it could run outside a transaction. */
+        if (call->role == CALL_MULTI) {
+            dispatch_detach(c);
+            caller_answer(c, bytes_of("+OK\r\n"));
+            continue;
         }
         unready = gateway_unready(g);
         (void)snprintf(cause, sizeof cause,
@@ -287,7 +296,8 @@ static bool has_write_in_doubt(const struct caller *c)
     return false;
 }
 
-/* Returns whether the node has the state of the connection. */
+/* Open the client on a node, and restore its settings there. Returns whether
+ * that is complete. */
 static bool attach(struct caller *c, struct node *node)
 {
     bool is_trusted = (node->flags & LINK_TRUSTED) != 0;
@@ -319,8 +329,8 @@ static bool has_window(struct caller *c, const struct call *call)
 {
     struct gateway *g = c->gateway;
 
-    /* What follows a blocking call would hold its part of the window for long.
-     */
+    /* Send nothing after a blocking call: it would occupy the window of the
+     * link for as long as that call waits. */
     if (c->n_sent >= CALLER_CALLS_MAX || c->sent_bytes >= CALLER_BYTES_MAX ||
         (c->n_sent > 0 &&
          LIST_ITEM(call->link.previous, struct call, link)->is_blocking)) {
@@ -335,7 +345,8 @@ static bool has_window(struct caller *c, const struct call *call)
     return true;
 }
 
-/* Why the node would end the link for this call; NULL: it would not. */
+/* The error for a call that is too large to send, because the node would close
+ * the whole link; NULL: the call may be sent. */
 static const char *refusal_of(const struct caller *c, const struct node *node,
                               const struct call *call)
 {
@@ -348,7 +359,7 @@ static const char *refusal_of(const struct caller *c, const struct node *node,
                : NULL;
 }
 
-/* False: the write must wait. */
+/* Put a stamp for a write into its frame. False: the write must wait. */
 static bool stamp(struct caller *c, struct call *call, struct link_head *head)
 {
     struct gateway *g = c->gateway;
@@ -356,9 +367,11 @@ static bool stamp(struct caller *c, struct call *call, struct link_head *head)
     if (!lease_is_ready(g) || !lease_take_slot(g, call)) {
         return false;
     }
-    /* An EXEC that has lost its watches is answered without an entry. */
+    /* A watching or aborted EXEC may fail without an entry. A write that is
+     * alone may skip its entry too, if later writes wait for it. */
     call->holds_writes |=
-        (call->role == CALL_EXEC && c->settings.is_watching) ||
+        (call->role == CALL_EXEC &&
+         (c->settings.is_watching || c->settings.is_aborted)) ||
         (call_after(call) == NULL && c->n_sent_writes == 0);
     head->flags = call->holds_writes ? LINK_LAST : 0;
     head->number = call->sequence;
@@ -366,7 +379,8 @@ static bool stamp(struct caller *c, struct call *call, struct link_head *head)
     return true;
 }
 
-/* The nodes keep messages for a failover only while there is a session. */
+/* Whether a subscription must wait until the session is open. The nodes keep
+ * messages for a failover only while a session exists. */
 static bool awaits_lease(struct caller *c, const struct call *call)
 {
     return call->is_setting && channels_subscribes(call->command) &&
@@ -374,7 +388,7 @@ static bool awaits_lease(struct caller *c, const struct call *call)
            buffer_size(&c->gateway->lease.refusal) == 0;
 }
 
-/* Send the first unsent call. False: it must wait. */
+/* Send the first unsent call. False: the call must wait. */
 static bool send_next(struct caller *c, struct node *node)
 {
     struct gateway *g = c->gateway;
@@ -399,6 +413,11 @@ static bool send_next(struct caller *c, struct node *node)
 
         head.small = ms < UINT32_MAX ? (uint32_t)ms : UINT32_MAX;
     }
+    /* After a failover, the clients block again in the order of this list. */
+    if (call->is_blocking && !call->was_sent) {
+        list_remove(&g->callers, &c->link);
+        list_append(&g->callers, &c->link);
+    }
     if (refusal != NULL) {
         call->holds_writes = true;
         head.kind = LINK_REFUSE;
@@ -418,7 +437,7 @@ static bool send_next(struct caller *c, struct node *node)
     return true;
 }
 
-/* Answer the first call if no node will. Returns whether it did. */
+/* Answer the first call if it will never be sent. False: it may yet be sent. */
 static bool answer_unsendable(struct caller *c)
 {
     const struct lease *l = &c->gateway->lease;
@@ -442,8 +461,9 @@ static bool answer_unsendable(struct caller *c)
     return true;
 }
 
-/* As on a node, a client that has ended waits for no elements. The node then
- * puts back what an attempt takes, or sends the reply. */
+/* Finish an ending client that has no call left, or only waits for elements. If
+ * its blocking call is on the link, ask the node to end the wait. The node then
+ * sends the reply, or puts back the elements that it has taken. */
 static void end_if_due(struct caller *c)
 {
     const struct call *call = caller_first(c);
@@ -505,7 +525,7 @@ static void replied(struct caller *c, struct bytes reply)
     const struct call *call = caller_first(c);
 
     if (call->sequence != 0 && lease_note_reply(g, call, reply)) {
-        dispatch_detach(c); /* neither it nor a later write has run */
+        dispatch_detach(c); /* repeat this call and all later ones */
         return;
     }
     uncount_sent(c, call);

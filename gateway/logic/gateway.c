@@ -1,4 +1,4 @@
-/* The gateway as a whole: its life, its timer and the order of its work. */
+/* Creates, stops and frees the gateway, and runs its flush and its timer. */
 #include "gateway/logic/private.h"
 
 #include <assert.h>
@@ -33,8 +33,8 @@ void gateway_free(struct gateway *g)
     free(g);
 }
 
-/* Requests go out before replies, so that the nodes work in the meantime. A
- * client stays in the list until it is served, so none is added twice. */
+/* Send the requests before the replies, so that the nodes work in the meantime.
+ * A client stays in g->dirty until it is served, so none is added twice. */
 static void flush_once(struct gateway *g)
 {
     if (g->wakes_all) {

@@ -1,9 +1,9 @@
 /* The logic of the gateway, without sockets and clocks, so that it also runs in
  * the simulator. gateway/README.md has the design.
  *
- * The owner passes in what its sockets receive, and calls gateway_timer when it
- * is due. Before it sleeps, it calls gateway_flush. Only that and gateway_free
- * call back, except for the time, random numbers and the server log.
+ * The owner passes in the bytes that its sockets receive, calls gateway_timer
+ * at gateway_deadline_ms, and calls gateway_flush before it sleeps. Only
+ * gateway_flush and gateway_free call connect, disconnect, send and serve.
  *
  * Thread: one. */
 #ifndef GATEWAY_LOGIC_GATEWAY_H
@@ -16,8 +16,7 @@
 enum {
     GATEWAY_ENDPOINTS_MAX = 16,
     GATEWAY_NODES_MAX = GATEWAY_ENDPOINTS_MAX + CLUSTER_MEMBERS_MAX,
-    /* Fewer than the slots of a session, as each may hold one while it blocks.
-     */
+    /* Below STAMP_SLOTS, because each blocked client may hold a slot. */
     GATEWAY_CLIENTS_MAX = 15000
 };
 
@@ -27,18 +26,18 @@ struct caller; /* a client */
 /* Nodes have a number below GATEWAY_NODES_MAX. */
 struct gateway_io {
     struct node_io base; /* only ctx, now_ms, random and the events */
-    /* Begin a connection. Output follows before it is established. */
+    /* Begin a connection. `send` may be called before it is established. */
     void (*connect)(void *ctx, unsigned node, const char *address);
     void (*disconnect)(void *ctx, unsigned node);
     /* gateway_node_output is not empty. */
     void (*send)(void *ctx, unsigned node);
-    /* The output or the state of a client may have changed. May call
-     * caller_close for it. */
+    /* The output or the state of a client may have changed. The owner may call
+     * caller_close for that client. */
     void (*serve)(void *caller_ctx);
 };
 
 struct gateway_options {
-    uint64_t wait_ms;    /* of a request that no node takes */
+    uint64_t wait_ms;    /* a request fails if no node serves it this long */
     uint64_t memory_max; /* bytes of all requests and replies */
 };
 
@@ -48,7 +47,7 @@ struct gateway_stats {
     uint64_t n_repeated;  /* requests that were sent again */
     uint64_t n_recovered; /* replies from the slots of the session */
     uint64_t n_clusterdown, n_unknown;
-    uint64_t n_closed; /* clients, against their will */
+    uint64_t n_closed; /* clients that the gateway or a node has closed */
 };
 
 /* Both arguments are copied. NULL: out of memory. */
@@ -61,16 +60,17 @@ bool gateway_add_endpoint(struct gateway *g, const char *address);
 void gateway_flush(struct gateway *g);
 uint64_t gateway_deadline_ms(const struct gateway *g);
 void gateway_timer(struct gateway *g);
-/* Finish each client when its requests are answered, then end the session. */
+/* Begin to stop: finish each client once its requests are answered, and then
+ * close the session. */
 void gateway_stop(struct gateway *g);
 bool gateway_has_stopped(const struct gateway *g);
-/* Why no request can be served now, as a static text; NULL: they can. */
+/* Why no request can be served, as a static text; NULL: a node serves. */
 const char *gateway_unready(const struct gateway *g);
 struct gateway_stats gateway_get_stats(const struct gateway *g);
 
 /* data is borrowed. */
 void gateway_node_input(struct gateway *g, unsigned node, struct bytes data);
-/* The owner consumes it. */
+/* The bytes to send to a node. The owner consumes them. */
 struct buffer *gateway_node_output(struct gateway *g, unsigned node);
 /* The connection has failed; `disconnect` follows. reason is borrowed. */
 void gateway_node_failed(struct gateway *g, unsigned node, const char *reason);
@@ -82,12 +82,13 @@ void caller_close(struct caller *c);
 void caller_input(struct caller *c, struct bytes data);
 void caller_end_input(struct caller *c);
 bool caller_wants_input(const struct caller *c);
-/* The owner consumes it, and then calls caller_consumed. */
+/* The bytes to send to a client. The owner consumes them, and then calls
+ * caller_consumed. */
 struct buffer *caller_output(struct caller *c);
 void caller_consumed(struct caller *c);
 /* Whether to close the client when its output is sent. */
 bool caller_is_finished(const struct caller *c);
-/* Whether to close it at once, because its output was dropped. */
+/* Whether to close the client at once, because its output was dropped. */
 bool caller_is_evicted(const struct caller *c);
 
 #endif

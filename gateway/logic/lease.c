@@ -1,9 +1,11 @@
 /* The gateway's session in the cluster (node/command/stamp.h).
  *
- * It is opened for the first write or subscription. Each new active link renews
- * it with a higher epoch before it gets a write, and the reply brings the
- * stored replies of all calls in doubt. Each try to open it has a new id, so a
- * late one cannot revive a session that has had writes. */
+ * The first write or subscription opens the session. After a failover, the
+ * gateway renews it with a higher epoch before it sends a write. The node
+ * answers that renewal with the stored replies of all calls in doubt.
+ *
+ * Each try to open a session uses a new id. So a try that arrives late cannot
+ * create a session again that has had writes and has ended. */
 #include "gateway/logic/private.h"
 
 #include <stdio.h>
@@ -11,8 +13,9 @@
 enum {
     RENEW_MS = STAMP_KEEP_MS / 3,
     RETRY_MS = 100,
-    /* Replies above LARGE_BYTES are deleted early once they sum up to
-     * RELEASE_BYTES, at most every RELEASE_MS. */
+    /* A renewal deletes the stored replies that have arrived. Renew early, at
+     * most every RELEASE_MS, once those above LARGE_BYTES total RELEASE_BYTES.
+     */
     LARGE_BYTES = 1024,
     RELEASE_BYTES = 1024 * 1024,
     RELEASE_MS = 1000
@@ -41,8 +44,8 @@ bool lease_take_slot(struct gateway *g, struct call *call)
     return true;
 }
 
-/* The slot may be used at once, also if the write may still run: a node logs
- * the writes of a link in their order, and those of older links cannot run. */
+/* Another write may take the slot at once, even if this write may still run.
+ * This write is then logged first, or it has an old epoch and cannot run. */
 void lease_release_slot(struct gateway *g, struct call *call)
 {
     struct lease *l = &g->lease;
@@ -96,7 +99,7 @@ bool lease_note_reply(struct gateway *g, const struct call *call,
     if (call->session == l->session && l->change == 0) {
         drop_session(g);
     } else if (call->session == l->session) {
-        l->is_current = false; /* the change fails too */
+        l->is_current = false; /* the change in progress will fail too */
     }
     return true;
 }

@@ -1,26 +1,30 @@
 /* Keeps a link to each known node, and chooses the one that carries the
  * clients.
  *
- * A node reports each change of the leader unasked. So the gateway moves to a
- * new leader as soon as it is elected, also if the old one is frozen. Pings
- * only find a node that is silent while the cluster does not miss it. */
+ * Each node reports a change of the leader at once. So the gateway moves to a
+ * new leader as soon as it is elected, even if the old one is frozen. Pings
+ * are for the case that only the gateway cannot reach the active node. */
 #include "gateway/logic/private.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 enum {
-    PING_BUSY_MS = 50,        /* to the active node while there are clients */
-    PING_IDLE_MS = 2000,      /* otherwise */
-    FOLLOWER_MS = 200,        /* without a leader, before a follower is used */
-    SILENCE_MIN_MS = 200,     /* before another node that answers is used */
-    SILENCE_MAX_MS = 3000,    /* before the connection is closed in any case */
-    PING_MAX_MS = 60000,      /* without its answer, while other bytes arrive */
-    CALM_MS = 10000,          /* after leaving a silent node */
-    BYTES_PER_MS = 16 * 1024, /* that large requests add to these times */
-    DELAY_MIN_MS = 10,
+    /* Time between pings: short to the active node while there are clients, and
+     * to the other nodes while the active one is silent. */
+    PING_BUSY_MS = 50,
+    PING_IDLE_MS = 2000,
+    FOLLOWER_MS = 200,     /* use a follower if no node has served this long */
+    SILENCE_MIN_MS = 200,  /* move from a silent node to one that answers */
+    SILENCE_MAX_MS = 3000, /* close the link to a silent node in any case */
+    PING_MAX_MS = 60000,   /* close a link that sends bytes, but no status */
+    CALM_MS = 10000,       /* avoid a leader that was silent for this long */
+    /* Each this many unanswered bytes add 1 ms to the limits of silence. */
+    BYTES_PER_MS = 16 * 1024,
+    DELAY_MIN_MS = 10, /* between tries to connect */
     DELAY_MAX_MS = 500,
-    /* Of a link without a login. A node allows 100 requests and 64 KiB. */
+    /* Connect again after this much if no client of the link has logged in.
+     * The node would close the link at 100 requests or 64 KiB. */
     BUDGET_FRAMES = 60,
     BUDGET_BYTES = 32 * 1024
 };
@@ -69,7 +73,8 @@ static void ping(struct node *node, uint64_t now_ms)
 
 /* ---- connections ---- */
 
-/* reason NULL: nothing is wrong with the node. */
+/* Close the link to a node. reason NULL: the node has not failed, so connect
+ * again at once and log nothing. */
 static void drop(struct gateway *g, struct node *node, const char *reason)
 {
     char quoted[ERR_MESSAGE_MAX];
@@ -96,12 +101,13 @@ static void drop(struct gateway *g, struct node *node, const char *reason)
         g->active = NULL;
         lease_link_lost(g);
         LIST_FOR_EACH (struct caller, c, &g->callers, link) {
-            dispatch_link_lost(c, node->heard_ms);
+            dispatch_link_lost(c, node->heard_ms < g->served_ms ? node->heard_ms
+                                                                : g->served_ms);
         }
     }
 }
 
-/* NULL: there are too many. */
+/* Find or add the node with this address. NULL: there are too many nodes. */
 static struct node *add_node(struct gateway *g, const char *address)
 {
     struct node *unused = NULL;
@@ -132,7 +138,8 @@ bool gateway_add_endpoint(struct gateway *g, const char *address)
     return true;
 }
 
-/* list: addresses, each ended by NUL. The endpoints always stay. */
+/* Add the members, and remove the nodes that are neither members nor endpoints.
+ * list: addresses, each ended by NUL. */
 static void set_members(struct gateway *g, struct bytes list)
 {
     bool is_listed[GATEWAY_NODES_MAX] = {false};
@@ -155,7 +162,8 @@ static void set_members(struct gateway *g, struct bytes list)
     for (unsigned i = 0; i < GATEWAY_NODES_MAX; i++) {
         struct node *node = &g->nodes[i];
 
-        /* A node that has just started knows few addresses. */
+        /* Remove a node only if the leader omits it and it does not serve: a
+         * node that has just started knows few addresses. */
         if (!is_listed[i] && !node->is_endpoint && node != g->active &&
             (node->flags & LINK_READY) == 0 &&
             (g->active->flags & LINK_LEADS) != 0) {
@@ -175,8 +183,8 @@ static uint64_t silent_ms(const struct node *node, uint64_t now_ms)
                                                            : node->asked_ms);
 }
 
-/* It doubles with each node that is left in a row, as a request may be what
- * stalls them. */
+/* The silence after which the active node is left. This limit doubles with each
+ * move within CALM_MS, because one request may stall one node after another. */
 static uint64_t silence_limit_ms(const struct gateway *g, uint64_t now_ms)
 {
     return now_ms < g->silence_until_ms ? g->silence_ms : SILENCE_MIN_MS;
@@ -250,7 +258,23 @@ static void activate(struct gateway *g, struct node *node, const char *reason)
     g->request_max = node->request_max;
     g->served_ms = gateway_now_ms(g);
     g->wakes_all = true;
-    ping(node, g->served_ms); /* for the members */
+    ping(node, g->served_ms); /* its answer lists the members */
+}
+
+/* Whether another node has answered after the active one was silent for too
+ * long. A leader's silence counts only while its followers hear from it.
+ * Otherwise they replace it, or wait for the long work that it has announced.
+ */
+static bool is_unreachable(const struct gateway *g, const struct node *other,
+                           uint64_t limit_ms)
+{
+    const struct node *active = g->active;
+    uint64_t end_ms = other->status_ms;
+
+    limit_ms += g->sent_bytes / BYTES_PER_MS;
+    return end_ms > active->heard_ms && end_ms > active->asked_ms &&
+           silent_ms(active, end_ms) >= limit_ms &&
+           end_ms >= active->excused_ms + limit_ms;
 }
 
 static void choose(struct gateway *g)
@@ -271,9 +295,7 @@ static void choose(struct gateway *g)
         activate(g, best, "leader");
     } else if (now_ms - g->served_ms >= FOLLOWER_MS) {
         activate(g, best, "ready");
-    } else if (active != NULL && best->heard_ms > active->heard_ms &&
-               silent_ms(active, now_ms) >=
-                   limit_ms + g->sent_bytes / BYTES_PER_MS) {
+    } else if (active != NULL && is_unreachable(g, best, limit_ms)) {
         active->avoided_term = active->term;
         active->avoided_ms = g->silence_until_ms = now_ms + CALM_MS;
         g->silence_ms = limit_ms < SILENCE_MAX_MS ? 2 * limit_ms : limit_ms;
@@ -285,17 +307,23 @@ static void check_node(struct gateway *g, struct node *node, uint64_t now_ms)
 {
     const struct node *active = g->active;
     bool is_active = node == active;
-    /* Find out which other nodes answer, before one is needed. */
+    /* Ask the other nodes early, so that the gateway knows where it can move.
+     */
     bool is_needed =
-        active == NULL || silent_ms(active, now_ms) >= SILENCE_MIN_MS / 2;
-    uint64_t every_ms = is_active && g->stats.n_clients > 0 ? PING_BUSY_MS
-                        : is_needed                         ? SILENCE_MIN_MS
-                                                            : PING_IDLE_MS;
+        active != NULL && silent_ms(active, now_ms) >= SILENCE_MIN_MS / 2;
+    uint64_t every_ms = (is_active && g->stats.n_clients > 0) || is_needed
+                            ? PING_BUSY_MS
+                        : active == NULL ? SILENCE_MIN_MS
+                                         : PING_IDLE_MS;
     uint64_t extra_ms = is_active ? g->sent_bytes / BYTES_PER_MS : 0;
 
     if (silent_ms(node, now_ms) >= SILENCE_MAX_MS + extra_ms ||
         (node->is_asked && now_ms - node->asked_ms >= PING_MAX_MS + extra_ms)) {
         drop(g, node, "no answer");
+    } else if (is_active && g->n_sent > 0 &&
+               (now_ms - g->served_ms >= g->options.wait_ms ||
+                silent_ms(node, now_ms) >= g->options.wait_ms + extra_ms)) {
+        drop(g, node, NULL); /* only calls that are not on a link can expire */
     } else if (!node_has_budget(node) && (!is_active || g->n_sent == 0)) {
         drop(g, node, NULL);
     } else if (!node->is_asked &&
@@ -372,14 +400,20 @@ static void take_status(struct gateway *g, struct node *node,
             set_members(g, (struct bytes){r.at, byte_left(&r)});
         }
     }
-    /* The node lifts its limits with the next small request. */
+    if ((head->flags & LINK_LEADER_SILENT) != 0 && g->active != NULL &&
+        (g->active->flags & LINK_LEADS) != 0 && g->active->term == node->term) {
+        g->active->excused_ms = node->heard_ms;
+    }
+    /* After the first login, the node raises its limits for this connection
+     * only when it reads the next request. So send a small one first. */
     if ((gained & LINK_TRUSTED) != 0 && (head->flags & LINK_NEEDS_LOGIN) != 0) {
         ping(node, node->heard_ms);
     }
     choose(g);
 }
 
-/* A node answers with an error of RESP if it does not know links. */
+/* Close the link to a node that has sent an error of RESP instead of a frame,
+ * as a node of release 0.3 does. */
 static void refused(struct gateway *g, struct node *node, struct bytes data)
 {
     char text[ERR_MESSAGE_MAX];
@@ -389,10 +423,12 @@ static void refused(struct gateway *g, struct node *node, struct bytes data)
            data.data[size] != '\'' && data.data[size] != '"') {
         size++;
     }
-    (void)snprintf(text, sizeof text,
-                   "it refuses the gateway, which needs release 0.4: %.*s",
-                   (int)size, data.data);
-    drop(g, node, text);
+    (void)snprintf(
+        text, sizeof text,
+        "the node refuses the gateway; it may be older than release 0.4: %.*s",
+        (int)size, data.data);
+    drop(g, node,
+         data.data[0] == '-' ? text : "this is not the client port of a node");
 }
 
 /* Returns the number of bytes consumed. */

@@ -1,4 +1,5 @@
-/* The state of the gateway's logic, and what its files call of each other. */
+/* The state of the gateway's logic, and the functions that its files share.
+ * gateway/README.md explains the words. */
 #ifndef GATEWAY_LOGIC_PRIVATE_H
 #define GATEWAY_LOGIC_PRIVATE_H
 
@@ -18,8 +19,8 @@ enum call_role {
     CALL_DISCARD,
     CALL_WATCH,
     CALL_UNWATCH,
-    CALL_REFUSED, /* its argument is the error, which the node returns */
-    CALL_LOCAL,   /* its argument is the reply */
+    CALL_REFUSED, /* the node must answer with the argument as an error */
+    CALL_LOCAL,   /* the gateway answers with the argument */
     CALL_FINAL    /* likewise, and the connection then ends */
 };
 
@@ -27,47 +28,49 @@ struct call {
     struct list_link link;
     const struct command *command; /* NULL: unknown */
     enum call_role role;
-    bool is_write; /* it needs a stamp */
-    /* Its reply may not be kept, so it can only be repeated if no later write
-     * has run. Later writes wait until it is answered. */
+    bool is_write; /* the call needs a stamp */
+    /* Later writes wait until this call is answered. The cluster may store no
+     * reply for it, and a repetition after a later write would be wrong. */
     bool holds_writes;
     bool is_blocking;
-    bool is_setting;    /* see settings_note */
+    bool is_setting;    /* it changes the state of the connection */
     bool is_single_try; /* it has no stamp, and must not be repeated */
+    bool administers;   /* it changes users, options, members or clients */
     bool drops_reply;
     bool was_sent;
-    bool is_in_doubt; /* it may have run on a link that is lost */
+    bool is_in_doubt; /* it may have run on a lost link */
     bool has_lost_link;
     uint16_t slot;
     uint64_t session, sequence; /* of its stamp; 0: it has no slot */
-    uint64_t first_ms;    /* since when it is the first call of its client */
-    uint64_t waiting_ms;  /* since when it counts against wait_ms */
+    uint64_t first_ms;    /* when it became the first call of its client */
+    uint64_t waiting_ms;  /* when its time limit of wait_ms began */
     struct buffer stored; /* its reply from the slot; empty: none */
     uint32_t argc;
     size_t size;
     uint8_t args[]; /* as bulk strings of RESP */
 };
 
-/* What the requests so far imply for the next one. */
+/* The state of a connection after all its requests, also unanswered ones. */
 struct call_context {
     bool is_in_multi;
-    bool multi_writes, multi_sets;
-    bool is_muted, skips_reply; /* by CLIENT REPLY */
+    bool multi_writes, multi_holds; /* for is_write and holds_writes of EXEC */
+    bool is_muted, skips_reply;     /* by CLIENT REPLY */
 };
 
 /* A plain call with a copy of argv; the caller frees it. NULL: out of memory.
  */
 struct call *call_new(uint32_t argc, const struct bytes *argv);
-/* A call with a role and one argument. */
+/* The same with a role and one argument. */
 struct call *call_new_text(enum call_role role, const char *text);
-/* The call for the next request of a client. Updates the context. */
+/* The same for the next request of a client. Updates the context. */
 struct call *call_classify(struct call_context *context, uint32_t argc,
                            const struct bytes *argv);
 /* NULL is allowed. */
 void call_free(struct call *call);
-/* Whether it subscribes or unsubscribes. */
+/* Whether the call subscribes or unsubscribes. */
 bool call_is_pubsub(const struct call *call);
-/* Take the next argument from what is left of `args`. False: there is none. */
+/* Take the next argument from `rest`, which begins as call_args. False: no
+ * argument is left. */
 bool call_next_arg(struct bytes *rest, struct bytes *arg);
 
 static inline struct bytes call_args(const struct call *call)
@@ -80,7 +83,7 @@ static inline size_t call_memory(const struct call *call)
     return sizeof *call + call->size;
 }
 
-/* ---- settings.c: the state of a connection, by its answered calls ---- */
+/* ---- settings.c: the state of a connection after its answered calls ---- */
 
 enum setting {
     SETTING_LOGIN,
@@ -93,9 +96,9 @@ enum setting {
     N_SETTINGS
 };
 
-/* A zeroed one is that of a new connection. */
+/* A new connection has zeroed settings. */
 struct settings {
-    struct call *calls[N_SETTINGS]; /* that restore them; NULL: the default */
+    struct call *calls[N_SETTINGS]; /* restores each; NULL: the default */
     struct table subscriptions;
     struct list subscribed;  /* oldest first */
     struct list transaction; /* MULTI, and the calls that it has queued */
@@ -106,11 +109,12 @@ struct settings {
 struct caller;
 struct node;
 
-/* Apply a call with its reply, and take ownership of it. False: out of memory.
- */
+/* Record the effect of an answered call on the connection. Takes ownership of
+ * the call. False: out of memory. */
 bool settings_note(struct settings *s, struct call *call, struct bytes reply);
-/* Send all but the login to a node. Returns the number of frames, of which the
- * last *n_optional may fail. */
+/* Send all settings except the login to a node. Returns the number of frames.
+ * An error in reply to one of the last *n_optional does not close the client.
+ */
 uint64_t settings_restore(const struct caller *c, struct node *node,
                           uint64_t *n_optional);
 void settings_clear(struct settings *s);
@@ -118,34 +122,37 @@ void settings_clear(struct settings *s);
 /* ---- nodes.c: the links, and the choice of the active one ---- */
 
 struct node {
-    char address[ADDRESS_TEXT_MAX + 1]; /* "": this number is free */
+    char address[ADDRESS_TEXT_MAX + 1]; /* "": this entry is unused */
     bool is_endpoint;
-    bool has_socket; /* the owner's */
+    bool has_socket; /* the owner was told to connect, not yet to disconnect */
     enum { NODE_DOWN, NODE_CONNECTING, NODE_UP } state;
     struct buffer in, out;
-    /* Of its last status. */
+    /* From the node's last LINK_STATUS. */
     uint8_t flags;
     uint64_t term, cluster, request_max;
-    uint64_t heard_ms, status_ms;
-    bool is_asked; /* it has not answered a ping */
+    uint64_t heard_ms, status_ms; /* of its last bytes; of its last status */
+    bool is_asked;                /* a ping is unanswered, since asked_ms */
     uint64_t asked_ms;
+    uint64_t excused_ms; /* when a follower last reported this leader silent */
     uint64_t retry_ms, delay_ms;
     uint64_t n_frames, n_bytes; /* sent on this connection */
-    bool has_complained;        /* in the server log, since it was up */
-    /* It was left for its silence, and is not chosen again as leader of that
-     * term before this time. */
+    bool has_complained;        /* its present failure is in the server log */
+    /* The gateway has left this node because it was silent. As leader of that
+     * term, the node is not preferred before this time. */
     uint64_t avoided_term, avoided_ms;
 };
 
-/* Append a frame whose arguments are encoded, or one with a single argument. */
+/* Queue a frame for a node. args: argc bulk strings of RESP. */
 void node_put(struct node *node, const struct link_head *head, uint32_t argc,
               struct bytes args);
+/* Queue a frame with one argument. */
 void node_put_text(struct node *node, const struct link_head *head,
                    struct bytes text);
-/* Whether the node's limits for connections without a login allow more. */
+/* Whether more frames may be sent. A node limits a link until one of its
+ * clients has logged in. */
 bool node_has_budget(const struct node *node);
 void nodes_timer(struct gateway *g);
-/* Open and close connections, and send. */
+/* Open and close connections, and send the queued frames. */
 void nodes_flush(struct gateway *g);
 
 /* ---- lease.c: the session in the cluster, and its slots ---- */
@@ -154,34 +161,36 @@ struct lease {
     uint64_t session; /* 0: none */
     uint32_t epoch;
     uint64_t last_sequence;
-    bool is_wanted;
+    bool is_wanted;  /* a client has written or subscribed */
     bool is_current; /* the active link has this epoch */
-    int change;      /* in progress, as in struct stamp_change; 0: none */
+    int change;      /* the kind of stamp_change in progress; 0: none */
     uint64_t asked_ms, renewed_ms;
-    uint64_t large_bytes; /* of replies that slots have kept since then */
-    /* The last change has failed with this error, and is repeated then. */
+    uint64_t large_bytes; /* of large replies stored since asked_ms */
+    /* The error of the last change, which is repeated at retry_ms. */
     struct buffer refusal;
     uint64_t retry_ms;
-    bool lacks_slots;
-    unsigned n_used; /* slots from here on were never taken */
+    bool lacks_slots; /* a write waits for a free slot */
+    unsigned n_used;  /* slots from here on were never taken */
     unsigned n_free;
     uint16_t free[STAMP_SLOTS];
     struct call *calls[STAMP_SLOTS];
 };
 
-/* Whether writes can be sent. If not, all callers are woken when they can. */
+/* Whether writes can be sent. If not, the session is opened or renewed, and all
+ * callers are woken afterwards. */
 bool lease_is_ready(struct gateway *g);
 /* Give a call a stamp. False: no slot is free; all callers are woken later. */
 bool lease_take_slot(struct gateway *g, struct call *call);
 void lease_release_slot(struct gateway *g, struct call *call);
-/* Whether a reply says that the session of its call has ended. */
+/* Note the reply to a stamped call. True: the call has not run, because its
+ * session has ended. */
 bool lease_note_reply(struct gateway *g, const struct call *call,
                       struct bytes reply);
 void lease_link_lost(struct gateway *g);
-/* LINK_STORED or LINK_CHANGED. */
+/* Handle LINK_STORED or LINK_CHANGED. */
 void lease_frame(struct gateway *g, const struct link_head *head,
                  struct bytes body);
-/* Send a change if one is due. */
+/* Open, renew or close the session if that is due. */
 void lease_flush(struct gateway *g);
 
 /* ---- caller.c: a client; dispatch.c: its calls on the active link ---- */
@@ -198,47 +207,55 @@ struct caller {
     struct buffer in, out;
     struct list calls; /* unanswered */
     uint64_t call_bytes;
-    uint64_t counted;     /* part of the gateway's memory */
-    uint64_t progress_ms; /* of the last reply of a node */
+    uint64_t counted;     /* its bytes in gateway_stats.memory */
+    uint64_t progress_ms; /* when a node last answered one of its calls */
     struct settings settings;
-    uint64_t position; /* it has all messages through this entry */
+    uint64_t position; /* it has all messages through this log index */
     unsigned n_in_doubt;
     /* On the active link. */
     enum { CALLER_DETACHED, CALLER_OPENED, CALLER_RESTORED } stage;
     struct table_link by_id; /* the hash is its id; unless detached */
-    struct call *unsent;     /* the first such call; or NULL */
+    struct call *unsent;     /* the first call not on the link; or NULL */
     uint64_t n_sent, n_sent_writes, n_holding, sent_bytes;
     uint64_t n_restoring, n_optional; /* see settings_restore */
     uint64_t n_unreported;            /* bytes for LINK_READ */
     bool has_sent_end;
 };
 
+/* Let the next flush send and serve for this client. */
 void caller_wake(struct caller *c);
-/* Drop its calls, and end it after its present output. reason: for the server
- * log; NULL: the client expects it. */
+/* Drop the calls of a client, and close it once its output is sent. reason: for
+ * the server log; NULL: the client expects the end, so nothing is logged. */
 void caller_finish(struct caller *c, const char *reason);
-/* Whether no further request of it is accepted. */
+/* Whether the gateway reads no further requests of this client. */
 bool caller_is_ending(const struct caller *c);
 /* Answer the first call, which is not on the link. */
 void caller_answer(struct caller *c, struct bytes reply);
-/* Update the memory of the gateway, and enforce its limit. */
+/* Count the memory of a client. Above memory_max, close the largest clients. */
 void caller_count(struct caller *c);
 
-/* Send what can be sent, and answer what needs no node. */
+/* Send the calls that may be sent, and answer the calls that need no node. */
 void dispatch_run(struct caller *c);
-/* A frame about a client, from the active link. */
+/* Handle a frame about a client, from the active link. */
 void dispatch_frame(struct gateway *g, const struct link_head *head,
                     struct bytes body);
-/* Take the client off the active link, if it is on it. */
+/* Remove the client from the active link; its calls count as unsent again. */
 void dispatch_detach(struct caller *c);
-/* The active link is lost; it was last heard at this time. */
-void dispatch_link_lost(struct caller *c, uint64_t heard_ms);
-/* No earlier try can run any more, and the calls have their stored replies. */
+/* The active link is lost. served_ms: when its node was last known to serve. */
+void dispatch_link_lost(struct caller *c, uint64_t served_ms);
+/* Answer the calls in doubt that have run, and let the others be sent again.
+ * Call it when the old epoch has ended and the stored replies have arrived. */
 void dispatch_resolve(struct caller *c);
 /* Fail the calls that have waited for wait_ms. */
 void dispatch_expire(struct caller *c);
 /* Tell the node how much the client has read, if that is due. */
 void dispatch_report_read(struct caller *c);
+
+/* ---- locals.c: INFO and the like in a transaction ---- */
+
+/* Answer the first call, an EXEC, with its stored reply. This may insert calls
+ * before the client's other calls, none of which may be on the link. */
+void locals_answer(struct caller *c, struct bytes reply);
 
 /* ---- gateway.c ---- */
 
@@ -248,15 +265,15 @@ struct gateway {
     struct gateway_stats stats;
     bool is_stopping;
     bool wakes_all;
-    uint64_t tick_ms, expiry_ms; /* the next ones */
+    uint64_t tick_ms, expiry_ms; /* the last timer; the next dispatch_expire */
     struct list callers, dirty;
     struct table by_id;
     uint64_t last_id;
     uint64_t n_sent, sent_bytes; /* unanswered on the active link */
-    bool lacks_window;
+    bool lacks_window;           /* a call waits until sent_bytes falls */
     struct node nodes[GATEWAY_NODES_MAX];
-    struct node *active;                   /* or NULL */
-    uint64_t served_ms;                    /* when it was last ready */
+    struct node *active; /* or NULL */
+    uint64_t served_ms;  /* when the active node was last ready */
     uint64_t silence_ms, silence_until_ms; /* see silence_limit_ms */
     uint64_t cluster, request_max;         /* 0: unknown */
     struct lease lease;

@@ -11,7 +11,7 @@ struct subscription {
     struct table_link link;
     struct list_link order;
     enum channel_kind kind;
-    struct call *call; /* that subscribes to this channel alone */
+    struct call *call; /* subscribes to this channel alone */
 };
 
 /* ---- subscriptions ---- */
@@ -66,7 +66,7 @@ static bool change_subscription(struct settings *s, enum channel_kind kind,
     return true;
 }
 
-/* rest: the names. */
+/* rest: the channels or patterns. Without any, all of that kind are ended. */
 static bool note_pubsub(struct settings *s, const struct command *c,
                         struct bytes rest)
 {
@@ -92,7 +92,8 @@ static bool note_pubsub(struct settings *s, const struct command *c,
 
 /* ---- the other settings ---- */
 
-/* argc 0: the default. False: out of memory. */
+/* Store the command that restores a setting; argc 0: it has its default. False:
+ * out of memory. */
 static bool set(struct settings *s, enum setting which, uint32_t argc,
                 const struct bytes *argv)
 {
@@ -162,7 +163,7 @@ void settings_clear(struct settings *s)
     (void)set(s, SETTING_LIB_VERSION, 0, NULL);
 }
 
-/* A setting has succeeded. False: out of memory. */
+/* Record a successful call with is_setting. False: out of memory. */
 static bool apply(struct settings *s, const struct call *call)
 {
     struct bytes argv[4] = {{NULL, 0}}, rest = call_args(call), after_name;
@@ -206,7 +207,7 @@ static bool is_error(struct bytes reply)
     return reply.size > 0 && reply.data[0] == '-';
 }
 
-/* Apply the settings among the queued calls, by the reply of EXEC. */
+/* Record the queued settings that have succeeded. reply: that of EXEC. */
 static bool apply_queued(struct settings *s, struct bytes reply)
 {
     const uint8_t *end = bytes_starts(reply, bytes_of("*"))
@@ -247,7 +248,7 @@ bool settings_note(struct settings *s, struct call *call, struct bytes reply)
             end_transaction(s);
         }
     } else if (is_error(reply)) {
-        /* These two errors leave a transaction as it is. */
+        /* An error aborts an open transaction, except for these two. */
         s->is_aborted |= is_open &&
                          !bytes_starts(reply, bytes_of("-ERR MULTI calls")) &&
                          !bytes_starts(reply, bytes_of("-ERR WATCH inside"));
@@ -289,7 +290,7 @@ uint64_t settings_restore(const struct caller *c, struct node *node,
         head.kind = LINK_LOSE_WATCH;
         node_put_text(node, &head, none);
     }
-    /* If the new node refuses one of these, EXEC fails. */
+    /* If the node refuses a part of the transaction, only its EXEC fails. */
     first_optional = node->n_frames;
     head.kind = LINK_REQUEST;
     LIST_FOR_EACH (struct call, call, &s->transaction, link) {

@@ -65,7 +65,7 @@ static struct bytes key_of(uint8_t mark, uint64_t session, unsigned slot,
     return (struct bytes){space, mark == MARK_SLOT ? KEY_MAX : PREFIX_SIZE};
 }
 
-/* Each value is a number and a text. */
+/* The value of an item is a u64 and a text; see stamp.h. */
 static uint64_t number_in(const struct store_item *item)
 {
     struct byte_reader r =
@@ -108,7 +108,7 @@ static void delete_item(struct command_env *env, struct bytes key)
     }
 }
 
-/* NULL: it has ended. */
+/* NULL: the session has ended. */
 static const struct store_item *find_session(const struct command_env *env,
                                              uint64_t session)
 {

@@ -6,7 +6,7 @@
  * using the slot again. After a failover, the gateway raises the epoch. From
  * then on no earlier try can run, and the slots show which have run.
  *
- * The items are in STORE_TOKENS; no token begins with these bytes. A session
+ * The items are in STORE_TOKENS; no token begins with 0xfe or 0xff. A session
  * and all its slots expire together.
  *   0xff | u64 session              u64 epoch | name of the user who opened it
  *   0xfe | u64 session | u16 slot   u64 sequence number | reply
@@ -31,10 +31,10 @@ enum {
 };
 
 enum stamp_flag {
-    /* No later write of its client is in progress. If it changes nothing, it
-     * can be repeated, so it needs neither a slot nor an entry. */
+    /* The client sends no further write before the reply. So the write can be
+     * repeated if it changes nothing, and then needs no slot and no entry. */
     STAMP_LAST = 1,
-    /* Memory is short: keep an error instead of a reply above
+    /* Memory is short: store -UNKNOWN instead of a reply above
      * STAMP_BRIEF_BYTES. */
     STAMP_BRIEF = 2
 };
@@ -51,9 +51,9 @@ struct stamp {
 struct stamp_change {
     enum {
         STAMP_OPEN = 1, /* argument: the user */
-        /* Take the epoch unless it is lower, and extend the life. Delete the
-         * replies below the sequence number, except in the slots whose bit is
-         * set in the argument. */
+        /* Set the epoch and extend the expiry; a lower epoch is refused. Delete
+         * the replies with a lower sequence number than the stamp, except in
+         * the slots whose bit is set in the argument. */
         STAMP_RENEW = 2,
         STAMP_CLOSE = 3
     } kind;
@@ -84,7 +84,7 @@ void stamp_change(const struct stamp *stamp, const struct stamp_change *change,
 /* Get the reply in a slot, borrowed until the store changes. False: none. */
 bool stamp_find(struct store *store, uint64_t session, unsigned slot,
                 uint64_t *sequence, struct bytes *reply);
-/* About the part of STORE_TOKENS that sessions take. It visits all slots. */
+/* Estimate the bytes of all sessions and their replies. Visits each slot. */
 uint64_t stamp_memory(struct store *store);
 /* Whether the store has a session. */
 bool stamp_any(struct store *store);

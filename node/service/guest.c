@@ -25,12 +25,12 @@ struct guest {
     struct list waiting;
     /* The heads of the frames whose bytes are in the output of the session. */
     struct buffer heads;
-    size_t n_framed; /* these bytes */
+    size_t n_framed; /* the bytes of the output that have a head */
     struct buffer messages;
     bool is_messaged;
-    uint64_t n_unread;  /* bytes, sent to the gateway */
-    uint64_t n_counted; /* part of links.unread_bytes */
-    uint64_t index;     /* in its last frame */
+    uint64_t n_unread;  /* bytes sent, but not confirmed by LINK_READ */
+    uint64_t n_counted; /* its bytes in guests.unread_bytes */
+    uint64_t index;     /* the log index in its last frame */
     unsigned n_before_login;
 };
 
@@ -63,7 +63,7 @@ static const struct guest_host *host_of(const struct session *session)
 
 /* ---- the output of a client ---- */
 
-/* Make a frame of the output that has none yet. */
+/* Make one frame of the output that was added since the last frame. */
 static void frame(struct guest *g, enum link_down_kind kind)
 {
     const struct core *s = g->session->core;
@@ -176,7 +176,8 @@ static void send_frames(struct guest *g)
     }
 }
 
-/* Whether the output that clients leave unread is within its limit. */
+/* Count the output that waits for a guest. False: it has grown, and the output
+ * of all guests exceeds its limit. */
 static bool count_unread(struct guest *g)
 {
     const struct core *s = g->session->core;
@@ -206,7 +207,7 @@ static void guest_output(void *ctx)
     link_trust(l, session);
     if (!session->failed) {
         if (buffer_size(&session->output) > g->n_framed) {
-            frame(g, LINK_MESSAGES); /* as of MONITOR */
+            frame(g, LINK_MESSAGES); /* such as the lines of MONITOR */
         }
         send_frames(g);
     }
@@ -265,7 +266,8 @@ static void resume(struct guest *g, uint64_t index)
     replied(g->session);
 }
 
-/* Whether only the order of its client's requests decides when a frame runs. */
+/* Whether a frame may run. LINK_RESUME and LINK_LOSE_WATCH bypass the queue of
+ * the session, so they wait until it is empty and the store is committed. */
 static bool may_run(const struct guest *g, const struct link_head *h)
 {
     const struct core *s = g->session->core;
@@ -364,8 +366,9 @@ void guests_work(struct core *s)
     core_set_held(s, false);
 }
 
-/* The address that a gateway reports counts only if the gateway is on this
- * machine. So the protected mode admits a client only if both are. */
+/* Use the client address that the gateway reports only if the gateway connects
+ * over loopback; else use the address of the gateway. So protected mode admits
+ * a client only if both connections are local. */
 static void set_address(struct session *session, const struct session *carrier,
                         struct bytes reported)
 {
@@ -420,7 +423,9 @@ static void guest_open(struct link *l, const struct link_head *h,
 
 /* ---- frames ---- */
 
-/* Each subscriber learns how far it has all messages, also if it gets none. */
+/* Send the status, and the applied index to each idle subscriber. Without that,
+ * the next node might lack the history since the last message of a subscriber.
+ */
 static void answer_ping(struct link *l)
 {
     const struct core *s = l->carrier->core;
@@ -502,7 +507,7 @@ static bool handle(struct link *l, uint32_t argc, const struct bytes *argv)
         guest_open(l, &h, argv[1]);
         return true;
     }
-    /* The frames of a client may cross its LINK_CLOSED. */
+    /* Ignore an unknown client: its LINK_CLOSED may be on the way. */
     return g == NULL || to_guest(g, &h, argc - 1, argv + 1);
 }
 
@@ -527,7 +532,8 @@ void guests_submit(const struct guest_host *host, struct session *carrier,
     bool was_held = s->held;
 
     guests_of(s)->host = host;
-    /* No client is closed by its output callback while its frame runs. */
+    /* Hold the output callbacks, which could close the guest during its frame.
+     */
     if (!was_held) {
         core_set_held(s, true);
     }

@@ -1,8 +1,8 @@
 /* Guests: the clients that gateways carry over their links (link.h).
  *
- * Each has an ordinary session, with its own login and limits. A request that
- * the session cannot take yet waits here, and so does output that the client
- * has no window for. So no guest delays another.
+ * Each guest has an ordinary session, with its own login and limits. A request
+ * waits here until that session is ready. Output waits here while the client
+ * has LINK_WINDOW_BYTES unread. So no guest delays another.
  *
  * Thread: the loop. */
 #ifndef NODE_SERVICE_GUEST_H
@@ -15,7 +15,8 @@ enum {
     LINK_LOGIN_REQUESTS_MAX = 100 /* of a client, before its login */
 };
 
-/* The functions of service.h for a session, which also call this file. */
+/* The functions of service.h for a session. They are passed as pointers because
+ * their files call this one. */
 struct guest_host {
     int (*open)(struct core *s, session_output_cb output, void *ctx,
                 struct session **out);
@@ -33,7 +34,7 @@ struct guest_host {
     void (*close)(struct session *session);
 };
 
-/* A zeroed one is empty. */
+/* All guests of a node; zeroed at first. */
 struct guests {
     struct links links; /* first: core.links points to it */
     const struct guest_host *host;
@@ -43,15 +44,16 @@ struct guests {
     uint64_t waiting_bytes, unread_bytes; /* of all clients */
 };
 
-/* Handle a frame. The first one makes the session a carrier. host is retained.
- */
+/* Handle a frame. The first frame makes the session a carrier. host is
+ * retained. */
 void guests_submit(const struct guest_host *host, struct session *carrier,
                    uint32_t argc, const struct bytes *argv);
 /* Close the guests and the link of a carrier that is being closed. */
 void guests_close(struct session *carrier);
-/* An entry is applied: send its messages. Call it before any reply. */
+/* Send the messages of the entry that was just applied. Call it before the
+ * reply of that entry is delivered. */
 void guests_applied(struct core *s);
-/* Whether a waiting request can be admitted; and do so. */
+/* Whether guests_work can run a waiting request. */
 bool guests_have_work(const struct core *s);
 void guests_work(struct core *s);
 

@@ -4,6 +4,9 @@
 
 #include "node/client/client.h"
 
+/* Heartbeats are at most 100 ms apart. */
+enum { LEADER_SILENCE_MS = 120 };
+
 void link_put(struct link *l, struct link_head head, struct bytes body)
 {
     uint8_t encoded[LINK_DOWN_BYTES];
@@ -40,6 +43,15 @@ static uint8_t status_flags(const struct link *l)
                  (is_ready && replica_is_leader(s->replica) ? LINK_LEADS : 0) |
                  (l->is_trusted ? LINK_TRUSTED : 0) |
                  (access_is_authenticated(l->carrier) ? 0 : LINK_NEEDS_LOGIN));
+}
+
+/* No status announces a change of this flag: a gateway that needs it pings. */
+static uint8_t silence_flag(const struct core *s)
+{
+    return s->replica != NULL &&
+                   replica_leader_silence_ms(s->replica) >= LEADER_SILENCE_MS
+               ? LINK_LEADER_SILENT
+               : 0;
 }
 
 static uint64_t term_of(const struct core *s)
@@ -83,7 +95,7 @@ void link_put_status(struct link *l)
     }
     link_put(l,
              (struct link_head){.kind = LINK_STATUS,
-                                .flags = l->flags,
+                                .flags = l->flags | silence_flag(s),
                                 .client = l->term,
                                 .number = s->options.request_bytes_max},
              buffer_bytes(&body));
@@ -103,8 +115,9 @@ void link_trust(struct link *l, const struct session *session)
 
 /* ---- the memory of all sessions ---- */
 
-/* Kept replies as a multiple of their limit, rounded down. They share a map
- * with the tokens of ONCE, so they are counted only when that is large. */
+/* The bytes of all stored replies divided by their limit, rounded down. They
+ * share a map with the tokens of ONCE, and counting them visits each one. So
+ * they are counted only if the whole map exceeds the limit. */
 static uint64_t memory_use(struct core *s)
 {
     struct links *all = s->links;
@@ -169,7 +182,8 @@ static void put_stored(struct link *l)
     }
 }
 
-/* +OK comes right after this node has applied the entry. */
+/* With is_never_final, +OK arrives only when this node has applied the change.
+ * So its store has the replies of all writes of older epochs. */
 static void change_answered(struct request *r)
 {
     struct link *l = r->ctx;
@@ -187,7 +201,7 @@ static void change_answered(struct request *r)
 
 static void change_release(struct request *r)
 {
-    (void)r; /* its link lives on */
+    (void)r; /* ctx is the link, which the carrier owns */
 }
 
 static const struct handler change_handler = {
@@ -277,8 +291,8 @@ void links_applied(struct core *s, const struct proposal *p)
         return;
     }
     publish_keep_history(s, stamp_any(machine_store(s->machine)), false);
-    /* The waiters of a link that its gateway has left must give up their turn.
-     */
+    /* End the links with an older epoch. Their gateway has left them, and their
+     * blocked clients would delay the other waiters. */
     LIST_FOR_EACH (struct link, l, &s->links->all, link) {
         if (p != NULL && l->stamp.session == p->stamp.session &&
             l->stamp.epoch < p->stamp.epoch) {

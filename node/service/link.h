@@ -1,13 +1,13 @@
 /* Links: the connections of gateways (node/session/link_frame.h).
  *
- * The session of such a connection is its carrier. Each client on it has an
- * ordinary session (guest.h). The link has no rights: it
- * learns the members and changes the gateway's session only after one of its
- * clients has logged in.
+ * The session of such a connection is called the carrier. Each client on the
+ * link has an ordinary session too (guest.h). The link itself has no rights. It
+ * is trusted once one of its clients has logged in, and may only then list the
+ * members and change the gateway's session.
  *
  * No client gets an error that another node could avoid, such as -CLUSTERDOWN.
- * The link ends instead, and the gateway repeats the requests. Writes of an
- * ended link are not sent to a later leader, and their pops are not undone.
+ * The link ends instead, and the gateway repeats the requests. This node then
+ * sends no write of the link to a leader again, and undoes none of its pops.
  *
  * Thread: the loop. */
 #ifndef NODE_SERVICE_LINK_H
@@ -18,12 +18,13 @@
 #include "node/session/link_frame.h"
 
 #define LINK_ERROR_MEMORY                                                      \
-    "OOM the replies that are kept for gateways fill their memory; "           \
+    "OOM the stored replies of gateways exceed their memory limit; "           \
     "retry" LIMIT_MARK_CLIENTS
 
-/* The limit of all kept replies is a share of --memory-max. Above it, no
- * session opens and writes get STAMP_BRIEF. Far above it, only low slots are
- * allowed. So queues can always drain. */
+/* The limit of all stored replies is a share of --memory-max. Above the limit,
+ * no session opens and writes get STAMP_BRIEF. At LINK_KEPT_EXCESS times the
+ * limit, only the first LINK_KEPT_SLOTS slots of a session take writes. Some
+ * writes are always accepted, so that queues can drain. */
 enum {
     LINK_KEPT_SHARE = 8,
     LINK_KEPT_BYTES_MIN = 16 << 20,
@@ -37,31 +38,33 @@ struct link {
     struct list_link link;
     struct session *carrier;
     bool is_trusted, has_ended;
-    char user[USER_NAME_MAX + 1]; /* of the first login */
-    struct stamp stamp;           /* the session and the epoch */
-    struct request *change;       /* of the session, in progress; or NULL */
-    uint8_t wanted[STAMP_SLOTS / 8];
-    uint64_t term; /* of the last status */
+    char user[USER_NAME_MAX + 1];    /* of the first login */
+    struct stamp stamp;              /* the session and the epoch */
+    struct request *change;          /* of the session, in progress; or NULL */
+    uint8_t wanted[STAMP_SLOTS / 8]; /* slots to send after that change */
+    uint64_t term;                   /* of the last status */
     uint8_t flags;
 };
 
-/* A zeroed one is empty. */
+/* All links of a node; zeroed at first. */
 struct links {
     struct list all;
     uint64_t cluster;              /* 0: unknown */
-    uint64_t kept_bytes, count_ms; /* the last count; the time of the next */
+    uint64_t kept_bytes, count_ms; /* stored replies; when to count again */
 };
 
-/* Make a session the carrier of a zeroed link. False: it cannot be one. */
+/* Make a session the carrier of a zeroed link. False: the session has run a
+ * command, or belongs to a Sentinel port. */
 bool link_init(struct link *l, struct session *carrier);
-/* Its clients must be closed. */
+/* Close the clients of the link first. */
 void link_close(struct link *l);
-/* Let the owner close it, and run no more requests of its clients. */
+/* Run no more requests of the link's clients, and have its connection closed.
+ */
 void link_end(struct link *l);
 /* Send a frame; body is borrowed. */
 void link_put(struct link *l, struct link_head head, struct bytes body);
 void link_put_status(struct link *l);
-/* Trust the link if this client of it has logged in. */
+/* Trust the link if this session, one of its clients, has logged in. */
 void link_trust(struct link *l, const struct session *session);
 bool link_is_trusted(const struct session *carrier);
 /* Handle LINK_SESSION. False: the link must end. */
@@ -73,11 +76,11 @@ bool link_stamp(const struct link *l, const struct link_head *h,
 
 /* End all links, because this node cannot serve their clients without a gap. */
 void links_end(struct core *s);
-/* An entry is applied; p NULL: it has no client. */
+/* Call it after each applied entry; p NULL: the entry has no client. */
 void links_applied(struct core *s, const struct proposal *p);
-/* The store is that of a start or a snapshot. */
+/* Call it after a start, and after the installation of a snapshot. */
 void links_store_replaced(struct core *s);
-/* Tell the gateways if the leader or the readiness of this node has changed. */
+/* Send a status to each gateway if the term or the flags have changed. */
 void links_announce(struct core *s);
 /* cluster_id: borrowed, at least 8 bytes. */
 void links_set_cluster(struct core *s, const uint8_t *cluster_id);

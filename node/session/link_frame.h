@@ -1,11 +1,11 @@
 /* The frames of a link: one connection to a client port, over which a gateway
  * carries many clients. Integers are little-endian. Pure.
  *
- * To the node, each frame is a request of RESP, so it has the same limits. Its
- * first argument is the head, and the others are those of the frame:
+ * A frame to the node ("up") is a request of RESP, so the limits of requests
+ * apply. Its first argument is the head, and the frame's arguments follow:
  *   u8 0 | u8 version | u8 kind | u8 flags | u64 client | u64 number |
  *   u16 slot | u32 small number
- * To the gateway:
+ * A frame to the gateway ("down"):
  *   u8 kind | u8 flags | u32 size | u64 client | u64 number | size bytes
  * A node that refuses the link sends an error of RESP instead of a frame. */
 #ifndef NODE_SESSION_LINK_FRAME_H
@@ -17,58 +17,62 @@ enum {
     LINK_VERSION = 1,
     LINK_UP_BYTES = 26,
     LINK_DOWN_BYTES = 22,
-    /* The node sends a client's next frame while less than this is unread. */
+    /* The node sends no frame to a client that has this many unread bytes. */
     LINK_WINDOW_BYTES = 256 * 1024
 };
 
 enum link_up_kind {
     LINK_PING = 1, /* is answered by LINK_STATUS */
-    /* A client begins. Argument: its address. Flags: LINK_RESUMES, LINK_WROTE.
-     */
+    /* Open a client. Argument: its address. Flags: LINK_RESUMES, LINK_WROTE. */
     LINK_OPEN,
-    /* Arguments: the command. Number, slot: of its stamp; 0: it has none. Small
-     * number: milliseconds that it has waited. Flags: LINK_LAST, LINK_QUEUED.
-     * This and the next three have an argument, and get one LINK_REPLY each. */
+    /* Run the command in the arguments. Number and slot: those of its stamp;
+     * number 0: it has no stamp. Small number: how many ms a blocking command
+     * has waited on earlier links. Flags: LINK_LAST, LINK_QUEUED.
+     * This kind and the next three need an argument, and get one LINK_REPLY. */
     LINK_REQUEST,
     LINK_REFUSE,     /* answer with the argument as an error */
     LINK_LOSE_WATCH, /* let the next EXEC return null */
-    LINK_RESUME,     /* send the messages after the entry with this number */
+    LINK_RESUME,     /* send the messages after the log index in number */
     LINK_READ,       /* the client has read this number of bytes */
-    LINK_END,        /* it sends no more, but reads its replies */
-    LINK_CLOSE,      /* it has gone */
-    /* A stamp_change, whose kind is the slot. Client: the session. Number: the
-     * next sequence number. Small number: the epoch. Argument: the slots in
-     * use. Flags: LINK_RESUMES asks for their replies. */
+    LINK_END,        /* the client sends no more, but reads its replies */
+    LINK_CLOSE,      /* forget the client */
+    /* Open, renew or close the gateway's session. Slot: the kind of
+     * stamp_change. Client: the session. Number: the next sequence number.
+     * Small number: the epoch. Argument: one bit for each slot in use. Flags:
+     * LINK_RESUMES asks for the stored replies of these slots. */
     LINK_SESSION
 };
 
 enum link_up_flag {
-    LINK_LAST = 1,    /* STAMP_LAST */
-    LINK_QUEUED = 2,  /* it must not run outside a transaction */
-    LINK_RESUMES = 4, /* of LINK_OPEN: it gets no messages before LINK_RESUME */
-    LINK_WROTE = 8 /* on an earlier link, so WAIT has something to wait for */
+    LINK_LAST = 1,    /* see STAMP_LAST */
+    LINK_QUEUED = 2,  /* the command must not run outside a transaction */
+    LINK_RESUMES = 4, /* in LINK_OPEN: send no messages before LINK_RESUME */
+    LINK_WROTE = 8    /* the client has written on an earlier link; for WAIT */
 };
 
 enum link_down_kind {
-    /* Also sent unasked when the leader changes. Client: the term. Number: the
-     * limit of a request in bytes. Bytes: u64 id of the cluster, 0 if unknown;
-     * with LINK_TRUSTED, also the members' addresses, each ended by NUL. */
+    /* Answers LINK_PING; also sent when the term or the flags change. Client:
+     * the term. Number: the limit of a request in bytes. Bytes: u64 id of the
+     * cluster, 0 if unknown; with LINK_TRUSTED, also the members' addresses,
+     * each ended by NUL. */
     LINK_STATUS = 1,
-    /* Number of these two: the client has all messages through this entry. */
+    /* Bytes for a client: a reply, or published messages. Number: with this
+     * frame, the client has all messages through this log index; 0: unknown. */
     LINK_REPLY,
     LINK_MESSAGES,
-    LINK_REWRITE, /* repeat the oldest request in this form */
+    LINK_REWRITE, /* if the client's oldest request is repeated, send this */
     LINK_CLOSED,  /* the node has closed the client */
-    LINK_STORED,  /* a kept reply. Client: its slot. Number: its sequence */
-    LINK_CHANGED  /* the reply to LINK_SESSION, after each LINK_STORED */
+    LINK_STORED,  /* a stored reply. Client: slot. Number: sequence number */
+    LINK_CHANGED  /* the reply to LINK_SESSION, after all LINK_STORED */
 };
 
 enum link_status_flag {
-    LINK_READY = 1, /* it has a leader and serves */
+    LINK_READY = 1, /* the node has a leader and serves */
     LINK_LEADS = 2,
-    LINK_TRUSTED = 4,     /* a client has logged in, or none needs to */
-    LINK_NEEDS_LOGIN = 8, /* a new client is not logged in */
-    LINK_OLD_LEVEL = 16   /* the feature level is below 4 */
+    LINK_TRUSTED = 4,       /* a client has logged in, or none needs to */
+    LINK_NEEDS_LOGIN = 8,   /* a new client must log in */
+    LINK_OLD_LEVEL = 16,    /* the feature level is below 4 */
+    LINK_LEADER_SILENT = 32 /* the node's leader has stalled or is cut off */
 };
 
 struct link_head {

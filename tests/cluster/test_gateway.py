@@ -9,6 +9,7 @@ import socket
 import ssl
 import subprocess
 import threading
+import time
 import unittest
 from pathlib import Path
 from typing import Any, Callable, Iterator
@@ -207,6 +208,41 @@ class Failovers(unittest.TestCase):
             self.assertEqual([lines.readline() for _ in range(3)],
                              [b'_\r\n', b'$5\r\n', b'three\r\n'])
 
+    def test_gateway_stays_with_a_leader_that_the_cluster_keeps(self) -> None:
+        with running(3, '--election-timeout-ms', '2s') as cluster:
+            leader, gateway = cluster.leader(), Gateway(cluster)
+            with Connection(gateway.port) as watcher, Connection(gateway.port) as c:
+                until(lambda: c.call('ROLE') and gateway.metric('nodes_connected') == 3)
+                watcher.call('WATCH', 'k')
+                before = gateway.metric('failovers_total')
+                c.send(['EVAL', 'while true do end', 0])
+                time.sleep(0.5)
+                leader.freeze()  # as a step of a script that cannot pause
+                time.sleep(0.5)
+                leader.resume()
+                until(lambda: watcher.call('SCRIPT', 'KILL'))
+                self.assert_error(c.receive(), 'ERR script was ended')
+                self.assertEqual(gateway.metric('failovers_total'), before, gateway.logged())
+                watcher.send(['MULTI'], ['INCR', 'k'], ['EXEC'])
+                self.assertEqual([watcher.receive() for _ in range(3)][2], [1])
+
+    def test_gateway_finds_a_member_at_a_new_address(self) -> None:
+        with running() as cluster:
+            first, lost, third = cluster.nodes
+            gateway = Gateway(cluster, at=[first])
+            with Load(gateway.port) as load:
+                load.progress()
+                lost.kill()
+                new = cluster.enter_context(Node(PROGRAM, cluster.dir, lost.number, '--join',
+                                                 first.peer, label='new')).start()
+                cluster.ctl('member replace', lost.number, new.peer)
+                until(lambda: gateway.metric('nodes_connected') == gateway.metric('nodes') == 3,
+                      'the new address has replaced the old one')
+                first.kill()
+                cluster.ctl('leader transfer', new.number, at=[new, third])
+                gateway.until_logged(f'node_chosen address={new.address}')
+                load.progress()
+
     def test_gateway_without_a_majority_fails_requests_and_continues(self) -> None:
         with running() as cluster:
             gateway = Gateway(cluster, '--wait-ms', 500)
@@ -217,7 +253,8 @@ class Failovers(unittest.TestCase):
                 until(lambda: gateway.page('/readyz')[0] == 503, 'the gateway is not ready')
                 self.assertEqual(gateway.page('/livez')[0], 200)
                 c.send(['MULTI'], ['INCR', 'k'], ['EXEC'], ['INCR', 'k'])
-                for _ in range(4):
+                self.assertEqual(c.receive(), 'OK')
+                for _ in range(3):
                     self.assert_error(c.receive(), 'CLUSTERDOWN')
                 cluster.start()
                 self.assertEqual(until(lambda: c.call('GET', 'k')), '1')
@@ -324,6 +361,18 @@ class OneNode(unittest.TestCase):
         self.assertRaises(ConnectionError, c.receive)
         self.assertEqual(self.gateway.process.wait(60), 0)
         self.assertEqual(self.node.call('LLEN', 'q'), 1)
+
+    def test_gateway_pipeline_of_a_closed_client_runs(self) -> None:
+        c = self.start()
+        with Connection(self.gateway.port) as closing:
+            closing.send(*[['INCR', 'n'], ['GET', 'n']] * 20)
+        until(lambda: c.call('GET', 'n') == '20' and self.gateway.metric('clients') == 1)
+
+    def test_gateway_client_kill_closes_the_clients_and_not_the_link(self) -> None:
+        c, victim = self.start(), self.connect()
+        victim.call('PING')
+        self.assertEqual(c.call('CLIENT', 'KILL', 'TYPE', 'normal', 'LADDR', self.node.address), 1)
+        self.assertRaises(ConnectionError, victim.receive)
 
     def test_gateway_above_max_clients_refuses(self) -> None:
         self.start('--max-clients', 1).call('PING')
