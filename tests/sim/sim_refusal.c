@@ -2,7 +2,8 @@
  * memory limit or by SCRIPT KILL. If a failover loses that error, the gateway
  * may answer with -CLUSTERDOWN. It may do so for no other write.
  *
- * The linker passes the three functions that refuse writes through this file. */
+ * The linker passes the three functions that refuse writes through this file.
+ */
 #include "tests/sim/sim_gateway.h"
 
 #include "gateway/logic/private.h"

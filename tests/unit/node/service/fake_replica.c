@@ -17,7 +17,7 @@ void fake_open(struct replica *r, uint64_t id)
     const struct machine_host host = {r, no_time, ignore_pause, 0};
     memset(r, 0, sizeof *r);
     r->id = id;
-    r->term = 1;
+    r->term = r->memory_max = 1;
     r->n_accepted_max = UINT32_MAX;
     r->n_log_files = 1;
     assert_int_equal(machine_new(&host, &r->machine), 0);
@@ -297,7 +297,8 @@ uint64_t replica_leader_silence_ms(struct replica *r)
 
 struct oom_memory replica_memory(const struct replica *r)
 {
-    return (struct oom_memory){.max = 1, .used = r->over_memory ? 2 : 0};
+    return (struct oom_memory){.max = r->memory_max,
+                               .used = r->over_memory ? r->memory_max + 1 : 0};
 }
 
 uint64_t replica_leader_clock(struct replica *r)

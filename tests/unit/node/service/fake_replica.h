@@ -43,7 +43,7 @@ struct fake_frame {
 struct replica {
     uint64_t id, term, leader_id;
     uint64_t leader_clock_ms; /* for proposals */
-    uint64_t grace_ms;
+    uint64_t grace_ms, memory_max;
     bool leading, over_memory, behind, listening;
     int propose_rv, read_rv;
     unsigned n_accepted_max; /* proposals taken before propose_rv is given */

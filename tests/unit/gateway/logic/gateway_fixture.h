@@ -1,0 +1,102 @@
+/* The logic of a gateway with two endpoints. The test plays the nodes, the
+ * clients and the clock. */
+#ifndef TESTS_UNIT_GATEWAY_LOGIC_GATEWAY_FIXTURE_H
+#define TESTS_UNIT_GATEWAY_LOGIC_GATEWAY_FIXTURE_H
+
+#include "gateway/logic/private.h"
+
+enum { WAIT_MS = 10000 };
+
+static struct gateway *gateway;
+static uint64_t now_ms;
+
+static inline uint64_t io_now_ms(void *ctx)
+{
+    (void)ctx;
+    return now_ms;
+}
+
+static inline uint64_t io_random(void *ctx)
+{
+    (void)ctx;
+    return now_ms;
+}
+
+static inline void io_event(void *ctx, enum event_level level, const char *line)
+{
+    (void)ctx;
+    (void)level;
+    (void)line;
+}
+
+static inline void io_connect(void *ctx, unsigned node, const char *address)
+{
+    (void)ctx;
+    (void)node;
+    (void)address;
+}
+
+static inline void io_ignore_node(void *ctx, unsigned node)
+{
+    (void)ctx;
+    (void)node;
+}
+
+static inline void io_serve(void *ctx)
+{
+    (void)ctx;
+}
+
+/* The gateway begins to connect to the nodes 0 and 1. */
+static inline void open_gateway(void)
+{
+    const struct gateway_io io = {.base = {.now_ms = io_now_ms,
+                                           .random = io_random,
+                                           .event = io_event,
+                                           .event_level_max = EVENT_INFO},
+                                  .connect = io_connect,
+                                  .disconnect = io_ignore_node,
+                                  .send = io_ignore_node,
+                                  .serve = io_serve};
+
+    now_ms = 100000;
+    gateway = gateway_new(&(struct gateway_options){WAIT_MS, 1 << 30}, &io);
+    (void)gateway_add_endpoint(gateway, "n0:1");
+    (void)gateway_add_endpoint(gateway, "n1:1");
+    gateway_flush(gateway);
+}
+
+/* Returns whether the closed clients have left no memory, slot or request. */
+static inline bool close_gateway(void)
+{
+    bool is_clean;
+
+    while (!list_is_empty(&gateway->callers)) {
+        caller_close(LIST_ITEM(gateway->callers.first, struct caller, link));
+    }
+    is_clean = gateway->stats.memory == 0 && gateway->n_sent == 0 &&
+               gateway->sent_bytes == 0 &&
+               gateway->lease.n_free == gateway->lease.n_used;
+    gateway_free(gateway);
+    return is_clean;
+}
+
+/* A new client that has sent these inline commands. */
+static inline struct caller *open_client(const char *requests)
+{
+    struct caller *c = caller_open(gateway, "", NULL);
+
+    caller_input(c, bytes_of(requests));
+    gateway_flush(gateway);
+    return c;
+}
+
+/* The clients to which the frames of tests/golden/link_down-v1 belong. */
+static inline void open_golden_clients(struct caller *out[3])
+{
+    out[0] = open_client("INCR n\nMULTI\nINFO\nINCR n\nSELECT 1\nEXEC\n");
+    out[1] = open_client("SUBSCRIBE news\n");
+    out[2] = open_client("XREAD BLOCK 0 STREAMS s $\n");
+}
+
+#endif

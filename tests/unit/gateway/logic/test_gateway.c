@@ -1,0 +1,407 @@
+/* The gateway's side of a link, with nodes that the test plays. The simulator
+ * tests it with real nodes. */
+#include "tests/lib/golden.h"
+
+#include "tests/unit/gateway/logic/gateway_fixture.h"
+
+enum { FOLLOWS = LINK_READY | LINK_TRUSTED, LEADS = FOLLOWS | LINK_LEADS };
+
+static struct buffer received; /* by the gateway, from all nodes */
+
+static int set_up(void **state)
+{
+    (void)state;
+    open_gateway();
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    buffer_close(&received);
+    return close_gateway() ? 0 : -1;
+}
+
+/* ---- the nodes ---- */
+
+static void put(unsigned node, struct link_head head, struct bytes body)
+{
+    size_t from = buffer_size(&received);
+    uint8_t encoded[LINK_DOWN_BYTES];
+
+    head.small = (uint32_t)body.size;
+    link_encode_down(&head, encoded);
+    buffer_append(&received, encoded, sizeof encoded);
+    buffer_append(&received, body.data, body.size);
+    gateway_node_input(gateway, node,
+                       bytes_after(buffer_bytes(&received), from));
+    gateway_flush(gateway);
+}
+
+/* members: addresses, each followed by a space. */
+static void put_status_with(unsigned node, uint8_t flags, uint64_t term,
+                            const char *members)
+{
+    uint8_t body[64];
+    struct byte_writer w = byte_writer(body, sizeof body);
+
+    byte_put_u64(&w, 42); /* the cluster */
+    for (; *members != '\0'; members++) {
+        byte_put_u8(&w, *members != ' ' ? (uint8_t)*members : 0);
+    }
+    put(node,
+        (struct link_head){.kind = LINK_STATUS,
+                           .flags = flags,
+                           .client = term,
+                           .number = 1 << 20},
+        (struct bytes){body, (size_t)(w.at - body)});
+}
+
+static void put_status(unsigned node, uint8_t flags, uint64_t term)
+{
+    put_status_with(node, flags, term, "");
+}
+
+static unsigned active(void)
+{
+    assert_non_null(gateway->active);
+    return (unsigned)(gateway->active - gateway->nodes);
+}
+
+static void put_to(const struct caller *c, enum link_down_kind kind,
+                   const char *text)
+{
+    put(active(),
+        (struct link_head){
+            .kind = (uint8_t)kind, .client = c->by_id.hash, .number = 1},
+        bytes_of(text));
+}
+
+static void put_changed(const char *reply)
+{
+    put(active(), (struct link_head){.kind = LINK_CHANGED}, bytes_of(reply));
+}
+
+static void put_stored(uint16_t slot, uint64_t sequence, const char *reply)
+{
+    put(active(),
+        (struct link_head){
+            .kind = LINK_STORED, .client = slot, .number = sequence},
+        bytes_of(reply));
+}
+
+/* Consume the frames for the active node. Returns the number of requests with
+ * this command. */
+static unsigned take_requests(const char *command)
+{
+    struct buffer *output = gateway_node_output(gateway, active());
+    const struct bytes *argv;
+    struct resp_parser parser;
+    unsigned n = 0;
+    uint32_t argc;
+    size_t used;
+
+    resp_parser_init(&parser, &resp_client_limits);
+    while (buffer_size(output) > 0) {
+        assert_int_equal(resp_parse(&parser, buffer_data(output),
+                                    buffer_size(output), &used, &argc, &argv),
+                         RESP_REQUEST);
+        n += link_decode_up(argv[0].data).kind == LINK_REQUEST &&
+             bytes_is(argv[1], command);
+        buffer_consume(output, used);
+    }
+    resp_parser_close(&parser);
+    return n;
+}
+
+/* The whole output of a client is `want`. Consumes it. */
+static void expect(struct caller *c, const char *want)
+{
+    struct buffer *output = caller_output(c);
+
+    buffer_append(output, "", 1);
+    assert_string_equal((const char *)buffer_data(output), want);
+    buffer_clear(output);
+}
+
+/* ---- slots ---- */
+
+static void test_gateway_write_without_a_free_slot_waits(void **state)
+{
+    enum { PIPELINE = 1000, N_CLIENTS = STAMP_SLOTS / PIPELINE + 1 };
+    struct caller *clients[N_CLIENTS];
+
+    (void)state;
+    for (unsigned i = 0; i < N_CLIENTS; i++) {
+        clients[i] = open_client("");
+        for (unsigned j = 0; j < PIPELINE; j++) {
+            caller_input(clients[i], bytes_of("INCR n\n"));
+        }
+    }
+    put_status(0, LEADS, 1);
+    put_changed("+OK\r\n");
+    assert_int_equal(take_requests("INCR"), STAMP_SLOTS);
+    (void)open_client("GET n\n");
+    assert_int_equal(take_requests("GET"), 1);
+    put_to(clients[0], LINK_REPLY, ":1\r\n");
+    expect(clients[0], ":1\r\n");
+    assert_int_equal(take_requests("INCR"), 1);
+    /* The next node also gets each write that waits, and none twice. */
+    put_status(1, LEADS, 2);
+    put_changed("+OK\r\n");
+    assert_int_equal(take_requests("INCR"), STAMP_SLOTS);
+    caller_close(clients[1]);
+    gateway_flush(gateway);
+    assert_int_equal(take_requests("INCR"),
+                     N_CLIENTS * PIPELINE - STAMP_SLOTS - 1);
+}
+
+static void test_gateway_refused_session_fails_only_writes(void **state)
+{
+    struct caller *c = open_client("INCR n\nGET n\n");
+
+    (void)state;
+    put_status(0, LEADS, 1);
+    put_changed("-OOM full\r\n");
+    expect(c, "-OOM full\r\n");
+    assert_int_equal(take_requests("GET"), 1);
+}
+
+/* ---- stored replies ---- */
+
+/* The client has sent a transaction. Node 1 takes over, and has its reply. */
+static void recover(const char *reply)
+{
+    put_status(0, LEADS, 1);
+    put_changed("+OK\r\n");
+    put_status(1, LEADS, 2);
+    put_stored(0, 1, reply);
+    put_changed("+OK\r\n");
+}
+
+static void test_gateway_info_in_a_recovered_exec_is_repeated(void **state)
+{
+    struct caller *c =
+        open_client("MULTI\nINFO\nINCR n\nROLE\nEXEC\nSET k v\n");
+
+    (void)state;
+    recover("*3\r\n+PONG\r\n:1\r\n+PONG\r\n");
+    expect(c, "+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n*3\r\n");
+    assert_int_equal(take_requests("INFO"), 1);
+    put_to(c, LINK_REPLY, "$4\r\ninfo\r\n");
+    assert_int_equal(take_requests("ROLE"), 1);
+    put_to(c, LINK_REPLY, "*0\r\n");
+    expect(c, "$4\r\ninfo\r\n:1\r\n*0\r\n");
+    assert_int_equal(take_requests("SET"), 1);
+}
+
+static void test_gateway_config_set_in_a_recovered_exec_is_unknown(void **state)
+{
+    struct caller *c = open_client("MULTI\nCONFIG SET a 1\nINCR n\nEXEC\n");
+
+    (void)state;
+    recover("*2\r\n+PONG\r\n:1\r\n");
+    expect(c, "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n-UNKNOWN the transaction was "
+              "applied, but the reply of this command is lost\r\n:1\r\n");
+    assert_int_equal(take_requests("CONFIG"), 0);
+}
+
+static void test_gateway_write_waits_for_a_certain_error(void **state)
+{
+    struct caller *invalid = open_client("SET k v EX x\nINCR n\n");
+    struct caller *aborted =
+        open_client("MULTI\nSET k v\nSAVE\nEXEC\nDECR n\n");
+
+    (void)state;
+    put_status(0, LEADS, 1);
+    put_changed("+OK\r\n");
+    assert_int_equal(take_requests("INCR"), 0);
+    put_to(invalid, LINK_REPLY, "-ERR not a number\r\n");
+    assert_int_equal(take_requests("INCR"), 1);
+    put_to(aborted, LINK_REPLY, "+OK\r\n");
+    put_to(aborted, LINK_REPLY, "+QUEUED\r\n");
+    put_to(aborted, LINK_REPLY, "-ERR not allowed\r\n");
+    assert_int_equal(take_requests("DECR"), 0);
+    put_to(aborted, LINK_REPLY, "-EXECABORT\r\n");
+    assert_int_equal(take_requests("DECR"), 1);
+}
+
+/* ---- the state of a client ---- */
+
+static void test_gateway_refused_multi_opens_no_transaction(void **state)
+{
+    struct caller *c = open_client("MULTI\n");
+
+    (void)state;
+    put_status(0, LEADS, 1);
+    put_to(c, LINK_REPLY, "-NOPERM\r\n");
+    caller_input(c, bytes_of("PING\n"));
+    assert_int_equal(caller_first(c)->role, CALL_PLAIN);
+}
+
+static void test_gateway_blocked_client_is_read_until_it_closes(void **state)
+{
+    struct caller *blocked = open_client("BLPOP q 0\n");
+    struct caller *busy = open_client("LPOP q\n");
+
+    (void)state;
+    while (caller_wants_input(busy)) {
+        caller_input(busy, bytes_of("INCR n\n"));
+        caller_input(blocked, bytes_of("INCR n\n"));
+    }
+    assert_true(caller_wants_input(blocked));
+}
+
+static void test_gateway_blocked_clients_keep_their_order(void **state)
+{
+    struct caller *second = open_client(""),
+                  *first = open_client("BLPOP q 0\n");
+
+    (void)state;
+    put_status(0, LEADS, 1);
+    put_changed("+OK\r\n");
+    caller_input(second, bytes_of("BLPOP q 0\n"));
+    gateway_flush(gateway);
+    put_status(1, LEADS, 2);
+    put_changed("+OK\r\n");
+    assert_in_range(caller_first(first)->sequence, 3,
+                    caller_first(second)->sequence - 1);
+}
+
+static void test_gateway_stop_ends_a_stream_after_its_transaction(void **state)
+{
+    struct caller *c = open_client("MULTI\nINCR n\n");
+
+    (void)state;
+    gateway_stop(gateway);
+    assert_true(caller_wants_input(c));
+    caller_input(c, bytes_of("EXEC\nMULTI\nINCR"));
+    assert_false(caller_wants_input(c));
+    assert_int_equal(gateway_get_stats(gateway).n_requests, 3);
+}
+
+/* ---- time ---- */
+
+static void tick(void)
+{
+    now_ms = gateway_deadline_ms(gateway);
+    gateway_timer(gateway);
+    gateway_flush(gateway);
+}
+
+static void test_gateway_write_without_a_leader_fails_in_time(void **state)
+{
+    struct caller *c = open_client("INCR n\n");
+    uint64_t begin_ms = now_ms;
+
+    (void)state;
+    put_status(0, LEADS, 1);
+    put_changed("+OK\r\n");
+    while (caller_first(c) != NULL && now_ms < begin_ms + 2 * WAIT_MS) {
+        put_status(0, LINK_TRUSTED, 1);
+        tick();
+    }
+    assert_in_range(now_ms - begin_ms, WAIT_MS, WAIT_MS + 100);
+    assert_true(
+        bytes_starts(buffer_bytes(caller_output(c)), bytes_of("-UNKNOWN ")));
+}
+
+/* Node 0 leads and stays silent. Node 1 answers each ping. Returns the time
+ * until the gateway moves to node 1. stall_ms: for this time, node 1 does not
+ * hear from the leader either. */
+static uint64_t measure_patience_ms(uint64_t stall_ms)
+{
+    uint64_t begin_ms = now_ms;
+
+    (void)open_client("GET k\n");
+    put_status(0, LEADS, 1);
+    put_status(0, LEADS, 1);
+    while (gateway->active != &gateway->nodes[1] && now_ms < begin_ms + 60000) {
+        tick();
+        if (gateway->nodes[1].is_asked) {
+            put_status(
+                1,
+                FOLLOWS |
+                    (now_ms < begin_ms + stall_ms ? LINK_LEADER_SILENT : 0),
+                1);
+        }
+    }
+    assert_int_equal(active(), 1);
+    return now_ms - begin_ms;
+}
+
+static void test_gateway_unreachable_leader_is_left(void **state)
+{
+    (void)state;
+    assert_in_range(measure_patience_ms(0), 200, 350);
+}
+
+static void test_gateway_stall_of_the_leader_is_ignored(void **state)
+{
+    (void)state;
+    assert_in_range(measure_patience_ms(2000), 2100, 2300);
+}
+
+static void test_gateway_leader_with_an_endless_stall_is_left(void **state)
+{
+    (void)state;
+    assert_in_range(measure_patience_ms(60000), 3000, 3300);
+}
+
+/* ---- the format ---- */
+
+/* The file has each kind of frame, and is the seed of fuzz_link_down. */
+static void test_gateway_golden_frames_are_understood(void **state)
+{
+    struct caller *c[3];
+
+    (void)state;
+    open_golden_clients(c);
+    put_status(0, LEADS, 1);
+    put_status_with(0, LEADS, 1, "n0:1 n2:1 ");
+    assert_int_equal(gateway_get_stats(gateway).n_nodes, 3);
+    put_changed("+OK\r\n");
+    put_to(c[0], LINK_REPLY, ":1\r\n");
+    put_to(c[1], LINK_REPLY, "+subscribed\r\n");
+    put_to(c[1], LINK_MESSAGES, "+one\r\n");
+    put_to(c[2], LINK_REWRITE, "XREAD BLOCK 0 STREAMS s 5-1\r\n");
+    put_status(1, LEADS, 2);
+    put_stored(1, 2, "*3\r\n+PONG\r\n:2\r\n+OK\r\n");
+    put_changed("+OK\r\n");
+    put_to(c[0], LINK_REPLY, "+OK\r\n"); /* of SELECT */
+    put_to(c[0], LINK_REPLY, "+info\r\n");
+    expect(c[0], ":1\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n"
+                 "*3\r\n+info\r\n:2\r\n+OK\r\n");
+    put_to(c[1], LINK_REPLY, "+subscribed\r\n");
+    put_to(c[1], LINK_MESSAGES, "+two\r\n");
+    expect(c[1], "+subscribed\r\n+one\r\n+two\r\n");
+    assert_non_null(
+        memmem(caller_first(c[2])->args, caller_first(c[2])->size, "5-1", 3));
+    put_to(c[2], LINK_CLOSED, "");
+    assert_true(caller_is_finished(c[2]));
+    golden_check(__FILE__, "link_down-v1", buffer_data(&received),
+                 buffer_size(&received));
+}
+
+int main(void)
+{
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+    const struct CMUnitTest tests[] = {
+        TEST(test_gateway_write_without_a_free_slot_waits),
+        TEST(test_gateway_refused_session_fails_only_writes),
+        TEST(test_gateway_info_in_a_recovered_exec_is_repeated),
+        TEST(test_gateway_config_set_in_a_recovered_exec_is_unknown),
+        TEST(test_gateway_write_waits_for_a_certain_error),
+        TEST(test_gateway_refused_multi_opens_no_transaction),
+        TEST(test_gateway_blocked_client_is_read_until_it_closes),
+        TEST(test_gateway_blocked_clients_keep_their_order),
+        TEST(test_gateway_stop_ends_a_stream_after_its_transaction),
+        TEST(test_gateway_write_without_a_leader_fails_in_time),
+        TEST(test_gateway_unreachable_leader_is_left),
+        TEST(test_gateway_stall_of_the_leader_is_ignored),
+        TEST(test_gateway_leader_with_an_endless_stall_is_left),
+        TEST(test_gateway_golden_frames_are_understood),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,296 @@
+/* The node's side of a link. Client `a` of the fixture is the gateway. */
+#include "tests/unit/node/service/service_fixture.h"
+
+#include "node/service/link.h"
+#include "tests/lib/golden.h"
+#include "tests/lib/line.h"
+
+enum { SESSION = 77, CLIENT = 9, MIB = 1024 * 1024, ARGS_MAX = 8 };
+
+static struct buffer sent; /* all frames since open_link, in RESP */
+static uint64_t last_sequence;
+
+/* ---- the gateway ---- */
+
+static void put(struct client *c, struct link_head head, const char *words)
+{
+    uint8_t encoded[LINK_UP_BYTES];
+    struct bytes argv[ARGS_MAX] = {{encoded, sizeof encoded}};
+    struct line l;
+
+    line_parse(&l, words);
+    assert_true(l.argc < ARGS_MAX);
+    link_encode_up(&head, encoded);
+    resp_array(&sent, 1 + l.argc);
+    for (uint32_t i = 0; i <= l.argc; i++) {
+        argv[i] = i > 0 ? l.argv[i - 1] : argv[0];
+        resp_bulk(&sent, argv[i].data, argv[i].size);
+    }
+    (void)session_submit(c->session, 1 + l.argc, argv);
+    line_clear(&l);
+}
+
+static void put_write(struct node *n, uint16_t slot, const char *command)
+{
+    put(n->a,
+        (struct link_head){.kind = LINK_REQUEST,
+                           .client = CLIENT,
+                           .slot = slot,
+                           .number = ++last_sequence},
+        command);
+}
+
+/* slots: a word with one bit for each slot in use. */
+static void put_change(struct client *c, uint64_t session, uint16_t change,
+                       const char *slots)
+{
+    put(c,
+        (struct link_head){.kind = LINK_SESSION,
+                           .flags = LINK_RESUMES,
+                           .client = session,
+                           .slot = change,
+                           .small = 1,
+                           .number = last_sequence + 1},
+        slots);
+}
+
+/* Consume the output through the first frame of this kind, whose bytes must
+ * begin with `want`. */
+static void expect_frame(struct client *c, enum link_down_kind kind,
+                         const char *want)
+{
+    struct buffer *output = session_output(c->session);
+    struct link_head head;
+
+    do {
+        assert_true(buffer_size(output) >= LINK_DOWN_BYTES);
+        head = link_decode_down(buffer_data(output));
+        buffer_consume(output, LINK_DOWN_BYTES);
+        if (head.kind == kind) {
+            assert_true(head.small >= strlen(want));
+            assert_memory_equal(buffer_data(output), want, strlen(want));
+        }
+        buffer_consume(output, head.small);
+    } while (head.kind != kind);
+}
+
+/* Open a session and a client. On a follower, frame 0 opens the session. */
+static struct node *open_link(struct node *n)
+{
+    buffer_close(&sent);
+    last_sequence = 0;
+    upgrade_reached(service_core(n->service), LEVEL_4);
+    put_change(n->a, SESSION, STAMP_OPEN, "\"\"");
+    if (n->replica.leading) {
+        apply(n, 1);
+    } else {
+        apply_forwarded(n, 0, 5);
+    }
+    expect_frame(n->a, LINK_CHANGED, OK);
+    put(n->a, (struct link_head){.kind = LINK_OPEN, .client = CLIENT},
+        "127.0.0.1:5000");
+    return n;
+}
+
+static unsigned n_forwarded(const struct node *n)
+{
+    unsigned count = 0;
+
+    for (unsigned i = 0; i < n->replica.n_frames; i++) {
+        count += n->replica.frames[i].m.type == WIRE_FORWARD;
+    }
+    return count;
+}
+
+/* ---- no write runs without the one before it ---- */
+
+static void test_link_overdue_write_stays_before_the_next(void **state)
+{
+    struct node *n = open_link(open_leader(state));
+
+    put_write(n, 0, "SET k 1");
+    pass(n, TIMEOUT_MS / 2);
+    put_write(n, 1, "SET k 2");
+    n->replica.n_queued = 2;
+    pass(n, TIMEOUT_MS / 2);
+    assert_true(session_failed(n->a->session));
+    assert_int_equal(n->replica.n_entries, 3);
+}
+
+static void test_link_write_after_a_snapshot_is_not_sent(void **state)
+{
+    struct node *n = open_link(open_follower(state));
+
+    put_write(n, 0, "SET k 1");
+    n->replica.cut = UINT64_MAX;
+    put_write(n, 1, "SET k 2");
+    n->replica.cut = 0;
+    n->events.snapshot_installed(n->events.ctx, 100, 5);
+    assert_true(session_failed(n->a->session));
+    assert_int_equal(n_forwarded(n), 2);
+}
+
+static void test_link_write_of_a_closed_link_is_not_repeated(void **state)
+{
+    struct node *n = open_link(open_follower(state));
+
+    put_write(n, 0, "SET k 1");
+    put_write(n, 1, "SET k 2");
+    answer(n, frame_id(n, 1), 5, ERR_BUSY, "");
+    hang_up(n->a);
+    n->events.peer(n->events.ctx, 1, true);
+    pass(n, SERVICE_RETRY_MS);
+    assert_int_equal(n_forwarded(n), 3);
+}
+
+static void test_link_write_with_a_lost_refusal_is_repeated(void **state)
+{
+    struct node *n = open_link(open_follower(state));
+
+    put_write(n, 0, "SET k 1");
+    submit(n->b, "SET direct 1");
+    put_write(n, 1, "SET k 2");
+    answer(n, frame_id(n, 2), 5, ERR_BUSY, "");
+    pass(n, SERVICE_RETRY_MS);
+    for (unsigned i = 1; i <= 3; i++) {
+        assert_int_equal(frame_id(n, 3 + i), frame_id(n, i));
+    }
+}
+
+/* ---- the memory of stored replies ---- */
+
+/* Store this many MiB of replies, in the slots from `slot` on. */
+static void fill_slots(struct node *n, uint16_t slot, unsigned n_mib)
+{
+    static const uint8_t reply[MIB];
+    struct command_env env = {.store = machine_store(n->replica.machine)};
+
+    n->replica.memory_max = LINK_KEPT_SHARE * LINK_KEPT_BYTES_MIN;
+    for (unsigned i = 0; i < n_mib; i++) {
+        stamp_keep(&(struct stamp){.session = SESSION, .slot = slot++}, &env,
+                   (struct bytes){reply, sizeof reply});
+    }
+    assert_int_equal(env.error, 0);
+    pass(n, LINK_KEPT_COUNT_MS);
+}
+
+static void expect_write(struct node *n, uint16_t slot, const char *command,
+                         const char *want)
+{
+    put_write(n, slot, command);
+    settle(n);
+    expect_frame(n->a, LINK_REPLY, want);
+}
+
+/* Also deletes the replies in all other slots. */
+static void expect_slot_0(struct node *n, const char *want)
+{
+    put_change(n->a, SESSION, STAMP_RENEW, "\"\\x01\"");
+    settle(n);
+    expect_frame(n->a, LINK_STORED, want);
+    pass(n, LINK_KEPT_COUNT_MS);
+}
+
+static void test_link_above_the_limit_stores_only_short_replies(void **state)
+{
+    struct node *n = open_link(open_leader(state));
+
+    expect_write(n, 0, "SETRANGE k 99 x", ":100");
+    fill_slots(n, 1, LINK_KEPT_BYTES_MIN / MIB - 1);
+    expect_write(n, 0, "GETEX k PERSIST", "$100");
+    expect_slot_0(n, "$100");
+    fill_slots(n, 1, LINK_KEPT_BYTES_MIN / MIB);
+    expect_write(n, 0, "GETEX k PERSIST", "$100");
+    expect_slot_0(n, "-UNKNOWN the write was applied");
+    fill_slots(n, 1, LINK_KEPT_BYTES_MIN / MIB);
+    expect_write(n, 0, "INCR n", ":1");
+    expect_slot_0(n, ":1");
+}
+
+static void test_link_session_above_the_limit_is_rejected(void **state)
+{
+    struct node *n = open_link(open_leader(state));
+
+    fill_slots(n, 0, LINK_KEPT_BYTES_MIN / MIB);
+    put_change(n->b, SESSION + 1, STAMP_OPEN, "\"\"");
+    expect_frame(n->b, LINK_CHANGED, "-OOM ");
+    put_change(n->a, SESSION, STAMP_CLOSE, "\"\"");
+    settle(n);
+    put_change(n->b, SESSION + 1, STAMP_OPEN, "\"\"");
+    settle(n);
+    expect_frame(n->b, LINK_CHANGED, OK);
+}
+
+static void test_link_high_slot_far_above_the_limit_is_rejected(void **state)
+{
+    struct node *n = open_link(open_leader(state));
+
+    fill_slots(n, 1000, LINK_KEPT_EXCESS * (LINK_KEPT_BYTES_MIN / MIB) - 1);
+    expect_write(n, LINK_KEPT_SLOTS, "INCR n", ":1");
+    fill_slots(n, 2000, 1);
+    expect_write(n, LINK_KEPT_SLOTS, "INCR n", "-OOM ");
+    expect_write(n, LINK_KEPT_SLOTS - 1, "INCR n", ":2");
+}
+
+/* ---- the format ---- */
+
+static void put_kind(struct node *n, enum link_up_kind kind, uint64_t number,
+                     const char *words)
+{
+    put(n->a,
+        (struct link_head){
+            .kind = (uint8_t)kind, .client = CLIENT, .number = number},
+        words);
+    settle(n);
+}
+
+/* The file has each kind of frame, and is the seed of fuzz_link_up. */
+static void test_link_golden_frames_are_answered(void **state)
+{
+    struct node *n = open_link(open_leader(state));
+
+    put_kind(n, LINK_PING, 0, "");
+    expect_frame(n->a, LINK_STATUS, "");
+    expect_write(n, 0, "RPUSH q job", ":1");
+    expect_write(n, 1, "BLPOP q 0", "*2\r\n");
+    expect_slot_0(n, ":1");
+    put_kind(n, LINK_LOSE_WATCH, 0, "\"\"");
+    expect_frame(n->a, LINK_REPLY, "");
+    put_kind(n, LINK_REQUEST, 0, "MULTI");
+    expect_frame(n->a, LINK_REPLY, OK);
+    put_kind(n, LINK_REQUEST, 0, "INCR n");
+    expect_frame(n->a, LINK_REPLY, QUEUED);
+    expect_write(n, 1, "EXEC", BROKEN);
+    put_kind(n, LINK_REFUSE, 0, "\"ERR no\"");
+    expect_frame(n->a, LINK_REPLY, "-ERR no\r\n");
+    put_kind(n, LINK_REQUEST, 0, "SUBSCRIBE news");
+    run(n->b, "PUBLISH news hello", ":1\r\n");
+    expect_frame(n->a, LINK_MESSAGES, "*3\r\n");
+    put_kind(n, LINK_RESUME, n->replica.index - 1, "\"\"");
+    expect_frame(n->a, LINK_MESSAGES, "*3\r\n");
+    put_kind(n, LINK_READ, 100, "");
+    put_kind(n, LINK_END, 0, "");
+    expect_frame(n->a, LINK_CLOSED, "");
+    put_kind(n, LINK_CLOSE, 0, "");
+    assert_false(session_failed(n->a->session));
+    golden_check(__FILE__, "link_up-v1", buffer_data(&sent),
+                 buffer_size(&sent));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_link_overdue_write_stays_before_the_next),
+        TEST(test_link_write_after_a_snapshot_is_not_sent),
+        TEST(test_link_write_of_a_closed_link_is_not_repeated),
+        TEST(test_link_write_with_a_lost_refusal_is_repeated),
+        TEST(test_link_above_the_limit_stores_only_short_replies),
+        TEST(test_link_session_above_the_limit_is_rejected),
+        TEST(test_link_high_slot_far_above_the_limit_is_rejected),
+        TEST(test_link_golden_frames_are_answered),
+    };
+    int n_failed = cmocka_run_group_tests(tests, NULL, NULL);
+
+    buffer_close(&sent);
+    return n_failed;
+}
