@@ -144,8 +144,8 @@ unsigned record_actions(const struct eval *e, const struct command *c,
 {
     const struct oom_memory *memory = &e->request.host->memory;
 
-    return oom_exceeds(memory, 0) ? worker_actions(memory->keys, c, argc, argv)
-                                  : 0;
+    return oom_is_near(memory) ? worker_actions(memory->keys, c, argc, argv)
+                               : 0;
 }
 
 void record_command(struct eval *e, const struct command *c, bool resp3,

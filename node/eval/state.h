@@ -104,8 +104,7 @@ void record_check_size(struct eval *e, uint64_t reply_bytes);
  * command runs as it will when its entry is applied, and is not recorded. */
 void record_plain(struct eval *e, const struct command *c, uint32_t argc,
                   const struct bytes *argv, struct buffer *reply);
-/* The worker_action bits of a command; 0 while the data are below the memory
- * limit. */
+/* The worker_action bits of a command; 0 unless oom_is_near. */
 unsigned record_actions(const struct eval *e, const struct command *c,
                         uint32_t argc, const struct bytes *argv);
 /* Run a command other than EVAL or SCRIPT in the selected database, and record

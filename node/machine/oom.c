@@ -22,7 +22,11 @@ enum {
     /* Claims (XCLAIM), moves (LMOVE) and the records of jobs may exceed their
      * reserve by this many bytes. So they still work after one request has
      * exceeded the reserve by CROSSING_BYTES_MAX. */
-    LAST_RESERVE_BYTES = 2 * CROSSING_BYTES_MAX
+    LAST_RESERVE_BYTES = 2 * CROSSING_BYTES_MAX,
+    /* Due jobs stay scheduled while the free memory is less than 1/MARGIN_SHARE
+     * of the limit, plus MARGIN_BYTES. */
+    MARGIN_SHARE = 128,
+    MARGIN_BYTES = 512 * 1024
 };
 
 /* The commands that can make the data larger. */
@@ -68,9 +72,21 @@ static bool refuses_moves(const struct oom_memory *memory)
 
 /* ---- workers whose keys match the options --worker-*-keys ---- */
 
+static uint64_t margin_bytes(const struct oom_memory *memory)
+{
+    return memory->max / MARGIN_SHARE + MARGIN_BYTES;
+}
+
+bool oom_is_near(const struct oom_memory *memory)
+{
+    return oom_exceeds(memory, margin_bytes(memory));
+}
+
 const struct worker_keys *oom_worker_keys(const struct oom_memory *memory)
 {
-    return oom_exceeds(memory, LAST_RESERVE_BYTES) ? memory->keys : NULL;
+    return oom_exceeds(memory, LAST_RESERVE_BYTES + margin_bytes(memory))
+               ? memory->keys
+               : NULL;
 }
 
 /* Refuse to pop a job once the reserve of records is used up. The writes that
@@ -225,22 +241,25 @@ static bool refuses_proposal(const struct oom_memory *memory,
             (refuses_moves(memory) && proposal_calls(p, COMMAND_MOVES)));
 }
 
-/* Whether to undo and refuse a request whose trial has ended above the limit. A
- * script that only removes jobs from a schedule is refused, because the jobs
- * would be lost: its client pushes them to a queue next, and that push gets
- * -OOM. */
+/* Whether to undo and refuse a request whose trial has ended above the limit.
+ */
 static bool refuses_end(const struct oom_memory *memory,
                         const struct oom_demand *d)
 {
-    if (refuses_pop(memory, d->actions)) {
-        return true;
-    }
-    if (d->has_pushed) {
-        return (d->flags & OOM_WORKER_FLAGS) == 0 &&
-               (d->actions & WORKER_RECORDS) == 0;
-    }
+    return refuses_pop(memory, d->actions) ||
+           (d->has_pushed && (d->flags & OOM_WORKER_FLAGS) == 0 &&
+            (d->actions & WORKER_RECORDS) == 0);
+}
+
+/* Whether to undo and refuse a script that only removes jobs from a schedule.
+ * Its client pushes the jobs to a queue next, and loses them if that push gets
+ * -OOM. The script is refused already a little below the limit, because other
+ * clients can add data before the push arrives. */
+static bool refuses_unscheduling(const struct oom_memory *memory,
+                                 const struct oom_demand *d)
+{
     return d->has_script && (d->flags & GROWS) == 0 &&
-           (d->actions & WORKER_UNSCHEDULES) != 0;
+           (d->actions & WORKER_UNSCHEDULES) != 0 && oom_is_near(memory);
 }
 
 bool oom_refuses(const struct oom_memory *memory,
@@ -280,7 +299,8 @@ bool oom_refuses(const struct oom_memory *memory,
     case OOM_KEEP:
         return refuses_growth(memory, demand);
     case OOM_END:
-        return is_over && refuses_end(memory, demand);
+        return (is_over && refuses_end(memory, demand)) ||
+               refuses_unscheduling(memory, demand);
     }
     return false;
 }

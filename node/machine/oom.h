@@ -71,6 +71,10 @@ struct oom_demand {
 bool oom_refuses(const struct oom_memory *memory,
                  const struct oom_demand *demand);
 
+/* Whether the data are above the limit, or so close to it that due jobs must
+ * stay in their schedules. */
+bool oom_is_near(const struct oom_memory *memory);
+
 /* The key patterns to pass to worker_actions. Returns NULL while the data are
  * so far below the limit that no decision depends on the keys, which saves the
  * time to match them. */

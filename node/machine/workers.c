@@ -6,32 +6,37 @@
 #include "util/value.h"
 
 static bool item_matches(struct bytes item, const struct command *c,
-                         const struct command_keys *keys,
+                         const struct command_keys *keys, uint32_t argc,
                          const struct bytes *argv)
 {
-    struct bytes name;
+    struct bytes word = {NULL, 0}, pattern;
 
-    if (item.size > 0 && memchr(item.data, ' ', item.size) != NULL &&
-        value_next(&item, ' ', &name) && !command_is(name, c->name)) {
+    (void)value_next(&item, ' ', &word);
+    item = value_trim(item);
+    if (item.size == 0) {
+        pattern = word;
+    } else if (!command_is(word, c->name) ||
+               !value_next(&item, ' ', &pattern)) {
         return false;
     }
-    item = value_trim(item);
-    for (uint32_t i = 0; i < keys->n && item.size > 0; i++) {
-        if (glob_match(item, argv[command_key_at(keys, i)], false, NULL)) {
-            return true;
+    item = value_trim(item); /* the pattern for the last argument */
+    for (uint32_t i = 0; i < keys->n && pattern.size > 0; i++) {
+        if (glob_match(pattern, argv[command_key_at(keys, i)], false, NULL)) {
+            return item.size == 0 ||
+                   glob_match(item, argv[argc - 1], false, NULL);
         }
     }
     return false;
 }
 
 static bool list_matches(const char *list, const struct command *c,
-                         const struct command_keys *keys,
+                         const struct command_keys *keys, uint32_t argc,
                          const struct bytes *argv)
 {
     struct bytes rest = bytes_of(list != NULL ? list : ""), item;
 
     while (value_next(&rest, ',', &item)) {
-        if (item_matches(item, c, keys, argv)) {
+        if (item_matches(item, c, keys, argc, argv)) {
             return true;
         }
     }
@@ -54,14 +59,14 @@ unsigned worker_actions(const struct worker_keys *keys, const struct command *c,
     }
     e = command_effects(c, argc, argv);
     e.keys.n = e.keys.n < KEYS_MAX ? e.keys.n : KEYS_MAX;
-    if (list_matches(keys->records, c, &e.keys, argv)) {
+    if (list_matches(keys->records, c, &e.keys, argc, argv)) {
         actions |= WORKER_RECORDS;
     }
     if (removes && e.reply != COMMAND_REPLY_SMALL &&
-        list_matches(keys->queues, c, &e.keys, argv)) {
+        list_matches(keys->queues, c, &e.keys, argc, argv)) {
         actions |= WORKER_POPS;
     }
-    if (removes && list_matches(keys->schedules, c, &e.keys, argv)) {
+    if (removes && list_matches(keys->schedules, c, &e.keys, argc, argv)) {
         actions |= WORKER_UNSCHEDULES;
     }
     return actions;

@@ -15,19 +15,25 @@
 
 /* The defaults of the options --worker-*-keys, for RQ, Celery, Sidekiq, Resque
  * and huey. Some patterns begin with *, because Celery and Sidekiq can put a
- * prefix before each key, and can pop from a key of any name. */
+ * prefix before each key, and can pop from a key of any name. A job of Sidekiq
+ * has the member "jid". Its producers use LPUSH, so RPUSH returns a job that a
+ * stopping worker has not finished. */
 #define WORKER_RECORD_KEYS                                                     \
     "rq:worker*, rq:wip:*, rq:clean_registries:*, rq:scheduler-lock:*, "       \
     "*unacked_index, *unacked_mutex, *celery-task*, *_kombu.binding.*, "       \
     "ZADD retry, ZADD dead, ZADD *:retry, ZADD *:dead, "                       \
+    "RPUSH *queue:* *\"jid\"*, "                                               \
     "resque:worker*, resque:stat:*, resque:failed*, resque:pruning_*, "        \
     "huey.results.*, huey.schedule.*"
 #define WORKER_QUEUE_KEYS "BRPOP *, rq:queue:*, resque:queue:*, huey.redis.*"
-#define WORKER_SCHEDULE_KEYS "schedule, retry, huey.schedule.*"
+#define WORKER_SCHEDULE_KEYS                                                   \
+    "schedule, retry, ZREM *:schedule *\"jid\"*, ZREM *:retry *\"jid\"*, "     \
+    "huey.schedule.*"
 
 /* Three lists with commas between their items; NULL: an empty list. An item is
  * a glob pattern for keys, such as "job:*". With a command name and a space
- * before it, as in "ZADD retry", the pattern applies only to that command. */
+ * before it, as in "ZADD retry", the pattern applies only to that command. A
+ * third word is a pattern that the command's last argument must match. */
 struct worker_keys {
     const char *records, *queues, *schedules;
 };

@@ -479,8 +479,23 @@ static void test_eval_full_memory_keeps_jobs_in_their_schedule(void **state)
     f->token = "t";
     check(f, "ZREM schedule c", ":1");
     f->token = "";
-    f->host.memory.used = 0;
+    /* Just below the limit, the push that follows could still fail. */
+    f->host.memory.used = f->host.memory.max - (1 << 20);
+    check_eval(f, take, "-OOM");
+    f->host.memory.used = f->host.memory.max - (16 << 20);
     check_eval(f, take, ":1");
+}
+
+static void
+test_eval_full_memory_keeps_only_jobs_in_a_prefixed_schedule(void **state)
+{
+    struct fixture *f = *state;
+
+    check(f, "ZADD app:retry 1 '{\"jid\":1}' 2 other", ":2");
+    f->host.memory = beyond_reserve;
+    check_eval(f, "return redis.call('zrem', 'app:retry', '{\"jid\":1}')",
+               "-OOM");
+    check_eval(f, "return redis.call('zrem', 'app:retry', 'other')", ":1");
 }
 
 static void test_eval_slow_script_is_logged_and_runs_again(void **state)
@@ -782,6 +797,7 @@ int main(void)
         TEST(test_eval_token_keeps_the_reserve_of_records),
         TEST(test_eval_script_uses_the_reserve_of_records),
         TEST(test_eval_full_memory_keeps_jobs_in_their_schedule),
+        TEST(test_eval_full_memory_keeps_only_jobs_in_a_prefixed_schedule),
         TEST(test_eval_slow_script_is_logged_and_runs_again),
         TEST(test_eval_cancelled_script_is_not_logged),
         TEST(test_eval_full_memory_lets_a_queue_drain),

@@ -168,6 +168,7 @@ static void test_memory_reserve_of_workers_survives_a_flood(void **state)
                                           "SADD _kombu.binding.celery %u",
                                           "ZADD retry 1 %u",
                                           "ZADD app:dead 1 %u",
+                                          "RPUSH queue:default {\"jid\":%u}",
                                           "SET resque:worker:w %u",
                                           "RPUSH resque:failed %u",
                                           "HSET huey.results.app 1 %u"};
@@ -180,6 +181,8 @@ static void test_memory_reserve_of_workers_survives_a_flood(void **state)
         assert_int_equal(apply(records[i], 1), 0);
     }
     assert_int_equal(apply("HSET user:retry f %u", 1), ERR_MEMORY);
+    assert_int_equal(apply("LPUSH queue:default {\"jid\":%u}", 1), ERR_MEMORY);
+    assert_int_equal(apply("RPUSH queue:default {\"id\":%u}", 1), ERR_MEMORY);
     assert_int_equal(apply("ZADD rq:scheduled:default 1 %u", 1), ERR_MEMORY);
     /* What a finished job frees is left for the next one. */
     for (unsigned i = 0; i < 20; i++) {
