@@ -219,11 +219,31 @@ static void answer_local(struct caller *c)
     caller_answer(c, arg);
 }
 
+/* Whether an overdue call succeeds instead of failing, because the requests
+ * after it rely on it. The next node gets it with the client's other settings;
+ * a WATCH then makes EXEC return null. */
+static bool needs_no_node(const struct caller *c, const struct call *call)
+{
+    struct bytes rest = call_args(call), arg;
+    unsigned db;
+
+    if (call->role == CALL_PLAIN && call->is_setting &&
+        call->command->code == COMMAND_CODE_SELECT) {
+        (void)call_next_arg(&rest, &arg);
+        return call_next_arg(&rest, &arg) && command_parse_db(arg, &db, NULL);
+    }
+    return call->role == CALL_MULTI ||
+           (call->role == CALL_WATCH &&
+            list_is_empty(&c->settings.transaction));
+}
+
 void dispatch_expire(struct caller *c)
 {
     const struct gateway *g = c->gateway;
     const struct call *call;
     char cause[ERR_MESSAGE_MAX / 2];
+    /* The calls after a failed setting, such as a login, must not run. */
+    bool has_failed_setting = false;
 
     while ((call = caller_first(c)) != NULL && call == c->unsent) {
         uint64_t since_ms = call->waiting_ms > c->progress_ms ? call->waiting_ms
@@ -234,16 +254,16 @@ void dispatch_expire(struct caller *c)
             answer_local(c);
             continue;
         }
-        if (gateway_now_ms(g) < since_ms + g->options.wait_ms) {
+        if (!has_failed_setting &&
+            gateway_now_ms(g) < since_ms + g->options.wait_ms) {
             break;
         }
-        /* As on a node, MULTI needs no majority. If it failed, the commands
-         * that the client has sent after it could run outside a transaction. */
-        if (call->role == CALL_MULTI) {
+        if (!has_failed_setting && needs_no_node(c, call)) {
             dispatch_detach(c);
             caller_answer(c, bytes_of("+OK\r\n"));
             continue;
         }
+        has_failed_setting |= call->is_setting && call->role == CALL_PLAIN;
         unready = gateway_unready(g);
         (void)snprintf(cause, sizeof cause,
                        "not served for %" PRIu64 " ms (%s)", g->options.wait_ms,
@@ -364,7 +384,7 @@ static bool stamp(struct caller *c, struct call *call, struct link_head *head)
 {
     struct gateway *g = c->gateway;
 
-    if (!lease_is_ready(g) || !lease_take_slot(g, call)) {
+    if (!lease_is_ready(g) || !lease_take_slot(g, call, c->n_sent_writes > 0)) {
         return false;
     }
     /* A watching or aborted EXEC may fail without an entry. A write that is

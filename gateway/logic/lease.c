@@ -29,10 +29,15 @@ bool lease_is_ready(struct gateway *g)
     return l->is_current;
 }
 
-bool lease_take_slot(struct gateway *g, struct call *call)
+bool lease_take_slot(struct gateway *g, struct call *call, bool is_pipelined)
 {
     struct lease *l = &g->lease;
 
+    /* A client that reads no replies keeps its slots. So pipelines may use only
+     * half of the slots, and the others serve one write of each client. */
+    if (is_pipelined && l->n_used - l->n_free >= STAMP_SLOTS / 2) {
+        return false;
+    }
     if (l->n_free == 0 && l->n_used == STAMP_SLOTS) {
         l->lacks_slots = true;
         return false;

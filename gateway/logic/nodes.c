@@ -218,7 +218,8 @@ static bool is_better(const struct gateway *g, const struct node *a,
 }
 
 /* The best node besides the active one; NULL: none is ready. Only an endpoint
- * may lead to another cluster, such as a restored one. */
+ * may lead to another cluster, and only to one with the same name, as after a
+ * restore. */
 static struct node *best_other(struct gateway *g, uint64_t now_ms)
 {
     struct node *best = NULL;
@@ -228,7 +229,8 @@ static struct node *best_other(struct gateway *g, uint64_t now_ms)
         if (node != g->active && (node->flags & LINK_READY) != 0 &&
             silent_ms(node, now_ms) < SILENCE_MIN_MS &&
             (is_of_cluster(g, node) ||
-             (node->is_endpoint && node->cluster != 0 && g->active == NULL &&
+             (node->is_endpoint && node->cluster != 0 &&
+              node->cluster_name == g->cluster_name && g->active == NULL &&
               now_ms - g->served_ms >= SILENCE_MAX_MS)) &&
             (best == NULL || is_better(g, node, best, now_ms))) {
             best = node;
@@ -246,6 +248,10 @@ static void activate(struct gateway *g, struct node *node, const char *reason)
                   "node_chosen address=%s term=%" PRIu64 " leads=%s reason=%s",
                   node->address, node->term,
                   (node->flags & LINK_LEADS) != 0 ? "yes" : "no", reason);
+    if (!is_of_cluster(g, node)) {
+        node_io_event(&g->io.base, EVENT_WARN, "cluster_changed address=%s",
+                      node->address);
+    }
     LIST_FOR_EACH (struct caller, c, &g->callers, link) {
         if (!is_of_cluster(g, node) &&
             !list_is_empty(&c->settings.subscribed)) {
@@ -254,6 +260,7 @@ static void activate(struct gateway *g, struct node *node, const char *reason)
     }
     g->stats.n_failovers += g->request_max != 0;
     g->active = node;
+    g->cluster_name = node->cluster_name;
     g->cluster = node->cluster != 0 ? node->cluster : g->cluster;
     g->request_max = node->request_max;
     g->served_ms = gateway_now_ms(g);
@@ -391,6 +398,7 @@ static void take_status(struct gateway *g, struct node *node,
     node->term = head->client;
     node->request_max = head->number;
     node->cluster = byte_get_u64(&r);
+    node->cluster_name = byte_get_u64(&r);
     node->status_ms = node->heard_ms;
     if (node == g->active) {
         g->cluster = node->cluster != 0 ? node->cluster : g->cluster;

@@ -87,9 +87,9 @@ static inline size_t call_memory(const struct call *call)
 
 enum setting {
     SETTING_LOGIN,
+    SETTING_NAME, /* before the protocol, because HELLO 2 may restore it */
     SETTING_PROTOCOL,
     SETTING_DATABASE,
-    SETTING_NAME,
     SETTING_LIB_NAME,
     SETTING_LIB_VERSION,
     SETTING_READONLY,
@@ -129,7 +129,7 @@ struct node {
     struct buffer in, out;
     /* From the node's last LINK_STATUS. */
     uint8_t flags;
-    uint64_t term, cluster, request_max;
+    uint64_t term, cluster, cluster_name, request_max;
     uint64_t heard_ms, status_ms; /* of its last bytes; of its last status */
     bool is_asked;                /* a ping is unanswered, since asked_ms */
     uint64_t asked_ms;
@@ -179,8 +179,9 @@ struct lease {
 /* Whether writes can be sent. If not, the session is opened or renewed, and all
  * callers are woken afterwards. */
 bool lease_is_ready(struct gateway *g);
-/* Give a call a stamp. False: no slot is free; all callers are woken later. */
-bool lease_take_slot(struct gateway *g, struct call *call);
+/* Give a call a stamp. is_pipelined: its client has another write on the link.
+ * False: the call must wait for a slot; its caller is woken later. */
+bool lease_take_slot(struct gateway *g, struct call *call, bool is_pipelined);
 void lease_release_slot(struct gateway *g, struct call *call);
 /* Note the reply to a stamped call. True: the call has not run, because its
  * session has ended. */
@@ -276,6 +277,7 @@ struct gateway {
     uint64_t served_ms;  /* when the active node was last ready */
     uint64_t silence_ms, silence_until_ms; /* see silence_limit_ms */
     uint64_t cluster, request_max;         /* 0: unknown */
+    uint64_t cluster_name;                 /* its hash */
     struct lease lease;
 };
 

@@ -109,21 +109,22 @@ static bool set(struct settings *s, enum setting which, uint32_t argc,
 /* rest: the arguments of HELLO. */
 static bool note_hello(struct settings *s, struct bytes rest)
 {
-    struct bytes argv[3] = {bytes_of("HELLO")}, option;
+    struct bytes argv[2] = {bytes_of("HELLO")}, option, value, password;
     bool is_done = true;
 
     if (call_next_arg(&rest, &argv[1])) {
         s->resp3 = bytes_is(argv[1], "3");
         is_done = set(s, SETTING_PROTOCOL, s->resp3 ? 2 : 0, argv);
     }
-    while (call_next_arg(&rest, &option)) {
-        bool is_login = command_is(option, "AUTH");
-
-        argv[0] = is_login ? option : bytes_of("CLIENT");
-        argv[1] = option;
-        if ((!is_login || call_next_arg(&rest, &argv[1])) &&
-            call_next_arg(&rest, &argv[2])) {
-            is_done &= set(s, is_login ? SETTING_LOGIN : SETTING_NAME, 3, argv);
+    while (call_next_arg(&rest, &option) && call_next_arg(&rest, &value)) {
+        if (!command_is(option, "AUTH")) {
+            /* The user may lack the right to call CLIENT SETNAME. */
+            is_done &= set(
+                s, SETTING_NAME, 4,
+                (const struct bytes[]){argv[0], bytes_of("2"), option, value});
+        } else if (call_next_arg(&rest, &password)) {
+            is_done &= set(s, SETTING_LOGIN, 3,
+                           (const struct bytes[]){option, value, password});
         }
     }
     return is_done;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "node/client/client.h"
+#include "node/wire/cluster.h"
 
 /* Heartbeats are at most 100 ms apart. */
 enum { LEADER_SILENCE_MS = 120 };
@@ -78,13 +79,14 @@ static void put_members(const struct session *carrier, struct buffer *out)
 void link_put_status(struct link *l)
 {
     struct core *s = l->carrier->core;
-    uint8_t cluster[sizeof s->links->cluster];
+    uint8_t cluster[2 * sizeof(uint64_t)];
     struct byte_writer w = byte_writer(cluster, sizeof cluster);
     struct buffer body = {0};
 
     l->term = term_of(s);
     l->flags = status_flags(l);
     byte_put_u64(&w, s->links->cluster);
+    byte_put_u64(&w, cluster_name_hash(s->options.cluster_name));
     buffer_append(&body, cluster, sizeof cluster);
     if (l->is_trusted && s->replica != NULL &&
         s->options.client_address != NULL) {

@@ -181,7 +181,9 @@ class Failovers(unittest.TestCase):
                 stack.enter_context(Connection(gateway.port)) for _ in range(4))
             resp3 = stack.enter_context(socket.create_connection(('127.0.0.1', gateway.port), 60))
             lines = stack.enter_context(resp3.makefile('rb'))
-            resp3.sendall(b'HELLO 3 SETNAME three\r\nECHO end\r\n')
+            selects.call('ACL', 'SETUSER', 'app', 'on', '>p', '~*', '+get', '+echo',
+                         '+client|getname')
+            resp3.sendall(b'HELLO 3 AUTH app p SETNAME three\r\nECHO end\r\n')
             while lines.readline() != b'end\r\n':
                 pass
             watcher.call('WATCH', 'k')

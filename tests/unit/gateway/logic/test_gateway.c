@@ -6,11 +6,14 @@
 
 enum { FOLLOWS = LINK_READY | LINK_TRUSTED, LEADS = FOLLOWS | LINK_LEADS };
 
-static struct buffer received; /* by the gateway, from all nodes */
+static struct buffer received;         /* by the gateway, from all nodes */
+static uint64_t cluster, cluster_name; /* in each status */
 
 static int set_up(void **state)
 {
     (void)state;
+    cluster = 42;
+    cluster_name = 7;
     open_gateway();
     return 0;
 }
@@ -45,7 +48,8 @@ static void put_status_with(unsigned node, uint8_t flags, uint64_t term,
     uint8_t body[64];
     struct byte_writer w = byte_writer(body, sizeof body);
 
-    byte_put_u64(&w, 42); /* the cluster */
+    byte_put_u64(&w, cluster);
+    byte_put_u64(&w, cluster_name);
     for (; *members != '\0'; members++) {
         byte_put_u8(&w, *members != ' ' ? (uint8_t)*members : 0);
     }
@@ -128,32 +132,36 @@ static void expect(struct caller *c, const char *want)
 
 static void test_gateway_write_without_a_free_slot_waits(void **state)
 {
-    enum { PIPELINE = 1000, N_CLIENTS = STAMP_SLOTS / PIPELINE + 1 };
-    struct caller *clients[N_CLIENTS];
+    enum { PIPELINE = 1000, HALF = STAMP_SLOTS / 2 };
+    struct caller *last = NULL;
 
     (void)state;
-    for (unsigned i = 0; i < N_CLIENTS; i++) {
-        clients[i] = open_client("");
+    put_status(0, LEADS, 1);
+    for (unsigned i = 0; i <= HALF / PIPELINE; i++) {
+        struct caller *c = open_client("");
+
         for (unsigned j = 0; j < PIPELINE; j++) {
-            caller_input(clients[i], bytes_of("INCR n\n"));
+            caller_input(c, bytes_of("INCR n\n"));
         }
     }
-    put_status(0, LEADS, 1);
+    gateway_flush(gateway);
     put_changed("+OK\r\n");
-    assert_int_equal(take_requests("INCR"), STAMP_SLOTS);
+    assert_int_equal(take_requests("INCR"), HALF);
+    /* The other slots serve the first write of each client. */
+    for (unsigned i = 0; i < HALF; i++) {
+        last = open_client("DECR n\n");
+    }
+    assert_int_equal(take_requests("DECR"), HALF);
+    (void)open_client("SET k v\n");
+    assert_int_equal(take_requests("SET"), 0);
     (void)open_client("GET n\n");
     assert_int_equal(take_requests("GET"), 1);
-    put_to(clients[0], LINK_REPLY, ":1\r\n");
-    expect(clients[0], ":1\r\n");
-    assert_int_equal(take_requests("INCR"), 1);
-    /* The next node also gets each write that waits, and none twice. */
+    put_to(last, LINK_REPLY, ":-1\r\n");
+    assert_int_equal(take_requests("SET"), 1);
+    /* A failover frees the slots of the writes that have not run. */
     put_status(1, LEADS, 2);
     put_changed("+OK\r\n");
-    assert_int_equal(take_requests("INCR"), STAMP_SLOTS);
-    caller_close(clients[1]);
-    gateway_flush(gateway);
-    assert_int_equal(take_requests("INCR"),
-                     N_CLIENTS * PIPELINE - STAMP_SLOTS - 1);
+    assert_int_equal(take_requests("INCR"), HALF);
 }
 
 static void test_gateway_refused_session_fails_only_writes(void **state)
@@ -306,6 +314,53 @@ static void test_gateway_write_without_a_leader_fails_in_time(void **state)
         bytes_starts(buffer_bytes(caller_output(c)), bytes_of("-UNKNOWN ")));
 }
 
+static void wait_until(uint64_t end_ms)
+{
+    while (now_ms < end_ms) {
+        tick();
+    }
+}
+
+static void test_gateway_overdue_select_and_watch_succeed(void **state)
+{
+    struct caller *c = open_client("SELECT 3\nWATCH k\nMULTI\n");
+
+    (void)state;
+    wait_until(now_ms + WAIT_MS + 100);
+    expect(c, "+OK\r\n+OK\r\n+OK\r\n");
+    assert_true(c->settings.is_watching);
+    put_status(0, LEADS, 1);
+    assert_int_equal(take_requests("SELECT"), 1);
+}
+
+static void test_gateway_write_after_an_overdue_login_fails(void **state)
+{
+    struct caller *c = open_client("AUTH user password\n");
+
+    (void)state;
+    wait_until(now_ms + WAIT_MS / 2);
+    caller_input(c, bytes_of("SET k v\n"));
+    wait_until(now_ms + WAIT_MS / 2 + 200);
+    assert_int_equal(gateway_get_stats(gateway).n_clusterdown, 2);
+}
+
+/* ---- the choice of a node ---- */
+
+static void test_gateway_cluster_with_another_name_is_ignored(void **state)
+{
+    (void)state;
+    put_status(0, LEADS, 1);
+    gateway_node_failed(gateway, 0, "closed");
+    now_ms += WAIT_MS;
+    cluster++;
+    cluster_name++;
+    put_status(1, LEADS, 1);
+    assert_null(gateway->active);
+    cluster_name--;
+    put_status(1, LEADS, 1);
+    assert_int_equal(active(), 1);
+}
+
 /* Node 0 leads and stays silent. Node 1 answers each ping. Returns the time
  * until the gateway moves to node 1. stall_ms: for this time, node 1 does not
  * hear from the leader either. */
@@ -397,6 +452,9 @@ int main(void)
         TEST(test_gateway_blocked_clients_keep_their_order),
         TEST(test_gateway_stop_ends_a_stream_after_its_transaction),
         TEST(test_gateway_write_without_a_leader_fails_in_time),
+        TEST(test_gateway_overdue_select_and_watch_succeed),
+        TEST(test_gateway_write_after_an_overdue_login_fails),
+        TEST(test_gateway_cluster_with_another_name_is_ignored),
         TEST(test_gateway_unreachable_leader_is_left),
         TEST(test_gateway_stall_of_the_leader_is_ignored),
         TEST(test_gateway_leader_with_an_endless_stall_is_left),
