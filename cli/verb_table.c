@@ -125,14 +125,20 @@ static const struct verb verbs[] = {
      .usage = "[FILE]",
      .summary = "write many keys from a file, stdin or a running Redis",
      .details =
+         "Each imported key replaces an existing key of that name; other keys "
+         "remain.\n"
          "The content decides the format: TSV, CSV, JSON lines or array, "
-         "commands "
-         "as for\n`redis-cli --pipe`, or an RDB file, AOF or appendonlydir of "
-         "Redis; "
-         "also with gzip.\nA file is checked before anything is written. Of a "
-         "file of "
-         "Redis, --db imports\nonly that database. A failover only delays the "
-         "import, which fails after\n--timeout without any acknowledgement.\n"
+         "commands as for\n"
+         "`redis-cli --pipe`, or an RDB file, AOF or appendonlydir of Redis; "
+         "also with gzip.\n"
+         "A table has the columns key,value. With the header key,field,value, "
+         "each row\n"
+         "sets one field of a hash and keeps its other fields.\n"
+         "A file is checked before anything is written. Of a file of Redis, "
+         "--db imports\n"
+         "only that database. A failover only delays the import, which fails "
+         "after\n"
+         "--timeout without any acknowledgement.\n"
          "With redis://HOST:PORT as FILE, --follow copies a running Redis into "
          "an empty\ncluster and passes its writes on, until --finish or "
          "--abort.",

@@ -91,7 +91,7 @@ static void measure(void)
         options.duration_ns > 0 ? report.begin + options.duration_ns : NEVER;
     if (is_observing && (!options.is_json || options.until_stopped)) {
         live_note("measuring%s, with keys under %s",
-                  options.until_stopped ? " until Ctrl-C" : "",
+                  options.until_stopped ? " until stopped" : "",
                   key_get_prefix());
     }
     faults_begin(&options.faults, (unsigned)options.nodes.n_items);

@@ -44,14 +44,35 @@ static void print_times(struct report_times *t, bool with_p99, FILE *out)
     (void)fprintf(out, " %6.1f", ms(report_quantile(t, 1)));
 }
 
+static bool leader_stayed(const struct report_fault *f)
+{
+    return f->n_changes == 0 && strcmp(f->name, "no-leader") != 0;
+}
+
+/* Whether the column "new leader" has anything but dashes. The time of an
+ * election is unknown if the benchmark has only observed its fault. */
+static bool has_leader_column(const struct report *r)
+{
+    for (unsigned i = 0; i < r->causes.n; i++) {
+        const struct report_fault *f = &r->causes.items[i];
+        if (f->leader.n > 0 || leader_stayed(f)) {
+            return true;
+        }
+    }
+    return !r->is_watched;
+}
+
 static void print_outages(struct report *r, FILE *out)
 {
-    (void)fputs("\n"
-                "in ms                  |   no write succeeded |    no read "
-                "succeeded |    new leader | other stalls\n"
-                "fault            times | median    p99    max | median    "
-                "p99    max | median    max | median    max\n",
-                out);
+    bool with_leader = has_leader_column(r);
+    (void)fprintf(out,
+                  "\n"
+                  "in ms                  |   no write succeeded |    no read "
+                  "succeeded%s | other stalls\n"
+                  "fault            times | median    p99    max | median    "
+                  "p99    max%s | median    max\n",
+                  with_leader ? " |    new leader" : "",
+                  with_leader ? " | median    max" : "");
     for (unsigned i = 0; i < r->causes.n; i++) {
         struct report_fault *f = &r->causes.items[i];
         (void)fprintf(out, "%-16s %5u", f->name, f->writes.n);
@@ -59,10 +80,9 @@ static void print_outages(struct report *r, FILE *out)
         print_times(&f->reads, true, out);
         if (f->leader.n > 0) {
             print_times(&f->leader, false, out);
-        } else {
-            bool stayed =
-                f->n_changes == 0 && strcmp(f->name, "no-leader") != 0;
-            (void)fputs(stayed ? " |   same" : " |      -      -", out);
+        } else if (with_leader) {
+            (void)fputs(leader_stayed(f) ? " |   same" : " |      -      -",
+                        out);
         }
         if (f->n_changes > 0) {
             print_times(&f->writes_other, false, out);

@@ -44,9 +44,10 @@ int record_check_limits(const struct record *r, struct err_info *info)
                        r->key_size);
     }
     if (r->value_size > STORE_VALUE_MAX) {
-        return err_set(info, ERR_TOOBIG,
-                       "the value has %zu bytes; the limit is 64 MiB",
-                       r->value_size);
+        return err_set(
+            info, ERR_TOOBIG,
+            "the value has %zu bytes; the limit is 64 MiB plus 64 KiB",
+            r->value_size);
     }
     return 0;
 }

@@ -85,11 +85,12 @@ static uint64_t next_number(const struct record_reader *r)
 static int fail_too_long(const struct record_reader *r, uint64_t number,
                          struct err_info *info)
 {
-    return err_set(
-        info, ERR_TOOBIG, "%s %" PRIu64 " is longer than %zu bytes%s",
-        record_reader_unit(r), number, r->line_bytes_max,
-        r->scan.state == TABLE_QUOTED ? "; a quote is not closed"
-                                      : "; the limit of a value is 64 MiB");
+    return err_set(info, ERR_TOOBIG,
+                   "%s %" PRIu64 " is longer than %zu bytes%s",
+                   record_reader_unit(r), number, r->line_bytes_max,
+                   r->scan.state == TABLE_QUOTED
+                       ? "; a quote is not closed"
+                       : "; the limit of a value is 64 MiB plus 64 KiB");
 }
 
 /* Make space for more data. The buffer doubles if the line fills half of it, so

@@ -284,7 +284,7 @@ int record_parse_resp(struct record *r, char *data, size_t size, size_t *used,
         if (length > STORE_VALUE_MAX) {
             return err_set(info, ERR_TOOBIG,
                            "an argument has %" PRIu64
-                           " bytes; the limit is 64 MiB",
+                           " bytes; the limit is 64 MiB plus 64 KiB",
                            length);
         }
         if ((size_t)(end - at) < length + 2) {

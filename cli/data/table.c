@@ -270,7 +270,8 @@ int table_get_record(const struct table *t, struct table_row *row,
         return err_set(
             info, ERR_INVALID,
             "%zu columns instead of %zu; quote a value that contains "
-            "the delimiter, or name key and value in a header",
+            "the delimiter, or use the header key,value (for hashes: "
+            "key,field,value)",
             row->n_used, t->n_columns);
     }
     int rc = decode(t, &key, escaped, info);

@@ -21,6 +21,7 @@ struct scan_verb {
     uint64_t n_left;        /* until --limit */
     uint64_t n_collections; /* printed with their elements */
     uint64_t n_deleted;
+    bool needs_header; /* --long on a terminal, until the first key */
     struct err_info info;
 };
 
@@ -232,6 +233,10 @@ static int print_long_page(struct scan_verb *s, const redisReply *keys)
          code == EXIT_CODE_OK && i < keys->elements && s->n_left > 0; i++) {
         redisReply **facts = reply->element + i * n_facts;
         if (strcmp(facts[0]->str, "none") != 0) {
+            if (s->needs_header) {
+                puts("KEY\tTYPE\tTTL\tREVISION");
+                s->needs_header = false;
+            }
             print_facts(s->in, keys->element[i], facts[0], facts[1]->integer,
                         is_redis ? -1 : facts[2]->integer);
             s->n_left--;
@@ -309,6 +314,8 @@ int verb_scan(const struct invocation *in)
     if (in->options.is_long && in->options.values) {
         return verb_fail(EXIT_CODE_USAGE, "use either --long or --values");
     }
+    s.needs_header =
+        in->options.is_long && !verb_wants_json(in) && isatty(STDOUT_FILENO);
     int code = walk(&s, in->n_args > 0 ? in->args[0] : NULL);
     if (s.n_collections > 0 && !verb_wants_json(in) && !isatty(STDOUT_FILENO)) {
         verb_fail(0,

@@ -150,7 +150,8 @@ static int read_value(const char *path, char **data, size_t *size)
     }
     return total <= VALUE_FILE_BYTES_MAX
                ? EXIT_CODE_OK
-               : verb_fail(EXIT_CODE_USAGE, "%s is larger than 64 MiB", path);
+               : verb_fail(EXIT_CODE_USAGE,
+                           "%s is larger than 64 MiB plus 64 KiB", path);
 }
 
 int verb_put(const struct invocation *in)

@@ -37,7 +37,7 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
     X(RAW, "raw", FLAG, raw, NULL, 0, 0,                                       \
       "print the bytes of the value without a newline")                        \
     X(VALUE_FILE, "value-file", TEXT, value_file, "FILE", 0, 0,                \
-      "read the value from a file, at most 64 MiB; - is stdin")                \
+      "read the value from a file, at most 64 MiB plus 64 KiB; - is stdin")    \
     X(TTL, "ttl", TIME, ttl_ms, "TIME", 0, 0,                                  \
       "delete the key after this time: 30, 500ms, 10m, 1h, 7d")                \
     X(MATCH, "match", TEXT, match, "PATTERN", 0, 0,                            \

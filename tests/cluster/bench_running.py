@@ -63,6 +63,7 @@ class Running(unittest.TestCase):
         self.assertIn(text, out + errors)
         self.assertEqual(self.ctl('scan'), 'bench:k0\n')
         self.assertEqual(self.ctl('get', 'bench:k0'), 'mine\n')
+        return out
 
     def changes(self):
         report = json.loads((self.out / 'report.json').read_text())
@@ -90,7 +91,8 @@ class Running(unittest.TestCase):
         self.await_line(bench, 'leader-silent')
         frozen.resume()
         bench.send_signal(signal.SIGINT)
-        self.finish(bench, 0, 'changes of leader: ')
+        table = self.finish(bench, 0, 'changes of leader: ')
+        self.assertIn('no read succeeded | other stalls\n', table)
         outages = {(c['fault'], c['node']): c['write_outage_ms'] for c in self.changes()}
         self.assertEqual([c['fault'] for c in self.changes() if c['cause'] == 'kill'],
                          ['leader-lost'])

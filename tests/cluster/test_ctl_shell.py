@@ -59,16 +59,27 @@ class Shell(unittest.TestCase):
             self.assertIn('redis-cli', self.ctl(f'exec {command}', code=USAGE))
             self.assertRegex(self.shell(f'{command}; echo x', USAGE), 'redis-cli.*\n"x"\n')
 
-    def test_exec_info_has_lines_on_a_terminal(self):
+    def on_terminal(self, *words):
         ours, theirs = pty.openpty()
         self.addCleanup(os.close, ours)
         self.addCleanup(os.close, theirs)
-        subprocess.run([CTL, 'exec', 'info', 'cluster'], stdout=theirs, check=True)
+        subprocess.run([CTL, *words], stdout=theirs, check=True)
         os.write(theirs, b'$')
         shown = b''
         while not shown.endswith(b'$'):
             shown += os.read(ours, 1000)
-        self.assertEqual(shown, b'# Cluster\r\ncluster_enabled:1\r\n$')
+        return shown[:-1]
+
+    def test_exec_info_has_lines_on_a_terminal(self):
+        self.assertEqual(self.on_terminal('exec', 'info', 'cluster'),
+                         b'# Cluster\r\ncluster_enabled:1\r\n')
+
+    def test_scan_long_has_a_header_on_a_terminal(self):
+        self.assertEqual(self.on_terminal('scan', '--long'), b'')
+        self.ctl('exec MSET a 1 b 2')
+        self.assertRegex(self.on_terminal('scan', '--long'),
+                         rb'^KEY\tTYPE\tTTL\tREVISION\r\n([ab]\tstring\t-\t\d+\r\n){2}$')
+        self.assertNotIn(b'KEY', self.on_terminal('scan', '--long', '-o', 'json'))
 
     def test_redis_command_works_as_a_verb(self):
         self.ctl('zadd z -inf a 1 b --db 2')

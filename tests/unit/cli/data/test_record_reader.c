@@ -233,6 +233,10 @@ static void test_record_reader_unclear_input_is_rejected(void **state)
         {TEXT("a,1\nb,\"2\"x\n"),
          .result = "a=1|line 2, text after a closing quote"},
         {TEXT("a,1\nb,2,3\n"), .result = "a=1|line 2, 3 columns instead of 2"},
+        {TEXT("id,name,email\n1,Ada,a@b\n"),
+         .result = "line 1, 3 columns instead of 2; quote a value that "
+                   "contains the delimiter, or use the header key,value (for "
+                   "hashes: key,field,value)"},
         {TEXT("a,1\nb\n"), .result = "a=1|line 2, only 1 of 2 columns"},
         {TEXT("a,1\nkey,value\n"),
          .result = "a=1|line 2, a header after other rows"},
@@ -249,8 +253,8 @@ static void test_record_reader_unclear_input_is_rejected(void **state)
          .result = "a=1|line 2, invalid JSON"},
         {TEXT("SET a 1\nINCR a\n"), .result = "a=|command 2, command 'INCR'"},
         {TEXT("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$67174401\r\n"),
-         .result =
-             "command 1, an argument has 67174401 bytes; the limit is 64 MiB"},
+         .result = "command 1, an argument has 67174401 bytes; the limit is 64 "
+                   "MiB plus 64 KiB"},
         {TEXT("\xff\xfe"
               "a\0\t\0b"),
          .result = "the text is not valid UTF-16LE"},
