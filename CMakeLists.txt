@@ -93,6 +93,16 @@ pkg_check_modules(RAFT REQUIRED raft>=0.22.1)
 find_library(RAFT_LIBRARY libraft.a REQUIRED NO_DEFAULT_PATH
              PATHS ${RAFT_LIBRARY_DIRS} ${RAFT_LIBDIR})
 
+# A request passes through many small functions in different files, so link-time
+# optimization saves the server about a tenth of its time. The objects of node/ also
+# keep their machine code, which the other programs and the tests link much faster.
+cmake_dependent_option(CONCORDKV_LTO "Optimize the server at link time" ON
+  "CMAKE_C_COMPILER_ID STREQUAL GNU;CMAKE_BUILD_TYPE MATCHES ^Rel|^None;NOT CONCORDKV_SANITIZE"
+  OFF)
+if(CONCORDKV_LTO)
+  add_link_options($<IF:$<STREQUAL:$<TARGET_PROPERTY:NAME>,concordkv>,-flto=auto,-fno-lto>)
+endif()
+
 # layer(<folder> <folder it uses>...): a library of all C files of a folder. A
 # file may include headers of its own folder and of the folders that its layer
 # uses, directly or not: tests/tidy/layers.sh checks it with build/*/layers.txt.
@@ -101,6 +111,10 @@ function(layer folder)
   file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/${folder}/*.c)
   list(FILTER sources EXCLUDE REGEX "/main\\.c$")
   add_library(${name} STATIC ${sources})
+  if(CONCORDKV_LTO AND folder MATCHES "^node/")
+    # Without strict aliasing, inlining across files cannot change what a cast means.
+    target_compile_options(${name} PRIVATE -flto -ffat-lto-objects -fno-strict-aliasing)
+  endif()
   string(REPLACE "/" "_" uses "${ARGN}")
   target_link_libraries(${name} PUBLIC ${uses})
   list(JOIN ARGN " " uses)
