@@ -23,7 +23,7 @@ union lookup_address {
 };
 
 struct lookup_result {
-    int error; /* of getaddrinfo; 0 if there are addresses */
+    int error; /* the code of getaddrinfo; 0 if there are addresses */
     unsigned n_addresses;
     /* Without duplicates; their port is 0. */
     union lookup_address addresses[LOOKUP_ADDRESSES_MAX];

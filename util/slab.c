@@ -80,7 +80,8 @@ static struct {
     struct pool pools[N_SIZES];
     struct list with_free, with_unused; /* lists of chunks */
     uint64_t n_chunks, n_unused, object_bytes, n_moved;
-    uint64_t expected_bytes; /* see slab_expect */
+    /* The bytes that slab_expect has announced, and that have no slab yet. */
+    uint64_t expected_bytes;
     bool is_trim_planned;
 } heap;
 

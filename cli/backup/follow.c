@@ -62,9 +62,11 @@ struct follow {
     /* The start time of the last round whose entries can be restored; 0 if
      * there is none. */
     int64_t stored_ms;
-    /* The value of stored_ms when the last run of --exec began. */
+    /* The time up to which the backup was complete (stored_ms) when the last
+     * run of --exec began. */
     int64_t exec_covers_ms;
-    /* The value of exec_covers_ms for the last successful run of --exec. */
+    /* The time up to which the backup was complete when the last successful run
+     * of --exec began. */
     int64_t copied_ms;
     /* A round has succeeded since the last run of --exec began. */
     bool has_changed;

@@ -5,11 +5,17 @@
  * and terms again. An ordinary backup of that cluster can then put its states
  * next to the log of the lost writes.
  *
- * The log records a state hash only at the end of each file, but the cluster's
- * clock with each entry. If the log's clock at the state's index equals the
- * state's clock, the histories count as the same, and nothing is loaded.
- * Otherwise the log is replayed, and only a different term or hash proves
- * another history. The check blocks. */
+ * The check compares the state with the log at the state's index:
+ * 1. A different term means another history.
+ * 2. If the log records a state hash there, that hash decides. The log has a
+ *    hash only at the end of a file.
+ * 3. Otherwise the time that the leader last wrote into the log is compared
+ *    with the time in the state. Two histories are unlikely to reach one index
+ *    in the same millisecond, so equal times count as the same history.
+ * 4. If the times differ or are unknown, a state is loaded and the log is
+ *    replayed, to get two hashes that can be compared.
+ *
+ * The check blocks the calling thread. */
 #ifndef CLI_BACKUP_LINEAGE_H
 #define CLI_BACKUP_LINEAGE_H
 

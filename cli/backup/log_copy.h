@@ -29,10 +29,11 @@ int log_copy_check(const struct log_copy *c, struct source *s,
  * start or after a gap. Errors: those of log_dir_write_end. */
 int log_copy_skip_to(struct log_copy *c, const struct backup_log_head *head,
                      struct err_info *info);
-/* Store the new entries that the node has applied, up to about 64 MiB. The node
- * must have passed log_copy_check, and must have all writes that were
- * acknowledged before the time complete_ms. Errors: those of source.h and
- * log_dir.h. */
+/* Copy the entries that the node has applied since the last round, up to about
+ * 64 MiB. The node must have passed log_copy_check, and must have every write
+ * that was acknowledged before the time complete_ms. If all its entries are
+ * copied, the backup records that it can restore any moment up to complete_ms.
+ * Errors: those of source.h and log_dir.h. */
 int log_copy_round(struct log_copy *c, struct source *s, uint64_t complete_ms,
                    struct err_info *info);
 

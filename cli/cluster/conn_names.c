@@ -15,7 +15,9 @@ enum {
     FRESH_MS = 200, /* no further lookup for this long after one has ended */
     /* If addresses are known, wait only this long for newer ones. */
     REFRESH_MS = 50,
-    STRAGGLER_MS = 250, /* see conn_names_prepare */
+    /* Once one endpoint has an address, wait only this long for the lookups of
+     * the others. */
+    STRAGGLER_MS = 250,
 };
 
 struct name {

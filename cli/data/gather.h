@@ -31,7 +31,7 @@ struct gather {
     uint64_t first_line, last_line;
     uint64_t n_parts; /* JSON objects read so far; 0: the input has commands */
     uint64_t expire_at_ms;
-    bool has_db; /* as in struct record */
+    bool has_db; /* the input names the database of the collection */
     uint64_t db;
     struct parcel parcel;
     struct buffer deletion; /* the DEL command that began the collection */

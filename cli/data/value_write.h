@@ -21,7 +21,7 @@ struct value_writer {
     /* For the verb `get`: write one line of JSON, or TSV without the key. */
     bool is_alone;
     uint64_t n_written; /* the number of keys written */
-    bool has_db;        /* see value_write_select */
+    bool has_db;        /* value_write_select has set a database for the keys */
     uint64_t db;
 
     struct bytes key;

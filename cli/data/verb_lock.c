@@ -48,7 +48,9 @@ struct lock {
     bool is_owner;    /* the key has the value `owner` */
     char holder[200]; /* the value of the key, escaped for messages */
     char revision[TEXT_NUMBER_MAX];
-    int64_t lease_begin_ms; /* by guard_now_ms */
+    /* On the clock of guard_now_ms, which also runs while the machine is
+     * suspended. */
+    int64_t lease_begin_ms;
     struct err_info info;
 };
 

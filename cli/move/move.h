@@ -18,14 +18,17 @@ struct move_state {
     uint64_t run, step, finisher, n_keys;
     bool was_open;
     struct position position;
-    char undo[SOURCE_TEXT_MAX + 1]; /* see gate.h */
+    /* The settings that the Redis servers had before their writes were stopped;
+     * see gate.h. */
+    char undo[SOURCE_TEXT_MAX + 1];
     char failure[ERR_MESSAGE_MAX];
 };
 
 struct move {
     const struct invocation *in;
     struct origin origin;
-    struct transfer transfer; /* the client of the cluster; progress; `info` */
+    /* Holds the client of the cluster, the progress and the last error. */
+    struct transfer transfer;
     struct move_state state;
 };
 

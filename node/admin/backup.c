@@ -14,9 +14,11 @@ enum { POLL_MS = 1, BUSY_MS = 5 };
 
 struct backup_request {
     enum { BACKUP_LIST, BACKUP_READ, BACKUP_LOG } kind;
-    struct snapshot_range range; /* READ */
-    uint64_t first;              /* LOG */
-    int64_t offset;              /* LOG; -1: none was given */
+    /* For BACKUP_READ: the part of a snapshot file to return. */
+    struct snapshot_range range;
+    uint64_t first; /* for BACKUP_LOG: the index of the first entry */
+    /* For BACKUP_LOG: the byte offset in that entry; -1: none was given. */
+    int64_t offset;
 };
 
 static const char *const not_found[] = {

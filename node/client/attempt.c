@@ -13,7 +13,7 @@ struct attempt {
     struct list_link link;
     struct core *core;
     struct request *request; /* or NULL */
-    attempt_cb *cb;          /* NULL: abandoned */
+    attempt_cb *cb;          /* NULL if the caller has abandoned the attempt */
     void *ctx;
     uint64_t until_ms; /* when to stop waiting and retrying */
     uint8_t db;
@@ -22,9 +22,10 @@ struct attempt {
      * elements, or members and their scores. The last n_sent texts are in the
      * write that is in progress. */
     struct buffer reply;
-    struct bytes *texts; /* borrow from reply */
+    struct bytes *texts; /* they point into `reply` */
     size_t n_texts, capacity, n_sent;
-    uint64_t counted; /* part of pending_bytes */
+    /* The bytes that this attempt has added to stats.pending_bytes. */
+    uint64_t counted;
 };
 
 static struct bytes contents(const struct buffer *b)

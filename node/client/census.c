@@ -91,7 +91,8 @@ void census_answer(struct core *s, uint32_t argc, const struct bytes *argv,
 
 struct census {
     struct survey survey;
-    uint32_t first, n; /* the channels of this round, in argv */
+    /* The present round of questions covers n channels, from argv[first] on. */
+    uint32_t first, n;
     uint64_t sums[];
 };
 
@@ -190,7 +191,8 @@ static void count_begin(struct request *r)
 
 struct merge {
     struct survey survey;
-    struct buffer names; /* of all nodes, as in their answers */
+    /* The channel names from all nodes, encoded as in their answers. */
+    struct buffer names;
     uint64_t n_names;
     bool is_incomplete;
     size_t n_merged; /* bytes of `names` merged so far */

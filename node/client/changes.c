@@ -30,9 +30,10 @@ struct watcher {
         WATCHER_WOKEN,
         WATCHER_DELAYED
     } state;
-    struct table_link link;      /* WAITING */
-    struct list_link woken_link; /* WOKEN, DELAYED */
-    uint64_t due_ms;             /* 0: no timeout */
+    struct table_link link; /* used in the state WATCHER_WAITING */
+    /* Used in the states WATCHER_WOKEN and WATCHER_DELAYED. */
+    struct list_link woken_link;
+    uint64_t due_ms; /* 0: no timeout */
 };
 
 static struct changes *changes_of(const struct core *s)

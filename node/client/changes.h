@@ -24,7 +24,8 @@ struct changes {
     /* The number of waiting watchers for each length of hashed prefix. */
     uint32_t n_by_head[CHANGES_HEAD_MAX + 1];
     struct list woken;
-    struct list delayed; /* woken, but without memory for their replies */
+    /* Clients that were woken, but must wait for memory for their replies. */
+    struct list delayed;
 };
 
 extern const struct handler changes_handler;

@@ -32,7 +32,8 @@ struct channel {
 };
 
 struct subscription {
-    struct table_link link; /* by session and channel */
+    /* In the table that finds a subscription by its session and channel. */
+    struct table_link link;
     struct list_link channel_link, session_link;
     struct channel *channel;
     struct session *session;
@@ -45,7 +46,9 @@ struct subscriber {
     struct list subscriptions[CHANNEL_KINDS]; /* oldest first */
     uint64_t n[CHANNEL_KINDS];
     uint64_t n_listening; /* subscriptions without is_for_sentinel */
-    uint64_t bytes;       /* included in stats.transaction_bytes */
+    /* The memory of these subscriptions, as counted in
+     * stats.transaction_bytes. */
+    uint64_t bytes;
     struct list_link closed_link;
 };
 
@@ -53,11 +56,15 @@ struct subscriber {
 struct channel_index {
     struct table channels, subscriptions;
     struct list by_kind[CHANNEL_KINDS];
-    uint64_t n[CHANNEL_KINDS]; /* channels */
+    uint64_t n[CHANNEL_KINDS]; /* the number of channels of each kind */
     uint64_t n_subscribers;
-    uint64_t n_listeners;   /* subscribers with n_listening > 0 */
-    struct list closed;     /* see channel_free_client */
-    struct channel *pinned; /* or NULL */
+    uint64_t n_listeners; /* subscribers with n_listening > 0 */
+    /* Closed clients with so many subscriptions that they are freed in
+     * steps. */
+    struct list closed;
+    /* The channel whose subscriptions are being visited, and which must not be
+     * freed; or NULL. */
+    struct channel *pinned;
     /* The next subscription of `pinned` to visit; NULL: none. */
     struct list_link *next;
 };

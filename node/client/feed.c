@@ -10,7 +10,7 @@ enum { CHUNK_BYTES = 4096 };
  * 4 * database) | varint key size | key. */
 struct chunk {
     struct list_link link;
-    uint64_t first, last; /* revisions */
+    uint64_t first, last; /* the lowest and highest revision in this chunk */
     uint32_t used, capacity;
     uint32_t newest; /* offset of the last change */
     uint8_t data[];

@@ -11,7 +11,7 @@
 #include <stdint.h>
 
 struct freeze {
-    uint64_t running_ms; /* the last iteration of the loop; 0: unknown */
+    uint64_t running_ms; /* when the event loop last ran; 0: unknown */
     uint64_t length_ms, end_ms;
 };
 

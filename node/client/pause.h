@@ -15,7 +15,7 @@
 
 /* The pause that is in effect on this node. */
 struct pause {
-    uint64_t until_ms; /* 0: none */
+    uint64_t until_ms; /* when CLIENT PAUSE ends; 0: there is no pause */
     bool holds_reads;
 };
 

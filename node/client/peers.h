@@ -22,12 +22,17 @@ enum { PEERS_MAX = CLUSTER_MEMBERS_MAX };
 /* The topic of a WIRE_NOTE. The file named beside a topic defines what the
  * note's `number` and `body` mean. Notes with unknown topics are ignored. */
 enum peers_topic {
-    PEERS_QUESTION = 1, /* survey.c */
+    /* Asks a peer to run a command such as CLIENT LIST on its own clients
+     * (survey.c). */
+    PEERS_QUESTION = 1,
     PEERS_ANSWER = 2,
-    PEERS_RECEIVERS = 3, /* tally.c */
-    PEERS_TURNS = 4,     /* turn.c */
+    /* How many subscribers have received each published message (tally.c). */
+    PEERS_RECEIVERS = 3,
+    /* Which blocked clients of the sender wait for which keys (turn.c). */
+    PEERS_TURNS = 4,
     PEERS_TURNS_WANTED = 5,
-    PEERS_PROGRESS = 6, /* wait.c */
+    /* How far the sender has stored and applied the log, for WAIT (wait.c). */
+    PEERS_PROGRESS = 6,
     PEERS_PROGRESS_WANTED = 7
 };
 

@@ -26,14 +26,19 @@ enum { REPLY_SPACE_RETRY_MS = 5 };
 struct core;
 
 struct reply_space {
-    uint64_t counted;  /* bytes of all unsent replies, at counted_ms */
-    uint64_t added;    /* bytes for woken clients since then */
+    /* The bytes of all unsent replies, as counted at the time counted_ms. */
+    uint64_t counted;
+    /* The bytes of replies that were built for woken clients since
+     * counted_ms. */
+    uint64_t added;
     uint64_t reserved; /* estimated replies of pops in progress */
     uint64_t counted_ms;
     /* When refused clients may try again; 0: none was refused. */
     uint64_t retry_ms;
-    /* The value of core.n_budgets during which replies are delivered before
-     * more clients are woken; 0: none. */
+    /* If waking clients uses up the work budget of a loop iteration, the next
+     * iteration must deliver their replies before it wakes more clients. This
+     * is the number of that next iteration, as core.n_budgets counts them; 0:
+     * none. */
     uint64_t owed_budget;
 };
 

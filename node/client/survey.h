@@ -41,7 +41,7 @@ typedef void survey_answer_cb(struct core *s, const struct command *command,
  * with operation_new. */
 struct survey {
     struct operation operation;
-    struct list_link link; /* while `awaited` is not empty */
+    struct list_link link; /* in survey_list.open while answers are awaited */
     survey_take_cb *take;
     uint64_t id, until_ms;
     uint32_t awaited;
@@ -50,8 +50,9 @@ struct survey {
 
 /* The surveys of this node, and the questions from its peers. */
 struct survey_list {
-    struct list open;      /* surveys, oldest first */
-    struct list questions; /* of peers, oldest first */
+    struct list open; /* surveys, oldest first */
+    /* Received from peers and not answered yet, oldest first. */
+    struct list questions;
     uint64_t last_id, queue_bytes;
     uint64_t due_ms; /* when to answer the queued questions */
     /* Peers that have failed to answer in time; surveys do not wait for

@@ -45,7 +45,7 @@ struct tally {
     struct tally_peer peers[PEERS_MAX];
     struct tally_write *writes; /* by write id; NULL before the first report */
     uint32_t due;               /* the set of peers to send a report to */
-    bool has_subscribers;       /* as last reported */
+    bool has_subscribers;       /* what this node last told its peers */
     uint64_t renew_ms;
 };
 

@@ -11,18 +11,26 @@
  * the EXEC request. */
 struct command_queue {
     struct core *core;
-    struct buffer commands; /* see transaction_put_command */
-    struct list locals;     /* see local.h */
-    uint64_t flags;         /* the flags of all queued commands, ORed */
+    /* The queued commands, encoded by transaction_put_command. */
+    struct buffer commands;
+    /* Queued commands such as INFO, which are not logged but run on this node
+     * when EXEC is answered (local.h). */
+    struct list locals;
+    uint64_t flags; /* the flags of all queued commands, ORed */
     /* Owned. Set if the transaction has a script or a ONCE token; else NULL. */
     struct proposal_trial *trial;
     uint32_t n, argc_max;
-    uint32_t n_keys;      /* a command without keys counts as one key */
-    uint64_t cost;        /* sum of session_command_cost */
-    unsigned actions;     /* enum worker_action, for OOM_QUEUE */
-    bool is_new;          /* see command_is_new */
-    uint8_t db;           /* selected after the last command */
-    bool returns_value;   /* see session_returns_value */
+    uint32_t n_keys; /* a command without keys counts as one key */
+    /* The estimated bytes that the commands copy; see session_command_cost. */
+    uint64_t cost;
+    /* What the commands do with the keys of job workers (enum worker_action);
+     * used to decide on -OOM. */
+    unsigned actions;
+    /* A queued command was added after release 0.2 (COMMAND_NEW). */
+    bool is_new;
+    uint8_t db; /* the database that is selected after the last command */
+    /* The reply of a queued command may contain a value or key. */
+    bool returns_value;
     bool aborted;         /* a command was refused: EXEC fails */
     uint64_t counted;     /* bytes included in stats.transaction_bytes */
     bool selects;         /* EXEC selects another database */

@@ -24,7 +24,7 @@ enum {
 struct line {
     struct table_link link;
     struct list_link peer_link;
-    struct list places; /* by ticket */
+    struct list places; /* ordered by ticket, the oldest waiter first */
     uint64_t queue;
     unsigned slot;
 };
@@ -32,11 +32,14 @@ struct line {
 struct place {
     struct table_link link;
     struct list_link line_link;
-    struct list_link wait_link; /* in `timed` or `gone` */
+    struct list_link wait_link; /* in turn_index.timed or turn_index.gone */
     struct line *line;
     uint64_t ticket, count;
-    uint64_t due_ms; /* 0: not in `timed` */
-    uint64_t index;  /* 0: not in `gone` */
+    /* When the peer must have used its turn; 0: not in turn_index.timed. */
+    uint64_t due_ms;
+    /* Keep the place until this node has applied this log index; 0: not in
+     * turn_index.gone. */
+    uint64_t index;
 };
 
 struct change {

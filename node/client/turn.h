@@ -34,7 +34,7 @@ enum { TURN_KEYS_MAX = 64, TURN_PLACES_MAX = 64 * 1024 };
 
 /* The position of one of this node's waiters in the cluster-wide order. */
 struct turn {
-    struct list_link link; /* while is_announced */
+    struct list_link link; /* in turn_index.announced while is_announced */
     const struct waiter *waiter;
     uint64_t ticket;
     uint64_t count; /* the most elements that the waiter takes */
@@ -47,15 +47,18 @@ struct turn_index {
     uint64_t clock;
     struct list announced;
     struct table lines, places;
-    struct list by_peer[PEERS_MAX + 1]; /* lines */
+    struct list by_peer[PEERS_MAX + 1]; /* the struct line items of each peer */
     uint64_t n_places[PEERS_MAX + 1];
     /* Places whose turn has come, ordered by their time limit. */
     struct list timed;
     /* Places whose waiter has left with elements, ordered by the index of the
      * entry that this node must apply before dropping them. */
     struct list gone;
-    uint64_t result_index; /* see turn_result */
-    struct buffer changes; /* not sent yet */
+    /* The log index of this node's write that the leader has answered last. */
+    uint64_t result_index;
+    /* The waiters that have joined or left, encoded for the peers but not sent
+     * yet. */
+    struct buffer changes;
     /* The peers that must be sent this node's complete list of waiters. Each
      * gets it once this node has applied wanted_index of that peer. */
     uint32_t outdated;

@@ -41,11 +41,14 @@ enum { MATCH_SIZE = 8 }; /* bytes per index in the body of a result */
 struct wait {
     struct operation operation;
     int64_t n_wanted, n_reached;
-    uint64_t index; /* target index; 0: not known yet */
-    uint64_t term;  /* the term in which the leader gave `index` */
+    /* The log index that the nodes must reach; 0: not known yet. */
+    uint64_t index;
+    uint64_t term; /* the term in which the leader gave `index` */
     bool wrote;
-    bool needs_sync;             /* WAITAOF */
-    bool wants_local, has_local; /* WAITAOF */
+    bool needs_sync; /* the command is WAITAOF, so the nodes must have synced */
+    /* For WAITAOF: whether this node must have synced too, and whether it
+     * has. */
+    bool wants_local, has_local;
     /* Use only the leader's answers to requests with a higher id, which were
      * sent after this WAIT began. */
     uint64_t after_id;

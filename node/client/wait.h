@@ -20,7 +20,8 @@ struct wait_progress {
 };
 
 struct wait_list {
-    uint64_t last_id, asked_ms; /* of the last request to the leader */
+    /* The id and time of the last request to the leader. */
+    uint64_t last_id, asked_ms;
     struct wait_progress progress[PEERS_MAX];
     uint64_t peers_asked_ms;
     /* Peers to send this node's progress to, once the read barrier in progress

@@ -21,7 +21,8 @@
 
 struct waiter_key {
     struct table_link link;
-    struct list_link marked_link; /* while is_marked */
+    /* In waiter_index.marked_keys while is_marked. */
+    struct list_link marked_link;
     bool is_marked;
     uint8_t db;
     /* `groups` has the queues of consumer groups, and `queues` all others. */
@@ -36,7 +37,7 @@ struct waiter_key {
 };
 
 struct waiter_queue {
-    struct list_link link;        /* in its key */
+    struct list_link link;        /* in key->queues or key->groups */
     struct table_link table_link; /* its hash is the same on all nodes */
     struct list_link marked_link, delayed_link;
     bool is_marked;
@@ -65,7 +66,8 @@ struct waiter {
     struct waiter_queue *claim; /* the queue of its pop in progress; or NULL */
     uint64_t n_claimed;
     uint64_t due_ms;
-    size_t heap_at; /* 0: it has no timeout */
+    /* Its position in waiter_index.heap; 0: it has no timeout. */
+    size_t heap_at;
     uint32_t n_places;
     struct waiter_place places[]; /* in the order of the keys */
 };
@@ -74,12 +76,16 @@ struct waiter {
 struct waiter_index {
     struct table keys, queues;
     struct list marked_keys;
-    struct list marked, delayed; /* queues */
+    /* The queues that must be served, and those that wait for memory for a
+     * reply. */
+    struct list marked, delayed;
     bool all_marked;
-    struct waiter **heap; /* by due_ms, from position 1 */
+    /* A heap of the waiters with a timeout, ordered by due_ms; position 0 is
+     * unused. */
+    struct waiter **heap;
     size_t n_timed, heap_capacity;
-    size_t n;        /* waiters */
-    size_t n_groups; /* queues of groups */
+    size_t n;        /* the number of waiters */
+    size_t n_groups; /* the number of queues of consumer groups */
 };
 
 /* The memory that a waiter for this call needs, assuming that no other waiter

@@ -12,7 +12,7 @@
 /* The watches of all sessions, by key */
 struct watch_table {
     struct table by_key;
-    uint64_t n_sessions; /* with watches */
+    uint64_t n_sessions; /* the sessions that watch a key */
 };
 
 /* The keys that one session watches. */
@@ -21,7 +21,8 @@ struct watch_set {
     uint32_t n;
     uint64_t bytes; /* size of the watches in a log entry */
     bool broken;    /* a watched key has changed; no watches left */
-    struct list_link broken_link; /* while a change is handled */
+    /* Links the sets that a change has broken, while that change is handled. */
+    struct list_link broken_link;
 };
 
 /* Execute WATCH on the current state. On an error, or if env->due is set, no

@@ -15,7 +15,7 @@
 enum blocking_kind {
     BLOCKING_LIST,
     BLOCKING_ZSET,
-    BLOCKING_GROUP, /* XREADGROUP */
+    BLOCKING_GROUP, /* XREADGROUP, which reads for a consumer group */
     BLOCKING_READ   /* XREAD, which takes nothing away */
 };
 

@@ -9,7 +9,7 @@
 #include "node/store/store.h"
 
 enum {
-    LEVEL_MIN = 3, /* the level of a store that has not recorded one */
+    LEVEL_MIN = 3, /* the feature level of a store that has not recorded one */
     /* Allows log entries of format version 3, and collections that move to
      * another key without a copy. */
     LEVEL_4 = 4,

@@ -49,7 +49,8 @@ struct combination {
     int64_t limit; /* stop when n_members reaches this; 0: no limit */
     struct input *inputs;
     uint32_t n_inputs;
-    struct member *members; /* NULL with TO_COUNT */
+    /* NULL if only the number of members is wanted (TO_COUNT). */
+    struct member *members;
     uint64_t n_members;
     uint32_t *slots; /* a hash table of 1 + the index of a member; 0: free */
     uint64_t n_slots;

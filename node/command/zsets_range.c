@@ -9,9 +9,9 @@
 enum range_by { BY_RANK, BY_SCORE, BY_NAME };
 
 struct bound {
-    int64_t index;     /* BY_RANK */
-    double score;      /* BY_SCORE */
-    struct bytes name; /* BY_NAME */
+    int64_t index;     /* the bound of a range BY_RANK */
+    double score;      /* the bound of a range BY_SCORE */
+    struct bytes name; /* the bound of a range BY_NAME */
     /* The first character: '(' excludes the bound; '-' and '+' are below and
      * above all names. */
     int mark;

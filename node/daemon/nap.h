@@ -22,7 +22,8 @@
 enum { NAP_US = 50, NAP_WRITES_MIN = 5, NAP_FDS_MAX = 128 };
 
 struct nap {
-    uint64_t n_writes; /* the n_writes of the last call of nap_is_due */
+    /* The writes that the node had received at the last call of nap_is_due. */
+    uint64_t n_writes;
 };
 
 /* Whether the loop should call nap_take now. Call at the end of each loop

@@ -29,8 +29,9 @@ enum {
 };
 
 struct yield {
-    uint64_t n_reads; /* the n_reads of the last call of yield_is_due */
-    uint64_t debt;    /* the cost of recent long yields, counted in reads */
+    /* The reads that the node had received at the last call of yield_is_due. */
+    uint64_t n_reads;
+    uint64_t debt; /* the cost of recent long yields, counted in reads */
     uint64_t resume_us;
 };
 

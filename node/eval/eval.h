@@ -31,7 +31,8 @@ struct eval_host {
      * NULL. */
     void (*caught)(void *ctx, struct bytes error);
     struct oom_memory memory; /* the use of memory before the request */
-    uint64_t lua_bytes_max;   /* 0: 128 MiB */
+    /* The memory limit of Lua values; 0 selects 128 MiB. */
+    uint64_t lua_bytes_max;
     /* Limit for all ONCE tokens together; 0: an eighth of memory.max. */
     uint64_t token_bytes_max;
     /* True if `pace` fails because the request was cancelled, and not because

@@ -46,7 +46,7 @@ enum rdb_part_kind {
     /* A hash has `name` and `value`, and the field's expiry in time_ms. A
      * sorted set has `name` and `score`. A list or set has only `name`. */
     RDB_PART_ELEMENT,
-    RDB_PART_ENTRY, /* id, pairs */
+    RDB_PART_ENTRY, /* an entry of a stream; has `id` and `pairs` */
     /* `id` is the stream's last id, and `count` the number of entries ever
      * added. Also has max_deleted_id. */
     RDB_PART_STATE,

@@ -17,7 +17,8 @@
 #include "node/command/proposal.h"
 
 enum poll_chance {
-    POLL_UNLIKELY, /* log the write without a trial */
+    /* The write probably changes data, so log it without executing it first. */
+    POLL_UNLIKELY,
     /* Run the write in a trial if a trial can begin at once; otherwise log
      * it. */
     POLL_POSSIBLE,

@@ -46,8 +46,12 @@ struct pulse {
     /* As leader: when it sent the last pulse, and when it sent the last pulse
      * that the voters must return to measure the round trip. */
     uint64_t sent_ms, probed_ms;
-    uint64_t stall_until_ms;           /* see replica_expect_stall */
-    uint64_t grace_ms, grace_until_ms; /* see replica_expect_bytes */
+    /* Until this time, the leader's loop may block, so it asks the followers to
+     * wait for the full election timeout. */
+    uint64_t stall_until_ms;
+    /* How much a large request extends the election timeout, and until when;
+     * see replica_expect_bytes. */
+    uint64_t grace_ms, grace_until_ms;
     /* As leader: when libraft last checked that a majority answers, and when
      * pulse_hold_timer last postponed the next check. */
     uint64_t checked_ms, postponed_ms;

@@ -304,8 +304,9 @@ static bool must_try(const struct proposals *queue, size_t i)
             (i == 0 || queue->pending[i - 1].skips_log));
 }
 
-/* Run the queued requests in order. Requests that arrive while the trial pauses
- * may be run too. */
+/* Execute the queued requests in order on the leader, before they are logged,
+ * and record their effects. Long work is interrupted to let the event loop run;
+ * requests that are queued during such a pause may be executed too. */
 static void try_queue(void *ctx)
 {
     struct replica *r = ctx;

@@ -21,7 +21,7 @@
 #include "util/byte.h"
 
 enum {
-    SCRIPT_SHA_SIZE = 40, /* hexadecimal digits */
+    SCRIPT_SHA_SIZE = 40, /* the hexadecimal digits of a script's SHA-1 */
     SCRIPT_SOURCE_MAX = 4 * 1024 * 1024,
     SCRIPT_HEAP_DEFAULT = 128 * 1024 * 1024,
     /* So that a position in a string fits an int. */
@@ -59,9 +59,9 @@ enum script_result {
      * the script's writes. */
     /* `pace` returned false, or instructions_max was exceeded. */
     SCRIPT_LIMIT_TIME,
-    SCRIPT_LIMIT_HEAP,   /* heap_max */
-    SCRIPT_LIMIT_STRING, /* SCRIPT_STRING_MAX */
-    SCRIPT_LIMIT_REPLY,  /* reply_max */
+    SCRIPT_LIMIT_HEAP,   /* the Lua values exceed heap_max */
+    SCRIPT_LIMIT_STRING, /* a string exceeds SCRIPT_STRING_MAX */
+    SCRIPT_LIMIT_REPLY,  /* the reply exceeds reply_max */
     SCRIPT_NO_MEMORY,    /* the system has refused memory */
     SCRIPT_STOPPED       /* `call` returned false */
 };

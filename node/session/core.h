@@ -24,8 +24,12 @@
     "node"
 
 enum {
-    SERVICE_SMALL_BYTES = 16 * 1024, /* see core_may_hold */
-    SERVICE_FOLLOW_CHECK_MS = 250,   /* see core_has_lost_log */
+    /* A client may always hold this much of a memory limit that all clients
+     * share; see core_may_hold. */
+    SERVICE_SMALL_BYTES = 16 * 1024,
+    /* How often a node with waiting clients checks that it keeps up with the
+     * leader's log. */
+    SERVICE_FOLLOW_CHECK_MS = 250,
     /* Refused work is retried at this interval, in case no event triggers a
      * retry. */
     SERVICE_RETRY_MS = 20,
@@ -34,9 +38,11 @@ enum {
      * the budget still runs to its end; COMMAND_READ_WORK_MAX bounds a single
      * read. */
     SERVICE_STEP_BUDGET = 4 * 1000 * 1000,
-    SERVICE_ARGUMENT_STEPS = 64, /* per argument, which may need a key lookup */
-    SERVICE_STEPS_PER_US = 400,  /* converts measured time to steps */
-    SERVICE_STEP_BYTES = 16      /* bytes copied per step */
+    /* The steps that are charged for each argument of a command, because it may
+     * need a key lookup. */
+    SERVICE_ARGUMENT_STEPS = 64,
+    SERVICE_STEPS_PER_US = 400, /* converts measured time to steps */
+    SERVICE_STEP_BYTES = 16     /* bytes copied per step */
 };
 
 struct admin;
@@ -45,7 +51,8 @@ struct links;
 
 struct core {
     struct service_options options;
-    struct command_limits read_limits; /* from the options */
+    /* The limits of a read, set from the options. */
+    struct command_limits read_limits;
     struct node_io io;
     struct replica *replica; /* NULL: not attached yet */
     struct machine *machine; /* the replica's state machine */
@@ -57,7 +64,7 @@ struct core {
     void (*advance)(struct core *s);
     /* Called first by advance_all, to wake blocked clients. */
     void (*serve)(struct core *s);
-    const struct command *commands; /* command_table */
+    const struct command *commands; /* all commands, from command_table */
     struct clients *clients;        /* the state of node/client */
     struct admin *admin;            /* the state of node/admin */
     struct links *links;            /* the connections of gateways */
@@ -68,15 +75,23 @@ struct core {
     /* Between service_hold and service_release: advance_all does nothing, so
      * that a batch of requests is handled at once. */
     bool held;
-    uint64_t arrival_us; /* see core_arrival_us; 0: not read yet */
+    /* The arrival time that all requests of one read from a socket share; 0:
+     * the clock was not read yet. */
+    uint64_t arrival_us;
     /* When to retry refused work; UINT64_MAX: no retry is scheduled. */
     uint64_t retry_ms;
-    uint64_t steps_used;  /* since core_new_budget; see SERVICE_STEP_BUDGET */
-    uint64_t n_listeners; /* see core_add_listener */
+    /* The work that requests have done in this loop iteration; see
+     * SERVICE_STEP_BUDGET. */
+    uint64_t steps_used;
+    /* Clients that wait for the writes of others, such as subscribers and
+     * clients in BLPOP. */
+    uint64_t n_listeners;
     /* While n_listeners > 0: when to check next that this node keeps up with
      * the leader's log, and when that check last succeeded. */
     uint64_t follow_check_ms, following_ms;
-    uint64_t n_budgets; /* number of calls of core_new_budget */
+    /* Counts the loop iterations, each of which gets a new work budget from
+     * core_new_budget. */
+    uint64_t n_budgets;
 
     struct session_list sessions;
     struct request_list requests;
@@ -93,7 +108,7 @@ struct core {
      * another warning to the server log. */
     uint64_t limit_log_ms[N_LIMITS];
 
-    /* Updated by all files. */
+    /* Counters for INFO and the metrics; any file may update them. */
     struct service_stats stats;
     struct histogram read_us, write_us; /* from request to reply */
     struct service_calls *calls;        /* in the order of command_table */

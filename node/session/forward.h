@@ -20,8 +20,10 @@ enum {
 
 /* An unanswered write. Its id determines its slot in the ring. */
 struct write {
-    struct request *request; /* NULL: answered before an earlier write */
-    void *payload;           /* the encoded write (util/block.h) */
+    /* NULL if this write is already answered, but keeps its slot until the
+     * earlier writes are answered too. */
+    struct request *request;
+    void *payload; /* the encoded write (util/block.h) */
     uint32_t size;
     /* How often the write was sent in sent_term without being refused. While
      * this is not 0, the leader may execute the write. */
@@ -31,7 +33,7 @@ struct write {
     uint32_t n_in_flight;
     /* While n_out > 0: the lowest log index that the write's entry can have. */
     uint64_t index_min;
-    bool withdrawn; /* see forward_withdraw */
+    bool withdrawn; /* must never be sent again; see forward_withdraw */
     /* The leader was asked to drop the write since it was last sent. */
     bool recalled;
     /* Its session had unanswered reads when the write was added. */
@@ -53,7 +55,7 @@ struct forward {
     uint64_t sent_term, sent_to;
     uint64_t sent_bytes;
     uint64_t window_bytes;
-    uint64_t n_live;        /* writes with n_out > 0 */
+    uint64_t n_live; /* writes that the leader may still execute (n_out > 0) */
     uint64_t write_hold_ms; /* send nothing before this time */
     uint64_t applied_term;  /* highest term of an applied entry */
     /* Highest id of a write that no client waits for but that may still be
@@ -63,7 +65,9 @@ struct forward {
     /* A write waits because the low 32 bits of the ids are used up. New ids
      * begin when the ring is empty. */
     bool id_wait;
-    struct busy busy; /* changed by busy.c */
+    /* Whether long work, such as a script, delays the requests; changed by
+     * busy.c. */
+    struct busy busy;
     forward_settle_cb *settle;
 };
 

@@ -25,10 +25,12 @@ enum {
 
 /* The leader's record of the writes that one node forwarded in one term. */
 struct origin {
-    uint64_t id; /* 0: free */
+    uint64_t id; /* the node that forwards writes; 0: this slot is free */
     uint64_t term;
-    uint64_t last; /* highest id proposed; lower ones are duplicates */
-    bool seen;     /* last is valid */
+    /* The highest write id of that node that was proposed; writes with lower
+     * ids are duplicates. */
+    uint64_t last;
+    bool seen; /* `last` is valid */
     /* A write was refused for now. Ids above `gate` are refused too, so that no
      * later write runs before the refused write is sent again. */
     bool gated;

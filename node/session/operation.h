@@ -17,12 +17,13 @@ typedef void (*operation_poll_cb)(struct operation *o);
 
 /* A command embeds this as the first member of its own state struct. */
 struct operation {
-    struct list_link link; /* in the core, newest first */
+    struct list_link link; /* in the list of all operations, newest first */
     struct request *request;
     operation_poll_cb poll;
     /* Releases the resources of the command's state; may be NULL. */
     operation_poll_cb cleanup;
-    uint64_t due_ms; /* UINT64_MAX: polled on events only */
+    /* When to poll the operation next; UINT64_MAX: only after an event. */
+    uint64_t due_ms;
 };
 
 struct operation_list {

@@ -25,7 +25,7 @@ enum face {
 struct audience {
     enum face face;
     bool resp3;
-    bool external; /* gets the external addresses of the nodes */
+    bool external; /* the client gets the addresses of --advertise-external */
 };
 
 /* A port that acts as a Sentinel. `distance` is its number minus that of the
@@ -37,17 +37,27 @@ struct sentinel_port {
 };
 
 struct service_options {
-    struct sentinel_port sentinel[2]; /* [0] internal, [1] external */
-    enum face face;                   /* of the ports with data */
+    /* [0] is --listen-sentinel, and [1] is --listen-external-sentinel. */
+    struct sentinel_port sentinel[2];
+    enum face face; /* the kind of server that the client ports appear to be */
     bool protected_mode; /* without a password, accept only loopback clients */
-    unsigned request_timeout_ms;  /* to find a leader and commit; 0: 5000 */
+    /* How long a request may wait for a leader and a majority; 0 selects
+     * 5000. */
+    unsigned request_timeout_ms;
     uint64_t session_pending_max; /* requests per session; 0: 16384 */
-    uint64_t session_bytes_max;   /* 0: request_bytes_max + 64 MiB */
-    uint64_t total_pending_bytes; /* all waiting requests; 0: 256 MiB */
-    uint64_t total_output_bytes;  /* all unsent replies; 0: no limit */
-    uint64_t request_bytes_max;   /* 0: 32 MiB */
-    uint64_t reply_bytes_max;     /* reply of a read; 0: request_bytes_max */
-    unsigned script_timeout_ms;   /* also bounds the work of a read */
+    /* While the unsent replies of a session exceed this size, its reads get
+     * errors instead of values; 0 selects request_bytes_max + 64 MiB. */
+    uint64_t session_bytes_max;
+    /* The most bytes of the waiting requests of all sessions; 0 selects 256
+     * MiB. */
+    uint64_t total_pending_bytes;
+    /* The most bytes of all unsent replies; 0: no limit. */
+    uint64_t total_output_bytes;
+    uint64_t request_bytes_max; /* the largest request; 0 selects 32 MiB */
+    /* The largest reply of a read; 0 selects request_bytes_max. */
+    uint64_t reply_bytes_max;
+    /* The time limit of a script; it also bounds the work of a read. */
+    unsigned script_timeout_ms;
     /* Answer commands with keys with -MOVED unless this node leads. */
     bool redirect;
     /* Maximum age of the state that READONLY sessions read on a node that does
@@ -65,9 +75,11 @@ struct service_options {
     uint64_t watched_max;     /* keys per session; 0: 1,048,576 */
     /* Queued commands and watched keys of all sessions; 0: 256 MiB. */
     uint64_t total_transaction_bytes;
-    uint64_t changes_bytes; /* for CHANGES; 0: 32 MiB */
-    uint64_t slowlog_us;    /* SLOWLOG records requests this slow */
-    uint64_t slowlog_max;   /* entries that SLOWLOG keeps; 0: none */
+    /* The bytes of recent changes that are kept for the command CHANGES; 0
+     * selects 32 MiB. */
+    uint64_t changes_bytes;
+    uint64_t slowlog_us;  /* SLOWLOG records requests this slow */
+    uint64_t slowlog_max; /* entries that SLOWLOG keeps; 0: none */
 };
 
 /* Executes the COMMAND_LOCAL commands that need the process, such as CONFIG and

@@ -46,46 +46,63 @@ enum request_state {
     /* Read: waits until earlier writes are answered or a later write is
      * applied, see reads.c. */
     REQUEST_DEFERRED,
-    REQUEST_ASKED,     /* read: barrier requested */
-    REQUEST_RETRY,     /* read: barrier must be requested again */
-    REQUEST_READY,     /* read: confirmed, runs when first in its session */
-    REQUEST_WRITING,   /* write: in the ring of forward.c */
-    REQUEST_OPERATING, /* waits; its operation will answer it */
-    REQUEST_BLOCKED,   /* waits; its handler will answer it */
-    REQUEST_DONE       /* `reply` is complete */
+    /* A read that waits for the read barrier (ReadIndex) to confirm that this
+     * node's data are current. */
+    REQUEST_ASKED,
+    REQUEST_RETRY, /* a read that must ask for the read barrier again */
+    /* A read that the barrier has confirmed; it runs when it is the first
+     * request of its session. */
+    REQUEST_READY,
+    REQUEST_WRITING, /* a write that waits for its result (forward.h) */
+    /* Waits for an operation that the loop polls, as WAIT does
+     * (operation.h). */
+    REQUEST_OPERATING,
+    REQUEST_BLOCKED, /* waits until its handler answers it, as in BLPOP */
+    REQUEST_DONE     /* `reply` is complete */
 };
 
 struct request {
     /* Links the request into its session's list, in request order, or else into
      * request_list.orphans or request_list.free. */
     struct list_link link;
-    struct list_link timed_link; /* while `timed` */
-    bool reusable;               /* see request_allocate */
+    /* In request_list.timed while `timed` is set. */
+    struct list_link timed_link;
+    /* Has the standard size, so it can be kept for a later request instead of
+     * being freed. */
+    bool reusable;
     bool timed;
     bool expired;
-    bool asked;        /* the read barrier refers to this request */
-    bool passed;       /* read: must run now, before a later write is applied */
-    bool prefetched;   /* read: its key was passed to store_prefetch */
-    bool resp3;        /* protocol of the session when it arrived */
-    bool readonly;     /* READONLY was set when it arrived */
-    bool drops_reply;  /* CLIENT REPLY OFF or SKIP applied when it arrived */
-    uint8_t db;        /* database selected when the request arrived */
-    bool holds_later;  /* later requests begin after its reply is delivered */
-    bool awaits_apply; /* see request_await_apply */
+    bool asked;       /* the read barrier refers to this request */
+    bool passed;      /* read: must run now, before a later write is applied */
+    bool prefetched;  /* read: its key was passed to store_prefetch */
+    bool resp3;       /* protocol of the session when it arrived */
+    bool readonly;    /* READONLY was set when it arrived */
+    bool drops_reply; /* CLIENT REPLY OFF or SKIP applied when it arrived */
+    uint8_t db;       /* database selected when the request arrived */
+    bool holds_later; /* later requests begin after its reply is delivered */
+    /* Answer this write only when this node has applied its entry, even if the
+     * leader's result arrives earlier. */
+    bool awaits_apply;
     enum request_kind kind;
     enum request_state state;
     struct core *core;
     struct session *session; /* NULL: no session, or a closed session */
     const struct command *command;
-    const struct handler *handler; /* NULL: a plain read, write or reply */
-    void *ctx;                     /* state of the handler; or NULL */
+    /* The callbacks of a command with special handling, such as WAIT or BLPOP.
+     * NULL for an ordinary read or write, and for a request that only carries a
+     * finished reply. */
+    const struct handler *handler;
+    void *ctx; /* state of the handler; or NULL */
     /* Owned. Set for a script or a write with ONCE, which the leader runs
      * before it logs the effects; else NULL. */
     struct proposal_trial *trial;
-    struct operation *operation; /* NULL unless OPERATING */
-    uint64_t arrived_ms;         /* 0: no time limit */
+    /* What the request waits for in the state REQUEST_OPERATING; else NULL. */
+    struct operation *operation;
+    uint64_t arrived_ms; /* when the request arrived; 0 if it never times out */
     uint64_t deadline_ms;
-    uint64_t started_us; /* for latency statistics; 0: no such clock */
+    /* The arrival time for latency statistics; 0 if there is no clock with
+     * microseconds. */
+    uint64_t started_us;
     /* For a read. clock_ms: the leader's clock, as the read barrier reported
      * it. advance_clock: the read found a key that has expired by clock_ms, but
      * not by the clock in the applied log. The next barrier request therefore
@@ -102,15 +119,21 @@ struct request {
      * request_end; else NULL. */
     void *payload;
     uint32_t payload_size;
-    uint64_t bytes;      /* included in pending_bytes */
-    uint64_t cost;       /* included in the session's replies_cost */
+    /* This request's part of stats.pending_bytes, the memory of all waiting
+     * requests. */
+    uint64_t bytes;
+    /* The estimated bytes of the reply, as counted in the session's
+     * replies_cost. */
+    uint64_t cost;
     struct buffer reply; /* any file may append to it */
     /* Holds a short reply, as most writes have, without an allocation. It is
      * delivered before the contents of `reply`. */
     uint8_t short_reply[REQUEST_SHORT_BYTES];
     uint8_t short_size;
     uint32_t argc;
-    struct bytes *argv; /* copy, allocated with the struct; NULL: none */
+    /* A copy of the command's arguments, allocated with this struct; NULL:
+     * none. */
+    struct bytes *argv;
 };
 
 /* The requests of one session. */
@@ -146,8 +169,9 @@ struct request_list {
      * still call back. */
     struct list orphans;
     unsigned n_orphan_logins;
-    struct request *running; /* see request_set_running */
-    struct list free;        /* unused structs, kept for reuse */
+    /* The request that long_read.c is executing; NULL: none. */
+    struct request *running;
+    struct list free; /* unused structs, kept for reuse */
     uint64_t n, n_free;
     uint64_t n_retry; /* reads in REQUEST_RETRY */
     /* For READONLY clients: the store contains every write that any node

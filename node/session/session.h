@@ -31,15 +31,20 @@ struct link;
 
 struct session {
     struct core *core;
-    struct list_link link; /* in the core, newest first */
+    struct list_link link; /* in the list of all sessions, newest first */
     /* Work lists; a session is in each at most once. */
     struct list_link active_link, dirty_link, stalled_link;
     bool active, dirty, stalled, ending, failed;
-    bool stranded;        /* see session_set_stranded */
-    bool input_ended;     /* the client sends no more, and may have gone */
-    bool cut;             /* see session_cut */
-    bool external;        /* gets the external addresses of the nodes */
-    enum face face;       /* of the port that the client is connected to */
+    /* A request has failed because this node cannot serve, so the session
+     * should end and its client try another node. */
+    bool stranded;
+    bool input_ended; /* the client sends no more, and may have gone */
+    bool cut; /* run no more requests, and close once the output is sent */
+    /* The client uses --listen-external, so it gets the addresses of
+     * --advertise-external. */
+    bool external;
+    /* The kind of server that the client's port appears to be. */
+    enum face face;
     struct relay *relay;  /* NULL unless its client is behind a gateway */
     struct link *carried; /* NULL unless its client is a gateway */
     session_output_cb output_cb;

@@ -14,7 +14,10 @@ struct proposal;
 struct slowlog {
     struct buffer entries[SERVICE_SLOWLOG_MAX];
     uint64_t next_id, n;
-    uint64_t burst_ms, burst_us, n_burst; /* see exceeds_burst */
+    /* A burst is a group of slow requests that end in the same millisecond and
+     * took about the same time. These are its time, the duration of its first
+     * request, and its number of requests. */
+    uint64_t burst_ms, burst_us, n_burst;
 };
 
 /* Record a request that took at least options.slowlog_us. */

@@ -45,11 +45,14 @@ struct service_stats {
     uint64_t n_returned;
     uint64_t n_unreturned; /* pops whose elements may be lost */
     uint64_t n_stale;      /* reads answered without the leader */
-    uint64_t n_slow;       /* see slowlog_us */
+    uint64_t n_slow;       /* requests that took at least slowlog_us */
     uint64_t n_moved;      /* answered -MOVED */
     uint64_t pending_bytes;
-    uint64_t transaction_bytes; /* queued commands, watches, subscriptions */
-    uint64_t n_watching, n_watched; /* sessions and keys */
+    /* The memory of all commands queued in MULTI, watched keys and
+     * subscriptions. */
+    uint64_t transaction_bytes;
+    /* The sessions that use WATCH, and the keys that they watch. */
+    uint64_t n_watching, n_watched;
     uint64_t n_subscribers, n_channels, n_patterns, n_shard_channels;
     /* Subscribers that were disconnected because they would have missed a
      * message. */

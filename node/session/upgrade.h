@@ -31,7 +31,7 @@ struct core;
 enum upgrade_reason {
     UPGRADE_NONE,
     UPGRADE_NOT_CONNECTED,
-    UPGRADE_CAPPED, /* by --feature-level-max */
+    UPGRADE_CAPPED, /* a member has set --feature-level-max */
     UPGRADE_OLD_RELEASE
 };
 

@@ -21,7 +21,7 @@
 
 struct backup_log_head {
     uint8_t cluster_id[SNAPSHOT_CLUSTER_ID_SIZE];
-    uint64_t index, term; /* of the last applied entry */
+    uint64_t index, term; /* the last entry that the node has applied */
     struct checksum128 state_hash;
 };
 

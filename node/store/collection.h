@@ -53,7 +53,9 @@ struct collection {
     struct store *store;
     unsigned db;
     struct bytes key;
-    struct head head;     /* of the tree form; id 0: the collection is packed */
+    /* Describes a large collection, which is stored as a tree; id 0: the
+     * collection is small, and packed into one value. */
+    struct head head;
     struct packed packed; /* used only in the packed form */
     bool owns_id;         /* head.id is new: no head in the store has it yet */
 };

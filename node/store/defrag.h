@@ -34,7 +34,7 @@ enum defrag_need { DEFRAG_NONE, DEFRAG_SLOW, DEFRAG_URGENT };
 struct defrag {
     enum defrag_need need; /* DEFRAG_NONE: no pass is in progress */
     unsigned tree;         /* the number of the tree that is being visited */
-    uint64_t rank;         /* of the next item in that tree */
+    uint64_t rank;         /* the position of the next item in that tree */
     uint64_t n_moved;      /* the number of objects that this pass has moved */
     /* How many more calls of defrag_check will not begin a pass. */
     unsigned n_rests;

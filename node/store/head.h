@@ -22,7 +22,8 @@
 
 enum {
     HEAD_STATE_SIZE = 64,
-    HEAD_SIZE = 3 * 8 + 4 + 16, /* without the state of a stream */
+    /* The encoded bytes, without the state that a stream appends. */
+    HEAD_SIZE = 3 * 8 + 4 + 16,
     HEAD_SIZE_MAX = HEAD_SIZE + HEAD_STATE_SIZE
 };
 

@@ -69,7 +69,7 @@ void packed_clear(struct packed *p);
 
 /* Visits the elements in either direction. */
 struct packed_iter {
-    unsigned rank; /* of the next element */
+    unsigned rank; /* the position of the next element */
     /* For the reverse direction: the offsets of the elements 0 to rank. */
     uint16_t offsets[PACKED_COUNT_MAX];
     /* For the forward direction: the offset of the next element. */
