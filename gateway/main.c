@@ -19,6 +19,7 @@ int main(int argc, char **argv)
         puts("concordkv-gateway " CONCORDKV_VERSION);
     } else if (rc == 0) {
         (void)signal(SIGPIPE, SIG_IGN);
+        (void)signal(SIGHUP, SIG_IGN);
         server_log_init(0, event_level_named(options.log_level));
         rc = daemon_run(&options, &info);
     }

@@ -356,6 +356,7 @@ class OneNode(unittest.TestCase):
         blocked.send(['BLPOP', 'q', 0])
         until(lambda: number(self.node, 'blocked_clients') == 1, 'BLPOP waits')
         c.call('MULTI')
+        self.gateway.process.send_signal(signal.SIGHUP)  # is ignored
         self.gateway.process.send_signal(signal.SIGTERM)
         self.assertRaises(ConnectionError, blocked.receive)
         c.call('RPUSH', 'q', 'job')
