@@ -77,8 +77,9 @@ int log_dir_write_end(const char *backup, const struct log_mark *end,
 /* Save the present end as END-<index>. Call it before END moves past a gap. */
 int log_dir_keep_end(const char *backup, const struct log_mark *end,
                      struct err_info *info);
-/* Delete the files that end at or before the index, except those of the newest
- * hour. This is safe while `backup --follow` writes. */
+/* Delete the log files that end at or before the index. The files are in one
+ * folder for each hour, and the newest folder is kept whole. This is safe while
+ * `backup --follow` writes. */
 int log_dir_delete_through(const char *backup, uint64_t index,
                            struct err_info *info);
 

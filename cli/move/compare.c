@@ -123,8 +123,8 @@ static bool agree_on(struct compare *c, const char *words)
 /* ---- values ---- */
 
 /* Draw random fields or members at the source, and look them up in both stores.
- * Their first elements cannot be compared, because the stores order them
- * differently. */
+ * Comparing the first N elements of both collections would not work, because
+ * Redis and ConcordKV order them differently. */
 static bool agree_on_names(struct compare *c, const char *draw,
                            const char *look_up)
 {

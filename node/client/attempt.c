@@ -256,9 +256,10 @@ static void answered(struct request *r)
     }
 }
 
-/* The attempt's time limit has passed. If the pop may still be executed, reply
- * -UNKNOWN to the client but keep the write (return true), so that a late pop
- * can be undone. */
+/* Called when the pop that was proposed for a blocked client has had no result
+ * within its time limit. If the pop may still be executed, reply -UNKNOWN and
+ * return true: the node then keeps waiting for the result, so that it can put a
+ * popped element back. */
 static bool overdue(struct request *r)
 {
     struct attempt *a = r->ctx;

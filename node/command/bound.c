@@ -152,8 +152,9 @@ static void add_command(void *ctx, const struct command *c, uint32_t argc,
     b->key_bytes = b->key_bytes < b->all_bytes ? b->key_bytes : b->all_bytes;
 }
 
-/* A reply of one element counts as small, because a single value may always be
- * returned, whatever the limit on replies is. */
+/* Test quickly whether a write is too small to reach any limit. A write that
+ * returns one element passes even if that element is large, because the limit
+ * on replies always allows a single value. */
 bool bound_is_small(const struct proposal *p, uint32_t size,
                     struct command_growth *growth)
 {

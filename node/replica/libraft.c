@@ -28,8 +28,10 @@ static int start_alone(struct raft *raft)
 }
 
 /* Submit one entry to a temporary server, and look at the array of entries that
- * comes back. Release 0.22.1 returns the submitted array itself. Later code
- * returns a copy that the caller must free, and copies configurations too. */
+ * comes back. Release 0.22.1 returns the submitted array itself. Newer versions
+ * of libraft return a copy that the caller must free, and copy configurations
+ * too. The replica would leak those copies, so this check fails for such a
+ * version. */
 int libraft_check(struct err_info *info)
 {
     uint64_t payload = 0;

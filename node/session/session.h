@@ -78,8 +78,9 @@ struct session_list {
     struct list all;
     struct list active; /* may have work to do */
     struct list dirty;  /* have new output */
-    /* Sessions whose reads wait for output space, or for paused work on the
-     * store to end. The session that has waited longest is first. */
+    /* Sessions whose reads cannot run yet: unread replies take too much memory,
+     * or a long command has paused and still holds the store. The session that
+     * has waited longest is first. */
     struct list stalled;
     /* A session in `stalled` waits for paused work on the store to end. */
     bool await_store;

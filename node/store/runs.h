@@ -44,10 +44,11 @@ uint64_t runs_rank(const struct tree *t, struct bytes key);
  * its hash and its deleted keys, and save old data for an open view or a trial.
  * Errors: ERR_NOMEM. ---- */
 
-/* Store an element in a run if possible, and set *is_set. runs_may_span must be
- * true for the key, and key and value must not point into a run. If *is_set is
- * false, the caller must store the element as an item of its own; no run is in
- * the way then. */
+/* Try to store an element of a list or stream in a run, which is one item for
+ * many neighboring elements (run.h). Sets *is_set if that has worked. Otherwise
+ * the caller must store the element as an item of its own; a run whose range
+ * covered the key has been split for that. runs_may_span must be true for the
+ * key, and key and value must not point into a run. */
 int runs_set(struct store *s, struct store_db *map, struct bytes key,
              struct bytes value, uint8_t type, bool *is_set);
 /* Remove n elements of one run, starting at the position `spot`. */
