@@ -214,7 +214,13 @@ static bool should_wait(struct replica *r)
     if (p->pending_bytes >= BATCH_BYTES) {
         return false;
     }
-    batch_delay_update(&p->delay, &r->io, p->n_pending, n_outstanding(r));
+    /* A single voter sends no messages for a batch. It gains more from reading
+     * the next requests during a sync, unless they must wait for a trial. */
+    if (p->n_untried == 0 && replica_n_voters(r) == 1) {
+        batch_delay_end(&p->delay);
+    } else {
+        batch_delay_update(&p->delay, &r->io, p->n_pending, n_outstanding(r));
+    }
     return batch_delay_waits(&p->delay) ||
            (r->driver.last_submitted > raftlog_persisted_index(r->log) &&
             replica_now(r) - p->pending_since_ms < BATCH_DELAY_MS);

@@ -35,8 +35,9 @@ enum defrag_need defrag_check(struct defrag *d, bool is_short)
         return DEFRAG_NONE;
     }
     heap = slab_get_stats();
-    is_due = heap.sparse_bytes >= DEFRAG_BYTES_MIN &&
-             (is_short || heap.sparse_bytes > heap.object_bytes / SLOW_SHARE);
+    is_due = is_short ? heap.sparse_bytes >= DEFRAG_SHORT_BYTES_MIN
+                      : heap.sparse_bytes >= DEFRAG_BYTES_MIN &&
+                            heap.sparse_bytes > heap.object_bytes / SLOW_SHARE;
     if (is_due &&
         (is_short || heap.sparse_bytes > heap.object_bytes / URGENT_SHARE)) {
         d->need = DEFRAG_URGENT;

@@ -20,8 +20,11 @@
 struct store;
 
 enum {
-    /* A pass begins only if it can free at least this much. */
-    DEFRAG_BYTES_MIN = 2 * 1024 * 1024,
+    /* A pass begins only if it can free at least this much. Returning memory
+     * splits large pages, which makes every search slower; so it must pay. */
+    DEFRAG_BYTES_MIN = 16 * 1024 * 1024,
+    /* The same while memory is short. */
+    DEFRAG_SHORT_BYTES_MIN = 2 * 1024 * 1024,
     /* After a pass that has moved nothing, this many calls of defrag_check
      * begin no new pass. */
     DEFRAG_REST_CHECKS = 100

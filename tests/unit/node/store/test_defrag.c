@@ -74,7 +74,7 @@ static unsigned run_pass(void)
     uint64_t memory = store_memory(s);
     unsigned n_steps = 1;
 
-    assert_int_not_equal(defrag_check(&d, false), DEFRAG_NONE);
+    assert_int_not_equal(defrag_check(&d, true), DEFRAG_NONE);
     while (defrag_step(&d, s, 256)) {
         assert_true(++n_steps < 100000);
     }
@@ -143,7 +143,9 @@ static void test_defrag_writes_between_steps_are_kept(void **state)
     (void)state;
     fill(N_KEYS, 50);
     thin_out(N_KEYS);
-    assert_int_equal(defrag_check(&d, false), DEFRAG_URGENT);
+    /* The gaps are most of the memory, but too small to give up large pages. */
+    assert_int_equal(defrag_check(&d, false), DEFRAG_NONE);
+    assert_int_equal(defrag_check(&d, true), DEFRAG_URGENT);
     for (bool more = true; more && d.tree == 0; i++) {
         unsigned next = (unsigned)d.rank * KEPT % N_KEYS;
         assert_non_null(store_get(s, 0, key(next)));
@@ -220,7 +222,7 @@ static void test_defrag_held_items_stay_and_cause_a_rest(void **state)
 /* In each round, one value in 25 stops growing. */
 static void test_defrag_keeps_up_with_values_that_grow(void **state)
 {
-    enum { N = 20000 };
+    enum { N = 100000 };
 
     (void)state;
     for (unsigned round = 0; round < 12; round++) {
