@@ -134,6 +134,7 @@ static void flush(uv_prepare_t *prepare)
         return;
     }
     service_note_running(d->service);
+    service_set_cluster(d->service, d->self.cluster_id);
     if (d->phase == DAEMON_RUNNING) {
         daemon_follow_data(d);
     }

@@ -157,10 +157,14 @@ void service_attach(struct service *service, struct replica *r)
     advance_all(&service->core);
 }
 
+void service_set_cluster(struct service *service, const uint8_t *cluster_id)
+{
+    links_set_cluster(&service->core, cluster_id);
+}
+
 void service_observe(struct service *service, const struct cluster_facts *f)
 {
     sentinel_observe(&service->core, f);
-    links_set_cluster(&service->core, f->cluster_id);
     links_announce(&service->core);
     advance_all(&service->core);
 }

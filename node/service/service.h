@@ -68,6 +68,9 @@ void service_set_level_limit(struct service *s, const struct upgrade_limit *l);
 /* Report the state of the members regularly, for the events of Sentinel. */
 struct cluster_facts;
 void service_observe(struct service *s, const struct cluster_facts *f);
+/* Report the id of the cluster to the gateways if it has changed. Call it
+ * before replies are sent: a gateway must know which cluster has served it. */
+void service_set_cluster(struct service *service, const uint8_t *cluster_id);
 /* As core_level. */
 unsigned service_level(const struct service *s);
 /* Call in each iteration of the loop, so that a freeze is noticed. */
