@@ -234,15 +234,20 @@ class OneNode(Case):
         node.deliver()
         self.assertEqual(self.writable(), (True, False))
         follow.kill()
+        until(lambda: int(self.redis.info()['connected_slaves']) == 0, '--follow has left')
 
         for tap, word, is_late, verb in (
                 (node, b'STOP', False, '--abort'), (source, b'\nSET\r', False, '--abort'),
                 (node, b'OPEN', True, '--abort'), (node, b'OPEN', False, '--abort'),
                 (source, b'REWRITE', False, '--abort'), (node, b'keyspace', False, '--finish')):
             follow = self.catch_up(self.start('--follow'))
+            # The copy can be complete before --follow has connected. --finish would then
+            # follow the source itself, and compete with it.
+            until(lambda: int(self.redis.info()['connected_slaves']) > 0, '--follow is connected')
             tap.hold(word)
             finish = self.start('--finish', at=[node.address])
-            until(lambda: tap.held, f'--finish sends {word}')
+            until(lambda: tap.held or finish.poll() is not None, f'--finish sends {word}')
+            self.assertTrue(tap.held, tap.held or finish.communicate())
             finish.kill()
             follow.kill()
             if not is_late:
