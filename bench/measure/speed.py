@@ -207,8 +207,8 @@ def chart(results: Results, builds: Sequence[str]) -> str:
 
 
 def main() -> None:
-    parts = {'rates': rates, 'spread': spread, 'scale': sizes, 'distance': distance,
-             'silence': silence}
+    parts: dict[str, Callable[[argparse.Namespace], Results]] = {
+        'rates': rates, 'spread': spread, 'scale': sizes, 'distance': distance, 'silence': silence}
     parser = common.parts_parser(__doc__, 'all', ('rounds', 5, 'turns of each server'))
     parser.add_argument('--keys', type=common.positive, action='append', metavar='N',
                         help='a size for the part scale (default 1000000 and 10000000)')
