@@ -59,8 +59,8 @@ struct channel_index {
     uint64_t n[CHANNEL_KINDS]; /* the number of channels of each kind */
     uint64_t n_subscribers;
     uint64_t n_listeners; /* subscribers with n_listening > 0 */
-    /* Closed clients with so many subscriptions that they are freed in
-     * steps. */
+    /* Closed clients whose subscriptions are freed in steps, because they are
+     * numerous. */
     struct list closed;
     /* The channel whose subscriptions are being visited, and which must not be
      * freed; or NULL. */

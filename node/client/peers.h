@@ -19,7 +19,7 @@ struct core;
 
 enum { PEERS_MAX = CLUSTER_MEMBERS_MAX };
 
-/* The topic of a WIRE_NOTE. The file named beside a topic defines what the
+/* The topic of a WIRE_NOTE. The file in its comment defines what the
  * note's `number` and `body` mean. Notes with unknown topics are ignored. */
 enum peers_topic {
     /* Asks a peer to run a command such as CLIENT LIST on its own clients

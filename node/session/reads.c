@@ -59,7 +59,7 @@ static uint64_t elements_cost(const struct machine_estimate *key, uint64_t n,
     return may_repeat || n < all ? n : all;
 }
 
-/* Whether a read is likely to visit so many elements that it becomes a long
+/* Whether a read is likely to visit enough elements to become a long
  * read (long_read.h). A later write must then wait for the read. Otherwise all
  * such reads would run in a row before the write's entry, and no other client
  * would be served in between. */
