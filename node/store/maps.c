@@ -163,6 +163,11 @@ void store_clear_all(struct store *s)
     }
     if (!s->in_trial) {
         clear_elements(s, &s->dbs[STORE_MOVABLE]);
+        /* Free the deleted keys even if the store was empty already. A base
+         * without keys is smaller than a delta that deletes them. */
+        if (s->n_deleted > 0) {
+            deleted_lose(s);
+        }
     }
     s->counts.n_cleared++;
 }

@@ -257,6 +257,23 @@ static void test_store_changes_skip_the_rest_of_the_tree(void **state)
     store_free(s);
 }
 
+static void test_store_changes_are_freed_by_clearing_no_key(void **state)
+{
+    struct store *s;
+
+    (void)state;
+    assert_int_equal(store_new(&s), 0);
+    set(s, "a", "1");
+    store_set_saved(s);
+    drop(s, "a");
+    assert_true(store_memory(s) > 0);
+    store_clear_all(s);
+    (void)store_reclaim(s, SIZE_MAX);
+    assert_int_equal(store_memory(s), 0);
+    assert_false(store_knows_changes(s));
+    store_free(s);
+}
+
 static void test_store_changes_are_unknown_after_swap(void **state)
 {
     struct store *s = saved_store();
@@ -434,6 +451,7 @@ int main(void)
         cmocka_unit_test(test_store_changes_during_a_view_are_in_the_next),
         cmocka_unit_test(test_store_changes_of_an_unsaved_view_are_shown_again),
         cmocka_unit_test(test_store_changes_are_unknown_after_clear),
+        cmocka_unit_test(test_store_changes_are_freed_by_clearing_no_key),
         cmocka_unit_test(test_store_changes_are_unknown_after_swap),
         cmocka_unit_test(test_store_changes_limit_the_memory_of_deleted_keys),
         cmocka_unit_test(test_store_changes_skip_the_rest_of_the_tree),
