@@ -20,6 +20,7 @@ enum {
     FLAG_TRIAL = 2,
     FLAG_RESTORES = 4,
     FLAG_STAMP = 8,
+    FLAG_HOLDS_JOB = 16,
     /* What release 0.3 accepted from a peer, and around the value of DUMP. */
     OLD_BODY_MAX = 30 * 1024 * 1024,
     OLD_DUMP_FRAME_BYTES = 64,
@@ -113,6 +114,7 @@ void *proposal_encode(const struct proposal *p, uint32_t *size)
         byte_put_u8(&w, (p->resp3 ? FLAG_RESP3 : 0) |
                             (p->needs_trial ? FLAG_TRIAL : 0) |
                             (p->restores ? FLAG_RESTORES : 0) |
+                            (p->holds_job ? FLAG_HOLDS_JOB : 0) |
                             (p->stamp.session != 0 ? FLAG_STAMP : 0));
     }
     byte_put_varint(&w, p->origin);
@@ -272,8 +274,9 @@ int proposal_decode(const void *data, size_t size, struct proposal *out)
     }
     flags = version > PROPOSAL_VERSION_OLD ? byte_get_u8(&r) : 0;
     if (version > PROPOSAL_VERSION || out->kind > PROPOSAL_SESSION ||
-        flags > (FLAG_RESP3 | FLAG_TRIAL | FLAG_RESTORES |
-                 (version == PROPOSAL_VERSION ? FLAG_STAMP : 0))) {
+        flags >
+            (FLAG_RESP3 | FLAG_TRIAL | FLAG_RESTORES |
+             (version == PROPOSAL_VERSION ? FLAG_STAMP | FLAG_HOLDS_JOB : 0))) {
         return ERR_VERSION;
     }
     out->version = version;
@@ -281,6 +284,7 @@ int proposal_decode(const void *data, size_t size, struct proposal *out)
     out->resp3 = (flags & FLAG_RESP3) != 0;
     out->needs_trial = (flags & FLAG_TRIAL) != 0;
     out->restores = (flags & FLAG_RESTORES) != 0;
+    out->holds_job = (flags & FLAG_HOLDS_JOB) != 0;
     out->origin = byte_get_varint(&r);
     out->request_id = byte_get_u64(&r);
     out->clock_ms = byte_get_u64(&r);

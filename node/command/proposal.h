@@ -19,7 +19,8 @@
  * Flag 2 marks a request with a script or a token. It is forwarded, but never
  * logged: the leader replaces it by its effects. Flag 4 marks a write that puts
  * removed elements back, also above the memory limit. Flag 8, from version 3,
- * marks a write of a gateway.
+ * marks a write of a gateway. Flag 16, from version 3, marks the write of a
+ * client that holds a job (node/session/holder.h).
  *
  * Versions 1 and 2 are applied with command_limits_old, and version 3 with
  * command_limits_none.
@@ -66,6 +67,7 @@ struct proposal {
     uint8_t version; /* set by decode */
     bool resp3;      /* of the client; lost in version 1 */
     bool restores;   /* flag 4: it does not count as COMMAND_DENYOOM */
+    bool holds_job;  /* flag 16 */
     /* The feature level that it needs, or with PROPOSAL_LEVEL sets. 0 stands
      * for LEVEL_MIN; a higher one selects PROPOSAL_VERSION. */
     uint8_t level;

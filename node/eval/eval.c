@@ -91,6 +91,7 @@ static void run_request(struct eval *e, const struct proposal *p)
 
     e->request.actions =
         worker_actions_of(oom_worker_keys(&q->host->memory), p);
+    e->request.is_of_holder = oom_is_of_holder(&q->host->memory, p);
     if (eval_lacks_memory(e, (struct oom_demand){OOM_TRY, .proposal = p})) {
         record_limit(e, COMMAND_ERROR_MEMORY);
         return;
@@ -109,6 +110,7 @@ static void run_request(struct eval *e, const struct proposal *p)
     if (eval_lacks_memory(
             e, (struct oom_demand){OOM_END, .flags = q->written_flags,
                                    .has_script = q->has_script,
+                                   .marks_holders = p->level > LEVEL_MIN,
                                    .has_pushed = q->has_pushed})) {
         /* A request that has added data gets exactly the -OOM of Redis. Redis
          * would not refuse a request that only removes data, so that error also

@@ -23,8 +23,8 @@ enum {
      * reserve by this many bytes. So they still work after one request has
      * exceeded the reserve by CROSSING_BYTES_MAX. */
     LAST_RESERVE_BYTES = 2 * CROSSING_BYTES_MAX,
-    /* Due jobs stay scheduled while the free memory is less than 1/MARGIN_SHARE
-     * of the limit, plus MARGIN_BYTES. */
+    /* The data are near the limit while the free memory is less than
+     * 1/MARGIN_SHARE of the limit, plus MARGIN_BYTES. */
     MARGIN_SHARE = 128,
     MARGIN_BYTES = 512 * 1024
 };
@@ -102,6 +102,16 @@ static bool refuses_record(const struct oom_memory *memory, uint64_t bytes)
 {
     return memory->borrowed_by_records + bytes >
            reserve_bytes(memory) + LAST_RESERVE_BYTES;
+}
+
+/* ---- connections that hold a job ---- */
+
+/* The size of a copy is unknown before it is made. */
+bool oom_is_of_holder(const struct oom_memory *memory, const struct proposal *p)
+{
+    return p->holds_job &&
+           memory->borrowed_by_holders <= reserve_bytes(memory) &&
+           !proposal_calls(p, COMMAND_COPIES | COMMAND_BUILDS);
 }
 
 /* ---- other workers ---- */
@@ -213,6 +223,10 @@ static bool refuses_growth(const struct oom_memory *memory,
     if (d->bytes > CROSSING_BYTES_MAX) {
         return true;
     }
+    if (d->is_of_holder &&
+        (d->flags & (COMMAND_COPIES | COMMAND_BUILDS)) == 0) {
+        return false;
+    }
     if ((d->flags & COMMAND_DRAINS) != 0) {
         return memory->borrowed_by_groups > reserve;
     }
@@ -236,6 +250,9 @@ static bool refuses_proposal(const struct oom_memory *memory,
                (refuses_record(memory, bytes) ||
                 proposal_calls(p, COMMAND_COPIES | COMMAND_BUILDS));
     }
+    if (bytes <= CROSSING_BYTES_MAX && oom_is_of_holder(memory, p)) {
+        return false;
+    }
     return !admits_possible_record(memory, p, bytes) &&
            (refuses_additions(memory, p) || refuses_group(memory, p) ||
             (refuses_moves(memory) && proposal_calls(p, COMMAND_MOVES)));
@@ -247,19 +264,22 @@ static bool refuses_end(const struct oom_memory *memory,
                         const struct oom_demand *d)
 {
     return refuses_pop(memory, d->actions) ||
-           (d->has_pushed && (d->flags & OOM_WORKER_FLAGS) == 0 &&
+           (d->has_pushed && !d->is_of_holder &&
+            (d->flags & OOM_WORKER_FLAGS) == 0 &&
             (d->actions & WORKER_RECORDS) == 0);
 }
 
 /* Whether to undo and refuse a script that only removes jobs from a schedule.
  * Its client pushes the jobs to a queue next, and loses them if that push gets
- * -OOM. The script is refused already a little below the limit, because other
- * clients can add data before the push arrives. */
+ * -OOM. Other clients can add data before the push arrives, so half of the
+ * reserve of holders must be free. */
 static bool refuses_unscheduling(const struct oom_memory *memory,
                                  const struct oom_demand *d)
 {
     return d->has_script && (d->flags & GROWS) == 0 &&
-           (d->actions & WORKER_UNSCHEDULES) != 0 && oom_is_near(memory);
+           (d->actions & WORKER_UNSCHEDULES) != 0 && oom_is_near(memory) &&
+           (!d->marks_holders ||
+            memory->borrowed_by_holders > reserve_bytes(memory) / 2);
 }
 
 bool oom_refuses(const struct oom_memory *memory,
@@ -269,7 +289,8 @@ bool oom_refuses(const struct oom_memory *memory,
     bool is_over = oom_exceeds(memory, 0);
     /* The record of a job is checked only in the steps OOM_KEEP and
      * OOM_PROPOSE, which know how many bytes it adds. */
-    bool is_record = (demand->actions & WORKER_RECORDS) != 0;
+    bool is_record =
+        (demand->actions & WORKER_RECORDS) != 0 || demand->is_of_holder;
     bool adds = (demand->flags & COMMAND_DENYOOM) != 0 && !is_record;
 
     switch (demand->step) {

@@ -3,9 +3,10 @@
  * reaches the log, so all nodes apply the same entries.
  *
  * Above the memory limit, requests that drain a queue may still add data, from
- * three reserves: one for the consumer groups of streams, one for records, and
- * one for other requests of workers. A record is the write with which a worker
- * notes the job that it has taken (workers.h). README.md lists the rules.
+ * four reserves: for the consumer groups of streams, for records, for holders,
+ * and for other requests of workers. A record is the write with which a worker
+ * notes the job that it has taken (workers.h). A holder is a connection that
+ * has just popped a job (node/session/holder.h). README.md lists the rules.
  *
  * The functions have no state.
  */
@@ -25,10 +26,11 @@ struct oom_memory {
     uint64_t max; /* the lowest memory limit of all voters; 0: no limit */
     /* Bytes of the data (not counting tokens) and of the unapplied entries. */
     uint64_t used;
-    /* The use of the three reserves above the memory limit: the bytes that
+    /* The use of the four reserves above the memory limit: the bytes that
      * their requests have added, minus the bytes that were freed since. */
     uint64_t borrowed_by_groups;  /* by requests with COMMAND_DRAINS */
     uint64_t borrowed_by_records; /* by requests with WORKER_RECORDS */
+    uint64_t borrowed_by_holders; /* see oom_is_of_holder */
     uint64_t borrowed_by_workers; /* by other workers; see oom_is_of_worker */
     /* The store has held a list at some time, so workers may be in use. */
     bool has_queues;
@@ -63,6 +65,10 @@ struct oom_demand {
     unsigned actions; /* the worker_action bits of the request's commands */
     bool allows_oom;  /* the script has the flag allow-oom */
     bool has_written, has_script;
+    bool is_of_holder; /* oom_is_of_holder; used by all steps of a trial */
+    /* The cluster has the feature level at which nodes mark the writes of
+     * holders; used by OOM_END. */
+    bool marks_holders;
     /* The request was allowed to add data above the limit, on condition that it
      * also removes or records a job. */
     bool has_pushed;
@@ -71,14 +77,20 @@ struct oom_demand {
 bool oom_refuses(const struct oom_memory *memory,
                  const struct oom_demand *demand);
 
-/* Whether the data are above the limit, or so close to it that due jobs must
- * stay in their schedules. */
+/* Whether the data are above the limit, or so close to it that the next request
+ * of a client may get -OOM. */
 bool oom_is_near(const struct oom_memory *memory);
 
 /* The key patterns to pass to worker_actions. Returns NULL while the data are
  * so far below the limit that no decision depends on the keys, which saves the
  * time to match them. */
 const struct worker_keys *oom_worker_keys(const struct oom_memory *memory);
+
+/* Whether a request without WORKER_RECORDS uses the reserve of holders above
+ * the memory limit. Once that is used up, the rules for other requests apply.
+ */
+bool oom_is_of_holder(const struct oom_memory *memory,
+                      const struct proposal *p);
 
 /* Whether a request without WORKER_RECORDS uses the reserve of workers above
  * the memory limit. It does if it removes an element, or if its commands look

@@ -130,6 +130,7 @@ struct oom_memory replica_memory(const struct replica *r)
         .used = data_bytes(&size) + queued_bytes(r),
         .borrowed_by_groups = r->memory.borrowed_by_groups,
         .borrowed_by_records = r->memory.borrowed_by_records,
+        .borrowed_by_holders = r->memory.borrowed_by_holders,
         .borrowed_by_workers = r->memory.borrowed_by_workers,
         .has_queues = size.counts.has_held_list,
         .keys = &r->options.worker_keys};
@@ -195,16 +196,26 @@ static uint64_t pay_back(uint64_t *borrowed, uint64_t freed)
     return freed - paid;
 }
 
-static bool is_of_worker(const struct replica *r, const struct proposal *p)
+/* The use of the reserve that has admitted an entry; NULL: none has. */
+static uint64_t *reserve_of(struct replica *r, const struct proposal *p)
 {
     struct oom_memory memory = replica_memory(r);
 
-    return oom_is_of_worker(&memory, p);
+    if ((worker_actions_of(memory.keys, p) & WORKER_RECORDS) != 0) {
+        return &r->memory.borrowed_by_records;
+    }
+    if (oom_is_of_holder(&memory, p)) {
+        return &r->memory.borrowed_by_holders;
+    }
+    if (proposal_calls(p, COMMAND_DRAINS)) {
+        return &r->memory.borrowed_by_groups;
+    }
+    return oom_is_of_worker(&memory, p) ? &r->memory.borrowed_by_workers : NULL;
 }
 
 /* Update the use of the reserves after the size of the data has changed. Growth
  * above the limit counts against the reserve of the entry `applied`, which is
- * NULL between entries. Freed bytes first refill the reserve in which workers
+ * NULL between entries. Freed bytes first refill the reserves in which workers
  * record their jobs, so that no other application gets the memory of a finished
  * job. Followers count too, so that a new leader does not begin with unused
  * reserves. */
@@ -212,31 +223,27 @@ static void count_borrowed(struct replica *r, const struct proposal *applied)
 {
     struct memory *m = &r->memory;
     uint64_t max = memory_shared_max(r), before = m->data_bytes;
-    uint64_t now, added;
+    uint64_t now, *reserve;
     struct store_size size;
 
     machine_get_size(r->machine, &size);
     now = m->data_bytes = max > 0 ? data_bytes(&size) : 0;
     if (now <= max || before == 0) {
         m->borrowed_by_groups = m->borrowed_by_records = 0;
-        m->borrowed_by_workers = 0;
+        m->borrowed_by_holders = m->borrowed_by_workers = 0;
         return;
     }
     if (now < before) {
         uint64_t freed = pay_back(&m->borrowed_by_records, before - now);
 
+        freed = pay_back(&m->borrowed_by_holders, freed);
         freed = pay_back(&m->borrowed_by_groups, freed);
         (void)pay_back(&m->borrowed_by_workers, freed);
         return;
     }
-    added = applied != NULL ? now - (before > max ? before : max) : 0;
-    if (added > 0 && (worker_actions_of(&r->options.worker_keys, applied) &
-                      WORKER_RECORDS) != 0) {
-        m->borrowed_by_records += added;
-    } else if (added > 0 && proposal_calls(applied, COMMAND_DRAINS)) {
-        m->borrowed_by_groups += added;
-    } else if (added > 0 && is_of_worker(r, applied)) {
-        m->borrowed_by_workers += added;
+    reserve = applied != NULL && now > before ? reserve_of(r, applied) : NULL;
+    if (reserve != NULL) {
+        *reserve += now - (before > max ? before : max);
     }
 }
 
@@ -247,7 +254,7 @@ static void count_freed(struct replica *r)
     const struct memory *m = &r->memory;
 
     if ((m->borrowed_by_groups | m->borrowed_by_records |
-         m->borrowed_by_workers) != 0 &&
+         m->borrowed_by_holders | m->borrowed_by_workers) != 0 &&
         machine_is_committed(r->machine)) {
         count_borrowed(r, NULL);
     }

@@ -28,6 +28,7 @@ struct memory {
     /* The bytes that are in use of each reserve above the memory limit; see
      * struct oom_memory. */
     uint64_t borrowed_by_groups, borrowed_by_records, borrowed_by_workers;
+    uint64_t borrowed_by_holders;
     /* Log index of the last entry that may add data above the limit. */
     uint64_t borrower_index;
     uint64_t report_ms; /* when memory_full may be logged again */

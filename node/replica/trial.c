@@ -105,6 +105,7 @@ static bool replace(struct replica *r, size_t i, const struct proposal *request,
 {
     struct proposal p = {.kind = PROPOSAL_EFFECTS,
                          .level = request->level,
+                         .holds_job = request->holds_job,
                          .origin = request->origin,
                          .request_id = request->request_id,
                          .clock_ms = request->clock_ms,

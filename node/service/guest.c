@@ -5,6 +5,7 @@
 
 #include "node/client/client.h"
 #include "node/session/advance.h"
+#include "node/session/holder.h"
 
 /* A frame that waits until the session of its client is ready. */
 struct waiting {
@@ -418,6 +419,7 @@ static void guest_open(struct link *l, const struct link_head *h,
     set_address(g->session, l->carrier, address);
     if ((h->flags & LINK_WROTE) != 0) {
         request_set_wrote(g->session);
+        holder_grant(g->session, 0); /* it may have popped on another node */
     }
 }
 

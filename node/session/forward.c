@@ -33,6 +33,7 @@
 #include <string.h>
 
 #include "node/session/core.h"
+#include "node/session/holder.h"
 #include "node/session/reads.h"
 #include "util/block.h"
 
@@ -200,6 +201,7 @@ int forward_add(struct core *s, struct request *request, struct proposal *p)
         p->level =
             core_level(s) > LEVEL_MIN ? LEVEL_4 : proposal_needs_level(p);
     }
+    p->holds_job = holder_spend(request->session) && p->level > LEVEL_MIN;
     p->request_id = s->forward.end_id;
     payload = proposal_encode(p, &size);
     if (payload == NULL) {
@@ -561,6 +563,7 @@ void forward_applied(struct core *s, uint64_t index, uint64_t term,
     if (p != NULL && p->origin != s->self_id) {
         forward_send_result(s, index, term, p, reply);
     } else if (p != NULL && find(s, p->request_id) != NULL) {
+        holder_applied(slot(s, p->request_id)->request, p, buffer_bytes(reply));
         answer(s, p->request_id, buffer_data(reply), buffer_size(reply), reply);
     }
     if (term > s->forward.applied_term) {
@@ -714,7 +717,7 @@ static bool awaits_apply(const struct request *r, struct bytes reply)
     if (r->handler != NULL && r->handler->is_final != NULL) {
         return !r->handler->is_final(reply);
     }
-    return r->awaits_apply ||
+    return r->awaits_apply || holder_needs_entry(r, reply) ||
            (r->session != NULL && r->session->requests.n_reads > 0);
 }
 

@@ -9,6 +9,7 @@
 #include "node/resp/resp.h"
 #include "node/session/core.h"
 #include "node/session/errors.h"
+#include "node/session/holder.h"
 #include "node/session/long_read.h"
 
 /* ---- execution ---- */
@@ -228,6 +229,7 @@ bool session_emit_first(struct session *session)
     struct core *s = session->core;
     struct request *r = session_first(session);
     size_t from = buffer_size(&session->output);
+    struct bytes reply;
     if (makes_output(r) && !passes_machine(r) && !session_has_space(session)) {
         session_time_waiting(r);
         return false;
@@ -251,7 +253,9 @@ bool session_emit_first(struct session *session)
     if (r->handler != NULL && r->handler->delivered != NULL) {
         r->handler->delivered(r, from);
     }
-    count_errors(r, bytes_after(buffer_bytes(&session->output), from));
+    reply = bytes_after(buffer_bytes(&session->output), from);
+    count_errors(r, reply);
+    holder_delivered(r, reply);
     if (r->drops_reply && (r->handler == NULL || !r->handler->pushes)) {
         buffer_truncate(&session->output, from);
     } else if (r->resp3) {

@@ -83,6 +83,7 @@ struct request {
     /* Answer this write only when this node has applied its entry, even if the
      * leader's result arrives earlier. */
     bool awaits_apply;
+    bool has_popped; /* its script or transaction has taken a job (holder.h) */
     enum request_kind kind;
     enum request_state state;
     struct core *core;

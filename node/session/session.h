@@ -66,7 +66,8 @@ struct session {
     /* For CLIENT REPLY SKIP: how many commands get no reply, including the one
      * that is being submitted. */
     uint8_t n_skipped;
-    uint64_t id; /* unique in this process */
+    uint32_t n_holder_writes; /* that it may still send; see holder.h */
+    uint64_t id;              /* unique in this process */
     uint64_t opened_ms, used_ms;
     const struct command *last_command;  /* or NULL */
     struct bytes labels[SESSION_LABELS]; /* allocated with malloc */

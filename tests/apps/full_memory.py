@@ -1,21 +1,26 @@
 #!/usr/bin/python3
-"""Workers of RQ and Celery, and a home-made one, start above --memory-max and finish every job,
-while producers are refused, and another application takes all memory that it can get.
+"""Workers of RQ, Celery and Sidekiq, and home-made ones, start above --memory-max and finish every
+job, while producers are refused, and another application takes all memory that it can get.
 
 Arguments: concordctl, concordkv."""
 import json
 import multiprocessing
 import os
+import subprocess
 import unittest
+from pathlib import Path
 
 import celery
 import redis
 import rq
-from testbed import Cluster, Refusal, take_programs, until
+from testbed import Cluster, Connection, Refusal, take_programs, until
 
 CTL, PROGRAM = take_programs()
 N_JOBS = 20
 N_FLOODED_MAX = 10000
+PROGRAMS = Path(__file__).parent / 'programs'
+TAKE = 'local job = redis.call("zrange", KEYS[1], 0, 0)[1] redis.call("zrem", KEYS[1], job) ' \
+       'return job'
 os.environ['C_FORCE_ROOT'] = '1'
 
 
@@ -25,14 +30,19 @@ class Worker(rq.SimpleWorker):
         super().execute_job(job, queue)
 
 
-class FullMemory(unittest.TestCase):
-    def setUp(self):
-        self.node = self.enterContext(Cluster(CTL, PROGRAM, 1)).start().leader()
+class Case(unittest.TestCase):
+    def start(self, n_nodes):
+        self.cluster = self.enterContext(Cluster(CTL, PROGRAM, n_nodes)).start()
+        self.node = self.cluster.leader()
         self.url = f'redis://127.0.0.1:{self.node.port}'
+
+    def limit_memory(self, size):
+        for node in self.cluster.nodes:
+            node.call('CONFIG', 'SET', 'memory-max', size)
 
     def fill_memory(self):
         self.node.call('SETRANGE', 'ballast', 4 << 20, 'x')
-        self.node.call('CONFIG', 'SET', 'memory-max', '1m')
+        self.limit_memory('1m')
         self.flood()
 
     def flood(self):
@@ -43,6 +53,11 @@ class FullMemory(unittest.TestCase):
                 for _ in range(N_FLOODED_MAX):
                     writes = client.pipeline().hset(os.urandom(8).hex(), 'text', 'x' * 4000)
                     (writes.hdel('none', 'none') if removes else writes).execute()
+
+
+class FullMemory(Case):
+    def setUp(self):
+        self.start(1)
 
     def test_rq_finishes_its_jobs(self):
         queue = rq.Queue(connection=redis.Redis.from_url(self.url))
@@ -100,6 +115,83 @@ class FullMemory(unittest.TestCase):
         self.node.call('CONFIG', 'SET', 'worker-record-keys', 'result:*')
         client = redis.Redis.from_url(self.url)
         self.assertEqual(client.pipeline().set('result:1', 'x').incr('done').execute(), [True, 1])
+
+    def test_holders_are_bounded_and_still_drain_their_queue(self):
+        self.node.call('RPUSH', 'todo', *range(1000))
+        self.fill_memory()
+        before = int(self.node.info()['used_memory_dataset'])
+        worker = self.enterContext(Connection(self.node.port))
+        with self.assertRaisesRegex(Refusal, 'maxmemory'):
+            for _ in range(1000):
+                worker.call('SET', f'result:{worker.call("LPOP", "todo")}', 'x' * 100_000)
+        self.assertLess(int(self.node.info()['used_memory_dataset']) - before, 1_400_000)
+        self.assertTrue(worker.call('LPOP', 'todo', 1000))
+
+    def test_only_a_pop_admits_writes_and_not_many(self):
+        self.node.call('RPUSH', 'todo', 1)
+        self.node.call('ZADD', 'window', 1, 'a', 2, 'b')
+        self.fill_memory()
+        client = self.enterContext(Connection(self.node.port))
+        for words in (['LPOP', 'none'], ['LPOP', 'none', 5], ['ZREM', 'window', 'a'],
+                      ['EVAL', 'redis.call("zrem", "window", "b") redis.call("incr", "n") '
+                       'return {1}', 0]):
+            client.call(*words)
+            with self.assertRaisesRegex(Refusal, 'maxmemory'):
+                client.call('SET', 'text', 'x')
+        client.call('LPOP', 'todo')
+        with self.assertRaisesRegex(Refusal, 'maxmemory'):
+            for n_admitted in range(100):
+                client.call('APPEND', 'text', 'x')
+        self.assertEqual(n_admitted, 34)
+
+
+class ThreeNodes(Case):
+    def setUp(self):
+        self.start(3)
+        self.follower = next(node for node in self.cluster.nodes if node is not self.node)
+
+    def test_unlisted_worker_finishes_its_jobs_on_the_connection_that_popped(self):
+        pops = [lambda call: call('BLPOP', 'todo', 0)[1], lambda call: call('RPOP', 'todo'),
+                lambda call: call('EVAL', TAKE, 1, 'due'),
+                lambda call: [call(*line.split()) for line in ('MULTI', 'LPOP todo', 'EXEC')][2][0]]
+        self.node.call('RPUSH', 'todo', *range(7))
+        self.node.call('ZADD', 'due', 1, 'a', 2, 'b')
+        self.fill_memory()
+
+        def finish(worker, job):
+            self.flood()
+            worker.call('SET', f'running:{job}', 'x' * 4000)
+            worker.call('EVAL', 'redis.call("set", KEYS[1], "done")', 1, f'result:{job}')
+            worker.call('MULTI')
+            worker.call('RPUSH', 'done', job)
+            worker.call('EXEC')
+        for node in self.node, self.follower:
+            for pop in pops:
+                with Connection(node.port) as worker:
+                    finish(worker, pop(worker.call))
+        with Connection(self.follower.port) as worker:
+            job = worker.call('LPOP', 'todo')
+            self.node.kill()
+            self.url = f'redis://127.0.0.1:{self.follower.port}'
+            finish(worker, job)
+        self.assertEqual(sorted(self.follower.call('LRANGE', 'done', 0, -1)), [*'0123456ab'])
+
+    def test_sidekiq_runs_scheduled_jobs_that_fill_the_memory(self):
+        self.limit_memory('2m')
+        how = {'cwd': PROGRAMS, 'env': {**os.environ, 'APP_DIR': str(self.cluster.dir),
+                                        'APP_URL': f'redis://127.0.0.1:{self.follower.port}'}}
+
+        def jobs(event):
+            lines = (self.cluster.dir / 'journal').read_text().splitlines()
+            return sorted(line.split()[2] for line in lines if line.startswith(event))
+        subprocess.run(['ruby', 'sidekiq_app.rb', 'schedule'], check=True, timeout=120, **how)
+        self.assertGreater(len(jobs('ok')), 100)
+        self.limit_memory('1m')
+        self.flood()
+        worker = self.enterContext(subprocess.Popen(
+            'sidekiq -r ./sidekiq_app.rb -C sidekiq.yml -c 2'.split(), **how))
+        self.addCleanup(worker.kill)
+        until(lambda: jobs('ran') == jobs('ok'), 'each scheduled job has run once', 120)
 
 
 unittest.main()

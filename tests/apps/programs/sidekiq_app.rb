@@ -1,4 +1,4 @@
-# Sidekiq: the application of the worker. As a program: `load`, `tour` or `fill N`.
+# Sidekiq: the application of the worker. As a program: `load`, `tour`, `fill N` or `schedule`.
 require "sidekiq"
 require "sidekiq/api"
 
@@ -34,6 +34,12 @@ class Job
     end
     note("ran", number)
   end
+end
+
+class Padded
+  include Sidekiq::Worker
+
+  def perform(number, _padding) = note("ran", number)
 end
 
 # Fails when it first runs, and so passes through the sets of scheduled jobs and of retries.
@@ -76,10 +82,21 @@ def fill(n_jobs)
   end
 end
 
+# Schedule jobs until the memory is full.
+def schedule
+  (0..).each do |number|
+    Padded.perform_in(1, number, "x" * 4000)
+    note("ok", number)
+  end
+rescue => error
+  raise unless error.message.start_with?("OOM")
+end
+
 if $PROGRAM_NAME == __FILE__
   case ARGV[0]
   when "tour" then tour
   when "fill" then fill(Integer(ARGV[1]))
+  when "schedule" then schedule
   else produce
   end
 end

@@ -1,0 +1,38 @@
+/*
+ * Recognizes the clients that hold a job. Such a client has just received an
+ * element that its request removed, as BLPOP does. The job then exists only in
+ * the client, so its next writes are admitted above the memory limit
+ * (node/machine/oom.h).
+ *
+ * The node of the client counts these writes and marks their proposals, so a
+ * change of leader loses nothing. Thread: the loop.
+ */
+#ifndef NODE_SESSION_HOLDER_H
+#define NODE_SESSION_HOLDER_H
+
+#include "node/command/proposal.h"
+#include "node/session/session.h"
+
+enum {
+    /* A pop admits HOLDER_WRITES writes, plus HOLDER_ELEMENT_WRITES for each
+     * element of its reply. Of earlier pops, at most HOLDER_KEPT_WRITES
+     * remain. */
+    HOLDER_WRITES = 32,
+    HOLDER_ELEMENT_WRITES = 2,
+    HOLDER_KEPT_WRITES = 1024
+};
+
+/* Whether a follower must apply the entry of r before it answers with the
+ * leader's reply. Only the entry shows what a script has removed. */
+bool holder_needs_entry(const struct request *r, struct bytes reply);
+/* Call before r is answered with the reply of its entry p. */
+void holder_applied(struct request *r, const struct proposal *p,
+                    struct bytes reply);
+/* Call when the reply of r is delivered. */
+void holder_delivered(const struct request *r, struct bytes reply);
+/* Admit the writes for a job of n_elements. */
+void holder_grant(struct session *session, uint32_t n_elements);
+/* Count a write. Returns whether it is the write of a holder. */
+bool holder_spend(struct session *session);
+
+#endif
