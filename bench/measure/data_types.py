@@ -6,7 +6,8 @@
           and the delta after 1% changed. Names and values have 14 bytes; a small hash has
           10 fields. It needs 3 GiB of memory.
   bulk    LTRIM, XTRIM, COPY and MOVE on one node and on Redis, as a client sees them.
-          --cases selects rows; it also offers MOVE of the other types, and jobs of 100 bytes.
+          Jobs have 100 bytes and long values 300; both are only trimmed by default.
+          --cases selects rows; it also offers their COPY and MOVE, and MOVE of the other types.
   delta   a hash of --elements fields with 100 random bytes each, of which 1% change: the
           delta at rest and as a lagging follower receives it. Then the hash is deleted.
   queue   jobs of 100 bytes pass for --seconds through a backlog of --elements / 5: a list
@@ -178,9 +179,10 @@ def best_ms(server: Server, command: Command) -> float:
 
 def bulk_lines(shape: str, size: int) -> list[str]:
     kept = [size - size // 100, size // 2, size // 10]
-    if shape in ('one list', 'one job list'):
-        return [*(f'LTRIM copy -{n} -1' for n in kept), 'COPY copy other', 'MOVE copy 1']
-    if shape == 'one stream':
+    if shape.endswith('list'):
+        return [*(f'LTRIM copy -{n} -1' for n in (*kept, size // 100)),
+                *(f'LTRIM copy 0 {n - 1}' for n in kept[1:]), 'COPY copy other', 'MOVE copy 1']
+    if shape.endswith('stream'):
         return [*(f'XTRIM copy MAXLEN {n}' for n in kept), 'COPY copy other', 'MOVE copy 1']
     return ['MOVE copy 1']
 
@@ -189,6 +191,9 @@ def bulk(args: argparse.Namespace) -> None:
     table = Table('elements, command, ms' + ' ' * 28, 'Redis', 'ConcordKV', 'ratio')
     shapes = {name: shape for name, shape in SHAPES.items() if name != 'small hashes'}
     shapes['one job list'] = ((b'RPUSH', b'key'), lambda n: (b'%0100d' % n,), 100)
+    shapes['one job stream'] = ((b'XADD', b'key', b'*'), lambda n: (b'job', b'%0100d' % n), 1)
+    shapes['one long list'] = ((b'RPUSH', b'key'), lambda n: (b'%0300d' % n,), 100)
+    shapes['one long stream'] = ((b'XADD', b'key', b'*'), lambda n: (b'job', b'%0300d' % n), 1)
     cases = [(size, shape, {line: title for line in bulk_lines(shape, size)
                             if re.search(args.cases, title := f'{shape[4:]} of {size:,}: {line}')})
              for size in (args.elements // 100, args.elements) for shape in shapes]
@@ -347,7 +352,7 @@ def main() -> None:
     parser = common.parts_parser(
         __doc__, 'all but large', ('elements', 1000000, 'size of the collections'),
         ('seconds', 40, 'duration of each queue'), ('port', 17961, 'first of seven ports'))
-    parser.add_argument('--cases', default='^(list|stream)', metavar='REGEX',
+    parser.add_argument('--cases', default='^(list|stream)|TRIM', metavar='REGEX',
                         help='the rows of bulk, such as "^list of 10,000: LTRIM" or "MOVE" '
                              '(default %(default)s)')
     args = common.parse_parts(parser, parts)
