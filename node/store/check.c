@@ -3,6 +3,7 @@
 
 #include "node/store/elements.h"
 #include "node/store/runs.h"
+#include "node/store/trimmed.h"
 
 static void check_db(const struct store_db *db, bool has_marks)
 {
@@ -33,6 +34,7 @@ static void check_db(const struct store_db *db, bool has_marks)
 void store_check(const struct store *s)
 {
     elements_check(s);
+    trimmed_check(s);
     for (unsigned i = 0; i < STORE_MAPS; i++) {
         check_db(&s->dbs[i], i < STORE_ELEMENTS);
         if (s->view != NULL) {

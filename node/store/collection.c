@@ -461,12 +461,12 @@ void collection_insert(struct collection *c, uint64_t rank, struct bytes value)
 void collection_append(struct collection *c, const struct collection *from,
                        uint64_t rank, uint64_t n)
 {
-    /* If c is still empty, copy the elements with their places (place.h). Whole
-     * runs can then be copied without hashing each element again. */
+    /* If c is still empty, take the elements with their places (place.h). Whole
+     * runs can then be moved without hashing each element again. */
     if (c->count == 0 && is_packed(c) && n > PACKED_COUNT_MAX &&
         head_id_is_movable(from->head.id)) {
         if (unpack(c)) {
-            unpacked_copy(c, from, rank, n);
+            unpacked_take(c, from, rank, n);
         }
         return;
     }

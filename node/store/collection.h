@@ -152,7 +152,8 @@ void collection_remove_range(struct collection *c, uint64_t rank, uint64_t n);
  * `count`. */
 void collection_insert(struct collection *c, uint64_t rank, struct bytes value);
 /* Lists: append n elements of `from`, starting at a rank. c must come from
- * collection_create, and must have changed only by appending. */
+ * collection_create, and must have changed only by appending. `from` may lose
+ * these elements, so c must then be saved under the key of `from`. */
 void collection_append(struct collection *c, const struct collection *from,
                        uint64_t rank, uint64_t n);
 /* Lists: replace the value of an element. */

@@ -17,10 +17,12 @@ bool store_knows_changes(const struct store *s)
     return s->saved_epoch > 0 && s->saved_epoch >= s->known_epoch;
 }
 
-/* Keys in runs take little memory, but each is a record of the next delta. */
+/* Keys in runs take little memory, but each is a record of the next delta. So
+ * is each trimmed element, if the changes of this epoch are known. */
 static uint64_t deleted_cost(const struct store *s)
 {
-    uint64_t as_items = s->n_deleted * DELETED_KEY_BYTES;
+    uint64_t n_trimmed = s->epoch >= s->known_epoch ? s->n_trimmed : 0;
+    uint64_t as_items = (s->n_deleted + n_trimmed) * DELETED_KEY_BYTES;
 
     return s->deleted_bytes > as_items ? s->deleted_bytes : as_items;
 }
@@ -43,6 +45,13 @@ void deleted_lose(struct store *s)
 {
     s->known_epoch = s->epoch + 1;
     deleted_discard(s);
+}
+
+void deleted_check_limit(struct store *s)
+{
+    if (deleted_cost(s) > s->deleted_bytes_max) {
+        deleted_lose(s);
+    }
 }
 
 static int insert_key(struct store *s, struct store_db *db, struct bytes key)

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "node/store/node.h"
 #include "node/store/place.h"
 #include "node/store/runs.h"
 #include "util/array.h"
@@ -241,9 +242,14 @@ int elements_add(struct store *s, struct store_db *map, struct store_item *item)
 static int set_item(struct store *s, struct store_db *map, struct bytes key,
                     struct bytes value, uint8_t type)
 {
-    struct store_item **slot = tree_find(&map->tree, key, s->epoch);
+    struct tree_position position;
+    struct store_item **slot =
+        tree_locate(&map->tree, key, s->epoch, &position);
     int rc = 0;
 
+    if (slot != NULL) {
+        node_drop_totals(position.node);
+    }
     if (is_own_entry(key, type) && slot == NULL) {
         return elements_add(s, map,
                             store_item_new(key, value, type, 0, s->epoch));
@@ -387,17 +393,7 @@ static bool keep_for_view(struct store *s, const struct store_db *map,
                           const struct store_item *dropped,
                           struct store_item *element)
 {
-    struct tree *aside = s->view != NULL && dropped->epoch == s->epoch
-                             ? store_view_aside(s->view, map, element)
-                             : NULL;
-
-    if (aside != NULL) {
-        if (tree_insert(aside, element) != 0) {
-            return false;
-        }
-        (void)store_item_ref(element);
-    }
-    return true;
+    return dropped->epoch != s->epoch || store_view_keep(s, map, element) == 0;
 }
 
 /* Free the items of a deleted collection that are in one leaf. Its entries in

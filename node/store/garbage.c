@@ -104,6 +104,17 @@ static void tree_check_key(struct bytes key, const struct bytes *low,
     assert(high == NULL || bytes_compare(key, *high) < 0);
 }
 
+static void tree_check_totals(const struct tree_node *n)
+{
+    struct tree_totals cached, actual;
+    struct tree_node copy = *n;
+
+    node_drop_totals(&copy);
+    assert(n->n <= NODE_TOTALS_AT);
+    assert(node_get_totals(n, &cached) && node_get_totals(&copy, &actual));
+    assert(memcmp(&cached, &actual, sizeof cached) == 0);
+}
+
 static void tree_check_leaf(const struct tree_node *n, const struct bytes *low,
                             const struct bytes *high, unsigned depth,
                             struct tree_checked *sum)
@@ -111,6 +122,9 @@ static void tree_check_leaf(const struct tree_node *n, const struct bytes *low,
     assert(n->n > 0);
     assert(sum->leaf_depth == 0 || sum->leaf_depth == depth);
     sum->leaf_depth = depth;
+    if ((n->flags & NODE_HAS_TOTALS) != 0) {
+        tree_check_totals(n);
+    }
     for (unsigned i = 0; i < n->n; i++) {
         const struct store_item *item = n->keys[i];
         struct tree_key_space space;

@@ -26,7 +26,8 @@ struct store_db {
     struct tree deleted;
     /* The same of a view that was not saved: deleted.c adds them again. */
     struct tree unsaved;
-    struct tree movable; /* index of the movable collections, by id */
+    struct tree_leaves trimmed; /* of a map of elements, see trimmed.h */
+    struct tree movable;        /* index of the movable collections, by id */
     /* Of a map of elements: the total of the sums in the heads of its
      * collections. */
     struct checksum128 heads_sum;
@@ -57,6 +58,8 @@ struct store {
     uint32_t saved_epoch, known_epoch;
     uint64_t deleted_bytes, deleted_bytes_max; /* of the deleted keys */
     uint64_t n_deleted;
+    /* The elements and the memory of the trimmed leaves of all maps. */
+    uint64_t n_trimmed, trimmed_bytes;
     /* During store_copy: the item whose value is being set. */
     const struct store_item *source;
     bool keeps_elements; /* of the heads that are replaced or deleted */
@@ -184,6 +187,10 @@ void trial_swap(struct store *s, unsigned a, unsigned b);
  * NULL if the view does not need it. */
 struct tree *store_view_aside(struct store_view *v, const struct store_db *db,
                               struct store_item *item);
+/* An item is about to be replaced or deleted: give the open view a reference
+ * if it needs the item. Errors: ERR_NOMEM. */
+int store_view_keep(struct store *s, const struct store_db *db,
+                    struct store_item *item);
 /* Move the tree of a database that is being cleared into the view. False if the
  * view does not need it. */
 bool store_view_detach(struct store_view *v, struct store_db *db);
@@ -219,7 +226,7 @@ void mark_free_old(struct store *s);
 
 /* ---- deleted.c: the keys that were deleted since the last saved view ---- */
 
-/* An item is about to be deleted. */
+/* An item is about to be deleted, or was trimmed in this epoch. */
 void deleted_add(struct store *s, struct store_db *db,
                  const struct store_item *item);
 /* The same for n elements of a run, from i on. */
@@ -228,6 +235,8 @@ void deleted_add_run(struct store *s, struct store_db *db,
 /* The same for all elements of n runs that are neighbors in their tree. */
 void deleted_add_runs(struct store *s, struct store_db *db,
                       struct store_item *const *runs, unsigned n);
+/* Call after n_trimmed has grown, to enforce the limit of the deleted keys. */
+void deleted_check_limit(struct store *s);
 /* The changes of this epoch are not known any more. */
 void deleted_lose(struct store *s);
 /* The keys of an open view, whose epoch begins now. */

@@ -277,6 +277,12 @@ int store_item_write(struct store_item *item, size_t offset, struct bytes part,
     return rc;
 }
 
+void store_item_set_id(struct store_item *item, uint64_t id, uint32_t epoch)
+{
+    place_put_number(item->body + item_key_offset(item), id);
+    item->epoch = epoch;
+}
+
 uint32_t store_item_refs(const struct store_item *item)
 {
     /* Acquire: the accesses of another thread come before its release. */

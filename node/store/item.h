@@ -56,6 +56,9 @@ bool store_item_overwrite(struct store_item *item, struct bytes value,
  * ERR_NOMEM. */
 int store_item_write(struct store_item *item, size_t offset, struct bytes part,
                      uint64_t revision);
+/* Give an element or a run the id of another collection, and this epoch. The
+ * caller holds the only reference, and the item is in no tree. */
+void store_item_set_id(struct store_item *item, uint64_t id, uint32_t epoch);
 /* The hash of an element whose body has `size` bytes. The id of a movable
  * collection is not hashed, but added to the high word. So the sum for a copy
  * of n elements differs only by n times the difference of the ids. */

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "node/store/elements.h"
+#include "node/store/trimmed.h"
 #include "util/err.h"
 
 enum {
@@ -23,6 +24,7 @@ int store_new(struct store **out)
     }
     for (unsigned i = STORE_ELEMENTS; i < STORE_MAPS; i++) {
         s->dbs[i].order.by_number = true;
+        s->dbs[i].tree.caches_totals = true;
     }
     s->known_epoch = 1;
     s->deleted_bytes_max = DELETED_BYTES_MAX;
@@ -48,6 +50,7 @@ void store_free(struct store *s)
     free(s->order_key.data);
     mark_free_old(s);
     deleted_lose(s);
+    (void)trimmed_reclaim(s, SIZE_MAX);
     while (tree_garbage_free(&s->garbage, SIZE_MAX)) {
     }
     free(s);
@@ -219,6 +222,7 @@ bool store_reclaim(struct store *s, size_t n)
 
     shrink(&s->element_key);
     shrink(&s->order_key);
+    more |= trimmed_reclaim(s, n);
     more |= elements_reclaim(s, n);
     return tree_garbage_free(&s->garbage, n) || more;
 }
@@ -229,8 +233,9 @@ void store_reclaim_elements(struct store *s, size_t n)
 
     while (n > 0) {
         uint64_t n_before = s->counts.n_elements, n_done;
+        size_t step = n < STEP ? n : STEP;
 
-        if (!elements_reclaim(s, n < STEP ? n : STEP)) {
+        if (!trimmed_reclaim(s, step) && !elements_reclaim(s, step)) {
             return;
         }
         /* Can exceed STEP, because freeing one run frees many elements. */
@@ -258,7 +263,7 @@ uint64_t store_map_memory(const struct store *s, unsigned map)
 
 uint64_t store_memory(const struct store *s)
 {
-    uint64_t n = s->garbage.n_bytes;
+    uint64_t n = s->garbage.n_bytes + s->trimmed_bytes;
 
     for (uint64_t left = s->used_maps; left != 0; left &= left - 1) {
         unsigned i = (unsigned)__builtin_ctzll(left);

@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "node/store/elements.h"
+#include "node/store/place.h"
+#include "node/store/runs.h"
 #include "util/slab.h"
 
 static size_t common_prefix(struct bytes a, struct bytes b, size_t max)
@@ -97,6 +99,53 @@ uint64_t node_total(const struct tree_node *n)
         total += node_counts_const(n)[i];
     }
     return total;
+}
+
+/* Whether an item can belong to a list or be an entry of a stream. Such an item
+ * is in no index, and the time for its hash is bounded. */
+static bool is_queued(const struct store_item *item)
+{
+    struct bytes key = store_item_key(item);
+
+    return item_is_run(item) ||
+           (store_item_type(item) == STORE_ELEMENT && runs_may_span(key) &&
+            key.size <= ELEMENTS_ID_SIZE + PLACE_SIZE_MAX);
+}
+
+bool node_get_totals(const struct tree_node *n, struct tree_totals *out)
+{
+    struct tree_totals totals = {.n_bytes = node_bytes(n)};
+
+    if ((n->flags & NODE_HAS_TOTALS) != 0) {
+        memcpy(out, &n->keys[NODE_TOTALS_AT], sizeof *out);
+        return true;
+    }
+    for (unsigned i = 0; i < n->n; i++) {
+        __builtin_prefetch(n->keys[i]);
+    }
+    for (unsigned i = 0; i < n->n; i++) {
+        const struct store_item *item = n->keys[i];
+
+        if (!is_queued(item)) {
+            return false;
+        }
+        hash_add(&totals.sum, item_hash_sum(item));
+        totals.data_bytes += item_data_bytes(item);
+        totals.n_bytes += store_item_bytes(item);
+    }
+    *out = totals;
+    return true;
+}
+
+void node_cache_totals(struct tree_node *n)
+{
+    struct tree_totals totals;
+
+    if (n->n <= NODE_TOTALS_AT && is_queued(n->keys[0]) &&
+        node_get_totals(n, &totals)) {
+        memcpy(&n->keys[NODE_TOTALS_AT], &totals, sizeof totals);
+        n->flags |= NODE_HAS_TOTALS;
+    }
 }
 
 static struct bytes key_by_number(const struct store_item *item,
@@ -335,6 +384,7 @@ void node_add(struct tree_node *n, unsigned i, void *key,
     struct bytes bytes;
 
     assert(n->n < TREE_WIDTH && i >= first && i <= n->n);
+    node_drop_totals(n);
     node_shift(n, i, i + 1);
     n->keys[i] = key;
     n->n++;
@@ -371,6 +421,7 @@ void node_add(struct tree_node *n, unsigned i, void *key,
 void node_remove_keys(struct tree_node *n, unsigned i, unsigned n_keys)
 {
     assert(n_keys > 0 && i + n_keys <= n->n);
+    node_drop_totals(n);
     node_shift(n, i + n_keys, i);
     while (n_keys-- > 0) {
         n->heads[--n->n] = UINT32_MAX;
@@ -427,6 +478,7 @@ void node_append_all(struct tree_node *n, struct tree_node *right)
     }
     node_mark(n, right->newest);
     n->flags |= right->flags;
+    node_drop_totals(n);
     n->n = (uint16_t)(n->n + right->n);
     right->n = 0;
     node_set_heads(n, SIZE_MAX);

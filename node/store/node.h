@@ -24,7 +24,13 @@ enum {
 
 enum {
     NODE_MAY_HAVE_RUNS = 1, /* else each item counts as one */
-    NODE_BY_NUMBER = 2      /* as its tree */
+    NODE_BY_NUMBER = 2,     /* as its tree */
+    /* The end of `keys`, which the leaf does not use, holds its totals. */
+    NODE_HAS_TOTALS = 4
+};
+
+enum {
+    NODE_TOTALS_AT = TREE_WIDTH - sizeof(struct tree_totals) / sizeof(void *)
 };
 
 /* A leaf, or the first part of an inner node, whose keys[0] is NULL and means
@@ -93,6 +99,16 @@ static inline size_t node_item_bytes(const struct tree_node *n,
                                      const struct store_item *item)
 {
     return node_borrows(n, item) ? 0 : store_item_bytes(item);
+}
+/* Get the totals of a leaf; unless they are cached, this hashes each item that
+ * is no run. False if an item is no element of a list or entry of a stream. */
+bool node_get_totals(const struct tree_node *n, struct tree_totals *out);
+/* Cache the totals of a leaf, if it has totals and space for them. */
+void node_cache_totals(struct tree_node *n);
+/* Required whenever an item of a leaf is added, removed or changed. */
+static inline void node_drop_totals(struct tree_node *n)
+{
+    n->flags &= (uint8_t)~NODE_HAS_TOTALS;
 }
 /* As tree_key. An inner node needs no space. */
 struct bytes node_key(const struct tree_node *n, unsigned i,

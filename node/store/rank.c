@@ -67,6 +67,23 @@ unsigned tree_seek_rank(struct tree_iter *it, const struct tree *t,
     return (unsigned)rank;
 }
 
+uint64_t tree_leaf_boundary(const struct tree *t, uint64_t rank)
+{
+    const struct tree_node *n = t->root;
+    uint64_t first = 0, end = t->n_items; /* the ranks below n */
+
+    while (!n->leaf) {
+        unsigned at = 0;
+
+        while (rank - first >= node_counts_const(n)[at]) {
+            first += node_counts_const(n)[at++];
+        }
+        end = first + node_counts_const(n)[at];
+        n = node_children_const(n)[at];
+    }
+    return rank == first ? rank : end;
+}
+
 struct store_item **tree_slot(const struct tree_iter *it)
 {
     struct tree_node *leaf = it->path[it->depth - 1].node;
@@ -97,6 +114,7 @@ void tree_recount(struct tree *t, const struct tree_iter *it, int n)
         struct tree_node *node = it->path[depth].node;
 
         node_mark(node, epoch);
+        node_drop_totals(node);
         if (!node->leaf) {
             node_counts(node)[it->path[depth].at] += (uint64_t)n;
         }

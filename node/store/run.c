@@ -542,31 +542,30 @@ static void mark_all(struct run *r)
     }
 }
 
+/* The id is only added to each hash (item_hash_element), so the sum can be
+ * corrected without hashing. */
+void run_set_id(struct store_item *item, uint64_t id, uint32_t epoch)
+{
+    struct run *r = writable(item);
+
+    r->sum.high += (id - place_get_number(anchor_of(item))) * r->count;
+    store_item_set_id(item, id, epoch);
+    mark_all(r);
+}
+
 struct store_item *run_copy(const struct store_item *item, uint64_t id,
                             uint32_t epoch, uint32_t *element_max)
 {
     uint64_t old_id = place_get_number(anchor_of(item));
-    struct run_key anchor;
-    struct store_item *copy;
-    struct run *r;
+    struct store_item *copy =
+        clone_as(item, store_item_key(item), used_bytes(run_of(item)));
 
-    memcpy(anchor.data, anchor_of(item), sizeof anchor.data);
-    place_put_number(anchor.data, id);
-    copy =
-        clone_as(item, (struct bytes){anchor.data, store_item_key(item).size},
-                 used_bytes(run_of(item)));
     if (copy == NULL) {
         return NULL;
     }
-    copy->epoch = epoch;
-    r = writable(copy);
-    mark_all(r);
-    if (head_id_is_movable(old_id) && head_id_is_movable(id)) {
-        /* The id is only added to each hash (item_hash_element), so the sum can
-         * be corrected without hashing. */
-        r->sum.high += (id - old_id) * r->count;
-    } else {
-        finish(copy, element_max);
+    run_set_id(copy, id, epoch);
+    if (!head_id_is_movable(old_id) || !head_id_is_movable(id)) {
+        finish(copy, element_max); /* replaces the corrected sum */
     }
     return copy;
 }

@@ -154,6 +154,9 @@ struct checksum128 run_insert(struct store_item *item, unsigned i,
                               bool is_hashed);
 /* Replace the value of an element by one of the same size. */
 void run_overwrite(struct store_item *item, unsigned i, struct bytes value);
+/* Change a run that is in no tree into what run_copy would return. Both ids
+ * must be movable. */
+void run_set_id(struct store_item *item, uint64_t id, uint32_t epoch);
 /* Remove n elements, starting at index i. */
 void run_erase(struct store_item *item, unsigned i, unsigned n);
 

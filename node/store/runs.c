@@ -93,22 +93,12 @@ uint64_t runs_rank(const struct tree *t, struct bytes key)
 static int preserve(const struct target *t, struct store_item *run)
 {
     struct store *s = t->store;
-    struct tree *aside;
 
     if (t->map == NULL) {
         return 0;
     }
-    if (s->in_trial) {
-        return trial_save(s, t->map, store_item_key(run), run);
-    }
-    aside = s->view != NULL ? store_view_aside(s->view, t->map, run) : NULL;
-    if (aside != NULL) {
-        if (tree_insert(aside, run) != 0) {
-            return ERR_NOMEM;
-        }
-        (void)store_item_ref(run);
-    }
-    return 0;
+    return s->in_trial ? trial_save(s, t->map, store_item_key(run), run)
+                       : store_view_keep(s, t->map, run);
 }
 
 /* Replace the run at `spot` by a copy that has `extra` free bytes. */

@@ -134,7 +134,7 @@ static void store_touched(struct store *s, const struct store_db *db,
 void store_get_counts(const struct store *s, struct store_counts *out)
 {
     *out = s->counts;
-    out->deleted_bytes = s->deleted_bytes;
+    out->deleted_bytes = s->deleted_bytes + s->trimmed_bytes;
 }
 
 uint64_t store_n_changes(const struct store *s)

@@ -161,11 +161,11 @@ void store_clear(struct store *s, unsigned db);
 void store_clear_all(struct store *s);
 /* Exchange the contents of two databases in O(1). */
 void store_swap(struct store *s, unsigned a, unsigned b);
-/* Continue what store_clear, store_view_close and the deletion of collections
- * have left: free about n items. True if there are more. No collection may be
- * open. */
+/* Continue what store_clear, store_view_close, and the deletion and trimming of
+ * collections have left: free about n items. True if there are more. No
+ * collection may be open. */
 bool store_reclaim(struct store *s, size_t n);
-/* Free about n elements of deleted collections. Calls store_pace. */
+/* Free about n elements of deleted or trimmed collections. Calls store_pace. */
 void store_reclaim_elements(struct store *s, size_t n);
 /* Has it ever held a collection, a script or a setting? Releases 0.1 and 0.2
  * cannot load it then. */
@@ -352,11 +352,12 @@ struct store_view;
 bool store_knows_changes(const struct store *s);
 /* Whether half of the memory for deleted keys is used. */
 bool store_has_many_deleted(const struct store *s);
-/* O(1). changes: only the keys that changed since the last saved view, with
- * those that were deleted; store_knows_changes must hold. In a map of elements,
- * a deleted key that is only an id stands for all its elements. Errors:
- * ERR_BUSY a view is open, or store_reclaim has not finished with the last one;
- * ERR_NOMEM. */
+/* Takes bounded time. changes: only the keys that changed since the last saved
+ * view, with those that were deleted; store_knows_changes must hold. In a map
+ * of elements, a deleted key that is only an id stands for all its elements.
+ * Errors: ERR_BUSY a view is open, or store_reclaim has not finished with the
+ * last one or with a large trim (check store_knows_changes again); ERR_NOMEM.
+ */
 int store_view_open(struct store *s, bool changes, struct store_view **out);
 /* The next items in order, all of one database: at most n_max, and no more
  * after bytes_max bytes. The caller releases them. *n can be 0, as the time of

@@ -175,6 +175,10 @@ static int tree_split(struct tree *t, struct tree_node *parent, unsigned i,
     node_move_tail(left, at, right);
     node_add(parent, i + 1, sep, right);
     node_counts(parent)[i] -= node_counts(parent)[i + 1];
+    if (left->leaf && t->caches_totals) {
+        /* A queue does not change the other half again until it is removed. */
+        node_cache_totals(node_compare(parent, i + 1, key) <= 0 ? left : right);
+    }
     return 0;
 }
 
@@ -420,6 +424,63 @@ void tree_remove_at(struct tree *t, const struct tree_iter *it, unsigned n)
         depth--;
     }
     tree_shrink_root(t);
+}
+
+/* Start to load what tree_cut reads of the children of a node, from i on. */
+static void prefetch_leaves(const struct tree_node *parent, unsigned i,
+                            uint64_t n_max)
+{
+    for (; i < parent->n && node_counts_const(parent)[i] <= n_max; i++) {
+        const struct tree_node *leaf = node_children_const(parent)[i];
+
+        n_max -= node_counts_const(parent)[i];
+        __builtin_prefetch(leaf, 1);
+        __builtin_prefetch(&leaf->keys[NODE_TOTALS_AT]);
+        __builtin_prefetch(parent->keys[i], 1);
+    }
+}
+
+uint64_t tree_cut(struct tree *t, uint64_t rank, uint64_t n_max,
+                  struct tree_leaves *out, struct tree_totals *totals)
+{
+    struct tree_node *parent;
+    struct tree_totals own;
+    struct tree_iter it;
+    unsigned depth, at;
+    uint64_t n = 0;
+
+    (void)tree_seek_rank(&it, t, rank);
+    if (it.depth < 2) {
+        return 0;
+    }
+    assert(it.path[it.depth - 1].at == 0);
+    depth = it.depth - 2;
+    parent = it.path[depth].node;
+    at = it.path[depth].at;
+    prefetch_leaves(parent, at, n_max);
+    while (at < parent->n && node_counts(parent)[at] <= n_max - n &&
+           node_get_totals(node_children(parent)[at], &own)) {
+        struct tree_node *leaf = node_children(parent)[at];
+
+        n += node_counts(parent)[at];
+        hash_add(&totals->sum, own.sum);
+        totals->data_bytes += own.data_bytes;
+        totals->n_bytes += own.n_bytes;
+        t->n_bytes -= own.n_bytes;
+        *(out->last != NULL ? &out->last->next : &out->first) = leaf;
+        out->last = leaf;
+        tree_drop_child(t, parent, at);
+    }
+    for (unsigned level = 0; level < depth; level++) {
+        node_counts(it.path[level].node)[it.path[level].at] -= n;
+    }
+    t->n_items -= n;
+    while (depth > 0 && tree_shrink_child(t, it.path[depth - 1].node,
+                                          it.path[depth - 1].at)) {
+        depth--;
+    }
+    tree_shrink_root(t);
+    return n;
 }
 
 /* ---- visits ---- */

@@ -36,6 +36,21 @@ struct tree {
     /* An item of the type STORE_SCORED belongs to another tree, which counts
      * its bytes. Its key in this tree is its id, its number and its name. */
     bool by_number;
+    /* The tree has the elements of a map. A leaf that a split leaves behind
+     * then caches its totals, for tree_cut. */
+    bool caches_totals;
+};
+
+/* The sums over the items of one or more leaves. */
+struct tree_totals {
+    struct checksum128 sum; /* of their hashes */
+    uint64_t data_bytes;    /* of their keys and values */
+    uint64_t n_bytes;       /* the memory of the leaves and their items */
+};
+
+/* A queue of leaves that are in no tree, linked by their `next`. */
+struct tree_leaves {
+    struct tree_node *first, *last; /* NULL: empty */
 };
 
 /* For a key that is put together from the parts of an item. */
@@ -122,6 +137,15 @@ unsigned tree_prefetch_slots(const struct tree_iter *it, uint64_t n_max);
 /* Remove the items in n slots from tree_slot on, which must be in one leaf. The
  * caller releases them. The iterator is invalid afterwards. */
 void tree_remove_at(struct tree *t, const struct tree_iter *it, unsigned n);
+/* The lowest rank, from `rank` on, at which a leaf begins or the tree ends.
+ * rank must be below n_items. */
+uint64_t tree_leaf_boundary(const struct tree *t, uint64_t rank);
+/* Move complete leaves with at most n_max items to the end of `out`, and add
+ * their totals to *totals. A leaf must begin at `rank`. Stops at the end of
+ * that leaf's parent, and at a leaf that has other items than the elements of
+ * lists and the entries of streams. Returns the number of items moved. */
+uint64_t tree_cut(struct tree *t, uint64_t rank, uint64_t n_max,
+                  struct tree_leaves *out, struct tree_totals *totals);
 /* Call after a change of the run at an iterator: record its epoch, and that it
  * has n elements more. n may be negative. */
 void tree_recount(struct tree *t, const struct tree_iter *it, int n);

@@ -7,6 +7,7 @@
 #include "node/store/node.h"
 #include "node/store/place.h"
 #include "node/store/runs.h"
+#include "node/store/trimmed.h"
 #include "util/err.h"
 #include "util/slab.h"
 
@@ -401,10 +402,37 @@ static uint64_t remove_items(struct collection *c, struct runs_spot *spot,
     return n_items;
 }
 
+/* Remove the complete leaves among n elements from a rank on. Returns how many
+ * elements they had; the other elements of the range then begin at that rank.
+ */
+static uint64_t remove_leaves(struct collection *c, uint64_t rank, uint64_t n)
+{
+    struct store_db *map = map_of(c);
+    uint64_t first = first_rank(&map->tree, c->head.id) + rank;
+    uint64_t start = tree_leaf_boundary(&map->tree, first);
+    uint64_t n_removed = 0, n_cut = 1;
+
+    while (n_cut > 0 && start + n_removed < first + n &&
+           !c->store->has_failed) {
+        struct totals before = totals_of(map);
+
+        account(
+            c, &before,
+            trimmed_cut(c->store, map, start, first + n - start - n_removed));
+        n_cut = before.count - map->tree.n_items;
+        n_removed += n_cut;
+        store_pace(c->store, STORE_WORK_SEARCH + n_cut);
+    }
+    return n_removed;
+}
+
 void unpacked_remove_range(struct collection *c, uint64_t rank, uint64_t n)
 {
     struct store_db *map = map_of(c);
 
+    if (n >= TREE_WIDTH && !has_hashes(c) && !c->store->in_trial) {
+        n -= remove_leaves(c, rank, n);
+    }
     while (n > 0 && !c->store->has_failed) {
         struct runs_spot spot;
 
@@ -483,6 +511,115 @@ void unpacked_copy(struct collection *to, const struct collection *from,
         }
     }
     slab_expect(0);
+}
+
+/* Whether an item may get the id of another collection in place, because only
+ * its tree needs it. */
+static bool may_take(const struct collection *from, struct store_item *item)
+{
+    struct store *s = from->store;
+
+    return !store_item_shared(item) &&
+           (s->view == NULL ||
+            store_view_aside(s->view, map_of(from), item) == NULL);
+}
+
+/* Add an item that was removed from the tree of a movable collection, but still
+ * counts in the totals of its map. Takes ownership of the item. */
+static void adopt(struct collection *to, struct store_item *item,
+                  uint64_t old_id)
+{
+    struct store_db *map = map_of(to);
+    unsigned weight = item_weight(item);
+    struct store *s = to->store;
+
+    if (item_is_run(item)) {
+        run_set_id(item, to->head.id, s->epoch);
+    } else {
+        store_item_set_id(item, to->head.id, s->epoch);
+    }
+    map->hash.high += (to->head.id - old_id) * weight;
+    if (!succeeded(to, tree_insert(&map->tree, item))) {
+        store_uncount(s, map, item);
+        store_item_unref(item);
+        return;
+    }
+    hash_add(&to->head.sum, item_hash_sum(item));
+    to->head.bytes += item_data_bytes(item);
+    to->count = to->head.count += weight;
+    to->changed = true;
+    s->counts.n_added += weight;
+    s->counts.n_changes++;
+}
+
+/* Move complete items of one leaf with at most n elements, starting at `spot`.
+ * Returns how many elements they have. Their old keys are not recorded as
+ * deleted, because the id of `from` will be dropped. */
+static uint64_t take_items(struct collection *to, const struct collection *from,
+                           const struct runs_spot *spot, uint64_t n)
+{
+    struct store_item *const *slots = tree_slot(&spot->it);
+    unsigned n_slots = tree_prefetch_slots(&spot->it, n), n_items = 0;
+    struct store_item *items[TREE_WIDTH];
+    uint64_t n_taken = 0;
+
+    while (spot->at == 0 && n_items < n_slots &&
+           n_taken + item_weight(slots[n_items]) <= n &&
+           may_take(from, slots[n_items])) {
+        items[n_items] = slots[n_items];
+        n_taken += item_weight(items[n_items++]);
+    }
+    if (n_items > 0) {
+        tree_remove_at(&map_of(from)->tree, &spot->it, n_items);
+        lookup_invalidate(to->store);
+    }
+    for (unsigned i = 0; i < n_items; i++) {
+        adopt(to, items[i], from->head.id);
+    }
+    store_pace(to->store, (uint64_t)n_items * STORE_WORK_SEARCH);
+    return n_taken;
+}
+
+/* The number of elements, at most n, from `spot` to the next item that
+ * take_items may be able to move. */
+static uint64_t count_untakable(const struct collection *from,
+                                struct runs_spot *spot, uint64_t n)
+{
+    uint64_t n_found = item_weight(tree_next(&spot->it)) - spot->at;
+
+    for (unsigned i = 1; i < BATCH && n_found < n; i++) {
+        struct store_item *item = tree_next(&spot->it);
+
+        if (may_take(from, item)) {
+            break;
+        }
+        n_found += item_weight(item);
+    }
+    return n_found < n ? n_found : n;
+}
+
+void unpacked_take(struct collection *to, const struct collection *from,
+                   uint64_t rank, uint64_t n)
+{
+    if (to->store->in_trial) {
+        unpacked_copy(to, from, rank, n);
+        return;
+    }
+    to->head.element_max = from->head.element_max;
+    while (n > 0 && !to->store->has_failed) {
+        struct runs_spot spot;
+        uint64_t n_done;
+
+        spot.at = seek_gap(&spot.it, from, &map_of(from)->tree, rank);
+        spot.item = tree_here(&spot.it);
+        n_done = take_items(to, from, &spot, n);
+        if (n_done == 0) {
+            n_done = count_untakable(from, &spot, n);
+            unpacked_copy(to, from, rank, n_done);
+            rank += n_done;
+        }
+        n -= n_done;
+    }
 }
 
 static uint64_t rank_in(const struct collection *c, const struct tree *t,

@@ -24,6 +24,10 @@ void unpacked_clear(struct collection *c);
  * for the id of the collection. */
 void unpacked_copy(struct collection *to, const struct collection *from,
                    uint64_t rank, uint64_t n);
+/* The same between two movable lists, but take the items of `from` where
+ * possible. Afterwards, `from` may only be replaced or deleted. */
+void unpacked_take(struct collection *to, const struct collection *from,
+                   uint64_t rank, uint64_t n);
 
 bool unpacked_get(const struct collection *c, struct bytes name,
                   struct bytes *value);

@@ -26,15 +26,20 @@
 #include "node/store/elements.h"
 #include "node/store/place.h"
 #include "node/store/run.h"
+#include "node/store/trimmed.h"
 #include "util/err.h"
 
 /* The items and tree nodes that a slice may skip: less than 1 ms. */
 enum { VIEW_STEPS_MAX = 4096 };
+/* The work on trimmed leaves that store_view_open does itself: about 1 ms. */
+enum { VIEW_RECLAIM_MAX = 4096 };
 
 static void epoch_begin(struct store *s)
 {
     /* Would take 2^32 snapshots in the lifetime of a process. */
     assert(s->epoch < UINT32_MAX - 2);
+    /* Their keys belong to the deleted keys of the epoch that ends. */
+    assert(s->n_trimmed == 0);
     s->epoch++;
 }
 
@@ -53,7 +58,10 @@ int store_view_open(struct store *s, bool changes, struct store_view **out)
     struct store_view *v;
 
     assert(!changes || store_knows_changes(s));
-    if (s->view != NULL || is_returning(s)) {
+    /* Recording the keys of trimmed leaves can lose the changes. */
+    if (s->view != NULL || is_returning(s) ||
+        trimmed_reclaim(s, VIEW_RECLAIM_MAX) ||
+        (changes && !store_knows_changes(s))) {
         return ERR_BUSY;
     }
     v = calloc(1, sizeof *v);
@@ -145,6 +153,21 @@ struct tree *store_view_aside(struct store_view *v, const struct store_db *db,
                : NULL;
 }
 
+int store_view_keep(struct store *s, const struct store_db *db,
+                    struct store_item *item)
+{
+    struct tree *aside =
+        s->view != NULL ? store_view_aside(s->view, db, item) : NULL;
+
+    if (aside != NULL) {
+        if (tree_insert(aside, item) != 0) {
+            return ERR_NOMEM;
+        }
+        (void)store_item_ref(item);
+    }
+    return 0;
+}
+
 bool store_view_detach(struct store_view *v, struct store_db *db)
 {
     struct view_db *to = &v->dbs[db->viewed_as];
@@ -155,7 +178,8 @@ bool store_view_detach(struct store_view *v, struct store_db *db)
     to->base = db->tree;
     to->detached = true;
     to->dropped = db->dropped;
-    db->tree = db->dropped = (struct tree){.root = NULL};
+    db->tree = (struct tree){.caches_totals = db->tree.caches_totals};
+    db->dropped = (struct tree){.root = NULL};
     return true;
 }
 
@@ -435,6 +459,7 @@ void store_set_saved(struct store *s)
 {
     assert(s->view == NULL);
     deleted_lose(s);
+    (void)trimmed_reclaim(s, SIZE_MAX);
     epoch_begin(s);
     s->saved_epoch = s->epoch;
 }
