@@ -7,6 +7,7 @@
           10 fields. It needs 3 GiB of memory.
   bulk    LTRIM, XTRIM, COPY and MOVE on one node and on Redis, as a client sees them.
           Jobs have 100 bytes and long values 300; both are only trimmed by default.
+          It takes about 10 minutes.
           --cases selects rows; it also offers their COPY and MOVE, and MOVE of the other types.
   delta   a hash of --elements fields with 100 random bytes each, of which 1% change: the
           delta at rest and as a lagging follower receives it. Then the hash is deleted.

@@ -28,6 +28,7 @@ static void *failing_malloc(size_t size)
 enum { N_MAX = 6000, SHORT_BYTES = 14, SLICE_MAX = 300 };
 
 static uint64_t seed;
+static size_t even_bytes = SHORT_BYTES; /* of the values with an even number */
 
 static unsigned draw(unsigned n)
 {
@@ -54,7 +55,7 @@ static void open_key(struct collection *c, struct store *s, const char *key,
 static struct bytes value_of(unsigned number)
 {
     static uint8_t data[RUN_VALUE_MAX + 1];
-    size_t size = number % 2 == 0     ? SHORT_BYTES
+    size_t size = number % 2 == 0     ? even_bytes
                   : number % 331 == 0 ? RUN_VALUE_MAX + number / 2 % 2
                                       : number % 23;
 
@@ -208,7 +209,9 @@ static void assert_model(struct store *s, const struct model *m)
 
 static void insert(struct collection *c, struct model *m, unsigned rank)
 {
-    unsigned value = draw(1U << 20);
+    /* Long values are not mixed with many short ones, so they fill leaves. */
+    unsigned value =
+        draw(1U << 20) & (even_bytes > SHORT_BYTES && draw(50) > 0 ? ~1U : ~0U);
 
     rank = m->type == STORE_LIST ? rank : m->n;
     memmove(m->at + rank + 1, m->at + rank, (m->n++ - rank) * sizeof *m->at);
@@ -268,11 +271,14 @@ static int change(struct store *s, struct model *m)
     return collection_save(&c);
 }
 
+static unsigned n_steps_with_trimmed;
+
 static void step(struct store *s, struct model *m)
 {
     static struct model tried;
 
     assert_int_equal(change(s, m), 0);
+    n_steps_with_trimmed += s->n_trimmed > 0;
     if (draw(10) == 0) {
         struct checksum128 hash = store_hash(s);
 
@@ -333,6 +339,22 @@ static void test_runs_random_changes_match_the_model(void **state)
     }
 }
 
+/* Removals now cover complete leaves: of runs, and of single items. */
+static void
+test_runs_random_changes_of_long_values_match_the_model(void **state)
+{
+    (void)state;
+    seed = getenv("SEED") != NULL ? strtoull(getenv("SEED"), NULL, 10) : 1;
+    for (unsigned i = 0; i < 2; i++) {
+        even_bytes = RUN_VALUE_MAX + i;
+        n_steps_with_trimmed = 0;
+        run_model(STORE_LIST, true);
+        run_model(STORE_STREAM, i == 0);
+        assert_true(n_steps_with_trimmed > 0);
+    }
+    even_bytes = SHORT_BYTES;
+}
+
 /* ---- deltas ---- */
 
 static void test_runs_delta_has_only_what_changed(void **state)
@@ -363,8 +385,6 @@ static void test_runs_delta_has_only_what_changed(void **state)
     store_free(s);
 }
 
-/* Each run has changed, but has nothing to show. They exceed the steps of one
- * slice. */
 /* The runs fill several leaves. Those with long values are not kept as deleted
  * keys, and the second removal meets the deleted keys of the first. */
 static void test_runs_removal_of_many_runs_reaches_a_follower(void **state)
@@ -389,6 +409,7 @@ static void test_runs_removal_of_many_runs_reaches_a_follower(void **state)
         remove_range(s, STORE_LIST, N / 2, 1000);
         remove_range(s, STORE_LIST, 7, N - 1000 - 20);
         store_check(s);
+        (void)store_reclaim(s, SIZE_MAX);
         assert_true(store_memory(s) < N * DELETED_KEY_BYTES);
         r = open_view(s, follower);
         close_view(&r, true);
@@ -414,6 +435,45 @@ static void test_runs_reclaim_counts_their_elements(void **state)
     store_free(s);
 }
 
+/* The keys of trimmed leaves are recorded as deleted only after new elements
+ * have taken the same places. */
+static void
+test_runs_places_used_again_after_a_trim_reach_a_follower(void **state)
+{
+    enum { N = 30000 };
+
+    (void)state;
+    for (size_t size = SHORT_BYTES; size <= RUN_VALUE_MAX + 1; size += 121) {
+        struct store *s = new_store(), *follower = new_store();
+        struct store_counts counts;
+        struct reader r;
+
+        even_bytes = size;
+        assert_int_equal(store_begin_movable(s), 0);
+        fill(s, STORE_LIST, 0, N);
+        r = open_view(s, follower);
+        close_view(&r, true);
+        remove_range(s, STORE_LIST, 200, N - 200);
+        store_get_counts(s, &counts);
+        assert_true(s->n_trimmed > N / 2);
+        /* The memory limit does not count what the trim has removed. */
+        assert_true(store_memory(s) - counts.deleted_bytes < 100000);
+        fill(s, STORE_LIST, N, N / 2);
+        assert_true(s->n_trimmed > N / 2);
+        r = open_view(s, follower);
+        close_view(&r, true);
+        assert_int_equal(r.n_elements, N / 2);
+        assert_int_equal(r.n_tombstones, N / 2 - 200);
+        assert_int_equal(store_check_hash(follower, store_hash(s)), 0);
+        store_check(s);
+        store_free(follower);
+        store_free(s);
+    }
+    even_bytes = SHORT_BYTES;
+}
+
+/* Each run has changed, but has nothing to show. They exceed the steps of one
+ * slice. */
 static void test_runs_view_skips_runs_with_only_removals(void **state)
 {
     enum { N = 200000, EVERY = 100 };
@@ -572,6 +632,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_runs_random_changes_match_the_model),
+        cmocka_unit_test(
+            test_runs_random_changes_of_long_values_match_the_model),
+        cmocka_unit_test(
+            test_runs_places_used_again_after_a_trim_reach_a_follower),
         cmocka_unit_test(test_runs_delta_has_only_what_changed),
         cmocka_unit_test(test_runs_removal_of_many_runs_reaches_a_follower),
         cmocka_unit_test(test_runs_reclaim_counts_their_elements),
