@@ -142,8 +142,7 @@ static bool lacks_memory(struct session *session, const struct command *c,
         &memory,
         &(struct oom_demand){
             OOM_QUEUE, .flags = q->flags | command_called_flags(c, argc, argv),
-            .actions = q->actions,
-            .is_of_holder = session->n_holder_writes > 0});
+            .actions = q->actions, .holds_job = session->n_holder_writes > 0});
 }
 
 /* Queue a command. Returns NULL, or the error to reply. */

@@ -85,13 +85,21 @@ static void check_command(const struct command *c, struct command_env *env,
     record_plain(env->runner_ctx, c, argc, argv, reply);
 }
 
+/* Below feature level 4, the next leader may be of a release that does not
+ * recognize due jobs. */
+static bool returns_ids(const struct eval *e, const struct proposal *p)
+{
+    return (e->request.actions & WORKER_UNSCHEDULES) != 0 &&
+           p->level > LEVEL_MIN && due_jobs_have_ids(buffer_bytes(&e->reply));
+}
+
 static void run_request(struct eval *e, const struct proposal *p)
 {
     const struct eval_request *q = &e->request;
 
     e->request.actions =
         worker_actions_of(oom_worker_keys(&q->host->memory), p);
-    e->request.is_of_holder = oom_is_of_holder(&q->host->memory, p);
+    e->request.holds_job = oom_holds_job(&q->host->memory, p);
     if (eval_lacks_memory(e, (struct oom_demand){OOM_TRY, .proposal = p})) {
         record_limit(e, COMMAND_ERROR_MEMORY);
         return;
@@ -110,7 +118,7 @@ static void run_request(struct eval *e, const struct proposal *p)
     if (eval_lacks_memory(
             e, (struct oom_demand){OOM_END, .flags = q->written_flags,
                                    .has_script = q->has_script,
-                                   .marks_holders = p->level > LEVEL_MIN,
+                                   .returns_ids = returns_ids(e, p),
                                    .has_pushed = q->has_pushed})) {
         /* A request that has added data gets exactly the -OOM of Redis. Redis
          * would not refuse a request that only removes data, so that error also

@@ -38,8 +38,8 @@ struct eval_request {
     /* The request adds data above the memory limit, and is refused at its end
      * unless it also removes or records a job. */
     bool has_pushed;
-    bool is_of_holder; /* see oom_is_of_holder */
-    unsigned actions;  /* the worker_action bits of the request's writes */
+    bool holds_job;   /* see oom_holds_job */
+    unsigned actions; /* the worker_action bits of the request's writes */
     /* The rights of the user; NULL: everything is allowed. */
     const struct rights *rights;
 };
@@ -65,7 +65,7 @@ static inline bool eval_lacks_memory(struct eval *e, struct oom_demand demand)
     bool lacks;
 
     demand.actions |= e->request.actions;
-    demand.is_of_holder = e->request.is_of_holder;
+    demand.holds_job = e->request.holds_job;
     if (demand.step == OOM_KEEP && e->request.has_pushed) {
         /* Assume that the request will remove an element; if it does not, the
          * step OOM_END refuses it. */

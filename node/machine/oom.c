@@ -32,14 +32,14 @@ enum {
 /* The commands that can make the data larger. */
 #define GROWS (COMMAND_DENYOOM | COMMAND_DRAINS | COMMAND_MOVES)
 
-static uint64_t reserve_bytes(const struct oom_memory *memory)
+uint64_t oom_reserve_bytes(const struct oom_memory *memory)
 {
     return memory->max / RESERVE_SHARE + RESERVE_BYTES;
 }
 
 uint64_t oom_free_bytes(const struct oom_memory *memory)
 {
-    uint64_t end = memory->max + reserve_bytes(memory);
+    uint64_t end = memory->max + oom_reserve_bytes(memory);
 
     return memory->max == 0 ? UINT64_MAX : number_excess(end, memory->used);
 }
@@ -50,7 +50,7 @@ uint64_t oom_free_bytes(const struct oom_memory *memory)
 static bool refuses_group(const struct oom_memory *memory,
                           const struct proposal *p)
 {
-    uint64_t reserve = reserve_bytes(memory);
+    uint64_t reserve = oom_reserve_bytes(memory);
     struct command_growth growth;
 
     if (memory->borrowed_by_groups <= reserve ||
@@ -67,7 +67,7 @@ static bool refuses_group(const struct oom_memory *memory,
 static bool refuses_moves(const struct oom_memory *memory)
 {
     return memory->borrowed_by_workers >
-           reserve_bytes(memory) + LAST_RESERVE_BYTES;
+           oom_reserve_bytes(memory) + LAST_RESERVE_BYTES;
 }
 
 /* ---- workers whose keys match the options --worker-*-keys ---- */
@@ -95,13 +95,13 @@ const struct worker_keys *oom_worker_keys(const struct oom_memory *memory)
 static bool refuses_pop(const struct oom_memory *memory, unsigned actions)
 {
     return (actions & WORKER_POPS) != 0 &&
-           memory->borrowed_by_records > reserve_bytes(memory);
+           memory->borrowed_by_records > oom_reserve_bytes(memory);
 }
 
 static bool refuses_record(const struct oom_memory *memory, uint64_t bytes)
 {
     return memory->borrowed_by_records + bytes >
-           reserve_bytes(memory) + LAST_RESERVE_BYTES;
+           oom_reserve_bytes(memory) + LAST_RESERVE_BYTES;
 }
 
 /* ---- connections that hold a job ---- */
@@ -110,8 +110,15 @@ static bool refuses_record(const struct oom_memory *memory, uint64_t bytes)
 bool oom_is_of_holder(const struct oom_memory *memory, const struct proposal *p)
 {
     return p->holds_job &&
-           memory->borrowed_by_holders <= reserve_bytes(memory) &&
+           memory->borrowed_by_holders <= oom_reserve_bytes(memory) &&
            !proposal_calls(p, COMMAND_COPIES | COMMAND_BUILDS);
+}
+
+bool oom_holds_job(const struct oom_memory *memory, const struct proposal *p)
+{
+    return oom_is_of_holder(memory, p) ||
+           (due_jobs_match(memory->due_jobs, p) &&
+            !proposal_calls(p, COMMAND_COPIES | COMMAND_BUILDS));
 }
 
 /* ---- other workers ---- */
@@ -180,7 +187,7 @@ bool oom_is_of_worker(const struct oom_memory *memory, const struct proposal *p)
 static bool admits_possible_record(const struct oom_memory *memory,
                                    const struct proposal *p, uint64_t bytes)
 {
-    uint64_t share = reserve_bytes(memory) / 4;
+    uint64_t share = oom_reserve_bytes(memory) / 4;
 
     return memory->borrowed_by_workers <= share && bytes <= share &&
            may_be_record(memory, p);
@@ -194,10 +201,10 @@ static bool refuses_additions(const struct oom_memory *memory,
                               const struct proposal *p)
 {
     return proposal_calls(p, COMMAND_DENYOOM) &&
-           (memory->borrowed_by_workers > reserve_bytes(memory) / 2 ||
+           (memory->borrowed_by_workers > oom_reserve_bytes(memory) / 2 ||
             !proposal_calls(p, OOM_WORKER_FLAGS) ||
             proposal_calls(p, COMMAND_COPIES | COMMAND_BUILDS) ||
-            (memory->borrowed_by_groups > reserve_bytes(memory) &&
+            (memory->borrowed_by_groups > oom_reserve_bytes(memory) &&
              proposal_calls(p, COMMAND_DRAINS)));
 }
 
@@ -209,7 +216,7 @@ static bool refuses_additions(const struct oom_memory *memory,
 static bool refuses_growth(const struct oom_memory *memory,
                            const struct oom_demand *d)
 {
-    uint64_t reserve = reserve_bytes(memory);
+    uint64_t reserve = oom_reserve_bytes(memory);
 
     if ((d->flags & GROWS) == 0 || d->bytes <= oom_free_bytes(memory)) {
         return false;
@@ -223,8 +230,7 @@ static bool refuses_growth(const struct oom_memory *memory,
     if (d->bytes > CROSSING_BYTES_MAX) {
         return true;
     }
-    if (d->is_of_holder &&
-        (d->flags & (COMMAND_COPIES | COMMAND_BUILDS)) == 0) {
+    if (d->holds_job && (d->flags & (COMMAND_COPIES | COMMAND_BUILDS)) == 0) {
         return false;
     }
     if ((d->flags & COMMAND_DRAINS) != 0) {
@@ -250,7 +256,7 @@ static bool refuses_proposal(const struct oom_memory *memory,
                (refuses_record(memory, bytes) ||
                 proposal_calls(p, COMMAND_COPIES | COMMAND_BUILDS));
     }
-    if (bytes <= CROSSING_BYTES_MAX && oom_is_of_holder(memory, p)) {
+    if (bytes <= CROSSING_BYTES_MAX && oom_holds_job(memory, p)) {
         return false;
     }
     return !admits_possible_record(memory, p, bytes) &&
@@ -264,22 +270,22 @@ static bool refuses_end(const struct oom_memory *memory,
                         const struct oom_demand *d)
 {
     return refuses_pop(memory, d->actions) ||
-           (d->has_pushed && !d->is_of_holder &&
+           (d->has_pushed && !d->holds_job &&
             (d->flags & OOM_WORKER_FLAGS) == 0 &&
             (d->actions & WORKER_RECORDS) == 0);
 }
 
 /* Whether to undo and refuse a script that only removes jobs from a schedule.
  * Its client pushes the jobs to a queue next, and loses them if that push gets
- * -OOM. Other clients can add data before the push arrives, so half of the
- * reserve of holders must be free. */
+ * -OOM. That cannot happen to jobs with ids. For other jobs, the script is
+ * refused already a little below the limit, because other clients can add data
+ * before the push arrives. */
 static bool refuses_unscheduling(const struct oom_memory *memory,
                                  const struct oom_demand *d)
 {
     return d->has_script && (d->flags & GROWS) == 0 &&
            (d->actions & WORKER_UNSCHEDULES) != 0 && oom_is_near(memory) &&
-           (!d->marks_holders ||
-            memory->borrowed_by_holders > reserve_bytes(memory) / 2);
+           !d->returns_ids;
 }
 
 bool oom_refuses(const struct oom_memory *memory,
@@ -290,7 +296,7 @@ bool oom_refuses(const struct oom_memory *memory,
     /* The record of a job is checked only in the steps OOM_KEEP and
      * OOM_PROPOSE, which know how many bytes it adds. */
     bool is_record =
-        (demand->actions & WORKER_RECORDS) != 0 || demand->is_of_holder;
+        (demand->actions & WORKER_RECORDS) != 0 || demand->holds_job;
     bool adds = (demand->flags & COMMAND_DENYOOM) != 0 && !is_record;
 
     switch (demand->step) {
@@ -312,7 +318,7 @@ bool oom_refuses(const struct oom_memory *memory,
                (demand->flags & (COMMAND_ADDS_ELEMENTS | OOM_WORKER_FLAGS)) ==
                    0;
     case OOM_SCRIPT:
-        return is_over && !demand->allows_oom;
+        return is_over && !demand->allows_oom && !demand->holds_job;
     case OOM_CALL:
         /* As in Redis, a script that has already written may continue to write
          * above the limit. */

@@ -17,6 +17,7 @@
 #include <stdint.h>
 
 #include "node/command/proposal.h"
+#include "node/machine/due_jobs.h"
 #include "node/machine/workers.h"
 
 #define OOM_WORKER_FLAGS (COMMAND_TAKES | COMMAND_MOVES)
@@ -36,6 +37,7 @@ struct oom_memory {
     bool has_queues;
     /* The patterns for the keys of workers, borrowed; NULL: none. */
     const struct worker_keys *keys;
+    const struct due_jobs *due_jobs; /* borrowed; may be NULL */
 };
 
 /* The step that a request is about to take, which oom_refuses allows or
@@ -65,10 +67,10 @@ struct oom_demand {
     unsigned actions; /* the worker_action bits of the request's commands */
     bool allows_oom;  /* the script has the flag allow-oom */
     bool has_written, has_script;
-    bool is_of_holder; /* oom_is_of_holder; used by all steps of a trial */
-    /* The cluster has the feature level at which nodes mark the writes of
-     * holders; used by OOM_END. */
-    bool marks_holders;
+    bool holds_job; /* oom_holds_job; used by all steps of a trial */
+    /* Every node will recognize the jobs in the reply (due_jobs.h); used by
+     * OOM_END. */
+    bool returns_ids;
     /* The request was allowed to add data above the limit, on condition that it
      * also removes or records a job. */
     bool has_pushed;
@@ -92,11 +94,18 @@ const struct worker_keys *oom_worker_keys(const struct oom_memory *memory);
 bool oom_is_of_holder(const struct oom_memory *memory,
                       const struct proposal *p);
 
+/* Whether a request is that of a holder, or pushes a due job. A due job uses no
+ * reserve, because its removal from the schedule has freed as much memory. */
+bool oom_holds_job(const struct oom_memory *memory, const struct proposal *p);
+
 /* Whether a request without WORKER_RECORDS uses the reserve of workers above
  * the memory limit. It does if it removes an element, or if its commands look
  * like those with which a worker records a job. */
 bool oom_is_of_worker(const struct oom_memory *memory,
                       const struct proposal *p);
+
+/* The size of each reserve. */
+uint64_t oom_reserve_bytes(const struct oom_memory *memory);
 
 /* The bytes that one request may add: the rest of the limit, plus a reserve. */
 uint64_t oom_free_bytes(const struct oom_memory *memory);

@@ -7,6 +7,8 @@
 enum { SHARE_MS = 500, REPORT_MS = 60000 };
 /* The most bytes of protocol that a reply adds to one element. */
 enum { FRAME_BYTES = 512 };
+/* Unapplied entries may add 1/UNAPPLIED_SHARE of a reserve. */
+enum { UNAPPLIED_SHARE = 16 };
 
 /* ---- the limit ---- */
 
@@ -133,7 +135,8 @@ struct oom_memory replica_memory(const struct replica *r)
         .borrowed_by_holders = r->memory.borrowed_by_holders,
         .borrowed_by_workers = r->memory.borrowed_by_workers,
         .has_queues = size.counts.has_held_list,
-        .keys = &r->options.worker_keys};
+        .keys = &r->options.worker_keys,
+        .due_jobs = &r->memory.due_jobs};
 }
 
 /* The most bytes that the unapplied proposals can add. A command that copies a
@@ -175,11 +178,12 @@ static bool must_wait(const struct replica *r, const struct oom_memory *memory,
         r->apply.term != replica_term(r)) {
         return true;
     }
-    /* Wait until the previous entry that uses a reserve is applied: only then
-     * is it known how much of the reserve is left. */
-    if (borrows && r->apply.index < r->memory.borrower_index &&
-        queued_bytes(r) > 0) {
-        return true;
+    /* Only applied entries count in a reserve, so the others could exceed it.
+     * Wait when they may add a notable share of its size. */
+    if (borrows) {
+        return r->apply.index < r->memory.borrower_index &&
+               queued_bytes(r) + unapplied_growth(r) >
+                   oom_reserve_bytes(memory) / UNAPPLIED_SHARE;
     }
     return growth_bytes(growth) + growth->n_copies > 0 &&
            r->memory.growth + r->memory.n_copies > 0 &&
@@ -329,7 +333,11 @@ int memory_admit(struct replica *r, const struct proposal *p, uint32_t size,
     if (oom_refuses(&memory, &(struct oom_demand){
                                  OOM_PROPOSE, .proposal = p,
                                  .bytes = size + growth_bytes(&growth)})) {
-        return ERR_MEMORY;
+        /* An unapplied entry of the last leader may have made a job due. */
+        return r->apply.term != replica_term(r) &&
+                       proposal_calls(p, COMMAND_ADDS_ELEMENTS)
+                   ? ERR_BUSY
+                   : ERR_MEMORY;
     }
     borrows = oom_exceeds(&memory, 0) && !p->needs_trial &&
               proposal_calls(p, COMMAND_DENYOOM);
@@ -364,8 +372,41 @@ void memory_dropped(struct replica *r, const struct proposal *p)
     }
 }
 
+/* Keep or delete the ids of due jobs. Returns whether the entry has taken such
+ * a job from its schedule, or has pushed it. */
+static bool track_due_jobs(struct replica *r, const struct proposal *p)
+{
+    struct memory *m = &r->memory;
+    const struct oom_memory last = {.max = memory_shared_max(r),
+                                    .used = m->data_bytes,
+                                    .keys = &r->options.worker_keys};
+    const struct worker_keys *keys = oom_worker_keys(&last);
+
+    if (due_jobs_remove(&m->due_jobs, p)) {
+        return true;
+    }
+    if (keys == NULL && m->data_bytes > 0) {
+        due_jobs_clear(&m->due_jobs);
+        return false;
+    }
+    if (p->kind != PROPOSAL_EFFECTS || !due_jobs_have_ids(p->effects.reply) ||
+        proposal_calls(p, COMMAND_DENYOOM) ||
+        (worker_actions_of(last.keys, p) & WORKER_UNSCHEDULES) == 0) {
+        return false;
+    }
+    due_jobs_add(&m->due_jobs, p->effects.reply);
+    return true;
+}
+
 void memory_applied(struct replica *r, uint64_t term, const struct proposal *p)
 {
+    /* The two steps of a due job cancel out, so neither counts in a reserve. */
+    if (memory_shared_max(r) > 0 && track_due_jobs(r, p)) {
+        struct store_size size;
+
+        machine_get_size(r->machine, &size);
+        r->memory.data_bytes = data_bytes(&size);
+    }
     count_borrowed(r, p);
     if (r->memory.growth + r->memory.n_copies > 0 && term == replica_term(r)) {
         memory_dropped(r, p);
@@ -375,6 +416,11 @@ void memory_applied(struct replica *r, uint64_t term, const struct proposal *p)
 void memory_store_replaced(struct replica *r)
 {
     r->memory.data_bytes = 0;
+}
+
+void memory_close(struct replica *r)
+{
+    due_jobs_clear(&r->memory.due_jobs);
 }
 
 void memory_reset(struct replica *r)

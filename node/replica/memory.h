@@ -29,6 +29,7 @@ struct memory {
      * struct oom_memory. */
     uint64_t borrowed_by_groups, borrowed_by_records, borrowed_by_workers;
     uint64_t borrowed_by_holders;
+    struct due_jobs due_jobs;
     /* Log index of the last entry that may add data above the limit. */
     uint64_t borrower_index;
     uint64_t report_ms; /* when memory_full may be logged again */
@@ -63,5 +64,6 @@ void memory_applied(struct replica *r, uint64_t term, const struct proposal *p);
 void memory_store_replaced(struct replica *r);
 /* Stop counting all proposals, after a change of role or term dropped them. */
 void memory_reset(struct replica *r);
+void memory_close(struct replica *r);
 
 #endif

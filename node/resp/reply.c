@@ -197,6 +197,22 @@ size_t resp_skip(struct bytes replies, uint64_t n)
     return at;
 }
 
+bool resp_next_string(struct bytes *rest, struct bytes *out)
+{
+    while (rest->size > 0) {
+        const uint8_t *at = rest->data;
+        bool null;
+        int64_t number = -1;
+        size_t size = element_size(at, rest->size, &null, &number);
+        *rest = bytes_after(*rest, size);
+        if (at[0] == '$' && number >= 0 && (uint64_t)number + 2 < size) {
+            *out = (struct bytes){at + size - 2 - number, (size_t)number};
+            return true;
+        }
+    }
+    return false;
+}
+
 void resp3_convert(struct buffer *b, size_t from)
 {
     size_t end = buffer_size(b);

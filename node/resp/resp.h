@@ -109,6 +109,9 @@ void resp_pairs(struct buffer *b, bool resp3, size_t n);
 void resp_double(struct buffer *b, bool resp3, struct bytes text);
 /* The size of the first n replies with their elements, before resp3_convert. */
 size_t resp_skip(struct bytes replies, uint64_t n);
+/* Get the next bulk string of encoded replies, at any depth, and remove all up
+ * to its end from *rest. Returns false if there is none. */
+bool resp_next_string(struct bytes *rest, struct bytes *out);
 /* Convert the RESP2 replies from this offset on to RESP3: null replies change.
  * In place; replies never grow. */
 void resp3_convert(struct buffer *b, size_t from);

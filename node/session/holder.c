@@ -1,25 +1,13 @@
 #include "node/session/holder.h"
 
+#include "node/resp/resp.h"
 #include "node/session/core.h"
 
-/* The number of elements in a reply. A string counts as one; a null, a number
- * and an error count as none. */
-static uint32_t count_elements(struct bytes reply)
+static bool has_string(struct bytes reply)
 {
-    enum { DIGITS_MAX = 9 };
-    uint32_t n = 0;
+    struct bytes string;
 
-    if (reply.size < 2 || reply.data[1] == '-') {
-        return 0;
-    }
-    if (reply.data[0] != '*' && reply.data[0] != '~' && reply.data[0] != '%') {
-        return reply.data[0] == '$';
-    }
-    for (size_t i = 1;
-         i < reply.size && i <= DIGITS_MAX && reply.data[i] != '\r'; i++) {
-        n = 10 * n + (uint32_t)(reply.data[i] - '0');
-    }
-    return n;
+    return resp_next_string(&reply, &string);
 }
 
 /* Far below the memory limit, no write needs the reserve, so the reply does not
@@ -28,12 +16,24 @@ bool holder_needs_entry(const struct request *r, struct bytes reply)
 {
     struct oom_memory memory;
 
-    if (r->session == NULL || count_elements(reply) == 0 ||
-        (r->trial == NULL && r->command->code != COMMAND_CODE_EXEC)) {
+    if (r->session == NULL ||
+        (r->trial == NULL && r->command->code != COMMAND_CODE_EXEC) ||
+        !has_string(reply)) {
         return false;
     }
     memory = replica_memory(r->core->replica);
     return oom_worker_keys(&memory) != NULL;
+}
+
+/* proposal_visit_cb. LTRIM and DEL remove the jobs that LRANGE has read. */
+static void note_removal(void *ctx, const struct command *c, uint32_t argc,
+                         const struct bytes *argv)
+{
+    (void)argc;
+    (void)argv;
+    *(bool *)ctx |= (c->flags & COMMAND_TAKES) != 0 ||
+                    c->code == COMMAND_CODE_LTRIM ||
+                    c->code == COMMAND_CODE_DEL;
 }
 
 /* A request that also adds data has moved its job to another key, or is no pop
@@ -41,30 +41,39 @@ bool holder_needs_entry(const struct request *r, struct bytes reply)
 void holder_applied(struct request *r, const struct proposal *p,
                     struct bytes reply)
 {
-    r->has_popped = p->kind != PROPOSAL_COMMAND && count_elements(reply) > 0 &&
-                    proposal_calls(p, COMMAND_TAKES) &&
-                    !proposal_calls(p, COMMAND_DENYOOM);
+    bool removes = false;
+
+    if (p->kind != PROPOSAL_COMMAND && has_string(reply)) {
+        proposal_visit(p, note_removal, &removes);
+    }
+    if (removes && !proposal_calls(p, COMMAND_DENYOOM)) {
+        request_set_popped(r);
+    }
 }
 
 void holder_delivered(const struct request *r, struct bytes reply)
 {
-    if (r->has_popped ||
-        (r->command != NULL && (r->command->flags & COMMAND_TAKES) != 0)) {
-        uint32_t n = count_elements(reply);
+    uint32_t n = 0;
 
-        if (n > 0) {
-            holder_grant(r->session, n);
-        }
+    if (!r->has_popped &&
+        (r->command == NULL || (r->command->flags & COMMAND_TAKES) == 0)) {
+        return;
+    }
+    for (struct bytes string; resp_next_string(&reply, &string);) {
+        n++;
+    }
+    if (n > 0) {
+        holder_grant(r->session, n);
     }
 }
 
-void holder_grant(struct session *session, uint32_t n_elements)
+void holder_grant(struct session *session, uint32_t n_strings)
 {
     uint32_t n = session->n_holder_writes;
 
     n = n > HOLDER_WRITES ? n : HOLDER_WRITES;
     n = n < HOLDER_KEPT_WRITES ? n : HOLDER_KEPT_WRITES;
-    session->n_holder_writes = n + HOLDER_ELEMENT_WRITES * n_elements;
+    session_set_holder_writes(session, n + HOLDER_STRING_WRITES * n_strings);
 }
 
 bool holder_spend(struct session *session)
@@ -72,6 +81,6 @@ bool holder_spend(struct session *session)
     if (session == NULL || session->n_holder_writes == 0) {
         return false;
     }
-    session->n_holder_writes--;
+    session_set_holder_writes(session, session->n_holder_writes - 1);
     return true;
 }

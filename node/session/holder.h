@@ -14,11 +14,11 @@
 #include "node/session/session.h"
 
 enum {
-    /* A pop admits HOLDER_WRITES writes, plus HOLDER_ELEMENT_WRITES for each
-     * element of its reply. Of earlier pops, at most HOLDER_KEPT_WRITES
+    /* A pop admits HOLDER_WRITES writes, plus HOLDER_STRING_WRITES for each
+     * string in its reply. Of earlier pops, at most HOLDER_KEPT_WRITES
      * remain. */
     HOLDER_WRITES = 32,
-    HOLDER_ELEMENT_WRITES = 2,
+    HOLDER_STRING_WRITES = 2,
     HOLDER_KEPT_WRITES = 1024
 };
 
@@ -30,8 +30,8 @@ void holder_applied(struct request *r, const struct proposal *p,
                     struct bytes reply);
 /* Call when the reply of r is delivered. */
 void holder_delivered(const struct request *r, struct bytes reply);
-/* Admit the writes for a job of n_elements. */
-void holder_grant(struct session *session, uint32_t n_elements);
+/* Admit the writes for a pop that has returned n_strings. */
+void holder_grant(struct session *session, uint32_t n_strings);
 /* Count a write. Returns whether it is the write of a holder. */
 bool holder_spend(struct session *session);
 

@@ -315,6 +315,11 @@ void request_set_trial(struct request *r, struct proposal_trial *trial)
     }
 }
 
+void request_set_popped(struct request *r)
+{
+    r->has_popped = true;
+}
+
 void request_set_gate(struct request *r)
 {
     r->session->requests.gate = r;

@@ -221,6 +221,7 @@ static inline bool request_is_own(const struct request *r)
 void request_set_ctx(struct request *r, void *ctx, bool holds_later);
 /* Set r->trial. Takes ownership of `trial`, which is from malloc or NULL. */
 void request_set_trial(struct request *r, struct proposal_trial *trial);
+void request_set_popped(struct request *r);
 /* Accept no requests in the session until the reply of r is delivered. */
 void request_set_gate(struct request *r);
 /* Add bytes to the memory that r is charged for. */

@@ -206,6 +206,11 @@ void session_set_relay(struct session *session, struct relay *relay)
     session->face = FACE_STANDALONE;
 }
 
+void session_set_holder_writes(struct session *session, uint32_t n)
+{
+    session->n_holder_writes = n;
+}
+
 void session_set_carried(struct session *session, struct link *link)
 {
     session->carried = link;

@@ -162,6 +162,7 @@ void session_set_addresses(struct session *session, const char *address,
 /* Both pointers are retained. */
 void session_set_relay(struct session *session, struct relay *relay);
 void session_set_carried(struct session *session, struct link *link);
+void session_set_holder_writes(struct session *session, uint32_t n);
 void session_mark_external(struct session *session);
 void session_mark_sentinel(struct session *session);
 /* Store a copy of the text; an empty one unsets it. False: out of memory, the

@@ -127,6 +127,20 @@ class FullMemory(Case):
         self.assertLess(int(self.node.info()['used_memory_dataset']) - before, 1_400_000)
         self.assertTrue(worker.call('LPOP', 'todo', 1000))
 
+    def test_batch_pop_admits_a_pipeline_of_records(self):
+        self.node.call('RPUSH', 'todo', *range(2000))
+        self.fill_memory()
+        for pop in ('LRANGE todo 0 999', 'LTRIM todo 1000 -1'), ('LMPOP 1 todo LEFT COUNT 1000',):
+            client = redis.Redis.from_url(self.url)
+            popping, records = client.pipeline(), client.pipeline(transaction=False)
+            for line in pop:
+                popping.execute_command(*line.split())
+            popping.execute()
+            for number in range(2000):
+                records.rpush('done', number)
+            records.eval('#!lua\nreturn redis.call("set", "last", 1)', 0)
+            self.assertEqual(len(records.execute()), 2001)
+
     def test_only_a_pop_admits_writes_and_not_many(self):
         self.node.call('RPUSH', 'todo', 1)
         self.node.call('ZADD', 'window', 1, 'a', 2, 'b')
@@ -175,6 +189,21 @@ class ThreeNodes(Case):
             self.url = f'redis://127.0.0.1:{self.follower.port}'
             finish(worker, job)
         self.assertEqual(sorted(self.follower.call('LRANGE', 'done', 0, -1)), [*'0123456ab'])
+
+    def test_due_job_is_admitted_once_on_another_connection_and_leader(self):
+        job = json.dumps({'jid': os.urandom(12).hex(), 'args': 'x' * 300_000})
+        edited = job.replace('{', '{"enqueued_at": 1, ')
+        self.node.call('ZADD', 'schedule', 1, job, 2, 'no id')
+        self.fill_memory()
+        self.assertEqual(self.node.call('EVAL', TAKE, 1, 'schedule'), job)
+        self.node.kill()
+        for other in job.replace('"jid": "', '"jid": "0'), job + 'x' * 5000:
+            with self.assertRaisesRegex(Refusal, 'maxmemory'):
+                self.follower.call('LPUSH', 'queue:a', other)
+        self.assertEqual(self.follower.call('LPUSH', 'queue:a', edited), 1)
+        for words in ['LPUSH', 'queue:a', edited], ['EVAL', TAKE, 1, 'schedule']:
+            with self.assertRaisesRegex(Refusal, 'maxmemory'):
+                self.follower.call(*words)
 
     def test_sidekiq_runs_scheduled_jobs_that_fill_the_memory(self):
         self.limit_memory('2m')
