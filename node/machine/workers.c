@@ -86,11 +86,30 @@ static void add_actions(void *ctx, const struct command *c, uint32_t argc,
     s->actions |= worker_actions(s->keys, c, argc, argv);
 }
 
+/* Whether a scheduler registers the queue of a due job. It stops if that fails.
+ * A transaction does not count, because producers send the same command. */
+static bool is_queue_name(const struct worker_keys *keys,
+                          const struct proposal *p)
+{
+    const struct command *c;
+    struct command_effects e;
+
+    if (p->kind != PROPOSAL_COMMAND || p->code != COMMAND_CODE_SADD) {
+        return false;
+    }
+    c = command_by_code(p->code);
+    e = command_effects(c, p->argc, p->argv);
+    return list_matches(keys->schedules, c, &e.keys, p->argc, p->argv);
+}
+
 unsigned worker_actions_of(const struct worker_keys *keys,
                            const struct proposal *p)
 {
     struct search s = {keys, 0};
 
     proposal_visit(p, add_actions, &s);
+    if (keys != NULL && is_queue_name(keys, p)) {
+        s.actions |= WORKER_RECORDS;
+    }
     return s.actions;
 }

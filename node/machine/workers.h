@@ -28,7 +28,7 @@
 #define WORKER_QUEUE_KEYS "BRPOP *, rq:queue:*, resque:queue:*, huey.redis.*"
 #define WORKER_SCHEDULE_KEYS                                                   \
     "schedule, retry, ZREM *:schedule *\"jid\"*, ZREM *:retry *\"jid\"*, "     \
-    "huey.schedule.*"
+    "SADD queues, SADD *:queues, huey.schedule.*"
 
 /* Three lists with commas between their items; NULL: an empty list. An item is
  * a glob pattern for keys, such as "job:*". With a command name and a space

@@ -200,6 +200,7 @@ class ThreeNodes(Case):
         for other in job.replace('"jid": "', '"jid": "0'), job + 'x' * 5000:
             with self.assertRaisesRegex(Refusal, 'maxmemory'):
                 self.follower.call('LPUSH', 'queue:a', other)
+        self.assertEqual(self.follower.call('SADD', 'queues', 'a'), 1)
         self.assertEqual(self.follower.call('LPUSH', 'queue:a', edited), 1)
         for words in ['LPUSH', 'queue:a', edited], ['EVAL', TAKE, 1, 'schedule']:
             with self.assertRaisesRegex(Refusal, 'maxmemory'):
