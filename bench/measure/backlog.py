@@ -265,6 +265,12 @@ def listens(node: Node) -> bool:
     return False
 
 
+def build_asynq() -> None:
+    GO.parent.mkdir(parents=True, exist_ok=True)
+    if subprocess.call([APPS / 'go_build.sh'], cwd=GO.parent) != 0:
+        sys.exit('cannot build the program of asynq: run scripts/install-deps check')
+
+
 def measure(name: str, args: argparse.Namespace) -> tuple[Words, list[str]]:
     folder = args.out.resolve() / name
     shutil.rmtree(folder, ignore_errors=True)
@@ -298,9 +304,7 @@ def main() -> int:
         parser.error(f'--jobs must be at least {JOBS_MIN}')
     names = list(dict.fromkeys(args.parts or LIBRARIES))
     if 'asynq' in names:
-        GO.parent.mkdir(parents=True, exist_ok=True)
-        if subprocess.call([APPS / 'go_build.sh'], cwd=GO.parent) != 0:
-            sys.exit('cannot build the program of asynq: run scripts/install-deps check')
+        build_asynq()
     lines: list[str] = []
     table = Table('library', 'jobs'.rjust(9), 'have run'.rjust(9), 'lost', 'repeated', 'elections',
                   'refusals', 'errors', 'worker restarts', write=lines.append)

@@ -8,19 +8,28 @@ one node alone. The servers take turns, and each ratio is the median of the roun
   writes   redis-benchmark -c 50 -r 100000 with values of 100 bytes, and a lock script
   reads    concordkv-bench with 50 clients on all three nodes
   restart  a follower with a million keys is killed, and replays its log; Redis loads an RDB
+  jobs     the workers of Sidekiq and asynq, as in backlog.py, run 10,000 queued jobs
+  busy     SET and GET while a process spins; a node pauses for batches of writes, and yields
+           its core for batches of reads, and neither may cost it its share of the processor
 
+--page leaves out the rows that speed.py writes: reads, restart, and the writes of three nodes.
 With --before, the programs of an earlier build take turns too, and get their own column.
-Needs root, Go, and `scripts/install-deps bench && scripts/build`. It takes about 3 minutes;
-with --before, twice as long.
+Needs root, Go, `scripts/install-deps bench`, for jobs `scripts/install-deps check`, and
+`scripts/build`. It takes about 5 minutes; with --before, twice as long.
 """
 import argparse
 import contextlib
 import itertools
+import shutil
+import subprocess
+import sys
 from pathlib import Path
 from statistics import median
-from typing import Callable
+from typing import Callable, Iterator
 
+import backlog
 import common
+import job_rates
 import speed
 from common import Server, Table
 from speed import Results
@@ -33,21 +42,38 @@ ALONE, LEADER, THREE = 'one node, per s', 'processor time of the leader', 'three
 ROWS = {ALONE: (SET, LPUSH, SETS, INCRS, LPOPS), LEADER: (SET, LPUSH, SETS, INCRS),
         THREE: (SET, ZADD, LOCK, SETS, INCRS)}
 REFILL = speed.Load('', f'LPUSH l {speed.VALUE}', 16)  # as many elements as LPOPS takes
+JOB_ROUNDS_MAX = 3
+
+# The name of a column, its server, and the kinds of rows that the server gives.
+Target = tuple[str, Server, tuple[str, ...]]
 
 
-def writes(args: argparse.Namespace) -> Results:
-    results, locks = speed.new_results(), common.build_load('messaging')
-    for kind, title in ((kind, title) for kind, titles in ROWS.items() for title in titles):
-        results[f'{kind}: {title}'].clear()  # the order of the rows
+@contextlib.contextmanager
+def servers(args: argparse.Namespace) -> Iterator[list[Target]]:
+    """Run Redis, and one node and three nodes of each build."""
     with contextlib.ExitStack() as stack:
-        # The name of a column, its server, and the kinds of rows that the server gives.
-        targets: list[tuple[str, Server, tuple[str, ...]]] = [
+        targets: list[Target] = [
             ('redis', stack.enter_context(common.redis(speed.PORT)), tuple(ROWS))]
         sizes = ((common.NODES[:1], (ALONE,)), (common.NODES, (LEADER, THREE)))
         for i, (name, (ids, kinds)) in enumerate(itertools.product(args.builds, sizes), 1):
             cluster = stack.enter_context(
                 common.cluster(speed.PORT + 10 * i, programs=args.builds[name], ids=ids))
             targets.append((name, stack.enter_context(cluster.steady_leader()), kinds))
+        yield targets
+
+
+def add_rate(results: Results, title: str, target: Target, rate: float) -> None:
+    name, _, kinds = target
+    for kind in kinds:
+        if kind != LEADER:
+            results[f'{kind}: {title}'][name].append(rate)
+
+
+def writes(args: argparse.Namespace) -> Results:
+    results, locks = speed.new_results(), common.build_load('messaging')
+    for kind, title in ((kind, title) for kind, titles in ROWS.items() for title in titles):
+        results[f'{kind}: {title}'].clear()  # the order of the rows
+    with servers(args) as targets:
         # All keys exist, and the nodes reuse the segments of their logs.
         for (_, server, _), title in itertools.product(targets, 2 * (SETS, INCRS)):
             speed.run_load(LOADS[title], server, locks)
@@ -75,6 +101,40 @@ def restart(args: argparse.Namespace) -> Results:
     return {title: row for title, row in speed.sizes(args).items() if 'with the log' in title}
 
 
+def jobs(args: argparse.Namespace) -> Results:
+    results = speed.new_results()
+    with servers(args) as targets:
+        for library in job_rates.QUEUES:
+            speed.progress(library.title)
+            for _, target in itertools.product(range(min(JOB_ROUNDS_MAX, args.rounds)), targets):
+                add_rate(results, f'jobs of {library.title}', target,
+                         job_rates.measure(library, target[1]))
+    return results
+
+
+def busy(args: argparse.Namespace) -> Results:
+    results, locks = speed.new_results(), common.build_load('messaging')
+    with servers(args) as targets:
+        for _, server, _ in 2 * targets:
+            speed.run_load(LOADS[SETS], server, locks)
+        spinner = subprocess.Popen(['sh', '-c', 'while :; do :; done'])
+        try:
+            for title, _, target in itertools.product((SET, 'GET'), range(args.rounds), targets):
+                add_rate(results, f'{title} next to a busy program', target,
+                         speed.run_load(LOADS[title], target[1], locks)[0])
+        finally:
+            spinner.kill()
+            spinner.wait()
+    return results
+
+
+def page_rows(parts: dict[str, Results]) -> Results:
+    """The rows that speed.py does not write into the page."""
+    repeated = {*parts['reads'], *parts['restart'], *(f'{THREE}: {t}' for t in ROWS[THREE])}
+    return {title: row for part in parts.values() for title, row in part.items()
+            if title not in repeated}
+
+
 def show(results: Results, builds: list[str], write: Callable[[str], object]) -> None:
     table = Table('to Redis'.ljust(max(map(len, results))), 'Redis', *builds, 'lowest', 'highest',
                   write=write)
@@ -87,7 +147,7 @@ def show(results: Results, builds: list[str], write: Callable[[str], object]) ->
 
 
 def main() -> None:
-    parts = {'writes': writes, 'reads': reads, 'restart': restart}
+    parts = {'writes': writes, 'reads': reads, 'restart': restart, 'jobs': jobs, 'busy': busy}
     parser = common.parts_parser(__doc__, 'all', ('rounds', 7, 'turns of each server'))
     parser.add_argument('--before', type=Path, metavar='DIR',
                         help='folder with concordkv and concordctl of an earlier build')
@@ -97,16 +157,22 @@ def main() -> None:
     if args.page and args.parts:
         parser.error('--page needs all parts')
     args.builds = {**({'before': args.before.resolve()} if args.before else {}), 'now': common.BIN}
+    names = args.parts or list(parts)
+    if 'jobs' in names:
+        if shutil.which('sidekiq') is None:
+            sys.exit('sidekiq is missing: run scripts/install-deps check')
+        backlog.build_asynq()  # may need the network
     speed.ROUND_TRIPS['isolate']()
     common.run('ip', 'link', 'set', 'lo', 'up')
-    results: Results = {}
-    for name in args.parts or parts:
+    results: dict[str, Results] = {}
+    for name in names:
         speed.progress(f'## {name}')
-        results.update(parts[name](args))
-    show(results, list(args.builds), print)
+        results[name] = parts[name](args)
+    show({title: row for part in results.values() for title, row in part.items()},
+         list(args.builds), print)
     if args.page:
         lines: list[str] = []
-        show(results, ['now'], lines.append)
+        show(page_rows(results), ['now'], lines.append)
         common.write_page('costs.py', '\n'.join(lines) + '\n')
 
 

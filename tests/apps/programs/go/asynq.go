@@ -78,10 +78,19 @@ func asynqTour() {
 // asynqFill schedules as many jobs as the second argument says. They are kept after they have run.
 func asynqFill() {
 	const nThreads = 256
-	nJobs := must(strconv.Atoi(os.Args[2]))
 	options := asynqOptions()
 	options.PoolSize = nThreads
-	producer := asynq.NewClient(options)
+	asynqEnqueue(options, nThreads, asynq.ProcessIn(time.Second), asynq.Retention(24*time.Hour))
+}
+
+// asynqQueue enqueues as many jobs as the second argument says, with the default options.
+func asynqQueue() {
+	asynqEnqueue(asynqConnection(), 64)
+}
+
+func asynqEnqueue(connection asynq.RedisConnOpt, nThreads int, options ...asynq.Option) {
+	nJobs := must(strconv.Atoi(os.Args[2]))
+	producer := asynq.NewClient(connection)
 	var threads sync.WaitGroup
 	threads.Add(nThreads)
 	for first := 0; first < nThreads; first++ {
@@ -89,8 +98,7 @@ func asynqFill() {
 			defer threads.Done()
 			for ; job < nJobs; job += nThreads {
 				id := fmt.Sprint(job)
-				_, err := producer.Enqueue(asynq.NewTask("job", []byte(id)), asynq.TaskID(id),
-					asynq.ProcessIn(time.Second), asynq.Retention(24*time.Hour))
+				_, err := producer.Enqueue(asynq.NewTask("job", []byte(id), options...), asynq.TaskID(id))
 				// A conflict means that go-redis has repeated the request.
 				if !errors.Is(err, asynq.ErrTaskIDConflict) {
 					check(err)
