@@ -90,7 +90,8 @@ static void check_command(const struct command *c, struct command_env *env,
 static bool returns_ids(const struct eval *e, const struct proposal *p)
 {
     return (e->request.actions & WORKER_UNSCHEDULES) != 0 &&
-           p->level > LEVEL_MIN && due_jobs_have_ids(buffer_bytes(&e->reply));
+           p->level > LEVEL_MIN &&
+           due_jobs_count_ids(buffer_bytes(&e->reply)) > 0;
 }
 
 static void run_request(struct eval *e, const struct proposal *p)

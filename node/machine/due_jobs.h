@@ -17,23 +17,23 @@
 
 enum {
     DUE_JOBS_ID_MIN = 24,
-    DUE_JOBS_JOB_IDS_MAX = 16,    /* further ids of a job are ignored */
-    DUE_JOBS_IDS_MAX = 64 * 1024, /* of one reply */
-    DUE_JOBS_GROWTH_MAX = 4096    /* bytes that a scheduler may add to a job */
+    DUE_JOBS_JOB_IDS_MAX = 16, /* further ids of a job are ignored */
+    DUE_JOBS_GROWTH_MAX = 4096 /* bytes that a scheduler may add to a job */
 };
 
 struct due_jobs {
-    struct due_bucket *buckets; /* 4 MiB; NULL: there is no id */
+    /* 1 MiB, or 32 bytes for each id of the largest reply; NULL: no id. */
+    struct due_bucket *buckets;
+    size_t n_buckets;
 };
 
-/* Whether the strings of a reply are jobs that due_jobs_add can keep: there is
- * at least one, each has an id, and the ids do not exceed DUE_JOBS_IDS_MAX. */
-bool due_jobs_have_ids(struct bytes reply);
-/* Keep the ids in the strings of a reply. New ids replace the oldest ones. If
- * memory runs out, nothing is kept. */
-void due_jobs_add(struct due_jobs *jobs, struct bytes reply);
-/* Whether a decoded proposal pushes a job with a kept id to a list. jobs may be
- * NULL. Changes p->argv unless the proposal is a command. */
+/* The number of ids in the strings of a reply; 0 if one string has no id. */
+size_t due_jobs_count_ids(struct bytes reply);
+/* Keep the ids in the strings of a reply; new ids replace the oldest ones.
+ * Returns false, and keeps none, if a string has no id or memory runs out. */
+bool due_jobs_add(struct due_jobs *jobs, struct bytes reply);
+/* Whether a decoded proposal adds a job with a kept id to a collection. jobs
+ * may be NULL. Changes p->argv unless the proposal is a command. */
 bool due_jobs_match(const struct due_jobs *jobs, const struct proposal *p);
 /* The same, but also delete the ids that match. */
 bool due_jobs_remove(struct due_jobs *jobs, const struct proposal *p);

@@ -4,7 +4,7 @@
 #include "node/replica/state.h"
 #include "util/number.h"
 
-enum { SHARE_MS = 500, REPORT_MS = 60000 };
+enum { SHARE_MS = 500, REPORT_MS = 60000, DUE_JOBS_KEEP_MS = 3600000 };
 /* The most bytes of protocol that a reply adds to one element. */
 enum { FRAME_BYTES = 512 };
 /* Unapplied entries may add 1/UNAPPLIED_SHARE of a reserve. */
@@ -380,21 +380,22 @@ static bool track_due_jobs(struct replica *r, const struct proposal *p)
     const struct oom_memory last = {.max = memory_shared_max(r),
                                     .used = m->data_bytes,
                                     .keys = &r->options.worker_keys};
-    const struct worker_keys *keys = oom_worker_keys(&last);
 
+    if (m->due_jobs.buckets != NULL && replica_now(r) >= m->due_jobs_end_ms) {
+        due_jobs_clear(&m->due_jobs);
+    }
     if (due_jobs_remove(&m->due_jobs, p)) {
         return true;
     }
-    if (keys == NULL && m->data_bytes > 0) {
-        due_jobs_clear(&m->due_jobs);
-        return false;
-    }
-    if (p->kind != PROPOSAL_EFFECTS || !due_jobs_have_ids(p->effects.reply) ||
+    /* Right after a snapshot was installed, the size of the data is unknown. */
+    if (p->kind != PROPOSAL_EFFECTS ||
+        (m->data_bytes > 0 && oom_worker_keys(&last) == NULL) ||
         proposal_calls(p, COMMAND_DENYOOM) ||
-        (worker_actions_of(last.keys, p) & WORKER_UNSCHEDULES) == 0) {
+        (worker_actions_of(last.keys, p) & WORKER_UNSCHEDULES) == 0 ||
+        !due_jobs_add(&m->due_jobs, p->effects.reply)) {
         return false;
     }
-    due_jobs_add(&m->due_jobs, p->effects.reply);
+    m->due_jobs_end_ms = replica_now(r) + DUE_JOBS_KEEP_MS;
     return true;
 }
 

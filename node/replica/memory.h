@@ -30,6 +30,7 @@ struct memory {
     uint64_t borrowed_by_groups, borrowed_by_records, borrowed_by_workers;
     uint64_t borrowed_by_holders;
     struct due_jobs due_jobs;
+    uint64_t due_jobs_end_ms; /* when their ids are deleted */
     /* Log index of the last entry that may add data above the limit. */
     uint64_t borrower_index;
     uint64_t report_ms; /* when memory_full may be logged again */

@@ -6,8 +6,10 @@ Arguments: concordctl, concordkv."""
 import json
 import multiprocessing
 import os
+import pickle
 import subprocess
 import unittest
+import uuid
 from pathlib import Path
 
 import celery
@@ -205,6 +207,21 @@ class ThreeNodes(Case):
         for words in ['LPUSH', 'queue:a', edited], ['EVAL', TAKE, 1, 'schedule']:
             with self.assertRaisesRegex(Refusal, 'maxmemory'):
                 self.follower.call(*words)
+
+    def test_all_due_jobs_of_one_script_are_admitted(self):
+        shared = str(uuid.uuid4())
+        jobs = [pickle.dumps((shared, 'x' * (n % 30), str(uuid.uuid4()))) for n in range(40_000)]
+        self.node.call('ZADD', 'huey.schedule.a', *(word for job in jobs for word in (1, job)))
+        self.fill_memory()
+        client = redis.Redis.from_url(self.url)
+        self.assertEqual(len(client.eval('local jobs = redis.call("zrange", KEYS[1], 0, -1) '
+                                         'redis.call("zremrangebyscore", KEYS[1], 0, 1) '
+                                         'return jobs', 1, 'huey.schedule.a')), len(jobs))
+        self.flood()
+        pushes = redis.Redis(port=self.follower.port).pipeline(transaction=False)
+        for job in jobs:
+            pushes.zadd('huey.redis.a', {job: 0})
+        self.assertEqual(pushes.execute(), [1] * len(jobs))
 
     def test_sidekiq_runs_scheduled_jobs_that_fill_the_memory(self):
         self.limit_memory('2m')
