@@ -10,7 +10,8 @@
 /* The ids of one reply fill at most a quarter of the table, so that practically
  * no bucket overflows. */
 enum { BUCKET_IDS = 32, BUCKET_IDS_MEAN = BUCKET_IDS / 4, BUCKETS_MIN = 4096 };
-enum { COPIES_MAX = 4 }; /* of one id */
+enum { COPIES_MAX = 4 };       /* of one id */
+enum { NAME_BYTES_MAX = 256 }; /* of a queue, with the key of its set */
 
 struct due_id {
     uint32_t tag;      /* the high half of the id's hash */
@@ -116,64 +117,87 @@ bool due_jobs_add(struct due_jobs *jobs, struct bytes reply)
     return true;
 }
 
-struct search {
-    struct due_jobs jobs;
-    bool removes, has_found;
-};
-
-static void search_id(struct search *s, uint64_t hash, size_t job_size)
+/* Whether an id is kept for a job of about this size. */
+static bool find_kept(const struct due_jobs *jobs, uint64_t hash,
+                      size_t job_size, bool removes)
 {
-    struct due_id *ids = s->jobs.buckets[hash % s->jobs.n_buckets].ids;
+    struct due_id *ids = jobs->buckets[hash % jobs->n_buckets].ids;
 
     for (unsigned i = 0; i < BUCKET_IDS && ids[i].job_size > 0; i++) {
         if (ids[i].tag != hash >> 32 ||
             job_size > (size_t)ids[i].job_size + DUE_JOBS_GROWTH_MAX) {
             continue;
         }
-        s->has_found = true;
-        if (s->removes) {
+        if (removes) {
             memmove(ids + i, ids + i + 1, (BUCKET_IDS - 1 - i) * sizeof *ids);
             ids[BUCKET_IDS - 1].job_size = 0;
         }
-        return;
+        return true;
     }
+    return false;
 }
 
-/* proposal_visit_cb. The job is the last argument. All arguments count as its
- * size, so that an id admits no other data. */
-static void search_command(void *ctx, const struct command *c, uint32_t argc,
-                           const struct bytes *argv)
+/* What the commands of a request add. */
+struct additions {
+    unsigned n_commands; /* without the SADD of a queue's name */
+    bool has_name;
+    struct bytes job; /* the last argument; empty unless it is an element */
+    size_t size;      /* of all arguments */
+};
+
+/* proposal_visit_cb */
+static void note_addition(void *ctx, const struct command *c, uint32_t argc,
+                          const struct bytes *argv)
 {
-    uint64_t hashes[DUE_JOBS_JOB_IDS_MAX];
+    struct additions *a = ctx;
     size_t size = 0;
 
-    if ((c->flags & COMMAND_ADDS_ELEMENTS) == 0) {
+    if ((command_called_flags(c, argc, argv) &
+         (COMMAND_DENYOOM | COMMAND_DRAINS)) == 0) {
         return;
     }
     for (uint32_t i = 1; i < argc; i++) {
         size += argv[i].size;
     }
-    for (unsigned i = 0, n = find_ids(argv[argc - 1], hashes); i < n; i++) {
-        search_id(ctx, hashes[i], size);
+    if (c->code == COMMAND_CODE_SADD && size <= NAME_BYTES_MAX &&
+        !a->has_name) {
+        a->has_name = true;
+    } else if (a->n_commands++ == 0 &&
+               (c->flags & COMMAND_ADDS_ELEMENTS) != 0) {
+        a->job = argv[argc - 1];
+        a->size = size;
     }
 }
 
-static bool search(struct search s, const struct proposal *p)
+/* The request must add nothing but the job, so that an id admits no other data.
+ * Older releases of Sidekiq add the name of the queue in the same transaction.
+ */
+static bool search(const struct due_jobs *jobs, const struct proposal *p,
+                   bool removes)
 {
-    if (s.jobs.buckets != NULL) {
-        proposal_visit(p, search_command, &s);
+    uint64_t hashes[DUE_JOBS_JOB_IDS_MAX];
+    struct additions a = {.n_commands = 0};
+    bool has_found = false;
+
+    if (jobs == NULL || jobs->buckets == NULL) {
+        return false;
     }
-    return s.has_found;
+    proposal_visit(p, note_addition, &a);
+    for (unsigned i = 0, n = a.n_commands == 1 ? find_ids(a.job, hashes) : 0;
+         i < n; i++) {
+        has_found |= find_kept(jobs, hashes[i], a.size, removes);
+    }
+    return has_found;
 }
 
 bool due_jobs_match(const struct due_jobs *jobs, const struct proposal *p)
 {
-    return jobs != NULL && search((struct search){.jobs = *jobs}, p);
+    return search(jobs, p, false);
 }
 
 bool due_jobs_remove(struct due_jobs *jobs, const struct proposal *p)
 {
-    return search((struct search){.jobs = *jobs, .removes = true}, p);
+    return search(jobs, p, true);
 }
 
 void due_jobs_clear(struct due_jobs *jobs)

@@ -32,8 +32,8 @@ size_t due_jobs_count_ids(struct bytes reply);
 /* Keep the ids in the strings of a reply; new ids replace the oldest ones.
  * Returns false, and keeps none, if a string has no id or memory runs out. */
 bool due_jobs_add(struct due_jobs *jobs, struct bytes reply);
-/* Whether a decoded proposal adds a job with a kept id to a collection. jobs
- * may be NULL. Changes p->argv unless the proposal is a command. */
+/* Whether a decoded proposal adds only a job with a kept id to a collection.
+ * jobs may be NULL. Changes p->argv unless the proposal is a command. */
 bool due_jobs_match(const struct due_jobs *jobs, const struct proposal *p);
 /* The same, but also delete the ids that match. */
 bool due_jobs_remove(struct due_jobs *jobs, const struct proposal *p);

@@ -116,9 +116,7 @@ bool oom_is_of_holder(const struct oom_memory *memory, const struct proposal *p)
 
 bool oom_holds_job(const struct oom_memory *memory, const struct proposal *p)
 {
-    return oom_is_of_holder(memory, p) ||
-           (due_jobs_match(memory->due_jobs, p) &&
-            !proposal_calls(p, COMMAND_COPIES | COMMAND_BUILDS));
+    return oom_is_of_holder(memory, p) || due_jobs_match(memory->due_jobs, p);
 }
 
 /* ---- other workers ---- */

@@ -202,6 +202,9 @@ class ThreeNodes(Case):
         for other in job.replace('"jid": "', '"jid": "0'), job + 'x' * 5000:
             with self.assertRaisesRegex(Refusal, 'maxmemory'):
                 self.follower.call('LPUSH', 'queue:a', other)
+        with self.assertRaisesRegex(redis.ResponseError, 'maxmemory'):
+            redis.Redis(port=self.follower.port).pipeline().lpush('queue:a', edited).set(
+                'other', 'x').execute()
         self.assertEqual(self.follower.call('SADD', 'queues', 'a'), 1)
         self.assertEqual(self.follower.call('LPUSH', 'queue:a', edited), 1)
         for words in ['LPUSH', 'queue:a', edited], ['EVAL', TAKE, 1, 'schedule']:
