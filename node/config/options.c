@@ -209,8 +209,8 @@ const struct config_option config_options[] = {
     {TEXT(LIVE, "worker-schedule-keys", worker_schedule_keys, "patterns",
           WORKER_SCHEDULE_KEYS, 0,
           "List the keys from which a script removes due jobs, which its "
-          "client then enqueues. Above --memory-max, jobs with an id can still "
-          "be enqueued, and the others stay scheduled.")},
+          "client then enqueues. Above --memory-max, those jobs can still be "
+          "enqueued.")},
     {BYTES(
         LIVE, "changes-bytes", changes_bytes, "32m", 64 * KIB, GIB,
         "Keep this much of the latest changes for CHANGES, from the first "

@@ -87,11 +87,12 @@ static void check_command(const struct command *c, struct command_env *env,
 
 /* Below feature level 4, the next leader may be of a release that does not
  * recognize due jobs. */
-static bool returns_ids(const struct eval *e, const struct proposal *p)
+static enum due_reply due_reply(const struct eval *e, const struct proposal *p)
 {
     return (e->request.actions & WORKER_UNSCHEDULES) != 0 &&
-           p->level > LEVEL_MIN &&
-           due_jobs_count_ids(buffer_bytes(&e->reply)) > 0;
+                   p->level > LEVEL_MIN
+               ? due_jobs_classify(buffer_bytes(&e->reply))
+               : DUE_REPLY_NO_JOB;
 }
 
 static void run_request(struct eval *e, const struct proposal *p)
@@ -101,6 +102,10 @@ static void run_request(struct eval *e, const struct proposal *p)
     e->request.actions =
         worker_actions_of(oom_worker_keys(&q->host->memory), p);
     e->request.holds_job = oom_holds_job(&q->host->memory, p);
+    if (!q->holds_job && oom_names_job(&q->host->memory, p)) {
+        e->request.holds_job = true;
+        e->request.lacks_job_id = p->needs_trial;
+    }
     if (eval_lacks_memory(e, (struct oom_demand){OOM_TRY, .proposal = p})) {
         record_limit(e, COMMAND_ERROR_MEMORY);
         return;
@@ -116,10 +121,15 @@ static void run_request(struct eval *e, const struct proposal *p)
     q->env->runner = p->needs_trial ? run_command : check_command;
     q->env->runner_ctx = e;
     proposal_run(p, q->env, &e->reply);
+    if (q->lacks_job_id) {
+        /* Without the id in its entry, no reserve would count the request. */
+        e->request.holds_job = false;
+        e->request.has_pushed = store_memory(q->env->store) > q->memory_before;
+    }
     if (eval_lacks_memory(
             e, (struct oom_demand){OOM_END, .flags = q->written_flags,
                                    .has_script = q->has_script,
-                                   .returns_ids = returns_ids(e, p),
+                                   .due_reply = due_reply(e, p),
                                    .has_pushed = q->has_pushed})) {
         /* A request that has added data gets exactly the -OOM of Redis. Redis
          * would not refuse a request that only removes data, so that error also

@@ -130,6 +130,10 @@ static void record(struct eval *e, const struct effect *effect)
     effect_put(&e->effects, effect);
     q->n_effects++;
     q->has_effect |= effect->kind == EFFECT_COMMAND;
+    if (q->lacks_job_id && effect->kind == EFFECT_COMMAND) {
+        q->lacks_job_id = !taken_jobs_are_named(q->host->memory.taken_jobs,
+                                                effect->argc, effect->argv);
+    }
     record_check_size(e, 0);
     if (q->env->limits == NULL &&
         (q->n_processed > COMMAND_PROCESSED_MAX ||

@@ -38,7 +38,10 @@ struct eval_request {
     /* The request adds data above the memory limit, and is refused at its end
      * unless it also removes or records a job. */
     bool has_pushed;
-    bool holds_job;   /* see oom_holds_job */
+    bool holds_job; /* see oom_holds_job and oom_names_job */
+    /* The request was admitted by oom_names_job, and none of its effects names
+     * a taken job yet. */
+    bool lacks_job_id;
     unsigned actions; /* the worker_action bits of the request's writes */
     /* The rights of the user; NULL: everything is allowed. */
     const struct rights *rights;

@@ -1,140 +1,81 @@
 #include "node/machine/due_jobs.h"
 
-#include <ctype.h>
-#include <stdlib.h>
-#include <string.h>
-
 #include "node/resp/resp.h"
 #include "util/checksum.h"
 
-/* The ids of one reply fill at most a quarter of the table, so that practically
- * no bucket overflows. */
-enum { BUCKET_IDS = 32, BUCKET_IDS_MEAN = BUCKET_IDS / 4, BUCKETS_MIN = 4096 };
 enum { COPIES_MAX = 4 };       /* of one id */
 enum { NAME_BYTES_MAX = 256 }; /* of a queue, with the key of its set */
 
-struct due_id {
-    uint32_t tag;      /* the high half of the id's hash */
-    uint32_t job_size; /* 0: the slot is empty */
-};
-
-struct due_bucket {
-    struct due_id ids[BUCKET_IDS]; /* the newest first, without gaps */
-};
-
-static bool is_id_byte(uint8_t byte)
+/* Get the hashes of the ids of a job, or else that of its whole text. */
+static unsigned hash_job(struct bytes job, uint64_t out[JOB_IDS_MAX])
 {
-    return isxdigit(byte) || byte == '-';
-}
+    unsigned n = job_ids_scan(job, out);
 
-/* Get the hashes of the first ids in a job, and return their number. Of other
- * text, this reads only about one byte in DUE_JOBS_ID_MIN. */
-static unsigned find_ids(struct bytes job, uint64_t out[DUE_JOBS_JOB_IDS_MAX])
-{
-    unsigned n = 0;
-
-    for (size_t at = DUE_JOBS_ID_MIN - 1;
-         at < job.size && n < DUE_JOBS_JOB_IDS_MAX; at += DUE_JOBS_ID_MIN) {
-        size_t start = at;
-
-        while (at < job.size && is_id_byte(job.data[at])) {
-            at++;
-        }
-        while (at > start && start > 0 && is_id_byte(job.data[start - 1])) {
-            start--;
-        }
-        if (at - start >= DUE_JOBS_ID_MIN) {
-            out[n++] = checksum(job.data + start, at - start, 0);
-        }
+    if (n == 0) {
+        out[n++] = checksum(job.data, job.size, 0);
     }
     return n;
 }
 
-size_t due_jobs_count_ids(struct bytes reply)
+enum due_reply due_jobs_classify(struct bytes reply)
 {
-    uint64_t hashes[DUE_JOBS_JOB_IDS_MAX];
-    size_t n_ids = 0;
+    enum due_reply kind = DUE_REPLY_NO_JOB;
+    uint64_t hashes[JOB_IDS_MAX];
 
     for (struct bytes job; resp_next_string(&reply, &job);) {
-        unsigned n = find_ids(job, hashes);
-
-        if (n == 0) {
-            return 0;
+        if (job_ids_scan(job, hashes) == 0) {
+            return DUE_REPLY_TEXTS;
         }
-        n_ids += n;
+        kind = DUE_REPLY_IDS;
     }
-    return n_ids;
-}
-
-/* Replace a table that is too small for n_ids by an empty one. */
-static bool reserve(struct due_jobs *jobs, size_t n_ids)
-{
-    size_t n = n_ids / BUCKET_IDS_MEAN > BUCKETS_MIN ? n_ids / BUCKET_IDS_MEAN
-                                                     : BUCKETS_MIN;
-    struct due_bucket *buckets;
-
-    if (n <= jobs->n_buckets) {
-        return true;
-    }
-    buckets = calloc(n, sizeof *buckets);
-    if (buckets != NULL) {
-        free(jobs->buckets);
-        *jobs = (struct due_jobs){buckets, n};
-    }
-    return buckets != NULL;
+    return kind;
 }
 
 /* Many jobs can share an id, such as that of a customer. Its copies are
- * limited, so that they do not replace the other ids of their bucket. */
-static void add_id(struct due_jobs *jobs, uint64_t hash, size_t job_size)
+ * limited, so that they do not replace other ids. The number of an id is the
+ * size of its job. */
+static void add_id(struct job_ids *jobs, uint64_t hash, size_t job_size)
 {
-    struct due_id *ids = jobs->buckets[hash % jobs->n_buckets].ids;
-    uint32_t tag = (uint32_t)(hash >> 32);
     unsigned n_copies = 0;
 
-    for (unsigned i = 0; i < BUCKET_IDS && ids[i].job_size > 0; i++) {
-        n_copies += ids[i].tag == tag;
+    for (const struct job_id *id = job_ids_find(jobs, hash, NULL); id != NULL;
+         id = job_ids_find(jobs, hash, id)) {
+        n_copies++;
     }
     if (n_copies < COPIES_MAX) {
-        memmove(ids + 1, ids, (BUCKET_IDS - 1) * sizeof *ids);
-        ids[0] = (struct due_id){tag, (uint32_t)job_size};
+        job_ids_add(jobs, hash, (uint32_t)job_size);
     }
 }
 
-bool due_jobs_add(struct due_jobs *jobs, struct bytes reply)
+bool due_jobs_add(struct job_ids *jobs, struct bytes reply)
 {
-    size_t n_ids = due_jobs_count_ids(reply);
-    uint64_t hashes[DUE_JOBS_JOB_IDS_MAX];
+    uint64_t hashes[JOB_IDS_MAX];
+    size_t n_ids = 0;
 
-    if (n_ids == 0 || !reserve(jobs, n_ids)) {
+    for (struct bytes rest = reply, job; resp_next_string(&rest, &job);) {
+        n_ids += hash_job(job, hashes);
+    }
+    if (n_ids == 0 || !job_ids_reserve(jobs, n_ids)) {
         return false;
     }
     for (struct bytes job; resp_next_string(&reply, &job);) {
-        for (unsigned i = 0, n = find_ids(job, hashes); i < n; i++) {
+        for (unsigned i = 0, n = hash_job(job, hashes); i < n; i++) {
             add_id(jobs, hashes[i], job.size);
         }
     }
     return true;
 }
 
-/* Whether an id is kept for a job of about this size. */
-static bool find_kept(const struct due_jobs *jobs, uint64_t hash,
-                      size_t job_size, bool removes)
+/* Find an id that is kept for a job of about this size; NULL: there is none. */
+static struct job_id *find_kept(const struct job_ids *jobs, uint64_t hash,
+                                size_t job_size)
 {
-    struct due_id *ids = jobs->buckets[hash % jobs->n_buckets].ids;
+    struct job_id *id = job_ids_find(jobs, hash, NULL);
 
-    for (unsigned i = 0; i < BUCKET_IDS && ids[i].job_size > 0; i++) {
-        if (ids[i].tag != hash >> 32 ||
-            job_size > (size_t)ids[i].job_size + DUE_JOBS_GROWTH_MAX) {
-            continue;
-        }
-        if (removes) {
-            memmove(ids + i, ids + i + 1, (BUCKET_IDS - 1 - i) * sizeof *ids);
-            ids[BUCKET_IDS - 1].job_size = 0;
-        }
-        return true;
+    while (id != NULL && job_size > (size_t)id->number + DUE_JOBS_GROWTH_MAX) {
+        id = job_ids_find(jobs, hash, id);
     }
-    return false;
+    return id;
 }
 
 /* What the commands of a request add. */
@@ -169,39 +110,49 @@ static void note_addition(void *ctx, const struct command *c, uint32_t argc,
     }
 }
 
-/* The request must add nothing but the job, so that an id admits no other data.
- * Older releases of Sidekiq add the name of the queue in the same transaction.
- */
-static bool search(const struct due_jobs *jobs, const struct proposal *p,
-                   bool removes)
+/* Get the hashes and the size of the job that a request pushes, and return the
+ * number of hashes. The request must add nothing but the job, so that an id
+ * admits no other data. Older releases of Sidekiq add the name of the queue in
+ * the same transaction. */
+static unsigned hash_push(const struct job_ids *jobs, const struct proposal *p,
+                          uint64_t out[JOB_IDS_MAX], size_t *size)
 {
-    uint64_t hashes[DUE_JOBS_JOB_IDS_MAX];
     struct additions a = {.n_commands = 0};
-    bool has_found = false;
 
-    if (jobs == NULL || jobs->buckets == NULL) {
-        return false;
+    if (job_ids_is_empty(jobs)) {
+        return 0;
     }
     proposal_visit(p, note_addition, &a);
-    for (unsigned i = 0, n = a.n_commands == 1 ? find_ids(a.job, hashes) : 0;
-         i < n; i++) {
-        has_found |= find_kept(jobs, hashes[i], a.size, removes);
+    *size = a.size;
+    return a.n_commands == 1 && a.job.size > 0 ? hash_job(a.job, out) : 0;
+}
+
+bool due_jobs_match(const struct job_ids *jobs, const struct proposal *p)
+{
+    uint64_t hashes[JOB_IDS_MAX];
+    size_t size = 0;
+
+    for (unsigned i = 0, n = hash_push(jobs, p, hashes, &size); i < n; i++) {
+        if (find_kept(jobs, hashes[i], size) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool due_jobs_remove(struct job_ids *jobs, const struct proposal *p)
+{
+    uint64_t hashes[JOB_IDS_MAX];
+    bool has_found = false;
+    size_t size = 0;
+
+    for (unsigned i = 0, n = hash_push(jobs, p, hashes, &size); i < n; i++) {
+        struct job_id *id = find_kept(jobs, hashes[i], size);
+
+        if (id != NULL) {
+            job_ids_remove(jobs, hashes[i], id);
+            has_found = true;
+        }
     }
     return has_found;
-}
-
-bool due_jobs_match(const struct due_jobs *jobs, const struct proposal *p)
-{
-    return search(jobs, p, false);
-}
-
-bool due_jobs_remove(struct due_jobs *jobs, const struct proposal *p)
-{
-    return search(jobs, p, true);
-}
-
-void due_jobs_clear(struct due_jobs *jobs)
-{
-    free(jobs->buckets);
-    *jobs = (struct due_jobs){NULL, 0};
 }

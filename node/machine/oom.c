@@ -104,7 +104,7 @@ static bool refuses_record(const struct oom_memory *memory, uint64_t bytes)
            oom_reserve_bytes(memory) + LAST_RESERVE_BYTES;
 }
 
-/* ---- connections that hold a job ---- */
+/* ---- clients that hold a job ---- */
 
 /* The size of a copy is unknown before it is made. */
 bool oom_is_of_holder(const struct oom_memory *memory, const struct proposal *p)
@@ -117,6 +117,17 @@ bool oom_is_of_holder(const struct oom_memory *memory, const struct proposal *p)
 bool oom_holds_job(const struct oom_memory *memory, const struct proposal *p)
 {
     return oom_is_of_holder(memory, p) || due_jobs_match(memory->due_jobs, p);
+}
+
+/* Requests that need no job can use only half of the reserve of workers, so a
+ * quarter remains for these. */
+bool oom_names_job(const struct oom_memory *memory, const struct proposal *p)
+{
+    return oom_exceeds(memory, 0) &&
+           memory->borrowed_by_workers <= oom_reserve_bytes(memory) / 4 * 3 &&
+           !proposal_calls(p,
+                           COMMAND_COPIES | COMMAND_BUILDS | COMMAND_DRAINS) &&
+           taken_jobs_match(memory->taken_jobs, p);
 }
 
 /* ---- other workers ---- */
@@ -193,8 +204,8 @@ static bool admits_possible_record(const struct oom_memory *memory,
 
 /* Above the limit, a transaction may add data only if it also has a command
  * that removes an element. That command may find nothing to remove, so such
- * transactions get only half of the reserve of workers. The other half is for
- * scripts, whose trial shows whether they do remove an element. */
+ * transactions get only half of the reserve of workers. A script gets all of
+ * it, because its trial shows whether it does remove an element. */
 static bool refuses_additions(const struct oom_memory *memory,
                               const struct proposal *p)
 {
@@ -254,7 +265,8 @@ static bool refuses_proposal(const struct oom_memory *memory,
                (refuses_record(memory, bytes) ||
                 proposal_calls(p, COMMAND_COPIES | COMMAND_BUILDS));
     }
-    if (bytes <= CROSSING_BYTES_MAX && oom_holds_job(memory, p)) {
+    if (bytes <= CROSSING_BYTES_MAX &&
+        (oom_holds_job(memory, p) || oom_names_job(memory, p))) {
         return false;
     }
     return !admits_possible_record(memory, p, bytes) &&
@@ -275,15 +287,21 @@ static bool refuses_end(const struct oom_memory *memory,
 
 /* Whether to undo and refuse a script that only removes jobs from a schedule.
  * Its client pushes the jobs to a queue next, and loses them if that push gets
- * -OOM. That cannot happen to jobs with ids. For other jobs, the script is
- * refused already a little below the limit, because other clients can add data
- * before the push arrives. */
+ * -OOM. That cannot happen to jobs with ids. The push of another job needs the
+ * reserve of holders if the client has edited the job. The script is refused
+ * already a little below the limit, because other clients can add data before
+ * the push arrives. */
 static bool refuses_unscheduling(const struct oom_memory *memory,
                                  const struct oom_demand *d)
 {
+    bool can_push =
+        d->due_reply == DUE_REPLY_IDS ||
+        (d->due_reply == DUE_REPLY_TEXTS &&
+         memory->borrowed_by_holders <= oom_reserve_bytes(memory) / 2);
+
     return d->has_script && (d->flags & GROWS) == 0 &&
            (d->actions & WORKER_UNSCHEDULES) != 0 && oom_is_near(memory) &&
-           !d->returns_ids;
+           !can_push;
 }
 
 bool oom_refuses(const struct oom_memory *memory,
@@ -313,6 +331,7 @@ bool oom_refuses(const struct oom_memory *memory,
          * move or the record of a job. Otherwise EXEC decides about the whole
          * transaction. */
         return is_over && adds && !memory->has_queues &&
+               job_ids_is_empty(memory->taken_jobs) &&
                (demand->flags & (COMMAND_ADDS_ELEMENTS | OOM_WORKER_FLAGS)) ==
                    0;
     case OOM_SCRIPT:

@@ -18,6 +18,7 @@
 
 #include "node/command/proposal.h"
 #include "node/machine/due_jobs.h"
+#include "node/machine/taken_jobs.h"
 #include "node/machine/workers.h"
 
 #define OOM_WORKER_FLAGS (COMMAND_TAKES | COMMAND_MOVES)
@@ -37,7 +38,7 @@ struct oom_memory {
     bool has_queues;
     /* The patterns for the keys of workers, borrowed; NULL: none. */
     const struct worker_keys *keys;
-    const struct due_jobs *due_jobs; /* borrowed; may be NULL */
+    const struct job_ids *due_jobs, *taken_jobs; /* borrowed; may be NULL */
 };
 
 /* The step that a request is about to take, which oom_refuses allows or
@@ -67,10 +68,10 @@ struct oom_demand {
     unsigned actions; /* the worker_action bits of the request's commands */
     bool allows_oom;  /* the script has the flag allow-oom */
     bool has_written, has_script;
-    bool holds_job; /* oom_holds_job; used by all steps of a trial */
-    /* Every node will recognize the jobs in the reply (due_jobs.h); used by
+    bool holds_job; /* oom_holds_job or oom_names_job; used in trials */
+    /* By what every node will recognize the jobs in the reply; used by
      * OOM_END. */
-    bool returns_ids;
+    enum due_reply due_reply;
     /* The request was allowed to add data above the limit, on condition that it
      * also removes or records a job. */
     bool has_pushed;
@@ -97,6 +98,10 @@ bool oom_is_of_holder(const struct oom_memory *memory,
 /* Whether a request is that of a holder, or pushes a due job. A due job uses no
  * reserve, because its removal from the schedule has freed as much memory. */
 bool oom_holds_job(const struct oom_memory *memory, const struct proposal *p);
+
+/* Whether a request may use the reserve of workers above the memory limit,
+ * because it names a taken job (taken_jobs.h). */
+bool oom_names_job(const struct oom_memory *memory, const struct proposal *p);
 
 /* Whether a request without WORKER_RECORDS uses the reserve of workers above
  * the memory limit. It does if it removes an element, or if its commands look

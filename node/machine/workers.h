@@ -17,12 +17,14 @@
  * and huey. Some patterns begin with *, because Celery and Sidekiq can put a
  * prefix before each key, and can pop from a key of any name. A job of Sidekiq
  * has the member "jid". Its producers use LPUSH, so RPUSH returns a job that a
- * stopping worker has not finished. */
+ * stopping worker has not finished. The retry() of Celery pushes its job again,
+ * with "retries" above 0. */
 #define WORKER_RECORD_KEYS                                                     \
     "rq:worker*, rq:wip:*, rq:clean_registries:*, rq:scheduler-lock:*, "       \
     "*unacked_index, *unacked_mutex, *celery-task*, *_kombu.binding.*, "       \
     "ZADD retry, ZADD dead, ZADD *:retry, ZADD *:dead, "                       \
     "RPUSH *queue:* *\"jid\"*, "                                               \
+    "LPUSH * *\"retries\":?[1-9]*\"timelimit\"*, "                             \
     "resque:worker*, resque:stat:*, resque:failed*, resque:pruning_*, "        \
     "huey.results.*, huey.schedule.*"
 #define WORKER_QUEUE_KEYS "BRPOP *, rq:queue:*, resque:queue:*, huey.redis.*"

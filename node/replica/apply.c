@@ -92,7 +92,7 @@ static void entry_applied(struct replica *r,
         expiry_applied(r, a->entry.term, p, outcome);
         p = NULL; /* it has no client */
     } else {
-        memory_applied(r, a->entry.term, p);
+        memory_applied(r, a->entry.term, p, buffer_bytes(outcome->reply));
         polls_note(&r->polls, p,
                    outcome->after.n_changes != outcome->before.n_changes);
         trial_applied(r, a->entry.term, p);
@@ -140,6 +140,7 @@ static void apply_command(struct replica *r, uint64_t index,
                      (unsigned long long)index, err_text(rv));
         return;
     }
+    memory_count_freed(r);
     machine_advance_clock(r->machine, p->clock_ms);
     if (p->kind != PROPOSAL_SWEEP) {
         r->events.applying(r->events.ctx, p);

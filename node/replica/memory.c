@@ -4,7 +4,7 @@
 #include "node/replica/state.h"
 #include "util/number.h"
 
-enum { SHARE_MS = 500, REPORT_MS = 60000, DUE_JOBS_KEEP_MS = 3600000 };
+enum { SHARE_MS = 500, REPORT_MS = 60000, JOBS_KEEP_MS = 3600000 };
 /* The most bytes of protocol that a reply adds to one element. */
 enum { FRAME_BYTES = 512 };
 /* Unapplied entries may add 1/UNAPPLIED_SHARE of a reserve. */
@@ -136,7 +136,8 @@ struct oom_memory replica_memory(const struct replica *r)
         .borrowed_by_workers = r->memory.borrowed_by_workers,
         .has_queues = size.counts.has_held_list,
         .keys = &r->options.worker_keys,
-        .due_jobs = &r->memory.due_jobs};
+        .due_jobs = &r->memory.due_jobs,
+        .taken_jobs = &r->memory.taken_jobs};
 }
 
 /* The most bytes that the unapplied proposals can add. A command that copies a
@@ -200,7 +201,8 @@ static uint64_t pay_back(uint64_t *borrowed, uint64_t freed)
     return freed - paid;
 }
 
-/* The use of the reserve that has admitted an entry; NULL: none has. */
+/* The use of the reserve that has admitted an entry; NULL: none has. This also
+ * counts the entry as a write of the taken jobs that it names. */
 static uint64_t *reserve_of(struct replica *r, const struct proposal *p)
 {
     struct oom_memory memory = replica_memory(r);
@@ -214,7 +216,10 @@ static uint64_t *reserve_of(struct replica *r, const struct proposal *p)
     if (proposal_calls(p, COMMAND_DRAINS)) {
         return &r->memory.borrowed_by_groups;
     }
-    return oom_is_of_worker(&memory, p) ? &r->memory.borrowed_by_workers : NULL;
+    return taken_jobs_spend(&r->memory.taken_jobs, p) ||
+                   oom_is_of_worker(&memory, p)
+               ? &r->memory.borrowed_by_workers
+               : NULL;
 }
 
 /* Update the use of the reserves after the size of the data has changed. Growth
@@ -223,11 +228,11 @@ static uint64_t *reserve_of(struct replica *r, const struct proposal *p)
  * record their jobs, so that no other application gets the memory of a finished
  * job. Followers count too, so that a new leader does not begin with unused
  * reserves. */
-static void count_borrowed(struct replica *r, const struct proposal *applied)
+static void count_borrowed(struct replica *r, uint64_t max,
+                           const struct proposal *applied)
 {
     struct memory *m = &r->memory;
-    uint64_t max = memory_shared_max(r), before = m->data_bytes;
-    uint64_t now, *reserve;
+    uint64_t before = m->data_bytes, now, *reserve;
     struct store_size size;
 
     machine_get_size(r->machine, &size);
@@ -251,16 +256,14 @@ static void count_borrowed(struct replica *r, const struct proposal *applied)
     }
 }
 
-/* Refill the reserves with memory that was freed without a command: that of
- * expired keys, and of the elements of deleted collections. */
-static void count_freed(struct replica *r)
+void memory_count_freed(struct replica *r)
 {
     const struct memory *m = &r->memory;
 
     if ((m->borrowed_by_groups | m->borrowed_by_records |
          m->borrowed_by_holders | m->borrowed_by_workers) != 0 &&
         machine_is_committed(r->machine)) {
-        count_borrowed(r, NULL);
+        count_borrowed(r, memory_shared_max(r), NULL);
     }
 }
 
@@ -328,7 +331,7 @@ int memory_admit(struct replica *r, const struct proposal *p, uint32_t size,
     bool borrows;
 
     growth = is_small ? growth : proposal_growth(p);
-    count_freed(r);
+    memory_count_freed(r);
     memory = replica_memory(r);
     if (oom_refuses(&memory, &(struct oom_demand){
                                  OOM_PROPOSE, .proposal = p,
@@ -372,43 +375,62 @@ void memory_dropped(struct replica *r, const struct proposal *p)
     }
 }
 
-/* Keep or delete the ids of due jobs. Returns whether the entry has taken such
- * a job from its schedule, or has pushed it. */
-static bool track_due_jobs(struct replica *r, const struct proposal *p)
+/* ---- the ids of jobs ---- */
+
+static void forget_jobs(struct memory *m)
+{
+    job_ids_clear(&m->due_jobs);
+    job_ids_clear(&m->taken_jobs);
+    m->jobs_end_ms = 0;
+}
+
+/* Keep or delete the ids of the jobs that an entry has taken or pushed. Returns
+ * whether it has taken a due job from its schedule, or has pushed one. */
+static bool track_jobs(struct replica *r, uint64_t max,
+                       const struct proposal *p, struct bytes reply)
 {
     struct memory *m = &r->memory;
-    const struct oom_memory last = {.max = memory_shared_max(r),
-                                    .used = m->data_bytes,
-                                    .keys = &r->options.worker_keys};
+    const struct oom_memory last = {
+        .max = max, .used = m->data_bytes, .keys = &r->options.worker_keys};
+    bool is_due;
 
-    if (m->due_jobs.buckets != NULL && replica_now(r) >= m->due_jobs_end_ms) {
-        due_jobs_clear(&m->due_jobs);
+    if (m->jobs_end_ms != 0 && replica_now(r) >= m->jobs_end_ms) {
+        forget_jobs(m);
     }
     if (due_jobs_remove(&m->due_jobs, p)) {
         return true;
     }
     /* Right after a snapshot was installed, the size of the data is unknown. */
-    if (p->kind != PROPOSAL_EFFECTS ||
-        (m->data_bytes > 0 && oom_worker_keys(&last) == NULL) ||
-        proposal_calls(p, COMMAND_DENYOOM) ||
-        (worker_actions_of(last.keys, p) & WORKER_UNSCHEDULES) == 0 ||
-        !due_jobs_add(&m->due_jobs, p->effects.reply)) {
+    if (m->data_bytes > 0 && oom_worker_keys(&last) == NULL) {
         return false;
     }
-    m->due_jobs_end_ms = replica_now(r) + DUE_JOBS_KEEP_MS;
-    return true;
+    reply = p->kind == PROPOSAL_EFFECTS ? p->effects.reply : reply;
+    is_due = p->kind == PROPOSAL_EFFECTS &&
+             !proposal_calls(p, COMMAND_DENYOOM) &&
+             (worker_actions_of(last.keys, p) & WORKER_UNSCHEDULES) != 0 &&
+             due_jobs_add(&m->due_jobs, reply);
+    if (is_due || (proposal_calls(p, OOM_WORKER_FLAGS | COMMAND_DRAINS) &&
+                   taken_jobs_add(&m->taken_jobs, reply))) {
+        m->jobs_end_ms = replica_now(r) + JOBS_KEEP_MS;
+    }
+    return is_due;
 }
 
-void memory_applied(struct replica *r, uint64_t term, const struct proposal *p)
+/* ---- events ---- */
+
+void memory_applied(struct replica *r, uint64_t term, const struct proposal *p,
+                    struct bytes reply)
 {
+    uint64_t max = memory_shared_max(r);
+
     /* The two steps of a due job cancel out, so neither counts in a reserve. */
-    if (memory_shared_max(r) > 0 && track_due_jobs(r, p)) {
+    if (max > 0 && track_jobs(r, max, p, reply)) {
         struct store_size size;
 
         machine_get_size(r->machine, &size);
         r->memory.data_bytes = data_bytes(&size);
     }
-    count_borrowed(r, p);
+    count_borrowed(r, max, p);
     if (r->memory.growth + r->memory.n_copies > 0 && term == replica_term(r)) {
         memory_dropped(r, p);
     }
@@ -421,7 +443,7 @@ void memory_store_replaced(struct replica *r)
 
 void memory_close(struct replica *r)
 {
-    due_jobs_clear(&r->memory.due_jobs);
+    forget_jobs(&r->memory);
 }
 
 void memory_reset(struct replica *r)

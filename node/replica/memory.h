@@ -29,8 +29,8 @@ struct memory {
      * struct oom_memory. */
     uint64_t borrowed_by_groups, borrowed_by_records, borrowed_by_workers;
     uint64_t borrowed_by_holders;
-    struct due_jobs due_jobs;
-    uint64_t due_jobs_end_ms; /* when their ids are deleted */
+    struct job_ids due_jobs, taken_jobs;
+    uint64_t jobs_end_ms; /* when their ids are deleted; 0: there are none */
     /* Log index of the last entry that may add data above the limit. */
     uint64_t borrower_index;
     uint64_t report_ms; /* when memory_full may be logged again */
@@ -56,10 +56,15 @@ int memory_admit(struct replica *r, const struct proposal *p, uint32_t size,
 /* Stop counting the expected growth of a proposal that leaves the queue without
  * becoming an entry. */
 void memory_dropped(struct replica *r, const struct proposal *p);
+/* Refill the reserves with memory that was freed without a command: that of
+ * expired keys, and of the elements of deleted collections. Call before an
+ * entry is applied, so that this memory is not attributed to the entry. */
+void memory_count_freed(struct replica *r);
 /* Call on every node after an entry of the given term was applied. Adds what
  * the entry has stored above the memory limit to the use of its reserve, and
  * stops counting the growth that was expected of the entry. */
-void memory_applied(struct replica *r, uint64_t term, const struct proposal *p);
+void memory_applied(struct replica *r, uint64_t term, const struct proposal *p,
+                    struct bytes reply);
 /* Call when a snapshot has replaced the store, so that the change in the size
  * of the data does not count as the use of a reserve. */
 void memory_store_replaced(struct replica *r);

@@ -61,6 +61,12 @@ class FullMemory(Case):
     def setUp(self):
         self.start(1)
 
+    def start_celery(self, app):
+        worker = multiprocessing.get_context('fork').Process(target=app.worker_main, args=[
+            '--quiet worker --pool solo --without-mingle --loglevel error'.split()])
+        worker.start()
+        self.addCleanup(worker.kill)
+
     def test_rq_finishes_its_jobs(self):
         queue = rq.Queue(connection=redis.Redis.from_url(self.url))
         jobs = [queue.enqueue('math.factorial', n) for n in range(N_JOBS)]
@@ -84,14 +90,66 @@ class FullMemory(Case):
         self.fill_memory()
         with self.assertRaisesRegex(Exception, 'maxmemory'):
             double.apply_async([0], retry=False)
-        worker = multiprocessing.get_context('fork').Process(target=app.worker_main, args=[
-            '--quiet worker --pool solo --without-mingle --loglevel error'.split()])
-        worker.start()
-        self.addCleanup(worker.kill)
+        self.start_celery(app)
         until(lambda: self.node.call('EXISTS', *keys) == N_JOBS, 'all results are stored')
         self.assertEqual([json.loads(text)['result'] for text in self.node.call('MGET', *keys)],
                          [2 * n for n in range(N_JOBS)])
         until(lambda: not self.node.call('EXISTS', 'celery', 'unacked'), 'all are acknowledged')
+
+    def test_celery_retries_and_continues_its_chains(self):
+        app = celery.Celery(broker=self.url, backend=self.url)
+
+        @app.task(name='add_one', bind=True)
+        def add_one(task, n):
+            self.flood()
+            if task.request.retries < 2:
+                raise task.retry(countdown=0)
+            return n + 1
+        keys = [f'celery-task-meta-{(add_one.s(n) | add_one.s()).delay().id}' for n in range(N_JOBS)]
+        self.fill_memory()
+        self.start_celery(app)
+
+        def results():
+            return [json.loads(text or '{}').get('result') for text in self.node.call('MGET', *keys)]
+        until(lambda: results() == [n + 2 for n in range(N_JOBS)], 'all chains have ended')
+        with self.assertRaisesRegex(Exception, 'maxmemory'):
+            for _ in range(100):
+                add_one.apply_async([0], retry=False, countdown=3600)
+
+    def test_id_of_a_taken_job_admits_few_writes(self):
+        producer = str(uuid.uuid4())
+        ids = [str(uuid.uuid4()) for _ in range(3)]
+        self.node.call('RPUSH', 'todo', *(f'{ids[n]} from {producer}' for n in (0, 1, 1, 2)))
+        self.fill_memory()
+
+        def count_admitted(*words):
+            with self.assertRaisesRegex(Refusal, 'maxmemory'):
+                for n_admitted in range(100):
+                    self.node.call(*words)
+            return n_admitted
+        script = 'EVAL', 'redis.call("rpush", KEYS[1], string.rep("x", 1000))', 1
+        for shared in 32, 0:
+            self.node.call('LPOP', 'todo')
+            self.assertEqual(count_admitted('RPUSH', 'new', producer + 'x' * 300), shared)
+        self.assertEqual(count_admitted(*script, 'other', ids[1]), 0)
+        self.assertEqual(count_admitted('SET', ids[2], 'not taken yet'), 0)
+        for _ in range(2):  # the second attempt gets new writes
+            self.assertEqual(count_admitted(*script, f'log:{ids[1]}'), 32)
+            self.node.call('LPOP', 'todo')
+        self.assertEqual(count_admitted('APPEND', ids[2], 'x' * 150_000), 2)
+
+    def test_edited_due_jobs_without_id_wait_for_their_workers(self):
+        self.node.call('ZADD', 'schedule', *(w for n in range(300) for w in (n, f'{n:x>9000}')))
+        self.fill_memory()
+        scheduler, n_pushed = self.enterContext(Connection(self.node.port)), 0
+        with self.assertRaisesRegex(Refusal, 'had no effect'):
+            for n_pushed in range(300):
+                scheduler.call('LPUSH', 'todo', scheduler.call('EVAL', TAKE, 1, 'schedule') + '!')
+        self.assertEqual(self.node.call('LLEN', 'todo'), n_pushed)
+        for _ in range(300 - n_pushed):
+            self.node.call('RPOP', 'todo', 2)
+            scheduler.call('LPUSH', 'todo', scheduler.call('EVAL', TAKE, 1, 'schedule') + '!')
+        self.assertFalse(self.node.call('EXISTS', 'schedule'))
 
     def test_home_made_worker_finishes_its_jobs(self) -> None:
         self.node.call('RPUSH', 'mail:todo', *range(N_JOBS))
@@ -207,9 +265,33 @@ class ThreeNodes(Case):
                 'other', 'x').execute()
         self.assertEqual(self.follower.call('SADD', 'queues', 'a'), 1)
         self.assertEqual(self.follower.call('LPUSH', 'queue:a', edited), 1)
-        for words in ['LPUSH', 'queue:a', edited], ['EVAL', TAKE, 1, 'schedule']:
+        self.assertEqual(self.follower.call('EVAL', TAKE, 1, 'schedule'), 'no id')
+        self.assertEqual(self.follower.call('LPUSH', 'queue:a', 'no id'), 2)
+        for pushed in edited, 'no id':
             with self.assertRaisesRegex(Refusal, 'maxmemory'):
-                self.follower.call(*words)
+                self.follower.call('LPUSH', 'queue:a', pushed)
+
+    def test_unlisted_worker_finishes_jobs_with_ids_on_other_connections(self):
+        ids = [str(uuid.uuid4()) for _ in range(5)]
+        jobs = [json.dumps({'to': 'ann', 'id': job_id}) for job_id in ids]
+        self.node.call('RPUSH', 'todo', *jobs[:3])
+        self.node.call('ZADD', 'due', 1, jobs[3])
+        self.node.call('XADD', 'events', '*', 'job', jobs[4])
+        self.node.call('XGROUP', 'CREATE', 'events', 'all', 0)
+        self.fill_memory()
+        for pop in (['BLPOP', 'todo', 0], ['LPOP', 'todo', 1], ['RPOPLPUSH', 'todo', 'doing'],
+                    ['EVAL', TAKE, 1, 'due'], 'XREADGROUP GROUP all me STREAMS events >'.split()):
+            self.follower.call(*pop)
+        self.node.kill()
+        self.url = f'redis://127.0.0.1:{self.follower.port}'
+        client = redis.Redis.from_url(self.url)
+        for job_id, job in zip(ids, jobs):
+            self.flood()
+            client.set(f'running:{job_id}', 'x' * 4000)
+            client.eval('#!lua\nredis.call("incr", "n") redis.call("set", KEYS[1], "done")', 1,
+                        f'result:{job_id}')
+            client.pipeline().rpush('done', job).set('last', 'x').execute()
+        self.assertEqual(self.follower.call('LRANGE', 'done', 0, -1), jobs)
 
     def test_all_due_jobs_of_one_script_are_admitted(self):
         shared = str(uuid.uuid4())
