@@ -9,8 +9,6 @@
 #include "util/array.h"
 #include "util/err.h"
 
-enum { PAGE_BYTES = 4096 };
-
 static const struct bytes none = {NULL, 0};
 static const char last_id_key[] = "last_id"; /* in STORE_SETTINGS */
 
@@ -419,7 +417,7 @@ static size_t reclaim_batch(struct store *s, struct store_db *map,
            id_of(slots[n]) == id_of(dropped);
          n++) {
         items[n] = slots[n];
-        work += 1 + store_item_bytes(items[n]) / PAGE_BYTES;
+        work += 1 + store_item_bytes(items[n]) / NODE_PAGE_BYTES;
         if (!is_index && !keep_for_view(s, map, dropped, items[n])) {
             work = n_max;
             break;

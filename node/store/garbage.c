@@ -16,7 +16,7 @@ void tree_discard(struct tree *t, struct tree_garbage *g)
     t->n_bytes = 0;
 }
 
-enum { TREE_RELEASE_MAX = 64 * 1024 * 1024, PAGE_BYTES = 4096 };
+enum { TREE_RELEASE_MAX = 64 * 1024 * 1024 };
 
 void tree_release(struct store_item *item, struct tree_garbage *g)
 {
@@ -62,7 +62,7 @@ static size_t garbage_free_last(struct tree_garbage *g, size_t n_max)
         size_t size = store_item_bytes(item);
         g->n_bytes -= node_borrows(n, item) ? 0 : size;
         store_item_unref(item);
-        freed += 1 + size / PAGE_BYTES;
+        freed += 1 + size / NODE_PAGE_BYTES;
     }
     if (n->n > 0) {
         return freed;

@@ -22,6 +22,9 @@ enum {
     NODE_PREFIX_BYTES = 40 /* fill the first line of a node */
 };
 
+/* Freeing this many bytes counts as much work as freeing one more item. */
+enum { NODE_PAGE_BYTES = 4096 };
+
 enum {
     NODE_MAY_HAVE_RUNS = 1, /* else each item counts as one */
     NODE_BY_NUMBER = 2,     /* as its tree */

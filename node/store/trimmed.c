@@ -5,8 +5,6 @@
 #include "node/store/node.h"
 #include "util/err.h"
 
-enum { PAGE_BYTES = 4096 };
-
 /* Give the open view the items that it needs, from this leaf and those after
  * it in their queue. */
 static int keep_for_view(struct store *s, const struct store_db *map,
@@ -96,7 +94,7 @@ static size_t reclaim_leaf(struct store *s, struct store_db *map)
         tree_release(items[i], &s->garbage);
     }
     s->trimmed_bytes -= n_bytes;
-    return n + n_bytes / PAGE_BYTES;
+    return n + n_bytes / NODE_PAGE_BYTES;
 }
 
 bool trimmed_reclaim(struct store *s, size_t n)
