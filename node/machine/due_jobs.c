@@ -1,10 +1,11 @@
 #include "node/machine/due_jobs.h"
 
+#include "node/command/category.h"
 #include "node/resp/resp.h"
 #include "util/checksum.h"
 
 enum { COPIES_MAX = 4 };       /* of one id */
-enum { NAME_BYTES_MAX = 256 }; /* of a queue, with the key of its set */
+enum { NAME_BYTES_MAX = 256 }; /* of a queue */
 
 /* Get the hashes of the ids of a job, or else that of its whole text. */
 static unsigned hash_job(struct bytes job, uint64_t out[JOB_IDS_MAX])
@@ -66,93 +67,87 @@ bool due_jobs_add(struct job_ids *jobs, struct bytes reply)
     return true;
 }
 
-/* Find an id that is kept for a job of about this size; NULL: there is none. */
-static struct job_id *find_kept(const struct job_ids *jobs, uint64_t hash,
-                                size_t job_size)
-{
-    struct job_id *id = job_ids_find(jobs, hash, NULL);
-
-    while (id != NULL && job_size > (size_t)id->number + DUE_JOBS_GROWTH_MAX) {
-        id = job_ids_find(jobs, hash, id);
-    }
-    return id;
-}
-
-/* What the commands of a request add. */
-struct additions {
-    unsigned n_commands; /* without the SADD of a queue's name */
-    bool has_name;
-    struct bytes job; /* the last argument; empty unless it is an element */
-    size_t size;      /* of all arguments */
+/* Checks what the commands of a request add. */
+struct push {
+    const struct job_ids *jobs;
+    struct job_ids *removed; /* NULL, or `jobs` to delete the ids that match */
+    bool has_other;          /* data that are no due job */
+    size_t n_jobs, n_names;
+    size_t size, size_max; /* of all arguments */
 };
 
-/* proposal_visit_cb */
-static void note_addition(void *ctx, const struct command *c, uint32_t argc,
+/* The size for which an element is kept, plus DUE_JOBS_GROWTH_MAX; 0 if it is
+ * not kept, or has grown more. */
+static size_t find_job(struct push *push, struct bytes element)
+{
+    uint64_t hashes[JOB_IDS_MAX];
+    size_t size_max = 0;
+
+    for (unsigned i = 0, n = hash_job(element, hashes); i < n; i++) {
+        struct job_id *id = job_ids_find(push->jobs, hashes[i], NULL);
+
+        while (id != NULL &&
+               element.size > (size_t)id->number + DUE_JOBS_GROWTH_MAX) {
+            id = job_ids_find(push->jobs, hashes[i], id);
+        }
+        if (id != NULL) {
+            size_max = (size_t)id->number + DUE_JOBS_GROWTH_MAX;
+        }
+        if (id != NULL && push->removed != NULL) {
+            job_ids_remove(push->removed, hashes[i], id);
+        }
+    }
+    return size_max;
+}
+
+/* proposal_visit_cb. Each job may come with one short element, because older
+ * releases of Sidekiq add the name of the queue to a set. */
+static void check_command(void *ctx, const struct command *c, uint32_t argc,
                           const struct bytes *argv)
 {
-    struct additions *a = ctx;
-    size_t size = 0;
+    struct push *push = ctx;
+    /* In other types, a score or a field precedes each element. */
+    uint32_t step =
+        (c->categories & (CATEGORY_LIST | CATEGORY_SET)) != 0 ? 1 : 2;
 
     if ((command_called_flags(c, argc, argv) &
          (COMMAND_DENYOOM | COMMAND_DRAINS)) == 0) {
         return;
     }
-    for (uint32_t i = 1; i < argc; i++) {
-        size += argv[i].size;
-    }
-    if (c->code == COMMAND_CODE_SADD && size <= NAME_BYTES_MAX &&
-        !a->has_name) {
-        a->has_name = true;
-    } else if (a->n_commands++ == 0 &&
-               (c->flags & COMMAND_ADDS_ELEMENTS) != 0) {
-        a->job = argv[argc - 1];
-        a->size = size;
-    }
-}
+    push->has_other |= (c->flags & COMMAND_ADDS_ELEMENTS) == 0;
+    for (uint32_t i = argc - 1; i >= 2 && !push->has_other; i -= step) {
+        size_t size_max = find_job(push, argv[i]);
 
-/* Get the hashes and the size of the job that a request pushes, and return the
- * number of hashes. The request must add nothing but the job, so that an id
- * admits no other data. Older releases of Sidekiq add the name of the queue in
- * the same transaction. */
-static unsigned hash_push(const struct job_ids *jobs, const struct proposal *p,
-                          uint64_t out[JOB_IDS_MAX], size_t *size)
-{
-    struct additions a = {.n_commands = 0};
-
-    if (job_ids_is_empty(jobs)) {
-        return 0;
+        push->size_max += size_max;
+        if (size_max > 0) {
+            push->n_jobs++;
+        } else {
+            push->has_other =
+                argv[i].size > NAME_BYTES_MAX || push->n_names++ > push->n_jobs;
+        }
     }
-    proposal_visit(p, note_addition, &a);
-    *size = a.size;
-    return a.n_commands == 1 && a.job.size > 0 ? hash_job(a.job, out) : 0;
+    for (uint32_t i = 1; i < argc && !push->has_other; i++) {
+        push->size += argv[i].size;
+    }
 }
 
 bool due_jobs_match(const struct job_ids *jobs, const struct proposal *p)
 {
-    uint64_t hashes[JOB_IDS_MAX];
-    size_t size = 0;
+    struct push push = {.jobs = jobs};
 
-    for (unsigned i = 0, n = hash_push(jobs, p, hashes, &size); i < n; i++) {
-        if (find_kept(jobs, hashes[i], size) != NULL) {
-            return true;
-        }
+    if (!job_ids_is_empty(jobs)) {
+        proposal_visit(p, check_command, &push);
     }
-    return false;
+    return !push.has_other && push.n_jobs > 0 && push.size <= push.size_max;
 }
 
 bool due_jobs_remove(struct job_ids *jobs, const struct proposal *p)
 {
-    uint64_t hashes[JOB_IDS_MAX];
-    bool has_found = false;
-    size_t size = 0;
+    struct push push = {.jobs = jobs, .removed = jobs};
 
-    for (unsigned i = 0, n = hash_push(jobs, p, hashes, &size); i < n; i++) {
-        struct job_id *id = find_kept(jobs, hashes[i], size);
-
-        if (id != NULL) {
-            job_ids_remove(jobs, hashes[i], id);
-            has_found = true;
-        }
+    if (!due_jobs_match(jobs, p)) {
+        return false;
     }
-    return has_found;
+    proposal_visit(p, check_command, &push);
+    return true;
 }

@@ -28,7 +28,7 @@ enum due_reply due_jobs_classify(struct bytes reply);
 /* Keep the jobs in the strings of a reply; new ones replace the oldest ones.
  * Returns false if it has no string, or if memory runs out. */
 bool due_jobs_add(struct job_ids *jobs, struct bytes reply);
-/* Whether a decoded proposal adds only a kept job to a collection. jobs may be
+/* Whether a decoded proposal adds only kept jobs to collections. jobs may be
  * NULL. Changes p->argv unless the proposal is a command. */
 bool due_jobs_match(const struct job_ids *jobs, const struct proposal *p);
 /* The same, but also delete the ids that match. */

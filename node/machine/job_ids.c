@@ -9,6 +9,7 @@
 /* The reserved ids fill at most a quarter of the table, so that practically no
  * bucket overflows. */
 enum { BUCKET_IDS = 32, BUCKET_IDS_MEAN = BUCKET_IDS / 4 };
+enum { UUID_BYTES = 36 };
 
 struct job_id_bucket {
     struct job_id ids[BUCKET_IDS]; /* the newest first, without gaps */
@@ -17,6 +18,33 @@ struct job_id_bucket {
 static bool is_id_byte(uint8_t byte)
 {
     return isxdigit(byte) || byte == '-';
+}
+
+static bool begins_uuid(const uint8_t *at, const uint8_t *end)
+{
+    return end - at >= UUID_BYTES && at[8] == '-' && at[13] == '-' &&
+           at[18] == '-' && at[23] == '-';
+}
+
+/* Add the ids in a run of hexadecimal digits and hyphens to the n hashes in
+ * out, and return their new number. The run can include the end of a word
+ * before the id, as the "b-" of "job-". So only a UUID, or the last digits
+ * before a hyphen, are hashed. */
+static unsigned scan_run(const uint8_t *at, const uint8_t *end, unsigned n,
+                         uint64_t out[JOB_IDS_MAX])
+{
+    while (end - at >= JOB_ID_MIN && n < JOB_IDS_MAX) {
+        const uint8_t *hyphen = memchr(at, '-', (size_t)(end - at));
+        const uint8_t *stop = hyphen != NULL ? hyphen : end;
+
+        if (stop - at >= JOB_ID_MIN) {
+            out[n++] = checksum(stop - JOB_ID_MIN, JOB_ID_MIN, 0);
+        } else if (stop - at >= 8 && begins_uuid(stop - 8, end)) {
+            out[n++] = checksum(stop - 8, UUID_BYTES, 0);
+        }
+        at = stop < end ? stop + 1 : end;
+    }
+    return n;
 }
 
 /* Of other text, this reads only about one byte in JOB_ID_MIN. */
@@ -34,9 +62,7 @@ unsigned job_ids_scan(struct bytes text, uint64_t out[JOB_IDS_MAX])
         while (at > start && start > 0 && is_id_byte(text.data[start - 1])) {
             start--;
         }
-        if (at - start >= JOB_ID_MIN) {
-            out[n++] = checksum(text.data + start, at - start, 0);
-        }
+        n = scan_run(text.data + start, text.data + at, n, out);
     }
     return n;
 }

@@ -2,9 +2,9 @@
  * Finds the ids in a job, and keeps the latest ones with a number for each.
  * due_jobs.h and taken_jobs.h recognize requests by these ids.
  *
- * An id is a word of at least JOB_ID_MIN hexadecimal digits and hyphens, such
- * as a UUID. The table keeps only hashes, and is not part of the replicated
- * state. Thread: the loop.
+ * An id is a UUID, or a row of at least JOB_ID_MIN hexadecimal digits. The
+ * table keeps only hashes, and is not part of the replicated state.
+ * Thread: the loop.
  */
 #ifndef NODE_MACHINE_JOB_IDS_H
 #define NODE_MACHINE_JOB_IDS_H

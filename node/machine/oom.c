@@ -119,15 +119,34 @@ bool oom_holds_job(const struct oom_memory *memory, const struct proposal *p)
     return oom_is_of_holder(memory, p) || due_jobs_match(memory->due_jobs, p);
 }
 
-/* Requests that need no job can use only half of the reserve of workers, so a
- * quarter remains for these. */
+/* proposal_visit_cb */
+static void note_push(void *ctx, const struct command *c, uint32_t argc,
+                      const struct bytes *argv)
+{
+    *(bool *)ctx |=
+        (command_called_flags(c, argc, argv) & COMMAND_DENYOOM) != 0 &&
+        (c->categories & (CATEGORY_LIST | CATEGORY_STREAM)) != 0;
+}
+
+/* A producer can use the id of a taken job too, such as that of a customer. So
+ * each sign of a producer lowers the share of the reserve that a request may
+ * use. The last quarter is for due jobs that grow. */
 bool oom_names_job(const struct oom_memory *memory, const struct proposal *p)
 {
-    return oom_exceeds(memory, 0) &&
-           memory->borrowed_by_workers <= oom_reserve_bytes(memory) / 4 * 3 &&
-           !proposal_calls(p,
-                           COMMAND_COPIES | COMMAND_BUILDS | COMMAND_DRAINS) &&
-           taken_jobs_match(memory->taken_jobs, p);
+    enum taken_match match;
+    unsigned n_quarters = 3;
+    bool pushes = false;
+
+    if (!oom_exceeds(memory, 0) ||
+        proposal_calls(p, COMMAND_COPIES | COMMAND_BUILDS | COMMAND_DRAINS)) {
+        return false;
+    }
+    match = taken_jobs_match(memory->taken_jobs, p);
+    proposal_visit(p, note_push, &pushes);
+    n_quarters -= (unsigned)pushes + (match == TAKEN_LATER);
+    return match != TAKEN_NONE &&
+           memory->borrowed_by_ids <=
+               oom_reserve_bytes(memory) / 4 * n_quarters;
 }
 
 /* ---- other workers ---- */
@@ -204,8 +223,8 @@ static bool admits_possible_record(const struct oom_memory *memory,
 
 /* Above the limit, a transaction may add data only if it also has a command
  * that removes an element. That command may find nothing to remove, so such
- * transactions get only half of the reserve of workers. A script gets all of
- * it, because its trial shows whether it does remove an element. */
+ * transactions get only half of the reserve of workers. The other half is for
+ * scripts, whose trial shows whether they do remove an element. */
 static bool refuses_additions(const struct oom_memory *memory,
                               const struct proposal *p)
 {
@@ -287,17 +306,18 @@ static bool refuses_end(const struct oom_memory *memory,
 
 /* Whether to undo and refuse a script that only removes jobs from a schedule.
  * Its client pushes the jobs to a queue next, and loses them if that push gets
- * -OOM. That cannot happen to jobs with ids. The push of another job needs the
- * reserve of holders if the client has edited the job. The script is refused
- * already a little below the limit, because other clients can add data before
- * the push arrives. */
+ * -OOM. That cannot happen to jobs with ids, so their growth is bounded here.
+ * The push of another job needs the reserve of holders if the client has edited
+ * the job. The script is refused already a little below the limit, because
+ * other clients can add data before the push arrives. */
 static bool refuses_unscheduling(const struct oom_memory *memory,
                                  const struct oom_demand *d)
 {
-    bool can_push =
-        d->due_reply == DUE_REPLY_IDS ||
-        (d->due_reply == DUE_REPLY_TEXTS &&
-         memory->borrowed_by_holders <= oom_reserve_bytes(memory) / 2);
+    uint64_t reserve = oom_reserve_bytes(memory);
+    bool can_push = memory->borrowed_by_ids <= reserve &&
+                    (d->due_reply == DUE_REPLY_IDS ||
+                     (d->due_reply == DUE_REPLY_TEXTS &&
+                      memory->borrowed_by_holders <= reserve / 2));
 
     return d->has_script && (d->flags & GROWS) == 0 &&
            (d->actions & WORKER_UNSCHEDULES) != 0 && oom_is_near(memory) &&

@@ -3,10 +3,11 @@
  * reaches the log, so all nodes apply the same entries.
  *
  * Above the memory limit, requests that drain a queue may still add data, from
- * four reserves: for the consumer groups of streams, for records, for holders,
- * and for other requests of workers. A record is the write with which a worker
- * notes the job that it has taken (workers.h). A holder is a connection that
- * has just popped a job (node/session/holder.h). README.md lists the rules.
+ * five reserves: for the consumer groups of streams, for records, for holders,
+ * for ids, and for other requests of workers. A record is the write with which
+ * a worker notes the job that it has taken (workers.h). A holder is a
+ * connection that has just popped a job (node/session/holder.h). Ids identify
+ * taken and due jobs (job_ids.h). README.md lists the rules.
  *
  * The functions have no state.
  */
@@ -28,11 +29,12 @@ struct oom_memory {
     uint64_t max; /* the lowest memory limit of all voters; 0: no limit */
     /* Bytes of the data (not counting tokens) and of the unapplied entries. */
     uint64_t used;
-    /* The use of the four reserves above the memory limit: the bytes that
+    /* The use of the five reserves above the memory limit: the bytes that
      * their requests have added, minus the bytes that were freed since. */
     uint64_t borrowed_by_groups;  /* by requests with COMMAND_DRAINS */
     uint64_t borrowed_by_records; /* by requests with WORKER_RECORDS */
     uint64_t borrowed_by_holders; /* see oom_is_of_holder */
+    uint64_t borrowed_by_ids;     /* see oom_names_job; and by due jobs */
     uint64_t borrowed_by_workers; /* by other workers; see oom_is_of_worker */
     /* The store has held a list at some time, so workers may be in use. */
     bool has_queues;
@@ -95,11 +97,11 @@ const struct worker_keys *oom_worker_keys(const struct oom_memory *memory);
 bool oom_is_of_holder(const struct oom_memory *memory,
                       const struct proposal *p);
 
-/* Whether a request is that of a holder, or pushes a due job. A due job uses no
- * reserve, because its removal from the schedule has freed as much memory. */
+/* Whether a request is that of a holder, or pushes a due job. A due job needs
+ * no reserve, because its removal from the schedule has freed memory for it. */
 bool oom_holds_job(const struct oom_memory *memory, const struct proposal *p);
 
-/* Whether a request may use the reserve of workers above the memory limit,
+/* Whether a request may use the reserve of ids above the memory limit,
  * because it names a taken job (taken_jobs.h). */
 bool oom_names_job(const struct oom_memory *memory, const struct proposal *p);
 

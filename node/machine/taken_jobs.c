@@ -1,5 +1,6 @@
 #include "node/machine/taken_jobs.h"
 
+#include "node/machine/workers.h"
 #include "node/resp/resp.h"
 
 /* Only the start of a large reply or request is searched, to bound the time. */
@@ -22,43 +23,76 @@ static unsigned scan_next(struct scan *s, struct bytes text,
     return n;
 }
 
-/* Many jobs can share an id, such as that of their producer. It must not get
- * new writes with each job, or that producer would never get -OOM. So a known
- * id gets new writes only if the whole job is known, as at a second attempt. */
-static void add_job(struct job_ids *jobs, const uint64_t *hashes, unsigned n)
-{
-    bool is_known = true;
+/* ---- taking ---- */
 
-    for (unsigned i = 0; i < n && is_known; i++) {
-        is_known = job_ids_find(jobs, hashes[i], NULL) != NULL;
-    }
-    for (unsigned i = 0; i < n; i++) {
-        struct job_id *id = job_ids_find(jobs, hashes[i], NULL);
-        uint32_t n_writes =
-            id == NULL || is_known ? TAKEN_JOB_WRITES : id->number;
+struct taking {
+    struct job_ids *jobs;
+    struct scan scan;
+    bool has_new_id;
+    uint32_t n_writes_min; /* for an id that is already kept */
+};
 
-        if (id != NULL) {
-            job_ids_remove(jobs, hashes[i], id);
-        }
-        job_ids_add(jobs, hashes[i], n_writes);
-    }
-}
-
-bool taken_jobs_add(struct job_ids *jobs, struct bytes reply)
+static void add_job(struct taking *t, struct bytes job)
 {
     uint64_t hashes[JOB_IDS_MAX];
-    struct scan s = {0, 0};
+    unsigned n = scan_next(&t->scan, job, hashes);
 
-    for (struct bytes job; resp_next_string(&reply, &job);) {
-        unsigned n = scan_next(&s, job, hashes);
-
-        if (n > 0 && !job_ids_reserve(jobs, SCAN_IDS_MAX)) {
-            return false;
-        }
-        add_job(jobs, hashes, n);
+    if (n == 0 || !job_ids_reserve(t->jobs, SCAN_IDS_MAX)) {
+        return;
     }
-    return s.n_ids > 0;
+    for (unsigned i = 0; i < n; i++) {
+        struct job_id *id = job_ids_find(t->jobs, hashes[i], NULL);
+        uint32_t n_writes = TAKEN_JOB_WRITES;
+
+        if (id != NULL) {
+            n_writes =
+                id->number > t->n_writes_min ? id->number : t->n_writes_min;
+            job_ids_remove(t->jobs, hashes[i], id);
+        }
+        t->has_new_id |= id == NULL;
+        job_ids_add(t->jobs, hashes[i], n_writes);
+    }
 }
+
+/* proposal_visit_cb. A worker can read a job, and then claim it with ZREM. */
+static void add_claimed(void *ctx, const struct command *c, uint32_t argc,
+                        const struct bytes *argv)
+{
+    for (uint32_t i = 2; c->code == COMMAND_CODE_ZREM && i < argc; i++) {
+        add_job(ctx, argv[i]);
+    }
+}
+
+static void add_jobs(struct taking *t, const struct proposal *p,
+                     struct bytes reply)
+{
+    for (struct bytes job; resp_next_string(&reply, &job);) {
+        add_job(t, job);
+    }
+    proposal_visit(p, add_claimed, t);
+}
+
+/* Many jobs can share an id, such as that of their producer. It must not get
+ * new writes with each job, or that producer would never get -OOM. So kept ids
+ * get new writes only if no id is new, as at a second attempt. */
+bool taken_jobs_add(struct job_ids *jobs, const struct proposal *p,
+                    struct bytes reply)
+{
+    struct taking t = {.jobs = jobs};
+
+    if (!worker_removes(p) &&
+        !proposal_calls(p, COMMAND_MOVES | COMMAND_DRAINS)) {
+        return false;
+    }
+    add_jobs(&t, p, reply);
+    if (t.scan.n_ids > 0 && !t.has_new_id) {
+        t = (struct taking){jobs, .n_writes_min = TAKEN_JOB_FIRST_WRITES};
+        add_jobs(&t, p, reply);
+    }
+    return t.scan.n_ids > 0 && !job_ids_is_empty(jobs);
+}
+
+/* ---- writes ---- */
 
 struct search {
     const struct job_ids *jobs;
@@ -112,9 +146,17 @@ static struct search search(const struct job_ids *jobs,
     return s;
 }
 
-bool taken_jobs_match(const struct job_ids *jobs, const struct proposal *p)
+enum taken_match taken_jobs_match(const struct job_ids *jobs,
+                                  const struct proposal *p)
 {
-    return search(jobs, p).n_found > 0;
+    struct search s = search(jobs, p);
+
+    for (unsigned i = 0; i < s.n_found; i++) {
+        if (s.found[i]->number > TAKEN_JOB_WRITES - TAKEN_JOB_FIRST_WRITES) {
+            return TAKEN_FIRST;
+        }
+    }
+    return s.n_found > 0 ? TAKEN_LATER : TAKEN_NONE;
 }
 
 bool taken_jobs_are_named(const struct job_ids *jobs, uint32_t argc,

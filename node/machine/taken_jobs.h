@@ -15,13 +15,24 @@
 #include "node/command/proposal.h"
 #include "node/machine/job_ids.h"
 
-enum { TAKEN_JOB_WRITES = 32 };
+/* The first writes are likely those of the worker. The others may come from a
+ * job that starts many jobs, or from a producer whose id is in each job. */
+enum { TAKEN_JOB_WRITES = 1024, TAKEN_JOB_FIRST_WRITES = 32 };
 
-/* Keep the ids in the strings of a reply. Returns false if it has none, or if
- * memory runs out. */
-bool taken_jobs_add(struct job_ids *jobs, struct bytes reply);
-/* Whether an argument has a kept id with a write left. jobs may be NULL. */
-bool taken_jobs_match(const struct job_ids *jobs, const struct proposal *p);
+enum taken_match {
+    TAKEN_NONE,  /* no argument has a kept id with a write left */
+    TAKEN_LATER, /* one has, but not one of its first writes */
+    TAKEN_FIRST
+};
+
+/* Keep the ids of the jobs that an applied entry has taken: those in its reply,
+ * and in the arguments of ZREM. Returns false if there is none, or if memory
+ * runs out. */
+bool taken_jobs_add(struct job_ids *jobs, const struct proposal *p,
+                    struct bytes reply);
+/* jobs may be NULL. */
+enum taken_match taken_jobs_match(const struct job_ids *jobs,
+                                  const struct proposal *p);
 /* Whether taken_jobs_spend would return true for this command. */
 bool taken_jobs_are_named(const struct job_ids *jobs, uint32_t argc,
                           const struct bytes *argv);

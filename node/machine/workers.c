@@ -113,3 +113,22 @@ unsigned worker_actions_of(const struct worker_keys *keys,
     }
     return s.actions;
 }
+
+/* proposal_visit_cb. LTRIM and DEL remove the jobs that LRANGE has read. */
+static void note_removal(void *ctx, const struct command *c, uint32_t argc,
+                         const struct bytes *argv)
+{
+    (void)argc;
+    (void)argv;
+    *(bool *)ctx |= (c->flags & COMMAND_TAKES) != 0 ||
+                    c->code == COMMAND_CODE_LTRIM ||
+                    c->code == COMMAND_CODE_DEL;
+}
+
+bool worker_removes(const struct proposal *p)
+{
+    bool removes = false;
+
+    proposal_visit(p, note_removal, &removes);
+    return removes;
+}

@@ -54,5 +54,7 @@ unsigned worker_actions(const struct worker_keys *keys, const struct command *c,
  * scripts will call. Changes p->argv unless the proposal is a command. */
 unsigned worker_actions_of(const struct worker_keys *keys,
                            const struct proposal *p);
+/* Whether a decoded proposal has a command that removes elements or a key. */
+bool worker_removes(const struct proposal *p);
 
 #endif

@@ -133,6 +133,7 @@ struct oom_memory replica_memory(const struct replica *r)
         .borrowed_by_groups = r->memory.borrowed_by_groups,
         .borrowed_by_records = r->memory.borrowed_by_records,
         .borrowed_by_holders = r->memory.borrowed_by_holders,
+        .borrowed_by_ids = r->memory.borrowed_by_ids,
         .borrowed_by_workers = r->memory.borrowed_by_workers,
         .has_queues = size.counts.has_held_list,
         .keys = &r->options.worker_keys,
@@ -191,6 +192,11 @@ static bool must_wait(const struct replica *r, const struct oom_memory *memory,
            oom_exceeds(memory, unapplied_growth(r));
 }
 
+/* ---- reserves ---- */
+
+/* What an entry has done with jobs whose ids are kept. */
+enum job_step { JOB_NONE, JOB_TAKEN, JOB_DUE };
+
 /* Subtract freed bytes from the use of a reserve. Returns the bytes left over.
  */
 static uint64_t pay_back(uint64_t *borrowed, uint64_t freed)
@@ -216,23 +222,43 @@ static uint64_t *reserve_of(struct replica *r, const struct proposal *p)
     if (proposal_calls(p, COMMAND_DRAINS)) {
         return &r->memory.borrowed_by_groups;
     }
-    return taken_jobs_spend(&r->memory.taken_jobs, p) ||
-                   oom_is_of_worker(&memory, p)
-               ? &r->memory.borrowed_by_workers
-               : NULL;
+    if (taken_jobs_spend(&r->memory.taken_jobs, p) &&
+        (memory.borrowed_by_ids <= oom_reserve_bytes(&memory) / 4 * 3 ||
+         !oom_is_of_worker(&memory, p))) {
+        return &r->memory.borrowed_by_ids;
+    }
+    return oom_is_of_worker(&memory, p) ? &r->memory.borrowed_by_workers : NULL;
+}
+
+/* Freed bytes first refill the reserves in which workers record their jobs, so
+ * that no other application gets the memory of a finished job. But a taken job
+ * may have been pushed with the reserve of ids, as the next step of a chain,
+ * and the memory of a due job is kept for its push. */
+static void refill(struct memory *m, uint64_t freed, enum job_step step)
+{
+    if (step == JOB_DUE) {
+        m->due_bytes += freed;
+        return;
+    }
+    if (step == JOB_TAKEN) {
+        freed = pay_back(&m->borrowed_by_ids, freed);
+    }
+    freed = pay_back(&m->borrowed_by_records, freed);
+    freed = pay_back(&m->borrowed_by_ids, freed);
+    freed = pay_back(&m->borrowed_by_holders, freed);
+    freed = pay_back(&m->borrowed_by_groups, freed);
+    (void)pay_back(&m->borrowed_by_workers, freed);
 }
 
 /* Update the use of the reserves after the size of the data has changed. Growth
  * above the limit counts against the reserve of the entry `applied`, which is
- * NULL between entries. Freed bytes first refill the reserves in which workers
- * record their jobs, so that no other application gets the memory of a finished
- * job. Followers count too, so that a new leader does not begin with unused
- * reserves. */
+ * NULL between entries. Followers count too, so that a new leader does not
+ * begin with unused reserves. */
 static void count_borrowed(struct replica *r, uint64_t max,
-                           const struct proposal *applied)
+                           const struct proposal *applied, enum job_step step)
 {
     struct memory *m = &r->memory;
-    uint64_t before = m->data_bytes, now, *reserve;
+    uint64_t before = m->data_bytes, now, added, *reserve;
     struct store_size size;
 
     machine_get_size(r->machine, &size);
@@ -240,19 +266,18 @@ static void count_borrowed(struct replica *r, uint64_t max,
     if (now <= max || before == 0) {
         m->borrowed_by_groups = m->borrowed_by_records = 0;
         m->borrowed_by_holders = m->borrowed_by_workers = 0;
+        m->borrowed_by_ids = m->due_bytes = 0;
         return;
     }
-    if (now < before) {
-        uint64_t freed = pay_back(&m->borrowed_by_records, before - now);
-
-        freed = pay_back(&m->borrowed_by_holders, freed);
-        freed = pay_back(&m->borrowed_by_groups, freed);
-        (void)pay_back(&m->borrowed_by_workers, freed);
+    if (now <= before) {
+        refill(m, before - now, step);
         return;
     }
-    reserve = applied != NULL && now > before ? reserve_of(r, applied) : NULL;
-    if (reserve != NULL) {
-        *reserve += now - (before > max ? before : max);
+    added = now - (before > max ? before : max);
+    if (step == JOB_DUE) {
+        m->borrowed_by_ids += pay_back(&m->due_bytes, added);
+    } else if (applied != NULL && (reserve = reserve_of(r, applied)) != NULL) {
+        *reserve += added;
     }
 }
 
@@ -261,9 +286,10 @@ void memory_count_freed(struct replica *r)
     const struct memory *m = &r->memory;
 
     if ((m->borrowed_by_groups | m->borrowed_by_records |
-         m->borrowed_by_holders | m->borrowed_by_workers) != 0 &&
+         m->borrowed_by_holders | m->borrowed_by_ids |
+         m->borrowed_by_workers) != 0 &&
         machine_is_committed(r->machine)) {
-        count_borrowed(r, memory_shared_max(r), NULL);
+        count_borrowed(r, memory_shared_max(r), NULL, JOB_NONE);
     }
 }
 
@@ -384,36 +410,37 @@ static void forget_jobs(struct memory *m)
     m->jobs_end_ms = 0;
 }
 
-/* Keep or delete the ids of the jobs that an entry has taken or pushed. Returns
- * whether it has taken a due job from its schedule, or has pushed one. */
-static bool track_jobs(struct replica *r, uint64_t max,
-                       const struct proposal *p, struct bytes reply)
+/* Keep or delete the ids of the jobs that an entry has taken or pushed. */
+static enum job_step track_jobs(struct replica *r, uint64_t max,
+                                const struct proposal *p, struct bytes reply)
 {
     struct memory *m = &r->memory;
     const struct oom_memory last = {
         .max = max, .used = m->data_bytes, .keys = &r->options.worker_keys};
-    bool is_due;
+    enum job_step step;
 
     if (m->jobs_end_ms != 0 && replica_now(r) >= m->jobs_end_ms) {
         forget_jobs(m);
     }
     if (due_jobs_remove(&m->due_jobs, p)) {
-        return true;
+        return JOB_DUE;
     }
     /* Right after a snapshot was installed, the size of the data is unknown. */
     if (m->data_bytes > 0 && oom_worker_keys(&last) == NULL) {
-        return false;
+        return JOB_NONE;
     }
     reply = p->kind == PROPOSAL_EFFECTS ? p->effects.reply : reply;
-    is_due = p->kind == PROPOSAL_EFFECTS &&
-             !proposal_calls(p, COMMAND_DENYOOM) &&
-             (worker_actions_of(last.keys, p) & WORKER_UNSCHEDULES) != 0 &&
-             due_jobs_add(&m->due_jobs, reply);
-    if (is_due || (proposal_calls(p, OOM_WORKER_FLAGS | COMMAND_DRAINS) &&
-                   taken_jobs_add(&m->taken_jobs, reply))) {
-        m->jobs_end_ms = replica_now(r) + JOBS_KEEP_MS;
+    if (p->kind == PROPOSAL_EFFECTS && !proposal_calls(p, COMMAND_DENYOOM) &&
+        (worker_actions_of(last.keys, p) & WORKER_UNSCHEDULES) != 0 &&
+        due_jobs_add(&m->due_jobs, reply)) {
+        step = JOB_DUE;
+    } else if (taken_jobs_add(&m->taken_jobs, p, reply)) {
+        step = JOB_TAKEN;
+    } else {
+        return JOB_NONE;
     }
-    return is_due;
+    m->jobs_end_ms = replica_now(r) + JOBS_KEEP_MS;
+    return step;
 }
 
 /* ---- events ---- */
@@ -423,14 +450,8 @@ void memory_applied(struct replica *r, uint64_t term, const struct proposal *p,
 {
     uint64_t max = memory_shared_max(r);
 
-    /* The two steps of a due job cancel out, so neither counts in a reserve. */
-    if (max > 0 && track_jobs(r, max, p, reply)) {
-        struct store_size size;
-
-        machine_get_size(r->machine, &size);
-        r->memory.data_bytes = data_bytes(&size);
-    }
-    count_borrowed(r, max, p);
+    count_borrowed(r, max, p,
+                   max > 0 ? track_jobs(r, max, p, reply) : JOB_NONE);
     if (r->memory.growth + r->memory.n_copies > 0 && term == replica_term(r)) {
         memory_dropped(r, p);
     }

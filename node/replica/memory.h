@@ -28,7 +28,10 @@ struct memory {
     /* The bytes that are in use of each reserve above the memory limit; see
      * struct oom_memory. */
     uint64_t borrowed_by_groups, borrowed_by_records, borrowed_by_workers;
-    uint64_t borrowed_by_holders;
+    uint64_t borrowed_by_holders, borrowed_by_ids;
+    /* The bytes that due jobs have freed above the limit, and that their pushes
+     * have not used yet. */
+    uint64_t due_bytes;
     struct job_ids due_jobs, taken_jobs;
     uint64_t jobs_end_ms; /* when their ids are deleted; 0: there are none */
     /* Log index of the last entry that may add data above the limit. */

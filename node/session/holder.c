@@ -1,5 +1,6 @@
 #include "node/session/holder.h"
 
+#include "node/machine/workers.h"
 #include "node/resp/resp.h"
 #include "node/session/core.h"
 
@@ -25,28 +26,13 @@ bool holder_needs_entry(const struct request *r, struct bytes reply)
     return oom_worker_keys(&memory) != NULL;
 }
 
-/* proposal_visit_cb. LTRIM and DEL remove the jobs that LRANGE has read. */
-static void note_removal(void *ctx, const struct command *c, uint32_t argc,
-                         const struct bytes *argv)
-{
-    (void)argc;
-    (void)argv;
-    *(bool *)ctx |= (c->flags & COMMAND_TAKES) != 0 ||
-                    c->code == COMMAND_CODE_LTRIM ||
-                    c->code == COMMAND_CODE_DEL;
-}
-
 /* A request that also adds data has moved its job to another key, or is no pop
  * at all, like that of a rate limiter. */
 void holder_applied(struct request *r, const struct proposal *p,
                     struct bytes reply)
 {
-    bool removes = false;
-
-    if (p->kind != PROPOSAL_COMMAND && has_string(reply)) {
-        proposal_visit(p, note_removal, &removes);
-    }
-    if (removes && !proposal_calls(p, COMMAND_DENYOOM)) {
+    if (p->kind != PROPOSAL_COMMAND && has_string(reply) && worker_removes(p) &&
+        !proposal_calls(p, COMMAND_DENYOOM)) {
         request_set_popped(r);
     }
 }

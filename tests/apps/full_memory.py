@@ -105,38 +105,81 @@ class FullMemory(Case):
             if task.request.retries < 2:
                 raise task.retry(countdown=0)
             return n + 1
-        keys = [f'celery-task-meta-{(add_one.s(n) | add_one.s()).delay().id}' for n in range(N_JOBS)]
+        chains = [(add_one.s(n) | add_one.s()).delay() for n in range(N_JOBS)]
+        keys = [f'celery-task-meta-{chain.id}' for chain in chains]
         self.fill_memory()
         self.start_celery(app)
 
         def results():
-            return [json.loads(text or '{}').get('result') for text in self.node.call('MGET', *keys)]
+            texts = self.node.call('MGET', *keys)
+            return [json.loads(text or '{}').get('result') for text in texts]
         until(lambda: results() == [n + 2 for n in range(N_JOBS)], 'all chains have ended')
         with self.assertRaisesRegex(Exception, 'maxmemory'):
-            for _ in range(100):
+            for _ in range(2000):
                 add_one.apply_async([0], retry=False, countdown=3600)
 
-    def test_id_of_a_taken_job_admits_few_writes(self):
-        producer = str(uuid.uuid4())
-        ids = [str(uuid.uuid4()) for _ in range(3)]
-        self.node.call('RPUSH', 'todo', *(f'{ids[n]} from {producer}' for n in (0, 1, 1, 2)))
-        self.fill_memory()
+    def count_admitted(self, *words):
+        with self.assertRaisesRegex(Refusal, 'maxmemory'):
+            for n_admitted in range(2000):
+                self.node.call(*words)
+        return n_admitted
 
-        def count_admitted(*words):
-            with self.assertRaisesRegex(Refusal, 'maxmemory'):
-                for n_admitted in range(100):
-                    self.node.call(*words)
-            return n_admitted
-        script = 'EVAL', 'redis.call("rpush", KEYS[1], string.rep("x", 1000))', 1
-        for shared in 32, 0:
+    def test_id_of_a_taken_job_admits_few_writes(self):
+        shared, first, second = (str(uuid.uuid4()) for _ in range(3))
+        self.node.call('RPUSH', 'todo', *(f'{own} of {shared}' for own in (first, second) * 2))
+        self.fill_memory()
+        script = 'EVAL', 'redis.call("sadd", KEYS[1], redis.call("scard", KEYS[1]) .. ARGV[1])', 1
+        self.node.call('LPOP', 'todo')
+        self.assertEqual(self.count_admitted('SET', second, 'not taken yet'), 0)
+        self.assertEqual(self.count_admitted(*script, 'no id', 'x' * 100, first), 0)
+        for n_admitted in 1024, 0, 32:  # only the third pop returns no new id
+            self.assertEqual(self.count_admitted(*script, shared, 'x' * 300), n_admitted)
             self.node.call('LPOP', 'todo')
-            self.assertEqual(count_admitted('RPUSH', 'new', producer + 'x' * 300), shared)
-        self.assertEqual(count_admitted(*script, 'other', ids[1]), 0)
-        self.assertEqual(count_admitted('SET', ids[2], 'not taken yet'), 0)
-        for _ in range(2):  # the second attempt gets new writes
-            self.assertEqual(count_admitted(*script, f'log:{ids[1]}'), 32)
-            self.node.call('LPOP', 'todo')
-        self.assertEqual(count_admitted('APPEND', ids[2], 'x' * 150_000), 2)
+
+    def test_producer_with_the_id_of_a_job_leaves_room_for_its_result(self):
+        job_id = str(uuid.uuid4())
+        self.node.call('RPUSH', 'todo', job_id)
+        self.fill_memory()
+        self.node.call('LPOP', 'todo')
+        self.assertEqual(self.count_admitted('RPUSH', 'todo', job_id + 'x' * 100_000), 6)
+        self.assertEqual(self.count_admitted('RPUSH', 'todo', job_id), 0)
+        for key in f'job-{job_id}', f'{job_id}-data', f'job{job_id}':
+            self.node.call('SET', key, 'done')
+        self.assertLess(self.count_admitted('APPEND', job_id, 'x' * 100_000), 4)
+
+    def test_chain_continues_while_results_use_the_freed_memory(self):
+        def job():
+            return f'{uuid.uuid4()} {"x" * 100_000}'
+        self.node.call('RPUSH', 'todo', job())
+        self.fill_memory()
+        for _ in range(50):
+            taken = self.node.call('BRPOP', 'todo', 0)[1]
+            self.node.call('SET', f'celery-task-meta-{taken[:36]}', 'x' * 15_000)
+            self.node.call('LPUSH', 'todo', f'{job()} after {taken[:36]}')
+        self.assertEqual(self.node.call('LLEN', 'todo'), 1)
+
+    def test_growth_of_due_jobs_is_bounded(self):
+        self.node.call('ZADD', 'schedule', *(w for _ in range(1000) for w in (1, uuid.uuid4().hex)))
+        self.fill_memory()
+        with self.assertRaisesRegex(Refusal, 'had no effect'):
+            for _ in range(1000):
+                job = self.node.call('EVAL', TAKE, 1, 'schedule')
+                self.node.call('LPUSH', 'todo', job + 'x' * 4000)
+        self.assertLess(self.node.call('LLEN', 'todo'), 300)
+        self.assertEqual(self.node.call('LLEN', 'todo') + self.node.call('ZCARD', 'schedule'), 1000)
+        self.node.call('RPOP', 'todo', 2)
+        self.assertTrue(self.node.call('EVAL', TAKE, 1, 'schedule'))
+
+    def test_due_jobs_are_admitted_in_a_batch(self):
+        self.node.call('ZADD', 'schedule', *(w for n in range(6) for w in (n, f'job {n}')))
+        self.fill_memory()
+        jobs = [self.node.call('EVAL', TAKE, 1, 'schedule') for _ in range(6)]
+        self.assertEqual(self.count_admitted('RPUSH', 'todo', *jobs[:3]), 1)
+        pushes = redis.Redis.from_url(self.url).pipeline()
+        for job in jobs[3:]:
+            pushes.sadd('names', 'todo').rpush('todo', job)
+        pushes.execute()
+        self.assertEqual(self.node.call('LRANGE', 'todo', 0, -1), jobs)
 
     def test_edited_due_jobs_without_id_wait_for_their_workers(self):
         self.node.call('ZADD', 'schedule', *(w for n in range(300) for w in (n, f'{n:x>9000}')))
@@ -257,7 +300,7 @@ class ThreeNodes(Case):
         self.fill_memory()
         self.assertEqual(self.node.call('EVAL', TAKE, 1, 'schedule'), job)
         self.node.kill()
-        for other in job.replace('"jid": "', '"jid": "0'), job + 'x' * 5000:
+        for other in job.replace('", "args', '0", "args'), job + 'x' * 5000:
             with self.assertRaisesRegex(Refusal, 'maxmemory'):
                 self.follower.call('LPUSH', 'queue:a', other)
         with self.assertRaisesRegex(redis.ResponseError, 'maxmemory'):
@@ -272,16 +315,19 @@ class ThreeNodes(Case):
                 self.follower.call('LPUSH', 'queue:a', pushed)
 
     def test_unlisted_worker_finishes_jobs_with_ids_on_other_connections(self):
-        ids = [str(uuid.uuid4()) for _ in range(5)]
+        ids = [str(uuid.uuid4()) for _ in range(7)]
         jobs = [json.dumps({'to': 'ann', 'id': job_id}) for job_id in ids]
-        self.node.call('RPUSH', 'todo', *jobs[:3])
-        self.node.call('ZADD', 'due', 1, jobs[3])
+        self.node.call('RPUSH', 'todo', *jobs[:3], jobs[5])
+        self.node.call('ZADD', 'due', 1, jobs[3], 2, jobs[6])
         self.node.call('XADD', 'events', '*', 'job', jobs[4])
         self.node.call('XGROUP', 'CREATE', 'events', 'all', 0)
         self.fill_memory()
         for pop in (['BLPOP', 'todo', 0], ['LPOP', 'todo', 1], ['RPOPLPUSH', 'todo', 'doing'],
                     ['EVAL', TAKE, 1, 'due'], 'XREADGROUP GROUP all me STREAMS events >'.split()):
             self.follower.call(*pop)
+        self.follower.call('ZREM', 'due', jobs[6])
+        redis.Redis(port=self.follower.port).pipeline().lrange('todo', 0, 0).ltrim(
+            'todo', 1, -1).execute()
         self.node.kill()
         self.url = f'redis://127.0.0.1:{self.follower.port}'
         client = redis.Redis.from_url(self.url)
