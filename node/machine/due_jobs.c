@@ -6,16 +6,15 @@
 
 enum { COPIES_MAX = 4 };       /* of one id */
 enum { NAME_BYTES_MAX = 256 }; /* of a queue */
+enum { HASHES_MAX = JOB_IDS_MAX + 1 };
 
-/* Get the hashes of the ids of a job, or else that of its whole text. */
-static unsigned hash_job(struct bytes job, uint64_t out[JOB_IDS_MAX])
+/* Get the hashes of the ids of a job, and that of its whole text. */
+static unsigned hash_job(struct bytes job, uint64_t out[HASHES_MAX])
 {
     unsigned n = job_ids_scan(job, out);
 
-    if (n == 0) {
-        out[n++] = checksum(job.data, job.size, 0);
-    }
-    return n;
+    out[n] = checksum(job.data, job.size, 1);
+    return n + 1;
 }
 
 enum due_reply due_jobs_classify(struct bytes reply)
@@ -50,7 +49,7 @@ static void add_id(struct job_ids *jobs, uint64_t hash, size_t job_size)
 
 bool due_jobs_add(struct job_ids *jobs, struct bytes reply)
 {
-    uint64_t hashes[JOB_IDS_MAX];
+    uint64_t hashes[HASHES_MAX];
     size_t n_ids = 0;
 
     for (struct bytes rest = reply, job; resp_next_string(&rest, &job);) {
@@ -80,7 +79,7 @@ struct push {
  * not kept, or has grown more. */
 static size_t find_job(struct push *push, struct bytes element)
 {
-    uint64_t hashes[JOB_IDS_MAX];
+    uint64_t hashes[HASHES_MAX];
     size_t size_max = 0;
 
     for (unsigned i = 0, n = hash_job(element, hashes); i < n; i++) {

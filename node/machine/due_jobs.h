@@ -5,7 +5,7 @@
  * which must not get -OOM. The push may arrive on another connection and at
  * another leader, and the scheduler may have edited the job. So every node
  * keeps the ids that the script has returned, and admits one push for each id.
- * A job without an id is recognized by its whole text.
+ * A job without an id of its own is recognized by its whole text.
  *
  * Thread: the loop.
  */

@@ -119,34 +119,23 @@ bool oom_holds_job(const struct oom_memory *memory, const struct proposal *p)
     return oom_is_of_holder(memory, p) || due_jobs_match(memory->due_jobs, p);
 }
 
-/* proposal_visit_cb */
-static void note_push(void *ctx, const struct command *c, uint32_t argc,
-                      const struct bytes *argv)
-{
-    *(bool *)ctx |=
-        (command_called_flags(c, argc, argv) & COMMAND_DENYOOM) != 0 &&
-        (c->categories & (CATEGORY_LIST | CATEGORY_STREAM)) != 0;
-}
-
 /* A producer can use the id of a taken job too, such as that of a customer. So
  * each sign of a producer lowers the share of the reserve that a request may
  * use. The last quarter is for due jobs that grow. */
 bool oom_names_job(const struct oom_memory *memory, const struct proposal *p)
 {
     enum taken_match match;
-    unsigned n_quarters = 3;
-    bool pushes = false;
+    unsigned n_signs;
 
     if (!oom_exceeds(memory, 0) ||
         proposal_calls(p, COMMAND_COPIES | COMMAND_BUILDS | COMMAND_DRAINS)) {
         return false;
     }
     match = taken_jobs_match(memory->taken_jobs, p);
-    proposal_visit(p, note_push, &pushes);
-    n_quarters -= (unsigned)pushes + (match == TAKEN_LATER);
+    n_signs = (unsigned)worker_pushes(p) + (match == TAKEN_LATER);
     return match != TAKEN_NONE &&
            memory->borrowed_by_ids <=
-               oom_reserve_bytes(memory) / 4 * n_quarters;
+               oom_reserve_bytes(memory) / 4 * (3 - n_signs);
 }
 
 /* ---- other workers ---- */

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "node/command/category.h"
 #include "node/command/glob.h"
 #include "util/value.h"
 
@@ -131,4 +132,21 @@ bool worker_removes(const struct proposal *p)
 
     proposal_visit(p, note_removal, &removes);
     return removes;
+}
+
+/* proposal_visit_cb */
+static void note_push(void *ctx, const struct command *c, uint32_t argc,
+                      const struct bytes *argv)
+{
+    *(bool *)ctx |=
+        (command_called_flags(c, argc, argv) & COMMAND_DENYOOM) != 0 &&
+        (c->categories & (CATEGORY_LIST | CATEGORY_STREAM)) != 0;
+}
+
+bool worker_pushes(const struct proposal *p)
+{
+    bool pushes = false;
+
+    proposal_visit(p, note_push, &pushes);
+    return pushes;
 }

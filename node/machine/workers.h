@@ -56,5 +56,7 @@ unsigned worker_actions_of(const struct worker_keys *keys,
                            const struct proposal *p);
 /* Whether a decoded proposal has a command that removes elements or a key. */
 bool worker_removes(const struct proposal *p);
+/* Whether it has a command that adds to a list or stream. */
+bool worker_pushes(const struct proposal *p);
 
 #endif

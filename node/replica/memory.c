@@ -211,23 +211,30 @@ static uint64_t pay_back(uint64_t *borrowed, uint64_t freed)
  * counts the entry as a write of the taken jobs that it names. */
 static uint64_t *reserve_of(struct replica *r, const struct proposal *p)
 {
+    struct memory *m = &r->memory;
     struct oom_memory memory = replica_memory(r);
+    bool ids_have_room =
+        m->borrowed_by_ids <= oom_reserve_bytes(&memory) / 4 * 3;
 
     if ((worker_actions_of(memory.keys, p) & WORKER_RECORDS) != 0) {
-        return &r->memory.borrowed_by_records;
+        /* The next pop of a job that returns to its queue refills the reserve
+         * of ids. */
+        return ids_have_room && worker_pushes(p) &&
+                       taken_jobs_spend(&m->taken_jobs, p)
+                   ? &m->borrowed_by_ids
+                   : &m->borrowed_by_records;
     }
     if (oom_is_of_holder(&memory, p)) {
-        return &r->memory.borrowed_by_holders;
+        return &m->borrowed_by_holders;
     }
     if (proposal_calls(p, COMMAND_DRAINS)) {
-        return &r->memory.borrowed_by_groups;
+        return &m->borrowed_by_groups;
     }
-    if (taken_jobs_spend(&r->memory.taken_jobs, p) &&
-        (memory.borrowed_by_ids <= oom_reserve_bytes(&memory) / 4 * 3 ||
-         !oom_is_of_worker(&memory, p))) {
-        return &r->memory.borrowed_by_ids;
+    if (taken_jobs_spend(&m->taken_jobs, p) &&
+        (ids_have_room || !oom_is_of_worker(&memory, p))) {
+        return &m->borrowed_by_ids;
     }
-    return oom_is_of_worker(&memory, p) ? &r->memory.borrowed_by_workers : NULL;
+    return oom_is_of_worker(&memory, p) ? &m->borrowed_by_workers : NULL;
 }
 
 /* Freed bytes first refill the reserves in which workers record their jobs, so
@@ -274,9 +281,13 @@ static void count_borrowed(struct replica *r, uint64_t max,
         return;
     }
     added = now - (before > max ? before : max);
-    if (step == JOB_DUE) {
-        m->borrowed_by_ids += pay_back(&m->due_bytes, added);
-    } else if (applied != NULL && (reserve = reserve_of(r, applied)) != NULL) {
+    reserve = step == JOB_DUE   ? &m->borrowed_by_ids
+              : applied != NULL ? reserve_of(r, applied)
+                                : NULL;
+    if (reserve == &m->borrowed_by_ids) {
+        added = pay_back(&m->due_bytes, added);
+    }
+    if (reserve != NULL) {
         *reserve += added;
     }
 }
@@ -417,7 +428,8 @@ static enum job_step track_jobs(struct replica *r, uint64_t max,
     struct memory *m = &r->memory;
     const struct oom_memory last = {
         .max = max, .used = m->data_bytes, .keys = &r->options.worker_keys};
-    enum job_step step;
+    enum job_step step = JOB_NONE;
+    unsigned actions;
 
     if (m->jobs_end_ms != 0 && replica_now(r) >= m->jobs_end_ms) {
         forget_jobs(m);
@@ -430,17 +442,24 @@ static enum job_step track_jobs(struct replica *r, uint64_t max,
         return JOB_NONE;
     }
     reply = p->kind == PROPOSAL_EFFECTS ? p->effects.reply : reply;
-    if (p->kind == PROPOSAL_EFFECTS && !proposal_calls(p, COMMAND_DENYOOM) &&
-        (worker_actions_of(last.keys, p) & WORKER_UNSCHEDULES) != 0 &&
-        due_jobs_add(&m->due_jobs, reply)) {
-        step = JOB_DUE;
-    } else if (taken_jobs_add(&m->taken_jobs, p, reply)) {
+    if (taken_jobs_add(&m->taken_jobs, p, reply)) {
         step = JOB_TAKEN;
-    } else {
+    }
+    if (step == JOB_NONE && p->kind != PROPOSAL_EFFECTS) {
         return JOB_NONE;
     }
-    m->jobs_end_ms = replica_now(r) + JOBS_KEEP_MS;
-    return step;
+    actions = worker_actions_of(last.keys, p);
+    if (p->kind == PROPOSAL_EFFECTS && (actions & WORKER_UNSCHEDULES) != 0 &&
+        !proposal_calls(p, COMMAND_DENYOOM) &&
+        due_jobs_add(&m->due_jobs, reply)) {
+        step = JOB_DUE;
+    }
+    if (step != JOB_NONE) {
+        m->jobs_end_ms = replica_now(r) + JOBS_KEEP_MS;
+    }
+    /* The deletion of a record must refill the reserve of records. */
+    return step == JOB_TAKEN && (actions & WORKER_RECORDS) != 0 ? JOB_NONE
+                                                                : step;
 }
 
 /* ---- events ---- */

@@ -3,6 +3,7 @@
 job, while producers are refused, and another application takes all memory that it can get.
 
 Arguments: concordctl, concordkv."""
+import contextlib
 import json
 import multiprocessing
 import os
@@ -23,6 +24,8 @@ N_FLOODED_MAX = 10000
 PROGRAMS = Path(__file__).parent / 'programs'
 TAKE = 'local job = redis.call("zrange", KEYS[1], 0, 0)[1] redis.call("zrem", KEYS[1], job) ' \
        'return job'
+TAKE_ALL = 'local jobs = redis.call("zrange", KEYS[1], 0, -1) ' \
+           'redis.call("zremrangebyscore", KEYS[1], 0, 1) return jobs'
 os.environ['C_FORCE_ROOT'] = '1'
 
 
@@ -46,6 +49,12 @@ class Case(unittest.TestCase):
         self.node.call('SETRANGE', 'ballast', 4 << 20, 'x')
         self.limit_memory('1m')
         self.flood()
+
+    def count_admitted(self, *words):
+        with self.assertRaisesRegex(Refusal, 'maxmemory'):
+            for n_admitted in range(2000):
+                self.node.call(*words)
+        return n_admitted
 
     def flood(self):
         """Write hashes, alone and beside a removal, until both forms are refused."""
@@ -118,12 +127,6 @@ class FullMemory(Case):
             for _ in range(2000):
                 add_one.apply_async([0], retry=False, countdown=3600)
 
-    def count_admitted(self, *words):
-        with self.assertRaisesRegex(Refusal, 'maxmemory'):
-            for n_admitted in range(2000):
-                self.node.call(*words)
-        return n_admitted
-
     def test_id_of_a_taken_job_admits_few_writes(self):
         shared, first, second = (str(uuid.uuid4()) for _ in range(3))
         self.node.call('RPUSH', 'todo', *(f'{own} of {shared}' for own in (first, second) * 2))
@@ -157,6 +160,40 @@ class FullMemory(Case):
             self.node.call('SET', f'celery-task-meta-{taken[:36]}', 'x' * 15_000)
             self.node.call('LPUSH', 'todo', f'{job()} after {taken[:36]}')
         self.assertEqual(self.node.call('LLEN', 'todo'), 1)
+
+    def test_jobs_that_multiply_and_retry_never_stop_the_pops(self):
+        def job(parent, retries=0):
+            return json.dumps({'id': str(uuid.uuid4()), 'parent': parent, 'retries': retries,
+                               'timelimit': 0, 'body': 'x' * 20_000})
+        self.node.call('RPUSH', 'todo', job(''))
+        self.fill_memory()
+        client = redis.Redis.from_url(self.url)
+        for _ in range(200):
+            text = self.node.call('BRPOP', 'todo', 1)[1]
+            tag = json.loads(text)['id']
+            client.pipeline().zadd('unacked_index', {tag: 1}).hset('unacked', tag, text).execute()
+            client.pipeline().zrem('unacked_index', tag).hdel('unacked', tag).execute()
+            with contextlib.suppress(Refusal):
+                self.node.call('LPUSH', 'todo', job(tag))
+            if json.loads(text)['retries'] == 0:
+                self.node.call('LPUSH', 'todo', job(tag, 1))
+        self.assertGreater(self.node.call('LLEN', 'todo'), 10)
+
+    def test_due_jobs_with_a_shared_id_or_pushed_by_a_script_are_admitted(self):
+        tenant = str(uuid.uuid4())
+        jobs = [f'{n} of {tenant} {"x" * 1000}' for n in range(1500)]
+        large = [f'{uuid.uuid4()} {"x" * 100_000}' for _ in range(20)]
+        self.node.call('ZADD', 'schedule', *(w for job in large for w in (1, job)))
+        self.node.call('ZADD', 'retry', *(w for job in jobs for w in (1, job)))
+        self.fill_memory()
+        for _ in large:
+            self.node.call('EVAL', 'redis.call("lpush", "todo", ARGV[1]) redis.call("incr", "n")',
+                           0, self.node.call('EVAL', TAKE, 1, 'schedule'))
+        self.node.call('EVAL', TAKE_ALL, 1, 'retry')
+        pushes = redis.Redis.from_url(self.url).pipeline(transaction=False)
+        for job in jobs:
+            pushes.lpush('todo', job)
+        self.assertEqual(pushes.execute()[-1], len(jobs + large))
 
     def test_growth_of_due_jobs_is_bounded(self):
         self.node.call('ZADD', 'schedule', *(w for _ in range(1000) for w in (1, uuid.uuid4().hex)))
@@ -296,8 +333,12 @@ class ThreeNodes(Case):
     def test_due_job_is_admitted_once_on_another_connection_and_leader(self):
         job = json.dumps({'jid': os.urandom(12).hex(), 'args': 'x' * 300_000})
         edited = job.replace('{', '{"enqueued_at": 1, ')
+        other_id = uuid.uuid4().hex
         self.node.call('ZADD', 'schedule', 1, job, 2, 'no id')
+        self.node.call('RPUSH', 'todo', other_id)
         self.fill_memory()
+        self.node.call('LPOP', 'todo')
+        self.count_admitted('APPEND', other_id, 'x' * 50_000)  # uses the reserve of ids
         self.assertEqual(self.node.call('EVAL', TAKE, 1, 'schedule'), job)
         self.node.kill()
         for other in job.replace('", "args', '0", "args'), job + 'x' * 5000:
@@ -345,9 +386,7 @@ class ThreeNodes(Case):
         self.node.call('ZADD', 'huey.schedule.a', *(word for job in jobs for word in (1, job)))
         self.fill_memory()
         client = redis.Redis.from_url(self.url)
-        self.assertEqual(len(client.eval('local jobs = redis.call("zrange", KEYS[1], 0, -1) '
-                                         'redis.call("zremrangebyscore", KEYS[1], 0, 1) '
-                                         'return jobs', 1, 'huey.schedule.a')), len(jobs))
+        self.assertEqual(len(client.eval(TAKE_ALL, 1, 'huey.schedule.a')), len(jobs))
         self.flood()
         pushes = redis.Redis(port=self.follower.port).pipeline(transaction=False)
         for job in jobs:
