@@ -194,8 +194,13 @@ static bool must_wait(const struct replica *r, const struct oom_memory *memory,
 
 /* ---- reserves ---- */
 
-/* What an entry has done with jobs whose ids are kept. */
-enum job_step { JOB_NONE, JOB_TAKEN, JOB_DUE };
+/* What has changed the size of the data. */
+enum job_step {
+    JOB_NO_ENTRY, /* work between two entries, such as freeing a deleted list */
+    JOB_NONE,     /* an entry that is neither of the next two */
+    JOB_TAKEN,    /* an entry has taken a job with an id */
+    JOB_DUE       /* an entry has unscheduled or pushed a due job */
+};
 
 /* Subtract freed bytes from the use of a reserve. Returns the bytes left over.
  */
@@ -247,8 +252,11 @@ static void refill(struct memory *m, uint64_t freed, enum job_step step)
         m->due_bytes += freed;
         return;
     }
-    if (step == JOB_TAKEN) {
-        freed = pay_back(&m->borrowed_by_ids, freed);
+    if (step != JOB_NONE) {
+        uint64_t other =
+            step == JOB_TAKEN ? 0 : pay_back(&m->taken_bytes, freed);
+
+        freed = other + pay_back(&m->borrowed_by_ids, freed - other);
     }
     freed = pay_back(&m->borrowed_by_records, freed);
     freed = pay_back(&m->borrowed_by_ids, freed);
@@ -273,7 +281,7 @@ static void count_borrowed(struct replica *r, uint64_t max,
     if (now <= max || before == 0) {
         m->borrowed_by_groups = m->borrowed_by_records = 0;
         m->borrowed_by_holders = m->borrowed_by_workers = 0;
-        m->borrowed_by_ids = m->due_bytes = 0;
+        m->borrowed_by_ids = m->due_bytes = m->taken_bytes = 0;
         return;
     }
     if (now <= before) {
@@ -300,7 +308,7 @@ void memory_count_freed(struct replica *r)
          m->borrowed_by_holders | m->borrowed_by_ids |
          m->borrowed_by_workers) != 0 &&
         machine_is_committed(r->machine)) {
-        count_borrowed(r, memory_shared_max(r), NULL, JOB_NONE);
+        count_borrowed(r, memory_shared_max(r), NULL, JOB_NO_ENTRY);
     }
 }
 
@@ -441,7 +449,6 @@ static enum job_step track_jobs(struct replica *r, uint64_t max,
     if (m->data_bytes > 0 && oom_worker_keys(&last) == NULL) {
         return JOB_NONE;
     }
-    reply = p->kind == PROPOSAL_EFFECTS ? p->effects.reply : reply;
     if (taken_jobs_add(&m->taken_jobs, p, reply)) {
         step = JOB_TAKEN;
     }
@@ -467,11 +474,22 @@ static enum job_step track_jobs(struct replica *r, uint64_t max,
 void memory_applied(struct replica *r, uint64_t term, const struct proposal *p,
                     struct bytes reply)
 {
-    uint64_t max = memory_shared_max(r);
+    struct memory *m = &r->memory;
+    uint64_t max = memory_shared_max(r), before = m->data_bytes;
+    enum job_step step;
 
-    count_borrowed(r, max, p,
-                   max > 0 ? track_jobs(r, max, p, reply) : JOB_NONE);
-    if (r->memory.growth + r->memory.n_copies > 0 && term == replica_term(r)) {
+    reply = p->kind == PROPOSAL_EFFECTS ? p->effects.reply : reply;
+    step = max > 0 ? track_jobs(r, max, p, reply) : JOB_NONE;
+    count_borrowed(r, max, p, step);
+    /* The last job of a list, and one that a snapshot needs, is freed after its
+     * entry. A job takes less memory than twice its size. */
+    if (step == JOB_TAKEN && m->data_bytes + reply.size / 2 > before) {
+        m->taken_bytes += 2 * reply.size;
+    }
+    if (m->taken_bytes > m->borrowed_by_ids) {
+        m->taken_bytes = m->borrowed_by_ids;
+    }
+    if (m->growth + m->n_copies > 0 && term == replica_term(r)) {
         memory_dropped(r, p);
     }
 }

@@ -32,6 +32,8 @@ struct memory {
     /* The bytes that due jobs have freed above the limit, and that their pushes
      * have not used yet. */
     uint64_t due_bytes;
+    /* At most this much memory of taken jobs is still to be freed. */
+    uint64_t taken_bytes;
     struct job_ids due_jobs, taken_jobs;
     uint64_t jobs_end_ms; /* when their ids are deleted; 0: there are none */
     /* Log index of the last entry that may add data above the limit. */
