@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 """Measure what compaction costs a SET, and whether the log stays bounded.
 
-Clients overwrite keys at the leader, each as soon as its last SET is answered. Spans with
-and without compaction take turns, so that other load on the machine falls on both alike.
-Without compaction, its limits are out of reach; the backlog is compacted before the next
-span. Latencies are those of the leader's INFO. Builds nothing.
+Clients overwrite keys at the leader, each as soon as its last SET is answered. The time is
+divided into windows of 0.25 s, and those in which any node takes a snapshot are compared with
+the others. A latency is the median over the windows of what the leader's INFO reports.
+Builds nothing.
 """
 import argparse
 import contextlib
@@ -19,12 +19,14 @@ import common
 from common import Server
 
 PORT = 17601
+WINDOW_S = 0.25
 
 
 class Sample(NamedTuple):
     at_s: float
     compacts: bool
     log_mib: float  # of the node with the largest log
+    us: dict[str, float]  # the percentiles of SET, and their number `n`
 
 
 def find_leader(servers: Sequence[Server]) -> Server:
@@ -38,47 +40,59 @@ def find_leader(servers: Sequence[Server]) -> Server:
     return leaders[0]
 
 
-def run_span(servers: Sequence[Server], compacts: bool,
-             options: argparse.Namespace) -> tuple[dict[str, str], list[Sample]]:
-    """Return the leader's INFO after the span, and a sample for each second."""
-    for server in servers:
-        server.call((b'CONFIG', b'SET', b'snapshot-log-bytes', b'64m' if compacts else b'1024g'),
-                    (b'CONCORDKV', b'COMPACT'))
-    leader = find_leader(servers)
+def run_window(servers: Sequence[Server], leader: Server) -> Sample:
     leader.call((b'CONFIG', b'RESETSTAT'))
-    load = subprocess.Popen(
-        f'redis-benchmark -h {leader.host} -p {leader.port} -t set -q -c {options.clients} '
-        f'-r {options.keys} -d {options.bytes} -n 100000000'.split(), stdout=subprocess.DEVNULL)
-    samples = []
-    try:
-        for _ in range(options.span):
-            time.sleep(1)
-            size = max(int(server.info()['log_size_bytes']) for server in servers)
-            samples.append(Sample(time.monotonic(), compacts, size / 2**20))
-        if load.poll():
-            sys.exit('redis-benchmark failed')
-    finally:
-        load.kill()
-        load.wait()
-    return leader.info(), samples
+    before = [server.info() for server in servers]
+    time.sleep(WINDOW_S)
+    after = [server.info() for server in servers]
+    compacts = any(old['compactions'] != new['compactions'] or
+                   '1' in (old['rdb_bgsave_in_progress'], new['rdb_bgsave_in_progress'])
+                   for old, new in zip(before, after))
+    pairs = after[servers.index(leader)].get('latency_percentiles_usec_write')
+    if pairs is None:
+        sys.exit('compaction_load: the leader has changed, or has answered no write')
+    return Sample(time.monotonic(), compacts,
+                  max(int(info['log_size_bytes']) for info in after) / 2**20,
+                  {name: float(value) for name, value in
+                   (pair.split('=') for pair in pairs.split(','))})
+
+
+def median(samples: list[Sample], name: str) -> float:
+    return statistics.median(sample.us[name] for sample in samples)
+
+
+def run_span(servers: Sequence[Server], leader: Server, seconds: int,
+             table: common.Table) -> list[Sample]:
+    samples = [run_window(servers, leader) for _ in range(round(seconds / WINDOW_S))]
+    for compacts in True, False:
+        if part := [sample for sample in samples if sample.compacts == compacts]:
+            table.row('yes' if compacts else 'no', len(part),
+                      *(int(median(part, name)) for name in ('n', 'p50', 'p99')),
+                      int(max(sample.log_mib for sample in part)))
+    return samples
 
 
 def measure(servers: Sequence[Server], options: argparse.Namespace) -> list[Sample]:
-    table = common.Table('compaction', 'SET/s', 'p50 µs', 'p99 µs', 'p99.9 µs',
-                         'largest log, MiB', 'compactions')
-    p99s: dict[bool, list[float]] = {True: [], False: []}
+    table = common.Table('compaction', 'windows', 'SETs', 'p50 µs', 'p99 µs', 'largest log, MiB')
+    leader = find_leader(servers)
     samples: list[Sample] = []
-    for i in range(max(2, options.minutes * 60 // options.span)):
-        compacts = i % 2 == 0
-        info, span = run_span(servers, compacts, options)
-        us = dict(pair.split('=') for pair in info['latency_percentiles_usec_write'].split(','))
-        table.row('on' if compacts else 'off', int(us['n']) // options.span, us['p50'], us['p99'],
-                  us['p99.9'], int(max(s.log_mib for s in span)), info['compactions'])
-        p99s[compacts].append(float(us['p99']))
-        samples += span
-    on, off = statistics.mean(p99s[True]), statistics.mean(p99s[False])
+    load = subprocess.Popen(
+        f'redis-benchmark -h {leader.host} -p {leader.port} -t set -q -c {options.clients} '
+        f'-r {options.keys} -d {options.bytes} -n 2000000000'.split(), stdout=subprocess.DEVNULL)
+    try:
+        for _ in range(max(2, options.minutes * 60 // options.span)):
+            samples += run_span(servers, leader, options.span, table)
+            if load.poll():
+                sys.exit('redis-benchmark failed')
+    finally:
+        load.kill()
+        load.wait()
+    during, between = ([s for s in samples if s.compacts == compacts] for compacts in (True, False))
+    if not during or not between:
+        sys.exit('compaction_load: all windows or none had a compaction; change --keys or --bytes')
+    on, off = median(during, 'p99'), median(between, 'p99')
     print(f'p99 of SET: {on:.0f} us with compaction, {off:.0f} us without, ratio {on / off:.2f}; '
-          f'largest log {max(s.log_mib for s in samples if s.compacts):.0f} MiB')
+          f'largest log {max(s.log_mib for s in samples):.0f} MiB')
     return samples
 
 
@@ -92,12 +106,12 @@ def chart(samples: list[Sample]) -> str:
     return ('<svg xmlns="http://www.w3.org/2000/svg" width="900" height="320" '
             f'font-family="sans-serif" font-size="12">\n<text x="10" y="18">Largest log over '
             f'{samples[-1].at_s - samples[0].at_s:.0f} s, at most {top:.0f} MiB; '
-            f'gray: compaction off</text>\n{bars}</svg>\n')
+            f'gray: no compaction</text>\n{bars}</svg>\n')
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    for name, default, text in (('minutes', 10, 'duration'), ('span', 30, 'seconds of a span'),
+    for name, default, text in (('minutes', 10, 'duration'), ('span', 30, 'seconds for each pair of rows'),
                                 ('keys', 20000, 'number of keys'),
                                 ('bytes', 1000, 'size of a value'),
                                 ('clients', 8, 'number of clients')):
