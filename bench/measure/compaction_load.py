@@ -111,7 +111,7 @@ def chart(samples: list[Sample]) -> str:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    for name, default, text in (('minutes', 10, 'duration'), ('span', 30, 'seconds for each pair of rows'),
+    for name, default, text in (('minutes', 10, 'duration'), ('span', 30, 'seconds of a span'),
                                 ('keys', 20000, 'number of keys'),
                                 ('bytes', 1000, 'size of a value'),
                                 ('clients', 8, 'number of clients')):
