@@ -17,6 +17,8 @@
  * - An attempt has claimed the elements. Its end marks the queue; if it found
  *   nothing, it marks all queues of its waiter.
  * - The queue is delayed until there is memory for a reply (reply_space.h).
+ * - The waiter's last attempt got -OOM. BLOCKED_RETRY_MS later, its queues are
+ *   marked.
  * - The waiter lets an older waiter of another node go first. That ends within
  *   a bounded time, and marks the queue.
  *
@@ -31,6 +33,8 @@
  *   attempt anyway, because that node may have failed.
  * - Timeout while the queue is delayed: the client keeps waiting, and gets its
  *   elements.
+ * - An attempt gets -OOM: the client keeps waiting, and gets null at its
+ *   timeout. Workers such as those of Celery exit at an error from their pop.
  * - The client closes its input, or the node shuts down: the connection is
  *   closed without a reply, and its later requests never run, as in Redis.
  * - This node cannot keep up with the log for request_timeout_ms: -CLUSTERDOWN.

@@ -76,7 +76,7 @@ static enum outcome serve_takers(struct core *s, struct waiter_queue *q)
             break;
         }
         core_spend(s, BLOCKED_PLACE_STEPS);
-        if (!blocked_is_idle(b)) {
+        if (!blocked_may_attempt(b)) {
             continue;
         }
         if (is_gone) {
@@ -179,6 +179,9 @@ uint64_t blocked_deadline_ms(const struct core *s)
     const struct blocked_clients *all = &s->clients->blocked;
     uint64_t deadline = has_work(s) ? 0 : waiter_due_ms(&all->waiters);
 
+    if (blocked_retry_ms(s) < deadline) {
+        deadline = blocked_retry_ms(s);
+    }
     if (reply_space_deadline_ms(s) < deadline) {
         deadline = reply_space_deadline_ms(s);
     }
@@ -211,7 +214,8 @@ static bool is_about_to_wake(struct core *s, const struct waiter_place *place)
  * element. */
 static void attempt_out_of_turn(struct blocked *b)
 {
-    for (uint32_t i = 0; i < b->waiter->n_places && blocked_is_idle(b); i++) {
+    for (uint32_t i = 0; i < b->waiter->n_places && blocked_may_attempt(b);
+         i++) {
         const struct waiter_place *place = &b->waiter->places[i];
         const struct waiter_queue *q = place->queue;
         uint64_t n = q != NULL ? blocked_supply_of(b->request->core, q).n : 0;
@@ -224,7 +228,8 @@ static void attempt_out_of_turn(struct blocked *b)
 
 static void time_out(struct core *s, struct blocked *b)
 {
-    for (uint32_t i = 0; i < b->waiter->n_places && blocked_is_idle(b); i++) {
+    for (uint32_t i = 0; i < b->waiter->n_places && blocked_may_attempt(b);
+         i++) {
         if (is_about_to_wake(s, &b->waiter->places[i])) {
             waiter_time(waiters_of(s), b->waiter, core_now_ms(s) + LATE_MS);
             return;
@@ -242,6 +247,7 @@ void blocked_timer(struct core *s)
     uint64_t now_ms = core_now_ms(s);
 
     reply_space_timer(s);
+    blocked_retry(s);
     blocked_serve(s); /* deliver available elements before timing out */
     while (waiter_due_ms(waiters_of(s)) <= now_ms) {
         time_out(s, waiter_take_due(waiters_of(s))->ctx);

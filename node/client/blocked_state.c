@@ -7,6 +7,9 @@
 #include "node/resp/resp.h"
 #include "node/session/reply.h"
 
+#define ERROR_WAITS                                                            \
+    "OOM a blocking command waits for free memory" LIMIT_MARK_MEMORY
+
 static struct waiter_index *waiters_of(const struct core *s)
 {
     return &s->clients->blocked.waiters;
@@ -21,6 +24,11 @@ static bool has_client(const struct blocked *b)
 bool blocked_is_idle(const struct blocked *b)
 {
     return b->attempt == NULL && has_client(b);
+}
+
+bool blocked_may_attempt(const struct blocked *b)
+{
+    return b->retry_ms == 0 && blocked_is_idle(b);
 }
 
 struct command_env blocked_env_for(struct core *s, unsigned db)
@@ -122,6 +130,63 @@ void blocked_touched(struct core *s, unsigned db, const struct bytes *key,
     waiter_mark(waiters_of(s), db, key, present);
 }
 
+/* ---- waiters whose attempt has failed ---- */
+
+static void wait_again(struct blocked *b)
+{
+    struct core *s = b->request->core;
+
+    turn_announce(s, &b->turn);
+    core_spend(s, (uint64_t)b->call.n_keys * BLOCKED_PLACE_STEPS);
+    waiter_mark_own(waiters_of(s), b->waiter);
+}
+
+static struct blocked *first_refused(const struct core *s)
+{
+    return LIST_ITEM(s->clients->blocked.refused.first, struct blocked,
+                     refused_link);
+}
+
+static void end_refusal(struct blocked *b)
+{
+    if (b->retry_ms != 0) {
+        list_remove(&b->request->core->clients->blocked.refused,
+                    &b->refused_link);
+        b->retry_ms = 0;
+    }
+}
+
+/* Let b wait for memory. Other waiters go first, because the leader may admit
+ * their commands. */
+static void begin_refusal(struct blocked *b)
+{
+    struct core *s = b->request->core;
+
+    if (!b->was_refused) {
+        b->was_refused = true;
+        core_count_limit(s, bytes_of("-" ERROR_WAITS "\r\n"));
+    }
+    turn_withdraw(s, &b->turn);
+    end_refusal(b);
+    b->retry_ms = core_now_ms(s) + BLOCKED_RETRY_MS;
+    list_append(&s->clients->blocked.refused, &b->refused_link);
+}
+
+uint64_t blocked_retry_ms(const struct core *s)
+{
+    return first_refused(s) != NULL ? first_refused(s)->retry_ms : UINT64_MAX;
+}
+
+void blocked_retry(struct core *s)
+{
+    while (blocked_retry_ms(s) <= core_now_ms(s)) {
+        struct blocked *b = first_refused(s);
+
+        end_refusal(b);
+        wait_again(b);
+    }
+}
+
 /* ---- the end ---- */
 
 static void leave(struct blocked *b)
@@ -132,6 +197,7 @@ static void leave(struct blocked *b)
         attempt_abandon(b->attempt);
         end_attempt(b);
     }
+    end_refusal(b);
     if (b->waiter != NULL) {
         turn_leave(s, &b->turn, false);
         waiter_free(waiters_of(s), b->waiter);
@@ -221,7 +287,7 @@ static bool has_missed(const struct blocked *b, struct bytes reply)
 }
 
 /* Handle the reply of an attempt (an attempt_cb): deliver the elements or the
- * error, or keep waiting if the attempt found nothing. */
+ * error, or keep waiting if the attempt found nothing or lacked memory. */
 static void attempted(void *ctx, struct buffer *reply)
 {
     struct blocked *b = ctx;
@@ -229,20 +295,24 @@ static void attempted(void *ctx, struct buffer *reply)
     struct core *s = r->core;
     struct bytes text = {buffer_data(reply), buffer_size(reply)};
     bool is_empty = attempt_is_empty(text) || has_missed(b, text);
+    bool is_refused = bytes_starts(text, bytes_of("-" COMMAND_ERROR_MEMORY));
 
     end_attempt(b);
-    if (!is_empty) {
+    if (!is_empty && !is_refused) {
         turn_leave(s, &b->turn, attempt_has_elements(text));
     }
     waiter_unclaim(waiters_of(s), b->waiter);
     if (!has_client(b)) {
         return;
     }
+    if (is_refused) {
+        begin_refusal(b);
+        blocked_end_if_due(b);
+        return;
+    }
     if (is_empty) {
         b->has_waited = true;
-        turn_announce(s, &b->turn);
-        core_spend(s, (uint64_t)b->call.n_keys * BLOCKED_PLACE_STEPS);
-        waiter_mark_own(waiters_of(s), b->waiter);
+        wait_again(b);
         blocked_end_if_due(b);
         return;
     }

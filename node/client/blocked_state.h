@@ -21,6 +21,7 @@ enum {
 #define BLOCKED_ERROR_UNBLOCKED "UNBLOCKED client unblocked via CLIENT UNBLOCK"
 
 enum { BLOCKED_CLAIMS_MAX = 256 }; /* attempts in progress for one queue */
+enum { BLOCKED_RETRY_MS = 250 };   /* after an attempt has got -OOM */
 
 struct blocked_clients {
     struct waiter_index waiters;
@@ -28,6 +29,8 @@ struct blocked_clients {
     struct table by_token; /* the waiters with ONCE */
     /* Waiters for whose ONCE token another try may have stored a reply. */
     struct list answered;
+    /* Waiters whose last attempt got -OOM, ordered by retry_ms. */
+    struct list refused;
 };
 
 /* The state of one blocking command. It is freed with its request, not when the
@@ -41,8 +44,11 @@ struct blocked {
     struct turn turn;
     struct table_link token_link;   /* while has_token */
     struct list_link answered_link; /* while is_answered */
+    struct list_link refused_link;  /* while retry_ms is not 0 */
     bool has_token, is_answered;
-    uint64_t due_ms; /* 0: no timeout */
+    bool was_refused;  /* the refusal of this command has been counted */
+    uint64_t retry_ms; /* no attempt before this time; 0: not refused */
+    uint64_t due_ms;   /* 0: no timeout */
     /* Replaces call.undo_code when the client has left its gateway. Until then
      * nothing is put back, because the gateway can fetch the stored reply. */
     uint16_t undo_code;
@@ -65,6 +71,12 @@ void blocked_start_waiting(struct blocked *b);
 void blocked_release(struct request *r);
 /* Whether the client still waits, and has no attempt in progress. */
 bool blocked_is_idle(const struct blocked *b);
+/* Whether an idle client may send an attempt when its key has elements. */
+bool blocked_may_attempt(const struct blocked *b);
+/* When the next refused waiter may try again; UINT64_MAX: there is none. */
+uint64_t blocked_retry_ms(const struct core *s);
+/* Mark the queues of the refused waiters whose time to try again has come. */
+void blocked_retry(struct core *s);
 /* The environment in which to inspect a database of the local store. */
 struct command_env blocked_env_for(struct core *s, unsigned db);
 /* What the queue's key holds for its waiters in the local store. */

@@ -366,6 +366,20 @@ static void hide_taken(struct core *s, const struct turn *t, uint64_t index)
     }
 }
 
+static void unannounce(struct core *s, struct turn *t, uint64_t index)
+{
+    if (t->is_announced) {
+        t->is_announced = false;
+        list_remove(&turns_of(s)->announced, &t->link);
+        publish(s, t, 0, index);
+    }
+}
+
+void turn_withdraw(struct core *s, struct turn *t)
+{
+    unannounce(s, t, 0);
+}
+
 void turn_leave(struct core *s, struct turn *t, bool has_taken)
 {
     struct turn_index *x = turns_of(s);
@@ -376,10 +390,7 @@ void turn_leave(struct core *s, struct turn *t, bool has_taken)
         index = x->result_index > index ? x->result_index : index;
         hide_taken(s, t, index);
     }
-    if (t->is_announced) {
-        list_remove(&x->announced, &t->link);
-        publish(s, t, 0, index);
-    }
+    unannounce(s, t, index);
     *t = (struct turn){.ticket = t->ticket};
 }
 

@@ -70,6 +70,8 @@ void turn_init(struct core *s, struct turn *t, const struct waiter *w,
                uint64_t count);
 /* Tell the peers that this waiter is waiting, unless they were already told. */
 void turn_announce(struct core *s, struct turn *t);
+/* Undo turn_announce. The waiter keeps its ticket. */
+void turn_withdraw(struct core *s, struct turn *t);
 /* Remove a waiter from the order; a second call has no effect. Set has_taken if
  * it got elements, and in that case call this before waiter_unclaim. */
 void turn_leave(struct core *s, struct turn *t, bool has_taken);

@@ -126,6 +126,9 @@ enum {
 /* As in Redis. */
 #define COMMAND_ERROR_MEMORY                                                   \
     "OOM command not allowed when used memory > 'maxmemory'."
+/* For a request that Redis does not refuse, such as a pop. */
+#define COMMAND_ERROR_FULL                                                     \
+    COMMAND_ERROR_MEMORY " The request had no effect." LIMIT_MARK_MEMORY
 
 struct command;
 struct command_env;

@@ -223,15 +223,13 @@ static void measure_rate(struct core *s, uint64_t now_ms)
     }
 }
 
-void core_count_error(struct core *s, struct bytes reply)
+void core_count_limit(struct core *s, struct bytes reply)
 {
     enum { INTERVAL_MS = 10000, TEXT_MAX = 160 };
     char text[TEXT_MAX];
-    enum limit limit;
+    enum limit limit = limit_of_reply(reply);
     uint64_t now_ms;
 
-    errors_count(&s->stats, reply);
-    limit = limit_of_reply(reply);
     if (limit == LIMIT_NONE) {
         return;
     }
@@ -251,6 +249,12 @@ void core_count_error(struct core *s, struct bytes reply)
                       limit_label(limit),
                       (unsigned long long)s->stats.n_limited[limit], text);
     }
+}
+
+void core_count_error(struct core *s, struct bytes reply)
+{
+    errors_count(&s->stats, reply);
+    core_count_limit(s, reply);
 }
 
 uint64_t core_count_command(struct core *s)

@@ -104,7 +104,7 @@ struct core {
     /* When commands_per_s was last computed, and n_commands at that time. */
     uint64_t rate_ms, rate_from;
 
-    /* For each limit, the earliest time at which core_count_error may write
+    /* For each limit, the earliest time at which core_count_limit may write
      * another warning to the server log. */
     uint64_t limit_log_ms[N_LIMITS];
 
@@ -209,8 +209,10 @@ static inline bool core_budget_spent(const struct core *s)
 
 void core_new_budget(struct core *s);
 
-/* Count an error reply. If the error reports that a limit was reached, also
- * write a warning to the server log, at most once in 10 s for each limit. */
+/* If an error reports that a limit was reached, count that refusal and write a
+ * warning to the server log, at most once in 10 s for each limit. */
+void core_count_limit(struct core *s, struct bytes reply);
+/* Count an error reply that a client gets, and call core_count_limit. */
 void core_count_error(struct core *s, struct bytes reply);
 
 static inline void core_count_reply(struct core *s, struct bytes reply)

@@ -315,6 +315,18 @@ static void hold(struct core *s)
     core_arm_retry(s);
 }
 
+static const char *memory_error(const struct command *c)
+{
+    if (c->code == COMMAND_CODE_EXEC) {
+        return "EXECABORT Transaction discarded because "
+               "of: " COMMAND_ERROR_MEMORY;
+    }
+    return (c->flags & COMMAND_DENYOOM) == 0 &&
+                   (c->flags & (COMMAND_TAKES | COMMAND_MOVES | COMMAND_DRAINS))
+               ? COMMAND_ERROR_FULL
+               : COMMAND_ERROR_MEMORY;
+}
+
 /* Answer a write that was refused permanently and was not executed. text: the
  * reason that the leader gave, if any. */
 static void refuse_finally(struct core *s, uint64_t id, int status,
@@ -327,10 +339,7 @@ static void refuse_finally(struct core *s, uint64_t id, int status,
     if (status == ERR_NOSPACE) {
         request_error(request, REPLICA_ERROR_NOSPACE);
     } else if (status == ERR_MEMORY) {
-        bool exec = request->command->code == COMMAND_CODE_EXEC;
-        request_error(request, "%s" COMMAND_ERROR_MEMORY,
-                      exec ? "EXECABORT Transaction discarded because of: "
-                           : "");
+        request_error(request, "%s", memory_error(request->command));
     } else if (status == ERR_VERSION && text.size > 0) {
         err_escape(info.message, sizeof info.message, text.data, text.size);
         request_error(request, "ERR %s" LIMIT_MARK_LEVEL, info.message);

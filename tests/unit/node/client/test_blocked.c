@@ -3,6 +3,7 @@
 #include "tests/unit/node/service/service_fixture.h"
 
 #include "node/client/blocked.h"
+#include "node/client/blocked_state.h"
 #include "tests/lib/transcript.h"
 
 #define TIMED_OUT "*-1\r\n"
@@ -593,6 +594,67 @@ static void test_blocked_keys_above_the_memory_are_rejected(void **state)
     block(n->b, "BLPOP l 0");
 }
 
+/* ---- above the memory limit ---- */
+
+static void refuse_writes(struct node *n, bool refuses)
+{
+    n->replica.n_accepted_max = refuses ? 0 : FAKE_MAX;
+    n->replica.propose_rv = ERR_MEMORY;
+}
+
+static void test_blocked_refused_pop_waits_for_memory(void **state)
+{
+    struct node *n = open_leader(state);
+
+    run(n->b, "RPUSH l x", ":1\r\n");
+    refuse_writes(n, true);
+    block(n->a, "BRPOP l 0");
+    for (unsigned i = 0; i < 5; i++) {
+        pass(n, 0);
+        assert_int_equal(service_deadline_ms(n->service),
+                         n->now_ms + BLOCKED_RETRY_MS);
+        pass(n, BLOCKED_RETRY_MS);
+        settle(n);
+        expect(n->a, "");
+    }
+    assert_int_equal(stats_of(n).n_limited[LIMIT_MEMORY], 1);
+    refuse_writes(n, false);
+    pass(n, BLOCKED_RETRY_MS);
+    settle(n);
+    expect(n->a, POPPED("l", "x"));
+    assert_int_equal(stats_of(n).n_blocked, 0);
+}
+
+static void test_blocked_refused_pop_ends_like_any_wait(void **state)
+{
+    struct node *n = open_leader(state);
+
+    run(n->b, "RPUSH l x", ":1\r\n");
+    refuse_writes(n, true);
+    block(n->a, "BRPOP l 0.1");
+    pass(n, 101);
+    expect(n->a, TIMED_OUT);
+    block(n->a, "BRPOP l 0");
+    hang_up(n->a);
+    assert_int_equal(service_deadline_ms(n->service), UINT64_MAX);
+    run(n->b, "RPOP l", "-" COMMAND_ERROR_FULL "\r\n");
+    assert_int_equal(stats_of(n).n_limited[LIMIT_MEMORY], 3);
+}
+
+static void test_blocked_refused_pop_lets_the_next_waiter_go(void **state)
+{
+    struct node *n = open_leader(state);
+
+    run(n->b, "RPUSH l x", ":1\r\n");
+    refuse_writes(n, true);
+    block(n->a, "BRPOP l 0");
+    refuse_writes(n, false);
+    run(n->b, "BLPOP l 0", POPPED("l", "x"));
+    pass(n, BLOCKED_RETRY_MS);
+    run(n->b, "RPUSH l y", ":1\r\n");
+    expect(n->a, POPPED("l", "y"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -625,6 +687,9 @@ int main(void)
         TEST(test_blocked_installed_snapshot_wakes),
         TEST(test_blocked_store_is_not_read_during_an_entry),
         TEST(test_blocked_keys_above_the_memory_are_rejected),
+        TEST(test_blocked_refused_pop_waits_for_memory),
+        TEST(test_blocked_refused_pop_ends_like_any_wait),
+        TEST(test_blocked_refused_pop_lets_the_next_waiter_go),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -89,6 +89,23 @@ static void test_turn_early_result_causes_no_futile_pop(void **state)
     assert_int_equal(stats_of(p.follower).n_forwarded, 1);
 }
 
+static void test_turn_waiter_without_memory_delays_nobody(void **state)
+{
+    struct pair p = open_waiting(state, "BLPOP l 0");
+
+    run(p.leader->b, "RPUSH l x", ":1\r\n");
+    apply_of(p.follower, p.leader, 0);
+    p.leader->replica.n_accepted_max = 0;
+    p.leader->replica.propose_rv = ERR_MEMORY;
+    deliver(p.follower, p.follower->replica.n_frames - 1, p.leader);
+    p.leader->replica.n_accepted_max = FAKE_MAX;
+    deliver(p.leader, p.leader->replica.n_frames - 1, p.follower);
+    exchange_notes(p.leader, p.follower);
+    settle(p.leader);
+    expect(p.leader->a, POPPED("x"));
+    expect(p.follower->a, "");
+}
+
 static void test_turn_frozen_peer_delays_only_one_element(void **state)
 {
     struct pair p = open_waiting(state, "BLPOP l 0");
@@ -178,6 +195,7 @@ int main(void)
         TEST(test_turn_enough_elements_delay_nobody),
         TEST(test_turn_pop_that_is_not_applied_here_still_counts),
         TEST(test_turn_early_result_causes_no_futile_pop),
+        TEST(test_turn_waiter_without_memory_delays_nobody),
         TEST(test_turn_frozen_peer_delays_only_one_element),
         TEST(test_turn_disconnected_peer_delays_nothing),
         TEST(test_turn_waiter_that_leaves_passes_it_on),
