@@ -205,7 +205,7 @@ const struct config_option config_options[] = {
     {TEXT(LIVE, "worker-queue-keys", worker_queue_keys, "patterns",
           WORKER_QUEUE_KEYS, 0,
           "List the queues of those workers. While the reserve is used up, "
-          "pops from these keys get -OOM, so the jobs stay in their queues.")},
+          "pops from these keys wait or get -OOM, so no job is lost.")},
     {TEXT(LIVE, "worker-schedule-keys", worker_schedule_keys, "patterns",
           WORKER_SCHEDULE_KEYS, 0,
           "List the keys from which a script removes due jobs, which its "

@@ -95,17 +95,29 @@ static enum due_reply due_reply(const struct eval *e, const struct proposal *p)
                : DUE_REPLY_NO_JOB;
 }
 
+/* The entry of a request with a script or token has only its effects. If none
+ * of them names the job, no reserve would count the request. */
+static void find_job(struct eval_request *q, const struct proposal *p)
+{
+    enum taken_match match;
+
+    q->holds_job = oom_holds_job(&q->host->memory, p);
+    match = q->holds_job ? TAKEN_NONE : oom_names_job(&q->host->memory, p);
+    if (match != TAKEN_NONE) {
+        q->holds_job = !p->needs_trial;
+        q->awaits_job_id = p->needs_trial;
+        q->job_id_kind =
+            match == TAKEN_SHORT ? TAKEN_SHORT_IDS : TAKEN_LONG_IDS;
+    }
+}
+
 static void run_request(struct eval *e, const struct proposal *p)
 {
     const struct eval_request *q = &e->request;
 
     e->request.actions =
         worker_actions_of(oom_worker_keys(&q->host->memory), p);
-    e->request.holds_job = oom_holds_job(&q->host->memory, p);
-    if (!q->holds_job && oom_names_job(&q->host->memory, p)) {
-        e->request.holds_job = true;
-        e->request.lacks_job_id = p->needs_trial;
-    }
+    find_job(&e->request, p);
     if (eval_lacks_memory(e, (struct oom_demand){OOM_TRY, .proposal = p})) {
         record_limit(e, COMMAND_ERROR_MEMORY);
         return;
@@ -121,11 +133,11 @@ static void run_request(struct eval *e, const struct proposal *p)
     q->env->runner = p->needs_trial ? run_command : check_command;
     q->env->runner_ctx = e;
     proposal_run(p, q->env, &e->reply);
-    if (q->lacks_job_id) {
-        /* Without the id in its entry, no reserve would count the request. */
-        e->request.holds_job = false;
-        e->request.has_pushed = store_memory(q->env->store) > q->memory_before;
+    if (q->awaits_job_id && q->needs_job_id &&
+        store_memory(q->env->store) > q->memory_before) {
+        record_limit(e, COMMAND_ERROR_MEMORY);
     }
+    e->request.awaits_job_id = false;
     if (eval_lacks_memory(
             e, (struct oom_demand){OOM_END, .flags = q->written_flags,
                                    .has_script = q->has_script,
@@ -134,7 +146,8 @@ static void run_request(struct eval *e, const struct proposal *p)
         /* A request that has added data gets exactly the -OOM of Redis. Redis
          * would not refuse a request that only removes data, so that error also
          * says that the request had no effect. */
-        record_limit(e, q->has_pushed ? COMMAND_ERROR_MEMORY : EVAL_ERROR_FULL);
+        record_limit(e,
+                     q->has_pushed ? COMMAND_ERROR_MEMORY : COMMAND_ERROR_FULL);
     }
     if (q->env->error == 0 && p->trial.token.size > 0) {
         tokens_keep(e, p);

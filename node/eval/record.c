@@ -57,7 +57,7 @@ void record_check(struct eval *e, struct buffer *reply, size_t start)
                eval_lacks_memory(e, (struct oom_demand){
                                         OOM_KEEP, .flags = q->written_flags,
                                         .bytes = memory - q->memory_before})) {
-        record_limit(e, EVAL_ERROR_FULL);
+        record_limit(e, COMMAND_ERROR_FULL);
     }
 }
 
@@ -130,9 +130,11 @@ static void record(struct eval *e, const struct effect *effect)
     effect_put(&e->effects, effect);
     q->n_effects++;
     q->has_effect |= effect->kind == EFFECT_COMMAND;
-    if (q->lacks_job_id && effect->kind == EFFECT_COMMAND) {
-        q->lacks_job_id = !taken_jobs_are_named(q->host->memory.taken_jobs,
-                                                effect->argc, effect->argv);
+    if (q->awaits_job_id && effect->kind == EFFECT_COMMAND &&
+        taken_jobs_are_named(q->host->memory.taken_jobs, q->job_id_kind,
+                             effect->command, effect->argc, effect->argv)) {
+        q->awaits_job_id = false;
+        q->holds_job = true;
     }
     record_check_size(e, 0);
     if (q->env->limits == NULL &&

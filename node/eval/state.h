@@ -7,8 +7,6 @@
 
 #define EVAL_ERROR_MEMORY                                                      \
     "ERR script found no free memory and had no effect" LIMIT_MARK_MEMORY
-#define EVAL_ERROR_FULL                                                        \
-    COMMAND_ERROR_MEMORY " The request had no effect." LIMIT_MARK_MEMORY
 
 enum { EVAL_USE_SLOTS = 1 << 16 };
 
@@ -39,10 +37,12 @@ struct eval_request {
      * unless it also removes or records a job. */
     bool has_pushed;
     bool holds_job; /* see oom_holds_job and oom_names_job */
-    /* The request was admitted by oom_names_job, and none of its effects names
-     * a taken job yet. */
-    bool lacks_job_id;
-    unsigned actions; /* the worker_action bits of the request's writes */
+    /* An argument of the request names a taken job with this kind of id, but
+     * none of its effects does yet. */
+    bool awaits_job_id;
+    enum taken_kind job_id_kind;
+    bool needs_job_id; /* it has passed a step only because of that argument */
+    unsigned actions;  /* the worker_action bits of the request's writes */
     /* The rights of the user; NULL: everything is allowed. */
     const struct rights *rights;
 };
@@ -78,6 +78,10 @@ static inline bool eval_lacks_memory(struct eval *e, struct oom_demand demand)
     if (lacks && oom_may_begin_move(&demand)) {
         e->request.has_pushed = true;
         return false;
+    }
+    if (lacks && e->request.awaits_job_id) {
+        demand.holds_job = e->request.needs_job_id = true;
+        return oom_refuses(&e->request.host->memory, &demand);
     }
     return lacks;
 }

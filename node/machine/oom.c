@@ -4,7 +4,7 @@
  * stays bounded.
  *
  * This file must check a request against the same reserve in which
- * node/replica/memory.c later counts its entry. Otherwise the checked reserve
+ * node/replica/reserves.c later counts its entry. Otherwise the checked reserve
  * would never be used up.
  */
 #include "node/machine/oom.h"
@@ -53,20 +53,20 @@ static bool refuses_group(const struct oom_memory *memory,
     uint64_t reserve = oom_reserve_bytes(memory);
     struct command_growth growth;
 
-    if (memory->borrowed_by_groups <= reserve ||
+    if (memory->borrowed.groups <= reserve ||
         !proposal_calls(p, COMMAND_DRAINS)) {
         return false;
     }
     growth = proposal_growth(p);
     return growth.bytes + growth.n_elements > 0 ||
-           memory->borrowed_by_groups > reserve + LAST_RESERVE_BYTES;
+           memory->borrowed.groups > reserve + LAST_RESERVE_BYTES;
 }
 
 /* Whether to refuse moves such as LMOVE. A move adds at most one key, so moves
  * may exceed the reserve of workers by LAST_RESERVE_BYTES. */
 static bool refuses_moves(const struct oom_memory *memory)
 {
-    return memory->borrowed_by_workers >
+    return memory->borrowed.workers >
            oom_reserve_bytes(memory) + LAST_RESERVE_BYTES;
 }
 
@@ -95,12 +95,12 @@ const struct worker_keys *oom_worker_keys(const struct oom_memory *memory)
 static bool refuses_pop(const struct oom_memory *memory, unsigned actions)
 {
     return (actions & WORKER_POPS) != 0 &&
-           memory->borrowed_by_records > oom_reserve_bytes(memory);
+           memory->borrowed.records > oom_reserve_bytes(memory);
 }
 
 static bool refuses_record(const struct oom_memory *memory, uint64_t bytes)
 {
-    return memory->borrowed_by_records + bytes >
+    return memory->borrowed.records + bytes >
            oom_reserve_bytes(memory) + LAST_RESERVE_BYTES;
 }
 
@@ -110,7 +110,7 @@ static bool refuses_record(const struct oom_memory *memory, uint64_t bytes)
 bool oom_is_of_holder(const struct oom_memory *memory, const struct proposal *p)
 {
     return p->holds_job &&
-           memory->borrowed_by_holders <= oom_reserve_bytes(memory) &&
+           memory->borrowed.holders <= oom_reserve_bytes(memory) &&
            !proposal_calls(p, COMMAND_COPIES | COMMAND_BUILDS);
 }
 
@@ -120,22 +120,27 @@ bool oom_holds_job(const struct oom_memory *memory, const struct proposal *p)
 }
 
 /* A producer can use the id of a taken job too, such as that of a customer. So
- * each sign of a producer lowers the share of the reserve that a request may
- * use. The last quarter is for due jobs that grow. */
-bool oom_names_job(const struct oom_memory *memory, const struct proposal *p)
+ * each sign of a producer lowers the share of the reserve of ids that a request
+ * may use. The last quarter is for due jobs that grow. Short ids often match by
+ * chance, so they use the reserve of workers instead, but more of it than any
+ * request that only looks like that of a worker. */
+enum taken_match oom_names_job(const struct oom_memory *memory,
+                               const struct proposal *p)
 {
+    uint64_t quarter = oom_reserve_bytes(memory) / 4;
     enum taken_match match;
     unsigned n_signs;
 
     if (!oom_exceeds(memory, 0) ||
         proposal_calls(p, COMMAND_COPIES | COMMAND_BUILDS | COMMAND_DRAINS)) {
-        return false;
+        return TAKEN_NONE;
     }
     match = taken_jobs_match(memory->taken_jobs, p);
+    if (match == TAKEN_NONE || match == TAKEN_SHORT) {
+        return memory->borrowed.workers <= quarter * 3 ? match : TAKEN_NONE;
+    }
     n_signs = (unsigned)worker_pushes(p) + (match == TAKEN_LATER);
-    return match != TAKEN_NONE &&
-           memory->borrowed_by_ids <=
-               oom_reserve_bytes(memory) / 4 * (3 - n_signs);
+    return memory->borrowed.ids <= quarter * (3 - n_signs) ? match : TAKEN_NONE;
 }
 
 /* ---- other workers ---- */
@@ -206,7 +211,7 @@ static bool admits_possible_record(const struct oom_memory *memory,
 {
     uint64_t share = oom_reserve_bytes(memory) / 4;
 
-    return memory->borrowed_by_workers <= share && bytes <= share &&
+    return memory->borrowed.workers <= share && bytes <= share &&
            may_be_record(memory, p);
 }
 
@@ -218,10 +223,10 @@ static bool refuses_additions(const struct oom_memory *memory,
                               const struct proposal *p)
 {
     return proposal_calls(p, COMMAND_DENYOOM) &&
-           (memory->borrowed_by_workers > oom_reserve_bytes(memory) / 2 ||
+           (memory->borrowed.workers > oom_reserve_bytes(memory) / 2 ||
             !proposal_calls(p, OOM_WORKER_FLAGS) ||
             proposal_calls(p, COMMAND_COPIES | COMMAND_BUILDS) ||
-            (memory->borrowed_by_groups > oom_reserve_bytes(memory) &&
+            (memory->borrowed.groups > oom_reserve_bytes(memory) &&
              proposal_calls(p, COMMAND_DRAINS)));
 }
 
@@ -251,10 +256,10 @@ static bool refuses_growth(const struct oom_memory *memory,
         return false;
     }
     if ((d->flags & COMMAND_DRAINS) != 0) {
-        return memory->borrowed_by_groups > reserve;
+        return memory->borrowed.groups > reserve;
     }
     return (d->flags & OOM_WORKER_FLAGS) == 0 ||
-           memory->borrowed_by_workers > reserve;
+           memory->borrowed.workers > reserve;
 }
 
 /* Whether to refuse a request without a script or token while the data are
@@ -274,7 +279,7 @@ static bool refuses_proposal(const struct oom_memory *memory,
                 proposal_calls(p, COMMAND_COPIES | COMMAND_BUILDS));
     }
     if (bytes <= CROSSING_BYTES_MAX &&
-        (oom_holds_job(memory, p) || oom_names_job(memory, p))) {
+        (oom_holds_job(memory, p) || oom_names_job(memory, p) != TAKEN_NONE)) {
         return false;
     }
     return !admits_possible_record(memory, p, bytes) &&
@@ -303,10 +308,10 @@ static bool refuses_unscheduling(const struct oom_memory *memory,
                                  const struct oom_demand *d)
 {
     uint64_t reserve = oom_reserve_bytes(memory);
-    bool can_push = memory->borrowed_by_ids <= reserve &&
+    bool can_push = memory->borrowed.ids <= reserve &&
                     (d->due_reply == DUE_REPLY_IDS ||
                      (d->due_reply == DUE_REPLY_TEXTS &&
-                      memory->borrowed_by_holders <= reserve / 2));
+                      memory->borrowed.holders <= reserve / 2));
 
     return d->has_script && (d->flags & GROWS) == 0 &&
            (d->actions & WORKER_UNSCHEDULES) != 0 && oom_is_near(memory) &&
@@ -340,7 +345,7 @@ bool oom_refuses(const struct oom_memory *memory,
          * move or the record of a job. Otherwise EXEC decides about the whole
          * transaction. */
         return is_over && adds && !memory->has_queues &&
-               job_ids_is_empty(memory->taken_jobs) &&
+               taken_jobs_is_empty(memory->taken_jobs) &&
                (demand->flags & (COMMAND_ADDS_ELEMENTS | OOM_WORKER_FLAGS)) ==
                    0;
     case OOM_SCRIPT:

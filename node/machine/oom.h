@@ -24,23 +24,29 @@
 
 #define OOM_WORKER_FLAGS (COMMAND_TAKES | COMMAND_MOVES)
 
+/* The use of the five reserves above the memory limit: the bytes that their
+ * requests have added, minus the bytes that were freed since. */
+struct oom_reserves {
+    uint64_t groups;  /* by requests with COMMAND_DRAINS */
+    uint64_t records; /* by requests with WORKER_RECORDS */
+    uint64_t holders; /* see oom_is_of_holder */
+    uint64_t ids;     /* by writes with a long id, and by due jobs */
+    uint64_t workers; /* see oom_is_of_worker; and by writes with a short id */
+};
+
 /* The memory of the cluster in bytes, as the leader counts it. */
 struct oom_memory {
     uint64_t max; /* the lowest memory limit of all voters; 0: no limit */
     /* Bytes of the data (not counting tokens) and of the unapplied entries. */
     uint64_t used;
-    /* The use of the five reserves above the memory limit: the bytes that
-     * their requests have added, minus the bytes that were freed since. */
-    uint64_t borrowed_by_groups;  /* by requests with COMMAND_DRAINS */
-    uint64_t borrowed_by_records; /* by requests with WORKER_RECORDS */
-    uint64_t borrowed_by_holders; /* see oom_is_of_holder */
-    uint64_t borrowed_by_ids;     /* see oom_names_job; and by due jobs */
-    uint64_t borrowed_by_workers; /* by other workers; see oom_is_of_worker */
+    struct oom_reserves borrowed;
     /* The store has held a list at some time, so workers may be in use. */
     bool has_queues;
     /* The patterns for the keys of workers, borrowed; NULL: none. */
     const struct worker_keys *keys;
-    const struct job_ids *due_jobs, *taken_jobs; /* borrowed; may be NULL */
+    /* Borrowed; they may be NULL. */
+    const struct job_ids *due_jobs;
+    const struct taken_jobs *taken_jobs;
 };
 
 /* The step that a request is about to take, which oom_refuses allows or
@@ -101,9 +107,10 @@ bool oom_is_of_holder(const struct oom_memory *memory,
  * no reserve, because its removal from the schedule has freed memory for it. */
 bool oom_holds_job(const struct oom_memory *memory, const struct proposal *p);
 
-/* Whether a request may use the reserve of ids above the memory limit,
- * because it names a taken job (taken_jobs.h). */
-bool oom_names_job(const struct oom_memory *memory, const struct proposal *p);
+/* Whether a request may use a reserve above the memory limit, because it names
+ * a taken job (taken_jobs.h). TAKEN_NONE: it may not. */
+enum taken_match oom_names_job(const struct oom_memory *memory,
+                               const struct proposal *p);
 
 /* Whether a request without WORKER_RECORDS uses the reserve of workers above
  * the memory limit. It does if it removes an element, or if its commands look

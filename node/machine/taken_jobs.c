@@ -1,5 +1,6 @@
 #include "node/machine/taken_jobs.h"
 
+#include "node/machine/short_ids.h"
 #include "node/machine/workers.h"
 #include "node/resp/resp.h"
 
@@ -10,23 +11,21 @@ struct scan {
     size_t n_bytes, n_ids;
 };
 
-static unsigned scan_next(struct scan *s, struct bytes text,
-                          uint64_t out[JOB_IDS_MAX])
+/* Return the part of a text that may still be searched, and count its bytes. */
+static struct bytes scan_next(struct scan *s, struct bytes text)
 {
     size_t left = s->n_ids < SCAN_IDS_MAX ? SCAN_BYTES_MAX - s->n_bytes : 0;
-    unsigned n;
 
     text.size = text.size < left ? text.size : left;
-    n = job_ids_scan(text, out);
     s->n_bytes += text.size;
-    s->n_ids += n;
-    return n;
+    return text;
 }
 
 /* ---- taking ---- */
 
 struct taking {
-    struct job_ids *jobs;
+    struct job_ids *ids;
+    enum taken_kind kind;
     struct scan scan;
     bool has_new_id;
     uint32_t n_writes_min; /* for an id that is already kept */
@@ -34,23 +33,27 @@ struct taking {
 
 static void add_job(struct taking *t, struct bytes job)
 {
+    bool is_long = t->kind == TAKEN_LONG_IDS;
+    struct bytes text = scan_next(&t->scan, job);
     uint64_t hashes[JOB_IDS_MAX];
-    unsigned n = scan_next(&t->scan, job, hashes);
+    unsigned n =
+        is_long ? job_ids_scan(text, hashes) : short_ids_of_job(text, hashes);
 
-    if (n == 0 || !job_ids_reserve(t->jobs, SCAN_IDS_MAX)) {
+    t->scan.n_ids += n;
+    if (n == 0 || !job_ids_reserve(t->ids, SCAN_IDS_MAX)) {
         return;
     }
     for (unsigned i = 0; i < n; i++) {
-        struct job_id *id = job_ids_find(t->jobs, hashes[i], NULL);
-        uint32_t n_writes = TAKEN_JOB_WRITES;
+        struct job_id *id = job_ids_find(t->ids, hashes[i], NULL);
+        uint32_t n_writes = is_long ? TAKEN_JOB_WRITES : TAKEN_JOB_FIRST_WRITES;
 
         if (id != NULL) {
             n_writes =
                 id->number > t->n_writes_min ? id->number : t->n_writes_min;
-            job_ids_remove(t->jobs, hashes[i], id);
+            job_ids_remove(t->ids, hashes[i], id);
         }
         t->has_new_id |= id == NULL;
-        job_ids_add(t->jobs, hashes[i], n_writes);
+        job_ids_add(t->ids, hashes[i], n_writes);
     }
 }
 
@@ -75,10 +78,10 @@ static void add_jobs(struct taking *t, const struct proposal *p,
 /* Many jobs can share an id, such as that of their producer. It must not get
  * new writes with each job, or that producer would never get -OOM. So kept ids
  * get new writes only if no id is new, as at a second attempt. */
-bool taken_jobs_add(struct job_ids *jobs, const struct proposal *p,
-                    struct bytes reply)
+bool taken_jobs_add(struct taken_jobs *jobs, enum taken_kind kind,
+                    const struct proposal *p, struct bytes reply)
 {
-    struct taking t = {.jobs = jobs};
+    struct taking t = {.ids = &jobs->ids[kind], .kind = kind};
 
     if (!worker_removes(p) &&
         !proposal_calls(p, COMMAND_MOVES | COMMAND_DRAINS)) {
@@ -86,16 +89,30 @@ bool taken_jobs_add(struct job_ids *jobs, const struct proposal *p,
     }
     add_jobs(&t, p, reply);
     if (t.scan.n_ids > 0 && !t.has_new_id) {
-        t = (struct taking){jobs, .n_writes_min = TAKEN_JOB_FIRST_WRITES};
+        t.scan = (struct scan){0, 0};
+        t.n_writes_min = TAKEN_JOB_FIRST_WRITES;
         add_jobs(&t, p, reply);
     }
-    return t.scan.n_ids > 0 && !job_ids_is_empty(jobs);
+    return t.scan.n_ids > 0 && !job_ids_is_empty(t.ids);
+}
+
+bool taken_jobs_is_empty(const struct taken_jobs *jobs)
+{
+    return jobs == NULL || (job_ids_is_empty(&jobs->ids[TAKEN_LONG_IDS]) &&
+                            job_ids_is_empty(&jobs->ids[TAKEN_SHORT_IDS]));
+}
+
+void taken_jobs_clear(struct taken_jobs *jobs)
+{
+    job_ids_clear(&jobs->ids[TAKEN_LONG_IDS]);
+    job_ids_clear(&jobs->ids[TAKEN_SHORT_IDS]);
 }
 
 /* ---- writes ---- */
 
 struct search {
-    const struct job_ids *jobs;
+    const struct job_ids *ids;
+    enum taken_kind kind;
     struct scan scan;
     bool has_id;
     /* The first different ids that have a write left. */
@@ -121,12 +138,16 @@ static void search_command(void *ctx, const struct command *c, uint32_t argc,
                            const struct bytes *argv)
 {
     struct search *s = ctx;
-    uint64_t hashes[JOB_IDS_MAX];
+    uint64_t hashes[SHORT_IDS_MAX];
 
-    (void)c;
     for (uint32_t i = 1; i < argc; i++) {
-        for (unsigned n = scan_next(&s->scan, argv[i], hashes); n > 0; n--) {
-            struct job_id *id = job_ids_find(s->jobs, hashes[n - 1], NULL);
+        struct bytes text = scan_next(&s->scan, argv[i]);
+        unsigned n = s->kind == TAKEN_LONG_IDS
+                         ? job_ids_scan(text, hashes)
+                         : short_ids_of_argument(c, argc, i, text, hashes);
+
+        for (s->scan.n_ids += n; n > 0; n--) {
+            struct job_id *id = job_ids_find(s->ids, hashes[n - 1], NULL);
 
             if (id != NULL) {
                 note_id(s, id);
@@ -135,22 +156,27 @@ static void search_command(void *ctx, const struct command *c, uint32_t argc,
     }
 }
 
-static struct search search(const struct job_ids *jobs,
+static struct search search(const struct taken_jobs *jobs, enum taken_kind kind,
                             const struct proposal *p)
 {
-    struct search s = {.jobs = jobs};
+    struct search s = {.ids = jobs != NULL ? &jobs->ids[kind] : NULL,
+                       .kind = kind};
 
-    if (!job_ids_is_empty(jobs)) {
+    if (!job_ids_is_empty(s.ids)) {
         proposal_visit(p, search_command, &s);
     }
     return s;
 }
 
-enum taken_match taken_jobs_match(const struct job_ids *jobs,
+enum taken_match taken_jobs_match(const struct taken_jobs *jobs,
                                   const struct proposal *p)
 {
-    struct search s = search(jobs, p);
+    struct search s = search(jobs, TAKEN_LONG_IDS, p);
 
+    if (!s.has_id) {
+        return search(jobs, TAKEN_SHORT_IDS, p).n_found > 0 ? TAKEN_SHORT
+                                                            : TAKEN_NONE;
+    }
     for (unsigned i = 0; i < s.n_found; i++) {
         if (s.found[i]->number > TAKEN_JOB_WRITES - TAKEN_JOB_FIRST_WRITES) {
             return TAKEN_FIRST;
@@ -159,18 +185,20 @@ enum taken_match taken_jobs_match(const struct job_ids *jobs,
     return s.n_found > 0 ? TAKEN_LATER : TAKEN_NONE;
 }
 
-bool taken_jobs_are_named(const struct job_ids *jobs, uint32_t argc,
+bool taken_jobs_are_named(const struct taken_jobs *jobs, enum taken_kind kind,
+                          const struct command *c, uint32_t argc,
                           const struct bytes *argv)
 {
-    struct search s = {.jobs = jobs};
+    struct search s = {.ids = &jobs->ids[kind], .kind = kind};
 
-    search_command(&s, NULL, argc, argv);
+    search_command(&s, c, argc, argv);
     return s.has_id;
 }
 
-bool taken_jobs_spend(struct job_ids *jobs, const struct proposal *p)
+bool taken_jobs_spend(struct taken_jobs *jobs, enum taken_kind kind,
+                      const struct proposal *p)
 {
-    struct search s = search(jobs, p);
+    struct search s = search(jobs, kind, p);
 
     for (unsigned i = 0; i < s.n_found; i++) {
         s.found[i]->number--;

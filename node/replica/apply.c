@@ -54,7 +54,7 @@ void apply_snapshot_loaded(struct replica *r, struct store *store,
     machine_loaded(r->machine, store, meta->clock_ms);
     r->apply.index = meta->to;
     r->apply.term = meta->to_term;
-    memory_store_replaced(r);
+    reserves_store_replaced(r);
 }
 
 void apply_start(struct replica *r)
@@ -92,7 +92,8 @@ static void entry_applied(struct replica *r,
         expiry_applied(r, a->entry.term, p, outcome);
         p = NULL; /* it has no client */
     } else {
-        memory_applied(r, a->entry.term, p, buffer_bytes(outcome->reply));
+        reserves_applied(r, p, buffer_bytes(outcome->reply));
+        memory_applied(r, a->entry.term, p);
         polls_note(&r->polls, p,
                    outcome->after.n_changes != outcome->before.n_changes);
         trial_applied(r, a->entry.term, p);
@@ -140,7 +141,7 @@ static void apply_command(struct replica *r, uint64_t index,
                      (unsigned long long)index, err_text(rv));
         return;
     }
-    memory_count_freed(r);
+    reserves_count_freed(r);
     machine_advance_clock(r->machine, p->clock_ms);
     if (p->kind != PROPOSAL_SWEEP) {
         r->events.applying(r->events.ctx, p);

@@ -4,7 +4,7 @@
 #include "node/replica/state.h"
 #include "util/number.h"
 
-enum { SHARE_MS = 500, REPORT_MS = 60000, JOBS_KEEP_MS = 3600000 };
+enum { SHARE_MS = 500, REPORT_MS = 60000 };
 /* The most bytes of protocol that a reply adds to one element. */
 enum { FRAME_BYTES = 512 };
 /* Unapplied entries may add 1/UNAPPLIED_SHARE of a reserve. */
@@ -106,9 +106,7 @@ void replica_share_memory_max(struct replica *r)
 
 /* ---- the memory in use ---- */
 
-/* The bytes that count towards the limit. The names of deleted keys and the
- * tokens do not count: no command can free them, and they have other limits. */
-static uint64_t data_bytes(const struct store_size *size)
+uint64_t memory_data_bytes(const struct store_size *size)
 {
     return size->memory - size->counts.deleted_bytes - size->token_memory;
 }
@@ -127,18 +125,14 @@ struct oom_memory replica_memory(const struct replica *r)
         return (struct oom_memory){.max = 0};
     }
     machine_get_size(r->machine, &size);
-    return (struct oom_memory){
-        .max = max,
-        .used = data_bytes(&size) + queued_bytes(r),
-        .borrowed_by_groups = r->memory.borrowed_by_groups,
-        .borrowed_by_records = r->memory.borrowed_by_records,
-        .borrowed_by_holders = r->memory.borrowed_by_holders,
-        .borrowed_by_ids = r->memory.borrowed_by_ids,
-        .borrowed_by_workers = r->memory.borrowed_by_workers,
-        .has_queues = size.counts.has_held_list,
-        .keys = &r->options.worker_keys,
-        .due_jobs = &r->memory.due_jobs,
-        .taken_jobs = &r->memory.taken_jobs};
+    return (struct oom_memory){.max = max,
+                               .used =
+                                   memory_data_bytes(&size) + queued_bytes(r),
+                               .borrowed = r->reserves.borrowed,
+                               .has_queues = size.counts.has_held_list,
+                               .keys = &r->options.worker_keys,
+                               .due_jobs = &r->reserves.due_jobs,
+                               .taken_jobs = &r->reserves.taken_jobs};
 }
 
 /* The most bytes that the unapplied proposals can add. A command that copies a
@@ -192,125 +186,7 @@ static bool must_wait(const struct replica *r, const struct oom_memory *memory,
            oom_exceeds(memory, unapplied_growth(r));
 }
 
-/* ---- reserves ---- */
-
-/* What has changed the size of the data. */
-enum job_step {
-    JOB_NO_ENTRY, /* work between two entries, such as freeing a deleted list */
-    JOB_NONE,     /* an entry that is neither of the next two */
-    JOB_TAKEN,    /* an entry has taken a job with an id */
-    JOB_DUE       /* an entry has unscheduled or pushed a due job */
-};
-
-/* Subtract freed bytes from the use of a reserve. Returns the bytes left over.
- */
-static uint64_t pay_back(uint64_t *borrowed, uint64_t freed)
-{
-    uint64_t paid = freed < *borrowed ? freed : *borrowed;
-
-    *borrowed -= paid;
-    return freed - paid;
-}
-
-/* The use of the reserve that has admitted an entry; NULL: none has. This also
- * counts the entry as a write of the taken jobs that it names. */
-static uint64_t *reserve_of(struct replica *r, const struct proposal *p)
-{
-    struct memory *m = &r->memory;
-    struct oom_memory memory = replica_memory(r);
-    bool ids_have_room =
-        m->borrowed_by_ids <= oom_reserve_bytes(&memory) / 4 * 3;
-
-    if ((worker_actions_of(memory.keys, p) & WORKER_RECORDS) != 0) {
-        /* The next pop of a job that returns to its queue refills the reserve
-         * of ids. */
-        return ids_have_room && worker_pushes(p) &&
-                       taken_jobs_spend(&m->taken_jobs, p)
-                   ? &m->borrowed_by_ids
-                   : &m->borrowed_by_records;
-    }
-    if (oom_is_of_holder(&memory, p)) {
-        return &m->borrowed_by_holders;
-    }
-    if (proposal_calls(p, COMMAND_DRAINS)) {
-        return &m->borrowed_by_groups;
-    }
-    if (taken_jobs_spend(&m->taken_jobs, p) &&
-        (ids_have_room || !oom_is_of_worker(&memory, p))) {
-        return &m->borrowed_by_ids;
-    }
-    return oom_is_of_worker(&memory, p) ? &m->borrowed_by_workers : NULL;
-}
-
-/* Freed bytes first refill the reserves in which workers record their jobs, so
- * that no other application gets the memory of a finished job. But a taken job
- * may have been pushed with the reserve of ids, as the next step of a chain,
- * and the memory of a due job is kept for its push. */
-static void refill(struct memory *m, uint64_t freed, enum job_step step)
-{
-    if (step == JOB_DUE) {
-        m->due_bytes += freed;
-        return;
-    }
-    if (step != JOB_NONE) {
-        uint64_t other =
-            step == JOB_TAKEN ? 0 : pay_back(&m->taken_bytes, freed);
-
-        freed = other + pay_back(&m->borrowed_by_ids, freed - other);
-    }
-    freed = pay_back(&m->borrowed_by_records, freed);
-    freed = pay_back(&m->borrowed_by_ids, freed);
-    freed = pay_back(&m->borrowed_by_holders, freed);
-    freed = pay_back(&m->borrowed_by_groups, freed);
-    (void)pay_back(&m->borrowed_by_workers, freed);
-}
-
-/* Update the use of the reserves after the size of the data has changed. Growth
- * above the limit counts against the reserve of the entry `applied`, which is
- * NULL between entries. Followers count too, so that a new leader does not
- * begin with unused reserves. */
-static void count_borrowed(struct replica *r, uint64_t max,
-                           const struct proposal *applied, enum job_step step)
-{
-    struct memory *m = &r->memory;
-    uint64_t before = m->data_bytes, now, added, *reserve;
-    struct store_size size;
-
-    machine_get_size(r->machine, &size);
-    now = m->data_bytes = max > 0 ? data_bytes(&size) : 0;
-    if (now <= max || before == 0) {
-        m->borrowed_by_groups = m->borrowed_by_records = 0;
-        m->borrowed_by_holders = m->borrowed_by_workers = 0;
-        m->borrowed_by_ids = m->due_bytes = m->taken_bytes = 0;
-        return;
-    }
-    if (now <= before) {
-        refill(m, before - now, step);
-        return;
-    }
-    added = now - (before > max ? before : max);
-    reserve = step == JOB_DUE   ? &m->borrowed_by_ids
-              : applied != NULL ? reserve_of(r, applied)
-                                : NULL;
-    if (reserve == &m->borrowed_by_ids) {
-        added = pay_back(&m->due_bytes, added);
-    }
-    if (reserve != NULL) {
-        *reserve += added;
-    }
-}
-
-void memory_count_freed(struct replica *r)
-{
-    const struct memory *m = &r->memory;
-
-    if ((m->borrowed_by_groups | m->borrowed_by_records |
-         m->borrowed_by_holders | m->borrowed_by_ids |
-         m->borrowed_by_workers) != 0 &&
-        machine_is_committed(r->machine)) {
-        count_borrowed(r, memory_shared_max(r), NULL, JOB_NO_ENTRY);
-    }
-}
+/* ---- admission ---- */
 
 /* Return --request-bytes-max, lowered in proportion if another voter has less
  * memory than this node. That voter too must hold several copies of a request
@@ -376,7 +252,7 @@ int memory_admit(struct replica *r, const struct proposal *p, uint32_t size,
     bool borrows;
 
     growth = is_small ? growth : proposal_growth(p);
-    memory_count_freed(r);
+    reserves_count_freed(r);
     memory = replica_memory(r);
     if (oom_refuses(&memory, &(struct oom_demand){
                                  OOM_PROPOSE, .proposal = p,
@@ -420,88 +296,11 @@ void memory_dropped(struct replica *r, const struct proposal *p)
     }
 }
 
-/* ---- the ids of jobs ---- */
-
-static void forget_jobs(struct memory *m)
+void memory_applied(struct replica *r, uint64_t term, const struct proposal *p)
 {
-    job_ids_clear(&m->due_jobs);
-    job_ids_clear(&m->taken_jobs);
-    m->jobs_end_ms = 0;
-}
-
-/* Keep or delete the ids of the jobs that an entry has taken or pushed. */
-static enum job_step track_jobs(struct replica *r, uint64_t max,
-                                const struct proposal *p, struct bytes reply)
-{
-    struct memory *m = &r->memory;
-    const struct oom_memory last = {
-        .max = max, .used = m->data_bytes, .keys = &r->options.worker_keys};
-    enum job_step step = JOB_NONE;
-    unsigned actions;
-
-    if (m->jobs_end_ms != 0 && replica_now(r) >= m->jobs_end_ms) {
-        forget_jobs(m);
-    }
-    if (due_jobs_remove(&m->due_jobs, p)) {
-        return JOB_DUE;
-    }
-    /* Right after a snapshot was installed, the size of the data is unknown. */
-    if (m->data_bytes > 0 && oom_worker_keys(&last) == NULL) {
-        return JOB_NONE;
-    }
-    if (taken_jobs_add(&m->taken_jobs, p, reply)) {
-        step = JOB_TAKEN;
-    }
-    if (step == JOB_NONE && p->kind != PROPOSAL_EFFECTS) {
-        return JOB_NONE;
-    }
-    actions = worker_actions_of(last.keys, p);
-    if (p->kind == PROPOSAL_EFFECTS && (actions & WORKER_UNSCHEDULES) != 0 &&
-        !proposal_calls(p, COMMAND_DENYOOM) &&
-        due_jobs_add(&m->due_jobs, reply)) {
-        step = JOB_DUE;
-    }
-    if (step != JOB_NONE) {
-        m->jobs_end_ms = replica_now(r) + JOBS_KEEP_MS;
-    }
-    /* The deletion of a record must refill the reserve of records. */
-    return step == JOB_TAKEN && (actions & WORKER_RECORDS) != 0 ? JOB_NONE
-                                                                : step;
-}
-
-/* ---- events ---- */
-
-void memory_applied(struct replica *r, uint64_t term, const struct proposal *p,
-                    struct bytes reply)
-{
-    struct memory *m = &r->memory;
-    uint64_t max = memory_shared_max(r), before = m->data_bytes;
-    enum job_step step;
-
-    reply = p->kind == PROPOSAL_EFFECTS ? p->effects.reply : reply;
-    step = max > 0 ? track_jobs(r, max, p, reply) : JOB_NONE;
-    count_borrowed(r, max, p, step);
-    /* The last job of a list, and one that a snapshot needs, is freed after its
-     * entry. A job takes less memory than twice its size. */
-    if (step == JOB_TAKEN && m->data_bytes + reply.size / 2 > before) {
-        m->taken_bytes += 2 * reply.size;
-    }
-    if (m->taken_bytes > m->borrowed_by_ids) {
-        m->taken_bytes = m->borrowed_by_ids;
-    }
-    if (m->growth + m->n_copies > 0 && term == replica_term(r)) {
+    if (term == replica_term(r)) {
         memory_dropped(r, p);
     }
-}
-
-void memory_store_replaced(struct replica *r)
-{
-    r->memory.data_bytes = 0;
-}
-
-void memory_close(struct replica *r)
-{
-    forget_jobs(&r->memory);
 }
 
 void memory_reset(struct replica *r)

@@ -56,6 +56,11 @@ class Case(unittest.TestCase):
                 self.node.call(*words)
         return n_admitted
 
+    def use_up_short_ids(self):
+        """Let no later write be admitted because it has the text of a taken job."""
+        self.node.call('ZREM', 'claims', 'large')
+        self.assertGreater(self.count_admitted('APPEND', 'large', 'x' * 50_000), 0)
+
     def flood(self):
         """Write hashes, alone and beside a removal, until both forms are refused."""
         client = redis.Redis.from_url(self.url)
@@ -75,6 +80,7 @@ class FullMemory(Case):
             '--quiet worker --pool solo --without-mingle --loglevel error'.split()])
         worker.start()
         self.addCleanup(worker.kill)
+        return worker
 
     def test_rq_finishes_its_jobs(self):
         queue = rq.Queue(connection=redis.Redis.from_url(self.url))
@@ -104,6 +110,29 @@ class FullMemory(Case):
         self.assertEqual([json.loads(text)['result'] for text in self.node.call('MGET', *keys)],
                          [2 * n for n in range(N_JOBS)])
         until(lambda: not self.node.call('EXISTS', 'celery', 'unacked'), 'all are acknowledged')
+
+    def test_celery_waits_while_its_results_fill_their_reserve(self):
+        app = celery.Celery(broker=self.url, backend=self.url)
+        app.conf.result_expires = None
+
+        @app.task(name='report')
+        def report():
+            return 'x' * 200_000
+        keys = [f'celery-task-meta-{report.delay().id}' for _ in range(N_JOBS)]
+        self.fill_memory()
+        worker = self.start_celery(app)
+        refusals = int(self.node.info()['limit_refusals_memory'])
+        until(lambda: int(self.node.info()['limit_refusals_memory']) > refusals + 1,
+              'two pops have waited for memory')
+        self.assertGreater(self.node.call('LLEN', 'celery'), 0)
+        collected = []
+
+        def collect():
+            collected.extend(key for key in keys if self.node.call('DEL', key))
+            return len(collected) >= N_JOBS
+        until(collect, 'all results are stored')
+        self.assertEqual(sorted(collected), sorted(keys))
+        self.assertTrue(worker.is_alive())
 
     def test_celery_retries_and_continues_its_chains(self):
         app = celery.Celery(broker=self.url, backend=self.url)
@@ -138,6 +167,29 @@ class FullMemory(Case):
         for n_admitted in 1024, 0, 32:  # only the third pop returns no new id
             self.assertEqual(self.count_admitted(*script, shared, 'x' * 300), n_admitted)
             self.node.call('LPOP', 'todo')
+
+    def test_short_id_admits_few_writes_and_only_as_a_word_or_value(self):
+        self.node.call('RPUSH', 'todo', 42, 7, '{"userId": 9, "count": 5}')
+        self.fill_memory()
+        self.node.call('BLPOP', 'todo', 0)
+        self.node.call('RPOP', 'todo')
+        for line in ('SET result:7 x', 'SET result:421 x', 'SET a42 x', 'SET k x EX 42', 'SET k 5',
+                     'ZADD z 42 x', 'HINCRBY h f 42', 'INCRBY n 42', 'RPUSH todo x'):
+            self.assertEqual(self.count_admitted(*line.split()), 0, line)
+        self.assertEqual(self.count_admitted('EVAL', 'redis.call("set", "k", 1)', 0, 42), 0)
+        self.assertEqual(self.count_admitted('RPUSH', 'job:42:log', 'x' * 1000), 32)
+        self.assertEqual(self.count_admitted('APPEND', 'user-9', 'x' * 100_000), 3)
+
+    def test_short_id_by_chance_changes_nothing_for_a_script(self):
+        self.node.call('RPUSH', 'todo', 1)
+        self.node.call('SET', 'old', 'x')
+        self.node.call('SETRANGE', 'ballast', 4 << 20, 'x')
+        self.limit_memory('4m')
+        self.node.call('LPOP', 'todo')
+        self.node.call('EVAL', 'redis.call("del", "old") redis.call("setrange", "new", 999, "x")',
+                       0, 1)
+        self.node.call('EVAL', '#!lua flags=allow-oom\nredis.call("set", "more", "x")', 0, 1)
+        self.assertEqual(self.node.call('EXISTS', 'new', 'more'), 2)
 
     def test_producer_with_the_id_of_a_job_leaves_room_for_its_result(self):
         job_id = str(uuid.uuid4())
@@ -210,6 +262,7 @@ class FullMemory(Case):
     def test_due_jobs_are_admitted_in_a_batch(self):
         self.node.call('ZADD', 'schedule', *(w for n in range(6) for w in (n, f'job {n}')))
         self.fill_memory()
+        self.use_up_short_ids()
         jobs = [self.node.call('EVAL', TAKE, 1, 'schedule') for _ in range(6)]
         self.assertEqual(self.count_admitted('RPUSH', 'todo', *jobs[:3]), 1)
         pushes = redis.Redis.from_url(self.url).pipeline()
@@ -264,7 +317,7 @@ class FullMemory(Case):
         with self.assertRaisesRegex(Refusal, 'maxmemory'):
             for _ in range(1000):
                 worker.call('SET', f'result:{worker.call("LPOP", "todo")}', 'x' * 100_000)
-        self.assertLess(int(self.node.info()['used_memory_dataset']) - before, 1_400_000)
+        self.assertLess(int(self.node.info()['used_memory_dataset']) - before, 1_700_000)
         self.assertTrue(worker.call('LPOP', 'todo', 1000))
 
     def test_batch_pop_admits_a_pipeline_of_records(self):
@@ -337,6 +390,7 @@ class ThreeNodes(Case):
         self.node.call('ZADD', 'schedule', 1, job, 2, 'no id')
         self.node.call('RPUSH', 'todo', other_id)
         self.fill_memory()
+        self.use_up_short_ids()
         self.node.call('LPOP', 'todo')
         self.count_admitted('APPEND', other_id, 'x' * 50_000)  # uses the reserve of ids
         self.assertEqual(self.node.call('EVAL', TAKE, 1, 'schedule'), job)
@@ -379,6 +433,29 @@ class ThreeNodes(Case):
                         f'result:{job_id}')
             client.pipeline().rpush('done', job).set('last', 'x').execute()
         self.assertEqual(self.follower.call('LRANGE', 'done', 0, -1), jobs)
+
+    def test_unlisted_worker_finishes_jobs_with_short_ids_on_other_connections(self):
+        jobs = {'17': '17', '/img/a.png': '/img/a.png', 'order:5': 'order:5',
+                '18': '{"to": "ann", "id": 18}', 'A-7': '{"jobId":"A-7"}', '1-0': None}
+        self.node.call('RPUSH', 'todo', *filter(None, jobs.values()))
+        self.node.call('XADD', 'events', '1-0', 'to', 'ann')
+        self.node.call('XGROUP', 'CREATE', 'events', 'all', 0)
+        self.fill_memory()
+        for pop in ('BLPOP todo 0', 'RPOPLPUSH todo doing', 'LPOP todo 3',
+                    'XREADGROUP GROUP all me STREAMS events >'):
+            self.follower.call(*pop.split())
+        self.node.kill()
+        self.url = f'redis://127.0.0.1:{self.follower.port}'
+        client = redis.Redis.from_url(self.url)
+        for job_id in jobs:
+            self.flood()
+            client.hset('running', job_id, 'started')
+            client.setex(f'job:{job_id}:log', 100, 'x' * 4000)
+            client.eval('redis.call("incr", "n") redis.call("set", "result:" .. ARGV[1], "ok")', 0,
+                        job_id)
+            client.pipeline().zadd('ended', {job_id: 1}).incr('n').execute()
+            client.rpush('done', json.dumps({'job_id': job_id}))
+        self.assertEqual((client.llen('done'), client.get('n')), (len(jobs), b'12'))
 
     def test_all_due_jobs_of_one_script_are_admitted(self):
         shared = str(uuid.uuid4())

@@ -420,16 +420,16 @@ static void test_eval_token_keeps_the_reserve_of_records(void **state)
 
     check(f, "RPUSH celery a b", ":2");
     f->host.memory = beyond_reserve;
-    f->host.memory.borrowed_by_workers = 1 << 30;
+    f->host.memory.borrowed.workers = 1 << 30;
     f->token = "1";
     check(f, "ZADD other 1 job", "-OOM");
     check(f, "ZADD unacked_index 1 job", ":1");
     f->token = "2";
-    f->host.memory.borrowed_by_records = 100 << 20;
+    f->host.memory.borrowed.records = 100 << 20;
     check(f, "BRPOP celery 0", "-OOM");
     check(f, "ZADD unacked_index 1 next", ":1");
     f->token = "3";
-    f->host.memory.borrowed_by_records = 1 << 30;
+    f->host.memory.borrowed.records = 1 << 30;
     check(f, "ZADD unacked_index 1 last", "-OOM");
     check(f, "ZREM unacked_index job", ":1");
     /* The entry keeps a record that changes nothing, next to the token. */
@@ -447,9 +447,9 @@ static void test_eval_script_uses_the_reserve_of_records(void **state)
 
     check(f, "RPUSH rq:queue:a 1 2", ":2");
     f->host.memory = beyond_reserve;
-    f->host.memory.borrowed_by_workers = 1 << 30;
+    f->host.memory.borrowed.workers = 1 << 30;
     check_eval(f, pop, "$1");
-    f->host.memory.borrowed_by_records = 100 << 20;
+    f->host.memory.borrowed.records = 100 << 20;
     check_eval(f, pop, "-OOM");
     check(f, "LLEN rq:queue:a", ":1");
     check_eval(f, record, ":1");
@@ -458,8 +458,8 @@ static void test_eval_script_uses_the_reserve_of_records(void **state)
                "redis.call('del', 'celery-task-2') redis.call('sadd', 's', 1)",
                "-OOM");
     check(f, "DEL celery-task-1 count", ":2");
-    f->host.memory.borrowed_by_workers = 0;
-    f->host.memory.borrowed_by_records = 1 << 30;
+    f->host.memory.borrowed.workers = 0;
+    f->host.memory.borrowed.records = 1 << 30;
     check_eval(f, record, "-OOM");
     check(f, "EXISTS celery-task-1 count s", ":0");
 }
@@ -539,7 +539,7 @@ static void test_eval_full_memory_lets_a_queue_drain(void **state)
     check_eval(f, "redis.call('del', 'l') redis.call('setrange', 'k', 1e5, 1)",
                "-OOM command not");
     check(f, "DEL lease", ":1");
-    f->host.memory.borrowed_by_workers = beyond_reserve.max / 8;
+    f->host.memory.borrowed.workers = beyond_reserve.max / 8;
     check_eval(f, take, "-OOM command not");
     check(f, "LLEN l", ":1");
     check_eval(f, "return redis.call('del', 'l')", ":1");
@@ -566,13 +566,13 @@ static void test_eval_moves_have_the_last_reserve(void **state)
 
     check(f, "RPUSH l a b c", ":3");
     f->host.memory = beyond_reserve;
-    f->host.memory.borrowed_by_workers = beyond_reserve.max / 8;
+    f->host.memory.borrowed.workers = beyond_reserve.max / 8;
     f->token = "t";
     check(f, "RPOPLPUSH l first", "$1");
     f->token = "";
     check_eval(f, "return redis.call('rpoplpush', 'l', 'second')", "$1");
     check(f, "RPUSH l d", ":2");
-    f->host.memory.borrowed_by_workers = beyond_reserve.max;
+    f->host.memory.borrowed.workers = beyond_reserve.max;
     check_eval(f, "return redis.call('rpoplpush', 'l', 'third')", "-OOM");
 }
 
@@ -586,7 +586,7 @@ static void test_eval_group_reads_far_above_the_limit(void **state)
     f->host.memory = beyond_reserve;
     f->token = "t";
     check(f, "XREADGROUP GROUP g c COUNT 1 STREAMS x >", "*1");
-    f->host.memory.borrowed_by_groups = beyond_reserve.max / 8;
+    f->host.memory.borrowed.groups = beyond_reserve.max / 8;
     f->token = "u";
     check(f, "XREADGROUP GROUP g d COUNT 1 STREAMS x >", "-OOM");
 }

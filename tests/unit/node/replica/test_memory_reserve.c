@@ -186,12 +186,12 @@ static void test_memory_reserve_of_workers_survives_a_flood(void **state)
     assert_int_equal(apply("ZADD rq:scheduled:default 1 %u", 1), ERR_MEMORY);
     /* What a finished job frees is left for the next one. */
     for (unsigned i = 0; i < 20; i++) {
-        uint64_t before = s.r->memory.borrowed_by_records;
+        uint64_t before = s.r->reserves.borrowed.records;
 
         assert_int_equal(apply("SET celery-task-meta-2 %01000u", i), 0);
         assert_int_equal(apply("DEL celery-task-meta-%u", 2), 0);
         flood();
-        assert_in_range(s.r->memory.borrowed_by_records, 0, before + 500);
+        assert_in_range(s.r->reserves.borrowed.records, 0, before + 500);
     }
     harness_close(&s);
 }
@@ -214,7 +214,7 @@ static void test_memory_reserve_stops_pops_before_records(void **state)
     assert_int_equal(apply("DEL celery-task-meta-0 celery-task-meta-%u", 1), 0);
     assert_int_equal(apply("BRPOP celery %u", 0), 0);
 
-    s.r->memory.borrowed_by_records += (uint64_t)256 * MIB;
+    s.r->reserves.borrowed.records += (uint64_t)256 * MIB;
     assert_int_equal(apply("ZADD unacked_index 1 %u", 2), ERR_MEMORY);
     assert_int_equal(apply("ZREM unacked_index %u", 1), 0);
     harness_close(&s);
@@ -266,7 +266,7 @@ static void test_memory_reserve_for_claims_is_bounded(void **state)
     (void)state;
     (void)use_up_reserve(99);
     assert_int_equal(apply("XCLAIM x g%u d 0 1", 0), 0);
-    s.r->memory.borrowed_by_groups += (uint64_t)2 * COMMAND_PROCESSED_MAX;
+    s.r->reserves.borrowed.groups += (uint64_t)2 * COMMAND_PROCESSED_MAX;
     assert_int_equal(apply("XCLAIM x g%u e 0 1", 0), ERR_MEMORY);
     assert_int_equal(apply("XAUTOCLAIM x g%u e 0 0", 0), ERR_MEMORY);
     assert_int_equal(apply("XACK x g%u 1", 0), 0);
@@ -334,7 +334,7 @@ static void test_memory_reserve_for_workers_is_bounded(void **state)
     harness_advance(&s, 2 * REPLICA_TICK_MS); /* frees the deleted lists */
     assert_int_equal(apply_pair(move), 0);
 
-    s.r->memory.borrowed_by_workers += (uint64_t)256 * MIB;
+    s.r->reserves.borrowed.workers += (uint64_t)256 * MIB;
     assert_int_equal(apply("RPOPLPUSH l taken%u", 0), ERR_MEMORY);
     assert_int_equal(apply("SMOVE s t %u", 0), ERR_MEMORY);
     assert_int_equal(apply("LPOP l %u", 1), 0);
