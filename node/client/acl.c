@@ -132,7 +132,8 @@ static bool check_name(struct bytes name, struct buffer *reply)
         resp_error(reply, "ERR The 'default' user cannot be changed or "
                           "removed; its password is set by --password-file");
     } else if (name.size > USER_NAME_MAX) {
-        resp_errorf(reply, "ERR user name is larger than %d bytes",
+        resp_errorf(reply,
+                    "ERR user name is larger than %d bytes" LIMIT_MARK_KEY,
                     USER_NAME_MAX);
     } else if (!is_word(name)) {
         resp_error(reply,

@@ -17,7 +17,11 @@ enum {
     /* Limit of the total size of the channel names in one question to the
      * peers. */
     ROUND_BYTES = SURVEY_QUESTION_BYTES_MAX / 2,
-    NAME_STEPS = 4 * SERVICE_ARGUMENT_STEPS /* to find or merge a name */
+    NAME_STEPS = 4 * SERVICE_ARGUMENT_STEPS, /* to find or merge a name */
+    /* A list may take LIST_STEPS more for each of the first LIST_CHANNELS_MAX
+     * channels. The loop does not pause, so survey_expect_stall precedes it. */
+    LIST_STEPS = 256,
+    LIST_CHANNELS_MAX = 1 << 20
 };
 
 static bool counts_subscribers(const struct bytes *argv)
@@ -43,6 +47,10 @@ static void put_names(struct core *s, uint32_t argc, const struct bytes *argv,
     const struct channel_index *x = &s->clients->channels;
     enum channel_kind kind = kind_of(argv);
     uint64_t n = 0, n_steps = 0;
+    uint64_t n_steps_max =
+        PUBSUB_LIST_STEPS_MAX +
+        LIST_STEPS *
+            (x->n[kind] < LIST_CHANNELS_MAX ? x->n[kind] : LIST_CHANNELS_MAX);
     struct buffer names;
     bool is_complete;
 
@@ -56,12 +64,12 @@ static void put_names(struct core *s, uint32_t argc, const struct bytes *argv,
             n++;
         }
         n_steps += COMMAND_VISIT_STEPS;
-        if (n_steps > PUBSUB_LIST_STEPS_MAX) {
+        if (n_steps > n_steps_max) {
             break;
         }
     }
-    is_complete = n_steps <= PUBSUB_LIST_STEPS_MAX;
-    core_spend(s, is_complete ? n_steps : PUBSUB_LIST_STEPS_MAX);
+    is_complete = n_steps <= n_steps_max;
+    core_spend(s, is_complete ? n_steps : n_steps_max);
     peers_put(answer, is_complete ? n : x->n[kind]);
     peers_put(answer, is_complete);
     if (is_complete) {
@@ -195,6 +203,7 @@ struct merge {
     struct buffer names;
     uint64_t n_names;
     bool is_incomplete;
+    uint64_t own_ms; /* when to list the names of this node; 0: that is done */
     size_t n_merged; /* bytes of `names` merged so far */
     /* The names without duplicates. `set` is a hash set whose values are 1 +
      * the offset of a name in `names`; `distinct` has them encoded for the
@@ -268,11 +277,34 @@ static bool merge_some(struct merge *m)
     return true;
 }
 
+static void add_own_names(struct merge *m)
+{
+    struct request *r = m->survey.operation.request;
+    struct buffer own;
+
+    buffer_init(&own);
+    put_names(r->core, r->argc, r->argv, false, &own);
+    if (own.failed) {
+        session_kill(r->session);
+    }
+    request_count(r, buffer_size(&own));
+    add_names(&m->survey, buffer_bytes(&own));
+    buffer_close(&own);
+    m->own_ms = 0;
+}
+
 static void merge_poll(struct operation *o)
 {
     struct merge *m = (struct merge *)o;
     struct request *r = o->request;
 
+    if (m->own_ms > core_now_ms(r->core)) {
+        operation_due(o, m->own_ms);
+        return;
+    }
+    if (m->own_ms != 0) {
+        add_own_names(m);
+    }
     if (!survey_is_over(&m->survey)) {
         return;
     }
@@ -302,23 +334,26 @@ static void merge_cleanup(struct operation *o)
     free(m->set);
 }
 
+static bool asks_peers(const struct session *session)
+{
+    return scope_is_wide(session) && peers_all(session->core) != 0;
+}
+
 static void merge_begin(struct request *r)
 {
     struct merge *m = operation_new(r, sizeof *m, merge_poll, merge_cleanup);
-    struct buffer own;
 
     if (m == NULL) {
         return;
     }
-    survey_ask(&m->survey, r->argc, r->argv, add_names);
-    buffer_init(&own);
-    put_names(r->core, r->argc, r->argv, false, &own);
-    if (own.failed) {
-        session_kill(r->session);
+    if (asks_peers(r->session)) {
+        survey_ask(&m->survey, r->argc, r->argv, add_names);
     }
-    request_count(r, buffer_size(&own));
-    add_names(&m->survey, buffer_bytes(&own));
-    buffer_close(&own);
+    if (survey_expect_stall(r->core)) {
+        m->own_ms = core_now_ms(r->core) + 1; /* after the notice has left */
+    } else {
+        add_own_names(m);
+    }
     merge_poll(&m->survey.operation);
 }
 
@@ -327,11 +362,12 @@ static void merge_begin(struct request *r)
 static void submit(struct session *session, const struct command *command,
                    uint32_t argc, const struct bytes *argv)
 {
-    bool asks = scope_is_wide(session) && peers_all(session->core) != 0;
+    bool asks = asks_peers(session);
+    bool has_many = session->core->clients->channels.channels.n > CHANNEL_STEP;
 
     if (counts_subscribers(argv)
             ? asks || argc > CHANNEL_STEP || scope_omits_shared(session)
-            : asks && !command_is(argv[1], "HELP")) {
+            : (asks || has_many) && !command_is(argv[1], "HELP")) {
         session_submit_in_line(session, command, REQUEST_LATER, &census_handler,
                                argc, argv);
     } else {

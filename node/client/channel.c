@@ -118,14 +118,17 @@ struct subscription *channel_subscription(const struct session *session,
     return NULL;
 }
 
+/* A client may take two thirds of the memory, instead of the usual half. That
+ * holds a million channels with names of 100 bytes. */
 static bool may_hold(const struct session *session, uint64_t held,
                      uint64_t more)
 {
-    const struct core *core = session->core;
+    uint64_t own = client_of(session)->subscriber.bytes + held;
+    uint64_t used = session->core->stats.transaction_bytes + held;
+    uint64_t total = session->core->options.total_transaction_bytes;
 
-    return core_may_hold(client_of(session)->subscriber.bytes + held, more,
-                         core->stats.transaction_bytes + held,
-                         core->options.total_transaction_bytes);
+    return core_may_hold(own, more, used, total) ||
+           (used < total && own / 2 <= total - used);
 }
 
 bool channel_has_space(const struct session *session, enum channel_kind kind,

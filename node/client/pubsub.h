@@ -11,10 +11,12 @@
 
 #include "node/session/request.h"
 
-#define PUBSUB_ERROR_TOO_MANY "ERR too many channels; use PUBSUB NUMSUB"
+#define PUBSUB_ERROR_TOO_MANY                                                  \
+    "ERR too many channels; use PUBSUB NUMSUB" LIMIT_MARK_COUNT
 
-/* Limit of the work to list channels, the same as for KEYS. */
-enum { PUBSUB_LIST_STEPS_MAX = 16 * 1000 * 1000 };
+/* Limit of the work to list channels without notice to the followers, as in a
+ * transaction. census.c lists more. */
+enum { PUBSUB_LIST_STEPS_MAX = 16 << 20 };
 
 /* The progress of a session's (un)subscribe command that has too many channels
  * to handle at once. */

@@ -100,7 +100,9 @@ static void begin(struct request *r)
     struct roster *roster;
 
     if (command_encoded_size(r->argc, r->argv) > SURVEY_QUESTION_BYTES_MAX) {
-        request_error(r, "ERR the arguments of CLIENT are larger than %d bytes",
+        request_error(r,
+                      "ERR the arguments of CLIENT are larger than %d "
+                      "bytes" LIMIT_MARK_VALUE,
                       SURVEY_QUESTION_BYTES_MAX);
         return;
     }

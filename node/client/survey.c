@@ -34,6 +34,18 @@ void survey_init(struct core *s)
     list_of(s)->last_id = s->io.clock_ms(s->io.ctx) << 20;
 }
 
+bool survey_expect_stall(struct core *s)
+{
+    if (s->clients->channels.channels.n < STALLING_CHANNELS &&
+        s->stats.n_sessions < STALLING_CLIENTS) {
+        return false;
+    }
+    replica_expect_stall(s->replica);
+    /* These bytes include the subscriptions, of which the names are a part. */
+    replica_expect_bytes(s->replica, s->stats.transaction_bytes / 4);
+    return true;
+}
+
 /* ---- asking ---- */
 
 static void stop_awaiting(struct survey *v, uint32_t peers)
@@ -179,10 +191,7 @@ static void receive_question(struct core *s, unsigned slot,
     list_append(&all->questions, &q->link);
     all->queue_bytes += sizeof *q + q->size;
     all->due_ms = 0;
-    if (s->clients->channels.channels.n >= STALLING_CHANNELS ||
-        s->stats.n_sessions >= STALLING_CLIENTS) {
-        replica_expect_stall(s->replica);
-    }
+    (void)survey_expect_stall(s);
 }
 
 static void answer_question(struct core *s, const struct question *q,

@@ -74,6 +74,10 @@ void survey_finish(struct survey *v);
 void survey_cleanup(struct operation *o);
 
 void survey_init(struct core *s);
+
+/* If this node has so many channels or clients that a list of them blocks the
+ * loop, give the followers notice (replica_expect_stall) and return true. */
+bool survey_expect_stall(struct core *s);
 void survey_close(struct core *s);
 /* Handle a note with the topic PEERS_QUESTION or PEERS_ANSWER. */
 void survey_note(struct core *s, unsigned slot, const struct wire_message *m);

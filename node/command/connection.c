@@ -162,7 +162,8 @@ static bool check_client_name(struct bytes name, struct buffer *reply)
         return false;
     }
     if (name.size > COMMAND_CLIENT_NAME_MAX) {
-        resp_errorf(reply, "ERR client name is larger than %d bytes",
+        resp_errorf(reply,
+                    "ERR client name is larger than %d bytes" LIMIT_MARK_KEY,
                     COMMAND_CLIENT_NAME_MAX);
         return false;
     }
@@ -229,8 +230,8 @@ static bool check_setinfo(const struct bytes *argv, struct buffer *reply)
         return false;
     }
     if (argv[3].size > COMMAND_CLIENT_NAME_MAX) {
-        resp_errorf(reply, "ERR %.*s is larger than %d bytes", name.size,
-                    name.text, COMMAND_CLIENT_NAME_MAX);
+        resp_errorf(reply, "ERR %.*s is larger than %d bytes" LIMIT_MARK_KEY,
+                    name.size, name.text, COMMAND_CLIENT_NAME_MAX);
         return false;
     }
     return true;
@@ -269,7 +270,8 @@ static bool check_client_list(uint32_t argc, const struct bytes *argv,
         return false;
     }
     if (argc > 3 + CLIENT_LIST_IDS_MAX) {
-        resp_errorf(reply, "ERR more than %d client IDs", CLIENT_LIST_IDS_MAX);
+        resp_errorf(reply, "ERR more than %d client IDs" LIMIT_MARK_COUNT,
+                    CLIENT_LIST_IDS_MAX);
         return false;
     }
     for (uint32_t i = 3; i < argc; i++) {

@@ -66,6 +66,16 @@ class Large(unittest.TestCase):
             self.assertEqual(c.receive(), ['message', '49999', 'm'])
         until(lambda: self.leader.info()['pubsub_channels'] == '0', 'all subscriptions end')
 
+    def test_many_channels_are_listed(self):
+        self.start(1)
+        channels = [f'celery-task-meta-{i:0200}' for i in range(100000)]
+        with Connection(self.leader.port) as c:
+            c.send(['SUBSCRIBE', *channels])
+            self.assertEqual([c.receive()[2] for _ in channels][-1], len(channels))
+            self.assertTrue(sorted(self.leader.call('PUBSUB', 'CHANNELS')) == channels)
+            with self.assertRaisesRegex(Refusal, r'too many channels.*\(limit count\)'):
+                self.leader.call('PUBSUB', 'CHANNELS', '*' + '0' * 100 + 'x')
+
     def test_request_above_a_limit_aborts_its_transaction_only(self):
         self.start(1)
         with Connection(self.leader.port) as c:
