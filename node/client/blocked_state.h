@@ -21,7 +21,7 @@ enum {
 #define BLOCKED_ERROR_UNBLOCKED "UNBLOCKED client unblocked via CLIENT UNBLOCK"
 
 enum { BLOCKED_CLAIMS_MAX = 256 }; /* attempts in progress for one queue */
-enum { BLOCKED_RETRY_MS = 250 };   /* after an attempt has got -OOM */
+enum { BLOCKED_RETRY_MS = 1000 };  /* after an attempt has got -OOM */
 
 struct blocked_clients {
     struct waiter_index waiters;

@@ -140,6 +140,17 @@ bool command_check_xread(uint32_t argc, const struct bytes *argv,
 
 /* If the arguments are invalid, report no keys, because the command then fails
  * before it accesses any. */
+/* Only ">" creates pending entries; another id reads those that exist. */
+static bool adds_pending(const struct stream_read *r)
+{
+    for (uint32_t i = 0; r->has_group && !r->no_ack && i < r->n_keys; i++) {
+        if (bytes_is(r->ids[i], ">")) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void command_effects_xread(uint32_t argc, const struct bytes *argv,
                            struct command_effects *effects)
 {
@@ -160,7 +171,7 @@ void command_effects_xread(uint32_t argc, const struct bytes *argv,
             is_counted ? COMMAND_REPLY_ELEMENTS : COMMAND_REPLY_VALUES;
         effects->n_elements = r.count;
         effects->is_long = r.count != 1 || r.n_keys > 1;
-        if (r.has_group && !r.no_ack) {
+        if (adds_pending(&r)) {
             effects->growth.n_elements = is_counted ? r.count * r.n_keys : 0;
             effects->growth.bytes = is_counted ? 0 : COMMAND_PROCESSED_MAX;
         }

@@ -279,6 +279,7 @@ void replica_receive(struct replica *r, uint64_t from, void *block, size_t size)
 {
     struct wire_message m;
     struct err_info info;
+    uint64_t applied = r->apply.index;
     int rv;
 
     if (r->failed) {
@@ -297,6 +298,9 @@ void replica_receive(struct replica *r, uint64_t from, void *block, size_t size)
     dispatch(r, &m, block);
     wire_message_clear(&m);
     driver_report_change(r);
+    if (r->apply.index > applied && !r->failed) {
+        proposals_report_space(r);
+    }
 }
 
 void replica_peer(struct replica *r, uint64_t id, bool connected)

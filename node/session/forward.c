@@ -489,6 +489,10 @@ static void answer(struct core *s, uint64_t id, const void *reply, size_t size,
     if (s->forward.window_bytes < FORWARD_WINDOW_MAX) {
         s->forward.window_bytes += bytes;
     }
+    /* The leader may have refused later writes only until this one ended. */
+    if (s->forward.n_live == 0) {
+        forward_resume(s);
+    }
     if (request->session == NULL && !request_is_own(request)) {
         size = 0;
     }

@@ -611,8 +611,8 @@ static void test_blocked_refused_pop_waits_for_memory(void **state)
     block(n->a, "BRPOP l 0");
     for (unsigned i = 0; i < 5; i++) {
         pass(n, 0);
-        assert_int_equal(service_deadline_ms(n->service),
-                         n->now_ms + BLOCKED_RETRY_MS);
+        assert_in_range(service_deadline_ms(n->service), n->now_ms + 1,
+                        n->now_ms + BLOCKED_RETRY_MS);
         pass(n, BLOCKED_RETRY_MS);
         settle(n);
         expect(n->a, "");

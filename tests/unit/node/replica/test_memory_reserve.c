@@ -266,6 +266,9 @@ static void test_memory_reserve_for_claims_is_bounded(void **state)
     (void)state;
     (void)use_up_reserve(99);
     assert_int_equal(apply("XCLAIM x g%u d 0 1", 0), 0);
+    assert_int_equal(apply("XREADGROUP GROUP g%u c STREAMS x 0", 0), 0);
+    assert_int_equal(apply("XREADGROUP GROUP g%u c STREAMS x x 0 >", 0),
+                     ERR_MEMORY);
     s.r->reserves.borrowed.groups += (uint64_t)2 * COMMAND_PROCESSED_MAX;
     assert_int_equal(apply("XCLAIM x g%u e 0 1", 0), ERR_MEMORY);
     assert_int_equal(apply("XAUTOCLAIM x g%u e 0 0", 0), ERR_MEMORY);

@@ -226,6 +226,19 @@ static void test_forward_busy_leader_goes_on_with_space(void **state)
     expect(n->b, ":3\r\n");
 }
 
+static void test_forward_refused_write_follows_the_earlier_one(void **state)
+{
+    struct node *n = open_follower(state);
+    pipeline(n->a, "INCR n", "INCR n");
+    answer(n, frame_id(n, 1), 5, ERR_BUSY, "");
+    assert_int_equal(n->replica.n_frames, 2);
+    answer(n, frame_id(n, 0), 5, 0, ":1\r\n");
+    assert_int_equal(n->replica.n_frames, 3);
+    assert_int_equal(frame_id(n, 2), frame_id(n, 1));
+    answer(n, frame_id(n, 2), 5, ERR_BUSY, "");
+    assert_int_equal(n->replica.n_frames, 3); /* it waits for the timer */
+}
+
 static void test_forward_keeps_to_its_window(void **state)
 {
     struct node *n = open_follower(state);
@@ -425,6 +438,7 @@ int main(void)
         TEST(test_forward_jump_of_later_term_sends_such_writes_again),
         TEST(test_forward_busy_leader_goes_on_with_space),
         TEST(test_forward_keeps_to_its_window),
+        TEST(test_forward_refused_write_follows_the_earlier_one),
         TEST(test_forward_used_up_ids_start_an_epoch),
         TEST(test_forward_ring_grows_with_holes),
         TEST(test_forward_script_overtakes_only_other_sessions),
