@@ -106,8 +106,7 @@ static void find_job(struct eval_request *q, const struct proposal *p)
     if (match != TAKEN_NONE) {
         q->holds_job = !p->needs_trial;
         q->awaits_job_id = p->needs_trial;
-        q->job_id_kind =
-            match == TAKEN_SHORT ? TAKEN_SHORT_IDS : TAKEN_LONG_IDS;
+        q->job_id_kind = match < TAKEN_LATER ? TAKEN_SHORT_IDS : TAKEN_LONG_IDS;
     }
 }
 

@@ -122,8 +122,7 @@ bool oom_holds_job(const struct oom_memory *memory, const struct proposal *p)
 /* A producer can use the id of a taken job too, such as that of a customer. So
  * each sign of a producer lowers the share of the reserve of ids that a request
  * may use. The last quarter is for due jobs that grow. Short ids often match by
- * chance, so they use the reserve of workers instead, but more of it than any
- * request that only looks like that of a worker. */
+ * chance, so they have their own reserve. */
 enum taken_match oom_names_job(const struct oom_memory *memory,
                                const struct proposal *p)
 {
@@ -136,8 +135,11 @@ enum taken_match oom_names_job(const struct oom_memory *memory,
         return TAKEN_NONE;
     }
     match = taken_jobs_match(memory->taken_jobs, p);
-    if (match == TAKEN_NONE || match == TAKEN_SHORT) {
-        return memory->borrowed.workers <= quarter * 3 ? match : TAKEN_NONE;
+    if (match < TAKEN_LATER) {
+        return memory->borrowed.short_ids <=
+                       quarter * (match == TAKEN_SHORT ? 2 : 1)
+                   ? match
+                   : TAKEN_NONE;
     }
     n_signs = (unsigned)worker_pushes(p) + (match == TAKEN_LATER);
     return memory->borrowed.ids <= quarter * (3 - n_signs) ? match : TAKEN_NONE;
@@ -201,6 +203,18 @@ static bool may_be_record(const struct oom_memory *memory,
 bool oom_is_of_worker(const struct oom_memory *memory, const struct proposal *p)
 {
     return proposal_calls(p, OOM_WORKER_FLAGS) || may_be_record(memory, p);
+}
+
+bool oom_admits_worker(const struct oom_memory *memory,
+                       const struct proposal *p)
+{
+    unsigned n_quarters = !proposal_calls(p, OOM_WORKER_FLAGS) ? 1
+                          : p->kind == PROPOSAL_EFFECTS        ? 4
+                                                               : 2;
+
+    return oom_is_of_worker(memory, p) &&
+           memory->borrowed.workers <=
+               oom_reserve_bytes(memory) / 4 * n_quarters;
 }
 
 /* Admit a request that only looks like the record of a job while at most a

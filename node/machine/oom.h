@@ -3,11 +3,11 @@
  * reaches the log, so all nodes apply the same entries.
  *
  * Above the memory limit, requests that drain a queue may still add data, from
- * five reserves: for the consumer groups of streams, for records, for holders,
- * for ids, and for other requests of workers. A record is the write with which
- * a worker notes the job that it has taken (workers.h). A holder is a
- * connection that has just popped a job (node/session/holder.h). Ids identify
- * taken and due jobs (job_ids.h). README.md lists the rules.
+ * six reserves: for the consumer groups of streams, for records, for holders,
+ * for long ids, for short ids, and for other requests of workers. A record is
+ * the write with which a worker notes the job that it has taken (workers.h). A
+ * holder is a connection that has just popped a job (node/session/holder.h).
+ * Ids identify taken and due jobs (job_ids.h). README.md lists the rules.
  *
  * The functions have no state.
  */
@@ -24,14 +24,15 @@
 
 #define OOM_WORKER_FLAGS (COMMAND_TAKES | COMMAND_MOVES)
 
-/* The use of the five reserves above the memory limit: the bytes that their
+/* The use of the reserves above the memory limit: the bytes that their
  * requests have added, minus the bytes that were freed since. */
 struct oom_reserves {
-    uint64_t groups;  /* by requests with COMMAND_DRAINS */
-    uint64_t records; /* by requests with WORKER_RECORDS */
-    uint64_t holders; /* see oom_is_of_holder */
-    uint64_t ids;     /* by writes with a long id, and by due jobs */
-    uint64_t workers; /* see oom_is_of_worker; and by writes with a short id */
+    uint64_t groups;    /* by requests with COMMAND_DRAINS */
+    uint64_t records;   /* by requests with WORKER_RECORDS */
+    uint64_t holders;   /* see oom_is_of_holder */
+    uint64_t ids;       /* by writes with a long id, and by due jobs */
+    uint64_t short_ids; /* by writes with a short id */
+    uint64_t workers;   /* see oom_is_of_worker */
 };
 
 /* The memory of the cluster in bytes, as the leader counts it. */
@@ -117,6 +118,10 @@ enum taken_match oom_names_job(const struct oom_memory *memory,
  * like those with which a worker records a job. */
 bool oom_is_of_worker(const struct oom_memory *memory,
                       const struct proposal *p);
+
+/* Whether the reserve of workers has room for a request or entry. */
+bool oom_admits_worker(const struct oom_memory *memory,
+                       const struct proposal *p);
 
 /* The size of each reserve. */
 uint64_t oom_reserve_bytes(const struct oom_memory *memory);

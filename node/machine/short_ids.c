@@ -20,13 +20,21 @@ static unsigned add_id(struct bytes text, unsigned n, uint64_t *out)
     return n;
 }
 
+static struct bytes skip_spaces(struct bytes text)
+{
+    while (text.size > 0 && isspace(text.data[0])) {
+        text = bytes_after(text, 1);
+    }
+    return text;
+}
+
 /* The string or whole number after the colon of a JSON member; empty for
  * another value. */
 static struct bytes member_value(struct bytes rest)
 {
     size_t n = 0;
 
-    rest = bytes_after(rest, bytes_starts(rest, bytes_of(" ")));
+    rest = skip_spaces(rest);
     if (bytes_starts(rest, bytes_of("\""))) {
         rest = bytes_after(rest, 1);
         while (n < rest.size && rest.data[n] != '"') {
@@ -42,19 +50,20 @@ static struct bytes member_value(struct bytes rest)
 
 unsigned short_ids_of_job(struct bytes job, uint64_t out[JOB_IDS_MAX])
 {
-    enum { NAME_END_BYTES = sizeof "id\"" - 1 };
     unsigned n = add_id(job, 0, out);
 
-    for (size_t at = NAME_END_BYTES; at < job.size && n < JOB_IDS_MAX; at++) {
-        const uint8_t *colon = memchr(job.data + at, ':', job.size - at);
+    for (size_t at = 2; at < job.size && n < JOB_IDS_MAX; at++) {
+        const uint8_t *quote = memchr(job.data + at, '"', job.size - at);
+        struct bytes rest;
 
-        if (colon == NULL) {
+        if (quote == NULL) {
             break;
         }
-        at = (size_t)(colon - job.data);
-        if (command_is((struct bytes){colon - NAME_END_BYTES, NAME_END_BYTES},
-                       "ID\"")) {
-            n = add_id(member_value(bytes_after(job, at + 1)), n, out);
+        at = (size_t)(quote - job.data);
+        rest = skip_spaces(bytes_after(job, at + 1));
+        if (bytes_starts(rest, bytes_of(":")) &&
+            command_is((struct bytes){quote - 2, 2}, "ID")) {
+            n = add_id(member_value(bytes_after(rest, 1)), n, out);
         }
     }
     return n;
@@ -97,10 +106,17 @@ static unsigned scan_key(struct bytes key, bool with_whole, uint64_t *out)
 static bool is_stored(const struct command *c, uint32_t argc, uint32_t i)
 {
     if ((c->flags & COMMAND_ADDS_ELEMENTS) == 0) {
-        return i == 2 ? c->code == COMMAND_CODE_SET ||
-                            c->code == COMMAND_CODE_SETNX
-                      : i == 3 && (c->code == COMMAND_CODE_SETEX ||
-                                   c->code == COMMAND_CODE_PSETEX);
+        switch (c->code) {
+        case COMMAND_CODE_SET:
+        case COMMAND_CODE_SETNX:
+        case COMMAND_CODE_GETSET:
+            return i == 2;
+        case COMMAND_CODE_SETEX:
+        case COMMAND_CODE_PSETEX:
+            return i == 3;
+        default:
+            return c->key_step == 2; /* MSET and MSETNX */
+        }
     }
     if (c->code == COMMAND_CODE_HINCRBY ||
         c->code == COMMAND_CODE_HINCRBYFLOAT) {
@@ -125,7 +141,7 @@ unsigned short_ids_of_argument(const struct command *c, uint32_t argc,
     if ((c->flags & COMMAND_DENYOOM) == 0) {
         return 0;
     }
-    if (i == 1) {
+    if (i == 1 || (c->key_step == 2 && i % 2 == 1)) {
         /* Pops also return the name of their queue. That name must not admit
          * the producers. */
         return scan_key(text,
@@ -134,4 +150,32 @@ unsigned short_ids_of_argument(const struct command *c, uint32_t argc,
                         out);
     }
     return is_stored(c, argc, i) ? short_ids_of_job(text, out) : 0;
+}
+
+bool short_ids_key_form(const struct command *c, uint32_t argc,
+                        const struct bytes *argv, uint64_t *form)
+{
+    bool is_script = (c->categories & CATEGORY_SCRIPTING) != 0;
+    uint32_t i = is_script ? 3 : 1;
+    bool has_digit = false;
+    struct bytes key;
+
+    if (i >= argc || (!is_script && (c->flags & COMMAND_DENYOOM) == 0)) {
+        return false;
+    }
+    key = argv[i];
+    key.size = key.size < KEY_BYTES_MAX ? key.size : KEY_BYTES_MAX;
+    *form = 0;
+    for (size_t start = 0, end = 0; end <= key.size; end++) {
+        if (!is_separator(key, end)) {
+            has_digit |= isdigit(key.data[end]) != 0;
+            continue;
+        }
+        if (!has_digit) {
+            *form = checksum(key.data + start, end - start, *form);
+        }
+        has_digit = false;
+        start = end + 1;
+    }
+    return true;
 }

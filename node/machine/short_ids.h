@@ -6,8 +6,8 @@
  * member whose name ends with "id". A text with an id of job_ids.h is no short
  * id. Any number could be a short id, so only whole words and values count.
  *
- * The functions have no state. They write hashes to `out`, and return their
- * number.
+ * The functions have no state. Those with `out` write hashes there, and return
+ * their number.
  */
 #ifndef NODE_MACHINE_SHORT_IDS_H
 #define NODE_MACHINE_SHORT_IDS_H
@@ -28,5 +28,10 @@ unsigned short_ids_of_job(struct bytes job, uint64_t out[JOB_IDS_MAX]);
 unsigned short_ids_of_argument(const struct command *c, uint32_t argc,
                                uint32_t i, struct bytes text,
                                uint64_t out[SHORT_IDS_MAX]);
+/* Hash the first key of a write without the words that have a digit, so that
+ * "page:7" and "page:a3f9" have the same form. Returns false for a command that
+ * can have no short id. */
+bool short_ids_key_form(const struct command *c, uint32_t argc,
+                        const struct bytes *argv, uint64_t *form);
 
 #endif

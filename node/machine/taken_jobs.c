@@ -1,11 +1,17 @@
 #include "node/machine/taken_jobs.h"
 
+#include <string.h>
+
 #include "node/machine/short_ids.h"
 #include "node/machine/workers.h"
 #include "node/resp/resp.h"
 
 /* Only the start of a large reply or request is searched, to bound the time. */
 enum { SCAN_BYTES_MAX = 16 * 1024 * 1024, SCAN_IDS_MAX = JOB_IDS_TABLE_MIN };
+
+/* A write without a short id adds this to its doubts, and one with such an id
+ * subtracts 1. */
+enum { DOUBTS_PER_MISS = 16 };
 
 struct scan {
     size_t n_bytes, n_ids;
@@ -106,6 +112,7 @@ void taken_jobs_clear(struct taken_jobs *jobs)
 {
     job_ids_clear(&jobs->ids[TAKEN_LONG_IDS]);
     job_ids_clear(&jobs->ids[TAKEN_SHORT_IDS]);
+    memset(jobs->doubts, 0, sizeof jobs->doubts);
 }
 
 /* ---- writes ---- */
@@ -118,6 +125,10 @@ struct search {
     /* The first different ids that have a write left. */
     struct job_id *found[JOB_IDS_MAX];
     unsigned n_found;
+    size_t n_hits; /* how often such an id has occurred */
+    const uint8_t *doubts;
+    uint8_t *new_doubts; /* the same, if the search updates them; else NULL */
+    bool is_sure;        /* a command with a hit has a key without doubts */
 };
 
 static void note_id(struct search *s, struct job_id *id)
@@ -125,6 +136,7 @@ static void note_id(struct search *s, struct job_id *id)
     unsigned i = 0;
 
     s->has_id = true;
+    s->n_hits += id->number > 0;
     while (i < s->n_found && s->found[i] != id) {
         i++;
     }
@@ -156,6 +168,53 @@ static void search_command(void *ctx, const struct command *c, uint32_t argc,
     }
 }
 
+/* proposal_visit_cb */
+static void search_with_doubts(void *ctx, const struct command *c,
+                               uint32_t argc, const struct bytes *argv)
+{
+    struct search *s = ctx;
+    size_t n_hits = s->n_hits;
+    uint64_t form;
+    unsigned doubts;
+
+    if (s->scan.n_ids >= SCAN_IDS_MAX || s->scan.n_bytes == SCAN_BYTES_MAX ||
+        !short_ids_key_form(c, argc, argv, &form)) {
+        return;
+    }
+    search_command(s, c, argc, argv);
+    doubts = s->doubts[form % TAKEN_KEY_FORMS];
+    if (s->n_hits > n_hits) {
+        s->is_sure |= doubts == 0;
+        doubts -= doubts > 0;
+    } else if (doubts <= UINT8_MAX - DOUBTS_PER_MISS) {
+        doubts += DOUBTS_PER_MISS;
+    }
+    if (s->new_doubts != NULL) {
+        s->new_doubts[form % TAKEN_KEY_FORMS] = (uint8_t)doubts;
+    }
+}
+
+static enum taken_match match_short(const struct taken_jobs *jobs,
+                                    const struct proposal *p,
+                                    uint8_t *new_doubts)
+{
+    struct search s = {.kind = TAKEN_SHORT_IDS};
+
+    if (jobs == NULL || job_ids_is_empty(&jobs->ids[TAKEN_SHORT_IDS])) {
+        return TAKEN_NONE;
+    }
+    s.ids = &jobs->ids[TAKEN_SHORT_IDS];
+    s.doubts = jobs->doubts;
+    s.new_doubts = new_doubts;
+    proposal_visit(p, search_with_doubts, &s);
+    return s.is_sure ? TAKEN_SHORT : s.n_hits > 0 ? TAKEN_CHANCE : TAKEN_NONE;
+}
+
+void taken_jobs_observe(struct taken_jobs *jobs, const struct proposal *p)
+{
+    (void)match_short(jobs, p, jobs->doubts);
+}
+
 static struct search search(const struct taken_jobs *jobs, enum taken_kind kind,
                             const struct proposal *p)
 {
@@ -174,8 +233,7 @@ enum taken_match taken_jobs_match(const struct taken_jobs *jobs,
     struct search s = search(jobs, TAKEN_LONG_IDS, p);
 
     if (!s.has_id) {
-        return search(jobs, TAKEN_SHORT_IDS, p).n_found > 0 ? TAKEN_SHORT
-                                                            : TAKEN_NONE;
+        return match_short(jobs, p, NULL);
     }
     for (unsigned i = 0; i < s.n_found; i++) {
         if (s.found[i]->number > TAKEN_JOB_WRITES - TAKEN_JOB_FIRST_WRITES) {

@@ -20,18 +20,24 @@
  * job that starts many jobs, or from a producer whose id is in each job. */
 enum { TAKEN_JOB_WRITES = 1024, TAKEN_JOB_FIRST_WRITES = 32 };
 
+enum { TAKEN_KEY_FORMS = 1024 };
+
 enum taken_kind { TAKEN_LONG_IDS, TAKEN_SHORT_IDS, N_TAKEN_KINDS };
 
 /* All zeros: no job. Each kind has its own table, so that the many short ids do
  * not replace the others. */
 struct taken_jobs {
     struct job_ids ids[N_TAKEN_KINDS];
+    /* Indexed by short_ids_key_form. Above 0 if writes to such keys often have
+     * no short id, so that the others may have one by chance. */
+    uint8_t doubts[TAKEN_KEY_FORMS];
 };
 
 enum taken_match {
-    TAKEN_NONE,  /* no argument has a kept id with a write left */
-    TAKEN_SHORT, /* one has a short id, and none has a kept long id */
-    TAKEN_LATER, /* one has a long id, but not one of its first writes */
+    TAKEN_NONE,   /* no argument has a kept id with a write left */
+    TAKEN_CHANCE, /* as the next, but the key of the write has doubts */
+    TAKEN_SHORT,  /* one has a short id, and none has a kept long id */
+    TAKEN_LATER,  /* one has a long id, but not one of its first writes */
     TAKEN_FIRST
 };
 
@@ -52,6 +58,9 @@ bool taken_jobs_are_named(const struct taken_jobs *jobs, enum taken_kind kind,
  * such an id, even one that has no write left. */
 bool taken_jobs_spend(struct taken_jobs *jobs, enum taken_kind kind,
                       const struct proposal *p);
+/* Update the doubts with a request that a client has sent above the memory
+ * limit, whether or not it will be refused. */
+void taken_jobs_observe(struct taken_jobs *jobs, const struct proposal *p);
 /* Delete all ids, and free their memory. */
 void taken_jobs_clear(struct taken_jobs *jobs);
 

@@ -254,6 +254,9 @@ int memory_admit(struct replica *r, const struct proposal *p, uint32_t size,
     growth = is_small ? growth : proposal_growth(p);
     reserves_count_freed(r);
     memory = replica_memory(r);
+    if (oom_exceeds(&memory, 0)) {
+        taken_jobs_observe(&r->reserves.taken_jobs, p);
+    }
     if (oom_refuses(&memory, &(struct oom_demand){
                                  OOM_PROPOSE, .proposal = p,
                                  .bytes = size + growth_bytes(&growth)})) {
@@ -264,7 +267,7 @@ int memory_admit(struct replica *r, const struct proposal *p, uint32_t size,
                    : ERR_MEMORY;
     }
     borrows = oom_exceeds(&memory, 0) && !p->needs_trial &&
-              proposal_calls(p, COMMAND_DENYOOM);
+              proposal_calls(p, COMMAND_DENYOOM | COMMAND_DRAINS);
     if (must_wait(r, &memory, &growth, borrows)) {
         return ERR_BUSY;
     }

@@ -31,7 +31,8 @@ static uint64_t *reserve_of(struct replica *r, const struct proposal *p)
     struct reserves *m = &r->reserves;
     struct oom_memory memory = replica_memory(r);
     uint64_t eighth = oom_reserve_bytes(&memory) / 8;
-    bool ids_have_room = m->borrowed.ids <= eighth * 6, is_of_worker;
+    bool ids_have_room = m->borrowed.ids <= eighth * 6;
+    bool is_of_worker, has_short_id;
 
     if ((worker_actions_of(memory.keys, p) & WORKER_RECORDS) != 0) {
         /* The next pop of a job that returns to its queue refills the reserve
@@ -47,14 +48,17 @@ static uint64_t *reserve_of(struct replica *r, const struct proposal *p)
     if (proposal_calls(p, COMMAND_DRAINS)) {
         return &m->borrowed.groups;
     }
-    /* A script that needed no reserve can have a short id by chance. It must
-     * not use up the reserve of workers. */
-    is_of_worker = (taken_jobs_spend(&m->taken_jobs, TAKEN_SHORT_IDS, p) &&
-                    m->borrowed.workers <= eighth * 7) ||
-                   oom_is_of_worker(&memory, p);
+    is_of_worker = oom_is_of_worker(&memory, p);
+    /* A little more than oom.c admits, for entries that were then unapplied. */
+    has_short_id = taken_jobs_spend(&m->taken_jobs, TAKEN_SHORT_IDS, p) &&
+                   m->borrowed.short_ids <= eighth * 5;
     if (taken_jobs_spend(&m->taken_jobs, TAKEN_LONG_IDS, p) &&
-        (ids_have_room || !is_of_worker)) {
+        (ids_have_room || !(is_of_worker || has_short_id))) {
         return &m->borrowed.ids;
+    }
+    /* A write that needed no id can have one by chance. */
+    if (has_short_id && !oom_admits_worker(&memory, p)) {
+        return &m->borrowed.short_ids;
     }
     return is_of_worker ? &m->borrowed.workers : NULL;
 }
@@ -79,7 +83,8 @@ static void refill(struct reserves *m, uint64_t freed, enum job_step step)
     freed = pay_back(&m->borrowed.ids, freed);
     freed = pay_back(&m->borrowed.holders, freed);
     freed = pay_back(&m->borrowed.groups, freed);
-    (void)pay_back(&m->borrowed.workers, freed);
+    freed = pay_back(&m->borrowed.workers, freed);
+    (void)pay_back(&m->borrowed.short_ids, freed);
 }
 
 /* Update the use of the reserves after the size of the data has changed. Growth
@@ -120,7 +125,7 @@ void reserves_count_freed(struct replica *r)
     const struct reserves *m = &r->reserves;
 
     if ((m->borrowed.groups | m->borrowed.records | m->borrowed.holders |
-         m->borrowed.ids | m->borrowed.workers) != 0 &&
+         m->borrowed.ids | m->borrowed.short_ids | m->borrowed.workers) != 0 &&
         machine_is_committed(r->machine)) {
         count_borrowed(r, memory_shared_max(r), NULL, JOB_NO_ENTRY);
     }

@@ -178,7 +178,29 @@ class FullMemory(Case):
             self.assertEqual(self.count_admitted(*line.split()), 0, line)
         self.assertEqual(self.count_admitted('EVAL', 'redis.call("set", "k", 1)', 0, 42), 0)
         self.assertEqual(self.count_admitted('RPUSH', 'job:42:log', 'x' * 1000), 32)
-        self.assertEqual(self.count_admitted('APPEND', 'user-9', 'x' * 100_000), 3)
+        self.assertEqual(self.count_admitted('APPEND', 'user-9', 'x' * 100_000), 5)
+
+    def test_cache_with_the_numbers_of_jobs_takes_no_memory_from_workers(self):
+        self.node.call('RPUSH', 'todo', *range(300))
+        self.fill_memory()
+        with self.assertRaisesRegex(Refusal, 'maxmemory'):
+            self.node.call('SET', f'result:{int(self.node.call("LPOP", "todo")) + 1000}', 'ok')
+        for _ in range(299):
+            job = int(self.node.call('LPOP', 'todo'))
+            for number in (job + 1000, job) if job > 20 else ():
+                with contextlib.suppress(Refusal):
+                    self.node.call('SET', f'page:{number}', 'x' * 10_000)
+            self.node.call('MSET', f'result:{job}', 'ok', 'last', 'x')
+        self.assertTrue(self.node.call('GET', 'page:21'))
+        self.assertFalse(self.node.call('EXISTS', 'page:299'))
+
+    def test_short_ids_leave_the_other_reserves_alone(self):
+        self.node.call('RPUSH', 'doing', 'a job')
+        self.node.call('SETRANGE', 'ballast', 4 << 20, 'x')
+        self.limit_memory('1m')
+        self.use_up_short_ids()
+        finish = redis.Redis.from_url(self.url).pipeline().lrem('doing', 1, 'a job').incr('done')
+        self.assertEqual(finish.execute(), [1, 1])
 
     def test_short_id_by_chance_changes_nothing_for_a_script(self):
         self.node.call('RPUSH', 'todo', 1)
@@ -317,7 +339,7 @@ class FullMemory(Case):
         with self.assertRaisesRegex(Refusal, 'maxmemory'):
             for _ in range(1000):
                 worker.call('SET', f'result:{worker.call("LPOP", "todo")}', 'x' * 100_000)
-        self.assertLess(int(self.node.info()['used_memory_dataset']) - before, 1_700_000)
+        self.assertLess(int(self.node.info()['used_memory_dataset']) - before, 1_900_000)
         self.assertTrue(worker.call('LPOP', 'todo', 1000))
 
     def test_batch_pop_admits_a_pipeline_of_records(self):
@@ -436,7 +458,7 @@ class ThreeNodes(Case):
 
     def test_unlisted_worker_finishes_jobs_with_short_ids_on_other_connections(self):
         jobs = {'17': '17', '/img/a.png': '/img/a.png', 'order:5': 'order:5',
-                '18': '{"to": "ann", "id": 18}', 'A-7': '{"jobId":"A-7"}', '1-0': None}
+                '18': '{"to": "ann", "id" : 18}', 'A-7': '{"jobId":"A-7"}', '1-0': None}
         self.node.call('RPUSH', 'todo', *filter(None, jobs.values()))
         self.node.call('XADD', 'events', '1-0', 'to', 'ann')
         self.node.call('XGROUP', 'CREATE', 'events', 'all', 0)
