@@ -36,8 +36,9 @@ void survey_init(struct core *s)
 
 bool survey_expect_stall(struct core *s)
 {
-    if (s->clients->channels.channels.n < STALLING_CHANNELS &&
-        s->stats.n_sessions < STALLING_CLIENTS) {
+    if (s->replica == NULL ||
+        (s->clients->channels.channels.n < STALLING_CHANNELS &&
+         s->stats.n_sessions < STALLING_CLIENTS)) {
         return false;
     }
     replica_expect_stall(s->replica);

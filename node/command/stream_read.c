@@ -138,8 +138,6 @@ bool command_check_xread(uint32_t argc, const struct bytes *argv,
     return stream_read_parse(argc, argv, &r, reply);
 }
 
-/* If the arguments are invalid, report no keys, because the command then fails
- * before it accesses any. */
 /* Only ">" creates pending entries; another id reads those that exist. */
 static bool adds_pending(const struct stream_read *r)
 {
@@ -151,6 +149,8 @@ static bool adds_pending(const struct stream_read *r)
     return false;
 }
 
+/* If the arguments are invalid, report no keys, because the command then fails
+ * before it accesses any. */
 void command_effects_xread(uint32_t argc, const struct bytes *argv,
                            struct command_effects *effects)
 {

@@ -9,8 +9,8 @@
 /* Only the start of a large reply or request is searched, to bound the time. */
 enum { SCAN_BYTES_MAX = 16 * 1024 * 1024, SCAN_IDS_MAX = JOB_IDS_TABLE_MIN };
 
-/* A write without a short id adds this to its doubts, and one with such an id
- * subtracts 1. */
+/* A write without a short id adds this to the doubts of its key's form. A write
+ * with such an id subtracts 1. */
 enum { DOUBTS_PER_MISS = 16 };
 
 struct scan {

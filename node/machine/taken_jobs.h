@@ -28,14 +28,14 @@ enum taken_kind { TAKEN_LONG_IDS, TAKEN_SHORT_IDS, N_TAKEN_KINDS };
  * not replace the others. */
 struct taken_jobs {
     struct job_ids ids[N_TAKEN_KINDS];
-    /* Indexed by short_ids_key_form. Above 0 if writes to such keys often have
-     * no short id, so that the others may have one by chance. */
+    /* Indexed by short_ids_key_form. Above 0 if recent writes to such keys had
+     * no short id. Then a write that has one probably has it by chance. */
     uint8_t doubts[TAKEN_KEY_FORMS];
 };
 
 enum taken_match {
     TAKEN_NONE,   /* no argument has a kept id with a write left */
-    TAKEN_CHANCE, /* as the next, but the key of the write has doubts */
+    TAKEN_CHANCE, /* one has a short id, but `doubts` is above 0 */
     TAKEN_SHORT,  /* one has a short id, and none has a kept long id */
     TAKEN_LATER,  /* one has a long id, but not one of its first writes */
     TAKEN_FIRST
