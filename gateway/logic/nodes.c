@@ -49,6 +49,12 @@ void node_put(struct node *node, const struct link_head *head, uint32_t argc,
     node->n_bytes += args.size + 2 * sizeof encoded;
 }
 
+void node_put_more(struct node *node, struct bytes args)
+{
+    buffer_append(&node->out, args.data, args.size);
+    node->n_bytes += args.size;
+}
+
 void node_put_text(struct node *node, const struct link_head *head,
                    struct bytes text)
 {

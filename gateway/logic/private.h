@@ -148,6 +148,8 @@ void node_put(struct node *node, const struct link_head *head, uint32_t argc,
 /* Queue a frame with one argument. */
 void node_put_text(struct node *node, const struct link_head *head,
                    struct bytes text);
+/* Append encoded arguments that the argc of the last node_put has counted. */
+void node_put_more(struct node *node, struct bytes args);
 /* Whether more frames may be sent. A node limits a link until one of its
  * clients has logged in. */
 bool node_has_budget(const struct node *node);

@@ -66,6 +66,40 @@ static bool change_subscription(struct settings *s, enum channel_kind kind,
     return true;
 }
 
+/* Send one command for `first` and the next subscriptions of its kind, because
+ * a node confirms each command with a round of messages. Returns the first
+ * subscription that is left. */
+static struct list_link *restore_subscriptions(struct list_link *first,
+                                               struct node *node,
+                                               const struct link_head *head)
+{
+    /* A node answers a command with this many names in one frame. */
+    enum { NAMES_MAX = 1024, BYTES_MAX = 64 * 1024 };
+    const struct subscription *lead =
+        LIST_ITEM(first, struct subscription, order);
+    struct bytes names[NAMES_MAX], verb;
+    struct list_link *at = first->next;
+    uint32_t n = 0;
+
+    for (size_t size = 0; at != NULL && n < NAMES_MAX && size < BYTES_MAX;
+         at = at->next) {
+        const struct subscription *sub =
+            LIST_ITEM(at, struct subscription, order);
+
+        if (sub->kind != lead->kind) {
+            break;
+        }
+        names[n] = call_args(sub->call);
+        (void)call_next_arg(&names[n], &verb);
+        size += names[n++].size;
+    }
+    node_put(node, head, lead->call->argc + n, call_args(lead->call));
+    for (uint32_t i = 0; i < n; i++) {
+        node_put_more(node, names[i]);
+    }
+    return at;
+}
+
 /* rest: the channels or patterns. Without any, all of that kind are ended. */
 static bool note_pubsub(struct settings *s, const struct command *c,
                         struct bytes rest)
@@ -277,8 +311,8 @@ uint64_t settings_restore(const struct caller *c, struct node *node,
             node_put(node, &head, s->calls[i]->argc, call_args(s->calls[i]));
         }
     }
-    LIST_FOR_EACH (struct subscription, sub, &s->subscribed, order) {
-        node_put(node, &head, sub->call->argc, call_args(sub->call));
+    for (struct list_link *at = s->subscribed.first; at != NULL;) {
+        at = restore_subscriptions(at, node, &head);
     }
     if (!list_is_empty(&s->subscribed)) {
         node_put_text(node,
