@@ -155,6 +155,22 @@ static bool confirmed(struct request *r)
     return true;
 }
 
+/* Let the followers extend their timeout for a call with many keys. Returns
+ * false until that notice has left, in a later iteration of the loop. */
+static bool has_given_notice(struct request *r,
+                             const struct blocking_call *call)
+{
+    if (r->arrived_ms == 0) {
+        blocked_give_notice(r->core, call);
+        request_time(r);
+    } else if (r->core->n_budgets >= r->core->clients->blocked.notice_budget) {
+        return true;
+    }
+    session_set_stalled(r->session, true);
+    core_arm_retry(r->core);
+    return false;
+}
+
 static void begin(struct request *r)
 {
     struct blocking_call call;
@@ -163,6 +179,9 @@ static void begin(struct request *r)
     (void)blocking_describe(r->command, r->argc, r->argv, &call);
     if (r->session->input_ended) {
         session_cut(r->session);
+        return;
+    }
+    if (blocked_has_many_keys(&call) && !has_given_notice(r, &call)) {
         return;
     }
     request_time(r);

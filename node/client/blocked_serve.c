@@ -246,6 +246,12 @@ void blocked_timer(struct core *s)
 {
     uint64_t now_ms = core_now_ms(s);
 
+    /* Such a wait can end at any time. While a client waits, this runs every
+     * SERVICE_FOLLOW_CHECK_MS. */
+    if (s->clients->blocked.n_many_keys > 0) {
+        replica_expect_bytes(s->replica, s->clients->blocked.n_many_keys *
+                                             BLOCKED_KEY_BYTES);
+    }
     reply_space_timer(s);
     blocked_retry(s);
     blocked_serve(s); /* deliver available elements before timing out */

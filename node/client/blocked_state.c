@@ -21,6 +21,19 @@ static bool has_client(const struct blocked *b)
            !b->request->session->failed && !b->request->session->cut;
 }
 
+bool blocked_has_many_keys(const struct blocking_call *call)
+{
+    return call->n_keys > COMMAND_SHORT_KEYS_MAX;
+}
+
+void blocked_give_notice(struct core *s, const struct blocking_call *call)
+{
+    replica_expect_bytes(s->replica,
+                         (uint64_t)call->n_keys * BLOCKED_KEY_BYTES);
+    /* The next budget can begin before the loop has sent its messages. */
+    s->clients->blocked.notice_budget = s->n_budgets + 2;
+}
+
 bool blocked_is_idle(const struct blocked *b)
 {
     return b->attempt == NULL && has_client(b);
@@ -203,6 +216,9 @@ static void leave(struct blocked *b)
         waiter_free(waiters_of(s), b->waiter);
         b->waiter = NULL;
         core_remove_listener(s);
+        if (blocked_has_many_keys(&b->call)) {
+            s->clients->blocked.n_many_keys -= b->call.n_keys;
+        }
     }
     if (b->has_token) {
         blocked_set_answered(b, false);
@@ -438,6 +454,9 @@ struct blocked *blocked_new(struct request *r, const struct blocking_call *call)
     request_set_ctx(r, b, false);
     request_count(r, size);
     core_add_listener(s);
+    if (blocked_has_many_keys(call)) {
+        s->clients->blocked.n_many_keys += call->n_keys;
+    }
     if (r->trial != NULL && !add_token(b)) {
         request_error(r, "ERR out of memory");
         return NULL;

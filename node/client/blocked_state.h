@@ -22,6 +22,8 @@ enum {
 
 enum { BLOCKED_CLAIMS_MAX = 256 }; /* attempts in progress for one queue */
 enum { BLOCKED_RETRY_MS = 1000 };  /* after an attempt has got -OOM */
+/* These take as long to copy as a key to add to the index of waiters. */
+enum { BLOCKED_KEY_BYTES = 3 * REPLICA_KEY_BYTES };
 
 struct blocked_clients {
     struct waiter_index waiters;
@@ -31,6 +33,10 @@ struct blocked_clients {
     struct list answered;
     /* Waiters whose last attempt got -OOM, ordered by retry_ms. */
     struct list refused;
+    /* The keys of all calls with blocked_has_many_keys. */
+    uint64_t n_many_keys;
+    /* The core.n_budgets by which the last blocked_give_notice has left. */
+    uint64_t notice_budget;
 };
 
 /* The state of one blocking command. It is freed with its request, not when the
@@ -69,6 +75,10 @@ struct blocked *blocked_new(struct request *r,
 void blocked_start_waiting(struct blocked *b);
 /* Remove r from its queues and free its state; the handler's `release`. */
 void blocked_release(struct request *r);
+/* Whether the beginning and the end of the wait may block the loop. */
+bool blocked_has_many_keys(const struct blocking_call *call);
+/* Ask the followers to tolerate that before such a call begins. */
+void blocked_give_notice(struct core *s, const struct blocking_call *call);
 /* Whether the client still waits, and has no attempt in progress. */
 bool blocked_is_idle(const struct blocked *b);
 /* Whether an idle client may send an attempt when its key has elements. */

@@ -19,7 +19,8 @@ struct table_link {
 
 struct table {
     struct list *chains;
-    uint64_t n_chains; /* 0 or a power of two */
+    uint64_t n_chains; /* in use: at least half of the capacity */
+    uint64_t capacity; /* 0 or a power of two */
     uint64_t n;        /* items */
 };
 
