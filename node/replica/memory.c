@@ -260,11 +260,9 @@ int memory_admit(struct replica *r, const struct proposal *p, uint32_t size,
     if (oom_refuses(&memory, &(struct oom_demand){
                                  OOM_PROPOSE, .proposal = p,
                                  .bytes = size + growth_bytes(&growth)})) {
-        /* An unapplied entry of the last leader may have made a job due. */
-        return r->apply.term != replica_term(r) &&
-                       proposal_calls(p, COMMAND_ADDS_ELEMENTS)
-                   ? ERR_BUSY
-                   : ERR_MEMORY;
+        /* An unapplied entry of the last leader may have taken the job that
+         * this write names. */
+        return r->apply.term != replica_term(r) ? ERR_BUSY : ERR_MEMORY;
     }
     borrows = oom_exceeds(&memory, 0) && !p->needs_trial &&
               proposal_calls(p, COMMAND_DENYOOM | COMMAND_DRAINS);

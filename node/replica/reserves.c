@@ -1,6 +1,9 @@
 #include "node/replica/reserves.h"
 
+#include "node/command/category.h"
 #include "node/replica/state.h"
+#include "node/resp/resp.h"
+#include "util/number.h"
 
 enum { JOBS_KEEP_MS = 3600000 };
 
@@ -63,16 +66,66 @@ static uint64_t *reserve_of(struct replica *r, const struct proposal *p)
     return is_of_worker ? &m->borrowed.workers : NULL;
 }
 
-/* Freed bytes first refill the reserves in which workers record their jobs, so
- * that no other application gets the memory of a finished job. But a taken job
- * may have been pushed with the reserve of ids, as the next step of a chain,
- * and the memory of a due job is kept for its push. */
-static void refill(struct reserves *m, uint64_t freed, enum job_step step)
+/* proposal_visit_cb */
+static void note_stream(void *has_stream, const struct command *c,
+                        uint32_t argc, const struct bytes *argv)
+{
+    (void)argc;
+    (void)argv;
+    *(bool *)has_stream |= (c->categories & CATEGORY_STREAM) != 0;
+}
+
+/* Note whether an entry that removes data ends a job, as XACK and ZREM do. A
+ * plain pop does not: its memory is needed for the record of the job. */
+static void note_ending(struct replica *r, const struct proposal *p,
+                        struct bytes reply)
+{
+    struct reserves *m = &r->reserves;
+    bool has_stream = false;
+    struct bytes job;
+
+    if ((m->borrowed.groups | m->borrowed.workers) == 0 || !worker_removes(p)) {
+        return;
+    }
+    proposal_visit(p, note_stream, &has_stream);
+    m->has_ended_message = has_stream;
+    m->has_ended_job =
+        proposal_calls(p, COMMAND_TAKES) &&
+        (p->kind == PROPOSAL_EFFECTS || !resp_next_string(&reply, &job)) &&
+        (worker_actions_of(&r->options.worker_keys, p) & WORKER_RECORDS) == 0;
+}
+
+/* The end of a job returns the memory with which a group or a script has taken
+ * it. If another reserve got that memory, those workers would eventually stop.
+ * Only scripts and moves use the second half of the reserve of workers. Returns
+ * the bytes left over. */
+static uint64_t refill_takers(struct reserves *m, uint64_t max, uint64_t freed)
+{
+    uint64_t half = oom_reserve_bytes(&(struct oom_memory){.max = max}) / 2;
+    uint64_t excess = number_excess(m->borrowed.workers, half);
+
+    if (m->has_ended_message) {
+        freed = pay_back(&m->borrowed.groups, freed);
+    }
+    if (m->has_ended_job && excess > 0) {
+        freed = pay_back(&excess, freed);
+        m->borrowed.workers = half + excess;
+    }
+    return freed;
+}
+
+/* Other freed bytes first refill the reserves in which workers record their
+ * jobs, so that no other application gets the memory of a finished job. But a
+ * taken job may have been pushed with the reserve of ids, as the next step of a
+ * chain, and the memory of a due job is kept for its push. */
+static void refill(struct reserves *m, uint64_t max, uint64_t freed,
+                   enum job_step step)
 {
     if (step == JOB_DUE) {
         m->due_bytes += freed;
         return;
     }
+    freed = refill_takers(m, max, freed);
     if (step != JOB_NONE) {
         uint64_t other =
             step == JOB_TAKEN ? 0 : pay_back(&m->taken_bytes, freed);
@@ -105,7 +158,7 @@ static void count_borrowed(struct replica *r, uint64_t max,
         return;
     }
     if (now <= before) {
-        refill(m, before - now, step);
+        refill(m, max, before - now, step);
         return;
     }
     added = now - (before > max ? before : max);
@@ -194,6 +247,7 @@ void reserves_applied(struct replica *r, const struct proposal *p,
 
     reply = p->kind == PROPOSAL_EFFECTS ? p->effects.reply : reply;
     step = max > 0 ? track_jobs(r, max, p, reply) : JOB_NONE;
+    note_ending(r, p, reply);
     count_borrowed(r, max, p, step);
     /* The last job of a list, and one that a snapshot needs, is freed after its
      * entry. A job takes less memory than twice its size. */

@@ -23,6 +23,9 @@ struct reserves {
     uint64_t due_bytes;
     /* At most this much memory of taken jobs is still to be freed. */
     uint64_t taken_bytes;
+    /* What the last entry that removed data has ended: a message of a stream,
+     * or any job. Its memory may be freed after the entry. */
+    bool has_ended_message, has_ended_job;
     struct job_ids due_jobs;
     struct taken_jobs taken_jobs;
     uint64_t jobs_end_ms; /* when their ids are deleted; 0: there are none */

@@ -156,6 +156,34 @@ class FullMemory(Case):
             for _ in range(2000):
                 add_one.apply_async([0], retry=False, countdown=3600)
 
+    def drain_next_to_a_cache(self, finish_some):
+        """Another worker stores pages with all memory that it can get."""
+        self.node.call('RPUSH', 'todo', *range(1000))
+        self.fill_memory()
+        n_finished = 0
+        with Connection(self.node.port) as other:
+            for _ in range(200):
+                other.send(['SET', 'page:' + other.call('LPOP', 'todo'), 'x' * 50_000])
+                other.receive()
+                n_finished += finish_some()
+        self.assertEqual(n_finished, 40_000)
+
+    def test_consumer_gets_back_the_memory_of_acknowledged_messages(self):
+        def finish_some():
+            read = self.node.call(*'XREADGROUP GROUP g c COUNT 200 STREAMS s >'.split())
+            return self.node.call('XACK', 's', 'g', *(entry[0] for entry in read[0][1]))
+        self.node.call('EVAL', "for i = 1, 40000 do redis.call('xadd', 's', i, 'f', 'v') end", 0)
+        self.node.call('XGROUP', 'CREATE', 's', 'g', 0)
+        self.drain_next_to_a_cache(finish_some)
+
+    def test_script_gets_back_the_memory_of_finished_jobs(self):
+        take = """local jobs = redis.call('lpop', 'q', 200)
+                  for _, job in ipairs(jobs) do redis.call('zadd', 'taken', 1, job) end
+                  return jobs"""
+        self.node.call('RPUSH', 'q', *(f'job {i}' for i in range(40_000)))
+        self.drain_next_to_a_cache(
+            lambda: self.node.call('ZREM', 'taken', *self.node.call('EVAL', take, 0)))
+
     def test_id_of_a_taken_job_admits_few_writes(self):
         shared, first, second = (str(uuid.uuid4()) for _ in range(3))
         self.node.call('RPUSH', 'todo', *(f'{own} of {shared}' for own in (first, second) * 2))

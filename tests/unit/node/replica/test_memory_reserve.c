@@ -278,6 +278,21 @@ static void test_memory_reserve_for_claims_is_bounded(void **state)
     harness_close(&s);
 }
 
+/* An entry of the last leader may have popped the job 7. */
+static void test_memory_reserve_refusal_waits_for_older_entries(void **state)
+{
+    (void)state;
+    harness_open(&s, 1, 3);
+    harness_lead(&s);
+    s.r->options.memory_max = 1;
+    s.r->proposals.uncommitted_bytes += 2;
+    s.r->apply.term = replica_term(s.r) - 1;
+    assert_int_equal(propose("SET result:%u ok", 7), ERR_BUSY);
+    s.r->apply.term = replica_term(s.r);
+    assert_int_equal(propose("SET result:%u ok", 7), ERR_MEMORY);
+    harness_close(&s);
+}
+
 /* Apply a transaction of two commands with three arguments each. */
 static int apply_pair(const char *const words[2][3])
 {
@@ -350,6 +365,7 @@ int main(void)
         cmocka_unit_test(test_memory_reserve_of_a_full_node_lets_it_drain),
         cmocka_unit_test(test_memory_reserve_of_a_lowered_limit_lets_it_drain),
         cmocka_unit_test(test_memory_reserve_for_claims_is_bounded),
+        cmocka_unit_test(test_memory_reserve_refusal_waits_for_older_entries),
         cmocka_unit_test(test_memory_reserve_for_records_is_bounded),
         cmocka_unit_test(test_memory_reserve_of_workers_survives_a_flood),
         cmocka_unit_test(test_memory_reserve_stops_pops_before_records),

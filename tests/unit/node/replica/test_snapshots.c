@@ -729,6 +729,9 @@ static void test_snapshots_proposal_while_loading_is_rejected(void **state)
     assert_int_equal(
         replica_propose(b.r, replica_term(b.r), set.block, set.size), ERR_BUSY);
     harness_run_jobs(&b);
+    harness_settle(&b);
+    harness_ack(&b, 2, replica_term(b.r), raftlog_last_index(b.r->log));
+    harness_settle(&b);
     assert_int_equal(
         replica_propose(b.r, replica_term(b.r), set.block, set.size),
         ERR_MEMORY);
