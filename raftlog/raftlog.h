@@ -247,6 +247,10 @@ int raftlog_check(struct raftlog *log, uint64_t first, size_t bytes_max,
  * space. If not, refuse client writes and drop incoming entries. Some space
  * remains reserved for control records and Raft's own entries. */
 bool raftlog_has_space(const struct raftlog *log, size_t bytes);
+/* Whether a payload could not be written even if all earlier segments were
+ * released. Once appended, it would block all later entries. For a payload that
+ * needs a file of its own, this asks the file system. */
+bool raftlog_exceeds_disk(const struct raftlog *log, size_t bytes);
 /* On a full disk, the bytes that still fit into existing files, without the
  * reserve. Otherwise UINT64_MAX. */
 uint64_t raftlog_space(const struct raftlog *log);

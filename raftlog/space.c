@@ -543,6 +543,23 @@ uint64_t raftlog_space(const struct raftlog *log)
     return need + reserve <= space ? space - need - reserve : 0;
 }
 
+bool raftlog_exceeds_disk(const struct raftlog *log, size_t bytes)
+{
+    uint64_t available;
+    if (bytes <= log->options.segment_bytes_min ||
+        bytes <= space_file_bytes(log) ||
+        file_free_bytes(log->pool_dir, &available) != 0) {
+        return false;
+    }
+    for (const struct segment *s = log->segments; s != log->active;
+         s = s->next) {
+        available += s->bytes;
+    }
+    /* A prepared file may take its space first. */
+    return available < bytes + log->commit.unframed_bytes + log->reserve_bytes +
+                           space_file_bytes(log);
+}
+
 /* Unless the disk is full, the limit protects memory: entries are in the cache
  * until they are written. */
 bool space_suffices(const struct raftlog *log, size_t bytes)

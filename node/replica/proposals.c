@@ -62,7 +62,7 @@ static int check_limits(struct replica *r, const void *payload, uint32_t size)
         return refuse(r, ERR_BUSY);
     }
     if (raftlog_has_space(r->log, bytes + USERS_RESERVE_BYTES)) {
-        return 0;
+        return raftlog_exceeds_disk(r->log, size) ? refuse(r, ERR_NOSPACE) : 0;
     }
     raftlog_get_stats(r->log, &log);
     if (raftlog_has_space(r->log, bytes) &&
@@ -86,7 +86,7 @@ int proposals_space_for(struct replica *r, size_t i, uint64_t size)
         return ERR_NOSPACE;
     }
     if (raftlog_has_space(r->log, bytes)) {
-        return 0;
+        return raftlog_exceeds_disk(r->log, size) ? ERR_NOSPACE : 0;
     }
     raftlog_get_stats(r->log, &log);
     return log.no_space ? ERR_NOSPACE : ERR_BUSY;

@@ -39,7 +39,7 @@ enum { REPLICA_KEY_BYTES = 128 }; /* take as long to copy as a key to look up */
 
 #define REPLICA_ERROR_NOSPACE                                                  \
     "NOSPACE the disk of the leader is full, or those of too many followers; " \
-    "free space there (reads continue)"
+    "free space there (reads continue)" LIMIT_MARK_DISK
 
 struct replica_options {
     uint64_t id;

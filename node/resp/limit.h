@@ -21,7 +21,8 @@
 /* Marks a limit of release 0.3, which applies until the cluster reaches feature
  * level 4. */
 #define LIMIT_MARK_LEVEL " (limit level: --feature-level-max)"
-/* These limits are fixed: no option changes them. */
+/* No option changes these limits. */
+#define LIMIT_MARK_DISK " (limit disk)"
 #define LIMIT_MARK_KEY " (limit key)"
 #define LIMIT_MARK_VALUE " (limit value)"
 #define LIMIT_MARK_COUNT " (limit count)"
@@ -40,7 +41,8 @@
     X(KEY, "key")                                                              \
     X(VALUE, "value")                                                          \
     X(COUNT, "count")                                                          \
-    X(PATTERN, "pattern")
+    X(PATTERN, "pattern")                                                      \
+    X(DISK, "disk")
 
 enum limit {
 #define LIMIT_ENUM(name, label) LIMIT_##name,

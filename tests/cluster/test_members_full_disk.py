@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Changes of members while a disk is full. Arguments: concordctl, concordkv.
+"""Changes of members and large requests on a small disk. Arguments: concordctl, concordkv.
 
 The full disk is a tmpfs in a mount namespace of one node. Exit code 77: that is not permitted."""
 import contextlib
@@ -12,7 +12,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / 'lives'))
 
 import directed  # noqa: E402
-from testbed import expect  # noqa: E402
+from testbed import Connection, expect  # noqa: E402
 
 
 def on_small_disk(directory):
@@ -55,6 +55,22 @@ def test_remove_that_needs_the_full_node_is_rejected(c):
     c.ctl('member', 'remove', 3)
     c.members = [leader, other]
     c.settle()
+
+
+def test_request_above_the_free_space_is_rejected_alone(c):
+    node, = c.plan(1)
+    node.dir.mkdir()
+    node.wrapper = on_small_disk(node.dir)
+    c.start(node)
+    c.settle()
+    with Connection(node.port) as client:
+        for request in (['SET', 'large', bytes(8 << 20)],
+                        ['EVAL', "redis.call('set', 'large', string.rep('x', 2^23))", 0]):
+            client.send(request)
+            expect(str(client.receive()).endswith('(limit disk)'), 'the request was not refused')
+            expect(client.call('DEL', 'large') == 0, 'the request had an effect')
+    c.write(node)
+    node.until_logged('request_refused limit=disk')
 
 
 with tempfile.TemporaryDirectory() as empty:

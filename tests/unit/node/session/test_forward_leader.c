@@ -131,9 +131,10 @@ static void test_forward_no_space_is_said(void **state)
     apply(l, 1);
     deliver(l, 0, f);
     deliver(l, 1, f);
-    expect(f->a,
-           "-NOSPACE the disk of the leader is full, or those of too many "
-           "followers; free space there (reads continue)\r\n+OK\r\n");
+    expect(
+        f->a,
+        "-NOSPACE the disk of the leader is full, or those of too many "
+        "followers; free space there (reads continue) (limit disk)\r\n+OK\r\n");
     submit(l->a, "GET k");
     confirm(l, 0);
     expect(l->a, "$1\r\nw\r\n");
