@@ -70,6 +70,7 @@ KINDS = (
     Kind('LRANGE of {} MiB', 256, lambda _: command('LRANGE', 'q', 0, -1), 274, long_list),
     Kind('the same with DEL, {} MiB', 256,
          lambda _: transaction(command('LRANGE', 'q', 0, -1), command('DEL', 'q')), 274, long_list),
+    Kind('DUMP of {} MiB', 256, lambda _: command('DUMP', 'q'), 274, long_list),
     Kind('script that writes {} MiB', 256, lambda n: command(
         'EVAL', "for i = 1, ARGV[1] do redis.call('set', i, ARGV[2]) end", 0, n, VALUE), 1025),
     Kind('script of {} million steps', 1000,
@@ -82,6 +83,7 @@ KINDS = (
     Kind('WATCH of {} keys, EXEC', MILLION,
          lambda n: command('WATCH', *range(n)) + transaction(command('SET', 'k', 1))),
     Kind('SUBSCRIBE to {} channels', MILLION, lambda n: command('SUBSCRIBE', *range(n))),
+    Kind('BLPOP of {} keys', MILLION, lambda n: command('BLPOP', *range(n), 0.01)),
     Kind('SUNIONSTORE of {} members', MILLION, lambda _: command('SUNIONSTORE', 'u', 's'), 0,
          lambda n: command('SADD', 's', *range(n))),
 )

@@ -43,8 +43,13 @@ static void dump_collection(struct command_env *env, struct bytes key,
         command_out_of_memory(env, reply);
     } else if (version == 0) {
         buffer_move(reply, &value);
+    } else if (env->reply_max > 0 && buffer_size(&value) > env->reply_max) {
+        command_reply_too_long(env, reply);
     } else {
-        command_reply_value(env, buffer_bytes(&value), reply);
+        /* A copy would take twice the memory, and delay heartbeats. */
+        buffer_printf(reply, "$%zu\r\n", buffer_size(&value));
+        buffer_move(reply, &value);
+        buffer_append(reply, "\r\n", 2);
     }
     buffer_close(&value);
 }
