@@ -17,7 +17,6 @@
 #include "node/client/pause.h"
 #include "node/client/publish.h"
 #include "node/client/pubsub.h"
-#include "node/client/reply_space.h"
 #include "node/client/scope.h"
 #include "node/client/survey.h"
 #include "node/client/tally.h"
@@ -49,7 +48,6 @@ struct clients {
     struct wait_list waits;
     struct blocked_clients blocked;
     struct attempt_list attempts;
-    struct reply_space reply_space;
     struct peers peers;
     struct survey_list surveys;
     struct tally tally;

@@ -147,6 +147,31 @@ size_t queued_local_size(uint32_t argc, const struct bytes *argv)
     return sizeof(struct queued_local) + request_args_size(argc, argv);
 }
 
+bool queued_local_fits(struct session *session, const struct command *command,
+                       uint32_t argc, const struct bytes *argv,
+                       struct buffer *error)
+{
+    struct core *s = session->core;
+    if ((command->check == NULL || command->check(argc, argv, error)) &&
+        !core_budget_spent(s)) {
+        if (command->code == COMMAND_CODE_PUBSUB) {
+            pubsub_describe(s, argc, argv, error);
+        } else if (command->code == COMMAND_CODE_CONFIG &&
+                   command_is(argv[1], "GET")) {
+            uint64_t from_us = node_io_now_us(&s->io);
+            s->local(s->local_ctx, command, session_audience(session, false),
+                     argc, argv, error);
+            core_spend(s, (node_io_now_us(&s->io) - from_us) *
+                              SERVICE_STEPS_PER_US);
+        }
+    }
+    if (limit_of_reply(buffer_bytes(error)) != LIMIT_NONE) {
+        return false;
+    }
+    buffer_clear(error);
+    return true;
+}
+
 const char *queued_local_add(struct list *locals, uint32_t position,
                              const struct command *command, uint32_t argc,
                              const struct bytes *argv)
@@ -159,8 +184,7 @@ const char *queued_local_add(struct list *locals, uint32_t position,
     }
     if (n == LOCALS_MAX || size > LOCAL_BYTES_MAX) {
         return "ERR a transaction may have 16 commands about the node, of 4 "
-               "KiB "
-               "each; send this one outside";
+               "KiB each; send this one outside" LIMIT_MARK_COUNT;
     }
     local = malloc(size);
     if (local == NULL) {
@@ -193,6 +217,7 @@ static void run_queued(const struct request *exec, struct queued_local *local)
     if (r.command->check == NULL || r.command->check(r.argc, r.argv, output)) {
         run(&r);
     }
+    core_count_limit(r.core, bytes_after(buffer_bytes(output), from));
     session_count_work(&r, buffer_size(output) - from);
 }
 

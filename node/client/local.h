@@ -14,6 +14,11 @@ extern const struct handler local_handler;
 
 /* The memory that queued_local_add needs for a command. */
 size_t queued_local_size(uint32_t argc, const struct bytes *argv);
+/* Whether such a command would now stay within the limits; when it runs, its
+ * transaction can no longer be undone. If not, write into the empty `error`. */
+bool queued_local_fits(struct session *session, const struct command *command,
+                       uint32_t argc, const struct bytes *argv,
+                       struct buffer *error);
 /* Append a copy of a command with COMMAND_AFTER_EXEC to `locals`. `position` is
  * the index of its reply in the array that EXEC returns. Returns NULL on
  * success, or the text of an error. */

@@ -225,7 +225,10 @@ void session_queue(struct session *session, const struct command *command,
         error = "ERR Command not allowed inside a transaction";
     } else if (!client_of(session)->transaction.queue->aborted) {
         if (!prepare_trial(session, command, argc, argv,
-                           &session->core->scratch)) {
+                           &session->core->scratch) ||
+            ((command->flags & COMMAND_AFTER_EXEC) != 0 &&
+             !queued_local_fits(session, command, argc, argv,
+                                &session->core->scratch))) {
             session_refused(session, argv[0]);
             return;
         }
@@ -374,6 +377,9 @@ static bool exec_confirmed(struct request *r)
         request_done(r);
         return true;
     }
+    if (session_awaits_reply_space(r, 0, NULL)) {
+        return false;
+    }
     rv = exec_propose(r);
     if (rv == ERR_AGAIN) {
         return false; /* called again when ids are available */
@@ -382,7 +388,7 @@ static bool exec_confirmed(struct request *r)
         request_error(r, "ERR the write was not taken: %s", err_text(rv));
         return true;
     }
-    request_begin_write(r, 0);
+    request_begin_write(r, session_reply_cost(r, 0, NULL));
     return true;
 }
 

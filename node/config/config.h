@@ -17,6 +17,8 @@
 #include "util/byte.h"
 #include "util/err.h"
 
+#define CONFIG_CLIENT_MEMORY_DEFAULT ((uint64_t)2 << 30)
+
 enum { CONFIG_PATH_MAX = 1024, CONFIG_NAME_MAX = 64, CONFIG_TEXT_MAX = 8192 };
 
 struct config {

@@ -272,8 +272,8 @@ const struct config_option config_options[] = {
            1024 * GIB,
            "Limit the memory of all clients: this much for unread replies, "
            "half of it for incomplete commands and pipelines sent ahead, an "
-           "eighth for waiting requests and an eighth for transactions. At "
-           "most a quarter of the memory of the machine or container counts. "
+           "eighth for waiting requests and an eighth for transactions. Up to "
+           "the default, at most a quarter of the machine's memory counts. "
            "Incomplete commands and transactions get space for two of the "
            "largest requests, if this value allows it.")},
 };

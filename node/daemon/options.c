@@ -33,9 +33,24 @@ static uint64_t at_most_share(uint64_t bytes, unsigned share)
     return bytes < max ? bytes : max;
 }
 
+static uint64_t data_memory(const struct config *c)
+{
+    return c->memory_max > 0 ? c->memory_max
+                             : memory_limit() / 100 * DATA_PERCENT;
+}
+
 static uint64_t client_memory(const struct config *c)
 {
     return at_most_share(c->client_memory_bytes, 4);
+}
+
+/* A value above the default was chosen for this machine, so each of its shares
+ * may take half of the memory. */
+static uint64_t client_share(const struct config *c, unsigned share)
+{
+    return c->client_memory_bytes > CONFIG_CLIENT_MEMORY_DEFAULT
+               ? at_most_share(c->client_memory_bytes / share, 2)
+               : client_memory(c) / share;
 }
 
 static uint64_t request_bytes(const struct config *c)
@@ -52,7 +67,7 @@ static uint64_t request_bytes(const struct config *c)
 static uint64_t share_for_requests(const struct config *c, unsigned share)
 {
     enum { HELD_MAX = 272 * 1024 * 1024 }; /* 256 MiB, with their frames */
-    uint64_t bytes = client_memory(c) / share, request = request_bytes(c);
+    uint64_t bytes = client_share(c, share), request = request_bytes(c);
     uint64_t least = 2 * (request < HELD_MAX ? request : HELD_MAX);
 
     return bytes < least && 2 * least <= c->client_memory_bytes ? least : bytes;
@@ -145,6 +160,8 @@ void daemon_follow_data(struct daemon *d)
     if ((now > before ? now - before : before - now) > reserve_bytes(d) / 8) {
         daemon_check_memory(d);
         replica_share_memory_max(d->replica);
+    } else if (server_uses_spare_memory(d->server)) {
+        daemon_check_memory(d);
     }
 }
 
@@ -160,14 +177,13 @@ struct sentinel_port daemon_sentinel_port(const struct config *c, bool external)
 
 void daemon_service_options(const struct config *c, struct service_options *out)
 {
-    uint64_t client_bytes = client_memory(c);
-
     memset(out, 0, sizeof *out);
     out->request_timeout_ms = (unsigned)c->request_timeout_ms;
     out->request_bytes_max = request_bytes(c);
     out->script_timeout_ms = (unsigned)c->script_timeout_ms;
-    out->total_output_bytes = client_bytes;
-    out->total_pending_bytes = client_bytes / PENDING_SHARE;
+    out->total_output_bytes = client_share(c, 1);
+    out->spare_output_bytes = data_memory(c);
+    out->total_pending_bytes = client_memory(c) / PENDING_SHARE;
     out->total_transaction_bytes = share_for_requests(c, TRANSACTION_SHARE);
     out->protected_mode = strcmp(c->protected_mode, "yes") == 0;
     out->face = strcmp(c->present_as, "standalone") == 0 ? FACE_STANDALONE
@@ -201,8 +217,7 @@ void daemon_replica_options(const struct config *c, struct replica_options *out)
     out->lua_may_grow = c->script_memory_max == 0;
     out->segment_bytes = c->segment_bytes;
     out->cache_bytes = at_most_share(CACHE_BYTES, 16);
-    out->memory_max =
-        c->memory_max > 0 ? c->memory_max : memory_limit() / 100 * DATA_PERCENT;
+    out->memory_max = data_memory(c);
     while (strcmp(raftlog_sync_name(out->sync.policy), c->sync) != 0) {
         assert(out->sync.policy < RAFTLOG_SYNC_INTERVAL);
         out->sync.policy++;
@@ -218,7 +233,6 @@ void daemon_replica_options(const struct config *c, struct replica_options *out)
 void daemon_server_options(const struct daemon *d, struct server_options *out)
 {
     const struct config *c = d->config;
-    uint64_t client_bytes = client_memory(c);
 
     memset(out, 0, sizeof *out);
     out->listen_address = c->listen_client;
@@ -233,7 +247,7 @@ void daemon_server_options(const struct daemon *d, struct server_options *out)
     out->idle_timeout_ms = c->client_idle_timeout_ms;
     out->stall_timeout_ms = c->client_stall_timeout_ms;
     out->request_bytes_max = forward_request_max(request_bytes(c));
-    out->total_output_bytes = client_bytes;
+    out->total_output_bytes = client_share(c, 1);
     out->total_query_bytes = share_for_requests(c, QUERY_SHARE);
 }
 

@@ -136,7 +136,7 @@ void daemon_server_options(const struct daemon *d, struct server_options *out);
 /* Report to the replica how much more memory the process may use. */
 void daemon_check_memory(struct daemon *d);
 /* The same, and to the peers, if the size of the data has changed much since.
- */
+ * Also check while replies exceed their limit. */
 void daemon_follow_data(struct daemon *d);
 struct sentinel_port daemon_sentinel_port(const struct config *c,
                                           bool external);

@@ -118,7 +118,9 @@ static void run_request(struct eval *e, const struct proposal *p)
         worker_actions_of(oom_worker_keys(&q->host->memory), p);
     find_job(&e->request, p);
     if (eval_lacks_memory(e, (struct oom_demand){OOM_TRY, .proposal = p})) {
-        record_limit(e, COMMAND_ERROR_MEMORY);
+        record_limit(e, proposal_calls(p, COMMAND_DENYOOM)
+                            ? COMMAND_ERROR_MEMORY
+                            : COMMAND_ERROR_FULL);
         return;
     }
     if (p->needs_trial) {

@@ -35,6 +35,7 @@ void conn_close(struct conn *c)
     c->state = CONN_CLOSED;
     LIST_REMOVE(c, all);
     conn_set_anonymous(c, false);
+    conn_unqueue_upload(c);
     if (c->next_read == CONN_READ_DEFERRED) {
         TAILQ_REMOVE(&s->deferred, c, deferred_entry);
     }
@@ -364,13 +365,17 @@ static void fail(struct conn *c, const char *error)
     session_fail(c->session, error);
 }
 
-static struct conn *largest_input(const struct server *s)
+/* The client with the most input, among the gateways or among all except one.
+ */
+static struct conn *largest_input(const struct server *s, bool only_gateways,
+                                  const struct conn *except)
 {
     struct conn *c, *most = NULL;
 
     LIST_FOREACH(c, &s->all, all)
     {
-        if (c->state == CONN_OPEN &&
+        if (c->state == CONN_OPEN && c != except &&
+            (!only_gateways || session_is_gateway(c->session)) &&
             c->in_counted > (most != NULL ? most->in_counted : 0)) {
             most = c;
         }
@@ -424,7 +429,8 @@ static void drop_input(struct conn *c)
 
 /* Update the total size of buffered input, with the memory of its parser. While
  * it exceeds the limit, drop input: first of clients without a login, then of
- * the one with the most. */
+ * the one with the most. The input of one gateway may exceed the limit, because
+ * a refusal ends its link, and it would send the same request again. */
 static void count_in(struct conn *c)
 {
     struct server *s = c->server;
@@ -440,7 +446,15 @@ static void count_in(struct conn *c)
             drop_input(c);
         }
     }
-    while (has_too_much_input(s) && (c = largest_input(s)) != NULL) {
+    while (has_too_much_input(s)) {
+        struct conn *spared = largest_input(s, true, NULL);
+
+        c = largest_input(s, false, spared);
+        if (c == NULL ||
+            (spared != NULL && s->stats.query_bytes - spared->in_counted <=
+                                   s->options.total_query_bytes)) {
+            return;
+        }
         drop_input(c);
     }
 }
@@ -496,6 +510,9 @@ static void read_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
         space = wanted - have;
     }
     at = buffer_reserve(&c->in, space);
+    if (space > CONN_SCRATCH_BYTES && conn_must_queue_upload(c)) {
+        space = CONN_SCRATCH_BYTES;
+    }
     /* With size 0 the read fails with UV_ENOBUFS, which closes c. */
     *buf = uv_buf_init((char *)at, at != NULL ? io_size(space) : 0);
 }
@@ -573,6 +590,7 @@ void conn_received(struct conn *c, const uint8_t *data, ssize_t n)
         }
     }
     conn_count_read(c, (size_t)n);
+    conn_queue_upload(c);
     if (c->stream.ssl != NULL && buffer_size(&c->in) > 0) {
         acknowledge_now(c);
     }
@@ -607,6 +625,7 @@ void conn_update_reading(struct conn *c)
 {
     bool reading = c->state != CONN_CLOSED && !c->eof &&
                    c->next_read != CONN_READ_DEFERRED &&
+                   !conn_awaits_upload_turn(c) &&
                    (c->state == CONN_OPEN || !conn_has_sent_too_much(c)) &&
                    (!c->paused || c->state != CONN_OPEN || may_read_ahead(c));
 
@@ -749,7 +768,7 @@ void conn_check_time(struct conn *c, uint64_t now_ms)
         conn_evict(c);
         return;
     }
-    if (session_is_blocked(c->session)) {
+    if (session_is_blocked(c->session) || conn_awaits_upload_turn(c)) {
         c->read_ms = now_ms; /* It is not idle. */
     }
     conn_update_reading(c);

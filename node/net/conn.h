@@ -72,7 +72,8 @@ struct conn {
     unsigned n_login_requests;
     /* DEFERRED: in server->deferred. GRANTED: the next read does not wait. */
     enum { CONN_READ_SHARED, CONN_READ_DEFERRED, CONN_READ_GRANTED } next_read;
-    TAILQ_ENTRY(conn) anonymous_entry, deferred_entry;
+    bool uploads; /* in server->uploads */
+    TAILQ_ENTRY(conn) anonymous_entry, deferred_entry, upload_entry;
 };
 
 LIST_HEAD(conn_list, conn);
@@ -100,6 +101,9 @@ struct server {
     unsigned n_handles;
     unsigned n_refused_here; /* lingering; not in stats.n_clients */
     uint8_t scratch[CONN_SCRATCH_BYTES];
+    /* See conn_upload.c. The first client has had its turn since turn_ms. */
+    TAILQ_HEAD(, conn) uploads;
+    uint64_t turn_ms;
     /* See conn_batch.c. */
     struct ring *ring; /* NULL: libuv reads and writes everything */
     uv_check_t batch;  /* active while n_readable > 0 */
@@ -154,6 +158,17 @@ bool conn_has_sent_too_much(const struct conn *c);
 /* At the limit of clients, close the oldest one that has not logged in, so that
  * unknown clients cannot keep known ones out. */
 void conn_close_anonymous(struct server *s);
+
+/* ---- conn_upload.c ---- */
+/* Whether the client needs a turn for the rest of a large request. */
+bool conn_must_queue_upload(const struct conn *c);
+/* After a read, queue a client that must wait with the rest of its request.
+ * Call conn_update_reading next. */
+void conn_queue_upload(struct conn *c);
+void conn_unqueue_upload(struct conn *c);
+bool conn_awaits_upload_turn(const struct conn *c);
+/* Let the next clients continue, if it is time. */
+void conn_pass_upload_turn(struct server *s);
 
 /* ---- server.c ---- */
 void server_handle_closed(struct server *s);

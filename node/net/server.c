@@ -7,6 +7,7 @@
 
 #include "node/net/conn.h"
 #include "node/net/listen.h"
+#include "util/number.h"
 
 void server_handle_closed(struct server *s)
 {
@@ -89,31 +90,52 @@ static int start_listening(struct server *s, struct err_info *info)
     return rc == 0 && o->tls != NULL ? start_acceptor(s, info) : rc;
 }
 
-/* Close the client with the most pending replies until the total is within the
- * limit. */
+/* The pending replies of some clients, and the client with the most. */
+struct replies {
+    uint64_t bytes;
+    struct conn *most;
+};
+
+static void add_replies(struct replies *r, struct conn *c)
+{
+    r->bytes += conn_reply_memory(c);
+    if (r->most == NULL || conn_reply_memory(c) > conn_reply_memory(r->most)) {
+        r->most = c;
+    }
+}
+
+/* The client to close; NULL if the pending replies are within the limit. A read
+ * can be repeated, but the reply to a write may have the only copy of a job. */
+static struct conn *find_evicted(struct server *s)
+{
+    struct replies reads = {0, NULL}, writes = {0, NULL};
+    uint64_t max = s->options.total_output_bytes, excess;
+    struct conn *c;
+
+    s->stats.waiting_bytes = 0;
+    LIST_FOREACH(c, &s->all, all)
+    {
+        if (c->session != NULL) {
+            add_replies(session_has_write_reply(c->session) ? &writes : &reads,
+                        c);
+            s->stats.waiting_bytes += conn_waiting_bytes(c);
+        }
+    }
+    excess =
+        number_excess(writes.bytes, service_spare_output_bytes(s->service));
+    if (excess > max) {
+        return writes.most;
+    }
+    return reads.bytes + excess > max ? reads.most : NULL;
+}
+
 static void evict(struct server *s)
 {
-    uint64_t total;
-
-    do {
-        struct conn *c, *most = NULL;
-
-        total = 0;
-        s->stats.waiting_bytes = 0;
-        LIST_FOREACH(c, &s->all, all)
-        {
-            total += conn_reply_memory(c);
-            s->stats.waiting_bytes += conn_waiting_bytes(c);
-            if (most == NULL ||
-                conn_reply_memory(c) > conn_reply_memory(most)) {
-                most = c;
-            }
-        }
-        if (total > s->options.total_output_bytes) {
-            s->stats.n_evicted++;
-            conn_evict(most);
-        }
-    } while (total > s->options.total_output_bytes);
+    for (struct conn *c; (c = find_evicted(s)) != NULL;) {
+        s->stats.n_evicted++;
+        service_count_eviction(s->service);
+        conn_evict(c);
+    }
     s->unchecked_bytes = 0;
 }
 
@@ -150,6 +172,7 @@ int server_open(uv_loop_t *loop, const struct server_options *options,
     listen_init(&s->listener, loop, s);
     uv_timer_init(loop, &s->sweep);
     s->sweep.data = s;
+    TAILQ_INIT(&s->uploads);
     TAILQ_INIT(&s->deferred);
     uv_idle_init(loop, &s->grant);
     s->grant.data = s;
@@ -206,6 +229,7 @@ bool server_flush(struct server *s)
         next = LIST_NEXT(c, paused_entry);
         conn_resume(c);
     }
+    conn_pass_upload_turn(s);
     return s->resumed;
 }
 
@@ -260,6 +284,12 @@ void server_configure(struct server *s, const struct server_options *options)
 void server_set_short_of_memory(struct server *s, bool is_short)
 {
     s->short_of_memory = is_short;
+    service_set_short_of_memory(s->service, is_short);
+}
+
+bool server_uses_spare_memory(const struct server *s)
+{
+    return s->stats.waiting_bytes > s->options.total_output_bytes;
 }
 
 void server_reset_stats(struct server *s)

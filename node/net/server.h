@@ -76,6 +76,9 @@ void server_configure(struct server *s, const struct server_options *options);
 /* While set, stalled clients are closed sooner: their buffers must not keep the
  * cluster from accepting writes. */
 void server_set_short_of_memory(struct server *s, bool is_short);
+/* Whether the replies of writes exceed total_output_bytes. Only
+ * server_set_short_of_memory then keeps them from filling the memory. */
+bool server_uses_spare_memory(const struct server *s);
 /* Reset the counters, but not the current values. */
 void server_reset_stats(struct server *s);
 void server_get_stats(const struct server *s, struct server_stats *out);

@@ -181,14 +181,19 @@ static void send_frames(struct guest *g)
  * of all guests exceeds its limit. */
 static bool count_unread(struct guest *g)
 {
-    const struct core *s = g->session->core;
+    struct core *s = g->session->core;
     uint64_t size = buffer_size(&g->session->output) + buffer_size(&g->heads);
+    uint64_t max = s->options.total_output_bytes;
     bool has_grown = size > g->n_counted;
 
     guests_of(s)->unread_bytes += size - g->n_counted;
     g->n_counted = size;
-    return !has_grown || s->options.total_output_bytes == 0 ||
-           guests_of(s)->unread_bytes <= s->options.total_output_bytes;
+    if (!has_grown || max == 0 ||
+        guests_of(s)->unread_bytes <= max + reply_space_spare(s)) {
+        return true;
+    }
+    core_count_eviction(s);
+    return false;
 }
 
 /* session_output_cb */
@@ -314,10 +319,13 @@ static void run_or_queue(struct guest *g, const struct link_head *h,
     if (list_is_empty(&g->waiting) && run(g, h, size, argc, argv)) {
         return;
     }
-    w = guests_of(s)->waiting_bytes < s->options.total_pending_bytes
+    /* A gateway does not pause for one client, and sends 128 MiB ahead. */
+    w = guests_of(s)->waiting_bytes <
+                s->options.total_pending_bytes + s->options.total_output_bytes
             ? malloc(size)
             : NULL;
     if (w == NULL) {
+        core_count_eviction(s);
         session_kill(g->session); /* the others on its link continue */
         return;
     }

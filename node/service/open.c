@@ -125,6 +125,21 @@ bool session_is_subscriber(const struct session *session)
            client_of(session)->monitor.command != NULL;
 }
 
+bool session_is_in_multi(const struct session *session)
+{
+    return client_of(session)->transaction.queue != NULL;
+}
+
+bool session_is_gateway(const struct session *session)
+{
+    return session->carried != NULL;
+}
+
+bool session_has_write_reply(const struct session *session)
+{
+    return session->reply_progress.has_write || session_is_gateway(session);
+}
+
 bool session_is_stranded(const struct session *session)
 {
     return session->stranded;

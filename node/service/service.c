@@ -72,6 +72,29 @@ void service_expect_input(struct service *service, size_t size)
     }
 }
 
+void service_set_short_of_memory(struct service *service, bool is_short)
+{
+    reply_space_set_short_of_memory(&service->core, is_short);
+}
+
+uint64_t service_spare_output_bytes(const struct service *service)
+{
+    return reply_space_spare(&service->core);
+}
+
+bool service_has_much_input(const struct service *service,
+                            uint64_t unparsed_bytes)
+{
+    const struct core *s = &service->core;
+    return unparsed_bytes + s->stats.transaction_bytes >
+           s->options.total_transaction_bytes / 2;
+}
+
+void service_count_eviction(struct service *service)
+{
+    core_count_eviction(&service->core);
+}
+
 void service_refuse_clients(struct service *service, const char *reason)
 {
     core_refuse_clients(&service->core, reason);
@@ -473,7 +496,7 @@ void service_timer(struct service *service)
     }
     if (core_take_retry(s, now)) {
         request_retry_all(s);
-        session_activate_stalled(s);
+        reply_space_retry(s);
     }
     guests_work(s);
     advance_all(s);

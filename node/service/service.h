@@ -132,6 +132,10 @@ bool session_finished(const struct session *session); /* close when sent */
  * the end of its input must be reported at once. */
 bool session_is_blocked(const struct session *session);
 bool session_is_subscriber(const struct session *session); /* nor is it idle */
+bool session_is_in_multi(const struct session *session);
+bool session_is_gateway(const struct session *session);
+/* Whether its output may contain the reply to a write. */
+bool session_has_write_reply(const struct session *session);
 /* Whether a request has failed because this node has no leader, loads a
  * snapshot or refuses clients. End the session then: clients of Sentinel and of
  * load balancers look for another node only after a disconnection. */
@@ -146,6 +150,15 @@ void session_resume(struct session *session);
  * callback. Writes that may be executed are completed and their replies
  * dropped. */
 void session_close(struct session *session);
+
+/* The bytes by which the sessions with session_has_write_reply may exceed
+ * total_output_bytes; 0 while the process is short of memory. */
+uint64_t service_spare_output_bytes(const struct service *s);
+void service_set_short_of_memory(struct service *s, bool is_short);
+/* Whether this input and the open transactions take half of their memory. */
+bool service_has_much_input(const struct service *s, uint64_t unparsed_bytes);
+/* Count and log that a client is closed to free its memory. */
+void service_count_eviction(struct service *s);
 
 /* Get the counters for INFO. */
 void service_get_stats(const struct service *s, struct service_stats *out);

@@ -251,6 +251,12 @@ void core_count_limit(struct core *s, struct bytes reply)
     }
 }
 
+void core_count_eviction(struct core *s)
+{
+    core_count_limit(s, bytes_of("-ERR a client was disconnected to free its "
+                                 "memory" LIMIT_MARK_CLIENTS "\r\n"));
+}
+
 void core_count_error(struct core *s, struct bytes reply)
 {
     errors_count(&s->stats, reply);

@@ -11,6 +11,7 @@
 #include "node/session/forward_leader.h"
 #include "node/session/operation.h"
 #include "node/session/options.h"
+#include "node/session/reply_space.h"
 #include "node/session/request.h"
 #include "node/session/session.h"
 #include "node/session/slowlog.h"
@@ -95,6 +96,7 @@ struct core {
 
     struct session_list sessions;
     struct request_list requests;
+    struct reply_space reply_space;
     struct forward forward;
     struct forward_leader forwarded;
     struct operation_list operations;
@@ -212,6 +214,8 @@ void core_new_budget(struct core *s);
 /* If an error reports that a limit was reached, count that refusal and write a
  * warning to the server log, at most once in 10 s for each limit. */
 void core_count_limit(struct core *s, struct bytes reply);
+/* Call core_count_limit for a client that is closed to free its memory. */
+void core_count_eviction(struct core *s);
 /* Count an error reply that a client gets, and call core_count_limit. */
 void core_count_error(struct core *s, struct bytes reply);
 

@@ -315,16 +315,16 @@ static void hold(struct core *s)
     core_arm_retry(s);
 }
 
-static const char *memory_error(const struct command *c)
+/* The error names the limit if Redis would have run the write. */
+static const char *memory_error(const struct write *w)
 {
-    if (c->code == COMMAND_CODE_EXEC) {
-        return "EXECABORT Transaction discarded because "
-               "of: " COMMAND_ERROR_MEMORY;
+    struct proposal p;
+    bool adds = true;
+    if (proposal_decode(w->payload, w->size, &p) == 0) {
+        adds = proposal_calls(&p, COMMAND_DENYOOM);
+        proposal_clear(&p);
     }
-    return (c->flags & COMMAND_DENYOOM) == 0 &&
-                   (c->flags & (COMMAND_TAKES | COMMAND_MOVES | COMMAND_DRAINS))
-               ? COMMAND_ERROR_FULL
-               : COMMAND_ERROR_MEMORY;
+    return adds ? COMMAND_ERROR_MEMORY : COMMAND_ERROR_FULL;
 }
 
 /* Answer a write that was refused permanently and was not executed. text: the
@@ -333,13 +333,18 @@ static void refuse_finally(struct core *s, uint64_t id, int status,
                            struct bytes text)
 {
     unsigned level = proposal_level(slot(s, id)->payload, slot(s, id)->size);
+    const char *oom = status == ERR_MEMORY ? memory_error(slot(s, id)) : NULL;
     struct request *request = take(s, id);
     struct err_info info;
     s->stats.n_refused++;
     if (status == ERR_NOSPACE) {
         request_error(request, REPLICA_ERROR_NOSPACE);
-    } else if (status == ERR_MEMORY) {
-        request_error(request, "%s", memory_error(request->command));
+    } else if (oom != NULL) {
+        request_error(request, "%s%s",
+                      request->command->code == COMMAND_CODE_EXEC
+                          ? "EXECABORT Transaction discarded because of: "
+                          : "",
+                      oom);
     } else if (status == ERR_VERSION && text.size > 0) {
         err_escape(info.message, sizeof info.message, text.data, text.size);
         request_error(request, "ERR %s" LIMIT_MARK_LEVEL, info.message);

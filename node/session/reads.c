@@ -25,7 +25,8 @@
  * estimated from the current values of their keys, or from the largest earlier
  * write. Such a write always waits for reads of unknown size, such as KEYS. The
  * estimate misses values that other clients enlarge later: once the output
- * exceeds session_bytes_max, errors are sent instead of values. */
+ * exceeds session_bytes_max plus reply_space_spare, errors are sent instead of
+ * values. */
 #include "node/session/reads.h"
 
 #include <assert.h>
@@ -191,10 +192,22 @@ bool session_write_may_pass(struct session *session, bool returns_value)
            SESSION_OUTPUT_BYTES;
 }
 
+bool session_awaits_reply_space(struct request *r, uint32_t argc,
+                                const struct bytes *argv)
+{
+    if (!reply_space_is_tight(r->core) ||
+        session_reply_cost(r, argc, argv) <= SERVICE_SMALL_BYTES) {
+        return false;
+    }
+    reply_space_await(r->session);
+    return true;
+}
+
 bool session_is_full(const struct session *session)
 {
     return session->requests.bytes + buffer_size(&session->output) >
-           2 * session->core->options.session_bytes_max;
+           2 * session->core->options.session_bytes_max +
+               reply_space_spare(session->core);
 }
 
 void session_confirm_deferred(struct session *session)
@@ -236,7 +249,8 @@ static bool answer_read(struct request *r)
 {
     struct session *session = r->session;
     struct core *s = session->core;
-    if (buffer_size(&session->output) > s->options.session_bytes_max) {
+    if (buffer_size(&session->output) >
+        s->options.session_bytes_max + reply_space_spare(s)) {
         request_error(r, "BUSY too many bytes of replies wait on this "
                          "connection; retry" LIMIT_MARK_CLIENTS);
     } else {

@@ -224,6 +224,12 @@ static void count_errors(const struct request *r, struct bytes reply)
     }
 }
 
+static bool may_have_written(const struct request *r)
+{
+    return r->kind == REQUEST_WRITE ||
+           (r->kind == REQUEST_LATER && r->session->requests.wrote);
+}
+
 bool session_emit_first(struct session *session)
 {
     struct core *s = session->core;
@@ -261,6 +267,7 @@ bool session_emit_first(struct session *session)
     } else if (r->resp3) {
         resp3_convert(&session->output, from);
     }
+    reply_space_delivered(session, from, may_have_written(r));
     request_delivered(r);
     session_reply_added(session);
     return true;

@@ -14,6 +14,7 @@
 #include "node/resp/buffer.h"
 #include "node/session/options.h"
 #include "node/session/relay.h"
+#include "node/session/reply_space.h"
 #include "node/session/request.h"
 #include "util/list.h"
 
@@ -50,6 +51,7 @@ struct session {
     session_output_cb output_cb;
     void *ctx;
     struct buffer output; /* any file may append to it */
+    struct reply_progress reply_progress;
     struct request_queue requests;
     /* Size of the request that session_admit last refused, which the client's
      * connection still holds; or 0. */

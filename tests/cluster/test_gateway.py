@@ -261,6 +261,26 @@ class Failovers(unittest.TestCase):
                 cluster.start()
                 self.assertEqual(until(lambda: c.call('GET', 'k')), '1')
 
+    def test_gateway_restores_many_subscriptions_with_few_commands(self) -> None:
+        with running() as cluster:
+            gateway = Gateway(cluster)
+            with Connection(gateway.port) as c:
+                for verb, n in ('SUBSCRIBE', 20000), ('PSUBSCRIBE', 3), ('SUBSCRIBE', 20002):
+                    c.send([verb, *range(n)])
+                    self.assertEqual([c.receive() for _ in range(n)][-1][1], str(n - 1))
+                old = next(n for n in cluster.nodes if number(n, 'pubsub_channels') > 0)
+                old.kill()
+                gateway.call('PUBLISH', 20001, 'm')
+                self.assertEqual(c.receive(), ['message', '20001', 'm'])
+                new = until(lambda: [n for n in cluster.nodes if n is not old and
+                                     number(n, 'pubsub_channels') == 20002])[0]
+                self.assertEqual(number(new, 'pubsub_patterns'), 3)
+                self.assertRegex(new.info()['cmdstat_subscribe'], r'^calls=\d{2,3},')
+
+    def test_gateway_keeps_its_link_for_a_request_above_the_memory_of_clients(self) -> None:
+        with running(1, '--client-memory-bytes', '4m') as cluster:
+            self.assertEqual(Gateway(cluster).call('APPEND', 'k', 'v' * 8 * MIB), 8 * MIB)
+
     def test_gateway_continues_on_a_restored_cluster(self) -> None:
         with running(1) as cluster:
             node = cluster.nodes[0]

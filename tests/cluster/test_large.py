@@ -76,11 +76,21 @@ class Large(unittest.TestCase):
             with self.assertRaisesRegex(Refusal, r'too many channels.*\(limit count\)'):
                 self.leader.call('PUBSUB', 'CHANNELS', '*' + '0' * 100 + 'x')
 
+    def test_pop_waits_for_many_keys(self):
+        self.start(1)
+        with Connection(self.leader.port) as c:
+            c.send(['BLPOP', *KEYS[:200000], 0], ['PING'])
+            until(lambda: self.leader.info()['blocked_clients'] == '1', 'the client waits')
+            self.leader.call('RPUSH', 131071, 'job')
+            self.assertEqual([c.receive(), c.receive()], [['131071', 'job'], 'PONG'])
+
     def test_request_above_a_limit_aborts_its_transaction_only(self):
         self.start(1)
         with Connection(self.leader.port) as c:
             for command, limit in ((['MSET', 'a', VALUE, 'b', VALUE], 'request'),
                                    (['SET', 'a', VALUE + 'v' * MIB], 'value'),
+                                   (['CONFIG', 'GET', *'x' * 129], 'count'),
+                                   (['PUBSUB', 'NUMSUB', *KEYS[:1000]], 'count'),
                                    (['DEL', *[b'k'] * (1 << 21)], 'count')):
                 c.send(['MULTI'], ['SET', 'k', 1], command, ['EXEC'], ['DBSIZE'])
                 replies = [c.receive() for _ in range(5)]

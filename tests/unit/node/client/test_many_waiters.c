@@ -2,7 +2,7 @@
  * cost of a write. */
 #include "tests/unit/node/service/service_fixture.h"
 
-#include "node/client/reply_space.h"
+#include "node/session/reply_space.h"
 
 enum {
     N_CLIENTS = 40,

@@ -102,6 +102,7 @@ static void test_transaction_slow_local_ends_the_loop_iteration(void **state)
 {
     struct node *n = open_leader(state);
     pipeline(n->a, "MULTI", "CONFIG GET slow", "EXEC", "ROLE");
+    service_timer(n->service); /* the check of its limits was slow too */
     confirm(n, 0);
     expect(n->a, OK QUEUED "*1\r\n*2\r\n$1\r\na\r\n$1\r\n1\r\n");
     service_timer(n->service);

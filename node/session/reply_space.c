@@ -1,22 +1,21 @@
 /* The network code does not report when it has sent output. So the unsent
  * replies of all sessions are summed up again whenever a decision depends on
  * them, at most once per millisecond. */
-#include "node/client/reply_space.h"
+#include "node/session/reply_space.h"
 
-#include "node/client/client.h"
+#include "node/session/core.h"
 
 /* Replies of up to total_output_bytes / UNCOUNTED_SHARE may be added before the
  * unsent replies are summed up again. */
 enum { UNCOUNTED_SHARE = 16 };
 
-static struct reply_space *space_of(const struct core *s)
-{
-    return &s->clients->reply_space;
-}
+/* A write reserves at most total_output_bytes / WRITE_SHARE. So 8 writes can be
+ * in progress even if their estimates are far too high. */
+enum { WRITE_SHARE = 16 };
 
 bool reply_space_may_wake(const struct core *s)
 {
-    uint64_t owed = space_of(s)->owed_budget;
+    uint64_t owed = s->reply_space.owed_budget;
 
     return !core_budget_spent(s) && (owed == 0 || owed != s->n_budgets ||
                                      list_is_empty(&s->sessions.active));
@@ -41,19 +40,34 @@ static uint64_t memory_of(const struct buffer *b)
     return b->capacity > SERVICE_SMALL_BYTES ? b->capacity : b->end;
 }
 
+static bool has_stalled(struct session *session, uint64_t now_ms)
+{
+    struct reply_progress *p = &session->reply_progress;
+    uint64_t bytes = buffer_size(&session->output);
+
+    if (bytes != p->bytes) {
+        p->bytes = bytes;
+        p->since_ms = now_ms;
+    }
+    return now_ms - p->since_ms >= REPLY_SPACE_STALL_MS;
+}
+
 static void count(struct core *s)
 {
-    struct reply_space *space = space_of(s);
+    struct reply_space *space = &s->reply_space;
 
     if (space->counted_ms == core_now_ms(s)) {
         return;
     }
     space->counted_ms = core_now_ms(s);
-    space->counted = space->added = 0;
+    space->counted = space->stalled = space->added = 0;
     LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
         const struct request *first = session_first(at);
 
         space->counted += memory_of(&at->output);
+        if (has_stalled(at, space->counted_ms)) {
+            space->stalled += memory_of(&at->output);
+        }
         space->counted += first != NULL ? memory_of(&first->reply) : 0;
     }
 }
@@ -63,7 +77,7 @@ static void count(struct core *s)
  * reply is not refused forever. */
 static bool fits(const struct core *s, uint64_t bytes)
 {
-    const struct reply_space *space = space_of(s);
+    const struct reply_space *space = &s->reply_space;
     uint64_t used = space->counted + space->added + space->reserved;
     uint64_t total = s->options.total_output_bytes;
 
@@ -74,7 +88,7 @@ static bool fits(const struct core *s, uint64_t bytes)
  * clients that do not read their replies must not delay it. */
 bool reply_space_admits(struct core *s, uint64_t bytes)
 {
-    struct reply_space *space = space_of(s);
+    struct reply_space *space = &s->reply_space;
     uint64_t total = s->options.total_output_bytes;
 
     if (total == 0 || bytes <= SERVICE_SMALL_BYTES) {
@@ -94,40 +108,111 @@ bool reply_space_admits(struct core *s, uint64_t bytes)
 
 void reply_space_reserve(struct core *s, uint64_t bytes)
 {
-    space_of(s)->reserved += bytes;
+    s->reply_space.reserved += bytes;
 }
 
 /* After a large reservation ends, let refused clients try again at once: the
  * actual reply may be much smaller than its estimate. */
 void reply_space_release(struct core *s, uint64_t bytes)
 {
-    space_of(s)->reserved -= bytes;
+    s->reply_space.reserved -= bytes;
     if (bytes > SERVICE_SMALL_BYTES) {
-        space_of(s)->retry_ms = 0;
+        s->reply_space.retry_ms = 0;
+        if (s->reply_space.is_awaited) {
+            reply_space_retry(s);
+        }
     }
+}
+
+void reply_space_count(struct core *s, uint64_t bytes)
+{
+    s->reply_space.added += bytes;
+}
+
+void reply_space_delivered(struct session *session, size_t from, bool is_write)
+{
+    struct reply_progress *p = &session->reply_progress;
+
+    reply_space_count(session->core, buffer_size(&session->output) - from);
+    p->has_write = is_write || (from > 0 && p->has_write);
+    p->bytes = 0; /* a new reply can have the size of the last one */
 }
 
 void reply_space_add(struct core *s, uint64_t bytes)
 {
-    space_of(s)->added += bytes;
+    reply_space_count(s, bytes);
     if (core_budget_spent(s)) {
-        space_of(s)->owed_budget = s->n_budgets + 1;
+        s->reply_space.owed_budget = s->n_budgets + 1;
     }
 }
 
 bool reply_space_is_open(const struct core *s)
 {
-    return space_of(s)->retry_ms == 0;
+    return s->reply_space.retry_ms == 0;
 }
 
 uint64_t reply_space_deadline_ms(const struct core *s)
 {
-    return reply_space_is_open(s) ? UINT64_MAX : space_of(s)->retry_ms;
+    return reply_space_is_open(s) ? UINT64_MAX : s->reply_space.retry_ms;
 }
 
 void reply_space_timer(struct core *s)
 {
-    if (core_now_ms(s) >= space_of(s)->retry_ms) {
-        space_of(s)->retry_ms = 0;
+    if (core_now_ms(s) >= s->reply_space.retry_ms) {
+        s->reply_space.retry_ms = 0;
     }
+}
+
+/* ---- reads and writes that do not block ---- */
+
+static bool is_half_used(const struct core *s)
+{
+    const struct reply_space *space = &s->reply_space;
+
+    return s->options.total_output_bytes > 0 &&
+           space->counted - space->stalled + space->added + space->reserved >=
+               s->options.total_output_bytes / 2;
+}
+
+/* The size of the reply does not matter, so small ones cannot starve it. */
+bool reply_space_is_tight(struct core *s)
+{
+    if (s->reply_space.is_awaited) {
+        return true; /* the sessions that already wait come first */
+    }
+    if (is_half_used(s)) {
+        count(s);
+    }
+    return is_half_used(s);
+}
+
+void reply_space_await(struct session *session)
+{
+    session->core->reply_space.is_awaited = true;
+    session_set_stalled(session, true);
+    core_arm_retry(session->core);
+}
+
+void reply_space_retry(struct core *s)
+{
+    s->reply_space.is_awaited = false;
+    session_activate_stalled(s);
+}
+
+uint64_t reply_space_share(const struct core *s, uint64_t cost)
+{
+    uint64_t max = s->options.total_output_bytes / WRITE_SHARE;
+
+    return cost <= SERVICE_SMALL_BYTES ? 0 : cost < max ? cost : max;
+}
+
+uint64_t reply_space_spare(const struct core *s)
+{
+    return s->reply_space.is_short_of_memory ? 0
+                                             : s->options.spare_output_bytes;
+}
+
+void reply_space_set_short_of_memory(struct core *s, bool is_short)
+{
+    s->reply_space.is_short_of_memory = is_short;
 }

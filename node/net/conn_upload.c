@@ -1,0 +1,79 @@
+/*
+ * Lets clients complete large requests one at a time, while incomplete requests
+ * and open transactions take much memory.
+ *
+ * If all clients continued, their requests would exceed the limit together, and
+ * most would be refused. So only the first client in server->uploads is read.
+ * Its turn ends when its request or transaction is complete, or after TURN_MS,
+ * so that a slow client cannot stop the others.
+ */
+#include "node/net/conn.h"
+
+enum { UPLOAD_BYTES_MIN = 64 * 1024, TURN_MS = 2000 };
+
+static bool is_crowded(const struct server *s)
+{
+    return service_has_much_input(s->service, s->stats.query_bytes);
+}
+
+/* A paused client has a complete request. A gateway would take the wait for a
+ * failure of this node. */
+bool conn_must_queue_upload(const struct conn *c)
+{
+    return c->state == CONN_OPEN && !c->uploads && !c->paused &&
+           !session_is_gateway(c->session) && is_crowded(c->server);
+}
+
+void conn_queue_upload(struct conn *c)
+{
+    struct server *s = c->server;
+
+    if (buffer_size(&c->in) < UPLOAD_BYTES_MIN || !conn_must_queue_upload(c)) {
+        return;
+    }
+    if (TAILQ_EMPTY(&s->uploads)) {
+        s->turn_ms = uv_now(s->loop);
+    }
+    c->uploads = true;
+    TAILQ_INSERT_TAIL(&s->uploads, c, upload_entry);
+}
+
+void conn_unqueue_upload(struct conn *c)
+{
+    struct server *s = c->server;
+
+    if (!c->uploads) {
+        return;
+    }
+    if (TAILQ_FIRST(&s->uploads) == c) {
+        s->turn_ms = uv_now(s->loop);
+    }
+    c->uploads = false;
+    TAILQ_REMOVE(&s->uploads, c, upload_entry);
+}
+
+bool conn_awaits_upload_turn(const struct conn *c)
+{
+    return c->uploads && c->state == CONN_OPEN &&
+           TAILQ_FIRST(&c->server->uploads) != c;
+}
+
+static bool needs_turn(const struct conn *c)
+{
+    return c->state == CONN_OPEN && is_crowded(c->server) &&
+           (buffer_size(&c->in) >= UPLOAD_BYTES_MIN ||
+            session_is_in_multi(c->session));
+}
+
+void conn_pass_upload_turn(struct server *s)
+{
+    for (struct conn *c; (c = TAILQ_FIRST(&s->uploads)) != NULL;) {
+        if (needs_turn(c) && uv_now(s->loop) - s->turn_ms < TURN_MS) {
+            conn_update_reading(c);
+            return;
+        }
+        /* A client that continues to send is queued again by its next read. */
+        conn_unqueue_upload(c);
+        conn_update_reading(c);
+    }
+}

@@ -1,0 +1,104 @@
+/* Limits the memory for the replies of all clients.
+ *
+ * Many clients can ask for a large value at once, and one write can wake
+ * thousands of blocked clients. When unsent replies exceed total_output_bytes,
+ * the network code disconnects clients. So a large reply is built only while
+ * unsent replies take less than half of that limit; otherwise the client waits.
+ *
+ * Calling sequence, for each woken client:
+ *   reply_space_may_wake           before any work
+ *   reply_space_admits             false: try again when reply_space_is_open
+ *   reply_space_reserve, _release  around a write that will bring the reply
+ *   reply_space_add                when the reply is in its request
+ *
+ * For any other read or write:
+ *   reply_space_is_tight           false: begin the request
+ *   reply_space_await              else, if its reply may be large
+ *   reply_space_reserve, _release  around a write
+ *   reply_space_delivered          when the reply is in the output
+ *
+ * Thread: the loop. */
+#ifndef NODE_SESSION_REPLY_SPACE_H
+#define NODE_SESSION_REPLY_SPACE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "util/byte.h"
+
+enum {
+    REPLY_SPACE_RETRY_MS = 5,
+    /* The replies of a client that has read nothing for this long delay only
+     * woken clients. */
+    REPLY_SPACE_STALL_MS = 2000
+};
+
+struct core;
+struct session;
+
+/* The unsent output of one session. */
+struct reply_progress {
+    /* Its size at the last count, and since when it has had that size. */
+    uint64_t bytes, since_ms;
+    bool has_write; /* it may contain the reply to a write */
+};
+
+struct reply_space {
+    /* The bytes of all unsent replies, as counted at the time counted_ms. */
+    uint64_t counted;
+    uint64_t stalled;  /* the part of `counted` whose clients do not read */
+    uint64_t added;    /* replies that were built since counted_ms */
+    uint64_t reserved; /* estimated replies of writes in progress */
+    bool is_awaited;   /* a session has called reply_space_await */
+    bool is_short_of_memory;
+    uint64_t counted_ms;
+    /* When refused clients may try again; 0: none was refused. */
+    uint64_t retry_ms;
+    /* If waking clients uses up the work budget of a loop iteration, the next
+     * iteration must deliver their replies before it wakes more clients. This
+     * is the number of that next iteration, as core.n_budgets counts them; 0:
+     * none. */
+    uint64_t owed_budget;
+};
+
+/* Whether another client may be woken in this loop iteration. False if the work
+ * budget is used up. If waking used up the previous iteration's budget, also
+ * false until those replies are delivered. */
+bool reply_space_may_wake(const struct core *s);
+/* Estimate the maximum size of a reply with n elements of a key. */
+uint64_t reply_space_estimate(struct core *s, unsigned db, struct bytes key,
+                              uint64_t n);
+/* Whether a reply of about this size may be made now. */
+bool reply_space_admits(struct core *s, uint64_t bytes);
+void reply_space_reserve(struct core *s, uint64_t bytes);
+void reply_space_release(struct core *s, uint64_t bytes);
+/* Count a reply that was built for a woken client. Call it after the work for
+ * the reply was charged with core_spend. */
+void reply_space_add(struct core *s, uint64_t bytes);
+
+/* Whether a request with a large reply must wait. */
+bool reply_space_is_tight(struct core *s);
+/* Stall the session. It is activated again when there may be space. */
+void reply_space_await(struct session *session);
+/* Activate all stalled sessions, so that they try again in their order. */
+void reply_space_retry(struct core *s);
+/* The bytes to reserve for a write with this session_reply_cost. */
+uint64_t reply_space_share(const struct core *s, uint64_t cost);
+/* Count a reply that is still in its request. */
+void reply_space_count(struct core *s, uint64_t bytes);
+/* Count the reply that begins at the offset `from` of the session's output. */
+void reply_space_delivered(struct session *session, size_t from, bool is_write);
+
+/* The bytes by which the replies of writes may exceed the limits of clients.
+ * Such a reply can be the only copy of deleted data, and the size of a script's
+ * reply is unknown until the script has run. */
+uint64_t reply_space_spare(const struct core *s);
+/* While the process is short of memory, no bytes are spare. */
+void reply_space_set_short_of_memory(struct core *s, bool is_short);
+
+/* Whether a client that reply_space_admits has refused may try again now. */
+bool reply_space_is_open(const struct core *s);
+uint64_t reply_space_deadline_ms(const struct core *s);
+void reply_space_timer(struct core *s);
+
+#endif

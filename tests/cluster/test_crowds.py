@@ -1,0 +1,124 @@
+#!/usr/bin/env python3
+"""Clients whose requests or replies together exceed --client-memory-bytes lose nothing.
+
+Arguments: concordctl, concordkv."""
+import concurrent.futures
+import resource
+import select
+import socket
+import time
+import unittest
+
+from testbed import WAIT_S, Cluster, Connection, Refusal, take_programs, until
+
+CTL, PROGRAM = take_programs()
+N_CLIENTS, VALUE = 12, 'v' * 5000000  # more than a socket takes
+DRAIN = "local all = redis.call('lrange', KEYS[1], 0, -1) redis.call('del', KEYS[1]) return all"
+
+
+class Crowds(unittest.TestCase):
+    def setUp(self):
+        self.cluster = self.enterContext(Cluster(
+            CTL, PROGRAM, 1, '--client-memory-bytes', '24m', '--request-timeout-ms', '1m',
+            '--request-bytes-max', '32m', '--log-retention-bytes', '1m')).start()
+        self.node = self.cluster.leader()
+
+    def connect(self):
+        c = self.enterContext(Connection(self.node.port))
+        c.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 17)
+        return c
+
+    def n_refusals(self):
+        return int(self.node.info()['limit_refusals_clients'])
+
+    def send_all(self, *commands):
+        """Let client i send the commands with the key i, and read all replies but the last."""
+        clients = [self.connect() for _ in range(N_CLIENTS)]
+        for i, c in enumerate(clients):
+            self.node.call('RPUSH', i, VALUE)
+            for command in commands[:-1]:
+                c.call(*command.format(i).split())
+        self.node.freeze()
+        for i, c in enumerate(clients):
+            c.send(commands[-1].format(i).split())
+        self.node.resume()
+        return clients
+
+    def expect_in_turns(self, clients, reply):
+        waiting = {c.socket: c for c in clients}
+        while waiting:
+            ready = select.select(list(waiting), [], [], WAIT_S)[0]
+            self.assertIn(len(ready), range(1, N_CLIENTS))
+            self.assertEqual(self.node.call('GET', 'small'), None)
+            for s in ready:
+                self.assertTrue(waiting.pop(s).receive() == reply)
+        self.assertEqual(self.n_refusals(), 0)
+
+    def test_reads_get_their_replies(self):
+        self.expect_in_turns(self.send_all('LINDEX {} 0'), VALUE)
+
+    def test_pops_get_their_replies(self):
+        self.expect_in_turns(self.send_all('LPOP {}'), VALUE)
+
+    def test_watched_transactions_get_their_replies(self):
+        clients = self.send_all('WATCH {}', 'MULTI', 'LRANGE {} 0 -1', 'DEL {}', 'EXEC')
+        self.expect_in_turns(clients, [[VALUE], 1])
+
+    def test_stalled_workers_keep_their_jobs_and_stop_no_other(self):
+        clients = self.send_all('LPOP {}')
+        until(lambda: self.node.call('DBSIZE') == 0, 'all jobs are taken')
+        for c in clients:
+            self.assertTrue(c.receive() == VALUE)
+
+    def test_stalled_readers_are_closed_and_counted(self):
+        self.send_all('LINDEX {} 0')
+        until(self.n_refusals, 'a client is closed')
+        self.node.until_logged('request_refused limit=clients')
+
+    def test_pipeline_of_scripts_gets_all_deleted_lists(self):
+        jobs, c = [VALUE[:10000]] * 500, self.connect()
+        for i in range(N_CLIENTS):
+            c.call('RPUSH', i, *jobs)
+        c.send(*(['EVAL', DRAIN, 1, i] for i in range(N_CLIENTS)))
+        until(lambda: self.node.call('DBSIZE') == 0, 'all scripts have run')
+        for _ in range(N_CLIENTS):
+            self.assertTrue(c.receive() == jobs)
+
+    def test_simultaneous_large_transactions_succeed(self):
+        def store(c):
+            c.call('MULTI')
+            c.socket.sendall(b'*3\r\n$5\r\nRPUSH\r\n$1\r\nq\r\n$2000000\r\n')
+            for _ in range(20):
+                c.socket.sendall(bytes(100000))
+                time.sleep(0.005)  # a slow network
+            c.socket.sendall(b'\r\nEXEC\r\n')
+            return c.receive(), c.receive()
+        with concurrent.futures.ThreadPoolExecutor(N_CLIENTS) as pool:
+            self.assertCountEqual(pool.map(store, [self.connect() for _ in range(N_CLIENTS)]),
+                                  [('QUEUED', [n + 1]) for n in range(N_CLIENTS)])
+
+    def test_stalled_sender_stops_no_other(self):
+        self.connect().socket.sendall(b'*2\r\n$4\r\nECHO\r\n$5000000\r\n' + bytes(4000000))
+        until(lambda: int(self.node.info()['query_bytes']) > 4000000, 'the part has arrived')
+        self.assertEqual(self.node.call('APPEND', 'k', VALUE), len(VALUE))
+        self.assertEqual(self.node.info()['partial_clients_closed'], '0')
+
+    def test_higher_option_admits_more_on_a_small_machine(self):
+        def queue(c):
+            c.call('MULTI')
+            for _ in range(5):
+                c.call('SET', 'k', VALUE)
+        self.node.stop()
+        self.node.start('--client-memory-bytes', '2g', preexec_fn=lambda: resource.setrlimit(
+            resource.RLIMIT_AS, (2 << 30, 2 << 30)))
+        self.cluster.start()
+        with self.assertRaisesRegex(Refusal, 'limit clients: --client-memory-bytes'):
+            for _ in range(4):
+                queue(self.connect())
+        self.node.call('CONFIG', 'SET', 'client-memory-bytes', '3g')
+        for _ in range(4):
+            queue(self.connect())
+
+
+if __name__ == '__main__':
+    unittest.main()
