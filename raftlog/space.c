@@ -545,7 +545,7 @@ uint64_t raftlog_space(const struct raftlog *log)
 
 bool raftlog_exceeds_disk(const struct raftlog *log, size_t bytes)
 {
-    uint64_t available;
+    uint64_t available, old = 0;
     if (bytes <= log->options.segment_bytes_min ||
         bytes <= space_file_bytes(log) ||
         file_free_bytes(log->pool_dir, &available) != 0) {
@@ -553,8 +553,10 @@ bool raftlog_exceeds_disk(const struct raftlog *log, size_t bytes)
     }
     for (const struct segment *s = log->segments; s != log->active;
          s = s->next) {
-        available += s->bytes;
+        old += s->bytes;
     }
+    /* Their release needs a snapshot, which can take the owner's reserve. */
+    available += old > log->reserve_bytes ? old - log->reserve_bytes : 0;
     /* A prepared file may take its space first. */
     return available < bytes + log->commit.unframed_bytes + log->reserve_bytes +
                            space_file_bytes(log);

@@ -377,7 +377,7 @@ static bool exec_confirmed(struct request *r)
         request_done(r);
         return true;
     }
-    if (session_awaits_reply_space(r, 0, NULL)) {
+    if (session_write_awaits_turn(r, session_reply_cost(r, 0, NULL))) {
         return false;
     }
     rv = exec_propose(r);
@@ -388,7 +388,7 @@ static bool exec_confirmed(struct request *r)
         request_error(r, "ERR the write was not taken: %s", err_text(rv));
         return true;
     }
-    request_begin_write(r, session_reply_cost(r, 0, NULL));
+    request_begin_write(r, 0);
     return true;
 }
 

@@ -590,7 +590,7 @@ void conn_received(struct conn *c, const uint8_t *data, ssize_t n)
         }
     }
     conn_count_read(c, (size_t)n);
-    conn_queue_upload(c);
+    conn_queue_upload(c, (size_t)n);
     if (c->stream.ssl != NULL && buffer_size(&c->in) > 0) {
         acknowledge_now(c);
     }
@@ -763,7 +763,10 @@ void conn_check_time(struct conn *c, uint64_t now_ms)
     }
     if (c->chunk == NULL) {
         c->progress_ms = now_ms;
-    } else if (now_ms - c->progress_ms > stall_ms) {
+    } else if (now_ms - c->progress_ms > (session_has_write_reply(c->session)
+                                              ? o->stall_timeout_ms
+                                              : stall_ms)) {
+        service_count_eviction(c->server->service);
         c->server->stats.n_slow++;
         conn_evict(c);
         return;

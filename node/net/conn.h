@@ -101,9 +101,9 @@ struct server {
     unsigned n_handles;
     unsigned n_refused_here; /* lingering; not in stats.n_clients */
     uint8_t scratch[CONN_SCRATCH_BYTES];
-    /* See conn_upload.c. The first client has had its turn since turn_ms. */
+    /* See conn_upload.c. The first client has the turn. */
     TAILQ_HEAD(, conn) uploads;
-    uint64_t turn_ms;
+    uint64_t turn_end_ms;
     /* See conn_batch.c. */
     struct ring *ring; /* NULL: libuv reads and writes everything */
     uv_check_t batch;  /* active while n_readable > 0 */
@@ -162,9 +162,9 @@ void conn_close_anonymous(struct server *s);
 /* ---- conn_upload.c ---- */
 /* Whether the client needs a turn for the rest of a large request. */
 bool conn_must_queue_upload(const struct conn *c);
-/* After a read, queue a client that must wait with the rest of its request.
- * Call conn_update_reading next. */
-void conn_queue_upload(struct conn *c);
+/* After a read of n bytes, queue a client that must wait with the rest of its
+ * request. Call conn_update_reading next. */
+void conn_queue_upload(struct conn *c, size_t n);
 void conn_unqueue_upload(struct conn *c);
 bool conn_awaits_upload_turn(const struct conn *c);
 /* Let the next clients continue, if it is time. */

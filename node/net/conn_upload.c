@@ -4,12 +4,27 @@
  *
  * If all clients continued, their requests would exceed the limit together, and
  * most would be refused. So only the first client in server->uploads is read.
- * Its turn ends when its request or transaction is complete, or after TURN_MS,
- * so that a slow client cannot stop the others.
+ * Its turn ends when its request or transaction is complete, or when it sends
+ * slowly, so that it cannot stop the others.
  */
 #include "node/net/conn.h"
 
-enum { UPLOAD_BYTES_MIN = 64 * 1024, TURN_MS = 2000 };
+enum {
+    UPLOAD_BYTES_MIN = 1024 * 1024,
+    /* A turn lasts TURN_MS, and 1 ms more for each BYTES_PER_MS that arrive. It
+     * ends at most PAUSE_MS_MAX after the last read. */
+    TURN_MS = 100,
+    BYTES_PER_MS = 4096,
+    PAUSE_MS_MAX = 2000
+};
+
+static bool has_large_request(const struct conn *c)
+{
+    size_t size = buffer_size(&c->in);
+
+    return size > UPLOAD_BYTES_MIN ||
+           (size > 0 && resp_wanted(&c->parser) > UPLOAD_BYTES_MIN);
+}
 
 static bool is_crowded(const struct server *s)
 {
@@ -24,15 +39,21 @@ bool conn_must_queue_upload(const struct conn *c)
            !session_is_gateway(c->session) && is_crowded(c->server);
 }
 
-void conn_queue_upload(struct conn *c)
+void conn_queue_upload(struct conn *c, size_t n)
 {
     struct server *s = c->server;
 
-    if (buffer_size(&c->in) < UPLOAD_BYTES_MIN || !conn_must_queue_upload(c)) {
+    if (TAILQ_FIRST(&s->uploads) == c) {
+        uint64_t max_ms = uv_now(s->loop) + PAUSE_MS_MAX;
+
+        s->turn_end_ms += n / BYTES_PER_MS;
+        s->turn_end_ms = s->turn_end_ms < max_ms ? s->turn_end_ms : max_ms;
+    }
+    if (!has_large_request(c) || !conn_must_queue_upload(c)) {
         return;
     }
     if (TAILQ_EMPTY(&s->uploads)) {
-        s->turn_ms = uv_now(s->loop);
+        s->turn_end_ms = uv_now(s->loop) + TURN_MS;
     }
     c->uploads = true;
     TAILQ_INSERT_TAIL(&s->uploads, c, upload_entry);
@@ -46,7 +67,7 @@ void conn_unqueue_upload(struct conn *c)
         return;
     }
     if (TAILQ_FIRST(&s->uploads) == c) {
-        s->turn_ms = uv_now(s->loop);
+        s->turn_end_ms = uv_now(s->loop) + TURN_MS;
     }
     c->uploads = false;
     TAILQ_REMOVE(&s->uploads, c, upload_entry);
@@ -61,14 +82,13 @@ bool conn_awaits_upload_turn(const struct conn *c)
 static bool needs_turn(const struct conn *c)
 {
     return c->state == CONN_OPEN && is_crowded(c->server) &&
-           (buffer_size(&c->in) >= UPLOAD_BYTES_MIN ||
-            session_is_in_multi(c->session));
+           (has_large_request(c) || session_is_in_multi(c->session));
 }
 
 void conn_pass_upload_turn(struct server *s)
 {
     for (struct conn *c; (c = TAILQ_FIRST(&s->uploads)) != NULL;) {
-        if (needs_turn(c) && uv_now(s->loop) - s->turn_ms < TURN_MS) {
+        if (needs_turn(c) && uv_now(s->loop) < s->turn_end_ms) {
             conn_update_reading(c);
             return;
         }

@@ -496,7 +496,7 @@ void service_timer(struct service *service)
     }
     if (core_take_retry(s, now)) {
         request_retry_all(s);
-        reply_space_retry(s);
+        reply_turn_retry(s);
     }
     guests_work(s);
     advance_all(s);

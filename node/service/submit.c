@@ -187,11 +187,11 @@ static void submit_queued(struct session *session,
                  core_must_log(s, command->flags);
     /* A write that can begin now is encoded straight from the caller's
      * arguments, so the request needs no copy of them. */
-    bool now =
-        write && session->requests.unstarted == NULL && s->replica != NULL &&
-        !s->stopping && forward_has_ids(s) && !reply_space_is_tight(s) &&
-        session_write_may_pass(session,
-                               session_returns_value(command, argc, argv));
+    bool now = write && session->requests.unstarted == NULL &&
+               s->replica != NULL && !s->stopping && forward_has_ids(s) &&
+               !reply_turn_may_delay(s, command) &&
+               session_write_may_pass(
+                   session, session_returns_value(command, argc, argv));
     struct request *r =
         request_new(session, command, write ? REQUEST_WRITE : REQUEST_READ,
                     NULL, argc, now ? NULL : argv);

@@ -16,7 +16,7 @@
  * - The client does not read its replies: reads wait and session_ready returns
  *   false, so the memory of a session is bounded.
  * - The replies of all clients take much memory: requests with a large reply
- *   wait (reply_space.h).
+ *   wait (reply_turn.h).
  * - The client disconnects: a request that forward.c or the read barrier still
  *   refers to remains without a session, and that code frees it later. */
 #include "node/session/advance.h"
@@ -63,9 +63,11 @@ bool session_start(struct session *session, struct request *r, uint32_t argc,
         return true;
     }
     cost = session_reply_cost(r, argc, argv);
-    if (!session_write_may_pass(session, cost > 0) ||
-        (cost > 0 && session_awaits_reply_space(r, argc, argv))) {
+    if (!session_write_may_pass(session, cost > 0)) {
         session_time_waiting(r);
+        return false;
+    }
+    if (session_write_awaits_turn(r, cost)) {
         return false;
     }
     if (session_first(session) == r && !r->timed) {
@@ -128,18 +130,6 @@ static bool first_is_settled(struct session *session)
     return r == NULL || forward_is_settled(&session->core->forward, r, true);
 }
 
-static bool first_may_run(struct session *session)
-{
-    struct request *r = session_first(session);
-    if (r == NULL || r->kind != REQUEST_READ || r->state != REQUEST_READY ||
-        r->passed) {
-        return r != NULL;
-    }
-    /* Otherwise session_emit_first lets the read wait, with a time limit. */
-    return !machine_is_committed(r->core->machine) ||
-           !session_awaits_reply_space(r, r->argc, r->argv);
-}
-
 /* Execute requests and deliver replies as far as possible. */
 static void session_advance(struct session *session)
 {
@@ -163,7 +153,7 @@ static void session_advance(struct session *session)
     while (progress) {
         progress = false;
         while ((is_settled = first_is_settled(session)) &&
-               first_may_run(session) && session_emit_first(session)) {
+               session_first(session) != NULL && session_emit_first(session)) {
             progress = true;
             if (core_budget_spent(session->core)) {
                 /* Continue after the other sessions. */

@@ -253,7 +253,7 @@ void core_count_limit(struct core *s, struct bytes reply)
 
 void core_count_eviction(struct core *s)
 {
-    core_count_limit(s, bytes_of("-ERR a client was disconnected to free its "
+    core_count_limit(s, bytes_of("-ERR a client was disconnected for lack of "
                                  "memory" LIMIT_MARK_CLIENTS "\r\n"));
 }
 

@@ -97,6 +97,7 @@ struct core {
     struct session_list sessions;
     struct request_list requests;
     struct reply_space reply_space;
+    struct reply_turns reply_turns;
     struct forward forward;
     struct forward_leader forwarded;
     struct operation_list operations;

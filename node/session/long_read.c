@@ -98,7 +98,14 @@ bool long_read_begin(struct request *r, const struct command_env *env,
 {
     struct long_read *l;
 
-    if (!env->is_too_long || env->due || (l = long_read_new(r, t)) == NULL) {
+    if (!env->is_too_long || env->due) {
+        return false;
+    }
+    if (!r->turn.has_waited && reply_turn_delays_read(r)) {
+        return true;
+    }
+    l = long_read_new(r, t);
+    if (l == NULL) {
         return false;
     }
     l->env = (struct command_env){.store = env->store,

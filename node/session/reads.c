@@ -192,14 +192,17 @@ bool session_write_may_pass(struct session *session, bool returns_value)
            SESSION_OUTPUT_BYTES;
 }
 
-bool session_awaits_reply_space(struct request *r, uint32_t argc,
-                                const struct bytes *argv)
+bool session_write_awaits_turn(struct request *r, uint64_t cost)
 {
-    if (!reply_space_is_tight(r->core) ||
-        session_reply_cost(r, argc, argv) <= SERVICE_SMALL_BYTES) {
+    if (!reply_turn_delays_write(r, cost)) {
         return false;
     }
-    reply_space_await(r->session);
+    if (r->turn.kind != NULL && r->turn.kind->is_large &&
+        core_can_serve(r->core)) {
+        request_untime(r);
+    } else if (session_first(r->session) == r && !r->timed) {
+        request_time(r);
+    }
     return true;
 }
 

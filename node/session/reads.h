@@ -29,10 +29,9 @@ uint64_t session_reply_cost(const struct request *r, uint32_t argc,
  * unanswered, judged by the output space that their replies may need. The
  * earlier reads are then answered right before the write is applied. */
 bool session_write_may_pass(struct session *session, bool returns_value);
-/* Whether r must wait because its reply may be large, and other replies take
- * the memory for it. Its session is then activated again later. */
-bool session_awaits_reply_space(struct request *r, uint32_t argc,
-                                const struct bytes *argv);
+/* Call reply_turn_delays_write. The wait for large replies has no time limit.
+ */
+bool session_write_awaits_turn(struct request *r, uint64_t cost);
 /* Whether the session's requests and unsent replies together exceed twice
  * session_bytes_max plus reply_space_spare. That happens only if replies were
  * larger than estimated; requests alone cannot reach this size. */

@@ -82,15 +82,37 @@ void session_run_local(const struct request *r, struct buffer *reply)
              r->argc, r->argv, reply);
 }
 
+/* Drop the reply at the offset `from` and return false if the read must wait.
+ * Only a new buffer frees the memory of the reply. */
+static bool keep_reply(struct request *r, size_t from)
+{
+    struct buffer *output = &r->session->output,
+                  earlier = {.failed = output->failed};
+    size_t size = buffer_size(output) - from;
+    if (size <= REPLY_TURN_LARGE_BYTES || r->turn.has_waited ||
+        !reply_turn_delays_read(r)) {
+        return true;
+    }
+    session_count_work(r, size);
+    buffer_append(&earlier, buffer_data(output), from);
+    buffer_close(output);
+    *output = earlier;
+    return false;
+}
+
 /* Run a confirmed read that is first in its session. Returns false, with the
- * output unchanged, if the read continues as a long read or must be repeated
- * after a key has expired. The session is then activated again later. */
+ * output unchanged, if the read continues as a long read, waits for its turn,
+ * or must be repeated after a key has expired. The session is then activated
+ * again later. */
 static bool run_read(struct session *session, struct request *r)
 {
     struct core *s = session->core;
     size_t from = buffer_size(&session->output);
     struct command_env env;
     bool is_long;
+    if (r->turn.has_waited && reply_turn_delays_read(r)) {
+        return false;
+    }
     make_env(s, true, r->db, r->clock_ms, &env);
     env.resp3 = r->resp3;
     if (r->handler == NULL) {
@@ -104,7 +126,7 @@ static bool run_read(struct session *session, struct request *r)
     }
     count_env(s, &env);
     if (!is_long && !env.due) {
-        return true;
+        return keep_reply(r, from);
     }
     buffer_truncate(&session->output, from);
     if (!is_long) {

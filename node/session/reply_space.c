@@ -9,10 +9,6 @@
  * unsent replies are summed up again. */
 enum { UNCOUNTED_SHARE = 16 };
 
-/* A write reserves at most total_output_bytes / WRITE_SHARE. So 8 writes can be
- * in progress even if their estimates are far too high. */
-enum { WRITE_SHARE = 16 };
-
 bool reply_space_may_wake(const struct core *s)
 {
     uint64_t owed = s->reply_space.owed_budget;
@@ -49,7 +45,7 @@ static bool has_stalled(struct session *session, uint64_t now_ms)
         p->bytes = bytes;
         p->since_ms = now_ms;
     }
-    return now_ms - p->since_ms >= REPLY_SPACE_STALL_MS;
+    return bytes > 0 && now_ms - p->since_ms >= REPLY_SPACE_STALL_MS;
 }
 
 static void count(struct core *s)
@@ -60,15 +56,17 @@ static void count(struct core *s)
         return;
     }
     space->counted_ms = core_now_ms(s);
-    space->counted = space->stalled = space->added = 0;
+    space->counted = space->moving = space->moving_writes = space->added = 0;
     LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
         const struct request *first = session_first(at);
+        uint64_t bytes = memory_of(&at->output) +
+                         (first != NULL ? memory_of(&first->reply) : 0);
 
-        space->counted += memory_of(&at->output);
-        if (has_stalled(at, space->counted_ms)) {
-            space->stalled += memory_of(&at->output);
+        space->counted += bytes;
+        if (!has_stalled(at, space->counted_ms) || space->is_short_of_memory) {
+            space->moving += bytes;
+            space->moving_writes += at->reply_progress.has_write ? bytes : 0;
         }
-        space->counted += first != NULL ? memory_of(&first->reply) : 0;
     }
 }
 
@@ -118,9 +116,6 @@ void reply_space_release(struct core *s, uint64_t bytes)
     s->reply_space.reserved -= bytes;
     if (bytes > SERVICE_SMALL_BYTES) {
         s->reply_space.retry_ms = 0;
-        if (s->reply_space.is_awaited) {
-            reply_space_retry(s);
-        }
     }
 }
 
@@ -163,47 +158,17 @@ void reply_space_timer(struct core *s)
     }
 }
 
-/* ---- reads and writes that do not block ---- */
-
-static bool is_half_used(const struct core *s)
+bool reply_space_is_tight(struct core *s, bool of_writes)
 {
     const struct reply_space *space = &s->reply_space;
+    const uint64_t *used = of_writes ? &space->moving_writes : &space->moving;
+    uint64_t half = s->options.total_output_bytes / 2;
 
-    return s->options.total_output_bytes > 0 &&
-           space->counted - space->stalled + space->added + space->reserved >=
-               s->options.total_output_bytes / 2;
-}
-
-/* The size of the reply does not matter, so small ones cannot starve it. */
-bool reply_space_is_tight(struct core *s)
-{
-    if (s->reply_space.is_awaited) {
-        return true; /* the sessions that already wait come first */
+    if (half == 0 || *used + space->added < half) {
+        return false;
     }
-    if (is_half_used(s)) {
-        count(s);
-    }
-    return is_half_used(s);
-}
-
-void reply_space_await(struct session *session)
-{
-    session->core->reply_space.is_awaited = true;
-    session_set_stalled(session, true);
-    core_arm_retry(session->core);
-}
-
-void reply_space_retry(struct core *s)
-{
-    s->reply_space.is_awaited = false;
-    session_activate_stalled(s);
-}
-
-uint64_t reply_space_share(const struct core *s, uint64_t cost)
-{
-    uint64_t max = s->options.total_output_bytes / WRITE_SHARE;
-
-    return cost <= SERVICE_SMALL_BYTES ? 0 : cost < max ? cost : max;
+    count(s);
+    return *used + space->added >= half;
 }
 
 uint64_t reply_space_spare(const struct core *s)

@@ -11,11 +11,7 @@
  *   reply_space_reserve, _release  around a write that will bring the reply
  *   reply_space_add                when the reply is in its request
  *
- * For any other read or write:
- *   reply_space_is_tight           false: begin the request
- *   reply_space_await              else, if its reply may be large
- *   reply_space_reserve, _release  around a write
- *   reply_space_delivered          when the reply is in the output
+ * reply_turn.h decides for other reads and writes.
  *
  * Thread: the loop. */
 #ifndef NODE_SESSION_REPLY_SPACE_H
@@ -29,7 +25,7 @@
 enum {
     REPLY_SPACE_RETRY_MS = 5,
     /* The replies of a client that has read nothing for this long delay only
-     * woken clients. */
+     * woken clients, unless the process is short of memory. */
     REPLY_SPACE_STALL_MS = 2000
 };
 
@@ -46,10 +42,11 @@ struct reply_progress {
 struct reply_space {
     /* The bytes of all unsent replies, as counted at the time counted_ms. */
     uint64_t counted;
-    uint64_t stalled;  /* the part of `counted` whose clients do not read */
+    /* The part of `counted` whose clients read, and of that the sessions with
+     * has_write. */
+    uint64_t moving, moving_writes;
     uint64_t added;    /* replies that were built since counted_ms */
-    uint64_t reserved; /* estimated replies of writes in progress */
-    bool is_awaited;   /* a session has called reply_space_await */
+    uint64_t reserved; /* estimated replies of blocking pops in progress */
     bool is_short_of_memory;
     uint64_t counted_ms;
     /* When refused clients may try again; 0: none was refused. */
@@ -76,14 +73,9 @@ void reply_space_release(struct core *s, uint64_t bytes);
  * the reply was charged with core_spend. */
 void reply_space_add(struct core *s, uint64_t bytes);
 
-/* Whether a request with a large reply must wait. */
-bool reply_space_is_tight(struct core *s);
-/* Stall the session. It is activated again when there may be space. */
-void reply_space_await(struct session *session);
-/* Activate all stalled sessions, so that they try again in their order. */
-void reply_space_retry(struct core *s);
-/* The bytes to reserve for a write with this session_reply_cost. */
-uint64_t reply_space_share(const struct core *s, uint64_t cost);
+/* Whether the replies that clients are reading take half of the limit: all of
+ * them, or only those of writes. */
+bool reply_space_is_tight(struct core *s, bool of_writes);
 /* Count a reply that is still in its request. */
 void reply_space_count(struct core *s, uint64_t bytes);
 /* Count the reply that begins at the offset `from` of the session's output. */

@@ -342,8 +342,7 @@ void request_begin_write(struct request *r, uint64_t cost)
 {
     struct request_queue *q = &r->session->requests;
     set_state(r, REQUEST_WRITING);
-    r->reserved = reply_space_share(r->core, cost);
-    reply_space_reserve(r->core, r->reserved);
+    reply_turn_begin(r);
     if (r->kind == REQUEST_LATER) {
         /* It is alone, so the counts that order requests do not include it. */
         q->wrote = true;
@@ -481,10 +480,7 @@ static void request_end(struct request *r)
         (r->arrived_ms != 0 || r->state == REQUEST_OPERATING)) {
         session->requests.progress_ms = core_now_ms(r->core);
     }
-    if (r->reserved > 0) {
-        reply_space_count(r->core, buffer_size(&r->reply));
-        reply_space_release(r->core, r->reserved);
-    }
+    reply_turn_end(r);
     if (r->payload != NULL) {
         block_unref(r->payload);
         r->payload = NULL;

@@ -16,6 +16,7 @@
 #include "node/command/stamp.h"
 #include "node/resp/buffer.h"
 #include "node/session/handler.h"
+#include "node/session/reply_turn.h"
 #include "util/list.h"
 
 struct core;
@@ -126,7 +127,7 @@ struct request {
     /* The estimated bytes of the reply, as counted in the session's
      * replies_cost. */
     uint64_t cost;
-    uint64_t reserved;   /* for the reply of a write; see reply_space.h */
+    struct reply_turn turn;
     struct buffer reply; /* any file may append to it */
     /* Holds a short reply, as most writes have, without an allocation. It is
      * delivered before the contents of `reply`. */

@@ -49,7 +49,7 @@ class Crowds(unittest.TestCase):
         while waiting:
             ready = select.select(list(waiting), [], [], WAIT_S)[0]
             self.assertIn(len(ready), range(1, N_CLIENTS))
-            self.assertEqual(self.node.call('GET', 'small'), None)
+            self.assertEqual(self.node.call('SCAN', 0, 'MATCH', 'none')[1], [])
             for s in ready:
                 self.assertTrue(waiting.pop(s).receive() == reply)
         self.assertEqual(self.n_refusals(), 0)
@@ -70,6 +70,20 @@ class Crowds(unittest.TestCase):
         for c in clients:
             self.assertTrue(c.receive() == VALUE)
 
+    def test_worker_that_gives_up_its_turn_pops_no_job(self):
+        self.node.call('EVAL', "redis.call('rpush', 'q', ARGV[1]:rep(4), ARGV[1])", 0, VALUE)
+        slow, worker = self.connect(), self.connect()
+        slow.send(['LPOP', 'q'])
+        slow.input.read(1)
+        worker.send(['LPOP', 'q'])
+        for _ in range(100):
+            slow.input.read(100000)
+            self.assertEqual(self.node.call('LLEN', 'q'), 1)
+            time.sleep(0.005)
+        worker.socket.shutdown(socket.SHUT_WR)
+        self.assertRaises(ConnectionError, worker.receive)
+        self.assertTrue(self.node.call('LPOP', 'q') == VALUE)
+
     def test_stalled_readers_are_closed_and_counted(self):
         self.send_all('LINDEX {} 0')
         until(self.n_refusals, 'a client is closed')
@@ -80,7 +94,7 @@ class Crowds(unittest.TestCase):
         for i in range(N_CLIENTS):
             c.call('RPUSH', i, *jobs)
         c.send(*(['EVAL', DRAIN, 1, i] for i in range(N_CLIENTS)))
-        until(lambda: self.node.call('DBSIZE') == 0, 'all scripts have run')
+        until(lambda: self.node.call('DBSIZE') <= N_CLIENTS - 6, 'the replies exceed the limit')
         for _ in range(N_CLIENTS):
             self.assertTrue(c.receive() == jobs)
 

@@ -1,0 +1,152 @@
+#include "node/session/reply_turn.h"
+
+#include "node/session/core.h"
+#include "util/checksum.h"
+
+enum {
+    FIRST_WRITES = 8, /* of a kind may be in progress before any reply */
+    /* Large replies in progress may take total_output_bytes / KIND_SHARE. */
+    KIND_SHARE = 8,
+    /* A client whose input ends after this much waiting has timed out. The
+       input of a pipe ends earlier. */
+    PATIENCE_MS = 100
+};
+
+static void await_retry(struct request *r)
+{
+    uint64_t now_ms = core_now_ms(r->core);
+
+    if (!r->turn.has_waited || session_first(r->session) != r) {
+        r->turn.since_ms = now_ms;
+    }
+    r->turn.is_late |=
+        !r->session->input_ended && now_ms - r->turn.since_ms >= PATIENCE_MS;
+    r->turn.has_waited = r->core->reply_turns.has_waiters = true;
+    session_set_stalled(r->session, true);
+    core_arm_retry(r->core);
+}
+
+void reply_turn_retry(struct core *s)
+{
+    s->reply_turns.has_waiters = s->reply_turns.has_waiting_reads = false;
+    session_activate_stalled(s);
+}
+
+static bool cut_if_gone(struct request *r)
+{
+    if (!r->turn.is_late || !r->session->input_ended) {
+        return false;
+    }
+    if (!r->session->cut) {
+        core_count_eviction(r->core);
+        session_cut(r->session);
+    }
+    return true;
+}
+
+/* ---- reads ---- */
+
+/* A read that a write has passed must run now. Other reads that already wait
+ * come first. */
+bool reply_turn_delays_read(struct request *r)
+{
+    struct core *s = r->core;
+
+    if (r->kind != REQUEST_READ || r->passed) {
+        return false;
+    }
+    if (cut_if_gone(r)) {
+        return true;
+    }
+    if (!s->reply_turns.has_waiting_reads && !reply_space_is_tight(s, false)) {
+        return false;
+    }
+    s->reply_turns.has_waiting_reads = true;
+    await_retry(r);
+    return true;
+}
+
+/* ---- writes ---- */
+
+/* A script can return any key, also one that it does not declare. */
+static struct reply_kind *kind_of(const struct request *r, uint64_t cost)
+{
+    struct core *s = r->core;
+    bool is_script = (r->command->flags & COMMAND_TRIAL) != 0 && r->argc > 1;
+    uint64_t i = r->command->code;
+
+    if (is_script) {
+        struct store_largest largest = machine_estimate_largest(s->machine);
+
+        cost = largest.key_bytes > largest.value_bytes ? largest.key_bytes
+                                                       : largest.value_bytes;
+    }
+    if (cost <= REPLY_TURN_LARGE_BYTES || s->options.total_output_bytes == 0) {
+        return NULL;
+    }
+    if (is_script) {
+        i = checksum(r->argv[1].data, r->argv[1].size, 0);
+    }
+    return &s->reply_turns.kinds[i % REPLY_TURN_KINDS];
+}
+
+static uint32_t n_max(const struct reply_kind *kind)
+{
+    return kind->n_max > 0 ? kind->n_max : FIRST_WRITES;
+}
+
+bool reply_turn_may_delay(struct core *s, const struct command *command)
+{
+    const struct reply_kind *kind =
+        &s->reply_turns.kinds[command->code % REPLY_TURN_KINDS];
+
+    return kind->is_large || kind->n >= n_max(kind);
+}
+
+bool reply_turn_delays_write(struct request *r, uint64_t cost)
+{
+    struct reply_kind *kind = r->turn.kind = kind_of(r, cost);
+
+    if (cut_if_gone(r)) {
+        return true;
+    }
+    if (kind == NULL ||
+        (kind->n < n_max(kind) &&
+         !(kind->is_large && reply_space_is_tight(r->core, true)))) {
+        return false;
+    }
+    await_retry(r);
+    return true;
+}
+
+void reply_turn_begin(struct request *r)
+{
+    if (r->turn.kind != NULL) {
+        r->turn.kind->n++;
+        r->turn.is_counted = true;
+    }
+}
+
+void reply_turn_end(struct request *r)
+{
+    struct reply_kind *kind = r->turn.kind;
+    uint64_t bytes = buffer_size(&r->reply);
+    struct core *s = r->core;
+
+    if (!r->turn.is_counted) {
+        return;
+    }
+    kind->is_large = bytes > REPLY_TURN_LARGE_BYTES;
+    if (kind->is_large) {
+        kind->n_max =
+            (uint32_t)(s->options.total_output_bytes / KIND_SHARE / bytes) + 1;
+        reply_space_count(s, bytes);
+    } else if (2 * kind->n > n_max(kind)) {
+        kind->n_max = n_max(kind) + 2;
+    }
+    kind->n--;
+    r->turn.is_counted = false;
+    if (s->reply_turns.has_waiters) {
+        reply_turn_retry(s);
+    }
+}
