@@ -13,13 +13,18 @@ static void refuse(struct request *r)
                      "write was not executed; retry, or call SCRIPT KILL");
 }
 
+static bool is_unsent_write(const struct request *r)
+{
+    return r->kind == REQUEST_WRITE && r->state == REQUEST_WAITING;
+}
+
 /* Try to take the write r back from the leader's queue, unless that was already
  * requested. If this succeeds at once, r gets -BUSY and may be freed. */
 static void recall_once(struct request *r)
 {
-    if (r->state == REQUEST_WRITING &&
-        !forward_find(r->core, r->write_id)->recalled &&
-        forward_recall(r->core, r->write_id)) {
+    if (is_unsent_write(r) || (r->state == REQUEST_WRITING &&
+                               !forward_find(r->core, r->write_id)->recalled &&
+                               forward_recall(r->core, r->write_id))) {
         refuse(r);
     }
 }
@@ -50,7 +55,8 @@ static void recall_after_end_of_input(struct session *session)
 
     for (struct request *r = session_first(session); r != NULL;
          r = request_after(r)) {
-        follows_script |= r->trial != NULL && r->state == REQUEST_WRITING;
+        follows_script |= r->trial != NULL &&
+                          (r->state == REQUEST_WRITING || is_unsent_write(r));
         if (follows_script) {
             recall_once(r);
         }
@@ -119,7 +125,8 @@ bool busy_handle_overdue(struct request *r)
           (is_writing && forward_may_run(s, r->write_id)))) {
         return false;
     }
-    if (is_writing && !request_is_own(r) && forward_recall(s, r->write_id)) {
+    if (is_writing ? !request_is_own(r) && forward_recall(s, r->write_id)
+                   : is_unsent_write(r) && r->turn.has_waited) {
         refuse_with_later(r);
     } else {
         request_postpone(r, until_ms);

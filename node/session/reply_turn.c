@@ -16,7 +16,8 @@ static void await_retry(struct request *r)
 {
     uint64_t now_ms = core_now_ms(r->core);
 
-    if (!r->turn.has_waited || session_first(r->session) != r) {
+    if (!r->turn.has_waited || session_first(r->session) != r ||
+        (r->turn.kind != NULL && !r->turn.kind->is_large)) {
         r->turn.since_ms = now_ms;
     }
     r->turn.is_late |=
@@ -32,9 +33,11 @@ void reply_turn_retry(struct core *s)
     session_activate_stalled(s);
 }
 
+/* A read that no request follows can lose nothing. */
 static bool cut_if_gone(struct request *r)
 {
-    if (!r->turn.is_late || !r->session->input_ended) {
+    if (!r->turn.is_late || !r->session->input_ended ||
+        (r->kind == REQUEST_READ && request_after(r) == NULL)) {
         return false;
     }
     if (!r->session->cut) {
@@ -68,12 +71,43 @@ bool reply_turn_delays_read(struct request *r)
 
 /* ---- writes ---- */
 
+static uint64_t first_key_hash(const struct request *r)
+{
+    return r->argc > 3 ? checksum(r->argv[3].data, r->argv[3].size, r->db) : 0;
+}
+
+static bool declares_large_key(const struct request *r)
+{
+    struct command_keys keys =
+        command_effects(r->command, r->argc, r->argv).keys;
+
+    for (uint32_t i = 0; i < keys.n; i++) {
+        if (machine_estimate(r->core->machine, r->db,
+                             r->argv[command_key_at(&keys, i)])
+                .bytes > REPLY_TURN_LARGE_BYTES) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* One script often serves all queues. After a large reply, its calls on other,
+ * small keys form a second kind. */
+static uint64_t script_kind(const struct request *r)
+{
+    uint64_t i = checksum(r->argv[1].data, r->argv[1].size, 0);
+    const struct reply_kind *kind =
+        &r->core->reply_turns.kinds[i % REPLY_TURN_KINDS];
+
+    return i + (kind->is_large && kind->key_hash != first_key_hash(r) &&
+                !declares_large_key(r));
+}
+
 /* A script can return any key, also one that it does not declare. */
 static struct reply_kind *kind_of(const struct request *r, uint64_t cost)
 {
     struct core *s = r->core;
     bool is_script = (r->command->flags & COMMAND_TRIAL) != 0 && r->argc > 1;
-    uint64_t i = r->command->code;
 
     if (is_script) {
         struct store_largest largest = machine_estimate_largest(s->machine);
@@ -84,10 +118,9 @@ static struct reply_kind *kind_of(const struct request *r, uint64_t cost)
     if (cost <= REPLY_TURN_LARGE_BYTES || s->options.total_output_bytes == 0) {
         return NULL;
     }
-    if (is_script) {
-        i = checksum(r->argv[1].data, r->argv[1].size, 0);
-    }
-    return &s->reply_turns.kinds[i % REPLY_TURN_KINDS];
+    return &s->reply_turns
+                .kinds[(is_script ? script_kind(r) : r->command->code) %
+                       REPLY_TURN_KINDS];
 }
 
 static uint32_t n_max(const struct reply_kind *kind)
@@ -140,6 +173,7 @@ void reply_turn_end(struct request *r)
     if (kind->is_large) {
         kind->n_max =
             (uint32_t)(s->options.total_output_bytes / KIND_SHARE / bytes) + 1;
+        kind->key_hash = first_key_hash(r);
         reply_space_count(s, bytes);
     } else if (2 * kind->n > n_max(kind)) {
         kind->n_max = n_max(kind) + 2;

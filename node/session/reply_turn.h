@@ -10,8 +10,8 @@
  * with each small reply. After a large one, they wait while space is tight.
  *
  * Failure cases:
- * - The client closes its input while it waits: it has probably timed
- *   out. Its requests never run, so that it pops no job.
+ * - The client closes its input while it waits for large replies: it has
+ * probably timed out. Its requests never run, so that it pops no job.
  * - This node cannot serve: a waiting write has the usual time limit.
  *
  * Thread: the loop. */
@@ -29,6 +29,7 @@ struct request;
 struct reply_kind {
     uint32_t n, n_max; /* in progress; n_max is 0 before the first reply */
     bool is_large;     /* the last reply */
+    uint64_t key_hash; /* of the first key of the script with that reply */
 };
 
 struct reply_turns {

@@ -98,6 +98,21 @@ class Crowds(unittest.TestCase):
         for _ in range(N_CLIENTS):
             self.assertTrue(c.receive() == jobs)
 
+    def test_script_that_waits_for_its_turn_is_refused_with_its_pipeline(self):
+        self.node.call('SET', 'large', VALUE)
+        self.node.call('CONFIG', 'SET', 'request-timeout-ms', 200)
+        self.connect().send(['EVAL', 'while true do end', 0])
+        until(lambda: self.node.inline('SET probe 1').startswith('-BUSY'), 'the script runs')
+        clients = [self.connect() for _ in range(100)]
+        for c in clients:
+            c.send(['INCR', 'n'], ['EVAL', "return redis.call('incr', 'n')", 0], ['INCR', 'n'])
+        replies = [c.receive() for c in clients]
+        self.node.call('CONFIG', 'SET', 'request-timeout-ms', '1m')
+        self.node.call('SCRIPT', 'KILL')
+        replies += [c.receive() for c in clients * 2]
+        self.assertEqual({str(reply)[:4] for reply in replies}, {'BUSY'})
+        self.assertIsNone(self.node.call('GET', 'n'))
+
     def test_simultaneous_large_transactions_succeed(self):
         def store(c):
             c.call('MULTI')
