@@ -55,10 +55,17 @@ static bool queue_open(struct session *session)
     return true;
 }
 
+static void queue_count(struct command_queue *q, uint64_t bytes)
+{
+    q->core->stats.transaction_bytes += bytes - q->counted;
+    q->core->stats.queued_bytes += bytes - q->counted;
+    q->counted = bytes;
+}
+
 static void command_queue_free(struct command_queue *q)
 {
     if (q != NULL) {
-        q->core->stats.transaction_bytes -= q->counted;
+        queue_count(q, 0);
         buffer_close(&q->commands);
         queued_locals_free(&q->locals);
         free(q->trial);
@@ -77,10 +84,29 @@ void session_abort_queue(struct session *session)
     struct command_queue *q = client_of(session)->transaction.queue;
     if (q != NULL && !q->aborted) {
         q->aborted = true;
-        q->core->stats.transaction_bytes -= q->counted;
-        q->counted = 0;
+        queue_count(q, 0);
         buffer_close(&q->commands);
         queued_locals_free(&q->locals);
+    }
+}
+
+bool transactions_use_free_memory(const struct core *s)
+{
+    return s->options.queues_use_free_memory &&
+           s->stats.queued_bytes > s->options.total_transaction_bytes;
+}
+
+void transactions_evict(struct core *s)
+{
+    LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
+        struct command_queue *q = client_of(at)->transaction.queue;
+        if (!transactions_use_free_memory(s)) {
+            return;
+        }
+        if (q != NULL && q->counted > SERVICE_SMALL_BYTES) {
+            q->is_evicted = true;
+            session_abort_queue(at);
+        }
     }
 }
 
@@ -145,6 +171,15 @@ static bool lacks_memory(struct session *session, const struct command *c,
             .actions = q->actions, .holds_job = session->n_holder_writes > 0});
 }
 
+static bool queue_may_grow(const struct session *session, uint64_t size)
+{
+    const struct client *c = client_of(session);
+    uint64_t held = c->transaction.queue->counted + c->watches.bytes;
+    uint64_t used = core_transaction_bytes(session->core);
+    return core_may_hold(held < used ? held : used, size, used,
+                         session->core->options.total_transaction_bytes);
+}
+
 /* Queue a command. Returns NULL, or the error to reply. */
 static const char *queue_add(struct session *session,
                              const struct command *command, uint32_t argc,
@@ -174,11 +209,8 @@ static const char *queue_add(struct session *session,
     if (q->n_keys + n_keys > s->options.queued_keys_max) {
         return "ERR too many keys in a transaction" LIMIT_MARK_COUNT;
     }
-    if (!core_may_hold(q->counted + client_of(session)->watches.bytes, size,
-                       s->stats.transaction_bytes,
-                       s->options.total_transaction_bytes)) {
-        return "BUSY too many watched keys and queued commands in this node; "
-               "retry" LIMIT_MARK_CLIENTS;
+    if (!queue_may_grow(session, size)) {
+        return WATCH_ERROR_BUSY;
     }
     if (is_local) {
         struct bytes placeholder = bytes_of("PING");
@@ -206,13 +238,12 @@ static const char *queue_add(struct session *session,
     q->cost += s->replica != NULL
                    ? session_command_cost(s, command, argc, argv, db, 0)
                    : SESSION_COST_MIN;
-    q->counted += size;
+    queue_count(q, q->counted + size);
     /* The followers must know before EXEC stalls the loop. */
     if (s->replica != NULL) {
         replica_expect_bytes(s->replica, q->counted + (uint64_t)q->n_keys *
                                                           REPLICA_KEY_BYTES);
     }
-    s->stats.transaction_bytes += size;
     return NULL;
 }
 
@@ -476,9 +507,8 @@ static void submit_exec(struct session *session, const struct command *command)
     q->trial = NULL;
     q->selects = q->db != session->db;
     session_select(session, session->db, q->db);
-    q->core->stats.transaction_bytes -= q->counted;
     request_count(r, q->counted);
-    q->counted = 0;
+    queue_count(q, 0);
     q->changes_watches = watching;
     client_of(session)->transaction.n_watch_changes += watching;
     session_begin_later(r);
@@ -503,6 +533,11 @@ static void exec(struct session *session, const struct command *command)
     if (client_of(session)->transaction.queue == NULL) {
         resp_error(reply, "ERR EXEC without MULTI");
         session_reply_scratch(session);
+    } else if (client_of(session)->transaction.queue->is_evicted) {
+        resp_error(
+            reply,
+            "EXECABORT Transaction discarded because of: " WATCH_ERROR_BUSY);
+        session_discard_queue(session);
     } else if (client_of(session)->transaction.queue->aborted) {
         resp_error(reply, "EXECABORT Transaction discarded because of previous "
                           "errors.");

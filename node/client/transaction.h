@@ -32,6 +32,7 @@ struct command_queue {
     /* The reply of a queued command may contain a value or key. */
     bool returns_value;
     bool aborted;         /* a command was refused: EXEC fails */
+    bool is_evicted;      /* aborted by transactions_evict */
     uint64_t counted;     /* bytes included in stats.transaction_bytes */
     bool selects;         /* EXEC selects another database */
     bool changes_watches; /* answering the EXEC changes the session's watches */
@@ -53,6 +54,10 @@ void session_queue(struct session *session, const struct command *command,
                    uint32_t argc, const struct bytes *argv);
 /* Make the EXEC of an open MULTI fail, and free the queued commands. */
 void session_abort_queue(struct session *session);
+/* Whether queued commands exceed their limit, and so use free memory. */
+bool transactions_use_free_memory(const struct core *s);
+/* Abort large open transactions until they use no free memory. */
+void transactions_evict(struct core *s);
 /* Answer a refused command with the error in core.scratch. If a MULTI is open,
  * its EXEC will fail. */
 void session_refused(struct session *session, struct bytes name);

@@ -184,10 +184,9 @@ static const char *add(struct session *session, struct command_env *env,
         return "ERR too many watched keys for one client" LIMIT_MARK_COUNT;
     }
     if (!core_may_hold(client_of(session)->watches.bytes, sizeof *w + key.size,
-                       s->stats.transaction_bytes,
+                       core_transaction_bytes(s),
                        s->options.total_transaction_bytes)) {
-        return "BUSY too many watched keys and queued commands in this node; "
-               "retry" LIMIT_MARK_CLIENTS;
+        return WATCH_ERROR_BUSY;
     }
     w = malloc(sizeof *w + key.size);
     if (w == NULL || !table_add(&s->clients->watches.by_key, &w->link,

@@ -9,6 +9,10 @@
 #include "node/session/request.h"
 #include "util/list.h"
 
+#define WATCH_ERROR_BUSY                                                       \
+    "BUSY too many watched keys and queued commands in this node; "            \
+    "retry" LIMIT_MARK_CLIENTS
+
 /* The watches of all sessions, by key */
 struct watch_table {
     struct table by_key;

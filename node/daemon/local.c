@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "node/command/notify.h"
-#include "node/daemon/memory_limit.h"
+#include "node/net/memory_limit.h"
 #include "node/report/sentinel.h"
 #include "node/config/command.h"
 #include "node/net/server_log.h"

@@ -5,7 +5,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "node/daemon/memory_limit.h"
+#include "node/net/memory_limit.h"
 #include "node/config/former.h"
 #include "node/net/server_log.h"
 #include "node/session/forward_leader.h"
@@ -182,9 +182,11 @@ void daemon_service_options(const struct config *c, struct service_options *out)
     out->request_bytes_max = request_bytes(c);
     out->script_timeout_ms = (unsigned)c->script_timeout_ms;
     out->total_output_bytes = client_share(c, 1);
-    out->spare_output_bytes = data_memory(c);
+    out->data_bytes_max = data_memory(c);
     out->total_pending_bytes = client_memory(c) / PENDING_SHARE;
     out->total_transaction_bytes = share_for_requests(c, TRANSACTION_SHARE);
+    out->queues_use_free_memory =
+        c->client_memory_bytes >= CONFIG_CLIENT_MEMORY_DEFAULT;
     out->protected_mode = strcmp(c->protected_mode, "yes") == 0;
     out->face = strcmp(c->present_as, "standalone") == 0 ? FACE_STANDALONE
                                                          : FACE_DEFAULT;

@@ -289,7 +289,8 @@ void server_set_short_of_memory(struct server *s, bool is_short)
 
 bool server_uses_spare_memory(const struct server *s)
 {
-    return s->stats.waiting_bytes > s->options.total_output_bytes;
+    return s->stats.waiting_bytes > s->options.total_output_bytes ||
+           service_uses_spare_memory(s->service);
 }
 
 void server_reset_stats(struct server *s)

@@ -75,6 +75,16 @@ void service_expect_input(struct service *service, size_t size)
 void service_set_short_of_memory(struct service *service, bool is_short)
 {
     reply_space_set_short_of_memory(&service->core, is_short);
+    if (is_short) {
+        transactions_evict(&service->core);
+    }
+}
+
+bool service_uses_spare_memory(const struct service *service)
+{
+    return transactions_use_free_memory(&service->core) ||
+           service->guests.unread_bytes >
+               service->core.options.total_output_bytes;
 }
 
 uint64_t service_spare_output_bytes(const struct service *service)

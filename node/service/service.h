@@ -155,6 +155,8 @@ void session_close(struct session *session);
  * total_output_bytes; 0 while the process is short of memory. */
 uint64_t service_spare_output_bytes(const struct service *s);
 void service_set_short_of_memory(struct service *s, bool is_short);
+/* Whether open transactions or the replies for gateways exceed their limit. */
+bool service_uses_spare_memory(const struct service *s);
 /* Whether this input and the open transactions take half of their memory. */
 bool service_has_much_input(const struct service *s, uint64_t unparsed_bytes);
 /* Count and log that a client is closed to free its memory. */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/session/errors.h"
+#include "util/number.h"
 
 static void set_defaults(struct service_options *o)
 {
@@ -204,6 +205,19 @@ bool core_may_hold(uint64_t held, uint64_t more, uint64_t used, uint64_t total)
            (used < total && held <= total - used);
 }
 
+uint64_t core_transaction_bytes(const struct core *s)
+{
+    uint64_t queued = s->stats.queued_bytes, spare = 0;
+
+    if (queued > SERVICE_SMALL_BYTES && s->options.queues_use_free_memory &&
+        !s->reply_space.is_short_of_memory && s->replica != NULL) {
+        spare = number_excess(s->options.data_bytes_max,
+                              replica_memory(s->replica).used +
+                                  s->options.total_transaction_bytes);
+    }
+    return s->stats.transaction_bytes - (queued < spare ? queued : spare);
+}
+
 void core_new_budget(struct core *s)
 {
     s->steps_used = 0;
@@ -289,4 +303,5 @@ void core_reset_stats(struct core *s)
     s->stats.saved_ms = old.saved_ms;
     s->stats.pending_bytes = old.pending_bytes;
     s->stats.transaction_bytes = old.transaction_bytes;
+    s->stats.queued_bytes = old.queued_bytes;
 }

@@ -53,8 +53,8 @@ struct service_options {
     uint64_t total_pending_bytes;
     /* The most bytes of all unsent replies; 0: no limit. */
     uint64_t total_output_bytes;
-    uint64_t spare_output_bytes; /* see reply_space_spare */
-    uint64_t request_bytes_max;  /* the largest request; 0 selects 32 MiB */
+    uint64_t data_bytes_max;    /* --memory-max of this node */
+    uint64_t request_bytes_max; /* the largest request; 0 selects 32 MiB */
     /* The largest reply of a read; 0 selects request_bytes_max. */
     uint64_t reply_bytes_max;
     /* The time limit of a script; it also bounds the work of a read. */
@@ -76,6 +76,8 @@ struct service_options {
     uint64_t watched_max;     /* keys per session; 0: 1,048,576 */
     /* Queued commands and watched keys of all sessions; 0: 256 MiB. */
     uint64_t total_transaction_bytes;
+    /* Queued commands may exceed that; see core_transaction_bytes. */
+    bool queues_use_free_memory;
     /* The bytes of recent changes that are kept for the command CHANGES; 0
      * selects 32 MiB. */
     uint64_t changes_bytes;

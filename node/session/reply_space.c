@@ -173,8 +173,7 @@ bool reply_space_is_tight(struct core *s, bool of_writes)
 
 uint64_t reply_space_spare(const struct core *s)
 {
-    return s->reply_space.is_short_of_memory ? 0
-                                             : s->options.spare_output_bytes;
+    return s->reply_space.is_short_of_memory ? 0 : s->options.data_bytes_max;
 }
 
 void reply_space_set_short_of_memory(struct core *s, bool is_short)

@@ -51,6 +51,7 @@ struct service_stats {
     /* The memory of all commands queued in MULTI, watched keys and
      * subscriptions. */
     uint64_t transaction_bytes;
+    uint64_t queued_bytes; /* the part of the queued commands */
     /* The sessions that use WATCH, and the keys that they watch. */
     uint64_t n_watching, n_watched;
     uint64_t n_subscribers, n_channels, n_patterns, n_shard_channels;

@@ -3,6 +3,8 @@
 #include "tests/lib/transcript.h"
 #include "tests/unit/node/service/service_fixture.h"
 
+#include "node/client/watch.h"
+
 /* ---- as Redis ---- */
 
 static void check_transcript(struct node *n, bool resp3)
@@ -403,6 +405,29 @@ static void test_transaction_memory_of_all_clients_is_bounded(void **state)
     run(n->a, "EXEC", EXECUTED);
 }
 
+static void test_transaction_in_free_memory_is_evicted_when_short(void **state)
+{
+    struct node *n =
+        open_node(state, 1,
+                  (struct service_options){.total_transaction_bytes = 40000,
+                                           .data_bytes_max = 1 << 20,
+                                           .queues_use_free_memory = true});
+    char line[1024 + 16];
+    (void)snprintf(line, sizeof line, "SET k %01024d", 1);
+    multi(n->b, "SET j 1");
+    run(n->a, "MULTI", OK);
+    for (unsigned i = 0; i < 100; i++) {
+        run(n->a, line, QUEUED);
+    }
+    service_set_short_of_memory(n->service, true);
+    assert_in_range(stats_of(n).transaction_bytes, 1, 100);
+    run(n->a, "EXEC",
+        "-EXECABORT Transaction discarded because of: " WATCH_ERROR_BUSY
+        "\r\n");
+    run(n->b, "EXEC", EXECUTED);
+    run(n->a, "EXISTS k", ":0\r\n");
+}
+
 static void test_transaction_reply_beyond_the_limit_tells_so(void **state)
 {
     struct node *n =
@@ -457,6 +482,7 @@ int main(void)
         TEST(test_transaction_with_too_many_bytes_is_refused),
         TEST(test_transaction_beyond_pending_bytes_succeeds),
         TEST(test_transaction_memory_of_all_clients_is_bounded),
+        TEST(test_transaction_in_free_memory_is_evicted_when_short),
         TEST(test_transaction_reply_beyond_the_limit_tells_so),
         TEST(test_transaction_shows_in_client_info),
     };

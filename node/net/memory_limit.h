@@ -1,6 +1,6 @@
 /* The memory that this process may use. */
-#ifndef NODE_DAEMON_MEMORY_LIMIT_H
-#define NODE_DAEMON_MEMORY_LIMIT_H
+#ifndef NODE_NET_MEMORY_LIMIT_H
+#define NODE_NET_MEMORY_LIMIT_H
 
 #include <stdint.h>
 

@@ -13,7 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "node/daemon/memory_limit.h"
+#include "node/net/memory_limit.h"
 
 static void write_file(const char *name, const char *text)
 {

@@ -1,4 +1,4 @@
-#include "node/daemon/memory_limit.h"
+#include "node/net/memory_limit.h"
 
 #include <errno.h>
 #include <inttypes.h>
