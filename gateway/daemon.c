@@ -106,7 +106,10 @@ static int serve(struct daemon *d, struct err_info *info)
     uv_signal_start(&d->signals[0], signaled, SIGTERM);
     uv_signal_start(&d->signals[1], signaled, SIGINT);
     uv_prepare_start(&d->flush, flush);
-    server_log_event(EVENT_INFO, "gateway_started version=" CONCORDKV_VERSION);
+    server_log_event(EVENT_INFO,
+                     "gateway_started version=" CONCORDKV_VERSION
+                     " memory_max_bytes=%llu",
+                     (unsigned long long)d->options->memory_max);
     uv_run(&d->loop, UV_RUN_DEFAULT);
     return gateway_get_stats(d->gateway).n_clients > 0
                ? err_set(info, ERR_AGAIN,

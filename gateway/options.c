@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "gateway/logic/gateway.h"
+#include "node/net/memory_limit.h"
 #include "util/value.h"
 
 #define LEVELS "error|warn|info|debug"
@@ -39,10 +40,9 @@ static const struct option table[] = {
     NUMBER("max-clients", max_clients, "n", "10000", VALUE_NUMBER, 1,
            GATEWAY_CLIENTS_MAX,
            "Refuse new clients while this many are connected."),
-    NUMBER("memory-max", memory_max, "size", "1GiB", VALUE_SIZE, 1 << 20,
+    NUMBER("memory-max", memory_max, "size", "0", VALUE_SIZE, 0,
            UINT64_C(1) << 40,
-           "Close the largest client while requests and replies exceed this "
-           "size."),
+           "Limit the buffers of all clients. 0 selects a third of the RAM."),
     TEXT("log-level", log_level, LEVELS, "info",
          "Write the events of at least this level to stderr."),
     TEXT("tls-cert-file", tls_cert_file, "path", "",
@@ -63,6 +63,8 @@ static const struct option table[] = {
 };
 
 enum { N_OPTIONS = sizeof table / sizeof *table, LABEL_MAX = 64 };
+/* The rest of the RAM is for large replies, and for the copies on the link. */
+enum { MEMORY_SHARE = 3, MEMORY_MIN = 1024 * 1024 };
 
 static int set(struct options *o, const struct option *option,
                const char *label, const char *text, struct err_info *info)
@@ -149,6 +151,8 @@ static int check(struct options *o, struct err_info *info)
             ? "--tls-client-ca-file needs --tls-cert-file"
         : (o->cert[0] == '\0') != (o->key[0] == '\0')
             ? "--cert and --key need each other"
+        : o->memory_max > 0 && o->memory_max < MEMORY_MIN
+            ? "--memory-max must be 0 or at least 1MiB"
             : NULL;
 
     if (problem != NULL) {
@@ -159,6 +163,9 @@ static int check(struct options *o, struct err_info *info)
     }
     if (address_refuse_url(o->endpoints, &cause) != 0) {
         return err_set(info, ERR_INVALID, "--endpoints: %s", cause.message);
+    }
+    if (o->memory_max == 0) {
+        o->memory_max = memory_limit() / MEMORY_SHARE;
     }
     o->tls |=
         o->cacert[0] != '\0' || o->cert[0] != '\0' || o->tls_name[0] != '\0';

@@ -41,6 +41,9 @@ static void put_metrics(const struct daemon *d, struct buffer *out)
         {"clusterdown_total", "Requests that failed without an effect",
          s.n_clusterdown},
         {"unknown_total", "Requests that failed and may have run", s.n_unknown},
+        {"memory_refusals_total",
+         "Requests refused and clients closed because of --memory-max",
+         s.n_memory_refusals},
     };
 
     for (size_t i = 0; i < sizeof metrics / sizeof *metrics; i++) {

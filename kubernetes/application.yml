@@ -33,7 +33,6 @@ spec:
             # Only the containers of this pod can connect.
             - {name: CONCORDKV_GATEWAY_LISTEN, value: "127.0.0.1:6379"}
             - {name: CONCORDKV_GATEWAY_HTTP_LISTEN, value: "0.0.0.0:8380"}
-            - {name: CONCORDKV_GATEWAY_MEMORY_MAX, value: 256MiB}
           ports:
             - {name: gateway-http, containerPort: 8380}
           # Not /readyz: the application can start while the cluster has no leader.
@@ -48,7 +47,7 @@ spec:
             failureThreshold: 3
           resources:
             requests: {cpu: 100m, memory: 32Mi}
-            limits: {memory: 512Mi}
+            limits: {memory: 1Gi}
           securityContext:
             runAsNonRoot: true
             runAsUser: 999

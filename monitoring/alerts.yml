@@ -126,3 +126,8 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The gateway reaches no node with a leader, so its requests fail. Its /readyz gives the reason.
+      - alert: ConcordKVGatewayMemoryFull
+        expr: increase(concordkv_gateway_memory_refusals_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: The gateway has refused requests or closed clients. Give it more memory, or raise its --memory-max.

@@ -1,4 +1,4 @@
-/* A client: its input, its output and its memory. */
+/* A client: its input and its output. */
 #include "gateway/logic/private.h"
 
 #include <stdio.h>
@@ -50,15 +50,6 @@ static struct call *pop_call(struct caller *c)
     return call;
 }
 
-static void recount(struct caller *c)
-{
-    uint64_t size = c->call_bytes + c->settings.memory + buffer_size(&c->in) +
-                    resp_memory(&c->parser) + buffer_size(&c->out);
-
-    c->gateway->stats.memory += size - c->counted;
-    c->counted = size;
-}
-
 void caller_finish(struct caller *c, const char *reason)
 {
     if (reason != NULL && !c->is_finished) {
@@ -75,14 +66,12 @@ void caller_finish(struct caller *c, const char *reason)
     caller_wake(c);
 }
 
-static void drop_buffers(struct caller *c)
+void caller_drop_buffers(struct caller *c)
 {
-    c->is_evicted = true;
     buffer_close(&c->in);
     buffer_close(&c->out);
     resp_parser_close(&c->parser);
     resp_parser_init(&c->parser, &resp_client_limits);
-    recount(c);
 }
 
 void caller_close(struct caller *c)
@@ -90,32 +79,13 @@ void caller_close(struct caller *c)
     struct gateway *g = c->gateway;
 
     caller_finish(c, NULL);
-    drop_buffers(c);
+    caller_drop_buffers(c);
+    memory_count(c);
     list_remove(&g->dirty, &c->dirty_link);
     list_remove(&g->callers, &c->link);
-    g->stats.memory -= c->counted;
+    g->stats.memory -= c->memory.bytes;
     g->stats.n_clients--;
     free(c);
-}
-
-void caller_count(struct caller *c)
-{
-    struct gateway *g = c->gateway;
-
-    if (c->in.failed || c->out.failed) {
-        caller_finish(c, "memory");
-        drop_buffers(c);
-    }
-    recount(c);
-    while (g->stats.memory > g->options.memory_max) {
-        struct caller *largest = c;
-
-        LIST_FOR_EACH (struct caller, at, &g->callers, link) {
-            largest = at->counted > largest->counted ? at : largest;
-        }
-        caller_finish(largest, "memory");
-        drop_buffers(largest);
-    }
 }
 
 void caller_answer(struct caller *c, struct bytes reply)
@@ -124,6 +94,8 @@ void caller_answer(struct caller *c, struct bytes reply)
     bool is_final = call->role == CALL_FINAL;
 
     if (!call->drops_reply) {
+        c->has_write_reply =
+            call->is_write || (c->has_write_reply && buffer_size(&c->out) > 0);
         buffer_append(&c->out, reply.data, reply.size);
     }
     if (!settings_note(&c->settings, call, reply)) {
@@ -209,13 +181,30 @@ void caller_input(struct caller *c, struct bytes data)
     if (buffer_size(&c->in) == 0 && !c->in.failed) {
         buffer_close(&c->in);
     }
-    caller_count(c);
+    memory_enforce(c);
     caller_wake(c);
+}
+
+bool caller_refuse_input(struct caller *c, const char *error)
+{
+    struct buffer in = c->in;
+
+    if (c->input_ended || !resp_discard(&c->parser)) {
+        return false;
+    }
+    add_call(c, call_new_text(CALL_REFUSED, error), gateway_now_ms(c->gateway));
+    buffer_consume(&in, take_requests(c, buffer_bytes(&in)));
+    buffer_init(&c->in);
+    buffer_append(&c->in, buffer_data(&in), buffer_size(&in));
+    buffer_close(&in);
+    memory_count(c);
+    caller_wake(c);
+    return !c->in.failed;
 }
 
 void caller_end_input(struct caller *c)
 {
-    c->input_ended = true;
+    c->input_ended = c->has_eof = true;
     caller_wake(c);
 }
 
@@ -245,7 +234,7 @@ void caller_consumed(struct caller *c)
     if (buffer_size(&c->out) == 0 && c->out.capacity > IDLE_BUFFER_BYTES) {
         buffer_close(&c->out);
     }
-    recount(c);
+    memory_count(c);
     dispatch_report_read(c);
 }
 

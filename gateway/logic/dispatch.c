@@ -74,6 +74,7 @@ void dispatch_detach(struct caller *c)
     c->unsent = caller_first(c);
     c->stage = CALLER_DETACHED;
     c->n_restoring = c->n_optional = c->n_unreported = 0;
+    c->sent_input = LINK_INPUT_OPEN;
     caller_wake(c);
 }
 
@@ -289,7 +290,8 @@ static void open_on(struct caller *c, struct node *node)
         .kind = LINK_OPEN,
         .flags = (list_is_empty(&s->subscribed) ? 0 : LINK_RESUMES) |
                  (s->has_written || c->n_in_doubt > 0 ? LINK_WROTE : 0),
-        .client = ++g->last_id};
+        .client = ++g->last_id,
+        .number = memory_window(g)};
 
     if (!table_add(&g->by_id, &c->by_id, head.client)) {
         caller_finish(c, "memory");
@@ -500,6 +502,19 @@ static void end_if_due(struct caller *c)
     }
 }
 
+/* A client that has closed its side may have timed out. The node can then drop
+ * calls that still wait, as it does for its own clients. */
+static void report_eof(struct caller *c)
+{
+    enum link_input input =
+        c->unsent != NULL ? LINK_INPUT_CLOSED : LINK_INPUT_COMPLETE;
+
+    if (c->has_eof && c->n_sent > 0 && input != c->sent_input) {
+        c->sent_input = input;
+        put_signal(c, LINK_EOF, input);
+    }
+}
+
 void dispatch_run(struct caller *c)
 {
     struct node *node = gateway_serving(c->gateway);
@@ -514,6 +529,7 @@ void dispatch_run(struct caller *c)
         attach(c, node)) {
         while (c->unsent != NULL && send_next(c, node)) {
         }
+        report_eof(c);
     }
 }
 

@@ -45,7 +45,7 @@ static void flush_once(struct gateway *g)
     }
     LIST_FOR_EACH (struct caller, c, &g->dirty, dirty_link) {
         dispatch_run(c);
-        caller_count(c);
+        memory_enforce(c);
     }
     lease_flush(g);
     nodes_flush(g);
@@ -84,6 +84,7 @@ void gateway_timer(struct gateway *g)
         LIST_FOR_EACH (struct caller, c, &g->callers, link) {
             dispatch_expire(c);
         }
+        memory_close_stalled(g);
     }
 }
 

@@ -38,7 +38,7 @@ struct gateway_io {
 
 struct gateway_options {
     uint64_t wait_ms;    /* a request fails if no node serves it this long */
-    uint64_t memory_max; /* bytes of all requests and replies */
+    uint64_t memory_max; /* in bytes; see memory.c */
 };
 
 struct gateway_stats {
@@ -48,6 +48,7 @@ struct gateway_stats {
     uint64_t n_recovered; /* replies from the slots of the session */
     uint64_t n_clusterdown, n_unknown;
     uint64_t n_closed; /* clients that the gateway or a node has closed */
+    uint64_t n_memory_refusals;
 };
 
 /* Both arguments are copied. NULL: out of memory. */

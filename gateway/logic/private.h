@@ -196,6 +196,22 @@ void lease_frame(struct gateway *g, const struct link_head *head,
 /* Open, renew or close the session if that is due. */
 void lease_flush(struct gateway *g);
 
+/* ---- memory.c: the limit of all clients ---- */
+
+struct caller_memory {
+    uint64_t bytes;             /* in gateway_stats.memory */
+    uint64_t large_reply_bytes; /* the part in gateway.large_reply_bytes */
+    uint64_t changed_ms;
+};
+
+/* The node delays large replies while this many of their bytes are unread. */
+uint64_t memory_window(const struct gateway *g);
+void memory_count(struct caller *c);
+/* Count a client. Above the limit, refuse requests or close any clients. */
+void memory_enforce(struct caller *c);
+/* Close clients that read nothing, while their memory can delay others. */
+void memory_close_stalled(struct gateway *g);
+
 /* ---- caller.c: a client; dispatch.c: its calls on the active link ---- */
 
 struct caller {
@@ -204,13 +220,15 @@ struct caller {
     struct list_link link, dirty_link;
     bool is_dirty;
     bool input_ended, is_finished, is_evicted;
+    bool has_eof;         /* the client has closed its side */
+    bool has_write_reply; /* `out` may contain the reply to a write */
     char address[64];
     struct resp_parser parser;
     struct call_context context;
     struct buffer in, out;
     struct list calls; /* unanswered */
     uint64_t call_bytes;
-    uint64_t counted;     /* its bytes in gateway_stats.memory */
+    struct caller_memory memory;
     uint64_t progress_ms; /* when a node last answered one of its calls */
     struct settings settings;
     uint64_t position; /* it has all messages through this log index */
@@ -223,6 +241,7 @@ struct caller {
     uint64_t n_restoring, n_optional; /* see settings_restore */
     uint64_t n_unreported;            /* bytes for LINK_READ */
     bool has_sent_end;
+    enum link_input sent_input; /* in the last LINK_EOF */
 };
 
 /* Let the next flush send and serve for this client. */
@@ -234,8 +253,11 @@ void caller_finish(struct caller *c, const char *reason);
 bool caller_is_ending(const struct caller *c);
 /* Answer the first call, which is not on the link. */
 void caller_answer(struct caller *c, struct bytes reply);
-/* Count the memory of a client. Above memory_max, close the largest clients. */
-void caller_count(struct caller *c);
+/* Answer the incomplete request with an error, and discard the rest of it.
+ * False: that is impossible, so the client must be closed. */
+bool caller_refuse_input(struct caller *c, const char *error);
+/* Free the input and the output of a finished client. */
+void caller_drop_buffers(struct caller *c);
 
 /* Send the calls that may be sent, and answer the calls that need no node. */
 void dispatch_run(struct caller *c);
@@ -269,6 +291,8 @@ struct gateway {
     bool is_stopping;
     bool wakes_all;
     uint64_t tick_ms, expiry_ms; /* the last timer; the next dispatch_expire */
+    uint64_t large_reply_bytes;  /* a part of stats.memory */
+    uint64_t refusal_log_ms;     /* no refusal is logged before this time */
     struct list callers, dirty;
     struct table by_id;
     uint64_t last_id;

@@ -90,7 +90,7 @@ static void leader_is_busy(struct core *s, uint64_t work_ms)
         return;
     }
     LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
-        if (at->input_ended) {
+        if (session_input(at) == LINK_INPUT_COMPLETE) {
             recall_after_end_of_input(at);
         }
     }

@@ -23,7 +23,9 @@ enum {
 
 enum link_up_kind {
     LINK_PING = 1, /* is answered by LINK_STATUS */
-    /* Open a client. Argument: its address. Flags: LINK_RESUMES, LINK_WROTE. */
+    /* Open a client. Argument: its address. Flags: LINK_RESUMES, LINK_WROTE.
+     * Number: the window of the link; 0: unlimited. While the link_large_unread
+     * of all clients fills it, no frame above LINK_WINDOW_BYTES is sent. */
     LINK_OPEN,
     /* Run the command in the arguments. Number and slot: those of its stamp;
      * number 0: it has no stamp. Small number: how many ms a blocking command
@@ -40,7 +42,16 @@ enum link_up_kind {
      * stamp_change. Client: the session. Number: the next sequence number.
      * Small number: the epoch. Argument: one bit for each slot in use. Flags:
      * LINK_RESUMES asks for the stored replies of these slots. */
-    LINK_SESSION
+    LINK_SESSION,
+    /* The client has closed its side. Unlike after LINK_END, the gateway still
+     * repeats its requests after a failover. Number: an enum link_input. */
+    LINK_EOF
+};
+
+enum link_input {
+    LINK_INPUT_OPEN,
+    LINK_INPUT_CLOSED,  /* requests of the client are still to come */
+    LINK_INPUT_COMPLETE /* no request follows */
 };
 
 enum link_up_flag {
@@ -81,6 +92,12 @@ struct link_head {
     uint32_t small; /* to the gateway: the size */
     uint64_t client, number;
 };
+
+/* How many of a client's unread bytes count toward the window of its link. */
+static inline uint64_t link_large_unread(uint64_t n_unread)
+{
+    return n_unread > LINK_WINDOW_BYTES ? n_unread : 0;
+}
 
 static inline bool link_is_frame(struct bytes first_argument)
 {

@@ -8,7 +8,7 @@ enum {
     /* Large replies in progress may take total_output_bytes / KIND_SHARE. */
     KIND_SHARE = 8,
     /* A client whose input ends after this much waiting has timed out. The
-       input of a pipe ends earlier. */
+     * input of a pipe ends earlier. */
     PATIENCE_MS = 100
 };
 
@@ -20,8 +20,8 @@ static void await_retry(struct request *r)
         (r->turn.kind != NULL && !r->turn.kind->is_large)) {
         r->turn.since_ms = now_ms;
     }
-    r->turn.is_late |=
-        !r->session->input_ended && now_ms - r->turn.since_ms >= PATIENCE_MS;
+    r->turn.is_late |= session_input(r->session) == LINK_INPUT_OPEN &&
+                       now_ms - r->turn.since_ms >= PATIENCE_MS;
     r->turn.has_waited = r->core->reply_turns.has_waiters = true;
     session_set_stalled(r->session, true);
     core_arm_retry(r->core);
@@ -36,8 +36,11 @@ void reply_turn_retry(struct core *s)
 /* A read that no request follows can lose nothing. */
 static bool cut_if_gone(struct request *r)
 {
-    if (!r->turn.is_late || !r->session->input_ended ||
-        (r->kind == REQUEST_READ && request_after(r) == NULL)) {
+    enum link_input input = session_input(r->session);
+
+    if (!r->turn.is_late || input == LINK_INPUT_OPEN ||
+        (r->kind == REQUEST_READ && request_after(r) == NULL &&
+         input == LINK_INPUT_COMPLETE)) {
         return false;
     }
     if (!r->session->cut) {
@@ -61,10 +64,11 @@ bool reply_turn_delays_read(struct request *r)
     if (cut_if_gone(r)) {
         return true;
     }
-    if (!s->reply_turns.has_waiting_reads && !reply_space_is_tight(s, false)) {
+    if (s->reply_turns.has_waiting_reads || reply_space_is_tight(s, false)) {
+        s->reply_turns.has_waiting_reads = true;
+    } else if (!relay_is_full(r->session->relay)) {
         return false;
     }
-    s->reply_turns.has_waiting_reads = true;
     await_retry(r);
     return true;
 }
@@ -145,7 +149,8 @@ bool reply_turn_delays_write(struct request *r, uint64_t cost)
     }
     if (kind == NULL ||
         (kind->n < n_max(kind) &&
-         !(kind->is_large && reply_space_is_tight(r->core, true)))) {
+         !(kind->is_large && (reply_space_is_tight(r->core, true) ||
+                              relay_is_full(r->session->relay))))) {
         return false;
     }
     await_retry(r);

@@ -1,5 +1,5 @@
 /* Lets reads and writes with large replies take turns, so that their replies
- * together stay within the limit of reply_space.h.
+ * together stay within the limit of reply_space.h, and the window of a gateway.
  *
  * A read can be repeated. If its reply is large and the space is tight, the
  * reply is dropped, and the read waits.
@@ -11,7 +11,7 @@
  *
  * Failure cases:
  * - The client closes its input while it waits for large replies: it has
- * probably timed out. Its requests never run, so that it pops no job.
+ *   probably timed out. Its requests never run, so that it pops no job.
  * - This node cannot serve: a waiting write has the usual time limit.
  *
  * Thread: the loop. */

@@ -146,6 +146,13 @@ void session_end_input(struct session *session)
     session->ending = session->input_ended = true;
 }
 
+enum link_input session_input(const struct session *session)
+{
+    return session->input_ended     ? LINK_INPUT_COMPLETE
+           : session->relay != NULL ? session->relay->input
+                                    : LINK_INPUT_OPEN;
+}
+
 void session_cut(struct session *session)
 {
     session->ending = session->cut = true;

@@ -144,6 +144,8 @@ void session_set_ending(struct session *session);
 /* Like session_set_ending, and record that the client has closed its side of
  * the connection. */
 void session_end_input(struct session *session);
+/* Whether the client has closed its side, here or at its gateway. */
+enum link_input session_input(const struct session *session);
 /* Run and answer no more requests, and close once the existing output is
  * sent. */
 void session_cut(struct session *session);

@@ -112,9 +112,10 @@ class Monitoring(unittest.TestCase):
         leader = until(lambda: [m for m in map(metrics, NODES)
                                 if 'peer_lag_entries' in str(m)])[0]
         served = {name.split('{')[0] for name in leader}
-        # tls.py checks the first, and a gateway serves the second.
+        # tls.py checks the first, and a gateway serves the others.
         self.assertEqual(used - served,
-                         {'tls_certificate_expiry_timestamp_seconds', 'gateway_ready'})
+                         {'tls_certificate_expiry_timestamp_seconds', 'gateway_ready',
+                          'gateway_memory_refusals_total'})
 
     def test_pages_show_no_data(self):
         ask(1, 'CLIENT SETNAME hidden\r\nSET hidden hidden\r\nhidden')

@@ -9,7 +9,7 @@ import socket
 import time
 import unittest
 
-from testbed import WAIT_S, Cluster, Connection, Refusal, take_programs, until
+from testbed import WAIT_S, Cluster, Connection, Gateway, Refusal, take_programs, until
 
 CTL, PROGRAM = take_programs()
 N_CLIENTS, VALUE = 12, 'v' * 5000000  # more than a socket takes
@@ -22,10 +22,27 @@ class Crowds(unittest.TestCase):
             CTL, PROGRAM, 1, '--client-memory-bytes', '24m', '--request-timeout-ms', '1m',
             '--request-bytes-max', '32m', '--log-retention-bytes', '1m')).start()
         self.node = self.cluster.leader()
+        self.port = self.node.port
 
     def connect(self):
-        c = self.enterContext(Connection(self.node.port))
+        c = self.enterContext(Connection(self.port))
         c.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 17)
+        return c
+
+    def use_gateway(self, *options):
+        self.port = Gateway(self.cluster, *options).port
+
+    def restart_with_1_gib(self, *options):
+        self.node.stop()
+        self.node.start('--client-memory-bytes', '2g', *options, preexec_fn=lambda: (
+            resource.setrlimit(resource.RLIMIT_AS, (2 << 30, 2 << 30))))
+        self.cluster.start()
+
+    def open_transaction(self):
+        c = self.connect()
+        c.call('MULTI')
+        for _ in range(5):
+            c.call('SET', 'k', VALUE)
         return c
 
     def n_refusals(self):
@@ -84,6 +101,21 @@ class Crowds(unittest.TestCase):
         self.assertRaises(ConnectionError, worker.receive)
         self.assertTrue(self.node.call('LPOP', 'q') == VALUE)
 
+    def test_worker_that_gives_up_its_turn_at_a_gateway_pops_no_job(self):
+        self.use_gateway('--memory-max', '8MiB')
+        self.test_worker_that_gives_up_its_turn_pops_no_job()
+
+    def test_replies_above_the_memory_of_a_gateway_arrive(self):
+        self.use_gateway('--memory-max', '4MiB')
+        for command in 'LPOP {}', 'BLPOP {} 0', 'LINDEX {} 0':
+            waiting = {c.socket: c for c in self.send_all(command)}
+            while waiting:
+                ready = select.select(list(waiting), [], [], WAIT_S)[0]
+                self.assertIn(len(ready), (1, 2))
+                self.assertEqual(self.connect().call('SET', 'small', 1), 'OK')
+                for s in ready:
+                    self.assertTrue(VALUE in waiting.pop(s).receive())
+
     def test_stalled_readers_are_closed_and_counted(self):
         self.send_all('LINDEX {} 0')
         until(self.n_refusals, 'a client is closed')
@@ -133,20 +165,20 @@ class Crowds(unittest.TestCase):
         self.assertEqual(self.node.info()['partial_clients_closed'], '0')
 
     def test_higher_option_admits_more_on_a_small_machine(self):
-        def queue(c):
-            c.call('MULTI')
-            for _ in range(5):
-                c.call('SET', 'k', VALUE)
-        self.node.stop()
-        self.node.start('--client-memory-bytes', '2g', preexec_fn=lambda: resource.setrlimit(
-            resource.RLIMIT_AS, (2 << 30, 2 << 30)))
-        self.cluster.start()
+        self.restart_with_1_gib('--memory-max', '32m')
         with self.assertRaisesRegex(Refusal, 'limit clients: --client-memory-bytes'):
             for _ in range(4):
-                queue(self.connect())
+                self.open_transaction()
         self.node.call('CONFIG', 'SET', 'client-memory-bytes', '3g')
         for _ in range(4):
-            queue(self.connect())
+            self.open_transaction()
+
+    def test_open_transactions_use_the_free_memory(self):
+        self.restart_with_1_gib()
+        self.use_gateway()
+        clients = [self.open_transaction() for _ in range(6)]
+        self.assertEqual(self.node.call('WATCH', *range(10000)), 'OK')
+        self.assertEqual([c.call('EXEC') for c in clients], [['OK'] * 5] * 6)
 
 
 if __name__ == '__main__':

@@ -14,27 +14,12 @@ import unittest
 from pathlib import Path
 from typing import Any, Callable, Iterator
 
-from testbed import Cluster, Connection, Ctl, Node, Refusal, take_programs, until
+from testbed import Cluster, Connection, Ctl, Gateway, Node, Refusal, take_programs, until
 
 CTL, PROGRAM = take_programs()
 GATEWAY = str(Path(PROGRAM).with_name('concordkv-gateway'))
 CERTIFICATES = Path(__file__).resolve().parents[2] / 'scripts/certificates'
 MIB = 1 << 20
-
-
-class Gateway(Node):
-    def __init__(self, cluster: Cluster, *options: object, at: Any = None) -> None:
-        super().__init__(GATEWAY, cluster.dir, label=f'gateway{len(os.listdir(cluster.dir))}')
-        endpoints = ','.join(node.address for node in at or cluster.nodes)
-        self.options = ['--endpoints', endpoints, '--wait-ms', '50s', *options]
-        cluster.enter_context(self).start().until_logged('gateway_started')
-
-    def command(self, *options: object) -> list[str]:
-        return [*map(str, (GATEWAY, '--listen', self.address, '--http-listen', self.http,
-                           *self.options, *options))]
-
-    def metric(self, name: str) -> int:
-        return int(self.page('/metrics')[2].split(f'\nconcordkv_gateway_{name} ')[1].split()[0])
 
 
 class Load(contextlib.AbstractContextManager['Load']):
@@ -363,9 +348,11 @@ class OneNode(unittest.TestCase):
         slow, blocked, greedy = self.connect(), self.connect(), self.connect()
         slow.send(*[['GET', 'k']] * 100)
         blocked.send(['BLPOP', 'q', 0], *[['INCR', 'n']] * 3000)
-        with contextlib.suppress(OSError):
-            greedy.socket.sendall(b'*2\r\n$4\r\nECHO\r\n$30000000\r\n' + b'x' * 20 * MIB)
-        self.assertRaises(ConnectionError, greedy.receive)
+        with self.assertRaisesRegex(Refusal, 'limit gateway: --memory-max'):
+            greedy.call('ECHO', 'x' * 20 * MIB)
+        self.assertEqual(greedy.call('PING'), 'PONG')
+        self.assertEqual(self.gateway.metric('memory_refusals_total'), 1)
+        self.gateway.until_logged('request_refused limit=gateway')
         self.assertEqual([c.call('INCR', 'n'), c.call('RPUSH', 'q', 'job')], [1, 1])
         self.assertEqual([blocked.receive() for _ in range(3001)][-1], 3001)
         self.assertEqual({len(slow.receive()) for _ in range(100)}, {MIB})
@@ -390,6 +377,16 @@ class OneNode(unittest.TestCase):
         with Connection(self.gateway.port) as closing:
             closing.send(*[['INCR', 'n'], ['GET', 'n']] * 20)
         until(lambda: c.call('GET', 'n') == '20' and self.gateway.metric('clients') == 1)
+
+    def test_gateway_waiting_script_of_a_closed_client_is_dropped(self) -> None:
+        c = self.start()
+        self.node.call('CONFIG', 'SET', 'request-timeout-ms', '5m', 'script-timeout-ms', '2m')
+        c.send(['EVAL', 'while true do end', 0], ['EVAL', "redis.call('incr', 'n')", 0])
+        c.socket.shutdown(socket.SHUT_WR)
+        until(lambda: number(self.node, 'refused_requests') == 1, 'a script is dropped')
+        self.node.call('SCRIPT', 'KILL')
+        self.assertRegex(f'{c.receive()}, {c.receive()}', 'SCRIPT KILL.*, BUSY')
+        self.assertIsNone(self.node.call('GET', 'n'))
 
     def test_gateway_client_kill_closes_the_clients_and_not_the_link(self) -> None:
         c, victim = self.start(), self.connect()

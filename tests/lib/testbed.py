@@ -320,3 +320,21 @@ class Cluster(contextlib.ExitStack):
     def leader(self, **how):
         address = self.ctl('leader --address', **how).strip()
         return next(node for node in self.nodes if node.address == address)
+
+
+class Gateway(Node):
+    """A running gateway, which the exit of its cluster kills. at: its endpoints, or all nodes."""
+
+    def __init__(self, cluster, *options, at=None):
+        super().__init__(Path(cluster.nodes[0].program).with_name('concordkv-gateway'), cluster.dir,
+                         label=f'gateway{len(os.listdir(cluster.dir))}')
+        endpoints = ','.join(node.address for node in at or cluster.nodes)
+        self.options = ['--endpoints', endpoints, '--wait-ms', '50s', *options]
+        cluster.enter_context(self).start().until_logged('gateway_started')
+
+    def command(self, *options):
+        return [*map(str, (self.program, '--listen', self.address, '--http-listen', self.http,
+                           *self.options, *options))]
+
+    def metric(self, name):
+        return int(self.page('/metrics')[2].split(f'\nconcordkv_gateway_{name} ')[1].split()[0])

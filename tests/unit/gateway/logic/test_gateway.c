@@ -344,6 +344,58 @@ static void test_gateway_write_after_an_overdue_login_fails(void **state)
     assert_int_equal(gateway_get_stats(gateway).n_clusterdown, 2);
 }
 
+/* ---- memory ---- */
+
+/* A client that has sent the request, and has not read its reply of 2 MiB. */
+static struct caller *open_stalled(const char *request)
+{
+    static char reply[2 << 20];
+    struct caller *c = open_client(request);
+
+    memset(reply, '+', sizeof reply - 1);
+    put_changed("+OK\r\n");
+    put_to(c, LINK_REPLY, reply);
+    return c;
+}
+
+static void test_gateway_stalled_worker_is_closed_after_a_reader(void **state)
+{
+    struct caller *worker, *reader;
+
+    (void)state;
+    put_status(0, LEADS, 1);
+    worker = open_stalled("LPOP q\n");
+    reader = open_stalled("GET k\n");
+    wait_until(now_ms + WAIT_MS + 200);
+    assert_false(caller_is_evicted(reader));
+    gateway->options.memory_max = 3 << 20;
+    wait_until(now_ms + 200);
+    assert_true(caller_is_evicted(reader));
+    assert_false(caller_is_evicted(worker));
+    wait_until(now_ms + 60000 - WAIT_MS);
+    assert_true(caller_is_evicted(worker));
+}
+
+static void test_gateway_memory_limit_spares_writes_in_progress(void **state)
+{
+    struct caller *writer = open_client("INCR n\n"),
+                  *c = open_client("MULTI\n");
+
+    (void)state;
+    gateway->options.memory_max = 5 << 20;
+    put_status(0, LEADS, 1);
+    put_changed("+OK\r\n");
+    while (writer->memory.bytes < 3 << 20) {
+        caller_input(writer, bytes_of("INCR n\n"));
+    }
+    for (unsigned i = 0; i < 100000 && !caller_is_finished(c); i++) {
+        caller_input(c, bytes_of("INCR n\n"));
+    }
+    assert_false(caller_is_finished(writer) || caller_is_evicted(c));
+    expect(c, "-ERR the requests in the gateway take too much memory; retry "
+              "(limit gateway: --memory-max)\r\n");
+}
+
 /* ---- the choice of a node ---- */
 
 static void test_gateway_cluster_with_another_name_is_ignored(void **state)
@@ -454,6 +506,8 @@ int main(void)
         TEST(test_gateway_write_without_a_leader_fails_in_time),
         TEST(test_gateway_overdue_select_and_watch_succeed),
         TEST(test_gateway_write_after_an_overdue_login_fails),
+        TEST(test_gateway_stalled_worker_is_closed_after_a_reader),
+        TEST(test_gateway_memory_limit_spares_writes_in_progress),
         TEST(test_gateway_cluster_with_another_name_is_ignored),
         TEST(test_gateway_unreachable_leader_is_left),
         TEST(test_gateway_stall_of_the_leader_is_ignored),

@@ -244,7 +244,8 @@ static void put_kind(struct node *n, enum link_up_kind kind, uint64_t number,
     settle(n);
 }
 
-/* The file has each kind of frame, and is the seed of fuzz_link_up. */
+/* The file has each kind of frame except LINK_EOF, and is the seed of
+ * fuzz_link_up. */
 static void test_link_golden_frames_are_answered(void **state)
 {
     struct node *n = open_link(open_leader(state));
