@@ -47,13 +47,19 @@ static void set_for_all_nodes(struct session *session,
     }
 }
 
+/* The daemon counts no steps, so its time is charged to the budget. */
+static void call_daemon(const struct request *r, struct buffer *reply)
+{
+    struct core *s = r->core;
+    uint64_t from_us = node_io_now_us(&s->io);
+    session_run_local(r, reply);
+    core_spend(s, (node_io_now_us(&s->io) - from_us) * SERVICE_STEPS_PER_US);
+}
+
 static void run_in_daemon(struct session *session, const struct request *r)
 {
-    struct core *s = session->core;
     size_t from = buffer_size(&session->output);
-    uint64_t from_us = node_io_now_us(&s->io);
-    session_run_local(r, &session->output);
-    core_spend(s, (node_io_now_us(&s->io) - from_us) * SERVICE_STEPS_PER_US);
+    call_daemon(r, &session->output);
     /* Only +OK: a refused CONFIG SET requirepass has a password. */
     if (r->command->code == COMMAND_CODE_SHUTDOWN ||
         (r->command->code == COMMAND_CODE_CONFIG &&
@@ -158,11 +164,12 @@ bool queued_local_fits(struct session *session, const struct command *command,
             pubsub_describe(s, argc, argv, error);
         } else if (command->code == COMMAND_CODE_CONFIG &&
                    command_is(argv[1], "GET")) {
-            uint64_t from_us = node_io_now_us(&s->io);
-            s->local(s->local_ctx, command, session_audience(session, false),
-                     argc, argv, error);
-            core_spend(s, (node_io_now_us(&s->io) - from_us) *
-                              SERVICE_STEPS_PER_US);
+            const struct request r = {.core = s,
+                                      .session = session,
+                                      .command = command,
+                                      .argc = argc,
+                                      .argv = (struct bytes *)(uintptr_t)argv};
+            call_daemon(&r, error);
         }
     }
     if (limit_of_reply(buffer_bytes(error)) != LIMIT_NONE) {

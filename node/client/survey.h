@@ -75,7 +75,7 @@ void survey_cleanup(struct operation *o);
 
 void survey_init(struct core *s);
 
-/* If this node has so many channels or clients that a list of them blocks the
+/* If listing the channels or clients of this node would block the
  * loop, give the followers notice (replica_expect_stall) and return true. */
 bool survey_expect_stall(struct core *s);
 void survey_close(struct core *s);

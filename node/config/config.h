@@ -18,6 +18,7 @@
 #include "util/err.h"
 
 #define CONFIG_CLIENT_MEMORY_DEFAULT ((uint64_t)2 << 30)
+#define CONFIG_CLIENT_MEMORY_DEFAULT_TEXT "2g"
 
 enum { CONFIG_PATH_MAX = 1024, CONFIG_NAME_MAX = 64, CONFIG_TEXT_MAX = 8192 };
 

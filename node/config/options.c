@@ -268,8 +268,8 @@ const struct config_option config_options[] = {
           100, 86400000,
           "Close a client that has stopped in the middle of a command, or has "
           "read none of its replies, for this long.")},
-    {BYTES(LIVE, "client-memory-bytes", client_memory_bytes, "2g", MIB,
-           1024 * GIB,
+    {BYTES(LIVE, "client-memory-bytes", client_memory_bytes,
+           CONFIG_CLIENT_MEMORY_DEFAULT_TEXT, MIB, 1024 * GIB,
            "Limit the memory of all clients: this much for unread replies, "
            "half of it for incomplete commands and pipelines sent ahead, an "
            "eighth for waiting requests and an eighth for transactions. Up to "

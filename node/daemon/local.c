@@ -8,9 +8,9 @@
 #include <unistd.h>
 
 #include "node/command/notify.h"
-#include "node/net/memory_limit.h"
 #include "node/report/sentinel.h"
 #include "node/config/command.h"
+#include "node/net/memory_limit.h"
 #include "node/net/server_log.h"
 #include "node/report/info.h"
 #include "node/resp/resp.h"

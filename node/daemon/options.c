@@ -5,8 +5,8 @@
 #include <assert.h>
 #include <string.h>
 
-#include "node/net/memory_limit.h"
 #include "node/config/former.h"
+#include "node/net/memory_limit.h"
 #include "node/net/server_log.h"
 #include "node/session/forward_leader.h"
 #include "util/slab.h"

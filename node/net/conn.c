@@ -365,29 +365,6 @@ static void fail(struct conn *c, const char *error)
     session_fail(c->session, error);
 }
 
-/* The client with the most input, among the gateways or among all except one.
- */
-static struct conn *largest_input(const struct server *s, bool only_gateways,
-                                  const struct conn *except)
-{
-    struct conn *c, *most = NULL;
-
-    LIST_FOREACH(c, &s->all, all)
-    {
-        if (c->state == CONN_OPEN && c != except &&
-            (!only_gateways || session_is_gateway(c->session)) &&
-            c->in_counted > (most != NULL ? most->in_counted : 0)) {
-            most = c;
-        }
-    }
-    return most;
-}
-
-static bool has_too_much_input(const struct server *s)
-{
-    return s->stats.query_bytes > s->options.total_query_bytes;
-}
-
 /* Free the memory of consumed input, if it is most of a large buffer. */
 static void release_input(struct conn *c)
 {
@@ -427,10 +404,8 @@ static void drop_input(struct conn *c)
     release_input(c);
 }
 
-/* Update the total size of buffered input, with the memory of its parser. While
- * it exceeds the limit, drop input: first of clients without a login, then of
- * the one with the most. The input of one gateway may exceed the limit, because
- * a refusal ends its link, and it would send the same request again. */
+/* Update the total size of buffered input, with the memory of its parser. Drop
+ * input while that exceeds the limit. */
 static void count_in(struct conn *c)
 {
     struct server *s = c->server;
@@ -439,22 +414,7 @@ static void count_in(struct conn *c)
     size += size > 0 ? resp_memory(&c->parser) : 0;
     s->stats.query_bytes += size - c->in_counted;
     c->in_counted = size;
-    for (c = TAILQ_FIRST(&s->anonymous); c != NULL && has_too_much_input(s);
-         c = TAILQ_NEXT(c, anonymous_entry)) {
-        if (c->state == CONN_OPEN && c->in_counted > 0 &&
-            !session_is_authenticated(c->session)) {
-            drop_input(c);
-        }
-    }
-    while (has_too_much_input(s)) {
-        struct conn *spared = largest_input(s, true, NULL);
-
-        c = largest_input(s, false, spared);
-        if (c == NULL ||
-            (spared != NULL && s->stats.query_bytes - spared->in_counted <=
-                                   s->options.total_query_bytes)) {
-            return;
-        }
+    while ((c = conn_find_excess_input(s)) != NULL) {
         drop_input(c);
     }
 }

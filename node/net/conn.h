@@ -169,6 +169,8 @@ void conn_unqueue_upload(struct conn *c);
 bool conn_awaits_upload_turn(const struct conn *c);
 /* Let the next clients continue, if it is time. */
 void conn_pass_upload_turn(struct server *s);
+/* The client whose input must be dropped; NULL: the limit is kept. */
+struct conn *conn_find_excess_input(const struct server *s);
 
 /* ---- server.c ---- */
 void server_handle_closed(struct server *s);

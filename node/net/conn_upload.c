@@ -1,5 +1,7 @@
 /*
- * Lets clients complete large requests one at a time, while incomplete requests
+ * Keeps the input of all clients within its limit.
+ *
+ * Clients complete large requests one at a time, while incomplete requests
  * and open transactions take much memory.
  *
  * If all clients continued, their requests would exceed the limit together, and
@@ -8,6 +10,8 @@
  * slowly, so that it cannot stop the others.
  */
 #include "node/net/conn.h"
+
+#include "util/number.h"
 
 enum {
     UPLOAD_BYTES_MIN = 1024 * 1024,
@@ -96,4 +100,47 @@ void conn_pass_upload_turn(struct server *s)
         conn_unqueue_upload(c);
         conn_update_reading(c);
     }
+}
+
+/* The client with the most input, among the gateways or among all except one.
+ */
+static struct conn *largest_input(const struct server *s, bool only_gateways,
+                                  const struct conn *except)
+{
+    struct conn *c, *most = NULL;
+
+    LIST_FOREACH(c, &s->all, all)
+    {
+        if (c->state == CONN_OPEN && c != except &&
+            (!only_gateways || session_is_gateway(c->session)) &&
+            c->in_counted > (most != NULL ? most->in_counted : 0)) {
+            most = c;
+        }
+    }
+    return most;
+}
+
+/* Clients without a login come first, then the client with the most input. The
+ * input of one gateway may exceed the limit, because a refusal ends its link,
+ * and the gateway would send the same request again. */
+struct conn *conn_find_excess_input(const struct server *s)
+{
+    uint64_t excess =
+        number_excess(s->stats.query_bytes, s->options.total_query_bytes);
+    struct conn *c, *spared;
+
+    if (excess == 0) {
+        return NULL;
+    }
+    TAILQ_FOREACH(c, &s->anonymous, anonymous_entry)
+    {
+        if (c->state == CONN_OPEN && c->in_counted > 0 &&
+            !session_is_authenticated(c->session)) {
+            return c;
+        }
+    }
+    spared = largest_input(s, true, NULL);
+    return spared != NULL && excess <= spared->in_counted
+               ? NULL
+               : largest_input(s, false, spared);
 }

@@ -70,9 +70,7 @@ bool session_start(struct session *session, struct request *r, uint32_t argc,
     if (session_write_awaits_turn(r, cost)) {
         return false;
     }
-    if (session_first(session) == r && !r->timed) {
-        request_time(r);
-    }
+    request_time_if_first(r);
     rv = start_write(session, r, argc, argv);
     if (rv == ERR_AGAIN) {
         return false;

@@ -200,8 +200,8 @@ bool session_write_awaits_turn(struct request *r, uint64_t cost)
     if (r->turn.kind != NULL && r->turn.kind->is_large &&
         core_can_serve(r->core)) {
         request_untime(r);
-    } else if (session_first(r->session) == r && !r->timed) {
-        request_time(r);
+    } else {
+        request_time_if_first(r);
     }
     return true;
 }

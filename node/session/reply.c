@@ -158,8 +158,8 @@ void session_time_waiting(struct request *r)
 {
     if (!awaits_snapshot(r->session)) {
         request_untime(r);
-    } else if (session_first(r->session) == r && !r->timed) {
-        request_time(r);
+    } else {
+        request_time_if_first(r);
     }
 }
 

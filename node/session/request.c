@@ -136,6 +136,13 @@ void request_time(struct request *r)
     }
 }
 
+void request_time_if_first(struct request *r)
+{
+    if (session_first(r->session) == r && !r->timed) {
+        request_time(r);
+    }
+}
+
 bool request_can_expire(const struct request *r)
 {
     return r->arrived_ms != 0 && r->state != REQUEST_READY &&

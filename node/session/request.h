@@ -239,6 +239,8 @@ void request_started(struct request *r);
 /* Start or restart the time limit of r. The limit takes effect only once r is
  * first in its session. */
 void request_time(struct request *r);
+/* Start that limit if r is first in its session and has no limit yet. */
+void request_time_if_first(struct request *r);
 void request_untime(struct request *r);
 /* Move the deadline of a request whose limit is running. */
 void request_postpone(struct request *r, uint64_t deadline_ms);

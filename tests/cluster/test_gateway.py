@@ -3,7 +3,6 @@
 
 Arguments: concordctl, concordkv. The gateway is in the folder of concordkv."""
 import contextlib
-import os
 import signal
 import socket
 import ssl
@@ -12,7 +11,7 @@ import threading
 import time
 import unittest
 from pathlib import Path
-from typing import Any, Callable, Iterator
+from typing import Callable, Iterator
 
 from testbed import Cluster, Connection, Ctl, Gateway, Node, Refusal, take_programs, until
 
