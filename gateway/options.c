@@ -42,7 +42,7 @@ static const struct option table[] = {
            "Refuse new clients while this many are connected."),
     NUMBER("memory-max", memory_max, "size", "0", VALUE_SIZE, 0,
            UINT64_C(1) << 40,
-           "Limit the buffers of all clients. 0 selects a third of the RAM."),
+           "Limit the buffers of all clients. 0 selects half of the RAM."),
     TEXT("log-level", log_level, LEVELS, "info",
          "Write the events of at least this level to stderr."),
     TEXT("tls-cert-file", tls_cert_file, "path", "",
@@ -63,8 +63,8 @@ static const struct option table[] = {
 };
 
 enum { N_OPTIONS = sizeof table / sizeof *table, LABEL_MAX = 64 };
-/* The rest of the RAM is for large replies, and for the copies on the link. */
-enum { MEMORY_SHARE = 3, MEMORY_MIN = 1024 * 1024 };
+/* The rest of the RAM is for the replies to writes, and for the links. */
+enum { MEMORY_SHARE = 2, MEMORY_MIN = 1024 * 1024 };
 
 static int set(struct options *o, const struct option *option,
                const char *label, const char *text, struct err_info *info)

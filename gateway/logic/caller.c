@@ -66,10 +66,9 @@ void caller_finish(struct caller *c, const char *reason)
     caller_wake(c);
 }
 
-void caller_drop_buffers(struct caller *c)
+void caller_drop_input(struct caller *c)
 {
     buffer_close(&c->in);
-    buffer_close(&c->out);
     resp_parser_close(&c->parser);
     resp_parser_init(&c->parser, &resp_client_limits);
 }
@@ -79,7 +78,8 @@ void caller_close(struct caller *c)
     struct gateway *g = c->gateway;
 
     caller_finish(c, NULL);
-    caller_drop_buffers(c);
+    caller_drop_input(c);
+    buffer_close(&c->out);
     memory_count(c);
     list_remove(&g->dirty, &c->dirty_link);
     list_remove(&g->callers, &c->link);
@@ -185,7 +185,7 @@ void caller_input(struct caller *c, struct bytes data)
     caller_wake(c);
 }
 
-bool caller_refuse_input(struct caller *c, const char *error)
+static bool refuse_input(struct caller *c, const char *error)
 {
     struct buffer in = c->in;
 
@@ -197,9 +197,42 @@ bool caller_refuse_input(struct caller *c, const char *error)
     buffer_init(&c->in);
     buffer_append(&c->in, buffer_data(&in), buffer_size(&in));
     buffer_close(&in);
-    memory_count(c);
-    caller_wake(c);
     return !c->in.failed;
+}
+
+static struct call *last_call(const struct caller *c)
+{
+    return LIST_ITEM(c->calls.last, struct call, link);
+}
+
+uint64_t caller_newest_bytes(const struct caller *c)
+{
+    const struct call *call = last_call(c);
+
+    if (buffer_size(&c->in) > 0) {
+        return buffer_size(&c->in) + resp_memory(&c->parser);
+    }
+    return call != NULL && !call->was_sent && !call->drops_reply &&
+                   (call->role == CALL_PLAIN || call->role == CALL_QUEUED)
+               ? call_memory(call)
+               : 0;
+}
+
+bool caller_refuse_newest(struct caller *c, const char *error)
+{
+    struct call *call = last_call(c);
+
+    caller_wake(c);
+    if (buffer_size(&c->in) > 0) {
+        return refuse_input(c, error);
+    }
+    list_remove(&c->calls, &call->link);
+    c->unsent = c->unsent == call ? NULL : c->unsent;
+    c->call_bytes -= call_memory(call);
+    c->gateway->stats.n_requests--;
+    add_call(c, call_new_text(CALL_REFUSED, error), call->waiting_ms);
+    call_free(call);
+    return true;
 }
 
 void caller_end_input(struct caller *c)

@@ -290,8 +290,7 @@ static void open_on(struct caller *c, struct node *node)
         .kind = LINK_OPEN,
         .flags = (list_is_empty(&s->subscribed) ? 0 : LINK_RESUMES) |
                  (s->has_written || c->n_in_doubt > 0 ? LINK_WROTE : 0),
-        .client = ++g->last_id,
-        .number = memory_window(g)};
+        .client = ++g->last_id};
 
     if (!table_add(&g->by_id, &c->by_id, head.client)) {
         caller_finish(c, "memory");

@@ -84,7 +84,6 @@ void gateway_timer(struct gateway *g)
         LIST_FOR_EACH (struct caller, c, &g->callers, link) {
             dispatch_expire(c);
         }
-        memory_close_stalled(g);
     }
 }
 

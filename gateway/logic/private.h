@@ -200,17 +200,13 @@ void lease_flush(struct gateway *g);
 
 struct caller_memory {
     uint64_t bytes;             /* in gateway_stats.memory */
-    uint64_t large_reply_bytes; /* the part in gateway.large_reply_bytes */
+    uint64_t write_reply_bytes; /* the part in gateway.write_reply_bytes */
     uint64_t changed_ms;
 };
 
-/* The node delays large replies while this many of their bytes are unread. */
-uint64_t memory_window(const struct gateway *g);
 void memory_count(struct caller *c);
 /* Count a client. Above the limit, refuse requests or close any clients. */
 void memory_enforce(struct caller *c);
-/* Close clients that read nothing, while their memory can delay others. */
-void memory_close_stalled(struct gateway *g);
 
 /* ---- caller.c: a client; dispatch.c: its calls on the active link ---- */
 
@@ -253,11 +249,13 @@ void caller_finish(struct caller *c, const char *reason);
 bool caller_is_ending(const struct caller *c);
 /* Answer the first call, which is not on the link. */
 void caller_answer(struct caller *c, struct bytes reply);
-/* Answer the incomplete request with an error, and discard the rest of it.
- * False: that is impossible, so the client must be closed. */
-bool caller_refuse_input(struct caller *c, const char *error);
-/* Free the input and the output of a finished client. */
-void caller_drop_buffers(struct caller *c);
+/* The memory of the newest request, which may be incomplete; 0 if it cannot be
+ * refused any more. */
+uint64_t caller_newest_bytes(const struct caller *c);
+/* Free that request, and answer it with an error. False: that is impossible. */
+bool caller_refuse_newest(struct caller *c, const char *error);
+/* Free the input of a finished client. */
+void caller_drop_input(struct caller *c);
 
 /* Send the calls that may be sent, and answer the calls that need no node. */
 void dispatch_run(struct caller *c);
@@ -291,7 +289,7 @@ struct gateway {
     bool is_stopping;
     bool wakes_all;
     uint64_t tick_ms, expiry_ms; /* the last timer; the next dispatch_expire */
-    uint64_t large_reply_bytes;  /* a part of stats.memory */
+    uint64_t write_reply_bytes;  /* a part of stats.memory */
     uint64_t refusal_log_ms;     /* no refusal is logged before this time */
     struct list callers, dirty;
     struct table by_id;

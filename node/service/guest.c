@@ -6,7 +6,6 @@
 #include "node/client/client.h"
 #include "node/session/advance.h"
 #include "node/session/holder.h"
-#include "util/number.h"
 
 /* A frame that waits until the session of its client is ready. */
 struct waiting {
@@ -23,13 +22,13 @@ struct guest {
     struct link *link;
     struct session *session;
     struct table_link by_id; /* the hash is its id */
-    struct list_link guest_link, waiting_link, messaged_link, held_link;
+    struct list_link guest_link, waiting_link, messaged_link;
     struct list waiting;
     /* The heads of the frames whose bytes are in the output of the session. */
     struct buffer heads;
     size_t n_framed; /* the bytes of the output that have a head */
     struct buffer messages;
-    bool is_messaged, is_held;
+    bool is_messaged;
     uint64_t n_unread;  /* bytes sent, but not confirmed by LINK_READ */
     uint64_t n_counted; /* its bytes in guests.unread_bytes */
     uint64_t index;     /* the log index in its last frame */
@@ -41,8 +40,6 @@ struct guest_link {
     struct link link; /* first */
     struct table by_id;
     struct list guests;
-    struct relay_window window;
-    struct list held; /* guests whose next frame waits for the window */
 };
 
 static struct guest_link *guests_on(const struct link *l)
@@ -141,30 +138,6 @@ static void pop_waiting(struct guest *g)
     }
 }
 
-static void set_held(struct guest *g, bool is_held)
-{
-    if (is_held != g->is_held) {
-        g->is_held = is_held;
-        (is_held ? list_append : list_remove)(&guests_on(g->link)->held,
-                                              &g->held_link);
-    }
-}
-
-static void set_unread(struct guest *g, uint64_t n_unread)
-{
-    struct guest_link *l = guests_on(g->link);
-
-    l->window.used +=
-        link_large_unread(n_unread) - link_large_unread(g->n_unread);
-    g->n_unread = n_unread;
-    while (!list_is_empty(&l->held) && !relay_is_full(&g->relay)) {
-        struct guest *held = LIST_ITEM(l->held.first, struct guest, held_link);
-
-        set_held(held, false);
-        session_mark_dirty(held->session);
-    }
-}
-
 static void guest_close(struct guest *g)
 {
     struct guests *all = guests_of(g->session->core);
@@ -175,8 +148,6 @@ static void guest_close(struct guest *g)
     if (g->is_messaged) {
         list_remove(&all->messaged, &g->messaged_link);
     }
-    set_held(g, false);
-    set_unread(g, 0);
     all->unread_bytes -= g->n_counted;
     all->n_clients--;
     table_remove(&guests_on(g->link)->by_id, &g->by_id);
@@ -194,18 +165,12 @@ static void send_frames(struct guest *g)
 
     while (buffer_size(&g->heads) > 0 && g->n_unread < LINK_WINDOW_BYTES) {
         memcpy(&head, buffer_data(&g->heads), sizeof head);
-        if (head.small > LINK_WINDOW_BYTES && relay_is_full(&g->relay)) {
-            set_held(g, true);
-            break;
-        }
         link_put(g->link, head,
                  (struct bytes){buffer_data(output), head.small});
         buffer_consume(&g->heads, sizeof head);
         buffer_consume(output, head.small);
         g->n_framed -= head.small;
-        if (head.kind != LINK_REWRITE) {
-            set_unread(g, g->n_unread + head.small);
-        }
+        g->n_unread += head.kind != LINK_REWRITE ? head.small : 0;
     }
     if (buffer_size(output) == 0) {
         buffer_clear(output);
@@ -451,9 +416,7 @@ static void guest_open(struct link *l, const struct link_head *h,
         return;
     }
     g->link = l;
-    guests_on(l)->window.size = h->number;
     g->relay = (struct relay){.carrier = l->carrier,
-                              .window = &guests_on(l)->window,
                               .is_resuming = (h->flags & LINK_RESUMES) != 0,
                               .replied = replied,
                               .messages = messages,
@@ -516,7 +479,7 @@ static bool to_guest(struct guest *g, const struct link_head *h, uint32_t argc,
         run_or_queue(g, h, argc, argv);
         return true;
     case LINK_READ:
-        set_unread(g, number_excess(g->n_unread, h->number));
+        g->n_unread -= h->number < g->n_unread ? h->number : g->n_unread;
         session_mark_dirty(g->session);
         return true;
     case LINK_EOF:

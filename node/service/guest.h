@@ -2,8 +2,7 @@
  *
  * Each guest has an ordinary session, with its own login and limits. A request
  * waits here until that session is ready. Output waits here while the client
- * has LINK_WINDOW_BYTES unread. So a guest delays no other, unless large
- * replies fill the window of their link.
+ * has LINK_WINDOW_BYTES unread. So no guest delays another.
  *
  * Thread: the loop. */
 #ifndef NODE_SERVICE_GUEST_H

@@ -23,9 +23,7 @@ enum {
 
 enum link_up_kind {
     LINK_PING = 1, /* is answered by LINK_STATUS */
-    /* Open a client. Argument: its address. Flags: LINK_RESUMES, LINK_WROTE.
-     * Number: the window of the link; 0: unlimited. While the link_large_unread
-     * of all clients fills it, no frame above LINK_WINDOW_BYTES is sent. */
+    /* Open a client. Argument: its address. Flags: LINK_RESUMES, LINK_WROTE. */
     LINK_OPEN,
     /* Run the command in the arguments. Number and slot: those of its stamp;
      * number 0: it has no stamp. Small number: how many ms a blocking command
@@ -50,7 +48,7 @@ enum link_up_kind {
 
 enum link_input {
     LINK_INPUT_OPEN,
-    LINK_INPUT_CLOSED,  /* requests of the client are still to come */
+    LINK_INPUT_CLOSED,  /* requests of the client may still follow */
     LINK_INPUT_COMPLETE /* no request follows */
 };
 
@@ -92,12 +90,6 @@ struct link_head {
     uint32_t small; /* to the gateway: the size */
     uint64_t client, number;
 };
-
-/* How many of a client's unread bytes count toward the window of its link. */
-static inline uint64_t link_large_unread(uint64_t n_unread)
-{
-    return n_unread > LINK_WINDOW_BYTES ? n_unread : 0;
-}
 
 static inline bool link_is_frame(struct bytes first_argument)
 {

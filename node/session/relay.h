@@ -14,15 +14,9 @@ struct session;
  * the gateway's clients wait. */
 enum { RELAY_LINK_OUTPUT_BYTES = 16 * 1024 * 1024 };
 
-/* The bytes of large replies that a gateway holds; see LINK_OPEN. */
-struct relay_window {
-    uint64_t used, size;
-};
-
 struct relay {
-    struct session *carrier;     /* the connection of the gateway */
-    struct relay_window *window; /* shared by the clients of that gateway */
-    enum link_input input;
+    struct session *carrier; /* the connection of the gateway */
+    enum link_input input;   /* see LINK_EOF */
     /* The next three describe the request that is being submitted. The stamp
      * identifies a write, so that it runs once even if the gateway repeats
      * it. */
@@ -45,12 +39,5 @@ struct relay {
      * session's first request if it repeats that request after a failover. */
     void (*rewrite)(struct session *session, struct bytes request);
 };
-
-/* Whether large replies must wait. relay: NULL for a direct client. */
-static inline bool relay_is_full(const struct relay *relay)
-{
-    return relay != NULL && relay->window->size > 0 &&
-           relay->window->used >= relay->window->size;
-}
 
 #endif

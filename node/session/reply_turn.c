@@ -64,11 +64,10 @@ bool reply_turn_delays_read(struct request *r)
     if (cut_if_gone(r)) {
         return true;
     }
-    if (s->reply_turns.has_waiting_reads || reply_space_is_tight(s, false)) {
-        s->reply_turns.has_waiting_reads = true;
-    } else if (!relay_is_full(r->session->relay)) {
+    if (!s->reply_turns.has_waiting_reads && !reply_space_is_tight(s, false)) {
         return false;
     }
+    s->reply_turns.has_waiting_reads = true;
     await_retry(r);
     return true;
 }
@@ -149,8 +148,7 @@ bool reply_turn_delays_write(struct request *r, uint64_t cost)
     }
     if (kind == NULL ||
         (kind->n < n_max(kind) &&
-         !(kind->is_large && (reply_space_is_tight(r->core, true) ||
-                              relay_is_full(r->session->relay))))) {
+         !(kind->is_large && reply_space_is_tight(r->core, true)))) {
         return false;
     }
     await_retry(r);

@@ -1,5 +1,5 @@
 /* Lets reads and writes with large replies take turns, so that their replies
- * together stay within the limit of reply_space.h, and the window of a gateway.
+ * together stay within the limit of reply_space.h.
  *
  * A read can be repeated. If its reply is large and the space is tight, the
  * reply is dropped, and the read waits.

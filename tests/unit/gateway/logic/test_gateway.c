@@ -358,22 +358,39 @@ static struct caller *open_stalled(const char *request)
     return c;
 }
 
-static void test_gateway_stalled_worker_is_closed_after_a_reader(void **state)
+static void test_gateway_worker_is_closed_only_after_a_long_stall(void **state)
 {
-    struct caller *worker, *reader;
+    struct caller *worker, *c;
 
     (void)state;
+    gateway->options.memory_max = 3 << 19;
     put_status(0, LEADS, 1);
     worker = open_stalled("LPOP q\n");
-    reader = open_stalled("GET k\n");
-    wait_until(now_ms + WAIT_MS + 200);
-    assert_false(caller_is_evicted(reader));
-    gateway->options.memory_max = 3 << 20;
-    wait_until(now_ms + 200);
-    assert_true(caller_is_evicted(reader));
+    assert_true(caller_is_evicted(open_stalled("GET k\n")));
     assert_false(caller_is_evicted(worker));
-    wait_until(now_ms + 60000 - WAIT_MS);
+    wait_until(now_ms + 60000);
+    c = open_client("");
+    for (unsigned i = 0; i < 5000; i++) {
+        caller_input(c, bytes_of("GET k\n"));
+    }
     assert_true(caller_is_evicted(worker));
+    assert_false(caller_is_finished(c));
+}
+
+static void test_gateway_unsent_call_above_the_limit_is_rejected(void **state)
+{
+    static const uint8_t value[2 << 20];
+    struct caller *c = open_client("*2\r\n$4\r\nECHO\r\n$2097152\r\n");
+
+    (void)state;
+    caller_input(c, (struct bytes){value, sizeof value});
+    caller_input(c, bytes_of("\r\n"));
+    gateway->options.memory_max = 1 << 20;
+    gateway_flush(gateway);
+    assert_int_equal(caller_first(c)->role, CALL_REFUSED);
+    caller_input(c, bytes_of("GET k\n"));
+    put_status(0, LEADS, 1);
+    assert_int_equal(take_requests("GET"), 1);
 }
 
 static void test_gateway_memory_limit_spares_writes_in_progress(void **state)
@@ -392,7 +409,7 @@ static void test_gateway_memory_limit_spares_writes_in_progress(void **state)
         caller_input(c, bytes_of("INCR n\n"));
     }
     assert_false(caller_is_finished(writer) || caller_is_evicted(c));
-    expect(c, "-ERR the requests in the gateway take too much memory; retry "
+    expect(c, "-ERR the clients of the gateway take too much memory; retry "
               "(limit gateway: --memory-max)\r\n");
 }
 
@@ -506,7 +523,8 @@ int main(void)
         TEST(test_gateway_write_without_a_leader_fails_in_time),
         TEST(test_gateway_overdue_select_and_watch_succeed),
         TEST(test_gateway_write_after_an_overdue_login_fails),
-        TEST(test_gateway_stalled_worker_is_closed_after_a_reader),
+        TEST(test_gateway_worker_is_closed_only_after_a_long_stall),
+        TEST(test_gateway_unsent_call_above_the_limit_is_rejected),
         TEST(test_gateway_memory_limit_spares_writes_in_progress),
         TEST(test_gateway_cluster_with_another_name_is_ignored),
         TEST(test_gateway_unreachable_leader_is_left),
