@@ -37,6 +37,7 @@
 #include "node/session/long_read.h"
 #include "node/session/queue.h"
 #include "node/session/reads.h"
+#include "util/number.h"
 
 enum { LOCAL_REPLY_BYTES = 16 * 1024 }; /* about those of INFO everything */
 
@@ -90,22 +91,28 @@ void session_abort_queue(struct session *session)
     }
 }
 
-bool transactions_use_free_memory(const struct core *s)
+uint64_t transactions_borrowed_bytes(const struct core *s)
 {
-    return s->options.queues_use_free_memory &&
-           s->stats.queued_bytes > s->options.total_transaction_bytes;
+    return s->options.input_uses_free_memory
+               ? number_excess(s->stats.queued_bytes,
+                               s->options.total_transaction_bytes)
+               : 0;
 }
 
-void transactions_evict(struct core *s)
+void transactions_evict(struct core *s, uint64_t bytes)
 {
-    LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
-        struct command_queue *q = client_of(at)->transaction.queue;
-        if (!transactions_use_free_memory(s)) {
-            return;
-        }
-        if (q != NULL && q->counted > SERVICE_SMALL_BYTES) {
-            q->is_evicted = true;
-            session_abort_queue(at);
+    uint64_t kept = number_excess(transactions_borrowed_bytes(s), bytes);
+    for (uint64_t min = s->stats.queued_bytes; min > SERVICE_SMALL_BYTES;
+         min /= 2) {
+        LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
+            struct command_queue *q = client_of(at)->transaction.queue;
+            if (transactions_borrowed_bytes(s) <= kept) {
+                return;
+            }
+            if (q != NULL && q->counted >= min) {
+                q->is_evicted = true;
+                session_abort_queue(at);
+            }
         }
     }
 }

@@ -54,10 +54,12 @@ void session_queue(struct session *session, const struct command *command,
                    uint32_t argc, const struct bytes *argv);
 /* Make the EXEC of an open MULTI fail, and free the queued commands. */
 void session_abort_queue(struct session *session);
-/* Whether queued commands exceed their limit, and so use free memory. */
-bool transactions_use_free_memory(const struct core *s);
-/* Abort large open transactions until they use no free memory. */
-void transactions_evict(struct core *s);
+/* The bytes of queued commands above their limit; see core_spare_input_bytes.
+ */
+uint64_t transactions_borrowed_bytes(const struct core *s);
+/* Abort open transactions, about the largest first, until this many of those
+ * bytes are freed or none is left. */
+void transactions_evict(struct core *s, uint64_t bytes);
 /* Answer a refused command with the error in core.scratch. If a MULTI is open,
  * its EXEC will fail. */
 void session_refused(struct session *session, struct bytes name);

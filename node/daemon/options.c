@@ -9,6 +9,7 @@
 #include "node/net/memory_limit.h"
 #include "node/net/server_log.h"
 #include "node/session/forward_leader.h"
+#include "util/number.h"
 #include "util/slab.h"
 
 /* Shares of --client-memory-bytes, named in its help. */
@@ -17,6 +18,9 @@ enum { QUERY_SHARE = 2, PENDING_SHARE = 8, TRANSACTION_SHARE = 8 };
 /* The default of --memory-max, in percent of the memory. The rest is for
  * clients, the log, the copies of a snapshot, and fragmentation. */
 enum { DATA_PERCENT = 60 };
+
+/* Freed memory stays resident for about this long. */
+enum { RECLAIM_MS = 100 };
 
 /* A small machine or container has less of these. */
 enum {
@@ -149,8 +153,15 @@ void daemon_check_memory(struct daemon *d)
         d->io.work(d->io.ctx, purge, purged, d);
     }
     max = d->resident_max + returning_bytes(d);
-    replica_set_free_memory(d->replica, resident < max ? max - resident : 0);
+    /* Data take precedence over the open transactions that use their memory. */
+    replica_set_free_memory(
+        d->replica,
+        number_excess(max + service_borrowed_bytes(d->service), resident));
     server_set_short_of_memory(d->server, resident >= max);
+    if (resident >= max && d->io.now_ms(d->io.ctx) >= d->reclaim_ms) {
+        d->reclaim_ms = d->io.now_ms(d->io.ctx) + RECLAIM_MS;
+        service_reclaim(d->service, resident - max + reserve_bytes(d) / 8);
+    }
 }
 
 void daemon_follow_data(struct daemon *d)
@@ -185,7 +196,7 @@ void daemon_service_options(const struct config *c, struct service_options *out)
     out->data_bytes_max = data_memory(c);
     out->total_pending_bytes = client_memory(c) / PENDING_SHARE;
     out->total_transaction_bytes = share_for_requests(c, TRANSACTION_SHARE);
-    out->queues_use_free_memory =
+    out->input_uses_free_memory =
         c->client_memory_bytes >= CONFIG_CLIENT_MEMORY_DEFAULT;
     out->protected_mode = strcmp(c->protected_mode, "yes") == 0;
     out->face = strcmp(c->present_as, "standalone") == 0 ? FACE_STANDALONE

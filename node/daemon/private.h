@@ -81,6 +81,7 @@ struct daemon {
     uint64_t memory_limit;   /* as last read; 0: not yet */
     uint64_t memory_limit_due_ms;
     uint64_t checked_bytes; /* of the data, at the last daemon_check_memory */
+    uint64_t reclaim_ms;    /* no transaction is aborted before this time */
     bool is_purging;        /* the thread pool returns the pages of jemalloc */
     uint64_t allocated_bytes, allocated_due_ms; /* as last read */
     /* Busy time of loop iterations. */

@@ -104,6 +104,7 @@ struct server {
     /* See conn_upload.c. The first client has the turn. */
     TAILQ_HEAD(, conn) uploads;
     uint64_t turn_end_ms;
+    uint64_t slow_until_ms; /* SLOW_MS after the last slow sender */
     /* See conn_batch.c. */
     struct ring *ring; /* NULL: libuv reads and writes everything */
     uv_check_t batch;  /* active while n_readable > 0 */

@@ -7,7 +7,8 @@
  * If all clients continued, their requests would exceed the limit together, and
  * most would be refused. So only the first client in server->uploads is read.
  * Its turn ends when its request or transaction is complete, or when it sends
- * slowly, so that it cannot stop the others.
+ * slowly. Turns of many slow senders would add up, so all clients then continue
+ * together while the data leave enough memory free.
  */
 #include "node/net/conn.h"
 
@@ -19,20 +20,22 @@ enum {
      * ends at most PAUSE_MS_MAX after the last read. */
     TURN_MS = 100,
     BYTES_PER_MS = 4096,
-    PAUSE_MS_MAX = 2000
+    PAUSE_MS_MAX = 2000,
+    SLOW_MS = 10000 /* for this long, more slow senders are expected */
 };
 
 static bool has_large_request(const struct conn *c)
 {
     size_t size = buffer_size(&c->in);
 
-    return size > UPLOAD_BYTES_MIN ||
+    return size + session_queued_bytes(c->session) > UPLOAD_BYTES_MIN ||
            (size > 0 && resp_wanted(&c->parser) > UPLOAD_BYTES_MIN);
 }
 
 static bool is_crowded(const struct server *s)
 {
-    return service_has_much_input(s->service, s->stats.query_bytes);
+    return service_has_much_input(s->service, s->stats.query_bytes,
+                                  uv_now(s->loop) < s->slow_until_ms);
 }
 
 /* A paused client has a complete request. A gateway would take the wait for a
@@ -53,7 +56,8 @@ void conn_queue_upload(struct conn *c, size_t n)
         s->turn_end_ms += n / BYTES_PER_MS;
         s->turn_end_ms = s->turn_end_ms < max_ms ? s->turn_end_ms : max_ms;
     }
-    if (!has_large_request(c) || !conn_must_queue_upload(c)) {
+    if (c->state != CONN_OPEN || !has_large_request(c) ||
+        !conn_must_queue_upload(c)) {
         return;
     }
     if (TAILQ_EMPTY(&s->uploads)) {
@@ -86,7 +90,7 @@ bool conn_awaits_upload_turn(const struct conn *c)
 static bool needs_turn(const struct conn *c)
 {
     return c->state == CONN_OPEN && is_crowded(c->server) &&
-           (has_large_request(c) || session_is_in_multi(c->session));
+           has_large_request(c);
 }
 
 void conn_pass_upload_turn(struct server *s)
@@ -95,6 +99,9 @@ void conn_pass_upload_turn(struct server *s)
         if (needs_turn(c) && uv_now(s->loop) < s->turn_end_ms) {
             conn_update_reading(c);
             return;
+        }
+        if (needs_turn(c) && !c->paused) {
+            s->slow_until_ms = uv_now(s->loop) + SLOW_MS;
         }
         /* A client that continues to send is queued again by its next read. */
         conn_unqueue_upload(c);
@@ -129,6 +136,9 @@ struct conn *conn_find_excess_input(const struct server *s)
         number_excess(s->stats.query_bytes, s->options.total_query_bytes);
     struct conn *c, *spared;
 
+    if (excess > 0) {
+        excess = number_excess(excess, service_spare_input_bytes(s->service));
+    }
     if (excess == 0) {
         return NULL;
     }

@@ -290,6 +290,7 @@ void server_set_short_of_memory(struct server *s, bool is_short)
 bool server_uses_spare_memory(const struct server *s)
 {
     return s->stats.waiting_bytes > s->options.total_output_bytes ||
+           s->stats.query_bytes > s->options.total_query_bytes ||
            service_uses_spare_memory(s->service);
 }
 

@@ -76,7 +76,7 @@ void server_configure(struct server *s, const struct server_options *options);
 /* While set, stalled clients without the reply to a write are closed sooner:
  * their buffers must not keep the cluster from accepting writes. */
 void server_set_short_of_memory(struct server *s, bool is_short);
-/* Whether open transactions or the replies of writes exceed their limit. Only
+/* Whether requests or the replies of writes exceed their limit. Only
  * server_set_short_of_memory then keeps them from filling the memory. */
 bool server_uses_spare_memory(const struct server *s);
 /* Reset the counters, but not the current values. */

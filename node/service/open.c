@@ -125,9 +125,10 @@ bool session_is_subscriber(const struct session *session)
            client_of(session)->monitor.command != NULL;
 }
 
-bool session_is_in_multi(const struct session *session)
+uint64_t session_queued_bytes(const struct session *session)
 {
-    return client_of(session)->transaction.queue != NULL;
+    const struct command_queue *q = client_of(session)->transaction.queue;
+    return q != NULL ? q->counted : 0;
 }
 
 bool session_is_gateway(const struct session *session)

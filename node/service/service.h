@@ -132,7 +132,8 @@ bool session_finished(const struct session *session); /* close when sent */
  * the end of its input must be reported at once. */
 bool session_is_blocked(const struct session *session);
 bool session_is_subscriber(const struct session *session); /* nor is it idle */
-bool session_is_in_multi(const struct session *session);
+/* The size of its open transaction. */
+uint64_t session_queued_bytes(const struct session *session);
 bool session_is_gateway(const struct session *session);
 /* Whether its output may contain the reply to a write. */
 bool session_has_write_reply(const struct session *session);
@@ -155,10 +156,18 @@ void session_close(struct session *session);
  * total_output_bytes; 0 while the process is short of memory. */
 uint64_t service_spare_output_bytes(const struct service *s);
 void service_set_short_of_memory(struct service *s, bool is_short);
+/* The bytes by which incomplete commands may exceed their limit. */
+uint64_t service_spare_input_bytes(const struct service *s);
+/* The bytes by which open transactions exceed their limit. service_reclaim
+ * frees some of those bytes, by aborting transactions. */
+uint64_t service_borrowed_bytes(const struct service *s);
+void service_reclaim(struct service *s, uint64_t bytes);
 /* Whether open transactions or the replies for gateways exceed their limit. */
 bool service_uses_spare_memory(const struct service *s);
-/* Whether this input and the open transactions take half of their memory. */
-bool service_has_much_input(const struct service *s, uint64_t unparsed_bytes);
+/* Whether this input and the open transactions take half of their memory.
+ * uses_spare: including the memory that the data leave free. */
+bool service_has_much_input(const struct service *s, uint64_t unparsed_bytes,
+                            bool uses_spare);
 /* Count and log that a client is closed to free its memory. */
 void service_count_eviction(struct service *s);
 

@@ -205,16 +205,23 @@ bool core_may_hold(uint64_t held, uint64_t more, uint64_t used, uint64_t total)
            (used < total && held <= total - used);
 }
 
+uint64_t core_spare_input_bytes(const struct core *s)
+{
+    if (!s->options.input_uses_free_memory ||
+        s->reply_space.is_short_of_memory || s->replica == NULL) {
+        return 0;
+    }
+    return number_excess(s->options.data_bytes_max,
+                         replica_memory(s->replica).used +
+                             s->options.total_transaction_bytes);
+}
+
 uint64_t core_transaction_bytes(const struct core *s)
 {
-    uint64_t queued = s->stats.queued_bytes, spare = 0;
+    uint64_t queued = s->stats.queued_bytes;
+    uint64_t spare =
+        queued > SERVICE_SMALL_BYTES ? core_spare_input_bytes(s) : 0;
 
-    if (queued > SERVICE_SMALL_BYTES && s->options.queues_use_free_memory &&
-        !s->reply_space.is_short_of_memory && s->replica != NULL) {
-        spare = number_excess(s->options.data_bytes_max,
-                              replica_memory(s->replica).used +
-                                  s->options.total_transaction_bytes);
-    }
     return s->stats.transaction_bytes - (queued < spare ? queued : spare);
 }
 

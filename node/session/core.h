@@ -196,8 +196,11 @@ bool core_send(struct core *s, uint64_t to, const struct wire_message *m,
  * allowed. `more` is not compared with the total, so one addition may exceed
  * it. */
 bool core_may_hold(uint64_t held, uint64_t more, uint64_t used, uint64_t total);
-/* The bytes that count toward total_transaction_bytes. Queued commands mostly
- * become data, so they may instead fill the memory that the data leave free. */
+/* The bytes by which queued and incomplete commands may exceed their limits.
+ * They mostly become data, so they may fill the memory that is free for data.
+ */
+uint64_t core_spare_input_bytes(const struct core *s);
+/* The bytes that count toward total_transaction_bytes. */
 uint64_t core_transaction_bytes(const struct core *s);
 
 /* Count work of this loop iteration. */

@@ -76,8 +76,7 @@ struct service_options {
     uint64_t watched_max;     /* keys per session; 0: 1,048,576 */
     /* Queued commands and watched keys of all sessions; 0: 256 MiB. */
     uint64_t total_transaction_bytes;
-    /* Queued commands may exceed that; see core_transaction_bytes. */
-    bool queues_use_free_memory;
+    bool input_uses_free_memory; /* see core_spare_input_bytes */
     /* The bytes of recent changes that are kept for the command CHANGES; 0
      * selects 32 MiB. */
     uint64_t changes_bytes;

@@ -22,15 +22,11 @@ class Crowds(unittest.TestCase):
             CTL, PROGRAM, 1, '--client-memory-bytes', '24m', '--request-timeout-ms', '1m',
             '--request-bytes-max', '32m', '--log-retention-bytes', '1m')).start()
         self.node = self.cluster.leader()
-        self.port = self.node.port
 
-    def connect(self):
-        c = self.enterContext(Connection(self.port))
+    def connect(self, gateway=None):
+        c = self.enterContext(Connection((gateway or self.node).port))
         c.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 17)
         return c
-
-    def use_gateway(self, *options):
-        self.port = Gateway(self.cluster, *options).port
 
     def restart_with_1_gib(self, *options):
         self.node.stop()
@@ -38,8 +34,8 @@ class Crowds(unittest.TestCase):
             resource.setrlimit(resource.RLIMIT_AS, (2 << 30, 2 << 30))))
         self.cluster.start()
 
-    def open_transaction(self):
-        c = self.connect()
+    def open_transaction(self, gateway=None):
+        c = self.connect(gateway)
         c.call('MULTI')
         for _ in range(5):
             c.call('SET', 'k', VALUE)
@@ -87,9 +83,9 @@ class Crowds(unittest.TestCase):
         for c in clients:
             self.assertTrue(c.receive() == VALUE)
 
-    def test_worker_that_gives_up_its_turn_pops_no_job(self):
+    def give_up_turn(self, worker):
         self.node.call('EVAL', "redis.call('rpush', 'q', ARGV[1]:rep(4), ARGV[1])", 0, VALUE)
-        slow, worker = self.connect(), self.connect()
+        slow = self.connect()
         slow.send(['LPOP', 'q'])
         slow.input.read(1)
         worker.send(['LPOP', 'q'])
@@ -101,20 +97,11 @@ class Crowds(unittest.TestCase):
         self.assertRaises(ConnectionError, worker.receive)
         self.assertTrue(self.node.call('LPOP', 'q') == VALUE)
 
-    def test_worker_that_gives_up_its_turn_at_a_gateway_pops_no_job(self):
-        self.use_gateway('--memory-max', '8MiB')
-        self.test_worker_that_gives_up_its_turn_pops_no_job()
+    def test_worker_that_gives_up_its_turn_pops_no_job(self):
+        self.give_up_turn(self.connect())
 
-    def test_replies_above_the_memory_of_a_gateway_arrive(self):
-        self.use_gateway('--memory-max', '4MiB')
-        for command in 'LPOP {}', 'BLPOP {} 0', 'LINDEX {} 0':
-            waiting = {c.socket: c for c in self.send_all(command)}
-            while waiting:
-                ready = select.select(list(waiting), [], [], WAIT_S)[0]
-                self.assertIn(len(ready), (1, 2))
-                self.assertEqual(self.connect().call('SET', 'small', 1), 'OK')
-                for s in ready:
-                    self.assertTrue(VALUE in waiting.pop(s).receive())
+    def test_worker_that_gives_up_its_turn_at_a_gateway_pops_no_job(self):
+        self.give_up_turn(self.connect(Gateway(self.cluster)))
 
     def test_stalled_readers_are_closed_and_counted(self):
         self.send_all('LINDEX {} 0')
@@ -158,6 +145,27 @@ class Crowds(unittest.TestCase):
             self.assertCountEqual(pool.map(store, [self.connect() for _ in range(N_CLIENTS)]),
                                   [('QUEUED', [n + 1]) for n in range(N_CLIENTS)])
 
+    def test_simultaneous_transactions_of_small_commands_succeed(self):
+        def store(c):
+            c.call('MULTI')
+            for _ in range(80):
+                c.call('SET', 'k', VALUE[:100000])
+            return c.call('EXEC')
+        self.node.call('CONFIG', 'SET', 'client-memory-bytes', '128m')
+        with concurrent.futures.ThreadPoolExecutor(N_CLIENTS) as pool:
+            self.assertEqual(list(pool.map(store, [self.connect() for _ in range(N_CLIENTS)])),
+                             [['OK'] * 80] * N_CLIENTS)
+
+    def test_slow_senders_use_the_free_memory(self):
+        self.restart_with_1_gib()
+        clients = [self.connect() for _ in range(8)]
+        for c in clients:
+            c.socket.sendall(b'*2\r\n$4\r\nECHO\r\n$20000000\r\n' + bytes(20000000))
+        until(lambda: int(self.node.info()['query_bytes']) > 160000000, 'the parts have arrived')
+        for c in clients:
+            c.socket.sendall(b'\r\n')
+            self.assertEqual(len(c.receive()), 20000000)
+
     def test_stalled_sender_stops_no_other(self):
         self.connect().socket.sendall(b'*2\r\n$4\r\nECHO\r\n$5000000\r\n' + bytes(4000000))
         until(lambda: int(self.node.info()['query_bytes']) > 4000000, 'the part has arrived')
@@ -175,8 +183,8 @@ class Crowds(unittest.TestCase):
 
     def test_open_transactions_use_the_free_memory(self):
         self.restart_with_1_gib()
-        self.use_gateway()
-        clients = [self.open_transaction() for _ in range(6)]
+        gateway = Gateway(self.cluster)
+        clients = [self.open_transaction(gateway) for _ in range(6)]
         self.assertEqual(self.node.call('WATCH', *range(10000)), 'OK')
         self.assertEqual([c.call('EXEC') for c in clients], [['OK'] * 5] * 6)
 

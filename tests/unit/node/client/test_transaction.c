@@ -411,20 +411,22 @@ static void test_transaction_in_free_memory_is_evicted_when_short(void **state)
         open_node(state, 1,
                   (struct service_options){.total_transaction_bytes = 40000,
                                            .data_bytes_max = 1 << 20,
-                                           .queues_use_free_memory = true});
+                                           .input_uses_free_memory = true});
     char line[1024 + 16];
     (void)snprintf(line, sizeof line, "SET k %01024d", 1);
-    multi(n->b, "SET j 1");
+    run(n->b, "MULTI", OK);
+    for (unsigned i = 0; i < 20; i++) {
+        run(n->b, line, QUEUED);
+    }
     run(n->a, "MULTI", OK);
     for (unsigned i = 0; i < 100; i++) {
         run(n->a, line, QUEUED);
     }
-    service_set_short_of_memory(n->service, true);
-    assert_in_range(stats_of(n).transaction_bytes, 1, 100);
+    service_reclaim(n->service, 1);
+    assert_in_range(stats_of(n).transaction_bytes, 20000, 22000);
     run(n->a, "EXEC",
         "-EXECABORT Transaction discarded because of: " WATCH_ERROR_BUSY
         "\r\n");
-    run(n->b, "EXEC", EXECUTED);
     run(n->a, "EXISTS k", ":0\r\n");
 }
 
