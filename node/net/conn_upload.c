@@ -17,7 +17,8 @@
 enum {
     UPLOAD_BYTES_MIN = 1024 * 1024,
     /* A turn lasts TURN_MS, and 1 ms more for each BYTES_PER_MS that arrive. It
-     * ends at most PAUSE_MS_MAX after the last read. */
+     * ends at most PAUSE_MS_MAX after the last read, or TURN_MS after a
+     * complete command. */
     TURN_MS = 100,
     BYTES_PER_MS = 4096,
     PAUSE_MS_MAX = 2000,
@@ -51,7 +52,8 @@ void conn_queue_upload(struct conn *c, size_t n)
     struct server *s = c->server;
 
     if (TAILQ_FIRST(&s->uploads) == c) {
-        uint64_t max_ms = uv_now(s->loop) + PAUSE_MS_MAX;
+        uint64_t max_ms = uv_now(s->loop) +
+                          (buffer_size(&c->in) > 0 ? PAUSE_MS_MAX : TURN_MS);
 
         s->turn_end_ms += n / BYTES_PER_MS;
         s->turn_end_ms = s->turn_end_ms < max_ms ? s->turn_end_ms : max_ms;

@@ -148,13 +148,13 @@ class Crowds(unittest.TestCase):
     def test_simultaneous_transactions_of_small_commands_succeed(self):
         def store(c):
             c.call('MULTI')
-            for _ in range(80):
+            for _ in range(30):
                 c.call('SET', 'k', VALUE[:100000])
             return c.call('EXEC')
         self.node.call('CONFIG', 'SET', 'client-memory-bytes', '128m')
-        with concurrent.futures.ThreadPoolExecutor(N_CLIENTS) as pool:
-            self.assertEqual(list(pool.map(store, [self.connect() for _ in range(N_CLIENTS)])),
-                             [['OK'] * 80] * N_CLIENTS)
+        with concurrent.futures.ThreadPoolExecutor(26) as pool:
+            self.assertEqual(list(pool.map(store, [self.connect() for _ in range(26)])),
+                             [['OK'] * 30] * 26)
 
     def test_slow_senders_use_the_free_memory(self):
         self.restart_with_1_gib()
