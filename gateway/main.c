@@ -1,9 +1,20 @@
 /* concordkv-gateway. Exit codes: 0 clean stop; 1 the start has failed, or the
  * stop has left requests unanswered; 2 invalid options. */
+#include <malloc.h>
 #include <signal.h>
 
 #include "gateway/daemon.h"
 #include "node/net/server_log.h"
+
+/* By default, glibc puts blocks of up to 32 MiB into its heap. The gaps that
+ * growing requests leave there can take more memory than --memory-max. */
+static void tune_malloc(void)
+{
+    enum { MAPPED_BYTES = 2 * 1024 * 1024, KEPT_BYTES = 32 * 1024 * 1024 };
+
+    (void)mallopt(M_MMAP_THRESHOLD, MAPPED_BYTES);
+    (void)mallopt(M_TRIM_THRESHOLD, KEPT_BYTES);
+}
 
 int main(int argc, char **argv)
 {
@@ -21,6 +32,7 @@ int main(int argc, char **argv)
         (void)signal(SIGPIPE, SIG_IGN);
         (void)signal(SIGHUP, SIG_IGN);
         server_log_init(0, event_level_named(options.log_level));
+        tune_malloc();
         rc = daemon_run(&options, &info);
     }
     if (rc != 0) {

@@ -38,6 +38,13 @@ static void put_signal(struct caller *c, enum link_up_kind kind,
 
 /* ---- leaving a link ---- */
 
+static void release_window(struct gateway *g, uint64_t bytes)
+{
+    g->sent_bytes -= bytes;
+    g->wakes_all |= g->lacks_window;
+    g->lacks_window = false;
+}
+
 static void uncount_sent(struct caller *c, const struct call *call)
 {
     struct gateway *g = c->gateway;
@@ -47,9 +54,15 @@ static void uncount_sent(struct caller *c, const struct call *call)
     c->n_holding -= call->holds_writes;
     c->sent_bytes -= call->size;
     g->n_sent--;
-    g->sent_bytes -= call->size;
-    g->wakes_all |= g->lacks_window;
-    g->lacks_window = false;
+    release_window(g, call->size);
+}
+
+static void end_restoring(struct caller *c)
+{
+    if (c->restoring_bytes > 0) {
+        release_window(c->gateway, c->restoring_bytes);
+        c->restoring_bytes = 0;
+    }
 }
 
 void dispatch_detach(struct caller *c)
@@ -71,6 +84,7 @@ void dispatch_detach(struct caller *c)
     }
     table_remove(&g->by_id, &c->by_id);
     g->n_sent -= c->n_restoring;
+    end_restoring(c);
     c->unsent = caller_first(c);
     c->stage = CALLER_DETACHED;
     c->n_restoring = c->n_optional = c->n_unreported = 0;
@@ -317,6 +331,25 @@ static bool has_write_in_doubt(const struct caller *c)
     return false;
 }
 
+/* Restoring copies an open transaction, so a large one needs the window of the
+ * link. False: the client must wait. */
+static bool begin_restoring(struct caller *c)
+{
+    struct gateway *g = c->gateway;
+
+    if (list_is_empty(&c->settings.transaction) ||
+        c->settings.memory <= SMALL_BYTES) {
+        return true;
+    }
+    if (g->sent_bytes >= (uint64_t)2 * LINK_BYTES_MAX) {
+        g->lacks_window = true;
+        return false;
+    }
+    c->restoring_bytes = c->settings.memory;
+    g->sent_bytes += c->restoring_bytes;
+    return true;
+}
+
 /* Open the client on a node, and restore its settings there. Returns whether
  * that is complete. */
 static bool attach(struct caller *c, struct node *node)
@@ -336,7 +369,7 @@ static bool attach(struct caller *c, struct node *node)
         open_on(c, node);
     }
     if (c->stage == CALLER_DETACHED || has_write_in_doubt(c) ||
-        (!is_trusted && !is_anonymous(c, node))) {
+        (!is_trusted && !is_anonymous(c, node)) || !begin_restoring(c)) {
         return false;
     }
     n = settings_restore(c, node, &c->n_optional);
@@ -549,6 +582,9 @@ static void restored(struct caller *c, struct bytes reply)
 
     c->n_restoring--;
     c->gateway->n_sent--;
+    if (c->n_restoring == 0) {
+        end_restoring(c);
+    }
     if (!is_optional && bytes_starts(reply, bytes_of("-"))) {
         caller_finish(c, "settings");
     }

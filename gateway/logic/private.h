@@ -235,7 +235,8 @@ struct caller {
     struct call *unsent;     /* the first call not on the link; or NULL */
     uint64_t n_sent, n_sent_writes, n_holding, sent_bytes;
     uint64_t n_restoring, n_optional; /* see settings_restore */
-    uint64_t n_unreported;            /* bytes for LINK_READ */
+    uint64_t restoring_bytes; /* of its transaction; in gateway.sent_bytes */
+    uint64_t n_unreported;    /* bytes for LINK_READ */
     bool has_sent_end;
     enum link_input sent_input; /* in the last LINK_EOF */
 };

@@ -413,6 +413,23 @@ static void test_gateway_memory_limit_spares_writes_in_progress(void **state)
               "(limit gateway: --memory-max)\r\n");
 }
 
+static void test_gateway_large_transactions_are_restored_in_turn(void **state)
+{
+    struct caller *first = open_client("MULTI\n"),
+                  *second = open_client("MULTI\n");
+
+    (void)state;
+    put_status(0, LEADS, 1);
+    put_to(first, LINK_REPLY, "+OK\r\n");
+    put_to(second, LINK_REPLY, "+OK\r\n");
+    first->settings.memory += 128 << 20;
+    second->settings.memory += 1 << 20;
+    put_status(1, LEADS, 2);
+    assert_int_equal(take_requests("MULTI"), 1);
+    put_to(first, LINK_REPLY, "+OK\r\n");
+    assert_int_equal(take_requests("MULTI"), 1);
+}
+
 /* ---- the choice of a node ---- */
 
 static void test_gateway_cluster_with_another_name_is_ignored(void **state)
@@ -526,6 +543,7 @@ int main(void)
         TEST(test_gateway_worker_is_closed_only_after_a_long_stall),
         TEST(test_gateway_unsent_call_above_the_limit_is_rejected),
         TEST(test_gateway_memory_limit_spares_writes_in_progress),
+        TEST(test_gateway_large_transactions_are_restored_in_turn),
         TEST(test_gateway_cluster_with_another_name_is_ignored),
         TEST(test_gateway_unreachable_leader_is_left),
         TEST(test_gateway_stall_of_the_leader_is_ignored),
