@@ -58,6 +58,10 @@ void conn_queue_upload(struct conn *c, size_t n)
         s->turn_end_ms += n / BYTES_PER_MS;
         s->turn_end_ms = s->turn_end_ms < max_ms ? s->turn_end_ms : max_ms;
     }
+    /* A small command adds little to its transaction, however large that is. */
+    if (c->sends_little && buffer_size(&c->in) == 0) {
+        return;
+    }
     if (c->state != CONN_OPEN || !has_large_request(c) ||
         !conn_must_queue_upload(c)) {
         return;
