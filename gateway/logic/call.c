@@ -71,6 +71,23 @@ struct call *call_new_text(enum call_role role, const char *text)
     return call;
 }
 
+struct call *call_new_refusal(const char *error, bool drops_reply)
+{
+    struct call *call = call_new_text(CALL_REFUSED, error);
+
+    if (call != NULL) {
+        call->holds_writes = true; /* it aborts an open transaction */
+        call->drops_reply = drops_reply;
+    }
+    return call;
+}
+
+bool call_runs_after_exec(const struct call *call)
+{
+    return call->command != NULL &&
+           (call->command->flags & COMMAND_AFTER_EXEC) != 0;
+}
+
 void call_free(struct call *call)
 {
     if (call != NULL) {

@@ -130,6 +130,15 @@ static void add_call(struct caller *c, struct call *call, uint64_t now_ms)
     c->gateway->stats.n_requests++;
 }
 
+static void add_refusal(struct caller *c, const char *error)
+{
+    struct call_context *x = &c->context;
+
+    add_call(c, call_new_refusal(error, x->is_muted || x->skips_reply),
+             gateway_now_ms(c->gateway));
+    x->skips_reply = false;
+}
+
 /* Returns the number of bytes consumed. */
 static size_t take_requests(struct caller *c, struct bytes data)
 {
@@ -151,7 +160,7 @@ static size_t take_requests(struct caller *c, struct bytes data)
             break;
         }
         if (status == RESP_REFUSED) {
-            add_call(c, call_new_text(CALL_REFUSED, c->parser.error), now_ms);
+            add_refusal(c, c->parser.error);
         } else if (status == RESP_ERROR) {
             (void)snprintf(text, sizeof text, "-%s\r\n", c->parser.error);
             add_call(c, call_new_text(CALL_FINAL, text), now_ms);
@@ -167,71 +176,41 @@ static size_t take_requests(struct caller *c, struct bytes data)
     return c->input_ended ? data.size : done;
 }
 
+/* Only a new buffer frees the memory of the consumed requests. */
+static void take_buffered(struct caller *c)
+{
+    size_t n = take_requests(c, buffer_bytes(&c->in));
+    struct buffer old = c->in;
+
+    if (n > 0) {
+        buffer_init(&c->in);
+        buffer_append(&c->in, buffer_data(&old) + n, buffer_size(&old) - n);
+        buffer_close(&old);
+    }
+}
+
 void caller_input(struct caller *c, struct bytes data)
 {
-    if (buffer_size(&c->in) == 0) {
+    if (buffer_size(&c->in) == 0 && !c->in.failed) {
         data = bytes_after(data, take_requests(c, data));
         buffer_append(&c->in, data.data, data.size);
     } else {
         buffer_append(&c->in, data.data, data.size);
         if (!c->in.failed) {
-            buffer_consume(&c->in, take_requests(c, buffer_bytes(&c->in)));
+            take_buffered(c);
         }
-    }
-    if (buffer_size(&c->in) == 0 && !c->in.failed) {
-        buffer_close(&c->in);
     }
     memory_enforce(c);
     caller_wake(c);
 }
 
-static bool refuse_input(struct caller *c, const char *error)
+bool caller_refuse_input(struct caller *c, const char *error)
 {
-    struct buffer in = c->in;
-
     if (c->input_ended || !resp_discard(&c->parser)) {
         return false;
     }
-    add_call(c, call_new_text(CALL_REFUSED, error), gateway_now_ms(c->gateway));
-    buffer_consume(&in, take_requests(c, buffer_bytes(&in)));
-    buffer_init(&c->in);
-    buffer_append(&c->in, buffer_data(&in), buffer_size(&in));
-    buffer_close(&in);
-    return !c->in.failed;
-}
-
-static struct call *last_call(const struct caller *c)
-{
-    return LIST_ITEM(c->calls.last, struct call, link);
-}
-
-uint64_t caller_newest_bytes(const struct caller *c)
-{
-    const struct call *call = last_call(c);
-
-    if (buffer_size(&c->in) > 0) {
-        return buffer_size(&c->in) + resp_memory(&c->parser);
-    }
-    return call != NULL && !call->was_sent && !call->drops_reply &&
-                   (call->role == CALL_PLAIN || call->role == CALL_QUEUED)
-               ? call_memory(call)
-               : 0;
-}
-
-bool caller_refuse_newest(struct caller *c, const char *error)
-{
-    struct call *call = last_call(c);
-
-    caller_wake(c);
-    if (buffer_size(&c->in) > 0) {
-        return refuse_input(c, error);
-    }
-    list_remove(&c->calls, &call->link);
-    c->unsent = c->unsent == call ? NULL : c->unsent;
-    c->call_bytes -= call_memory(call);
-    c->gateway->stats.n_requests--;
-    add_call(c, call_new_text(CALL_REFUSED, error), call->waiting_ms);
-    call_free(call);
+    add_refusal(c, error);
+    take_buffered(c);
     return true;
 }
 

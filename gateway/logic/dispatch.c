@@ -18,7 +18,7 @@ enum {
     CALLER_BYTES_MAX = 1024 * 1024,
     /* The same for all clients together. A client without unanswered calls has
      * twice this limit, and none for a call of at most SMALL_BYTES. */
-    LINK_BYTES_MAX = 64 * 1024 * 1024,
+    LINK_BYTES_MAX = 32 * 1024 * 1024,
     SMALL_BYTES = 4096,
     /* Before its login, a client may send SMALL_BYTES and SMALL_ARGS. */
     SMALL_ARGS = 32,

@@ -10,12 +10,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-static bool is_local(const struct call *call)
-{
-    return call->command != NULL &&
-           (call->command->flags & COMMAND_AFTER_EXEC) != 0;
-}
-
 /* A call whose reply is these bytes. NULL: out of memory. */
 static struct call *piece_new(struct bytes text)
 {
@@ -72,7 +66,7 @@ static bool split(const struct caller *c, struct bytes reply, struct list *out)
         size_t n =
             resp_skip(bytes_after(reply, size), call->role != CALL_MULTI);
 
-        if (is_local(call)) {
+        if (call_runs_after_exec(call)) {
             is_done &= add(out, piece_new((struct bytes){reply.data, size})) &&
                        add(out, substitute_new(c, call));
             reply = bytes_after(reply, size + n);

@@ -9,7 +9,7 @@
     "(limit gateway: --memory-max)"
 
 enum {
-    SMALL_BYTES = 1024 * 1024, /* too little to be worth an error */
+    SMALL_BYTES = 32 * 1024, /* too little to be worth an error */
     STALL_MS = 60000, /* after this time without a change, a client has hung */
     LOG_MS = 10000
 };
@@ -24,17 +24,31 @@ void memory_count(struct caller *c)
 
     g->stats.memory += size - m->bytes;
     g->write_reply_bytes += replies - m->write_reply_bytes;
-    m->changed_ms = size != m->bytes ? g->tick_ms : m->changed_ms;
+    if (size != m->bytes) {
+        m->changed_ms = g->tick_ms;
+        m->cannot_shed = false;
+    }
     m->bytes = size;
     m->write_reply_bytes = replies;
 }
 
+static bool has_too_many_requests(const struct gateway *g)
+{
+    return g->stats.memory - g->write_reply_bytes > g->options.memory_max;
+}
+
 static bool is_exceeded(const struct gateway *g)
 {
-    uint64_t max = g->options.memory_max;
+    return has_too_many_requests(g) ||
+           g->stats.memory > g->options.memory_max / 2 * 3;
+}
 
-    return g->stats.memory - g->write_reply_bytes > max ||
-           g->stats.memory > max + max / 2;
+/* The bytes of a client that count toward the exceeded limit. */
+static uint64_t weight_of(const struct caller *c)
+{
+    return c->memory.bytes - (has_too_many_requests(c->gateway)
+                                  ? c->memory.write_reply_bytes
+                                  : 0);
 }
 
 static bool has_write_in_progress(const struct caller *c)
@@ -42,9 +56,9 @@ static bool has_write_in_progress(const struct caller *c)
     return c->n_sent_writes > 0 || c->n_in_doubt > 0;
 }
 
-static bool is_mostly_newest_request(const struct caller *c)
+static bool may_shed(const struct caller *c)
 {
-    return caller_newest_bytes(c) > c->memory.bytes / 2;
+    return !c->memory.cannot_shed && buffer_size(&c->out) < c->memory.bytes / 2;
 }
 
 /* Clients of a higher rank are dropped first. */
@@ -52,7 +66,7 @@ enum rank { RANK_SMALL, RANK_LOSES_REPLY, RANK_LOSES_NOTHING, RANK_STALLED };
 
 static enum rank rank_of(const struct caller *c)
 {
-    if (c->memory.bytes < SMALL_BYTES) {
+    if (weight_of(c) < SMALL_BYTES) {
         return RANK_SMALL;
     }
     if (buffer_size(&c->out) > 0 &&
@@ -60,7 +74,7 @@ static enum rank rank_of(const struct caller *c)
         return RANK_STALLED;
     }
     return (has_write_in_progress(c) || c->memory.write_reply_bytes > 0) &&
-                   !is_mostly_newest_request(c)
+                   !may_shed(c)
                ? RANK_LOSES_REPLY
                : RANK_LOSES_NOTHING;
 }
@@ -68,9 +82,8 @@ static enum rank rank_of(const struct caller *c)
 static struct caller *find_victim(struct caller *victim)
 {
     LIST_FOR_EACH (struct caller, c, &victim->gateway->callers, link) {
-        if (rank_of(c) != rank_of(victim)
-                ? rank_of(c) > rank_of(victim)
-                : c->memory.bytes > victim->memory.bytes) {
+        if (rank_of(c) != rank_of(victim) ? rank_of(c) > rank_of(victim)
+                                          : weight_of(c) > weight_of(victim)) {
             victim = c;
         }
     }
@@ -95,6 +108,7 @@ static void evict(struct caller *c)
 
     c->is_evicted = c->is_finished || c->out.failed ||
                     buffer_size(&c->out) > c->memory.bytes / 2;
+    count_refusal(c->gateway);
     caller_finish(c, "memory");
     caller_drop_input(c);
     if (c->is_evicted) {
@@ -109,15 +123,16 @@ void memory_enforce(struct caller *c)
     struct gateway *g = c->gateway;
 
     if (c->in.failed || c->out.failed) {
-        count_refusal(g);
         evict(c);
     }
     for (memory_count(c); is_exceeded(g); memory_count(c)) {
         c = find_victim(c);
-        count_refusal(g);
-        if (rank_of(c) != RANK_LOSES_NOTHING || !is_mostly_newest_request(c) ||
-            !caller_refuse_newest(c, REFUSAL)) {
+        if (!may_shed(c) || rank_of(c) == RANK_STALLED) {
             evict(c);
+        } else if (shed_request(c, REFUSAL)) {
+            count_refusal(g);
+        } else {
+            c->memory.cannot_shed = true;
         }
     }
 }

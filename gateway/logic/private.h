@@ -65,8 +65,12 @@ struct call *call_new_text(enum call_role role, const char *text);
 /* The same for the next request of a client. Updates the context. */
 struct call *call_classify(struct call_context *context, uint32_t argc,
                            const struct bytes *argv);
+/* The same in place of a request that the gateway refuses. */
+struct call *call_new_refusal(const char *error, bool drops_reply);
 /* NULL is allowed. */
 void call_free(struct call *call);
+/* Whether a transaction runs the call from the state of its node, like INFO. */
+bool call_runs_after_exec(const struct call *call);
 /* Whether the call subscribes or unsubscribes. */
 bool call_is_pubsub(const struct call *call);
 /* Take the next argument from `rest`, which begins as call_args. False: no
@@ -102,7 +106,8 @@ struct settings {
     struct table subscriptions;
     struct list subscribed;  /* oldest first */
     struct list transaction; /* MULTI, and the calls that it has queued */
-    bool is_aborted, is_watching, is_monitor, resp3, has_written;
+    bool is_aborted;         /* on the next link; see also shed.c */
+    bool is_watching, is_monitor, resp3, has_written;
     uint64_t memory;
 };
 
@@ -196,17 +201,21 @@ void lease_frame(struct gateway *g, const struct link_head *head,
 /* Open, renew or close the session if that is due. */
 void lease_flush(struct gateway *g);
 
-/* ---- memory.c: the limit of all clients ---- */
+/* ---- memory.c and shed.c: the limit of all clients ---- */
 
 struct caller_memory {
     uint64_t bytes;             /* in gateway_stats.memory */
     uint64_t write_reply_bytes; /* the part in gateway.write_reply_bytes */
     uint64_t changed_ms;
+    bool cannot_shed; /* shed_request has failed since that change */
 };
 
 void memory_count(struct caller *c);
 /* Count a client. Above the limit, refuse requests or close any clients. */
 void memory_enforce(struct caller *c);
+/* Free the copy of an open transaction, or refuse one large request with this
+ * error. False: the client has neither. */
+bool shed_request(struct caller *c, const char *error);
 
 /* ---- caller.c: a client; dispatch.c: its calls on the active link ---- */
 
@@ -250,11 +259,9 @@ void caller_finish(struct caller *c, const char *reason);
 bool caller_is_ending(const struct caller *c);
 /* Answer the first call, which is not on the link. */
 void caller_answer(struct caller *c, struct bytes reply);
-/* The memory of the newest request, which may be incomplete; 0 if it cannot be
- * refused any more. */
-uint64_t caller_newest_bytes(const struct caller *c);
-/* Free that request, and answer it with an error. False: that is impossible. */
-bool caller_refuse_newest(struct caller *c, const char *error);
+/* Answer the incomplete request with an error, and discard the rest of it.
+ * False: that is impossible. */
+bool caller_refuse_input(struct caller *c, const char *error);
 /* Free the input of a finished client. */
 void caller_drop_input(struct caller *c);
 

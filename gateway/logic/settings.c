@@ -330,7 +330,9 @@ uint64_t settings_restore(const struct caller *c, struct node *node,
     head.kind = LINK_REQUEST;
     LIST_FOR_EACH (struct call, call, &s->transaction, link) {
         head.flags = call->role == CALL_QUEUED ? LINK_QUEUED : 0;
-        node_put(node, &head, call->argc, call_args(call));
+        if (call->role == CALL_MULTI || !s->is_aborted) {
+            node_put(node, &head, call->argc, call_args(call));
+        }
     }
     if (s->is_aborted) {
         head.kind = LINK_REFUSE;

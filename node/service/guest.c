@@ -319,7 +319,7 @@ static void run_or_queue(struct guest *g, const struct link_head *h,
     if (list_is_empty(&g->waiting) && run(g, h, size, argc, argv)) {
         return;
     }
-    /* A gateway does not pause for one client, and sends 128 MiB ahead. */
+    /* A gateway does not pause for one client, and sends 64 MiB ahead. */
     w = guests_of(s)->waiting_bytes <
                 s->options.total_pending_bytes + s->options.total_output_bytes
             ? malloc(size)

@@ -352,9 +352,25 @@ class OneNode(unittest.TestCase):
         self.assertEqual(greedy.call('PING'), 'PONG')
         self.assertEqual(self.gateway.metric('memory_refusals_total'), 1)
         self.gateway.until_logged('request_refused limit=gateway')
+        greedy.send(['CLIENT', 'REPLY', 'SKIP'], ['ECHO', 'x' * 20 * MIB])
+        self.assertEqual(greedy.call('PING'), 'PONG')
         self.assertEqual([c.call('INCR', 'n'), c.call('RPUSH', 'q', 'job')], [1, 1])
         self.assertEqual([blocked.receive() for _ in range(3001)][-1], 3001)
         self.assertEqual({len(slow.receive()) for _ in range(100)}, {MIB})
+
+    def test_gateway_transaction_above_its_memory_runs_whole_or_not(self) -> None:
+        def fill() -> None:
+            c.call('MULTI')
+            for _ in range(20):
+                c.call('RPUSH', 'q', 'v' * 100000)
+        c = self.start('--memory-max', '1MiB')
+        fill()
+        self.assertEqual(c.call('EXEC')[-1], 20)
+        fill()
+        self.node.kill()
+        self.node.start()
+        self.assertRaisesRegex(Refusal, 'EXECABORT', c.call, 'EXEC')
+        self.assertEqual(c.call('LLEN', 'q'), 20)
 
     def test_gateway_stop_finishes_what_has_begun(self) -> None:
         c = self.start()

@@ -377,18 +377,39 @@ static void test_gateway_worker_is_closed_only_after_a_long_stall(void **state)
     assert_false(caller_is_finished(c));
 }
 
+static void
+test_gateway_small_producers_are_refused_before_a_worker(void **state)
+{
+    static const uint8_t part[20000];
+    struct caller *worker;
+
+    (void)state;
+    gateway->options.memory_max = 5 << 20;
+    put_status(0, LEADS, 1);
+    worker = open_stalled("LPOP q\n");
+    for (unsigned i = 0; i < 400; i++) {
+        caller_input(open_client("*2\r\n$4\r\nECHO\r\n$30000\r\n"),
+                     (struct bytes){part, sizeof part});
+    }
+    assert_false(caller_is_finished(worker));
+    assert_int_equal(gateway->stats.n_closed, 0);
+    assert_in_range(gateway->stats.n_memory_refusals, 100, 200);
+}
+
 static void test_gateway_unsent_call_above_the_limit_is_rejected(void **state)
 {
     static const uint8_t value[2 << 20];
-    struct caller *c = open_client("*2\r\n$4\r\nECHO\r\n$2097152\r\n");
+    struct caller *c =
+        open_client("CLIENT REPLY SKIP\n*2\r\n$4\r\nECHO\r\n$2097152\r\n");
 
     (void)state;
     caller_input(c, (struct bytes){value, sizeof value});
-    caller_input(c, bytes_of("\r\n"));
+    caller_input(c, bytes_of("\r\nGET"));
     gateway->options.memory_max = 1 << 20;
     gateway_flush(gateway);
     assert_int_equal(caller_first(c)->role, CALL_REFUSED);
-    caller_input(c, bytes_of("GET k\n"));
+    assert_true(caller_first(c)->drops_reply);
+    caller_input(c, bytes_of(" k\n"));
     put_status(0, LEADS, 1);
     assert_int_equal(take_requests("GET"), 1);
 }
@@ -541,6 +562,7 @@ int main(void)
         TEST(test_gateway_overdue_select_and_watch_succeed),
         TEST(test_gateway_write_after_an_overdue_login_fails),
         TEST(test_gateway_worker_is_closed_only_after_a_long_stall),
+        TEST(test_gateway_small_producers_are_refused_before_a_worker),
         TEST(test_gateway_unsent_call_above_the_limit_is_rejected),
         TEST(test_gateway_memory_limit_spares_writes_in_progress),
         TEST(test_gateway_large_transactions_are_restored_in_turn),
