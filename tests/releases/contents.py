@@ -46,6 +46,10 @@ def read_soon(client):
     return {repr(key): describe(client, key) for key in client('KEYS', f'{SOON}*')}
 
 
+def read_move(client):
+    return {name.decode(): repr(value) for name, value in pairs(client('IMPORT'))}
+
+
 def read(client, scripts):
     """What does not depend on the date. No command lists the scripts, so these are given."""
     keys, revisions = {}, {}

@@ -2,6 +2,8 @@
 """Records what a release writes and offers. Arguments: SOURCE BUILD OUT.
 
 scripts/freeze-release calls it."""
+import datetime
+import itertools
 import json
 import re
 import shutil
@@ -15,7 +17,9 @@ from pathlib import Path
 import contents
 import limits
 import names
+import stamped
 import writes
+from gateways import Link, gateway
 from nodes import HERE, HTTP_PORT, Client, Cluster, inspect, run, state_hash, until
 
 SOURCE, BUILD, OUT = (Path(word).resolve() for word in sys.argv[1:])
@@ -38,11 +42,14 @@ def fill(client, compact):
         new_scripts, new_tokens = writes.write(client, prefix, events)
         scripts.extend(new_scripts)
         tokens.update(new_tokens)
+        for closes_session in True, False:
+            with gateway(PROGRAMS, client, closes_session) as caller:
+                caller('INCR', f'{prefix}by-gateway')
         until(lambda: not client('EXISTS', f'{prefix}swept'))
 
     # A node takes no snapshot of its own while its log is smaller than its data. So large
     # values come first.
-    writes.write_largest(client, 'base:')
+    writes.write_large(client, 'base:')
     writes.prepare_changes(client, 'base:', 3)  # these keys have no revision of their own
     write('base:', 'KEA')
     writes.send(client, writes.DATABASES, 'base:')
@@ -55,7 +62,7 @@ def fill(client, compact):
     writes.change(client, 'delta:', 1)
     compact(scripts)
     client('SETRANGE', 'log:padding', 8000000, 'x')
-    writes.write_largest(client, 'log:')
+    writes.write_large(client, 'log:')
     write('log:', 'Kgxzt')
     writes.change(client, 'base:', 3)
     writes.change(client, 'delta:', 2)
@@ -90,7 +97,7 @@ def check_log(directory, wanted):
     entries = writes.entries_after_snapshot(CTL, directory)
     missing = wanted - writes.of_entries(entries)
     assert not missing, f'the log of {directory} lacks {sorted(missing)}: add them to writes.py'
-    for field in 'sweep', 'watched', 'effects', 'resp3', 'db':
+    for field in 'sweep', 'watched', 'effects', 'resp3', 'db', 'session_change':
         assert any(entry.get(field) for entry in entries), f'no entry has {field}'
 
 
@@ -138,6 +145,31 @@ def put_back(cluster):
     until(lambda: has_logged('LPUSH'))
 
 
+def follow(cluster, client, directory, scripts):
+    """Add a log to a backup. Returns the contents at two times, of which one is its end."""
+    def is_stored(moment):
+        time.sleep(0.2)  # the first backup needs the lock
+        listed = run(CTL, '--output', 'json', 'verify', directory, check=False).stdout
+        return any(datetime.datetime.fromisoformat(part['last_time']) > moment
+                   for part in json.loads(listed or '{}').get('ranges', [])
+                   if part['last_time'] != 'unknown')
+
+    def store():
+        found = contents.read(client, scripts)
+        moment = datetime.datetime.now(datetime.timezone.utc)
+        until(lambda: is_stored(moment))
+        return {moment.isoformat(timespec='milliseconds'): found}
+
+    with cluster.ctl_running('backup', directory, '--follow', '--every', '100ms', '--quiet'), \
+            gateway(PROGRAMS, client) as caller:
+        store()
+        scripts = scripts + writes.write(caller, 'followed:', 'KEA')[0]
+        writes.prepare_changes(client, 'followed:', 1)
+        moments = store()
+        writes.change(client, 'followed:', 1)
+        return moments | store()
+
+
 def freeze_three(top):
     """Node 3 lacks the snapshots and the log after them; the others are killed."""
     states = {}
@@ -166,9 +198,11 @@ def freeze_three(top):
             # The last backup takes a snapshot, which replaces the log.
             shutil.copytree(top / 'three', top / 'killed', ignore=shutil.ignore_patterns('LOCK'))
             back_up(scripts)
+            moments = follow(cluster, client, top / 'backup', scripts)
     shutil.rmtree(top / 'three')
     (top / 'killed').rename(top / 'three')
-    return {'three': found, 'backup': states}
+    return {'three': found, 'backup': states, 'moments': moments,
+            'backup_fields': sorted(names.of_backup_log(CTL, top / 'backup'))}
 
 
 def freeze_limits(top):
@@ -180,16 +214,63 @@ def freeze_limits(top):
             writes.seed(client, 'flushed:', writes.SIZES['tree:'])
             scripts = writes.write_scripts(client, 'flushed:')
             cluster.ctl('compact')
+            shutil.copytree(top / 'limits/1/snapshots', top / 'snapshots')
+            client('CONFIG', 'SET', 'trailing-entries', 1000000)
             writes.send(client, writes.FLUSHES + '; REVISION')
             limits.reach(client)
             found = contents.read(client, scripts)
-        cluster.stop(1)
+    # The node takes snapshots after such work. Without them, a later release applies the entries.
+    shutil.rmtree(top / 'limits/1/snapshots')
+    (top / 'snapshots').rename(top / 'limits/1/snapshots')
     return found
+
+
+def freeze_stamped(top):
+    """The node takes no snapshot, so a later release computes each stored reply again."""
+    replies = {}
+    with Cluster(PROGRAMS, top / 'stamped', 7, n_nodes=1, segment='20m') as cluster:
+        cluster.start(1)
+        cluster.wait_healthy()
+        for session, (protocol, wraps) in enumerate(itertools.product((2, 3), (False, True)), 1):
+            with cluster.client(1) as node:
+                link = Link(node, session)
+                stamped.write(link.open(), SOURCE, protocol, wraps)
+                replies[session] = {slot: (link.requests[slot], reply.decode('latin1'))
+                                    for slot, reply in link.resume(2).items()}
+        with cluster.client(1) as client, gateway(PROGRAMS, client) as caller:
+            writes.write(caller, 'gateway:', 'KEA')
+            wanted = stamped.of_table(client)
+    assert not any((top / 'stamped/1/snapshots').glob('base-*'))
+    missing = wanted - stamped.of_entries(writes.entries_after_snapshot(CTL, top / 'stamped/1'))
+    assert not missing, f'no stamped entry has {sorted(missing)}: add them to stamped.py'
+    return {'replies': replies, 'time': int(time.time())}
+
+
+def freeze_move(top):
+    """The node and `import --follow` are killed; the file of Redis has the same position."""
+    def catch_up_with_source():
+        offset = source.info()['master_repl_offset'].encode()
+        until(lambda: dict(contents.pairs(client('IMPORT')))[b'position'].split()[1:2] == [offset])
+
+    with Cluster(PROGRAMS, top / 'move', 8, n_nodes=1) as cluster, cluster.redis() as (url, source):
+        cluster.start(1)
+        cluster.wait_healthy()
+        writes.seed(source, 'copied:', writes.SIZES['tree:'])
+        with cluster.client(1) as client, cluster.ctl_running('import', url, '--follow', '--quiet'):
+            catch_up_with_source()
+            cluster.ctl('compact')
+            writes.seed(source, 'followed:', writes.SIZES['small:'])
+            writes.send(source, 'INCR n; SPOP copied:set; EXPIRE copied:hash 9000000000')
+            catch_up_with_source()
+            source('SAVE')
+            return {'state': contents.read_move(client),
+                    'keys': contents.read_exported(client, '*')}
 
 
 def check_files(top, expected):
     """Check that the files hold what README.md says, and return their state hashes."""
-    only_in_limits = {'FLUSHALL', 'SCRIPT|FLUSH', 'REVISION'}  # a later REVISION is a read
+    # A later REVISION is a read.
+    only_in_limits = {'FLUSHALL', 'SCRIPT|FLUSH', 'IMPORT', 'REVISION'}
     filled = 'local/node-1/data', 'three/1', 'three/2'
     for name in filled:
         check_chain(top / name)
@@ -197,7 +278,8 @@ def check_files(top, expected):
     check_chain(top / 'backup/chain-0001')
     # These commands precede the entries at the limits, so no snapshot covers those either.
     assert only_in_limits <= writes.of_entries(writes.entries_after_snapshot(CTL, top / 'limits/1'))
-    return {name: state_hash(CTL, top / name) for name in (*filled, 'limits/1')}
+    return {name: state_hash(CTL, top / name)
+            for name in (*filled, 'limits/1', 'stamped/1', 'move/1')}
 
 
 def freeze_replaced(top):
@@ -229,6 +311,7 @@ def freeze_data(scratch):
     top = scratch / 'data'
     top.mkdir()
     expected = {**freeze_local(top), **freeze_three(top), 'limits': freeze_limits(top),
+                'stamped': freeze_stamped(top), 'move': freeze_move(top),
                 'replaced': freeze_replaced(top), 'embedded': freeze_embedded(top, scratch)}
     expected['hashes'] = check_files(top, expected)
     (top / 'expected.json').write_text(json.dumps(expected, indent=1))
@@ -258,6 +341,13 @@ def list_options(verb):
     return found
 
 
+def list_gateway_flags():
+    """With the name of the value."""
+    return {f'gateway-flag {flag[2:]} {value}'.strip()
+            for flag, value in names.flags_in_help(PROGRAMS / 'concordkv-gateway')
+            if flag not in ('--help', '--version')}
+
+
 def list_c_expressions():
     text = re.sub(r'/\*.*?\*/', '', (SOURCE / 'persist/kv_persist.h').read_text(), flags=re.S)
     found = set(re.findall(r'\b(?:WAL|INCREMENTAL|PERSIST|SNAPSHOT)_[A-Z_]+\b', text))
@@ -272,7 +362,8 @@ def freeze_names(scratch, verbs):
     flags = [flag[2:] for flag, _ in names.flags_in_help(PROGRAMS / 'concordkv')]
     http = 'listen-http' in flags
     found = {f'verb {verb}' for verb in verbs}.union(
-        *map(list_options, verbs), names.of_benchmarks(PROGRAMS.glob('concordkv-*')),
+        *map(list_options, verbs), list_gateway_flags(),
+        names.of_benchmarks([PROGRAMS / 'concordkv-bench', PROGRAMS / 'concordkv-check']),
         names.of_symbols(BUILD), names.of_header(SOURCE, list_c_expressions()))
     with Cluster(PROGRAMS, scratch / 'names', 3) as cluster:
         for n in cluster.numbers:
@@ -282,7 +373,8 @@ def freeze_names(scratch, verbs):
             for flag in set(flags) - {'help', 'version'}:
                 value = client('CONFIG', 'GET', flag)[1].decode()
                 found.add(f'flag {flag}={"data" if flag == "data-dir" else value}')
-        found |= names.of_nodes(cluster, http) | names.of_json(cluster, verbs)
+        found |= names.of_nodes(cluster, http) | names.of_gateway(cluster)
+        found |= names.of_json(cluster, verbs)
     (OUT / 'names.txt').write_text(''.join(f'{line}\n' for line in sorted(found)))
 
 

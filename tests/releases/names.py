@@ -5,11 +5,13 @@ import tempfile
 import urllib.request
 from pathlib import Path
 
+import gateways
 from nodes import HTTP_PORT, WAIT_S, Refused, run
 
-ROUTES = '/metrics', '/livez', '/readyz'
-CONTAINERS = ('ACL CLIENT CLUSTER COMMAND CONCORDKV CONFIG FUNCTION LATENCY OBJECT PUBSUB SCRIPT '
-              'SENTINEL SLOWLOG XGROUP XINFO').split()
+ROUTES = '/metrics', '/livez', '/readyz', '/', '/status.json'
+GATEWAY_ROUTES = '/metrics', '/livez', '/readyz', '/healthz'
+CONTAINERS = ('ACL CLIENT CLUSTER COMMAND CONCORDKV CONFIG FUNCTION LATENCY MEMORY OBJECT PUBSUB '
+              'SCRIPT SENTINEL SLOWLOG XGROUP XINFO').split()
 # The verbs whose JSON is recorded, with their arguments.
 CALLS = {
     'put': 'k 1', 'get': 'k', 'mget': 'k none', 'incr': 'n', 'del': 'n', 'scan': '--values',
@@ -76,11 +78,11 @@ def of_commands(client):
     return found
 
 
-def of_http(host):
+def of_http(host, port=HTTP_PORT, routes=ROUTES):
     direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     found = set()
-    for route in ROUTES:
-        with direct.open(f'http://{host}:{HTTP_PORT}{route}', timeout=WAIT_S) as reply:
+    for route in routes:
+        with direct.open(f'http://{host}:{port}{route}', timeout=WAIT_S) as reply:
             text = reply.read().decode()
         found.add(f'route {route}')
         for series in re.findall(r'^concordkv_\S+', text, re.M):
@@ -102,6 +104,19 @@ def of_nodes(cluster, http):
                       if name == 'cmdstat_set' or not name.startswith('cmdstat_')}
         found |= of_http(cluster.host(n)) if http else set()
     return found
+
+
+def of_gateway(cluster):
+    with cluster.client(1) as node, gateways.gateway(cluster.programs, node) as client:
+        client('SET', 'k', 1)
+        return {f'gateway-{name}'
+                for name in of_http(cluster.host(1), gateways.HTTP_PORT, GATEWAY_ROUTES)}
+
+
+def of_backup_log(ctl, directory):
+    """The JSON fields that describe a continuous backup."""
+    return {f'{verb} {path}' for verb in ('verify', 'inspect log --entries') for path in
+            paths(json.loads(run(ctl, '--output', 'json', *verb.split(), directory).stdout))}
 
 
 def of_symbols(build):

@@ -3,6 +3,7 @@ import contextlib
 import hashlib
 import json
 import os
+import shutil
 import socket
 import subprocess
 import time
@@ -12,6 +13,7 @@ HERE = Path(__file__).resolve().parent
 RELEASES = sorted(path.parent for path in HERE.glob('*/names.txt'))
 WAIT_S = 60
 CLIENT_PORT, PEER_PORT, HTTP_PORT = 16379, 17379, 18379
+REDIS_PORT = 16378
 ENV = {k: v for k, v in os.environ.items()
        if not k.startswith('CONCORDKV_') or k == 'CONCORDKV_ELECTION_TIMEOUT_MIN_MS'}
 
@@ -26,6 +28,17 @@ def run(*words, env=None, check=True):
                           timeout=2 * WAIT_S, check=False)
     assert not check or done.returncode == 0, f'{done.args}:\n{done.stdout}{done.stderr}'
     return done
+
+
+@contextlib.contextmanager
+def running(*words, env=None, **how):
+    """Yield a process, and kill it afterwards."""
+    with subprocess.Popen([str(word) for word in words], stdin=subprocess.DEVNULL,
+                          stdout=subprocess.DEVNULL, env={**ENV, **(env or {})}, **how) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
 
 
 def inspect(ctl, *words):
@@ -55,6 +68,7 @@ def until(attempt):
 class Client(contextlib.AbstractContextManager):
     def __init__(self, host, port=CLIENT_PORT):
         self.link = socket.create_connection((host, port), WAIT_S)
+        self.link.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.replies = self.link.makefile('rb')
 
     def __exit__(self, *_):
@@ -119,8 +133,8 @@ class Cluster(contextlib.AbstractContextManager):
     Frozen directories record their addresses, so these are fixed, and one
     process at a time uses a net."""
 
-    def __init__(self, programs, directory, net, n_nodes=3):
-        self.programs, self.dir, self.net = programs, directory, net
+    def __init__(self, programs, directory, net, n_nodes=3, segment='1m'):
+        self.programs, self.dir, self.net, self.segment = programs, directory, net, segment
         self.numbers = range(1, n_nodes + 1)
         self.running = {}
         self.lock = socket.socket(socket.AF_UNIX)
@@ -147,7 +161,8 @@ class Cluster(contextlib.AbstractContextManager):
             self.running[n] = subprocess.Popen([self.programs / 'concordkv', *flags, *(
                 f'--id {n} --data-dir {self.dir}/{n} --initial-cluster {self.members()} '
                 f'--listen-client {host}:{CLIENT_PORT} --listen-peer {host}:{PEER_PORT} '
-                '--segment-bytes 1m --trailing-entries 1 --request-timeout-ms 60000').split()],
+                f'--segment-bytes {self.segment} --trailing-entries 1 '
+                '--request-timeout-ms 60000').split()],
                 stderr=log, env={**ENV, **(env or {})})
 
     def stop(self, n, kill=False):
@@ -164,10 +179,28 @@ class Cluster(contextlib.AbstractContextManager):
             return Client(self.host(n))
         return until(connect)
 
+    def endpoints(self):
+        return ','.join(f'{self.host(n)}:{CLIENT_PORT}' for n in sorted(self.running))
+
+    def ctl_running(self, *words):
+        return running(self.programs / 'concordctl', *words, '--endpoints', self.endpoints())
+
     def ctl(self, *words, check=True):
-        endpoints = ','.join(f'{self.host(n)}:{CLIENT_PORT}' for n in sorted(self.running))
         return run(self.programs / 'concordctl', *words, check=check,
-                   env={'CONCORDKV_ENDPOINTS': endpoints})
+                   env={'CONCORDKV_ENDPOINTS': self.endpoints()})
+
+    @contextlib.contextmanager
+    def redis(self):
+        """Yield the URL and a client of a Redis whose file is in the directory of the cluster."""
+        host = self.host(9)
+        # Under the name redis-server, the program of the package redis-tools is the server.
+        with running('redis-server', '--bind', host, '--port', REDIS_PORT, '--dir', self.dir,
+                     '--protected-mode', 'no', '--repl-diskless-sync-delay', 0,
+                     '--repl-ping-replica-period', 3600,
+                     executable=shutil.which('redis-check-rdb')), \
+                until(lambda: Client(host, REDIS_PORT)) as client:
+            until(lambda: client('PING'))
+            yield f'redis://{host}:{REDIS_PORT}', client
 
     def wait_healthy(self):
         for n in self.running:

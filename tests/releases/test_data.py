@@ -14,7 +14,9 @@ import unittest
 from pathlib import Path
 
 import contents
+import names
 import writes
+from gateways import Link, gateway
 from nodes import (HERE, PEER_PORT, RELEASES, Client, Cluster, Refused, inspect, run, state_hash,
                    until)
 
@@ -29,6 +31,14 @@ def select(keys, pattern):
     found = {name: value for name, value in keys.items() if re.fullmatch(pattern, name)}
     assert found, f'no key matches {pattern}'
     return found
+
+
+def clock_at(time_s, directory):
+    """The variables for a node whose clock begins at this time."""
+    library = directory / 'clock.so'
+    run('cc', '-shared', '-fPIC', '-o', library, HERE / 'clock.c')
+    return {'LD_PRELOAD': str(library), 'CLOCK_SHIFT_S': str(time_s - int(time.time())),
+            'ASAN_OPTIONS': os.environ.get('ASAN_OPTIONS', '') + ':verify_asan_link_order=0'}
 
 
 class Release:
@@ -102,8 +112,8 @@ class Release:
                 self.assertEqual(local('logs', 1, '--lines', 3).count('\n'), 3)
                 log = local('logs', '--lines', 1000)
                 self.assertEqual(log.count('node_started'), 2)
-                # The last APPEND to the largest value of 0.2 and later was refused.
-                self.assertEqual('stored_write_refused' in log, self.release.name != '0.1')
+                # The last APPEND to the largest value of 0.2 and 0.3 was refused.
+                self.assertEqual('stored_write_refused' in log, self.release.name in ('0.2', '0.3'))
             finally:
                 local('down')
 
@@ -152,10 +162,7 @@ class ReleaseWithTypes(ReleaseWithRecovery):
     def local_node_at(self, time_s):
         """A client of the local cluster, whose clock begins at this time."""
         directory = self.unpack()
-        library = directory / 'clock.so'
-        run('cc', '-shared', '-fPIC', '-o', library, HERE / 'clock.c')
-        env = {'LD_PRELOAD': str(library), 'CLOCK_SHIFT_S': str(time_s - int(time.time())),
-               'ASAN_OPTIONS': os.environ.get('ASAN_OPTIONS', '') + ':verify_asan_link_order=0'}
+        env = clock_at(time_s, directory)
         local = '--dir', directory / 'local'
         with Cluster(PROGRAMS, directory / 'unused', 0):  # as a lock of its ports
             try:
@@ -206,6 +213,44 @@ class ReleaseWithTypes(ReleaseWithRecovery):
                 self.assertNotEqual(reply, self.expected['tokens'][request], request)
 
 
+class ReleaseWithGateways(ReleaseWithTypes):
+    def test_backup_is_restored(self):
+        """To a moment within its log, and to its end."""
+        backup = self.dir / 'backup'
+        self.assertLessEqual(set(self.expected['backup_fields']), names.of_backup_log(CTL, backup))
+        (moment, earlier), (_, last) = self.expected['moments'].items()
+        self.assert_restores(backup, earlier, '--at', moment)
+        self.assert_restores(backup, last)
+
+    def test_stamped_entries_store_the_same_replies(self):
+        expected = self.expected['stamped']
+        with Cluster(PROGRAMS, self.dir / 'stamped', 7, n_nodes=1) as cluster:
+            cluster.start(1, env=clock_at(expected['time'], self.dir))
+            cluster.wait_healthy()
+            for session, replies in expected['replies'].items():
+                with cluster.client(1) as node:
+                    found = Link(node, int(session)).resume(epoch=3)
+                for slot, (request, reply) in replies.items():
+                    self.assertEqual(found.pop(int(slot), None), reply.encode('latin1'), request)
+                self.assertEqual(found, {})
+
+    def test_move_in_progress_is_continued_and_finished(self):
+        expected = self.expected['move']
+        with Cluster(PROGRAMS, self.dir / 'move', 8, n_nodes=1) as cluster, \
+                cluster.redis() as (url, source):
+            cluster.start(1)
+            cluster.wait_healthy()
+            with cluster.client(1) as node, gateway(PROGRAMS, node) as client:
+                self.assertLessEqual(expected['state'].items(), contents.read_move(node).items())
+                self.assertEqual(contents.read_exported(client, '*'), expected['keys'])
+                with self.assertRaisesRegex(Refused, 'READONLY'):
+                    client('INCR', 'n')
+                source('INCR', 'n')
+                cluster.ctl('import', url, '--finish', '--timeout', 60)
+                self.assertEqual(source.info()['sync_full'], '0')
+                self.assertEqual(client('INCR', 'n'), 3)
+
+
 class NextRelease(unittest.TestCase):
     def test_writes_to_freeze_log_every_write_command_of_this_tree(self):
         directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
@@ -224,9 +269,9 @@ class NextRelease(unittest.TestCase):
 
 def load_tests(loader, *_):
     assert RELEASES
-    kinds = {'0.1': Release, '0.2': ReleaseWithRecovery}
+    kinds = {'0.1': Release, '0.2': ReleaseWithRecovery, '0.3': ReleaseWithTypes}
     cases = [type(f'Release {release.name}',
-                  (kinds.get(release.name, ReleaseWithTypes), unittest.TestCase),
+                  (kinds.get(release.name, ReleaseWithGateways), unittest.TestCase),
                   {'release': release}) for release in RELEASES]
     return unittest.TestSuite(map(loader.loadTestsFromTestCase, [*cases, NextRelease]))
 

@@ -3,6 +3,7 @@
 
 Arguments: the build directory, concordkv-bench, concordkv-check."""
 import re
+import socket
 import sys
 import tempfile
 import time
@@ -10,7 +11,7 @@ import unittest
 from pathlib import Path
 
 import names
-from nodes import HERE, HTTP_PORT, RELEASES, WAIT_S, Cluster, run
+from nodes import HERE, HTTP_PORT, RELEASES, WAIT_S, Cluster, run, running
 
 BUILD, *BENCHMARKS = (Path(sys.argv.pop(1)).resolve() for _ in range(3))
 PROGRAMS = BUILD / 'bin'
@@ -73,6 +74,26 @@ class Names(unittest.TestCase):
                 cluster.stop(1)
                 self.assertNotIn('unknown_variable', cluster.log(1))
 
+    def test_gateway_reads_flags_and_variables(self):
+        """An invalid value shows that an option is read. Any --tls-name is valid, and is sent."""
+        program = PROGRAMS / 'concordkv-gateway'
+        for _, name, *_ in map(str.split, sorted(promised('gateway-flag'))):
+            value = 'kv.invalid' if name == 'tls-name' else str(self.dir / ('x' * 300))
+            variable = 'CONCORDKV_GATEWAY_' + name.upper().replace('-', '_')
+            for flags, env in ([f'--{name}={value}'], {}), ([], {variable: value}):
+                node = self.enterContext(socket.create_server(('127.0.0.1', 0)))
+                node.settimeout(WAIT_S)
+                env = {'CONCORDKV_GATEWAY_ENDPOINTS': f'127.0.0.1:{node.getsockname()[1]}',
+                       'CONCORDKV_GATEWAY_LISTEN': f'127.83.3.9:{HTTP_PORT}', **env}
+                if name == 'tls-name':
+                    with running(program, *flags, '--log-level=error', env=env), \
+                            node.accept()[0] as link:
+                        self.assertIn(value.encode(), link.recv(4096))
+                else:
+                    done = run(program, *flags, env=env, check=False)
+                    self.assertEqual(done.returncode, 2, name)
+                    self.assertNotIn('unknown option', done.stderr)
+
     def test_former_flag_sets_successor_or_is_reported(self):
         with Cluster(PROGRAMS, self.dir, 3, n_nodes=1) as cluster:
             cluster.start(1, '--outputs-bytes-max=5m', '--heartbeat-ms=7', '--bootstrap-wait-ms=0',
@@ -99,8 +120,9 @@ class Names(unittest.TestCase):
             found, end = set(), time.monotonic() + WAIT_S / 4
             while promised(kinds) - found and time.monotonic() < end:
                 found |= names.of_nodes(cluster, http=True)
+            found |= names.of_gateway(cluster)
             found |= names.of_json(cluster, names.CALLS)
-        self.assert_offers(f'{kinds}|json', found)
+        self.assert_offers(f'{kinds}|json|gateway-metric|gateway-route', found)
 
 
 unittest.main()

@@ -9,6 +9,7 @@ import shlex
 from nodes import Refused, inspect
 
 DAY_MS = 24 * 3600 * 1000
+LARGE_BYTES = 8 << 20
 PREFIX = re.compile(r'\bK(?=[a-z:*])')
 SIZES = {'small:': 12, 'tree:': 160}  # a collection is packed up to 128 elements
 SOON = 'soon:'  # the prefix of keys that expire a day after they are frozen
@@ -24,7 +25,8 @@ SET Kn v; PEXPIREAT Kn 1; SET Ko v PXAT 1; GETEX Kg EXAT 9000000000; RENAME Kk K
 RENAMENX Kp Ka; COPY Kp Kq; COPY Ka Kq REPLACE; !COPY Ka Ka
 MULTI; INCR Kr; INCR Kb; SET Ks 1 BAD; GET Kr; MSET Kt 1 Ku 2; EXEC
 SETBIT Kv 100 1; BITFIELD Kw SET u8 3 200 INCRBY i5 20 7; BITOP XOR Ky Kv Kw
-DELIFEQ Kt 1; DELEX Ku IFNE 2; COPY Ka Ka DB 3; MOVE Kq 4
+DELIFEQ Kt 1; DELEX Ku IFNE 2; COPY Ka Ka DB 3; MOVE Kq 4; MSETNX Kfresh 1
+RENAMENX Kfresh Kfresher
 '''
 # A delta cannot hold these: the next snapshot is a base.
 DATABASES = '''
@@ -210,11 +212,10 @@ def write_revisions(client, prefix):
     client('DELEX', f'{prefix}unfenced', 'IFREV', client('REVISION', f'{prefix}unfenced'))
 
 
-def write_largest(client, prefix):
-    largest = int(client('CONFIG', 'GET', 'proto-max-bulk-len')[1])
+def write_large(client, prefix):
     client('SET', f'{prefix}large', 'old')
-    client('SET', f'{prefix}large', b'x' * (largest - 1))
-    send(client, f'APPEND Klarge a; !APPEND Klarge r; SETRANGE Klarge {largest - 9} range\n'
+    client('SET', f'{prefix}large', b'x' * (LARGE_BYTES - 1))
+    send(client, f'APPEND Klarge a; APPEND Klarge r; SETRANGE Klarge {LARGE_BYTES - 9} range\n'
          'EXPIRE Klarge 9000000000', prefix)
 
 
