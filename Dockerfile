@@ -27,7 +27,7 @@ RUN ldd /out/usr/bin/* | awk '$2 == "=>" { print $3 }' | sort -u | \
 LABEL concordkv.image=build
 
 FROM ${BASE}
-LABEL concordkv.image=node org.opencontainers.image.version=0.4.0-dev
+LABEL concordkv.image=node org.opencontainers.image.version=0.5.0-dev
 COPY --from=build /out/packages /tmp/packages
 # The data directory exists with its owner, so that a new volume gets it too. So
 # do the places where the cli service mounts the volumes.
