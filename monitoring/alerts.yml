@@ -1,18 +1,21 @@
 # Each cluster is one job, whose name begins with "concordkv".
-# Gateways need a job whose name does not, such as "gateway".
+# Gateways are the job "concordkv-gateway". In any other job, a target counts as a gateway
+# for a day after it has served the metrics of one.
 # critical: clients are affected. warning: they will be if nobody acts.
 groups:
   - name: concordkv
     rules:
+      - record: concordkv:gateway:up
+        expr: up{job="concordkv-gateway"} or (up and last_over_time(concordkv_gateway_ready[1d]))
       - alert: ConcordKVNodeDown
-        expr: up{job=~"concordkv.*"} == 0
+        expr: up{job=~"concordkv.*"} == 0 unless concordkv:gateway:up
         for: 30s
         labels: {severity: warning}
         annotations:
           summary: The node does not answer. Start it, or replace it (docs/RECOVERY.md).
       - alert: ConcordKVNoLeader
         expr: >
-          count by (job) (up{job=~"concordkv.*"})
+          count by (job) (up{job=~"concordkv.*"} unless concordkv:gateway:up)
           unless on (job) concordkv_raft_leader_id > 0
         for: 15s
         labels: {severity: critical}
@@ -102,10 +105,12 @@ groups:
         annotations:
           summary: TLS fails more than 6 times a minute. Find tls_refused in the server log.
       - alert: ConcordKVCertificateExpiring
-        expr: concordkv_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        expr: >
+          (concordkv_tls_certificate_expiry_timestamp_seconds
+           or concordkv_gateway_tls_certificate_expiry_timestamp_seconds > 0) - time() < 14 * 86400
         labels: {severity: warning}
         annotations:
-          summary: The certificate expires within 14 days. Renew it (docs/TLS.md).
+          summary: A certificate or CA expires within 14 days. Renew it (docs/TLS.md).
       # A restarted node reports 0, so the earlier samples count too.
       - alert: ConcordKVBackupTooOld
         expr: >
@@ -120,6 +125,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The continuous backup lacks the last 10 minutes. Read the output of 'concordctl backup --follow' (docs/BACKUP.md).
+      - alert: ConcordKVGatewayDown
+        expr: concordkv:gateway:up == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: The gateway does not answer, so its application cannot reach the cluster. Start it.
       - alert: ConcordKVGatewayNotReady
         expr: concordkv_gateway_ready == 0
         for: 15s

@@ -175,3 +175,27 @@ tests:
       - expr: sum by (job) (ALERTS{alertname="ConcordKVGatewayNotReady",alertstate="firing"})
         eval_time: 20m
         exp_samples: [{labels: '{job="gateway-bad"}', value: 1}]
+  # In any job, a healthy gateway fires no alert, and a dead one exactly one.
+  - interval: 15s
+    input_series:
+      - {series: 'up{job="concordkv-gateway",instance="good"}', values: 1+0x80}
+      - {series: 'concordkv_gateway_ready{job="concordkv-gateway",instance="good"}', values: 1+0x80}
+      - {series: 'up{job="concordkv-gateway",instance="dead"}', values: 0+0x80}
+      - {series: 'up{job="concordkv-shop",instance="good"}', values: 1+0x80}
+      - {series: 'concordkv_gateway_ready{job="concordkv-shop",instance="good"}', values: 1+0x80}
+      - {series: 'up{job="concordkv-shop",instance="dead"}', values: 1 0+0x79}
+      - {series: 'concordkv_gateway_ready{job="concordkv-shop",instance="dead"}', values: 1 stale}
+      - {series: 'up{job="gateway",instance="good"}', values: 1+0x80}
+      - {series: 'concordkv_gateway_ready{job="gateway",instance="good"}', values: 1+0x80}
+      - {series: 'up{job="gateway",instance="dead"}', values: 1 0+0x79}
+      - {series: 'concordkv_gateway_ready{job="gateway",instance="dead"}', values: 1 stale}
+      - {series: 'up{job="unrelated",instance="dead"}', values: 0+0x80}
+      - {series: 'concordkv_gateway_tls_certificate_expiry_timestamp_seconds{job="concordkv-gateway",instance="good"}', values: 0+0x80}
+      - {series: 'concordkv_gateway_tls_certificate_expiry_timestamp_seconds{job="gateway",instance="good"}', values: 9000000+0x80}
+      - {series: 'concordkv_gateway_tls_certificate_expiry_timestamp_seconds{job="gateway",instance="old"}', values: 90000+0x80}
+    promql_expr_test:
+      - expr: sum by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="ConcordKVGatewayDown",instance="dead"}', value: 3}
+          - {labels: '{alertname="ConcordKVCertificateExpiring",instance="old"}', value: 1}

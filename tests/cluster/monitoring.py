@@ -112,10 +112,9 @@ class Monitoring(unittest.TestCase):
         leader = until(lambda: [m for m in map(metrics, NODES)
                                 if 'peer_lag_entries' in str(m)])[0]
         served = {name.split('{')[0] for name in leader}
-        # tls.py checks the first, and a gateway serves the others.
-        self.assertEqual(used - served,
-                         {'tls_certificate_expiry_timestamp_seconds', 'gateway_ready',
-                          'gateway_memory_refusals_total'})
+        # tls.py checks this one, and test_gateway_operation.py those of a gateway.
+        self.assertEqual({name for name in used - served if not name.startswith('gateway_')},
+                         {'tls_certificate_expiry_timestamp_seconds'})
 
     def test_pages_show_no_data(self):
         ask(1, 'CLIENT SETNAME hidden\r\nSET hidden hidden\r\nhidden')
