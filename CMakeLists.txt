@@ -136,7 +136,7 @@ layer(gateway gateway/logic node/net)
 layer(cli/output util)
 target_link_libraries(cli_output PUBLIC PkgConfig::HIREDIS)
 layer(cli/verb cli/output)
-layer(cli/cluster cli/verb node/command node/wire)
+layer(cli/cluster cli/verb node/command node/wire node/tls)
 target_link_libraries(cli_cluster PUBLIC PkgConfig::OPENSSL)
 layer(cli/data cli/cluster)
 target_link_libraries(cli_data PUBLIC PkgConfig::ZLIB PkgConfig::YAJL

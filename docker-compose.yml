@@ -84,7 +84,11 @@ services:
     # It stops before the nodes, so that its last requests get their replies.
     depends_on: [node1, node2, node3]
     entrypoint: [concordkv-gateway]
+    # Longer than --stop-delay-ms and --wait-ms (10 s) together.
+    stop_grace_period: 50s
     environment:
+      # Applications that stop at the same time can finish their work.
+      CONCORDKV_GATEWAY_STOP_DELAY_MS: 30000
       CONCORDKV_GATEWAY_ENDPOINTS: node1:6379,node2:6379,node3:6379
       CONCORDKV_GATEWAY_HTTP_LISTEN: 0.0.0.0:8379
     ports: ["127.0.0.1:${CONCORDKV_PORT_GATEWAY:-7010}:6379"]

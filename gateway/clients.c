@@ -281,7 +281,7 @@ static int listen_tcp(struct daemon *d, struct err_info *info)
     }
     rc = tls_open(&(struct tls_files){.cert = o->tls_cert_file,
                                       .key = o->tls_key_file,
-                                      .client_ca = o->tls_client_ca_file},
+                                      .ca = o->tls_client_ca_file},
                   &d->tls, info);
     rc = rc != 0 ? rc
                  : listen_start(&d->listener, o->listen, "listen", NULL, info);

@@ -7,7 +7,12 @@
 #include "node/net/server_log.h"
 #include "util/value.h"
 
-enum { STOP_EXTRA_MS = 1000 }; /* after --wait-ms, for the last replies */
+enum {
+    STOP_EXTRA_MS = 1000, /* after --wait-ms, for the last replies */
+    /* The clients have left if none was connected for this long. Some
+       applications connect for each request. */
+    UNUSED_MS = 1000
+};
 
 static uint64_t now_ms(void *daemon)
 {
@@ -38,6 +43,16 @@ static void tick(uv_timer_t *timer)
     d->timer_ms = 0;
     gateway_timer(d->gateway);
     clients_timer(d);
+    uplinks_timer(d);
+}
+
+/* Begin a clean stop. A second call stops the gateway at once. */
+static void stop(struct daemon *d)
+{
+    d->stop_ms =
+        now_ms(d) + (d->stop_ms == 0 ? d->options->wait_ms + STOP_EXTRA_MS : 0);
+    clients_stop_accepting(d);
+    gateway_stop(d->gateway);
 }
 
 static void flush(uv_prepare_t *prepare)
@@ -45,6 +60,13 @@ static void flush(uv_prepare_t *prepare)
     struct daemon *d = prepare->data;
     uint64_t due_ms;
 
+    if (d->n_clients > 0) {
+        d->used_ms = now_ms(d);
+    }
+    if (d->delay_ms != 0 && d->stop_ms == 0 &&
+        (now_ms(d) >= d->delay_ms || now_ms(d) >= d->used_ms + UNUSED_MS)) {
+        stop(d);
+    }
     gateway_flush(d->gateway);
     due_ms = gateway_deadline_ms(d->gateway);
     if (due_ms != d->timer_ms) {
@@ -59,16 +81,17 @@ static void flush(uv_prepare_t *prepare)
     }
 }
 
-/* Begin a clean stop. A second signal stops the gateway at once. */
+/* Each signal advances one step: the delay, the clean stop, the exit. */
 static void signaled(uv_signal_t *signal, int number)
 {
     struct daemon *d = signal->data;
 
     server_log_event(EVENT_INFO, "gateway_stopping signal=%d", number);
-    d->stop_ms =
-        now_ms(d) + (d->stop_ms == 0 ? d->options->wait_ms + STOP_EXTRA_MS : 0);
-    clients_stop_accepting(d);
-    gateway_stop(d->gateway);
+    if (d->delay_ms != 0 || d->options->stop_delay_ms == 0 ||
+        number != SIGTERM) {
+        stop(d);
+    }
+    d->delay_ms = now_ms(d) + d->options->stop_delay_ms;
 }
 
 static int add_endpoints(struct daemon *d, struct err_info *info)
@@ -132,6 +155,7 @@ static void close_all(struct daemon *d)
     uv_close((uv_handle_t *)&d->signals[1], NULL);
     uv_run(&d->loop, UV_RUN_DEFAULT);
     tls_close(d->tls);
+    tls_close(d->node_tls);
     (void)uv_loop_close(&d->loop);
 }
 

@@ -24,6 +24,8 @@ struct daemon {
     uv_timer_t timer;
     uv_signal_t signals[2];
     uint64_t timer_ms; /* when the timer fires; 0: it is not set */
+    uint64_t used_ms;  /* when a client was last connected */
+    uint64_t delay_ms; /* the end of --stop-delay-ms; 0: no signal yet */
     uint64_t stop_ms;  /* the time limit of the stop; 0: running */
     struct http *http; /* or NULL */
     /* clients.c */
@@ -35,7 +37,9 @@ struct daemon {
     struct list clients;
     uint64_t n_clients, max_clients, n_refused;
     /* uplink.c */
-    SSL_CTX *node_tls; /* or NULL */
+    struct tls *node_tls; /* or NULL */
+    uv_work_t reload;
+    uint64_t reload_ms; /* when it is due; UINT64_MAX: in progress */
     struct resolver resolver;
     struct resolver_watch watch;
     struct uplink *uplinks[GATEWAY_NODES_MAX];
@@ -78,6 +82,8 @@ void clients_serve(void *client);
 /* Errors: ERR_INVALID. Call uplinks_close in any case. */
 int uplinks_open(struct daemon *d, struct err_info *info);
 void uplinks_close(struct daemon *d);
+/* Read the files of TLS again, if that is due. */
+void uplinks_timer(struct daemon *d);
 /* For gateway_io. */
 void uplink_connect(void *daemon, unsigned node, const char *address);
 void uplink_disconnect(void *daemon, unsigned node);

@@ -37,6 +37,9 @@ static const struct option table[] = {
          "Serve /metrics, /livez and /readyz on this address."),
     NUMBER("wait-ms", wait_ms, "ms", "10000", VALUE_MS, 100, 300000,
            "Fail a request that no node has served for this long."),
+    NUMBER(
+        "stop-delay-ms", stop_delay_ms, "ms", "0", VALUE_MS, 0, 86400000,
+        "After SIGTERM, serve until all clients have left, at most this long."),
     NUMBER("max-clients", max_clients, "n", "10000", VALUE_NUMBER, 1,
            GATEWAY_CLIENTS_MAX,
            "Refuse new clients while this many are connected."),

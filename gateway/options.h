@@ -16,7 +16,7 @@ struct options {
     const char *cacert, *cert, *key, *tls_name;
     const char *log_level;
     uint64_t tls; /* 0 or 1; set by each of the options for TLS to nodes */
-    uint64_t wait_ms, max_clients, memory_max;
+    uint64_t wait_ms, stop_delay_ms, max_clients, memory_max;
     bool wants_help, wants_version;
 };
 

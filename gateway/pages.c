@@ -8,9 +8,17 @@ enum { HTTP_TIMEOUT_MS = 10000, HTTP_LOOP_PERCENT = 5 };
 
 static const char *unready(const struct daemon *d)
 {
-    return d->stop_ms != 0
+    return d->delay_ms != 0
                ? "stopping: the gateway has received a signal to stop"
                : gateway_unready(d->gateway);
+}
+
+static uint64_t expiry_s(const struct daemon *d)
+{
+    uint64_t a = tls_get_stats(d->tls).expiry_s;
+    uint64_t b = tls_get_stats(d->node_tls).expiry_s;
+
+    return a != 0 && (b == 0 || a < b) ? a : b;
 }
 
 static void put_metrics(const struct daemon *d, struct buffer *out)
@@ -20,12 +28,16 @@ static void put_metrics(const struct daemon *d, struct buffer *out)
         const char *name, *help;
         uint64_t value;
     } metrics[] = {
-        {"ready", "1 if requests can be served", unready(d) == NULL},
+        {"ready", "1 if requests can be served",
+         d->stop_ms == 0 && gateway_unready(d->gateway) == NULL},
         {"clients", "Open connections of clients", s.n_clients},
         {"nodes", "Known addresses of nodes", s.n_nodes},
         {"nodes_connected", "Nodes that answer", s.n_connected},
         {"buffered_bytes", "Bytes of requests and replies; see --memory-max",
          s.memory},
+        {"tls_certificate_expiry_timestamp_seconds",
+         "Unix time at which a certificate or CA expires; 0 without any",
+         expiry_s(d)},
         {"connections_total", "Accepted clients", s.n_clients_total},
         {"connections_refused_total",
          "Clients refused because of --max-clients", d->n_refused},

@@ -10,9 +10,8 @@
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
-#include <openssl/x509v3.h>
 
-enum { KEEPALIVE_S = 60 };
+enum { KEEPALIVE_S = 60, RELOAD_MS = 1000 };
 
 struct uplink {
     struct outlet outlet; /* first */
@@ -148,18 +147,10 @@ static void open_stream(struct uplink *u)
 static bool begin_tls(struct uplink *u)
 {
     const char *given = u->daemon->options->tls_name;
-    char name[ADDRESS_TEXT_MAX + 1];
 
-    (void)snprintf(name, sizeof name, "%s",
-                   given[0] != '\0' ? given : u->address.host);
-    u->ssl = SSL_new(u->daemon->node_tls);
-    if (u->ssl == NULL || SSL_set_fd(u->ssl, u->fd) != 1) {
-        return false;
-    }
-    SSL_set_hostflags(u->ssl, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
-    return X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(u->ssl), name) == 1 ||
-           (SSL_set1_host(u->ssl, name) == 1 &&
-            SSL_set_tlsext_host_name(u->ssl, name) == 1);
+    u->ssl = tls_dial(u->daemon->node_tls, u->fd,
+                      given[0] != '\0' ? given : u->address.host);
+    return u->ssl != NULL;
 }
 
 static void dialed(uv_poll_t *poll, int status, int events)
@@ -260,50 +251,39 @@ void uplink_connect(void *daemon, unsigned node, const char *address)
 
 /* ---- credentials ---- */
 
-static int unusable(const char *option, const char *path, struct err_info *info)
+/* Thread: libuv's pool, so that a slow disk delays no request. */
+static void reload(uv_work_t *work)
 {
-    unsigned long error = ERR_peek_error();
+    tls_reload(((struct daemon *)work->data)->node_tls);
+}
 
-    return err_set(info, ERR_INVALID, "--%s: cannot use %.300s: %s", option,
-                   path,
-                   ERR_SYSTEM_ERROR(error) ? uv_strerror(-ERR_GET_REASON(error))
-                                           : tls_failure(NULL));
+static void reloaded(uv_work_t *work, int status)
+{
+    struct daemon *d = work->data;
+
+    (void)status;
+    d->reload_ms = uv_now(&d->loop) + RELOAD_MS;
+}
+
+void uplinks_timer(struct daemon *d)
+{
+    if (d->node_tls != NULL && uv_now(&d->loop) >= d->reload_ms) {
+        d->reload_ms = UINT64_MAX;
+        d->reload.data = d;
+        (void)uv_queue_work(&d->loop, &d->reload, reload, reloaded);
+    }
 }
 
 int uplinks_open(struct daemon *d, struct err_info *info)
 {
     const struct options *o = d->options;
-    SSL_CTX *tls;
+    const struct tls_files files = {
+        .cert = o->cert, .key = o->key, .ca = o->cacert, .is_outgoing = true};
 
     d->watch = (struct resolver_watch){resolved, d, NULL};
     resolver_watch(&d->resolver, &d->watch);
-    if (o->tls == 0) {
-        return 0;
-    }
-    tls = d->node_tls = SSL_CTX_new(TLS_client_method());
-    if (tls == NULL ||
-        SSL_CTX_set_min_proto_version(tls, TLS1_2_VERSION) != 1 ||
-        (o->cacert[0] == '\0' && SSL_CTX_set_default_verify_paths(tls) != 1)) {
-        return unusable("tls", "OpenSSL", info);
-    }
-    SSL_CTX_set_verify(tls, SSL_VERIFY_PEER, NULL);
-    SSL_CTX_set_options(tls, SSL_OP_NO_RENEGOTIATION);
-    if (o->cacert[0] != '\0') {
-        X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(tls),
-                                    X509_V_FLAG_PARTIAL_CHAIN);
-        if (SSL_CTX_load_verify_file(tls, o->cacert) != 1) {
-            return unusable("cacert", o->cacert, info);
-        }
-    }
-    if (o->cert[0] == '\0') {
-        return 0;
-    }
-    if (SSL_CTX_use_certificate_chain_file(tls, o->cert) != 1) {
-        return unusable("cert", o->cert, info);
-    }
-    return SSL_CTX_use_PrivateKey_file(tls, o->key, SSL_FILETYPE_PEM) != 1 ||
-                   SSL_CTX_check_private_key(tls) != 1
-               ? unusable("key", o->key, info)
+    return o->tls != 0 && tls_open(&files, &d->node_tls, info) != 0
+               ? ERR_INVALID
                : 0;
 }
 
@@ -311,5 +291,4 @@ void uplinks_close(struct daemon *d)
 {
     resolver_unwatch(&d->resolver, &d->watch);
     resolver_close(&d->resolver);
-    SSL_CTX_free(d->node_tls);
 }

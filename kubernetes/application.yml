@@ -15,6 +15,8 @@ spec:
       labels: {app.kubernetes.io/name: shop}
     spec:
       enableServiceLinks: false
+      # For both: 30 s for the application, and then --wait-ms for the gateway.
+      terminationGracePeriodSeconds: 45
       initContainers:
         - name: gateway
           # A sidecar: it starts before the application, and stops after it.

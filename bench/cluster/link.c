@@ -14,7 +14,7 @@
 #include <openssl/ssl.h>
 
 #include "cli/cluster/conn_names.h"
-#include "cli/cluster/conn_tls.h"
+#include "node/tls/tls_client.h"
 #include "cli/cluster/credentials.h"
 
 static struct {
@@ -234,9 +234,9 @@ static bool finish_connecting(struct link *l)
         link_want_send(l, false);
         return begin_login(l);
     }
-    l->ssl = conn_tls_new(own->tls, l->fd,
-                          own->tls_name != NULL ? own->tls_name
-                                                : endpoint_of(l)->host);
+    l->ssl = tls_client_new(own->tls, l->fd,
+                            own->tls_name != NULL ? own->tls_name
+                                                  : endpoint_of(l)->host);
     if (l->ssl == NULL) {
         die("no memory for a connection with TLS");
     }

@@ -3,14 +3,13 @@
 
 #include <poll.h>
 #include <signal.h>
-#include <stdio.h>
 #include <string.h>
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
-#include <openssl/x509v3.h>
 
 #include "cli/output/clock.h"
+#include "node/tls/tls_client.h"
 
 enum { RECORD_BYTES = SSL3_RT_MAX_PLAIN_LENGTH, RECORD_WAIT_MS = 5000 };
 enum operation { HANDSHAKE, READ, WRITE };
@@ -82,37 +81,11 @@ static int fail(struct conn *c, int status, struct err_info *info)
     return ERR_ACCESS;
 }
 
-/* Certificates and SNI have names without the final dot (RFC 6066, 3). */
-static bool expect_host(SSL *ssl, const char *name)
-{
-    char host[ENDPOINT_HOST_MAX + 1];
-    (void)snprintf(host, sizeof(host), "%s", name);
-    size_t size = strlen(host);
-    if (size > 1 && host[size - 1] == '.') {
-        host[size - 1] = '\0';
-    }
-    return X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host) == 1 ||
-           (SSL_set1_host(ssl, host) == 1 &&
-            SSL_set_tlsext_host_name(ssl, host) == 1);
-}
-
-SSL *conn_tls_new(SSL_CTX *context, int fd, const char *name)
-{
-    SSL *ssl = SSL_new(context);
-    if (ssl == NULL || SSL_set_fd(ssl, fd) != 1 || !expect_host(ssl, name)) {
-        SSL_free(ssl);
-        return NULL;
-    }
-    /* The common name of a client certificate is a user, not a host. */
-    SSL_set_hostflags(ssl, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
-    return ssl;
-}
-
 int conn_tls_start(struct conn *c, SSL_CTX *context, const char *name,
                    int64_t deadline_ms, struct err_info *info)
 {
-    c->ssl =
-        conn_tls_new(context, c->redis->fd, name != NULL ? name : c->peer.host);
+    c->ssl = tls_client_new(context, c->redis->fd,
+                            name != NULL ? name : c->peer.host);
     if (c->ssl == NULL) {
         return conn_fail(c, ERR_NOMEM, "cannot connect to", "out of memory",
                          info);

@@ -7,10 +7,6 @@
 
 #include "cli/cluster/conn.h"
 
-/* TLS on a socket, before the handshake, that accepts only a certificate with
- * this name. Caller frees; NULL: no memory. The benchmark uses it too. */
-SSL *conn_tls_new(SSL_CTX *context, int fd, const char *name);
-
 /* Run the handshake; the certificate must have name, or if that is NULL, the
  * host of c->peer. Errors: ERR_ACCESS, ERR_IO, ERR_AGAIN (deadline), ERR_NOMEM.
  */

@@ -5,9 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include <openssl/err.h>
-#include <openssl/ssl.h>
-
+#include "node/tls/tls_client.h"
 #include "util/password.h"
 
 static struct credentials own;
@@ -39,16 +37,6 @@ static const char *setting(const char *option, const char *variable)
     return text != NULL && text[0] != '\0' ? text : NULL;
 }
 
-static int unusable(const char *prefix, const char *option, const char *path,
-                    struct err_info *info)
-{
-    unsigned long error = ERR_peek_error();
-    const char *why = ERR_SYSTEM_ERROR(error) ? strerror(ERR_GET_REASON(error))
-                                              : ERR_reason_error_string(error);
-    return err_set(info, ERR_INVALID, "--%s%s: cannot use %.300s: %s", prefix,
-                   option, path, why != NULL ? why : "not in PEM format");
-}
-
 int credentials_use_tls(struct credentials *c, const char *prefix,
                         const char *ca, const char *cert, const char *key,
                         struct err_info *info)
@@ -58,33 +46,9 @@ int credentials_use_tls(struct credentials *c, const char *prefix,
                        "a client certificate needs both --%scert and --%skey",
                        prefix, prefix);
     }
-    c->tls = SSL_CTX_new(TLS_client_method());
-    if (c->tls == NULL ||
-        !SSL_CTX_set_min_proto_version(c->tls, TLS1_2_VERSION) ||
-        (ca == NULL && !SSL_CTX_set_default_verify_paths(c->tls))) {
-        return unusable("", "tls", "OpenSSL", info);
-    }
-    SSL_CTX_set_verify(c->tls, SSL_VERIFY_PEER, NULL);
-    /* The protocol shows whether a reply is complete. */
-    SSL_CTX_set_options(c->tls,
-                        SSL_OP_IGNORE_UNEXPECTED_EOF | SSL_OP_NO_RENEGOTIATION);
-    if (ca != NULL && SSL_CTX_load_verify_file(c->tls, ca) != 1) {
-        return unusable(prefix, "cacert", ca, info);
-    }
-    /* So that an intermediate CA can be trusted without its root. */
-    if (ca != NULL) {
-        X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(c->tls),
-                                    X509_V_FLAG_PARTIAL_CHAIN);
-    }
-    if (cert != NULL && SSL_CTX_use_certificate_chain_file(c->tls, cert) != 1) {
-        return unusable(prefix, "cert", cert, info);
-    }
-    if (key != NULL &&
-        (SSL_CTX_use_PrivateKey_file(c->tls, key, SSL_FILETYPE_PEM) != 1 ||
-         SSL_CTX_check_private_key(c->tls) != 1)) {
-        return unusable(prefix, "key", key, info);
-    }
-    return 0;
+    return tls_client_load(
+        &(struct tls_client_files){prefix, ca, cert, key, .may_prompt = true},
+        &c->tls, info);
 }
 
 static int load_tls(const struct options *o, bool wanted, struct err_info *info)

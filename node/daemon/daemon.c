@@ -467,7 +467,7 @@ static int open_tls(struct daemon *d, struct err_info *info)
     struct tls_files peer = {.secret = c->cluster_secret_file};
     struct tls_files client = {.cert = c->tls_cert_file,
                                .key = c->tls_key_file,
-                               .client_ca = c->tls_client_ca_file};
+                               .ca = c->tls_client_ca_file};
     int rc = 0;
 
     if (peer.secret[0] != '\0') {

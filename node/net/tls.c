@@ -12,6 +12,7 @@
 #include <openssl/ssl.h>
 
 #include "node/net/server_log.h"
+#include "node/tls/tls_client.h"
 #include "util/checksum.h"
 #include "util/file.h"
 #include "util/value.h"
@@ -37,7 +38,8 @@ struct credentials {
 
 struct paths {
     char secret[FILE_PATH_MAX];
-    char cert[FILE_PATH_MAX], key[FILE_PATH_MAX], client_ca[FILE_PATH_MAX];
+    char cert[FILE_PATH_MAX], key[FILE_PATH_MAX], ca[FILE_PATH_MAX];
+    bool is_outgoing;
 };
 
 struct tls {
@@ -254,12 +256,11 @@ static int load_certificate(const struct paths *f, SSL_CTX *context,
         return unusable("tls-key-file", f->key,
                         "the unencrypted key of the certificate", info);
     }
-    if (!is_set(f->client_ca)) {
+    if (!is_set(f->ca)) {
         return 0;
     }
-    if (SSL_CTX_load_verify_file(context, f->client_ca) != 1) {
-        return unusable("tls-client-ca-file", f->client_ca, "certificates",
-                        info);
+    if (SSL_CTX_load_verify_file(context, f->ca) != 1) {
+        return unusable("tls-client-ca-file", f->ca, "certificates", info);
     }
     /* So that an intermediate CA can be trusted without its root. */
     X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context),
@@ -306,7 +307,16 @@ static void credentials_close(struct credentials *c)
 /* The caller closes c, also after an error. */
 static int load(struct tls *t, struct credentials *c, struct err_info *info)
 {
+    const struct paths *f = &t->files;
+
     ERR_clear_error();
+    if (f->is_outgoing) {
+        return tls_client_load(
+            &(struct tls_client_files){"", f->ca, f->cert, f->key,
+                                       .may_prompt =
+                                           t->current.context == NULL},
+            &c->context, info);
+    }
     c->context = SSL_CTX_new(TLS_method());
     if (c->context == NULL) {
         return err_set(info, ERR_NOMEM, "cannot use TLS: %s",
@@ -319,19 +329,24 @@ static int load(struct tls *t, struct credentials *c, struct err_info *info)
     SSL_CTX_set_mode(c->context,
                      SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
     SSL_CTX_set_max_cert_list(c->context, CHAIN_BYTES_MAX);
-    return is_set(t->files.secret)
-               ? load_secrets(t->files.secret, c, info)
-               : load_certificate(&t->files, c->context, info);
+    return is_set(f->secret) ? load_secrets(f->secret, c, info)
+                             : load_certificate(f, c->context, info);
+}
+
+static const char *cert_option(const struct paths *f)
+{
+    return f->is_outgoing ? "cert" : "tls-cert-file";
 }
 
 /* Compute the checksum of the files, up to the first that cannot be read. */
 static int sum_files(const struct paths *f, uint64_t *sum,
                      struct err_info *info)
 {
-    const char *const files[][2] = {{"cluster-secret-file", f->secret},
-                                    {"tls-cert-file", f->cert},
-                                    {"tls-key-file", f->key},
-                                    {"tls-client-ca-file", f->client_ca}};
+    const char *const files[][2] = {
+        {"cluster-secret-file", f->secret},
+        {cert_option(f), f->cert},
+        {f->is_outgoing ? "key" : "tls-key-file", f->key},
+        {f->is_outgoing ? "cacert" : "tls-client-ca-file", f->ca}};
 
     *sum = 0;
     for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
@@ -370,7 +385,8 @@ int tls_open(const struct tls_files *files, struct tls **out,
     copy_path(t->files.secret, files->secret);
     copy_path(t->files.cert, files->cert);
     copy_path(t->files.key, files->key);
-    copy_path(t->files.client_ca, files->client_ca);
+    copy_path(t->files.ca, files->ca);
+    t->files.is_outgoing = files->is_outgoing;
     pthread_mutex_init(&t->lock, NULL);
     rc = sum_files(&t->files, &t->loaded, info);
     if (rc == 0) {
@@ -449,12 +465,12 @@ static int replace(struct tls *t, struct err_info *info)
 
     if (rc == 0 && is_set(t->files.cert) &&
         !is_valid_now(next.context, is_valid_now(t->current.context, true))) {
-        rc = err_set(
-            info, ERR_INVALID,
-            "--tls-cert-file: %s %.300s has expired or is not yet valid",
-            is_valid_now(next.context, false) ? "a CA certificate in"
-                                              : "the certificate in",
-            t->files.cert);
+        rc = err_set(info, ERR_INVALID,
+                     "--%s: %s %.300s has expired or is not yet valid",
+                     cert_option(&t->files),
+                     is_valid_now(next.context, false) ? "a CA certificate in"
+                                                       : "the certificate in",
+                     t->files.cert);
     }
     if (rc == 0) {
         SSL_CTX *old = t->current.context;
@@ -468,6 +484,25 @@ static int replace(struct tls *t, struct err_info *info)
     return rc;
 }
 
+/* A file of CAs may keep an old CA alongside its successor, so only the one
+ * that expires last counts. */
+static time_t expiry_of(SSL_CTX *context, bool has_ca_file)
+{
+    STACK_OF(X509) *cas =
+        has_ca_file ? X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(context))
+                    : NULL;
+    time_t own = validity_of(context, true).until, last = 0;
+
+    for (int i = 0; i < sk_X509_num(cas); i++) {
+        struct validity v = {0, own};
+
+        narrow(&v, sk_X509_value(cas, i));
+        last = v.until > last ? v.until : last;
+    }
+    sk_X509_pop_free(cas, X509_free);
+    return last != 0 ? last : own;
+}
+
 struct tls_stats tls_get_stats(struct tls *t)
 {
     struct tls_stats stats = {0, 0};
@@ -476,7 +511,8 @@ struct tls_stats tls_get_stats(struct tls *t)
         return stats;
     }
     pthread_mutex_lock(&t->lock);
-    stats.expiry_s = (uint64_t)validity_of(t->current.context, true).until;
+    stats.expiry_s =
+        (uint64_t)expiry_of(t->current.context, is_set(t->files.ca));
     pthread_mutex_unlock(&t->lock);
     stats.n_refused = __atomic_load_n(&t->n_refused, __ATOMIC_RELAXED);
     return stats;
@@ -487,21 +523,24 @@ void tls_count_refusal(struct tls *t)
     __atomic_add_fetch(&t->n_refused, 1, __ATOMIC_RELAXED);
 }
 
-static void warn_of_expiry(struct tls *t)
+static void warn_of_expiry(struct tls *t, const char *port)
 {
     time_t now = time(NULL), end = (time_t)tls_get_stats(t).expiry_s;
 
     if (end != 0 && end - now < EXPIRY_WARNING_DAYS * DAY_S &&
         now - t->warned >= DAY_S) {
         t->warned = now;
-        server_log_event(EVENT_WARN, "tls_certificate_expiring left_s=%lld",
-                         (long long)(end - now));
+        server_log_event(EVENT_WARN,
+                         "tls_certificate_expiring left_s=%lld port=%s",
+                         (long long)(end - now), port);
     }
 }
 
 void tls_reload(struct tls *t)
 {
-    const char *port = is_set(t->files.secret) ? "peer" : "client";
+    const char *port = t->files.is_outgoing      ? "node"
+                       : is_set(t->files.secret) ? "peer"
+                                                 : "client";
     char quoted[ERR_MESSAGE_MAX];
     struct err_info info;
     uint64_t sum;
@@ -517,7 +556,7 @@ void tls_reload(struct tls *t)
                          server_log_quote(quoted, sizeof quoted, info.message));
     }
     t->tried = sum;
-    warn_of_expiry(t);
+    warn_of_expiry(t, port);
 }
 
 /* ---- connections ---- */
@@ -552,6 +591,16 @@ SSL *tls_connect(struct tls *t)
         SSL_set_verify(ssl, SSL_VERIFY_PEER, NULL);
         SSL_set_connect_state(ssl);
     }
+    return ssl;
+}
+
+SSL *tls_dial(struct tls *t, int fd, const char *host)
+{
+    SSL *ssl;
+
+    pthread_mutex_lock(&t->lock);
+    ssl = tls_client_new(t->current.context, fd, host);
+    pthread_mutex_unlock(&t->lock);
     return ssl;
 }
 

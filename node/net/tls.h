@@ -9,6 +9,8 @@
  * certificate. A node connects with the first secret of its file and accepts
  * all, so that the secret can be changed in a running cluster.
  *
+ * Outgoing: a gateway as the client of nodes; see node/tls/tls_client.h.
+ *
  * Thread: any, but only one may call tls_reload. */
 #ifndef NODE_NET_TLS_H
 #define NODE_NET_TLS_H
@@ -23,10 +25,12 @@ enum { TLS_SECRET_MIN = 32, TLS_SECRETS_MAX = 2, TLS_NAME_MAX = 256 };
 
 struct tls;
 
-/* Paths, borrowed; NULL or "": none. Either secret, or cert and key. */
+/* Paths, borrowed; NULL or "": none. A port needs either secret, or cert and
+ * key. */
 struct tls_files {
     const char *secret;
-    const char *cert, *key, *client_ca; /* PEM */
+    const char *cert, *key, *ca; /* PEM; ca verifies the other side */
+    bool is_outgoing;
 };
 
 /* Read the files; blocking. Errors: ERR_INVALID their content is unusable;
@@ -43,7 +47,9 @@ void tls_reload(struct tls *t);
 
 struct tls_stats {
     uint64_t n_refused; /* handshakes */
-    uint64_t expiry_s;  /* earliest in the chain, as Unix time; 0: none */
+    /* When the first certificate of the chain or the last of the file of CAs
+     * expires, as Unix time; 0: none. */
+    uint64_t expiry_s;
 };
 /* Zeros if t is NULL. */
 struct tls_stats tls_get_stats(struct tls *t);
@@ -53,6 +59,8 @@ void tls_count_refusal(struct tls *t);
  * Only a peer connects. */
 SSL *tls_accept(struct tls *t);
 SSL *tls_connect(struct tls *t);
+/* As tls_client_new, with outgoing credentials. */
+SSL *tls_dial(struct tls *t, int fd, const char *host);
 
 /* Whether the first message of the other side was valid. On the peer port, only
  * a node with the secret can create one. */

@@ -1,0 +1,114 @@
+#!/usr/bin/env python3
+"""What an operator does with concordkv-gateway: renew certificates, stop it, and monitor it.
+
+Arguments: concordctl, concordkv. The gateway is in the folder of concordkv."""
+import re
+import signal
+import subprocess
+import time
+import unittest
+from pathlib import Path
+
+from testbed import WAIT_S, Cluster, Connection, Gateway, take_programs, until
+
+CTL, PROGRAM = take_programs()
+ALERTS = Path(__file__).resolve().parents[2] / 'monitoring/alerts.yml'
+
+
+class Case(unittest.TestCase):
+    def setUp(self) -> None:
+        self.cluster = self.enterContext(Cluster(CTL, PROGRAM, 1))
+        self.node = self.cluster.nodes[0]
+
+    def connect(self, gateway: Gateway) -> Connection:
+        return self.enterContext(Connection(gateway.port))
+
+
+class Certificates(Case):
+    def issue(self, name: str, days: int, hosts: str = 'IP:127.0.0.1') -> Path:
+        """Replace a file with a new key and its certificate, which is its own CA."""
+        new = self.cluster.dir / 'new'
+        subprocess.run(['openssl', 'req', '-x509', '-newkey', 'ed25519', '-nodes', '-days',
+                        str(days), '-subj', f'/CN={name}/O={days}', '-keyout', new, '-out', new,
+                        '-addext', f'subjectAltName={hosts}'], check=True, capture_output=True)
+        return new.replace(self.cluster.dir / name)
+
+    def days_left(self, gateway: Gateway) -> int:
+        expiry_s: int = gateway.metric('tls_certificate_expiry_timestamp_seconds')
+        return round((expiry_s - time.time()) / 86400)
+
+    def test_gateway_renewed_files_are_used(self) -> None:
+        ca, own = self.issue('node', 5), self.issue('own', 20)
+        password = self.cluster.dir / 'password'
+        password.write_text('secret')
+        self.node.options += ['--tls-cert-file', ca, '--tls-key-file', ca,
+                              '--tls-client-ca-file', own, '--password-file', password]
+        self.node.start()
+        gateway = Gateway(self.cluster, '--cacert', ca, '--cert', own, '--key', own)
+        client = self.connect(gateway)
+        client.call('AUTH', 'secret')
+        self.assertEqual(client.call('INCR', 'n'), 1)
+        gateway.until_logged('tls_certificate_expiring')
+        self.assertEqual(self.days_left(gateway), 5)
+        self.issue('node', 40)
+        self.issue('own', 30)
+        until(lambda: self.days_left(gateway) == 30)
+        self.node.stop()
+        self.node.start()
+        self.assertEqual(client.call('INCR', 'n'), 2)
+        gateway.stop()
+
+    def test_gateway_damaged_file_is_ignored(self) -> None:
+        new, ca = self.issue('node', 40), self.issue('ca', 2)
+        ca.write_text(ca.read_text() + new.read_text())
+        gateway = Gateway(self.cluster, '--cacert', ca)
+        ca.write_text('damaged')
+        gateway.until_logged('tls_reload_failed port=node error="--cacert')
+        self.node.start('--tls-cert-file', new, '--tls-key-file', new)
+        self.assertEqual(self.connect(gateway).call('INCR', 'n'), 1)
+        self.assertEqual(self.days_left(gateway), 40)
+
+    def test_gateway_names_are_checked_as_in_concordctl(self) -> None:
+        ca = self.issue('kv.test', 30)
+        self.node.start('--tls-cert-file', ca, '--tls-key-file', ca)
+        self.cluster.ctl('wait-healthy --cacert', ca)
+        gateways = [Gateway(self.cluster, '--cacert', ca, '--tls-name', name)
+                    for name in ('kv.test', 'kv.test.')]
+        gateways[0].until_logged('hostname mismatch')  # a common name is not a host
+        self.cluster.ctl('get n --tls-name kv.test --cacert', ca, code=3)
+        self.issue('kv.test', 31, 'DNS:kv.test')
+        self.assertEqual([self.connect(g).call('INCR', 'n') for g in gateways], [1, 2])
+
+
+class Stop(Case):
+    def signaled(self, delay: str) -> tuple[Gateway, Connection]:
+        gateway = Gateway(self.cluster.start(), '--stop-delay-ms', delay)
+        client = self.connect(gateway)
+        client.call('INCR', 'n')
+        gateway.process.send_signal(signal.SIGTERM)
+        gateway.until_logged('gateway_stopping')
+        return gateway, client
+
+    def test_gateway_with_delay_serves_until_clients_leave(self) -> None:
+        gateway, client = self.signaled('600s')
+        self.assertEqual((gateway.page('/readyz')[0], gateway.metric('ready')), (503, 1))
+        with client:
+            self.assertEqual((client.call('INCR', 'n'), gateway.call('INCR', 'n')), (2, 3))
+        self.assertEqual(gateway.process.wait(WAIT_S), 0)
+
+    def test_gateway_after_delay_stops(self) -> None:
+        self.assertEqual(self.signaled('100')[0].process.wait(WAIT_S), 0)
+
+    def test_gateway_after_second_signal_stops(self) -> None:
+        self.signaled('600s')[0].stop()
+
+
+class Metrics(Case):
+    def test_gateway_metrics_of_alerts_exist(self) -> None:
+        gateway = Gateway(self.cluster)
+        names = re.findall(r'concordkv_gateway_(\w+)', ALERTS.read_text())
+        self.assertEqual({gateway.metric(name) for name in names}, {0})
+
+
+if __name__ == '__main__':
+    unittest.main()
